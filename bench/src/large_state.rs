@@ -1,22 +1,24 @@
 //! Generates the state of a large cluster. Records are written directly, as from a snapshot, because applying a million
 //! uploads takes minutes. A test compares the result with the state that commands produce.
 
+use microtome_coordinator::core::{
+    apply::apply,
+    cluster::records::Meta,
+    command::{Command, Proposal},
+    materials::records::{MaterialRecord, Materials, MaterialsByAge},
+    nodes::records::{NodeTotals, TotalsRecord},
+    outcome::Outcome,
+    replicas::records::{ReplicaRecord, ReplicasByNode},
+    spaces::records::MaterialsByHash,
+    state::reader::{MemoryState, StateError, Table, TableReader as _, stored_key, stored_record},
+};
+use microtome_proto::{
+    ClusterId, Generation, MaterialId, NodeId, Timestamp,
+    material::{ReplicaState, StorageOptions},
+    protocol::PROTOCOL,
+};
+use rand::{Rng as _, rngs::StdRng, seq::IndexedRandom as _};
 use std::collections::BTreeMap;
-
-use microtome_coordinator::core::apply::apply;
-use microtome_coordinator::core::command::{Command, Outcome, Proposal};
-use microtome_coordinator::core::state_reader::{
-    MemoryState, StateError, Table, TableReader as _, stored_key, stored_record,
-};
-use microtome_coordinator::core::tables::{
-    MaterialRecord, Materials, MaterialsByAge, MaterialsByHash, Meta, NodeTotals, ReplicaRecord, ReplicasByNode,
-    TotalsRecord,
-};
-use microtome_proto::material::{ReplicaState, StorageOptions};
-use microtome_proto::protocol::PROTOCOL;
-use microtome_proto::{ClusterId, Generation, MaterialId, NodeId, Timestamp};
-use rand::rngs::StdRng;
-use rand::{Rng as _, seq::IndexedRandom as _};
 
 /// Node `n` is in zone `n mod ZONES`.
 pub(crate) const ZONES: usize = 10;
@@ -107,7 +109,7 @@ fn write(view: &mut MemoryState, command: Command) -> Result<Outcome, StateError
 
 struct StateBuilder {
     view: MemoryState,
-    meta: microtome_coordinator::core::tables::MetaRecord,
+    meta: microtome_coordinator::core::cluster::records::MetaRecord,
     totals: BTreeMap<NodeId, TotalsRecord>,
 }
 
@@ -187,7 +189,8 @@ fn blake3(sequence: u64) -> String {
 mod tests {
     #![allow(clippy::unwrap_used, clippy::panic)]
     use super::*;
-    use microtome_coordinator::core::state_reader::StateReader as _;
+    use microtome_coordinator::core::materials::spec::MaterialSpec;
+    use microtome_coordinator::core::state::reader::StateReader as _;
     use rand::SeedableRng as _;
 
     /// Builds the same state from upload and clone commands.

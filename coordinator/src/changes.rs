@@ -1,8 +1,12 @@
 //! Best-effort broadcast of recent changes. Listeners that disconnect or lag behind must reload everything.
 
 use crate::core::{
-    state_reader::{StateChange, Table, decode_record},
-    tables::{Batches, FilesByKey, Materials, Nodes, Runs},
+    batches::records::Batches,
+    materials::records::Materials,
+    nodes::records::Nodes,
+    runs::records::Runs,
+    spaces::records::FilesByKey,
+    state::reader::{StateChange, Table, decode_record},
 };
 use microtome_proto::{BatchId, MaterialId, NodeId, RunId};
 use tokio::sync::broadcast;
@@ -70,7 +74,7 @@ fn changed(key: &[u8], record: Option<&[u8]>) -> Option<ChangedObject> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::core::{state_reader::stored_key, tables::Meta};
+    use crate::core::{cluster::records::Meta, state::reader::stored_key};
 
     #[test]
     fn only_user_visible_changes_are_broadcast() {

@@ -1,31 +1,36 @@
 //! A coordinator with a large state: memory, startup time, heartbeat cost, and the effect of snapshots on writes and
 //! heartbeats.
 
-use std::fs;
-use std::net::SocketAddr;
-use std::path::{Path, PathBuf};
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::{Duration, Instant};
-
+use super::{
+    heartbeats::{HeartbeatLoad, HeartbeatStats},
+    microtome::rename_requests,
+    writes::KEYS,
+};
+use crate::{
+    fleet::{self, EPHEMERAL_ADDRESS, Server},
+    large_state::{self, ClusterSize},
+    load::{self, LoadSamples, LoadStats},
+    process::Usage,
+    report::note,
+};
 use anyhow::{Context as _, bail};
-use microtome_coordinator::Config;
-use microtome_coordinator::core::state_reader::TableReader as _;
-use microtome_coordinator::core::tables::MaterialsByAge;
-use microtome_proto::cluster::Cluster;
-use microtome_proto::{MaterialId, NodeId};
-use rand::SeedableRng as _;
-use rand::rngs::StdRng;
+use microtome_coordinator::{
+    Config,
+    core::{materials::records::MaterialsByAge, state::reader::TableReader as _},
+};
+use microtome_proto::{MaterialId, NodeId, cluster::Cluster};
+use rand::{SeedableRng as _, rngs::StdRng};
 use serde::Serialize;
-
-use super::heartbeats::{HeartbeatLoad, HeartbeatStats};
-use super::microtome::rename_requests;
-use super::writes::KEYS;
-use crate::fleet::{self, EPHEMERAL_ADDRESS, Server};
-use crate::large_state::{self, ClusterSize};
-use crate::load::{self, LoadSamples, LoadStats};
-use crate::process::Usage;
-use crate::report::note;
+use std::{
+    fs,
+    net::SocketAddr,
+    path::{Path, PathBuf},
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+    time::{Duration, Instant},
+};
 
 const SEED: u64 = 7;
 /// Grace period in which a new leader marks no node as down. All nodes have reported by then.

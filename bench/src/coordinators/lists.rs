@@ -1,18 +1,17 @@
 //! Cost of listing a page of materials, with a small and a large cluster state.
 
-use std::path::Path;
-use std::sync::Arc;
-use std::time::Duration;
-
-use microtome_coordinator::core::state_reader::Table as _;
-use microtome_coordinator::core::tables::MaterialsByAge;
+use super::{
+    heartbeats::HeartbeatLoad,
+    large::{GRACE_PERIOD, seed, start},
+};
+use crate::{
+    large_state::ClusterSize,
+    load::{self, GetRequest, LoadStats},
+    report::note,
+};
+use microtome_coordinator::core::{materials::records::MaterialsByAge, state::reader::Table as _};
 use serde::Serialize;
-
-use super::heartbeats::HeartbeatLoad;
-use super::large::{GRACE_PERIOD, seed, start};
-use crate::large_state::ClusterSize;
-use crate::load::{self, GetRequest, LoadStats};
-use crate::report::note;
+use std::{path::Path, sync::Arc, time::Duration};
 
 /// Number of materials in the small state.
 const SMALL: u32 = 1_000;

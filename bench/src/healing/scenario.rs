@@ -1,18 +1,16 @@
 //! Failure scenarios and the simulation loop.
 
-use std::fmt;
-use std::time::Duration;
-
-use clap::ValueEnum;
-use microtome_coordinator::core::state_reader::StateError;
-use rand::rngs::StdRng;
-use rand::{SeedableRng as _, seq::IteratorRandom as _};
-use serde::Serialize;
-
-use super::cluster::SimulatedCluster;
-use super::nodes::SLOWDOWN;
-use super::tally::{DiskUtilisation, Tally};
+use super::{
+    cluster::SimulatedCluster,
+    nodes::SLOWDOWN,
+    tally::{DiskUtilisation, Tally},
+};
 use crate::large_state::{ClusterSize, ZONES};
+use clap::ValueEnum;
+use microtome_coordinator::core::state::reader::StateError;
+use rand::{SeedableRng as _, rngs::StdRng, seq::IteratorRandom as _};
+use serde::Serialize;
+use std::{fmt, time::Duration};
 
 /// Time of the first fault.
 const FAULT_MS: u64 = 10_000;

@@ -6,9 +6,10 @@
 use crate::{
     CoordinatorError,
     core::{
-        founding::Founding,
-        state_reader::{MemoryState, Table, TableReader as _},
-        tables::{Meta, Nodes, Sessions, SessionsByExpiry, SessionsOfUser, Users},
+        accounts::records::{Sessions, SessionsByExpiry, SessionsOfUser, Users},
+        cluster::{origin::Founding, records::Meta},
+        nodes::records::Nodes,
+        state::reader::{MemoryState, Table, TableReader as _},
     },
     store::{
         consistent_scan::Record,
@@ -217,8 +218,8 @@ fn check_hash(file: &mut File) -> io::Result<()> {
 mod tests {
     use super::*;
     use crate::core::{
-        state_reader::{stored_key, stored_record},
-        tables::MetaRecord,
+        cluster::records::MetaRecord,
+        state::reader::{stored_key, stored_record},
     };
     use std::fs;
 

@@ -4,9 +4,11 @@ use super::{Backup, file::is_kept};
 use crate::{
     CoordinatorError,
     core::{
-        founding::{FoundingRecord, FoundingSource, found_from},
-        state_reader::{MemoryState, StateChange, StateError, StateReader, TableReader as _},
-        tables::Meta,
+        cluster::{
+            origin::{FoundingRecord, FoundingSource, found_from},
+            records::Meta,
+        },
+        state::reader::{MemoryState, StateChange, StateError, StateReader, TableReader as _},
     },
     raft::{self, init_folder},
     store::consistent_scan::Record,

@@ -8,10 +8,17 @@ use super::{Control, notifications::AccountMailer};
 use crate::{
     Config,
     core::{
-        command::{AccountCommand, Command, Outcome},
-        founding::{founding, had_users},
-        state_reader::{StateError, StateReader, TableReader as _},
-        tables::{Invitations, Meta, Revoked, SessionsByExpiry, Users},
+        accounts::{
+            commands::AccountCommand,
+            records::{Invitations, Revoked, SessionsByExpiry, Users},
+        },
+        cluster::{
+            origin::{founding, had_users},
+            records::Meta,
+        },
+        command::Command,
+        outcome::Outcome,
+        state::reader::{StateError, StateReader, TableReader as _},
     },
     login::{AccountSettings, Passwords},
     raft::RaftGroup,

@@ -1,9 +1,9 @@
 //! Logs changes of node availability on the leader.
 
 use crate::core::{
-    present::ClusterSnapshot,
-    state_reader::{StateError, TableReader as _},
-    tables::Nodes,
+    nodes::records::Nodes,
+    state::reader::{StateError, TableReader as _},
+    views::ClusterSnapshot,
 };
 use microtome_proto::{
     NodeId,

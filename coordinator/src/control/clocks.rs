@@ -6,8 +6,8 @@
 
 use super::Control;
 use crate::core::{
-    state_reader::{StateError, TableReader as _},
-    tables::Nodes,
+    nodes::records::Nodes,
+    state::reader::{StateError, TableReader as _},
 };
 use microtome_proto::{CoordinatorId, NodeId, Timestamp, node::Lifecycle, time::CLOCK_TOLERANCE_MS};
 use reqwest::{Method, header::DATE};

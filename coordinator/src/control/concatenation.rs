@@ -6,15 +6,15 @@ use super::{
     placement::{TRIES_MAX, combine_rejections, placement_error, preferred, unexpected},
     unreadable,
 };
-use crate::core::material_spec::MaterialSpec;
 use crate::core::{
     apply::apply,
-    command::{Actor, Command, Outcome, Proposal},
-    concatenation::candidates,
-    node_preference::NodePreference,
-    placement::NoCandidate,
-    state_reader::{StateError, TableReader as _},
-    tables::{Materials, Nodes},
+    command::{Actor, Command, Proposal},
+    concatenation::node_choice::candidates,
+    materials::{records::Materials, spec::MaterialSpec},
+    nodes::records::Nodes,
+    outcome::Outcome,
+    placement::{NoCandidate, node_preference::NodePreference},
+    state::reader::{StateError, TableReader as _},
 };
 use microtome_proto::{Code, Generation, MaterialId, NodeId, Problem, Timestamp, node::Candidate};
 

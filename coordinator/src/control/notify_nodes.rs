@@ -4,7 +4,7 @@
 
 use super::Control;
 use crate::{
-    core::{node_status::NodeStatuses, state_reader::StateError},
+    core::{nodes::status::NodeStatuses, state::reader::StateError},
     raft::network::Peers,
 };
 use microtome_proto::NodeId;

@@ -5,15 +5,22 @@
 //! [`Control::reserve_again`]).
 
 use super::{Control, unreadable};
-use crate::core::material_spec::MaterialSpec;
 use crate::core::{
-    command::{Actor, Command, Outcome},
-    key_encoding,
-    node_preference::NodePreference,
-    placement::{NoCandidate, candidates, candidates_of_part},
-    present::ClusterSnapshot,
-    state_reader::{StateError, TableReader as _},
-    tables::{IncomingReplicas, MaterialRecord, Materials, Nodes, RequestRecord, Requests},
+    command::{Actor, Command},
+    idempotency::{RequestRecord, Requests},
+    materials::{
+        records::{MaterialRecord, Materials},
+        spec::MaterialSpec,
+    },
+    nodes::records::Nodes,
+    outcome::Outcome,
+    placement::{NoCandidate, candidates, candidates_of_part, node_preference::NodePreference},
+    replicas::records::IncomingReplicas,
+    state::{
+        key_encoding,
+        reader::{StateError, TableReader as _},
+    },
+    views::ClusterSnapshot,
 };
 use axum::http::HeaderValue;
 use microtome_proto::{

@@ -6,9 +6,13 @@
 use super::{Control, placement::unexpected, unreadable};
 use crate::core::{
     apply::apply,
-    command::{Actor, Adoption, Command, Outcome, Proposal, RecoveryCommand},
-    state_reader::{StateError, TableReader as _},
-    tables::{DeletedMaterials, Materials, Meta, Nodes},
+    cluster::records::Meta,
+    command::{Actor, Command, Proposal},
+    materials::{records::Materials, tombstones::DeletedMaterials},
+    nodes::records::Nodes,
+    outcome::Outcome,
+    recovery::commands::{Adoption, RecoveryCommand},
+    state::reader::{StateError, TableReader as _},
 };
 use futures_util::future::join_all;
 use microtome_proto::{

@@ -2,10 +2,13 @@
 
 use crate::{
     core::{
-        command::{Command, PipelineCommand, ScheduledAction},
-        schedules::{due, is_missed, next, prepare, scheduled_action},
-        state_reader::StateError,
-        tables::ScheduleRecord,
+        command::Command,
+        pipelines::commands::{PipelineCommand, ScheduledAction},
+        schedules::{
+            due::{due, is_missed, next, prepare, scheduled_action},
+            records::ScheduleRecord,
+        },
+        state::reader::StateError,
     },
     raft::RaftGroup,
 };

@@ -8,14 +8,15 @@
 //!   that they have left.
 
 use super::{
-    state_reader::{StateError, StateReader, TableReader},
-    tables::{
-        CaseRecord, Cases, MaterialRecord, Materials, Revoked, RunRecord, SpaceRecord, Spaces, TeamRole, TeamsOfUser,
-        UserRecord, Users, UsersByOwner, owner_text,
-    },
+    accounts::records::{CaseRecord, Cases, Revoked, TeamsOfUser, UserRecord, Users, UsersByOwner},
+    materials::records::{MaterialRecord, Materials},
+    runs::records::RunRecord,
+    spaces::records::{SpaceRecord, Spaces, owner_text},
+    state::reader::{StateError, StateReader, TableReader as _},
 };
 use microtome_proto::{
     CaseId, MaterialId, TeamId, UserId,
+    account::TeamRole,
     limits::REVOKED_MAX,
     material::Owner,
     space::{Member, PUBLIC, SpaceRole, Visibility},

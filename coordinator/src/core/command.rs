@@ -3,23 +3,11 @@
 //! The proposer supplies the time and any random values. Applying a command is deterministic, so all coordinators reach
 //! the same state.
 
-mod accounts;
-mod outcome;
-mod pipelines;
-mod recovery;
-mod retention;
-mod spaces;
-
-pub use accounts::{AccountCommand, InvitationPass, NewUser, ProviderUser, UserLifecycleCommand};
-pub use outcome::Outcome;
-pub use pipelines::{NewBatch, PipelineCommand, ScheduledAction};
-pub use recovery::{Adoption, RecoveryCommand};
-pub use retention::RetentionCommand;
-pub use spaces::SpaceCommand;
-
-use super::tables::RunOptions;
-use crate::core::material_spec::MaterialSpec;
-use crate::core::tables::is_default;
+use super::{
+    accounts::commands::AccountCommand, materials::spec::MaterialSpec, pipelines::commands::PipelineCommand,
+    recovery::commands::RecoveryCommand, retention::commands::RetentionCommand, runs::records::RunOptions,
+    spaces::commands::SpaceCommand, state::tables::is_default,
+};
 use microtome_proto::{
     ClusterId, Generation, MaterialId, NodeId, RunId, Timestamp,
     internal::InventoryEntry,
@@ -70,7 +58,7 @@ pub enum Command {
         /// A version that all coordinators have reported to support.
         protocol: u32,
     },
-    /// Adds existing records to the [`super::tables::InScope`] index. Repeated until the index is complete.
+    /// Adds existing records to the [`super::listing::records::InScope`] index. Repeated until the index is complete.
     IndexScopes {
         /// Number of records. Part of the command, so that coordinators of different versions add the same ones.
         records: usize,
@@ -108,7 +96,7 @@ pub enum Command {
     },
     /// Starts or stops rebalancing.
     Rebalance { wanted: bool },
-    /// Applies a node's inventory (see [`super::inventory`]): removes lost replicas and adds found ones.
+    /// Applies a node's inventory (see [`super::replicas::inventory`]): removes lost replicas and adds found ones.
     #[serde(rename = "settle_node")]
     ReconcileInventory {
         node: NodeId,
@@ -257,7 +245,7 @@ pub enum Command {
     /// Fails a run permanently and deletes the materials of its attempt.
     RunFailed {
         run: RunId,
-        /// [`super::tables::NO_ATTEMPT`] for a waiting run.
+        /// [`super::runs::records::NO_ATTEMPT`] for a waiting run.
         attempt: Generation,
         reason: String,
         /// The last lines of the program's output.

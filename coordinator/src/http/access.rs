@@ -1,16 +1,17 @@
 //! Authorisation that depends on the cluster state. The guard runs before the handler.
 //!
 //! Each route has a [`Permission`]. Handlers do the checks that depend on the request body (see
-//! [`super::storage_options`]). The rules themselves are in [`Principal`].
+//! [`super::materials::storage_options`]). The rules themselves are in [`Principal`].
 
 use super::{App, leader};
 use crate::{
     control::unreadable,
     core::{
         access::{Principal, Rights},
+        accounts::records::{Sessions, Users},
         command::Actor,
-        state_reader::{StateError, StateReader, TableReader as _},
-        tables::{Materials, Sessions, Users},
+        materials::records::Materials,
+        state::reader::{StateError, StateReader, TableReader as _},
     },
 };
 use axum::{

@@ -4,9 +4,8 @@ use super::{App, Shared, addresses::HasAddresses};
 use crate::{
     changes::ChangedObject,
     core::{
-        access::Principal,
-        state_reader::TableReader as _,
-        tables::{Batches, Materials, Runs},
+        access::Principal, batches::records::Batches, materials::records::Materials, runs::records::Runs,
+        state::reader::TableReader as _,
     },
     raft::Leader,
 };

@@ -1,7 +1,7 @@
 //! Coordinator metrics, collected at scrape time.
 
 use super::App;
-use crate::core::{present::ClusterSnapshot, state_reader::StateError};
+use crate::core::{state::reader::StateError, views::ClusterSnapshot};
 use microtome_server::Metrics;
 use prometheus_client::{
     collector::Collector,

@@ -6,67 +6,46 @@
 //! Any coordinator accepts any request and forwards it to the leader if necessary (see [`leader`]).
 
 mod access;
-mod activity;
+mod accounts;
 mod addresses;
-mod audit;
-mod backup;
 mod batches;
-mod cases;
-mod check;
 mod cluster;
-mod condition;
-mod dedup;
-mod destination;
+mod downloads;
 mod events;
-mod files;
 mod internal;
-mod invitations;
-mod key_locks;
 mod leader;
-mod legacy_urls;
-mod login;
-mod logs;
-mod maintenance;
 mod materials;
-mod me;
 mod metrics;
 mod nodes;
 mod openapi;
 mod pipelines;
 mod public_urls;
-mod raft;
 mod recovery;
-mod redirects;
-mod registration;
 mod router;
 mod runs;
-mod schedules;
 mod spaces;
-mod storage_options;
 mod swift;
 mod teams;
-mod tokens;
-mod unicode;
-mod upload_proxy;
 mod uploads;
 mod users;
+mod validate;
 
 pub(crate) use router::router;
 
 use crate::{
     Config,
     control::{Control, unreadable},
-    core::{
-        present::{ClusterSnapshot, PresentError},
-        state_reader::StateError,
-    },
+    core::{listing::pagination::PresentError, state::reader::StateError, views::ClusterSnapshot},
     login::{AttemptLimiter, Passwords},
     raft::RaftGroup,
 };
+use accounts::registration;
+use materials::idempotency_locks;
 use microtome_proto::Problem;
 use microtome_server::{Auth, Tls};
 use parking_lot::Mutex;
 use std::sync::Arc;
+use users::activity;
 
 /// State shared by all handlers.
 pub(crate) struct App {
@@ -75,7 +54,7 @@ pub(crate) struct App {
     auth: Auth,
     tls: Tls,
     config: Config,
-    key_locks: key_locks::KeyLocks,
+    key_locks: idempotency_locks::KeyLocks,
     passwords: Arc<Passwords>,
     attempts: Mutex<AttemptLimiter>,
     registrations: registration::Registrations,
@@ -101,7 +80,7 @@ impl App {
             auth,
             tls,
             config,
-            key_locks: key_locks::KeyLocks::default(),
+            key_locks: idempotency_locks::KeyLocks::default(),
             passwords,
             attempts: Mutex::default(),
             registrations,

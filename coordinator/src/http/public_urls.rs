@@ -1,7 +1,7 @@
 //! Maps the servers' internal base URLs to the public ones that clients use.
 
 use super::App;
-use crate::core::{state_reader::TableReader as _, tables::Nodes};
+use crate::core::{nodes::records::Nodes, state::reader::TableReader as _};
 use axum::http::{Extensions, HeaderMap, HeaderName, HeaderValue, header};
 use microtome_proto::{node::Lifecycle, proxy};
 use microtome_server::{ClientAddresses, Proxied, Scheme, proxies::is_plain_host};

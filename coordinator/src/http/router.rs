@@ -3,9 +3,12 @@
 use super::{
     App,
     access::{self, Permission},
-    files, internal, leader, legacy_urls, metrics, openapi,
-    openapi::{builder::Operation, tags},
-    pipelines, raft, recovery, swift, uploads,
+    internal::{self, raft},
+    leader, metrics,
+    openapi::{self, builder::Operation, tags},
+    pipelines, recovery,
+    spaces::{legacy_urls, put_file},
+    swift, uploads,
 };
 use axum::{
     Router,
@@ -80,9 +83,13 @@ fn with_forwarding(app: &Arc<App>, route: Route, forwarding: Forwarding) -> Rout
         Forwarding::Buffered => buffered(route),
         Forwarding::Streaming => route.route_layer(from_fn_with_state(app, leader::forward_stream)),
         Forwarding::WithoutBody => route.route_layer(from_fn_with_state(app, leader::forward_without_body)),
-        Forwarding::TusCreation => buffered(route).route_layer(from_fn_with_state(app, uploads::tus_middleware)),
-        Forwarding::FileUpload => buffered(route).route_layer(from_fn_with_state(app, files::with_bytes)),
-        Forwarding::PackageUpload => buffered(route).route_layer(from_fn_with_state(app, pipelines::with_package)),
+        Forwarding::TusCreation => {
+            buffered(route).route_layer(from_fn_with_state(app, uploads::handlers::tus_middleware))
+        }
+        Forwarding::FileUpload => buffered(route).route_layer(from_fn_with_state(app, put_file::with_bytes)),
+        Forwarding::PackageUpload => {
+            buffered(route).route_layer(from_fn_with_state(app, pipelines::handlers::with_package))
+        }
         Forwarding::None => route,
     }
 }
@@ -94,7 +101,7 @@ fn internal_routes(app: &Arc<App>) -> Router {
         .route("/internal/v1/nodes/{id}/inventory/begin", post(internal::begin_inventory))
         .route("/internal/v1/nodes/{id}/inventory", post(internal::inventory))
         .route("/internal/v1/nodes/{id}/heartbeat", post(internal::heartbeat))
-        .route("/internal/v1/nodes/{id}/descriptions", post(recovery::descriptions))
+        .route("/internal/v1/nodes/{id}/descriptions", post(recovery::handlers::descriptions))
         .route("/internal/v1/nodes/{id}/replicas/{material}", post(internal::replica))
         .route("/internal/v1/nodes/{id}/runs/{run}", post(internal::run))
         .route("/internal/v1/materials/{id}", get(internal::locate))

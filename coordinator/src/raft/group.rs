@@ -9,12 +9,12 @@ use super::{
 use crate::{
     changes::ChangeBroadcast,
     core::{
-        audit_event::{AuditEvent, describe},
-        command::{Actor, Command, Outcome, Proposal},
-        founding::founding,
-        plan::ChangedMaterials,
-        state_reader::{StateReader, TableReader as _},
-        tables::Meta,
+        audit::events::{AuditEvent, describe},
+        cluster::{origin::founding, records::Meta},
+        command::{Actor, Command, Proposal},
+        outcome::Outcome,
+        replicas::planner_cache::ChangedMaterials,
+        state::reader::{StateReader, TableReader as _},
     },
     store::{StoreError, log::Log, snapshot::Snapshot, snapshots::Snapshots, state::State},
 };

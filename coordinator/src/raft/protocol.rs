@@ -3,11 +3,7 @@
 use super::RaftGroup;
 use crate::{
     CoordinatorError,
-    core::{
-        command::{Command, Outcome},
-        state_reader::TableReader as _,
-        tables::Meta,
-    },
+    core::{cluster::records::Meta, command::Command, outcome::Outcome, state::reader::TableReader as _},
 };
 use futures_util::future::join_all;
 use microtome_proto::{Code, CoordinatorId, protocol};

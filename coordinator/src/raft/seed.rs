@@ -3,7 +3,7 @@
 use super::types::{AppliedPosition, LogId, StoredMembership};
 use crate::{
     Config, CoordinatorError,
-    core::state_reader::MemoryState,
+    core::state::reader::MemoryState,
     store::{StoreError, consistent_scan::Record, folder::DataFolder, snapshot::SnapshotHeader, snapshots::Snapshots},
 };
 use microtome_proto::CoordinatorId;

@@ -3,7 +3,7 @@
 use super::types::{AppliedPosition, Entry, LogId, SnapshotMeta, StoredMembership, TypeConfig};
 use crate::{
     changes::ChangeBroadcast,
-    core::{apply::apply, command::Outcome, plan::ChangedMaterials, state_reader::StateError},
+    core::{apply::apply, outcome::Outcome, replicas::planner_cache::ChangedMaterials, state::reader::StateError},
     store::{
         snapshot::{Snapshot, SnapshotHeader},
         snapshots::Snapshots,

@@ -11,8 +11,8 @@ use crate::{
     Config,
     core::{
         command::{Command, Proposal},
-        state_reader::{MemoryState, TableReader as _},
-        tables::Nodes,
+        nodes::records::Nodes,
+        state::reader::{MemoryState, TableReader as _},
     },
     store::folder::{DataFolder, Lock},
 };

@@ -7,7 +7,7 @@ use super::{log::RaftLog, seed::write_first_snapshot, state_machine::apply_one, 
 use crate::{
     CoordinatorError,
     changes::ChangeBroadcast,
-    core::state_reader::{StateChange, StateError, StateReader},
+    core::state::reader::{StateChange, StateError, StateReader},
     store::{StoreError, folder::DataFolder, log::Log, snapshots::Snapshots, state::State},
 };
 use microtome_proto::CoordinatorId;

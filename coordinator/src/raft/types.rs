@@ -1,6 +1,6 @@
 //! The openraft type configuration.
 
-use crate::core::command::{Outcome, Proposal};
+use crate::core::{command::Proposal, outcome::Outcome};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 

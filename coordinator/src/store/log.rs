@@ -3,6 +3,8 @@
 //! A single writer thread commits all queued writes together and then acknowledges them in order, so batches grow with
 //! load. Entries are opaque bytes here.
 
+pub(crate) use super::log_database::MetadataKey;
+
 use super::{
     StoreError,
     log_database::{LogChange, LogDatabase},
@@ -18,8 +20,6 @@ use std::{
     time::{Duration, Instant},
 };
 use tokio::sync::{mpsc, oneshot};
-
-pub(crate) use super::log_database::MetadataKey;
 
 /// Queue capacity. Callers wait when it is full.
 const QUEUE_LEN_MAX: usize = 1024;

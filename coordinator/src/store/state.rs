@@ -9,7 +9,7 @@ use super::{
     digest::StateDigest,
     verify::{METADATA_KEY, damage_marker, encode_metadata, io_error, open_verified, recreate},
 };
-use crate::core::state_reader::{ScanEntry, StateChange, StateError, StateReader};
+use crate::core::state::reader::{ScanEntry, StateChange, StateError, StateReader};
 use parking_lot::RwLock;
 use std::{
     collections::BTreeMap,

@@ -1,7 +1,7 @@
 //! Submitting, assigning, reporting and cancelling runs over HTTP.
 
 use crate::common::{FakeNode, SeedState, Server, code, eventually, http, read, ready, send};
-use microtome_coordinator::core::{command::Command, tables::RunOptions};
+use microtome_coordinator::core::{command::Command, runs::records::RunOptions};
 use microtome_proto::{
     RunId, Timestamp,
     internal::{Order, RunBeat},

@@ -5,10 +5,15 @@ use crate::analysis::sinks::Sink;
 use microtome_coordinator::{
     Config,
     core::{
+        accounts::{
+            commands::AccountCommand,
+            lifecycle_commands::{NewUser, UserLifecycleCommand},
+            records::StoredPasswordHash,
+        },
         apply::apply,
-        command::{AccountCommand, Command, NewUser, Outcome, Proposal, UserLifecycleCommand},
-        state_reader::MemoryState,
-        tables::StoredPasswordHash,
+        command::{Command, Proposal},
+        outcome::Outcome,
+        state::reader::MemoryState,
     },
 };
 use microtome_proto::{ClusterId, Timestamp, protocol::PROTOCOL};

@@ -1,16 +1,15 @@
 //! Planner invariants, checked in every round.
 
-use std::collections::BTreeMap;
-
-use microtome_coordinator::core::plan::PlannerLimits;
-use microtome_coordinator::core::state_reader::{StateError, TableReader as _};
-use microtome_coordinator::core::tables::{IncomingReplicas, MaterialRecord, Materials};
-use microtome_proto::NodeId;
-use microtome_proto::node::Availability;
-
 use super::SimulatedCluster;
-use crate::healing::nodes::VirtualNode;
-use crate::large_state::zone;
+use crate::{healing::nodes::VirtualNode, large_state::zone};
+use microtome_coordinator::core::{
+    materials::records::{MaterialRecord, Materials},
+    plan::PlannerLimits,
+    replicas::records::IncomingReplicas,
+    state::reader::{StateError, TableReader as _},
+};
+use microtome_proto::{NodeId, node::Availability};
+use std::collections::BTreeMap;
 
 impl SimulatedCluster {
     /// Checks that the least replicated materials come first and that no zone gets a second replica. Another zone is

@@ -3,28 +3,40 @@
 
 mod invariants;
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
-
-use microtome_coordinator::core::apply::apply;
-use microtome_coordinator::core::command::{Command, Outcome, Proposal};
-use microtome_coordinator::core::key_encoding;
-use microtome_coordinator::core::observations::{HeartbeatTimeouts, Observations};
-use microtome_coordinator::core::orders::orders;
-use microtome_coordinator::core::plan::{ChangedMaterials, PlannerCache, PlannerLimits, plan};
-use microtome_coordinator::core::present::ClusterSnapshot;
-use microtome_coordinator::core::state_reader::{MemoryState, StateError, TableReader as _};
-use microtome_coordinator::core::tables::{MaterialRecord, Materials, ReplicasByNode};
-use microtome_proto::internal::Order;
-use microtome_proto::limits::ORDERS_MAX;
-use microtome_proto::material::ReplicaState;
-use microtome_proto::{Generation, MaterialId, NodeId, Timestamp};
+use super::{
+    nodes::{BANDWIDTH, CompletedClone, Pull, VirtualNode, advance},
+    tally::{DiskUtilisation, Tally},
+};
+use crate::large_state::{self, ClusterSize, url};
+use microtome_coordinator::core::{
+    apply::apply,
+    command::{Command, Proposal},
+    materials::records::{MaterialRecord, Materials},
+    nodes::{
+        observations::{HeartbeatTimeouts, Observations},
+        orders::orders,
+    },
+    outcome::Outcome,
+    plan::{PlannerLimits, plan},
+    replicas::{
+        planner_cache::{ChangedMaterials, PlannerCache},
+        records::ReplicasByNode,
+    },
+    state::{
+        key_encoding,
+        reader::{MemoryState, StateError, TableReader as _},
+    },
+    views::ClusterSnapshot,
+};
+use microtome_proto::{
+    Generation, MaterialId, NodeId, Timestamp, internal::Order, limits::ORDERS_MAX, material::ReplicaState,
+};
 use rand::rngs::StdRng;
 use rustix::time::{ClockId, clock_gettime};
-
-use super::nodes::{BANDWIDTH, CompletedClone, Pull, VirtualNode, advance};
-use super::tally::{DiskUtilisation, Tally};
-use crate::large_state::{self, ClusterSize, url};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 /// Planning interval, as in production.
 const ROUND_MS: u64 = 500;

@@ -4,9 +4,16 @@
 
 use crate::{
     core::{
-        command::{AccountCommand, Command, Outcome},
-        state_reader::{StateError, StateReader, TableReader as _},
-        tables::{InScope, ListScope, Materials, Meta, ScopesBuilt, UserRecord, Users},
+        accounts::{
+            commands::AccountCommand,
+            records::{UserRecord, Users},
+        },
+        cluster::records::Meta,
+        command::Command,
+        listing::records::{InScope, ListScope, ScopesBuilt},
+        materials::records::Materials,
+        outcome::Outcome,
+        state::reader::{StateError, StateReader, TableReader as _},
     },
     raft::RaftGroup,
 };
@@ -72,7 +79,7 @@ fn next_batch(view: &dyn StateReader) -> Result<Option<(UserId, Vec<MaterialId>)
 fn materials_of(view: &dyn StateReader, id: &UserId, user: &UserRecord) -> Result<Vec<MaterialId>, StateError> {
     let mut found = Vec::new();
     for owner in user.owners(id) {
-        let scope = crate::core::key_encoding::text(&ListScope::MaterialsOf(&owner).text());
+        let scope = crate::core::state::key_encoding::text(&ListScope::MaterialsOf(&owner).text());
         for entry in view.scan_records::<InScope>(&scope, None) {
             let Ok(material) = entry?.1.parse::<MaterialId>() else { continue };
             let record = view.get_record::<Materials>(&material)?;

@@ -6,10 +6,14 @@ use super::{
 };
 use crate::{
     core::{
-        command::{AccountCommand, Command, Outcome, UserLifecycleCommand},
-        present::UnusedAccounts,
-        state_reader::{StateError, StateReader, TableReader as _},
-        tables::{Meta, Users},
+        accounts::{
+            commands::AccountCommand, lifecycle_commands::UserLifecycleCommand, records::Users,
+            user_queries::UnusedAccounts,
+        },
+        cluster::records::Meta,
+        command::Command,
+        outcome::Outcome,
+        state::reader::{StateError, StateReader, TableReader as _},
     },
     login::UnusedAccountPolicy,
     raft::RaftGroup,

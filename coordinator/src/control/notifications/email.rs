@@ -1,7 +1,7 @@
 //! Renders notification e-mails from the operator's templates or the defaults.
 
 use super::NotificationContent;
-use crate::{config::NotificationSettings, core::tables::NotificationSubject};
+use crate::{config::NotificationSettings, core::notifications::NotificationSubject};
 use microtome_proto::{
     batch::{Batch, BatchState},
     event::Event,

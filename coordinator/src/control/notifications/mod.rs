@@ -15,9 +15,10 @@ use super::Control;
 use crate::{
     config::NotificationSettings,
     core::{
-        command::{Command, PipelineCommand},
-        state_reader::{StateError, TableReader as _},
-        tables::{NotificationRecord, NotificationSubject, Notifications},
+        command::Command,
+        notifications::{NotificationRecord, NotificationSubject, Notifications},
+        pipelines::commands::PipelineCommand,
+        state::reader::{StateError, TableReader as _},
     },
     raft::RaftGroup,
 };

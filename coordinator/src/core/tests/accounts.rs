@@ -3,19 +3,26 @@
 mod lifecycle;
 
 use super::support::*;
-use crate::core::material_spec::MaterialSpec;
 use crate::core::{
     access::{self, Principal},
-    apply::apply,
-    command::{AccountCommand, Actor, Command, Outcome, Proposal},
-    state_reader::TableReader as _,
-    tables::{
-        Audit, Cases, DeletedCases, Materials, MaterialsByCase, Meta, Revoked, SessionRecord, Sessions,
-        SessionsByExpiry, SessionsOfUser, StoredPasswordHash, TeamRole, Teams, TeamsOfUser, Users, UsersByName,
+    accounts::{
+        commands::AccountCommand,
+        records::{
+            Cases, DeletedCases, MaterialsByCase, Revoked, SessionRecord, Sessions, SessionsByExpiry, SessionsOfUser,
+            StoredPasswordHash, Teams, TeamsOfUser, Users, UsersByName,
+        },
     },
+    apply::apply,
+    audit::log::Audit,
+    cluster::records::Meta,
+    command::{Actor, Command, Proposal},
+    materials::{records::Materials, spec::MaterialSpec},
+    outcome::Outcome,
+    state::reader::TableReader as _,
 };
 use microtome_proto::{
     CaseId, Code, MaterialId, NodeId, SessionId, TeamId, Timestamp, UserId,
+    account::TeamRole,
     limits::{AUDIT_MAX, REVOKED_MAX, SESSIONS_MAX},
     material::{Owner, StorageOptions},
     page::PageQuery,

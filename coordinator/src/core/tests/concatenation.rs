@@ -1,14 +1,15 @@
 //! Concatenation of partial uploads: acknowledgement, placement and cleanup.
 
 use super::support::*;
-use crate::core::material_spec::MaterialSpec;
 use crate::core::{
-    command::{Command, Outcome},
-    concatenation,
-    inventory::reconcile_inventory,
+    cluster::records::Meta,
+    command::Command,
+    concatenation::node_choice,
+    materials::{records::PendingConcatenations, spec::MaterialSpec},
+    outcome::Outcome,
     placement::{self, NoCandidate},
-    state_reader::TableReader as _,
-    tables::{Meta, PendingConcatenations},
+    replicas::inventory::reconcile_inventory,
+    state::reader::TableReader as _,
 };
 use microtome_proto::{
     Code, Generation, MaterialId, NodeId,
@@ -155,7 +156,7 @@ fn remote_parts_are_cloned_to_the_concatenating_node() {
     let n = world.nodes(3);
     let parts = [world.part(50, &n[0]), world.part(5, &n[1]), world.part(5, &n[2])];
     let candidates =
-        concatenation::candidates(&world.view, &world.observations, &parts, world.now_ms, &world.timing).unwrap();
+        node_choice::candidates(&world.view, &world.observations, &parts, world.now_ms, &world.timing).unwrap();
     assert_eq!(candidates.unwrap().unwrap()[0].node, n[0], "where the most bytes are");
     let (whole, generation) = world.concatenate(&parts.each_ref(), &n[0]);
     assert_eq!(concat_orders(&world, &n[0]), []);
@@ -306,8 +307,7 @@ fn older_nodes_and_coordinators_get_no_parts_or_concatenations() {
     let found = placement::candidates_of_part(&world.view, &world.observations, sent, world.now_ms, &world.timing);
     assert_eq!(found.unwrap(), Err(NoCandidate::NodesTooOld));
     let parts = std::slice::from_ref(&part);
-    let found =
-        concatenation::candidates(&world.view, &world.observations, parts, world.now_ms, &world.timing).unwrap();
+    let found = node_choice::candidates(&world.view, &world.observations, parts, world.now_ms, &world.timing).unwrap();
     assert_eq!(found, Some(Err(NoCandidate::NodesTooOld)));
     // A part on a draining node waits for a node that supports partial uploads.
     schedule(&mut world, &n[0], Scheduling::Draining);

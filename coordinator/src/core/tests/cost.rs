@@ -6,11 +6,14 @@ use super::{
 };
 use crate::core::{
     access::Principal,
-    command::{Command, Outcome, RetentionCommand, SpaceCommand},
-    orders::orders,
-    plan::{ChangedMaterials, PlannerCache},
-    present::ClusterSnapshot,
-    state_reader::{MemoryState, ScanEntry, StateError, StateReader},
+    command::Command,
+    nodes::orders::orders,
+    outcome::Outcome,
+    replicas::planner_cache::{ChangedMaterials, PlannerCache},
+    retention::commands::RetentionCommand,
+    spaces::commands::SpaceCommand,
+    state::reader::{MemoryState, ScanEntry, StateError, StateReader},
+    views::ClusterSnapshot,
 };
 use microtome_proto::{
     material::{Owner, StorageOptions},

@@ -1,7 +1,7 @@
 //! Damaged replicas do not count, are not deleted prematurely, and count again after repair.
 
 use super::support::*;
-use crate::core::{command::Command, inventory::reconcile_inventory};
+use crate::core::{command::Command, replicas::inventory::reconcile_inventory};
 use microtome_proto::{
     Code, Generation, MaterialId, NodeId,
     internal::{Inventory, Order},

@@ -3,8 +3,10 @@
 use super::support::*;
 use crate::core::{
     command::Command,
-    node_operations::preview,
-    removal_preview::{RemovalMode, preview_removal},
+    nodes::{
+        operations::preview,
+        removal_preview::{RemovalMode, preview_removal},
+    },
 };
 use microtome_proto::{
     Code, NodeId,

@@ -2,10 +2,11 @@
 
 use super::support::*;
 use crate::core::{
-    command::{Command, Outcome, RetentionCommand},
-    idle_expiry::touch_before_removal,
-    inventory::reconcile_inventory,
-    observations::Observations,
+    command::Command,
+    nodes::observations::Observations,
+    outcome::Outcome,
+    replicas::inventory::reconcile_inventory,
+    retention::{commands::RetentionCommand, idle_expiry::touch_before_removal},
 };
 use microtome_proto::{
     Code, MaterialId, NodeId, Timestamp,

@@ -1,7 +1,7 @@
 //! Failure detection when nodes or the leader stall.
 
 use super::support::*;
-use crate::core::observations::Observations;
+use crate::core::nodes::observations::Observations;
 use microtome_proto::node::Availability;
 
 #[test]

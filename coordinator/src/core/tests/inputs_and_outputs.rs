@@ -4,14 +4,17 @@ use super::{
     pipelines::{batch_over, done, every_minute, failed, pipeline_command},
     support::*,
 };
-use crate::core::material_spec::MaterialSpec;
 use crate::core::{
     access::Principal,
-    batches::BatchSelection,
-    command::{Command, NewBatch, Outcome, PipelineCommand},
+    batches::selection::BatchSelection,
+    command::Command,
+    materials::spec::MaterialSpec,
+    outcome::Outcome,
+    pipelines::commands::{NewBatch, PipelineCommand},
+    runs::records::RunOptions,
     schedules,
-    state_reader::TableReader as _,
-    tables::{FilesByKey, RunOptions},
+    spaces::records::FilesByKey,
+    state::reader::TableReader as _,
 };
 use microtome_proto::{
     Code, MaterialId, NodeId, RunId, ScheduleId,
@@ -187,7 +190,7 @@ impl TestCluster {
     fn end_all_runs(&mut self, nodes: &[NodeId], ends: impl Fn(&RunId, microtome_proto::Generation) -> Command) {
         for number in 1..=20 {
             let run = RunId::from_counter(number);
-            let is_open = self.view.get_record::<crate::core::tables::Runs>(&run).unwrap();
+            let is_open = self.view.get_record::<crate::core::runs::records::Runs>(&run).unwrap();
             if is_open.is_some_and(|record| !record.state.is_final()) {
                 let attempt = self.assign_run(&run, &nodes[0]);
                 self.accept(ends(&run, attempt));
@@ -256,7 +259,8 @@ fn schedule_cycles_are_detected() {
     let request =
         |space: &str, prefix: &str, to| on_arrival(CreateBatch { to, prefix: prefix.to_owned(), ..in_space(space) });
     let first = world.create_schedule(request("a", "", to("b", "in/{name}")));
-    let cycle = |world: &TestCluster, request: &CreateSchedule| schedules::find_cycle(&world.view, request).unwrap();
+    let cycle =
+        |world: &TestCluster, request: &CreateSchedule| schedules::due::find_cycle(&world.view, request).unwrap();
     assert_eq!(cycle(&world, &request("b", "", to("a", "{name}"))), Some(first.clone()));
     assert_eq!(cycle(&world, &request("b", "out/", to("a", "{name}"))), None, "its results go elsewhere in that space");
     assert_eq!(cycle(&world, &request("b", "in/", to("c", "{name}"))), None);

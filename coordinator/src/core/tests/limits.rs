@@ -6,12 +6,10 @@ use super::{
     spaces::configure,
     support::*,
 };
-use crate::core::{
-    command::{Outcome, PipelineCommand},
-    tables::TeamRole,
-};
+use crate::core::{outcome::Outcome, pipelines::commands::PipelineCommand};
 use microtome_proto::{
     Code, MaterialId, UserId,
+    account::TeamRole,
     batch::{CreateBatch, Missed, Overlap},
     limits::{
         BATCH_INPUTS_MAX, DESCRIPTION_LEN_MAX, PIPELINES_MAX, RUN_INPUTS_MAX, RUN_OUTPUTS_MAX, SCHEDULES_MAX,

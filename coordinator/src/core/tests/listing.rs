@@ -8,10 +8,14 @@ use super::{
 };
 use crate::core::{
     access::Principal,
-    command::{Command, Outcome},
-    founding::{FoundingRecord, found_from},
-    state_reader::TableReader as _,
-    tables::{InScope, Meta, ScopesBuilt},
+    cluster::{
+        origin::{FoundingRecord, found_from},
+        records::Meta,
+    },
+    command::Command,
+    listing::records::{InScope, ScopesBuilt},
+    outcome::Outcome,
+    state::reader::TableReader as _,
 };
 use microtome_proto::{
     ClusterId, Generation, MaterialId, RunId,

@@ -1,11 +1,9 @@
 //! The life cycle of a material in the cluster state.
 
 use super::support::*;
-use crate::core::material_spec::MaterialSpec;
 use crate::core::{
-    command::{Command, Outcome},
-    state_reader::TableReader,
-    tables::{Instances, Meta},
+    cluster::records::Meta, command::Command, materials::spec::MaterialSpec, nodes::records::Instances,
+    outcome::Outcome, state::reader::TableReader,
 };
 use microtome_proto::{Code, Generation, MaterialId, NodeId, material::ReplicaState::*, node::Scheduling};
 

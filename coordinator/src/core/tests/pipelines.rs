@@ -3,14 +3,23 @@
 use super::{model::install_result, support::*};
 use crate::core::{
     access::Principal,
-    batches::BatchSelection,
-    command::{Command, NewBatch, Outcome, PipelineCommand, ScheduledAction},
-    schedules,
-    state_reader::TableReader,
-    tables::{
-        BatchRecord, Batches, NotificationSubject, Notifications, PipelineRecord, Pipelines, RunOptions,
-        ScheduleRecord, Schedules,
+    batches::{
+        records::{BatchRecord, Batches},
+        selection::BatchSelection,
     },
+    command::Command,
+    notifications::{NotificationSubject, Notifications},
+    outcome::Outcome,
+    pipelines::{
+        commands::{NewBatch, PipelineCommand, ScheduledAction},
+        records::{PipelineRecord, Pipelines},
+    },
+    runs::records::RunOptions,
+    schedules::{
+        self,
+        records::{ScheduleRecord, Schedules},
+    },
+    state::reader::TableReader,
 };
 use microtome_proto::{
     BatchId, Code, Generation, MaterialId, PipelineId, RunId, ScheduleId,
@@ -98,17 +107,17 @@ impl TestCluster {
     pub(super) fn due(&self) -> Vec<Command> {
         let at = self.at();
         let fire = |(due, schedule, record)| {
-            let action = match schedules::is_missed(&record, due, at) {
+            let action = match schedules::due::is_missed(&record, due, at) {
                 true => ScheduledAction::Nothing { reason: "nobody led".to_owned() },
-                false => match schedules::prepare(&self.view, &record).unwrap() {
+                false => match schedules::due::prepare(&self.view, &record).unwrap() {
                     Err(reason) => ScheduledAction::Nothing { reason },
-                    Ok(selection) => schedules::scheduled_action(self.selected(selection), &record),
+                    Ok(selection) => schedules::due::scheduled_action(self.selected(selection), &record),
                 },
             };
-            let (next_at, triggers) = (schedules::next(&record, at), record.triggers);
+            let (next_at, triggers) = (schedules::due::next(&record, at), record.triggers);
             pipeline_command(PipelineCommand::Fire { schedule, due: Some(due), next_at, triggers, action })
         };
-        schedules::due(&self.view, at).unwrap().into_iter().map(fire).collect()
+        schedules::due::due(&self.view, at).unwrap().into_iter().map(fire).collect()
     }
 
     pub(super) fn selected(&self, mut selection: BatchSelection) -> BatchSelection {
@@ -429,7 +438,7 @@ pub(super) fn every_minute(overlap: Overlap, missed: Missed, batch: CreateBatch)
 impl TestCluster {
     pub(super) fn create_schedule(&mut self, definition: CreateSchedule) -> ScheduleId {
         let is_timed = !definition.cron.is_empty();
-        let next_at = is_timed.then(|| crate::core::cron::next(&definition.cron, self.at()).unwrap()).flatten();
+        let next_at = is_timed.then(|| schedules::cron::next(&definition.cron, self.at()).unwrap()).flatten();
         let command =
             PipelineCommand::Schedule { request: None, definition: Box::new(definition), owner: None, next_at };
         match self.accept(pipeline_command(command)) {

@@ -2,10 +2,8 @@
 
 use super::{simulation::Simulation, support::*, virtual_node::DISK};
 use crate::core::{
-    balance::TOLERANCE,
-    command::Command,
-    state_reader::TableReader,
-    tables::{Meta, NodeTotals},
+    cluster::records::Meta, command::Command, nodes::records::NodeTotals, rebalancing::TOLERANCE,
+    state::reader::TableReader,
 };
 use microtome_proto::{NodeId, material::ReplicaState::*, node::Scheduling};
 

@@ -1,13 +1,21 @@
 //! Recovery when the cluster state was restored or lost and nodes hold unknown data.
 
 use super::{invariants, simulation::Simulation, support::*};
-use crate::core::material_spec::MaterialSpec;
 use crate::core::{
-    command::{AccountCommand, Adoption, Command, Outcome, PipelineCommand, RecoveryCommand, RetentionCommand},
-    founding::had_users,
-    observations::Observations,
-    state_reader::TableReader as _,
-    tables::{DELETED_KEPT_MS, DeletedByAge, DeletedMaterials, FilesByKey, Meta, StoredPasswordHash},
+    accounts::{commands::AccountCommand, records::StoredPasswordHash},
+    cluster::{origin::had_users, records::Meta},
+    command::Command,
+    materials::{
+        spec::MaterialSpec,
+        tombstones::{DELETED_KEPT_MS, DeletedByAge, DeletedMaterials},
+    },
+    nodes::observations::Observations,
+    outcome::Outcome,
+    pipelines::commands::PipelineCommand,
+    recovery::commands::{Adoption, RecoveryCommand},
+    retention::commands::RetentionCommand,
+    spaces::records::FilesByKey,
+    state::reader::TableReader as _,
 };
 use microtome_proto::{
     CaseId, Code, Generation, MaterialId, RunId, UserId,

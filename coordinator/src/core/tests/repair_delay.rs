@@ -1,7 +1,7 @@
 //! Temporarily absent nodes: the repair delay, maintenance, and which replicas are kept afterwards.
 
 use super::support::*;
-use crate::core::{command::Command, state_reader::TableReader as _, tables::Nodes};
+use crate::core::{command::Command, nodes::records::Nodes, state::reader::TableReader as _};
 use microtome_proto::{NodeId, node::Scheduling};
 
 /// Returns the nodes with a verified replica.

@@ -1,7 +1,7 @@
 //! API representations of materials, runs and nodes.
 
 use super::support::*;
-use crate::core::{access::Principal, command::Command, present::PresentError};
+use crate::core::{access::Principal, command::Command, listing::pagination::PresentError};
 use microtome_proto::{Code, Generation, material::MaterialState, node::Availability, page::PageQuery, run::RunState};
 
 fn query(limit: u32, cursor: Option<String>) -> PageQuery {

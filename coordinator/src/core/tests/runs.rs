@@ -1,10 +1,7 @@
 //! The life cycle of a run.
 
 use super::support::*;
-use crate::core::{
-    command::{Command, Outcome},
-    tables::NO_ATTEMPT,
-};
+use crate::core::{command::Command, outcome::Outcome, runs::records::NO_ATTEMPT};
 use microtome_proto::{
     Code, Generation, MaterialId, NodeId, RunId,
     internal::{Order, RunDetails},

@@ -5,16 +5,24 @@ use super::{
     virtual_node::{Holders, VirtualNode},
 };
 use crate::core::{
-    command::{Command, Outcome, RecoveryCommand, RetentionCommand},
-    concatenation,
-    idle_expiry::touch_before_removal,
-    node_status::NodeStatuses,
-    observations::Observations,
-    orders::NodeOrders,
+    command::Command,
+    concatenation::node_choice,
+    materials::{
+        records::{MaterialRecord, Materials},
+        tombstones::DeletedMaterials,
+    },
+    nodes::{
+        observations::Observations,
+        orders::NodeOrders,
+        records::{NodeRecord, Nodes},
+        status::NodeStatuses,
+    },
+    outcome::Outcome,
     placement::candidates_of_part,
-    replica_summary::ReplicaSummary,
-    state_reader::{MemoryState, TableReader},
-    tables::{DeletedMaterials, MaterialRecord, Materials, NodeRecord, Nodes},
+    recovery::commands::RecoveryCommand,
+    replicas::summary::ReplicaSummary,
+    retention::{commands::RetentionCommand, idle_expiry::touch_before_removal},
+    state::reader::{MemoryState, TableReader},
 };
 use microtome_proto::{
     Generation, MaterialId, NodeId, Timestamp,
@@ -199,7 +207,7 @@ impl Simulation {
         };
         let parts: Vec<_> = self.parts.iter().filter(is_whole).cloned().collect();
         let found =
-            concatenation::candidates(&world.view, &world.observations, &parts, world.now_ms, &world.timing).unwrap();
+            node_choice::candidates(&world.view, &world.observations, &parts, world.now_ms, &world.timing).unwrap();
         let Some(Ok(candidates)) = found.filter(|_| !parts.is_empty()) else { return };
         let created = world.accept(concatenate(&parts, &candidates[0].node));
         let Outcome::Material { material, .. } = created else { panic!() };

@@ -3,11 +3,15 @@
 use super::support::*;
 use crate::core::{
     access::Principal,
-    command::{Command, Outcome, SpaceCommand},
-    dedup::{DedupQuery, find_duplicate},
-    present::PresentError,
-    state_reader::TableReader as _,
-    tables::{SpaceTotals, Spaces},
+    command::Command,
+    listing::pagination::PresentError,
+    materials::dedup::{DedupQuery, find_duplicate},
+    outcome::Outcome,
+    spaces::{
+        commands::SpaceCommand,
+        records::{SpaceTotals, Spaces},
+    },
+    state::reader::TableReader as _,
 };
 use microtome_proto::{
     Code, Generation, MaterialId, NodeId,

@@ -1,14 +1,22 @@
 //! Records and log entries written by earlier versions, back to 0.1.0, stay readable.
 
 use super::support::*;
-use crate::core::material_spec::MaterialSpec;
 use crate::core::{
-    command::{Command, Proposal, SpaceCommand},
-    state_reader::{MemoryState, StateError, TableReader, stored_key},
-    tables::{
-        FilesByKey, MaterialRecord, Materials, MaterialsByCase, Meta, Nodes, ReplicaRecord, ReplicasToDelete,
-        RunRecord, Runs, SessionRecord, SpaceRecord, TeamRecord, UserRecord, Users,
+    accounts::records::{MaterialsByCase, SessionRecord, TeamRecord, UserRecord, Users},
+    cluster::records::Meta,
+    command::{Command, Proposal},
+    materials::{
+        records::{MaterialRecord, Materials},
+        spec::MaterialSpec,
     },
+    nodes::records::Nodes,
+    replicas::records::{ReplicaRecord, ReplicasToDelete},
+    runs::records::{RunRecord, Runs},
+    spaces::{
+        commands::SpaceCommand,
+        records::{FilesByKey, SpaceRecord},
+    },
+    state::reader::{MemoryState, StateError, TableReader, stored_key},
 };
 use microtome_proto::{
     Generation,

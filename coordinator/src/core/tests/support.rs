@@ -1,7 +1,8 @@
 //! Builders for the commands and reports that tests pass to a [`TestCluster`].
 
-use crate::core::material_spec::MaterialSpec;
-use crate::core::{command::Command, tables::RunOptions};
+pub(super) use super::test_cluster::TestCluster;
+
+use crate::core::{command::Command, materials::spec::MaterialSpec, runs::records::RunOptions};
 use microtome_proto::{
     Generation, MaterialId, NodeId, RunId, Timestamp,
     internal::{Inventory, InventoryEntry, RunBeat},
@@ -13,8 +14,6 @@ use microtome_proto::{
 };
 use proptest::prelude::ProptestConfig;
 use std::collections::BTreeMap;
-
-pub(super) use super::test_cluster::TestCluster;
 
 pub(super) const GIB: u64 = 1 << 30;
 

@@ -1,7 +1,7 @@
 //! Deletion of surplus replicas.
 
 use super::support::*;
-use crate::core::{command::Command, observations::Observations};
+use crate::core::{command::Command, nodes::observations::Observations};
 use microtome_proto::{
     Code, Generation, MaterialId, NodeId,
     internal::Order,

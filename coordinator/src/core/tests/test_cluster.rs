@@ -3,16 +3,25 @@
 use super::support::*;
 use crate::core::{
     apply::apply,
-    command::{Command, Outcome, Proposal},
-    idle_expiry::pending_reads,
-    inventory::reconcile_inventory,
-    observations::{HeartbeatTimeouts, Observations},
-    orders::{NodeOrders, orders},
+    cluster::records::Meta,
+    command::{Command, Proposal},
+    listing::records::ScopesBuilt,
+    materials::records::{MaterialRecord, Materials},
+    nodes::{
+        observations::{HeartbeatTimeouts, Observations},
+        orders::{NodeOrders, orders},
+    },
+    outcome::Outcome,
     placement::{NoCandidate, candidates},
-    plan::{ChangedMaterials, PlannerCache, PlannerLimits, plan},
-    present::ClusterSnapshot,
-    state_reader::{MemoryState, StateChange, StateReader, Table, TableReader, stored_key, stored_record},
-    tables::{MaterialRecord, Materials, Meta, RunRecord, Runs, ScopesBuilt},
+    plan::{PlannerLimits, plan},
+    replicas::{
+        inventory::reconcile_inventory,
+        planner_cache::{ChangedMaterials, PlannerCache},
+    },
+    retention::idle_expiry::pending_reads,
+    runs::records::{RunRecord, Runs},
+    state::reader::{MemoryState, StateChange, StateReader, Table, TableReader, stored_key, stored_record},
+    views::ClusterSnapshot,
 };
 use microtome_proto::{
     ClusterId, Code, Generation, MaterialId, NodeId, RunId, Timestamp,

@@ -2,9 +2,9 @@
 
 use super::support::*;
 use crate::core::{
+    cluster::records::Meta,
     command::Command,
-    state_reader::{TableReader as _, stored_key, stored_record},
-    tables::Meta,
+    state::reader::{TableReader as _, stored_key, stored_record},
 };
 use microtome_proto::protocol::{CLUSTERED_IDS, FIRST, PIPELINES, PROTOCOL};
 

@@ -4,11 +4,13 @@
 //! generates a random id at startup to distinguish them. The coordinator probes both the stored and the new address of
 //! the node. After a normal restart, the old address is either vacant or served by the new process.
 
-use super::super::App;
-use crate::core::{
-    key_encoding,
-    state_reader::TableReader as _,
-    tables::{Instances, Nodes, ReplicasByNode},
+use crate::{
+    core::{
+        nodes::records::{Instances, Nodes},
+        replicas::records::ReplicasByNode,
+        state::{key_encoding, reader::TableReader as _},
+    },
+    http::App,
 };
 use microtome_proto::{
     Code, NodeId, Problem,

@@ -7,33 +7,33 @@ use microtome_proto::{
 };
 use serde_json::{Value, json};
 
-pub(super) fn material() -> Parameter {
+pub(crate) fn material() -> Parameter {
     Parameter::path("id", "The material.", SchemaRef::of::<MaterialId>(), "m-0123456789")
 }
 
-pub(super) fn node() -> Parameter {
+pub(crate) fn node() -> Parameter {
     Parameter::path("id", "The node.", SchemaRef::of::<NodeId>(), "n-1")
 }
 
-pub(super) fn run() -> Parameter {
+pub(crate) fn run() -> Parameter {
     Parameter::path("id", "The run.", SchemaRef::of::<RunId>(), "r-1")
 }
 
 /// Links to an operation on the resource in the response.
-pub(super) fn link(name: &'static str, operation: &'static str) -> Link {
+pub(crate) fn link(name: &'static str, operation: &'static str) -> Link {
     Link { name, operation, parameters: &[("path.id", "$response.body#/id")] }
 }
 
-pub(super) fn user() -> Parameter {
+pub(crate) fn user() -> Parameter {
     Parameter::path("id", "The user.", SchemaRef::of::<UserId>(), "u-1")
 }
 
-pub(super) fn coordinator() -> Parameter {
+pub(crate) fn coordinator() -> Parameter {
     Parameter::path("id", "The coordinator id.", SchemaRef::of::<CoordinatorId>(), 4)
 }
 
 /// Pagination parameters.
-pub(super) fn page() -> [Parameter; 2] {
+pub(crate) fn page() -> [Parameter; 2] {
     let limit = json!({
         "type": "integer", "minimum": 1, "maximum": PAGE_ITEMS_MAX, "default": PAGE_ITEMS_DEFAULT,
     });
@@ -45,11 +45,11 @@ pub(super) fn page() -> [Parameter; 2] {
 }
 
 /// Links to the next page.
-pub(super) fn next(list: &'static str) -> Link {
+pub(crate) fn next(list: &'static str) -> Link {
     Link { name: "next", operation: list, parameters: &[("query.cursor", "$response.body#/next_cursor")] }
 }
 
-pub(super) fn idempotency_key() -> Parameter {
+pub(crate) fn idempotency_key() -> Parameter {
     let text = "A retry with the same key creates nothing new. Reusing the key for a different request is an error.";
     Parameter::header(
         "Idempotency-Key",
@@ -58,13 +58,13 @@ pub(super) fn idempotency_key() -> Parameter {
     )
 }
 
-pub(super) fn dry_run() -> Parameter {
+pub(crate) fn dry_run() -> Parameter {
     let schema = json!({ "type": "boolean", "default": false });
     Parameter::query("dry_run", "Reports the effect without changing anything.", SchemaRef::Inline(schema))
 }
 
 /// Preconditions for writing to a key.
-pub(super) fn conditions() -> [Parameter; 2] {
+pub(crate) fn conditions() -> [Parameter; 2] {
     let tags = json!({ "type": "string", "pattern": r#"^(\*|(W/)?"[!#-+.-~-]*"( *, *(W/)?"[!#-+.-~-]*"){0,15})$"# });
     let none = json!({ "type": "string", "const": "*" });
     [
@@ -77,12 +77,12 @@ pub(super) fn conditions() -> [Parameter; 2] {
     ]
 }
 
-pub(super) fn population() -> Parameter {
+pub(crate) fn population() -> Parameter {
     let schema = json!({ "type": "integer", "minimum": 1, "maximum": POPULATION_MAX });
     Parameter::query("population", "Number of replicas. Defaults to the cluster's setting.", SchemaRef::Inline(schema))
 }
 
-pub(super) fn time_to_live() -> [Parameter; 2] {
+pub(crate) fn time_to_live() -> [Parameter; 2] {
     let schema = || SchemaRef::Inline(json!({ "type": "integer", "minimum": 1, "maximum": LIFE_S_MAX }));
     [
         Parameter::query("expires_in_s", "Seconds until the file is deleted, regardless of use.", schema()),
@@ -91,29 +91,29 @@ pub(super) fn time_to_live() -> [Parameter; 2] {
 }
 
 /// A non-negative integer.
-pub(super) fn count() -> Value {
+pub(crate) fn count() -> Value {
     json!({ "type": "integer", "minimum": 0 })
 }
 
-pub(super) fn text() -> Value {
+pub(crate) fn text() -> Value {
     json!({ "type": "string" })
 }
 
 /// The `Location` response header.
-pub(super) fn location(text: &'static str) -> (&'static str, &'static str, Value) {
+pub(crate) fn location(text: &'static str) -> (&'static str, &'static str, Value) {
     ("Location", text, json!({ "type": "string", "format": "uri-reference" }))
 }
 
 impl Operation {
     /// Adds the redirect to a server that has the data.
-    pub(super) fn on_nodes(self) -> Self {
+    pub(crate) fn on_nodes(self) -> Self {
         self.returns_empty(307, "Redirect to a server that has the data. The query is preserved.")
             .required_headers([location("The same path and query on that server.")])
             .errors(&[Code::NotFound])
     }
 
     /// Adds `ETag` and conditional requests.
-    pub(super) fn with_etag(self) -> Self {
+    pub(crate) fn with_etag(self) -> Self {
         let tag = || ("ETag", "Identifies this exact content.", json!({ "type": "string", "pattern": "^\"[^\"]+\"$" }));
         let cached =
             Parameter::header("If-None-Match", "The `ETag` of the client's cached copy.", SchemaRef::Inline(text()));

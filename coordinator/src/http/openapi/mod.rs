@@ -3,11 +3,12 @@
 //! It is built from the same declarations as the router: each subject lists its operations in its `routes` module.
 
 pub(super) mod builder;
-mod common;
-mod document;
+pub(super) mod common;
+pub(super) mod document;
 pub(super) mod handler_types;
-mod page;
-mod schemas;
+pub(super) mod page;
+pub(super) mod schemas;
+pub(super) mod server_routes;
 pub(super) mod tags;
 
 #[cfg(test)]
@@ -38,7 +39,7 @@ struct LazyDocument {
 }
 
 /// These routes require no token.
-pub(super) fn routes(checks_tokens: bool) -> Router {
+pub(crate) fn routes(checks_tokens: bool) -> Router {
     let json = |checks_tokens| document::document(&tags::all(), checks_tokens).to_string();
     let docs = |_| page::operations(&tags::all());
     let all: [(&str, &str, Render); 3] = [

@@ -2,8 +2,8 @@
 
 use super::{SwiftRequest, space_path};
 use crate::{
-    core::present::files_cursor_after,
-    http::{legacy_urls::encoded, unicode::nfc},
+    core::spaces::views::files_cursor_after,
+    http::spaces::{legacy_urls::encoded, unicode::nfc},
 };
 use axum::{
     Json,

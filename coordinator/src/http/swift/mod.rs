@@ -7,7 +7,7 @@ mod checksum;
 mod listing;
 mod objects;
 
-use super::{check::bad_request, legacy_urls::encoded};
+use super::{spaces::legacy_urls::encoded, validate::bad_request};
 use crate::raft::RaftGroup;
 use axum::{
     Router,

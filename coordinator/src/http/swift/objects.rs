@@ -2,8 +2,8 @@
 
 use super::{SwiftRequest, SwiftState, checksum::Md5Check, select_headers, space_path};
 use crate::http::{
-    check::{bad_request, digits},
-    legacy_urls::encoded,
+    spaces::legacy_urls::encoded,
+    validate::{bad_request, digits},
 };
 use axum::{
     body::Body,

@@ -1,12 +1,13 @@
 //! Builds the initial state for a coordinator.
 
 use super::{Server, alone};
-use microtome_coordinator::core::material_spec::MaterialSpec;
 use microtome_coordinator::{
     core::{
         apply::apply,
-        command::{Command, Outcome, Proposal},
-        state_reader::MemoryState,
+        command::{Command, Proposal},
+        materials::spec::MaterialSpec,
+        outcome::Outcome,
+        state::reader::MemoryState,
     },
     seed,
 };

@@ -1,10 +1,13 @@
 //! Registration, invitations, identity provider accounts and removal of unused accounts.
 
 use super::*;
-use crate::core::material_spec::MaterialSpec;
 use crate::core::{
-    command::{InvitationPass, NewUser, ProviderUser, UserLifecycleCommand},
-    tables::{Invitations, UsersByEmail, UsersByOwner, owner_text},
+    accounts::{
+        lifecycle_commands::{InvitationPass, NewUser, ProviderUser, UserLifecycleCommand},
+        records::{Invitations, UsersByEmail, UsersByOwner},
+    },
+    materials::spec::MaterialSpec,
+    spaces::records::owner_text,
 };
 use microtome_proto::{InvitationId, account::INVITATIONS_MAX, protocol, space::PUBLIC};
 
@@ -61,7 +64,7 @@ fn sync_user(world: &mut TestCluster, person: &ProviderUser) -> UserId {
     user
 }
 
-fn user_record(world: &TestCluster, user: &UserId) -> crate::core::tables::UserRecord {
+fn user_record(world: &TestCluster, user: &UserId) -> crate::core::accounts::records::UserRecord {
     world.view.get_record::<Users>(user).unwrap().unwrap()
 }
 
@@ -166,7 +169,7 @@ fn an_invitation_is_invalid_after_expiry_or_when_the_inviter_loses_permission() 
     world.accept(invite(3, None, TeamRole::Member, None));
     assert_eq!(world.rejected(accept(3, &eve)), Code::Conflict);
     world.accept(add(NewUser { invitation: Some(pass(3)), ..new_user("new") }));
-    let record = crate::core::tables::InvitationRecord {
+    let record = crate::core::accounts::records::InvitationRecord {
         team: None,
         role: TeamRole::Member,
         email: None,

@@ -1,11 +1,16 @@
 //! Invariants of the listing index.
 
 use crate::core::{
+    accounts::records::Cases,
     apply::apply,
+    cluster::records::{Meta, MetaRecord},
     command::{Command, Proposal},
-    key_encoding,
-    state_reader::{MemoryState, Table as _, TableReader as _, stored_key, stored_record},
-    tables::{Cases, InScope, ListScope, Materials, Meta, MetaRecord, ScopesBuilt},
+    listing::records::{InScope, ListScope, ScopesBuilt},
+    materials::records::Materials,
+    state::{
+        key_encoding,
+        reader::{MemoryState, Table as _, TableReader as _, stored_key, stored_record},
+    },
 };
 use microtome_proto::Timestamp;
 use std::collections::BTreeMap;

@@ -4,18 +4,32 @@ mod listing;
 mod pipelines;
 
 use crate::core::{
-    key_encoding,
-    state_reader::{MemoryState, Table, TableReader, stored_key, stored_record},
-    tables::{
-        Cases, CasesOfTeam, ConcatRole, DamagedReplicas, DeletedByAge, DeletedCases, DeletedMaterials, DueSchedules,
-        FilesByKey, FormerAddresses, IncomingReplicaRecord, IncomingReplicas, MaterialRecord, Materials,
-        MaterialsByAge, MaterialsByCase, MaterialsByExpiry, MaterialsByHash, MaterialsBySpace, Meta, NodeTotals, Nodes,
-        NotFullyReplicated, OwnerTotals, PendingConcatenations, ReplicasByNode, ReplicasToDelete, RequestRecord,
-        Requests, Runs, RunsOnNode, Sessions, SessionsByExpiry, SessionsOfUser, SpaceTotals, Spaces, SuspendedRuns,
-        TeamRole, Teams, TeamsOfUser, TotalsRecord, TriggeredSchedules, Users, UsersByName, WaitingRuns, owner_text,
+    accounts::records::{
+        Cases, CasesOfTeam, DeletedCases, MaterialsByCase, Sessions, SessionsByExpiry, SessionsOfUser, Teams,
+        TeamsOfUser, Users, UsersByName,
+    },
+    cluster::records::Meta,
+    idempotency::{RequestRecord, Requests},
+    materials::{
+        records::{ConcatRole, MaterialRecord, Materials, MaterialsByAge, PendingConcatenations},
+        tombstones::{DeletedByAge, DeletedMaterials},
+    },
+    nodes::records::{NodeTotals, Nodes, TotalsRecord},
+    replicas::records::{
+        DamagedReplicas, IncomingReplicaRecord, IncomingReplicas, NotFullyReplicated, ReplicasByNode, ReplicasToDelete,
+    },
+    retention::records::MaterialsByExpiry,
+    runs::records::{Runs, RunsOnNode, SuspendedRuns, WaitingRuns},
+    schedules::records::{DueSchedules, TriggeredSchedules},
+    spaces::records::{
+        FilesByKey, FormerAddresses, MaterialsByHash, MaterialsBySpace, OwnerTotals, SpaceTotals, Spaces, owner_text,
+    },
+    state::{
+        key_encoding,
+        reader::{MemoryState, Table, TableReader, stored_key, stored_record},
     },
 };
-use microtome_proto::{Generation, MaterialId, Timestamp, material::ReplicaState, run::RunState};
+use microtome_proto::{Generation, MaterialId, Timestamp, account::TeamRole, material::ReplicaState, run::RunState};
 use std::collections::{BTreeMap, HashSet};
 
 #[derive(Default)]
@@ -307,8 +321,15 @@ fn check_part_claims(view: &MemoryState, id: &MaterialId, material: &MaterialRec
 
 #[test]
 fn no_two_tables_share_a_tag() {
-    use crate::core::tables::{
-        Audit, Batches, Instances, Notifications, Pipelines, Revoked, RunsByBatch, RunsByDedupKey, Schedules, Spaces,
+    use crate::core::{
+        accounts::records::Revoked,
+        audit::log::Audit,
+        batches::records::{Batches, RunsByBatch, RunsByDedupKey},
+        nodes::records::Instances,
+        notifications::Notifications,
+        pipelines::records::Pipelines,
+        schedules::records::Schedules,
+        spaces::records::Spaces,
     };
     let tags = [
         Meta::TAG,

@@ -2,11 +2,15 @@
 
 use super::Expected;
 use crate::core::{
-    key_encoding,
-    state_reader::{MemoryState, TableReader},
-    tables::{
-        Batches, DueSchedules, Materials, Pipelines, RequestRecord, Requests, RunRecord, RunSplit, Runs, RunsByBatch,
-        Schedules, TriggeredSchedules,
+    batches::records::{Batches, RunsByBatch},
+    idempotency::{RequestRecord, Requests},
+    materials::records::Materials,
+    pipelines::records::Pipelines,
+    runs::records::{RunRecord, RunSplit, Runs},
+    schedules::records::{DueSchedules, Schedules, TriggeredSchedules},
+    state::{
+        key_encoding,
+        reader::{MemoryState, TableReader},
     },
 };
 use microtome_proto::{

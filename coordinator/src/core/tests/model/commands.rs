@@ -1,15 +1,22 @@
 //! Generates random commands, mostly for existing objects.
 
 use super::{Model, Step};
-use crate::core::material_spec::MaterialSpec;
 use crate::core::{
-    command::{AccountCommand, Command, RetentionCommand, SpaceCommand},
-    state_reader::TableReader,
-    tables::{MaterialRecord, Materials, MaterialsByExpiry, RunOptions, Runs, StoredPasswordHash, TeamRole},
+    accounts::{commands::AccountCommand, records::StoredPasswordHash},
+    command::Command,
+    materials::{
+        records::{MaterialRecord, Materials},
+        spec::MaterialSpec,
+    },
+    retention::{commands::RetentionCommand, records::MaterialsByExpiry},
+    runs::records::{RunOptions, Runs},
+    spaces::commands::SpaceCommand,
+    state::reader::TableReader,
     tests::support::*,
 };
 use microtome_proto::{
     CaseId, Generation, MaterialId, NodeId, SessionId, TeamId, Timestamp, UserId,
+    account::TeamRole,
     material::{CheckResult, Condition, Origin, StorageOptions},
     node::Scheduling,
     run::{Output, Tails},

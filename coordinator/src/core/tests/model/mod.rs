@@ -7,14 +7,25 @@ mod recovery;
 pub(super) use pipelines::install_result;
 
 use super::{invariants, support::*};
-use crate::core::material_spec::MaterialSpec;
 use crate::core::{
+    accounts::{commands::AccountCommand, records::StoredPasswordHash},
     apply::apply,
-    command::{AccountCommand, Command, Outcome, PipelineCommand, Proposal, RetentionCommand, SpaceCommand},
-    state_reader::{MemoryState, StateChange, StateReader, TableReader},
-    tables::{
-        MaterialRecord, Materials, Meta, MetaRecord, Nodes, ReplicaRecord, SpaceTotals, Spaces, StoredPasswordHash,
+    cluster::records::{Meta, MetaRecord},
+    command::{Command, Proposal},
+    materials::{
+        records::{MaterialRecord, Materials},
+        spec::MaterialSpec,
     },
+    nodes::records::Nodes,
+    outcome::Outcome,
+    pipelines::commands::PipelineCommand,
+    replicas::records::ReplicaRecord,
+    retention::commands::RetentionCommand,
+    spaces::{
+        commands::SpaceCommand,
+        records::{SpaceTotals, Spaces},
+    },
+    state::reader::{MemoryState, StateChange, StateReader, TableReader},
 };
 use microtome_proto::{
     CaseId, Code, Generation, MaterialId, NodeId, RunId, TeamId, Timestamp, UserId, material::ReplicaState,
@@ -122,7 +133,7 @@ impl Model {
 
     /// Returns the previous records of the changed materials.
     fn touched(&self, changes: &[StateChange]) -> BTreeMap<MaterialId, MaterialRecord> {
-        use crate::core::state_reader::Table;
+        use crate::core::state::reader::Table;
         changes
             .iter()
             .filter(|(key, _)| key[0] == Materials::TAG)

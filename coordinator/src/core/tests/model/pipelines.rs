@@ -2,9 +2,12 @@
 
 use super::Model;
 use crate::core::{
-    command::{Command, NewBatch, PipelineCommand, ScheduledAction},
-    state_reader::TableReader,
-    tables::{Notifications, RunOptions, Schedules},
+    command::Command,
+    notifications::Notifications,
+    pipelines::commands::{NewBatch, PipelineCommand, ScheduledAction},
+    runs::records::RunOptions,
+    schedules::records::Schedules,
+    state::reader::TableReader,
     tests::support::*,
 };
 use microtome_proto::{

@@ -2,10 +2,8 @@
 
 use super::Model;
 use crate::core::{
-    command::{Command, RecoveryCommand},
-    state_reader::TableReader,
-    tables::{Materials, Runs},
-    tests::support::*,
+    command::Command, materials::records::Materials, recovery::commands::RecoveryCommand, runs::records::Runs,
+    state::reader::TableReader, tests::support::*,
 };
 use microtome_proto::{Generation, MaterialId, NodeId, Timestamp};
 use std::collections::BTreeSet;

@@ -1,0 +1,146 @@
+//! Creates, updates and deletes cases.
+
+use super::{
+    apply::check_text,
+    records::{CaseRecord, Cases, CasesOfTeam, DeletedCases, MaterialsByCase},
+    teams,
+};
+use crate::core::{
+    apply::{ApplyError, ApplyResult, reject},
+    cluster::counters::next_counter,
+    idempotency::{RequestRecord, Requests, key_reused, previous_request},
+    outcome::Outcome,
+    state::{
+        key_encoding,
+        reader::{StateError, TableReader as _},
+        transaction::StateTransaction,
+    },
+};
+use microtome_proto::{
+    CaseId, Code, TeamId, Timestamp,
+    limits::{DESCRIPTION_LEN_MAX, LIFE_S_MAX},
+};
+
+/// Default lifetime and idle timeout of materials, in seconds.
+type Lifetimes = (Option<u64>, Option<u64>);
+
+pub(crate) struct CreateCaseParams<'a> {
+    pub(crate) request: Option<&'a str>,
+    pub(crate) team: &'a TeamId,
+    pub(crate) name: &'a str,
+    pub(crate) description: &'a str,
+    pub(crate) created_by: &'a str,
+    pub(crate) lifetimes: Lifetimes,
+}
+
+pub(crate) fn create(txn: &mut StateTransaction<'_>, at: Timestamp, params: &CreateCaseParams<'_>) -> ApplyResult {
+    if let Some(earlier) = previous_request(txn, params.request)? {
+        let RequestRecord::Case(case) = earlier else { return key_reused() };
+        let record = require_case(txn, &case)?;
+        let is_same = (&record.team, record.name.as_str(), record.created_by.as_str())
+            == (params.team, params.name, params.created_by);
+        return if is_same { Ok(Outcome::Case { case }) } else { key_reused() };
+    }
+    teams::require_team(txn, params.team)?;
+    check_text("name", params.name)?;
+    check_description(params.description)?;
+    check_lifetime(params.lifetimes.0)?;
+    check_lifetime(params.lifetimes.1)?;
+    let case = CaseId::from_counter(next_counter(txn, |meta| &mut meta.case_last)?);
+    let record = CaseRecord {
+        team: params.team.clone(),
+        name: params.name.to_owned(),
+        description: params.description.to_owned(),
+        created_by: params.created_by.to_owned(),
+        created_at: at,
+        expires_in_s: params.lifetimes.0,
+        idle_expires_in_s: params.lifetimes.1,
+        request: params.request.map(str::to_owned),
+        deleted_at: None,
+    };
+    txn.put::<Cases>(&case, &record)?;
+    txn.put::<CasesOfTeam>(&(record.team, case.clone()), &())?;
+    if let Some(request) = params.request {
+        txn.put::<Requests>(&request.to_owned(), &RequestRecord::Case(case.clone()))?;
+    }
+    Ok(Outcome::Case { case })
+}
+
+/// Updates a case. A duration of 0 clears the setting.
+pub(crate) fn update(
+    txn: &mut StateTransaction<'_>,
+    case: &CaseId,
+    (name, description): (Option<&str>, Option<&str>),
+    lifetimes: Lifetimes,
+) -> ApplyResult {
+    let mut record = require_case(txn, case)?;
+    if let Some(name) = name {
+        check_text("name", name)?;
+        name.clone_into(&mut record.name);
+    }
+    if let Some(description) = description {
+        check_description(description)?;
+        description.clone_into(&mut record.description);
+    }
+    let fields = [(lifetimes.0, &mut record.expires_in_s), (lifetimes.1, &mut record.idle_expires_in_s)];
+    for (seconds, field) in fields.into_iter().filter(|(seconds, _)| seconds.is_some()) {
+        *field = seconds.filter(|seconds| *seconds > 0);
+        check_lifetime(*field)?;
+    }
+    txn.put::<Cases>(case, &record)?;
+    Ok(Outcome::Case { case: case.clone() })
+}
+
+pub(crate) fn delete(txn: &mut StateTransaction<'_>, at: Timestamp, case: &CaseId) -> ApplyResult {
+    let mut record = require_case(txn, case)?;
+    record.deleted_at = Some(at);
+    txn.remove::<CasesOfTeam>(&(record.team.clone(), case.clone()));
+    if let Some(request) = record.request.take() {
+        txn.remove::<Requests>(&request);
+    }
+    txn.put::<Cases>(case, &record)?;
+    txn.put::<DeletedCases>(case, &())?;
+    remove_case_if_empty(txn, case)?;
+    Ok(Outcome::Done)
+}
+
+/// Removes the record of a deleted case once it has no materials.
+pub(crate) fn remove_case_if_empty(txn: &mut StateTransaction<'_>, case: &CaseId) -> Result<(), StateError> {
+    if txn.get_record::<DeletedCases>(case)?.is_some()
+        && txn.scan_keys::<MaterialsByCase>(&key_encoding::numbered(case.as_str()), None).next().transpose()?.is_none()
+    {
+        txn.remove::<Cases>(case);
+        txn.remove::<DeletedCases>(case);
+    }
+    Ok(())
+}
+
+/// Rejects the command if it names a missing or deleted case.
+pub(crate) fn check_case_exists(txn: &StateTransaction<'_>, case: Option<&CaseId>) -> Result<(), ApplyError> {
+    case.map_or(Ok(()), |case| require_case(txn, case).map(|_| ()))
+}
+
+fn require_case(txn: &StateTransaction<'_>, case: &CaseId) -> Result<CaseRecord, ApplyError> {
+    match txn.get_record::<Cases>(case)? {
+        Some(record) if record.deleted_at.is_some() => reject(Code::Gone, format!("case {case} was deleted")),
+        Some(record) => Ok(record),
+        None => reject(Code::NotFound, format!("there is no case {case}")),
+    }
+}
+
+fn check_description(text: &str) -> Result<(), ApplyError> {
+    match text.len() > DESCRIPTION_LEN_MAX {
+        true => reject(Code::BadRequest, format!("a description must not exceed {DESCRIPTION_LEN_MAX} bytes")),
+        false => Ok(()),
+    }
+}
+
+fn check_lifetime(seconds: Option<u64>) -> Result<(), ApplyError> {
+    match seconds {
+        Some(seconds) if !(1..=LIFE_S_MAX).contains(&seconds) => reject(
+            Code::BadRequest,
+            format!("a lifetime of {seconds} s is out of range: it must be 1 to {LIFE_S_MAX} seconds"),
+        ),
+        _ => Ok(()),
+    }
+}

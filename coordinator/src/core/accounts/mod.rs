@@ -1,0 +1,16 @@
+//! Users, sessions, teams and cases.
+
+pub mod apply;
+pub mod case_deletion;
+pub mod cases;
+pub mod commands;
+pub mod invitations;
+pub mod lifecycle;
+pub mod lifecycle_commands;
+pub mod records;
+pub mod sessions;
+pub mod teams;
+pub mod tokens;
+pub mod user_queries;
+pub mod users;
+pub mod views;

@@ -1,0 +1,74 @@
+//! The revocation list. A token stays on it until it expires.
+
+use super::{records::Revoked, sessions::PRUNED_MAX};
+use crate::core::{
+    apply::{ApplyError, ApplyResult, reject},
+    cluster::{counters::meta, records::Meta},
+    outcome::Outcome,
+    state::{
+        reader::{StateError, TableReader as _},
+        transaction::StateTransaction,
+    },
+};
+use microtome_proto::{Code, SessionId, Timestamp, limits::REVOKED_MAX};
+
+pub(crate) fn revoke(txn: &mut StateTransaction<'_>, at: Timestamp, token: &str, until: Timestamp) -> ApplyResult {
+    let token = token.to_owned();
+    if txn.get_record::<Revoked>(&token)?.is_some() {
+        return Ok(Outcome::Done);
+    }
+    if is_full(txn) {
+        prune(txn, at)?;
+    }
+    if is_full(txn) {
+        let detail = format!(
+            "the revocation list is full ({REVOKED_MAX} unexpired tokens): change the secret or key instead, which \
+             invalidates all tokens"
+        );
+        return reject(Code::Conflict, detail);
+    }
+    txn.put::<Revoked>(&token, &until)?;
+    bump_version(txn)?;
+    Ok(Outcome::Done)
+}
+
+/// Revokes all tokens of a session. If the list is full, nodes accept them until they expire.
+pub(crate) fn revoke_session(
+    txn: &mut StateTransaction<'_>,
+    at: Timestamp,
+    session: &SessionId,
+    until: Timestamp,
+) -> Result<(), ApplyError> {
+    if until > at && !is_full(txn) {
+        txn.put::<Revoked>(&session.to_string(), &until)?;
+        bump_version(txn)?;
+    }
+    Ok(())
+}
+
+fn is_full(txn: &StateTransaction<'_>) -> bool {
+    txn.scan_keys::<Revoked>(&[], None).nth(REVOKED_MAX - 1).is_some()
+}
+
+/// Removes expired tokens.
+pub(crate) fn prune(txn: &mut StateTransaction<'_>, at: Timestamp) -> ApplyResult {
+    let mut expired = Vec::new();
+    for entry in txn.scan_records::<Revoked>(&[], None) {
+        let (token, until) = entry?;
+        expired.extend((until <= at).then_some(token));
+    }
+    expired.truncate(PRUNED_MAX);
+    for token in &expired {
+        txn.remove::<Revoked>(token);
+    }
+    if !expired.is_empty() {
+        bump_version(txn)?;
+    }
+    Ok(Outcome::Done)
+}
+
+fn bump_version(txn: &mut StateTransaction<'_>) -> Result<(), ApplyError> {
+    let mut meta = meta(txn)?;
+    meta.revoked_version += 1;
+    txn.put::<Meta>(&(), &meta).map_err(|error: StateError| ApplyError::State(error))
+}

@@ -1,0 +1,199 @@
+//! Batches: one run per input, except for inputs with a previous result.
+
+use super::{
+    records::{BatchRecord, Batches, RunsByBatch, RunsByDedupKey},
+    selection::{dedup_key, find_previous_run},
+};
+use crate::core::{
+    apply::{ApplyError, ApplyResult, reject},
+    cluster::counters::next_counter,
+    idempotency::{RequestRecord, Requests, key_reused, previous_request},
+    listing, materials,
+    notifications::{self, NotificationSubject},
+    outcome::Outcome,
+    pipelines::commands::NewBatch,
+    runs::{
+        self,
+        records::{RunOptions, RunRecord, Runs},
+    },
+    schedules,
+    state::{reader::TableReader as _, transaction::StateTransaction},
+};
+use microtome_proto::{
+    BatchId, Code, MaterialId, RunId, ScheduleId, Timestamp,
+    batch::{BatchState, Tally},
+    limits::BATCH_INPUTS_MAX,
+    run::RunState,
+};
+
+pub(crate) fn create(
+    txn: &mut StateTransaction<'_>,
+    at: Timestamp,
+    request: Option<&str>,
+    new: &NewBatch,
+) -> ApplyResult {
+    if let Some(earlier) = previous_request(txn, request)? {
+        let RequestRecord::Batch(batch) = earlier else { return key_reused() };
+        let record = require_batch(txn, &batch)?;
+        let is_same = record.request_hash == new.request_hash && record.owner == new.owner;
+        return if is_same { Ok(Outcome::Batch { batch }) } else { key_reused() };
+    }
+    let batch = start(txn, at, request, new, None)?;
+    Ok(Outcome::Batch { batch })
+}
+
+/// Creates the batch and its runs. Writes nothing if it is rejected.
+pub(crate) fn start(
+    txn: &mut StateTransaction<'_>,
+    at: Timestamp,
+    request: Option<&str>,
+    new: &NewBatch,
+    schedule: Option<ScheduleId>,
+) -> Result<BatchId, ApplyError> {
+    let count = new.inputs.len();
+    if (count == 0 && !new.together) || count > BATCH_INPUTS_MAX {
+        return reject(Code::BadRun, format!("{count} materials: a batch has 1 to {BATCH_INPUTS_MAX}"));
+    }
+    let mut names = Vec::new();
+    for input in &new.inputs {
+        names.push(materials::apply::require_material(txn, input)?.name);
+    }
+    // The inputs and the name of each run.
+    let runs: Vec<(&[MaterialId], String)> = match new.together && count != 1 {
+        true => vec![(&new.inputs, new.name.clone())],
+        false => new.inputs.chunks(1).zip(names).collect(),
+    };
+    let batch = BatchId::from_counter(next_counter(txn, |meta| &mut meta.batch_last)?);
+    let mut tally = Tally { total: u32::try_from(runs.len()).unwrap_or(u32::MAX), ..Tally::default() };
+    for (inputs, name) in runs {
+        let key = dedup_key(&new.pipeline, &new.parameters, &new.options, inputs);
+        // A run without inputs may give a different result each time.
+        let is_repeated = new.force || inputs.is_empty();
+        let before =
+            if is_repeated { None } else { find_previous_run(txn, &key)?.filter(|(_, state)| state.is_final()) };
+        let run = match before {
+            Some((run, state)) => {
+                tally.earlier += 1;
+                count_end(&mut tally, state);
+                run
+            }
+            None => {
+                let options =
+                    RunOptions { batch: Some(batch.clone()), dedup_key: Some(key.clone()), ..new.options.clone() };
+                let record = RunRecord {
+                    owner: new.owner.clone(),
+                    options,
+                    ..RunRecord::new(&new.pipeline, &name, inputs, &new.parameters, at)
+                };
+                let run = runs::apply::submit(txn, &record)?;
+                txn.put::<RunsByDedupKey>(&key, &run)?;
+                run
+            }
+        };
+        txn.put::<RunsByBatch>(&(batch.clone(), run), &())?;
+    }
+    let request = request.map(str::to_owned);
+    if let Some(request) = &request {
+        txn.put::<Requests>(request, &RequestRecord::Batch(batch.clone()))?;
+    }
+    let record = BatchRecord {
+        name: new.name.clone(),
+        pipeline: new.pipeline.clone(),
+        parameters: new.parameters.clone(),
+        owner: new.owner.clone(),
+        state: BatchState::Running,
+        runs: tally,
+        notify: new.notify.clone(),
+        notify_failures_only: new.notify_failures_only,
+        schedule,
+        request_hash: new.request_hash.clone(),
+        request,
+        created_at: at,
+        ended_at: None,
+    };
+    listing::index::index_new_batch(txn, &batch, &record)?;
+    store(txn, at, &batch, record)?;
+    Ok(batch)
+}
+
+pub(crate) fn cancel(txn: &mut StateTransaction<'_>, at: Timestamp, batch: &BatchId) -> ApplyResult {
+    let record = require_batch(txn, batch)?;
+    match record.state {
+        BatchState::Canceled => return Ok(Outcome::Done),
+        BatchState::Done => return reject(Code::Conflict, format!("batch {batch} has already finished")),
+        BatchState::Running => {}
+    }
+    txn.put::<Batches>(batch, &BatchRecord { state: BatchState::Canceled, ..record })?;
+    let prefix = crate::core::state::key_encoding::numbered(batch.as_str());
+    let own: Vec<_> = txn.scan_keys::<RunsByBatch>(&prefix, None).collect::<Result<_, _>>()?;
+    for (_, run) in own {
+        let is_own = |run: &RunRecord| run.options.batch.as_ref() == Some(batch) && !run.state.is_final();
+        if txn.get_record::<Runs>(&run)?.as_ref().is_some_and(is_own) {
+            runs::apply::cancel(txn, at, &run)?;
+        }
+    }
+    Ok(Outcome::Done)
+}
+
+/// Counts a finished run in its batch and records it as a previous result. If it was cancelled or ran out of attempts,
+/// the next batch tries again.
+pub(crate) fn run_ended(
+    txn: &mut StateTransaction<'_>,
+    at: Timestamp,
+    run: &RunId,
+    record: &RunRecord,
+) -> Result<(), ApplyError> {
+    let Some(batch) = &record.options.batch else { return Ok(()) };
+    if let Some(key) = &record.options.dedup_key {
+        let is_given_up = record.state == RunState::Error && record.attempts >= runs::apply::ATTEMPTS_MAX;
+        if record.state != RunState::Canceled && !is_given_up {
+            txn.put::<RunsByDedupKey>(key, run)?;
+        } else if txn.get_record::<RunsByDedupKey>(key)?.as_ref() == Some(run) {
+            txn.remove::<RunsByDedupKey>(key);
+        }
+    }
+    let mut batch_record = require_batch(txn, batch)?;
+    count_end(&mut batch_record.runs, record.state);
+    store(txn, at, batch, batch_record)
+}
+
+fn count_end(tally: &mut Tally, state: RunState) {
+    match state {
+        RunState::Done => tally.done += 1,
+        RunState::Canceled => tally.canceled += 1,
+        _ => tally.failed += 1,
+    }
+}
+
+/// Writes a batch. After its last run, finishes it, queues notifications and lets its schedule continue.
+fn store(
+    txn: &mut StateTransaction<'_>,
+    at: Timestamp,
+    batch: &BatchId,
+    mut record: BatchRecord,
+) -> Result<(), ApplyError> {
+    let ends = record.runs.open() == 0 && record.ended_at.is_none();
+    if ends {
+        record.ended_at = Some(at);
+        if record.state == BatchState::Running {
+            record.state = BatchState::Done;
+        }
+    }
+    txn.put::<Batches>(batch, &record)?;
+    if ends {
+        if record.runs.failed > 0 || !record.notify_failures_only {
+            notifications::enqueue(txn, at, &record.notify, &NotificationSubject::Batch(batch.clone()))?;
+        }
+        if let Some(schedule) = &record.schedule {
+            schedules::apply::batch_ended(txn, at, schedule, record.runs.done > 0)?;
+        }
+    }
+    Ok(())
+}
+
+fn require_batch(txn: &StateTransaction<'_>, batch: &BatchId) -> Result<BatchRecord, ApplyError> {
+    match txn.get_record::<Batches>(batch)? {
+        Some(record) => Ok(record),
+        None => reject(Code::NotFound, format!("there is no batch {batch}")),
+    }
+}

@@ -1,0 +1,7 @@
+//! Batches: one pipeline applied to many materials.
+
+pub mod apply;
+pub mod input_folder;
+pub mod records;
+pub mod selection;
+pub mod views;

@@ -1,0 +1,85 @@
+//! The single record with the cluster's identity and counters.
+
+use crate::core::{
+    listing::records::ScopesBuilt,
+    state::tables::{is_default, table},
+};
+use microtome_proto::{ClusterId, Timestamp, protocol};
+use serde::{Deserialize, Serialize};
+
+/// The cluster's identity, id counters and totals. There is one such record.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct MetaRecord {
+    /// The cluster's id, once it is founded.
+    pub cluster: Option<ClusterId>,
+    pub name: String,
+    /// Last node number issued. Counters only grow, so ids are never reused.
+    pub node_last: u64,
+    pub material_last: u64,
+    pub run_last: u64,
+    /// The last generation, of replicas and attempts alike.
+    pub generation_last: u64,
+    #[serde(skip_serializing_if = "is_default")]
+    pub user_last: u64,
+    #[serde(skip_serializing_if = "is_default")]
+    pub team_last: u64,
+    #[serde(skip_serializing_if = "is_default")]
+    pub case_last: u64,
+    #[serde(skip_serializing_if = "is_default")]
+    pub pipeline_last: u64,
+    #[serde(skip_serializing_if = "is_default")]
+    pub batch_last: u64,
+    #[serde(skip_serializing_if = "is_default")]
+    pub schedule_last: u64,
+    #[serde(skip_serializing_if = "is_default")]
+    pub message_last: u64,
+    #[serde(skip_serializing_if = "is_default")]
+    pub audit_last: u64,
+    /// Version of the token revocation list, incremented on each change.
+    #[serde(skip_serializing_if = "is_default")]
+    pub revoked_version: u64,
+    /// Number of materials, excluding deleted ones and partial uploads.
+    pub materials: u64,
+    /// Their total size, not counting replication.
+    pub bytes: u64,
+    /// The protocol version of all coordinators. 0 until first raised, see [`MetaRecord::protocol`].
+    #[serde(skip_serializing_if = "is_default")]
+    pub raised_to: u32,
+    /// When rebalancing started, if it is in progress.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub rebalancing_since: Option<Timestamp>,
+    /// When the state was found to have been restored from an older version.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub restored_at: Option<Timestamp>,
+    /// How far the index [`InScope`] is built.
+    #[serde(skip_serializing_if = "is_default")]
+    pub scopes_built: ScopesBuilt,
+    /// When tracking of user activity started.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub activity_followed_since: Option<Timestamp>,
+    /// Number of users being removed with their files.
+    #[serde(skip_serializing_if = "is_default")]
+    pub users_removing: u64,
+}
+
+/// How long expiry is suspended after a restore. The state lacks later extensions and reads, and operators need time to
+/// check.
+const EXPIRY_SUSPENSION_MS: u64 = 7 * 86_400_000;
+
+impl MetaRecord {
+    /// Returns whether expiry is suspended because of a recent restore.
+    pub fn was_restored_recently(&self, at: Timestamp) -> bool {
+        self.restored_at.is_some_and(|restored_at| at < restored_at.plus_millis(EXPIRY_SUSPENSION_MS))
+    }
+
+    /// Returns the cluster's protocol version. Commands that need a higher one are not proposed.
+    pub fn protocol(&self) -> u32 {
+        self.raised_to.max(protocol::FIRST)
+    }
+}
+
+table!(
+    /// The single cluster-wide record.
+    Meta, b'0', () => MetaRecord, |_key| Vec::new(), |bytes| bytes.is_empty().then_some(())
+);

@@ -1,0 +1,174 @@
+//! Creates concatenated materials, and claims, releases and deletes their parts.
+
+use crate::core::{
+    accounts::cases,
+    apply::{ApplyError, ApplyResult, reject},
+    cluster::counters::next_generation,
+    idempotency::{RequestRecord, key_reused, previous_request},
+    materials::{
+        apply::{check_name, check_population, next_material, require_material},
+        records::{ConcatRole, MaterialRecord, Materials},
+        spec::MaterialSpec,
+        store::store_material,
+    },
+    nodes,
+    outcome::Outcome,
+    replicas::records::ReplicaRecord,
+    spaces,
+    state::{reader::TableReader as _, transaction::StateTransaction},
+};
+use microtome_proto::{
+    Code, Generation, MaterialId, NodeId, Timestamp,
+    limits::{CONCAT_PARTS_MAX, MATERIAL_SIZE_MAX},
+    material::ReplicaState,
+};
+use std::collections::BTreeSet;
+
+pub(crate) struct ConcatenateParams<'a> {
+    pub(crate) id: Option<&'a MaterialId>,
+    pub(crate) request: Option<&'a str>,
+    pub(crate) spec: &'a MaterialSpec,
+    pub(crate) parts: &'a [MaterialId],
+    pub(crate) upload_concat_header: &'a str,
+}
+
+pub(crate) fn concatenate(
+    txn: &mut StateTransaction<'_>,
+    at: Timestamp,
+    params: &ConcatenateParams<'_>,
+    node: &NodeId,
+) -> ApplyResult {
+    if let Some(earlier) = previous_request(txn, params.request)? {
+        let RequestRecord::Material(id) = earlier else { return key_reused() };
+        let record = require_material(txn, &id)?;
+        let is_same = matches!(&record.concat, Some(ConcatRole::Final { upload_concat_header, .. }) if upload_concat_header == params.upload_concat_header)
+            && params.spec.matches(&record);
+        return if is_same { Ok(existing_outcome(id, &record)) } else { key_reused() };
+    }
+    cases::check_case_exists(txn, params.spec.terms.case.as_ref())?;
+    check_name(&params.spec.name)?;
+    check_population(params.spec.population)?;
+    let distinct: BTreeSet<_> = params.parts.iter().collect();
+    if params.parts.is_empty() || params.parts.len() > CONCAT_PARTS_MAX || distinct.len() != params.parts.len() {
+        return reject(Code::BadRequest, format!("a concatenation needs 1 to {CONCAT_PARTS_MAX} distinct parts"));
+    }
+    let mut parts = Vec::with_capacity(params.parts.len());
+    for id in params.parts {
+        let record = require_part(txn, id)?;
+        // An administrator may concatenate other users' parts.
+        if params.spec.owner.is_some() && record.owner.as_ref() != params.spec.owner.as_ref() {
+            return reject(Code::NotFound, format!("there is no part {id}"));
+        }
+        if let Some(taker) = record.taken_by() {
+            // A retry after a lost response.
+            let taken = require_material(txn, taker)?;
+            if taken.pending_parts() == Some(params.parts) {
+                return Ok(existing_outcome(taker.clone(), &taken));
+            }
+            return reject(Code::Conflict, format!("{id} is already a part of {taker}"));
+        }
+        if record.blake3.is_none() {
+            return reject(Code::Conflict, format!("the part {id} is not completely uploaded"));
+        }
+        parts.push(record);
+    }
+    let size = parts.iter().fold(0, |sum: u64, part| sum.saturating_add(part.size));
+    if size > MATERIAL_SIZE_MAX {
+        return reject(
+            Code::TooLarge,
+            format!("the parts total {size} bytes: the maximum size of a material is {MATERIAL_SIZE_MAX}"),
+        );
+    }
+    spaces::apply::check_admission(txn, &params.spec.terms, params.spec.owner.as_ref(), size)?;
+    nodes::apply::require_member(txn, node)?;
+    let (sequence, id) = next_material(txn, params.id)?;
+    for (part, before) in params.parts.iter().zip(parts) {
+        set_taken_by(txn, at, part, &before, Some(id.clone()))?;
+    }
+    let generation = next_generation(txn)?;
+    let record = MaterialRecord {
+        size,
+        concat: Some(ConcatRole::Final {
+            parts: params.parts.to_vec(),
+            upload_concat_header: params.upload_concat_header.to_owned(),
+        }),
+        request: params.request.map(str::to_owned),
+        ..params.spec.to_record(sequence, at, ReplicaRecord::new(node, ReplicaState::Receiving, generation))
+    };
+    store_material(txn, at, &id, None, record)?;
+    Ok(Outcome::Material { material: id, generation, existed: false })
+}
+
+fn existing_outcome(material: MaterialId, record: &MaterialRecord) -> Outcome {
+    let replica = record.receiving().or_else(|| record.replicas.first());
+    Outcome::Material {
+        material,
+        generation: replica.map_or(Generation(0), |replica| replica.generation),
+        existed: true,
+    }
+}
+
+/// Loads a partial upload, complete or not.
+fn require_part(txn: &StateTransaction<'_>, id: &MaterialId) -> Result<MaterialRecord, ApplyError> {
+    match txn.get_record::<Materials>(id)? {
+        Some(record) if record.is_deleted() => reject(Code::Gone, format!("the part {id} was deleted")),
+        Some(record) if record.is_partial() => Ok(record),
+        Some(_) => {
+            reject(Code::BadRequest, format!("{id} is not a part: it was created without 'Upload-Concat: partial'"))
+        }
+        None => reject(Code::NotFound, format!("there is no part {id}")),
+    }
+}
+
+fn set_taken_by(
+    txn: &mut StateTransaction<'_>,
+    at: Timestamp,
+    part: &MaterialId,
+    before: &MaterialRecord,
+    taken_by: Option<MaterialId>,
+) -> Result<(), ApplyError> {
+    let after = MaterialRecord { concat: Some(ConcatRole::Partial { taken_by }), ..before.clone() };
+    store_material(txn, at, part, Some(before), after)
+}
+
+pub(crate) fn release(
+    txn: &mut StateTransaction<'_>,
+    at: Timestamp,
+    material: &MaterialId,
+    generation: Generation,
+) -> ApplyResult {
+    let Some(before) = txn.get_record::<Materials>(material)? else { return Ok(Outcome::Done) };
+    let is_latest = before.receiving().is_some_and(|replica| replica.generation == generation);
+    let (Some(parts), true) = (before.pending_parts(), is_latest) else {
+        return reject(
+            Code::StaleGeneration,
+            format!("{material} has no pending concatenation with generation {generation}"),
+        );
+    };
+    for part in parts {
+        if let Some(record) = txn.get_record::<Materials>(part)? {
+            set_taken_by(txn, at, part, &record, None)?;
+        }
+    }
+    let after = MaterialRecord { deleted_at: Some(at), replicas: Vec::new(), ..before.clone() };
+    store_material(txn, at, material, Some(&before), after)?;
+    Ok(Outcome::Done)
+}
+
+/// Deletes the parts still claimed by a material that is now complete or deleted.
+pub(crate) fn delete_parts(
+    txn: &mut StateTransaction<'_>,
+    at: Timestamp,
+    material: &MaterialId,
+    parts: &[MaterialId],
+) -> Result<(), ApplyError> {
+    for part in parts {
+        let Some(before) = txn.get_record::<Materials>(part)? else { continue };
+        if before.taken_by() == Some(material) {
+            let concat = Some(ConcatRole::Partial { taken_by: None });
+            let after = MaterialRecord { deleted_at: Some(at), concat, ..before.clone() };
+            store_material(txn, at, part, Some(&before), after)?;
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,9 @@
+//! Materials: the stored files.
+
+pub mod apply;
+pub mod dedup;
+pub mod records;
+pub mod spec;
+pub mod store;
+pub mod tombstones;
+pub mod views;

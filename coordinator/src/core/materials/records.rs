@@ -1,0 +1,206 @@
+//! The material record and its tables.
+
+use crate::core::{
+    replicas::records::ReplicaRecord,
+    state::{
+        key_encoding,
+        tables::{is_default, table},
+    },
+};
+use microtome_proto::{
+    MaterialId, NodeId, PipelineId, Timestamp,
+    internal::UploadContext,
+    limits::MATERIAL_SIZE_MAX,
+    material::{CheckResult, Origin, Owner, ReplicaState, StorageOptions},
+    recovery::MaterialDescription,
+    tus,
+};
+use serde::{Deserialize, Serialize};
+use std::ops::Not;
+
+/// A material's role in a concatenation.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(tag = "is", rename_all = "snake_case")]
+pub enum ConcatRole {
+    /// A partial upload. It is hidden, has one replica, and is deleted with the concatenation that claims it.
+    Partial {
+        /// The pending concatenation that has an exclusive claim on this part.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        taken_by: Option<MaterialId>,
+    },
+    /// The result of a concatenation, pending or complete.
+    Final {
+        /// The parts in order. Empty once complete.
+        parts: Vec<MaterialId>,
+        /// The `Upload-Concat` header as received.
+        #[serde(rename = "given")]
+        upload_concat_header: String,
+    },
+}
+
+/// A material and its replicas.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct MaterialRecord {
+    /// Orders materials by age.
+    pub sequence: u64,
+    pub name: String,
+    /// Bytes; 0 while [`lacks_size`](Self::lacks_size).
+    pub size: u64,
+    /// Whether the upload was created without a size.
+    #[serde(default, skip_serializing_if = "Not::not")]
+    pub size_deferred: bool,
+    pub media_type: String,
+    /// The hash declared by the uploader.
+    #[serde(default)]
+    #[serde(rename = "announced")]
+    pub expected_blake3: Option<String>,
+    /// Set when the first replica is verified.
+    #[serde(default)]
+    pub blake3: Option<String>,
+    /// Target number of replicas.
+    pub population: u32,
+    /// The run attempt that created it.
+    #[serde(default)]
+    pub origin: Option<Origin>,
+    /// Set for partial uploads and concatenated materials.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub concat: Option<ConcatRole>,
+    /// The uploader. `None` for an administrator.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub owner: Option<Owner>,
+    /// Location and expiry.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub terms: StorageOptions,
+    /// Address to notify when the upload completes or is rejected.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub notify: Option<String>,
+    /// The pipeline whose package this is. A package is only deleted with its pipeline.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub package_of: Option<PipelineId>,
+    /// Last recorded read. Only set for materials with an idle timeout.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub used_at: Option<Timestamp>,
+    /// Result of the upload check.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub check: Option<CheckResult>,
+    /// The `Idempotency-Key` that it was created with.
+    #[serde(default)]
+    pub request: Option<String>,
+    /// When it was created.
+    pub created_at: Timestamp,
+    /// When it was deleted. The record is removed with the last replica.
+    #[serde(default)]
+    pub deleted_at: Option<Timestamp>,
+    /// In order of assignment.
+    #[serde(default)]
+    pub replicas: Vec<ReplicaRecord>,
+}
+
+impl MaterialRecord {
+    /// Returns whether the size is still unknown. The first verified replica sets it.
+    pub fn lacks_size(&self) -> bool {
+        self.size_deferred && self.blake3.is_none()
+    }
+
+    /// Returns whether a replica of this size can belong to the material.
+    pub(crate) fn accepts_size(&self, size: u64) -> bool {
+        size == self.size || (self.lacks_size() && size <= MATERIAL_SIZE_MAX)
+    }
+
+    /// Returns the replica on `node`.
+    pub fn replica(&self, node: &NodeId) -> Option<&ReplicaRecord> {
+        self.replicas.iter().find(|replica| replica.node == *node)
+    }
+
+    /// Returns the verified replicas, regardless of node status.
+    pub fn verified(&self) -> impl Iterator<Item = &ReplicaRecord> {
+        self.replicas.iter().filter(|replica| replica.state == ReplicaState::Verified)
+    }
+
+    /// Returns the replicas that can serve reads: verified ones first, then damaged ones.
+    pub fn readable(&self) -> impl Iterator<Item = &ReplicaRecord> {
+        self.verified().chain(self.replicas.iter().filter(|replica| replica.state == ReplicaState::Damaged))
+    }
+
+    /// Returns the replica that receives the upload.
+    pub fn receiving(&self) -> Option<&ReplicaRecord> {
+        self.replicas.iter().find(|replica| replica.state == ReplicaState::Receiving)
+    }
+
+    pub fn is_deleted(&self) -> bool {
+        self.deleted_at.is_some()
+    }
+
+    /// Returns whether this is a partial upload, which is hidden from users.
+    pub fn is_partial(&self) -> bool {
+        matches!(self.concat, Some(ConcatRole::Partial { .. }))
+    }
+
+    /// Returns the pending concatenation that has claimed this part.
+    pub fn taken_by(&self) -> Option<&MaterialId> {
+        match &self.concat {
+            Some(ConcatRole::Partial { taken_by }) => taken_by.as_ref(),
+            _ => None,
+        }
+    }
+
+    /// Returns the parts of an accepted but unfinished concatenation. `None` for a complete, deleted or ordinary
+    /// material.
+    pub fn pending_parts(&self) -> Option<&[MaterialId]> {
+        match &self.concat {
+            Some(ConcatRole::Final { parts, .. }) if self.blake3.is_none() && !self.is_deleted() => Some(parts),
+            _ => None,
+        }
+    }
+
+    /// Returns the metadata that is stored with each replica.
+    pub fn description(&self) -> MaterialDescription {
+        MaterialDescription {
+            name: self.name.clone(),
+            media_type: self.media_type.clone(),
+            created_at: self.created_at,
+            population: self.population,
+            owner: self.owner.clone(),
+            terms: StorageOptions { condition: None, ..self.terms.clone() },
+            origin: self.origin.clone(),
+            package_of: self.package_of.clone(),
+        }
+    }
+
+    /// Returns the context that the receiving node passes to the upload check.
+    pub fn upload_context(&self) -> UploadContext {
+        let StorageOptions { space, case, .. } = self.terms.clone();
+        UploadContext { space, case, is_output: self.origin.is_some() }
+    }
+
+    /// Returns the `Upload-Concat` header for upload responses.
+    pub fn concat_header(&self) -> Option<String> {
+        match &self.concat {
+            Some(ConcatRole::Partial { .. }) => Some(tus::PARTIAL.to_owned()),
+            Some(ConcatRole::Final { upload_concat_header, .. }) => Some(upload_concat_header.clone()),
+            None => None,
+        }
+    }
+
+    /// Returns whether the material has exactly the target number of replicas, all verified.
+    pub fn is_fully_replicated(&self) -> bool {
+        !self.is_deleted()
+            && self.replicas.len() == self.population as usize
+            && self.verified().count() == self.replicas.len()
+    }
+}
+table!(
+    /// All materials. Deleted ones remain until their last replica is gone.
+    Materials, b'm', MaterialId => MaterialRecord,
+    |id| key_encoding::material(id), |bytes| key_encoding::exact(key_encoding::take_material(bytes))
+);
+table!(
+    /// Index: materials by their counter, the newest first, without [parts](MaterialRecord::is_partial).
+    MaterialsByAge, b'a', u64 => MaterialId,
+    |sequence| key_encoding::newest_first(*sequence), |bytes| key_encoding::decode_newest_first(bytes)
+);
+table!(
+    /// Index: pending concatenations, see [`MaterialRecord::pending_parts`].
+    PendingConcatenations, b'j', MaterialId => (),
+    |id| key_encoding::material(id), |bytes| key_encoding::exact(key_encoding::take_material(bytes))
+);

@@ -1,0 +1,188 @@
+//! Writes a material record together with its indexes and totals.
+
+use super::{
+    records::{ConcatRole, MaterialRecord, Materials, MaterialsByAge, PendingConcatenations},
+    tombstones,
+};
+use crate::core::{
+    accounts::{cases, records::MaterialsByCase},
+    apply::ApplyError,
+    cluster::{counters::meta, records::Meta},
+    concatenation,
+    idempotency::{RequestRecord, Requests},
+    listing,
+    nodes::records::{NodeTotals, TotalsRecord},
+    replicas::records::{
+        DamagedReplicas, IncomingReplicaRecord, IncomingReplicas, NotFullyReplicated, ReplicasByNode, ReplicasToDelete,
+    },
+    retention::records::MaterialsByExpiry,
+    spaces::{
+        self,
+        records::{MaterialsByHash, MaterialsBySpace},
+    },
+    state::{
+        indexes::{IndexEntries, reindex},
+        reader::{StateError, TableReader as _},
+        transaction::StateTransaction,
+    },
+};
+use microtome_proto::{MaterialId, NodeId, Timestamp, material::ReplicaState, protocol};
+use std::collections::BTreeSet;
+
+/// Writes a material and enforces these rules:
+///
+/// - An upload that loses its only node is deleted. A pending concatenation is not, because its parts still exist.
+/// - All replicas of a deleted material are marked for deletion. The record is removed with the last one.
+/// - `replaces` is cleared once the replaced replica is gone.
+/// - A deleted upload that never completed releases its idempotency key, so that a retry creates a new material.
+/// - The parts of a concatenation are deleted once it is complete or deleted.
+pub(crate) fn store_material(
+    txn: &mut StateTransaction<'_>,
+    at: Timestamp,
+    id: &MaterialId,
+    before: Option<&MaterialRecord>,
+    mut after: MaterialRecord,
+) -> Result<(), ApplyError> {
+    let is_lost = after.blake3.is_none() && after.receiving().is_none() && after.pending_parts().is_none();
+    if is_lost && !after.is_deleted() {
+        after.deleted_at = Some(at);
+    }
+    if after.is_deleted() {
+        if after.blake3.is_none() {
+            after.request = None;
+        }
+        for replica in &mut after.replicas {
+            replica.state = ReplicaState::Dropping;
+        }
+    }
+    update_idle_timer(at, before, &mut after);
+    let holders: BTreeSet<_> = after.replicas.iter().map(|replica| replica.node.clone()).collect();
+    for replica in &mut after.replicas {
+        replica.replaces = replica.replaces.take().filter(|from| holders.contains(from));
+    }
+    let ended = before.and_then(MaterialRecord::pending_parts).filter(|_| after.pending_parts().is_none());
+    if let (Some(_), Some(ConcatRole::Final { parts, .. })) = (ended, &mut after.concat) {
+        parts.clear();
+    }
+    tombstones::record_deletion(txn, at, id, before, &after)?;
+    let after = (!after.is_deleted() || !after.replicas.is_empty()).then_some(after);
+    if before == after.as_ref() {
+        return Ok(());
+    }
+    match &after {
+        Some(record) => txn.put::<Materials>(id, record)?,
+        None => txn.remove::<Materials>(id),
+    }
+    match (before.and_then(|record| record.request.as_ref()), after.as_ref().and_then(|record| record.request.as_ref()))
+    {
+        (None, Some(request)) => txn.put::<Requests>(request, &RequestRecord::Material(id.clone()))?,
+        (Some(request), None) => txn.remove::<Requests>(request),
+        _ => {}
+    }
+    if let Some(before) = before.filter(|_| after.as_ref().is_none_or(MaterialRecord::is_deleted)) {
+        spaces::apply::release_key(txn, id, before)?;
+    }
+    // Older coordinators do not maintain this index, and all must reach the same state.
+    let has_hash_index = meta(txn)?.protocol() >= protocol::ACCOUNTS_AND_SPACES;
+    reindex(txn, &material_index(id, before, has_hash_index)?, material_index(id, after.as_ref(), has_hash_index)?);
+    listing::index::index_material(txn, id, before, after.as_ref())?;
+    update_totals(txn, before, after.as_ref())?;
+    spaces::apply::update_totals(txn, before, after.as_ref())?;
+    if let Some(case) = before.and_then(|record| record.terms.case.as_ref()) {
+        cases::remove_case_if_empty(txn, case)?;
+    }
+    concatenation::apply::delete_parts(txn, at, id, ended.unwrap_or_default())
+}
+
+/// Restarts the idle timer when the upload completes or the idle timeout changes.
+fn update_idle_timer(at: Timestamp, before: Option<&MaterialRecord>, after: &mut MaterialRecord) {
+    let counts = |record: &MaterialRecord| record.terms.idle_s.filter(|_| record.blake3.is_some());
+    match counts(after) {
+        None => after.used_at = None,
+        idle_s if before.and_then(counts) != idle_s => after.used_at = after.used_at.max(Some(at)),
+        Some(_) => {}
+    }
+}
+
+fn material_index(
+    id: &MaterialId,
+    record: Option<&MaterialRecord>,
+    has_hash_index: bool,
+) -> Result<IndexEntries, StateError> {
+    let mut index = IndexEntries::default();
+    let Some(record) = record else { return Ok(index) };
+    if !record.is_partial() {
+        index.add::<MaterialsByAge>(&record.sequence, id)?;
+        if let Some(space) = &record.terms.space {
+            index.add::<MaterialsBySpace>(&(space.clone(), record.sequence), id)?;
+        }
+    }
+    if let Some(key) = spaces::apply::hash_index_key(id, record).filter(|_| has_hash_index) {
+        index.add::<MaterialsByHash>(&key, &())?;
+    }
+    if let Some(case) = record.terms.case.as_ref().filter(|_| !record.is_deleted()) {
+        index.add::<MaterialsByCase>(&(case.clone(), record.sequence), id)?;
+    }
+    if record.pending_parts().is_some() {
+        index.add::<PendingConcatenations>(id, &())?;
+    }
+    if !record.is_fully_replicated() {
+        index.add::<NotFullyReplicated>(id, &())?;
+    }
+    if let Some(at) = record.expiry() {
+        index.add::<MaterialsByExpiry>(&(at, id.clone()), &())?;
+    }
+    for replica in &record.replicas {
+        let key = (replica.node.clone(), id.clone());
+        index.add::<ReplicasByNode>(&key, &())?;
+        let arriving = |copying| IncomingReplicaRecord { generation: replica.generation, size: record.size, copying };
+        match replica.state {
+            ReplicaState::Receiving => index.add::<IncomingReplicas>(&key, &arriving(false))?,
+            ReplicaState::Copying => index.add::<IncomingReplicas>(&key, &arriving(true))?,
+            ReplicaState::Verified => {}
+            ReplicaState::Damaged => index.add::<DamagedReplicas>(&key, &replica.generation)?,
+            ReplicaState::Dropping => index.add::<ReplicasToDelete>(&key, &replica.generation)?,
+        }
+    }
+    Ok(index)
+}
+
+fn update_totals(
+    txn: &mut StateTransaction<'_>,
+    before: Option<&MaterialRecord>,
+    after: Option<&MaterialRecord>,
+) -> Result<(), StateError> {
+    let contribution = |record: Option<&MaterialRecord>| {
+        let visible = record.filter(|record| !record.is_deleted() && !record.is_partial());
+        visible.map_or((0, 0), |record| (1, record.size))
+    };
+    let (old, new) = (contribution(before), contribution(after));
+    if old != new {
+        let mut meta = meta(txn)?;
+        meta.materials = (meta.materials + new.0).saturating_sub(old.0);
+        meta.bytes = (meta.bytes + new.1).saturating_sub(old.1);
+        txn.put::<Meta>(&(), &meta)?;
+    }
+    let holders = |record: Option<&MaterialRecord>| -> BTreeSet<NodeId> {
+        record.into_iter().flat_map(MaterialRecord::verified).map(|replica| replica.node.clone()).collect()
+    };
+    let size = |record: Option<&MaterialRecord>| record.map_or(0, |record| record.size);
+    let (old, new) = (holders(before), holders(after));
+    for node in old.symmetric_difference(&new) {
+        let totals = txn.get_record::<NodeTotals>(node)?.unwrap_or_default();
+        let totals = if new.contains(node) {
+            TotalsRecord { replicas: totals.replicas + 1, bytes: totals.bytes + size(after) }
+        } else {
+            TotalsRecord {
+                replicas: totals.replicas.saturating_sub(1),
+                bytes: totals.bytes.saturating_sub(size(before)),
+            }
+        };
+        if totals == TotalsRecord::default() {
+            txn.remove::<NodeTotals>(node);
+        } else {
+            txn.put::<NodeTotals>(node, &totals)?;
+        }
+    }
+    Ok(())
+}

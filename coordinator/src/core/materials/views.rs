@@ -1,0 +1,279 @@
+//! API representations of materials and their locations.
+
+use super::records::{MaterialRecord, Materials, MaterialsByAge};
+use crate::core::{
+    access::{Principal, user_of},
+    accounts::records::{MaterialsByCase, Users},
+    listing::{
+        pagination::{PresentError, filtered_page, page, page_within},
+        records::{InScope, ListScope},
+    },
+    nodes::status::{NodeStatus, NodeStatuses},
+    replicas::records::ReplicaRecord,
+    spaces::records::MaterialsBySpace,
+    state::{
+        key_encoding,
+        reader::{StateError, TableReader as _},
+    },
+    views::ClusterSnapshot,
+};
+use microtome_proto::{
+    CaseId, MaterialId, NodeId,
+    internal::Located,
+    material::{Material, MaterialState, Owner, Replica, ReplicaState},
+    page::{Page, PageQuery},
+};
+
+impl ClusterSnapshot<'_> {
+    /// Returns whether a material is a partial upload, which is hidden from users.
+    ///
+    /// # Errors
+    /// Fails if the state cannot be read.
+    pub fn is_hidden(&self, id: &MaterialId) -> Result<bool, StateError> {
+        Ok(self.view.get_record::<Materials>(id)?.is_some_and(|record| record.is_partial()))
+    }
+
+    /// Returns a material, including a hidden one and a deleted one that still has replicas.
+    ///
+    /// # Errors
+    /// Fails if the state cannot be read.
+    pub fn material(&self, id: &MaterialId) -> Result<Option<Material>, StateError> {
+        let Some(record) = self.view.get_record::<Materials>(id)? else { return Ok(None) };
+        let statuses = self.holder_statuses([&record])?;
+        let owner = self.owner_name(record.owner.as_ref())?;
+        Ok(Some(present(id.clone(), record, owner, &statuses)))
+    }
+
+    /// Lists materials, newest first.
+    ///
+    /// # Errors
+    /// Fails if the state cannot be read or the query is invalid.
+    pub fn materials(&self, query: &PageQuery) -> Result<Page<Material>, PresentError> {
+        let (entries, next_cursor) = page::<MaterialsByAge>(self.view, query)?;
+        Ok(Page { items: self.present_materials(entries.into_iter().map(|(_, id)| id))?, next_cursor })
+    }
+
+    /// Lists the materials in a space.
+    ///
+    /// # Errors
+    /// Fails if the state cannot be read or the query is invalid.
+    pub fn materials_in(&self, space: &str, query: &PageQuery) -> Result<Page<Material>, PresentError> {
+        let (entries, next_cursor) = page_within::<MaterialsBySpace>(self.view, &key_encoding::text(space), query)?;
+        Ok(Page { items: self.present_materials(entries.into_iter().map(|(_, id)| id))?, next_cursor })
+    }
+
+    /// Lists the materials that the caller may read.
+    ///
+    /// # Errors
+    /// Fails if the state cannot be read or the query is invalid.
+    pub fn materials_for(&self, caller: &Principal, query: &PageQuery) -> Result<Page<Material>, PresentError> {
+        let needs_scan = matches!(caller, Principal::Viewer(_)) || caller.is_administrator(self.view)?;
+        if !needs_scan && self.has_scopes()? {
+            return self.readable_materials(caller, query);
+        }
+        let is_readable = |_: &u64, id: &MaterialId| match self.view.get_record::<Materials>(id)? {
+            Some(record) => Ok(caller.rights_on(self.view, id, &record)?.read),
+            None => Ok(false),
+        };
+        let (entries, next_cursor) = filtered_page::<MaterialsByAge>(self.view, &[], query, is_readable)?;
+        Ok(Page { items: self.present_materials(entries.into_iter().map(|(_, id)| id))?, next_cursor })
+    }
+
+    /// Lists the readable materials that match all given metadata values, optionally within one space.
+    ///
+    /// # Errors
+    /// Fails if the state cannot be read or the query is invalid.
+    pub fn materials_with(
+        &self,
+        caller: &Principal,
+        metadata: &[(String, String)],
+        space: Option<&str>,
+        query: &PageQuery,
+    ) -> Result<Page<Material>, PresentError> {
+        let scopes: Vec<_> = metadata.iter().map(|(key, value)| ListScope::MaterialsWith(key, value).text()).collect();
+        let Some((first, others)) = scopes.split_first() else {
+            return Ok(Page { items: Vec::new(), next_cursor: None });
+        };
+        let is_match = |entry: &(String, Vec<u8>), id: &String| {
+            for scope in others {
+                if self.view.get_record::<InScope>(&(scope.clone(), entry.1.clone()))?.is_none() {
+                    return Ok(false);
+                }
+            }
+            let Ok(id) = id.parse() else { return Ok(false) };
+            match self.view.get_record::<Materials>(&id)? {
+                Some(record) if space.is_none() || record.terms.space.as_deref() == space => {
+                    Ok(caller.rights_on(self.view, &id, &record)?.read)
+                }
+                _ => Ok(false),
+            }
+        };
+        let (entries, next_cursor) = filtered_page::<InScope>(self.view, &key_encoding::text(first), query, is_match)?;
+        Ok(Page {
+            items: self.present_materials(entries.into_iter().filter_map(|(_, id)| id.parse().ok()))?,
+            next_cursor,
+        })
+    }
+
+    /// Lists the materials of a case.
+    ///
+    /// # Errors
+    /// Fails if the state cannot be read or the query is invalid.
+    pub fn materials_of_case(&self, case: &CaseId, query: &PageQuery) -> Result<Page<Material>, PresentError> {
+        let (entries, next_cursor) =
+            page_within::<MaterialsByCase>(self.view, &key_encoding::numbered(case.as_str()), query)?;
+        Ok(Page { items: self.present_materials(entries.into_iter().map(|(_, id)| id))?, next_cursor })
+    }
+
+    pub(crate) fn present_materials(
+        &self,
+        ids: impl IntoIterator<Item = MaterialId>,
+    ) -> Result<Vec<Material>, StateError> {
+        let mut records = Vec::new();
+        for id in ids {
+            if let Some(record) = self.view.get_record::<Materials>(&id)? {
+                records.push((id, record));
+            }
+        }
+        let statuses = self.holder_statuses(records.iter().map(|(_, record)| record))?;
+        let mut materials = Vec::with_capacity(records.len());
+        for (id, record) in records {
+            let owner = self.owner_name(record.owner.as_ref())?;
+            materials.push(present(id, record, owner, &statuses));
+        }
+        Ok(materials)
+    }
+
+    /// Returns an owner's display name.
+    fn owner_name(&self, owner: Option<&Owner>) -> Result<Option<String>, StateError> {
+        let Some(owner) = owner else { return Ok(None) };
+        let user = match user_of(self.view, owner)? {
+            Some(id) => self.view.get_record::<Users>(&id)?,
+            None => None,
+        };
+        Ok(Some(match (user, owner.space.as_str()) {
+            (Some(user), _) => user.name,
+            (None, "") => owner.name.clone(),
+            (None, space) => format!("{} ({space})", owner.name).trim_start().to_owned(),
+        }))
+    }
+
+    /// Returns the nodes to read a material from, least busy first. If none is up, falls back to briefly unreachable
+    /// nodes, which the client may still reach. Damaged replicas are the last resort. `None` for an unknown or deleted
+    /// material.
+    ///
+    /// # Errors
+    /// Fails if the state cannot be read.
+    pub fn locate(&self, id: &MaterialId) -> Result<Option<Located>, StateError> {
+        let record = self.view.get_record::<Materials>(id)?.filter(|record| !record.is_deleted());
+        let Some(record) = record else { return Ok(None) };
+        let statuses = self.holder_statuses([&record])?;
+        let usable = |replicas: Vec<&ReplicaRecord>| {
+            let nodes = replicas.into_iter().filter_map(|replica| statuses.get(&replica.node));
+            nodes.filter(|status| status.counts()).collect::<Vec<_>>()
+        };
+        let mut holders = usable(record.verified().collect());
+        if holders.is_empty() {
+            holders = usable(record.readable().collect());
+        }
+        if holders.iter().any(|status| status.is_up()) {
+            holders.retain(|status| status.is_up());
+        }
+        if holders.iter().any(|status| !status.is_in_maintenance()) {
+            holders.retain(|status| !status.is_in_maintenance());
+        }
+        holders.sort_by_key(|status| status.load());
+        let receiving = record.receiving().and_then(|replica| statuses.get(&replica.node));
+        let receiving = receiving.filter(|status| status.counts());
+        Ok(Some(Located {
+            holders: holders.into_iter().map(|status| status.record.url.clone()).collect(),
+            receiving: receiving.map(|status| status.record.url.clone()),
+            joining: record.pending_parts().is_some(),
+            public: Default::default(),
+        }))
+    }
+
+    /// Returns the URL of the reachable node with the most advanced clone. It can serve the bytes received so far.
+    ///
+    /// # Errors
+    /// Fails if the state cannot be read.
+    pub fn furthest_clone_url(&self, id: &MaterialId) -> Result<Option<String>, StateError> {
+        let record = self.view.get_record::<Materials>(id)?.filter(|record| !record.is_deleted());
+        let Some(record) = record else { return Ok(None) };
+        let statuses = self.holder_statuses([&record])?;
+        let copying = record.replicas.iter().filter(|replica| replica.state == ReplicaState::Copying);
+        let nodes = copying.filter_map(|replica| statuses.get(&replica.node)).filter(|status| status.is_up());
+        let offset = |status: &&NodeStatus<'_>| Some(status.observation?.incoming.get(id)?.offset);
+        Ok(nodes.max_by_key(offset).map(|status| status.record.url.clone()))
+    }
+
+    fn holder_statuses<'m>(
+        &self,
+        records: impl IntoIterator<Item = &'m MaterialRecord>,
+    ) -> Result<NodeStatuses<'_>, StateError> {
+        let nodes: Vec<&NodeId> =
+            records.into_iter().flat_map(|record| &record.replicas).map(|replica| &replica.node).collect();
+        NodeStatuses::of(self.view, self.observations, self.now_ms, self.timing, nodes)
+    }
+}
+
+fn present(id: MaterialId, record: MaterialRecord, owner: Option<String>, statuses: &NodeStatuses<'_>) -> Material {
+    let is_up = |node: &NodeId| statuses.is(node, |status| status.is_up());
+    let url = |node: &NodeId| statuses.get(node).map(|status| status.record.url.clone()).unwrap_or_default();
+    let live = record.verified().filter(|replica| is_up(&replica.node)).count();
+    let is_concatenating = record.pending_parts().is_some();
+    let state = if record.is_deleted() {
+        MaterialState::Deleting
+    } else if is_concatenating && !record.receiving().is_some_and(|replica| is_up(&replica.node)) {
+        // The parts were acknowledged, but no reachable node is concatenating them.
+        MaterialState::Unavailable
+    } else if record.blake3.is_none() {
+        MaterialState::Receiving
+    } else if live >= record.population as usize {
+        MaterialState::Ready
+    } else if live > 0 || record.readable().any(|replica| is_up(&replica.node)) {
+        MaterialState::Degraded
+    } else {
+        MaterialState::Unavailable
+    };
+    let upload_url = record.receiving().filter(|_| !is_concatenating);
+    let upload_url = upload_url.map(|replica| format!("{}/v1/uploads/{id}", url(&replica.node)));
+    let arrival = |replica: &ReplicaRecord| {
+        let arrival = statuses.get(&replica.node)?.observation?.incoming.get(&id)?;
+        (arrival.generation == replica.generation).then_some(arrival)
+    };
+    let replicas = record
+        .replicas
+        .iter()
+        .map(|replica| Replica {
+            node: replica.node.clone(),
+            state: replica.state,
+            generation: replica.generation,
+            url: url(&replica.node),
+            live: is_up(&replica.node),
+            offset: arrival(replica).map(|arrival| arrival.offset),
+            check: arrival(replica).and_then(|arrival| arrival.check.clone()),
+        })
+        .collect();
+    let population_live = u32::try_from(live).unwrap_or(u32::MAX);
+    Material {
+        view: format!("/view/{id}"),
+        id,
+        size_unknown: record.lacks_size(),
+        name: record.name,
+        size: record.size,
+        media_type: record.media_type,
+        blake3: record.blake3,
+        state,
+        population: record.population,
+        population_live,
+        replicas,
+        created_at: record.created_at,
+        terms: record.terms,
+        owner,
+        used_at: record.used_at,
+        check: record.check,
+        origin: record.origin,
+        upload_url,
+    }
+}

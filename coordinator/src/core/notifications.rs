@@ -1,0 +1,94 @@
+//! The notification queue. Entries stay in the state until sent, so a leader change can duplicate a notification but
+//! not lose it.
+
+use super::{
+    apply::{ApplyError, ApplyResult, reject},
+    cluster::counters::next_counter,
+    outcome::Outcome,
+    state::{
+        reader::TableReader as _,
+        tables::{is_default, table},
+        transaction::StateTransaction,
+    },
+};
+use microtome_proto::{BatchId, Code, RunId, Timestamp, limits::MESSAGES_MAX};
+use serde::{Deserialize, Serialize};
+
+/// The subject of a notification.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(tag = "about", content = "id", rename_all = "snake_case")]
+pub enum NotificationSubject {
+    /// A run has ended.
+    Run(RunId),
+    /// A batch has ended.
+    Batch(BatchId),
+    /// An upload completed or was rejected.
+    File {
+        name: String,
+        /// Its length in bytes.
+        size: u64,
+        /// The reason, if the upload check rejected it.
+        refused: Option<String>,
+    },
+    /// A group of files has been uploaded.
+    Arrival {
+        space: String,
+        /// Common key prefix.
+        prefix: String,
+        /// Number of files.
+        files: u64,
+        /// Total size.
+        bytes: u64,
+        /// URL of the page that lists them.
+        address: String,
+    },
+}
+
+/// A queued notification.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct NotificationRecord {
+    /// The recipient.
+    pub to: String,
+    pub subject: NotificationSubject,
+    /// Number of delivery attempts.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub tries: u32,
+    /// Earliest time of the next attempt.
+    pub due_at: Timestamp,
+}
+table!(
+    /// Queued notifications, oldest first.
+    Notifications, b'M', u64 => NotificationRecord,
+    |number| number.to_be_bytes().to_vec(), |bytes| bytes.try_into().ok().map(u64::from_be_bytes)
+);
+
+/// Queues a notification for each recipient. Drops it if the queue is full, which means that delivery is failing.
+pub(crate) fn enqueue(
+    txn: &mut StateTransaction<'_>,
+    at: Timestamp,
+    to: &[String],
+    subject: &NotificationSubject,
+) -> Result<(), ApplyError> {
+    for to in to {
+        if txn.scan_keys::<Notifications>(&[], None).nth(MESSAGES_MAX - 1).is_some() {
+            return Ok(());
+        }
+        let number = next_counter(txn, |meta| &mut meta.message_last)?;
+        let message = NotificationRecord { to: to.clone(), subject: subject.clone(), tries: 0, due_at: at };
+        txn.put::<Notifications>(&number, &message)?;
+    }
+    Ok(())
+}
+
+pub(crate) fn mark_sent(txn: &mut StateTransaction<'_>, message: u64) -> ApplyResult {
+    txn.remove::<Notifications>(&message);
+    Ok(Outcome::Done)
+}
+
+pub(crate) fn retry_later(txn: &mut StateTransaction<'_>, message: u64, due_at: Timestamp) -> ApplyResult {
+    let Some(before) = txn.get_record::<Notifications>(&message)? else {
+        return reject(Code::NotFound, format!("notification {message} was already sent"));
+    };
+    txn.put::<Notifications>(&message, &NotificationRecord { tries: before.tries + 1, due_at, ..before })?;
+    Ok(Outcome::Done)
+}

@@ -1,0 +1,127 @@
+//! Installs and removes pipelines. An ordinary run inspects the package and returns its contents as the result.
+
+use super::records::{PipelineRecord, Pipelines};
+use crate::core::{
+    apply::{ApplyError, ApplyResult, reject},
+    cluster::counters::next_counter,
+    idempotency::{RequestRecord, Requests, key_reused, previous_request},
+    materials::{
+        self,
+        records::{MaterialRecord, Materials},
+        store::store_material,
+    },
+    outcome::Outcome,
+    retention::idle_expiry::unfinished_runs,
+    runs::{
+        self,
+        records::{RunRecord, Runs},
+    },
+    state::{
+        reader::{StateError, TableReader as _},
+        transaction::StateTransaction,
+    },
+};
+use microtome_proto::{
+    Code, MaterialId, PipelineId, RunId, Timestamp,
+    limits::PIPELINES_MAX,
+    pipeline::{INSTALL, Installed},
+    run::empty_object,
+};
+
+pub(crate) fn install(
+    txn: &mut StateTransaction<'_>,
+    at: Timestamp,
+    request: Option<&str>,
+    package: &MaterialId,
+) -> ApplyResult {
+    if let Some(earlier) = previous_request(txn, request)? {
+        let RequestRecord::Pipeline(pipeline) = earlier else { return key_reused() };
+        let is_same = txn.get_record::<Pipelines>(&pipeline)?.is_some_and(|record| record.package == *package);
+        return if is_same { Ok(Outcome::Pipeline { pipeline }) } else { key_reused() };
+    }
+    let before = materials::apply::require_material(txn, package)?;
+    if before.is_partial() {
+        return reject(Code::NotFound, format!("there is no material {package}"));
+    }
+    if let Some(pipeline) = &before.package_of {
+        return reject(Code::Conflict, format!("{package} is already the package of {pipeline}"));
+    }
+    if let Some(case) = &before.terms.case {
+        return reject(
+            Code::Conflict,
+            format!("{package} belongs to {case} and would be deleted with it: upload the package outside a case"),
+        );
+    }
+    if txn.scan_keys::<Pipelines>(&[], None).nth(PIPELINES_MAX - 1).is_some() {
+        return reject(Code::Conflict, format!("{PIPELINES_MAX} pipelines are installed: remove one first"));
+    }
+    let pipeline = PipelineId::from_counter(next_counter(txn, |meta| &mut meta.pipeline_last)?);
+    let run = RunRecord::new(INSTALL, &before.name, std::slice::from_ref(package), &empty_object(), at);
+    let run = runs::apply::submit(txn, &run)?;
+    let after = MaterialRecord { package_of: Some(pipeline.clone()), ..before.clone() };
+    store_material(txn, at, package, Some(&before), after)?;
+    let request = request.map(str::to_owned);
+    if let Some(request) = &request {
+        txn.put::<Requests>(request, &RequestRecord::Pipeline(pipeline.clone()))?;
+    }
+    let record = PipelineRecord { package: package.clone(), run, installed: None, request, created_at: at };
+    txn.put::<Pipelines>(&pipeline, &record)?;
+    Ok(Outcome::Pipeline { pipeline })
+}
+
+/// Completes an installation with the run's result. The inner error says why it failed, such as a duplicate version.
+pub(crate) fn complete_install(
+    txn: &mut StateTransaction<'_>,
+    run: &RunId,
+    result: &serde_json::Value,
+) -> Result<Result<(), String>, StateError> {
+    let found: Installed = match serde_json::from_value(result.clone()) {
+        Ok(found) => found,
+        Err(error) => return Ok(Err(format!("what was found in the package is not understood: {error}"))),
+    };
+    let mut own = None;
+    for entry in txn.scan_records::<Pipelines>(&[], None) {
+        let (id, record) = entry?;
+        if record.run == *run {
+            own = Some((id, record));
+        } else if record.installed.is_some_and(|other| other.manifest.title() == found.manifest.title()) {
+            return Ok(Err(format!("{} is installed already, as {id}", found.manifest.title())));
+        }
+    }
+    let Some((id, record)) = own else { return Ok(Err("the pipeline was removed meanwhile".to_owned())) };
+    txn.put::<Pipelines>(&id, &PipelineRecord { installed: Some(found), ..record })?;
+    Ok(Ok(()))
+}
+
+pub(crate) fn uninstall(txn: &mut StateTransaction<'_>, at: Timestamp, pipeline: &PipelineId) -> ApplyResult {
+    let Some(record) = txn.get_record::<Pipelines>(pipeline)? else {
+        return reject(Code::NotFound, format!("there is no pipeline {pipeline}"));
+    };
+    let mut used_by = None;
+    for run in unfinished_runs(txn) {
+        let run = run?;
+        let uses_pipeline = |run: RunRecord| run.options.package.as_ref() == Some(pipeline);
+        if txn.get_record::<Runs>(&run)?.is_some_and(uses_pipeline) {
+            used_by = Some(run);
+            break;
+        }
+    }
+    if let Some(run) = used_by {
+        return reject(Code::Conflict, format!("run {run} of {pipeline} has not finished: cancel it or wait for it"));
+    }
+    if txn.get_record::<Runs>(&record.run)?.is_some_and(|run| !run.state.is_final()) {
+        runs::apply::cancel(txn, at, &record.run)?;
+    }
+    txn.remove::<Pipelines>(pipeline);
+    if let Some(request) = &record.request {
+        txn.remove::<Requests>(request);
+    }
+    delete_package(txn, at, &record.package)?;
+    Ok(Outcome::Done)
+}
+
+fn delete_package(txn: &mut StateTransaction<'_>, at: Timestamp, package: &MaterialId) -> Result<(), ApplyError> {
+    let Some(before) = txn.get_record::<Materials>(package)? else { return Ok(()) };
+    let after = MaterialRecord { package_of: None, deleted_at: before.deleted_at.or(Some(at)), ..before.clone() };
+    store_material(txn, at, package, Some(&before), after)
+}

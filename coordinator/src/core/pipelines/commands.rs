@@ -1,0 +1,211 @@
+//! Commands for pipelines, run control, batches, schedules and notifications. Since
+//! [`microtome_proto::protocol::PIPELINES`].
+
+use super::apply;
+use crate::core::{
+    apply::ApplyResult,
+    batches,
+    notifications::{self, NotificationSubject},
+    outcome::Outcome,
+    runs::{self, pausing, records::RunOptions, shards},
+    schedules,
+    state::{tables::is_default, transaction::StateTransaction},
+};
+use microtome_proto::{
+    BatchId, Generation, MaterialId, PipelineId, RunId, ScheduleId, Timestamp,
+    batch::{CreateBatch, CreateSchedule},
+    material::Owner,
+    protocol,
+};
+use serde::{Deserialize, Serialize};
+use std::ops::Not;
+
+/// A change of pipelines, runs, batches or schedules.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(tag = "work", rename_all = "snake_case")]
+pub enum PipelineCommand {
+    /// Starts a run that inspects and installs a package.
+    Install {
+        /// The caller's `Idempotency-Key`.
+        request: Option<String>,
+        package: MaterialId,
+    },
+    /// Removes a pipeline and its package. Rejected while it has unfinished runs.
+    Uninstall { pipeline: PipelineId },
+    /// Pauses a run.
+    Pause { run: RunId },
+    /// Resumes a paused run.
+    Resume { run: RunId },
+    /// Records that a run's program has exited and its outputs are being published.
+    Finalizing { run: RunId, attempt: Generation },
+    /// Splits a waiting run into shards. When all are done, it is queued again to merge their outputs.
+    #[serde(rename = "part")]
+    Split {
+        run: RunId,
+        /// Number of shards.
+        #[serde(rename = "parts")]
+        shards: u32,
+    },
+    /// Submits a batch.
+    Batch {
+        /// The caller's `Idempotency-Key`.
+        request: Option<String>,
+        batch: Box<NewBatch>,
+    },
+    /// Cancels a batch and its unfinished runs.
+    CancelBatch { batch: BatchId },
+    /// Creates a schedule.
+    Schedule {
+        /// The caller's `Idempotency-Key`.
+        request: Option<String>,
+        #[serde(rename = "wanted")]
+        definition: Box<CreateSchedule>,
+        owner: Option<Owner>,
+        /// The first occurrence.
+        next_at: Option<Timestamp>,
+    },
+    /// Enables or disables a schedule.
+    SetSchedule {
+        schedule: ScheduleId,
+        enabled: bool,
+        /// The next occurrence.
+        next_at: Option<Timestamp>,
+    },
+    /// Deletes a schedule. Its batches continue.
+    Unschedule { schedule: ScheduleId },
+    /// Fires a schedule. Each occurrence is applied once, however often it is proposed.
+    Fire {
+        schedule: ScheduleId,
+        /// The schedule's due time when this was planned. `None` if a user fires it manually.
+        due: Option<Timestamp>,
+        /// The next occurrence.
+        next_at: Option<Timestamp>,
+        /// The schedule's `triggers` when the inputs were selected. If it has grown since, the schedule fires again.
+        #[serde(default, skip_serializing_if = "is_default")]
+        triggers: u64,
+        #[serde(rename = "begins")]
+        action: ScheduledAction,
+    },
+    /// Queues notifications.
+    #[serde(rename = "tell")]
+    Notify {
+        /// The recipients.
+        to: Vec<String>,
+        subject: NotificationSubject,
+    },
+    /// Removes a notification that was sent or abandoned.
+    #[serde(rename = "told")]
+    NotificationSent { message: u64 },
+    /// Schedules another attempt to send a notification.
+    #[serde(rename = "not_told")]
+    NotificationFailed {
+        message: u64,
+        /// Earliest time of the next attempt.
+        due_at: Timestamp,
+    },
+}
+
+impl PipelineCommand {
+    /// See [`Command::protocol`](crate::core::command::Command::protocol).
+    pub(crate) fn protocol(&self) -> u32 {
+        let needs_recovery_protocol = match self {
+            Self::Batch { batch, .. } => batch.needs_recovery_protocol(),
+            Self::Schedule { definition, .. } => {
+                let CreateBatch { together, notify_failures_only, to, .. } = &definition.batch;
+                definition.on_arrival
+                    || definition.after.is_some()
+                    || *together
+                    || *notify_failures_only
+                    || to.is_some()
+            }
+            Self::Fire { action: ScheduledAction::Batch { batch }, .. } => batch.needs_recovery_protocol(),
+            Self::Fire { triggers, .. } => *triggers > 0,
+            Self::Notify { .. } => true,
+            _ => false,
+        };
+        if needs_recovery_protocol { protocol::RECOVERY } else { protocol::PIPELINES }
+    }
+}
+
+impl NewBatch {
+    /// Returns whether it uses a feature of [`protocol::RECOVERY`].
+    fn needs_recovery_protocol(&self) -> bool {
+        self.together || self.notify_failures_only || self.options.to.is_some()
+    }
+}
+
+/// A batch with its inputs resolved.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct NewBatch {
+    /// Name chosen by the user.
+    pub name: String,
+    /// The pipeline name as recorded on runs.
+    pub pipeline: String,
+    pub inputs: Vec<MaterialId>,
+    /// Parameters of all its runs.
+    pub parameters: serde_json::Value,
+    #[serde(default)]
+    #[serde(rename = "manner")]
+    pub options: RunOptions,
+    /// Whether to ignore previous results.
+    #[serde(default)]
+    pub force: bool,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub owner: Option<Owner>,
+    /// Recipients to notify when the batch finishes.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub notify: Vec<String>,
+    /// Notify only if a run failed.
+    #[serde(default, skip_serializing_if = "Not::not")]
+    pub notify_failures_only: bool,
+    /// Whether a single run processes all inputs.
+    #[serde(default, skip_serializing_if = "Not::not")]
+    pub together: bool,
+    /// Hash of the request, to recognise a retry.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    #[serde(rename = "asked")]
+    pub request_hash: String,
+}
+
+/// The action of a schedule when it fires.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(tag = "begins", rename_all = "snake_case")]
+pub enum ScheduledAction {
+    /// Start a batch, subject to the schedule's overlap policy.
+    Batch { batch: Box<NewBatch> },
+    /// Start nothing.
+    Nothing { reason: String },
+}
+
+pub(crate) fn apply(txn: &mut StateTransaction<'_>, at: Timestamp, command: &PipelineCommand) -> ApplyResult {
+    match command {
+        PipelineCommand::Install { request, package } => apply::install(txn, at, request.as_deref(), package),
+        PipelineCommand::Uninstall { pipeline } => apply::uninstall(txn, at, pipeline),
+        PipelineCommand::Pause { run } => pausing::pause(txn, run),
+        PipelineCommand::Resume { run } => pausing::resume(txn, run),
+        PipelineCommand::Finalizing { run, attempt } => runs::apply::finalizing(txn, run, *attempt),
+        PipelineCommand::Split { run, shards } => shards::split(txn, at, run, *shards),
+        PipelineCommand::Batch { request, batch } => batches::apply::create(txn, at, request.as_deref(), batch),
+        PipelineCommand::CancelBatch { batch } => batches::apply::cancel(txn, at, batch),
+        PipelineCommand::Schedule { request, definition, owner, next_at } => {
+            schedules::apply::create(txn, at, request.as_deref(), definition, owner.as_ref(), *next_at)
+        }
+        PipelineCommand::SetSchedule { schedule, enabled, next_at } => {
+            schedules::apply::set(txn, at, schedule, *enabled, *next_at)
+        }
+        PipelineCommand::Unschedule { schedule } => schedules::apply::delete(txn, schedule),
+        PipelineCommand::Fire { schedule, due, next_at, triggers, action } => schedules::apply::fire(
+            txn,
+            at,
+            schedule,
+            &schedules::apply::Occurrence { due: *due, next_at: *next_at, triggers: *triggers },
+            action,
+        ),
+        PipelineCommand::Notify { to, subject } => {
+            notifications::enqueue(txn, at, to, subject)?;
+            Ok(Outcome::Done)
+        }
+        PipelineCommand::NotificationSent { message } => notifications::mark_sent(txn, *message),
+        PipelineCommand::NotificationFailed { message, due_at } => notifications::retry_later(txn, *message, *due_at),
+    }
+}

@@ -1,0 +1,8 @@
+//! Built-in and installed pipelines. A package is a material that belongs to its pipeline.
+
+pub mod apply;
+pub mod commands;
+pub mod parameter_schema;
+pub mod records;
+pub mod resolve;
+pub mod views;

@@ -1,0 +1,232 @@
+//! Recovery from an outdated or lost cluster state: raises counters and recreates materials from their replicas.
+
+use super::commands::{Adoption, RecoveryCommand};
+use crate::core::{
+    accounts::records::{Cases, Users},
+    apply::{ApplyError, ApplyResult, reject},
+    cluster::{
+        counters::{meta, next_counter},
+        origin::{CounterMargins, Founding, founding, skip_numbers},
+        records::Meta,
+    },
+    materials::{
+        records::{MaterialRecord, Materials},
+        store::store_material,
+        tombstones::{self, DeletedMaterials, DeletedRecord},
+    },
+    nodes,
+    outcome::Outcome,
+    pipelines::records::Pipelines,
+    replicas::records::ReplicaRecord,
+    runs::records::Runs,
+    spaces::records::FilesByKey,
+    state::{
+        reader::{StateError, TableReader as _},
+        transaction::StateTransaction,
+    },
+};
+use microtome_proto::{
+    Code, Generation, MaterialId, PipelineId, Timestamp, UserId,
+    limits::POPULATION_MAX,
+    material::{Owner, ReplicaState},
+    recovery::FoundMaterial,
+};
+use std::collections::BTreeMap;
+
+/// Minimum margin for ids issued in bulk.
+const BULK_MARGIN_MIN: u64 = 1_000;
+const MANUAL_MARGIN: u64 = 100;
+/// The highest generation accepted from a node. Real counters stay far below it.
+const GENERATION_MAX: u64 = 1 << 48;
+/// Grace period for a recovered material that has expired in the meantime.
+const GRACE_MS: u64 = 7 * 86_400_000;
+
+pub(crate) fn apply(txn: &mut StateTransaction<'_>, at: Timestamp, command: &RecoveryCommand) -> ApplyResult {
+    match command {
+        RecoveryCommand::RaiseCounters { generation } => raise_counters(txn, at, *generation),
+        RecoveryCommand::Adopt { materials } => {
+            let packages = packages(txn)?;
+            let adopted = materials.iter().map(|found| adopt(txn, at, found, &packages)).collect::<Result<_, _>>()?;
+            Ok(Outcome::Adopted { materials: adopted })
+        }
+        RecoveryCommand::Delete { materials } => delete(txn, at, materials),
+    }
+}
+
+/// Every replica, upload and attempt uses a generation, so the gap limits the number of objects created since the
+/// backup.
+fn raise_counters(txn: &mut StateTransaction<'_>, at: Timestamp, generation: Generation) -> ApplyResult {
+    let mut meta = meta(txn)?;
+    let Some(ahead) = generation.0.checked_sub(meta.generation_last).filter(|ahead| *ahead > 0) else {
+        return Ok(Outcome::Done);
+    };
+    if generation.0 > GENERATION_MAX {
+        return reject(Code::BadRequest, format!("generation {generation} is implausibly high"));
+    }
+    let before = founding(txn)?;
+    let margins =
+        CounterMargins { manual: MANUAL_MARGIN, bulk: ahead + BULK_MARGIN_MIN, internal: ahead + BULK_MARGIN_MIN };
+    let after = skip_numbers(&mut meta, before.clone(), margins);
+    if after != before {
+        txn.put::<Founding>(&(), &after)?;
+    }
+    meta.restored_at = Some(at);
+    txn.put::<Meta>(&(), &meta)?;
+    Ok(Outcome::Done)
+}
+
+fn adopt(
+    txn: &mut StateTransaction<'_>,
+    at: Timestamp,
+    found: &FoundMaterial,
+    packages: &BTreeMap<MaterialId, PipelineId>,
+) -> Result<Adoption, ApplyError> {
+    let id = &found.material;
+    let not_adopted = |note: String| Ok(Adoption { material: id.clone(), adopted: false, notes: vec![note] });
+    if txn.get_record::<Materials>(id)?.is_some() {
+        return not_adopted("a material with this id already exists".to_owned());
+    }
+    if let Some(deleted) = txn.get_record::<DeletedMaterials>(id)?
+        && found.copies.iter().any(|(_, generation)| deleted.covers(id, &found.blake3, *generation))
+    {
+        return not_adopted("this material was deleted".to_owned());
+    }
+    let generation_last = Generation(meta(txn)?.generation_last);
+    let mut replicas = Vec::new();
+    for (node, generation) in &found.copies {
+        if nodes::apply::is_member(txn, node)? && *generation <= generation_last {
+            replicas.push(ReplicaRecord::new(node, ReplicaState::Verified, *generation));
+        }
+    }
+    if replicas.is_empty() {
+        return not_adopted("none of its nodes has reported its inventory to this leader yet: try again".to_owned());
+    }
+    let description = found.description.clone();
+    let record = MaterialRecord {
+        sequence: next_counter(txn, |meta| &mut meta.material_last)?,
+        name: description.name,
+        size: found.size,
+        size_deferred: false,
+        media_type: description.media_type,
+        expected_blake3: None,
+        blake3: Some(found.blake3.clone()),
+        population: description.population.clamp(1, POPULATION_MAX),
+        origin: description.origin,
+        concat: None,
+        owner: description.owner,
+        terms: description.terms,
+        notify: None,
+        // It may have become a package after the description on its replicas was written.
+        package_of: packages.get(id).cloned(),
+        used_at: None,
+        check: None,
+        request: None,
+        created_at: description.created_at,
+        deleted_at: None,
+        replicas,
+    };
+    let (record, mut notes) = resolve_references(txn, at, record)?;
+    if let (Some(pipeline), None) = (description.package_of, &record.package_of) {
+        notes.push(format!("it was the package of {pipeline}, which is not installed: recovered as an ordinary file"));
+    }
+    let location = record.terms.space.clone().zip(record.terms.key.clone());
+    // The restored state may have recorded the upload as lost.
+    tombstones::remove(txn, id)?;
+    store_material(txn, at, id, None, record)?;
+    if let Some(location) = location {
+        txn.put::<FilesByKey>(&location, id)?;
+    }
+    Ok(Adoption { material: id.clone(), adopted: true, notes })
+}
+
+/// Removes references to objects that the state lacks, and returns a note for each adjustment.
+fn resolve_references(
+    txn: &mut StateTransaction<'_>,
+    at: Timestamp,
+    mut record: MaterialRecord,
+) -> Result<(MaterialRecord, Vec<String>), ApplyError> {
+    let mut notes = Vec::new();
+    let created_at = record.created_at;
+    record.terms.condition = None;
+    if let Some(case) = record.terms.case.take() {
+        // A case newer than the file is a different case with a reused id.
+        match txn.get_record::<Cases>(&case)? {
+            Some(existing) if existing.deleted_at.is_none() && existing.created_at <= created_at => {
+                record.terms.case = Some(case);
+            }
+            _ => notes.push(format!("{case} no longer exists: the file was recovered without a case")),
+        }
+    }
+    if let Some(owner) = record.owner.take() {
+        match is_original_owner(txn, &owner, created_at)? {
+            true => record.owner = Some(owner),
+            false => {
+                notes.push(format!("its owner {} is unknown: the file now belongs to the administrators", owner.name));
+            }
+        }
+    }
+    if let Some(origin) = record.origin.take() {
+        let run = txn.get_record::<Runs>(&origin.run)?;
+        if run.is_some_and(|run| run.created_at <= created_at) {
+            record.origin = Some(origin);
+        } else {
+            notes.push(format!("{}, which created it, is unknown", origin.run));
+        }
+    }
+    if let Some(ended_at) = record.terms.expires_at.filter(|expires_at| *expires_at <= at) {
+        let expires_at = at.plus_millis(GRACE_MS);
+        record.terms.expires_at = Some(expires_at);
+        notes.push(format!("it expired at {ended_at}: deletion is postponed until {expires_at}"));
+    }
+    notes.extend(resolve_key_conflict(txn, at, &mut record)?);
+    Ok((record, notes))
+}
+
+/// The installed pipelines by their packages.
+fn packages(txn: &StateTransaction<'_>) -> Result<BTreeMap<MaterialId, PipelineId>, StateError> {
+    let pipelines = txn.scan_records::<Pipelines>(&[], None);
+    pipelines.map(|entry| entry.map(|(pipeline, record)| (record.package, pipeline))).collect()
+}
+
+/// Resolves a key conflict in favour of the newer file and returns a note about it.
+fn resolve_key_conflict(
+    txn: &mut StateTransaction<'_>,
+    at: Timestamp,
+    record: &mut MaterialRecord,
+) -> Result<Option<String>, ApplyError> {
+    let Some(location) = record.terms.space.clone().zip(record.terms.key.clone()) else { return Ok(None) };
+    let Some(present) = txn.get_record::<FilesByKey>(&location)? else { return Ok(None) };
+    let Some(other) = txn.get_record::<Materials>(&present)? else { return Ok(None) };
+    let key = &location.1;
+    if other.created_at > record.created_at {
+        record.terms.key = None;
+        return Ok(Some(format!(
+            "the newer file {present} has the key '{key}': this file stays in the space without a key"
+        )));
+    }
+    let mut older = other.clone();
+    older.terms.key = None;
+    store_material(txn, at, &present, Some(&other), older)?;
+    Ok(Some(format!("it takes the key '{key}' from the older file {present}, which stays in the space without a key")))
+}
+
+/// Returns whether the owner is the one who created the file. User ids may have been reissued, so a user newer than the
+/// file is not its owner.
+fn is_original_owner(txn: &StateTransaction<'_>, owner: &Owner, created_at: Timestamp) -> Result<bool, StateError> {
+    let user = owner.name.parse::<UserId>().ok().filter(|_| owner.space.is_empty());
+    let Some(user) = user else { return Ok(true) };
+    Ok(txn.get_record::<Users>(&user)?.is_some_and(|existing| existing.created_at <= created_at))
+}
+
+fn delete(txn: &mut StateTransaction<'_>, at: Timestamp, materials: &[(MaterialId, String)]) -> ApplyResult {
+    for (id, _) in materials {
+        if txn.get_record::<Materials>(id)?.is_some() {
+            return reject(Code::Conflict, format!("{id} is no longer unknown: delete it like any other material"));
+        }
+    }
+    for (id, blake3) in materials {
+        let record = DeletedRecord { deleted_at: at, blake3: Some(blake3.clone()), generation: Generation(0) };
+        tombstones::put(txn, id, &record)?;
+    }
+    Ok(Outcome::Done)
+}

@@ -1,0 +1,4 @@
+//! Recovery from an outdated or lost cluster state.
+
+pub mod apply;
+pub mod commands;

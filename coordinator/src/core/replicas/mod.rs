@@ -1,0 +1,12 @@
+//! Replicas: keeps each material at its population.
+
+pub mod apply;
+pub mod clone_rate;
+pub mod damage;
+pub mod examine;
+pub mod inventory;
+pub mod plan;
+pub mod planner_cache;
+pub mod records;
+pub mod repair_progress;
+pub mod summary;

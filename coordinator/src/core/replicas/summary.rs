@@ -1,0 +1,130 @@
+//! Classifies a material's replicas by their state and the status of their nodes.
+
+use super::records::{NotFullyReplicated, ReplicaRecord, ReplicasByNode};
+use crate::core::{
+    materials::records::MaterialRecord,
+    nodes::status::{NodeStatus, NodeStatuses},
+    state::{
+        key_encoding,
+        reader::{StateError, StateReader, TableReader as _},
+    },
+    views::ClusterSnapshot,
+};
+use microtome_proto::{MaterialId, NodeId, material::ReplicaState};
+use std::collections::BTreeSet;
+
+/// Number of replicas restored immediately, even during a repair delay.
+const IMMEDIATE_REPLICAS: usize = 2;
+
+/// A material's replicas, grouped by how usable they are now.
+pub(crate) struct ReplicaSummary<'m> {
+    /// Verified, on nodes that are up.
+    pub(crate) up: Vec<&'m ReplicaRecord>,
+    /// Verified, on nodes that count and are not draining. These make up the population.
+    pub(crate) counted: usize,
+    /// Like `counted`, excluding nodes in maintenance.
+    kept: usize,
+    /// Verified, on nodes that are down and expected back.
+    awaited: usize,
+    /// Verified, on nodes in maintenance, whether up or not.
+    in_maintenance: usize,
+    /// Verified, on nodes that are up, have reported their inventory, and are neither draining nor in maintenance.
+    pub(crate) counted_up: usize,
+    /// Being cloned to nodes that count and are not draining.
+    pub(crate) cloning: Vec<&'m ReplicaRecord>,
+    /// Clones that replace a replica in `counted_up` and so do not increase the count.
+    pub(crate) moving: usize,
+    /// Damaged, on nodes that are up and not draining. They are repaired if another replica is up.
+    pub(crate) repairing: Vec<&'m ReplicaRecord>,
+    /// Being cloned to nodes that are down or draining. These are abandoned.
+    pub(crate) abandoned: Vec<&'m ReplicaRecord>,
+}
+
+impl<'m> ReplicaSummary<'m> {
+    pub(crate) fn of(record: &'m MaterialRecord, statuses: &NodeStatuses<'_>) -> Self {
+        let mut summary = Self {
+            up: Vec::new(),
+            counted: 0,
+            kept: 0,
+            awaited: 0,
+            in_maintenance: 0,
+            counted_up: 0,
+            cloning: Vec::new(),
+            moving: 0,
+            repairing: Vec::new(),
+            abandoned: Vec::new(),
+        };
+        for replica in &record.replicas {
+            let is_up = statuses.is(&replica.node, |status| status.is_up());
+            let is_kept = statuses.is(&replica.node, |status| status.counts() && !status.is_draining());
+            match replica.state {
+                ReplicaState::Verified => {
+                    if is_up {
+                        summary.up.push(replica);
+                    }
+                    let is = |test: fn(&NodeStatus<'_>) -> bool| usize::from(statuses.is(&replica.node, test));
+                    summary.counted += usize::from(is_kept);
+                    summary.kept += is(|status| status.keeps_replicas());
+                    summary.in_maintenance += is(|status| status.is_in_maintenance());
+                    summary.awaited += is(|status| status.is_in_repair_delay() && !status.is_in_maintenance());
+                    summary.counted_up +=
+                        is(|status| status.keeps_replicas() && status.is_up() && status.has_reported_inventory());
+                }
+                ReplicaState::Copying if is_kept => summary.cloning.push(replica),
+                ReplicaState::Copying => summary.abandoned.push(replica),
+                ReplicaState::Damaged if is_kept && is_up => summary.repairing.push(replica),
+                ReplicaState::Damaged | ReplicaState::Receiving | ReplicaState::Dropping => {}
+            }
+        }
+        let is_kept = |node: &NodeId| statuses.is(node, |status| status.is_up() && status.keeps_replicas());
+        let stays = |from: &NodeId| is_kept(from) && summary.up.iter().any(|replica| replica.node == *from);
+        summary.moving = summary.cloning.iter().filter(|moved| moved.replaces.as_ref().is_some_and(stays)).count();
+        summary
+    }
+
+    /// Returns the number of replicas to create now, excluding those being cloned, repaired or waited for. Zero for an
+    /// incomplete upload.
+    pub(crate) fn shortage(&self, record: &MaterialRecord) -> usize {
+        if record.is_deleted() || record.blake3.is_none() {
+            return 0;
+        }
+        self.wanted_now(record).saturating_sub(self.kept + self.cloning.len() + self.repairing.len())
+    }
+
+    /// Returns the number of replicas needed outside the nodes being waited for. Down nodes reduce it to no less than
+    /// [`IMMEDIATE_REPLICAS`], maintenance to no less than one.
+    fn wanted_now(&self, record: &MaterialRecord) -> usize {
+        let wanted = (record.population as usize).saturating_sub(self.in_maintenance);
+        wanted.saturating_sub(self.awaited).max(wanted.min(IMMEDIATE_REPLICAS)).max(1)
+    }
+
+    /// Returns whether repair is delayed because nodes are expected back.
+    pub(crate) fn is_repair_delayed(&self, record: &MaterialRecord) -> bool {
+        self.awaited + self.in_maintenance > 0
+            && self.counted < record.population as usize
+            && self.kept >= self.wanted_now(record)
+    }
+}
+
+/// Returns whether a replica marked for deletion may be the last one: no counted node has a verified replica.
+pub(crate) fn is_last_replica(snapshot: &ClusterSnapshot<'_>, record: &MaterialRecord) -> Result<bool, StateError> {
+    let ClusterSnapshot { view, observations, now_ms, timing } = *snapshot;
+    let statuses =
+        NodeStatuses::of(view, observations, now_ms, timing, record.verified().map(|replica| &replica.node))?;
+    Ok(!record.is_deleted() && !statuses.iter().any(|(_, status)| status.counts()))
+}
+
+/// Returns the materials that may need action: those not fully replicated, and those with a replica on a node that is
+/// down, in maintenance, draining or removed.
+pub(crate) fn materials_needing_attention(
+    view: &dyn StateReader,
+    statuses: &NodeStatuses<'_>,
+) -> Result<BTreeSet<MaterialId>, StateError> {
+    let mut materials = view.scan_keys::<NotFullyReplicated>(&[], None).collect::<Result<BTreeSet<_>, _>>()?;
+    for (id, _) in statuses.iter().filter(|(_, status)| !status.is_member() || !status.keeps_replicas()) {
+        for entry in view.scan_keys::<ReplicasByNode>(&key_encoding::node(id), None) {
+            materials.insert(entry?.1);
+        }
+    }
+    Ok(materials)
+}

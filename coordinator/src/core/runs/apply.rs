@@ -1,0 +1,345 @@
+//! The run state machine: waiting → initializing → running → finalizing → done or error.
+//!
+//! A run returns to waiting if an attempt is interrupted. It can be paused ([`pausing`]) until its program exits and
+//! cancelled in any non-final state. An attempt's materials are either published once or deleted. A run on a slide can
+//! be split across nodes ([`shards`]).
+
+use super::{
+    records::{NO_ATTEMPT, RunOptions, RunRecord, Runs},
+    shards,
+    store::store_run,
+};
+use crate::core::{
+    apply::{ApplyError, ApplyResult, reject},
+    batches,
+    cluster::counters::{next_counter, next_generation},
+    idempotency::{RequestRecord, key_reused, previous_request},
+    materials::{self, records::Materials},
+    nodes,
+    notifications::{self, NotificationSubject},
+    outcome::Outcome,
+    pipelines, spaces,
+    state::{reader::TableReader as _, transaction::StateTransaction},
+};
+use microtome_proto::{
+    Code, Generation, MaterialId, NodeId, RunId, Timestamp,
+    limits::{RUN_INPUTS_MAX, RUN_OUTPUTS_MAX},
+    material::{Origin, Owner},
+    pipeline::INSTALL,
+    run::{Output, RunState, Tails},
+};
+use std::collections::BTreeMap;
+
+/// Number of interrupted attempts after which a run fails, since it may be what crashes its nodes.
+pub(crate) const ATTEMPTS_MAX: u32 = 10;
+
+pub(crate) struct CreateRunParams<'a> {
+    pub(crate) request: Option<&'a str>,
+    pub(crate) pipeline: &'a str,
+    pub(crate) name: &'a str,
+    pub(crate) inputs: &'a [MaterialId],
+    pub(crate) parameters: &'a serde_json::Value,
+    pub(crate) owner: Option<&'a Owner>,
+    pub(crate) options: &'a RunOptions,
+}
+
+/// The report of a successful attempt.
+pub(crate) struct RunCompletion<'a> {
+    pub(crate) outputs: &'a [Output],
+    pub(crate) result: &'a serde_json::Value,
+    pub(crate) bytes_moved: u64,
+    pub(crate) logs: &'a Tails,
+}
+
+pub(crate) fn create(txn: &mut StateTransaction<'_>, at: Timestamp, params: &CreateRunParams<'_>) -> ApplyResult {
+    if let Some(earlier) = previous_request(txn, params.request)? {
+        let RequestRecord::Run(run) = earlier else { return key_reused() };
+        let record = require_run(txn, &run)?;
+        let is_same = record.pipeline == params.pipeline
+            && record.inputs == params.inputs
+            && record.parameters == *params.parameters
+            && record.owner.as_ref() == params.owner
+            && record.options == *params.options;
+        return if is_same { Ok(Outcome::Run { run }) } else { key_reused() };
+    }
+    if params.inputs.len() > RUN_INPUTS_MAX {
+        return reject(
+            Code::BadRun,
+            format!("{} inputs exceed the limit of {RUN_INPUTS_MAX} per run", params.inputs.len()),
+        );
+    }
+    for input in params.inputs {
+        if materials::apply::require_material(txn, input)?.is_partial() {
+            return reject(Code::NotFound, format!("there is no material {input}"));
+        }
+    }
+    let record = RunRecord {
+        owner: params.owner.cloned(),
+        options: params.options.clone(),
+        request: params.request.map(str::to_owned),
+        ..RunRecord::new(params.pipeline, params.name, params.inputs, params.parameters, at)
+    };
+    Ok(Outcome::Run { run: submit(txn, &record)? })
+}
+
+/// Writes a new run.
+pub(crate) fn submit(txn: &mut StateTransaction<'_>, record: &RunRecord) -> Result<RunId, ApplyError> {
+    let run = RunId::from_counter(next_counter(txn, |meta| &mut meta.run_last)?);
+    store_run(txn, &run, None, record)?;
+    Ok(run)
+}
+
+pub(crate) fn assign(txn: &mut StateTransaction<'_>, at: Timestamp, run: &RunId, node: &NodeId) -> ApplyResult {
+    let before = require_run(txn, run)?;
+    nodes::apply::require_member(txn, node)?;
+    match before.state {
+        RunState::Waiting => {}
+        RunState::Initializing if before.node.as_ref() == Some(node) => {
+            return Ok(Outcome::Assigned { generation: before.attempt });
+        }
+        state => return reject(Code::Conflict, format!("run {run} is {state:?}, not waiting")),
+    }
+    let attempt = next_generation(txn)?;
+    let after = RunRecord {
+        state: RunState::Initializing,
+        node: Some(node.clone()),
+        attempt,
+        attempts: before.attempts + 1,
+        reason: None,
+        started_at: Some(at),
+        ..before.clone()
+    };
+    store_run(txn, run, Some(&before), &after)?;
+    Ok(Outcome::Assigned { generation: attempt })
+}
+
+pub(crate) fn requeue(
+    txn: &mut StateTransaction<'_>,
+    at: Timestamp,
+    run: &RunId,
+    attempt: Generation,
+    reason: &str,
+) -> ApplyResult {
+    let before = require_attempt(txn, run, attempt)?;
+    if before.attempts >= ATTEMPTS_MAX {
+        let reason = format!("given up after {ATTEMPTS_MAX} attempts, the last one because: {reason}");
+        return fail(txn, at, run, &before, reason);
+    }
+    discard_unpublished(txn, at, &before, &[])?;
+    let after = RunRecord {
+        // A paused run restarts when it is resumed.
+        state: if before.state == RunState::Paused { RunState::Paused } else { RunState::Waiting },
+        started_before_pause: false,
+        node: None,
+        attempt: NO_ATTEMPT,
+        created_materials: Vec::new(),
+        reason: Some(reason.to_owned()),
+        started_at: None,
+        ..before.clone()
+    };
+    store_run(txn, run, Some(&before), &after)?;
+    Ok(Outcome::Done)
+}
+
+pub(crate) fn started(txn: &mut StateTransaction<'_>, run: &RunId, attempt: Generation) -> ApplyResult {
+    let before = require_attempt(txn, run, attempt)?;
+    let after = match before.state {
+        RunState::Initializing => RunRecord { state: RunState::Running, ..before.clone() },
+        RunState::Paused => RunRecord { started_before_pause: true, ..before.clone() },
+        _ => return Ok(Outcome::Done),
+    };
+    store_run(txn, run, Some(&before), &after)?;
+    Ok(Outcome::Done)
+}
+
+/// Records that the program has exited. This also ends a pause.
+pub(crate) fn finalizing(txn: &mut StateTransaction<'_>, run: &RunId, attempt: Generation) -> ApplyResult {
+    let before = require_attempt(txn, run, attempt)?;
+    let after = RunRecord { state: RunState::Finalizing, started_before_pause: false, ..before.clone() };
+    store_run(txn, run, Some(&before), &after)?;
+    Ok(Outcome::Done)
+}
+
+pub(crate) fn done(
+    txn: &mut StateTransaction<'_>,
+    at: Timestamp,
+    run: &RunId,
+    attempt: Generation,
+    completion: &RunCompletion<'_>,
+) -> ApplyResult {
+    let before = require_run(txn, run)?;
+    if before.state == RunState::Done && before.attempt == attempt {
+        return Ok(Outcome::Done);
+    }
+    let before = require_attempt(txn, run, attempt)?;
+    for output in completion.outputs {
+        let record = txn.get_record::<Materials>(&output.material)?.filter(|record| !record.is_deleted());
+        match record {
+            Some(_) if !before.created_materials.contains(&output.material) => {
+                return reject(
+                    Code::BadRun,
+                    format!("{} was not created by attempt {attempt} of run {run}", output.material),
+                );
+            }
+            Some(record) if record.blake3.is_none() => {
+                return reject(Code::NotReady, format!("output {} has no verified replica yet", output.material));
+            }
+            Some(_) => {}
+            None => return reject(Code::BadRun, format!("output {} no longer exists", output.material)),
+        }
+    }
+    if before.pipeline == INSTALL
+        && let Err(reason) = pipelines::apply::complete_install(txn, run, completion.result)?
+    {
+        return fail(txn, at, run, &before, reason);
+    }
+    if let Err(reason) = publish_outputs(txn, at, completion.outputs)? {
+        return fail(txn, at, run, &before, reason);
+    }
+    discard_unpublished(txn, at, &before, completion.outputs)?;
+    let after = RunRecord {
+        state: RunState::Done,
+        started_before_pause: false,
+        created_materials: Vec::new(),
+        outputs: completion.outputs.to_vec(),
+        result: Some(completion.result.clone()),
+        reason: None,
+        logs: completion.logs.clone(),
+        bytes_moved: completion.bytes_moved,
+        ended_at: Some(at),
+        ..before.clone()
+    };
+    finish(txn, at, run, &before, &after)
+}
+
+/// Publishes outputs under their keys. If two have the same key, changes nothing and returns the reason.
+fn publish_outputs(
+    txn: &mut StateTransaction<'_>,
+    at: Timestamp,
+    outputs: &[Output],
+) -> Result<Result<(), String>, ApplyError> {
+    let mut placed = BTreeMap::new();
+    for output in outputs {
+        let terms = materials::apply::require_material(txn, &output.material)?.terms;
+        let Some(key) = &terms.key else { continue };
+        if let Some((other, _)) = placed.insert(key.clone(), (&output.name, (&output.material, terms.clone()))) {
+            let name = &output.name;
+            return Ok(Err(format!("'{other}' and '{name}' both go to '{key}': put '{{output}}' into the key")));
+        }
+    }
+    for (_, (id, terms)) in placed.into_values() {
+        spaces::apply::publish(txn, at, id, &terms)?;
+    }
+    Ok(Ok(()))
+}
+
+pub(crate) fn failed(
+    txn: &mut StateTransaction<'_>,
+    at: Timestamp,
+    run: &RunId,
+    attempt: Generation,
+    (reason, logs): (&str, &Tails),
+) -> ApplyResult {
+    let before = require_run(txn, run)?;
+    if before.state == RunState::Error && before.attempt == attempt {
+        return Ok(Outcome::Done);
+    }
+    let is_waiting = before.state == RunState::Waiting && attempt == NO_ATTEMPT;
+    let before = if is_waiting { before } else { require_attempt(txn, run, attempt)? };
+    let after = RunRecord { reason: Some(reason.to_owned()), logs: logs.clone(), ..before.clone() };
+    end(txn, at, run, &before, after, RunState::Error)
+}
+
+pub(crate) fn cancel(txn: &mut StateTransaction<'_>, at: Timestamp, run: &RunId) -> ApplyResult {
+    let before = require_run(txn, run)?;
+    match before.state {
+        RunState::Canceled => Ok(Outcome::Done),
+        RunState::Done | RunState::Error => reject(Code::Conflict, format!("run {run} has already finished")),
+        _ => end(txn, at, run, &before, RunRecord { reason: None, ..before.clone() }, RunState::Canceled),
+    }
+}
+
+/// Records a material as created by an attempt, which must be the current one.
+pub(crate) fn track_material(
+    txn: &mut StateTransaction<'_>,
+    origin: &Origin,
+    material: &MaterialId,
+) -> Result<(), ApplyError> {
+    let before = require_attempt(txn, &origin.run, origin.attempt)?;
+    if before.created_materials.len() >= RUN_OUTPUTS_MAX {
+        return reject(Code::TooLarge, format!("a run can create at most {RUN_OUTPUTS_MAX} materials"));
+    }
+    let mut after = before.clone();
+    after.created_materials.push(material.clone());
+    store_run(txn, &origin.run, Some(&before), &after)
+}
+
+pub(crate) fn fail(
+    txn: &mut StateTransaction<'_>,
+    at: Timestamp,
+    run: &RunId,
+    before: &RunRecord,
+    reason: String,
+) -> ApplyResult {
+    end(txn, at, run, before, RunRecord { reason: Some(reason), ..before.clone() }, RunState::Error)
+}
+
+/// Ends a run without outputs.
+fn end(
+    txn: &mut StateTransaction<'_>,
+    at: Timestamp,
+    run: &RunId,
+    before: &RunRecord,
+    after: RunRecord,
+    state: RunState,
+) -> ApplyResult {
+    discard_unpublished(txn, at, before, &[])?;
+    let after =
+        RunRecord { state, started_before_pause: false, created_materials: Vec::new(), ended_at: Some(at), ..after };
+    finish(txn, at, run, before, &after)
+}
+
+/// Writes a finished run, updates its shards or parent and its batch, and queues notifications.
+fn finish(
+    txn: &mut StateTransaction<'_>,
+    at: Timestamp,
+    run: &RunId,
+    before: &RunRecord,
+    after: &RunRecord,
+) -> ApplyResult {
+    store_run(txn, run, Some(before), after)?;
+    shards::propagate_end(txn, at, after)?;
+    batches::apply::run_ended(txn, at, run, after)?;
+    notifications::enqueue(txn, at, &after.options.notify, &NotificationSubject::Run(run.clone()))?;
+    Ok(Outcome::Done)
+}
+
+fn discard_unpublished(
+    txn: &mut StateTransaction<'_>,
+    at: Timestamp,
+    run: &RunRecord,
+    kept: &[Output],
+) -> Result<(), ApplyError> {
+    for material in &run.created_materials {
+        if !kept.iter().any(|output| output.material == *material) {
+            materials::apply::discard(txn, at, material)?;
+        }
+    }
+    Ok(())
+}
+
+pub(crate) fn require_run(txn: &StateTransaction<'_>, run: &RunId) -> Result<RunRecord, ApplyError> {
+    match txn.get_record::<Runs>(run)? {
+        Some(record) => Ok(record),
+        None => reject(Code::NotFound, format!("there is no run {run}")),
+    }
+}
+
+/// Loads a run, or rejects the command if `attempt` is not in progress.
+fn require_attempt(txn: &StateTransaction<'_>, run: &RunId, attempt: Generation) -> Result<RunRecord, ApplyError> {
+    let record = require_run(txn, run)?;
+    if record.attempt != attempt || record.node.is_none() || record.state.is_final() {
+        return reject(Code::StaleGeneration, format!("attempt {attempt} of run {run} has ended"));
+    }
+    Ok(record)
+}

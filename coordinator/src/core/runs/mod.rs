@@ -1,0 +1,10 @@
+//! Runs: one execution of a pipeline.
+
+pub mod apply;
+pub mod pausing;
+pub mod plan;
+pub mod records;
+pub mod shards;
+pub mod slots;
+pub mod store;
+pub mod views;

@@ -1,0 +1,194 @@
+//! Assigns runs to nodes that hold their inputs, splits them where possible, and requeues runs from dead nodes.
+
+use super::{
+    records::{NO_ATTEMPT, RunRecord, Runs, RunsOnNode, WaitingRuns},
+    slots::RunSlots,
+};
+use crate::core::{
+    command::Command,
+    materials::records::Materials,
+    pipelines::commands::PipelineCommand,
+    plan::PlanContext,
+    state::{
+        key_encoding,
+        reader::{StateError, TableReader as _},
+    },
+};
+use microtome_proto::{MaterialId, NodeId, RunId, run::Tails};
+use std::{cmp::Reverse, collections::BTreeMap};
+
+pub(crate) fn plan(ctx: &PlanContext<'_>) -> Result<Vec<Command>, StateError> {
+    let mut commands = requeue(ctx)?;
+    if ctx.view.scan_keys::<WaitingRuns>(&[], None).next().is_none() {
+        return Ok(commands);
+    }
+    let mut slots = RunSlots::count(ctx)?;
+    let waiting = if slots.are_exhausted() { Vec::new() } else { waiting_this_round(ctx)? };
+    // Runs that must fetch their inputs get the slots left over by those that need not.
+    let mut elsewhere = Vec::new();
+    for run in waiting {
+        if slots.are_exhausted() || commands.len() >= ctx.limits.commands_max {
+            break;
+        }
+        let Some(record) = ctx.view.get_record::<Runs>(&run)? else { continue };
+        match inputs(ctx, &record)? {
+            InputStatus::Deleted(input) => commands.push(Command::RunFailed {
+                run,
+                attempt: NO_ATTEMPT,
+                reason: format!("the required material {input} was deleted before the run could start"),
+                logs: Tails::default(),
+            }),
+            InputStatus::Available(_) if slots.is_at_limit(&record) => {}
+            InputStatus::Available(holders) => {
+                let nodes = split_nodes(&record, &holders, &slots);
+                if nodes.len() > 1 {
+                    nodes.iter().for_each(|node| slots.take(node, &record));
+                    let shards = u32::try_from(nodes.len()).unwrap_or(u32::MAX);
+                    commands.push(Command::Pipeline(PipelineCommand::Split { run, shards }));
+                } else if let Some(node) = local_node(ctx, &run, &record, &holders, &slots) {
+                    slots.take(&node, &record);
+                    commands.push(Command::AssignRun { run, node });
+                } else if record.inputs.is_empty()
+                    || ctx.at.millis_since(record.created_at) >= ctx.limits.copy_inputs_after_ms
+                {
+                    elsewhere.push((run, record));
+                }
+            }
+            InputStatus::Missing => {}
+        }
+    }
+    for (run, record) in elsewhere {
+        if slots.is_at_limit(&record) {
+            continue;
+        }
+        let eligible = slots
+            .remote_capable()
+            .filter(|node| slots.supports(node, &record) && !ctx.observations.rejected_recently(&run, node));
+        let node = eligible.min_by_key(|node| (Reverse(slots.free(node)), load(ctx, node))).cloned();
+        if let Some(node) = node {
+            slots.take(&node, &record);
+            commands.push(Command::AssignRun { run, node });
+        }
+    }
+    Ok(commands)
+}
+
+/// Returns the waiting runs for this round. If there are too many, takes the first ones and a rotating share of the
+/// rest, so that blocked runs cannot starve others.
+fn waiting_this_round(ctx: &PlanContext<'_>) -> Result<Vec<RunId>, StateError> {
+    let waiting = ctx.view.scan_keys::<WaitingRuns>(&[], None);
+    let mut waiting = waiting.map(|key| key.map(|(_, run)| run)).collect::<Result<Vec<_>, _>>()?;
+    let limit = ctx.limits.waiting_runs_max;
+    if waiting.len() > limit {
+        let others = waiting.split_off(limit / 2);
+        let (count, at_once) = (others.len() as u64, limit - waiting.len());
+        let first = ctx.observations.rounds() % count * at_once as u64 % count;
+        waiting.extend(others.into_iter().cycle().skip(first as usize).take(at_once));
+    }
+    Ok(waiting)
+}
+
+/// Ends attempts on nodes that are down or removed.
+fn requeue(ctx: &PlanContext<'_>) -> Result<Vec<Command>, StateError> {
+    let mut commands = Vec::new();
+    for (node, status) in ctx.statuses.iter().filter(|(_, status)| !status.counts()) {
+        let cause = if status.is_member() { "is not responding" } else { "was removed" };
+        for entry in ctx.view.scan_records::<RunsOnNode>(&key_encoding::node(node), None) {
+            let ((_, run), attempt) = entry?;
+            commands.push(Command::RequeueRun { run, attempt, reason: format!("node {node} {cause}") });
+        }
+    }
+    commands.truncate(ctx.limits.commands_max);
+    Ok(commands)
+}
+
+/// The inputs of a run that one node holds.
+#[derive(Default)]
+struct LocalInputs {
+    inputs: usize,
+    bytes: u64,
+}
+
+enum InputStatus {
+    /// An input was deleted, so the run can never start.
+    Deleted(MaterialId),
+    /// An input is incomplete or has no reachable replica.
+    Missing,
+    /// All inputs are readable, on these nodes.
+    Available(BTreeMap<NodeId, LocalInputs>),
+}
+
+fn inputs(ctx: &PlanContext<'_>, run: &RunRecord) -> Result<InputStatus, StateError> {
+    let mut holders = BTreeMap::<NodeId, LocalInputs>::new();
+    for input in &run.inputs {
+        let held = match holders_of(ctx, input)? {
+            Ok(held) => held,
+            Err(inputs) => return Ok(inputs),
+        };
+        for (node, size) in held {
+            let holding = holders.entry(node).or_default();
+            holding.inputs += 1;
+            holding.bytes += size;
+        }
+    }
+    // Databases and shard outputs are small or fetched, so they only need to be readable somewhere.
+    let mut others: Vec<_> = run.options.databases.iter().map(|file| file.material.clone()).collect();
+    for shard in run.shards() {
+        let shard = ctx.view.get_record::<Runs>(shard)?;
+        others.extend(shard.into_iter().flat_map(|shard| shard.outputs).map(|output| output.material));
+    }
+    for other in &others {
+        if let Err(inputs) = holders_of(ctx, other)? {
+            return Ok(inputs);
+        }
+    }
+    Ok(InputStatus::Available(holders))
+}
+
+/// Returns the reachable nodes that hold a material, with its size, or why it is unreadable.
+fn holders_of(
+    ctx: &PlanContext<'_>,
+    material: &MaterialId,
+) -> Result<Result<Vec<(NodeId, u64)>, InputStatus>, StateError> {
+    let record = ctx.view.get_record::<Materials>(material)?;
+    let Some(record) = record.filter(|record| !record.is_deleted()) else {
+        return Ok(Err(InputStatus::Deleted(material.clone())));
+    };
+    let up = record.verified().filter(|replica| ctx.statuses.is(&replica.node, |status| status.is_up()));
+    let held: Vec<_> = up.map(|replica| (replica.node.clone(), record.size)).collect();
+    Ok(if held.is_empty() { Err(InputStatus::Missing) } else { Ok(held) })
+}
+
+/// Returns the nodes to split a run across: those that hold its slide and have a free slot.
+fn split_nodes(record: &RunRecord, holders: &BTreeMap<NodeId, LocalInputs>, slots: &RunSlots) -> Vec<NodeId> {
+    if record.split.is_some() || record.options.shards_max < 2 {
+        return Vec::new();
+    }
+    let free = holders.keys().filter(|node| slots.supports(node, record) && slots.free(node) > 0);
+    free.take(record.options.shards_max as usize).cloned().collect()
+}
+
+/// Chooses the least busy node that holds all inputs, or else the one with the most input bytes. `None` if they have no
+/// free slot.
+fn local_node(
+    ctx: &PlanContext<'_>,
+    run: &RunId,
+    record: &RunRecord,
+    holders: &BTreeMap<NodeId, LocalInputs>,
+    slots: &RunSlots,
+) -> Option<NodeId> {
+    let has_all = |holding: &LocalInputs| holding.inputs == record.inputs.len();
+    let any_has_all = holders.iter().any(|(node, holding)| has_all(holding) && slots.supports(node, record));
+    let is_eligible = |node: &NodeId| {
+        slots.supports(node, record) && slots.free(node) > 0 && !ctx.observations.rejected_recently(run, node)
+    };
+    holders
+        .iter()
+        .filter(|(node, holding)| (has_all(holding) || !any_has_all) && is_eligible(node))
+        .min_by_key(|(node, holding)| (Reverse(holding.bytes), Reverse(slots.free(node)), load(ctx, node)))
+        .map(|(node, _)| node.clone())
+}
+
+fn load(ctx: &PlanContext<'_>, node: &NodeId) -> impl Ord + use<> {
+    ctx.statuses.get(node).map(|status| status.load())
+}

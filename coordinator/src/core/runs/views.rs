@@ -1,0 +1,123 @@
+//! API representation of runs.
+
+use super::records::{RunRecord, Runs};
+use crate::core::{
+    access::Principal,
+    listing::pagination::{PresentError, filtered_page},
+    materials::records::Materials,
+    state::reader::{StateError, TableReader as _},
+    views::ClusterSnapshot,
+};
+use microtome_proto::{
+    RunId,
+    internal::RunBeat,
+    page::{Page, PageQuery},
+    run::{Progress, Run, RunState},
+};
+
+impl ClusterSnapshot<'_> {
+    /// Returns a run.
+    ///
+    /// # Errors
+    /// Fails if the state cannot be read.
+    pub fn run(&self, id: &RunId) -> Result<Option<Run>, StateError> {
+        self.view.get_record::<Runs>(id)?.map(|record| self.present_run(id.clone(), record)).transpose()
+    }
+
+    /// Lists the runs that the caller submitted or whose inputs the caller may all read, newest first. Omits shards.
+    ///
+    /// # Errors
+    /// Fails if the state cannot be read or the query is invalid.
+    pub fn runs(&self, caller: &Principal, query: &PageQuery) -> Result<Page<Run>, PresentError> {
+        let is_admin = caller.is_administrator(self.view)?;
+        if !is_admin && self.has_scopes()? {
+            return self.readable_runs(caller, query);
+        }
+        let is_visible = |_: &RunId, run: &RunRecord| {
+            Ok(run.shard_of().is_none() && (is_admin || caller.rights_on_run(self.view, run)?.read))
+        };
+        let (entries, next_cursor) = filtered_page::<Runs>(self.view, &[], query, is_visible)?;
+        let items = entries.into_iter().map(|(id, record)| self.present_run(id, record)).collect::<Result<_, _>>()?;
+        Ok(Page { items, next_cursor })
+    }
+
+    pub(crate) fn present_run(&self, id: RunId, record: RunRecord) -> Result<Run, StateError> {
+        let beat = self.heartbeat_of(&id, &record);
+        let progress = match record.state {
+            RunState::Done => Progress { value: 1.0, label: "done".to_owned() },
+            state if state.is_final() => Progress::default(),
+            _ => match beat {
+                Some(beat) => beat.progress.clone(),
+                None => self.shard_progress(&record)?,
+            },
+        };
+        let part_of = record.shard_of().map(|(parent, _)| parent.clone());
+        let parts = record.shards().to_vec();
+        let reason = match record.state {
+            RunState::Waiting => Some(self.wait_reason(&record)?),
+            _ => record.reason,
+        };
+        Ok(Run {
+            id,
+            pipeline: record.pipeline,
+            name: record.name,
+            inputs: record.inputs,
+            parameters: record.parameters,
+            state: record.state,
+            progress,
+            node: record.node,
+            attempt: record.attempt,
+            attempts: record.attempts,
+            outputs: record.outputs,
+            result: record.result,
+            reason,
+            logs: record.logs,
+            priority: record.options.priority,
+            parts,
+            part_of,
+            batch: record.options.batch,
+            bytes_moved: beat.map_or(record.bytes_moved, |beat| beat.bytes_moved),
+            created_at: record.created_at,
+            started_at: record.started_at,
+            ended_at: record.ended_at,
+        })
+    }
+
+    /// Returns the latest heartbeat data for the current attempt.
+    fn heartbeat_of(&self, id: &RunId, record: &RunRecord) -> Option<&RunBeat> {
+        if record.state.is_final() {
+            return None;
+        }
+        let beat = self.observations.observation(record.node.as_ref()?)?.runs.get(id)?;
+        (beat.attempt == record.attempt).then_some(beat)
+    }
+
+    /// Returns the average progress of a split run's shards.
+    fn shard_progress(&self, parent: &RunRecord) -> Result<Progress, StateError> {
+        let mut sum = 0.0;
+        for shard in parent.shards() {
+            let Some(record) = self.view.get_record::<Runs>(shard)? else { continue };
+            let beat = self.heartbeat_of(shard, &record).map_or(0.0, |beat| beat.progress.value);
+            sum += if record.state == RunState::Done { 1.0 } else { beat };
+        }
+        let count = parent.shards().len();
+        if count == 0 {
+            return Ok(Progress::default());
+        }
+        Ok(Progress { value: sum / count as f64, label: format!("on {count} nodes at once") })
+    }
+
+    fn wait_reason(&self, record: &RunRecord) -> Result<String, StateError> {
+        for input in &record.inputs {
+            let material = self.view.get_record::<Materials>(input)?;
+            if material.is_none_or(|material| material.blake3.is_none()) {
+                return Ok(format!("waiting for input {input}, which is still being uploaded"));
+            }
+        }
+        let waits = "waiting for a free slot on a node that holds its inputs";
+        Ok(match &record.reason {
+            Some(reason) => format!("{waits}; attempt {} ended: {reason}", record.attempts),
+            None => waits.to_owned(),
+        })
+    }
+}

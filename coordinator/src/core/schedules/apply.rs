@@ -1,0 +1,272 @@
+//! Schedules. The leader proposes each occurrence, and the state machine applies it exactly once.
+
+use super::records::{DueSchedules, ScheduleRecord, Schedules, Trigger, TriggeredSchedules};
+use crate::core::{
+    access::user_of,
+    apply::{ApplyError, ApplyResult, reject},
+    batches::{self, records::Batches},
+    cluster::counters::{meta, next_counter},
+    idempotency::{RequestRecord, Requests, key_reused, previous_request},
+    outcome::Outcome,
+    pipelines::commands::ScheduledAction,
+    state::{key_encoding, reader::TableReader as _, transaction::StateTransaction},
+};
+use microtome_proto::{
+    Code, ScheduleId, Timestamp, UserId,
+    batch::{BatchState, CreateSchedule, Overlap},
+    limits::{BATCH_INPUTS_MAX, SCHEDULES_MAX},
+    material::Owner,
+    protocol,
+};
+use unicode_normalization::UnicodeNormalization as _;
+
+/// Delay after a file arrives, so that one batch covers files uploaded in quick succession.
+const ARRIVAL_DELAY_MS: u64 = 2_000;
+
+pub(crate) fn create(
+    txn: &mut StateTransaction<'_>,
+    at: Timestamp,
+    request: Option<&str>,
+    definition: &CreateSchedule,
+    owner: Option<&Owner>,
+    next_at: Option<Timestamp>,
+) -> ApplyResult {
+    if let Some(earlier) = previous_request(txn, request)? {
+        let RequestRecord::Schedule(schedule) = earlier else { return key_reused() };
+        let record = require_schedule(txn, &schedule)?;
+        let is_same = record.definition == *definition && record.owner.as_ref() == owner;
+        return if is_same { Ok(Outcome::Schedule { schedule }) } else { key_reused() };
+    }
+    if txn.scan_keys::<Schedules>(&[], None).nth(SCHEDULES_MAX - 1).is_some() {
+        return reject(Code::Conflict, format!("there are {SCHEDULES_MAX} schedules: delete one first"));
+    }
+    if let Some(other) = &definition.after {
+        require_schedule(txn, other)?;
+    }
+    let schedule = ScheduleId::from_counter(next_counter(txn, |meta| &mut meta.schedule_last)?);
+    let request = request.map(str::to_owned);
+    if let Some(request) = &request {
+        txn.put::<Requests>(request, &RequestRecord::Schedule(schedule.clone()))?;
+    }
+    let record = ScheduleRecord {
+        definition: definition.clone(),
+        owner: owner.cloned(),
+        disabled: false,
+        next_at,
+        queued: false,
+        triggers: 0,
+        last_batch: None,
+        reason: None,
+        request,
+        created_at: at,
+    };
+    store(txn, &schedule, None, Some(&record))?;
+    Ok(Outcome::Schedule { schedule })
+}
+
+pub(crate) fn set(
+    txn: &mut StateTransaction<'_>,
+    at: Timestamp,
+    schedule: &ScheduleId,
+    enabled: bool,
+    next_at: Option<Timestamp>,
+) -> ApplyResult {
+    let before = require_schedule(txn, schedule)?;
+    // Files may have arrived while it was disabled.
+    let next_at = if enabled && before.definition.on_arrival { Some(at) } else { next_at };
+    let after = ScheduleRecord { disabled: !enabled, next_at, queued: false, ..before.clone() };
+    store(txn, schedule, Some(&before), Some(&after))?;
+    Ok(Outcome::Done)
+}
+
+/// Disables the schedules of a user who is being deleted.
+pub(crate) fn disable_all_of(txn: &mut StateTransaction<'_>, user: &UserId) -> Result<(), ApplyError> {
+    // Older coordinators leave them enabled, and all must reach the same state.
+    if meta(txn)?.protocol() < protocol::RECOVERY {
+        return Ok(());
+    }
+    let all = txn.scan_records::<Schedules>(&[], None).collect::<Result<Vec<_>, _>>()?;
+    for (id, before) in all {
+        let Some(owner) = before.owner.clone().filter(|_| !before.disabled) else { continue };
+        if user_of(txn, &owner)?.as_ref() == Some(user) {
+            let after = ScheduleRecord { disabled: true, queued: false, ..before.clone() };
+            store(txn, &id, Some(&before), Some(&after))?;
+        }
+    }
+    Ok(())
+}
+
+pub(crate) fn delete(txn: &mut StateTransaction<'_>, schedule: &ScheduleId) -> ApplyResult {
+    let before = require_schedule(txn, schedule)?;
+    let waiting = key_encoding::text(&Trigger::EndOf(schedule).text());
+    if let Some(other) = txn.scan_keys::<TriggeredSchedules>(&waiting, None).next().transpose()? {
+        return reject(Code::Conflict, format!("{} runs after {schedule}: delete that schedule first", other.1));
+    }
+    if let Some(request) = &before.request {
+        txn.remove::<Requests>(request);
+    }
+    store(txn, schedule, Some(&before), None)?;
+    Ok(Outcome::Done)
+}
+
+/// A due occurrence, see [`PipelineCommand::Fire`](crate::core::pipelines::commands::PipelineCommand::Fire).
+pub(crate) struct Occurrence {
+    pub(crate) due: Option<Timestamp>,
+    pub(crate) next_at: Option<Timestamp>,
+    pub(crate) triggers: u64,
+}
+
+pub(crate) fn fire(
+    txn: &mut StateTransaction<'_>,
+    at: Timestamp,
+    schedule: &ScheduleId,
+    &Occurrence { due, next_at, triggers }: &Occurrence,
+    action: &ScheduledAction,
+) -> ApplyResult {
+    let before = require_schedule(txn, schedule)?;
+    if due.is_some() && (before.disabled || before.next_at != due) {
+        return reject(
+            Code::StaleGeneration,
+            format!("this occurrence of {schedule} has already fired or was cancelled"),
+        );
+    }
+    // Fire again for events since the inputs were selected.
+    let next_at = if before.triggers > triggers { Some(at) } else { next_at };
+    let mut after = ScheduleRecord { next_at, queued: false, reason: None, ..before.clone() };
+    let last = match &before.last_batch {
+        Some(last) => txn.get_record::<Batches>(last)?.filter(|batch| batch.state == BatchState::Running),
+        None => None,
+    };
+    // Unlike a cron time, an event does not recur, so it is never skipped.
+    let overlap = match before.definition.overlap {
+        Overlap::Skip if before.trigger().is_some() && due.is_some() => Overlap::Queue,
+        overlap => overlap,
+    };
+    let started = match (action, last, overlap) {
+        (ScheduledAction::Nothing { reason }, ..) => {
+            after.reason = Some(reason.clone());
+            None
+        }
+        (ScheduledAction::Batch { .. }, Some(_), Overlap::Skip) if due.is_none() => {
+            return reject(Code::Conflict, format!("the previous batch of {schedule} has not finished"));
+        }
+        (ScheduledAction::Batch { .. }, Some(_), Overlap::Skip) => {
+            after.reason = Some("the last batch had not ended".to_owned());
+            None
+        }
+        (ScheduledAction::Batch { .. }, Some(_), Overlap::Queue) => {
+            after.queued = true;
+            None
+        }
+        (ScheduledAction::Batch { batch }, last, _) => {
+            if let (Some(_), Some(last)) = (last, &before.last_batch) {
+                batches::apply::cancel(txn, at, last)?;
+            }
+            match batches::apply::start(txn, at, None, batch, Some(schedule.clone())) {
+                Ok(id) => {
+                    // There may be more files than fit in one batch.
+                    after.queued = before.trigger().is_some() && batch.inputs.len() >= BATCH_INPUTS_MAX;
+                    Some(id)
+                }
+                // The occurrence still counts as fired.
+                Err(ApplyError::Rejected(_, reason)) => {
+                    after.reason = Some(reason);
+                    None
+                }
+                Err(error) => return Err(error),
+            }
+        }
+    };
+    // Cancelling the previous batch may have changed the record.
+    let before = require_schedule(txn, schedule)?;
+    after.last_batch = started.clone().or(after.last_batch);
+    store(txn, schedule, Some(&before), Some(&after))?;
+    Ok(started.map_or(Outcome::Done, |batch| Outcome::Batch { batch }))
+}
+
+/// Triggers schedules when a file becomes readable in a space.
+pub(crate) fn file_arrived(
+    txn: &mut StateTransaction<'_>,
+    at: Timestamp,
+    space: &str,
+    key: Option<&str>,
+) -> Result<(), ApplyError> {
+    trigger(txn, at.plus_millis(ARRIVAL_DELAY_MS), Trigger::ArrivalIn(space), key)
+}
+
+/// Makes the matching schedules due at `at`, unless they already have a due time.
+fn trigger(
+    txn: &mut StateTransaction<'_>,
+    at: Timestamp,
+    trigger: Trigger<'_>,
+    key: Option<&str>,
+) -> Result<(), ApplyError> {
+    let prefix = key_encoding::text(&trigger.text());
+    let waiting: Vec<_> = txn.scan_keys::<TriggeredSchedules>(&prefix, None).collect::<Result<_, _>>()?;
+    for (_, id) in waiting {
+        let before = require_schedule(txn, &id)?;
+        let key_prefix = &before.definition.batch.prefix;
+        let is_match = matches!(trigger, Trigger::EndOf(_))
+            || key_prefix.is_empty()
+            || key.is_some_and(|key| key.nfc().collect::<String>().starts_with(&key_prefix.nfc().collect::<String>()));
+        if before.disabled || !is_match {
+            continue;
+        }
+        let next_at = before.next_at.or(Some(at));
+        let after = ScheduleRecord { next_at, triggers: before.triggers + 1, ..before.clone() };
+        store(txn, &id, Some(&before), Some(&after))?;
+    }
+    Ok(())
+}
+
+/// Fires the queued occurrence and dependent schedules after a batch. Dependents do not fire if no run succeeded.
+pub(crate) fn batch_ended(
+    txn: &mut StateTransaction<'_>,
+    at: Timestamp,
+    schedule: &ScheduleId,
+    has_results: bool,
+) -> Result<(), ApplyError> {
+    if has_results {
+        trigger(txn, at, Trigger::EndOf(schedule), None)?;
+    }
+    let Some(before) = txn.get_record::<Schedules>(schedule)?.filter(|record| record.queued) else { return Ok(()) };
+    let after = ScheduleRecord { next_at: Some(at), queued: false, ..before.clone() };
+    store(txn, schedule, Some(&before), Some(&after))
+}
+
+fn require_schedule(txn: &StateTransaction<'_>, schedule: &ScheduleId) -> Result<ScheduleRecord, ApplyError> {
+    match txn.get_record::<Schedules>(schedule)? {
+        Some(record) => Ok(record),
+        None => reject(Code::NotFound, format!("there is no schedule {schedule}")),
+    }
+}
+
+fn store(
+    txn: &mut StateTransaction<'_>,
+    id: &ScheduleId,
+    before: Option<&ScheduleRecord>,
+    after: Option<&ScheduleRecord>,
+) -> Result<(), ApplyError> {
+    let due =
+        |record: Option<&ScheduleRecord>| record.filter(|record| !record.disabled).and_then(|record| record.next_at);
+    if let Some(at) = due(before) {
+        txn.remove::<DueSchedules>(&(at, id.clone()));
+    }
+    if let Some(at) = due(after) {
+        txn.put::<DueSchedules>(&(at, id.clone()), &())?;
+    }
+    let trigger_key = |record: Option<&ScheduleRecord>| record.and_then(ScheduleRecord::trigger).map(Trigger::text);
+    if trigger_key(before) != trigger_key(after) {
+        if let Some(trigger) = trigger_key(before) {
+            txn.remove::<TriggeredSchedules>(&(trigger, id.clone()));
+        }
+        if let Some(trigger) = trigger_key(after) {
+            txn.put::<TriggeredSchedules>(&(trigger, id.clone()), &())?;
+        }
+    }
+    match after {
+        Some(record) => txn.put::<Schedules>(id, record)?,
+        None => txn.remove::<Schedules>(id),
+    }
+    Ok(())
+}

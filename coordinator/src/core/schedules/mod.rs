@@ -1,0 +1,7 @@
+//! Schedules start batches at set times, when files arrive, or after another schedule.
+
+pub mod apply;
+pub mod cron;
+pub mod due;
+pub mod records;
+pub mod views;

@@ -1,0 +1,9 @@
+//! Spaces: files under keys, with members and quotas.
+//!
+//! A key changes in the log entry that records the first verified replica of the new material. That entry also checks
+//! `If-Match` and the quota, and deletes the material if either fails. Outputs get their keys when their run succeeds.
+
+pub mod apply;
+pub mod commands;
+pub mod records;
+pub mod views;

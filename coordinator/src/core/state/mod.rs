@@ -1,0 +1,7 @@
+//! The sorted key-value map that holds the cluster state.
+
+pub mod indexes;
+pub mod key_encoding;
+pub mod reader;
+pub mod tables;
+pub mod transaction;

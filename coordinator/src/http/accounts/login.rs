@@ -1,0 +1,150 @@
+//! `/v1/login`: exchanges a password or a refresh token for new tokens.
+//!
+//! A failed login reveals nothing. Unknown and disabled users get the same response as a wrong password, after the same
+//! delay.
+
+use crate::{
+    core::{
+        accounts::{
+            commands::AccountCommand,
+            records::{SessionRecord, Sessions, StoredPasswordHash, UserRecord, Users, UsersByName},
+        },
+        command::{Actor, Command},
+        outcome::Outcome,
+        state::reader::TableReader as _,
+    },
+    http::{App, Shared, leader, validate},
+    login::{REFRESH_S, RefreshToken, password_digest},
+};
+use axum::{extract::State, http::request::Parts};
+use microtome_proto::{
+    Code, Problem, SessionId, Timestamp, UserId,
+    account::{Confidential, LoggedIn, Login, Refresh},
+    limits::PASSWORD_LEN_MAX,
+    token::ACCESS_TOKEN_S,
+};
+use microtome_server::extract::Json;
+
+pub(crate) async fn login(
+    State(app): Shared,
+    parts: Parts,
+    Json(params): Json<Login>,
+) -> Result<axum::Json<LoggedIn>, Problem> {
+    app.auth.must_be_on()?;
+    validate::user_name(&params.name)?;
+    if params.password.0.len() > PASSWORD_LEN_MAX {
+        return Err(validate::bad_request(format!("password has more than {PASSWORD_LEN_MAX} bytes")));
+    }
+    let address = leader::verified_peer(&app, &parts).await;
+    app.group.linearize().await?;
+    let found = app.read_state(|view| match view.get_record::<UsersByName>(&params.name.to_lowercase())? {
+        Some(id) => Ok(view.get_record::<Users>(&id)?.map(|record| (id, record))),
+        None => Ok(None),
+    })?;
+    let user = found.filter(|(_, record)| !record.disabled);
+    let hash = user.as_ref().and_then(|(_, record)| record.password.as_ref());
+    let is_outdated = app.verify_password(&params.name, &address, &params.password, hash).await?;
+    let Some((user, UserRecord { password: Some(hash), .. })) = user else { return Err(wrong_login()) };
+    let rehashed = match is_outdated {
+        true => Some(app.passwords.hash(&params.password.0).await?),
+        false => None,
+    };
+    let session = SessionId::from_random(rand::random());
+    let refresh = RefreshToken::generate(&session);
+    let command = AccountCommand::StartSession {
+        session: session.clone(),
+        user: user.clone(),
+        expected_password_digest: password_digest(&hash),
+        refresh: refresh.hash(),
+        ends_at: refresh_expiry(),
+        rehashed,
+    };
+    let by = Actor { name: user.to_string(), address };
+    match app.group.propose_by(Some(by), Command::Account(command)).await?.into_result() {
+        Ok(_) => app.logged_in(&user, refresh).map(axum::Json),
+        // The user was just disabled, or the password was just changed.
+        Err(problem) if matches!(problem.code, Code::NotFound | Code::Conflict | Code::WrongLogin) => {
+            Err(wrong_login())
+        }
+        Err(problem) => Err(problem),
+    }
+}
+
+pub(crate) async fn refresh(
+    State(app): Shared,
+    parts: Parts,
+    Json(params): Json<Refresh>,
+) -> Result<axum::Json<LoggedIn>, Problem> {
+    app.auth.must_be_on()?;
+    let invalid = || Problem::new(Code::Unauthorized, "the refresh token is invalid or has expired: log in again");
+    let old = RefreshToken::parse(&params.refresh_token.0).ok_or_else(invalid)?;
+    app.group.linearize().await?;
+    let hash = old.hash();
+    let matches_token = |record: &SessionRecord| {
+        let known = [&record.refresh, &record.previous_refresh, &record.superseded_refresh];
+        known.into_iter().any(|known| known.as_deref() == Some(hash.as_str()))
+    };
+    // Reject forged tokens before they cause a write to the raft log.
+    let session =
+        app.read_state(|view| view.get_record::<Sessions>(&old.session))?.filter(matches_token).ok_or_else(invalid)?;
+    let new = RefreshToken::generate(&old.session);
+    let command =
+        AccountCommand::RefreshSession { session: old.session, old: hash, new: new.hash(), ends_at: refresh_expiry() };
+    let by = Actor { name: session.user.to_string(), address: leader::verified_peer(&app, &parts).await };
+    match app.group.propose_by(Some(by), Command::Account(command)).await?.into_result()? {
+        Outcome::RefreshTokenReused { .. } => {
+            let detail = "the refresh token was used before and may have been stolen, so the session has been ended";
+            Err(Problem::new(Code::TokenRevoked, detail))
+        }
+        _ => app.logged_in(&session.user, new).map(axum::Json),
+    }
+}
+
+impl App {
+    /// Verifies a password, at the same cost if there is no hash. Returns whether it should be rehashed.
+    ///
+    /// # Errors
+    /// `wrong_login`, or `too_many_requests` after too many failures.
+    pub(crate) async fn verify_password(
+        &self,
+        name: &str,
+        address: &str,
+        password: &Confidential,
+        hash: Option<&StoredPasswordHash>,
+    ) -> Result<bool, Problem> {
+        if let Err(wait_s) = self.attempts.lock().try_attempt(name, address, self.control.now_ms()) {
+            tracing::warn!(target: "audit", name, address, wait_s, "a login was refused: too many wrong passwords");
+            let detail =
+                format!("too many wrong passwords for this name or from this address: try again in {wait_s} s");
+            return Err(Problem { retry_after_s: Some(wait_s), ..Problem::new(Code::TooManyRequests, detail) });
+        }
+        let verdict = self.passwords.check(&password.0, hash).await?;
+        if !verdict.is_correct {
+            tracing::warn!(target: "audit", name, address, "a login was refused");
+            return Err(wrong_login());
+        }
+        self.attempts.lock().succeeded(name, address);
+        Ok(verdict.is_outdated)
+    }
+
+    fn logged_in(&self, user: &UserId, refresh: RefreshToken) -> Result<LoggedIn, Problem> {
+        let access_token = self.auth.user_token(user, &refresh.session, ACCESS_TOKEN_S)?;
+        let user = self.read_local(|snapshot| snapshot.user(user))?.ok_or_else(wrong_login)?;
+        Ok(LoggedIn {
+            access_token: Confidential(access_token),
+            token_type: "Bearer".to_owned(),
+            expires_in_s: ACCESS_TOKEN_S,
+            refresh_token: refresh.into_text(),
+            refresh_expires_in_s: REFRESH_S,
+            user,
+        })
+    }
+}
+
+fn refresh_expiry() -> Timestamp {
+    Timestamp::now().plus_millis(REFRESH_S * 1000)
+}
+
+fn wrong_login() -> Problem {
+    Problem::new(Code::WrongLogin, "wrong name or password, or the account may not log in")
+}

@@ -1,0 +1,98 @@
+//! Creation of material tokens, and token revocation.
+
+use crate::{
+    control::accounts::sync_revoked,
+    core::{access, accounts::commands::AccountCommand, command::Command},
+    http::{
+        Shared,
+        access::{RequestActor, forbidden},
+        validate::bad_request,
+    },
+};
+use axum::{
+    Extension,
+    extract::State,
+    http::StatusCode,
+    response::{IntoResponse as _, Response},
+};
+use microtome_proto::{
+    Code, MaterialId, Problem, Timestamp,
+    account::Revoke,
+    token::{Bearer, CreateToken, LEEWAY_S, MATERIAL_TOKEN_S, MATERIAL_TOKEN_S_MAX, Role},
+};
+use microtome_server::{
+    auth::{Caller, token_hash},
+    extract::{Json, Path},
+};
+
+/// `POST /v1/materials/{id}/tokens`: creates a shareable token for this material's pixels. An empty body selects the
+/// default lifetime.
+pub(crate) async fn create(
+    State(app): Shared,
+    Path(id): Path<MaterialId>,
+    Extension(caller): Extension<Caller>,
+    body: Option<Json<CreateToken>>,
+) -> Result<Response, Problem> {
+    let params = body.map(|Json(params)| params).unwrap_or_default();
+    let seconds = params.expires_in_s.unwrap_or(MATERIAL_TOKEN_S);
+    if !(1..=MATERIAL_TOKEN_S_MAX).contains(&seconds) {
+        return Err(bad_request(format!("expires_in_s is {seconds}: it must be 1 to {MATERIAL_TOKEN_S_MAX}")));
+    }
+    app.material(&id).await?;
+    let created = app.auth.material_token(&caller, &id, seconds)?;
+    Ok((StatusCode::CREATED, axum::Json(created)).into_response())
+}
+
+/// `POST /v1/tokens/revoke`. Takes effect here immediately, and on nodes with their next heartbeat. Succeeds if the
+/// token is already expired or revoked.
+pub(crate) async fn revoke(
+    State(app): Shared,
+    Extension(caller): Extension<Caller>,
+    RequestActor(by): RequestActor,
+    Json(params): Json<Revoke>,
+) -> Result<StatusCode, Problem> {
+    let token = &params.token.0;
+    let bearer = match app.auth.bearer(token).await {
+        Ok(bearer) => bearer,
+        Err(problem) if ALREADY_INVALID.contains(&problem.code) => return Ok(StatusCode::NO_CONTENT),
+        Err(problem) if problem.code == Code::Unauthorized => {
+            return Err(bad_request(format!("the token is not valid for this cluster: {}", problem.detail)));
+        }
+        Err(problem) => return Err(problem),
+    };
+    if bearer.role == Role::Server {
+        return Err(forbidden(
+            "server tokens are reissued continuously and cannot be revoked: change the secret or the key",
+        ));
+    }
+    app.group.linearize().await?;
+    let principal = app.principal(&caller)?;
+    let is_own = caller.bearer().is_some_and(|own| is_same(own, &bearer));
+    if !app.read_state(|view| principal.is_administrator(view))? {
+        if !is_own {
+            return Err(forbidden("only an administrator of the cluster can revoke other users' tokens"));
+        }
+        if !app.read_state(access::may_revoke_own)? {
+            let detail = "too many tokens are revoked already: wait until some of them expire, or ask an administrator";
+            return Err(Problem::new(Code::TooManyRequests, detail));
+        }
+    }
+    let until_ms = bearer.validity.until_s.saturating_add(LEEWAY_S).saturating_mul(1000);
+    let command = AccountCommand::RevokeToken {
+        token: token_hash(token),
+        until: Timestamp::from_millis(i64::try_from(until_ms).unwrap_or(i64::MAX)),
+        bearer: bearer.name.clone(),
+    };
+    app.group.propose_by(by, Command::Account(command)).await?.into_result()?;
+    sync_revoked(&app.group, &app.auth);
+    Ok(StatusCode::NO_CONTENT)
+}
+
+/// Error codes of tokens that need no revocation.
+const ALREADY_INVALID: [Code; 3] = [Code::TokenExpired, Code::MaterialTokenExpired, Code::TokenRevoked];
+
+/// Whether `other` is the caller's own token: one of the same kind, or a material token that they created.
+fn is_same(own: &Bearer, other: &Bearer) -> bool {
+    let is_same_kind = (own.role, &own.space, &own.material) == (other.role, &other.space, &other.material);
+    own.name == other.name && !own.name.is_empty() && (is_same_kind || other.role == Role::Viewer)
+}

@@ -1,0 +1,194 @@
+//! `/v1/batches`: one pipeline over many materials.
+
+use crate::{
+    core::{
+        access::Principal,
+        batches::{records::Batches, selection::BatchSelection},
+        command::Command,
+        outcome::Outcome,
+        pipelines::{commands::PipelineCommand, resolve::ResolvedPipeline},
+        runs::records::RunOptions,
+        state::reader::TableReader as _,
+    },
+    http::{
+        App, Shared,
+        access::{RequestActor, forbidden},
+        openapi::handler_types::Created,
+        runs::{
+            destination::varies_per_run,
+            handlers::{check_inputs, check_object, check_priority},
+        },
+        validate,
+    },
+};
+use axum::{
+    Extension,
+    extract::State,
+    http::{HeaderMap, StatusCode, header},
+};
+use microtome_proto::{
+    BatchId, Code, Problem,
+    batch::{Batch, CreateBatch},
+    limits::{BATCH_INPUTS_MAX, FILE_KEY_LEN_MAX},
+    page::{Page, PageQuery},
+    run::Run,
+};
+use microtome_server::{
+    auth::Caller,
+    extract::{Json, Path, Query},
+};
+use std::iter;
+
+pub(crate) async fn list(
+    State(app): Shared,
+    Extension(caller): Extension<Caller>,
+    Query(query): Query<PageQuery>,
+) -> Result<axum::Json<Page<Batch>>, Problem> {
+    let caller = app.principal(&caller)?;
+    app.read(|snapshot| snapshot.batches(&caller, &query)).await.map(axum::Json)
+}
+
+pub(crate) async fn show(
+    State(app): Shared,
+    Extension(caller): Extension<Caller>,
+    Path(id): Path<BatchId>,
+) -> Result<axum::Json<Batch>, Problem> {
+    app.group.linearize().await?;
+    app.require_own_batch(&caller, &id)?;
+    app.local_batch(&id).map(axum::Json)
+}
+
+pub(crate) async fn runs(
+    State(app): Shared,
+    Extension(caller): Extension<Caller>,
+    Path(id): Path<BatchId>,
+    Query(query): Query<PageQuery>,
+) -> Result<axum::Json<Page<Run>>, Problem> {
+    app.group.linearize().await?;
+    app.require_own_batch(&caller, &id)?;
+    app.read_local(|snapshot| snapshot.runs_of(&id, &query)).map(axum::Json)
+}
+
+pub(crate) async fn create(
+    State(app): Shared,
+    Extension(caller): Extension<Caller>,
+    RequestActor(by): RequestActor,
+    headers: HeaderMap,
+    Json(params): Json<CreateBatch>,
+) -> Result<Created<Batch>, Problem> {
+    let principal = app.principal(&caller)?;
+    let params = app.normalise_batch(&caller, params)?;
+    let request = validate::idempotency_key(&headers)?;
+    let (pipeline, options) = app.check_batch(&principal, &params)?;
+    let params = CreateBatch { pipeline: pipeline.title(), ..params };
+    let mut selection = BatchSelection::new(principal, params, options, pipeline.inputs());
+    let batch = if app.is_retry(request.as_ref())? {
+        selection.into_unchecked_batch(caller.owner())
+    } else {
+        while app.read_state(|view| selection.step(view))? {
+            // Let other tasks use the state between steps.
+            tokio::task::yield_now().await;
+        }
+        let batch = selection.batch(caller.owner()).map_err(|reason| Problem::new(Code::BadRun, reason))?;
+        app.check_queue_capacity(if batch.together { 1 } else { batch.inputs.len() })?;
+        batch
+    };
+    let command = Command::Pipeline(PipelineCommand::Batch { request, batch: Box::new(batch) });
+    let Outcome::Batch { batch } = app.group.propose_by(by, command).await?.into_result()? else {
+        return Err(Problem::new(Code::Internal, "a command returned an unexpected outcome"));
+    };
+    app.control.wake();
+    let location = format!("/v1/batches/{batch}");
+    let body = app.local_batch(&batch)?;
+    Ok((StatusCode::CREATED, [(header::LOCATION, location)], axum::Json(body)))
+}
+
+pub(crate) async fn cancel(
+    State(app): Shared,
+    Extension(caller): Extension<Caller>,
+    RequestActor(by): RequestActor,
+    Path(id): Path<BatchId>,
+) -> Result<axum::Json<Batch>, Problem> {
+    app.group.linearize().await?;
+    app.require_own_batch(&caller, &id)?;
+    app.group
+        .propose_by(by, Command::Pipeline(PipelineCommand::CancelBatch { batch: id.clone() }))
+        .await?
+        .into_result()?;
+    app.local_batch(&id).map(axum::Json)
+}
+
+impl App {
+    /// Normalises the space names in a batch and validates its destination.
+    pub(crate) fn normalise_batch(&self, caller: &Caller, params: CreateBatch) -> Result<CreateBatch, Problem> {
+        let space = params.space.as_deref().map(|space| self.stored_space(caller, space)).transpose()?;
+        let to = params.to.as_ref().map(|to| self.destination(caller, to)).transpose()?;
+        if let Some(to) = to.as_ref().filter(|to| !params.together && !varies_per_run(&to.key)) {
+            let detail =
+                format!("all runs would overwrite '{}': put {{name}}, {{key}} or {{run}} into the key", to.key);
+            return Err(validate::bad_request(detail));
+        }
+        Ok(CreateBatch { space, to, ..params })
+    }
+
+    /// Validates a batch and the caller's read access. Returns the pipeline and the run options.
+    pub(crate) fn check_batch(
+        &self,
+        caller: &Principal,
+        params: &CreateBatch,
+    ) -> Result<(ResolvedPipeline, RunOptions), Problem> {
+        params.name.as_deref().map_or(Ok(()), |name| validate::name("name", name))?;
+        check_priority(params.priority)?;
+        check_inputs(&params.inputs)?;
+        check_object("parameters", &params.parameters)?;
+        self.check_notify(&params.notify)?;
+        if params.inputs.len() > BATCH_INPUTS_MAX || params.prefix.len() > FILE_KEY_LEN_MAX {
+            let detail =
+                format!("a batch is limited to {BATCH_INPUTS_MAX} materials and a prefix of {FILE_KEY_LEN_MAX} bytes");
+            return Err(validate::bad_request(detail));
+        }
+        match &params.space {
+            Some(_) if !params.inputs.is_empty() => {
+                return Err(validate::bad_request("'inputs' and 'space' are mutually exclusive"));
+            }
+            Some(space) => {
+                validate::space_name(space)?;
+                if !self.read_state(|view| caller.rights_in(view, space))?.read {
+                    return Err(forbidden(&format!("you may not read files in the space '{space}'")));
+                }
+            }
+            None if params.inputs.is_empty() && !params.together => {
+                return Err(Problem::new(Code::BadRun, "either 'inputs' or 'space' is required"));
+            }
+            None if !params.prefix.is_empty() => return Err(validate::bad_request("'prefix' requires 'space'")),
+            None => self.require_read_all(caller, &params.inputs)?,
+        }
+        let pipeline = self.resolve_pipeline(&params.pipeline)?;
+        // Files in a space are counted during selection. A placeholder id is enough to validate the parameters.
+        let any = || "m-0".parse().ok();
+        let inputs = match (params.together, params.inputs.first()) {
+            (true, None) if params.space.is_some() => {
+                iter::repeat_n(any(), pipeline.inputs().min as usize).flatten().collect()
+            }
+            (true, _) => params.inputs.clone(),
+            (false, one) => one.cloned().or_else(any).into_iter().collect(),
+        };
+        let (_, options) = self.pipeline(&params.pipeline, &inputs, &params.parameters, None)?;
+        Ok((pipeline, RunOptions { priority: params.priority, to: params.to.clone(), ..options }))
+    }
+
+    /// Reports other users' batches as not found.
+    fn require_own_batch(&self, caller: &Caller, id: &BatchId) -> Result<(), Problem> {
+        let principal = self.principal(caller)?;
+        let is_own = self.read_state(|view| match view.get_record::<Batches>(id)? {
+            Some(batch) => Ok(principal.owns(batch.owner.as_ref()) || principal.is_administrator(view)?),
+            None => Ok(false),
+        })?;
+        if is_own { Ok(()) } else { Err(Problem::new(Code::NotFound, format!("there is no batch {id}"))) }
+    }
+
+    fn local_batch(&self, id: &BatchId) -> Result<Batch, Problem> {
+        let found = self.read_local(|snapshot| snapshot.batch(id))?;
+        found.ok_or_else(|| Problem::new(Code::NotFound, format!("there is no batch {id}")))
+    }
+}

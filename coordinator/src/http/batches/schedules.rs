@@ -1,0 +1,184 @@
+//! `/v1/schedules`: batches that start automatically.
+
+use crate::{
+    control::{schedules::select_action, unreadable},
+    core::{
+        command::Command,
+        materials::records::Materials,
+        outcome::Outcome,
+        pipelines::commands::PipelineCommand,
+        schedules::{
+            cron,
+            due::{find_cycle, next},
+            records::{ScheduleRecord, Schedules},
+        },
+        state::reader::TableReader as _,
+    },
+    http::{App, Shared, access::RequestActor, openapi::handler_types::Created, validate},
+};
+use axum::{
+    Extension,
+    extract::State,
+    http::{HeaderMap, StatusCode, header},
+};
+use microtome_proto::{
+    Code, MaterialId, Problem, ScheduleId, Timestamp,
+    batch::{CreateSchedule, PatchSchedule, Schedule},
+    page::Page,
+};
+use microtome_server::{
+    auth::Caller,
+    extract::{Json, Path},
+};
+
+pub(crate) async fn list(
+    State(app): Shared,
+    Extension(caller): Extension<Caller>,
+) -> Result<axum::Json<Page<Schedule>>, Problem> {
+    let caller = app.principal(&caller)?;
+    let items = app.read(|snapshot| snapshot.schedules(&caller)).await?;
+    Ok(axum::Json(Page { items, next_cursor: None }))
+}
+
+pub(crate) async fn show(
+    State(app): Shared,
+    Extension(caller): Extension<Caller>,
+    Path(id): Path<ScheduleId>,
+) -> Result<axum::Json<Schedule>, Problem> {
+    app.group.linearize().await?;
+    app.require_own_schedule(&caller, &id)?;
+    app.local_schedule(&id).map(axum::Json)
+}
+
+pub(crate) async fn create(
+    State(app): Shared,
+    Extension(caller): Extension<Caller>,
+    RequestActor(by): RequestActor,
+    headers: HeaderMap,
+    Json(mut params): Json<CreateSchedule>,
+) -> Result<Created<Schedule>, Problem> {
+    validate::name("name", &params.name)?;
+    let next_at = first_time(&params).map_err(validate::bad_request)?;
+    if let Some(other) = &params.after {
+        app.require_own_schedule(&caller, other)?;
+    }
+    params.batch = app.normalise_batch(&caller, params.batch)?;
+    app.check_batch(&app.principal(&caller)?, &params.batch)?;
+    if let Some(other) = app.read_state(|view| find_cycle(view, &params))? {
+        let detail = format!("the schedule would loop: its outputs trigger it again through {other}");
+        return Err(Problem::new(Code::Conflict, detail));
+    }
+    app.require_inputs_exist(&params.batch.inputs)?;
+    let request = validate::idempotency_key(&headers)?;
+    let command = PipelineCommand::Schedule { request, definition: Box::new(params), owner: caller.owner(), next_at };
+    let Outcome::Schedule { schedule } = app.group.propose_by(by, Command::Pipeline(command)).await?.into_result()?
+    else {
+        return Err(Problem::new(Code::Internal, "a command returned an unexpected outcome"));
+    };
+    let location = format!("/v1/schedules/{schedule}");
+    let body = app.local_schedule(&schedule)?;
+    Ok((StatusCode::CREATED, [(header::LOCATION, location)], axum::Json(body)))
+}
+
+pub(crate) async fn update(
+    State(app): Shared,
+    Extension(caller): Extension<Caller>,
+    RequestActor(by): RequestActor,
+    Path(id): Path<ScheduleId>,
+    Json(params): Json<PatchSchedule>,
+) -> Result<axum::Json<Schedule>, Problem> {
+    app.group.linearize().await?;
+    let record = app.require_own_schedule(&caller, &id)?;
+    if let Some(enabled) = params.enabled {
+        let next_at = next(&record, Timestamp::now());
+        let command = PipelineCommand::SetSchedule { schedule: id.clone(), enabled, next_at };
+        app.group.propose_by(by, Command::Pipeline(command)).await?.into_result()?;
+    }
+    app.local_schedule(&id).map(axum::Json)
+}
+
+pub(crate) async fn delete(
+    State(app): Shared,
+    Extension(caller): Extension<Caller>,
+    RequestActor(by): RequestActor,
+    Path(id): Path<ScheduleId>,
+) -> Result<StatusCode, Problem> {
+    app.group.linearize().await?;
+    app.require_own_schedule(&caller, &id)?;
+    app.group.propose_by(by, Command::Pipeline(PipelineCommand::Unschedule { schedule: id })).await?.into_result()?;
+    Ok(StatusCode::NO_CONTENT)
+}
+
+/// `POST /v1/schedules/{id}/run`: fires the schedule immediately.
+pub(crate) async fn run(
+    State(app): Shared,
+    Extension(caller): Extension<Caller>,
+    RequestActor(by): RequestActor,
+    Path(id): Path<ScheduleId>,
+) -> Result<axum::Json<Schedule>, Problem> {
+    app.group.linearize().await?;
+    let record = app.require_own_schedule(&caller, &id)?;
+    let action = select_action(&app.group, &record).await.map_err(|error| unreadable(&error))?;
+    let (next_at, triggers) = (next(&record, Timestamp::now()), record.triggers);
+    let command = PipelineCommand::Fire { schedule: id.clone(), due: None, next_at, triggers, action };
+    app.group.propose_by(by, Command::Pipeline(command)).await?.into_result()?;
+    app.control.wake();
+    app.local_schedule(&id).map(axum::Json)
+}
+
+impl App {
+    /// Checks that all inputs exist.
+    fn require_inputs_exist(&self, inputs: &[MaterialId]) -> Result<(), Problem> {
+        let missing = self.read_state(|view| {
+            for input in inputs {
+                if view.get_record::<Materials>(input)?.is_none_or(|material| material.is_deleted()) {
+                    return Ok(Some(input));
+                }
+            }
+            Ok(None)
+        })?;
+        missing.map_or(Ok(()), |id| Err(Problem::new(Code::NotFound, format!("there is no material {id}"))))
+    }
+
+    /// Reports other users' schedules as not found.
+    fn require_own_schedule(&self, caller: &Caller, id: &ScheduleId) -> Result<ScheduleRecord, Problem> {
+        let principal = self.principal(caller)?;
+        let own = self.read_state(|view| match view.get_record::<Schedules>(id)? {
+            Some(record) if principal.owns(record.owner.as_ref()) || principal.is_administrator(view)? => {
+                Ok(Some(record))
+            }
+            _ => Ok(None),
+        })?;
+        own.ok_or_else(|| no_schedule(id))
+    }
+
+    fn local_schedule(&self, id: &ScheduleId) -> Result<Schedule, Problem> {
+        self.read_local(|snapshot| snapshot.schedule(id))?.ok_or_else(|| no_schedule(id))
+    }
+}
+
+/// Returns the first time at which a schedule fires. An `on_arrival` schedule fires immediately for the existing files.
+/// An `after` schedule has no fixed time.
+fn first_time(params: &CreateSchedule) -> Result<Option<Timestamp>, String> {
+    match (params.cron.is_empty(), params.on_arrival, params.after.is_some()) {
+        (false, false, false) => match cron::next(&params.cron, Timestamp::now())? {
+            None => Err(format!("'{}' never matches a date", params.cron)),
+            next_at => Ok(next_at),
+        },
+        (true, true, false) if params.batch.force => {
+            Err("'force' cannot be combined with 'on_arrival': each new file would cause all others to be processed \
+                 again"
+                .to_owned())
+        }
+        (true, true, false) if params.batch.space.is_none() => {
+            Err("'on_arrival' requires a 'space' in the batch".to_owned())
+        }
+        (true, true, false) => Ok(Some(Timestamp::now())),
+        (true, false, true) => Ok(None),
+        _ => Err("exactly one of 'cron', 'on_arrival' and 'after' is required".to_owned()),
+    }
+}
+
+fn no_schedule(id: &ScheduleId) -> Problem {
+    Problem::new(Code::NotFound, format!("there is no schedule {id}"))
+}

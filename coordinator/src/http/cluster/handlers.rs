@@ -1,0 +1,122 @@
+//! `/v1/cluster`.
+
+use crate::{
+    core::{
+        accounts::commands::AccountCommand,
+        command::{Actor, Command},
+        outcome::Outcome,
+    },
+    http::{App, Shared, access::RequestActor, addresses::json_for, validate},
+};
+use axum::{extract::State, http::StatusCode};
+use microtome_proto::{
+    Code, CoordinatorId, Problem,
+    cluster::{AddCoordinator, AuthMode, Cluster, Coordinator},
+    operation::{OperationOptions, RebalanceResult},
+};
+use microtome_server::{
+    ClientAddresses,
+    extract::{Json, Path, Query},
+};
+
+pub(crate) async fn show(State(app): Shared, client: ClientAddresses) -> Result<axum::Json<Cluster>, Problem> {
+    let (overview, rebalance) = app.scan(|snapshot| Ok((snapshot.overview()?, snapshot.rebalance_progress()?))).await?;
+    let id = overview.id.ok_or_else(|| Problem::new(Code::NotReady, "the cluster is being initialised"))?;
+    let healing = app.control.repair_status().await?;
+    let (term, _) = app.group.position();
+    let mut coordinators = app.group.coordinators();
+    for coordinator in &mut coordinators {
+        coordinator.clock_offset_ms = app.control.coordinator_clock_offset(coordinator.id);
+    }
+    let cluster = Cluster {
+        id,
+        name: overview.name,
+        version: env!("CARGO_PKG_VERSION").to_owned(),
+        protocol: app.group.protocol(),
+        auth: if app.auth.is_on() { AuthMode::On } else { AuthMode::Off },
+        term,
+        leader: app.group.id(),
+        coordinators,
+        nodes: overview.nodes,
+        nodes_up: overview.nodes_up,
+        materials: overview.materials,
+        bytes: overview.bytes,
+        healing,
+        rebalance,
+        expiry_paused: app.control.expiry_paused(),
+    };
+    Ok(json_for(&client, cluster))
+}
+
+/// `POST /v1/coordinators`. Returns the new list of coordinators, or the current one for a dry run.
+pub(crate) async fn add_coordinator(
+    State(app): Shared,
+    client: ClientAddresses,
+    Query(options): Query<OperationOptions>,
+    RequestActor(by): RequestActor,
+    Json(new): Json<AddCoordinator>,
+) -> Result<axum::Json<Vec<Coordinator>>, Problem> {
+    validate::base_url(&new.url)?;
+    if new.id == 0 {
+        return Err(Problem::new(Code::BadRequest, "coordinators are numbered from 1"));
+    }
+    app.group.linearize().await?;
+    app.group.add(new.id, &new.url, options.dry_run).await?;
+    app.audit(by.filter(|_| !options.dry_run), "add_coordinator", format!("{} at {}", new.id, new.url)).await;
+    Ok(json_for(&client, app.group.coordinators()))
+}
+
+/// `DELETE /v1/coordinators/{id}`. Returns the remaining coordinators.
+pub(crate) async fn remove_coordinator(
+    State(app): Shared,
+    client: ClientAddresses,
+    Path(id): Path<CoordinatorId>,
+    Query(options): Query<OperationOptions>,
+    RequestActor(by): RequestActor,
+) -> Result<axum::Json<Vec<Coordinator>>, Problem> {
+    app.group.linearize().await?;
+    app.group.remove(id, options.dry_run).await?;
+    app.audit(by.filter(|_| !options.dry_run), "remove_coordinator", id.to_string()).await;
+    Ok(json_for(&client, app.group.coordinators()))
+}
+
+/// `POST /v1/cluster/rebalance`. Rebalancing stops automatically when it is done.
+pub(crate) async fn rebalance(
+    State(app): Shared,
+    Query(options): Query<OperationOptions>,
+    RequestActor(by): RequestActor,
+) -> Result<axum::Json<RebalanceResult>, Problem> {
+    let mut status = app.scan(|snapshot| snapshot.rebalance_preview()).await?;
+    status.dry_run = options.dry_run;
+    let is_due = status.to_move.copies > 0 || !status.waits_for.is_empty();
+    if is_due && !options.dry_run && !status.goes_on {
+        app.group.propose_by(by, Command::Rebalance { wanted: true }).await?.into_result()?;
+        tracing::info!("rebalancing started");
+        status.goes_on = true;
+    }
+    Ok(axum::Json(status))
+}
+
+/// `DELETE /v1/cluster/rebalance`. Aborts moves in progress. Completed moves are not undone.
+pub(crate) async fn cancel_rebalance(
+    State(app): Shared,
+    RequestActor(by): RequestActor,
+) -> Result<StatusCode, Problem> {
+    app.group.propose_by(by, Command::Rebalance { wanted: false }).await?.into_result()?;
+    tracing::info!("rebalancing cancelled");
+    Ok(StatusCode::NO_CONTENT)
+}
+
+impl App {
+    /// Adds an audit log entry for an action that is not a command. The action has already happened, so a failure is
+    /// only logged.
+    async fn audit(&self, by: Option<Actor>, act: &str, object: String) {
+        let Some(actor) = by else { return };
+        let audit = Command::Account(AccountCommand::Audit { act: act.to_owned(), object });
+        match self.group.propose_by(Some(actor), audit).await.map(Outcome::into_result) {
+            Ok(Ok(_)) => {}
+            Ok(Err(error)) => tracing::warn!(target: "audit", act, %error, "cannot write to the audit log"),
+            Err(error) => tracing::warn!(target: "audit", act, %error, "cannot write to the audit log"),
+        }
+    }
+}

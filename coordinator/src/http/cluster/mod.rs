@@ -1,0 +1,5 @@
+//! The API for cluster status, coordinators, rebalancing and backups.
+
+pub(super) mod backup;
+pub(super) mod handlers;
+pub(super) mod routes;

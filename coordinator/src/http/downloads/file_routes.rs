@@ -1,0 +1,126 @@
+//! Original files and slide metadata.
+
+use super::redirects;
+use crate::http::{
+    access::Permission,
+    openapi::{
+        builder::{ApiTag, Operation, Parameter, SchemaRef},
+        common::{count, material, text},
+    },
+};
+use microtome_proto::{Code, slide::SlideInfo};
+use serde_json::json;
+
+/// Errors of operations that read a file as a slide.
+pub(crate) const SLIDE_ERRORS: &[Code] = &[
+    Code::OutsideSlide,
+    Code::TooLarge,
+    Code::NotASlide,
+    Code::UnsupportedSlide,
+    Code::DamagedSlide,
+    Code::BadIccProfile,
+    Code::TooManyRequests,
+];
+
+pub(crate) fn api_tag() -> ApiTag {
+    ApiTag {
+        name: "Files and slides",
+        text: "The original file as uploaded, and the metadata of the slide in it.",
+        operations: vec![
+            file(),
+            head(),
+            slide("/v1/materials/{id}/slide", "getSlide", "Describes the slide in a material"),
+            slide("/tiles/{id}/tiles.json", "getTilesDescription", "Returns the same description under the tile path")
+                .handler(Permission::ReadMaterial, redirects::tile)
+                .router_path("/tiles/{id}/{*rest}"),
+            icc_profile(),
+            associated(),
+        ],
+    }
+}
+
+/// Adds range and conditional requests.
+fn with_ranges(operation: Operation) -> Operation {
+    operation
+        .with_etag()
+        .with([
+            Parameter::header("Range", "The requested range, `bytes=FIRST-LAST`.", SchemaRef::Inline(text()))
+                .example("bytes=0-1023"),
+            Parameter::header("If-Range", "The range applies only if this `ETag` matches.", SchemaRef::Inline(text())),
+        ])
+        .on_nodes()
+        .errors(&[Code::RangeNotSatisfiable])
+}
+
+fn file() -> Operation {
+    let operation =
+        Operation::get("/v1/materials/{id}/file", "getFile", "Downloads the original file or a range of it")
+            .handler(Permission::ReadMaterial, redirects::material)
+            .text(
+                "Browsers display PDF files, images and plain text in a sandbox. They save all other files, \
+                 and any file requested with `download=true`.",
+            )
+            .with([
+                material(),
+                Parameter::query(
+                    "download",
+                    "Whether browsers should save the file instead of displaying it.",
+                    SchemaRef::Inline(json!({ "type": "boolean", "default": false })),
+                ),
+            ])
+            .returns_bytes(206, "The requested range.", &["*/*"])
+            .required_headers([("Content-Range", "The range and the total size.", text())])
+            .returns_bytes(200, "The entire file.", &["*/*"])
+            .required_headers([
+                ("Content-Disposition", "The file name.", text()),
+                ("Accept-Ranges", "Range requests are supported.", json!({ "const": "bytes" })),
+                ("Last-Modified", "When the material was created.", text()),
+            ]);
+    with_ranges(operation)
+}
+
+fn head() -> Operation {
+    let operation = Operation::head("/v1/materials/{id}/file", "headFile", "Returns the original's length and ETag")
+        .handler(Permission::ReadMaterial, redirects::material)
+        .with([material()])
+        .returns_empty(200, "The same headers as for GET.")
+        .required_headers([("Content-Length", "File size in bytes.", count())]);
+    with_ranges(operation)
+}
+
+fn slide(path: &'static str, id: &'static str, summary: &'static str) -> Operation {
+    Operation::get(path, id, summary)
+        .handler(Permission::ReadMaterial, redirects::material)
+        .with([material()])
+        .returns_json::<SlideInfo>(200, "Size, levels, tiles, resolution, associated images, ICC profile.")
+        .on_nodes()
+        .errors(SLIDE_ERRORS)
+}
+
+fn icc_profile() -> Operation {
+    Operation::get("/v1/materials/{id}/icc", "getIccProfile", "Returns the slide's ICC profile")
+        .handler(Permission::ReadMaterial, redirects::material)
+        .with([material()])
+        .returns_bytes(200, "The profile as stored in the file.", &["application/vnd.iccprofile"])
+        .with_etag()
+        .on_nodes()
+        .errors(SLIDE_ERRORS)
+        .errors(&[Code::NoIccProfile])
+}
+
+fn associated() -> Operation {
+    let name = json!({ "type": "string", "minLength": 1 });
+    let text = "A suffix (`label.png`) or `Accept` chooses between JPEG and PNG.";
+    Operation::get("/v1/materials/{id}/associated/{name}", "getAssociated", "Returns an associated image")
+        .handler(Permission::ReadMaterial, redirects::associated)
+        .text(text)
+        .with([
+            material(),
+            Parameter::path("name", "`label`, `macro`, `thumbnail`, …", SchemaRef::Inline(name), "thumbnail"),
+            super::image_routes::colours(),
+        ])
+        .returns_bytes(200, "The image.", &["image/jpeg", "image/png"])
+        .with_etag()
+        .on_nodes()
+        .errors(SLIDE_ERRORS)
+}

@@ -1,0 +1,284 @@
+//! `/v1/materials`.
+
+use super::{idempotency_locks::KeyLock, storage_options};
+use crate::{
+    control::{CreatedMaterial, NewConcatenation, NewMaterial},
+    core::{
+        command::{Actor, Command},
+        materials::spec::MaterialSpec,
+        placement::node_preference::NodePreference,
+        retention::commands::RetentionCommand,
+    },
+    http::{App, Shared, access::RequestActor, addresses::json_for, validate},
+};
+use axum::{
+    Extension,
+    extract::{RawQuery, State},
+    http::{HeaderMap, StatusCode, header},
+    response::{IntoResponse as _, Response},
+};
+use microtome_proto::{
+    Code, MaterialId, Problem,
+    limits::METADATA_ENTRIES_MAX,
+    material::{CreateMaterial, Material, Owner, PatchMaterial, StorageOptions},
+    media_type,
+    page::{Page, PageQuery},
+    protocol,
+};
+use microtome_server::{
+    ClientAddresses,
+    auth::Caller,
+    extract::{Json, Path, Query},
+};
+use serde::Deserialize;
+use std::collections::BTreeSet;
+
+/// Upload details that are not part of [`CreateMaterial`].
+#[derive(Debug, Default)]
+pub(crate) struct UploadDetails {
+    /// The client sends the size to the node later.
+    pub(crate) size_deferred: bool,
+    /// The uploader, if this is a part for later concatenation.
+    pub(crate) part_from: Option<String>,
+    pub(crate) owner: Option<Owner>,
+    pub(crate) terms: StorageOptions,
+    /// The uploader's address, notified when the upload ends.
+    pub(crate) notify: Option<String>,
+    /// The `Upload-Metadata` header as received.
+    pub(crate) metadata: Option<String>,
+    /// Actor for the audit log.
+    pub(crate) by: Option<Actor>,
+}
+
+/// Selects the materials of one space, or all that the caller may read. The repeatable `where` parameter is parsed by
+/// [`metadata_filter`].
+#[derive(Debug, Deserialize)]
+pub(crate) struct MaterialListQuery {
+    space: Option<String>,
+    limit: Option<u32>,
+    cursor: Option<String>,
+}
+
+pub(crate) async fn list(
+    State(app): Shared,
+    client: ClientAddresses,
+    Extension(caller): Extension<Caller>,
+    RawQuery(raw): RawQuery,
+    Query(MaterialListQuery { space, limit, cursor }): Query<MaterialListQuery>,
+) -> Result<axum::Json<Page<Material>>, Problem> {
+    let query = PageQuery { limit, cursor };
+    let metadata = metadata_filter(raw.as_deref().unwrap_or_default())?;
+    app.group.linearize().await?;
+    let principal = app.principal(&caller)?;
+    let page = match space {
+        space if !metadata.is_empty() => {
+            let space = space.map(|space| app.stored_space(&caller, &space)).transpose()?;
+            app.read_local(|snapshot| snapshot.materials_with(&principal, &metadata, space.as_deref(), &query))
+        }
+        Some(space) => {
+            let space = app.stored_space(&caller, &space)?;
+            app.require_read_in(&caller, &space)?;
+            app.read_local(|snapshot| snapshot.materials_in(&space, &query))
+        }
+        None if app.read_state(|view| principal.is_administrator(view))? => {
+            app.read_local(|snapshot| snapshot.materials(&query))
+        }
+        None => app.read_local(|snapshot| snapshot.materials_for(&principal, &query)),
+    };
+    page.map(|page| json_for(&client, page))
+}
+
+/// Parses metadata filters such as `where=batch=2412&where=type=raw`.
+fn metadata_filter(query: &str) -> Result<Vec<(String, String)>, Problem> {
+    let conditions = form_urlencoded::parse(query.as_bytes()).filter(|(name, _)| name == "where");
+    let metadata = conditions.map(|(_, condition)| {
+        let pair = condition.split_once('=').map(|(key, value)| (key.trim().to_owned(), value.to_owned()));
+        pair.ok_or_else(|| {
+            validate::bad_request(format!("where is '{condition}': it must be a key and its value, e.g. 'batch=2412'"))
+        })
+    });
+    let metadata: BTreeSet<_> = metadata.collect::<Result<_, _>>()?;
+    match metadata.len() <= METADATA_ENTRIES_MAX {
+        true => Ok(metadata.into_iter().collect()),
+        false => Err(validate::bad_request(format!("where is given more than {METADATA_ENTRIES_MAX} times"))),
+    }
+}
+
+pub(crate) async fn show(
+    State(app): Shared,
+    client: ClientAddresses,
+    Path(id): Path<MaterialId>,
+) -> Result<axum::Json<Material>, Problem> {
+    let material = app.material(&id).await?;
+    app.require_visible(&id)?;
+    Ok(json_for(&client, material))
+}
+
+pub(crate) async fn create(
+    State(app): Shared,
+    Extension(caller): Extension<Caller>,
+    client: ClientAddresses,
+    RequestActor(by): RequestActor,
+    headers: HeaderMap,
+    Json(params): Json<CreateMaterial>,
+) -> Result<Response, Problem> {
+    let params = app.with_stored_names(&caller, params)?;
+    let (owner, terms) = match &params.origin {
+        Some(origin) => {
+            caller.must_be_server()?;
+            app.output_options(origin, &params)?
+        }
+        None => (caller.owner(), app.storage_options(&caller, &params, &headers)?),
+    };
+    if let Some(id) = app.find_existing(&caller, &params, &terms).await? {
+        let location = [(header::LOCATION, format!("/v1/materials/{id}"))];
+        return Ok((StatusCode::OK, location, json_for(&client, app.local_material(&id)?)).into_response());
+    }
+    // Outputs of runs are created by the cluster and have no actor.
+    let by = by.filter(|_| params.origin.is_none());
+    let notify = app.notification_address(&caller);
+    let details = UploadDetails { owner, terms, notify, by, ..UploadDetails::default() };
+    let (material, created) = app.create(&headers, params, details).await?;
+    let status = if created.existed { StatusCode::OK } else { StatusCode::CREATED };
+    let location = [(header::LOCATION, format!("/v1/materials/{}", material.id))];
+    Ok((status, location, json_for(&client, material)).into_response())
+}
+
+pub(crate) async fn update(
+    State(app): Shared,
+    client: ClientAddresses,
+    Path(id): Path<MaterialId>,
+    RequestActor(by): RequestActor,
+    Json(patch): Json<PatchMaterial>,
+) -> Result<axum::Json<Material>, Problem> {
+    patch.name.as_deref().map_or(Ok(()), |name| validate::name("name", name))?;
+    patch.population.map_or(Ok(()), validate::population)?;
+    validate::lifetime("expires_in_s", patch.expires_in_s.flatten())?;
+    validate::lifetime("idle_expires_in_s", patch.idle_expires_in_s.flatten())?;
+    let (material, PatchMaterial { name, population, expires_in_s, idle_expires_in_s: idle_s }) = (id.clone(), patch);
+    let command = match (expires_in_s, idle_s) {
+        (None, None) => Command::UpdateMaterial { material, name, population },
+        _ => {
+            let expires_at = expires_in_s.map(|seconds| seconds.map(storage_options::ends_at));
+            Command::Retention(RetentionCommand::Set { material, name, population, expires_at, idle_s })
+        }
+    };
+    app.group.propose_by(by, command).await?.into_result()?;
+    app.control.description_changed(&id);
+    app.local_material(&id).map(|material| json_for(&client, material))
+}
+
+pub(crate) async fn delete(
+    State(app): Shared,
+    Path(id): Path<MaterialId>,
+    RequestActor(by): RequestActor,
+) -> Result<StatusCode, Problem> {
+    app.group.propose_by(by, Command::DeleteMaterial { material: id.clone() }).await?.into_result()?;
+    if let Ok(Some(deleted)) = app.read_local(|snapshot| snapshot.material(&id)) {
+        app.control.notify_nodes(deleted.replicas.iter().map(|replica| &replica.node));
+    }
+    Ok(StatusCode::ACCEPTED)
+}
+
+impl App {
+    /// Returns a material, using a linearizable read.
+    pub(crate) async fn material(&self, id: &MaterialId) -> Result<Material, Problem> {
+        self.group.linearize().await?;
+        self.local_material(id)
+    }
+
+    /// Returns a material from the local state. After the caller's own write this is up to date without another quorum
+    /// round trip, because that write and all earlier ones have been applied here.
+    pub(crate) fn local_material(&self, id: &MaterialId) -> Result<Material, Problem> {
+        let found = self.read_local(|snapshot| snapshot.material(id))?;
+        found.ok_or_else(|| Problem::new(Code::NotFound, format!("there is no material {id}")))
+    }
+
+    /// Reports partial uploads as not found.
+    pub(crate) fn require_visible(&self, id: &MaterialId) -> Result<(), Problem> {
+        match self.read_local(|snapshot| snapshot.is_hidden(id))? {
+            true => Err(Problem::new(Code::NotFound, format!("there is no material {id}"))),
+            false => Ok(()),
+        }
+    }
+
+    /// Returns the notification address in an uploader's token, if it is an allowed recipient.
+    pub(crate) fn notification_address(&self, caller: &Caller) -> Option<String> {
+        let to = caller.bearer().and_then(|bearer| bearer.email.as_ref()).map(|email| format!("mailto:{email}"))?;
+        let is_supported = self.group.protocol() >= protocol::RECOVERY;
+        (is_supported && self.check_notify(std::slice::from_ref(&to)).is_ok()).then_some(to)
+    }
+
+    /// Validates the request and creates the material.
+    pub(crate) async fn create(
+        &self,
+        headers: &HeaderMap,
+        params: CreateMaterial,
+        details: UploadDetails,
+    ) -> Result<(Material, CreatedMaterial), Problem> {
+        let spec = self.material_spec(&params, &details)?;
+        let request = validate::idempotency_key(headers)?;
+        validate::size(params.size)?;
+        let preference = NodePreference::from_request(&params).map_err(validate::bad_request)?;
+        let new = NewMaterial {
+            by: details.by,
+            request,
+            spec,
+            size: params.size,
+            size_deferred: details.size_deferred,
+            origin: params.origin,
+            part_from: details.part_from,
+            preference,
+            metadata: details.metadata,
+        };
+        let _lock = self.lock_key(new.request.as_deref()).await;
+        self.group.linearize().await?;
+        let created = self.control.create(new).await?;
+        Ok((self.material(&created.id).await?, created))
+    }
+
+    /// Like [`App::create`], for a concatenation of the parts in the `Upload-Concat` header.
+    pub(crate) async fn concatenate(
+        &self,
+        headers: &HeaderMap,
+        params: CreateMaterial,
+        (parts, upload_concat_header): (Vec<MaterialId>, String),
+        details: UploadDetails,
+    ) -> Result<Material, Problem> {
+        let spec = self.material_spec(&params, &details)?;
+        let request = validate::idempotency_key(headers)?;
+        let UploadDetails { metadata, by, .. } = details;
+        let preference = NodePreference::from_request(&params).map_err(validate::bad_request)?;
+        let new = NewConcatenation { by, request, spec, parts, upload_concat_header, preference, metadata };
+        let _lock = self.lock_key(new.request.as_deref()).await;
+        self.group.linearize().await?;
+        let id = self.control.concatenate(new).await?;
+        self.material(&id).await
+    }
+
+    /// Serialises requests with the same idempotency key.
+    async fn lock_key(&self, key: Option<&str>) -> Option<KeyLock<'_>> {
+        match key {
+            Some(key) => Some(self.key_locks.lock(key).await),
+            None => None,
+        }
+    }
+
+    /// Validates the request and applies defaults.
+    fn material_spec(&self, params: &CreateMaterial, details: &UploadDetails) -> Result<MaterialSpec, Problem> {
+        validate::name("name", &params.name)?;
+        let population = params.population.unwrap_or(self.config.population);
+        validate::population(population)?;
+        let media_type = params.media_type.clone().unwrap_or_else(|| media_type::of_name(&params.name).to_owned());
+        validate::media_type(&media_type)?;
+        Ok(MaterialSpec {
+            name: params.name.clone(),
+            media_type,
+            blake3: params.blake3.as_deref().map(validate::blake3).transpose()?,
+            population,
+            owner: details.owner.clone(),
+            terms: details.terms.clone(),
+            notify: details.notify.clone(),
+        })
+    }
+}

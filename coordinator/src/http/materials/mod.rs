@@ -1,0 +1,7 @@
+//! The API for materials.
+
+pub(super) mod dedup;
+pub(super) mod handlers;
+pub(super) mod idempotency_locks;
+pub(super) mod routes;
+pub(super) mod storage_options;

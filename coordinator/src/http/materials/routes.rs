@@ -1,0 +1,115 @@
+//! `/v1/materials`.
+
+use super::handlers;
+use crate::http::{
+    access::Permission,
+    accounts::tokens,
+    openapi::{
+        builder::{ApiTag, Link, Operation, Parameter, SchemaRef},
+        common::{conditions, idempotency_key, location, material, next, page},
+    },
+};
+use microtome_proto::{Code, material::Material, token::IssuedToken};
+use serde_json::json;
+
+pub(crate) fn api_tag() -> ApiTag {
+    ApiTag {
+        name: "Materials",
+        text: "Stored files, their replicas and their desired replica counts.",
+        operations: vec![list(), create(), show(), update(), delete(), token()],
+    }
+}
+
+fn list() -> Operation {
+    Operation::get("/v1/materials", "listMaterials", "Lists materials, a page at a time")
+        .handler(Permission::CheckedByHandler, handlers::list)
+        .text("Only includes materials that the caller may read.")
+        .with([
+            crate::http::spaces::routes::in_space("Filters by space."),
+            Parameter::query(
+                "where",
+                "Filters by metadata, e.g. `batch=2412`. If repeated, all conditions must match.",
+                SchemaRef::Inline(json!({ "type": "array", "items": { "type": "string", "pattern": "^[^=]+=" } })),
+            ),
+        ])
+        .with(page())
+        .returns(200, "A page.")
+        .links([next("listMaterials")])
+}
+
+fn create() -> Operation {
+    let text = "Reserves space on a node and returns a tus URL in `upload_url`. No upload is needed if the \
+                content is already stored.";
+    Operation::post("/v1/materials", "createMaterial", "Creates a material for upload")
+        .handler(Permission::CheckedByHandler, handlers::create)
+        .text(text)
+        .with([idempotency_key()])
+        .with(conditions())
+        .example(json!({ "name": "slide.svs", "size": 0, "media_type": "image/tiff" }))
+        .returns_json::<Material>(201, "The new material.")
+        .required_headers([location("The material.")])
+        .links(links())
+        .returns_json::<Material>(200, "An existing material with the same idempotency key or the same content.")
+        .required_headers([location("The material.")])
+        .errors(&[
+            Code::NotFound,
+            Code::Conflict,
+            Code::Gone,
+            Code::PreconditionFailed,
+            Code::HashMismatch,
+            Code::Upgrading,
+            Code::NoSpace,
+            Code::QuotaExceeded,
+        ])
+}
+
+fn links() -> [Link; 6] {
+    let link = |name, operation| Link { name, operation, parameters: &[("path.id", "$response.body#/id")] };
+    [
+        link("show", "showMaterial"),
+        link("update", "updateMaterial"),
+        link("delete", "deleteMaterial"),
+        link("token", "createMaterialToken"),
+        link("file", "getFile"),
+        link("upload", "showUpload"),
+    ]
+}
+
+fn show() -> Operation {
+    Operation::get("/v1/materials/{id}", "showMaterial", "Shows a material and its replicas")
+        .handler(Permission::ReadMaterial, handlers::show)
+        .with([material()])
+        .returns(200, "The material.")
+        .errors(&[Code::NotFound])
+}
+
+fn update() -> Operation {
+    Operation::patch("/v1/materials/{id}", "updateMaterial", "Changes a material's name, replica count or expiry")
+        .handler(Permission::ChangeMaterial, handlers::update)
+        .text("Omitted fields are unchanged. Replicas are created or deleted in the background.")
+        .with([material()])
+        .example(json!({ "population": 2 }))
+        .returns(200, "The updated material.")
+        .errors(&[Code::NotFound, Code::Conflict, Code::Gone])
+}
+
+fn delete() -> Operation {
+    Operation::delete("/v1/materials/{id}", "deleteMaterial", "Deletes a material")
+        .handler(Permission::DeleteMaterial, handlers::delete)
+        .text("Replicas are deleted in the background, including those on nodes that are currently offline.")
+        .with([material()])
+        .returns_empty(202, "The material was deleted.")
+        .errors(&[Code::NotFound, Code::Conflict, Code::Gone])
+}
+
+fn token() -> Operation {
+    let text = "The token can only read this material, so it is suitable for URLs that others may see. \
+                Returns `conflict` if authentication is off.";
+    Operation::post("/v1/materials/{id}/tokens", "createMaterialToken", "Creates a short-lived token for one material")
+        .handler(Permission::ReadMaterial, tokens::create)
+        .text(text)
+        .with([material()])
+        .example(json!({ "expires_in_s": 300 }))
+        .returns_json::<IssuedToken>(201, "The token.")
+        .errors(&[Code::NotFound, Code::Conflict])
+}

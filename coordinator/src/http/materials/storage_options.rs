@@ -1,0 +1,210 @@
+//! Derives and authorises the storage options of a new material from the request and the caller's token.
+
+use crate::{
+    core::{
+        access::{self, Principal},
+        materials::records::Materials,
+        runs::records::Runs,
+        spaces::records::FilesByKey,
+        state::reader::TableReader as _,
+    },
+    http::{
+        App,
+        access::forbidden,
+        spaces::preconditions::condition,
+        validate::{bad_request, file_key, lifetime, space_name},
+    },
+};
+use axum::http::HeaderMap;
+use microtome_proto::{
+    Code, Problem, Timestamp,
+    limits::{METADATA_ENTRIES_MAX, METADATA_LEN_MAX},
+    material::{Condition, CreateMaterial, Origin, Owner, StorageOptions},
+    protocol,
+    space::PUBLIC,
+};
+use microtome_server::auth::Caller;
+use std::collections::BTreeMap;
+
+/// Default lifetime and idle timeout, in seconds.
+type DefaultExpiry = (Option<u64>, Option<u64>);
+
+impl App {
+    /// Returns the storage options for a new material.
+    ///
+    /// # Errors
+    /// Fails if the caller lacks permission or the options are inconsistent.
+    pub(crate) fn storage_options(
+        &self,
+        caller: &Caller,
+        params: &CreateMaterial,
+        headers: &HeaderMap,
+    ) -> Result<StorageOptions, Problem> {
+        let principal = self.principal(caller)?;
+        lifetime("expires_in_s", params.expires_in_s)?;
+        lifetime("idle_expires_in_s", params.idle_expires_in_s)?;
+        check_metadata(&params.metadata)?;
+        if params.case.is_some() && params.space.is_some() {
+            return Err(bad_request("'case' and 'space' are mutually exclusive"));
+        }
+        let space = match &params.case {
+            Some(_) => None,
+            None => space(&principal, params),
+        };
+        let ((expires_in_s, idle_s), is_write_only) = match (&params.case, &space) {
+            (Some(_), _) => (self.require_case_member(&principal, params)?, false),
+            (None, Some(space)) => self.require_write_in(&principal, space)?,
+            (None, None) => ((None, None), false),
+        };
+        if let Some(key) = &params.key {
+            file_key(key)?;
+            if space.is_none() {
+                return Err(bad_request("'key' requires a space"));
+            }
+        }
+        let condition = match (&params.key, condition(headers)?) {
+            (Some(_), condition) => overwrite_condition(condition, is_write_only)?,
+            (None, Some(_)) => {
+                return Err(bad_request("If-Match and If-None-Match require a key"));
+            }
+            (None, None) => None,
+        };
+        Ok(StorageOptions {
+            space,
+            key: params.key.clone(),
+            condition,
+            case: params.case.clone(),
+            expires_at: params.expires_in_s.or(expires_in_s).map(ends_at),
+            idle_s: params.idle_expires_in_s.or(idle_s),
+            // Coordinators of the previous version would not store it.
+            metadata: match self.group.protocol() >= protocol::RECOVERY {
+                true => params.metadata.clone(),
+                false => BTreeMap::new(),
+            },
+        })
+    }
+
+    /// Returns the owner and storage options of a run's output. They are inherited from the input, except for the key
+    /// and for the expiry of an input that has since been overwritten.
+    pub(crate) fn output_options(
+        &self,
+        origin: &Origin,
+        output: &CreateMaterial,
+    ) -> Result<(Option<Owner>, StorageOptions), Problem> {
+        let Some(run) = self.read_state(|view| view.get_record::<Runs>(&origin.run))? else {
+            return Ok(Default::default());
+        };
+        if let Some(to) = &run.options.to {
+            return Ok((run.owner.clone(), self.destination_options((&origin.run, &run), to, output)?));
+        }
+        self.read_state(|view| {
+            let Some(id) = run.inputs.into_iter().next() else { return Ok((run.owner, StorageOptions::default())) };
+            let Some(input) = view.get_record::<Materials>(&id)? else { return Ok(Default::default()) };
+            let mut storage_options = StorageOptions { condition: None, metadata: BTreeMap::new(), ..input.terms };
+            if let (Some(space), Some(key)) = (storage_options.space.clone(), storage_options.key.take())
+                && view.get_record::<FilesByKey>(&(space.clone(), key))?.as_ref() != Some(&id)
+            {
+                storage_options.expires_at = access::space(view, &space)?.expires_in_s.map(ends_at);
+            }
+            Ok((input.owner, storage_options))
+        })
+    }
+
+    fn require_case_member(&self, principal: &Principal, params: &CreateMaterial) -> Result<DefaultExpiry, Problem> {
+        let Some(id) = &params.case else { return Ok((None, None)) };
+        match self.read_state(|view| principal.role_in_case(view, id))? {
+            Some((_, case)) => Ok((case.expires_in_s, case.idle_expires_in_s)),
+            None => Err(Problem::new(Code::NotFound, format!("there is no case {id} in your teams"))),
+        }
+    }
+
+    /// Requires write access to a space. Returns its default expiry and whether the access is write-only.
+    fn require_write_in(&self, principal: &Principal, name: &str) -> Result<(DefaultExpiry, bool), Problem> {
+        space_name(name)?;
+        let (rights, space) =
+            self.read_state(|view| Ok((principal.rights_in(view, name)?, access::space(view, name)?)))?;
+        match rights.write {
+            true => Ok(((space.expires_in_s, space.idle_expires_in_s), !rights.read)),
+            false => Err(forbidden(&format!("you may not send files to the space '{name}'"))),
+        }
+    }
+}
+
+/// Limits metadata, which is stored in every material's record.
+fn check_metadata(metadata: &BTreeMap<String, String>) -> Result<(), Problem> {
+    let len: usize = metadata.iter().map(|(key, value)| key.len() + value.len()).sum();
+    if metadata.len() > METADATA_ENTRIES_MAX || len > METADATA_LEN_MAX {
+        let detail = format!("metadata has {} entries and {len} bytes", metadata.len());
+        return Err(bad_request(format!("{detail}: at most {METADATA_ENTRIES_MAX} and {METADATA_LEN_MAX}")));
+    }
+    match metadata.keys().find(|key| key.is_empty() || !key.bytes().all(|byte| byte.is_ascii_graphic())) {
+        Some(key) => Err(bad_request(format!(
+            "metadata has the key '{}': keys must be ASCII without spaces",
+            key.escape_debug()
+        ))),
+        None => Ok(()),
+    }
+}
+
+/// Write-only callers may only overwrite a file whose ETag they know. Otherwise they could destroy other users' files.
+fn overwrite_condition(condition: Option<Condition>, is_write_only: bool) -> Result<Option<Condition>, Problem> {
+    match condition {
+        None if is_write_only => Ok(Some(Condition::Nothing)),
+        Some(Condition::Something) if is_write_only => {
+            Err(forbidden("with write-only access, overwriting a file requires 'If-Match' with its ETag"))
+        }
+        condition => Ok(condition),
+    }
+}
+
+/// Returns the time `seconds` from now.
+pub(crate) fn ends_at(seconds: u64) -> Timestamp {
+    Timestamp::now().plus_millis(seconds.saturating_mul(1_000))
+}
+
+/// Chooses the space for a material. The token's space overrides the request, and non-private files go to the public
+/// space.
+fn space(principal: &Principal, params: &CreateMaterial) -> Option<String> {
+    match principal {
+        // Users may name any space. Write access is checked later.
+        Principal::ProviderUser(..) if params.space.is_some() => params.space.clone(),
+        Principal::Member(owner) | Principal::Uploader(owner) | Principal::ProviderUser(_, owner) => {
+            let is_own = params.private == Some(true) || params.space.as_ref() == Some(&owner.space);
+            Some(if is_own { owner.space.clone() } else { PUBLIC.to_owned() })
+        }
+        _ => params.space.clone(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn write_only_callers_need_the_etag_to_overwrite() {
+        let named = Some(Condition::AnyOf(vec!["ab".to_owned()]));
+        assert_eq!(overwrite_condition(None, false).unwrap(), None);
+        assert_eq!(overwrite_condition(None, true).unwrap(), Some(Condition::Nothing));
+        assert_eq!(overwrite_condition(named.clone(), true).unwrap(), named);
+        assert_eq!(overwrite_condition(Some(Condition::Something), true).unwrap_err().code, Code::Forbidden);
+    }
+
+    #[test]
+    fn the_tokens_space_overrides_the_request() {
+        let lab = Principal::Uploader(Owner { space: "lab".to_owned(), name: String::new() });
+        let params = |space: Option<&str>, private| CreateMaterial {
+            space: space.map(str::to_owned),
+            private,
+            ..CreateMaterial::default()
+        };
+        let chosen = |name, private| space(&lab, &params(name, private)).unwrap();
+        assert_eq!(chosen(None, None), "public");
+        assert_eq!(chosen(None, Some(false)), "public");
+        assert_eq!(chosen(None, Some(true)), "lab");
+        assert_eq!(chosen(Some("lab"), None), "lab");
+        assert_eq!(chosen(Some("other"), Some(true)), "lab");
+        assert_eq!(chosen(Some("other"), None), "public");
+        assert_eq!(space(&Principal::Administrator, &params(Some("any"), None)).as_deref(), Some("any"));
+        assert_eq!(space(&Principal::Administrator, &params(None, Some(true))), None);
+    }
+}

@@ -1,0 +1,90 @@
+//! `/v1/nodes`.
+
+use crate::{
+    core::{nodes, placement},
+    http::{Shared, access::RequestActor, addresses::json_for, validate},
+};
+use axum::extract::State;
+use microtome_proto::{
+    Code, NodeId, Problem,
+    node::{Candidate, Node},
+    operation::{NodeOperationResult, Operation, OperationOptions},
+    page::{Page, PageQuery},
+};
+use microtome_server::{
+    ClientAddresses,
+    extract::{Path, Query},
+};
+use serde::Deserialize;
+
+pub(crate) async fn list(
+    State(app): Shared,
+    client: ClientAddresses,
+    Query(query): Query<PageQuery>,
+) -> Result<axum::Json<Page<Node>>, Problem> {
+    app.read(|snapshot| snapshot.nodes(&query)).await.map(|page| json_for(&client, page))
+}
+
+pub(crate) async fn show(
+    State(app): Shared,
+    client: ClientAddresses,
+    Path(id): Path<NodeId>,
+) -> Result<axum::Json<Node>, Problem> {
+    let found = app.read(|snapshot| snapshot.node(&id)).await?;
+    found.map(|node| json_for(&client, node)).ok_or_else(|| no_node(&id))
+}
+
+pub(crate) async fn operate(
+    State(app): Shared,
+    Path((id, action)): Path<(NodeId, String)>,
+    Query(options): Query<OperationOptions>,
+    RequestActor(by): RequestActor,
+) -> Result<axum::Json<NodeOperationResult>, Problem> {
+    let known = Operation::ALL.into_iter().find(|operation| operation.as_str() == action);
+    let operation = known.ok_or_else(|| {
+        let known = Operation::ALL.map(Operation::as_str).join(", ");
+        Problem::new(Code::NotFound, format!("unknown node operation: use one of {known}"))
+    })?;
+    let node = id.clone();
+    let preview = app.scan(move |snapshot| nodes::operations::preview(&snapshot, &node, operation, options)).await?;
+    let (result, rejection) = preview.ok_or_else(|| no_node(&id))?;
+    if options.dry_run {
+        return Ok(axum::Json(result));
+    }
+    if let Some(rejection) = rejection {
+        return Err(rejection);
+    }
+    if result.changes {
+        app.group.propose_by(by, nodes::operations::command(&id, operation, options)).await?.into_result()?;
+        tracing::info!(node = %id, name = result.name, %operation, force = options.force, "node operation applied");
+    }
+    if operation == Operation::Drain {
+        // Runs in the background because it waits for nodes.
+        tokio::spawn(async move { app.control.move_empty_uploads(&id).await });
+    }
+    Ok(axum::Json(result))
+}
+
+fn no_node(id: &NodeId) -> Problem {
+    Problem::new(Code::NotFound, format!("there is no node {id}"))
+}
+
+/// The query of [`candidates`].
+#[derive(Debug, Deserialize)]
+pub(crate) struct CandidatesQuery {
+    /// Bytes.
+    #[serde(default)]
+    size: u64,
+}
+
+pub(crate) async fn candidates(
+    State(app): Shared,
+    client: ClientAddresses,
+    Query(query): Query<CandidatesQuery>,
+) -> Result<axum::Json<Page<Candidate>>, Problem> {
+    validate::size(query.size)?;
+    let find = app.read(|snapshot| {
+        placement::candidates(snapshot.view, snapshot.observations, query.size, snapshot.now_ms, snapshot.timing)
+    });
+    Ok(json_for(&client, Page { items: find.await?.unwrap_or_default(), next_cursor: None }))
+}

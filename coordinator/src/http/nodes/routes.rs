@@ -1,0 +1,73 @@
+//! `/v1/nodes`.
+
+use super::{handlers, maintenance};
+use crate::http::{
+    access::Permission,
+    openapi::{
+        builder::{ApiTag, Operation, Parameter, SchemaRef},
+        common::{dry_run, next, node, page},
+    },
+};
+use microtome_proto::{Code, limits::MATERIAL_SIZE_MAX};
+use serde_json::json;
+
+pub(crate) fn api_tag() -> ApiTag {
+    let size = json!({ "type": "integer", "minimum": 0, "maximum": MATERIAL_SIZE_MAX, "default": 0 });
+    let force = SchemaRef::Inline(json!({ "type": "boolean", "default": false }));
+    ApiTag {
+        name: "Nodes",
+        text: "Storage nodes and their administration. All operations are idempotent.",
+        operations: vec![
+            Operation::get("/v1/nodes", "listNodes", "Lists nodes with their reports, a page at a time")
+                .handler(Permission::Authenticated, handlers::list)
+                .with(page())
+                .returns(200, "A page.")
+                .links([next("listNodes")]),
+            Operation::get("/v1/nodes/candidates", "listCandidates", "Lists candidate nodes for an upload, best first")
+                .handler(Permission::Authenticated, handlers::candidates)
+                .with([Parameter::query("size", "The upload's length in bytes.", SchemaRef::Inline(size))])
+                .returns(200, "The candidate nodes.")
+                .errors(&[Code::TooLarge]),
+            Operation::get("/v1/nodes/{id}", "showNode", "Shows a node")
+                .handler(Permission::Authenticated, handlers::show)
+                .with([node()])
+                .returns(200, "The node.")
+                .errors(&[Code::NotFound]),
+            node_operation("/v1/nodes/{id}/cordon", "cordonNode", "Stops placing new work on a node"),
+            node_operation(
+                "/v1/nodes/{id}/uncordon",
+                "uncordonNode",
+                "Resumes placing work on a node and cancels any drain",
+            ),
+            node_operation("/v1/nodes/{id}/drain", "drainNode", "Moves all data off a node"),
+            Operation::post("/v1/nodes/{id}/maintenance", "beginMaintenance", "Starts a node's maintenance")
+                .handler(Permission::Administrator, maintenance::start)
+                .text(
+                    "During maintenance, nothing new is placed on the node. Its absence triggers no repair, except \
+                     for materials without a verified replica on another reachable node. Maintenance ends \
+                     automatically.",
+                )
+                .with([node(), dry_run()])
+                .example(json!({ "for_s": 7200 }))
+                .returns(200, "The result, or a preview for a dry run.")
+                .errors(&[Code::NotFound, Code::Gone]),
+            Operation::delete("/v1/nodes/{id}/maintenance", "endMaintenance", "Ends a node's maintenance")
+                .handler(Permission::Administrator, maintenance::end)
+                .with([node(), dry_run()])
+                .returns(200, "The result, or a preview for a dry run.")
+                .errors(&[Code::NotFound, Code::Gone]),
+            node_operation("/v1/nodes/{id}/remove", "removeNode", "Permanently removes a node from the cluster")
+                .text("Rejected if data would be lost, unless `force` is set.")
+                .with([Parameter::query("force", "Removes the node even if data is lost.", force)]),
+        ],
+    }
+}
+
+fn node_operation(path: &'static str, id: &'static str, summary: &'static str) -> Operation {
+    Operation::post(path, id, summary)
+        .handler(Permission::Administrator, handlers::operate)
+        .router_path("/v1/nodes/{id}/{act}")
+        .with([node(), dry_run()])
+        .returns(200, "The result, or a preview for a dry run.")
+        .errors(&[Code::NotFound, Code::Conflict, Code::Gone])
+}

@@ -1,0 +1,31 @@
+//! The API operations, grouped by OpenAPI tag.
+
+use super::{builder::ApiTag, server_routes};
+use crate::http::{
+    accounts, batches, cluster,
+    downloads::{file_routes, image_routes},
+    materials, nodes, pipelines, recovery, runs, spaces, teams, uploads, users,
+};
+
+/// Returns all tags in display order.
+pub(crate) fn all() -> Vec<ApiTag> {
+    vec![
+        materials::routes::api_tag(),
+        uploads::routes::api_tag(),
+        file_routes::api_tag(),
+        image_routes::api_tag(),
+        spaces::routes::api_tag(),
+        pipelines::routes::api_tag(),
+        runs::routes::api_tag(),
+        batches::routes::api_tag(),
+        batches::routes::schedules(),
+        teams::routes::cases(),
+        teams::routes::teams(),
+        users::routes::api_tag(),
+        accounts::routes::api_tag(),
+        nodes::routes::api_tag(),
+        cluster::routes::api_tag(),
+        recovery::routes::api_tag(),
+        server_routes::api_tag(),
+    ]
+}

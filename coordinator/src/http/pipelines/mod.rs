@@ -1,0 +1,4 @@
+//! The API for pipelines.
+
+pub(super) mod handlers;
+pub(super) mod routes;

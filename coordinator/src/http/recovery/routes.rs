@@ -1,0 +1,39 @@
+//! `/v1/recovery`.
+
+use super::handlers;
+use crate::http::{
+    access::Permission,
+    openapi::{
+        builder::{ApiTag, Operation, Parameter, SchemaRef},
+        common::text,
+    },
+};
+use microtome_proto::Code;
+use serde_json::json;
+
+pub(crate) fn api_tag() -> ApiTag {
+    ApiTag {
+        name: "Recovery",
+        text: "Files on nodes that the cluster does not know, for example after its state was restored from \
+               an older backup. They are kept until they are recovered or deleted here.",
+        operations: vec![
+            Operation::get(
+                "/v1/recovery",
+                "listUnknown",
+                "Lists files that the cluster does not know, a page at a time",
+            )
+            .handler(Permission::Administrator, handlers::list)
+            .with([Parameter::query("after", "The `next` value of the previous page.", SchemaRef::Inline(text()))])
+            .returns(200, "A page, with the expected result for each file."),
+            Operation::post("/v1/recovery", "recover", "Recovers a page of unknown files, or deletes selected ones")
+                .handler(Permission::Administrator, handlers::recover)
+                .text("Repeat with the response's `next` as `after` until there is none. Safe to retry.")
+                .example(json!({}))
+                .returns(
+                    200,
+                    "The recovered or deleted files, with notes on anything that could not be restored exactly.",
+                )
+                .errors(&[Code::NotFound, Code::Conflict, Code::Upgrading]),
+        ],
+    }
+}

@@ -1,0 +1,126 @@
+//! User-specified destinations for the output files of runs.
+
+use crate::{
+    core::{
+        access,
+        materials::records::{MaterialRecord, Materials},
+        runs::records::RunRecord,
+        state::reader::TableReader as _,
+    },
+    http::{
+        App,
+        access::forbidden,
+        spaces::unicode::nfc,
+        validate::{bad_request, file_key, space_name},
+    },
+};
+use microtome_proto::{
+    Problem, RunId,
+    material::{CreateMaterial, StorageOptions},
+    run::{Destination, PLACEHOLDERS},
+};
+use microtome_server::auth::Caller;
+
+/// Whether the key template differs between runs.
+pub(crate) fn varies_per_run(key: &str) -> bool {
+    ["{key}", "{name}", "{run}"].iter().any(|placeholder| key.contains(placeholder))
+}
+
+/// Substitutes the placeholders in a key template.
+fn expand(key: &str, values: &[String; PLACEHOLDERS.len()]) -> String {
+    let (mut text, mut rest) = (String::new(), key);
+    while let Some(start) = rest.find('{') {
+        let (before, from) = rest.split_at(start);
+        let found = PLACEHOLDERS.iter().zip(values).find(|(placeholder, _)| from.starts_with(**placeholder));
+        let (value, len) = found.map_or(("{", 1), |(placeholder, value)| (value.as_str(), placeholder.len()));
+        text.push_str(before);
+        text.push_str(value);
+        rest = &from[len..];
+    }
+    text + rest
+}
+
+/// Strips the extension and replaces slashes, so that the name is a single key segment.
+fn stem(name: &str) -> String {
+    let stem = match name.rsplit_once('.') {
+        Some((stem, _)) if !stem.is_empty() => stem,
+        _ => name,
+    };
+    stem.replace('/', "_")
+}
+
+impl App {
+    /// Validates a destination and normalises its space name.
+    ///
+    /// # Errors
+    /// Fails if the key is invalid or the caller may not overwrite files in the space.
+    pub(crate) fn destination(&self, caller: &Caller, to: &Destination) -> Result<Destination, Problem> {
+        space_name(&to.space)?;
+        let space = self.stored_space(caller, &to.space)?;
+        let key = nfc(&to.key);
+        let sample = expand(&key, &PLACEHOLDERS.map(|_| "x".to_owned()));
+        if let Some(at) = sample.find('{').filter(|at| sample[*at..].contains('}')) {
+            let unknown: String = sample[at..].chars().take(40).collect();
+            return Err(bad_request(format!(
+                "the key has an unknown placeholder at '{unknown}': use one of {}",
+                PLACEHOLDERS.join(", ")
+            )));
+        }
+        file_key(&sample)?;
+        let (_, rights) = self.rights_in(caller, &space)?;
+        match rights.read && rights.write {
+            true => Ok(Destination { space, key }),
+            false => Err(forbidden(&format!("you may not overwrite files in the space '{space}'"))),
+        }
+    }
+
+    /// Returns the storage options for an output of a run with a destination.
+    pub(crate) fn destination_options(
+        &self,
+        run: (&RunId, &RunRecord),
+        to: &Destination,
+        output: &CreateMaterial,
+    ) -> Result<StorageOptions, Problem> {
+        let (id, run) = run;
+        let input = match run.inputs.first().filter(|_| run.options.input_folder.is_none()) {
+            Some(input) => self.read_state(|view| view.get_record::<Materials>(input))?,
+            None => None,
+        };
+        let name = input.as_ref().map_or(&run.name, |input| &input.name);
+        let key_of_input = |input: MaterialRecord| input.terms.key.unwrap_or_else(|| input.name.replace('/', "_"));
+        let values = [
+            input.clone().map_or_else(|| run.name.clone(), key_of_input),
+            stem(name),
+            output.key.clone().unwrap_or_else(|| output.name.replace('/', "_")),
+            run.created_at.to_string().chars().take("2026-12-24".len()).collect(),
+            id.to_string(),
+        ];
+        let key = nfc(&expand(&to.key, &values));
+        file_key(&key)?;
+        let space = self.read_state(|view| access::space(view, &to.space))?;
+        Ok(StorageOptions {
+            space: Some(to.space.clone()),
+            key: Some(self.stored_key(&to.space, &key)?),
+            expires_at: space.expires_in_s.map(crate::http::materials::storage_options::ends_at),
+            idle_s: space.idle_expires_in_s,
+            ..StorageOptions::default()
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn placeholders_are_filled_in_once() {
+        let values = ["P/6/a.pdf", "{date}", "text.csv", "2026-12-24", "r-7"].map(str::to_owned);
+        assert_eq!(expand("out/{date}/{name}-{output}", &values), "out/2026-12-24/{date}-text.csv");
+        assert_eq!(expand("{key}.{run}{", &values), "P/6/a.pdf.r-7{");
+        assert!(varies_per_run("a/{name}") && !varies_per_run("aps_{date}.csv"));
+        assert_eq!(
+            (stem("a.b.svs"), stem(".svs"), stem("a/b")),
+            ("a.b".to_owned(), ".svs".to_owned(), "a_b".to_owned())
+        );
+    }
+}

@@ -1,0 +1,96 @@
+//! `/v1/runs` and `/v1/events`.
+
+use super::{handlers, logs};
+use crate::http::{
+    access::Permission,
+    events,
+    openapi::{
+        builder::{ApiTag, Operation, Parameter, SchemaRef},
+        common::{count, idempotency_key, link, location, next, page, run},
+    },
+    router::Forwarding,
+};
+use microtome_proto::{Code, run::LogStream};
+use serde_json::json;
+
+pub(crate) fn api_tag() -> ApiTag {
+    ApiTag {
+        name: "Runs",
+        text: "Analyses, executed on the node that holds the data.",
+        operations: vec![
+            Operation::get("/v1/runs", "listRuns", "Lists runs, a page at a time")
+                .handler(Permission::Authenticated, handlers::list)
+                .with(page())
+                .returns(200, "A page.")
+                .links([next("listRuns")]),
+            create(),
+            Operation::get("/v1/runs/{id}", "showRun", "Shows a run")
+                .handler(Permission::Authenticated, handlers::show)
+                .with([run()])
+                .returns(200, "The run.")
+                .errors(&[Code::NotFound]),
+            Operation::get("/v1/runs/{id}/outputs", "listOutputs", "Lists a run's outputs")
+                .handler(Permission::Authenticated, handlers::outputs)
+                .with([run()])
+                .returns(200, "The materials that the run created.")
+                .errors(&[Code::NotFound]),
+            logs(),
+            change(
+                Operation::post("/v1/runs/{id}/pause", "pauseRun", "Pauses a run")
+                    .handler(Permission::Authenticated, handlers::pause),
+            ),
+            change(
+                Operation::post("/v1/runs/{id}/resume", "resumeRun", "Resumes a paused run")
+                    .handler(Permission::Authenticated, handlers::resume),
+            ),
+            change(
+                Operation::post("/v1/runs/{id}/cancel", "cancelRun", "Cancels a run")
+                    .handler(Permission::Authenticated, handlers::cancel),
+            ),
+            Operation::get("/v1/events", "listen", "Streams changes")
+                .handler(Permission::Authenticated, events::listen)
+                .forwarding(Forwarding::Streaming)
+                .text(
+                    "Server-sent events. `run`, `batch`, `material` and `node` contain the object's current state; \
+                     `material_deleted` and `node_removed` contain an id. Reload the lists after `missed` or a \
+                     lost connection. Events are filtered by the caller's read access.",
+                )
+                .returns_bytes(200, "The event stream.", &["text/event-stream"]),
+        ],
+    }
+}
+
+fn create() -> Operation {
+    Operation::post("/v1/runs", "createRun", "Submits a run")
+        .handler(Permission::Authenticated, handlers::create)
+        .with([idempotency_key()])
+        .example(json!({ "pipeline": "tissue", "inputs": ["m-0123456789"] }))
+        .returns(201, "The queued run.")
+        .required_headers([location("The run.")])
+        .links([link("show", "showRun"), link("outputs", "listOutputs"), link("cancel", "cancelRun")])
+        .errors(&[Code::NotFound, Code::Conflict, Code::Gone, Code::BadRun, Code::TooManyRequests, Code::Upgrading])
+}
+
+fn change(operation: Operation) -> Operation {
+    operation.with([run()]).returns(200, "The updated run.").errors(&[Code::NotFound, Code::Conflict, Code::Upgrading])
+}
+
+fn logs() -> Operation {
+    let follow = json!({ "type": "boolean", "default": false });
+    Operation::get("/v1/runs/{id}/logs/{stream}", "getLog", "Returns a run's log")
+        .handler(Permission::Authenticated, logs::show)
+        .forwarding(Forwarding::Streaming)
+        .with([
+            run(),
+            Parameter::path("stream", "The output stream.", SchemaRef::of::<LogStream>(), "stdout"),
+            Parameter::query("offset", "Byte offset to start at.", SchemaRef::Inline(count())),
+            Parameter::query("follow", "Whether to keep streaming until the run ends.", SchemaRef::Inline(follow)),
+        ])
+        .returns_bytes(200, "The log. Only the start and end of a very long log are kept.", &["text/plain"])
+        .optional_headers([(
+            "Microtome-Log",
+            "The node is unavailable, so only the last lines are returned.",
+            json!({ "const": "last-lines" }),
+        )])
+        .errors(&[Code::NotFound])
+}

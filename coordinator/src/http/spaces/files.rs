@@ -1,0 +1,116 @@
+//! `/v1/spaces/{space}/files`: access to files by key. The data itself is on the nodes.
+
+use super::preconditions::condition;
+use crate::{
+    core::{command::Command, materials::records::MaterialRecord, outcome::Outcome, spaces::commands::SpaceCommand},
+    http::{
+        App, Shared,
+        access::{RequestActor, denied},
+    },
+};
+use axum::{
+    Extension,
+    extract::{OriginalUri, State},
+    http::{HeaderMap, StatusCode, Uri},
+    response::Response,
+};
+use microtome_proto::{
+    Code, MaterialId, Problem,
+    space::{FilesQuery, SpaceFiles},
+};
+use microtome_server::{
+    auth::Caller,
+    extract::{Path, Query},
+};
+
+/// Maximum attempts to delete a file that is being overwritten concurrently.
+const TRIES_MAX: usize = 4;
+
+/// `GET /v1/spaces/{space}/files`.
+pub(crate) async fn list(
+    State(app): Shared,
+    Extension(caller): Extension<Caller>,
+    Path(space): Path<String>,
+    Query(query): Query<FilesQuery>,
+) -> Result<axum::Json<SpaceFiles>, Problem> {
+    app.group.linearize().await?;
+    let space = app.stored_space(&caller, &space)?;
+    app.require_read_in(&caller, &space)?;
+    app.files(&space, &query).map(axum::Json)
+}
+
+/// `GET /v1/spaces/{space}/files/{key}`: redirects to a node with the current version.
+pub(crate) async fn read(
+    State(app): Shared,
+    Extension(caller): Extension<Caller>,
+    OriginalUri(uri): OriginalUri,
+    Path((space, key)): Path<(String, String)>,
+) -> Result<Response, Problem> {
+    app.group.linearize_by_lease().await?;
+    let space = app.stored_space(&caller, &space)?;
+    app.require_read_in(&caller, &space)?;
+    let (id, _) = app.under_key(&space, &key)?;
+    let query = uri.query().map(|query| format!("?{query}")).unwrap_or_default();
+    let at_node = Uri::try_from(format!("/v1/materials/{id}/file{query}"))
+        .map_err(|_| Problem::new(Code::BadRequest, "the query cannot be forwarded"))?;
+    let mut response = app.redirect_to_replica(&id, &at_node).await?;
+    if app.auth.is_on() {
+        app.auth.add_redirect_token(&caller, &id, &mut response)?;
+    }
+    Ok(response)
+}
+
+/// `DELETE /v1/spaces/{space}/files/{key}`.
+pub(crate) async fn delete(
+    State(app): Shared,
+    Extension(caller): Extension<Caller>,
+    Path((space, key)): Path<(String, String)>,
+    RequestActor(by): RequestActor,
+    headers: HeaderMap,
+) -> Result<StatusCode, Problem> {
+    let condition = condition(&headers)?;
+    for _ in 0..TRIES_MAX {
+        app.group.linearize().await?;
+        let space = app.stored_space(&caller, &space)?;
+        let (principal, in_space) = app.rights_in(&caller, &space)?;
+        if !in_space.read {
+            return Err(denied(&principal, &format!("you may not read in the space '{space}'")));
+        }
+        let key = app.stored_key(&space, &key)?;
+        let (material, record) = app.under_key(&space, &key)?;
+        if !app.read_state(|view| principal.rights_on(view, &material, &record))?.delete {
+            return Err(denied(&principal, &format!("you may not delete '{key}'")));
+        }
+        if condition.as_ref().is_some_and(|condition| !condition.holds(record.blake3.as_deref())) {
+            let hash = record.blake3.unwrap_or_default();
+            return Err(Problem::new(Code::PreconditionFailed, format!("'{key}' has the ETag \"{hash}\"")));
+        }
+        let remove = SpaceCommand::RemoveFile { space: space.clone(), key: key.clone(), material };
+        match app.group.propose_by(by.clone(), Command::Space(remove)).await? {
+            // The file was just overwritten. Retry with the new version.
+            Outcome::Rejected { code: Code::PreconditionFailed, .. } => {}
+            outcome => {
+                outcome.into_result()?;
+                app.control.notify_nodes(record.replicas.iter().map(|replica| &replica.node));
+                return Ok(StatusCode::NO_CONTENT);
+            }
+        }
+    }
+    Err(Problem::new(Code::Conflict, format!("'{key}' keeps being overwritten concurrently")))
+}
+
+impl App {
+    pub(crate) fn require_read_in(&self, caller: &Caller, space: &str) -> Result<(), Problem> {
+        let (principal, rights) = self.rights_in(caller, space)?;
+        match rights.read {
+            true => Ok(()),
+            false => Err(denied(&principal, &format!("you may not read in the space '{space}'"))),
+        }
+    }
+
+    fn under_key(&self, space: &str, key: &str) -> Result<(MaterialId, MaterialRecord), Problem> {
+        let stored = self.stored_key(space, key)?;
+        let found = self.read_local(|snapshot| snapshot.under_key(space, &stored))?;
+        found.ok_or_else(|| Problem::new(Code::NotFound, format!("there is no file '{key}' in the space '{space}'")))
+    }
+}

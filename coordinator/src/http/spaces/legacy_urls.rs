@@ -1,0 +1,105 @@
+//! Redirects the URLs that files had in a previous system to their space, so that existing links keep working.
+
+use crate::{
+    core::{spaces::records::FormerAddresses, state::reader::TableReader as _},
+    http::{App, validate::bad_request},
+};
+use axum::{
+    http::{Method, StatusCode, Uri, header},
+    response::{IntoResponse as _, Response},
+};
+use microtome_proto::{
+    Code, Problem,
+    limits::{FORMER_ADDRESS_LEN_MAX, FORMER_ADDRESSES_MAX},
+};
+use microtome_server::routes::not_found;
+use std::{fmt::Write as _, sync::Arc};
+
+/// Fallback handler. Redirects a legacy URL and returns 404 for anything else.
+pub(crate) async fn redirect(app: Arc<App>, method: Method, uri: Uri) -> Response {
+    let reads = matches!(method, Method::GET | Method::HEAD);
+    match app.resolve_legacy_url(&uri) {
+        Ok(Some(address)) if reads => (StatusCode::TEMPORARY_REDIRECT, [(header::LOCATION, address)]).into_response(),
+        Ok(_) => not_found(uri).await.into_response(),
+        Err(problem) => problem.into_response(),
+    }
+}
+
+impl App {
+    fn resolve_legacy_url(&self, uri: &Uri) -> Result<Option<String>, Problem> {
+        let path = uri.path();
+        if path.len() > FORMER_ADDRESS_LEN_MAX + 3 * microtome_proto::limits::FILE_KEY_LEN_MAX {
+            return Ok(None);
+        }
+        // The longest prefix wins.
+        let ends = path.match_indices('/').map(|(at, _)| at + 1).take_while(|end| *end <= FORMER_ADDRESS_LEN_MAX + 1);
+        let ends: Vec<_> = ends.collect();
+        self.read_state(|view| {
+            for end in ends.into_iter().rev() {
+                let (address, key) = path.split_at(end);
+                if let Some(space) = view.get_record::<FormerAddresses>(&address.to_owned())? {
+                    let query = uri.query().map(|query| format!("?{query}")).unwrap_or_default();
+                    return Ok(Some(format!("/v1/spaces/{}/files/{key}{query}", encoded(&space))));
+                }
+            }
+            Ok(None)
+        })
+    }
+}
+
+/// Validates path prefixes and ensures that each ends with a slash.
+pub(crate) fn check(addresses: &mut Vec<String>) -> Result<(), Problem> {
+    for address in addresses.iter_mut() {
+        let is_short = address.len() <= FORMER_ADDRESS_LEN_MAX;
+        if !address.ends_with('/') {
+            address.push('/');
+        }
+        let is_path = address.starts_with('/') && address.len() > 1 && !address.contains("//");
+        let is_plain = address.bytes().all(|byte| byte.is_ascii_graphic() && !b"?#".contains(&byte));
+        if !is_path || !is_plain || !is_short {
+            let detail = format!("former_addresses: '{}' is not a path prefix", address.escape_debug());
+            return Err(bad_request(format!("{detail}: write it as it appears in URLs, e.g. '/v1/AUTH_lab/reports/'")));
+        }
+    }
+    addresses.sort_unstable();
+    addresses.dedup();
+    match addresses.len() <= FORMER_ADDRESSES_MAX {
+        true => Ok(()),
+        false => {
+            Err(Problem::new(Code::TooLarge, format!("a space has at most {FORMER_ADDRESSES_MAX} former addresses")))
+        }
+    }
+}
+
+/// Returns the path of the web page that lists a space's files under `prefix`.
+pub(crate) fn page_of(space: &str, prefix: &str) -> String {
+    let prefix: Vec<_> = prefix.split('/').map(encoded).collect();
+    format!("/spaces/{}/{}", encoded(space), prefix.join("/"))
+}
+
+/// Percent-encodes a path segment.
+pub(crate) fn encoded(text: &str) -> String {
+    text.bytes().fold(String::new(), |mut path, byte| {
+        match byte.is_ascii_alphanumeric() || b"-_~".contains(&byte) {
+            true => path.push(char::from(byte)),
+            false => drop(write!(path, "%{byte:02X}")),
+        }
+        path
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn prefixes_are_validated_and_get_a_trailing_slash() {
+        let mut addresses = vec!["/v1/AUTH_lab/reports".to_owned(), "/P/".to_owned(), "/P".to_owned()];
+        check(&mut addresses).unwrap();
+        assert_eq!(addresses, ["/P/", "/v1/AUTH_lab/reports/"]);
+        for address in ["", "/", "P/", "https://store.example/P/", "/a//b", "/a b", "/a?b", "/\u{e4}"] {
+            assert!(check(&mut vec![address.to_owned()]).is_err(), "{address}");
+        }
+        assert_eq!(page_of("lab/1", "260101 M/x/"), "/spaces/lab%2F1/260101%20M/x/");
+    }
+}

@@ -1,0 +1,10 @@
+//! The API for spaces and their files.
+
+pub(super) mod files;
+pub(super) mod handlers;
+pub(super) mod legacy_urls;
+pub(super) mod list_files;
+pub(super) mod preconditions;
+pub(super) mod put_file;
+pub(super) mod routes;
+pub(super) mod unicode;

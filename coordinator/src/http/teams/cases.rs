@@ -1,0 +1,173 @@
+//! `/v1/cases`. Team members can read and create cases and edit their own. Team administrators can edit and delete all
+//! of them. Everyone else gets 404.
+
+use crate::{
+    core::{accounts::commands::AccountCommand, command::Command, outcome::Outcome},
+    http::{
+        App, Shared,
+        access::{RequestActor, forbidden},
+        addresses::json_for,
+        openapi::handler_types::Created,
+        users::handlers::unexpected,
+        validate,
+    },
+};
+use axum::{
+    Extension,
+    extract::State,
+    http::{HeaderMap, StatusCode, header},
+};
+use microtome_proto::{
+    CaseId, Code, Problem, TeamId,
+    account::{Case, CreateCase, PatchCase, TeamRole},
+    material::Material,
+    page::{Page, PageQuery},
+};
+use microtome_server::{
+    ClientAddresses,
+    auth::Caller,
+    extract::{Json, Path, Query},
+};
+use serde::Deserialize;
+
+/// The query of [`list`].
+#[derive(Debug, Deserialize)]
+pub(crate) struct CaseListQuery {
+    team: Option<TeamId>,
+    limit: Option<u32>,
+    cursor: Option<String>,
+}
+
+/// `GET /v1/cases`, optionally filtered by `?team=`.
+pub(crate) async fn list(
+    State(app): Shared,
+    Extension(caller): Extension<Caller>,
+    Query(CaseListQuery { team, limit, cursor }): Query<CaseListQuery>,
+) -> Result<axum::Json<Page<Case>>, Problem> {
+    let query = PageQuery { limit, cursor };
+    match team {
+        Some(team) => {
+            app.role_in_team(&caller, &team).await?;
+            app.read_local(|snapshot| snapshot.cases_of_team(&team, &query)).map(axum::Json)
+        }
+        None => {
+            let principal = app.principal(&caller)?;
+            app.read(|snapshot| snapshot.cases(&principal, &query)).await.map(axum::Json)
+        }
+    }
+}
+
+pub(crate) async fn create(
+    State(app): Shared,
+    Extension(caller): Extension<Caller>,
+    RequestActor(by): RequestActor,
+    headers: HeaderMap,
+    Json(params): Json<CreateCase>,
+) -> Result<Created<Case>, Problem> {
+    validate::name("name", &params.name)?;
+    validate::description(&params.description)?;
+    validate::lifetime("expires_in_s", params.expires_in_s)?;
+    validate::lifetime("idle_expires_in_s", params.idle_expires_in_s)?;
+    app.role_in_team(&caller, &params.team).await?;
+    let command = AccountCommand::CreateCase {
+        request: validate::idempotency_key(&headers)?,
+        team: params.team,
+        name: params.name,
+        description: params.description,
+        created_by: caller.name().to_owned(),
+        expires_in_s: params.expires_in_s,
+        idle_expires_in_s: params.idle_expires_in_s,
+    };
+    let outcome = app.group.propose_by(by, Command::Account(command)).await?.into_result()?;
+    let Outcome::Case { case } = outcome else { return Err(unexpected()) };
+    let case = app.local_case(&case)?;
+    Ok((StatusCode::CREATED, [(header::LOCATION, format!("/v1/cases/{}", case.id))], axum::Json(case)))
+}
+
+pub(crate) async fn show(
+    State(app): Shared,
+    Extension(caller): Extension<Caller>,
+    Path(id): Path<CaseId>,
+) -> Result<axum::Json<Case>, Problem> {
+    app.role_in_case(&caller, &id).await?;
+    app.local_case(&id).map(axum::Json)
+}
+
+pub(crate) async fn materials(
+    State(app): Shared,
+    Extension(caller): Extension<Caller>,
+    client: ClientAddresses,
+    Path(id): Path<CaseId>,
+    Query(query): Query<PageQuery>,
+) -> Result<axum::Json<Page<Material>>, Problem> {
+    app.role_in_case(&caller, &id).await?;
+    app.read_local(|snapshot| snapshot.materials_of_case(&id, &query)).map(|page| json_for(&client, page))
+}
+
+pub(crate) async fn update(
+    State(app): Shared,
+    Extension(caller): Extension<Caller>,
+    RequestActor(by): RequestActor,
+    Path(id): Path<CaseId>,
+    Json(patch): Json<PatchCase>,
+) -> Result<axum::Json<Case>, Problem> {
+    patch.name.as_deref().map_or(Ok(()), |name| validate::name("name", name))?;
+    patch.description.as_deref().map_or(Ok(()), validate::description)?;
+    validate::lifetime("expires_in_s", patch.expires_in_s.flatten())?;
+    validate::lifetime("idle_expires_in_s", patch.idle_expires_in_s.flatten())?;
+    app.require_case_editor(&caller, &id).await?;
+    let command = AccountCommand::UpdateCase {
+        case: id.clone(),
+        name: patch.name,
+        description: patch.description,
+        expires_in_s: patch.expires_in_s.map(Option::unwrap_or_default),
+        idle_expires_in_s: patch.idle_expires_in_s.map(Option::unwrap_or_default),
+    };
+    app.group.propose_by(by, Command::Account(command)).await?.into_result()?;
+    app.local_case(&id).map(axum::Json)
+}
+
+/// `DELETE /v1/cases/{id}`. The case's materials are deleted in the background.
+pub(crate) async fn delete(
+    State(app): Shared,
+    Extension(caller): Extension<Caller>,
+    RequestActor(by): RequestActor,
+    Path(id): Path<CaseId>,
+) -> Result<StatusCode, Problem> {
+    app.require_case_admin(&caller, &id).await?;
+    app.group.propose_by(by, Command::Account(AccountCommand::DeleteCase { case: id })).await?.into_result()?;
+    Ok(StatusCode::ACCEPTED)
+}
+
+impl App {
+    async fn role_in_case(&self, caller: &Caller, case: &CaseId) -> Result<TeamRole, Problem> {
+        self.group.linearize().await?;
+        let principal = self.principal(caller)?;
+        let role = self.read_state(|view| principal.role_in_case(view, case))?;
+        role.map(|(role, _)| role).ok_or_else(|| no_case(case))
+    }
+
+    async fn require_case_admin(&self, caller: &Caller, case: &CaseId) -> Result<(), Problem> {
+        match self.role_in_case(caller, case).await? {
+            TeamRole::Administrator => Ok(()),
+            TeamRole::Member => Err(forbidden("only the team's administrators can delete a case")),
+        }
+    }
+
+    /// Requires a team administrator or the creator of the case.
+    async fn require_case_editor(&self, caller: &Caller, id: &CaseId) -> Result<(), Problem> {
+        let role = self.role_in_case(caller, id).await?;
+        if role == TeamRole::Administrator || self.local_case(id)?.created_by == caller.name() {
+            return Ok(());
+        }
+        Err(forbidden("only its creator and the team's administrators can change a case"))
+    }
+
+    fn local_case(&self, id: &CaseId) -> Result<Case, Problem> {
+        self.read_local(|snapshot| snapshot.case(id))?.ok_or_else(|| no_case(id))
+    }
+}
+
+fn no_case(id: &CaseId) -> Problem {
+    Problem::new(Code::NotFound, format!("there is no case {id} in your teams"))
+}

@@ -1,0 +1,182 @@
+//! `/v1/invitations` and `/v1/people`: lets team administrators find and invite people.
+
+use crate::{
+    core::{access::Principal, accounts::lifecycle_commands::UserLifecycleCommand},
+    http::{
+        App, Shared,
+        access::{RequestActor, forbidden},
+        accounts::registration::email,
+        users::handlers::unexpected,
+        validate,
+    },
+    login::InvitationToken,
+};
+use axum::{
+    Extension,
+    extract::State,
+    http::{StatusCode, header},
+    response::{IntoResponse as _, Response},
+};
+use microtome_proto::{
+    Code, InvitationId, Problem, TeamId, Timestamp,
+    account::{
+        AcceptInvitation, Confidential, CreateInvitation, CreatedInvitation, FoundUser, INVITATION_S, INVITATION_S_MAX,
+        Invitation, Team, TeamRole,
+    },
+    page::{Page, PageQuery},
+};
+use microtome_server::{
+    auth::Caller,
+    extract::{Json, Path, Query},
+};
+use serde::Deserialize;
+
+/// The query of [`list`].
+#[derive(Debug, Deserialize)]
+pub(crate) struct InvitationListQuery {
+    team: Option<TeamId>,
+    limit: Option<u32>,
+    cursor: Option<String>,
+}
+
+/// The query of [`find`].
+#[derive(Debug, Deserialize)]
+pub(crate) struct PeopleQuery {
+    q: String,
+}
+
+pub(crate) async fn find(
+    State(app): Shared,
+    Extension(caller): Extension<Caller>,
+    Query(PeopleQuery { q }): Query<PeopleQuery>,
+) -> Result<axum::Json<Page<FoundUser>>, Problem> {
+    app.group.linearize().await?;
+    let principal = app.principal(&caller)?;
+    if !app.read_local(|snapshot| snapshot.may_invite(&principal))? {
+        return Err(forbidden("only team administrators can search for people: create a team first"));
+    }
+    let items = app.read_local(|snapshot| snapshot.search_users(&q))?;
+    Ok(axum::Json(Page { items, next_cursor: None }))
+}
+
+/// `GET /v1/invitations`, optionally filtered by `?team=`.
+pub(crate) async fn list(
+    State(app): Shared,
+    Extension(caller): Extension<Caller>,
+    Query(InvitationListQuery { team, limit, cursor }): Query<InvitationListQuery>,
+) -> Result<axum::Json<Page<Invitation>>, Problem> {
+    let (principal, query) = (app.principal(&caller)?, PageQuery { limit, cursor });
+    app.read(|snapshot| snapshot.invitations(&principal, team.as_ref(), &query)).await.map(axum::Json)
+}
+
+pub(crate) async fn create(
+    State(app): Shared,
+    Extension(caller): Extension<Caller>,
+    RequestActor(by): RequestActor,
+    Json(params): Json<CreateInvitation>,
+) -> Result<Response, Problem> {
+    let seconds = params.expires_in_s.unwrap_or(INVITATION_S);
+    if !(1..=INVITATION_S_MAX).contains(&seconds) {
+        return Err(validate::bad_request(format!("expires_in_s is {seconds}: it must be 1 to {INVITATION_S_MAX}")));
+    }
+    if let Some(address) = &params.email {
+        email(address)?;
+        app.require_mailable(address)?;
+    }
+    let principal = match &params.team {
+        Some(team) => {
+            app.require_team_admin(&caller, team).await?;
+            app.principal(&caller)?
+        }
+        None => app.require_admin_to_invite(&caller).await?,
+    };
+    if let Some(address) = &params.email {
+        app.count_registration(address, by.as_ref().map_or("", |by| by.address.as_str()))?;
+    }
+    let generated = InvitationToken::generate();
+    let id = generated.pass.invitation.clone();
+    let command = UserLifecycleCommand::Invite {
+        invitation: id.clone(),
+        token: generated.pass.token,
+        team: params.team,
+        role: params.role.unwrap_or(TeamRole::Member),
+        email: params.email.clone(),
+        invited_by: principal.user().cloned(),
+        ends_at: Timestamp::now().plus_millis(seconds * 1_000),
+    };
+    app.propose_for_people(by, command).await?;
+    let invitation = app.read_local(|snapshot| snapshot.invitation(&id))?.ok_or_else(unexpected)?;
+    let url = app.link("invitation", &generated.text.0);
+    let created = match &params.email {
+        Some(address) => {
+            let team = invitation.team_name.as_ref().map(|name| format!("the team '{name}' in ")).unwrap_or_default();
+            let text = format!(
+                "You are invited to {team}{}. Open this link:\n\n{url}\n\nor run the first command to create an \
+                 account, or the second if you have one:\n\n    microtome register NAME --with {token}\n    \
+                 microtome teams accept {token}\n",
+                app.config.cluster_name,
+                token = generated.text.0,
+            );
+            app.registrations.mailer.send(address, &format!("Invitation to {}", app.config.cluster_name), text);
+            // Only the invitee receives the token, which verifies the address.
+            CreatedInvitation { invitation, token: None, url: None }
+        }
+        None => CreatedInvitation { invitation, token: Some(generated.text), url: Some(Confidential(url)) },
+    };
+    let location = [(header::LOCATION, format!("/v1/invitations/{id}"))];
+    Ok((StatusCode::CREATED, location, axum::Json(created)).into_response())
+}
+
+pub(crate) async fn revoke(
+    State(app): Shared,
+    Extension(caller): Extension<Caller>,
+    RequestActor(by): RequestActor,
+    Path(id): Path<InvitationId>,
+) -> Result<StatusCode, Problem> {
+    app.group.linearize().await?;
+    let principal = app.principal(&caller)?;
+    let found = app.read_local(|snapshot| snapshot.invitation(&id))?;
+    let not_found =
+        || Problem::new(Code::NotFound, format!("there is no invitation {id} to a team that you administer"));
+    let found = found.ok_or_else(not_found)?;
+    if !app.read_local(|snapshot| snapshot.may_manage_invitations(&principal, found.team.as_ref()))? {
+        return Err(not_found());
+    }
+    app.propose_for_people(by, UserLifecycleCommand::Uninvite { invitation: id }).await?;
+    Ok(StatusCode::NO_CONTENT)
+}
+
+pub(crate) async fn accept(
+    State(app): Shared,
+    Extension(caller): Extension<Caller>,
+    RequestActor(by): RequestActor,
+    Json(params): Json<AcceptInvitation>,
+) -> Result<axum::Json<Team>, Problem> {
+    let invalid = || Problem::new(Code::NotFound, "this is not a valid invitation token: make sure to copy all of it");
+    let pass = InvitationToken::parse(&params.token.0).ok_or_else(invalid)?;
+    app.group.linearize().await?;
+    let Some(user) = app.account_of(&caller)? else {
+        return Err(Problem::new(
+            Code::Conflict,
+            "your token does not belong to a user: log in, then accept the invitation",
+        ));
+    };
+    let team = app.read_local(|snapshot| snapshot.invitation(&pass.invitation))?.and_then(|invitation| invitation.team);
+    app.propose_for_people(by, UserLifecycleCommand::Accept { pass, user }).await?;
+    let team = team.ok_or_else(unexpected)?;
+    app.read_local(|snapshot| snapshot.team(&team))?.map(axum::Json).ok_or_else(unexpected)
+}
+
+impl App {
+    /// Requires a cluster administrator, who alone may invite without a team.
+    pub(crate) async fn require_admin_to_invite(&self, caller: &Caller) -> Result<Principal, Problem> {
+        self.group.linearize().await?;
+        let principal = self.principal(caller)?;
+        match self.read_state(|view| principal.is_administrator(view))? {
+            true => Ok(principal),
+            false => Err(forbidden(
+                "specify a 'team' that you administer: only cluster administrators can invite without one",
+            )),
+        }
+    }
+}

@@ -1,0 +1,323 @@
+//! `/v1/uploads`: tus 1.0 upload creation. `Location` points to the node that receives the data. Data sent with the
+//! creation request is streamed to that node.
+
+use crate::http::{
+    App, Shared,
+    access::RequestActor,
+    leader,
+    materials::handlers::UploadDetails,
+    validate::{bad_request, digits},
+};
+use axum::{
+    body::Body,
+    extract::{Request, State},
+    http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, header, request::Parts},
+    middleware::Next,
+    response::{AppendHeaders, IntoResponse as _, Response},
+};
+use microtome_proto::{
+    Code, Problem,
+    limits::UPLOAD_METADATA_KEPT_LEN_MAX,
+    material::{CreateMaterial, Material},
+    proxy,
+    tus::{self, Concat, InvalidConcat},
+};
+use microtome_server::{Scheme, auth::Caller};
+use std::time::Duration;
+
+const NAME_DEFAULT: &str = "upload";
+
+/// The keys of `Upload-Metadata` that become other fields of the material. All others are kept as its metadata, `node`, `zone` and
+/// `label` too: a scanner may mean something else by them.
+const RESERVED_KEYS: [&str; 11] = [
+    "filename",
+    "name",
+    "filetype",
+    "blake3",
+    "population",
+    "space",
+    "key",
+    "case",
+    "private",
+    "expires_in_s",
+    "idle_expires_in_s",
+];
+
+/// Timeout for querying an upload's offset.
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Middleware that checks the tus version, adds it to every response, and implements `creation-with-upload`.
+pub(crate) async fn tus_middleware(State(app): Shared, request: Request, next: Next) -> Response {
+    let is_supported = request.headers().get(tus::RESUMABLE).is_some_and(|version| version == tus::VERSION);
+    let method_override =
+        request.headers().get(tus::METHOD_OVERRIDE).map(|method| method.as_bytes().to_ascii_uppercase());
+    let mut response = match method_override.as_deref() {
+        Some(b"OPTIONS") => options().await,
+        Some(method) if method != Method::POST.as_str().as_bytes() => {
+            Problem::new(Code::MethodNotAllowed, "only POST and OPTIONS are served at /v1/uploads").into_response()
+        }
+        _ if is_supported && has_upload_body(&request) && is_final(request.headers()) => {
+            bad_request("a concatenation request must not have a body").into_response()
+        }
+        _ if is_supported && has_upload_body(&request) => create_with_bytes(&app, request, next).await,
+        _ if is_supported => next.run(request).await,
+        _ => Problem::new(Code::TusVersion, "the request lacks the header 'Tus-Resumable: 1.0.0'").into_response(),
+    };
+    let headers = response.headers_mut();
+    headers.insert(tus::RESUMABLE, HeaderValue::from_static(tus::VERSION));
+    headers.insert(tus::TUS_VERSION, HeaderValue::from_static(tus::VERSION));
+    response
+}
+
+fn has_upload_body(request: &Request) -> bool {
+    let media_type = request.headers().get(header::CONTENT_TYPE).map(HeaderValue::as_bytes).unwrap_or_default();
+    media_type.eq_ignore_ascii_case(tus::PATCH_TYPE.as_bytes())
+}
+
+fn is_final(headers: &HeaderMap) -> bool {
+    text(headers, tus::CONCAT).is_some_and(tus::is_final)
+}
+
+fn text<'h>(headers: &'h HeaderMap, name: &str) -> Option<&'h str> {
+    headers.get(name).map(|value| value.to_str().unwrap_or_default())
+}
+
+/// Creates the upload, then streams the body to its node and relays the result. If the node does not respond, its
+/// offset is queried.
+///
+/// Trailers are not forwarded. If the checksum is in a trailer, no data is accepted and the client continues at
+/// `Location`.
+async fn create_with_bytes(app: &App, request: Request, next: Next) -> Response {
+    let (mut parts, body) = request.into_parts();
+    let client = app.client_addresses(&parts.headers, &parts.extensions, Scheme::of(&parts.extensions));
+    // Send the data to the node's internal URL, but return the public one to the client.
+    parts.headers.insert(proxy::ADDRESSES, HeaderValue::from_static(proxy::INTERNAL));
+    client.rewrite_location(forward_body(app, parts, body, next).await)
+}
+
+async fn forward_body(app: &App, mut parts: Parts, body: Body, next: Next) -> Response {
+    let token = parts.headers.get(header::AUTHORIZATION).cloned().map(|token| (header::AUTHORIZATION, token));
+    let version = [(HeaderName::from_static(tus::RESUMABLE), HeaderValue::from_static(tus::VERSION))];
+    let base_headers = HeaderMap::from_iter(version.into_iter().chain(token));
+    let mut patch_headers = base_headers.clone();
+    patch_headers.insert(header::CONTENT_TYPE, HeaderValue::from_static(tus::PATCH_TYPE));
+    patch_headers.insert(tus::OFFSET, HeaderValue::from(0));
+    // These headers describe the body, so they move to the PATCH request.
+    for name in [header::CONTENT_LENGTH, HeaderName::from_static(tus::CHECKSUM)] {
+        patch_headers.extend(parts.headers.remove(&name).map(|value| (name, value)));
+    }
+    parts.headers.remove(header::CONTENT_TYPE);
+    let has_trailer = tus::has_checksum_trailer(&parts.headers);
+    let query = parts.uri.query().map(|query| format!("?{query}")).unwrap_or_default();
+    let mut created = next.run(Request::from_parts(parts, Body::empty())).await;
+    let location = created.headers().get(header::LOCATION).filter(|_| created.status() == StatusCode::CREATED).cloned();
+    let Some(location) = location else { return created };
+    created.headers_mut().insert(tus::OFFSET, HeaderValue::from(0));
+    if has_trailer {
+        return created;
+    }
+    let url = format!("{}{query}", location.to_str().unwrap_or_default());
+    let peers = app.group.peers();
+    let body = reqwest::Body::wrap_stream(body.into_data_stream());
+    let result = match peers.proxy_request(Method::PATCH, &url).headers(patch_headers).body(body).send().await {
+        Ok(response) if !response.status().is_success() => {
+            return match response.json::<Problem>().await {
+                Ok(problem) => (AppendHeaders([(header::LOCATION, location)]), problem).into_response(),
+                Err(_) => created,
+            };
+        }
+        Ok(response) => Ok(response),
+        Err(error) => {
+            // The URL may contain a token.
+            let error = error.without_url();
+            tracing::debug!(%error, "forwarding the body of a creation request was interrupted");
+            peers.proxy_request(Method::HEAD, &url).headers(base_headers).timeout(RESPONSE_TIMEOUT).send().await
+        }
+    };
+    for name in [tus::OFFSET, tus::EXPIRES] {
+        if let Some(value) = result.as_ref().ok().and_then(|response| response.headers().get(name)) {
+            created.headers_mut().insert(name, value.clone());
+        }
+    }
+    created
+}
+
+/// The sender of a request: the token's bearer and the client's address.
+fn sender(request: &Parts) -> Result<String, Problem> {
+    let bearer = Caller::of(&request.extensions)?.name();
+    Ok(format!("{bearer}|{}", leader::peer(request)))
+}
+
+/// `OPTIONS /v1/uploads`.
+pub(crate) async fn options() -> Response {
+    let mut response = StatusCode::NO_CONTENT.into_response();
+    let headers = response.headers_mut();
+    headers.insert(tus::RESUMABLE, HeaderValue::from_static(tus::VERSION));
+    for (name, value) in tus::abilities() {
+        headers.extend(HeaderValue::try_from(value).map(|value| (HeaderName::from_static(name), value)));
+    }
+    response
+}
+
+pub(crate) async fn create(State(app): Shared, request: Parts) -> Result<Response, Problem> {
+    let headers = &request.headers;
+    let caller = Caller::of(&request.extensions)?;
+    let RequestActor(by) = RequestActor::of(&app, &request).await?;
+    let (material, created) = match text(headers, tus::CONCAT)
+        .map(|concat_header| (concat_header, concat_header.parse()))
+    {
+        None => {
+            let params = app.with_stored_names(caller, parse_creation(headers)?)?;
+            let details = UploadDetails {
+                terms: app.storage_options(caller, &params, headers)?,
+                notify: app.notification_address(caller),
+                by,
+                ..upload_details(&request, caller)
+            };
+            app.create(headers, params, details).await?
+        }
+        Some((_, Ok(Concat::Partial))) => {
+            let details = UploadDetails { part_from: Some(sender(&request)?), by, ..upload_details(&request, caller) };
+            app.create(headers, parse_creation(headers)?, details).await?
+        }
+        Some((concat_header, Ok(Concat::Final(parts)))) => {
+            let params = app.with_stored_names(caller, parse_concatenation(headers)?)?;
+            let details = UploadDetails {
+                terms: app.storage_options(caller, &params, headers)?,
+                notify: app.notification_address(caller),
+                by,
+                ..upload_details(&request, caller)
+            };
+            let material = app.concatenate(headers, params, (parts, concat_header.to_owned()), details).await?;
+            // If no node is assigned yet, any coordinator redirects from this path once there is one.
+            let location = upload_url(&material).unwrap_or_else(|_| format!("/v1/uploads/{}", material.id));
+            return Ok((StatusCode::CREATED, [(header::LOCATION, location)]).into_response());
+        }
+        Some((_, Err(invalid))) => return Err(bad_request(InvalidConcat::to_string(&invalid))),
+    };
+    let mut response = (StatusCode::CREATED, [(header::LOCATION, upload_url(&material)?)]).into_response();
+    response.headers_mut().extend(created.upload_expires.map(|at| (HeaderName::from_static(tus::EXPIRES), at)));
+    Ok(response)
+}
+
+/// Returns the tus URL of a material's upload.
+pub(crate) fn upload_url(material: &Material) -> Result<String, Problem> {
+    // An empty file completes on creation. Its node reports the upload as finished.
+    let completed = || material.replicas.first().map(|replica| format!("{}/v1/uploads/{}", replica.url, material.id));
+    let url = material.upload_url.clone().or_else(completed);
+    url.ok_or_else(|| Problem::new(Code::Gone, format!("{} was deleted meanwhile", material.id)))
+}
+
+fn upload_details(request: &Parts, caller: &Caller) -> UploadDetails {
+    let size_deferred = request.headers.contains_key(tus::DEFER_LENGTH);
+    let metadata = text(&request.headers, tus::METADATA).filter(|all| all.len() <= UPLOAD_METADATA_KEPT_LEN_MAX);
+    let metadata = metadata.map(str::to_owned);
+    UploadDetails { size_deferred, owner: caller.owner(), metadata, ..UploadDetails::default() }
+}
+
+fn parse_creation(headers: &HeaderMap) -> Result<CreateMaterial, Problem> {
+    let size = match (text(headers, tus::LENGTH), text(headers, tus::DEFER_LENGTH)) {
+        (Some(length), None) => digits(length)
+            .ok_or_else(|| bad_request(format!("Upload-Length is '{length}': it must be a number of bytes")))?,
+        (None, Some("1")) => 0,
+        (None, Some(other)) => return Err(bad_request(format!("Upload-Defer-Length is '{other}': it must be 1"))),
+        (None, None) => return Err(bad_request("either Upload-Length or Upload-Defer-Length is required")),
+        (Some(_), Some(_)) => return Err(bad_request("Upload-Length and Upload-Defer-Length are mutually exclusive")),
+    };
+    parse_metadata(headers, size)
+}
+
+/// Parses a concatenation request, whose length comes from its parts.
+fn parse_concatenation(headers: &HeaderMap) -> Result<CreateMaterial, Problem> {
+    match [tus::LENGTH, tus::DEFER_LENGTH].into_iter().find(|name| headers.contains_key(*name)) {
+        Some(name) => {
+            Err(bad_request(format!("'{name}' is not allowed: the length of a concatenation is the sum of its parts")))
+        }
+        None => parse_metadata(headers, 0),
+    }
+}
+
+fn parse_metadata(headers: &HeaderMap, size: u64) -> Result<CreateMaterial, Problem> {
+    let metadata = text(headers, tus::METADATA).unwrap_or_default();
+    let mut metadata = tus::parse_metadata(metadata).map_err(|error| bad_request(error.to_string()))?;
+    let value = |key: &str| metadata.get(key).filter(|value| !value.is_empty()).cloned();
+    let population = value("population").map(|text| {
+        text.parse().map_err(|_| bad_request(format!("population in Upload-Metadata is '{text}': it must be a number")))
+    });
+    let seconds = |key: &str| match value(key) {
+        None => Ok(None),
+        Some(text) => digits(&text).map(Some).ok_or_else(|| {
+            bad_request(format!("{key} in Upload-Metadata is '{text}': it must be a number of seconds"))
+        }),
+    };
+    let private = value("private").map(|text| match text.to_ascii_lowercase().as_str() {
+        "true" | "1" => Ok(true),
+        "false" | "0" => Ok(false),
+        _ => Err(bad_request(format!("private in Upload-Metadata is '{text}': it must be true or false"))),
+    });
+    let case = value("case").map(|text| {
+        text.parse().map_err(|_| bad_request(format!("case in Upload-Metadata is '{text}': it must be a case id")))
+    });
+    Ok(CreateMaterial {
+        name: value("filename").or_else(|| value("name")).unwrap_or_else(|| NAME_DEFAULT.to_owned()),
+        size,
+        media_type: value("filetype"),
+        blake3: value("blake3"),
+        population: population.transpose()?,
+        space: value("space"),
+        key: value("key"),
+        case: case.transpose()?,
+        private: private.transpose()?,
+        expires_in_s: seconds("expires_in_s")?,
+        idle_expires_in_s: seconds("idle_expires_in_s")?,
+        node: value("node"),
+        zone: value("zone"),
+        label: value("label").filter(|label| label.contains('=')),
+        origin: None,
+        metadata: {
+            metadata.retain(|key, _| !RESERVED_KEYS.contains(&key.as_str()));
+            metadata
+        },
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn read(pairs: &[(&'static str, &str)]) -> Result<CreateMaterial, Problem> {
+        parse_creation(&pairs.iter().map(|(name, value)| (name.parse().unwrap(), value.parse().unwrap())).collect())
+    }
+
+    #[test]
+    fn a_concatenation_rejects_length_headers() {
+        let of_parts = |pairs: &[(&'static str, &str)]| {
+            parse_concatenation(
+                &pairs.iter().map(|(name, value)| (name.parse().unwrap(), value.parse().unwrap())).collect(),
+            )
+        };
+        assert_eq!(of_parts(&[("upload-metadata", "filename YS5zdnM=")]).unwrap().name, "a.svs");
+        for other in ["upload-length", "upload-defer-length"] {
+            assert!(of_parts(&[(other, "1")]).unwrap_err().detail.contains(other));
+        }
+    }
+
+    #[test]
+    fn a_creation_is_read_from_its_headers() {
+        let metadata = tus::format_metadata([("filename", "a b.svs"), ("filetype", "image/tiff"), ("population", "3")]);
+        let params = read(&[("upload-length", "7"), ("upload-metadata", &metadata)]).unwrap();
+        assert_eq!((params.name.as_str(), params.size, params.population), ("a b.svs", 7, Some(3)));
+        assert_eq!(params.media_type.as_deref(), Some("image/tiff"));
+        assert_eq!(read(&[("upload-length", "7")]).unwrap().name, "upload");
+    }
+
+    #[test]
+    fn the_length_must_be_given_or_deferred() {
+        let (length, deferred) = (("upload-length", "7"), ("upload-defer-length", "1"));
+        for headers in [&[][..], &[("upload-length", "-1")], &[("upload-length", "x")], &[length, deferred]] {
+            assert_eq!(read(headers).unwrap_err().code, Code::BadRequest);
+        }
+        assert_eq!(read(&[("upload-defer-length", "2")]).unwrap_err().code, Code::BadRequest);
+        assert_eq!(read(&[deferred]).unwrap().size, 0);
+    }
+}

@@ -1,0 +1,5 @@
+//! The tus upload protocol.
+
+pub(super) mod handlers;
+pub(super) mod proxy;
+pub(super) mod routes;
