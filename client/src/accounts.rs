@@ -11,9 +11,9 @@ use microtome_proto::{
     },
     material::Material,
     page::{Page, PageQuery},
+    text::percent_encoded,
 };
 use reqwest::Method;
-use std::fmt::Write as _;
 
 impl Client {
     /// `POST /v1/login`. Not retried, because failed attempts are rate-limited.
@@ -346,15 +346,5 @@ impl Client {
 }
 
 fn member_path(team: &TeamId, user: &str) -> String {
-    let mut path = format!("/v1/teams/{team}/members/");
-    for byte in user.bytes() {
-        match byte {
-            b'a'..=b'z' | b'A'..=b'Z' | b'0'..=b'9' | b'-' | b'_' => path.push(char::from(byte)),
-            // Names may contain any character.
-            _ => {
-                let _ = write!(path, "%{byte:02X}");
-            }
-        }
-    }
-    path
+    format!("/v1/teams/{team}/members/{}", percent_encoded(user))
 }

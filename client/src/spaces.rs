@@ -6,9 +6,9 @@ use microtome_proto::{
     material::Material,
     page::{Page, PageQuery},
     space::{ArrivalNotice, FilesQuery, PatchSpace, Space, SpaceFile, SpaceFiles},
+    text::percent_encoded,
 };
 use reqwest::Method;
-use std::fmt::Write as _;
 use unicode_normalization::UnicodeNormalization as _;
 
 impl Client {
@@ -119,16 +119,7 @@ impl Client {
 
 /// Percent-encodes the name, which may contain any character, including slashes.
 fn path_of(space: &str) -> String {
-    let mut path = "/v1/spaces/".to_owned();
-    for byte in space.bytes() {
-        match byte {
-            b'a'..=b'z' | b'A'..=b'Z' | b'0'..=b'9' | b'-' | b'_' | b'~' => path.push(char::from(byte)),
-            other => {
-                let _ = write!(path, "%{other:02X}");
-            }
-        }
-    }
-    path
+    format!("/v1/spaces/{}", percent_encoded(space))
 }
 
 #[cfg(test)]

@@ -1,5 +1,7 @@
 //! Handles quirks of hand-edited text files: byte-order marks, UTF-16 and invisible characters.
 
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+
 /// The UTF-8 byte-order mark.
 pub const UTF8_MARK: &[u8] = b"\xef\xbb\xbf";
 
@@ -45,6 +47,12 @@ pub fn find_invisible(text: &str) -> Option<(usize, &'static str)> {
         };
         Some((at, name))
     })
+}
+
+/// Percent-encodes a path segment or query value, such as the name of a space.
+pub fn percent_encoded(text: &str) -> String {
+    const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'~');
+    utf8_percent_encode(text, RESERVED).to_string()
 }
 
 #[cfg(test)]

@@ -1,29 +1,20 @@
-//! A minimal HTTP client for servers outside the cluster, such as identity providers.
+//! Requests to servers outside the cluster, such as identity providers.
 //!
-//! It uses hyper instead of reqwest to make exactly one request, with limits on time and size, no redirects and no
-//! connection pool. `https` URLs are verified against the machine's root certificates.
+//! Each has limits on time and size, and follows no redirect. `https` URLs are verified against the machine's root
+//! certificates.
 
 use crate::tls::files::machine_roots;
-use axum::http::{Error as HttpError, HeaderValue, Request, StatusCode, Uri, header};
-use bytes::Bytes;
-use http_body_util::{BodyExt as _, Full, Limited};
-use hyper::client::conn::http1;
-use hyper_util::rt::TokioIo;
+use axum::http::{StatusCode, Uri, header};
+use http_body_util::{BodyExt as _, Limited};
 use microtome_proto::token::{JWKS_LEN_MAX, KeysAt};
-use rustls::{ClientConfig, crypto::aws_lc_rs, pki_types::ServerName};
-use std::{sync::Arc, time::Duration};
-use tokio::{
-    io::{AsyncRead, AsyncWrite},
-    net::TcpStream,
-};
-use tokio_rustls::TlsConnector;
-use tokio_util::task::AbortOnDropHandle;
+use reqwest::{Client, redirect::Policy};
+use rustls::{ClientConfig, RootCertStore, crypto::aws_lc_rs};
+use std::{error::Error, iter, sync::Arc, time::Duration};
 
 /// Fetches a provider's key set.
 pub(crate) async fn get(url: &str, timeout: Duration) -> Result<Vec<u8>, String> {
     let uri = KeysAt::url(url).map_err(|error| error.to_string())?;
-    let request = Request::get(path(&uri)).body(Full::default());
-    let (status, body) = send_with_timeout(url, &uri, request, timeout).await?;
+    let (status, body) = send_with_timeout(url, &uri, None, timeout).await?;
     match status {
         StatusCode::OK => Ok(body),
         status => Err(format!("{url}: the server responded with {status}")),
@@ -36,8 +27,7 @@ pub(crate) async fn get(url: &str, timeout: Duration) -> Result<Vec<u8>, String>
 /// Returns a message if there is no usable response.
 pub async fn post_json(url: &str, body: Vec<u8>, timeout: Duration) -> Result<(StatusCode, Vec<u8>), String> {
     let uri = parse_url(url)?;
-    let request = Request::post(path(&uri)).header(header::CONTENT_TYPE, "application/json").body(Full::from(body));
-    send_with_timeout(url, &uri, request, timeout).await
+    send_with_timeout(url, &uri, Some(body), timeout).await
 }
 
 /// Parses an HTTP or HTTPS URL without credentials.
@@ -50,71 +40,51 @@ pub fn parse_url(url: &str) -> Result<Uri, String> {
     uri.ok_or_else(|| format!("'{url}' is not a valid URL: use https://HOST/PATH or http://…"))
 }
 
-fn path(uri: &Uri) -> &str {
-    uri.path_and_query().map_or("/", |path| path.as_str())
-}
-
-type OutboundRequest = Request<Full<Bytes>>;
-
 async fn send_with_timeout(
     url: &str,
     uri: &Uri,
-    request: Result<OutboundRequest, HttpError>,
+    json: Option<Vec<u8>>,
     timeout: Duration,
 ) -> Result<(StatusCode, Vec<u8>), String> {
-    let request = request.map_err(|error| error.to_string())?;
     // Keep the query out of errors, because it may contain a secret.
     let url = url.split('?').next().unwrap_or_default();
-    match tokio::time::timeout(timeout, send(uri, request)).await {
-        Ok(response) => response.map_err(|error| format!("{url}: {error}")),
+    match tokio::time::timeout(timeout, send(uri, json)).await {
+        Ok(response) => response.map_err(|error| format!("{url}: {}", root_cause(&*error))),
         Err(_) => Err(format!("{url}: no complete response within {} s", timeout.as_secs_f32())),
     }
 }
 
-async fn send(uri: &Uri, request: OutboundRequest) -> Result<(StatusCode, Vec<u8>), String> {
-    let host = uri.host().unwrap_or_default().trim_start_matches('[').trim_end_matches(']');
-    let encrypted = uri.scheme_str() == Some("https");
-    let port = uri.port_u16().unwrap_or(if encrypted { 443 } else { 80 });
-    let stream = TcpStream::connect((host, port)).await.map_err(|error| error.to_string())?;
-    if !encrypted {
-        return exchange(stream, uri, request).await;
-    }
-    let name = ServerName::try_from(host.to_owned()).map_err(|error| error.to_string())?;
-    let stream = connector().await?.connect(name, stream).await.map_err(|error| error.to_string())?;
-    exchange(stream, uri, request).await
-}
-
-/// Reloads the root certificates each time. Requests are rare, and this picks up new ones.
-async fn connector() -> Result<TlsConnector, String> {
-    let read = tokio::task::spawn_blocking(machine_roots).await.map_err(|error| error.to_string())?;
-    let roots = read.map_err(|error| error.to_string())?;
-    let config = ClientConfig::builder_with_provider(Arc::new(aws_lc_rs::default_provider()))
-        .with_safe_default_protocol_versions()
-        .map_err(|error| error.to_string())?
-        .with_root_certificates(roots)
-        .with_no_client_auth();
-    Ok(TlsConnector::from(Arc::new(config)))
-}
-
-async fn exchange(
-    stream: impl AsyncRead + AsyncWrite + Send + Unpin + 'static,
-    uri: &Uri,
-    mut request: OutboundRequest,
-) -> Result<(StatusCode, Vec<u8>), String> {
-    let (mut sender, connection) = http1::handshake(TokioIo::new(stream)).await.map_err(|error| error.to_string())?;
-    let _connection = AbortOnDropHandle::new(tokio::spawn(connection));
-    let host = uri.authority().map_or("", |authority| authority.as_str());
-    let headers = request.headers_mut();
-    headers.insert(header::HOST, HeaderValue::from_str(host).map_err(|error| error.to_string())?);
-    headers.insert(header::ACCEPT, HeaderValue::from_static("application/json"));
-    headers.insert(header::USER_AGENT, HeaderValue::from_static(concat!("microtome/", env!("CARGO_PKG_VERSION"))));
-    let response = sender.send_request(request).await.map_err(|error| error.to_string())?;
+async fn send(uri: &Uri, json: Option<Vec<u8>>) -> Result<(StatusCode, Vec<u8>), axum::BoxError> {
+    let client = client(uri).await?;
+    let request = match json {
+        Some(json) => client.post(uri.to_string()).header(header::CONTENT_TYPE, "application/json").body(json),
+        None => client.get(uri.to_string()),
+    };
+    let response =
+        request.header(header::ACCEPT, "application/json").send().await.map_err(reqwest::Error::without_url)?;
     let status = response.status();
     if status.is_redirection() {
-        return Err(format!(
-            "the server responded with {status}, and redirects are not followed: configure the final URL"
-        ));
+        let advice = "redirects are not followed: configure the final URL";
+        return Err(format!("the server responded with {status}, and {advice}").into());
     }
-    let body = Limited::new(response.into_body(), JWKS_LEN_MAX).collect().await;
-    body.map(|body| (status, body.to_bytes().to_vec())).map_err(|error| error.to_string())
+    let body = Limited::new(reqwest::Body::from(response), JWKS_LEN_MAX).collect().await?;
+    Ok((status, body.to_bytes().to_vec()))
+}
+
+/// Builds a new client each time. Requests are rare, and this picks up new root certificates.
+async fn client(uri: &Uri) -> Result<Client, axum::BoxError> {
+    let roots = match uri.scheme_str() {
+        Some("https") => tokio::task::spawn_blocking(machine_roots).await??,
+        _ => RootCertStore::empty(),
+    };
+    let tls = ClientConfig::builder_with_provider(Arc::new(aws_lc_rs::default_provider()))
+        .with_safe_default_protocol_versions()?
+        .with_root_certificates(roots)
+        .with_no_client_auth();
+    let builder = Client::builder().tls_backend_preconfigured(tls).no_proxy().redirect(Policy::none());
+    Ok(builder.user_agent(concat!("microtome/", env!("CARGO_PKG_VERSION"))).build()?)
+}
+
+fn root_cause<'a>(error: &'a (dyn Error + 'static)) -> &'a dyn Error {
+    iter::successors(Some(error), |&error| error.source()).last().unwrap_or(error)
 }

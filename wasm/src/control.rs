@@ -1,43 +1,43 @@
-//! A handle to pause, resume and stop a module.
+//! A handle to pause, resume and stop a program. Shared by all kinds of sandbox.
 
-use tokio::sync::watch;
+use tokio::sync::watch::{self, Receiver};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum DesiredModuleState {
+pub enum DesiredState {
     Run,
     Pause,
     Stop,
 }
 
-/// Pauses, resumes and stops a module. Clones share state. May be used before the module starts.
+/// Pauses, resumes and stops a program. Clones share state. May be used before the program starts.
 #[derive(Debug, Clone)]
-pub struct ModuleControl(watch::Sender<DesiredModuleState>);
+pub struct ProgramControl(watch::Sender<DesiredState>);
 
-impl Default for ModuleControl {
+impl Default for ProgramControl {
     fn default() -> Self {
-        Self(watch::Sender::new(DesiredModuleState::Run))
+        Self(watch::Sender::new(DesiredState::Run))
     }
 }
 
-impl ModuleControl {
-    /// Pauses the module. It keeps its memory, and the pause does not count towards the time limit.
+impl ProgramControl {
+    /// Pauses all processes. They keep their memory, and the pause does not count towards the time limit.
     pub fn pause(&self) {
-        self.set(DesiredModuleState::Pause);
+        self.set(DesiredState::Pause);
     }
 
-    /// Resumes the module.
+    /// Resumes the program.
     pub fn resume(&self) {
-        self.set(DesiredModuleState::Run);
+        self.set(DesiredState::Run);
     }
 
-    /// Stops the module. It cannot be resumed or started afterwards.
+    /// Terminates the program and its descendants. It cannot be resumed or started afterwards.
     pub fn stop(&self) {
-        self.set(DesiredModuleState::Stop);
+        self.set(DesiredState::Stop);
     }
 
-    fn set(&self, to: DesiredModuleState) {
+    fn set(&self, to: DesiredState) {
         self.0.send_if_modified(|state| {
-            let changed = *state != DesiredModuleState::Stop && *state != to;
+            let changed = *state != DesiredState::Stop && *state != to;
             if changed {
                 *state = to;
             }
@@ -45,8 +45,13 @@ impl ModuleControl {
         });
     }
 
-    #[cfg(feature = "engine")]
-    pub(crate) fn subscribe(&self) -> watch::Receiver<DesiredModuleState> {
+    /// Waits until a stop is requested.
+    pub async fn stopped(&self) {
+        // Cannot fail, because `self` holds a sender.
+        let _ = self.subscribe().wait_for(|state| *state == DesiredState::Stop).await;
+    }
+
+    pub fn subscribe(&self) -> Receiver<DesiredState> {
         self.0.subscribe()
     }
 }

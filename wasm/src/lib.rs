@@ -14,7 +14,7 @@ mod pixels;
 #[cfg(not(feature = "engine"))]
 mod stub;
 
-pub use control::ModuleControl;
+pub use control::{DesiredState, ProgramControl};
 #[cfg(feature = "engine")]
 pub use engine::Engine;
 pub use pixels::{Pixels, PixelsError, Region};

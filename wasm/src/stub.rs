@@ -1,6 +1,6 @@
 //! A stub for builds without the feature `engine`.
 
-use crate::{Error, ModuleControl, ModuleExit, ModuleTask};
+use crate::{Error, ModuleExit, ModuleTask, ProgramControl};
 use std::convert::Infallible;
 
 /// An engine that cannot be constructed.
@@ -20,7 +20,7 @@ impl Engine {
     ///
     /// # Errors
     /// None, because this can never be called.
-    pub async fn execute(&self, _task: ModuleTask, _control: &ModuleControl) -> Result<ModuleExit, Error> {
+    pub async fn execute(&self, _task: ModuleTask, _control: &ProgramControl) -> Result<ModuleExit, Error> {
         match self.0 {}
     }
 }

@@ -12,6 +12,7 @@ use axum::{
     response::{IntoResponse, Response},
     routing::get,
 };
+use headers::{HeaderMapExt as _, IfNoneMatch};
 
 /// A file of the page.
 struct Asset {
@@ -113,7 +114,10 @@ fn accepts_gzip(request: &HeaderMap) -> bool {
 
 /// Whether `If-None-Match` matches the ETag.
 fn etag_matches(request: &HeaderMap, tag: &str) -> bool {
-    list_items(request, header::IF_NONE_MATCH).any(|item| item == "*" || item.trim_start_matches("W/") == tag)
+    request
+        .typed_get::<IfNoneMatch>()
+        .zip(tag.parse().ok())
+        .is_some_and(|(cached, tag)| !cached.precondition_passes(&tag))
 }
 
 fn list_items(request: &HeaderMap, name: header::HeaderName) -> impl Iterator<Item = &str> {

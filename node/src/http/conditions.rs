@@ -5,10 +5,11 @@
 //! is its creation time, but it may have been assigned to a key much later.
 
 use axum::{
-    http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header},
+    http::{HeaderMap, HeaderValue, StatusCode, header},
     response::Response,
 };
 use bytes::Bytes;
+use headers::{ETag, HeaderMapExt as _, IfMatch, IfNoneMatch};
 use microtome_proto::{Code, Problem};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -23,20 +24,26 @@ pub(super) enum PreconditionOutcome {
 
 /// Evaluates the preconditions for an existing resource with this entity tag.
 pub(super) fn evaluate(headers: &HeaderMap, etag: &[u8]) -> PreconditionOutcome {
-    if headers.contains_key(header::IF_MATCH) && !any(headers, header::IF_MATCH, |tag| tag == b"*" || tag == etag) {
+    // Parsed only for conditional requests.
+    let etag = || str::from_utf8(etag).ok()?.parse::<ETag>().ok();
+    if headers
+        .typed_get::<IfMatch>()
+        .is_some_and(|required| etag().is_none_or(|etag| !required.precondition_passes(&etag)))
+    {
         return PreconditionOutcome::Failed;
     }
-    match any(headers, header::IF_NONE_MATCH, |tag| tag == b"*" || strip_weak_prefix(tag) == etag) {
-        true => PreconditionOutcome::NotModified,
-        false => PreconditionOutcome::Proceed,
+    match headers.typed_get::<IfNoneMatch>() {
+        Some(cached) if etag().is_some_and(|etag| !cached.precondition_passes(&etag)) => {
+            PreconditionOutcome::NotModified
+        }
+        _ => PreconditionOutcome::Proceed,
     }
 }
 
 /// Whether the response is 304 because the caller sent this exact tag. Can be used before checking that the resource
 /// exists.
 pub(super) fn is_cached(headers: &HeaderMap, etag: &[u8]) -> bool {
-    evaluate(headers, etag) == PreconditionOutcome::NotModified
-        && any(headers, header::IF_NONE_MATCH, |tag| strip_weak_prefix(tag) == etag)
+    evaluate(headers, etag) == PreconditionOutcome::NotModified && headers.typed_get() != Some(IfNoneMatch::any())
 }
 
 /// Builds the 412 response.
@@ -52,19 +59,10 @@ pub(super) fn failed<B: From<Bytes>>(etag: &HeaderValue) -> Response<B> {
     response
 }
 
-/// `If-None-Match` compares weakly, `If-Match` strongly.
-fn strip_weak_prefix(tag: &[u8]) -> &[u8] {
-    tag.strip_prefix(b"W/").unwrap_or(tag)
-}
-
-fn any(headers: &HeaderMap, name: HeaderName, matches: impl Fn(&[u8]) -> bool) -> bool {
-    let values = headers.get_all(name).into_iter();
-    values.flat_map(|value| value.as_bytes().split(|&byte| byte == b',')).any(|tag| matches(tag.trim_ascii()))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+    use axum::http::HeaderName;
 
     fn outcome(pairs: &[(HeaderName, &str)]) -> PreconditionOutcome {
         let mut headers = HeaderMap::new();

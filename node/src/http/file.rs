@@ -20,6 +20,7 @@ use axum::{
 };
 use microtome_proto::{Code, MaterialId, Problem};
 use microtome_server::extract::Path;
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use std::{io, sync::Arc};
 use tokio::io::AsyncReadExt as _;
 use tokio_util::io::ReaderStream;
@@ -185,15 +186,8 @@ fn disposition(kind: &str, name: &str) -> String {
         .chars()
         .map(|c| if c.is_ascii_graphic() && !matches!(c, '"' | '\\' | '/' | '%') || c == ' ' { c } else { '_' })
         .collect();
-    let mut encoded = String::new();
-    for byte in name.bytes() {
-        // `attr-char` of RFC 5987.
-        if byte.is_ascii_alphanumeric() || b"!#$&+-.^_`|~".contains(&byte) {
-            encoded.push(char::from(byte));
-        } else {
-            encoded.push_str(&format!("%{byte:02X}"));
-        }
-    }
+    const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
+    let encoded = utf8_percent_encode(name, RESERVED);
     format!("{kind}; filename=\"{plain}\"; filename*=UTF-8''{encoded}")
 }
 

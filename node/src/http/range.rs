@@ -1,4 +1,6 @@
 //! The `Range` header (RFC 9110, section 14). A request for several ranges gets the whole file.
+//!
+//! The `headers` crate is not used here, because it drops a suffix range that is longer than the file.
 
 use axum::http::{HeaderMap, header};
 use std::ops::Range;

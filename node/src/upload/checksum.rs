@@ -61,8 +61,7 @@ impl BodyDigests {
         if found.as_ref() == Some(&checksum.digest) {
             return Ok(());
         }
-        let hexadecimal = |digest: &[u8]| digest.iter().map(|byte| format!("{byte:02x}")).collect::<String>();
-        let (found, expected) = (hexadecimal(&found.unwrap_or_default()), hexadecimal(&checksum.digest));
+        let (found, expected) = (hex::encode(found.unwrap_or_default()), hex::encode(&checksum.digest));
         let name = algorithm.name();
         Err(Problem::new(
             Code::ChecksumMismatch,

@@ -14,7 +14,6 @@
 
 pub(crate) mod confine;
 mod container;
-mod control;
 mod exit;
 mod launcher_protocol;
 mod layout;
@@ -26,8 +25,8 @@ pub(crate) mod relay;
 mod wasm;
 mod watchdog;
 
-pub use control::ProgramControl;
 pub use exit::{ExceededLimit, ProgramExit};
+pub use microtome_wasm::ProgramControl;
 
 use crate::{Log, Package};
 use container::Podman;

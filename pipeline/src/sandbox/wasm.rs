@@ -2,7 +2,6 @@
 
 use super::{
     ExceededLimit, ProgramControl, ProgramExit, SandboxError, SandboxTask,
-    control::DesiredState,
     layout::{BindMount, SandboxLayout},
     outputs::check_final_disk_usage,
     processes::UnlinkedFile,
@@ -32,34 +31,30 @@ pub(super) async fn execute(
     let Some(module) = task.command.first() else {
         return Err(SandboxError::Program("its command names no module".to_owned()));
     };
-    let mounts = SandboxLayout::for_task(task)?;
+    let layout = SandboxLayout::for_task(task)?;
     let ((stdout, copy_stdout), (stderr, copy_stderr)) = (pipe_to(&task.stdout)?, pipe_to(&task.stderr)?);
     let visible = |mounts: &[BindMount], writable: bool| -> Vec<wasm::ModuleMount> {
         let is_visible =
             |mount: &&BindMount| !HIDDEN_FOLDERS.contains(&mount.guest.split('/').nth(1).unwrap_or_default());
         let visible = mounts.iter().filter(is_visible);
         visible
-            .map(|BindMount { host: here, guest: inside }| wasm::ModuleMount {
-                host: here.clone(),
-                guest: inside.clone(),
-                writable,
-            })
+            .map(|BindMount { host, guest }| wasm::ModuleMount { host: host.clone(), guest: guest.clone(), writable })
             .collect()
     };
     let program = wasm::ModuleTask {
         module: task.package.folder.join(module),
         arguments: task.command.to_vec(),
         environment: task.environment.clone(),
-        mounts: [visible(&mounts.read, false), visible(&mounts.write, true)].concat(),
-        scratch: mounts.private.clone(),
+        mounts: [visible(&layout.read, false), visible(&layout.write, true)].concat(),
+        scratch: layout.private.clone(),
         resources: task.resources,
         stdout,
         stderr,
         pixels: Arc::clone(&task.pixels),
     };
-    let written = mounts.writable_folders().iter().map(fs::canonicalize).collect::<io::Result<_>>()?;
+    let written = layout.writable_folders().iter().map(fs::canonicalize).collect::<io::Result<_>>()?;
     let (ended, (), ()) = tokio::join!(supervise(engine, program, written, control), copy_stdout, copy_stderr);
-    Ok(check_final_disk_usage(ended?, &mounts, task.resources.disk_mb).await?)
+    Ok(check_final_disk_usage(ended?, &layout, task.resources.disk_mb).await?)
 }
 
 /// Returns the write end of a pipe, and a future that copies the pipe into `log`.
@@ -69,22 +64,17 @@ fn pipe_to(log: &Log) -> io::Result<(File, impl Future<Output = ()>)> {
     Ok((File::from(OwnedFd::from(inside)), log.clone().capture(out)))
 }
 
-/// Runs a module, forwards control requests and stops it if it exceeds the disk limit.
+/// Runs a module and stops it if it exceeds the disk limit.
 async fn supervise(
     engine: &Engine,
     program: wasm::ModuleTask,
     written: Vec<PathBuf>,
     control: &ProgramControl,
 ) -> Result<ProgramExit, SandboxError> {
-    let (resources, module_control) = (program.resources, wasm::ModuleControl::default());
-    let (mut program, mut desired) = (pin!(engine.execute(program, &module_control)), control.subscribe());
+    let resources = program.resources;
+    let mut program = pin!(engine.execute(program, control));
     let mut interval = POLL_INTERVAL;
     loop {
-        match *desired.borrow_and_update() {
-            DesiredState::Run => module_control.resume(),
-            DesiredState::Pause => module_control.pause(),
-            DesiredState::Stop => module_control.stop(),
-        }
         tokio::select! {
             ended = &mut program => return match ended {
                 Ok(wasm::ModuleExit::Code(code)) => Ok(ProgramExit::Code(code)),
@@ -96,11 +86,10 @@ async fn supervise(
                 Err(wasm::Error::Program(why)) => Err(SandboxError::Program(why)),
                 Err(wasm::Error::Io(error)) => Err(SandboxError::Io(error)),
             },
-            _ = desired.changed() => {}
             () = tokio::time::sleep(interval) => {
                 let (folders, begun) = (written.clone(), Instant::now());
                 if let Some(limit) = run_blocking(move || exceeded_disk_limit(&folders, resources.disk_mb, unlinked_files(&folders))).await {
-                    module_control.stop();
+                    control.stop();
                     program.await.map_err(|error| SandboxError::Io(io::Error::other(error)))?;
                     return Ok(ProgramExit::Limit(limit));
                 }

@@ -4,12 +4,12 @@
 //! it uses about a tenth of a CPU at most.
 
 use super::{
-    control::{DesiredState, ProgramControl},
     exit::{ExceededLimit, ProgramExit},
     processes::{ProcessTree, UnlinkedFile, pause, resume},
 };
 use crate::tree::{DEPTH_MAX, TreeUsage};
 use microtome_proto::pipeline::Resources;
+use microtome_wasm::{DesiredState, ProgramControl};
 use rustix::param::clock_ticks_per_second;
 use std::{
     fs,

@@ -10,16 +10,7 @@ use std::sync::Arc;
 const FILE: crate::common::TiffKind = FILES[0];
 
 fn base64(bytes: &[u8]) -> String {
-    const DIGITS: &[u8] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-    let mut out = String::new();
-    for three in bytes.chunks(3) {
-        let bits = three.iter().fold(0u32, |bits, byte| (bits << 8) | u32::from(*byte)) << (8 * (3 - three.len()));
-        for digit in 0..4 {
-            let index = (bits >> (18 - 6 * digit)) & 63;
-            out.push(if digit > three.len() { '=' } else { char::from(DIGITS[index as usize]) });
-        }
-    }
-    out
+    base64::Engine::encode(&base64::prelude::BASE64_STANDARD, bytes)
 }
 
 fn xml(spacings: &[&str], label: &str) -> String {

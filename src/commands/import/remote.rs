@@ -294,8 +294,7 @@ impl ChecksumVerifier {
         if found == self.expected {
             return Ok(());
         }
-        let hex = |bytes: &[u8]| bytes.iter().map(|byte| format!("{byte:02x}")).collect();
-        Err(WrongHash { algorithm, expected: hex(&self.expected), found: hex(&found) })
+        Err(WrongHash { algorithm, expected: hex::encode(&self.expected), found: hex::encode(&found) })
     }
 }
 

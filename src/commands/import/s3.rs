@@ -116,23 +116,19 @@ impl S3Credentials {
             format!("GET\n{}\n{}\n{lines}\n{names}\n{EMPTY_SHA256}", url.path(), url.query().unwrap_or_default());
         let day = now.get(..8).unwrap_or_default();
         let scope = format!("{day}/{region}/s3/aws4_request");
-        let hash = hex(digest::digest(&digest::SHA256, canonical.as_bytes()).as_ref());
+        let hash = hex::encode(digest::digest(&digest::SHA256, canonical.as_bytes()).as_ref());
         let text = format!("AWS4-HMAC-SHA256\n{now}\n{scope}\n{hash}");
         let mut key = format!("AWS4{}", self.secret).into_bytes();
         for part in [day, region, "s3", "aws4_request", &text] {
             key = hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, &key), part.as_bytes()).as_ref().to_vec();
         }
-        let signature = hex(&key);
+        let signature = hex::encode(&key);
         let id = &self.id;
         let authorization =
             format!("AWS4-HMAC-SHA256 Credential={id}/{scope}, SignedHeaders={names}, Signature={signature}");
         headers.insert(AUTHORIZATION, HeaderValue::from_str(&authorization)?);
         Ok(())
     }
-}
-
-fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
 /// Streams the pages of objects whose keys start with `prefix`.

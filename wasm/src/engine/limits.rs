@@ -1,7 +1,7 @@
 //! Enforces limits and control requests whenever a module waits, and 100 times per second while it computes.
 
 use super::ResultSender;
-use crate::{ModuleExit, ModuleLimit, control::DesiredModuleState};
+use crate::{ModuleExit, ModuleLimit, control::DesiredState};
 use microtome_proto::pipeline::Resources;
 use rustix::time::{ClockId, clock_gettime};
 use std::{
@@ -20,7 +20,7 @@ const EPOCH: Duration = Duration::from_millis(10);
 
 pub(super) struct Supervisor<'a> {
     pub(super) resources: Resources,
-    pub(super) desired: Receiver<DesiredModuleState>,
+    pub(super) desired: Receiver<DesiredState>,
     /// Closed when the caller stops waiting.
     pub(super) sender: &'a mut ResultSender,
 }
@@ -37,10 +37,10 @@ impl Supervisor<'_> {
         let (mut ran, cpu_at_start) = (Duration::ZERO, thread_cpu_time());
         loop {
             let state = *self.desired.borrow_and_update();
-            if state == DesiredModuleState::Stop {
+            if state == DesiredState::Stop {
                 return Err(ModuleExit::Stopped);
             }
-            let (runs, since) = (state == DesiredModuleState::Run, Instant::now());
+            let (runs, since) = (state == DesiredState::Run, Instant::now());
             let next = std::future::poll_fn(|context| match thread_cpu_time() - cpu_at_start >= cpu_limit {
                 true => Poll::Ready(Err(ModuleExit::Limit(ModuleLimit::Cpu))),
                 false => program.as_mut().poll(context).map(Ok),

@@ -10,7 +10,7 @@ mod limits;
 mod module_cache;
 mod wasi_context;
 
-use crate::{Error, ModuleControl, ModuleExit, ModuleLimit, ModuleTask, Pixels, control::DesiredModuleState};
+use crate::{Error, ModuleExit, ModuleLimit, ModuleTask, Pixels, ProgramControl, control::DesiredState};
 use limits::{EpochTicker, MemoryLimiter, Supervisor};
 use module_cache::ModuleCache;
 use std::{
@@ -71,7 +71,7 @@ impl Engine {
     ///
     /// # Errors
     /// Fails if the module cannot be started, or on an I/O error.
-    pub async fn execute(&self, task: ModuleTask, control: &ModuleControl) -> Result<ModuleExit, Error> {
+    pub async fn execute(&self, task: ModuleTask, control: &ProgramControl) -> Result<ModuleExit, Error> {
         let (engine, desired) = (self.clone(), control.subscribe());
         let (mut sender, receiver) = oneshot::channel();
         thread::Builder::new().name("wasm".to_owned()).spawn(move || {
@@ -86,7 +86,7 @@ impl Engine {
 fn execute(
     engine: &Engine,
     task: ModuleTask,
-    desired: Receiver<DesiredModuleState>,
+    desired: Receiver<DesiredState>,
     sender: &mut ResultSender,
 ) -> Result<ModuleExit, Error> {
     let Engine { wasmtime: engine, modules } = engine;

@@ -1,7 +1,7 @@
 //! Tests pausing and stopping.
 
 use crate::harness::{ModuleHarness, until};
-use microtome_wasm::{ModuleControl, ModuleExit};
+use microtome_wasm::{ModuleExit, ProgramControl};
 use std::{
     fs,
     sync::Arc,
@@ -21,7 +21,7 @@ const BUSY: &str = r#"
 #[tokio::test]
 async fn a_pause_does_not_count_towards_the_time_limit() {
     let harness = ModuleHarness::new();
-    let control = ModuleControl::default();
+    let control = ProgramControl::default();
     let mut task = harness.task(BUSY);
     task.resources.time_s = 2;
     let report_count = || harness.slide.reports.lock().len();
@@ -47,7 +47,7 @@ async fn a_pause_does_not_count_towards_the_time_limit() {
 #[tokio::test]
 async fn a_stop_is_final() {
     let harness = ModuleHarness::new();
-    let control = ModuleControl::default();
+    let control = ProgramControl::default();
     let controller = async {
         until("it begins", || !harness.slide.reports.lock().is_empty()).await;
         control.pause();
@@ -64,7 +64,7 @@ async fn a_stop_is_final() {
 
 #[tokio::test]
 async fn dropping_the_future_stops_the_module() {
-    let (harness, control) = (ModuleHarness::new(), ModuleControl::default());
+    let (harness, control) = (ModuleHarness::new(), ProgramControl::default());
     tokio::select! {
         came = harness.execute(harness.task(BUSY), &control) => panic!("{came:?}"),
         () = until("it begins", || !harness.slide.reports.lock().is_empty()) => {}

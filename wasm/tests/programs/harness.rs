@@ -1,7 +1,7 @@
 //! Test harness that runs modules and captures their output.
 
 use microtome_proto::pipeline::Resources;
-use microtome_wasm::{Engine, Error, ModuleControl, ModuleExit, ModuleMount, ModuleTask, Pixels, PixelsError, Region};
+use microtome_wasm::{Engine, Error, ModuleExit, ModuleMount, ModuleTask, Pixels, PixelsError, ProgramControl, Region};
 use parking_lot::Mutex;
 use std::{
     fs::{self, File},
@@ -113,7 +113,7 @@ impl ModuleHarness {
         }
     }
 
-    pub(crate) async fn execute(&self, task: ModuleTask, control: &ModuleControl) -> Result<ModuleOutput, Error> {
+    pub(crate) async fn execute(&self, task: ModuleTask, control: &ProgramControl) -> Result<ModuleOutput, Error> {
         static ENGINE: LazyLock<Engine> = LazyLock::new(|| Engine::new().unwrap());
         let ended = ENGINE.execute(task, control).await?;
         let read = |name: &str| fs::read_to_string(self.path(name)).unwrap();
@@ -129,7 +129,7 @@ impl ModuleHarness {
     pub(crate) async fn with(&self, functions: &str, change: impl FnOnce(&mut ModuleTask)) -> ModuleOutput {
         let mut task = self.task(functions);
         change(&mut task);
-        self.execute(task, &ModuleControl::default()).await.unwrap()
+        self.execute(task, &ProgramControl::default()).await.unwrap()
     }
 }
 

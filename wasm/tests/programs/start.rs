@@ -1,7 +1,7 @@
 //! Tests the errors for modules that cannot be started.
 
 use crate::harness::ModuleHarness;
-use microtome_wasm::{Error, ModuleControl};
+use microtome_wasm::{Error, ProgramControl};
 
 #[tokio::test]
 async fn invalid_modules_are_rejected_with_a_reason() {
@@ -22,7 +22,7 @@ async fn invalid_modules_are_rejected_with_a_reason() {
         (r#"(module (memory (export "memory") i64 1) (func (export "_start")))"#, "memory64"),
     ] {
         let bytes = if module.is_empty() { b"#!/bin/sh\nexit 0\n".to_vec() } else { wat::parse_str(module).unwrap() };
-        match harness.execute(harness.of(&bytes), &ModuleControl::default()).await {
+        match harness.execute(harness.of(&bytes), &ProgramControl::default()).await {
             Err(Error::Program(message)) => assert!(message.contains(why), "{module}: {message}"),
             other => panic!("{module}: {other:?}"),
         }

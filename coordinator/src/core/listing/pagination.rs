@@ -75,13 +75,13 @@ pub(crate) fn limit(requested: Option<u32>) -> Result<usize, PresentError> {
 /// Decodes the cursor and checks that it belongs to this list.
 pub(crate) fn after<T: Table>(prefix: &[u8], query: &PageQuery) -> Result<Option<T::Key>, PresentError> {
     let Some(cursor) = &query.cursor else { return Ok(None) };
-    let bytes = from_hex(cursor).filter(|bytes| bytes.starts_with(prefix));
+    let bytes = hex::decode(cursor).ok().filter(|bytes| bytes.starts_with(prefix));
     bytes.and_then(|bytes| T::decode(&bytes)).map(Some).ok_or_else(invalid_cursor)
 }
 
 /// The cursor of a page that ends with this key.
 pub(crate) fn cursor_at<T: Table>(key: &T::Key) -> String {
-    to_hex(&T::encode(key))
+    hex::encode(T::encode(key))
 }
 
 pub(crate) fn invalid_cursor() -> PresentError {
@@ -90,30 +90,4 @@ pub(crate) fn invalid_cursor() -> PresentError {
 
 pub(crate) fn bad_query(detail: String) -> PresentError {
     PresentError::Query(Box::new(Problem::new(Code::BadRequest, detail)))
-}
-
-pub(crate) fn to_hex(bytes: &[u8]) -> String {
-    bytes.iter().fold(String::with_capacity(2 * bytes.len()), |mut text, byte| {
-        let _ = write!(text, "{byte:02x}");
-        text
-    })
-}
-
-pub(crate) fn from_hex(text: &str) -> Option<Vec<u8>> {
-    let digits: Vec<u8> =
-        text.chars().map(|c| c.to_digit(16).and_then(|digit| u8::try_from(digit).ok())).collect::<Option<_>>()?;
-    digits.len().is_multiple_of(2).then(|| digits.chunks_exact(2).map(|pair| pair[0] << 4 | pair[1]).collect())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn hex_round_trips_and_rejects_invalid_input() {
-        assert_eq!(from_hex(&to_hex(&[0, 1, 0xab, 0xff])), Some(vec![0, 1, 0xab, 0xff]));
-        for text in ["0", "0g", "é0", "0x12", " 1"] {
-            assert_eq!(from_hex(text), None, "{text:?}");
-        }
-    }
 }

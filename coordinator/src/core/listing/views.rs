@@ -2,7 +2,7 @@
 //! not depend on other users' data.
 
 use super::{
-    pagination::{PresentError, SCANNED_MAX, after, limit, to_hex},
+    pagination::{PresentError, SCANNED_MAX, after, limit},
     records::{InScope, ListScope, ScopesBuilt},
 };
 use crate::core::{
@@ -234,7 +234,7 @@ fn page_of_merged<I: FromStr>(
         if ids.len() == limit || scanned == SCANNED_MAX {
             return Ok((ids, last));
         }
-        (last, scanned) = (Some(to_hex(&order)), scanned + 1);
+        (last, scanned) = (Some(hex::encode(order)), scanned + 1);
         if let Ok(id) = id.parse()
             && is_visible(&id)?
         {

@@ -118,14 +118,14 @@ impl ClusterSnapshot<'_> {
         let mut end = query
             .cursor
             .as_deref()
-            .map(|cursor| pagination::from_hex(cursor).ok_or_else(pagination::invalid_cursor))
+            .map(|cursor| hex::decode(cursor).ok().ok_or_else(pagination::invalid_cursor))
             .transpose()?;
         let mut files = SpaceFiles::default();
         loop {
             let after = end.as_ref().map(|end| stored(end));
             let Some(entry) = self.view.scan(&within, after.as_deref()).next() else { return Ok(files) };
             if files.items.len() + files.prefixes.len() == limit {
-                files.next_cursor = end.as_deref().map(pagination::to_hex);
+                files.next_cursor = end.as_deref().map(hex::encode);
                 return Ok(files);
             }
             let (found, _) = entry.map_err(PresentError::State)?;
@@ -150,5 +150,5 @@ impl ClusterSnapshot<'_> {
 
 /// Returns the cursor that continues a list of files after a key, or after all keys in a folder.
 pub fn files_cursor_after(name: &str, is_folder: bool) -> String {
-    pagination::to_hex(&if is_folder { [name.as_bytes(), &[0xff]].concat() } else { key_encoding::text(name) })
+    hex::encode(if is_folder { [name.as_bytes(), &[0xff]].concat() } else { key_encoding::text(name) })
 }

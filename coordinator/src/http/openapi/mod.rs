@@ -21,6 +21,7 @@ use axum::{
     response::{IntoResponse as _, Response},
     routing::get,
 };
+use headers::{HeaderMapExt as _, IfNoneMatch};
 use std::sync::{Arc, OnceLock};
 
 /// The pages only need inline styles.
@@ -61,10 +62,11 @@ impl LazyDocument {
             let tag = format!("\"{}\"", &blake3::hash(text.as_bytes()).to_hex()[..16]);
             (Bytes::from(text), HeaderValue::try_from(tag).unwrap_or(HeaderValue::from_static("\"none\"")))
         });
-        let cached = request_headers.get_all(header::IF_NONE_MATCH).into_iter().any(|value| {
-            let mut tags = value.as_bytes().split(|byte| *byte == b',').map(<[u8]>::trim_ascii);
-            tags.any(|cached| cached == b"*" || cached.strip_prefix(b"W/").unwrap_or(cached) == tag.as_bytes())
-        });
+        let etag = tag.to_str().ok().and_then(|tag| tag.parse().ok());
+        let cached = request_headers
+            .typed_get::<IfNoneMatch>()
+            .zip(etag)
+            .is_some_and(|(cached, etag)| !cached.precondition_passes(&etag));
         let headers: [(HeaderName, HeaderValue); 5] = [
             (header::CONTENT_TYPE, HeaderValue::from_static(self.media_type)),
             (header::ETAG, tag.clone()),

@@ -11,9 +11,10 @@ use axum::{
 use microtome_proto::{
     Code, Problem,
     limits::{FORMER_ADDRESS_LEN_MAX, FORMER_ADDRESSES_MAX},
+    text::percent_encoded,
 };
 use microtome_server::routes::not_found;
-use std::{fmt::Write as _, sync::Arc};
+use std::sync::Arc;
 
 /// Fallback handler. Redirects a legacy URL and returns 404 for anything else.
 pub(crate) async fn redirect(app: Arc<App>, method: Method, uri: Uri) -> Response {
@@ -39,7 +40,7 @@ impl App {
                 let (address, key) = path.split_at(end);
                 if let Some(space) = view.get_record::<FormerAddresses>(&address.to_owned())? {
                     let query = uri.query().map(|query| format!("?{query}")).unwrap_or_default();
-                    return Ok(Some(format!("/v1/spaces/{}/files/{key}{query}", encoded(&space))));
+                    return Ok(Some(format!("/v1/spaces/{}/files/{key}{query}", percent_encoded(&space))));
                 }
             }
             Ok(None)
@@ -73,19 +74,8 @@ pub(crate) fn check(addresses: &mut Vec<String>) -> Result<(), Problem> {
 
 /// Returns the path of the web page that lists a space's files under `prefix`.
 pub(crate) fn page_of(space: &str, prefix: &str) -> String {
-    let prefix: Vec<_> = prefix.split('/').map(encoded).collect();
-    format!("/spaces/{}/{}", encoded(space), prefix.join("/"))
-}
-
-/// Percent-encodes a path segment.
-pub(crate) fn encoded(text: &str) -> String {
-    text.bytes().fold(String::new(), |mut path, byte| {
-        match byte.is_ascii_alphanumeric() || b"-_~".contains(&byte) {
-            true => path.push(char::from(byte)),
-            false => drop(write!(path, "%{byte:02X}")),
-        }
-        path
-    })
+    let prefix: Vec<_> = prefix.split('/').map(percent_encoded).collect();
+    format!("/spaces/{}/{}", percent_encoded(space), prefix.join("/"))
 }
 
 #[cfg(test)]

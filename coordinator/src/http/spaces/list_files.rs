@@ -7,7 +7,6 @@ use microtome_proto::{
     limits::PAGE_ITEMS_DEFAULT,
     space::{FilesQuery, SpaceFiles},
 };
-use std::fmt::Write as _;
 
 impl App {
     /// Returns a page of a space's files. Keys that an older version stored in NFD come first. Both forms of a folder
@@ -15,10 +14,7 @@ impl App {
     pub(crate) fn files(&self, space: &str, query: &FilesQuery) -> Result<SpaceFiles, Problem> {
         let prefix = query.prefix.as_deref().unwrap_or_default();
         let (composed, decomposed) = (nfc(prefix), nfd(prefix));
-        let nfc_cursor = composed.bytes().fold(String::new(), |mut hex, byte| {
-            let _ = write!(hex, "{byte:02x}");
-            hex
-        });
+        let nfc_cursor = hex::encode(&composed);
         let page = |prefix: String, limit: Option<u32>, cursor: Option<String>| {
             let query = FilesQuery { prefix: Some(prefix), limit, cursor, ..query.clone() };
             self.read_local(|snapshot| snapshot.files(space, &query))

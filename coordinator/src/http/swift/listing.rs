@@ -1,10 +1,7 @@
 //! Swift's lists of containers and objects.
 
 use super::{SwiftRequest, space_path};
-use crate::{
-    core::spaces::views::files_cursor_after,
-    http::spaces::{legacy_urls::encoded, unicode::nfc},
-};
+use crate::{core::spaces::views::files_cursor_after, http::spaces::unicode::nfc};
 use axum::{
     Json,
     http::StatusCode,
@@ -15,6 +12,7 @@ use microtome_proto::{
     limits::PAGE_ITEMS_MAX,
     page::Page,
     space::{Space, SpaceFiles},
+    text::percent_encoded,
 };
 use microtome_server::extract::{Path, Query};
 use serde::Deserialize;
@@ -75,7 +73,11 @@ pub(super) async fn objects(
     let path = space_path(&container);
     let space: Space = request.get_json(&path).await?;
     let totals = [("x-container-object-count", space.materials), ("x-container-bytes-used", space.bytes)];
-    let path = format!("{path}/files?prefix={}&delimiter={}", encoded(&query.prefix), encoded(&query.delimiter));
+    let path = format!(
+        "{path}/files?prefix={}&delimiter={}",
+        percent_encoded(&query.prefix),
+        percent_encoded(&query.delimiter)
+    );
     let is_folder = !query.delimiter.is_empty() && query.marker.ends_with('/');
     let mut cursor = (query.marker > nfc(&query.prefix)).then(|| files_cursor_after(&query.marker, is_folder));
     let mut entries = Entries::new();

@@ -7,7 +7,7 @@ mod checksum;
 mod listing;
 mod objects;
 
-use super::{spaces::legacy_urls::encoded, validate::bad_request};
+use super::validate::bad_request;
 use crate::raft::RaftGroup;
 use axum::{
     Router,
@@ -20,7 +20,7 @@ use axum::{
     response::Response,
     routing::get,
 };
-use microtome_proto::{Code, Problem, proxy};
+use microtome_proto::{Code, Problem, proxy, text::percent_encoded};
 use microtome_server::{ClientIp, Scheme};
 use serde::de::DeserializeOwned;
 use std::sync::Arc;
@@ -124,5 +124,5 @@ fn select_headers(headers: &HeaderMap, names: &[HeaderName]) -> HeaderMap {
 }
 
 fn space_path(container: &str) -> String {
-    format!("/v1/spaces/{}", encoded(container))
+    format!("/v1/spaces/{}", percent_encoded(container))
 }

@@ -1,17 +1,14 @@
 //! Reading, writing and deleting Swift objects.
 
 use super::{SwiftRequest, SwiftState, checksum::Md5Check, select_headers, space_path};
-use crate::http::{
-    spaces::legacy_urls::encoded,
-    validate::{bad_request, digits},
-};
+use crate::http::validate::{bad_request, digits};
 use axum::{
     body::Body,
     extract::State,
     http::{HeaderName, Method, StatusCode, header},
     response::{IntoResponse as _, Response},
 };
-use microtome_proto::{Code, Problem};
+use microtome_proto::{Code, Problem, text::percent_encoded};
 use microtome_server::extract::Path;
 use std::time::Duration;
 
@@ -67,7 +64,7 @@ pub(super) async fn put(
     }
     let mut path = file_path(&container, &object);
     if let Some(seconds) = request.header("x-delete-after") {
-        path = format!("{path}?expires_in_s={}", encoded(seconds));
+        path = format!("{path}?expires_in_s={}", percent_encoded(seconds));
     }
     let check = Md5Check::new(request.header("etag"), request.header("content-length").and_then(digits));
     check.verify()?;
@@ -87,5 +84,5 @@ pub(super) async fn delete(
 }
 
 fn file_path(container: &str, object: &str) -> String {
-    format!("{}/files/{}", space_path(container), encoded(object))
+    format!("{}/files/{}", space_path(container), percent_encoded(object))
 }
