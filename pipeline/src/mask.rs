@@ -28,31 +28,44 @@ impl Mask {
             return None;
         }
         self.pending.extend(bytes);
+        Some(self.drain(false))
+    }
+
+    fn drain(&mut self, is_end: bool) -> Vec<u8> {
         let (mut passed, mut at) = (Vec::with_capacity(self.pending.len()), 0);
         while let Some(rest @ [first, ..]) = self.pending.get(at..) {
-            if let Some(secret) = self.secrets.iter().find(|secret| rest.starts_with(secret)) {
+            // Wait even if a secret matches: it may be the start of a longer one.
+            if !is_end && self.secrets.iter().any(|secret| secret.len() > rest.len() && secret.starts_with(rest)) {
+                break;
+            } else if let Some(secret) = self.secrets.iter().find(|secret| rest.starts_with(secret)) {
                 passed.extend(MASKED);
                 at += secret.len();
-            } else if self.secrets.iter().any(|secret| secret.starts_with(rest)) {
-                break;
             } else {
                 passed.push(*first);
                 at += 1;
             }
         }
         self.pending.drain(..at);
-        Some(passed)
+        passed
     }
 
     /// Returns the buffered bytes at the end of the stream.
     pub(crate) fn finish(&mut self) -> Vec<u8> {
-        std::mem::take(&mut self.pending)
+        self.drain(true)
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_secret_that_starts_with_another_is_masked_whole() {
+        let mut mask = Mask::new(&["alice".to_owned(), "alice:s3cret".to_owned()]);
+        let mut passed: Vec<u8> = b"alice:s3cret alice".chunks(1).flat_map(|byte| mask.filter(byte).unwrap()).collect();
+        passed.extend(mask.finish());
+        assert_eq!(passed, b"*** ***");
+    }
 
     #[test]
     fn a_secret_is_masked_across_chunk_boundaries() {
