@@ -128,15 +128,19 @@ fn is_not_scanned(config: &CheckConfig, status: i32, output: &OutputTail) -> boo
 /// Waits for the program and returns its exit status and output.
 async fn wait_with_output(child: &mut Child, group: ProcessGroupGuard) -> std::io::Result<(Option<i32>, OutputTail)> {
     let (out, err) = (child.stdout.take(), child.stderr.take());
-    let reading = tokio::spawn(async move {
+    let mut reading = tokio::spawn(async move {
         let (out, err) = tokio::join!(read_tail(out), read_tail(err));
         OutputTail { text: format!("{}\n{}", out.text, err.text), is_complete: out.is_complete && err.is_complete }
     });
     let status = child.wait().await?;
-    // Leftover child processes may keep the pipes open.
-    let output = tokio::time::timeout(OUTPUT_TIMEOUT, reading).await.ok().and_then(Result::ok);
-    let output = output.unwrap_or(OutputTail { text: String::new(), is_complete: false });
+    // Leftover child processes may keep the pipes open. Killing them ends the output, which may say "not scanned".
+    let mut output = tokio::time::timeout(OUTPUT_TIMEOUT, &mut reading).await.ok().transpose()?;
     drop(group);
+    if output.is_none() {
+        let rest = tokio::time::timeout(OUTPUT_TIMEOUT, reading).await.ok().and_then(Result::ok);
+        output = rest.map(|output| OutputTail { is_complete: false, ..output });
+    }
+    let output = output.unwrap_or(OutputTail { text: String::new(), is_complete: false });
     Ok((status.code(), output))
 }
 
@@ -210,6 +214,8 @@ mod tests {
             run(&CheckConfig { refuse_on: vec![1], not_scanned, ..sh(script, LONG) }, &subject()).await
         };
         assert_eq!(scan("exit 0").await, Ok(CheckVerdict::Accepted));
+        let with_leftover_child = scan("echo Heuristics.Limits.Exceeded; sleep 60 & exit 0").await;
+        assert_eq!(with_leftover_child, Ok(CheckVerdict::NotScanned("Heuristics.Limits.Exceeded".to_owned())));
         let found = "file: Eicar-Signature FOUND";
         assert_eq!(scan(&format!("echo {found}; exit 1")).await, Ok(CheckVerdict::Rejected(found.to_owned())));
         let failed = scan("echo ERROR: Could not connect to clamd; exit 2").await;
