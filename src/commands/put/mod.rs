@@ -141,7 +141,8 @@ async fn put_or_interrupt(
     let destination =
         if destination.concat().is_empty() { String::new() } else { format!(" {}", destination.join("/")) };
     let private = if options.private { " private" } else { "" };
-    let file = FileKey::of(&source, &format!("{}{destination}{private}", context.named_servers))?;
+    let case = options.store.case.as_ref().map(|case| format!(" {case}")).unwrap_or_default();
+    let file = FileKey::of(&source, &format!("{}{destination}{case}{private}", context.named_servers))?;
     let new = options.store.apply(CreateMaterial {
         name: name.clone(),
         media_type: options.media_type.clone(),

@@ -12,7 +12,7 @@ use crate::{
     terminal::{note, size},
 };
 use anyhow::Context as _;
-use microtome_proto::{BatchId, batch::CreateBatch, space::ArrivalNotice};
+use microtome_proto::{BatchId, batch::CreateBatch, space::ArrivalNotice, text::percent_encoded};
 use serde::{Deserialize, Serialize};
 use std::{
     collections::{BTreeMap, HashMap, HashSet},
@@ -215,8 +215,7 @@ async fn process(
             None
         }
     };
-    let page =
-        context.page_url(&format!("/spaces/{}/{}", encode_path(&space.replace('/', "%2F")), encode_path(&prefix)));
+    let page = context.page_url(&format!("/spaces/{}/{}", percent_encoded(space), encode_path(&prefix)));
     Ok(Some(ProcessedFolder { folder: relative.display().to_string(), inode: *inode, files, bytes, batch, page }))
 }
 

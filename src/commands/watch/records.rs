@@ -41,10 +41,13 @@ pub(super) struct WatchLog {
 impl WatchLog {
     pub(super) fn open(folder: &Path) -> anyhow::Result<Self> {
         let display_path = || folder.display().to_string();
-        let by_version = read(folder).with_context(display_path)?;
-        let file = File::options().create(true).append(true).open(folder.join(FILE_NAME)).with_context(|| {
+        let (by_version, is_torn) = read(folder).with_context(display_path)?;
+        let mut file = File::options().create(true).append(true).open(folder.join(FILE_NAME)).with_context(|| {
             format!("{}: cannot write {FILE_NAME}, which records the processed files", display_path())
         })?;
+        if is_torn {
+            file.write_all(b"\n").context(FILE_NAME)?;
+        }
         Ok(Self { by_version, file })
     }
 
@@ -80,10 +83,11 @@ impl WatchLog {
     }
 }
 
-fn read(folder: &Path) -> io::Result<HashMap<FileVersion, WatchRecord>> {
+/// Also returns whether a crash has left the last line unfinished.
+fn read(folder: &Path) -> io::Result<(HashMap<FileVersion, WatchRecord>, bool)> {
     let text = match fs::read(folder.join(FILE_NAME)) {
         Ok(text) => text,
-        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(HashMap::new()),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok((HashMap::new(), false)),
         Err(error) => return Err(error),
     };
     let (mut records, mut invalid) = (HashMap::new(), 0);
@@ -97,7 +101,7 @@ fn read(folder: &Path) -> io::Result<HashMap<FileVersion, WatchRecord>> {
         let path = folder.join(FILE_NAME);
         note(&format!("{invalid} lines of {} cannot be read: their files will be processed again", path.display()));
     }
-    Ok(records)
+    Ok((records, text.last().is_some_and(|byte| *byte != b'\n')))
 }
 
 #[cfg(test)]
@@ -134,5 +138,9 @@ mod tests {
         let left: Vec<_> = find().into_iter().filter(|(_, version)| records.get(version).is_none()).collect();
         assert_eq!(left.len(), 1);
         assert_eq!(left[0].0, Path::new("a.svs"));
+        assert!(
+            fs::read_to_string(path(FILE_NAME)).unwrap().ends_with("half a line\n"),
+            "the next record starts a line"
+        );
     }
 }
