@@ -76,7 +76,7 @@ pub(super) fn read(archive: impl Read, staging: &mut Staging<'_>) -> Result<(), 
             _ => return Err(refuse("it is neither a file nor a folder nor a link".to_owned())),
         }
         // Skip the padding and the contents of ignored entries.
-        let rest = bytes.limit().saturating_add(size.next_multiple_of(BLOCK) - size);
+        let rest = bytes.limit().saturating_add(size.wrapping_neg() % BLOCK);
         skip(&mut archive, rest).map_err(damaged)?;
     }
     // Read to the end so that the decompressor verifies its checksum.
