@@ -115,7 +115,7 @@ async fn upload(client: Client, history: Arc<History>, seed: u64) {
     for nth in 0.. {
         let file = UploadedFile {
             seed: seed * 100_000 + nth,
-            len: rng.random_range(1..LEN_MAX) >> rng.random_range(0..8),
+            len: (rng.random_range(1..LEN_MAX) >> rng.random_range(0..8_u32)).max(1),
             deleting: false,
             deleted: false,
         };

@@ -36,7 +36,7 @@ impl PartUploader {
     pub async fn run(self, seed: u64) {
         let mut rng = StdRng::seed_from_u64(seed);
         for nth in 0.. {
-            let len = rng.random_range(1..LEN_MAX) >> rng.random_range(0..8);
+            let len = (rng.random_range(1..LEN_MAX) >> rng.random_range(0..8_u32)).max(1);
             let file = UploadedFile { seed: seed * 100_000 + nth, len, deleting: false, deleted: false };
             let parts = rng.random_range(1..=PARTS_MAX);
             match self.send(&file, parts).await {

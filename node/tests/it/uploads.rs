@@ -32,9 +32,10 @@ async fn eventually(what: &str, mut holds: impl AsyncFnMut() -> bool) {
 
 /// Waits until the file has the given length. Polling with HEAD could stop a writer that stalls for a second and lose
 /// its in-flight data.
-async fn wait_until_written(node: &TestNode, id: &MaterialId, len: u64) {
+async fn wait_until_written(node: &TestNode, id: &MaterialId, data: &[u8]) {
+    // The length says nothing, because the file is preallocated.
     let file = node.folder.path().join("incoming").join(id.as_str()).join("file");
-    eventually("the bytes are written", async || std::fs::metadata(&file).is_ok_and(|file| file.len() >= len)).await;
+    eventually("the bytes are written", async || std::fs::read(&file).is_ok_and(|file| file.starts_with(data))).await;
 }
 
 #[tokio::test]
@@ -155,7 +156,7 @@ async fn data_from_an_interrupted_connection_is_kept() {
     connection.write_all(&data[..sent]).await.unwrap();
     // As after a process exit, the kernel still delivers the buffered data.
     drop(connection);
-    wait_until_written(&node, &id, sent as u64).await;
+    wait_until_written(&node, &id, &data[..sent]).await;
     assert_eq!(node.offset(&id).await, sent as u64);
     node.patch(&id, sent as u64, data[sent..].to_vec()).send().await.unwrap();
     assert_eq!(node.file(&id).await.bytes().await.unwrap(), data);
@@ -171,7 +172,7 @@ async fn the_newer_writer_takes_over_and_the_older_gets_an_error() {
     let (sender, body) = slow_body();
     let older = tokio::spawn(node.patch(&id, 0, body).send());
     sender.send(data[..piece].to_vec()).await.unwrap();
-    wait_until_written(&node, &id, piece as u64).await;
+    wait_until_written(&node, &id, &data[..piece]).await;
     // HEAD stops a stalled writer and returns the durable offset.
     eventually("the older writer is stopped", async || node.offset(&id).await == piece as u64).await;
     let older = older.await.unwrap().unwrap();
