@@ -8,7 +8,8 @@ use std::process::ExitCode;
 
 /// Footer of `microtome help`.
 pub(crate) const HELP: &str = "Exit status: 0 success, 1 failure, 2 invalid usage or configuration, 3 not found, 4 rejected, 5 no server \
-     reachable, 6 partial success.\nWith --json, the error is printed as JSON on the last line of standard error.";
+     reachable, 6 partial success.\nWith --json, the error is printed as JSON on the last line of standard error.\n\
+     'microtome help' groups the commands by task, with examples.";
 
 /// Maximum number of names in a summary.
 const NAMES_MAX: usize = 10;

@@ -9,12 +9,16 @@ mod progress;
 mod terminal;
 
 use clap::Parser as _;
-use std::{process::ExitCode, time::Duration};
+use std::{io::Write as _, process::ExitCode, time::Duration};
 
 fn main() -> ExitCode {
     // Must run before any thread starts, so that everything after it inherits the sandbox.
     if std::env::args_os().nth(1).is_some_and(|command| command == microtome_pipeline::CONFINE) {
         return failed(&anyhow::Error::new(microtome_pipeline::confine()).context("cannot confine a program"));
+    }
+    if std::env::args_os().skip(1).eq(["help"]) {
+        let printed = writeln!(std::io::stdout(), "{}", commands::help::commands_by_task());
+        return printed.map_or_else(|error| failed(&terminal::output_failed(error)), |()| ExitCode::SUCCESS);
     }
     let program = match commands::Cli::try_parse() {
         Ok(program) => program,

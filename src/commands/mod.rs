@@ -9,6 +9,7 @@ mod cluster;
 mod coordinators;
 mod demo;
 mod export;
+pub(crate) mod help;
 mod import;
 mod logs;
 mod maintenance;
