@@ -5,6 +5,8 @@
 
 #![cfg_attr(test, allow(clippy::unwrap_used, clippy::expect_used, clippy::panic))]
 
+mod manual;
+
 use axum::{
     Router,
     body::Bytes,
@@ -61,10 +63,10 @@ const PAGES: &[&str] = &[
     "/schedules/{id}",
 ];
 
-/// Returns the router for the console's pages and assets. A build without npm serves a fallback page.
+/// Returns the router for the console and the manual. A build without npm serves a fallback page.
 pub fn console() -> Router {
     let index = |headers: HeaderMap| async move { asset_response(find(INDEX), &headers) };
-    let router = PAGES.iter().fold(Router::new(), |router, page| router.route(page, get(index)));
+    let router = PAGES.iter().fold(manual::routes(), |router, page| router.route(page, get(index)));
     ASSETS.iter().filter(|asset| asset.path != INDEX).fold(router, |router, asset| {
         let serve = move |headers: HeaderMap| async move { asset_response(Some(asset), &headers) };
         router.route(&format!("/{}", asset.path), get(serve))

@@ -28,7 +28,8 @@ pub(super) fn operations(tags: &[ApiTag]) -> String {
              href=\"/openapi.json\">openapi.json</a>. Any coordinator or node either handles a request or redirects \
              (307) to a server that can. Errors are <a href=\"/docs/problems\">problems with a code</a>, a cause and \
              a solution. If authentication is on, send a token as <code>Authorization: Bearer …</code>, as \
-             <code>?token=…</code>, or, for reads, in the cookie <code>microtome_token</code>.</p><nav>"
+             <code>?token=…</code>, or, for reads, in the cookie <code>microtome_token</code>. \
+             Everything else is in <a href=\"/docs/manual/\">the manual</a>.</p><nav>"
         )?;
         for tag in tags {
             write!(out, "<a href=\"#{}\">{}</a>", anchor(tag.name), escaped(tag.name))?;

@@ -1,0 +1,118 @@
+//! Serves the pages of `docs/` as HTML, so that the manual matches the running version and needs no internet access.
+
+use super::PAGE_HEADERS;
+use axum::{Router, response::Html, routing::get};
+use pulldown_cmark::{Event, Options, Parser, Tag, TagEnd, html::push_html};
+
+const ROOT: &str = "/docs/manual/";
+
+macro_rules! pages {
+    ($($path:literal,)*) => { &[$(($path, include_str!(concat!("../../docs/", $path)))),*] };
+}
+
+/// The path and the Markdown of each page.
+const PAGES: &[(&str, &str)] = pages![
+    "checks.md",
+    "command-line.md",
+    "configuration.md",
+    "glossary.md",
+    "images.md",
+    "limits.md",
+    "logins.md",
+    "moving/envinorma.md",
+    "moving/goup.md",
+    "moving/hsdemo.md",
+    "moving/pirus.md",
+    "moving/regovar.md",
+    "nodes.md",
+    "operations.md",
+    "performance.md",
+    "pipelines.md",
+    "problems.md",
+    "proxies.md",
+    "recovery.md",
+    "scaling.md",
+    "security.md",
+    "spaces.md",
+    "swift.md",
+    "unknown-files.md",
+    "uploads.md",
+];
+
+pub(super) fn routes() -> Router {
+    let router = Router::new().route(ROOT, get(async || (PAGE_HEADERS, render("", &index()))));
+    PAGES.iter().fold(router, |router, &(path, markdown)| {
+        router.route(&format!("{ROOT}{path}"), get(move || async move { (PAGE_HEADERS, render(path, markdown)) }))
+    })
+}
+
+fn index() -> String {
+    let links: Vec<_> = PAGES.iter().map(|(path, markdown)| format!("- [{}]({path})", title(markdown))).collect();
+    format!("# Manual\n\n{}", links.join("\n"))
+}
+
+fn title(markdown: &str) -> &str {
+    markdown.lines().next().unwrap_or_default().trim_start_matches("# ")
+}
+
+fn render(path: &str, markdown: &str) -> Html<String> {
+    let outside = "../".repeat(path.split('/').count());
+    let mut is_served = true;
+    let events =
+        Parser::new_ext(markdown, Options::ENABLE_TABLES).into_offset_iter().filter_map(|(mut event, range)| {
+            match &mut event {
+                Event::Start(Tag::Heading { id, .. }) => *id = Some(anchor(&markdown[range]).into()),
+                // A link to another file of the source tree becomes plain text.
+                Event::Start(Tag::Link { dest_url, .. }) => {
+                    is_served = !dest_url.starts_with(&outside);
+                    return is_served.then_some(event);
+                }
+                Event::End(TagEnd::Link) => return is_served.then_some(event),
+                _ => {}
+            }
+            Some(event)
+        });
+    let mut html = format!(
+        "<!doctype html><html lang=\"en\"><meta name=\"viewport\" content=\"width=device-width\">\
+         <title>Microtome: {}</title><style>{}</style>\
+         <nav><a href=\"/\">Slides</a> · <a href=\"{ROOT}\">Manual</a> · <a href=\"/docs\">API</a></nav>",
+        title(markdown),
+        include_str!("manual.css"),
+    );
+    push_html(&mut html, events);
+    Html(html)
+}
+
+/// Returns the anchor that GitHub gives to a heading, which the links in the pages use.
+fn anchor(heading: &str) -> String {
+    let words = heading.replace(|c: char| !c.is_alphanumeric() && !" -_".contains(c), "");
+    words.trim().to_lowercase().replace(' ', "-")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_page_that_the_readme_lists_is_served() {
+        let links = include_str!("../../README.md").split("](docs/").skip(1);
+        for page in links.filter_map(|rest| rest.split([')', '#']).next()).filter(|path| path.ends_with(".md")) {
+            assert!(PAGES.iter().any(|(path, _)| *path == page), "add {page} to PAGES");
+        }
+    }
+
+    #[test]
+    fn every_link_leads_to_a_served_page_and_heading() {
+        for (path, markdown) in PAGES {
+            let Html(html) = render(path, markdown);
+            let links = html.split("href=\"").skip(1).filter_map(|rest| rest.split('"').next());
+            for link in links.filter(|link| !link.starts_with('/') && !link.contains(':')) {
+                let (file, heading) = link.split_once('#').unwrap_or((link, ""));
+                let file = if file.is_empty() { path } else { file.trim_start_matches("../") };
+                let (target, text) = PAGES.iter().find(|(page, _)| page.ends_with(file)).expect(link);
+                let has_heading = heading.is_empty() || render(target, text).0.contains(&format!("id=\"{heading}\""));
+                assert!(has_heading, "{path}: {link}");
+            }
+        }
+    }
+}
