@@ -73,7 +73,7 @@ async fn run_scenario(seed: u64, mut specs: Vec<ServerSpec>, network: Option<&Ne
 /// Killed and frozen processes, disk corruption, and clocks that are off by an hour.
 #[tokio::test(flavor = "multi_thread")]
 async fn acknowledged_data_survives_process_faults() {
-    for seed in seeds(&[1, 2]) {
+    for seed in seeds(&[1]) {
         run_scenario(seed, loopback(COORDINATORS + NODES), None).await;
     }
 }
@@ -81,7 +81,7 @@ async fn acknowledged_data_survives_process_faults() {
 /// The same faults, plus two-way and one-way partitions, slow links and packet loss.
 #[tokio::test(flavor = "multi_thread")]
 async fn acknowledged_data_survives_network_faults() {
-    for seed in seeds(&[3, 4]) {
+    for seed in seeds(&[3]) {
         let Some(network) = Network::new(COORDINATORS + NODES) else { return };
         run_scenario(seed, network.specs(), Some(&network)).await;
     }

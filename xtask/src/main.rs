@@ -1,7 +1,4 @@
-//! The longer chores: `cargo xtask test` runs every check there is, `cargo xtask fix` mends what can be mended by itself.
-//!
-//! Checks never write to the source. Each step says what it does, how long it took, and, where a tool is missing, how to
-//! get it.
+//! Development tasks; see [`USAGE`]. Checks never change the source. Each step prints its duration, or the tool that it lacks.
 
 mod agree;
 mod iiif;
@@ -21,20 +18,21 @@ use std::{
 };
 
 const USAGE: &str = "\
-cargo xtask test    format, lints, all Rust tests, the cluster's tests with real processes, the IIIF validators, tus
-                    clients, the API against its description, the page in a browser
-cargo xtask iiif    the IIIF validators alone
-cargo xtask tus     the tus clients alone
-cargo xtask openapi the API against its description: --examples N tries more of it, --seed N other things
-cargo xtask docs    writes docs/problems.md anew, from the codes
-cargo xtask page    the page alone
-cargo xtask agree   the slide reader beside OpenSlide, at length: --only KIND, --regions N, --seed N narrow or widen it
-cargo xtask fix     formats, and applies what clippy can mend";
+cargo xtask test    all checks: format, lints, Rust tests, external validators and clients, the web page in a browser
+cargo xtask soak    the long forms: chaos with more seeds, 10,000 idle connections, thousands of generated API calls
+cargo xtask iiif    only the IIIF validators
+cargo xtask tus     only the tus clients
+cargo xtask openapi only the generated API calls, in the long form; options: --examples N, --seed N
+cargo xtask page    only the web page
+cargo xtask agree   compares the slide reader with OpenSlide; options: --only KIND, --regions N, --seed N
+cargo xtask docs    regenerates docs/problems.md
+cargo xtask fix     formats the code and applies clippy's fixes";
 
 fn main() -> ExitCode {
-    let chore = env::args().nth(1).unwrap_or_default();
-    let result = match chore.as_str() {
+    let task = env::args().nth(1).unwrap_or_default();
+    let result = match task.as_str() {
         "test" => test(),
+        "soak" => soak(),
         "iiif" => program().and_then(|()| iiif::check()),
         "tus" => packages().and_then(|()| program()).and_then(|()| tus::check()),
         "openapi" => program().and_then(|()| openapi::check(&env::args().skip(2).collect::<Vec<_>>())),
@@ -49,11 +47,11 @@ fn main() -> ExitCode {
     };
     match result {
         Ok(()) => {
-            eprintln!("\n{chore}: all good");
+            eprintln!("\n{task}: all good");
             ExitCode::SUCCESS
         }
         Err(reason) => {
-            eprintln!("\n{chore}: {reason}");
+            eprintln!("\n{task}: {reason}");
             ExitCode::FAILURE
         }
     }
@@ -61,7 +59,7 @@ fn main() -> ExitCode {
 
 type Outcome = Result<(), String>;
 
-/// What the page is built and tested with. The browser comes as a package: nothing but the package registry is needed.
+/// Installs the web page's packages. The browser is one of them, so only the package registry is needed.
 fn packages() -> Outcome {
     if !has("npm") {
         return Err("npm is missing: install Node.js 20.19, or 22.12 and newer, to test the page".to_owned());
@@ -69,18 +67,18 @@ fn packages() -> Outcome {
     step("the page's packages and browser", npm().arg("ci").args(["--no-audit", "--no-fund"]))
 }
 
-/// What programs of packages are bounded by. Without it their tests say that they are left out.
+/// Installs bubblewrap. Without it the sandbox tests are skipped.
 fn sandbox() {
     if has("bwrap") {
         return;
     }
     let install = ["install", "--yes", "--no-install-recommends", "bubblewrap"];
     if let Err(reason) = step("bubblewrap", Command::new("apt-get").args(install)) {
-        eprintln!("\n== {reason}: install bubblewrap to test what bounds programs of pipelines");
+        eprintln!("\n== {reason}: install bubblewrap to test the sandbox");
     }
 }
 
-/// Every check. One that fails keeps no later one from running; only without the program there is nothing more to check.
+/// Runs all checks. A failure does not stop later checks, unless the build fails.
 fn test() -> Outcome {
     packages()?;
     sandbox();
@@ -90,16 +88,20 @@ fn test() -> Outcome {
     if let Err(reason) = step("build with lints", tests().arg("--no-run")) {
         return run_all(&[&format, &|| Err(reason.clone())]);
     }
-    run_all(&[
-        &format,
-        &rust_tests,
-        &licences,
-        &agree::short,
-        &iiif::check,
-        &tus::check,
-        &|| openapi::check(&[]),
-        &page,
-    ])
+    run_all(&[&format, &rust_tests, &licences, &agree::short, &iiif::check, &tus::check, &openapi::short, &page])
+}
+
+fn soak() -> Outcome {
+    let chaos = || {
+        step(
+            "chaos",
+            tests()
+                .arg("acknowledged_data_survives")
+                .envs([("MICROTOME_CHAOS_SEEDS", "1,2,3,4"), ("MICROTOME_CHAOS_SECONDS", "60")]),
+        )
+    };
+    let connections = || step("idle connections", tests().arg("thousands_of_idle").env("MICROTOME_TEST_SOAK", "1"));
+    run_all(&[&chaos, &connections, &|| openapi::check(&[])])
 }
 
 type Check<'a> = &'a dyn Fn() -> Outcome;
@@ -115,34 +117,36 @@ fn licences() -> Outcome {
     if has("cargo-deny") {
         step("licences and sources", cargo().args(["deny", "--offline", "check", "licenses", "bans", "sources"]))
     } else {
-        eprintln!("\n== licences and sources: left out; 'cargo install cargo-deny' brings the tool");
+        eprintln!("\n== licences and sources: skipped; 'cargo install cargo-deny' installs the tool");
         Ok(())
     }
 }
 
-/// The tests, built by clippy's compiler as `cargo clippy` calls it: one pass over the sources finds what is to be mended
-/// and makes what is to be run. All targets: the documentation has no examples to be compiled.
+/// `cargo test` with clippy as the compiler, so that one pass both lints and builds.
 ///
-/// `CLIPPY_ARGS` is what `cargo clippy -- -D warnings` hands over, each argument with clippy's own mark behind it.
-///
-/// Property tests try the same inputs each time, unless `PROPTEST_RNG_SEED` names others or `PROPTEST_CASES` wants more.
+/// Property tests use a fixed seed unless `PROPTEST_RNG_SEED` or `PROPTEST_CASES` is set.
 fn tests() -> Command {
     let mut command = linted();
     if ["PROPTEST_RNG_SEED", "PROPTEST_CASES"].iter().all(|name| env::var_os(name).is_none()) {
         command.env("PROPTEST_RNG_SEED", "1");
     }
+    // Many tests mostly wait for timeouts of servers.
+    if env::var_os("RUST_TEST_THREADS").is_none() {
+        let cores = std::thread::available_parallelism().map_or(1, usize::from);
+        command.env("RUST_TEST_THREADS", (cores + 2).to_string());
+    }
     command.args(["test", "--workspace", "--all-targets", "--locked"]).env("PATH", proxies::path());
     command
 }
 
-/// Cargo with clippy's compiler. What one chore built so the other need not build again.
+/// Cargo with clippy as the compiler. `CLIPPY_ARGS` has the format in which `cargo clippy -- -D warnings` passes them.
 fn linted() -> Command {
     let mut command = cargo();
     command.env("RUSTC_WORKSPACE_WRAPPER", "clippy-driver").env("CLIPPY_ARGS", "-Dwarnings__CLIPPY_HACKERY__");
     command
 }
 
-/// The program with its page; the Rust tests build it, too. With all crates at once their dependencies are the same.
+/// Builds the whole workspace, so that dependencies have the same features as in the tests.
 fn program() -> Outcome {
     step("the program with its page", cargo().args(["build", "--workspace", "--locked"]))
 }
@@ -159,7 +163,7 @@ fn fix() -> Outcome {
     step("format", cargo().args(["fmt", "--all"]))
 }
 
-/// The one chore that writes to the documentation: a test holds what is there against the codes.
+/// Regenerates the list of problem codes. A test fails if it is out of date.
 fn docs() -> Outcome {
     let output = servers::succeed(
         cargo()
@@ -187,7 +191,7 @@ fn root() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap_or_else(|| Path::new("."))
 }
 
-/// Where cargo puts what it builds.
+/// Cargo's target folder.
 fn target() -> PathBuf {
     env::var_os("CARGO_TARGET_DIR").map_or_else(|| root().join("target"), |dir| root().join(dir))
 }

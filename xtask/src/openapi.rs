@@ -49,21 +49,31 @@ struct FuzzSuite<'a> {
 struct FuzzOptions {
     examples: String,
     seed: String,
+    /// Leaves out the cluster without tokens and the phase that tries every boundary value.
+    is_short: bool,
 }
 
 /// Runs all checks. Skipped if Python is missing.
 pub fn check(arguments: &[String]) -> Outcome {
-    let options =
-        FuzzOptions { examples: option(arguments, "--examples", EXAMPLES), seed: option(arguments, "--seed", SEED) };
+    let (examples, seed) = (option(arguments, "--examples", EXAMPLES), option(arguments, "--seed", SEED));
+    run(&FuzzOptions { examples, seed, is_short: false })
+}
+
+/// The short form, which still calls every operation.
+pub fn short() -> Outcome {
+    run(&FuzzOptions { examples: EXAMPLES.to_owned(), seed: SEED.to_owned(), is_short: true })
+}
+
+fn run(options: &FuzzOptions) -> Outcome {
     if !python::is_available() {
         eprintln!("\n== OpenAPI description: skipped; it needs python3 with its venv module");
         return Ok(());
     }
     let python = python::venv(TOOLS)?;
-    for secret in [None, Some("a secret of this run alone")] {
+    for secret in [None, Some("a secret of this run alone")].into_iter().skip(options.is_short.into()) {
         let kind = if secret.is_some() { "with tokens" } else { "without tokens" };
         eprintln!("\n== OpenAPI description, {kind}");
-        check_cluster(&python, secret, &options)?;
+        check_cluster(&python, secret, options)?;
     }
     Ok(())
 }
@@ -184,7 +194,8 @@ fn schemathesis(
         .env("PYTHONDONTWRITEBYTECODE", "1")
         .arg("--config-file")
         .arg(&config_here)
-        .args(["run", description, "--url", suite.url, "--checks", "all", "--phases", suite.phases])
+        .args(["run", description, "--url", suite.url, "--checks", "all", "--phases"])
+        .arg(if options.is_short { suite.phases.replace("coverage,", "") } else { suite.phases.to_owned() })
         .args(["--max-examples", &options.examples, "--seed", &options.seed, "--no-color", "--continue-on-failure"])
         // Test machines are busy, so slowness is not a failure.
         .args(["--suppress-health-check", "all", "--warnings", "off", "--request-timeout", "120"])

@@ -3,7 +3,6 @@
 use super::{has_sandbox, install, log, submit, wait_for_end, write_pipeline};
 use crate::{harness::Cluster, slides};
 use microtome_proto::run::{CreateRun, Run, RunState};
-use ruzstd::encoding::{CompressionLevel, compress_to_vec};
 use serde_json::{Value, json};
 use std::{fs, io::Write as _, process::Command};
 
@@ -81,7 +80,7 @@ async fn harmful_packages_are_refused() {
             archive.resize(archive.len().next_multiple_of(512), 0);
         }
         archive.resize(archive.len() + 1024, 0);
-        fs::write(folder.join(name), compress_to_vec(&archive[..], CompressionLevel::Fastest)).unwrap();
+        fs::write(folder.join(name), zstd_frame(&archive)).unwrap();
     };
     let manifest = b"name = \"bad\"\nversion = \"1.0.0\"\ndescription = \"\"\nkind = \"process\"\ncommand = [\"sh\"]\n";
     let of_wasm = String::from_utf8_lossy(manifest).replace("\"process\"", "\"magic\"");
@@ -240,4 +239,19 @@ async fn a_package_made_for_pirus_runs() {
         "204 204 7 what the slide says\n"
     );
     assert_eq!(log(&cluster, &run.id, false).await, "done\n==> tool.log <==\na line of a tool's own log\n");
+}
+
+/// Wraps bytes in a Zstandard frame (RFC 8878) that compresses only blocks of zeros. An unoptimised encoder would take a
+/// minute for a gigabyte.
+fn zstd_frame(bytes: &[u8]) -> Vec<u8> {
+    let zeros = vec![0; 128 << 10];
+    let mut frame = vec![0x28, 0xb5, 0x2f, 0xfd, 0, 0x38];
+    let mut blocks = bytes.chunks(zeros.len());
+    while let Some(block) = blocks.next() {
+        let is_run = block == zeros;
+        let header = block.len() << 3 | usize::from(is_run) << 1 | usize::from(blocks.len() == 0);
+        frame.extend(&header.to_le_bytes()[..3]);
+        frame.extend(if is_run { &block[..1] } else { block });
+    }
+    frame
 }

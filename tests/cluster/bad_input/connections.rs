@@ -20,12 +20,13 @@ fn open_idle(count: usize, servers: &[&str]) -> Vec<TcpStream> {
     all.map(|url| TcpStream::connect(address(url)).unwrap()).collect()
 }
 
-/// Connections per server that the descriptor limit allows, up to 10,000.
+/// Connections per server that the descriptor limit allows, up to 2,000, or 10,000 in `cargo xtask soak`.
 fn connections_per_server() -> usize {
     let limits = getrlimit(Resource::Nofile);
     setrlimit(Resource::Nofile, Rlimit { current: limits.maximum, maximum: limits.maximum }).unwrap();
-    let limit = (limits.maximum.unwrap_or(1 << 20).saturating_sub(OWN_FILES) / 2).min(10_000);
-    if limit < 10_000 {
+    let target = if std::env::var_os("MICROTOME_TEST_SOAK").is_some() { 10_000 } else { 2_000 };
+    let limit = (limits.maximum.unwrap_or(1 << 20).saturating_sub(OWN_FILES) / 2).min(target);
+    if limit < target {
         eprintln!(
             "the system lets this process have {:?} open files: {limit} idle connections to each",
             limits.maximum
@@ -36,7 +37,7 @@ fn connections_per_server() -> usize {
 
 /// Idle connections use little memory and are eventually closed.
 #[tokio::test(flavor = "multi_thread")]
-async fn ten_thousand_idle_connections_do_not_block_other_clients() {
+async fn thousands_of_idle_connections_do_not_block_other_clients() {
     let cluster = Cluster::start(1, 1).await;
     let (node, coordinator) = (&cluster.nodes[0], &cluster.coordinators[0]);
     let (slide, bytes) = slides::generate(cluster.dir.path(), 1500, 1000);
