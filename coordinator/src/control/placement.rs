@@ -230,7 +230,7 @@ impl Control {
                         break;
                     }
                     Err(ReserveError::Rejected(rejection)) if rejection.code == Code::NoSpace => {
-                        refusals.push(rejection)
+                        refusals.push(rejection);
                     }
                     Err(ReserveError::Rejected(rejection)) => {
                         return Err(Problem::new(

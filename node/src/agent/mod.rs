@@ -224,7 +224,7 @@ impl Agent {
         match blocking(move || node.blobs.rename_misnamed(&id, &blake3)).await {
             Ok(_) => self.node.inventory_outdated.store(true, Ordering::Relaxed),
             Err(error) => {
-                tracing::warn!(%material, %error, "cannot rename replica whose id belongs to another material")
+                tracing::warn!(%material, %error, "cannot rename replica whose id belongs to another material");
             }
         }
     }

@@ -20,7 +20,7 @@ impl ProgressNotice {
         match serde_json::from_slice(body) {
             Ok(Value::Object(object)) => fields.extend(object),
             Ok(progress @ (Value::Number(_) | Value::String(_))) => {
-                drop(fields.insert("progress".to_owned(), progress))
+                drop(fields.insert("progress".to_owned(), progress));
             }
             _ => fields.extend(str::from_utf8(body).map(pairs).unwrap_or_default()),
         }

@@ -110,7 +110,7 @@ fn schema(old: Value, name: &str) -> Result<(Value, bool), String> {
                 new.insert(key.clone(), schemas?.into_iter().map(|(one, _)| one).collect());
             }
             (within, one) if SUBSCHEMA_KEYWORDS.contains(&within) => {
-                drop(new.insert(key.clone(), schema(one, name)?.0))
+                drop(new.insert(key.clone(), schema(one, name)?.0));
             }
             (_, value) => drop(new.insert(key.clone(), value)),
         }

@@ -93,7 +93,7 @@ async fn report_and_remove(group: &RaftGroup, cleanup: &AccountCleanup, unused: 
         };
         match group.propose(Command::Account(command)).await {
             Ok(Outcome::Rejected { detail, .. }) => {
-                tracing::warn!(%user, detail, "an unused account cannot be removed")
+                tracing::warn!(%user, detail, "an unused account cannot be removed");
             }
             Ok(_) => tracing::info!(target: "audit", %user, "an unused account was removed"),
             Err(error) => return tracing::debug!(%error, "cannot remove unused accounts; will retry"),

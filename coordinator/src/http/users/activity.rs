@@ -59,7 +59,7 @@ impl App {
         match record {
             Some(record) if record.disabled => return Err(account_disabled()),
             Some(record) if is_activity_stale(&record) || differs(&record, person) => {
-                self.propose_in_background(user, command())
+                self.propose_in_background(user, command());
             }
             Some(_) => {}
             None => drop(self.propose_for_people(None, command()).await?),

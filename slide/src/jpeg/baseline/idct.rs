@@ -3,8 +3,8 @@
 //! The full-size transform uses the algorithm (Loeffler, Ligtenberg and Moschytz) and integers of libjpeg's jidctint.c,
 //! so samples are bit-identical to OpenSlide's.
 //!
-//! The reduced transforms compute box means directly from the coefficients. Coefficient X(k) contributes X(k) · cos((2n
-//! + 1)kπ/16) to sample n. The mean of two neighbours is cos(kπ/16) · X(k) · cos((2m + 1)kπ/8), a 4-point transform in
+//! The reduced transforms compute box means directly from the coefficients. Coefficient X(k) contributes X(k) ·
+//! cos((2n + 1)kπ/16) to sample n. The mean of two neighbours is cos(kπ/16) · X(k) · cos((2m + 1)kπ/8), a 4-point transform in
 //! which k and 8 − k fold together with opposite signs. Folding again gives the mean of four. The result differs from
 //! averaging only by rounding and clamping. The integers are those of libjpeg's jidctred.c (twice and four times the
 //! factors), so levels that OpenSlide downscales with libjpeg are bit-identical too.
