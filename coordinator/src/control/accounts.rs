@@ -1,5 +1,8 @@
 //! Background tasks for accounts: creating the first user, purging expired records, and passing revoked tokens to the
 //! authentication middleware.
+//!
+//! The first password is durable in the leader's folder before it is proposed, so the leader may fail at any time. The
+//! file is removed if another leader created the user first.
 
 mod removal;
 mod unused;

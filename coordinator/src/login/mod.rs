@@ -1,4 +1,8 @@
 //! The parts of logging in that run outside the state machine: password hashing, rate limiting and token generation.
+//!
+//! The log and the state contain only hashes of passwords and tokens. A login or reset link names the password hash
+//! that it was made for, so `apply` rejects it after a password change. Failed attempts are counted in the leader's
+//! memory.
 
 mod invitation;
 mod passwords;

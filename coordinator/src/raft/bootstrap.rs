@@ -7,6 +7,8 @@
 //!   a second cluster.
 //! - If a group exists, it waits to be contacted. But if the group already knows it, it has lost votes and acknowledged
 //!   entries with its folder, and must not rejoin.
+//!
+//! Only a leader to which it has acknowledged entries can detect that. One elected after the loss lets it in.
 
 use super::RaftGroup;
 use crate::CoordinatorError;

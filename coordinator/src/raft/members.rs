@@ -2,6 +2,8 @@
 //!
 //! A new coordinator catches up as a learner before it becomes a voter, so an empty coordinator never votes. Each step
 //! is idempotent, and a retry continues where the last attempt stopped.
+//!
+//! A coordinator is removed only while a majority of the others responds. Otherwise the change would stay half done.
 
 use super::{RaftGroup, bootstrap::RaftStatus, types::TypeConfig};
 use microtome_proto::{Code, CoordinatorId, Problem, cluster::Coordinator, limits::COORDINATORS_MAX};

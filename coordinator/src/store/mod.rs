@@ -6,6 +6,9 @@
 //! - [`state`]: the applied state, rebuilt from the log and a snapshot if it cannot be trusted.
 //!
 //! This module deals only in indexes, keys and bytes. It must not interpret them.
+//!
+//! A snapshot writes all records, so large states take fewer: one per 5,000 to 50,000 log entries. The log is kept back
+//! to the previous snapshot.
 
 pub(crate) mod consistent_scan;
 mod digest;

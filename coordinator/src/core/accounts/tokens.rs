@@ -1,4 +1,8 @@
 //! The revocation list. A token stays on it until it expires.
+//!
+//! A token is listed by the hash of its signed part, because ES256 has two valid signatures. Sessions are listed by id,
+//! because nodes do not look them up. Nodes report the list's version in heartbeats, and get the whole list if it
+//! differs.
 
 use super::{records::Revoked, sessions::PRUNED_MAX};
 use crate::core::{

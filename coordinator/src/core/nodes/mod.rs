@@ -1,4 +1,7 @@
 //! Storage nodes: membership, heartbeat data and orders.
+//!
+//! A node has three independent states: availability (up, unreachable, down), scheduling (active, cordoned, draining)
+//! and lifecycle (member, removed). A wiped disk gets a new node id, and a data folder belongs to one cluster for life.
 
 pub mod apply;
 pub mod maintenance;

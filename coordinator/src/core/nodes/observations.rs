@@ -2,6 +2,9 @@
 //! failures. It is never stored. A new leader starts empty and waits before it declares a node down.
 //!
 //! Times are milliseconds on the caller's monotonic clock, with an arbitrary origin.
+//!
+//! The wait doubles, up to eight times, for a node that was down and came back within the hour. A flapping node
+//! therefore does not cause replicas to be created and deleted repeatedly.
 
 use crate::core::retention::idle_expiry::ReportedReads;
 use microtome_proto::{

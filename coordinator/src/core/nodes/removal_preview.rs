@@ -1,4 +1,6 @@
 //! Previews what draining or removing a node would move or lose. Scans all replicas on the node.
+//!
+//! The preview uses the real placement. It is advisory: `apply` itself rejects a removal that would lose data.
 
 use super::{observations::Observations, status::NodeStatuses};
 use crate::core::{

@@ -7,6 +7,8 @@
 //! Replicas move only from nodes above the mean to nodes below it, and only while one of the two deviates by more than
 //! [`TOLERANCE`]. This avoids needless moves. A large replica may reverse the gap between two nodes, but must at least
 //! halve it, so rebalancing terminates.
+//!
+//! A move is a new replica that names the one it replaces, which stays until the new one is verified.
 
 pub mod moves;
 pub mod plan;

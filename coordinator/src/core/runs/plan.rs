@@ -1,4 +1,7 @@
 //! Assigns runs to nodes that hold their inputs, splits them where possible, and requeues runs from dead nodes.
+//!
+//! The most urgent run goes first. If no node has all inputs, the one with the most bytes is chosen. A run goes to a
+//! node without its inputs only after a wait, and only to a slot that no run with local inputs needs.
 
 use super::{
     records::{NO_ATTEMPT, RunRecord, Runs, RunsOnNode, WaitingRuns},

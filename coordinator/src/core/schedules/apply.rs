@@ -1,4 +1,7 @@
 //! Schedules. The leader proposes each occurrence, and the state machine applies it exactly once.
+//!
+//! Triggers are counted, so a file that arrives while a batch is being prepared starts the next one. Schedules that
+//! would trigger each other forever are rejected at creation.
 
 use super::records::{DueSchedules, ScheduleRecord, Schedules, Trigger, TriggeredSchedules};
 use crate::core::{

@@ -1,4 +1,7 @@
 //! Streams upload data through the coordinator to the receiving node.
+//!
+//! If the body breaks off, the upload is deleted, because it can never complete. It is kept if only the response was
+//! lost.
 
 use crate::http::App;
 use axum::http::{HeaderMap, HeaderName, HeaderValue, Method, header};
