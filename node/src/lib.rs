@@ -18,6 +18,7 @@ mod http;
 mod identity;
 mod incoming;
 mod link;
+mod locator;
 mod node;
 mod pixels;
 mod read_activity;

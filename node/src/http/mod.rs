@@ -12,7 +12,7 @@ mod stream;
 mod uploads;
 
 pub(crate) use pixels::{RegionParams, describe, fast_path};
-pub(crate) use redirect::{Locator, redirect_to_replica};
+pub(crate) use redirect::redirect_to_replica;
 
 use crate::{Node, runs::documents};
 use axum::{

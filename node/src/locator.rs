@@ -1,0 +1,80 @@
+//! Finds the nodes that store a material, and checks who may read it.
+//!
+//! Nodes have no cluster state, so they query a coordinator and cache its responses briefly.
+
+use microtome_client::Client;
+use microtome_proto::{
+    MaterialId, Problem,
+    internal::{Located, Reader},
+    proxy,
+    token::Bearer,
+};
+use moka::future::Cache;
+use parking_lot::Mutex;
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
+
+/// How long locations and permissions are cached, so that a viewer's burst of tile requests causes one query.
+const CACHE_TTL: Duration = Duration::from_secs(1);
+/// Maximum number of entries per cache.
+const CACHE_CAPACITY: u64 = 10_000;
+/// Timeout of a request to the coordinators.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Queries the coordinators for the locations and read permissions of materials.
+pub(crate) struct Locator {
+    client: Client,
+    locations: Cache<MaterialId, Arc<Result<Located, Problem>>>,
+    permissions: Cache<(MaterialId, Reader), ()>,
+    /// Maps internal base URLs to public ones.
+    public: Mutex<Arc<BTreeMap<String, String>>>,
+}
+
+impl Locator {
+    pub(crate) fn new(client: &Client, proxy: &proxy::Settings) -> Self {
+        let locations = Cache::builder().max_capacity(CACHE_CAPACITY).time_to_live(CACHE_TTL).build();
+        let permissions = Cache::builder().max_capacity(CACHE_CAPACITY).time_to_live(CACHE_TTL).build();
+        let public = Mutex::new(Arc::new(proxy.coordinators.clone()));
+        Self { client: client.with_deadline(REQUEST_TIMEOUT), locations, permissions, public }
+    }
+
+    /// Checks that `bearer` may read the material. Successes are cached.
+    pub(crate) async fn authorise_read(&self, id: &MaterialId, bearer: &Bearer) -> Result<(), Problem> {
+        let key = (id.clone(), Reader::from(bearer));
+        let query = async { self.client.may_read(id, &key.1).await.map_err(Problem::from) };
+        self.permissions.try_get_with_by_ref(&key, query).await.map_err(|problem| (*problem).clone())
+    }
+
+    /// Returns the material's locations, possibly from the cache.
+    pub(crate) async fn locate(&self, id: &MaterialId) -> Arc<Result<Located, Problem>> {
+        let query = async {
+            let located = self.client.locate(id).await.map_err(Problem::from);
+            if let Ok(located) = &located {
+                self.update_public_urls(located.holders.iter().chain(&located.receiving), &located.public);
+            }
+            Arc::new(located)
+        };
+        self.locations.get_with_by_ref(id, query).await
+    }
+
+    /// Returns the map from internal base URLs to public ones.
+    pub(crate) fn public_urls(&self) -> Arc<BTreeMap<String, String>> {
+        Arc::clone(&self.public.lock())
+    }
+
+    /// Updates the public base URLs of `servers` from a coordinator's response.
+    pub(crate) fn update_public_urls<'a>(
+        &self,
+        servers: impl IntoIterator<Item = &'a String>,
+        public: &BTreeMap<String, String>,
+    ) {
+        let mut urls = self.public.lock();
+        for url in servers {
+            let public = public.get(url);
+            if urls.get(url) != public {
+                let urls = Arc::make_mut(&mut urls);
+                urls.remove(url);
+                urls.extend(public.map(|public| (url.clone(), public.clone())));
+            }
+        }
+    }
+}
