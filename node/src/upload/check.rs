@@ -138,7 +138,7 @@ impl Upload {
         let outcome = tokio::select! {
             () = lease.revoked() => Err(Problem::new(Code::Locked, "the check was cancelled together with its upload")),
             () = node.stop.cancelled() => Err(Problem::new(Code::NotReady, "the node is stopping")),
-            told = checks.check(&subject) => Ok(told),
+            verdict = checks.check(&subject) => Ok(verdict),
         };
         drop(running);
         match outcome? {

@@ -346,11 +346,11 @@ mod tests {
         write("newer", b"1");
         write_info("newer.info", "lab", 1);
         // The node repaired the linked file, restoring its original bytes.
-        write("mended", b"1");
+        write("repaired", b"1");
         let repaired = InfoFile { blake3: blake3::hash(b"1").to_hex().to_string(), ..info("lab", 1) };
-        write("mended.info", &serde_json::to_vec(&repaired).unwrap());
+        write("repaired.info", &serde_json::to_vec(&repaired).unwrap());
         let later = std::time::SystemTime::now() + std::time::Duration::from_secs(60);
-        for name in ["newer", "mended"] {
+        for name in ["newer", "repaired"] {
             File::options().write(true).open(dir.path().join(name)).unwrap().set_modified(later).unwrap();
         }
         // Uploaders control both file names and contents.
@@ -358,6 +358,6 @@ mod tests {
         let made_up = fs::metadata(dir.path().join("notes.info")).unwrap().len();
         write_info("notes.info.info", "lab", made_up);
         let written = writer.find_written("lab").unwrap();
-        assert_eq!(written, ["exported", "gone", "mended", "notes.info"].map(Path::new));
+        assert_eq!(written, ["exported", "gone", "notes.info", "repaired"].map(Path::new));
     }
 }

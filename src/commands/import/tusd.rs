@@ -26,7 +26,7 @@ use tokio::signal::unix::Signal;
 /// Maximum size of an `.info` file, in bytes.
 const INFO_LEN_MAX: u64 = 1 << 20;
 const UNFINISHED: &str = "unfinished uploads";
-const PARTS: &str = "parts of uploads that were put together";
+const PARTS: &str = "parts of uploads that were concatenated";
 const WITHOUT_INFO: &str = "files without an .info file";
 
 /// Contents of a tusd `.info` file.

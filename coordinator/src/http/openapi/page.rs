@@ -63,7 +63,7 @@ pub(super) fn problems() -> String {
             let (status, title) = (code.status(), escaped(code.title()));
             write!(
                 out,
-                "<section class=\"told\" id=\"{code}\"><code>{code}</code> <span class=\"muted\">{status}</span> \
+                "<section class=\"entry\" id=\"{code}\"><code>{code}</code> <span class=\"muted\">{status}</span> \
                  <strong>{title}</strong><dl><dt>Cause</dt><dd>{}</dd><dt>Solution</dt><dd>{}</dd></dl></section>",
                 inline_html(code.cause()),
                 inline_html(code.way_out()),

@@ -7,7 +7,7 @@ use std::fmt::{self, Write as _};
 /// Renders every named schema with its fields.
 pub(super) fn render(out: &mut String, schemas: &Map<String, Value>) -> fmt::Result {
     for (name, schema) in schemas {
-        write!(out, "<section class=\"told\" id=\"form-{name}\"><code>{name}</code>")?;
+        write!(out, "<section class=\"entry\" id=\"form-{name}\"><code>{name}</code>")?;
         if let Some(text) = schema.get("description").and_then(Value::as_str) {
             write!(out, " <span class=\"muted\">{}</span>", inline_html(text))?;
         }

@@ -38,12 +38,12 @@ def region(material, level, x, y, width, height):
 
 def progress(fraction, label, status=None):
     """Reports the run's progress, from 0 to 1, and its current activity."""
-    told = {"progress": fraction, "label": label}
+    notice = {"progress": fraction, "label": label}
     if status is not None:
-        told["status"] = status
+        notice["status"] = status
     # http+unix://SOCKET/PATH, the socket's path with %2F for each slash.
     where = urlsplit(os.environ["MICROTOME_NOTIFY"])
-    _ask("POST", where.path, json.dumps(told), unquote(where.netloc))
+    _ask("POST", where.path, json.dumps(notice), unquote(where.netloc))
 
 
 def write(name, value):
