@@ -1,4 +1,4 @@
-//! ARCHITECTURE.md's map, kept true: which of our crates may use which, and what the pure ones must never touch.
+//! Checks ARCHITECTURE.md against the code: dependencies between crates, purity of the core, and links.
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
 
 use serde_json::Value;
@@ -47,10 +47,10 @@ const MAY_USE: &[(&str, &[&str])] = &[
     ("xtask", &[]),
 ];
 
-/// What must not be used by crates that neither wait nor talk.
-const WAITS_OR_TALKS: &[&str] = &["tokio", "tokio-util", "futures-util", "hyper", "axum", "reqwest", "openraft"];
+/// Dependencies that pure crates must not have.
+const ASYNC_OR_NETWORK: &[&str] = &["tokio", "tokio-util", "futures-util", "hyper", "axum", "reqwest", "openraft"];
 
-/// What must not be written in the coordinator's core, with why.
+/// Code that must not appear in the coordinator's core, with the reason.
 const NOT_IN_CORE: &[(&str, &str)] = &[
     ("tokio::", "async"),
     ("async fn", "async"),
@@ -69,7 +69,7 @@ fn root() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR"))
 }
 
-/// The workspace's crates with the names of what they depend on in service.
+/// The workspace's crates and their normal dependencies.
 fn dependencies() -> BTreeMap<String, BTreeSet<String>> {
     let cargo = std::env::var("CARGO").unwrap_or_else(|_| "cargo".to_owned());
     let output = Command::new(cargo)
@@ -100,21 +100,21 @@ fn dependencies_point_one_way() {
 }
 
 #[test]
-fn what_is_pure_neither_waits_nor_talks() {
+fn pure_crates_have_no_async_or_network_dependencies() {
     let found = dependencies();
     for name in ["microtome-proto", "microtome-slide", "microtome-analysis"] {
-        for forbidden in WAITS_OR_TALKS {
+        for forbidden in ASYNC_OR_NETWORK {
             assert!(!found[name].contains(*forbidden), "{name} must not use {forbidden}");
         }
     }
 }
 
 #[test]
-fn the_core_decides_without_clock_network_disk_or_chance() {
+fn the_core_uses_no_clock_network_disk_or_randomness() {
     let mut seen = 0;
-    for path in sources(&root().join("coordinator/src/core")) {
+    for path in files(&root().join("coordinator/src/core"), "rs") {
         let text = fs::read_to_string(&path).unwrap();
-        // Tests at a file's end may use what they like.
+        // Unit tests are exempt.
         let service = text.split("#[cfg(test)]\nmod tests {").next().unwrap_or_default();
         for (number, line) in service.lines().enumerate().filter(|(_, line)| !line.trim_start().starts_with("//")) {
             for (word, what) in NOT_IN_CORE {
@@ -126,13 +126,34 @@ fn the_core_decides_without_clock_network_disk_or_chance() {
     assert!(seen > 3, "the core has moved: found {seen} files");
 }
 
-fn sources(folder: &Path) -> Vec<PathBuf> {
+/// A link whose text is a name in backticks must lead to the file that declares that name.
+#[test]
+fn links_in_the_documentation_lead_to_existing_files_and_names() {
+    let top = ["README.md", "ARCHITECTURE.md", "CONTRIBUTING.md", "bench/README.md"].map(|page| root().join(page));
+    for page in files(&root().join("docs"), "md").into_iter().chain(top) {
+        let text = fs::read_to_string(&page).unwrap();
+        for (at, _) in text.match_indices("](") {
+            let target = text[at + 2..].split([')', '#']).next().unwrap();
+            let path = page.with_file_name(target);
+            assert!(target.contains("://") || path.exists(), "{}: {target} does not exist", page.display());
+            if let Some(label) = text[..at].strip_suffix('`').filter(|_| target.ends_with(".rs")) {
+                let (name, source) = (label.rsplit(['`', ':']).next().unwrap(), fs::read_to_string(path).unwrap());
+                let words: Vec<_> = source.split(|c: char| !c.is_alphanumeric() && c != '_').collect();
+                let is_declared =
+                    words.windows(2).any(|pair| ["fn", "struct", "enum"].contains(&pair[0]) && pair[1] == name);
+                assert!(is_declared, "{}: {target} does not declare {name}", page.display());
+            }
+        }
+    }
+}
+
+fn files(folder: &Path, extension: &str) -> Vec<PathBuf> {
     let mut found = Vec::new();
     for entry in fs::read_dir(folder).unwrap() {
         let path = entry.unwrap().path();
         if path.is_dir() && path.file_name().is_some_and(|name| name != "tests") {
-            found.extend(sources(&path));
-        } else if path.extension().is_some_and(|extension| extension == "rs") {
+            found.extend(files(&path, extension));
+        } else if path.extension().is_some_and(|found| found == extension) {
             found.push(path);
         }
     }
