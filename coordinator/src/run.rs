@@ -3,7 +3,7 @@
 use crate::{
     Config, CoordinatorError, Tuning,
     control::{Control, accounts, notifications, protocol_upgrade, schedules},
-    http::{App, router},
+    http::{self, App},
     login::Passwords,
     raft::{self, network::Peers},
     store::folder::{DataFolder, is_unused},
@@ -75,7 +75,7 @@ pub async fn run_tuned(
     let metrics = Metrics::default();
     let app =
         App::new(Arc::clone(&group), Arc::clone(&control), (auth.clone(), tls.clone()), config, Arc::clone(&passwords));
-    let router = router(&Arc::new(app), &metrics, console);
+    let router = http::router(&Arc::new(app), &metrics, console);
     let (serving, leading) = (CancellationToken::new(), CancellationToken::new());
     let serve = microtome_server::serve(listener, (tls.acceptor(), proxies), None, router, serving.clone());
     let server = tokio::spawn(serve);

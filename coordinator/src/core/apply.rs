@@ -7,17 +7,19 @@
 //! new value.
 
 use super::{
-    accounts, audit, cluster,
+    accounts,
+    apply_error::{ApplyError, ApplyResult},
+    audit, cluster,
     command::{Command, Proposal},
     concatenation, listing, materials, nodes,
     outcome::Outcome,
-    pipelines, recovery, replicas, retention, runs, spaces,
+    pipelines::dispatch,
+    recovery, replicas, retention, runs, spaces,
     state::{
         reader::{StateChange, StateError, StateReader},
         transaction::StateTransaction,
     },
 };
-use microtome_proto::Code;
 
 /// Applies a proposal. Returns the changes in key order, to be written atomically, and the outcome for the proposer.
 ///
@@ -33,24 +35,6 @@ pub fn apply(view: &dyn StateReader, proposal: &Proposal) -> Result<(Vec<StateCh
         Err(ApplyError::Rejected(code, detail)) => Ok((Vec::new(), Outcome::Rejected { code, detail })),
         Err(ApplyError::State(error)) => Err(error),
     }
-}
-
-/// Why a command was not applied.
-pub(crate) enum ApplyError {
-    Rejected(Code, String),
-    State(StateError),
-}
-
-impl From<StateError> for ApplyError {
-    fn from(error: StateError) -> Self {
-        Self::State(error)
-    }
-}
-
-pub(crate) type ApplyResult = Result<Outcome, ApplyError>;
-
-pub(crate) fn reject<T>(code: Code, detail: impl Into<String>) -> Result<T, ApplyError> {
-    Err(ApplyError::Rejected(code, detail.into()))
 }
 
 fn dispatch(txn: &mut StateTransaction<'_>, proposal: &Proposal) -> ApplyResult {
@@ -130,7 +114,7 @@ fn dispatch(txn: &mut StateTransaction<'_>, proposal: &Proposal) -> ApplyResult 
         Command::CancelRun { run } => runs::apply::cancel(txn, at, run),
         Command::Space(command) => spaces::apply::apply(txn, at, command),
         Command::Retention(command) => retention::apply::apply(txn, at, command),
-        Command::Pipeline(command) => pipelines::commands::apply(txn, at, command),
+        Command::Pipeline(command) => dispatch::apply(txn, at, command),
         Command::Recovery(command) => recovery::apply::apply(txn, at, command),
     }
 }

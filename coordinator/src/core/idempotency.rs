@@ -1,7 +1,7 @@
 //! Remembers what each `Idempotency-Key` has created.
 
 use super::{
-    apply::{ApplyError, reject},
+    apply_error::{ApplyError, reject},
     state::{
         reader::{StateError, TableReader as _},
         tables::table,

@@ -17,6 +17,7 @@
 pub mod access;
 pub mod accounts;
 pub mod apply;
+pub mod apply_error;
 pub mod audit;
 pub mod batches;
 pub mod cluster;
@@ -31,6 +32,7 @@ pub mod outcome;
 pub mod pipelines;
 pub mod placement;
 pub mod plan;
+pub mod plan_context;
 pub mod rebalancing;
 pub mod recovery;
 pub mod replicas;

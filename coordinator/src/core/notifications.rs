@@ -2,7 +2,7 @@
 //! not lose it.
 
 use super::{
-    apply::{ApplyError, ApplyResult, reject},
+    apply_error::{ApplyError, ApplyResult, reject},
     cluster::counters::next_counter,
     outcome::Outcome,
     state::{

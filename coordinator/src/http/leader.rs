@@ -15,6 +15,25 @@ use microtome_server::{ClientIp, Scheme, extract};
 use std::time::Duration;
 use tokio::time::Instant;
 
+/// How a follower passes a request to the leader.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Forwarding {
+    /// Request and response are small, and are passed whole.
+    Buffered,
+    /// The response is passed on as it arrives.
+    Streaming,
+    /// The response is a redirect, and the body is meant for its target.
+    WithoutBody,
+    /// The leader creates the upload. Data in the request goes from this coordinator to the node.
+    TusCreation,
+    /// Like `TusCreation`, for `PUT` of a file.
+    FileUpload,
+    /// Like `TusCreation`, for a pipeline package.
+    PackageUpload,
+    /// Every coordinator responds itself.
+    None,
+}
+
 /// Marks a forwarded request, which is never forwarded again.
 const FORWARDED: HeaderName = HeaderName::from_static("microtome-forwarded");
 /// Client address of a forwarded request.

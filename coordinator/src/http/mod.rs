@@ -30,8 +30,6 @@ mod uploads;
 mod users;
 mod validate;
 
-pub(crate) use router::router;
-
 use crate::{
     Config,
     control::{Control, unreadable},

@@ -4,7 +4,8 @@ use super::{
     App,
     access::{self, Permission},
     internal::{self, raft},
-    leader, metrics,
+    leader::{self, Forwarding},
+    metrics,
     openapi::{self, builder::Operation, tags},
     pipelines, recovery,
     spaces::{legacy_urls, put_file},
@@ -20,25 +21,6 @@ use axum::{
 };
 use microtome_server::{Metrics, routes::assemble};
 use std::{collections::BTreeSet, sync::Arc};
-
-/// How a follower passes a request to the leader.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Forwarding {
-    /// Request and response are small, and are passed whole.
-    Buffered,
-    /// The response is passed on as it arrives.
-    Streaming,
-    /// The response is a redirect, and the body is meant for its target.
-    WithoutBody,
-    /// The leader creates the upload. Data in the request goes from this coordinator to the node.
-    TusCreation,
-    /// Like `TusCreation`, for `PUT` of a file.
-    FileUpload,
-    /// Like `TusCreation`, for a pipeline package.
-    PackageUpload,
-    /// Every coordinator responds itself.
-    None,
-}
 
 pub(crate) fn router(app: &Arc<App>, metrics: &Metrics, console: Router) -> Router {
     let (mut users, mut open) = (Router::new(), Router::new());

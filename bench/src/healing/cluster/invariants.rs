@@ -4,7 +4,7 @@ use super::SimulatedCluster;
 use crate::{healing::nodes::VirtualNode, large_state::zone};
 use microtome_coordinator::core::{
     materials::records::{MaterialRecord, Materials},
-    plan::PlannerLimits,
+    plan_context::PlannerLimits,
     replicas::records::IncomingReplicas,
     state::reader::{StateError, TableReader as _},
 };

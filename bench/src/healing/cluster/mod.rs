@@ -17,7 +17,8 @@ use microtome_coordinator::core::{
         orders::orders,
     },
     outcome::Outcome,
-    plan::{PlannerLimits, plan},
+    plan::plan,
+    plan_context::PlannerLimits,
     replicas::{
         planner_cache::{ChangedMaterials, PlannerCache},
         records::ReplicasByNode,

@@ -1,12 +1,8 @@
 //! Applies commands for users, sessions, teams and cases.
 
 use super::{cases, commands::AccountCommand, invitations, lifecycle, sessions, teams, tokens, users};
-use crate::core::{
-    apply::{ApplyError, ApplyResult, reject},
-    outcome::Outcome,
-    state::transaction::StateTransaction,
-};
-use microtome_proto::{Code, Timestamp, limits::NAME_LEN_MAX};
+use crate::core::{apply_error::ApplyResult, outcome::Outcome, state::transaction::StateTransaction};
+use microtome_proto::Timestamp;
 
 pub(crate) fn dispatch(txn: &mut StateTransaction<'_>, at: Timestamp, command: &AccountCommand) -> ApplyResult {
     match command {
@@ -85,12 +81,4 @@ pub(crate) fn dispatch(txn: &mut StateTransaction<'_>, at: Timestamp, command: &
         AccountCommand::DeleteCase { case } => cases::delete(txn, at, case),
         AccountCommand::Lifecycle(command) => lifecycle::apply(txn, at, command),
     }
-}
-
-/// Validates the length of a team name, case name or token label.
-pub(crate) fn check_text(field: &str, text: &str) -> Result<(), ApplyError> {
-    if text.is_empty() || text.len() > NAME_LEN_MAX {
-        return reject(Code::BadRequest, format!("{field} must have 1 to {NAME_LEN_MAX} bytes"));
-    }
-    Ok(())
 }

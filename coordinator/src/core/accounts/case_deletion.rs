@@ -3,7 +3,7 @@
 use super::records::{DeletedCases, MaterialsByCase};
 use crate::core::{
     command::Command,
-    plan::PlanContext,
+    plan_context::PlanContext,
     state::{
         key_encoding,
         reader::{StateError, TableReader as _},

@@ -1,12 +1,12 @@
 //! Creates, updates and deletes cases.
 
 use super::{
-    apply::check_text,
     records::{CaseRecord, Cases, CasesOfTeam, DeletedCases, MaterialsByCase},
     teams,
+    validate::check_text,
 };
 use crate::core::{
-    apply::{ApplyError, ApplyResult, reject},
+    apply_error::{ApplyError, ApplyResult, reject},
     cluster::counters::next_counter,
     idempotency::{RequestRecord, Requests, key_reused, previous_request},
     outcome::Outcome,

@@ -8,7 +8,7 @@ use super::{
 };
 use crate::core::{
     access::Principal,
-    apply::{ApplyError, ApplyResult, reject},
+    apply_error::{ApplyError, ApplyResult, reject},
     outcome::Outcome,
     state::{
         reader::{StateError, TableReader as _},

@@ -7,7 +7,7 @@ use super::{
     sessions, teams, users,
 };
 use crate::core::{
-    apply::{ApplyError, ApplyResult, reject},
+    apply_error::{ApplyError, ApplyResult, reject},
     cluster::{counters::meta, records::Meta},
     outcome::Outcome,
     spaces::records::owner_text,

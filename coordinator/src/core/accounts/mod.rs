@@ -13,4 +13,5 @@ pub mod teams;
 pub mod tokens;
 pub mod user_queries;
 pub mod users;
+pub mod validate;
 pub mod views;

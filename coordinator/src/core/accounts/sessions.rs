@@ -1,12 +1,12 @@
 //! Sessions: logins and service account tokens. An access token is valid while its session exists.
 
 use super::{
-    apply::check_text,
     records::{SessionRecord, Sessions, SessionsByExpiry, SessionsOfUser, StoredPasswordHash, Users},
     tokens, users,
+    validate::check_text,
 };
 use crate::core::{
-    apply::{ApplyError, ApplyResult, reject},
+    apply_error::{ApplyError, ApplyResult, reject},
     cluster::counters::meta,
     outcome::Outcome,
     state::{

@@ -1,12 +1,12 @@
 //! Teams and their members. A team always has at least one administrator.
 
 use super::{
-    apply::check_text,
     records::{CasesOfTeam, TeamRecord, Teams, TeamsOfUser},
     users,
+    validate::check_text,
 };
 use crate::core::{
-    apply::{ApplyError, ApplyResult, reject},
+    apply_error::{ApplyError, ApplyResult, reject},
     cluster::counters::next_counter,
     idempotency::{RequestRecord, Requests, key_reused, previous_request},
     outcome::Outcome,

@@ -6,7 +6,7 @@
 
 use super::{records::Revoked, sessions::PRUNED_MAX};
 use crate::core::{
-    apply::{ApplyError, ApplyResult, reject},
+    apply_error::{ApplyError, ApplyResult, reject},
     cluster::{counters::meta, records::Meta},
     outcome::Outcome,
     state::{

@@ -6,7 +6,7 @@ use super::{
     sessions, teams,
 };
 use crate::core::{
-    apply::{ApplyError, ApplyResult, reject},
+    apply_error::{ApplyError, ApplyResult, reject},
     cluster::{counters::next_counter, origin::had_users},
     idempotency::{RequestRecord, Requests, key_reused, previous_request},
     outcome::Outcome,

@@ -5,7 +5,7 @@ use super::{
     selection::{dedup_key, find_previous_run},
 };
 use crate::core::{
-    apply::{ApplyError, ApplyResult, reject},
+    apply_error::{ApplyError, ApplyResult, reject},
     cluster::counters::next_counter,
     idempotency::{RequestRecord, Requests, key_reused, previous_request},
     listing, materials,

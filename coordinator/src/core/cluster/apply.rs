@@ -1,7 +1,7 @@
 //! Creates the cluster and raises its protocol version.
 
 use super::{counters::meta, records::Meta};
-use crate::core::{apply::ApplyResult, outcome::Outcome, state::transaction::StateTransaction};
+use crate::core::{apply_error::ApplyResult, outcome::Outcome, state::transaction::StateTransaction};
 use microtome_proto::ClusterId;
 
 pub(crate) fn create_cluster(txn: &mut StateTransaction<'_>, cluster: &ClusterId, name: &str) -> ApplyResult {

@@ -2,7 +2,7 @@
 
 use crate::core::{
     accounts::cases,
-    apply::{ApplyError, ApplyResult, reject},
+    apply_error::{ApplyError, ApplyResult, reject},
     cluster::counters::next_generation,
     idempotency::{RequestRecord, key_reused, previous_request},
     materials::{

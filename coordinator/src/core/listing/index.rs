@@ -3,7 +3,7 @@
 use super::records::{InScope, ListScope, ScopesBuilt};
 use crate::core::{
     accounts::records::Cases,
-    apply::ApplyResult,
+    apply_error::ApplyResult,
     batches::records::{BatchRecord, Batches},
     cluster::{counters::meta, records::Meta},
     materials::records::{MaterialRecord, Materials},

@@ -6,7 +6,6 @@ use microtome_proto::{
     limits::{PAGE_ITEMS_DEFAULT, PAGE_ITEMS_MAX},
     page::PageQuery,
 };
-use std::fmt::Write as _;
 
 /// An error while listing.
 #[derive(Debug, thiserror::Error)]

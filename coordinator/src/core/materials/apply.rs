@@ -8,7 +8,7 @@ use super::{
 };
 use crate::core::{
     accounts::cases,
-    apply::{ApplyError, ApplyResult, reject},
+    apply_error::{ApplyError, ApplyResult, reject},
     cluster::counters::{meta, next_counter, next_generation},
     idempotency::{RequestRecord, key_reused, previous_request},
     nodes,

@@ -6,7 +6,7 @@ use super::{
 };
 use crate::core::{
     accounts::{cases, records::MaterialsByCase},
-    apply::ApplyError,
+    apply_error::ApplyError,
     cluster::{counters::meta, records::Meta},
     concatenation,
     idempotency::{RequestRecord, Requests},

@@ -2,7 +2,7 @@
 
 use super::records::{Instances, NodeRecord, Nodes};
 use crate::core::{
-    apply::{ApplyError, ApplyResult, reject},
+    apply_error::{ApplyError, ApplyResult, reject},
     cluster::{
         counters::{meta, next_counter},
         records::Meta,

@@ -1,6 +1,6 @@
 //! Ends node maintenance when it expires.
 
-use crate::core::{command::Command, plan::PlanContext};
+use crate::core::{command::Command, plan_context::PlanContext};
 
 pub(crate) fn plan(ctx: &PlanContext<'_>) -> Vec<Command> {
     let is_over = |until| until <= ctx.at;

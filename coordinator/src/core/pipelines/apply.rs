@@ -2,7 +2,7 @@
 
 use super::records::{PipelineRecord, Pipelines};
 use crate::core::{
-    apply::{ApplyError, ApplyResult, reject},
+    apply_error::{ApplyError, ApplyResult, reject},
     cluster::counters::next_counter,
     idempotency::{RequestRecord, Requests, key_reused, previous_request},
     materials::{

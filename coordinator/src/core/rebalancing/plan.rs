@@ -4,7 +4,7 @@ use super::{
     Balance, ReplicaMove,
     moves::{MoveLimits, MoveSearch},
 };
-use crate::core::{command::Command, plan::PlanContext, state::reader::StateError};
+use crate::core::{command::Command, plan_context::PlanContext, state::reader::StateError};
 
 /// Returns the moves to start, or the command that ends rebalancing. Fill levels are not final while a node is expected
 /// back or a clone is in progress.

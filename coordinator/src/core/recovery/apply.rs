@@ -3,7 +3,7 @@
 use super::commands::{Adoption, RecoveryCommand};
 use crate::core::{
     accounts::records::{Cases, Users},
-    apply::{ApplyError, ApplyResult, reject},
+    apply_error::{ApplyError, ApplyResult, reject},
     cluster::{
         counters::{meta, next_counter},
         origin::{CounterMargins, Founding, founding, skip_numbers},

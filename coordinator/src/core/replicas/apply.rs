@@ -2,7 +2,7 @@
 
 use super::records::ReplicaRecord;
 use crate::core::{
-    apply::{ApplyError, ApplyResult, reject},
+    apply_error::{ApplyError, ApplyResult, reject},
     cluster::counters::{meta, next_generation},
     materials::{
         apply::require_material,

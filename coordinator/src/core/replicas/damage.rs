@@ -4,7 +4,7 @@ use super::records::DamagedReplicas;
 use crate::core::{
     command::Command,
     materials::records::Materials,
-    plan::PlanContext,
+    plan_context::PlanContext,
     state::reader::{StateError, TableReader as _},
 };
 use microtome_proto::{Generation, MaterialId, NodeId, limits::DAMAGED_MAX, material::ReplicaState};

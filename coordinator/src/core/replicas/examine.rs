@@ -7,7 +7,7 @@ use crate::core::{
     command::Command,
     materials::records::MaterialRecord,
     nodes::status::NodeStatus,
-    plan::PlanContext,
+    plan_context::PlanContext,
     runs::records::{Runs, RunsOnNode},
     state::{
         key_encoding,

@@ -8,7 +8,7 @@ use crate::core::{
     command::Command,
     materials::records::Materials,
     placement::{NodeCapacities, PlacementRequest},
-    plan::PlanContext,
+    plan_context::PlanContext,
     state::reader::{StateError, TableReader as _},
 };
 use microtome_proto::{MaterialId, NodeId};

@@ -10,7 +10,7 @@ use super::{examine::examine, records::ReplicasByNode, summary::materials_needin
 use crate::core::{
     materials::records::{MaterialRecord, Materials},
     nodes::status::NodeStatus,
-    plan::PlanContext,
+    plan_context::PlanContext,
     state::{
         key_encoding,
         reader::{StateChange, StateError, Table, TableReader as _},

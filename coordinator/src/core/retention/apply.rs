@@ -2,7 +2,7 @@
 
 use super::{commands::RetentionCommand, idle_expiry::used_by_runs};
 use crate::core::{
-    apply::{ApplyError, ApplyResult},
+    apply_error::{ApplyError, ApplyResult},
     cluster::counters::meta,
     materials::{
         apply::{discard, require_material, update},
@@ -82,7 +82,10 @@ fn reject_upload(
     let before = require_material(txn, material)?;
     require_assignment(&before, material, node, generation)?;
     if before.blake3.is_some() {
-        return crate::core::apply::reject(Code::StaleGeneration, format!("{material} already has a verified replica"));
+        return crate::core::apply_error::reject(
+            Code::StaleGeneration,
+            format!("{material} already has a verified replica"),
+        );
     }
     let mut after = MaterialRecord { deleted_at: Some(at), ..before.clone() };
     after.replicas.retain(|replica| replica.node != *node);

@@ -9,7 +9,7 @@ use crate::core::{
     cluster::records::Meta,
     command::Command,
     materials::records::Materials,
-    plan::PlanContext,
+    plan_context::PlanContext,
     state::reader::{StateError, TableReader as _},
 };
 use microtome_proto::{MaterialId, Timestamp};

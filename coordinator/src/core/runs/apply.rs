@@ -10,7 +10,7 @@ use super::{
     store::store_run,
 };
 use crate::core::{
-    apply::{ApplyError, ApplyResult, reject},
+    apply_error::{ApplyError, ApplyResult, reject},
     batches,
     cluster::counters::{next_counter, next_generation},
     idempotency::{RequestRecord, key_reused, previous_request},

@@ -8,7 +8,7 @@ use super::{
     store::store_run,
 };
 use crate::core::{
-    apply::{ApplyResult, reject},
+    apply_error::{ApplyResult, reject},
     outcome::Outcome,
     state::{key_encoding, reader::TableReader as _, transaction::StateTransaction},
 };

@@ -11,7 +11,7 @@ use crate::core::{
     command::Command,
     materials::records::Materials,
     pipelines::commands::PipelineCommand,
-    plan::PlanContext,
+    plan_context::PlanContext,
     state::{
         key_encoding,
         reader::{StateError, TableReader as _},

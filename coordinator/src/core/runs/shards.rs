@@ -7,7 +7,7 @@ use super::{
     store::store_run,
 };
 use crate::core::{
-    apply::{ApplyError, ApplyResult, reject},
+    apply_error::{ApplyError, ApplyResult, reject},
     materials::apply::discard,
     outcome::Outcome,
     state::{reader::TableReader as _, transaction::StateTransaction},

@@ -3,7 +3,7 @@
 use super::records::{RunRecord, Runs, RunsOnNode};
 use crate::core::{
     nodes::status::NodeStatus,
-    plan::PlanContext,
+    plan_context::PlanContext,
     state::{
         key_encoding,
         reader::{StateError, TableReader as _},

@@ -2,7 +2,7 @@
 
 use super::records::{RunRecord, Runs, RunsOnNode, SuspendedRuns, WaitingRuns};
 use crate::core::{
-    apply::ApplyError,
+    apply_error::ApplyError,
     idempotency::{RequestRecord, Requests},
     listing,
     state::{

@@ -6,7 +6,7 @@
 use super::records::{DueSchedules, ScheduleRecord, Schedules, Trigger, TriggeredSchedules};
 use crate::core::{
     access::user_of,
-    apply::{ApplyError, ApplyResult, reject},
+    apply_error::{ApplyError, ApplyResult, reject},
     batches::{self, records::Batches},
     cluster::counters::{meta, next_counter},
     idempotency::{RequestRecord, Requests, key_reused, previous_request},

@@ -11,7 +11,7 @@ use super::{
 };
 use crate::core::{
     access,
-    apply::{ApplyError, ApplyResult, reject},
+    apply_error::{ApplyError, ApplyResult, reject},
     listing::index::index_space,
     materials::{
         apply::delete,

@@ -16,7 +16,7 @@ use crate::core::{
     },
     runs::records::RunOptions,
     schedules::{
-        self,
+        self, cron,
         records::{ScheduleRecord, Schedules},
     },
     state::reader::TableReader,
@@ -438,7 +438,7 @@ pub(super) fn every_minute(overlap: Overlap, missed: Missed, batch: CreateBatch)
 impl TestCluster {
     pub(super) fn create_schedule(&mut self, definition: CreateSchedule) -> ScheduleId {
         let is_timed = !definition.cron.is_empty();
-        let next_at = is_timed.then(|| schedules::cron::next(&definition.cron, self.at()).unwrap()).flatten();
+        let next_at = is_timed.then(|| cron::next(&definition.cron, self.at()).unwrap()).flatten();
         let command =
             PipelineCommand::Schedule { request: None, definition: Box::new(definition), owner: None, next_at };
         match self.accept(pipeline_command(command)) {

@@ -13,7 +13,8 @@ use crate::core::{
     },
     outcome::Outcome,
     placement::{NoCandidate, candidates},
-    plan::{PlannerLimits, plan},
+    plan::plan,
+    plan_context::PlannerLimits,
     replicas::{
         inventory::reconcile_inventory,
         planner_cache::{ChangedMaterials, PlannerCache},

@@ -3,11 +3,11 @@
 use super::{backup, handlers};
 use crate::http::{
     access::Permission,
+    leader::Forwarding,
     openapi::{
         builder::{ApiTag, Operation},
         common::{coordinator, dry_run},
     },
-    router::Forwarding,
 };
 use microtome_proto::Code;
 use serde_json::json;

@@ -3,11 +3,11 @@
 use super::handlers;
 use crate::http::{
     access::Permission,
+    leader::Forwarding,
     openapi::{
         builder::{ApiTag, Operation, Parameter, SchemaRef},
         common::{idempotency_key, link, location},
     },
-    router::Forwarding,
 };
 use microtome_proto::Code;
 use serde_json::json;

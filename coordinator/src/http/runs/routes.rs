@@ -4,11 +4,11 @@ use super::{handlers, logs};
 use crate::http::{
     access::Permission,
     events,
+    leader::Forwarding,
     openapi::{
         builder::{ApiTag, Operation, Parameter, SchemaRef},
         common::{count, idempotency_key, link, location, next, page, run},
     },
-    router::Forwarding,
 };
 use microtome_proto::{Code, run::LogStream};
 use serde_json::json;

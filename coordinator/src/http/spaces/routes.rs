@@ -3,11 +3,11 @@
 use super::{files, handlers, put_file};
 use crate::http::{
     access::Permission,
+    leader::Forwarding,
     openapi::{
         builder::{ApiTag, Link, Operation, Parameter, SchemaRef},
         common::{conditions, next, page, population, text, time_to_live},
     },
-    router::Forwarding,
 };
 use microtome_proto::{
     Code,

@@ -4,11 +4,11 @@ use super::handlers;
 use crate::http::{
     access::Permission,
     downloads::redirects,
+    leader::Forwarding,
     openapi::{
         builder::{ApiTag, Operation, Parameter, SchemaRef},
         common::{conditions, count, idempotency_key, location, material, text},
     },
-    router::Forwarding,
 };
 use microtome_proto::{Code, tus};
 use serde_json::{Value, json};
