@@ -76,8 +76,9 @@ export class ScheduleFields {
     return { name, cron, overlap, missed } as Omit<NewSchedule, "batch">;
   }
 
-  /** Shows a server error at the field it refers to. Returns false if it refers to none. */
+  /** Shows a server error at the field it refers to. Returns false if it refers to no visible field. */
   showError(error: string): boolean {
+    if (this.element.hidden) return false;
     const field = /\bcron\b/.test(error) ? this.cron : /^name\b/.test(error) ? this.name : undefined;
     field?.setError(error);
     return field !== undefined;
