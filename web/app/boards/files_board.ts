@@ -36,8 +36,17 @@ interface Entry {
 
 /** Parses the part after `/spaces/` in a path such as `/spaces/lab/2026/`. */
 export function parseFolderPath(item: string): { space: string; prefix: string } | undefined {
-  const [space = "", ...folders] = item.split("/").map((part) => decodeURIComponent(part));
+  const [space = "", ...folders] = item.split("/").map(decodeSegment);
   return space === "" ? undefined : { space, prefix: folders.join("/") };
+}
+
+/** Takes a segment with a malformed escape literally, as in a typed `100%`. */
+function decodeSegment(segment: string): string {
+  try {
+    return decodeURIComponent(segment);
+  } catch {
+    return segment;
+  }
 }
 
 export function folderPath(space: string, prefix = ""): string {
