@@ -1,5 +1,6 @@
 // Password login. The session's access token is the page's token, and is refreshed while the page is open.
 
+import type * as Schema from "./generated.ts";
 import { problemFrom } from "./problem.ts";
 import { LOGIN_KEY as KEY, authorization, clearToken, saveToken } from "./token.ts";
 
@@ -16,17 +17,10 @@ interface StoredSession {
   endsAtMs: number;
 }
 
-interface LoginResponse {
-  access_token: string;
-  expires_in_s: number;
-  refresh_token: string;
-  user: { name: string };
-}
-
 /** Broadcast after a refresh, because duplicated tabs share a session. */
 interface RefreshMessage {
   old: string;
-  answer: LoginResponse;
+  answer: Schema.LoggedIn;
 }
 
 const LINK_KINDS = ["register", "invitation", "reset"] as const;
@@ -37,21 +31,8 @@ export interface Link {
   token: string;
 }
 
-/** The registration policy, from `GET /v1/register`. */
-export interface Registration {
-  mode: "closed" | "invitation" | "domain" | "open";
-  domains?: string[];
-  /** Whether the cluster can send links for a new password. */
-  password_reset?: boolean;
-}
-
-export interface NewAccount {
-  name: string;
-  password: string;
-  email?: string;
-  /** Token from a registration link or an invitation. */
-  token?: string;
-}
+export type Registration = Schema.Registration;
+export type NewAccount = Schema.Register;
 
 export function parseLink(hash: string): Link | undefined {
   const values = new URLSearchParams(hash.replace(/^#/, ""));
@@ -71,7 +52,7 @@ export function takeLinkFromUrl(): Link | undefined {
 
 /** Throws a `Problem` if the server rejects the login. */
 export async function logIn(name: string, password: string): Promise<void> {
-  saveSession(await request("/v1/login", { name, password }));
+  saveSession(await request("/v1/login", { name, password } satisfies Schema.Login));
 }
 
 export function getRegistration(): Promise<Registration> {
@@ -82,30 +63,31 @@ export function getRegistration(): Promise<Registration> {
  * Returns the new account's e-mail address. Without a token, the server does not reveal whether it created an account.
  */
 export async function register(account: NewAccount): Promise<string | undefined> {
-  return (await request<{ email?: string } | undefined>("/v1/register", account))?.email;
+  return (await request<Schema.User | undefined>("/v1/register", account))?.email;
 }
 
 export function registerByMail(email: string): Promise<void> {
-  return request("/v1/register/mail", { email });
+  return request("/v1/register/mail", { email } satisfies Schema.RegisterByMail);
 }
 
 /** Requests a password reset link for the user with this name or e-mail address. */
 export function forgotPassword(user: string): Promise<void> {
-  return request("/v1/login/forgotten", { user });
+  return request("/v1/login/forgotten", { user } satisfies Schema.ForgottenPassword);
 }
 
 export function resetPassword(token: string, password: string): Promise<void> {
-  return request("/v1/login/reset", { token, password });
+  return request("/v1/login/reset", { token, password } satisfies Schema.ResetPassword);
 }
 
 /** Joins the team that the invitation names, and returns the team's name. */
 export async function acceptInvitation(token: string): Promise<string> {
-  return (await request<{ name: string }>("/v1/invitations/accept", { token }, authorization())).name;
+  const body: Schema.AcceptInvitation = { token };
+  return (await request<Schema.Team>("/v1/invitations/accept", body, authorization())).name;
 }
 
 /** Names of the teams of the user who is logged in. */
 export async function ownTeams(): Promise<string[]> {
-  const { teams } = await request<{ teams?: { name: string }[] }>("/v1/me", undefined, authorization());
+  const { teams } = await request<Schema.Me>("/v1/me", undefined, authorization());
   return (teams ?? []).map((team) => team.name);
 }
 
@@ -141,7 +123,8 @@ async function refreshIfDue(channel: BroadcastChannel): Promise<number> {
   // Check often, because timers fire late after the machine has been suspended.
   if (login === undefined || left > 0) return Math.min(Math.max(left, 1_000), 30_000);
   try {
-    const response = await request<LoginResponse>("/v1/login/refresh", { refresh_token: login.refresh });
+    const body: Schema.Refresh = { refresh_token: login.refresh };
+    const response = await request<Schema.LoggedIn>("/v1/login/refresh", body);
     // Another tab may have been faster.
     if (loadSession()?.refresh === login.refresh) saveSession(response);
     channel.postMessage({ old: login.refresh, answer: response } satisfies RefreshMessage);
@@ -166,7 +149,7 @@ async function request<T>(path: string, body?: unknown, headers: Record<string, 
   return (text === "" ? undefined : JSON.parse(text)) as T;
 }
 
-function saveSession(response: LoginResponse): void {
+function saveSession(response: Schema.LoggedIn): void {
   const login: StoredSession = {
     name: response.user.name,
     refresh: response.refresh_token,

@@ -2,6 +2,7 @@
 // user's own token.
 
 import type { Api } from "./api.ts";
+import type { CreateToken, MadeToken } from "./generated.ts";
 import { Problem } from "./problem.ts";
 import { authorization, token } from "./token.ts";
 
@@ -76,7 +77,8 @@ export class MaterialTokens {
     const untilMs = startedAtMs + LIFETIME_S * 1000 - MARGIN_MS;
     let entry: Entry;
     try {
-      const response = await this.api.post<{ token: string }>(`/v1/materials/${id}/tokens`, { expires_in_s: LIFETIME_S });
+      const body: CreateToken = { expires_in_s: LIFETIME_S };
+      const response = await this.api.post<MadeToken>(`/v1/materials/${id}/tokens`, body);
       entry = { token: response.token, renewAtMs: startedAtMs + RENEW_AFTER_MS, untilMs };
     } catch (thrown) {
       // After a 403, either the page's token is already a material token, or the node will report the error.

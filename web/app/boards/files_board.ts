@@ -1,29 +1,12 @@
 // Browses the files of a space, one folder at a time. Upload notifications link here.
 
-import type { Page } from "../api/types.ts";
+import type { Page, Space, SpaceFiles } from "../api/types.ts";
 import { asProblem } from "../api/problem.ts";
 import { h, setText } from "../dom.ts";
 import { bytes, plural } from "../format.ts";
 import { icon } from "../icons.ts";
 import type { BoardDeps } from "./boards.ts";
 import { FilterBar } from "./filter_bar.ts";
-
-interface Space {
-  name: string;
-  materials: number;
-  bytes: number;
-}
-
-interface SpaceFile {
-  key: string;
-  material: string;
-  size: number;
-}
-
-interface SpaceFiles extends Page<SpaceFile> {
-  /** Folders. */
-  prefixes?: string[];
-}
 
 /** A row for a space, folder or file. */
 interface Entry {

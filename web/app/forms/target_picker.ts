@@ -1,7 +1,7 @@
 // Selects the inputs of an analysis: individual slides, slides matching a search, or the files of a space.
 
 import type { Api } from "../api/api.ts";
-import type { Material, Page } from "../api/types.ts";
+import type { Material, Page, Space } from "../api/types.ts";
 import { h, setVisible, setText } from "../dom.ts";
 import { fileSize, plural } from "../format.ts";
 import { icon } from "../icons.ts";
@@ -166,7 +166,7 @@ export class TargetPicker {
   }
 
   private async loadSpaces(): Promise<void> {
-    const known = await this.api.get<Page<{ name: string }>>("/v1/spaces").catch(() => ({ items: [] }));
+    const known = await this.api.get<Page<Space>>("/v1/spaces").catch(() => ({ items: [] }));
     const names = new Set([PUBLIC, ...known.items.map((space) => space.name)]);
     this.spaces.replaceChildren(...[...names].map((value) => h("option", { value })));
   }

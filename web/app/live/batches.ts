@@ -1,6 +1,7 @@
 // Keeps batches and schedules up to date, and performs actions on them.
 
 import type { Api } from "../api/api.ts";
+import type { PatchSchedule } from "../api/generated.ts";
 import type { Page } from "../api/types.ts";
 import type { Batch, NewBatch, NewSchedule, Run, Schedule } from "../api/analysis_types.ts";
 import { type Poll, poll } from "./poll.ts";
@@ -73,7 +74,7 @@ export class Batches {
   }
 
   async setScheduleEnabled(id: string, enabled: boolean): Promise<void> {
-    await this.api.patch(`/v1/schedules/${id}`, { enabled });
+    await this.api.patch(`/v1/schedules/${id}`, { enabled } satisfies PatchSchedule);
     await this.refreshSchedules();
   }
 

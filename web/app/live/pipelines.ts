@@ -1,6 +1,7 @@
 // Keeps the pipeline list up to date, and uploads and installs packages.
 
 import type { Api } from "../api/api.ts";
+import type { InstallPipeline } from "../api/generated.ts";
 import { asProblem } from "../api/problem.ts";
 import type { Page } from "../api/types.ts";
 import type { Pipeline } from "../api/analysis_types.ts";
@@ -69,7 +70,7 @@ export class Pipelines {
   private async installUploaded(upload: FileUpload, material: string): Promise<void> {
     const { progress } = upload;
     try {
-      await this.api.post("/v1/pipelines", { package: material });
+      await this.api.post("/v1/pipelines", { package: material } satisfies InstallPipeline);
       await this.refresh();
     } catch (thrown) {
       this.rejected.set(progress.key, { ...progress, state: "failed", problem: asProblem(thrown, this.api.server) });

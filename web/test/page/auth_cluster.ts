@@ -53,6 +53,7 @@ export class AuthCluster {
 
   async stop(): Promise<void> {
     for (const server of this.servers) {
+      if (server.exitCode !== null || server.signalCode !== null) continue;
       const ended = new Promise((resolve) => server.once("exit", resolve));
       server.kill("SIGTERM");
       await ended;

@@ -12,7 +12,8 @@ function slide(width: number, height: number, downsamples: number[], side = 256)
     return { ...size, ...grid, tile_width: side, tile_height: side, ...rest };
   });
   const tiles = "/tiles/m-1/{level}/{col}_{row}.jpg";
-  return { id: "m-1", name: "a", vendor: "generic-tiff", width, height, levels, associated: [], tiles };
+  const unused = { associated: [], deep_zoom: "", iiif: "", properties: {} };
+  return { id: "m-1", name: "a", vendor: "generic-tiff", width, height, levels, tiles, ...unused };
 }
 
 test("a slide with small levels needs no rendered levels", () => {

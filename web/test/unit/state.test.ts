@@ -42,17 +42,21 @@ test("the health summary reports the most severe condition", () => {
     name: "x",
     version: "1",
     coordinators: [1, 2, 3].map((id) => ({ id, url: `http://${id}`, leader: id === 1, live: true })),
+    auth: "off",
+    leader: 1,
+    term: 1,
+    protocol: 1,
     nodes: 3,
     nodes_up: 3,
     materials: 1,
     bytes: 1,
-    healing: { materials: 0, copies: 0, bytes_left: 0, bytes_per_s: 0 },
+    healing: { materials: 0, copies: 0, bytes_left: 0, bytes_per_s: 0, single_copy: 0, waiting: 0 },
   };
   assert.deepEqual(healthSummary(healthy), { tone: "good", text: "Healthy" });
-  const rebalance = { copies: 3, bytes_left: 2_500_000_000, seconds_left: 60 };
+  const rebalance = { copies: 3, bytes_left: 2_500_000_000, seconds_left: 60, bytes_per_s: 0, emptiest: 0, fullest: 1, since: "" };
   assert.deepEqual(healthSummary({ ...healthy, rebalance }), { tone: "busy", text: "Rebalancing: 2.5 GB to move, 1 min" });
   assert.deepEqual(healthSummary({ ...healthy, nodes_up: 2 }), { tone: "warn", text: "1 node of 3 is not responding" });
-  const healing = { materials: 2, copies: 1, bytes_left: 3e9, bytes_per_s: 1e8, seconds_left: 30 };
+  const healing = { ...healthy.healing, materials: 2, copies: 1, bytes_left: 3e9, bytes_per_s: 1e8, seconds_left: 30 };
   const healed = healthSummary({ ...healthy, nodes_up: 2, healing });
   assert.deepEqual(healed, { tone: "busy", text: "1 node offline, repairing 2 files: 3 GB to copy, 30 s" });
   const leaderless = healthy.coordinators.map((coordinator) => ({ ...coordinator, leader: false }));

@@ -1,0 +1,559 @@
+// Generated from the server's /openapi.json by `npm run api-types`. Do not edit.
+
+export type AnySchema =
+  | AcceptInvitation
+  | Batch
+  | Cluster
+  | CreateBatch
+  | CreateRun
+  | CreateSchedule
+  | CreateToken
+  | ForgottenPassword
+  | InstallPipeline
+  | LoggedIn
+  | Login
+  | MadeToken
+  | Material
+  | Me
+  | Node
+  | Page
+  | PatchSchedule
+  | Pipeline
+  | Refresh
+  | Register
+  | RegisterByMail
+  | Registration
+  | ResetPassword
+  | Run
+  | Schedule
+  | SlideInfo
+  | Space
+  | SpaceFiles
+  | Team
+  | User;
+export type Timestamp = string;
+export type MaterialId = string;
+export type RunId = string;
+export type BatchId = string;
+export type ScheduleId = string;
+export type BatchState = "running" | "done" | "canceled";
+export type Checks = "on" | "off";
+export type ClusterId = string;
+export type Missed = "skip" | "once";
+export type Overlap = "skip" | "queue" | "replace";
+export type UserId = string;
+export type CaseId = string;
+export type Condition =
+  | "nothing"
+  | "something"
+  | {
+      any_of: string[];
+    };
+export type Generation = number;
+export type NodeId = string;
+export type ReplicaState = "receiving" | "copying" | "verified" | "damaged" | "dropping";
+export type MaterialState = "receiving" | "ready" | "degraded" | "unavailable" | "archived" | "deleting";
+export type TeamRole = "member" | "administrator";
+export type TeamId = string;
+export type Availability = "up" | "unreachable" | "down";
+export type Lifecycle = "member" | "removed";
+export type Scheduling = "active" | "cordoned" | "draining";
+export type Kind = "process" | "wasm" | "container";
+export type Split = "tiles";
+export type PipelineState = "initializing" | "installing" | "ready" | "error";
+export type RegistrationMode = "closed" | "invitation" | "domain" | "open";
+export type RunState = "waiting" | "initializing" | "running" | "finalizing" | "paused" | "done" | "error" | "canceled";
+export type SpaceRole = "dropper" | "reader" | "writer" | "manager";
+export type Visibility = "private" | "public" | "anonymous";
+
+export interface AcceptInvitation {
+  token: string;
+}
+export interface Batch {
+  created_at: Timestamp;
+  ended_at?: Timestamp;
+  failures?: BatchFailure[];
+  id: BatchId;
+  name: string;
+  parameters: unknown;
+  pipeline: string;
+  reason?: string;
+  runs: Tally;
+  schedule?: ScheduleId;
+  state: BatchState;
+}
+export interface BatchFailure {
+  input: MaterialId;
+  name?: string;
+  reason: string;
+  run: RunId;
+}
+export interface Tally {
+  canceled: number;
+  done: number;
+  earlier: number;
+  failed: number;
+  total: number;
+}
+export interface Cluster {
+  auth: Checks;
+  bytes: number;
+  coordinators: Coordinator[];
+  expiry_paused?: string;
+  healing: Healing;
+  id: ClusterId;
+  leader: number;
+  materials: number;
+  name: string;
+  nodes: number;
+  nodes_up: number;
+  protocol: number;
+  rebalance?: Rebalance;
+  term: number;
+  version: string;
+}
+export interface Coordinator {
+  clock_offset_ms?: number;
+  id: number;
+  lag?: number;
+  leader: boolean;
+  live: boolean;
+  url: string;
+}
+export interface Healing {
+  bytes_left: number;
+  bytes_per_s: number;
+  copies: number;
+  materials: number;
+  repair_starts_at?: Timestamp;
+  seconds_left?: number;
+  single_copy: number;
+  waiting: number;
+}
+export interface Rebalance {
+  bytes_left: number;
+  bytes_per_s: number;
+  copies: number;
+  emptiest: number;
+  fullest: number;
+  seconds_left?: number;
+  since: Timestamp;
+}
+export interface CreateBatch {
+  force?: boolean;
+  inputs?: MaterialId[];
+  name?: string;
+  notify?: string[];
+  notify_failures_only?: boolean;
+  parameters?: {
+    [k: string]: unknown;
+  };
+  pipeline: string;
+  prefix?: string;
+  priority?: number;
+  space?: string;
+  to?: Destination;
+  together?: boolean;
+}
+export interface Destination {
+  key: string;
+  space: string;
+}
+export interface CreateRun {
+  inputs?: MaterialId[];
+  name?: string;
+  notify?: string[];
+  parameters?: {
+    [k: string]: unknown;
+  };
+  parts?: number;
+  pipeline: string;
+  priority?: number;
+  to?: Destination;
+}
+export interface CreateSchedule {
+  after?: ScheduleId;
+  batch: CreateBatch;
+  cron?: string;
+  missed?: Missed;
+  name: string;
+  on_arrival?: boolean;
+  overlap?: Overlap;
+}
+export interface CreateToken {
+  expires_in_s?: number;
+}
+export interface ForgottenPassword {
+  user: string;
+}
+export interface InstallPipeline {
+  package: MaterialId;
+}
+export interface LoggedIn {
+  access_token: string;
+  expires_in_s: number;
+  refresh_expires_in_s: number;
+  refresh_token: string;
+  token_type: string;
+  user: User;
+}
+export interface User {
+  administrator?: boolean;
+  created_at: Timestamp;
+  disabled?: boolean;
+  display_name?: string;
+  email?: string;
+  id: UserId;
+  issuer?: string;
+  last_active_at?: Timestamp;
+  last_login_at?: Timestamp;
+  name: string;
+  removing_since?: Timestamp;
+  service?: boolean;
+}
+export interface Login {
+  name: string;
+  password: string;
+}
+export interface MadeToken {
+  expires_at: Timestamp;
+  token: string;
+}
+export interface Material {
+  blake3?: string;
+  case?: CaseId;
+  check?: CheckResult;
+  condition?: Condition;
+  created_at: Timestamp;
+  expires_at?: Timestamp;
+  id: MaterialId;
+  idle_s?: number;
+  key?: string;
+  media_type: string;
+  metadata?: {
+    [k: string]: string;
+  };
+  name: string;
+  origin?: Origin;
+  owner?: string;
+  population: number;
+  population_live: number;
+  replicas: Replica[];
+  size: number;
+  size_unknown?: boolean;
+  space?: string;
+  state: MaterialState;
+  upload_url?: string;
+  used_at?: Timestamp;
+  view: string;
+}
+export interface CheckResult {
+  by: string[];
+  not_scanned?: string;
+}
+export interface Origin {
+  attempt: Generation;
+  run: RunId;
+}
+export interface Replica {
+  check?: string;
+  generation: Generation;
+  live: boolean;
+  node: NodeId;
+  offset?: number;
+  state: ReplicaState;
+  url: string;
+}
+export interface Me {
+  administrator?: boolean;
+  expires_at?: Timestamp;
+  name: string;
+  role: string;
+  space?: string;
+  teams?: Membership[];
+  user?: User;
+}
+export interface Membership {
+  name: string;
+  role: TeamRole;
+  team: TeamId;
+}
+export interface Node {
+  availability: Availability;
+  clock_offset_ms?: number;
+  drain?: Drain;
+  id: NodeId;
+  labels: {
+    [k: string]: string;
+  };
+  lifecycle: Lifecycle;
+  maintenance_until?: Timestamp;
+  name: string;
+  registered_at: Timestamp;
+  repair_starts_at?: Timestamp;
+  replicas: number;
+  report?: NodeReport;
+  scheduling: Scheduling;
+  seen_at?: Timestamp;
+  url: string;
+  version: string;
+  zone?: string;
+}
+export interface Drain {
+  bytes_left: number;
+  bytes_per_s: number;
+  copies: number;
+  runs: number;
+  seconds_left?: number;
+  uploads: number;
+}
+export interface NodeReport {
+  cpu: number;
+  damaged: number;
+  disk_free: number;
+  disk_full: boolean;
+  disk_promised: number;
+  disk_reserve: number;
+  disk_total: number;
+  load: number;
+  materials: number;
+  memory_free: number;
+  memory_total: number;
+  mended: number;
+  protocol: number;
+  requests_active: number;
+  runs_max?: number;
+  scrub?: ScrubReport;
+  stored: number;
+  tiles_served: number;
+  unknown_copies: number;
+  uptime_s: number;
+}
+export interface ScrubReport {
+  damaged: number;
+  finished_at?: Timestamp;
+  left: number;
+  read: number;
+  started_at: Timestamp;
+}
+export interface Page {
+  items: Material[];
+  next_cursor?: string;
+}
+export interface PatchSchedule {
+  enabled?: boolean;
+}
+export interface Pipeline {
+  built_in: boolean;
+  created_at?: Timestamp;
+  description: string;
+  form: unknown;
+  id: string;
+  manifest?: Manifest;
+  name: string;
+  package?: MaterialId;
+  progress: number;
+  reason?: string;
+  state: PipelineState;
+  version: string;
+}
+export interface Manifest {
+  api?: string;
+  command: string[];
+  contacts?: string[];
+  databases?: string[];
+  description: string;
+  documents?: string[];
+  icon?: string;
+  image?: string;
+  input_folder?: boolean;
+  inputs?: Inputs;
+  kind: Kind;
+  licence?: string;
+  merge?: string[];
+  name: string;
+  network?: string[];
+  outputs?: MadeFile[];
+  paths?: Paths;
+  resources?: Resources;
+  secrets?: string[];
+  split?: Split;
+  version: string;
+}
+export interface Inputs {
+  max: number;
+  min: number;
+}
+export interface MadeFile {
+  file: string;
+  media_type: string;
+  name: string;
+  optional?: boolean;
+}
+export interface Paths {
+  databases: string;
+  inputs: string;
+  logs: string;
+  outputs: string;
+}
+export interface Resources {
+  cpu_s: number;
+  disk_mb: number;
+  files: number;
+  memory_mb: number;
+  processes: number;
+  time_s: number;
+}
+export interface Refresh {
+  refresh_token: string;
+}
+export interface Register {
+  display_name?: string;
+  email?: string;
+  name: string;
+  password: string;
+  token?: string;
+}
+export interface RegisterByMail {
+  email: string;
+}
+export interface Registration {
+  domains?: string[];
+  mode: RegistrationMode;
+  password_reset?: boolean;
+}
+export interface ResetPassword {
+  password: string;
+  token: string;
+}
+export interface Run {
+  attempt: Generation;
+  attempts: number;
+  batch?: BatchId;
+  bytes_moved: number;
+  created_at: Timestamp;
+  ended_at?: Timestamp;
+  id: RunId;
+  inputs: MaterialId[];
+  logs?: Tails;
+  name: string;
+  node?: NodeId;
+  outputs: Output[];
+  parameters: unknown;
+  part_of?: RunId;
+  parts?: RunId[];
+  pipeline: string;
+  priority: number;
+  progress: Progress;
+  reason?: string;
+  result?: unknown;
+  started_at?: Timestamp;
+  state: RunState;
+}
+export interface Tails {
+  stderr?: string;
+  stdout?: string;
+}
+export interface Output {
+  material: MaterialId;
+  name: string;
+}
+export interface Progress {
+  label: string;
+  value: number;
+}
+export interface Schedule {
+  after?: ScheduleId;
+  batch: CreateBatch;
+  created_at: Timestamp;
+  cron: string;
+  enabled: boolean;
+  id: ScheduleId;
+  last_batch?: BatchId;
+  missed: Missed;
+  name: string;
+  next_at?: Timestamp;
+  on_arrival?: boolean;
+  overlap: Overlap;
+  reason?: string;
+}
+export interface SlideInfo {
+  associated: Associated[];
+  deep_zoom: string;
+  height: number;
+  icc?: IccProfile;
+  id: MaterialId;
+  iiif: string;
+  levels: Level[];
+  mpp_x?: number;
+  mpp_y?: number;
+  name: string;
+  objective_power?: number;
+  properties: {
+    [k: string]: string;
+  };
+  tiles: string;
+  vendor: string;
+  width: number;
+}
+export interface Associated {
+  height: number;
+  name: string;
+  url: string;
+  width: number;
+}
+export interface IccProfile {
+  description?: string;
+  size: number;
+  url: string;
+}
+export interface Level {
+  columns: number;
+  compression: string;
+  downsample: number;
+  height: number;
+  native: boolean;
+  rows: number;
+  tile_height: number;
+  tile_width: number;
+  width: number;
+}
+export interface Space {
+  bytes: number;
+  created_at?: Timestamp;
+  expires_in_s?: number;
+  former_addresses?: string[];
+  idle_expires_in_s?: number;
+  materials: number;
+  members?: {
+    [k: string]: SpaceRole;
+  };
+  name: string;
+  quota_bytes?: number;
+  quota_bytes_per_owner?: number;
+  visibility: Visibility;
+}
+export interface SpaceFiles {
+  items: SpaceFile[];
+  next_cursor?: string;
+  prefixes?: string[];
+}
+export interface SpaceFile {
+  created_at: Timestamp;
+  etag: string;
+  key: string;
+  material: MaterialId;
+  media_type: string;
+  size: number;
+}
+export interface Team {
+  created_at: Timestamp;
+  id: TeamId;
+  members: TeamMember[];
+  name: string;
+}
+export interface TeamMember {
+  name: string;
+  role: TeamRole;
+  user: UserId;
+}
