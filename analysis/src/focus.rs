@@ -7,11 +7,11 @@
 
 use crate::{
     Analysis, AnalysisError, AnalysisOutput, PartialResult, SlideShard,
-    cells::{CellCounts, CellGrid, table_regions},
+    cell_grid::{CellCounts, CellGrid, table_regions},
+    driver::{self, BlockCounter, Survey, mm2},
     output::{ClassOpacity, LegendClass, RenderedOutputs, overlay, rounded, table},
     partial_result::size,
-    survey::{self, BlockCounter, Survey, mm2},
-    view::{ScaledSlide, TileBlock},
+    scaled_slide::{ScaledSlide, TileBlock},
 };
 use fearless_simd::{Level, dispatch};
 use microtome_slide::{Slide, SlideError};
@@ -46,7 +46,7 @@ pub(crate) fn measure(
     shard: SlideShard,
     step: &mut dyn FnMut(f64) -> ControlFlow<()>,
 ) -> Result<PartialResult, AnalysisError> {
-    survey::measure(Analysis::Focus, slide, ScaledSlide::new(slide, PIXEL_UM), shard, step, |_| FocusCounter)
+    driver::measure(Analysis::Focus, slide, ScaledSlide::new(slide, PIXEL_UM), shard, step, |_| FocusCounter)
 }
 
 struct FocusCounter;
@@ -110,7 +110,7 @@ fn median(mut values: Vec<f64>) -> Option<f64> {
 /// See [`Analysis::merge`].
 pub(crate) fn merge(slide: &Slide, parts: Vec<PartialResult>, folder: &Path) -> Result<AnalysisOutput, AnalysisError> {
     let view = ScaledSlide::new(slide, PIXEL_UM);
-    let counts = survey::merge_counts::<COUNTS>(Analysis::Focus, slide, &view, parts)?;
+    let counts = driver::merge_counts::<COUNTS>(Analysis::Focus, slide, &view, parts)?;
     let grid = CellGrid::new(slide);
     let pixels = (grid.side / view.scale).pow(2);
     let single: Vec<Option<f64>> = counts.cells().iter().map(|cell| sharpness(cell, pixels)).collect();

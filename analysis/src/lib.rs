@@ -11,22 +11,22 @@
 //! [`merge`]: Analysis::merge
 #![cfg_attr(test, allow(clippy::unwrap_used, clippy::expect_used, clippy::panic))]
 
-mod cells;
-mod density;
+mod cell_grid;
+mod colour_deconvolution;
+mod driver;
 mod focus;
 mod nuclei;
 mod output;
 mod partial_result;
+mod scaled_slide;
 mod sharding;
 mod stain;
-mod survey;
 #[cfg(test)]
 mod test_slides;
 #[cfg(test)]
 mod tests;
 mod tissue;
 mod varint;
-mod view;
 
 pub use output::{AnalysisFile, AnalysisOutput};
 pub use partial_result::PartialResult;

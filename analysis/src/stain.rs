@@ -2,12 +2,12 @@
 
 use crate::{
     Analysis, AnalysisError, AnalysisOutput, PartialResult, SlideShard,
-    cells::{CellCounts, CellGrid, table_regions},
-    density::{Stains, UNIT},
+    cell_grid::{CellCounts, CellGrid, table_regions},
+    colour_deconvolution::{Stains, UNIT},
+    driver::{self, BlockCounter, Survey, mm2},
     output::{ClassOpacity, LegendClass, RenderedOutputs, overlay, rounded, table},
     partial_result::size,
-    survey::{self, BlockCounter, Survey, mm2},
-    view::{ScaledSlide, TileBlock},
+    scaled_slide::{ScaledSlide, TileBlock},
 };
 use microtome_slide::{Slide, SlideError};
 use serde_json::json;
@@ -34,7 +34,7 @@ pub(crate) fn measure(
     step: &mut dyn FnMut(f64) -> ControlFlow<()>,
 ) -> Result<PartialResult, AnalysisError> {
     let view = ScaledSlide::new(slide, PIXEL_UM);
-    survey::measure(Analysis::Stain, slide, view, shard, step, |_| StainCounter(Stains::new()))
+    driver::measure(Analysis::Stain, slide, view, shard, step, |_| StainCounter(Stains::new()))
 }
 
 struct StainCounter(Stains);
@@ -87,7 +87,7 @@ fn mean_and_deviation(counts: &[u64; COUNTS], stain: usize) -> (f64, f64) {
 /// See [`Analysis::merge`].
 pub(crate) fn merge(slide: &Slide, parts: Vec<PartialResult>, folder: &Path) -> Result<AnalysisOutput, AnalysisError> {
     let view = ScaledSlide::new(slide, PIXEL_UM);
-    let counts = survey::merge_counts::<COUNTS>(Analysis::Stain, slide, &view, parts)?;
+    let counts = driver::merge_counts::<COUNTS>(Analysis::Stain, slide, &view, parts)?;
     let grid = CellGrid::new(slide);
     let enough = |counts: &[u64; COUNTS], cells: u64| {
         let all = cells * (grid.side / view.scale).pow(2);

@@ -12,8 +12,8 @@ use microtome_proto::account::{LoggedIn, Login};
 use serde::Serialize;
 
 use crate::CommonArgs;
-use crate::fleet::{self, EPHEMERAL_ADDRESS};
-use crate::load::{self, LoadStats};
+use crate::load_generator::{self, LoadStats};
+use crate::local_cluster::{self, EPHEMERAL_ADDRESS};
 use crate::report::{self, note};
 use crate::stats::Spread;
 
@@ -72,7 +72,7 @@ pub(crate) async fn run(options: &Logins) -> anyhow::Result<()> {
     let (program, temporary) = (options.common.program()?, options.common.temporary()?);
     let password = temporary.path().join("password");
     fs::write(&password, PASSWORD)?;
-    let server = fleet::start(&program, "coordinator", EPHEMERAL_ADDRESS, temporary.path(), |command| {
+    let server = local_cluster::start(&program, "coordinator", EPHEMERAL_ADDRESS, temporary.path(), |command| {
         command.env("MICROTOME_AUTH_SECRET", SECRET).env("MICROTOME_AUTH_FIRST_PASSWORD_FILE", &password);
         command.arg("coordinator")
     })?;
@@ -94,7 +94,8 @@ pub(crate) async fn run(options: &Logins) -> anyhow::Result<()> {
                 };
                 let (requests, time) = (Arc::new(vec![request]), Duration::from_secs(options.seconds));
                 let before = server.process.usage()?;
-                let run_load = move || load::run(address, &requests, 0..usize::MAX, usize::from(connections), time);
+                let run_load =
+                    move || load_generator::run(address, &requests, 0..usize::MAX, usize::from(connections), time);
                 let stats = tokio::task::spawn_blocking(run_load).await??;
                 let cpu_s = server.process.usage()?.cpu_s - before.cpu_s;
                 let (per_s, cpu_s_per_1000) =
@@ -127,7 +128,7 @@ async fn ready(address: SocketAddr, login: &[u8]) -> anyhow::Result<String> {
     let started = Instant::now();
     loop {
         let request = login.to_vec();
-        let response = tokio::task::spawn_blocking(move || load::once(address, &request)).await?;
+        let response = tokio::task::spawn_blocking(move || load_generator::once(address, &request)).await?;
         match response.ok().and_then(|response| serde_json::from_slice::<LoggedIn>(&response).ok()) {
             Some(logged_in) => return Ok(logged_in.access_token.0),
             None if started.elapsed() > READY_TIMEOUT => bail!("timed out waiting for the first login"),

@@ -2,16 +2,16 @@
 //! matters. Everything runs on loopback, has a time limit and is cleaned up afterwards.
 
 mod coordinators;
-mod crowd;
-mod fleet;
 #[path = "../../proto/src/token/tests/forge.rs"]
 mod forge;
 mod healing;
 mod large_state;
-mod load;
+mod load_generator;
+mod local_cluster;
 mod logins;
-mod memory;
+mod mixed_load;
 mod opening;
+mod prefault;
 mod process;
 mod report;
 mod response;
@@ -45,7 +45,7 @@ enum Command {
     /// Time to first tile and cost of an open slide, compared with openslide-python
     Opening(opening::Opening),
     /// Many concurrent viewers, with and without slow readers
-    Crowd(crowd::Crowd),
+    Crowd(mixed_load::Crowd),
     /// Uploads and clones, compared with a file copy plus fsync
     Upload(upload::Upload),
     /// Replicated writes and failover time, compared with etcd, and the cost of a million materials
@@ -132,7 +132,7 @@ async fn run(program: BenchCli) -> anyhow::Result<()> {
         match program.command {
             Command::Roads(options) => Box::pin(serving::run(&options)).await,
             Command::Opening(options) => Box::pin(opening::run(&options)).await,
-            Command::Crowd(options) => Box::pin(crowd::run(&options)).await,
+            Command::Crowd(options) => Box::pin(mixed_load::run(&options)).await,
             Command::Upload(options) => Box::pin(upload::run(&options)).await,
             Command::Coordinators(options) => Box::pin(coordinators::run(&options)).await,
             Command::Runs(options) => Box::pin(runs::run(&options)).await,

@@ -3,7 +3,7 @@
 //! They are stored in a private JSON file that is replaced atomically. Refresh tokens are single-use, so the file stays
 //! locked from reading one until its successor is written.
 
-use crate::{Client, ClientError, journal::replace};
+use crate::{Client, ClientError, upload_journal::replace};
 use microtome_proto::{
     Code, Timestamp,
     account::{Confidential, LoggedIn},

@@ -15,19 +15,19 @@ mod credentials;
 mod download;
 mod error;
 mod events;
-mod journal;
+mod internal_api;
 mod partial_download;
-mod proxy;
+mod proxy_errors;
 mod recovery;
 mod runs;
-mod server_api;
 mod servers;
-mod source;
 mod spaces;
 mod storage_api;
 mod tls;
 mod transport;
 mod upload;
+mod upload_journal;
+mod upload_source;
 
 pub use body::ByteStream;
 pub use client::{Client, TokenSource};
@@ -35,12 +35,12 @@ pub use credentials::{Credential, Credentials};
 pub use download::Downloaded;
 pub use error::ClientError;
 pub use events::Events;
-pub use journal::{FileKey, Journal, state_folder};
 pub use servers::check_address;
-pub use source::{FileSource, Source, WrongHash};
 pub use storage_api::Tile;
 pub use tls::TlsConfig;
 pub use upload::{Progress, Upload};
+pub use upload_journal::{FileKey, Journal, state_folder};
+pub use upload_source::{FileSource, Source, WrongHash};
 
 #[doc(hidden)]
 #[deprecated(note = "renamed to `Client`")]

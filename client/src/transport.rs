@@ -6,7 +6,7 @@ use crate::{
     Client, ClientError,
     backoff::Backoff,
     error::{cause, innermost, tls_error},
-    proxy,
+    proxy_errors,
 };
 use bytes::Bytes;
 use microtome_proto::{Code, Problem};
@@ -328,7 +328,7 @@ pub(crate) fn parse_problem(status: StatusCode, headers: &HeaderMap, body: &[u8]
         return Some(problem);
     }
     if !body.is_empty()
-        && let Some(problem) = proxy::to_problem(server, status, headers, body)
+        && let Some(problem) = proxy_errors::to_problem(server, status, headers, body)
     {
         return Some(problem);
     }
@@ -343,7 +343,7 @@ pub(crate) fn parse_problem(status: StatusCode, headers: &HeaderMap, body: &[u8]
         429 => Code::TooManyRequests,
         500 => Code::Internal,
         503 => Code::NotReady,
-        _ => return proxy::to_problem(server, status, headers, body),
+        _ => return proxy_errors::to_problem(server, status, headers, body),
     };
     Some(Problem::new(code, format!("the server returned {status} without details")))
 }

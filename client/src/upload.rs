@@ -4,8 +4,8 @@ use crate::{
     Client, ClientError, Source,
     backoff::Backoff,
     error::cause,
-    source::{SourceReader, check_unchanged},
     transport::{Call, parse_problem},
+    upload_source::{SourceReader, check_unchanged},
 };
 use microtome_proto::{
     Code, MaterialId,

@@ -13,7 +13,7 @@
 #![cfg_attr(test, allow(clippy::unwrap_used, clippy::expect_used, clippy::panic))]
 
 pub mod backup;
-mod changes;
+mod change_broadcast;
 mod config;
 mod control;
 pub mod core;
@@ -21,16 +21,16 @@ mod error;
 mod http;
 mod login;
 mod raft;
-mod run;
+mod startup;
 mod store;
 
 pub use config::{Config, NotificationSettings, Smtp};
 pub use error::CoordinatorError;
 pub use login::{AccountSettings, UnusedAccountPolicy};
-pub use microtome_server::{private::set_private_umask, tls::authority_pem};
+pub use microtome_server::{private_folders::set_private_umask, tls::authority_pem};
 #[doc(hidden)]
 pub use raft::{Tuning, seed};
-pub use run::run;
+pub use startup::run;
 #[doc(hidden)]
-pub use run::run_tuned;
+pub use startup::run_tuned;
 pub use store::StoreError;

@@ -5,23 +5,23 @@
 //! in files, folders and a socket.
 #![cfg_attr(test, allow(clippy::unwrap_used, clippy::expect_used, clippy::panic))]
 
-mod log;
-mod mask;
+mod capped_log;
 mod package;
 mod proxy;
 mod sandbox;
+mod secret_redaction;
 mod skeleton;
-mod tree;
+mod working_folders;
 
-pub use log::{Log, LogChunk};
+pub use capped_log::{Log, LogChunk};
 pub use microtome_wasm::{Pixels, PixelsError, Region};
 pub use package::{Package, PackageError, UnpackLimits, pack, unpack};
 pub use proxy::{AllowedHosts, Proxy};
 pub use sandbox::{
     ExceededLimit, Mount, ProgramControl, ProgramExit, Sandbox, SandboxError, SandboxSettings, SandboxTask,
     confine::{CONFINE, confine},
-    names::{mount_names, mount_paths},
-    relay::{API_PORT, PROXY_PORT},
+    port_forwarding::{API_PORT, PROXY_PORT},
+    safe_file_names::{mount_names, mount_paths},
 };
 pub use skeleton::new_package;
-pub use tree::{WrittenFile, list_written_files, remove_tree};
+pub use working_folders::{WrittenFile, list_written_files, remove_tree};

@@ -2,11 +2,11 @@
 
 use crate::{
     connection_threads::{ConnectionThreads, InRuntime},
-    deadlines::ReusableTimer,
+    forwarded_headers::Proxies,
+    header_timer::ReusableTimer,
     linger::Lingering,
-    open_files::raise_open_files_max,
+    open_file_limit::raise_open_files_max,
     problem_rewriter::{HEAD_LEN_MAX, ProblemRewriter, RequestParsed},
-    proxies::Proxies,
     scheme::Scheme,
     tls::{AcceptedStream, Acceptor},
 };

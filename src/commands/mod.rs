@@ -4,7 +4,7 @@ mod accounts;
 mod backup;
 mod batches;
 mod ca;
-mod check;
+mod check_config;
 mod cluster;
 mod coordinators;
 mod demo;
@@ -21,7 +21,7 @@ mod pipelines;
 mod put;
 mod rebalance;
 mod recover;
-mod replication;
+mod replication_wait;
 mod restore;
 mod runs;
 mod schedules;
@@ -192,7 +192,7 @@ enum Command {
     /// Create a token with the cluster's secret or signing key, or revoke one
     Token(token::TokenArgs),
     /// Validate a configuration and print the effective settings
-    Check(check::CheckArgs),
+    Check(check_config::CheckArgs),
     /// Print the cluster's CA certificate, for --ca and for browsers
     Ca(ca::CaArgs),
 }
@@ -318,7 +318,7 @@ pub(crate) async fn run(program: Cli) -> anyhow::Result<()> {
         Command::Confine { .. } => Ok(()),
         Command::Slide(command) => slide::run(terminal, command),
         Command::Ca(ca) => ca::run(terminal, &ca),
-        Command::Check(check) => check::run(terminal, &check),
+        Command::Check(check) => check_config::run(terminal, &check),
         Command::Login(login) => accounts::log_in(&context, login).await,
         Command::Register(options) => accounts::register(&context, options).await,
         Command::Logout => accounts::log_out(&context).await,

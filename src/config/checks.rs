@@ -1,6 +1,6 @@
 //! Validation of individual settings, beyond their syntax.
 
-use super::{ConfigError, CoordinatorEntry, NodeConfig, Setting, size::ConfigDuration};
+use super::{ConfigError, CoordinatorEntry, NodeConfig, Setting, sizes_and_durations::ConfigDuration};
 use microtome_node::CheckConfig;
 use microtome_proto::{
     CoordinatorId,

@@ -4,7 +4,7 @@ use super::{
     ConfigError, SettingOrigin,
     mount::MountSetting,
     programs::GrantSection,
-    size::{ConfigDuration, Size},
+    sizes_and_durations::{ConfigDuration, Size},
 };
 use microtome_proto::text;
 use serde::Deserialize;
@@ -254,7 +254,7 @@ fn key_before(text: &str, at: usize) -> Option<&str> {
 
 /// Rewrites a serde error in terms of the configuration file.
 fn reword_serde_error(message: &str) -> String {
-    if let Some(described) = super::unknown::describe_unknown_key(message.trim()) {
+    if let Some(described) = super::typo_suggestions::describe_unknown_key(message.trim()) {
         return described;
     }
     let message = message.trim().replace('\n', ", ").replace('`', "'");

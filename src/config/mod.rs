@@ -3,22 +3,24 @@
 //! Every value has a default. Errors name the line, variable or flag that the invalid value came from.
 
 mod auth;
+mod backup_copy;
 mod checks;
 mod effective;
+mod env_and_flags;
 mod file;
 mod mount;
 mod programs;
 mod proxy;
-mod saved;
-mod size;
-mod text;
+mod sizes_and_durations;
 mod tls;
-mod unknown;
+mod typo_suggestions;
 mod validate;
 
 pub(crate) use checks::unreachable_loopback;
 pub(crate) use effective::EffectiveValue;
 use effective::EffectiveValues;
+pub(crate) use env_and_flags::parse_pair;
+use env_and_flags::{FromText, comma_list};
 use file::{ConfigFile, ConfigValue};
 use microtome_coordinator::{
     Config as CoordinatorConfig,
@@ -26,8 +28,8 @@ use microtome_coordinator::{
 };
 use microtome_node::{CheckConfig, Config as NodeConfig, FolderOptions};
 use microtome_proto::CoordinatorId;
-use size::ConfigDuration;
-pub(crate) use size::{Size, parse_duration};
+use sizes_and_durations::ConfigDuration;
+pub(crate) use sizes_and_durations::{Size, parse_duration};
 use std::{
     collections::{BTreeMap, BTreeSet},
     env, fmt,
@@ -35,10 +37,8 @@ use std::{
     sync::{Mutex, PoisonError},
     time::Duration,
 };
-pub(crate) use text::parse_pair;
-use text::{FromText, comma_list};
-use unknown::UnknownVariable;
-pub(crate) use unknown::find_misspelt_variables;
+use typo_suggestions::UnknownVariable;
+pub(crate) use typo_suggestions::find_misspelt_variables;
 
 /// Long enough to resume an upload after a weekend.
 const UPLOADS_EXPIRE_AFTER: Duration = Duration::from_secs(3 * 86_400);

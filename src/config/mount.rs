@@ -1,6 +1,6 @@
 //! `require_mount`: whether a data folder's disk must be mounted.
 
-use super::text::FromText;
+use super::env_and_flags::FromText;
 use microtome_node::RequireMount;
 use serde::Deserialize;
 use std::path::PathBuf;

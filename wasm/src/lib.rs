@@ -7,16 +7,16 @@
 //! [`Engine::new`] fails.
 #![cfg_attr(test, allow(clippy::unwrap_used, clippy::expect_used, clippy::panic))]
 
-mod control;
 #[cfg(feature = "engine")]
 mod engine;
+mod pause_and_stop;
 mod pixels;
 #[cfg(not(feature = "engine"))]
 mod stub;
 
-pub use control::{DesiredState, ProgramControl};
 #[cfg(feature = "engine")]
 pub use engine::Engine;
+pub use pause_and_stop::{DesiredState, ProgramControl};
 pub use pixels::{Pixels, PixelsError, Region};
 #[cfg(not(feature = "engine"))]
 pub use stub::Engine;

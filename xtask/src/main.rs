@@ -1,12 +1,12 @@
 //! Development tasks; see [`USAGE`]. Checks never change the source. Each step prints its duration, or the tool that it lacks.
 
-mod agree;
-mod iiif;
-mod openapi;
+mod iiif_validation;
+mod openapi_conformance;
+mod openslide_comparison;
 mod proxies;
 mod python;
 mod servers;
-mod tus;
+mod tus_client_tests;
 
 use std::{
     env,
@@ -33,11 +33,11 @@ fn main() -> ExitCode {
     let result = match task.as_str() {
         "test" => test(),
         "soak" => soak(),
-        "iiif" => program().and_then(|()| iiif::check()),
-        "tus" => packages().and_then(|()| program()).and_then(|()| tus::check()),
-        "openapi" => program().and_then(|()| openapi::check(&env::args().skip(2).collect::<Vec<_>>())),
+        "iiif" => program().and_then(|()| iiif_validation::check()),
+        "tus" => packages().and_then(|()| program()).and_then(|()| tus_client_tests::check()),
+        "openapi" => program().and_then(|()| openapi_conformance::check(&env::args().skip(2).collect::<Vec<_>>())),
         "page" => packages().and_then(|()| program()).and_then(|()| page()),
-        "agree" => agree::all(&env::args().skip(2).collect::<Vec<_>>()),
+        "agree" => openslide_comparison::all(&env::args().skip(2).collect::<Vec<_>>()),
         "docs" => docs(),
         "fix" => fix(),
         _ => {
@@ -88,7 +88,16 @@ fn test() -> Outcome {
     if let Err(reason) = step("build with lints", tests().arg("--no-run")) {
         return run_all(&[&format, &|| Err(reason.clone())]);
     }
-    run_all(&[&format, &rust_tests, &licences, &agree::short, &iiif::check, &tus::check, &openapi::short, &page])
+    run_all(&[
+        &format,
+        &rust_tests,
+        &licences,
+        &openslide_comparison::short,
+        &iiif_validation::check,
+        &tus_client_tests::check,
+        &openapi_conformance::short,
+        &page,
+    ])
 }
 
 fn soak() -> Outcome {
@@ -101,7 +110,7 @@ fn soak() -> Outcome {
         )
     };
     let connections = || step("idle connections", tests().arg("thousands_of_idle").env("MICROTOME_TEST_SOAK", "1"));
-    run_all(&[&chaos, &connections, &|| openapi::check(&[])])
+    run_all(&[&chaos, &connections, &|| openapi_conformance::check(&[])])
 }
 
 type Check<'a> = &'a dyn Fn() -> Outcome;

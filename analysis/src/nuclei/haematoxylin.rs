@@ -1,6 +1,6 @@
 //! The haematoxylin of a pixel as one byte.
 
-use crate::density::{Stains, UNIT, density};
+use crate::colour_deconvolution::{Stains, UNIT, density};
 
 /// Green component of the normalised haematoxylin vector.
 const GREEN: f64 = 0.704;

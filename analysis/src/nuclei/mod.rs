@@ -9,22 +9,22 @@
 //! µm level, whose chroma resolution is 2 µm, recall was 77 %. Keratin, hair and folds are also dark, and some of their
 //! creases are mistaken for nuclei.
 
-mod band;
 mod blobs;
 mod contrast;
 mod haematoxylin;
+mod sliding_window;
 
 use crate::{
     Analysis, AnalysisError, AnalysisOutput, PartialResult, SlideShard,
-    cells::{CellCounts, CellGrid, table_regions},
+    cell_grid::{CellCounts, CellGrid, table_regions},
+    driver::{self, mm2},
     output::{ClassOpacity, LegendClass, RenderedOutputs, overlay, rounded, table},
     partial_result::size,
-    survey::{self, mm2},
-    view::{ScaledSlide, pixel_um},
+    scaled_slide::{ScaledSlide, pixel_um},
 };
-use band::Band;
 use microtome_slide::Slide;
 use serde_json::json;
+use sliding_window::Band;
 use std::{ops::ControlFlow, path::Path};
 
 /// Size of a pixel in µm; all lengths below are in such pixels.
@@ -45,13 +45,13 @@ pub(crate) fn measure(
     shard: SlideShard,
     step: &mut dyn FnMut(f64) -> ControlFlow<()>,
 ) -> Result<PartialResult, AnalysisError> {
-    survey::measure(Analysis::Nuclei, slide, ScaledSlide::from_finer(slide, PIXEL_UM), shard, step, Band::new)
+    driver::measure(Analysis::Nuclei, slide, ScaledSlide::from_finer(slide, PIXEL_UM), shard, step, Band::new)
 }
 
 /// See [`Analysis::merge`].
 pub(crate) fn merge(slide: &Slide, parts: Vec<PartialResult>, folder: &Path) -> Result<AnalysisOutput, AnalysisError> {
     let view = ScaledSlide::from_finer(slide, PIXEL_UM);
-    let counts = survey::merge_counts::<COUNTS>(Analysis::Nuclei, slide, &view, parts)?;
+    let counts = driver::merge_counts::<COUNTS>(Analysis::Nuclei, slide, &view, parts)?;
     let grid = CellGrid::new(slide);
     // As elsewhere, an unknown pixel size defaults to 0.5 µm.
     let pixel_mm2 = (view.scale as f64 * pixel_um(slide) / 1e3).powi(2);

@@ -15,7 +15,7 @@ use http::{HeaderMap, Method, Request};
 
 use super::group::MemberAddress;
 use super::writes::{KEYS, VALUES, value};
-use crate::load::{self, LoadClient};
+use crate::load_generator::{self, LoadClient};
 use crate::process::Process;
 use crate::report::note;
 
@@ -66,7 +66,7 @@ pub(super) fn start(
 /// Returns the index of the leader.
 pub(super) fn leader(addresses: &[MemberAddress]) -> io::Result<Option<usize>> {
     for (index, address) in addresses.iter().enumerate() {
-        let metrics = load::once(address.clients, b"GET /metrics HTTP/1.1\r\nHost: bench\r\n\r\n")?;
+        let metrics = load_generator::once(address.clients, b"GET /metrics HTTP/1.1\r\nHost: bench\r\n\r\n")?;
         if String::from_utf8_lossy(&metrics).lines().any(|line| line == "etcd_server_is_leader 1") {
             return Ok(Some(index));
         }
@@ -109,7 +109,7 @@ pub(super) struct EtcdClient {
 
 impl EtcdClient {
     pub(super) async fn open(address: SocketAddr, messages: Arc<Vec<Bytes>>) -> io::Result<Self> {
-        let stream = load::connect(address).await?;
+        let stream = load_generator::connect(address).await?;
         let (send, connection) = h2::client::handshake(stream).await.map_err(io::Error::other)?;
         tokio::task::spawn_local(async move {
             // Requests report connection errors.

@@ -9,7 +9,7 @@ use tokio::sync::mpsc;
 
 use super::group::{Group, GroupKind};
 use super::writes::Writes;
-use crate::load;
+use crate::load_generator;
 
 /// Interval between writes to each survivor, regardless of pending ones.
 const WRITE_INTERVAL: Duration = Duration::from_millis(20);
@@ -36,7 +36,7 @@ pub(super) async fn measure(group: &mut Group, round: u32) -> anyhow::Result<Fai
 
 /// Returns the time of the first acknowledged write. Blocks.
 fn first_acknowledged(writes: &Writes, survivors: &[SocketAddr]) -> io::Result<Instant> {
-    load::block_on_local(async {
+    load_generator::block_on_local(async {
         let (sender, mut receiver) = mpsc::unbounded_channel();
         let attempts = async {
             for number in 0.. {

@@ -14,7 +14,7 @@ use microtome_proto::node::NodeReport;
 use serde::Serialize;
 
 use crate::large_state::instance;
-use crate::load::{self, Connection};
+use crate::load_generator::{self, Connection};
 use crate::stats::percentile;
 
 const INTERVAL: Duration = Duration::from_secs(1);
@@ -44,7 +44,7 @@ impl HeartbeatLoad {
         let (sender, results) = mpsc::channel();
         let stop_flag = Arc::clone(&stopped);
         let thread = thread::Builder::new().name("heartbeats".to_owned()).spawn(move || {
-            load::block_on_local(async move {
+            load_generator::block_on_local(async move {
                 let start = tokio::time::Instant::now();
                 let count = requests.len().max(1) as u32;
                 for (nth, request) in requests.into_iter().enumerate() {

@@ -2,11 +2,11 @@
 
 use super::{
     heartbeats::HeartbeatLoad,
-    large::{GRACE_PERIOD, seed, start},
+    large_state::{GRACE_PERIOD, seed, start},
 };
 use crate::{
     large_state::ClusterSize,
-    load::{self, GetRequest, LoadStats},
+    load_generator::{self, GetRequest, LoadStats},
     report::note,
 };
 use microtome_coordinator::core::{materials::records::MaterialsByAge, state::reader::Table as _};
@@ -43,7 +43,7 @@ pub(super) async fn measure(
         note(&format!("a coordinator with {materials} materials"));
         let (folder, size) = (folder.join(materials.to_string()), ClusterSize { materials, ..size });
         std::fs::create_dir_all(&folder)?;
-        let data = folder.join(super::large::NAME);
+        let data = folder.join(super::large_state::NAME);
         let (nodes, _) = tokio::task::spawn_blocking(move || seed(data, size)).await??;
         let (server, _) = start(program, &folder, size).await?;
         // Without heartbeats the coordinator would be busy handling the loss of all nodes.
@@ -59,7 +59,7 @@ pub(super) async fn measure(
                 let address = server.address()?;
                 let pages = pages(*materials, is_anywhere);
                 let requests = Arc::new(pages.map(|page| page.request(address)).collect::<Vec<_>>());
-                let run_load = move || load::run(address, &requests, 0..usize::MAX, CONNECTIONS, DURATION);
+                let run_load = move || load_generator::run(address, &requests, 0..usize::MAX, CONNECTIONS, DURATION);
                 let seen = tokio::task::spawn_blocking(run_load).await??;
                 let pages_per_s = seen.requests as f64 / seen.seconds;
                 all.push(ListMeasurement { materials: *materials, round, is_anywhere, pages_per_s, seen });

@@ -11,8 +11,8 @@ use microtome_proto::material::CreateMaterial;
 
 use super::group::MemberAddress;
 use super::writes::{KEYS, VALUES, Writes, value};
-use crate::fleet;
-use crate::load;
+use crate::load_generator;
+use crate::local_cluster;
 use crate::process::Process;
 
 const JOIN_TIMEOUT: Duration = Duration::from_secs(30);
@@ -31,7 +31,7 @@ pub(super) fn start(
 ) -> anyhow::Result<Process> {
     let name = format!("coordinator-{}", index + 1);
     let all = addresses.iter().enumerate().map(|(at, address)| format!("{}=http://{}", at + 1, address.clients));
-    let server = fleet::start(program, &name, &addresses[index].clients.to_string(), folder, |command| {
+    let server = local_cluster::start(program, &name, &addresses[index].clients.to_string(), folder, |command| {
         command.args(["coordinator", "--id", &(index + 1).to_string()]);
         all.fold(command, |command, one| command.args(["--coordinator", &one]))
     })?;
@@ -45,7 +45,7 @@ pub(super) async fn prepare(
     addresses: &[MemberAddress],
 ) -> anyhow::Result<WriteFixture> {
     let urls: Vec<String> = addresses.iter().map(|address| format!("http://{}", address.clients)).collect();
-    let node = fleet::start_node(program, 1, folder, &urls[0])?.process;
+    let node = local_cluster::start_node(program, 1, folder, &urls[0])?.process;
     let cluster = Client::new(urls, None);
     let mut materials = Vec::new();
     let started = Instant::now();
@@ -86,7 +86,7 @@ pub(super) fn rename_requests(materials: &[MaterialId]) -> Arc<Vec<Vec<u8>>> {
 /// Returns the index of the leader, according to the first member.
 pub(super) fn leader(addresses: &[MemberAddress]) -> io::Result<Option<usize>> {
     let request = b"GET /v1/cluster HTTP/1.1\r\nHost: bench\r\n\r\n";
-    let response = load::once(addresses[0].clients, request)?;
+    let response = load_generator::once(addresses[0].clients, request)?;
     let cluster: microtome_proto::cluster::Cluster = serde_json::from_slice(&response)?;
     Ok(usize::try_from(cluster.leader).ok().and_then(|id| id.checked_sub(1)))
 }

@@ -5,7 +5,7 @@ mod etcd;
 mod failover;
 mod group;
 mod heartbeats;
-mod large;
+mod large_state;
 mod lists;
 mod microtome;
 mod output;
@@ -21,7 +21,7 @@ use crate::large_state::ClusterSize;
 use crate::report::note;
 use failover::FailoverMeasurement;
 use group::Group;
-use large::LargeStateReport;
+use large_state::LargeStateReport;
 use lists::ListMeasurement;
 use writes::WriteMeasurement;
 
@@ -96,7 +96,7 @@ pub(crate) async fn run(options: &Coordinators) -> anyhow::Result<()> {
     }
     if is_selected(CoordinatorBenchmark::Large) {
         let size = ClusterSize { nodes: options.nodes, materials: options.materials };
-        report.large = Some(large::measure(&program, &temporary.path().join("large"), size).await?);
+        report.large = Some(large_state::measure(&program, &temporary.path().join("large"), size).await?);
     }
     if is_selected(CoordinatorBenchmark::Lists) {
         let size = ClusterSize { nodes: options.nodes, materials: options.materials };

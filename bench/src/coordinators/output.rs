@@ -3,10 +3,10 @@
 use super::Report;
 use super::failover::FailoverMeasurement;
 use super::group::GroupKind;
-use super::large::{LargeStateReport, StartupStats};
+use super::large_state::{LargeStateReport, StartupStats};
 use super::lists::ListMeasurement;
 use super::writes::WriteMeasurement;
-use crate::load::LoadStats;
+use crate::load_generator::LoadStats;
 use crate::report;
 use crate::stats::Spread;
 
@@ -102,8 +102,9 @@ fn large(large: &LargeStateReport) -> anyhow::Result<()> {
             format!("{answered} ({failed} failed), p50 {p50_ms:.1} p99 {p99_ms:.1} max {max_ms:.0} ms"),
         ]
     };
-    let of =
-        |values: fn(&super::large::SnapshotStats) -> f64, digits| spread(large.snapshots.iter().map(values), digits);
+    let of = |values: fn(&super::large_state::SnapshotStats) -> f64, digits| {
+        spread(large.snapshots.iter().map(values), digits)
+    };
     let rows = vec![
         start("start from a snapshot", &large.first_start),
         start("restart", &large.second_start),

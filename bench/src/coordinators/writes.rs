@@ -11,7 +11,7 @@ use serde::Serialize;
 use super::Coordinators;
 use super::etcd::EtcdClient;
 use super::group::{Group, GroupKind};
-use crate::load::{self, LoadClient, LoadSamples, LoadStats};
+use crate::load_generator::{self, LoadClient, LoadSamples, LoadStats};
 use crate::process::Usage;
 use crate::report::note;
 
@@ -41,27 +41,29 @@ impl Writes {
     /// Writes until `duration` is over. Blocks.
     pub(super) fn load(&self, address: SocketAddr, connections: u16, duration: Duration) -> io::Result<LoadSamples> {
         match self {
-            Writes::Patch(requests) => load::samples(address, requests, 0..usize::MAX, connections.into(), duration),
-            Writes::Put(messages) => load::block_on_local(async {
+            Writes::Patch(requests) => {
+                load_generator::samples(address, requests, 0..usize::MAX, connections.into(), duration)
+            }
+            Writes::Put(messages) => load_generator::block_on_local(async {
                 let mut open = Vec::new();
                 for _ in 0..connections {
                     open.push(EtcdClient::open(address, Arc::clone(messages)).await?);
                 }
-                load::drive_clients(open, 0..usize::MAX, duration).await
+                load_generator::drive_clients(open, 0..usize::MAX, duration).await
             }),
         }
     }
 
     /// Writes once on a new connection. Blocks.
     pub(super) fn once(&self, address: SocketAddr) -> io::Result<()> {
-        load::block_on_local(self.clone().attempt(address, 0))
+        load_generator::block_on_local(self.clone().attempt(address, 0))
     }
 
     /// Sends write `number` on a new connection. Must run in [`load::block_on_local`].
     pub(super) async fn attempt(self, address: SocketAddr, number: usize) -> io::Result<()> {
         match self {
             Writes::Patch(requests) => {
-                let mut connection = load::Connection::open(address).await?;
+                let mut connection = load_generator::Connection::open(address).await?;
                 connection.request(&requests[number % requests.len()]).await.map(|_| ())
             }
             Writes::Put(messages) => EtcdClient::open(address, messages).await?.request(number).await.map(|_| ()),

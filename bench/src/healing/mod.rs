@@ -2,9 +2,9 @@
 //! hours pass in seconds. The simulation is deterministic for a given seed.
 
 mod cluster;
+mod metrics;
 mod nodes;
 mod scenario;
-mod tally;
 
 use std::time::Duration;
 

@@ -2,8 +2,8 @@
 
 use super::{
     cluster::SimulatedCluster,
+    metrics::{DiskUtilisation, Tally},
     nodes::SLOWDOWN,
-    tally::{DiskUtilisation, Tally},
 };
 use crate::large_state::{ClusterSize, ZONES};
 use clap::ValueEnum;

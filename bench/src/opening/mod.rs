@@ -1,7 +1,7 @@
 //! Cost of opening a slide: time to first tile, bytes read, and memory per open slide. Compares the bare reader, a
 //! freshly started node and openslide-python on the same file with a warm page cache.
 
-mod many;
+mod many_slides;
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
@@ -16,7 +16,7 @@ use microtome_slide::{FileSource, ReadAt, Slide};
 use serde::{Deserialize, Serialize};
 
 use crate::CommonArgs;
-use crate::load::{self, GetRequest};
+use crate::load_generator::{self, GetRequest};
 use crate::process::Usage;
 use crate::report::{self, note};
 use crate::servers::{ImageServer as _, MicrotomeServer, python};
@@ -173,7 +173,7 @@ async fn measure_node(
         let health = GetRequest::from("/healthz".to_owned()).request(address);
         let tile = GetRequest::from(format!("/tiles/{id}/0/{column}_{row}.jpg")).request(address);
         let process = &ours.fleet.nodes[0].process;
-        let requested = |request: Vec<u8>| tokio::task::spawn_blocking(move || load::once(address, &request));
+        let requested = |request: Vec<u8>| tokio::task::spawn_blocking(move || load_generator::once(address, &request));
         requested(health).await??;
         let (before, started) = (process.read_bytes()?, Instant::now());
         let body = requested(tile).await??;
@@ -182,7 +182,7 @@ async fn measure_node(
         opened.read_bytes.push(process.read_bytes()?.saturating_sub(before) as f64);
         ensure!(body.starts_with(b"\xff\xd8"), "the node's response is not a JPEG");
     }
-    let many = many::measure(&mut ours, folder, options.open).await?;
+    let many = many_slides::measure(&mut ours, folder, options.open).await?;
     opened.bytes_per_slide = Some(many.bytes_per_slide);
     opened.held_open = many.open;
     Ok(opened)

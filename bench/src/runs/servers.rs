@@ -12,7 +12,7 @@ use microtome_proto::material::CreateMaterial;
 use microtome_proto::run::{Run, RunState};
 use microtome_proto::{MaterialId, RunId};
 
-use crate::fleet::{self, EPHEMERAL_ADDRESS, Server};
+use crate::local_cluster::{self, EPHEMERAL_ADDRESS, Server};
 
 const JOIN_TIMEOUT: Duration = Duration::from_secs(60);
 const REPLICATION_TIMEOUT: Duration = Duration::from_secs(1800);
@@ -44,7 +44,7 @@ impl RunCluster {
         let addresses = free_addresses(size.coordinators)?;
         let urls: Vec<_> = addresses.iter().map(|address| format!("http://{address}")).collect();
         let coordinator = |(at, address): (usize, &SocketAddr)| {
-            fleet::start(program, &format!("coordinator-{}", at + 1), &address.to_string(), folder, |command| {
+            local_cluster::start(program, &format!("coordinator-{}", at + 1), &address.to_string(), folder, |command| {
                 command.args(["coordinator", "--id", &(at + 1).to_string()]);
                 let all = urls.iter().enumerate().map(|(at, url)| format!("{}={url}", at + 1));
                 all.fold(command, |command, one| command.args(["--coordinator", &one]))
@@ -53,7 +53,7 @@ impl RunCluster {
         let coordinators = addresses.iter().enumerate().map(coordinator).collect::<anyhow::Result<Vec<_>>>()?;
         let node = |number: usize| {
             let name = format!("node-{number}");
-            fleet::start(program, &name, EPHEMERAL_ADDRESS, folder, |command| {
+            local_cluster::start(program, &name, EPHEMERAL_ADDRESS, folder, |command| {
                 command.args(["node", "--name", &name, "--coordinator", &urls[0]]);
                 command.env("MICROTOME_NODE_RUNS_MAX", size.slots.to_string())
             })

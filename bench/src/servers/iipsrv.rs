@@ -10,7 +10,7 @@ use anyhow::bail;
 
 use super::nginx::{self, Nginx};
 use super::{ImageServer, JPEG_QUALITY, READY_TIMEOUT, ServerKind};
-use crate::load::GetRequest;
+use crate::load_generator::GetRequest;
 use crate::process::{Process, Usage};
 use crate::report::note;
 use crate::serving::workload::ImageSpec;

@@ -11,8 +11,8 @@ use microtome_proto::MaterialId;
 use microtome_proto::material::CreateMaterial;
 
 use super::{ImageServer, ServerKind};
-use crate::fleet::Fleet;
-use crate::load::GetRequest;
+use crate::load_generator::GetRequest;
+use crate::local_cluster::Fleet;
 use crate::process::Usage;
 use crate::report::note;
 use crate::serving::workload::ImageSpec;

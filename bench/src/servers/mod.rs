@@ -15,7 +15,7 @@ use std::time::{Duration, Instant};
 use anyhow::bail;
 use clap::Args;
 
-use crate::load::GetRequest;
+use crate::load_generator::GetRequest;
 use crate::process::{Process, Usage};
 use crate::serving::workload::ImageSpec;
 use crate::slides::{InputSlide, SlideKind};

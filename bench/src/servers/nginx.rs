@@ -10,7 +10,7 @@ use microtome_slide::FileSource;
 use rustix::process::{Resource, geteuid, getrlimit};
 
 use super::{ImageServer, ServerKind, free_address, wait_for};
-use crate::load::GetRequest;
+use crate::load_generator::GetRequest;
 use crate::process::{Process, Usage};
 use crate::report::note;
 use crate::serving::workload::ImageSpec;

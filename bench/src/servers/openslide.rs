@@ -8,7 +8,7 @@ use std::process::{Command, Stdio};
 use anyhow::Context as _;
 
 use super::{ImageServer, JPEG_QUALITY, ServerKind, free_address, wait_for};
-use crate::load::GetRequest;
+use crate::load_generator::GetRequest;
 use crate::process::{Process, Usage};
 use crate::report::note;
 use crate::serving::workload::ImageSpec;

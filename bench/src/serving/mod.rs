@@ -18,7 +18,7 @@ use clap::Args;
 use serde::Serialize;
 
 use crate::CommonArgs;
-use crate::load::LoadStats;
+use crate::load_generator::LoadStats;
 use crate::process::Usage;
 use crate::report::note;
 use crate::servers::{ImageServer, MicrotomeServer, PeerArgs, ServerKind};

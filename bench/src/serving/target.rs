@@ -9,7 +9,7 @@ use anyhow::Context as _;
 use super::scenarios::ServingScenario;
 use super::workload::ImageSpec;
 use super::{CacheMode, HOT, Measurement};
-use crate::load;
+use crate::load_generator;
 use crate::report::note;
 use crate::response::image_size;
 use crate::servers::ImageServer;
@@ -35,7 +35,7 @@ impl Target {
         let Load { requests, numbers, duration } = load;
         let server = self.server.as_ref();
         let (address, requests, before) = (server.address(), Arc::clone(requests), server.usage()?);
-        let run = move || load::run(address, &requests, numbers, at.1.into(), duration);
+        let run = move || load_generator::run(address, &requests, numbers, at.1.into(), duration);
         let stats = tokio::task::spawn_blocking(run).await?;
         let stats = stats.with_context(|| format!("while measuring {}", server.name()))?;
         Ok(Measurement::new(server, at, stats, before, server.usage()?))
@@ -88,11 +88,11 @@ async fn probe(target: &Target) -> anyhow::Result<Vec<(u32, u32)>> {
             .iter()
             .take(PROBES)
             .map(|request| {
-                let body = load::once(address, request)?;
+                let body = load_generator::once(address, request)?;
                 Ok(image_size(&body).unwrap_or((body.len() as u32, 1)))
             })
             .collect();
-        load::run(address, &hot, 0..hot.len(), 4, Duration::from_secs(60))?;
+        load_generator::run(address, &hot, 0..hot.len(), 4, Duration::from_secs(60))?;
         sizes
     });
     Ok(result.await??)

@@ -20,8 +20,8 @@ use microtome_proto::material::{CreateMaterial, PatchMaterial};
 use microtome_proto::{Code, MaterialId};
 
 use crate::CommonArgs;
-use crate::fleet::Fleet;
-use crate::memory;
+use crate::local_cluster::Fleet;
+use crate::prefault;
 use crate::process::Usage;
 use crate::report::note;
 use crate::servers::{Dav, TusServer};
@@ -152,7 +152,7 @@ impl Bench {
         copy: impl Fn(u32, &Path) -> anyhow::Result<()> + Sync,
     ) -> anyhow::Result<()> {
         let to = |number: u32| folder.join(format!("copy-{number}"));
-        memory::warm()?;
+        prefault::warm()?;
         let before = Usage::own()?;
         let started = Instant::now();
         self.each(|number| copy(number, &to(number)))?;
@@ -176,7 +176,7 @@ impl Bench {
 
     /// Times from the first byte until the files are durable. nginx responds without an fsync.
     fn put(&mut self, nginx: &Dav, file: &Path) -> anyhow::Result<()> {
-        memory::warm()?;
+        prefault::warm()?;
         let before = nginx.usage()?;
         let started = Instant::now();
         let all = self.each(|number| {
@@ -193,7 +193,7 @@ impl Bench {
     /// Times from creation until the files are durable. Syncs once at the end, which is faster for the peers than
     /// syncing each request.
     fn tus(&mut self, name: &'static str, peer: &TusServer, file: &Path) -> anyhow::Result<()> {
-        memory::warm()?;
+        prefault::warm()?;
         let before = peer.usage()?;
         let started = Instant::now();
         let all = self.each(|_| {
@@ -221,7 +221,7 @@ impl Bench {
 
     /// Times from the first request until the node confirms that each file is durable and hashed.
     async fn upload(&mut self, fleet: &Fleet, file: &Path) -> anyhow::Result<Vec<MaterialId>> {
-        memory::warm()?;
+        prefault::warm()?;
         let before = fleet.usage()?;
         let started = Instant::now();
         let materials = self.store(fleet, file).await?;
@@ -255,7 +255,7 @@ impl Bench {
     async fn clones(&mut self, fleet: &Fleet, materials: &[MaterialId]) -> anyhow::Result<()> {
         // The coordinator must know about the first replicas before the population is raised.
         wait_for_replicas(&fleet.cluster, materials, 1).await?;
-        memory::warm()?;
+        prefault::warm()?;
         let before = fleet.usage()?;
         let started = Instant::now();
         let patch = PatchMaterial { population: Some(2), ..PatchMaterial::default() };

@@ -13,7 +13,7 @@ use crate::{
     },
     store::{
         consistent_scan::Record,
-        snapshot::{read_json, read_record, write_hashed},
+        snapshot_format::{read_json, read_record, write_hashed},
         state::State,
     },
 };

@@ -6,7 +6,7 @@
 
 pub(crate) mod accounts;
 mod availability;
-mod clocks;
+mod clock_skew;
 mod cluster_init;
 mod concatenation;
 pub(crate) mod notifications;
@@ -21,7 +21,7 @@ pub(crate) use placement::{CreatedMaterial, NewMaterial};
 
 use crate::{
     Config,
-    changes::ChangedObject,
+    change_broadcast::ChangedObject,
     core::{
         cluster::records::Meta,
         command::Command,
@@ -38,7 +38,7 @@ use crate::{
     store::folder::DataFolder,
 };
 use availability::AvailabilityLog;
-use clocks::Clocks;
+use clock_skew::Clocks;
 use cluster_init::PendingInit;
 use microtome_proto::{ClusterId, Code, MaterialId, NodeId, Problem, Timestamp, cluster::Healing};
 use notify_nodes::NodeNotifier;

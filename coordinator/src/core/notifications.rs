@@ -3,7 +3,7 @@
 
 use super::{
     apply_error::{ApplyError, ApplyResult, reject},
-    cluster::counters::next_counter,
+    cluster::id_allocation::next_counter,
     outcome::Outcome,
     state::{
         reader::TableReader as _,

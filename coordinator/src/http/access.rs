@@ -3,7 +3,7 @@
 //! Each route has a [`Permission`]. Handlers do the checks that depend on the request body (see
 //! [`super::materials::storage_options`]). The rules themselves are in [`Principal`].
 
-use super::{App, leader};
+use super::{App, leader_forwarding};
 use crate::{
     control::unreadable,
     core::{
@@ -230,7 +230,7 @@ impl RequestActor {
             },
             _ => caller.name(),
         };
-        Ok(Self(Some(Actor { name: name.to_owned(), address: leader::verified_peer(app, parts).await })))
+        Ok(Self(Some(Actor { name: name.to_owned(), address: leader_forwarding::verified_peer(app, parts).await })))
     }
 }
 

@@ -1,8 +1,8 @@
 //! `/v1/events`: a stream of changes as server-sent events, filtered by the listener's read access.
 
-use super::{App, Shared, addresses::HasAddresses};
+use super::{App, Shared, url_rewriting::HasAddresses};
 use crate::{
-    changes::ChangedObject,
+    change_broadcast::ChangedObject,
     core::{
         access::Principal, batches::records::Batches, materials::records::Materials, runs::records::Runs,
         state::reader::TableReader as _,
@@ -163,7 +163,7 @@ impl EventListener {
     }
 
     fn with_client_addresses<T: HasAddresses>(&self, mut value: T) -> T {
-        super::addresses::rewrite(&self.client, &mut value);
+        super::url_rewriting::rewrite(&self.client, &mut value);
         value
     }
 }

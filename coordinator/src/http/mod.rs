@@ -7,13 +7,12 @@
 
 mod access;
 mod accounts;
-mod addresses;
 mod batches;
 mod cluster;
 mod downloads;
 mod events;
 mod internal;
-mod leader;
+mod leader_forwarding;
 mod materials;
 mod metrics;
 mod nodes;
@@ -27,8 +26,11 @@ mod spaces;
 mod swift;
 mod teams;
 mod uploads;
+mod url_rewriting;
 mod users;
 mod validate;
+
+pub(crate) use router::router;
 
 use crate::{
     Config,

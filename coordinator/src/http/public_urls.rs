@@ -4,7 +4,7 @@ use super::App;
 use crate::core::{nodes::records::Nodes, state::reader::TableReader as _};
 use axum::http::{Extensions, HeaderMap, HeaderName, HeaderValue, header};
 use microtome_proto::{node::Lifecycle, proxy};
-use microtome_server::{ClientAddresses, Proxied, Scheme, proxies::is_plain_host};
+use microtome_server::{ClientAddresses, Proxied, Scheme, forwarded_headers::is_plain_host};
 use parking_lot::Mutex;
 use std::{
     collections::BTreeMap,
@@ -84,7 +84,7 @@ impl App {
 
     /// Returns the internal and the client-facing URL of the coordinator that the client contacted.
     pub(super) fn entry_coordinator(&self, headers: &HeaderMap, extensions: &Extensions) -> Option<(String, String)> {
-        if super::leader::was_forwarded(headers) {
+        if super::leader_forwarding::was_forwarded(headers) {
             let (own, public) = headers.get(ENTRY_COORDINATOR)?.to_str().ok()?.split_once(' ')?;
             return crate::config::is_base_url(public).then(|| (own.to_owned(), public.to_owned()));
         }

@@ -4,7 +4,7 @@ use super::{
     App,
     access::{self, Permission},
     internal::{self, raft},
-    leader::{self, Forwarding},
+    leader_forwarding::{self, Forwarding},
     metrics,
     openapi::{self, builder::Operation, tags},
     pipelines, recovery,
@@ -59,12 +59,13 @@ fn with_guard(app: &Arc<App>, route: Route, permission: Permission) -> Route {
 }
 
 fn with_forwarding(app: &Arc<App>, route: Route, forwarding: Forwarding) -> Route {
-    let buffered = |route: Route| route.route_layer(from_fn_with_state(Arc::clone(app), leader::forward_to_leader));
+    let buffered =
+        |route: Route| route.route_layer(from_fn_with_state(Arc::clone(app), leader_forwarding::forward_to_leader));
     let app = Arc::clone(app);
     match forwarding {
         Forwarding::Buffered => buffered(route),
-        Forwarding::Streaming => route.route_layer(from_fn_with_state(app, leader::forward_stream)),
-        Forwarding::WithoutBody => route.route_layer(from_fn_with_state(app, leader::forward_without_body)),
+        Forwarding::Streaming => route.route_layer(from_fn_with_state(app, leader_forwarding::forward_stream)),
+        Forwarding::WithoutBody => route.route_layer(from_fn_with_state(app, leader_forwarding::forward_without_body)),
         Forwarding::TusCreation => {
             buffered(route).route_layer(from_fn_with_state(app, uploads::handlers::tus_middleware))
         }
@@ -88,7 +89,7 @@ fn internal_routes(app: &Arc<App>) -> Router {
         .route("/internal/v1/nodes/{id}/runs/{run}", post(internal::run))
         .route("/internal/v1/materials/{id}", get(internal::locate))
         .route("/internal/v1/materials/{id}/reader", post(internal::reader))
-        .route_layer(from_fn_with_state(Arc::clone(app), leader::forward_to_leader))
+        .route_layer(from_fn_with_state(Arc::clone(app), leader_forwarding::forward_to_leader))
         .merge(raft::routes())
         .with_state(Arc::clone(app))
 }

@@ -4,16 +4,16 @@
 //! that it was made for, so `apply` rejects it after a password change. Failed attempts are counted in the leader's
 //! memory.
 
-mod invitation;
+mod invitation_token;
 mod passwords;
 mod rate_limit;
-mod refresh;
+mod refresh_token;
 mod settings;
 
-pub(crate) use invitation::InvitationToken;
+pub(crate) use invitation_token::InvitationToken;
 pub(crate) use passwords::{Passwords, password_digest};
 pub(crate) use rate_limit::AttemptLimiter;
-pub(crate) use refresh::RefreshToken;
+pub(crate) use refresh_token::RefreshToken;
 pub use settings::{AccountSettings, UnusedAccountPolicy};
 
 /// How long a refresh token lives, in seconds: thirty days from the last refresh.

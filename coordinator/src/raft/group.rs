@@ -7,7 +7,7 @@ use super::{
     types::{TypeConfig, Vote},
 };
 use crate::{
-    changes::ChangeBroadcast,
+    change_broadcast::ChangeBroadcast,
     core::{
         audit::events::{AuditEvent, describe},
         cluster::{origin::founding, records::Meta},
@@ -16,7 +16,7 @@ use crate::{
         replicas::planner_cache::ChangedMaterials,
         state::reader::{StateReader, TableReader as _},
     },
-    store::{StoreError, log::Log, snapshot::Snapshot, snapshots::Snapshots, state::State},
+    store::{StoreError, log::Log, snapshot_folder::Snapshots, snapshot_format::Snapshot, state::State},
 };
 use futures_util::StreamExt as _;
 use microtome_proto::{Code, CoordinatorId, Problem, Timestamp, protocol};

@@ -11,19 +11,19 @@ mod members;
 pub(crate) mod network;
 mod open;
 mod protocol;
+mod quorum_recovery;
 mod seed;
 pub(crate) mod state_machine;
 #[cfg(test)]
 mod storage_tests;
-mod survivor;
 pub(crate) mod types;
 
 pub(crate) use group::RaftGroup;
 pub(crate) use leader::Leader;
 pub(crate) use open::open;
+pub(crate) use quorum_recovery::keep_only;
 pub(crate) use seed::init_folder;
 pub use seed::seed;
-pub(crate) use survivor::keep_only;
 
 use microtome_proto::protocol::PROTOCOL;
 use std::time::Duration;

@@ -2,7 +2,7 @@
 //! separate connection, so a snapshot or a large batch never delays a heartbeat.
 
 use super::types::{TypeConfig, Vote};
-use crate::store::snapshot::Snapshot;
+use crate::store::snapshot_format::Snapshot;
 use bytes::Bytes;
 use futures_util::Stream;
 use microtome_proto::{ClusterId, CoordinatorId};

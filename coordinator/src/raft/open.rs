@@ -17,7 +17,7 @@ use crate::{
         StoreError,
         folder::DataFolder,
         log::Log,
-        snapshots::Snapshots,
+        snapshot_folder::Snapshots,
         state::{OpenOutcome, State},
     },
 };

@@ -4,7 +4,10 @@ use super::types::{AppliedPosition, LogId, StoredMembership};
 use crate::{
     Config, CoordinatorError,
     core::state::reader::MemoryState,
-    store::{StoreError, consistent_scan::Record, folder::DataFolder, snapshot::SnapshotHeader, snapshots::Snapshots},
+    store::{
+        StoreError, consistent_scan::Record, folder::DataFolder, snapshot_folder::Snapshots,
+        snapshot_format::SnapshotHeader,
+    },
 };
 use microtome_proto::CoordinatorId;
 use openraft::{BasicNode, Membership, impls::leader_id_adv::LeaderId};

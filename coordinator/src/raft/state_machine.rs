@@ -2,11 +2,11 @@
 
 use super::types::{AppliedPosition, Entry, LogId, SnapshotMeta, StoredMembership, TypeConfig};
 use crate::{
-    changes::ChangeBroadcast,
+    change_broadcast::ChangeBroadcast,
     core::{apply::apply, outcome::Outcome, replicas::planner_cache::ChangedMaterials, state::reader::StateError},
     store::{
-        snapshot::{Snapshot, SnapshotHeader},
-        snapshots::Snapshots,
+        snapshot_folder::Snapshots,
+        snapshot_format::{Snapshot, SnapshotHeader},
         state::State,
     },
 };

@@ -12,7 +12,7 @@
 
 use super::StoreError;
 use microtome_proto::{ClusterId, CoordinatorId};
-use microtome_server::{durable, private};
+use microtome_server::{durable, private_folders};
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use std::{
@@ -48,7 +48,7 @@ pub(crate) struct DataFolder {
 impl DataFolder {
     /// Opens or creates the folder for coordinator `id`, and locks it.
     pub(crate) fn open(path: &Path, id: CoordinatorId, cluster_name: &str) -> Result<(Self, Lock), StoreError> {
-        private::private_folder(path).map_err(|error| StoreError::io(path, error))?;
+        private_folders::private_folder(path).map_err(|error| StoreError::io(path, error))?;
         let lock = lock(path)?;
         finish_replacement(path).map_err(|error| StoreError::io(path, error))?;
         restrict_permissions(path);
@@ -87,7 +87,7 @@ impl DataFolder {
         if !is_unused(path).map_err(io)? {
             return Err(StoreError::NotEmpty(path.to_owned()));
         }
-        private::private_folder(path).map_err(io)?;
+        private_folders::private_folder(path).map_err(io)?;
         let _lock = lock(path)?;
         fill(&path.join(SNAPSHOTS))?;
         write_identity(
@@ -222,7 +222,7 @@ fn finish_replacement(path: &Path) -> io::Result<()> {
 fn restrict_permissions(path: &Path) {
     let files = fs::read_dir(path).into_iter().flatten().flatten();
     for path in files.map(|entry| entry.path()) {
-        if let Err(error) = private::restrict(&path) {
+        if let Err(error) = private_folders::restrict(&path) {
             tracing::warn!(path = %path.display(), %error, "cannot restrict the file's permissions");
         }
     }

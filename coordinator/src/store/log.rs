@@ -7,8 +7,8 @@ pub(crate) use super::log_database::MetadataKey;
 
 use super::{
     StoreError,
+    log_cache::{Bytes, LogTail},
     log_database::{LogChange, LogDatabase},
-    tail::{Bytes, LogTail},
 };
 use parking_lot::Mutex;
 use std::{

@@ -1,6 +1,6 @@
 //! The redb tables that store the log. Every commit is fsynced.
 
-use super::{StoreError, resync::resync, tail::Bytes};
+use super::{StoreError, force_flush::resync, log_cache::Bytes};
 use redb::{Builder, DatabaseError, ReadableDatabase as _, ReadableTable as _, TableDefinition, TableError};
 use std::{
     io,

@@ -14,13 +14,13 @@ pub(crate) mod consistent_scan;
 mod digest;
 mod error;
 pub(crate) mod folder;
+mod force_flush;
 pub(crate) mod log;
+mod log_cache;
 mod log_database;
-mod resync;
-pub(crate) mod snapshot;
-pub(crate) mod snapshots;
+pub(crate) mod snapshot_folder;
+pub(crate) mod snapshot_format;
 pub(crate) mod state;
-mod tail;
 mod verify;
 
 pub use error::StoreError;

@@ -8,10 +8,11 @@
 //! If no coordinator is reachable, the node keeps serving its replicas and the agent keeps retrying.
 
 mod clock;
+mod heartbeat_stats;
 mod orders;
-mod report;
 
 use crate::{Node, NodeError, recovery::Recovery, tasks::blocking};
+use heartbeat_stats::StatsReporter;
 use microtome_client::ClientError;
 use microtome_proto::{
     Code, Generation, MaterialId, NodeId, Problem, Timestamp,
@@ -20,7 +21,6 @@ use microtome_proto::{
     protocol::{self, PROTOCOL},
 };
 use orders::{DeleteScope, OrderDispatcher};
-use report::StatsReporter;
 use std::{
     collections::{BTreeMap, BTreeSet, HashMap},
     sync::{Arc, atomic::Ordering},

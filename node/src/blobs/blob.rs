@@ -3,11 +3,11 @@
 use super::{
     Manifest, ReceivedRanges, RepairContext,
     description::CachedDescription,
+    hash_tree::{self, GROUP_LEN, Leaf},
+    leaf_verification::{damaged, is_damage},
     lookup_cache::PAGE_LEN,
     open_files::{OpenFileSlot, OpenFiles, OpenReplica},
-    proof::{damaged, is_damage},
     repair::DamageList,
-    tree::{self, GROUP_LEN, Leaf},
 };
 use microtome_proto::MaterialId;
 use parking_lot::RwLock;
@@ -92,12 +92,12 @@ impl Blob {
     }
 
     pub(crate) fn group_count(&self) -> u64 {
-        tree::group_count(self.len())
+        hash_tree::group_count(self.len())
     }
 
     /// Total size of `groups` in bytes.
     pub(crate) fn bytes_of(&self, groups: Range<u64>) -> u64 {
-        let start = |group: u64| tree::group_range(self.len(), group).start;
+        let start = |group: u64| hash_tree::group_range(self.len(), group).start;
         start(groups.end) - start(groups.start)
     }
 
@@ -164,7 +164,7 @@ impl Blob {
     /// Verifies and returns the serialised leaves of `groups`. Records damage for a later repair. Blocks.
     pub(crate) fn leaves(&self, groups: Range<u64>) -> io::Result<Vec<u8>> {
         let leaves = self.opened().and_then(|opened| opened.proof.reverified_leaves(groups.clone()));
-        leaves.map(|leaves| tree::to_bytes(&leaves)).map_err(as_damage).inspect_err(|error| {
+        leaves.map(|leaves| hash_tree::to_bytes(&leaves)).map_err(as_damage).inspect_err(|error| {
             self.log_damage(error);
             if is_damage(error) {
                 self.record_damage(groups.start..groups.start + 1);
@@ -205,18 +205,18 @@ impl Blob {
         let leaves = opened.proof.leaves(groups.clone())?;
         let end = offset + buf.len() as u64;
         let mut whole = groups.clone().filter(|&index| {
-            let group = tree::group_range(self.len(), index);
+            let group = hash_tree::group_range(self.len(), index);
             group.start >= offset && group.end <= end
         });
         let (first, last) = (whole.clone().next(), whole.next_back());
         if let (Some(first), Some(last)) = (first, last) {
-            let start = tree::group_range(self.len(), first).start - offset;
-            let stop = tree::group_range(self.len(), last).end - offset;
+            let start = hash_tree::group_range(self.len(), first).start - offset;
+            let stop = hash_tree::group_range(self.len(), last).end - offset;
             opened.file.read_exact_at(slice_mut(buf, start..stop)?, offset + start)?;
         }
         let mut scratch = Vec::new();
         for (index, leaf) in groups.zip(leaves) {
-            let group = tree::group_range(self.len(), index);
+            let group = hash_tree::group_range(self.len(), index);
             if group.start >= offset && group.end <= end {
                 let bytes = slice_mut(buf, group.start - offset..group.end - offset)?;
                 self.verify_group(opened, index, bytes, &leaf)?;
@@ -233,8 +233,8 @@ impl Blob {
     }
 
     fn verify_group(&self, opened: &OpenReplica, index: u64, bytes: &[u8], leaf: &Leaf) -> io::Result<()> {
-        if tree::leaf(self.len(), index, bytes) != *leaf {
-            let group = tree::group_range(self.len(), index);
+        if hash_tree::leaf(self.len(), index, bytes) != *leaf {
+            let group = hash_tree::group_range(self.len(), index);
             return Err(damaged(format!("bytes {} to {} are damaged", group.start, group.end)));
         }
         opened.checksums.insert(index * GROUP_LEN, bytes);

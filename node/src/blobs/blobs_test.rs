@@ -13,7 +13,7 @@ use std::{
 };
 
 pub(super) const LEN: usize = 100_000;
-const GROUP: usize = tree::GROUP_LEN as usize;
+const GROUP: usize = hash_tree::GROUP_LEN as usize;
 
 pub(super) fn data(number: u8) -> Vec<u8> {
     (0..LEN).map(|i| (i as u32).wrapping_mul(0x9e37_79b9).to_be_bytes()[0] ^ number).collect()
@@ -33,23 +33,23 @@ pub(crate) fn publish(blobs: &Blobs, number: u8) -> Arc<Blob> {
 pub(crate) fn incoming(blobs: &Blobs, number: u8, data: &[u8]) -> (PathBuf, Manifest) {
     let folder = blobs.layout.incoming_of(&id(number));
     disk::create_folder(&folder).unwrap();
-    let (mut leaves, mut spine) = (Vec::new(), tree::SpineBuilder::new(data.len() as u64));
-    tree::LeafHasher::new(data.len() as u64, 0).update(data, |leaf| {
+    let (mut leaves, mut spine) = (Vec::new(), hash_tree::SpineBuilder::new(data.len() as u64));
+    hash_tree::LeafHasher::new(data.len() as u64, 0).update(data, |leaf| {
         leaves.push(leaf);
         spine.push(leaf);
     });
     fs::write(folder.join(FILE), data).unwrap();
-    fs::write(folder.join(LEAVES), tree::to_bytes(&leaves)).unwrap();
+    fs::write(folder.join(LEAVES), hash_tree::to_bytes(&leaves)).unwrap();
     let spine = spine.finish().unwrap();
     if spine.len() > 1 {
-        fs::write(folder.join(SPINE), tree::to_bytes(&spine)).unwrap();
+        fs::write(folder.join(SPINE), hash_tree::to_bytes(&spine)).unwrap();
     }
     let manifest = Manifest {
         version: MANIFEST_VERSION,
         material: id(number),
         generation: Generation(3),
         size: data.len() as u64,
-        blake3: format_hash(&tree::root(&spine)),
+        blake3: format_hash(&hash_tree::root(&spine)),
         name: "a".to_owned(),
         media_type: "image/tiff".to_owned(),
         concat: None,

@@ -2,8 +2,8 @@
 
 use super::{
     Blob, FILE,
-    proof::Proof,
-    tree::{self, GROUP_LEN},
+    hash_tree::{self, GROUP_LEN},
+    leaf_verification::Proof,
 };
 use crate::disk::{
     aligned_buffer::AlignedBuffer,
@@ -40,7 +40,7 @@ impl DiskVerifier {
         let size = self.blob.len();
         let leaves = self.proof.leaves(groups.clone())?;
         let start = groups.start * GROUP_LEN;
-        let len = (tree::group_range(size, groups.end.saturating_sub(1)).end - start) as usize;
+        let len = (hash_tree::group_range(size, groups.end.saturating_sub(1)).end - start) as usize;
         // Groups start at aligned offsets, but the length must be aligned too.
         let memory = self.memory.prefix_mut(len.next_multiple_of(ALIGNMENT));
         let read = match &self.direct {
@@ -49,11 +49,11 @@ impl DiskVerifier {
         };
         let mut damaged_groups = Vec::new();
         for (index, leaf) in groups.zip(leaves) {
-            let group = tree::group_range(size, index);
+            let group = hash_tree::group_range(size, index);
             let bytes = &mut memory[(group.start - start) as usize..(group.end - start) as usize];
             // If the large read failed, individual groups may still be readable.
             let is_read = read || self.file.read_exact_at(bytes, group.start).is_ok();
-            if !is_read || tree::leaf(size, index, bytes) != leaf {
+            if !is_read || hash_tree::leaf(size, index, bytes) != leaf {
                 damaged_groups.push(index);
             }
         }

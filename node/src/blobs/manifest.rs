@@ -1,6 +1,6 @@
 //! Metadata stored with each complete replica.
 
-use super::tree::Leaf;
+use super::hash_tree::Leaf;
 use microtome_proto::{Generation, MaterialId, Timestamp, material::Owner, recovery::MaterialDescription, tus};
 use serde::{Deserialize, Serialize};
 

@@ -13,27 +13,27 @@ mod bit_set;
 mod blob;
 mod description;
 mod disk_verifier;
+pub(crate) mod hash_tree;
+mod id_conflicts;
 mod imported;
+mod leaf_verification;
 mod lookup_cache;
 mod manifest;
-mod misnamed;
 mod open_files;
 mod page_checksums;
-mod proof;
-mod reads;
+mod read_tracking;
 mod received_ranges;
 mod repair;
-mod scan;
-pub(crate) mod tree;
+mod startup_scan;
 mod uncached_reader;
 
 pub(crate) use blob::{Blob, NonBlockingReader, ReadGuard, not_arrived};
 pub(crate) use disk_verifier::DiskVerifier;
 pub(crate) use imported::mark_imported;
+pub(crate) use leaf_verification::{LEAVES, Proof, SPINE};
 pub(crate) use manifest::{MANIFEST_VERSION, Manifest};
 pub(crate) use manifest::{format_hash, parse_hash};
-pub(crate) use proof::{LEAVES, Proof, SPINE};
-pub(crate) use reads::ReadTracker;
+pub(crate) use read_tracking::ReadTracker;
 pub(crate) use received_ranges::ReceivedRanges;
 pub(crate) use repair::{RepairContext, RepairPiece, RepairSource};
 pub(crate) use uncached_reader::UncachedReader;
@@ -91,7 +91,7 @@ impl Blobs {
         // durable.
         disk::sync_folder(&blobs.layout.materials())?;
         for (id, folder) in disk::entries(&blobs.layout, &blobs.layout.materials())? {
-            let scanned = scan::inspect_replica(&id, &folder)?;
+            let scanned = startup_scan::inspect_replica(&id, &folder)?;
             match scanned.and_then(|(manifest, len)| Ok((blobs.blob(manifest, &folder)?, len))) {
                 Ok((blob, len)) => {
                     blob.record_truncation(len);

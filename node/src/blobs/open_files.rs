@@ -1,12 +1,11 @@
 //! LRU cache of open replicas.
 
 use super::{
-    FILE, MANIFEST,
+    FILE, MANIFEST, hash_tree,
+    leaf_verification::{Proof, damaged},
     lookup_cache::LookupCache,
     page_checksums::{PAGE_LEN, PageChecksums},
-    proof::{Proof, damaged},
-    reads::ReadTracker,
-    tree,
+    read_tracking::ReadTracker,
 };
 use parking_lot::{Mutex, RwLock};
 use rustix::{
@@ -58,7 +57,7 @@ impl OpenReplica {
         })
     }
 
-    fn open(number: u64, folder: &Path, size: u64, root: &tree::Leaf) -> io::Result<Self> {
+    fn open(number: u64, folder: &Path, size: u64, root: &hash_tree::Leaf) -> io::Result<Self> {
         let file = File::open(folder.join(FILE)).map_err(|error| match error.kind() {
             // The replica exists, so a missing file is damage.
             io::ErrorKind::NotFound if folder.join(MANIFEST).exists() => damaged("the file is missing"),
@@ -116,7 +115,7 @@ impl OpenFiles {
         slot: &Arc<OpenFileSlot>,
         folder: &Path,
         size: u64,
-        root: &tree::Leaf,
+        root: &hash_tree::Leaf,
     ) -> io::Result<Arc<OpenReplica>> {
         if let Some(opened) = self.get(slot) {
             return Ok(opened);

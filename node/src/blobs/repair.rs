@@ -10,8 +10,8 @@
 
 use super::{
     Blob, FILE, LEAVES, SPINE,
-    proof::{Proof, damaged, is_damage},
-    tree::{self, GROUP_LEN, LEAF_LEN, Leaf, SpineBuilder},
+    hash_tree::{self, GROUP_LEN, LEAF_LEN, Leaf, SpineBuilder},
+    leaf_verification::{Proof, damaged, is_damage},
 };
 use crate::disk;
 use microtome_proto::MaterialId;
@@ -355,8 +355,8 @@ impl Blob {
     }
 
     fn repair_group(&self, file: &File, index: u64, leaf: &Leaf, rewrite: bool) -> io::Result<()> {
-        let range = tree::group_range(self.len(), index);
-        let is_valid = |bytes: &[u8]| tree::leaf(self.len(), index, bytes) == *leaf;
+        let range = hash_tree::group_range(self.len(), index);
+        let is_valid = |bytes: &[u8]| hash_tree::leaf(self.len(), index, bytes) == *leaf;
         let mut bytes = vec![0; (range.end - range.start) as usize];
         let is_read = file.read_exact_at(&mut bytes, range.start).is_ok();
         let was_valid = is_read && is_valid(&bytes);
@@ -395,10 +395,10 @@ impl Blob {
     fn repair_tree(&self) -> io::Result<()> {
         let spine = |leaves: &[u8]| {
             let mut builder = SpineBuilder::new(self.len());
-            tree::from_bytes(leaves).into_iter().for_each(|leaf| builder.push(leaf));
-            builder.finish().filter(|spine| tree::root(spine) == self.root)
+            hash_tree::from_bytes(leaves).into_iter().for_each(|leaf| builder.push(leaf));
+            builder.finish().filter(|spine| hash_tree::root(spine) == self.root)
         };
-        let count = tree::group_count(self.len());
+        let count = hash_tree::group_count(self.len());
         let piece = RepairPiece::Leaves(count * LEAF_LEN);
         let fetched = self.repair_context.fetch(&self.manifest.material, piece, &|leaves| spine(leaves).is_some());
         let leaves = match fetched {
@@ -408,7 +408,7 @@ impl Blob {
         let spine = spine(&leaves).ok_or_else(|| damaged("both the hash tree and the file are damaged"))?;
         disk::write(&self.folder.join(LEAVES), &leaves)?;
         if spine.len() > 1 {
-            disk::write(&self.folder.join(SPINE), &tree::to_bytes(&spine))?;
+            disk::write(&self.folder.join(SPINE), &hash_tree::to_bytes(&spine))?;
         }
         self.close();
         self.repair_context.0.repaired_groups.inc();
@@ -421,12 +421,12 @@ impl Blob {
         let file = File::open(self.folder.join(FILE))?;
         let mut bytes = Vec::new();
         let leaf = |index: u64| {
-            let range = tree::group_range(self.len(), index);
+            let range = hash_tree::group_range(self.len(), index);
             bytes.resize((range.end - range.start) as usize, 0);
             file.read_exact_at(&mut bytes, range.start)?;
-            Ok(tree::leaf(self.len(), index, &bytes))
+            Ok(hash_tree::leaf(self.len(), index, &bytes))
         };
-        let leaves = (0..tree::group_count(self.len())).map(leaf).collect::<io::Result<Vec<Leaf>>>();
-        leaves.map(|leaves| tree::to_bytes(&leaves))
+        let leaves = (0..hash_tree::group_count(self.len())).map(leaf).collect::<io::Result<Vec<Leaf>>>();
+        leaves.map(|leaves| hash_tree::to_bytes(&leaves))
     }
 }

@@ -1,7 +1,7 @@
 use super::{
+    hash_tree::{GROUP_LEN, LEAF_LEN},
     repair::{RECORDED_GROUPS_MAX, RepairPiece},
     tests::{LEN, blobs, data, flip, id, incoming, publish},
-    tree::{GROUP_LEN, LEAF_LEN},
     *,
 };
 use futures_util::FutureExt as _;

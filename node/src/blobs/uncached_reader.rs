@@ -6,7 +6,7 @@
 
 use super::{
     Blob, FILE,
-    tree::{self, GROUP_LEN},
+    hash_tree::{self, GROUP_LEN},
 };
 use crate::disk::{
     LARGE_FILE_MIN,
@@ -53,9 +53,9 @@ impl UncachedReader {
             return Ok(false);
         }
         Ok(groups.zip(leaves).all(|(index, leaf)| {
-            let group = tree::group_range(size, index);
+            let group = hash_tree::group_range(size, index);
             let bytes = buffer.get((group.start - offset) as usize..(group.end - offset) as usize);
-            bytes.is_some_and(|bytes| tree::leaf(size, index, bytes) == leaf)
+            bytes.is_some_and(|bytes| hash_tree::leaf(size, index, bytes) == leaf)
         }))
     }
 }

@@ -5,7 +5,7 @@ use crate::{
     Node,
     blobs::{
         LEAVES, Proof, SPINE,
-        tree::{self, LEAF_LEN, Leaf, SpineBuilder},
+        hash_tree::{self, LEAF_LEN, Leaf, SpineBuilder},
     },
     disk,
     incoming::UNVERIFIED_LEAVES,
@@ -68,7 +68,7 @@ async fn stored(cloning: &Arc<CloneTask>, root: Leaf) -> io::Result<Option<Proof
 
 async fn fetch(node: &Node, cloning: &Arc<CloneTask>, source: &str, root: Leaf) -> Result<(), FetchLeavesError> {
     let (id, size) = (&cloning.spec().material, cloning.spec().size);
-    let expected = tree::group_count(size) * LEAF_LEN;
+    let expected = hash_tree::group_count(size) * LEAF_LEN;
     let network = |error: microtome_client::ClientError| FetchLeavesError::Network(error.to_string());
     let mut stream = node.client.with_deadline(RESPONSE_TIMEOUT).leaves(source, id).await.map_err(network)?;
     let file = Arc::new(cloning.incoming.open_file(UNVERIFIED_LEAVES).map_err(FetchLeavesError::Disk)?);
@@ -86,7 +86,7 @@ async fn fetch(node: &Node, cloning: &Arc<CloneTask>, source: &str, root: Leaf) 
         }
         let rest = buffer.split_off(buffer.len() / LEAF_LEN as usize * LEAF_LEN as usize);
         let (bytes, to) = (std::mem::replace(&mut buffer, rest), Arc::clone(&file));
-        let leaves = tree::from_bytes(&bytes);
+        let leaves = hash_tree::from_bytes(&bytes);
         let offset = written;
         written += bytes.len() as u64;
         spine = blocking(move || {
@@ -103,14 +103,14 @@ async fn fetch(node: &Node, cloning: &Arc<CloneTask>, source: &str, root: Leaf) 
     if written != expected {
         return Err(FetchLeavesError::Network(format!("received {written} bytes of leaves instead of {expected}")));
     }
-    let spine = spine.finish().filter(|spine| tree::root(spine) == root).ok_or(FetchLeavesError::InvalidData)?;
+    let spine = spine.finish().filter(|spine| hash_tree::root(spine) == root).ok_or(FetchLeavesError::InvalidData)?;
     let cloning = Arc::clone(cloning);
     blocking(move || {
         let folder = cloning.incoming.folder();
         file.set_len(expected)?;
         file.sync_all()?;
         if spine.len() > 1 {
-            disk::write(&folder.join(SPINE), &tree::to_bytes(&spine))?;
+            disk::write(&folder.join(SPINE), &hash_tree::to_bytes(&spine))?;
         }
         disk::rename(&folder.join(UNVERIFIED_LEAVES), &folder.join(LEAVES))
     })

@@ -15,7 +15,7 @@ use crate::{
     blobs::{Blob, ReceivedRanges},
     disk::{NoSpace, SpaceReservation},
     incoming::{IncomingReplica, TransferSpec},
-    reports::FailureGuard,
+    replica_reports::FailureGuard,
     tasks::blocking,
     upload::Uploads,
 };

@@ -6,7 +6,7 @@ use super::{
 };
 use crate::{
     Node,
-    blobs::{self, Blob, Proof, tree},
+    blobs::{self, Blob, Proof, hash_tree},
     disk::{
         BulkWriter,
         aligned_buffer::{AlignedBuffer, PIECE_BYTES},
@@ -199,12 +199,12 @@ impl Pull {
     fn write(&self, memory: AlignedBuffer, len: usize, at: u64) -> JoinHandle<Result<(), FetchRangeError>> {
         let (file, proof, size) = (Arc::clone(&self.file), Arc::clone(&self.proof), self.cloning.spec().size);
         spawn_blocking(move || {
-            let (piece, first) = (memory.filled(len), at / tree::GROUP_LEN);
-            let groups = piece.chunks(tree::GROUP_LEN as usize);
+            let (piece, first) = (memory.filled(len), at / hash_tree::GROUP_LEN);
+            let groups = piece.chunks(hash_tree::GROUP_LEN as usize);
             let leaves = proof.leaves(first..first + groups.len() as u64).map_err(FetchRangeError::Disk)?;
             for ((index, leaf), group) in (first..).zip(&leaves).zip(groups) {
-                if tree::leaf(size, index, group) != *leaf {
-                    return Err(FetchRangeError::InvalidData(tree::group_range(size, index).start));
+                if hash_tree::leaf(size, index, group) != *leaf {
+                    return Err(FetchRangeError::InvalidData(hash_tree::group_range(size, index).start));
                 }
             }
             file.write_at(piece, at).map_err(FetchRangeError::Disk)

@@ -3,7 +3,7 @@
 use microtome_proto::MaterialId;
 use microtome_server::{
     durable::{create_folder, sync_folder},
-    private::private_folder,
+    private_folders::private_folder,
 };
 use std::{
     io,

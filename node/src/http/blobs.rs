@@ -3,7 +3,7 @@
 use super::{file, stream::ReaderKind, uploads::set_expires};
 use crate::{
     Node,
-    blobs::{Blob, tree},
+    blobs::{Blob, hash_tree},
     disk,
     tasks::{blocking, in_task},
     upload::Uploads,
@@ -20,7 +20,7 @@ use microtome_server::extract::{Json, Path};
 use std::sync::Arc;
 
 /// Leaves per body chunk (1 MiB).
-const LEAVES_PER_CHUNK: u64 = (1 << 20) / tree::LEAF_LEN;
+const LEAVES_PER_CHUNK: u64 = (1 << 20) / hash_tree::LEAF_LEN;
 
 /// Reserves disk space for an upload.
 pub(super) async fn reserve(State(node): State<Arc<Node>>, Json(reserve): Json<Reserve>) -> Result<Response, Problem> {
@@ -41,7 +41,7 @@ pub(super) async fn reserve(State(node): State<Arc<Node>>, Json(reserve): Json<R
 /// All leaves of the hash tree.
 pub(super) async fn leaves(State(node): State<Arc<Node>>, Path(id): Path<MaterialId>) -> Result<Response, Problem> {
     let blob = require_replica(&node, &id)?;
-    let count = tree::group_count(blob.len());
+    let count = hash_tree::group_count(blob.len());
     let starts = (0..count).step_by(LEAVES_PER_CHUNK as usize);
     let parts = stream::iter(starts).then(move |start| {
         let blob = Arc::clone(&blob);
@@ -49,7 +49,7 @@ pub(super) async fn leaves(State(node): State<Arc<Node>>, Path(id): Path<Materia
     });
     let mut response = Response::new(Body::from_stream(parts));
     let headers = response.headers_mut();
-    headers.insert(header::CONTENT_LENGTH, HeaderValue::from(count * tree::LEAF_LEN));
+    headers.insert(header::CONTENT_LENGTH, HeaderValue::from(count * hash_tree::LEAF_LEN));
     headers.insert(header::CONTENT_TYPE, HeaderValue::from_static("application/octet-stream"));
     Ok(response)
 }

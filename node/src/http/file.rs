@@ -1,7 +1,7 @@
 //! `/v1/materials/{id}/file`: downloads the original file or a range of it.
 
 use super::{
-    conditions::{self, PreconditionOutcome},
+    preconditions::{self, PreconditionOutcome},
     range,
     range::RangeRequest,
     redirect_to_replica,
@@ -101,13 +101,13 @@ pub(super) async fn range_response(
 ) -> io::Result<Response> {
     let len = blob.len();
     let etag = format!("\"{}\"", blob.manifest().blake3);
-    match conditions::evaluate(headers, etag.as_bytes()) {
+    match preconditions::evaluate(headers, etag.as_bytes()) {
         PreconditionOutcome::Proceed => {}
         PreconditionOutcome::NotModified => {
             return Ok((StatusCode::NOT_MODIFIED, [(header::ETAG, etag)]).into_response());
         }
         PreconditionOutcome::Failed => {
-            return Ok(conditions::failed(&HeaderValue::try_from(etag).map_err(io::Error::other)?));
+            return Ok(preconditions::failed(&HeaderValue::try_from(etag).map_err(io::Error::other)?));
         }
     }
     // A range is defined for GET only.

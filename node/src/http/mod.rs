@@ -1,10 +1,10 @@
 //! The node's HTTP API. Each submodule handles one group of routes and leaves decisions to other modules.
 
 mod blobs;
-mod conditions;
 mod file;
 mod logs;
 mod pixels;
+mod preconditions;
 mod range;
 mod recovery;
 mod redirect;

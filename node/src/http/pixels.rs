@@ -1,6 +1,6 @@
 //! Viewer routes: tiles, Deep Zoom, IIIF, regions, associated images and slide metadata.
 
-mod address;
+mod base_url;
 mod deep_zoom;
 mod fast_path;
 mod iiif;

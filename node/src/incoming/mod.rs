@@ -10,7 +10,7 @@ use spec::TransferKind;
 pub(crate) use spec::TransferSpec;
 
 use crate::{
-    blobs::{self, Blob, Blobs, FILE, LEAVES, MANIFEST_VERSION, Manifest, SPINE, tree},
+    blobs::{self, Blob, Blobs, FILE, LEAVES, MANIFEST_VERSION, Manifest, SPINE, hash_tree},
     disk::{self, BulkWriter, DataLayout, LARGE_FILE_MIN},
 };
 use microtome_proto::{MaterialId, Timestamp};
@@ -129,11 +129,11 @@ impl IncomingReplica {
     }
 
     /// Publishes the folder as a replica. The file and leaves must be complete and durable, and match `spine`. Blocks.
-    pub(crate) fn publish(&self, blobs: &Blobs, spine: &[tree::Leaf]) -> io::Result<Arc<Blob>> {
+    pub(crate) fn publish(&self, blobs: &Blobs, spine: &[hash_tree::Leaf]) -> io::Result<Arc<Blob>> {
         if spine.len() > 1 {
-            disk::write(&self.folder.join(SPINE), &tree::to_bytes(spine))?;
+            disk::write(&self.folder.join(SPINE), &hash_tree::to_bytes(spine))?;
         }
-        let blob = blobs.publish(&self.folder, &self.manifest(blobs::format_hash(&tree::root(spine))))?;
+        let blob = blobs.publish(&self.folder, &self.manifest(blobs::format_hash(&hash_tree::root(spine))))?;
         for name in [SPEC, TAIL, RANGES, LINKED, LINK_PENDING] {
             // Best effort: leftovers are harmless.
             let _ = std::fs::remove_file(self.layout.material(&self.spec.material).join(name));

@@ -11,15 +11,15 @@
 //! This module owns the slide cache and these limits. It must not depend on HTTP or on how replicas are transferred.
 
 mod buffer_pool;
-mod colours;
+mod colour_transform_cache;
 mod error;
 mod image_cache;
-mod pool;
 mod recent_slides;
 mod region;
 mod slide_cache;
 mod source;
 mod tile_cache;
+mod worker_pool;
 
 pub(crate) use error::problem;
 pub(crate) use image_cache::{ImageEncoding, ImageSpec};
@@ -29,12 +29,11 @@ pub(crate) use source::BlockingReader;
 
 use crate::blobs::Blob;
 use bytes::Bytes;
-use colours::TransformCache;
+use colour_transform_cache::TransformCache;
 use image_cache::ImageCache;
 use microtome_proto::Problem;
 use microtome_server::Metrics;
 use microtome_slide::{SlideError, icc::ToSrgb};
-use pool::BlockingPool;
 use prometheus_client::metrics::counter::Counter;
 use slide_cache::SlideCache;
 use std::{
@@ -46,6 +45,7 @@ use std::{
     },
 };
 use tokio::sync::Semaphore;
+use worker_pool::BlockingPool;
 
 /// Quality of rendered JPEGs, on libjpeg's scale.
 pub(crate) const JPEG_QUALITY: u8 = 85;
@@ -231,7 +231,7 @@ impl PixelEngine {
     /// # Errors
     /// `damaged_slide`, `too_many_requests`.
     pub(crate) async fn icc_profile(&self, opened: &Arc<OpenedSlide>) -> Result<Option<Vec<u8>>, Problem> {
-        colours::profile(opened, &self.disk).await
+        colour_transform_cache::profile(opened, &self.disk).await
     }
 
     /// Returns the slide's transform to sRGB, or `None` if it has no profile.

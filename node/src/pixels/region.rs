@@ -1,7 +1,7 @@
 //! Renders large and raw images. They are rarely requested twice, so they are not cached. A memory budget covers them
 //! until they are sent.
 
-use super::{ImageEncoding, ImageSpec, OpenedSlide, pool::BlockingPool};
+use super::{ImageEncoding, ImageSpec, OpenedSlide, worker_pool::BlockingPool};
 use bytes::Bytes;
 use microtome_proto::{Code, Problem, limits::REGION_PIXELS_MAX};
 use microtome_slide::icc::ToSrgb;

@@ -3,7 +3,7 @@
 use super::{
     RunJob,
     attempt::{AttemptError, COMPUTING_FRACTION},
-    handle::AttemptHandle,
+    attempt_state::AttemptHandle,
     input::LocalInput,
     outputs::{AttemptOutputs, PendingOutput, output_name},
 };

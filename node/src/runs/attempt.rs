@@ -1,7 +1,9 @@
 //! One attempt of a run, from its order to its report.
 
-use super::{RunJob, handle::AttemptHandle, input::LocalInput, outputs::AttemptOutputs, program::RunProgram, publish};
-use crate::{Node, reports::is_permanent};
+use super::{
+    RunJob, attempt_state::AttemptHandle, input::LocalInput, outputs::AttemptOutputs, program::RunProgram, publish,
+};
+use crate::{Node, replica_reports::is_permanent};
 use microtome_client::ClientError;
 use microtome_proto::{
     Code, NodeId,

@@ -1,6 +1,6 @@
 //! Serves the icons and documents of packages to coordinators.
 
-use super::{attempt::AttemptError, handle::AttemptHandle};
+use super::{attempt::AttemptError, attempt_state::AttemptHandle};
 use crate::{Node, tasks::blocking};
 use axum::{body::Body, extract::State};
 use microtome_pipeline::remove_tree;

@@ -3,7 +3,7 @@
 use super::{
     RunJob,
     attempt::{AttemptError, is_transient},
-    handle::AttemptHandle,
+    attempt_state::AttemptHandle,
 };
 use crate::{Node, blobs::Blob, disk::SpaceReservation, pixels, tasks::blocking};
 use microtome_client::ClientError;

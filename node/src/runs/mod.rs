@@ -9,26 +9,26 @@
 //! releases its slot.
 
 mod analysis;
-mod api;
 mod attempt;
+mod attempt_state;
 pub(crate) mod documents;
 mod grants;
-mod handle;
 mod input;
 mod input_folder;
 mod logs;
 mod outputs;
-mod packages;
+mod package_cache;
 mod program;
+mod program_api;
 mod progress_notice;
 mod publish;
 mod sandboxed;
 
 use crate::{Node, disk::DataLayout, tasks::blocking};
+use attempt_state::AttemptHandle;
 use bytes::Bytes;
 use futures_util::Stream;
 pub use grants::Grant;
-use handle::AttemptHandle;
 use logs::RunLogs;
 use microtome_pipeline::{Sandbox, SandboxSettings, remove_tree};
 use microtome_proto::{
@@ -37,7 +37,7 @@ use microtome_proto::{
     pipeline::Kind,
     run::LogStream,
 };
-use packages::PackageCache;
+use package_cache::PackageCache;
 use parking_lot::Mutex;
 use std::{
     collections::{BTreeMap, HashMap, VecDeque},

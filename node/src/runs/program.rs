@@ -1,8 +1,8 @@
 //! The kinds of work a run can execute: a built-in analysis, a package program, or the inspection of a package.
 
 use super::{
-    RunJob, analysis, attempt::AttemptError, grants, handle::AttemptHandle, input::LocalInput, outputs::AttemptOutputs,
-    packages, sandboxed,
+    RunJob, analysis, attempt::AttemptError, attempt_state::AttemptHandle, grants, input::LocalInput,
+    outputs::AttemptOutputs, package_cache, sandboxed,
 };
 use crate::Node;
 use microtome_analysis::Analysis;
@@ -65,7 +65,7 @@ impl RunProgram {
         match self {
             Self::Analysis(analysis) => analysis::execute(node, job, analysis, inputs, folder, handle).await,
             Self::Package(package) => sandboxed::execute(node, job, &package, inputs, folder, handle).await,
-            Self::Install => packages::inspect(inputs, folder).await,
+            Self::Install => package_cache::inspect(inputs, folder).await,
         }
     }
 }

@@ -3,7 +3,7 @@
 use super::{
     RunJob,
     attempt::{AttemptError, is_transient},
-    handle::AttemptHandle,
+    attempt_state::AttemptHandle,
     outputs::PendingOutput,
 };
 use crate::{Node, tasks::blocking};

@@ -5,13 +5,13 @@
 
 use super::{
     RunJob,
-    api::{RunApi, bind},
     attempt::{AttemptError, COMPUTING_FRACTION},
+    attempt_state::AttemptHandle,
     grants,
-    handle::AttemptHandle,
     input::LocalInput,
     input_folder::{self, FOLDER_NAME},
     outputs::{AttemptOutputs, PendingOutput, output_name},
+    program_api::{RunApi, bind},
 };
 use crate::{Node, tasks::blocking};
 use microtome_pipeline::{

@@ -5,10 +5,10 @@
 use super::state::{Upload, WriterState};
 use crate::{
     Node,
-    blobs::{self, tree},
+    blobs::{self, hash_tree},
     check::CheckVerdict,
     disk,
-    reports::ReportOutcome,
+    replica_reports::ReportOutcome,
     tasks::blocking,
 };
 use microtome_proto::{Code, Problem, internal::ReplicaReport};
@@ -22,7 +22,7 @@ const REPORT_TIMEOUT: Duration = Duration::from_secs(5);
 enum HashComparison {
     /// The hash matches, or none was expected.
     Match {
-        spine: Vec<tree::Leaf>,
+        spine: Vec<hash_tree::Leaf>,
         blake3: String,
     },
     Mismatch {
@@ -38,7 +38,7 @@ impl Upload {
         let comparison = blocking(move || {
             writer.checkpoint(true).commit()?;
             let spine = writer.finish().ok_or_else(|| io::Error::other("the hash tree is incomplete"))?;
-            let blake3 = blobs::format_hash(&tree::root(&spine));
+            let blake3 = blobs::format_hash(&hash_tree::root(&spine));
             let expected_hash = upload.spec().blake3.as_ref();
             Ok(match expected_hash.is_none_or(|expected_hash| expected_hash.eq_ignore_ascii_case(&blake3)) {
                 true => HashComparison::Match { spine, blake3 },
@@ -58,7 +58,7 @@ impl Upload {
         self: &Arc<Self>,
         node: &Arc<Node>,
         state: &mut WriterState,
-        spine: Vec<tree::Leaf>,
+        spine: Vec<hash_tree::Leaf>,
         blake3: String,
     ) -> Result<(), Problem> {
         let (upload, owner) = (Arc::clone(self), Arc::clone(node));

@@ -11,7 +11,7 @@ use super::{
 };
 use crate::{
     Node,
-    blobs::{Blob, UncachedReader, tree::GROUP_LEN},
+    blobs::{Blob, UncachedReader, hash_tree::GROUP_LEN},
     disk::aligned_buffer::{AlignedBuffer, PIECE_BYTES},
     tasks::blocking,
 };

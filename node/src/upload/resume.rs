@@ -6,7 +6,7 @@
 use crate::{
     blobs::{
         LEAVES,
-        tree::{self, GROUP_LEN, LEAF_LEN, Leaf, LeafHasher, SpineBuilder},
+        hash_tree::{self, GROUP_LEN, LEAF_LEN, Leaf, LeafHasher, SpineBuilder},
     },
     disk::{self, BulkWriter},
     incoming::IncomingReplica,
@@ -55,7 +55,7 @@ impl UploadWriter {
         truncate_to(writer.file.file(), if incoming.should_preallocate() { size } else { writer.offset() })?;
         if size == 0 && leaves.is_empty() {
             // An empty file has one leaf, which no write would produce.
-            let leaf = tree::leaf(0, 0, &[]);
+            let leaf = hash_tree::leaf(0, 0, &[]);
             writer.spine.push(leaf);
             writer.pending.push(leaf);
         }
@@ -83,14 +83,14 @@ impl UploadWriter {
     /// can be the end of the group if the size was declared after the tail was written.
     fn restore_tail(&mut self, offset: u64, is_valid: impl Fn(Leaf) -> bool) -> io::Result<()> {
         let index = self.pending_from;
-        let group = tree::group_range(self.size, index);
+        let group = hash_tree::group_range(self.size, index);
         let within = group.start < offset && offset <= group.end;
         if !within || self.file.file().metadata()?.len() < offset {
             return Ok(());
         }
         let mut bytes = vec![0; (offset - group.start) as usize];
         self.file.file().read_exact_at(&mut bytes, group.start)?;
-        if [self.size, MATERIAL_SIZE_MAX].iter().any(|&size| is_valid(tree::leaf(size, index, &bytes))) {
+        if [self.size, MATERIAL_SIZE_MAX].iter().any(|&size| is_valid(hash_tree::leaf(size, index, &bytes))) {
             let Self { hasher, spine, pending: fresh, .. } = self;
             hasher.update(&bytes, |leaf| {
                 spine.push(leaf);
@@ -104,7 +104,9 @@ impl UploadWriter {
 /// Whether the leaf of a single-group file was written before the size was known. It was then computed as a non-root
 /// value, which differs from the final one.
 fn has_provisional_leaf(file: &File, size: u64, leaves: &[Leaf]) -> io::Result<bool> {
-    Ok(tree::group_count(size) == 1 && !leaves.is_empty() && matches_leaf(file, size, MATERIAL_SIZE_MAX, leaves, 0)?)
+    Ok(hash_tree::group_count(size) == 1
+        && !leaves.is_empty()
+        && matches_leaf(file, size, MATERIAL_SIZE_MAX, leaves, 0)?)
 }
 
 /// Durably truncates the file to `len`. A shorter file is not touched, which preserves its modification time.
@@ -117,7 +119,7 @@ fn truncate_to(file: &File, len: u64) -> io::Result<()> {
 }
 
 pub(super) fn stored_leaves(file: &File, size: u64) -> io::Result<Vec<Leaf>> {
-    let count = (file.metadata()?.len() / LEAF_LEN).min(tree::group_count(size));
+    let count = (file.metadata()?.len() / LEAF_LEN).min(hash_tree::group_count(size));
     let mut leaves = vec![Leaf::default(); usize::try_from(count).map_err(io::Error::other)?];
     file.read_exact_at(leaves.as_flattened_mut(), 0)?;
     Ok(leaves)
@@ -126,7 +128,7 @@ pub(super) fn stored_leaves(file: &File, size: u64) -> io::Result<Vec<Leaf>> {
 /// How many groups the file is long enough for.
 fn whole_groups(file: &File, size: u64) -> io::Result<usize> {
     let len = file.metadata()?.len();
-    let count = if len >= size { tree::group_count(size) } else { len / GROUP_LEN };
+    let count = if len >= size { hash_tree::group_count(size) } else { len / GROUP_LEN };
     usize::try_from(count).map_err(io::Error::other)
 }
 
@@ -148,10 +150,10 @@ pub(super) fn valid_prefix(file: &File, size: u64, leaves: &[Leaf]) -> io::Resul
 
 /// Whether a group matches its leaf, computed for a file of `size_of_tree` bytes.
 fn matches_leaf(file: &File, size: u64, size_of_tree: u64, leaves: &[Leaf], index: usize) -> io::Result<bool> {
-    let range = tree::group_range(size, index as u64);
+    let range = hash_tree::group_range(size, index as u64);
     let mut bytes = vec![0; (range.end - range.start) as usize];
     file.read_exact_at(&mut bytes, range.start)?;
-    Ok(leaves.get(index) == Some(&tree::leaf(size_of_tree, index as u64, &bytes)))
+    Ok(leaves.get(index) == Some(&hash_tree::leaf(size_of_tree, index as u64, &bytes)))
 }
 
 #[cfg(test)]

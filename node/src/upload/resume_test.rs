@@ -58,7 +58,7 @@ impl UploadFixture {
         let stored = fs::read(self.incoming.folder().join(FILE)).unwrap();
         assert_eq!(&stored[..offset as usize], &self.data[..offset as usize], "the data before the offset is wrong");
         self.write_durably(&mut writer, self.data.len());
-        let root = tree::root(&writer.finish().unwrap());
+        let root = hash_tree::root(&writer.finish().unwrap());
         assert_eq!(&root, blake3::hash(&self.data).as_bytes());
         assert_eq!(fs::read(self.incoming.folder().join(FILE)).unwrap(), self.data);
     }
@@ -93,7 +93,7 @@ fn durable_data_survives_torn_later_writes() {
                 fixture.write_durably(&mut writer, 90_000);
                 let folder = fixture.incoming.folder();
                 // The later checkpoint's tail was never written.
-                Tail::new(acknowledged as u64, &tree::leaf(100_000, 2, &fixture.data[32_768..acknowledged]))
+                Tail::new(acknowledged as u64, &hash_tree::leaf(100_000, 2, &fixture.data[32_768..acknowledged]))
                     .write(folder)
                     .unwrap();
                 let mut file = fs::read(folder.join(FILE)).unwrap();
@@ -181,7 +181,7 @@ fn an_empty_file_is_complete_immediately() {
     writer.checkpoint(true).commit().unwrap();
     assert_eq!(fs::read(fixture.incoming.folder().join(LEAVES)).unwrap(), blake3::hash(b"").as_bytes());
     assert!(fixture.resume().is_complete());
-    assert_eq!(&tree::root(&fixture.resume().finish().unwrap()), blake3::hash(b"").as_bytes());
+    assert_eq!(&hash_tree::root(&fixture.resume().finish().unwrap()), blake3::hash(b"").as_bytes());
 }
 
 #[test]

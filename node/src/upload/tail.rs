@@ -1,7 +1,7 @@
 //! Records an upload's last, incomplete group in `tail.json`.
 
 use crate::{
-    blobs::{self, tree::Leaf},
+    blobs::{self, hash_tree::Leaf},
     disk,
     incoming::TAIL,
 };

@@ -5,7 +5,7 @@
 //! need to be verified.
 
 use crate::{
-    blobs::tree::{self, GROUP_LEN, LEAF_LEN, Leaf, LeafHasher, SpineBuilder},
+    blobs::hash_tree::{self, GROUP_LEN, LEAF_LEN, Leaf, LeafHasher, SpineBuilder},
     disk::BulkWriter,
     upload::{CHECKPOINT_BYTES, tail::Tail},
 };
@@ -73,7 +73,7 @@ impl UploadWriter {
         self.pending_from += leaves.len() as u64;
         let tail = if with_tail { self.hasher.partial_group() } else { None };
         let tail = tail.map(|(leaf, _)| Tail::new(self.offset(), &leaf));
-        let groups_end = tree::group_range(self.size, self.pending_from).start;
+        let groups_end = hash_tree::group_range(self.size, self.pending_from).start;
         let offset = tail.as_ref().map_or(groups_end, Tail::offset);
         Checkpoint {
             folder: self.folder.clone(),

@@ -6,9 +6,9 @@
 mod compressed;
 mod documents;
 mod limits;
-mod names;
 mod pack;
 mod parameter_schema;
+mod path_validation;
 mod staging;
 mod tar;
 mod zip;

@@ -1,6 +1,6 @@
 //! Creates package archives reproducibly: the same folder always gives the same bytes.
 
-use super::{Package, PackageError, names};
+use super::{Package, PackageError, path_validation};
 use std::{
     ffi::OsString,
     fs::{self, File},
@@ -73,12 +73,13 @@ fn write(folder: &Path, temporary: &Path, to: &Path) -> Result<(), PackageError>
         if fs::canonicalize(&on_disk).is_ok_and(|path| own.contains(&path)) {
             continue;
         }
-        names::path(path.as_bytes(), DEPTH_MAX).map_err(|reason| PackageError::entry(&path, reason))?;
+        path_validation::path(path.as_bytes(), DEPTH_MAX).map_err(|reason| PackageError::entry(&path, reason))?;
         if metadata.is_symlink() {
             let target = fs::read_link(&on_disk).map_err(failed())?;
             let target = target.to_string_lossy();
             // Chains of symlinks are checked when unpacking.
-            names::follow(&path, &target, "", |_| None).map_err(|reason| PackageError::entry(&path, reason))?;
+            path_validation::follow(&path, &target, "", |_| None)
+                .map_err(|reason| PackageError::entry(&path, reason))?;
             archive.add_symlink(&path, &target, options).map_err(zip_error)?;
         } else if metadata.is_file() {
             archive.start_file(&path, options).map_err(zip_error)?;

@@ -2,7 +2,7 @@
 //!
 //! Symlinks are created last, after all their targets have been checked, so nothing is ever written through one.
 
-use super::{PackageError, UnpackLimits, names};
+use super::{PackageError, UnpackLimits, path_validation};
 use std::{
     collections::BTreeMap,
     ffi::OsString,
@@ -106,8 +106,8 @@ impl<'a> Staging<'a> {
 
     pub(super) fn hard_link(&mut self, name: &[u8], target: &[u8]) -> Result<(), PackageError> {
         let display_name = String::from_utf8_lossy(name).into_owned();
-        let target =
-            names::path(target, self.limits.depth).map_err(|reason| PackageError::entry(&display_name, reason))?;
+        let target = path_validation::path(target, self.limits.depth)
+            .map_err(|reason| PackageError::entry(&display_name, reason))?;
         if self.entries.get(&target) != Some(&Entry::File) {
             let reason = format!("it is a hard link to '{target}', but no such file comes before it");
             return Err(PackageError::entry(&display_name, reason));
@@ -130,7 +130,7 @@ impl<'a> Staging<'a> {
         };
         for (path, entry) in &self.entries {
             let Entry::Link(to) = entry else { continue };
-            names::follow(path, to, top, target).map_err(|reason| PackageError::entry(path, reason))?;
+            path_validation::follow(path, to, top, target).map_err(|reason| PackageError::entry(path, reason))?;
         }
         for (path, entry) in &self.entries {
             let Entry::Link(to) = entry else { continue };
@@ -152,7 +152,7 @@ impl<'a> Staging<'a> {
 
     /// Returns an entry's path, or `None` if it is ignored.
     fn path(&self, name: &[u8]) -> Result<Option<String>, PackageError> {
-        let path = names::path(name, self.limits.depth);
+        let path = path_validation::path(name, self.limits.depth);
         let path = path.map_err(|reason| PackageError::entry(&String::from_utf8_lossy(name), reason))?;
         let is_ignored = path.is_empty() || path.split('/').next() == Some(MACOS_METADATA);
         Ok(Some(path).filter(|_| !is_ignored))

@@ -4,14 +4,14 @@
 //! an internal machine (see [`addresses`]). It records each host in the run's log. It does not inspect traffic; for
 //! `https` it sees only the host name.
 
-mod addresses;
-mod head;
+mod address_filter;
+mod request_head;
 
-use crate::{Log, sandbox::relay::API_PORT};
-use addresses::block_reason;
-use head::ProxyRequest;
+use crate::{Log, sandbox::port_forwarding::API_PORT};
+use address_filter::block_reason;
 use microtome_proto::pipeline::Endpoint;
 use parking_lot::Mutex;
+use request_head::ProxyRequest;
 use std::{
     collections::HashSet,
     io,

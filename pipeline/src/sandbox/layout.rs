@@ -2,8 +2,8 @@
 
 use super::{
     SandboxError, SandboxTask,
-    names::{RUN_JSON, mount_names, mount_paths},
-    relay::{ForwardedPort, LOOPBACK_API, LOOPBACK_PROXY},
+    port_forwarding::{ForwardedPort, LOOPBACK_API, LOOPBACK_PROXY},
+    safe_file_names::{RUN_JSON, mount_names, mount_paths},
 };
 use crate::Package;
 use microtome_proto::pipeline::{Kind, PACKAGE, Paths};

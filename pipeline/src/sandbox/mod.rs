@@ -17,11 +17,11 @@ mod container;
 mod exit;
 mod launcher_protocol;
 mod layout;
-pub(crate) mod names;
-mod outputs;
+mod log_capture;
+pub(crate) mod port_forwarding;
 mod process;
 mod processes;
-pub(crate) mod relay;
+pub(crate) mod safe_file_names;
 mod wasm;
 mod watchdog;
 
@@ -30,9 +30,9 @@ pub use microtome_wasm::ProgramControl;
 
 use crate::{Log, Package};
 use container::Podman;
+use log_capture::LogGuard;
 use microtome_proto::pipeline::{Kind, Resources};
 use microtome_wasm::{Engine, Pixels};
-use outputs::LogGuard;
 use process::Launcher;
 use std::{
     env, fs, io,

@@ -3,7 +3,7 @@
 use super::{
     ExceededLimit, ProgramControl, ProgramExit, SandboxError, SandboxTask,
     layout::{BindMount, SandboxLayout},
-    outputs::check_final_disk_usage,
+    log_capture::check_final_disk_usage,
     processes::UnlinkedFile,
     watchdog::{POLL_INTERVAL, POLL_INTERVAL_MAX, exceeded_disk_limit, run_blocking},
 };

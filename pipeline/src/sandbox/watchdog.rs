@@ -7,7 +7,7 @@ use super::{
     exit::{ExceededLimit, ProgramExit},
     processes::{ProcessTree, UnlinkedFile, pause, resume},
 };
-use crate::tree::{DEPTH_MAX, TreeUsage};
+use crate::working_folders::{DEPTH_MAX, TreeUsage};
 use microtome_proto::pipeline::Resources;
 use microtome_wasm::{DesiredState, ProgramControl};
 use rustix::param::clock_ticks_per_second;

@@ -21,15 +21,15 @@
 //! | node `GET /internal/v1/blobs/{id}/leaves` | – | the leaves of the hash tree, 32 bytes per group |
 //! | node `GET /internal/v1/blobs/{id}/data` with `Range` | – | bytes of the file |
 
+mod access_and_location;
 mod heartbeat;
 mod orders;
-mod readers;
 mod registration;
 mod upload;
 
+pub use access_and_location::{ASKED_BY, Located, Reader};
 pub use heartbeat::{Heartbeat, HeartbeatResponse, Incoming, Read, ReadsReport, RevokedTokens, RunBeat};
 pub use orders::{DatabaseFile, InputFolder, Order, Package, ReplicaReport, RunDetails, RunReport};
-pub use readers::{ASKED_BY, Located, Reader};
 pub use registration::{
     Inventory, InventoryEntry, InventoryResponse, InventoryTicket, NodeIdentity, Register, Registered,
 };

@@ -10,32 +10,32 @@
 //! A cluster without a secret or key checks no tokens and listens only on loopback.
 
 mod bearer;
-mod checker;
+mod email_link;
 mod error;
 mod jwks;
 mod key;
-mod link;
-mod person;
-mod policy;
+mod key_ring;
+mod provider_accounts;
 mod rights;
-mod ring;
+mod role_mapping;
 mod settings;
 mod signer;
 #[cfg(test)]
 mod tests;
+mod verification_cache;
 
 pub use bearer::{Bearer, Role, Validity};
-pub use checker::Checker;
+pub use email_link::{Link, Purpose};
 pub use error::TokenError;
 pub use jwks::Jwks;
 pub use key::{InvalidKey, Key};
-pub use link::{Link, Purpose};
-pub use person::Person;
-pub use policy::Policy;
+pub use key_ring::KeyRing;
+pub use provider_accounts::Person;
 pub use rights::{Allowed, Denied, admits_wrong_clocks, material_read, may_be_anonymous};
-pub use ring::KeyRing;
+pub use role_mapping::Policy;
 pub use settings::{KeysAt, Provider, Secret, Settings};
 pub use signer::{Claims, Signer};
+pub use verification_cache::Checker;
 
 use crate::Timestamp;
 use schemars::JsonSchema;

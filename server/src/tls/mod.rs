@@ -12,7 +12,7 @@ mod accept;
 mod authority;
 mod cross_signing;
 pub(crate) mod files;
-mod guard;
+mod require_tls;
 mod resolver;
 #[cfg(test)]
 mod tests;
@@ -20,7 +20,7 @@ mod trust;
 
 pub(crate) use accept::AcceptedStream;
 pub use accept::Acceptor;
-pub(crate) use guard::require_tls;
+pub(crate) use require_tls::require_tls;
 
 use authority::Authority;
 use microtome_proto::{

@@ -1,6 +1,6 @@
 //! Determines an image's tile format from its tags. Rejects unsupported formats with an error that names them.
 
-use super::{flipped::Flip, old_jpeg};
+use super::{flipped::Flip, old_jpeg_header};
 use crate::{
     Compression, SlideError,
     codec::{Alpha, ColorModel, OldJpeg, PixelFormat, TileEncoding, YCbCr},
@@ -83,7 +83,7 @@ impl TileFormat {
         let photometric = tag(tags::PHOTOMETRIC, if count < 3 { 1 } else { 2 })?;
         let planar = tag(tags::PLANAR_CONFIGURATION, 1)? == 2 && count > 1;
         if compression == Compression::OldJpeg {
-            return old_jpeg::read(tiff, directory, photometric, count, bits, tile_width).map(Self::Old);
+            return old_jpeg_header::read(tiff, directory, photometric, count, bits, tile_width).map(Self::Old);
         }
         if compression == Compression::Jpeg {
             if bits != 8 {

@@ -6,22 +6,22 @@
 
 mod blended;
 mod clipped;
+mod downscaled_levels;
 mod flipped;
 mod format;
-mod halved;
 mod jpeg_prefix;
+mod jpeg_restart_markers;
 mod mosaic;
-mod old_jpeg;
+mod old_jpeg_header;
 mod planes;
-mod restart;
 mod retiled;
 mod standalone;
 mod stored;
 
-pub(crate) use halved::{Halved, JpegPieces};
+pub(crate) use downscaled_levels::{Halved, JpegPieces};
 pub(crate) use jpeg_prefix::JpegPrefix;
+pub(crate) use jpeg_restart_markers::RestartIndex;
 pub(crate) use mosaic::MosaicArea;
-pub(crate) use restart::RestartIndex;
 pub(crate) use retiled::PieceSource;
 pub(crate) use standalone::{StandaloneFormat, StandaloneImage};
 

@@ -3,12 +3,12 @@
 
 mod directory;
 mod header;
-mod table;
 pub(crate) mod tags;
+mod tile_offsets;
 
 pub(crate) use directory::Directory;
 pub(crate) use header::ByteOrder;
-pub(crate) use table::TagTable;
+pub(crate) use tile_offsets::TagTable;
 
 use crate::{
     ReadAt, SlideError,

@@ -1,10 +1,10 @@
 //! `demo`: starts a local cluster of real processes, uploads and analyses a slide, and prints the viewer URL.
 
-mod check;
+mod failover_check;
 mod ports;
 mod servers;
 
-use super::{fetch_all_pages, replication, runs};
+use super::{fetch_all_pages, replication_wait, runs};
 use crate::{
     progress::Progress,
     terminal::{OutputClosed, Terminal, note, size},
@@ -125,7 +125,7 @@ async fn run_steps(
         print(terminal, options, folder, fleet, &demo)?;
         return watch(fleet).await;
     }
-    let report = check::run(&client, fleet, &demo).await?;
+    let report = failover_check::run(&client, fleet, &demo).await?;
     if terminal.json {
         return terminal.document(&serde_json::json!({ "passed": true, "seen": report, "run": demo.run }));
     }
@@ -196,7 +196,7 @@ async fn upload(client: &Client, fleet: &mut DemoServers, path: &Path) -> anyhow
             material
         }
     };
-    replication::wait_for_replicas(client, &material, || fleet.check()).await
+    replication_wait::wait_for_replicas(client, &material, || fleet.check()).await
 }
 
 async fn analyse(client: &Client, material: &Material) -> anyhow::Result<Run> {
@@ -230,7 +230,7 @@ fn print(
     let base = fleet.coordinators().first().cloned().unwrap_or_default();
     let viewer = format!("{base}{}", material.view);
     let holders: Vec<_> =
-        check::live_replicas(material).map(|replica| fleet.name_of(&replica.url).to_owned()).collect();
+        failover_check::live_replicas(material).map(|replica| fleet.name_of(&replica.url).to_owned()).collect();
     if terminal.json {
         return terminal.record(&serde_json::json!({
             "viewer": viewer, "server": base, "coordinators": fleet.coordinators(), "material": material,

@@ -1,11 +1,11 @@
 //! `export`: writes spaces to folders of plain files, for programs that cannot use the API. Repeated exports are
 //! incremental, and `--follow` exports files as they arrive.
 
-mod accounts;
 mod follow;
 mod paths;
 mod space;
 mod tusd;
+mod unix_users;
 mod writer;
 
 use super::{Context, fetch_all_pages};
@@ -13,7 +13,6 @@ use crate::{
     failure::{OutcomeCounter, WrongUsage},
     terminal::note,
 };
-use accounts::AccountDatabase;
 use clap::{Args, ValueEnum};
 use microtome_proto::{MaterialId, Timestamp};
 use serde::{Deserialize, Serialize};
@@ -23,6 +22,7 @@ use std::{
     fs,
     path::{Path, PathBuf},
 };
+use unix_users::AccountDatabase;
 use writer::{ExportOwnership, ExportWriter};
 
 /// Exports spaces.

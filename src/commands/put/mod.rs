@@ -1,8 +1,8 @@
 //! `put`: uploads files and folders directly to nodes, and resumes interrupted uploads.
 
+mod existing_files;
 mod folder;
 mod keys;
-mod listing;
 mod local_node;
 mod options;
 pub(in crate::commands) mod transfer;
@@ -13,7 +13,7 @@ pub(in crate::commands) use folder::{FolderOptions, FolderUpload, store_folder};
 pub(in crate::commands) use keys::{clean_key, sanitise_name};
 pub(in crate::commands) use options::StorageArgs;
 
-use super::{Context, replication};
+use super::{Context, replication_wait};
 use crate::{
     failure::{Interrupted, OutcomeCounter, WrongUsage},
     progress::Progress,
@@ -96,7 +96,7 @@ async fn store(context: &Context, options: &PutArgs, path: &Path, interrupt: &mu
     let mut material = put_or_interrupt(context, options, path, interrupt).await?;
     if options.wait {
         material = tokio::select! {
-            whole = replication::wait_for_replicas(&context.client, &material, || Ok(())) => whole?,
+            whole = replication_wait::wait_for_replicas(&context.client, &material, || Ok(())) => whole?,
             _ = interrupt.recv() => {
                 let path = path.display();
                 let text = format!("interrupted: {path} is stored as {}, and replication continues in the background", material.id);

@@ -2,8 +2,8 @@
 
 use super::{
     FolderOptions, StorageArgs,
+    existing_files::{SpaceListing, parse_hash},
     keys::{name_of, printable},
-    listing::{SpaceListing, parse_hash},
     local_node::{Linkable, LocalNode},
     upload::{FileUpload, hash},
     upload_cache::SentFiles,

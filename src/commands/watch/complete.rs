@@ -1,6 +1,6 @@
 //! Heuristics for whether a file has been written completely.
 
-use super::{files::FileVersion, tiff};
+use super::{files::FileVersion, tiff_length};
 use std::{fs, io, os::unix::fs::MetadataExt as _, path::Path};
 
 /// Verdict on a file that has settled.
@@ -19,7 +19,7 @@ impl Completeness {
         if let Some(writer) = find_writer(path, version) {
             return Ok(Self::Incomplete(format!("{writer} has it open for writing")));
         }
-        Ok(match tiff::find_end(path)? {
+        Ok(match tiff_length::find_end(path)? {
             None => Self::Unknown,
             Some(end) if end <= version.size => Self::Complete,
             Some(_) => {

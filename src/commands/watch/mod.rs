@@ -7,7 +7,7 @@ mod files;
 mod folders;
 mod ignored;
 mod records;
-mod tiff;
+mod tiff_length;
 
 use super::{Context, put};
 use crate::{

@@ -1,7 +1,7 @@
 //! Enforces limits and control requests whenever a module waits, and 100 times per second while it computes.
 
 use super::ResultSender;
-use crate::{ModuleExit, ModuleLimit, control::DesiredState};
+use crate::{ModuleExit, ModuleLimit, pause_and_stop::DesiredState};
 use microtome_proto::pipeline::Resources;
 use rustix::time::{ClockId, clock_gettime};
 use std::{

@@ -10,7 +10,7 @@ mod limits;
 mod module_cache;
 mod wasi_context;
 
-use crate::{Error, ModuleExit, ModuleLimit, ModuleTask, Pixels, ProgramControl, control::DesiredState};
+use crate::{Error, ModuleExit, ModuleLimit, ModuleTask, Pixels, ProgramControl, pause_and_stop::DesiredState};
 use limits::{EpochTicker, MemoryLimiter, Supervisor};
 use module_cache::ModuleCache;
 use std::{

@@ -4,8 +4,8 @@
 mod invariants;
 
 use super::{
+    metrics::{DiskUtilisation, Tally},
     nodes::{BANDWIDTH, CompletedClone, Pull, VirtualNode, advance},
-    tally::{DiskUtilisation, Tally},
 };
 use crate::large_state::{self, ClusterSize, url};
 use microtome_coordinator::core::{

@@ -5,11 +5,11 @@
 
 mod account_mail;
 mod email;
-mod recipients;
+mod recipient_validation;
 mod smtp_client;
 
 pub(crate) use account_mail::AccountMailer;
-pub(crate) use recipients::check;
+pub(crate) use recipient_validation::check;
 
 use super::Control;
 use crate::{
@@ -119,7 +119,7 @@ fn due(group: &RaftGroup, sending: &BTreeSet<u64>) -> Result<Vec<(u64, Notificat
 }
 
 fn is_mail(message: &NotificationRecord) -> bool {
-    message.to.starts_with(recipients::MAILTO)
+    message.to.starts_with(recipient_validation::MAILTO)
 }
 
 fn timeout_for(message: &NotificationRecord) -> Duration {
@@ -157,7 +157,7 @@ impl NotificationSender {
             Ok(sent) => sent,
             Err(_) => Err(DeliveryError::Transient(format!("no response within {} s", limit.as_secs()))),
         };
-        let to = recipients::redact(&message.to);
+        let to = recipient_validation::redact(&message.to);
         let command = match sent {
             Ok(()) => PipelineCommand::NotificationSent { message: number },
             Err(DeliveryError::Permanent(error)) => {
@@ -199,13 +199,13 @@ impl NotificationSender {
         };
         let transient = |error: String| DeliveryError::Transient(error);
         let rendered = compose(&content, &self.settings);
-        match message.to.strip_prefix(recipients::MAILTO) {
+        match message.to.strip_prefix(recipient_validation::MAILTO) {
             Some(to) => {
                 let mail = self.mail.as_ref().ok_or_else(|| transient("no mail server is configured".to_owned()))?;
                 mail.send(id, to, &rendered).await
             }
             None => {
-                let url = recipients::webhook(&message.to, &self.settings).map_err(transient)?;
+                let url = recipient_validation::webhook(&message.to, &self.settings).map_err(transient)?;
                 self.webhook(url, &content, &rendered).await.map_err(transient)
             }
         }

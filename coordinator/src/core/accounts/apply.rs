@@ -1,6 +1,8 @@
 //! Applies commands for users, sessions, teams and cases.
 
-use super::{cases, commands::AccountCommand, invitations, lifecycle, sessions, teams, tokens, users};
+use super::{
+    cases, commands::AccountCommand, invitations, registration_and_removal, revoked_tokens, sessions, teams, users,
+};
 use crate::core::{apply_error::ApplyResult, outcome::Outcome, state::transaction::StateTransaction};
 use microtome_proto::Timestamp;
 
@@ -41,12 +43,12 @@ pub(crate) fn dispatch(txn: &mut StateTransaction<'_>, at: Timestamp, command: &
             sessions::refresh(txn, at, session, old, new, *ends_at)
         }
         AccountCommand::EndSession { user, session } => sessions::end(txn, at, user, session),
-        AccountCommand::RevokeToken { token, until, .. } => tokens::revoke(txn, at, token, *until),
+        AccountCommand::RevokeToken { token, until, .. } => revoked_tokens::revoke(txn, at, token, *until),
         AccountCommand::Audit { .. } => Ok(Outcome::Done),
         AccountCommand::PruneExpired => {
             sessions::prune(txn, at)?;
             invitations::prune(txn, at)?;
-            tokens::prune(txn, at)
+            revoked_tokens::prune(txn, at)
         }
         AccountCommand::CreateTeam { request, name, administrator } => {
             teams::create(txn, at, request.as_deref(), name, administrator)
@@ -79,6 +81,6 @@ pub(crate) fn dispatch(txn: &mut StateTransaction<'_>, at: Timestamp, command: &
             cases::update(txn, case, texts, (*expires_in_s, *idle_expires_in_s))
         }
         AccountCommand::DeleteCase { case } => cases::delete(txn, at, case),
-        AccountCommand::Lifecycle(command) => lifecycle::apply(txn, at, command),
+        AccountCommand::Lifecycle(command) => registration_and_removal::apply(txn, at, command),
     }
 }

@@ -2,12 +2,12 @@
 
 use super::{
     records::{SessionRecord, Sessions, SessionsByExpiry, SessionsOfUser, StoredPasswordHash, Users},
-    tokens, users,
+    revoked_tokens, users,
     validate::check_text,
 };
 use crate::core::{
     apply_error::{ApplyError, ApplyResult, reject},
-    cluster::counters::meta,
+    cluster::id_allocation::meta,
     outcome::Outcome,
     state::{
         key_encoding,
@@ -179,7 +179,7 @@ fn revoke_tokens(
         Some(_) => record.ends_at,
         None => record.ends_at.min(at.plus_millis((ACCESS_TOKEN_S + LEEWAY_S) * 1000)),
     };
-    tokens::revoke_session(txn, at, id, until)
+    revoked_tokens::revoke_session(txn, at, id, until)
 }
 
 /// Ends all sessions of a user except `keep`.

@@ -1,13 +1,12 @@
 //! Creates, updates, disables and deletes users. After the first user, there is always an administrator who can log in.
 
 use super::{
-    lifecycle,
     records::{StoredPasswordHash, UserRecord, Users, UsersByName},
-    sessions, teams,
+    registration_and_removal, sessions, teams,
 };
 use crate::core::{
     apply_error::{ApplyError, ApplyResult, reject},
-    cluster::{counters::next_counter, origin::had_users},
+    cluster::{id_allocation::next_counter, origin::had_users},
     idempotency::{RequestRecord, Requests, key_reused, previous_request},
     outcome::Outcome,
     schedules,
@@ -137,7 +136,7 @@ pub(crate) fn delete(txn: &mut StateTransaction<'_>, at: Timestamp, user: &UserI
     let record = require_user(txn, user)?;
     check_not_last_admin(txn, user, &record)?;
     schedules::apply::disable_all_of(txn, user)?;
-    lifecycle::unindex_user(txn, user, &record)?;
+    registration_and_removal::unindex_user(txn, user, &record)?;
     teams::leave_all(txn, user)?;
     sessions::revoke_all_sessions(txn, at, user)?;
     txn.remove::<UsersByName>(&record.name.to_lowercase());

@@ -2,7 +2,7 @@
 
 use super::events::describe;
 use crate::core::{
-    cluster::counters::next_counter,
+    cluster::id_allocation::next_counter,
     command::Proposal,
     listing::pagination::{PresentError, page},
     outcome::Outcome,

@@ -1,6 +1,6 @@
 //! Creates the cluster and raises its protocol version.
 
-use super::{counters::meta, records::Meta};
+use super::{id_allocation::meta, records::Meta};
 use crate::core::{apply_error::ApplyResult, outcome::Outcome, state::transaction::StateTransaction};
 use microtome_proto::ClusterId;
 

@@ -1,7 +1,7 @@
 //! Identity, protocol version, counters and totals of the cluster.
 
 pub mod apply;
-pub mod counters;
+pub mod id_allocation;
 pub mod origin;
 pub mod records;
 pub mod views;

@@ -3,7 +3,7 @@
 use crate::core::{
     accounts::cases,
     apply_error::{ApplyError, ApplyResult, reject},
-    cluster::counters::next_generation,
+    cluster::id_allocation::next_generation,
     idempotency::{RequestRecord, key_reused, previous_request},
     materials::{
         apply::{check_name, check_population, next_material, require_material},

@@ -5,7 +5,7 @@ use crate::core::{
     accounts::records::Cases,
     apply_error::ApplyResult,
     batches::records::{BatchRecord, Batches},
-    cluster::{counters::meta, records::Meta},
+    cluster::{id_allocation::meta, records::Meta},
     materials::records::{MaterialRecord, Materials},
     outcome::Outcome,
     runs::records::{RunRecord, Runs},

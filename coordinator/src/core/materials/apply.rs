@@ -9,7 +9,7 @@ use super::{
 use crate::core::{
     accounts::cases,
     apply_error::{ApplyError, ApplyResult, reject},
-    cluster::counters::{meta, next_counter, next_generation},
+    cluster::id_allocation::{meta, next_counter, next_generation},
     idempotency::{RequestRecord, key_reused, previous_request},
     nodes,
     outcome::Outcome,

@@ -7,7 +7,7 @@ use super::{
 use crate::core::{
     accounts::{cases, records::MaterialsByCase},
     apply_error::ApplyError,
-    cluster::{counters::meta, records::Meta},
+    cluster::{id_allocation::meta, records::Meta},
     concatenation,
     idempotency::{RequestRecord, Requests},
     listing,

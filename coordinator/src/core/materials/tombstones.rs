@@ -2,7 +2,7 @@
 
 use super::records::MaterialRecord;
 use crate::core::{
-    cluster::counters::meta,
+    cluster::id_allocation::meta,
     state::{
         key_encoding,
         reader::{StateError, TableReader as _},

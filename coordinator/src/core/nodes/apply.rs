@@ -4,7 +4,7 @@ use super::records::{Instances, NodeRecord, Nodes};
 use crate::core::{
     apply_error::{ApplyError, ApplyResult, reject},
     cluster::{
-        counters::{meta, next_counter},
+        id_allocation::{meta, next_counter},
         records::Meta,
     },
     materials::records::Materials,

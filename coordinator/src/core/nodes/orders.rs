@@ -14,8 +14,8 @@ use crate::core::{
     },
     pipelines::records::Pipelines,
     replicas::{
+        classification::is_last_replica,
         records::{IncomingReplicas, ReplicasToDelete},
-        summary::is_last_replica,
     },
     runs::records::{RunRecord, Runs, RunsOnNode},
     state::{

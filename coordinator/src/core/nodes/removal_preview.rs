@@ -6,7 +6,7 @@ use super::{observations::Observations, status::NodeStatuses};
 use crate::core::{
     materials::records::{MaterialRecord, Materials},
     placement::{NodeCapacities, PlacementRequest},
-    replicas::{clone_rate, records::ReplicasByNode, summary::ReplicaSummary},
+    replicas::{classification::ReplicaSummary, clone_rate, records::ReplicasByNode},
     state::{
         key_encoding,
         reader::{StateError, TableReader as _},

@@ -3,7 +3,7 @@
 use super::records::{PipelineRecord, Pipelines};
 use crate::core::{
     apply_error::{ApplyError, ApplyResult, reject},
-    cluster::counters::next_counter,
+    cluster::id_allocation::next_counter,
     idempotency::{RequestRecord, Requests, key_reused, previous_request},
     materials::{
         self,

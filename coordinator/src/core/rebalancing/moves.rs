@@ -5,7 +5,7 @@ use crate::core::{
     materials::records::{MaterialRecord, Materials},
     nodes::{observations::Observations, status::NodeStatuses},
     placement::replicas_in_domain,
-    replicas::{records::ReplicasByNode, summary::ReplicaSummary},
+    replicas::{classification::ReplicaSummary, records::ReplicasByNode},
     state::{
         key_encoding,
         reader::{StateError, StateReader, TableReader as _},

@@ -5,7 +5,7 @@ use crate::core::{
     accounts::records::{Cases, Users},
     apply_error::{ApplyError, ApplyResult, reject},
     cluster::{
-        counters::{meta, next_counter},
+        id_allocation::{meta, next_counter},
         origin::{CounterMargins, Founding, founding, skip_numbers},
         records::Meta,
     },

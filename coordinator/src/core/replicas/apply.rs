@@ -3,7 +3,7 @@
 use super::records::ReplicaRecord;
 use crate::core::{
     apply_error::{ApplyError, ApplyResult, reject},
-    cluster::counters::{meta, next_generation},
+    cluster::id_allocation::{meta, next_generation},
     materials::{
         apply::require_material,
         records::{MaterialRecord, Materials},

@@ -1,7 +1,8 @@
 //! Examines one material for lost assignments, surplus replicas and missing replicas.
 
 use super::{
-    planner_cache::RevisitReason, records::ReplicaRecord, repair_progress::RepairProgress, summary::ReplicaSummary,
+    classification::ReplicaSummary, planner_cache::RevisitReason, records::ReplicaRecord,
+    repair_progress::RepairProgress,
 };
 use crate::core::{
     command::Command,

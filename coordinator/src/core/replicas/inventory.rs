@@ -9,8 +9,8 @@
 
 use super::{
     apply::with_inventory_entry,
+    classification::is_last_replica,
     records::{IncomingReplicas, ReplicaRecord, ReplicasByNode},
-    summary::is_last_replica,
 };
 use crate::core::{
     cluster::records::Meta,

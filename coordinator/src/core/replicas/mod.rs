@@ -1,6 +1,7 @@
 //! Replicas: keeps each material at its population.
 
 pub mod apply;
+pub mod classification;
 pub mod clone_rate;
 pub mod damage;
 pub mod examine;
@@ -9,4 +10,3 @@ pub mod plan;
 pub mod planner_cache;
 pub mod records;
 pub mod repair_progress;
-pub mod summary;

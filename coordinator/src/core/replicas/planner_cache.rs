@@ -6,7 +6,7 @@
 //! the status of one of its nodes changes, or when a timer expires. An empty cache gives the same plan, which the tests
 //! check for every plan. The cache is local to the leader and never stored.
 
-use super::{examine::examine, records::ReplicasByNode, summary::materials_needing_attention};
+use super::{classification::materials_needing_attention, examine::examine, records::ReplicasByNode};
 use crate::core::{
     materials::records::{MaterialRecord, Materials},
     nodes::status::NodeStatus,

@@ -1,6 +1,6 @@
 //! Repair progress. It is summed during planning, so reporting it needs no extra scan.
 
-use super::summary::ReplicaSummary;
+use super::classification::ReplicaSummary;
 use crate::core::{materials::records::MaterialRecord, plan_context::PlanContext};
 use microtome_proto::MaterialId;
 

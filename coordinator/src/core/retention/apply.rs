@@ -3,7 +3,7 @@
 use super::{commands::RetentionCommand, idle_expiry::used_by_runs};
 use crate::core::{
     apply_error::{ApplyError, ApplyResult},
-    cluster::counters::meta,
+    cluster::id_allocation::meta,
     materials::{
         apply::{discard, require_material, update},
         records::{MaterialRecord, Materials},

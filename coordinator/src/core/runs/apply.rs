@@ -12,7 +12,7 @@ use super::{
 use crate::core::{
     apply_error::{ApplyError, ApplyResult, reject},
     batches,
-    cluster::counters::{next_counter, next_generation},
+    cluster::id_allocation::{next_counter, next_generation},
     idempotency::{RequestRecord, key_reused, previous_request},
     materials::{self, records::Materials},
     nodes,

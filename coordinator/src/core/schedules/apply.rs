@@ -8,7 +8,7 @@ use crate::core::{
     access::user_of,
     apply_error::{ApplyError, ApplyResult, reject},
     batches::{self, records::Batches},
-    cluster::counters::{meta, next_counter},
+    cluster::id_allocation::{meta, next_counter},
     idempotency::{RequestRecord, Requests, key_reused, previous_request},
     outcome::Outcome,
     pipelines::commands::ScheduledAction,

@@ -20,7 +20,7 @@ use crate::core::{
     outcome::Outcome,
     placement::candidates_of_part,
     recovery::commands::RecoveryCommand,
-    replicas::summary::ReplicaSummary,
+    replicas::classification::ReplicaSummary,
     retention::{commands::RetentionCommand, idle_expiry::touch_before_removal},
     state::reader::{MemoryState, TableReader},
 };

@@ -13,7 +13,7 @@ use crate::{
         outcome::Outcome,
         state::reader::TableReader as _,
     },
-    http::{App, Shared, leader, validate},
+    http::{App, Shared, leader_forwarding, validate},
     login::{REFRESH_S, RefreshToken, password_digest},
 };
 use axum::{extract::State, http::request::Parts};
@@ -35,7 +35,7 @@ pub(crate) async fn login(
     if params.password.0.len() > PASSWORD_LEN_MAX {
         return Err(validate::bad_request(format!("password has more than {PASSWORD_LEN_MAX} bytes")));
     }
-    let address = leader::verified_peer(&app, &parts).await;
+    let address = leader_forwarding::verified_peer(&app, &parts).await;
     app.group.linearize().await?;
     let found = app.read_state(|view| match view.get_record::<UsersByName>(&params.name.to_lowercase())? {
         Some(id) => Ok(view.get_record::<Users>(&id)?.map(|record| (id, record))),
@@ -90,7 +90,7 @@ pub(crate) async fn refresh(
     let new = RefreshToken::generate(&old.session);
     let command =
         AccountCommand::RefreshSession { session: old.session, old: hash, new: new.hash(), ends_at: refresh_expiry() };
-    let by = Actor { name: session.user.to_string(), address: leader::verified_peer(&app, &parts).await };
+    let by = Actor { name: session.user.to_string(), address: leader_forwarding::verified_peer(&app, &parts).await };
     match app.group.propose_by(Some(by), Command::Account(command)).await?.into_result()? {
         Outcome::RefreshTokenReused { .. } => {
             let detail = "the refresh token was used before and may have been stolen, so the session has been ended";

@@ -15,7 +15,7 @@ use crate::{
         outcome::Outcome,
         state::reader::TableReader as _,
     },
-    http::{App, Shared, leader, users::handlers::unexpected, validate},
+    http::{App, Shared, leader_forwarding, users::handlers::unexpected, validate},
     login::{AttemptLimiter, InvitationToken, password_digest},
 };
 use axum::{
@@ -98,7 +98,7 @@ pub(crate) async fn register(
     if !new.by_mail {
         new.email = params.email.or(new.email);
     }
-    let address = leader::verified_peer(&app, &parts).await;
+    let address = leader_forwarding::verified_peer(&app, &parts).await;
     app.count_registration(&new.name, &address)?;
     new.password = Some(app.passwords.hash(&params.password.0).await?);
     let by = Actor { name: new.name.clone(), address };
@@ -137,7 +137,7 @@ pub(crate) async fn register_by_mail(
         ));
     }
     app.require_mailable(&params.email)?;
-    let address = leader::verified_peer(&app, &parts).await;
+    let address = leader_forwarding::verified_peer(&app, &parts).await;
     app.count_registration(&params.email, &address)?;
     app.group.linearize().await?;
     in_background(move || app.send_registration_link(&params.email));
@@ -154,7 +154,7 @@ pub(crate) async fn forgotten(
     if !app.registrations.mailer.can_send() {
         return Err(no_mail_server("ask an administrator for a new password"));
     }
-    let address = leader::verified_peer(&app, &parts).await;
+    let address = leader_forwarding::verified_peer(&app, &parts).await;
     app.count_registration(&params.user, &address)?;
     app.group.linearize().await?;
     in_background(move || app.send_reset_links(&params.user));
@@ -178,7 +178,7 @@ pub(crate) async fn reset(
     let (Ok(user), Some(expected_password_digest)) = (link.sub.parse::<UserId>(), link.proof) else {
         return Err(used());
     };
-    let address = leader::verified_peer(&app, &parts).await;
+    let address = leader_forwarding::verified_peer(&app, &parts).await;
     app.group.linearize().await?;
     let record = app.read_state(|view| view.get_record::<Users>(&user))?.ok_or_else(used)?;
     // Reject a used link before the expensive hash.

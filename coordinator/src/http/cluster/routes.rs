@@ -3,7 +3,7 @@
 use super::{backup, handlers};
 use crate::http::{
     access::Permission,
-    leader::Forwarding,
+    leader_forwarding::Forwarding,
     openapi::{
         builder::{ApiTag, Operation},
         common::{coordinator, dry_run},

@@ -1,11 +1,11 @@
 //! The API for nodes: `/internal/v1/nodes` and `/internal/v1/materials`.
 
+pub(super) mod node_verification;
 pub(super) mod raft;
-pub(super) mod registration;
 
 use super::{App, Shared, runs::handlers::check_sized, validate};
 use crate::{
-    changes::ChangedObject,
+    change_broadcast::ChangedObject,
     control::{accounts::revoked_since, cluster, unreadable},
     core::{
         cluster::records::Meta,
@@ -38,7 +38,7 @@ use microtome_proto::{
     run::{Output, Tails},
 };
 use microtome_server::extract::{Json, Path};
-use registration::identity_taken;
+use node_verification::identity_taken;
 
 /// Longest reason that a node may give, in bytes.
 const REASON_LEN_MAX: usize = 4 << 10;

@@ -1,7 +1,7 @@
 //! The declaration of an API operation, from which both the router and the OpenAPI description are built.
 
 use super::handler_types::HandlerTypes;
-use crate::http::{App, access::Permission, leader::Forwarding};
+use crate::http::{App, access::Permission, leader_forwarding::Forwarding};
 use axum::{
     handler::Handler,
     routing::{self, MethodRouter},

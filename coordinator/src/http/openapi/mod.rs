@@ -6,8 +6,8 @@ pub(super) mod builder;
 pub(super) mod common;
 pub(super) mod document;
 pub(super) mod handler_types;
-pub(super) mod page;
-pub(super) mod schemas;
+pub(super) mod html_pages;
+pub(super) mod schema_html;
 pub(super) mod server_routes;
 pub(super) mod tags;
 
@@ -42,11 +42,11 @@ struct LazyDocument {
 /// These routes require no token.
 pub(crate) fn routes(checks_tokens: bool) -> Router {
     let json = |checks_tokens| document::document(&tags::all(), checks_tokens).to_string();
-    let docs = |_| page::operations(&tags::all());
+    let docs = |_| html_pages::operations(&tags::all());
     let all: [(&str, &str, Render); 3] = [
         ("/openapi.json", "application/json", json),
         ("/docs", "text/html; charset=utf-8", docs),
-        ("/docs/problems", "text/html; charset=utf-8", |_| page::problems()),
+        ("/docs/problems", "text/html; charset=utf-8", |_| html_pages::problems()),
     ];
     all.into_iter().fold(Router::new(), |router, (path, media_type, render)| {
         let lazy = Arc::new(LazyDocument { media_type, render, checks_tokens, rendered: OnceLock::new() });

@@ -2,7 +2,7 @@
 
 use super::{
     document::{document, names_in_both},
-    page, tags,
+    html_pages, tags,
 };
 use microtome_proto::Code;
 use serde_json::Value;
@@ -54,9 +54,9 @@ fn texts_are_for_users_of_the_api() {
     let text = document(&tags::all(), true).to_string();
     assert!(!text.contains("[`") && !text.contains("crate::"), "a link into the sources is in the description");
     for code in Code::ALL {
-        assert!(page::problems().contains(&format!("id=\"{code}\"")), "{code}");
+        assert!(html_pages::problems().contains(&format!("id=\"{code}\"")), "{code}");
     }
-    let pages = page::operations(&tags::all());
+    let pages = html_pages::operations(&tags::all());
     assert!(pages.contains("href=\"/docs/problems#no_space\""));
     for reference in pages.split("href=\"#").skip(1).filter_map(|rest| rest.split('"').next()) {
         assert!(pages.contains(&format!("id=\"{reference}\"")), "#{reference} leads nowhere");

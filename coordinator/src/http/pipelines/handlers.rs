@@ -16,7 +16,7 @@ use crate::{
     http::{
         App, Shared,
         access::{RequestActor, forbidden},
-        leader::was_forwarded,
+        leader_forwarding::was_forwarded,
         openapi::handler_types::Created,
         uploads::proxy::ProxiedUpload,
         validate,

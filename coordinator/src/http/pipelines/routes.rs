@@ -3,7 +3,7 @@
 use super::handlers;
 use crate::http::{
     access::Permission,
-    leader::Forwarding,
+    leader_forwarding::Forwarding,
     openapi::{
         builder::{ApiTag, Operation, Parameter, SchemaRef},
         common::{idempotency_key, link, location},

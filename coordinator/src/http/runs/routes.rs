@@ -4,7 +4,7 @@ use super::{handlers, logs};
 use crate::http::{
     access::Permission,
     events,
-    leader::Forwarding,
+    leader_forwarding::Forwarding,
     openapi::{
         builder::{ApiTag, Operation, Parameter, SchemaRef},
         common::{count, idempotency_key, link, location, next, page, run},

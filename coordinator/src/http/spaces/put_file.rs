@@ -7,7 +7,7 @@ use super::unicode::nfc;
 use crate::http::{
     App, Shared,
     access::{RequestActor, forbidden},
-    leader::was_forwarded,
+    leader_forwarding::was_forwarded,
     materials::handlers::UploadDetails,
     uploads::{handlers::upload_url, proxy::ProxiedUpload},
     validate::{bad_request, digits},

@@ -3,7 +3,7 @@
 use super::{files, handlers, put_file};
 use crate::http::{
     access::Permission,
-    leader::Forwarding,
+    leader_forwarding::Forwarding,
     openapi::{
         builder::{ApiTag, Link, Operation, Parameter, SchemaRef},
         common::{conditions, next, page, population, text, time_to_live},

@@ -6,8 +6,8 @@ use crate::{
     http::{
         App, Shared,
         access::{RequestActor, forbidden},
-        addresses::json_for,
         openapi::handler_types::Created,
+        url_rewriting::json_for,
         users::handlers::unexpected,
         validate,
     },

@@ -4,7 +4,7 @@
 use crate::http::{
     App, Shared,
     access::RequestActor,
-    leader,
+    leader_forwarding,
     materials::handlers::UploadDetails,
     validate::{bad_request, digits},
 };
@@ -145,7 +145,7 @@ async fn forward_body(app: &App, mut parts: Parts, body: Body, next: Next) -> Re
 /// The sender of a request: the token's bearer and the client's address.
 fn sender(request: &Parts) -> Result<String, Problem> {
     let bearer = Caller::of(&request.extensions)?.name();
-    Ok(format!("{bearer}|{}", leader::peer(request)))
+    Ok(format!("{bearer}|{}", leader_forwarding::peer(request)))
 }
 
 /// `OPTIONS /v1/uploads`.

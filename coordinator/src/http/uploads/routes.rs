@@ -4,7 +4,7 @@ use super::handlers;
 use crate::http::{
     access::Permission,
     downloads::redirects,
-    leader::Forwarding,
+    leader_forwarding::Forwarding,
     openapi::{
         builder::{ApiTag, Operation, Parameter, SchemaRef},
         common::{conditions, count, idempotency_key, location, material, text},

@@ -4,7 +4,7 @@
 //! [`microtome_slide::iiif`] interprets.
 
 use super::{
-    ColourParams, Icc, ImageRequestError, address, check_read, open_slide, reply, require_replica,
+    ColourParams, Icc, ImageRequestError, base_url, check_read, open_slide, reply, require_replica,
     response::{ImageResponder, NATIVE, RENDERED},
     srgb_transform,
 };
@@ -49,7 +49,7 @@ impl IiifService {
         // The specification requires 404 for an invalid identifier.
         let id: MaterialId = id.parse().map_err(|_| not_found(format!("'{id}' is not a valid material id")))?;
         let blob = require_replica(node, id.as_str())?;
-        let uri = format!("{}/iiif/{name}/{id}", address::base(headers, scheme, &node.url));
+        let uri = format!("{}/iiif/{name}/{id}", base_url::base(headers, scheme, &node.url));
         Ok(Self { version, blob, uri })
     }
 }

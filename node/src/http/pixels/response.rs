@@ -1,6 +1,6 @@
 //! Builds image responses with ETag, cache and `microtome-tile` headers.
 
-use crate::http::conditions::{self, PreconditionOutcome};
+use crate::http::preconditions::{self, PreconditionOutcome};
 use axum::{
     http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header},
     response::Response,
@@ -35,16 +35,16 @@ impl<'a> ImageResponder<'a> {
 
     /// Returns 304 if the client has the image cached. Call it before doing any work.
     pub(super) fn unchanged(&self) -> Option<Response> {
-        conditions::is_cached(self.request_headers, self.tag.as_bytes()).then(|| self.not_modified())
+        preconditions::is_cached(self.request_headers, self.tag.as_bytes()).then(|| self.not_modified())
     }
 
     /// Builds the response for an image.
     pub(super) fn image<B: From<Bytes> + Default>(&self, media_type: &'static str, bytes: Bytes) -> Response<B> {
         // Preconditions apply only to an existing resource, so they are evaluated now.
-        match conditions::evaluate(self.request_headers, self.tag.as_bytes()) {
+        match preconditions::evaluate(self.request_headers, self.tag.as_bytes()) {
             PreconditionOutcome::Proceed => {}
             PreconditionOutcome::NotModified => return self.not_modified(),
-            PreconditionOutcome::Failed => return conditions::failed(&self.tag),
+            PreconditionOutcome::Failed => return preconditions::failed(&self.tag),
         }
         let mut response = Response::new(B::from(bytes));
         set_image_headers(response.headers_mut(), media_type, self.tag.clone());

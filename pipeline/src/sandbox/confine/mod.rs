@@ -4,7 +4,7 @@
 //! the program's processes, reports the exit status, and kills them all when the program or the node exits. The
 //! launcher is not confined, but it takes no commands from the program.
 
-mod files;
+mod file_access;
 mod limits;
 mod syscalls;
 
@@ -13,8 +13,8 @@ pub(super) use syscalls::profile;
 
 use super::{
     launcher_protocol::{LaunchRequest, LauncherEvent},
+    port_forwarding,
     processes::{ProcessTree, send},
-    relay,
 };
 use close_fds::set_fds_cloexec;
 use rustix::{
@@ -42,8 +42,8 @@ const NICE: i32 = 5;
 /// Confines and runs the program that the parent process describes on standard input. Call this before starting any
 /// threads. Returns only on failure.
 pub fn confine() -> io::Error {
-    if let Some(words) = relay::subcommand_args() {
-        return relay::run_subcommand(words);
+    if let Some(words) = port_forwarding::subcommand_args() {
+        return port_forwarding::run_subcommand(words);
     }
     match serve() {
         Ok(()) => process::exit(0),
@@ -68,9 +68,9 @@ fn serve() -> io::Result<()> {
     }
     let request: LaunchRequest = serde_json::from_str(&request)?;
 
-    match relay::listen(&request.ports) {
+    match port_forwarding::listen(&request.ports) {
         Ok(listening) if listening.is_empty() => {}
-        Ok(listening) => drop(thread::spawn(|| relay::serve(listening))),
+        Ok(listening) => drop(thread::spawn(|| port_forwarding::serve(listening))),
         Err(error) => {
             return report(&mut node, &LauncherEvent::Failed(format!("its loopback cannot be used: {error}")));
         }
@@ -130,7 +130,7 @@ fn start(request: &LaunchRequest, is_init: bool) -> Result<(i32, Vec<String>), S
     missing.extend(
         limits::set(&request.resources, is_init).map_err(|error| format!("its limits cannot be set: {error}"))?,
     );
-    missing.extend(files::restrict(&request.read, &request.write, request.has_loopback));
+    missing.extend(file_access::restrict(&request.read, &request.write, request.has_loopback));
     syscalls::restrict(request.has_loopback)
         .map_err(|error| format!("its system calls cannot be restricted: {error}"))?;
     // Do not leak descriptors inherited from the node.

@@ -3,7 +3,7 @@
 //! Images are tagged with the identity of the archive file on this disk. Names inside the archive are never used.
 
 use super::{super::SandboxError, podman::Podman};
-use crate::tree::TreeUsage;
+use crate::working_folders::TreeUsage;
 use std::{
     collections::HashSet,
     ffi::OsString,

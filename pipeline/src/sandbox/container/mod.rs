@@ -12,8 +12,8 @@ use super::{
     ProgramControl, ProgramExit, SandboxError, SandboxTask,
     confine::{SPARE_DISK_MB, SPARE_PROCESSES},
     layout::{BindMount, SandboxLayout},
-    outputs::{OutputCapture, check_final_disk_usage},
-    relay,
+    log_capture::{OutputCapture, check_final_disk_usage},
+    port_forwarding,
     watchdog::{RootProcess, Watchdog},
 };
 use microtome_proto::pipeline::Resources;
@@ -76,7 +76,7 @@ impl Podman {
         }
         run.arg(image);
         if !ports.is_empty() && self.has_relay() {
-            run.args(relay::command(&ports, self.has_loader()));
+            run.args(port_forwarding::command(&ports, self.has_loader()));
         }
         run.args(task.command);
         // Podman must survive to remove the container even if this future is dropped.
@@ -102,7 +102,7 @@ impl Podman {
         let has_run = running.pid_file.exists();
         let ended = match ended {
             Some(125) if !has_run => return Err(io::Error::other(task.stderr.last_lines()).into()),
-            Some(126 | 127) if !has_run || task.stderr.last_lines().contains(relay::NOT_STARTED) => {
+            Some(126 | 127) if !has_run || task.stderr.last_lines().contains(port_forwarding::NOT_STARTED) => {
                 return Err(SandboxError::Program(task.stderr.last_lines()));
             }
             Some(code) if SIGNALLED.contains(&code) => ProgramExit::from_signal(code - 128, &task.resources),

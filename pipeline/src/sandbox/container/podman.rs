@@ -4,7 +4,7 @@ use super::super::{
     SandboxSettings,
     confine::profile,
     find_executable,
-    relay::{LAUNCHER, LIBRARIES, LOADER},
+    port_forwarding::{LAUNCHER, LIBRARIES, LOADER},
 };
 use microtome_proto::pipeline::Resources;
 use rustix::process::getuid;

@@ -14,7 +14,7 @@ use super::{
     find_executable,
     launcher_protocol::{LaunchRequest, LauncherEvent},
     layout::SandboxLayout,
-    outputs::{OutputCapture, check_final_disk_usage},
+    log_capture::{OutputCapture, check_final_disk_usage},
     processes::ProcessTree,
     watchdog::{RootProcess, Watchdog},
 };

@@ -7,12 +7,12 @@
 mod codestream;
 #[cfg(test)]
 mod tests;
-mod wavelet;
+mod wavelet_correction;
 
 use super::{TileSize, check_expansion, with_count};
 use codestream::CodestreamHeader;
 use hayro_jpeg2000::{ComponentData, DecodeSettings, DecoderContext, Image};
-use wavelet::WaveletCorrection;
+use wavelet_correction::WaveletCorrection;
 
 /// JP2 boxes that declare the codestream as sRGB. Without them the decoder treats subsampled components as YCbCr and
 /// converts them with different rounding than other readers.

@@ -1,6 +1,6 @@
 //! Forward DCT and quantisation, using the Arai-Agui-Nakajima algorithm as in libjpeg's jfdctflt.c.
 
-use super::mcu::SIDE;
+use super::colour_conversion::SIDE;
 use fearless_simd::{Simd, SimdBase, SimdFloat, f32x8, i16x16};
 
 /// The coefficients of a block, column by column.

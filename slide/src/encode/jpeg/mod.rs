@@ -3,19 +3,19 @@
 //! Serving tiles is the project's main job, so this encoder is specialised for them and used instead of a general
 //! library. It makes a single pass over the pixels.
 
+mod colour_conversion;
+mod entropy_coding;
 mod fdct;
-mod mcu;
 mod tables;
 #[cfg(test)]
 mod tests;
-mod writer;
 
 use crate::Rgb;
+use colour_conversion::{Mcu, SIDE};
+use entropy_coding::ScanWriter;
 use fdct::QuantizedBlock;
 use fearless_simd::{Level, Simd, dispatch};
-use mcu::{Mcu, SIDE};
 use tables::{AC, AC_CODES, AC_SHORT, DC, DC_CODES, Quantization};
-use writer::ScanWriter;
 
 /// Encodes `image`, which must be non-empty, at most 65,535 pixels per side, and have a buffer of matching length.
 /// `quality` is on libjpeg's scale.

@@ -3,7 +3,7 @@
 use super::{
     StoreError,
     consistent_scan::Record,
-    snapshot::{Snapshot, SnapshotHeader, VERSION},
+    snapshot_format::{Snapshot, SnapshotHeader, VERSION},
 };
 use microtome_server::durable;
 use parking_lot::Mutex;

@@ -2,7 +2,9 @@
 //!
 //! Packages are materials and are unpacked on first use. An entry can therefore be deleted whenever no run is using it.
 
-use super::{RunExecutor, attempt::AttemptError, handle::AttemptHandle, input::LocalInput, outputs::AttemptOutputs};
+use super::{
+    RunExecutor, attempt::AttemptError, attempt_state::AttemptHandle, input::LocalInput, outputs::AttemptOutputs,
+};
 use crate::{Node, tasks::blocking};
 use microtome_client::Client;
 use microtome_pipeline::{PackageError, UnpackLimits, remove_tree, unpack};

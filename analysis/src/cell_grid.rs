@@ -3,8 +3,8 @@
 
 use crate::{
     AnalysisError,
+    scaled_slide::pixel_um,
     varint::{VarintReader, damaged, put},
-    view::pixel_um,
 };
 use microtome_slide::Slide;
 use std::ops::Range;

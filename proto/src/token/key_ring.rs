@@ -1,6 +1,6 @@
 //! Verifies tokens against the keys of the cluster and its identity providers.
 
-use super::{Bearer, Key, Link, Policy, Purpose, TOKEN_LEN_MAX, TokenError, Validity, policy};
+use super::{Bearer, Key, Link, Policy, Purpose, TOKEN_LEN_MAX, TokenError, Validity, role_mapping};
 use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
 use jsonwebtoken::Algorithm;
 use serde::Deserialize;
@@ -72,7 +72,7 @@ impl KeyRing {
         let (claims, provider) = self.verify(token)?;
         let validity = validity(&claims)?;
         let bearer = match provider {
-            None => policy::cluster_bearer(&claims, self.space_claim.as_deref(), validity),
+            None => role_mapping::cluster_bearer(&claims, self.space_claim.as_deref(), validity),
             Some(issuer) => issuer.policy.bearer(&claims, validity),
         };
         // Report expiry in preference to other errors.

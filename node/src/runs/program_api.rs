@@ -1,7 +1,9 @@
 //! The API that a package program uses to read pixels of its inputs and to report progress. Each attempt has its own
 //! Unix socket.
 
-use super::{attempt::COMPUTING_FRACTION, handle::AttemptHandle, input::LocalInput, progress_notice::ProgressNotice};
+use super::{
+    attempt::COMPUTING_FRACTION, attempt_state::AttemptHandle, input::LocalInput, progress_notice::ProgressNotice,
+};
 use crate::{
     http::{RegionParams, describe},
     pixels::{ImageEncoding, JPEG_QUALITY},

@@ -4,7 +4,7 @@
 
 use crate::{
     ClientError,
-    source::{FileSource, FileState},
+    upload_source::{FileSource, FileState},
 };
 use microtome_proto::{MaterialId, Timestamp};
 use serde::{Deserialize, Serialize};

@@ -6,9 +6,9 @@
 use super::{log::RaftLog, seed::write_first_snapshot, state_machine::apply_one, types::AppliedPosition};
 use crate::{
     CoordinatorError,
-    changes::ChangeBroadcast,
+    change_broadcast::ChangeBroadcast,
     core::state::reader::{StateChange, StateError, StateReader},
-    store::{StoreError, folder::DataFolder, log::Log, snapshots::Snapshots, state::State},
+    store::{StoreError, folder::DataFolder, log::Log, snapshot_folder::Snapshots, state::State},
 };
 use microtome_proto::CoordinatorId;
 use parking_lot::Mutex;

@@ -3,7 +3,7 @@
 //! The first 4 MiB go straight to disk. Of the rest, the last 1 MiB is kept in memory and appended when the program
 //! exits. Writers never wait for readers. Readers see a marker in place of the dropped bytes.
 
-use crate::mask::Mask;
+use crate::secret_redaction::Mask;
 use parking_lot::Mutex;
 use std::{collections::VecDeque, fs::File, io, os::unix::fs::FileExt as _, path::Path, sync::Arc};
 use tokio::{

@@ -2,7 +2,7 @@
 //! the document, and schemathesis sends valid and invalid requests to each operation with all checks enabled.
 //!
 //! The node is tested first, then the coordinator. With authentication, the coordinator is tested as a logged-in user
-//! and then with a token signed by the cluster secret, which no request can revoke. `openapi/*.toml` holds the
+//! and then with a token signed by the cluster secret, which no request can revoke. `openapi_conformance/*.toml` holds the
 //! exceptions to the checks.
 
 use crate::{
@@ -105,7 +105,10 @@ fn check_cluster(python: &Path, secret: Option<&str>, options: &FuzzOptions) -> 
     eprintln!("openapi-spec-validator: valid OpenAPI 3.1");
 
     let image = folder.path().join("slide.png");
-    succeed(Command::new(python).arg(root().join("xtask/src/openapi/slide.py")).arg(&image), "generating a slide")?;
+    succeed(
+        Command::new(python).arg(root().join("xtask/src/openapi_conformance/slide.py")).arg(&image),
+        "generating a slide",
+    )?;
     let slide = put(&coordinator.url, folder.path(), &image, token.as_deref())?;
     let upload = create_upload(&coordinator.url, token.as_deref())?;
     let token = token.as_deref();
@@ -179,7 +182,7 @@ fn schemathesis(
     description: &str,
     options: &FuzzOptions,
 ) -> Result<Command, String> {
-    let sources = root().join("xtask/src/openapi");
+    let sources = root().join("xtask/src/openapi_conformance");
     let file = sources.join(format!("{}.toml", suite.config));
     let mut config = fs::read_to_string(&file).map_err(|error| format!("cannot read {}: {error}", file.display()))?;
     let hooks = sources.join("hooks.py").to_string_lossy().into_owned();

@@ -3,7 +3,7 @@
 use super::{
     builder::{ApiTag, Operation, ParameterLocation},
     document::{by_status, document},
-    schemas::{self, kind, plain},
+    schema_html::{self, kind, plain},
 };
 use microtome_proto::Code;
 use serde_json::Value;
@@ -43,7 +43,7 @@ pub(super) fn operations(tags: &[ApiTag]) -> String {
             }
         }
         out.write_str("<h2 id=\"forms\">Schemas</h2><p class=\"muted\">Types used in requests and responses.</p>")?;
-        schemas.map_or(Ok(()), |schemas| schemas::render(out, schemas))
+        schemas.map_or(Ok(()), |schemas| schema_html::render(out, schemas))
     })
 }
 

@@ -6,7 +6,7 @@
 use crate::{
     blobs::{
         FILE, LEAVES,
-        tree::{self, LeafHasher},
+        hash_tree::{self, LeafHasher},
     },
     disk::{self, DataLayout, LARGE_FILE_MIN},
     identity,
@@ -95,7 +95,7 @@ fn hash(path: &Path, leaves: &Path, progress: &dyn Fn(u64)) -> io::Result<()> {
         let mut written = Ok(());
         hasher.update(&buffer[..read], |leaf| {
             if written.is_ok() {
-                written = leaves.write_all(&tree::to_bytes(&[leaf]));
+                written = leaves.write_all(&hash_tree::to_bytes(&[leaf]));
             }
         });
         written?;

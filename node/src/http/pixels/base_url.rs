@@ -1,7 +1,7 @@
 //! This server's base URL as the client sees it, for responses that link to themselves.
 
 use axum::http::{HeaderMap, header};
-use microtome_server::{Scheme, proxies::is_plain_host};
+use microtome_server::{Scheme, forwarded_headers::is_plain_host};
 
 /// Builds the base URL from the `Host` header. Falls back to `own` unless the header is a plain host with an optional
 /// port.

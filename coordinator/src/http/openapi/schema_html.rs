@@ -1,6 +1,6 @@
 //! Renders JSON Schemas as short HTML descriptions.
 
-use super::page::{escaped, inline_html};
+use super::html_pages::{escaped, inline_html};
 use serde_json::{Map, Value};
 use std::fmt::{self, Write as _};
 

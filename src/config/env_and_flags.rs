@@ -1,6 +1,6 @@
 //! Parses settings from environment variables and flags.
 
-use super::size::{ConfigDuration, Size};
+use super::sizes_and_durations::{ConfigDuration, Size};
 use crate::terminal::{size, span};
 use std::{collections::BTreeMap, fmt::Debug};
 

@@ -1,6 +1,6 @@
 //! Cache of the slides' colour transforms to sRGB.
 
-use super::{OpenedSlide, pool::BlockingPool};
+use super::{OpenedSlide, worker_pool::BlockingPool};
 use microtome_proto::Problem;
 use microtome_slide::icc::ToSrgb;
 use moka::future::Cache;

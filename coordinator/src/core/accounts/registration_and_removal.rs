@@ -8,7 +8,7 @@ use super::{
 };
 use crate::core::{
     apply_error::{ApplyError, ApplyResult, reject},
-    cluster::{counters::meta, records::Meta},
+    cluster::{id_allocation::meta, records::Meta},
     outcome::Outcome,
     spaces::records::owner_text,
     state::{

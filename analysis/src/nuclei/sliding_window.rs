@@ -11,9 +11,9 @@ use super::{
     haematoxylin::Haematoxylin,
 };
 use crate::{
-    cells::CellCounts,
-    survey::{BlockCounter, Survey},
-    view::{ScaledSlide, TileBlock},
+    cell_grid::CellCounts,
+    driver::{BlockCounter, Survey},
+    scaled_slide::{ScaledSlide, TileBlock},
 };
 use microtome_slide::{Rgb, SlideError};
 use std::ops::Range;

@@ -14,7 +14,7 @@ use clap::Args;
 use serde::Serialize;
 
 use crate::CommonArgs;
-use crate::load::{self, GetRequest, LoadStats};
+use crate::load_generator::{self, GetRequest, LoadStats};
 use crate::report::{self, note};
 use crate::servers::{ImageServer as _, MicrotomeServer};
 use crate::serving::workload::{ImageSpec, ImageWorkload, RegionEncoding};
@@ -138,7 +138,7 @@ impl Requests {
     /// Requests each native tile once, to keep the node's first-read hash verification out of the measurement.
     async fn warm(&self) -> anyhow::Result<()> {
         let (address, native) = (self.address, Arc::clone(&self.native));
-        let once = move || load::run(address, &native, 0..native.len(), 8, WARM_MAX);
+        let once = move || load_generator::run(address, &native, 0..native.len(), 8, WARM_MAX);
         tokio::task::spawn_blocking(once).await??;
         Ok(())
     }
@@ -160,7 +160,9 @@ impl Requests {
         let (address, duration) = (self.address, Duration::from_secs(options.seconds));
         let load = |requests: &Arc<Vec<Vec<u8>>>, numbers, connections: u16| {
             let requests = Arc::clone(requests);
-            tokio::task::spawn_blocking(move || load::run(address, &requests, numbers, connections.into(), duration))
+            tokio::task::spawn_blocking(move || {
+                load_generator::run(address, &requests, numbers, connections.into(), duration)
+            })
         };
         let rendering = (mix != LoadMix::NativeAlone).then(|| load(&self.drawn, drawn, options.drawn));
         let native = load(&self.native, 0..usize::MAX, options.native).await??;

@@ -9,7 +9,7 @@ use microtome_proto::MaterialId;
 use microtome_slide::synthetic::{self, Options};
 use tokio::task::JoinSet;
 
-use crate::load::{self, GetRequest};
+use crate::load_generator::{self, GetRequest};
 use crate::report::note;
 use crate::servers::{ImageServer as _, MicrotomeServer, put};
 
@@ -41,7 +41,8 @@ pub(super) async fn measure(ours: &mut MicrotomeServer, folder: &Path, count: u3
     let before = ours.usage()?.resident_bytes;
     let all = 0..requests.len();
     let stats =
-        tokio::task::spawn_blocking(move || load::run(address, &requests, all, CONCURRENCY, OPEN_TIMEOUT)).await??;
+        tokio::task::spawn_blocking(move || load_generator::run(address, &requests, all, CONCURRENCY, OPEN_TIMEOUT))
+            .await??;
     ensure!(stats.requests == u64::from(count), "only {} of {count} slides were requested in time", stats.requests);
     let after = ours.usage()?.resident_bytes;
     Ok(OpenSlideStats {
@@ -68,7 +69,7 @@ async fn upload(ours: &MicrotomeServer, path: &Path, count: u32) -> anyhow::Resu
 
 /// Reads one of the node's metrics.
 fn metric(address: std::net::SocketAddr, name: &str) -> anyhow::Result<u32> {
-    let text = load::once(address, &GetRequest::from("/metrics".to_owned()).request(address))?;
+    let text = load_generator::once(address, &GetRequest::from("/metrics".to_owned()).request(address))?;
     let text = String::from_utf8(text)?;
     let number = text.lines().find_map(|line| line.strip_prefix(name)?.trim().parse().ok());
     number.with_context(|| format!("the node's metrics lack {name}"))

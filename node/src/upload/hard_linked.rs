@@ -5,10 +5,10 @@
 
 use super::{resume, writer::UploadWriter};
 use crate::{
-    blobs::{FILE, LEAVES, mark_imported, tree},
+    blobs::{FILE, LEAVES, hash_tree, mark_imported},
     disk::{self, BulkWriter},
+    hard_link_import::remove,
     incoming::{IncomingReplica, LINKED},
-    link::remove,
 };
 use std::{
     fs::{self, File, Metadata},
@@ -58,7 +58,7 @@ fn open_complete(incoming: &IncomingReplica, link: &Path) -> io::Result<Option<U
     let leaves_file = incoming.open_file(LEAVES)?;
     let leaves = resume::stored_leaves(&leaves_file, size)?;
     let is_complete = file.metadata()?.len() == size
-        && leaves.len() as u64 == tree::group_count(size)
+        && leaves.len() as u64 == hash_tree::group_count(size)
         && resume::valid_prefix(&file, size, &leaves)? == leaves.len();
     // Nothing will be written, so direct I/O is not needed.
     let writing = BulkWriter::new(file, link, 0);
@@ -68,7 +68,7 @@ fn open_complete(incoming: &IncomingReplica, link: &Path) -> io::Result<Option<U
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{link::DataFolder, upload::resume::tests::UploadFixture};
+    use crate::{hard_link_import::DataFolder, upload::resume::tests::UploadFixture};
 
     /// Creates an upload and links a file containing `data` into it.
     fn linked(data: &[u8]) -> (UploadFixture, std::path::PathBuf) {
@@ -89,7 +89,7 @@ mod tests {
         for _ in 0..2 {
             let writer = fixture.resume();
             assert!(writer.is_complete());
-            assert_eq!(&tree::root(&writer.finish().unwrap()), blake3::hash(&data).as_bytes());
+            assert_eq!(&hash_tree::root(&writer.finish().unwrap()), blake3::hash(&data).as_bytes());
             let inode = |path: &Path| fs::metadata(path).unwrap().ino();
             assert_eq!(inode(&source), inode(&fixture.incoming.folder().join(FILE)));
         }

@@ -7,7 +7,7 @@
 use super::{records::Revoked, sessions::PRUNED_MAX};
 use crate::core::{
     apply_error::{ApplyError, ApplyResult, reject},
-    cluster::{counters::meta, records::Meta},
+    cluster::{id_allocation::meta, records::Meta},
     outcome::Outcome,
     state::{
         reader::{StateError, TableReader as _},

@@ -7,7 +7,7 @@
 use super::{
     FILE,
     bit_set::AtomicBitSet,
-    tree::{self, BLOCK_GROUPS, LEAF_LEN, Leaf},
+    hash_tree::{self, BLOCK_GROUPS, LEAF_LEN, Leaf},
 };
 use crate::disk;
 use std::{fs::File, io, ops::Range, os::unix::fs::FileExt as _, path::Path};
@@ -48,7 +48,7 @@ impl Proof {
             io::ErrorKind::NotFound if folder.join(FILE).exists() => damaged("the hash tree is missing"),
             _ => error,
         })?;
-        let expected = tree::group_count(size) * LEAF_LEN;
+        let expected = hash_tree::group_count(size) * LEAF_LEN;
         if leaves.metadata()?.len() != expected {
             return Err(damaged(format!("{} does not have {expected} bytes", folder.join(LEAVES).display())));
         }
@@ -56,7 +56,7 @@ impl Proof {
             Some(spine) => spine,
             None => rebuild_spine(folder, &leaves, size, root)?,
         };
-        Ok(Self { size, leaves, spine, verified_blocks: AtomicBitSet::new(tree::block_count(size)) })
+        Ok(Self { size, leaves, spine, verified_blocks: AtomicBitSet::new(hash_tree::block_count(size)) })
     }
 
     /// The verified spine.
@@ -78,7 +78,7 @@ impl Proof {
     fn read(&self, groups: Range<u64>, skip_verified: bool) -> io::Result<Vec<Leaf>> {
         let mut result = Vec::new();
         for index in groups.start / BLOCK_GROUPS..groups.end.div_ceil(BLOCK_GROUPS) {
-            let block = tree::block_range(self.size, index);
+            let block = hash_tree::block_range(self.size, index);
             let part = groups.start.max(block.start)..groups.end.min(block.end);
             if skip_verified && self.verified_blocks.get(index) {
                 result.extend(read_leaves(&self.leaves, part)?);
@@ -86,7 +86,7 @@ impl Proof {
             }
             let all = read_leaves(&self.leaves, block.clone())?;
             let position = usize::try_from(index).unwrap_or(usize::MAX);
-            if self.spine.get(position) != Some(&tree::block(self.size, &all)) {
+            if self.spine.get(position) != Some(&hash_tree::block(self.size, &all)) {
                 return Err(damaged(format!("block {index} of the hash tree is damaged")));
             }
             self.verified_blocks.set(index);
@@ -106,7 +106,7 @@ fn read_leaves(file: &File, groups: Range<u64>) -> io::Result<Vec<Leaf>> {
 
 /// Returns the stored spine if it exists and matches the root.
 fn stored_spine(folder: &Path, size: u64, root: &Leaf) -> io::Result<Option<Vec<Leaf>>> {
-    if tree::block_count(size) == 1 {
+    if hash_tree::block_count(size) == 1 {
         return Ok(Some(vec![*root]));
     }
     let bytes = match std::fs::read(folder.join(SPINE)) {
@@ -114,27 +114,27 @@ fn stored_spine(folder: &Path, size: u64, root: &Leaf) -> io::Result<Option<Vec<
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
         Err(error) => return Err(error),
     };
-    let spine = tree::from_bytes(&bytes);
-    let is_complete = bytes.len() as u64 == tree::block_count(size) * LEAF_LEN;
-    Ok((is_complete && tree::root(&spine) == *root).then_some(spine))
+    let spine = hash_tree::from_bytes(&bytes);
+    let is_complete = bytes.len() as u64 == hash_tree::block_count(size) * LEAF_LEN;
+    Ok((is_complete && hash_tree::root(&spine) == *root).then_some(spine))
 }
 
 /// Rebuilds a missing or damaged spine from the leaves.
 fn rebuild_spine(folder: &Path, leaves: &File, size: u64, root: &Leaf) -> io::Result<Vec<Leaf>> {
     let spine = compute_spine(leaves, size)?;
-    if tree::root(&spine) != *root {
+    if hash_tree::root(&spine) != *root {
         return Err(damaged("the hash tree is damaged"));
     }
     tracing::warn!(folder = %folder.display(), "rebuilt the damaged spine of a hash tree");
-    disk::write(&folder.join(SPINE), &tree::to_bytes(&spine))?;
+    disk::write(&folder.join(SPINE), &hash_tree::to_bytes(&spine))?;
     Ok(spine)
 }
 
 /// Computes the spine from all leaves.
 fn compute_spine(leaves: &File, size: u64) -> io::Result<Vec<Leaf>> {
     let mut spine = Vec::new();
-    for index in 0..tree::block_count(size) {
-        spine.push(tree::block(size, &read_leaves(leaves, tree::block_range(size, index))?));
+    for index in 0..hash_tree::block_count(size) {
+        spine.push(hash_tree::block(size, &read_leaves(leaves, hash_tree::block_range(size, index))?));
     }
     Ok(spine)
 }

@@ -5,11 +5,11 @@
 
 use crate::{
     Analysis, AnalysisError, PartialResult, SlideShard,
-    cells::{CellCounts, CellGrid},
+    cell_grid::{CellCounts, CellGrid},
     partial_result::PartialResults,
+    scaled_slide::{ScaledSlide, TileBlock},
     sharding,
     tissue::Tissue,
-    view::{ScaledSlide, TileBlock},
 };
 use microtome_slide::{Rgb, Slide, SlideError};
 use std::ops::{ControlFlow, Range};

@@ -7,9 +7,9 @@ use super::{
     writes::KEYS,
 };
 use crate::{
-    fleet::{self, EPHEMERAL_ADDRESS, Server},
     large_state::{self, ClusterSize},
-    load::{self, LoadSamples, LoadStats},
+    load_generator::{self, LoadSamples, LoadStats},
+    local_cluster::{self, EPHEMERAL_ADDRESS, Server},
     process::Usage,
     report::note,
 };
@@ -141,11 +141,11 @@ pub(super) fn seed(data_dir: PathBuf, size: ClusterSize) -> anyhow::Result<(Vec<
 pub(super) async fn start(program: &Path, folder: &Path, size: ClusterSize) -> anyhow::Result<(Server, StartupStats)> {
     let started = Instant::now();
     // The process exits with the thread that spawned it, so spawn it from a long-lived thread.
-    let server = fleet::start(program, NAME, EPHEMERAL_ADDRESS, folder, |command| command.arg("coordinator"))?;
+    let server = local_cluster::start(program, NAME, EPHEMERAL_ADDRESS, folder, |command| command.arg("coordinator"))?;
     let address = server.address()?;
     loop {
         let request = b"GET /v1/cluster HTTP/1.1\r\nHost: bench\r\n\r\n";
-        let response = tokio::task::spawn_blocking(move || load::once(address, request)).await?;
+        let response = tokio::task::spawn_blocking(move || load_generator::once(address, request)).await?;
         if let Ok(response) = response {
             let cluster: Cluster = serde_json::from_slice(&response)?;
             if cluster.materials != u64::from(size.materials) || cluster.nodes != u64::from(size.nodes) {
@@ -188,7 +188,7 @@ fn write(
 }
 
 fn write_until(address: SocketAddr, requests: &Arc<Vec<Vec<u8>>>, taken: &AtomicBool) -> std::io::Result<LoadSamples> {
-    let step = || load::samples(address, requests, 0..usize::MAX, CONNECTIONS, WRITE_STEP);
+    let step = || load_generator::samples(address, requests, 0..usize::MAX, CONNECTIONS, WRITE_STEP);
     let mut all = step()?;
     loop {
         let elapsed = all.started.elapsed();
