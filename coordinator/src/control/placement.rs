@@ -409,9 +409,6 @@ pub(super) fn placement_error(reason: NoCandidate, size: u64) -> Problem {
             Problem::new(Code::NotReady, "a storage node has just started or is still reporting its inventory")
         }
         NoCandidate::Full => Problem::new(Code::NoSpace, format!("no available node has {size} bytes of free space")),
-        NoCandidate::NodesTooOld => {
-            Problem::new(Code::Upgrading, "no available node runs a version that supports concatenation yet")
-        }
         NoCandidate::Unreadable => Problem::new(Code::Unavailable, "one of the parts is not on any reachable node"),
     }
 }

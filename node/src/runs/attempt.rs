@@ -8,10 +8,9 @@ use microtome_client::ClientError;
 use microtome_proto::{
     Code, NodeId,
     internal::RunReport,
-    protocol::PIPELINES,
     run::{Output, Tails},
 };
-use std::{path::Path, sync::atomic::Ordering, time::Duration};
+use std::{path::Path, time::Duration};
 
 /// Delay between attempts to report, on top of the client's own retries.
 const RETRY_DELAY: Duration = Duration::from_secs(2);
@@ -99,9 +98,7 @@ async fn attempt(
     let produced = Box::pin(program.execute(node, job, inputs, folder, handle)).await?;
 
     handle.set_label("publishing");
-    if node.coordinator_protocol.load(Ordering::Relaxed) >= PIPELINES {
-        report_finalizing(node, node_id, job, handle).await?;
-    }
+    report_finalizing(node, node_id, job, handle).await?;
     let outputs = handle
         .unless_stopped(Box::pin(publish_all(node, job, &produced, handle)))
         .await

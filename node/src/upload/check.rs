@@ -13,11 +13,7 @@ use crate::{
     disk,
 };
 use microtome_proto::{
-    Code, Problem,
-    internal::ReplicaReport,
-    limits::CHECK_STATUS_LEN_MAX,
-    material::CheckResult,
-    protocol::{ACCOUNTS_AND_SPACES, RECOVERY},
+    Code, Problem, internal::ReplicaReport, limits::CHECK_STATUS_LEN_MAX, material::CheckResult, protocol::RECOVERY,
     tus,
 };
 use parking_lot::Mutex;
@@ -179,10 +175,7 @@ impl Upload {
         if let Err(error) = self.discard(node, state).await {
             return disk::problem(&error);
         }
-        guard.report(match node.coordinator_protocol.load(Ordering::Relaxed) >= ACCOUNTS_AND_SPACES {
-            true => ReplicaReport::Refused { generation, reason: reason.clone() },
-            false => ReplicaReport::Failed { generation, reason: reason.clone() },
-        });
+        guard.report(ReplicaReport::Refused { generation, reason: reason.clone() });
         check::problem(&reason)
     }
 

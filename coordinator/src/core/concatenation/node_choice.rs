@@ -50,7 +50,7 @@ impl UploadParts {
         let size = self.size();
         let mut eligible: Vec<_> = nodes
             .iter()
-            .filter(|(node, capacity)| capacity.supports_concatenation() && self.are_available_to(node, statuses))
+            .filter(|(node, _)| self.are_available_to(node, statuses))
             .map(|(node, capacity)| (self.missing_at(node).map(|(_, part)| part.size).sum::<u64>(), node, capacity))
             .filter(|(missing, _, capacity)| capacity.free_space >= size.saturating_add(*missing))
             .map(|(missing, node, capacity)| (missing, capacity.candidate(node, size, statuses)))
@@ -78,12 +78,12 @@ pub fn candidates(
     let statuses = NodeStatuses::all(view, observations, now_ms, timing)?;
     let capacities = NodeCapacities::load(view, &statuses)?;
     let candidates = parts.nodes(&capacities, &statuses);
-    let mut eligible = capacities.iter().filter(|(_, capacity)| capacity.supports_concatenation()).peekable();
+    let mut eligible = capacities.iter().peekable();
     Ok(Some(if !candidates.is_empty() {
         Ok(candidates)
     } else if eligible.peek().is_some() && !eligible.any(|(node, _)| parts.are_available_to(node, &statuses)) {
         Err(NoCandidate::Unreadable)
     } else {
-        Err(capacities.no_candidate_reason(&statuses, true))
+        Err(capacities.no_candidate_reason(&statuses))
     }))
 }

@@ -125,11 +125,7 @@ fn run_orders(
             .filter(|reported| reported.attempt == attempt);
         match reported {
             None => pending.push(run_order(view, run, record)?),
-            // Older nodes can neither pause a run nor report it as paused.
-            Some(reported)
-                if reported.held != hold
-                    && observation.is_some_and(|observation| observation.report.protocol >= protocol::PIPELINES) =>
-            {
+            Some(reported) if reported.held != hold => {
                 pending.push(Order::Hold { run, attempt, hold });
             }
             Some(_) => {}

@@ -14,7 +14,7 @@ use super::{
     replicas::records::{IncomingReplicaRecord, IncomingReplicas},
     state::reader::{StateError, StateReader, TableReader as _},
 };
-use microtome_proto::{MaterialId, NodeId, material::ReplicaState, node::Candidate, protocol::CONCATENATION};
+use microtome_proto::{MaterialId, NodeId, material::ReplicaState, node::Candidate};
 use std::collections::BTreeMap;
 
 /// Free space and load of a node that accepts new data, including planned transfers.
@@ -26,7 +26,6 @@ pub(crate) struct NodeCapacity {
     pub(crate) free_space: u64,
     pub(crate) disk_total: u64,
     cpu: f64,
-    protocol: u32,
     /// Number of incoming clones and uploads.
     arriving: usize,
     /// Their total size, whether reported or not.
@@ -45,7 +44,6 @@ impl NodeCapacity {
             free_space: report.available_bytes(),
             disk_total: report.disk_total,
             cpu: report.cpu,
-            protocol: report.protocol,
             arriving: 0,
             arriving_bytes: 0,
             copying: 0,
@@ -60,11 +58,6 @@ impl NodeCapacity {
         if !is_reported {
             self.free_space = self.free_space.saturating_sub(record.size);
         }
-    }
-
-    /// Returns whether the node's version supports partial uploads and concatenation.
-    pub(crate) fn supports_concatenation(&self) -> bool {
-        self.protocol >= CONCATENATION
     }
 
     /// Describes the node as a candidate for an upload of `size` bytes.
@@ -133,10 +126,8 @@ impl NodeCapacities {
     }
 
     /// Explains why no node accepts an upload.
-    pub(crate) fn no_candidate_reason(&self, statuses: &NodeStatuses<'_>, needs_concatenation: bool) -> NoCandidate {
-        if needs_concatenation && !self.0.is_empty() && !self.0.values().any(NodeCapacity::supports_concatenation) {
-            NoCandidate::NodesTooOld
-        } else if statuses.iter().any(|(_, status)| status.is_reporting_inventory()) {
+    pub(crate) fn no_candidate_reason(&self, statuses: &NodeStatuses<'_>) -> NoCandidate {
+        if statuses.iter().any(|(_, status)| status.is_reporting_inventory()) {
             NoCandidate::InventoryPending
         } else if statuses.iter().any(|(_, status)| status.is_up()) {
             NoCandidate::Full
@@ -183,7 +174,6 @@ impl NodeCapacities {
             .filter(|(node, capacity)| {
                 capacity.free_space >= placement_request.size
                     && capacity.copying < copies_per_node_max
-                    && (!placement_request.is_partial || capacity.supports_concatenation())
                     && !placement_request.taken.contains(node)
                     && !observations.failed_recently(&placement_request.material, node)
             })
@@ -211,8 +201,6 @@ pub(crate) fn replicas_in_domain(domain: Option<&str>, domains: &[String]) -> us
 pub(crate) struct PlacementRequest {
     pub(crate) material: MaterialId,
     pub(crate) size: u64,
-    /// Partial uploads must not go to older nodes, which would expose them as files.
-    pub(crate) is_partial: bool,
     /// Nodes that have, or are about to get, a replica in any state.
     pub(crate) taken: Vec<NodeId>,
     /// The failure domain of each counted replica.
@@ -231,8 +219,7 @@ impl PlacementRequest {
             .filter_map(|status| status.record.failure_domain().cloned())
             .collect();
         let taken = record.replicas.iter().map(|replica| replica.node.clone()).collect();
-        let is_partial = record.is_partial();
-        Self { material: material.clone(), size: record.size, is_partial, taken, domains }
+        Self { material: material.clone(), size: record.size, taken, domains }
     }
 }
 
@@ -245,8 +232,6 @@ pub enum NoCandidate {
     InventoryPending,
     /// No active node has enough free space.
     Full,
-    /// All active nodes are too old to support partial uploads.
-    NodesTooOld,
     /// A part has no replica on a reachable node.
     Unreadable,
 }
@@ -269,7 +254,7 @@ pub fn candidates(
         .into_iter()
         .map(|(node, capacity, _)| capacity.candidate(node, size, &statuses))
         .collect();
-    Ok(if candidates.is_empty() { Err(capacities.no_candidate_reason(&statuses, false)) } else { Ok(candidates) })
+    Ok(if candidates.is_empty() { Err(capacities.no_candidate_reason(&statuses)) } else { Ok(candidates) })
 }
 
 /// Like [`candidates`], for a partial upload. Ordered by [`upload_affinity`](upload_affinity).
@@ -285,8 +270,7 @@ pub fn candidates_of_part(
 ) -> Result<Result<Vec<Candidate>, NoCandidate>, StateError> {
     let statuses = NodeStatuses::all(view, observations, now_ms, timing)?;
     let capacities = NodeCapacities::load(view, &statuses)?;
-    let eligible =
-        capacities.with_free_space(size).into_iter().filter(|(_, capacity, _)| capacity.supports_concatenation());
+    let eligible = capacities.with_free_space(size).into_iter();
     let mut scored: Vec<_> = eligible
         .map(|(node, capacity, _)| {
             (
@@ -297,5 +281,5 @@ pub fn candidates_of_part(
         .collect();
     scored.sort_by(|(a, _), (b, _)| b.total_cmp(a));
     let candidates: Vec<_> = scored.into_iter().map(|(_, candidate)| candidate).collect();
-    Ok(if candidates.is_empty() { Err(capacities.no_candidate_reason(&statuses, true)) } else { Ok(candidates) })
+    Ok(if candidates.is_empty() { Err(capacities.no_candidate_reason(&statuses)) } else { Ok(candidates) })
 }

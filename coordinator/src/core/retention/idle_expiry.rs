@@ -25,7 +25,7 @@ use crate::core::{
     runs::records::{Runs, RunsOnNode, SuspendedRuns, WaitingRuns},
     state::reader::{StateError, StateReader, TableReader as _},
 };
-use microtome_proto::{MaterialId, RunId, Timestamp, internal::ReadsReport, node::Availability, protocol};
+use microtome_proto::{MaterialId, RunId, Timestamp, internal::ReadsReport, node::Availability};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Read activity reported by a node.
@@ -163,10 +163,6 @@ impl ExpiryCheck<'_> {
             return self.is_past_expiry_date() || self.is_idle_for(silent_for_ms.saturating_sub(self.report_delay_ms));
         }
         let Some(observation) = status.observation.filter(|_| status.is_up()) else { return false };
-        if observation.report.protocol < protocol::ACCOUNTS_AND_SPACES {
-            // Older nodes do not report reads.
-            return self.is_past_expiry_date();
-        }
         // A newly registered node reports reads in its first heartbeat.
         let Some(reported) = &observation.uses else { return false };
         if reported.open_truncated || reported.open.contains(self.material) || observation.beat_at < self.deadline {

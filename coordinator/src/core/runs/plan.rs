@@ -64,9 +64,7 @@ pub(crate) fn plan(ctx: &PlanContext<'_>) -> Result<Vec<Command>, StateError> {
         if slots.is_at_limit(&record) {
             continue;
         }
-        let eligible = slots
-            .remote_capable()
-            .filter(|node| slots.supports(node, &record) && !ctx.observations.rejected_recently(&run, node));
+        let eligible = slots.with_free_slot().filter(|node| !ctx.observations.rejected_recently(&run, node));
         let node = eligible.min_by_key(|node| (Reverse(slots.free(node)), load(ctx, node))).cloned();
         if let Some(node) = node {
             slots.take(&node, &record);
@@ -167,7 +165,7 @@ fn split_nodes(record: &RunRecord, holders: &BTreeMap<NodeId, LocalInputs>, slot
     if record.split.is_some() || record.options.shards_max < 2 {
         return Vec::new();
     }
-    let free = holders.keys().filter(|node| slots.supports(node, record) && slots.free(node) > 0);
+    let free = holders.keys().filter(|node| slots.free(node) > 0);
     free.take(record.options.shards_max as usize).cloned().collect()
 }
 
@@ -181,10 +179,8 @@ fn local_node(
     slots: &RunSlots,
 ) -> Option<NodeId> {
     let has_all = |holding: &LocalInputs| holding.inputs == record.inputs.len();
-    let any_has_all = holders.iter().any(|(node, holding)| has_all(holding) && slots.supports(node, record));
-    let is_eligible = |node: &NodeId| {
-        slots.supports(node, record) && slots.free(node) > 0 && !ctx.observations.rejected_recently(run, node)
-    };
+    let any_has_all = holders.iter().any(|(node, holding)| has_all(holding) && slots.accepts_runs(node));
+    let is_eligible = |node: &NodeId| slots.free(node) > 0 && !ctx.observations.rejected_recently(run, node);
     holders
         .iter()
         .filter(|(node, holding)| (has_all(holding) || !any_has_all) && is_eligible(node))

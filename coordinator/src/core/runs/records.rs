@@ -186,11 +186,6 @@ impl RunRecord {
     pub fn queue_priority(&self) -> i8 {
         if self.split.is_some() { i8::MAX } else { self.options.priority }
     }
-
-    /// Returns whether the run needs a node that supports [`microtome_proto::protocol::PIPELINES`].
-    pub fn needs_pipelines_protocol(&self) -> bool {
-        self.pipeline != "tissue" || self.options.package.is_some() || self.split.is_some()
-    }
 }
 
 /// The attempt of a waiting run. Real generations start at 1.

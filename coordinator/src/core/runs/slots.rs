@@ -9,21 +9,15 @@ use crate::core::{
         reader::{StateError, TableReader as _},
     },
 };
-use microtome_proto::{NodeId, material::Owner, protocol, run::RunState};
+use microtome_proto::{NodeId, material::Owner, run::RunState};
 use std::collections::BTreeMap;
 
 /// Free run slots. Paused runs occupy none.
 pub(crate) struct RunSlots {
     /// Omits nodes that accept no runs, so that no run waits for them.
-    free: BTreeMap<NodeId, NodeSlots>,
+    free: BTreeMap<NodeId, usize>,
     by_owner: BTreeMap<Owner, usize>,
     per_owner_max: usize,
-}
-
-struct NodeSlots {
-    free: usize,
-    /// Whether the node supports [`protocol::PIPELINES`].
-    supports_pipelines: bool,
 }
 
 impl RunSlots {
@@ -41,15 +35,14 @@ impl RunSlots {
                 }
             }
             if let Some(free) = remaining.filter(|_| status.accepts_work()) {
-                let version = status.observation.map_or(protocol::FIRST, |observation| observation.report.protocol);
-                slots.free.insert(node.clone(), NodeSlots { free, supports_pipelines: version >= protocol::PIPELINES });
+                slots.free.insert(node.clone(), free);
             }
         }
         Ok(slots)
     }
 
     pub(crate) fn are_exhausted(&self) -> bool {
-        self.free.values().all(|slot| slot.free == 0)
+        self.free.values().all(|free| *free == 0)
     }
 
     /// Returns whether the run's owner has reached the per-user limit.
@@ -58,24 +51,24 @@ impl RunSlots {
         self.per_owner_max > 0 && own.is_some_and(|&count| count >= self.per_owner_max)
     }
 
-    /// Returns whether a node can execute this kind of run.
-    pub(crate) fn supports(&self, node: &NodeId, run: &RunRecord) -> bool {
-        self.free.get(node).is_some_and(|slot| slot.supports_pipelines || !run.needs_pipelines_protocol())
+    /// Returns whether a node accepts runs.
+    pub(crate) fn accepts_runs(&self, node: &NodeId) -> bool {
+        self.free.contains_key(node)
     }
 
     /// Returns the number of free slots on a node.
     pub(crate) fn free(&self, node: &NodeId) -> usize {
-        self.free.get(node).map_or(0, |slot| slot.free)
+        self.free.get(node).copied().unwrap_or(0)
     }
 
-    /// Returns the nodes that have a free slot and can fetch remote inputs.
-    pub(crate) fn remote_capable(&self) -> impl Iterator<Item = &NodeId> {
-        self.free.iter().filter(|(_, slot)| slot.free > 0 && slot.supports_pipelines).map(|(node, _)| node)
+    /// Returns the nodes that have a free slot.
+    pub(crate) fn with_free_slot(&self) -> impl Iterator<Item = &NodeId> {
+        self.free.iter().filter(|(_, free)| **free > 0).map(|(node, _)| node)
     }
 
     pub(crate) fn take(&mut self, node: &NodeId, run: &RunRecord) {
-        if let Some(slot) = self.free.get_mut(node) {
-            slot.free = slot.free.saturating_sub(1);
+        if let Some(free) = self.free.get_mut(node) {
+            *free = free.saturating_sub(1);
         }
         self.count_for_owner(run);
     }

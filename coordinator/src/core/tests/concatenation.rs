@@ -7,7 +7,7 @@ use crate::core::{
     concatenation::node_choice,
     materials::{records::PendingConcatenations, spec::MaterialSpec},
     outcome::Outcome,
-    placement::{self, NoCandidate},
+    placement::{self},
     replicas::inventory::reconcile_inventory,
     state::reader::TableReader as _,
 };
@@ -295,24 +295,12 @@ fn a_senders_parts_go_to_one_node_while_it_has_space() {
 }
 
 #[test]
-fn older_nodes_and_coordinators_get_no_parts_or_concatenations() {
+fn parts_are_drained_and_their_commands_need_the_concatenation_protocol() {
     let mut world = TestCluster::new();
     let n = world.nodes(2);
     let part = world.part(5, &n[0]);
-    let old = |free| microtome_proto::node::NodeReport { protocol: 2, ..report(free) };
-    for node in &n {
-        world.beat_as(node, old(100 * GIB));
-    }
-    let sent = (5, "sender");
-    let found = placement::candidates_of_part(&world.view, &world.observations, sent, world.now_ms, &world.timing);
-    assert_eq!(found.unwrap(), Err(NoCandidate::NodesTooOld));
-    let parts = std::slice::from_ref(&part);
-    let found = node_choice::candidates(&world.view, &world.observations, parts, world.now_ms, &world.timing).unwrap();
-    assert_eq!(found, Some(Err(NoCandidate::NodesTooOld)));
-    // A part on a draining node waits for a node that supports partial uploads.
+    // Parts are moved off a draining node.
     schedule(&mut world, &n[0], Scheduling::Draining);
-    assert_eq!(world.plan(), []);
-    world.beat(&n[1]);
     assert_eq!(world.plan(), [add(&part, &n[1])]);
 
     let release = Command::ReleaseParts { material: part.clone(), generation: Generation(1) };

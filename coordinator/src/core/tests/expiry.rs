@@ -11,8 +11,6 @@ use crate::core::{
 use microtome_proto::{
     Code, MaterialId, NodeId, Timestamp,
     internal::{Heartbeat, Order, Read, ReadsReport},
-    node::NodeReport,
-    protocol,
 };
 
 fn set(material: &MaterialId, expires_at: Option<Option<Timestamp>>, idle_s: Option<Option<u64>>) -> Command {
@@ -207,18 +205,6 @@ fn removing_a_replica_records_a_read() {
     world.advance(30, &[&n[0], &n[1]]);
     world.accept(set(&m, None, Some(None)));
     assert_eq!(before(&world), None);
-}
-
-#[test]
-fn an_older_node_prevents_idle_expiry() {
-    let (mut world, n, m) = idle();
-    let old = || NodeReport { protocol: protocol::CONCATENATION, ..report(100 * GIB) };
-    world.advance(66, &[&n[0]]);
-    world.beat_as(&n[1], old());
-    assert_eq!(world.plan(), [], "it does not report reads");
-    let expires_at = world.at();
-    world.accept(set(&m, Some(Some(expires_at)), None));
-    assert_eq!(world.plan().len(), 1);
 }
 
 #[test]

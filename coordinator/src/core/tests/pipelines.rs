@@ -27,7 +27,7 @@ use microtome_proto::{
     internal::{Order, RunBeat},
     node::NodeReport,
     pipeline::{Inputs, PipelineState},
-    protocol::{ACCOUNTS_AND_SPACES, PROTOCOL},
+    protocol::PROTOCOL,
     run::{Output, Progress, RunState, Shard, Tails},
 };
 use serde_json::json;
@@ -244,15 +244,12 @@ fn a_long_waiting_run_goes_to_a_node_without_its_inputs() {
     let mut world = TestCluster::new();
     world.limits.runs_per_node_max = 1;
     let n = world.nodes(2);
-    let old = NodeReport { protocol: ACCOUNTS_AND_SPACES, ..report(100 * GIB) };
     let m = world.stored(5, 1, &[&n[0]]);
     let (_busy, waits) = (world.submit(&[&m]), world.submit(&[&m]));
     world.plan_and_apply();
     world.advance(59, &[&n[0], &n[1]]);
     assert_eq!(world.plan(), []);
     world.advance(1, &[&n[0], &n[1]]);
-    world.beat_as(&n[1], old);
-    assert_eq!(world.plan(), [], "that one cannot fetch them");
     world.beat_as(&n[1], current_report());
     assert_eq!(world.plan_and_apply(), [Command::AssignRun { run: waits, node: n[1].clone() }]);
 }
