@@ -409,7 +409,7 @@ fn check_settings_are_parsed_and_validated() {
     for (wrong, word) in [
         ("program = [\"clamdscan\"]", "absolute path"),
         ("program = []", "empty"),
-        ("url = \"ftp://scanner\"", "no address"),
+        ("url = \"ftp://scanner\"", "not a valid URL"),
         ("url = \"https://scanner/\"\nwithin = \"0s\"", "1 s"),
         ("url = \"https://scanner/\"\nat_once = 0", "at_once"),
     ] {

@@ -15,7 +15,7 @@ async fn an_empty_coordinator_does_not_bootstrap_while_nodes_belong_to_a_cluster
     let bytes = noise(100_000, 1);
     let material = cluster.put("slide.svs", &bytes, 1).await;
     let id = cluster.client.cluster().await.unwrap().id.to_string();
-    assert!(cluster.coordinators[0].log().contains(&format!("the new cluster {id} is founded")));
+    assert!(cluster.coordinators[0].log().contains(&format!("creating the new cluster {id}")));
 
     let folder = cluster.coordinators[0].data_dir.clone();
     let moved = folder.with_extension("away");

@@ -80,7 +80,7 @@ async fn failed_files_are_listed_and_the_rest_of_the_folder_is_stored() {
     let output = cluster.command(&["put", "scans", "--space", "lab"]);
     let (out, err) = (String::from_utf8(output.stdout).unwrap(), String::from_utf8(output.stderr).unwrap());
     assert_eq!(output.status.code(), Some(6), "{err}");
-    assert!(out.starts_with("2 stored (2 B), 0 there already, 2 failed"), "{out}");
+    assert!(out.starts_with("2 stored (2 B), 0 already present, 2 failed"), "{out}");
     assert!(err.contains("control character") && err.contains("another file has the same key"), "{err}");
     assert!(err.trim_end().lines().last().unwrap().contains("2 of 4 stored"), "{err}");
     assert_eq!(keys(&cluster, "lab").await.len(), 2);

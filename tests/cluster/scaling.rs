@@ -123,8 +123,8 @@ async fn a_node_is_drained_during_reads_then_removed_and_rejoins() {
     let new_id = id_of(&cluster, "node-1").await;
     assert_ne!(new_id, first);
     // All nodes share one disk here, so they are equally full.
-    assert!(run_ok(&cluster, &["rebalance", "--wait"]).contains("equally full"));
-    assert!(run_ok(&cluster, &["rebalance", "--cancel"]).contains("not moved"));
+    assert!(run_ok(&cluster, &["rebalance", "--wait"]).contains("nothing to move"));
+    assert!(run_ok(&cluster, &["rebalance", "--cancel"]).contains("rebalancing cancelled"));
     assert!(run_ok(&cluster, &["rebalance", "--cancel", "--json"]).contains(r#""goes_on": false"#));
 }
 
@@ -211,7 +211,7 @@ async fn rebalancing_evens_out_real_disks() {
     );
     let rebalanced = rebalanced.unwrap();
     let (out, err) = (String::from_utf8_lossy(&rebalanced.stdout), String::from_utf8_lossy(&rebalanced.stderr));
-    assert!(rebalanced.status.success() && out.contains("equally full"), "{out}{err}");
+    assert!(rebalanced.status.success() && out.contains("nothing to move"), "{out}{err}");
     assert!(nodes_replicas(&cluster, "node-3").await.abs_diff(replicas) <= 1, "{preview}");
     let utilisations: Vec<f64> = on_disks.iter().map(|spec| utilisation(spec.data_dir.as_ref().unwrap())).collect();
     let mean = utilisations.iter().sum::<f64>() / utilisations.len() as f64;
@@ -250,7 +250,7 @@ async fn check_interrupted_drain_wait(cluster: &Cluster, node: &NodeId) {
     assert!(output.status.success() && message.contains(&format!("uncordon {node}")), "{message}");
     let drain = cluster.client.node(node).await.unwrap().drain.unwrap();
     assert_eq!(drain.copies, 1);
-    assert!(run_ok(cluster, &["nodes"]).contains("draining: 1 copy"));
+    assert!(run_ok(cluster, &["nodes"]).contains("draining: 1 replica"));
     let message = run_failing(cluster, &["drain", node.as_str(), "--wait"]);
     assert!(message.contains("every other active node already has a replica"), "{message}");
     run_ok(cluster, &["uncordon", node.as_str()]);

@@ -43,7 +43,7 @@ async fn misbehaving_programs_are_contained_and_fail_with_a_reason() {
     for (action, expected_text) in [
         ("fine", ""),
         ("code", "code 3"),
-        ("hang", "processors"),
+        ("hang", "CPU time"),
         ("hog", "memory"),
         ("fill", "wrote more than"),
         ("talk", "copy.txt"),

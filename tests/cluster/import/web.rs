@@ -79,7 +79,7 @@ async fn a_url_list_is_imported_despite_dropped_connections() {
     };
     let (status, out, err) = import();
     assert!(status == Some(6) && out.starts_with("3 stored"), "{out} {err}");
-    for reason in ["arrived with the MD5 hash", "404 Not Found", "this is no address"] {
+    for reason in ["arrived with the MD5 hash", "404 Not Found", "invalid URL"] {
         assert!(err.contains(reason), "{reason}: {err}");
     }
     for key in ["P/6/broken%20one.pdf", "named/7.pdf", "endless"] {

@@ -139,6 +139,6 @@ async fn a_partner_is_notified_why_the_check_rejected_a_file() {
     let request = request.header("Upload-Offset", 0).header("Content-Type", "application/offset+octet-stream");
     assert_eq!(cluster.send(&request.body("bytes")).await.status(), 422);
     let email = eventually("the uploader's notification", || async { mail.received().into_iter().next() }).await;
-    assert!(email.contains("partner@agency.example") && email.contains("refused"), "{email}");
+    assert!(email.contains("partner@agency.example") && email.contains("rejected"), "{email}");
     assert!(email.contains("a virus"), "{email}");
 }

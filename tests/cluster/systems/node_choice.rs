@@ -130,7 +130,7 @@ async fn a_drain_names_the_uploads_that_it_waits_for() {
         .stderr(log)
         .spawn()
         .unwrap();
-    let hint = format!("'microtome rm {}' ends it", upload.id);
+    let hint = format!("abort it with 'microtome rm {}'", upload.id);
     eventually("it names the upload", || async {
         let output = fs::read_to_string(cluster.dir.path().join("drain.log")).unwrap();
         (output.contains("'half.svs'") && output.contains(&hint)).then_some(())
