@@ -1,8 +1,8 @@
 //! Resumable downloads with failover between replicas, verified against the material's hash.
 
 use crate::{
-    ByteStream, Client, ClientError, backoff::Backoff, partial_download::PartialDownload, storage_api::with_range,
-    transport::Call,
+    ByteStream, Client, ClientError, backoff::Backoff, materials_and_nodes::with_range,
+    partial_download::PartialDownload, transport::Call,
 };
 use bytes::Bytes;
 use microtome_proto::{

@@ -1,6 +1,6 @@
 //! The internal API between nodes and coordinators. Requires a server token.
 
-use crate::{ByteStream, Client, ClientError, storage_api::with_range, transport::Call};
+use crate::{ByteStream, Client, ClientError, materials_and_nodes::with_range, transport::Call};
 use microtome_proto::{
     MaterialId, NodeId, RunId,
     internal::{

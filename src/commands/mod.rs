@@ -22,7 +22,7 @@ mod put;
 mod rebalance;
 mod recover;
 mod replication_wait;
-mod restore;
+mod restore_coordinator;
 mod runs;
 mod schedules;
 mod serve;
@@ -131,7 +131,7 @@ enum Command {
     /// Back up the cluster state, users and configuration to a file
     Backup(backup::BackupArgs),
     /// Recreate a coordinator's data folder after data loss
-    Restore(restore::RestoreArgs),
+    Restore(restore_coordinator::RestoreArgs),
     /// Show cluster status: coordinators, leader and repair progress
     Cluster,
     /// Recover files that exist on nodes but are missing from the cluster state
@@ -301,7 +301,7 @@ pub(crate) async fn run(program: Cli) -> anyhow::Result<()> {
         Command::Rebalance(options) => rebalance::run(&context, options).await,
         Command::Coordinators(command) => coordinators::run(&context, command).await,
         Command::Backup(options) => backup::run(&context, &options).await,
-        Command::Restore(options) => restore::run(terminal, options),
+        Command::Restore(options) => restore_coordinator::run(terminal, options),
         Command::Cluster => cluster::cluster(&context).await,
         Command::Recover(options) => recover::run(&context, options).await,
         Command::Run(run) => runs::run(&context, run).await,

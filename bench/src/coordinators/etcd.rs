@@ -100,7 +100,7 @@ fn put(key: &[u8], value: &[u8]) -> Bytes {
     framed.freeze()
 }
 
-/// A persistent HTTP/2 connection. Must be used in [`load::block_on_local`].
+/// A persistent HTTP/2 connection. Must be used in [`load_generator::block_on_local`].
 pub(super) struct EtcdClient {
     send: SendRequest<Bytes>,
     messages: Arc<Vec<Bytes>>,

@@ -59,7 +59,7 @@ impl Writes {
         load_generator::block_on_local(self.clone().attempt(address, 0))
     }
 
-    /// Sends write `number` on a new connection. Must run in [`load::block_on_local`].
+    /// Sends write `number` on a new connection. Must run in [`load_generator::block_on_local`].
     pub(super) async fn attempt(self, address: SocketAddr, number: usize) -> io::Result<()> {
         match self {
             Writes::Patch(requests) => {

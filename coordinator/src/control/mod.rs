@@ -1,6 +1,6 @@
 //! The leader's control loop and background tasks.
 //!
-//! This module holds the heartbeat data ([`Observed`]), runs the planner, places uploads and concatenations, notifies
+//! This module holds the heartbeat data ([`Observations`]), runs the planner, places uploads and concatenations, notifies
 //! nodes of new orders, sends notifications and fires schedules. Decisions are made in the core, and a proposal only
 //! takes effect once the log has committed it.
 
@@ -13,8 +13,8 @@ pub(crate) mod notifications;
 mod notify_nodes;
 mod placement;
 pub(crate) mod protocol_upgrade;
-pub(crate) mod recovery;
 pub(crate) mod schedules;
+pub(crate) mod unknown_replicas;
 
 pub(crate) use concatenation::NewConcatenation;
 pub(crate) use placement::{CreatedMaterial, NewMaterial};

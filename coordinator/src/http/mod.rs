@@ -3,7 +3,7 @@
 //! This module contains the routes, input validation and error messages. It leaves state and decisions to `control` and
 //! `raft`.
 //!
-//! Any coordinator accepts any request and forwards it to the leader if necessary (see [`leader`]).
+//! Any coordinator accepts any request and forwards it to the leader if necessary (see [`leader_forwarding`]).
 
 mod access;
 mod accounts;

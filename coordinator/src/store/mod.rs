@@ -2,7 +2,7 @@
 //!
 //! - [`folder`]: lock and identity of the data folder.
 //! - [`log`]: vote and log, durable once acknowledged.
-//! - [`snapshots`]: snapshots of the state.
+//! - [`snapshot_folder`]: snapshots of the state.
 //! - [`state`]: the applied state, rebuilt from the log and a snapshot if it cannot be trusted.
 //!
 //! This module deals only in indexes, keys and bytes. It must not interpret them.

@@ -5,7 +5,7 @@
 //!
 //! Each replica is a folder:
 //! - `file`: the unmodified original, so that any tool can open it.
-//! - `leaves`, and `spine` above 16 MiB: the hash tree. See [`tree`].
+//! - `leaves`, and `spine` above 16 MiB: the hash tree. See [`hash_tree`].
 //! - `manifest.json`: hash, generation and material description.
 //! - `damaged.json`: present while groups await repair.
 

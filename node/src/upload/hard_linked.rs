@@ -1,4 +1,4 @@
-//! Opens an upload whose file was imported by a [hard link](crate::link). Blocks.
+//! Opens an upload whose file was imported by a [hard link](crate::hard_link_import). Blocks.
 //!
 //! The inode is shared with the user's file. Either it becomes a replica unchanged, or the link is removed. While
 //! [`LINKED`] exists, [`FILE`] is never written unless it is a different inode.

@@ -11,13 +11,13 @@
 //! This module sees only the request body. The `http` module handles the protocol.
 
 mod body;
-mod check;
 mod checksum;
 mod complete;
 mod concat;
 mod expire;
 mod hard_linked;
 mod lease;
+mod operator_check;
 mod receive;
 mod resume;
 mod state;
@@ -226,7 +226,7 @@ impl Uploads {
 
 async fn retry_checks(node: &Arc<Node>) {
     if node.checks.is_some() {
-        check::retry_loop(node).await;
+        operator_check::retry_loop(node).await;
     }
 }
 

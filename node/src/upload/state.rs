@@ -1,8 +1,8 @@
 //! One upload: its lock, its offset, and appending to it.
 
 use super::{
-    body::BodyBuffers, check::CheckState, checksum::DeclaredChecksum, expire::IdleTimer, lease::WriterLeases, no_space,
-    receive, writer::UploadWriter,
+    body::BodyBuffers, checksum::DeclaredChecksum, expire::IdleTimer, lease::WriterLeases, no_space,
+    operator_check::CheckState, receive, writer::UploadWriter,
 };
 use crate::{
     Node,

@@ -1,7 +1,7 @@
 //! An HTTP proxy on a Unix socket, through which programs reach the hosts that the operator has granted.
 //!
 //! A sandbox has no other network access. The proxy resolves names itself, so that DNS cannot point a granted name at
-//! an internal machine (see [`addresses`]). It records each host in the run's log. It does not inspect traffic; for
+//! an internal machine (see [`address_filter`]). It records each host in the run's log. It does not inspect traffic; for
 //! `https` it sees only the host name.
 
 mod address_filter;

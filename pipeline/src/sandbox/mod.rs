@@ -9,7 +9,7 @@
 //! Limits apply to all processes of a program together, so one [`watchdog`] measures, pauses and terminates them. No
 //! process outlives the program.
 //!
-//! The only network interface is a loopback. [`relay`] forwards two of its ports: one to the node's socket for pixels
+//! The only network interface is a loopback. [`port_forwarding`] forwards two of its ports: one to the node's socket for pixels
 //! and progress, and one to the HTTP proxy for the hosts that the operator has granted.
 
 pub(crate) mod confine;

@@ -8,7 +8,7 @@ use std::{collections::BTreeMap, ops::Not};
 /// A node's periodic status report.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct Heartbeat {
-    /// See [`Register::instance`].
+    /// See [`super::Register::instance`].
     pub instance: String,
     /// See [`NodeIdentity::start`](super::NodeIdentity::start); nodes before [`crate::protocol::RECOVERY`] have none.
     #[serde(default, skip_serializing_if = "Option::is_none")]

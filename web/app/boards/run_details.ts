@@ -4,7 +4,7 @@ import { type Run, isFinal } from "../api/analysis_types.ts";
 import { type Child, h, renderIfChanged, setVisible, setText } from "../dom.ts";
 import { bytes, duration, plural } from "../format.ts";
 import { icon } from "../icons.ts";
-import { findings } from "../panels/findings.ts";
+import { findings } from "../panels/run_results.ts";
 import { showBar } from "../panels/material_card.ts";
 import { failureText, customName, pipelineTitle, runProgress, stateLabel, elapsedText } from "../panels/run_format.ts";
 import { factRows } from "../panels/slide_panel.ts";

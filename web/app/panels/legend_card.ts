@@ -3,7 +3,7 @@
 import type { Output, Run } from "../api/analysis_types.ts";
 import { h } from "../dom.ts";
 import { icon } from "../icons.ts";
-import { findings, legendOf } from "./findings.ts";
+import { findings, legendOf } from "./run_results.ts";
 import { pipelineTitle } from "./run_format.ts";
 
 /** Mask colours that contrast with pink and violet. */

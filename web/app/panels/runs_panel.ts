@@ -8,7 +8,7 @@ import type { Runs } from "../live/runs.ts";
 import { runsOnOpenMaterial } from "../live/runs.ts";
 import type { State, Store } from "../live/store.ts";
 import { isOverlay } from "../pixels/overlay.ts";
-import { headline } from "./findings.ts";
+import { headline } from "./run_results.ts";
 import { showBar } from "./material_card.ts";
 import type { Notices } from "./notices.ts";
 import type { Overlays } from "./overlays.ts";

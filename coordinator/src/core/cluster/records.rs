@@ -52,7 +52,7 @@ pub struct MetaRecord {
     /// When the state was found to have been restored from an older version.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub restored_at: Option<Timestamp>,
-    /// How far the index [`InScope`] is built.
+    /// How far the index [`crate::core::listing::records::InScope`] is built.
     #[serde(skip_serializing_if = "is_default")]
     pub scopes_built: ScopesBuilt,
     /// When tracking of user activity started.

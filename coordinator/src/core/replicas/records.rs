@@ -49,7 +49,7 @@ table!(
     DamagedReplicas, b'!', (NodeId, MaterialId) => Generation, |key| pair(&key.0, &key.1), |bytes| take_pair(bytes)
 );
 table!(
-    /// Index: materials for which [`MaterialRecord::is_fully_replicated`] is false.
+    /// Index: materials for which [`crate::core::materials::records::MaterialRecord::is_fully_replicated`] is false.
     NotFullyReplicated, b'u', MaterialId => (),
     |id| key_encoding::material(id), |bytes| key_encoding::exact(key_encoding::take_material(bytes))
 );

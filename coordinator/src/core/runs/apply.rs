@@ -1,6 +1,6 @@
 //! The run state machine: waiting → initializing → running → finalizing → done or error.
 //!
-//! A run returns to waiting if an attempt is interrupted. It can be paused ([`pausing`]) until its program exits and
+//! A run returns to waiting if an attempt is interrupted. It can be paused ([`super::pausing`]) until its program exits and
 //! cancelled in any non-final state. An attempt's materials are either published once or deleted. A run on a slide can
 //! be split across nodes ([`shards`]).
 

@@ -2,7 +2,7 @@
 //! store with their replicas.
 
 use crate::{
-    control::recovery::RecoveryAction,
+    control::unknown_replicas::RecoveryAction,
     http::{App, Shared, access::RequestActor, validate},
 };
 use axum::extract::State;

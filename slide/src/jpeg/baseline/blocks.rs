@@ -3,10 +3,10 @@
 
 use super::{
     bits::BitReader,
-    crop::{CropPlan, Strips},
     huffman::END,
     idct::{self, Block, POSITIONS, Quanta},
     markers::{BaselineHeader, ComponentCodes, HuffmanCache},
+    partial_decoding::{CropPlan, Strips},
 };
 use fearless_simd::Simd;
 use std::{array, ops::Range};

@@ -12,11 +12,11 @@ mod bits;
 mod blocks;
 mod color;
 mod completeness;
-mod crop;
 mod huffman;
 mod idct;
 mod lookup;
 mod markers;
+mod partial_decoding;
 #[cfg(test)]
 mod tests;
 
@@ -27,9 +27,9 @@ use super::header::damaged;
 use crate::{Rgb, SlideError, error::Result, grid::TilePart};
 use bits::{BitReader, EntropySegment};
 use blocks::{BlockBatch, McuBlock};
-use crop::{CropPlan, Strips};
 use fearless_simd::{Level, Simd, dispatch};
 use markers::{BaselineHeader, HuffmanCache};
+use partial_decoding::{CropPlan, Strips};
 use std::cell::Cell;
 
 /// State reused between JPEGs: buffers, and tables that are usually identical.
