@@ -36,7 +36,8 @@ pub fn short() -> Outcome {
 }
 
 fn compare(arguments: &[String]) -> Outcome {
-    let example = ["build", "--package", "microtome-slide", "--example", "regions", "--locked"];
+    // With the whole workspace selected, the libraries that the tests have built are reused.
+    let example = ["build", "--workspace", "--example", "regions", "--locked"];
     step("slide reader example", linted().args(example))?;
     let python = python::venv(PACKAGES)?;
     let mut script = Command::new(python);
