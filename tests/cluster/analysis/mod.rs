@@ -2,6 +2,7 @@
 
 mod batches;
 mod input_folder;
+mod package_upload;
 mod packages;
 mod programs;
 mod schedules;

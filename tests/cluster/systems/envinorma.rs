@@ -51,4 +51,7 @@ async fn documents_open_in_the_browser_at_their_old_addresses() {
     assert_eq!(text.text().await.unwrap(), "text");
     let unknown = cluster.send(&cluster.http.get(format!("{coordinator}/v1/AUTH_other/ap/P/6/9107.pdf"))).await;
     assert_eq!(unknown.status(), 404);
+
+    let memory = cluster.coordinators[0].memory_bytes() + cluster.nodes[0].memory_bytes();
+    assert!(memory < 512_000_000, "{memory} bytes do not fit on one of Envinorma's servers");
 }
