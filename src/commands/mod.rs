@@ -11,7 +11,6 @@ mod demo;
 mod export;
 pub(crate) mod help;
 mod import;
-mod logs;
 mod maintenance;
 mod materials;
 mod node_operations;
@@ -23,6 +22,7 @@ mod rebalance;
 mod recover;
 mod replication_wait;
 mod restore_coordinator;
+mod run_logs;
 mod runs;
 mod schedules;
 mod serve;
@@ -141,7 +141,7 @@ enum Command {
     /// List runs
     Runs,
     /// Print a run's logs
-    Logs(logs::LogsArgs),
+    Logs(run_logs::LogsArgs),
     /// Pause runs
     Pause(runs::RunIdsArgs),
     /// Resume paused runs
@@ -306,7 +306,7 @@ pub(crate) async fn run(program: Cli) -> anyhow::Result<()> {
         Command::Recover(options) => recover::run(&context, options).await,
         Command::Run(run) => runs::run(&context, run).await,
         Command::Runs => runs::list(&context).await,
-        Command::Logs(logs) => logs::show(&context, logs).await,
+        Command::Logs(logs) => run_logs::show(&context, logs).await,
         Command::Pause(runs) => runs::act(&context, runs, runs::RunAction::Pause).await,
         Command::Resume(runs) => runs::act(&context, runs, runs::RunAction::Resume).await,
         Command::Cancel(runs) => runs::act(&context, runs, runs::RunAction::Cancel).await,

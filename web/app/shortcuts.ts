@@ -6,7 +6,7 @@ import { runsOnOpenMaterial } from "./live/runs.ts";
 import type { MaterialList } from "./panels/material_list.ts";
 import type { Overlays } from "./panels/overlays.ts";
 import { type Shortcut, onKey } from "./viewer/keyboard.ts";
-import { stepZoom } from "./viewer/magnifier.ts";
+import { stepZoom } from "./viewer/magnification_buttons.ts";
 import type { ViewerLayout } from "./viewer/viewer_layout.ts";
 import { ZOOM_STEP } from "./viewer/toolbar.ts";
 

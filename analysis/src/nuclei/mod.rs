@@ -9,10 +9,10 @@
 //! µm level, whose chroma resolution is 2 µm, recall was 77 %. Keratin, hair and folds are also dark, and some of their
 //! creases are mistaken for nuclei.
 
-mod blobs;
 mod contrast;
 mod haematoxylin;
 mod sliding_window;
+mod watershed;
 
 use crate::{
     Analysis, AnalysisError, AnalysisOutput, PartialResult, SlideShard,

@@ -6,9 +6,9 @@
 
 use super::{
     COUNTS, NUCLEI,
-    blobs::BlobDetector,
     contrast::{Contrast, SURROUNDINGS},
     haematoxylin::Haematoxylin,
+    watershed::BlobDetector,
 };
 use crate::{
     cell_grid::CellCounts,

@@ -10,13 +10,13 @@ mod log;
 mod members;
 pub(crate) mod network;
 mod open;
-mod protocol;
 mod quorum_recovery;
 mod seed;
 pub(crate) mod state_machine;
 #[cfg(test)]
 mod storage_tests;
 pub(crate) mod types;
+mod version_negotiation;
 
 pub(crate) use group::RaftGroup;
 pub(crate) use leader::Leader;

@@ -21,6 +21,6 @@ mod log_database;
 pub(crate) mod snapshot_folder;
 pub(crate) mod snapshot_format;
 pub(crate) mod state;
-mod verify;
+mod verify_state;
 
 pub use error::StoreError;

@@ -7,7 +7,7 @@ use super::{
     StoreError,
     consistent_scan::{ConsistentScan, Record},
     digest::StateDigest,
-    verify::{METADATA_KEY, damage_marker, encode_metadata, io_error, open_verified, recreate},
+    verify_state::{METADATA_KEY, damage_marker, encode_metadata, io_error, open_verified, recreate},
 };
 use crate::core::state::reader::{ScanEntry, StateChange, StateError, StateReader};
 use parking_lot::RwLock;

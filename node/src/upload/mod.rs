@@ -18,10 +18,10 @@ mod expire;
 mod hard_linked;
 mod lease;
 mod operator_check;
+mod partial_group;
 mod receive;
 mod resume;
 mod state;
-mod tail;
 mod writer;
 
 pub(crate) use body::{buffers, too_long};

@@ -11,7 +11,7 @@ use crate::{
     disk::{self, BulkWriter},
     incoming::IncomingReplica,
     upload::{
-        tail::Tail,
+        partial_group::Tail,
         writer::{LEAVES_PER_BATCH, UploadWriter},
     },
 };

@@ -2,7 +2,7 @@
 
 import { h, setVisible, setText } from "../dom.ts";
 import { createCursorReadout } from "./cursor.ts";
-import { createMagnifier } from "./magnifier.ts";
+import { createMagnifier } from "./magnification_buttons.ts";
 import { createScaleBar } from "./scale_bar.ts";
 import { SlideViewer } from "./slide_viewer.ts";
 import { createToolbar, toggleFullscreen } from "./toolbar.ts";
