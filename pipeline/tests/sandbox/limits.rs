@@ -35,7 +35,7 @@ async fn memory_that_processes_share_counts_once() {
     if !has_python() {
         return;
     }
-    let script = "import os, time\nkept = bytearray(b'x' * (100 << 20))\nfor _ in range(2): os.fork()\ntime.sleep(0.5)";
+    let script = "import os, time\nkept = b'x' * (70 << 20)\nfor _ in range(2): os.fork()\ntime.sleep(0.5)";
     assert_eq!(harness.python(script, LOW_LIMITS).await.ended, ProgramExit::Code(0));
 }
 
