@@ -19,7 +19,8 @@ pub use package::{Package, PackageError, UnpackLimits, pack, unpack};
 pub use proxy::{AllowedHosts, Proxy};
 pub use sandbox::{
     ExceededLimit, Mount, ProgramControl, ProgramExit, Sandbox, SandboxError, SandboxSettings, SandboxTask,
-    confine::{CONFINE, confine},
+    confine::confine,
+    launcher_protocol::CONFINE,
     port_forwarding::{API_PORT, PROXY_PORT},
     safe_file_names::{mount_names, mount_paths},
 };

@@ -1,6 +1,11 @@
 //! `nodes` and `cluster`: server status.
 
-use super::{Context, fetch_all_pages, node_operations, operation_summary::time, rebalance};
+use super::{
+    Context, fetch_all_pages,
+    node_operations::{self, format_repair_progress},
+    operation_summary::time,
+    rebalance,
+};
 use crate::terminal::{self, note, size, state};
 use comfy_table::{Cell, Color};
 use microtome_proto::{
@@ -159,11 +164,4 @@ pub(crate) async fn cluster(context: &Context) -> anyhow::Result<()> {
     });
     context.terminal.line("")?;
     context.terminal.table(&["COORDINATOR", "STATE", "BEHIND", "CLOCK", "URL"], rows.collect(), &[2])
-}
-
-/// Formats the bytes left to repair, the rate and the ETA.
-pub(crate) fn format_repair_progress(healing: &Healing) -> String {
-    let time = healing.seconds_left.map(|seconds| format!(", {} left", time(seconds)));
-    let (bytes, rate) = (size(healing.bytes_left), size(healing.bytes_per_s as u64));
-    format!("{bytes} to copy at {rate}/s{}", time.unwrap_or_default())
 }

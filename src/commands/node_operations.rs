@@ -199,7 +199,7 @@ async fn wait_until_repaired(client: &Client, name: &str) -> anyhow::Result<()> 
         }
         total = total.max(healing.bytes_left);
         let done = 1.0 - healing.bytes_left as f64 / total.max(1) as f64;
-        progress.set_fraction(done, &super::cluster::format_repair_progress(&healing));
+        progress.set_fraction(done, &format_repair_progress(&healing));
         tokio::time::sleep(POLL_INTERVAL).await;
     }
 }
@@ -217,6 +217,13 @@ pub(crate) fn format_drain_progress(drain: &Drain) -> String {
     parts.extend((drain.runs > 0).then(|| pluralise(drain.runs, "run", "runs")));
     parts.extend(drain.seconds_left.map(time));
     format!("draining: {} left", parts.join(", "))
+}
+
+/// Formats the bytes left to repair, the rate and the ETA.
+pub(crate) fn format_repair_progress(healing: &Healing) -> String {
+    let time = healing.seconds_left.map(|seconds| format!(", {} left", time(seconds)));
+    let (bytes, rate) = (size(healing.bytes_left), size(healing.bytes_per_s as u64));
+    format!("{bytes} to copy at {rate}/s{}", time.unwrap_or_default())
 }
 
 #[cfg(test)]

@@ -1,6 +1,6 @@
 //! Waits for a material to be fully replicated and shows a progress bar.
 
-use super::cluster::format_repair_progress;
+use super::node_operations::format_repair_progress;
 use crate::progress::Progress;
 use microtome_client::Client;
 use microtome_proto::{cluster::Healing, material::Material};

@@ -1,23 +1,27 @@
 //! The etcd baseline: three members with default settings, accessed over gRPC like etcd's own clients.
 
-use std::env;
-use std::fs::File;
-use std::io;
-use std::net::SocketAddr;
-use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
-use std::sync::Arc;
-use std::time::Duration;
-
+use super::{
+    member_address::MemberAddress,
+    write_values::{KEYS, VALUES, value},
+};
+use crate::{
+    load_generator::{self, LoadClient},
+    process::Process,
+    report::note,
+};
 use bytes::{BufMut as _, Bytes, BytesMut};
 use h2::client::SendRequest;
 use http::{HeaderMap, Method, Request};
-
-use super::group::MemberAddress;
-use super::writes::{KEYS, VALUES, value};
-use crate::load_generator::{self, LoadClient};
-use crate::process::Process;
-use crate::report::note;
+use std::{
+    env,
+    fs::File,
+    io,
+    net::SocketAddr,
+    path::{Path, PathBuf},
+    process::{Command, Stdio},
+    sync::Arc,
+    time::Duration,
+};
 
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(60);
 

@@ -1,15 +1,17 @@
 //! Failover time: from killing the leader to the first write that a survivor acknowledges.
 
-use std::io;
-use std::net::SocketAddr;
-use std::time::{Duration, Instant};
-
-use serde::Serialize;
-use tokio::sync::mpsc;
-
-use super::group::{Group, GroupKind};
-use super::writes::Writes;
+use super::{
+    group::{Group, GroupKind},
+    write_load::Writes,
+};
 use crate::load_generator;
+use serde::Serialize;
+use std::{
+    io,
+    net::SocketAddr,
+    time::{Duration, Instant},
+};
+use tokio::sync::mpsc;
 
 /// Interval between writes to each survivor, regardless of pending ones.
 const WRITE_INTERVAL: Duration = Duration::from_millis(20);

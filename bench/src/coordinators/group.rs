@@ -1,18 +1,20 @@
 //! A three-member consensus group on loopback, with one interface for Microtome and etcd.
 
-use std::fmt;
-use std::io;
-use std::net::{Ipv4Addr, SocketAddr, TcpListener};
-use std::path::{Path, PathBuf};
-use std::time::{Duration, Instant};
-
+use super::{
+    etcd,
+    member_address::MemberAddress,
+    microtome::{self, WriteFixture},
+    write_load::Writes,
+};
+use crate::process::{Process, Usage};
 use anyhow::{Context as _, bail};
 use serde::Serialize;
-
-use super::etcd;
-use super::microtome::{self, WriteFixture};
-use super::writes::Writes;
-use crate::process::{Process, Usage};
+use std::{
+    fmt, io,
+    net::{Ipv4Addr, SocketAddr, TcpListener},
+    path::{Path, PathBuf},
+    time::{Duration, Instant},
+};
 
 pub(super) const MEMBERS: usize = 3;
 /// Time allowed for a group to form or recover.
@@ -35,13 +37,6 @@ impl fmt::Display for GroupKind {
             GroupKind::Etcd => "etcd",
         })
     }
-}
-
-#[derive(Clone, Copy, Debug)]
-pub(super) struct MemberAddress {
-    pub(super) clients: SocketAddr,
-    /// Address for traffic between members (etcd only).
-    pub(super) members: SocketAddr,
 }
 
 /// A running group, stopped on drop.

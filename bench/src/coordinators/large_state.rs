@@ -4,7 +4,7 @@
 use super::{
     heartbeats::{HeartbeatLoad, HeartbeatStats},
     microtome::rename_requests,
-    writes::KEYS,
+    write_values::KEYS,
 };
 use crate::{
     large_state::{self, ClusterSize},

@@ -1,19 +1,19 @@
 //! Microtome's coordinators and their smallest meaningful write: renaming a material.
 
-use std::io;
-use std::path::Path;
-use std::sync::Arc;
-use std::time::{Duration, Instant};
-
+use super::{
+    member_address::MemberAddress,
+    write_load::Writes,
+    write_values::{KEYS, VALUES, value},
+};
+use crate::{load_generator, local_cluster, process::Process};
 use microtome_client::Client;
-use microtome_proto::MaterialId;
-use microtome_proto::material::CreateMaterial;
-
-use super::group::MemberAddress;
-use super::writes::{KEYS, VALUES, Writes, value};
-use crate::load_generator;
-use crate::local_cluster;
-use crate::process::Process;
+use microtome_proto::{MaterialId, material::CreateMaterial};
+use std::{
+    io,
+    path::Path,
+    sync::Arc,
+    time::{Duration, Instant},
+};
 
 const JOIN_TIMEOUT: Duration = Duration::from_secs(30);
 

@@ -7,8 +7,11 @@ mod group;
 mod heartbeats;
 mod large_state;
 mod lists;
+mod member_address;
 mod microtome;
 mod output;
+mod write_load;
+mod write_values;
 mod writes;
 
 use std::path::PathBuf;

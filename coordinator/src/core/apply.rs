@@ -111,7 +111,7 @@ fn dispatch(txn: &mut StateTransaction<'_>, proposal: &Proposal) -> ApplyResult 
         Command::RunFailed { run, attempt, reason, logs } => {
             runs::apply::failed(txn, at, run, *attempt, (reason, logs))
         }
-        Command::CancelRun { run } => runs::apply::cancel(txn, at, run),
+        Command::CancelRun { run } => runs::ending::cancel(txn, at, run),
         Command::Space(command) => spaces::apply::apply(txn, at, command),
         Command::Retention(command) => retention::apply::apply(txn, at, command),
         Command::Pipeline(command) => dispatch::apply(txn, at, command),

@@ -1,7 +1,7 @@
 //! Forwarding of requests from followers to the leader.
 
-use super::{Shared, public_urls::ENTRY_COORDINATOR};
-use crate::raft::Leader;
+use super::Shared;
+use crate::{core::state::reader::TableReader as _, raft::Leader};
 use axum::{
     body::Body,
     extract::{Request, State},
@@ -221,3 +221,7 @@ fn no_leader() -> Problem {
         "there is no leader: an election is in progress, or too few coordinators are running for a majority",
     )
 }
+
+/// On a forwarded request, the coordinator that the client contacted: its internal URL, a space, and the URL that the
+/// client used.
+pub(super) const ENTRY_COORDINATOR: HeaderName = HeaderName::from_static("microtome-asked");

@@ -1,6 +1,6 @@
 //! Maps the servers' internal base URLs to the public ones that clients use.
 
-use super::App;
+use super::{App, leader_forwarding::ENTRY_COORDINATOR};
 use crate::core::{nodes::records::Nodes, state::reader::TableReader as _};
 use axum::http::{Extensions, HeaderMap, HeaderName, HeaderValue, header};
 use microtome_proto::{node::Lifecycle, proxy};
@@ -12,9 +12,6 @@ use std::{
     time::{Duration, Instant},
 };
 
-/// On a forwarded request, the coordinator that the client contacted: its internal URL, a space, and the URL that the
-/// client used.
-pub(super) const ENTRY_COORDINATOR: HeaderName = HeaderName::from_static("microtome-asked");
 /// How long the public URLs are cached.
 const CACHE_TTL: Duration = Duration::from_secs(1);
 

@@ -1,15 +1,8 @@
 //! Input validation. Each error names the field and its limit.
 
-use crate::config::is_base_url;
-use axum::http::{HeaderMap, HeaderName};
-use microtome_proto::{
-    Code, Problem,
-    account::Confidential,
-    limits::{
-        DESCRIPTION_LEN_MAX, FILE_KEY_LEN_MAX, LIFE_S_MAX, MATERIAL_SIZE_MAX, MEDIA_TYPE_LEN_MAX, NAME_LEN_MAX,
-        PASSWORD_LEN_MAX, PASSWORD_LEN_MIN, POPULATION_MAX, USER_NAME_CHARS_MAX,
-    },
-};
+use axum::{http::{HeaderMap, HeaderName}, response::IntoResponse as _};
+use crate::{config::is_base_url, core::state::reader::TableReader as _};
+use microtome_proto::{Code, Problem, account::{Confidential, EMAIL_LEN_MAX, is_email}, limits::{DESCRIPTION_LEN_MAX, FILE_KEY_LEN_MAX, LIFE_S_MAX, MATERIAL_SIZE_MAX, MEDIA_TYPE_LEN_MAX, NAME_LEN_MAX, PASSWORD_LEN_MAX, PASSWORD_LEN_MIN, POPULATION_MAX, USER_NAME_CHARS_MAX}};
 
 /// Longest `Idempotency-Key`, in bytes.
 const KEY_LEN_MAX: usize = 128;
@@ -161,6 +154,14 @@ pub(crate) fn idempotency_key(headers: &HeaderMap) -> Result<Option<String>, Pro
 
 pub(crate) fn bad_request(detail: impl Into<String>) -> Problem {
     Problem::new(Code::BadRequest, detail)
+}
+
+/// Validates an e-mail address.
+pub(crate) fn email(text: &str) -> Result<(), Problem> {
+    match is_email(text) {
+        true => Ok(()),
+        false => Err(bad_request(format!("email must be like ada@lab.example, in at most {EMAIL_LEN_MAX} bytes"))),
+    }
 }
 
 #[cfg(test)]

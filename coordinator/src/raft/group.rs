@@ -9,7 +9,7 @@ use super::{
 use crate::{
     change_broadcast::ChangeBroadcast,
     core::{
-        audit::events::{AuditEvent, describe},
+        audit::{command_events::describe, events::AuditEvent},
         cluster::{origin::founding, records::Meta},
         command::{Actor, Command, Proposal},
         outcome::Outcome,

@@ -6,8 +6,8 @@ use super::{
     leaf_verification::Proof,
 };
 use crate::disk::{
-    aligned_buffer::AlignedBuffer,
-    direct::{self, ALIGNMENT},
+    aligned_buffer::{ALIGNMENT, AlignedBuffer},
+    direct,
 };
 use std::{fs::File, io, ops::Range, os::unix::fs::FileExt as _, sync::Arc};
 

@@ -10,8 +10,8 @@ use super::{
 };
 use crate::disk::{
     LARGE_FILE_MIN,
-    aligned_buffer::AlignedBuffer,
-    direct::{self, ALIGNMENT},
+    aligned_buffer::{ALIGNMENT, AlignedBuffer},
+    direct,
 };
 use std::{fs::File, io, os::unix::fs::FileExt as _, sync::Arc};
 

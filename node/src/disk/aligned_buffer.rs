@@ -1,10 +1,12 @@
 //! A pool of aligned buffers for transfers between disk and network. Reusing them avoids a page fault for every page of
 //! new memory.
 
-use super::direct::ALIGNMENT;
 use memmap2::{Advice, MmapMut};
 use parking_lot::Mutex;
-use std::ops::{Deref, DerefMut};
+use std::{
+    ops::{Deref, DerefMut},
+    os::unix::fs::{MetadataExt as _, OpenOptionsExt as _},
+};
 
 /// Unit of reading, verifying, writing and sending: one huge page on most systems.
 ///
@@ -105,6 +107,9 @@ impl Drop for AlignedBuffer {
         }
     }
 }
+
+/// Alignment of buffers, offsets and lengths that satisfies direct I/O on any disk.
+pub(crate) const ALIGNMENT: usize = 4096;
 
 #[cfg(test)]
 mod tests {

@@ -3,7 +3,7 @@
 //! Uses direct I/O where that suits the disk. Otherwise writes go through the page cache, which merges them into larger
 //! requests, and the pages are dropped once they are durable.
 
-use super::direct::{self, ALIGNMENT};
+use super::{aligned_buffer::ALIGNMENT, direct};
 use rustix::fs::{Advice, fadvise};
 use std::{fs::File, io, num::NonZeroU64, os::unix::fs::FileExt as _, path::Path};
 

@@ -9,9 +9,6 @@ use std::{
     path::Path,
 };
 
-/// Alignment of buffers, offsets and lengths that satisfies direct I/O on any disk.
-pub(crate) const ALIGNMENT: usize = 4096;
-
 /// Opens a file with `O_DIRECT`. Returns `None` if the file system does not support it.
 pub(crate) fn open(options: &OpenOptions, path: &Path) -> Option<File> {
     options.clone().custom_flags(OFlags::DIRECT.bits().cast_signed()).open(path).ok()

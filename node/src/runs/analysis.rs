@@ -2,8 +2,8 @@
 
 use super::{
     RunJob,
-    attempt::{AttemptError, COMPUTING_FRACTION},
-    attempt_state::AttemptHandle,
+    attempt_state::{AttemptHandle, COMPUTING_FRACTION},
+    error::AttemptError,
     input::LocalInput,
     outputs::{AttemptOutputs, PendingOutput, output_name},
 };

@@ -1,7 +1,13 @@
 //! One attempt of a run, from its order to its report.
 
 use super::{
-    RunJob, attempt_state::AttemptHandle, input::LocalInput, outputs::AttemptOutputs, program::RunProgram, publish,
+    RunJob,
+    attempt_state::{AttemptHandle, COMPUTING_FRACTION},
+    error::{AttemptError, is_transient},
+    input::LocalInput,
+    outputs::AttemptOutputs,
+    program::RunProgram,
+    publish,
 };
 use crate::{Node, replica_reports::is_permanent};
 use microtome_client::ClientError;
@@ -16,30 +22,6 @@ use std::{path::Path, time::Duration};
 const RETRY_DELAY: Duration = Duration::from_secs(2);
 /// How long a stopping node tries to deliver the final report.
 const FINAL_REPORT_TIMEOUT: Duration = Duration::from_secs(2);
-/// Fraction of the progress that covers computing. The rest covers publishing.
-pub(super) const COMPUTING_FRACTION: f64 = 0.9;
-
-/// The reason why an attempt did not succeed.
-pub(super) enum AttemptError {
-    /// The attempt was ordered to stop, or the node is stopping.
-    Stopped,
-    /// A newer attempt exists, so this one is not reported.
-    Stale,
-    /// An output material was deleted, which normally means that the attempt was withdrawn. If the order is repeated,
-    /// the attempt runs again.
-    OutputDeleted,
-    /// The run would fail on any node. Contains the reason for the user and the end of the program's logs.
-    Failed(String, Tails),
-    /// This node cannot execute the run. Contains the reason for the operator.
-    Rejected(String),
-}
-
-impl AttemptError {
-    /// A permanent failure without logs.
-    pub(super) fn failed(reason: impl Into<String>) -> Self {
-        Self::Failed(reason.into(), Tails::default())
-    }
-}
 
 /// Executes `job` and reports the result. Returns whether the coordinators know that the attempt has ended.
 pub(super) async fn execute(node: &Node, job: &RunJob, handle: &AttemptHandle) -> bool {
@@ -168,14 +150,5 @@ async fn report(node: &Node, node_id: &NodeId, job: &RunJob, report: &RunReport)
         }
         tracing::debug!(run = %job.run, %error, "cannot deliver run report; will retry");
         tokio::time::sleep(RETRY_DELAY).await;
-    }
-}
-
-/// Whether a retry may succeed.
-pub(super) fn is_transient(error: &ClientError) -> bool {
-    match error {
-        ClientError::Problem(problem) => !is_permanent(problem.code),
-        ClientError::Unreachable { .. } | ClientError::UploadStopped { .. } => true,
-        _ => false,
     }
 }

@@ -157,6 +157,9 @@ impl AttemptHandle {
     }
 }
 
+/// Fraction of the progress that covers computing. The rest covers publishing.
+pub(super) const COMPUTING_FRACTION: f64 = 0.9;
+
 #[cfg(test)]
 mod tests {
     use super::*;

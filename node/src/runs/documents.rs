@@ -1,6 +1,6 @@
 //! Serves the icons and documents of packages to coordinators.
 
-use super::{attempt::AttemptError, attempt_state::AttemptHandle};
+use super::{attempt_state::AttemptHandle, error::AttemptError};
 use crate::{Node, tasks::blocking};
 use axum::{body::Body, extract::State};
 use microtome_pipeline::remove_tree;

@@ -2,8 +2,8 @@
 
 use super::{
     RunJob,
-    attempt::{AttemptError, is_transient},
     attempt_state::AttemptHandle,
+    error::{AttemptError, is_transient},
 };
 use crate::{Node, blobs::Blob, disk::SpaceReservation, pixels, tasks::blocking};
 use microtome_client::ClientError;

@@ -12,6 +12,7 @@ mod analysis;
 mod attempt;
 mod attempt_state;
 pub(crate) mod documents;
+mod error;
 mod grants;
 mod input;
 mod input_folder;

@@ -3,7 +3,7 @@
 //! Packages are materials and are unpacked on first use. An entry can therefore be deleted whenever no run is using it.
 
 use super::{
-    RunExecutor, attempt::AttemptError, attempt_state::AttemptHandle, input::LocalInput, outputs::AttemptOutputs,
+    RunExecutor, attempt_state::AttemptHandle, error::AttemptError, input::LocalInput, outputs::AttemptOutputs,
 };
 use crate::{Node, tasks::blocking};
 use microtome_client::Client;

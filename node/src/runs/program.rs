@@ -1,7 +1,7 @@
 //! The kinds of work a run can execute: a built-in analysis, a package program, or the inspection of a package.
 
 use super::{
-    RunJob, analysis, attempt::AttemptError, attempt_state::AttemptHandle, grants, input::LocalInput,
+    RunJob, analysis, attempt_state::AttemptHandle, error::AttemptError, grants, input::LocalInput,
     outputs::AttemptOutputs, package_cache, sandboxed,
 };
 use crate::Node;

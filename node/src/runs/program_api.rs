@@ -2,7 +2,9 @@
 //! Unix socket.
 
 use super::{
-    attempt::COMPUTING_FRACTION, attempt_state::AttemptHandle, input::LocalInput, progress_notice::ProgressNotice,
+    attempt_state::{AttemptHandle, COMPUTING_FRACTION},
+    input::LocalInput,
+    progress_notice::ProgressNotice,
 };
 use crate::{
     http::{RegionParams, describe},

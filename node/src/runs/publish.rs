@@ -2,8 +2,8 @@
 
 use super::{
     RunJob,
-    attempt::{AttemptError, is_transient},
     attempt_state::AttemptHandle,
+    error::{AttemptError, is_transient},
     outputs::PendingOutput,
 };
 use crate::{Node, tasks::blocking};

@@ -5,8 +5,8 @@
 
 use super::{
     RunJob,
-    attempt::{AttemptError, COMPUTING_FRACTION},
-    attempt_state::AttemptHandle,
+    attempt_state::{AttemptHandle, COMPUTING_FRACTION},
+    error::AttemptError,
     grants,
     input::LocalInput,
     input_folder::{self, FOLDER_NAME},

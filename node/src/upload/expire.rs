@@ -22,27 +22,6 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 /// down, and the clock may not be correct yet.
 const GRACE_DIVISOR: u32 = 24;
 
-/// Time of the client's last activity.
-#[derive(Debug)]
-pub(super) struct IdleTimer(Mutex<Instant>);
-
-impl IdleTimer {
-    /// Creates a timer that has already been idle for `before`.
-    pub(super) fn since(before: Duration) -> Self {
-        let now = Instant::now();
-        Self(Mutex::new(now.checked_sub(before).unwrap_or(now)))
-    }
-
-    /// Resets the timer.
-    pub(super) fn touch(&self) {
-        *self.0.lock() = Instant::now();
-    }
-
-    fn elapsed(&self) -> Duration {
-        self.0.lock().elapsed()
-    }
-}
-
 /// Closes and expires idle uploads until the node stops.
 pub(super) async fn run(node: &Arc<Node>) {
     let after = node.uploads.expire_after;

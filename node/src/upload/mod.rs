@@ -10,12 +10,15 @@
 //!
 //! This module sees only the request body. The `http` module handles the protocol.
 
+mod append;
 mod body;
+mod check_state;
 mod checksum;
 mod complete;
 mod concat;
 mod expire;
 mod hard_linked;
+mod idle_timer;
 mod lease;
 mod operator_check;
 mod partial_group;
@@ -24,9 +27,10 @@ mod resume;
 mod state;
 mod writer;
 
+pub(crate) use append::AppendParams;
 pub(crate) use body::{buffers, too_long};
 pub(crate) use checksum::DeclaredChecksum;
-pub(crate) use state::{AppendParams, Upload};
+pub(crate) use state::Upload;
 
 use crate::{
     Node,

@@ -5,7 +5,10 @@
 //! check. Aborting the upload or stopping the node cancels it. A rejection deletes the data and the material, fenced by
 //! the assignment's generation.
 
-use super::state::{Upload, WriterState};
+use super::{
+    check_state::RunningCheck,
+    state::{Upload, WriterState},
+};
 use crate::{
     Node,
     blobs::FILE,
@@ -25,54 +28,10 @@ use tokio::sync::watch;
 
 /// How long a request waits for a running check.
 const WAIT_MAX: Duration = Duration::from_secs(20);
-/// Initial and maximum delay before retrying an inconclusive check.
-const RETRY_DELAYS: (Duration, Duration) = (Duration::from_secs(2), Duration::from_secs(60));
 /// Polling interval for due retries.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// Seconds by which the download URL's token outlives the check timeout.
 const TOKEN_MARGIN_S: u64 = 60;
-
-#[derive(Debug, Default)]
-pub(super) struct CheckState {
-    /// The secret of the download URL while a check is running. It grants access to the unpublished file.
-    running: watch::Sender<Option<String>>,
-    failed: Mutex<Option<CheckFailure>>,
-}
-
-/// The last inconclusive check.
-#[derive(Debug, Clone)]
-struct CheckFailure {
-    retry_at: Instant,
-    delay: Duration,
-    reason: String,
-}
-
-impl CheckState {
-    fn secret(&self) -> Option<String> {
-        self.running.borrow().clone()
-    }
-
-    /// Waits until a check starts.
-    pub(super) async fn started(&self) {
-        // The channel cannot close while `self` is borrowed.
-        let _ = self.running.subscribe().wait_for(Option::is_some).await;
-    }
-
-    fn fail(&self, reason: String) {
-        let mut failed = self.failed.lock();
-        let delay = failed.as_ref().map_or(RETRY_DELAYS.0, |before| (before.delay * 2).min(RETRY_DELAYS.1));
-        *failed = Some(CheckFailure { retry_at: Instant::now() + delay, delay, reason });
-    }
-}
-
-/// Marks the check as running until dropped.
-struct RunningCheck<'a>(&'a CheckState);
-
-impl Drop for RunningCheck<'_> {
-    fn drop(&mut self) {
-        self.0.running.send_replace(None);
-    }
-}
 
 /// Retries inconclusive checks until the node stops.
 pub(super) async fn retry_loop(node: &Arc<Node>) {

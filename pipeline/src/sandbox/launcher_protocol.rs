@@ -3,7 +3,7 @@
 
 use microtome_proto::pipeline::Resources;
 use serde::{Deserialize, Serialize};
-use std::path::PathBuf;
+use std::{io::BufRead as _, os::fd::AsFd as _, path::PathBuf};
 
 /// Describes the program to launch.
 #[derive(Debug, Serialize, Deserialize)]
@@ -41,3 +41,6 @@ pub(super) enum LauncherEvent {
     /// The program was terminated by this signal.
     Signal(i32),
 }
+
+/// Name of the hidden command that calls [`confine`].
+pub const CONFINE: &str = "confine";

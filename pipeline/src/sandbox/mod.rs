@@ -15,7 +15,7 @@
 pub(crate) mod confine;
 mod container;
 mod exit;
-mod launcher_protocol;
+pub(crate) mod launcher_protocol;
 mod layout;
 mod log_capture;
 pub(crate) mod port_forwarding;
@@ -44,7 +44,7 @@ use std::{
 /// The operator's sandbox settings.
 #[derive(Debug, Clone)]
 pub struct SandboxSettings {
-    /// A binary with the hidden command [`CONFINE`](confine::CONFINE), normally the current one.
+    /// A binary with the hidden command [`CONFINE`](launcher_protocol::CONFINE), normally the current one.
     pub launcher: PathBuf,
     /// Folder for persistent data such as container images. Only one process may use it at a time.
     pub folder: PathBuf,

@@ -91,7 +91,7 @@ pub(super) fn command(ports: &[ForwardedPort], has_loader: bool) -> Vec<String> 
 fn launcher_command(has_loader: bool) -> Vec<String> {
     let loader = [LOADER, "--library-path", LIBRARIES];
     let loader = if has_loader { &loader[..] } else { &[] };
-    loader.iter().copied().chain([LAUNCHER, super::confine::CONFINE]).map(str::to_owned).collect()
+    loader.iter().copied().chain([LAUNCHER, super::launcher_protocol::CONFINE]).map(str::to_owned).collect()
 }
 
 fn numbers(ports: impl Iterator<Item = u16>) -> String {

@@ -6,6 +6,7 @@
 
 mod blended;
 mod clipped;
+mod color_tags;
 mod downscaled_levels;
 mod flipped;
 mod format;

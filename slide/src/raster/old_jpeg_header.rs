@@ -1,7 +1,7 @@
 //! Builds a JPEG header from the tags of old-style JPEG (compression 6; TIFF 6.0, section 22). Files that embed a
 //! complete JPEG instead (tag 513) vary too much between writers and are rejected.
 
-use super::format::{unsupported, ycbcr};
+use super::color_tags::{unsupported, ycbcr};
 use crate::{
     SlideError,
     codec::{ComponentTables, OldJpeg},

@@ -1,9 +1,6 @@
 //! Locates and decodes the tiles listed in a TIFF directory. Strips are treated as tiles as wide as the image.
 
-use super::{
-    Raster, TileSource,
-    format::{TileFormat, unsupported},
-};
+use super::{Raster, TileSource, color_tags::unsupported, format::TileFormat};
 use crate::{
     Compression, ReadAt, Rgb, SlideError,
     error::Result,

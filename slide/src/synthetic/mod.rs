@@ -5,6 +5,7 @@
 //! the same on every machine, but the JPEG encoder rounds slightly differently without AVX2. Squares of 4×4 tiles are
 //! rendered independently, which limits memory use for any slide size.
 
+mod canvas;
 mod cells;
 mod jpeg;
 mod label;
@@ -20,14 +21,16 @@ mod svs;
 mod tests;
 mod tissue;
 
-use std::io;
-use std::path::Path;
-use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
-
+use canvas::TILE;
 use cells::{Cells, LATTICE_MARGIN};
 use jpeg::TileEncoder;
-use paint::{Painter, TILE};
+use paint::Painter;
 use planes::{Planes, ThumbnailBuilder};
+use std::{
+    io,
+    path::Path,
+    sync::mpsc::{Receiver, SyncSender, sync_channel},
+};
 use svs::{FileExtent, SvsWriter};
 use tissue::{Lattice, TissueModel};
 

@@ -1,8 +1,10 @@
 //! Paints the background tissue of a tile (fibres, gaps, clefts and fat) as amounts of the two stains.
 
-use super::noise::{SeededRng, Texture, hash};
-use super::paint::{Canvas, TILE};
-use super::tissue::{LATTICE_STEP, Lattice, TissueModel, TissuePoint};
+use super::{
+    canvas::{Canvas, TILE},
+    noise::{SeededRng, Texture, hash},
+    tissue::{LATTICE_STEP, Lattice, TissueModel, TissuePoint},
+};
 
 /// Number of fields interpolated linearly between lattice nodes. Their indices follow.
 const FIELD_COUNT: usize = 12;

@@ -1,10 +1,11 @@
 //! Assigns paths to exported files. Names are untrusted, so paths are made unique, kept inside the export folder and
 //! shortened to fit the file system.
 
-use super::writer::STAGING_DIR;
+use anyhow::Context as _;
 use microtome_proto::{MaterialId, Timestamp};
 use std::{
     collections::{BTreeMap, BTreeSet, HashSet},
+    os::unix::fs::{MetadataExt as _, PermissionsExt as _},
     path::PathBuf,
 };
 
@@ -95,6 +96,9 @@ fn with_id(name: &str, id: &MaterialId) -> String {
     let end = (0..=stem_len_max.min(stem.len())).rev().find(|end| stem.is_char_boundary(*end)).unwrap_or(0);
     format!("{}~{id}{extension}", &stem[..end])
 }
+
+/// Folder for incomplete files.
+pub(super) const STAGING_DIR: &str = ".microtome-export";
 
 #[cfg(test)]
 mod tests {

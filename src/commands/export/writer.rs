@@ -1,7 +1,11 @@
 //! Writes exported files, as hard links or copies, each with an `.info` file. Files appear atomically, and up-to-date
 //! files are left alone.
 
-use super::{ExportLayout, InfoFile, paths::INFO_SUFFIX, tusd};
+use super::{
+    ExportLayout, InfoFile,
+    paths::{INFO_SUFFIX, STAGING_DIR},
+    tusd,
+};
 use crate::commands::Context;
 use anyhow::{Context as _, bail};
 use microtome_proto::material::Material;
@@ -18,8 +22,6 @@ use std::{
 const LINK_MODE: u32 = 0o644;
 /// Default mode of copies: readable by owner and group.
 const COPY_MODE: u32 = 0o440;
-/// Folder for incomplete files.
-pub(super) const STAGING_DIR: &str = ".microtome-export";
 
 /// Requested owner, group and modes.
 #[derive(Debug, Clone, Copy, Default)]

@@ -3,7 +3,7 @@
 use super::{
     records::{CaseRecord, Cases, CasesOfTeam, DeletedCases, MaterialsByCase},
     teams,
-    validate::check_text,
+    validate::{self, check_text},
 };
 use crate::core::{
     apply_error::{ApplyError, ApplyResult, reject},
@@ -41,7 +41,7 @@ pub(crate) fn create(txn: &mut StateTransaction<'_>, at: Timestamp, params: &Cre
             == (params.team, params.name, params.created_by);
         return if is_same { Ok(Outcome::Case { case }) } else { key_reused() };
     }
-    teams::require_team(txn, params.team)?;
+    validate::require_team(txn, params.team)?;
     check_text("name", params.name)?;
     check_description(params.description)?;
     check_lifetime(params.lifetimes.0)?;

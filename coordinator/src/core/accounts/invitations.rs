@@ -2,9 +2,8 @@
 
 use super::{
     lifecycle_commands::{InvitationPass, UserLifecycleCommand},
-    records::{InvitationRecord, Invitations},
-    sessions::PRUNED_MAX,
-    teams, users,
+    records::{InvitationRecord, Invitations, PRUNED_MAX},
+    teams, users, validate,
 };
 use crate::core::{
     access::Principal,
@@ -28,7 +27,7 @@ pub(crate) fn invite(txn: &mut StateTransaction<'_>, at: Timestamp, command: &Us
         return reject(Code::Internal, "expected an invite command");
     };
     if let Some(team) = team {
-        teams::require_team(txn, team)?;
+        validate::require_team(txn, team)?;
     }
     if email.as_ref().is_some_and(|email| !is_email(email)) {
         return reject(Code::BadRequest, "the e-mail address is not of the form ada@lab.example");
@@ -79,7 +78,7 @@ pub(crate) fn accept(
     pass: &InvitationPass,
     user: &UserId,
 ) -> ApplyResult {
-    users::require_enabled_user(txn, user)?;
+    validate::require_enabled_user(txn, user)?;
     if let Some(record) = txn.get_record::<Invitations>(&pass.invitation)?
         && record.token == pass.token
         && record.team.is_none()
@@ -106,7 +105,7 @@ pub(crate) fn redeem(
     }
     txn.remove::<Invitations>(&pass.invitation);
     let Some(id) = &record.team else { return Ok(()) };
-    let team = teams::require_team(txn, id)?;
+    let team = validate::require_team(txn, id)?;
     // Never demote an existing member.
     let role = team.members.get(user).copied().unwrap_or(TeamRole::Member).max(record.role);
     teams::add_member(txn, id, team, user, role)

@@ -1,6 +1,6 @@
 //! Tables for users, sessions, teams, cases and revoked tokens.
 
-use crate::core::state::{key_encoding, tables::table};
+use crate::core::state::{key_encoding, reader::TableReader as _, tables::table};
 use microtome_proto::{
     CaseId, InvitationId, MaterialId, SessionId, TeamId, Timestamp, UserId, account::TeamRole, material::Owner,
 };
@@ -255,3 +255,6 @@ table!(
     Invitations, b'4', InvitationId => InvitationRecord,
     |id| key_encoding::numbered(id.as_str()), |bytes| key_encoding::exact(key_encoding::take_id(bytes))
 );
+
+/// Maximum number of sessions or tokens pruned per command.
+pub(crate) const PRUNED_MAX: usize = 1_000;

@@ -4,7 +4,9 @@ use super::{
     invitations,
     lifecycle_commands::{NewUser, ProviderUser, UserLifecycleCommand},
     records::{ProviderIdentity, StoredPasswordHash, UserRecord, Users, UsersByEmail, UsersByName, UsersByOwner},
-    sessions, teams, users,
+    sessions, teams,
+    users::{self, unindex_email},
+    validate,
 };
 use crate::core::{
     apply_error::{ApplyError, ApplyResult, reject},
@@ -30,13 +32,13 @@ pub(crate) fn apply(txn: &mut StateTransaction<'_>, at: Timestamp, command: &Use
     match command {
         UserLifecycleCommand::Add(new_user) => add(txn, at, new_user),
         UserLifecycleCommand::UpdateProfile { user, display_name, email } => {
-            let before = users::require_user(txn, user)?;
+            let before = validate::require_user(txn, user)?;
             update_profile(txn, user, before, (display_name.as_deref(), email.as_deref()))?;
             Ok(Outcome::User { user: user.clone() })
         }
         UserLifecycleCommand::SyncProviderUser(person) => sync_provider_user(txn, at, person),
         UserLifecycleCommand::Active { user } => {
-            let record = users::require_user(txn, user)?;
+            let record = validate::require_user(txn, user)?;
             txn.put::<Users>(user, &UserRecord { last_active_at: Some(at), ..record })?;
             Ok(Outcome::Done)
         }
@@ -80,7 +82,7 @@ fn add(txn: &mut StateTransaction<'_>, at: Timestamp, new_user: &NewUser) -> App
     };
     let outcome = users::create(txn, at, &params)?;
     let Outcome::User { user } = &outcome else { return Ok(outcome) };
-    let record = users::require_user(txn, user)?;
+    let record = validate::require_user(txn, user)?;
     update_profile(txn, user, record, (new_user.display_name.as_deref(), new_user.email.as_deref()))?;
     if let Some(pass) = &new_user.invitation {
         invitations::redeem(txn, at, pass, user)?;
@@ -120,12 +122,6 @@ fn with_email(txn: &StateTransaction<'_>, email: &str) -> Result<Vec<UserId>, St
     let prefix = key_encoding::text(&email.to_lowercase());
     let found = txn.scan_keys::<UsersByEmail>(&prefix, None);
     found.map(|key| key.map(|(_, user)| user)).collect()
-}
-
-fn unindex_email(txn: &mut StateTransaction<'_>, user: &UserId, record: &UserRecord) {
-    if let Some(email) = &record.email {
-        txn.remove::<UsersByEmail>(&(email.to_lowercase(), user.clone()));
-    }
 }
 
 fn sync_provider_user(txn: &mut StateTransaction<'_>, at: Timestamp, person: &ProviderUser) -> ApplyResult {
@@ -188,8 +184,8 @@ fn reset_password(
     expected_password_digest: &StoredPasswordHash,
     password: &StoredPasswordHash,
 ) -> ApplyResult {
-    let before = users::require_enabled_user(txn, user)?;
-    users::check_password_unchanged(&before, expected_password_digest)?;
+    let before = validate::require_enabled_user(txn, user)?;
+    validate::check_password_unchanged(&before, expected_password_digest)?;
     txn.put::<Users>(user, &UserRecord { password: Some(password.clone()), ..before })?;
     // Revoke tokens on nodes too, since the old password may have been compromised.
     sessions::revoke_all_sessions(txn, at, user)?;
@@ -197,7 +193,7 @@ fn reset_password(
 }
 
 fn remove_with_materials(txn: &mut StateTransaction<'_>, at: Timestamp, user: &UserId) -> ApplyResult {
-    let record = users::require_user(txn, user)?;
+    let record = validate::require_user(txn, user)?;
     if record.removing_since.is_some() {
         return Ok(Outcome::Done);
     }
@@ -210,22 +206,4 @@ fn remove_with_materials(txn: &mut StateTransaction<'_>, at: Timestamp, user: &U
     meta.users_removing += 1;
     txn.put::<Meta>(&(), &meta)?;
     Ok(Outcome::Done)
-}
-
-/// Updates the indexes and counters for a deleted user, except for the name and sessions.
-pub(crate) fn unindex_user(
-    txn: &mut StateTransaction<'_>,
-    user: &UserId,
-    record: &UserRecord,
-) -> Result<(), StateError> {
-    unindex_email(txn, user, record);
-    if let Some(owner) = record.identity.as_ref().and_then(|identity| identity.owner.as_ref()) {
-        txn.remove::<UsersByOwner>(&owner_text(owner));
-    }
-    if record.removing_since.is_some() {
-        let mut meta = meta(txn)?;
-        meta.users_removing = meta.users_removing.saturating_sub(1);
-        txn.put::<Meta>(&(), &meta)?;
-    }
-    Ok(())
 }

@@ -4,7 +4,7 @@
 //! because nodes do not look them up. Nodes report the list's version in heartbeats, and get the whole list if it
 //! differs.
 
-use super::{records::Revoked, sessions::PRUNED_MAX};
+use super::records::{PRUNED_MAX, Revoked};
 use crate::core::{
     apply_error::{ApplyError, ApplyResult, reject},
     cluster::{id_allocation::meta, records::Meta},

@@ -1,9 +1,9 @@
 //! Sessions: logins and service account tokens. An access token is valid while its session exists.
 
 use super::{
-    records::{SessionRecord, Sessions, SessionsByExpiry, SessionsOfUser, StoredPasswordHash, Users},
+    records::{PRUNED_MAX, SessionRecord, Sessions, SessionsByExpiry, SessionsOfUser, StoredPasswordHash, Users},
     revoked_tokens, users,
-    validate::check_text,
+    validate::{self, check_text},
 };
 use crate::core::{
     apply_error::{ApplyError, ApplyResult, reject},
@@ -24,8 +24,6 @@ use microtome_proto::{
 
 /// Time within which a refresh token may be reused once, in case the client missed the response.
 const REFRESH_RETRY_WINDOW_MS: i64 = 30_000;
-/// Maximum number of sessions or tokens pruned per command.
-pub(crate) const PRUNED_MAX: usize = 1_000;
 
 pub(crate) struct LoginParams<'a> {
     pub(crate) expected_password_digest: &'a StoredPasswordHash,
@@ -42,8 +40,8 @@ pub(crate) fn start(
     login: &LoginParams<'_>,
 ) -> ApplyResult {
     check_unused_id(txn, session)?;
-    let owner = users::require_enabled_user(txn, user)?;
-    users::check_password_unchanged(&owner, login.expected_password_digest)?;
+    let owner = validate::require_enabled_user(txn, user)?;
+    validate::check_password_unchanged(&owner, login.expected_password_digest)?;
     // Older coordinators do not record the login time, so write it only once all are upgraded.
     let tracks_activity = meta(txn)?.protocol() >= protocol::RECOVERY;
     if tracks_activity || login.rehashed.is_some() {
@@ -80,7 +78,7 @@ pub(crate) fn start_token(
 ) -> ApplyResult {
     check_unused_id(txn, session)?;
     check_text("label", label)?;
-    if !users::require_enabled_user(txn, user)?.service {
+    if !validate::require_enabled_user(txn, user)?.service {
         let detail = format!("{user} is not a service account: tokens can only be created for service accounts");
         return reject(Code::Conflict, detail);
     }

@@ -3,7 +3,7 @@
 use super::{
     records::{CasesOfTeam, TeamRecord, Teams, TeamsOfUser},
     users,
-    validate::check_text,
+    validate::{self, check_text, require_team},
 };
 use crate::core::{
     apply_error::{ApplyError, ApplyResult, reject},
@@ -125,13 +125,6 @@ pub(crate) fn leave_all(txn: &mut StateTransaction<'_>, user: &UserId) -> Result
     Ok(())
 }
 
-pub(crate) fn require_team(txn: &StateTransaction<'_>, team: &TeamId) -> Result<TeamRecord, ApplyError> {
-    match txn.get_record::<Teams>(team)? {
-        Some(record) => Ok(record),
-        None => reject(Code::NotFound, format!("there is no team {team}")),
-    }
-}
-
 pub(crate) fn add_member(
     txn: &mut StateTransaction<'_>,
     team: &TeamId,
@@ -139,7 +132,7 @@ pub(crate) fn add_member(
     user: &UserId,
     role: TeamRole,
 ) -> Result<(), ApplyError> {
-    users::require_user(txn, user)?;
+    validate::require_user(txn, user)?;
     if record.members.insert(user.clone(), role).is_none() {
         if record.members.len() > TEAM_MEMBERS_MAX {
             return reject(Code::Conflict, format!("{team} already has the maximum of {TEAM_MEMBERS_MAX} members"));

@@ -1,15 +1,21 @@
 //! Creates, updates, disables and deletes users. After the first user, there is always an administrator who can log in.
 
 use super::{
-    records::{StoredPasswordHash, UserRecord, Users, UsersByName},
+    records::{StoredPasswordHash, UserRecord, Users, UsersByEmail, UsersByName, UsersByOwner},
     registration_and_removal, sessions, teams,
+    validate::{check_password_unchanged, require_enabled_user, require_user},
 };
 use crate::core::{
     apply_error::{ApplyError, ApplyResult, reject},
-    cluster::{id_allocation::next_counter, origin::had_users},
+    cluster::{
+        id_allocation::{meta, next_counter},
+        origin::had_users,
+        records::Meta,
+    },
     idempotency::{RequestRecord, Requests, key_reused, previous_request},
     outcome::Outcome,
     schedules,
+    spaces::records::owner_text,
     state::{
         reader::{StateError, TableReader as _},
         transaction::StateTransaction,
@@ -136,7 +142,7 @@ pub(crate) fn delete(txn: &mut StateTransaction<'_>, at: Timestamp, user: &UserI
     let record = require_user(txn, user)?;
     check_not_last_admin(txn, user, &record)?;
     schedules::apply::disable_all_of(txn, user)?;
-    registration_and_removal::unindex_user(txn, user, &record)?;
+    unindex_user(txn, user, &record)?;
     teams::leave_all(txn, user)?;
     sessions::revoke_all_sessions(txn, at, user)?;
     txn.remove::<UsersByName>(&record.name.to_lowercase());
@@ -145,35 +151,6 @@ pub(crate) fn delete(txn: &mut StateTransaction<'_>, at: Timestamp, user: &UserI
     }
     txn.remove::<Users>(user);
     Ok(Outcome::Done)
-}
-
-/// Loads a user, or rejects the command.
-pub(crate) fn require_user(txn: &StateTransaction<'_>, user: &UserId) -> Result<UserRecord, ApplyError> {
-    match txn.get_record::<Users>(user)? {
-        Some(record) => Ok(record),
-        None => reject(Code::NotFound, format!("there is no user {user}")),
-    }
-}
-
-/// Loads a user, or rejects the command if the user is missing or disabled.
-pub(crate) fn require_enabled_user(txn: &StateTransaction<'_>, user: &UserId) -> Result<UserRecord, ApplyError> {
-    let record = require_user(txn, user)?;
-    match record.disabled {
-        true => reject(Code::Conflict, format!("{user} is disabled: enable the user first")),
-        false => Ok(record),
-    }
-}
-
-/// Rejects the command if the password has changed since it was checked.
-pub(crate) fn check_password_unchanged(
-    record: &UserRecord,
-    expected_password_digest: &StoredPasswordHash,
-) -> Result<(), ApplyError> {
-    let present = record.password.as_ref().map(|hash| blake3::hash(hash.0.as_bytes()).to_hex());
-    match present.is_some_and(|present| *present == *expected_password_digest.0) {
-        true => Ok(()),
-        false => reject(Code::WrongLogin, "the password was changed a moment ago"),
-    }
 }
 
 /// Rejects the command if this is the last administrator who can log in.
@@ -219,6 +196,30 @@ pub(crate) fn check_name(name: &str) -> Result<(), ApplyError> {
         let detail =
             format!("a user name must have 1 to {USER_NAME_CHARS_MAX} characters and must not look like a user id");
         return reject(Code::BadRequest, detail);
+    }
+    Ok(())
+}
+
+pub(super) fn unindex_email(txn: &mut StateTransaction<'_>, user: &UserId, record: &UserRecord) {
+    if let Some(email) = &record.email {
+        txn.remove::<UsersByEmail>(&(email.to_lowercase(), user.clone()));
+    }
+}
+
+/// Updates the indexes and counters for a deleted user, except for the name and sessions.
+pub(crate) fn unindex_user(
+    txn: &mut StateTransaction<'_>,
+    user: &UserId,
+    record: &UserRecord,
+) -> Result<(), StateError> {
+    unindex_email(txn, user, record);
+    if let Some(owner) = record.identity.as_ref().and_then(|identity| identity.owner.as_ref()) {
+        txn.remove::<UsersByOwner>(&owner_text(owner));
+    }
+    if record.removing_since.is_some() {
+        let mut meta = meta(txn)?;
+        meta.users_removing = meta.users_removing.saturating_sub(1);
+        txn.put::<Meta>(&(), &meta)?;
     }
     Ok(())
 }

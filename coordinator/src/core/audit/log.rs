@@ -1,6 +1,6 @@
 //! Stores and lists an entry for each command with an actor. Automatic commands are not logged.
 
-use super::events::describe;
+use super::command_events::describe;
 use crate::core::{
     cluster::id_allocation::next_counter,
     command::Proposal,

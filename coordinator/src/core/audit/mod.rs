@@ -1,4 +1,5 @@
 //! The audit log.
 
+pub mod command_events;
 pub mod events;
 pub mod log;

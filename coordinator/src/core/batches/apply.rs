@@ -1,6 +1,7 @@
 //! Batches: one run per input, except for inputs with a previous result.
 
 use super::{
+    progress::{count_end, require_batch, store},
     records::{BatchRecord, Batches, RunsByBatch, RunsByDedupKey},
     selection::{dedup_key, find_previous_run},
 };
@@ -56,7 +57,7 @@ pub(crate) fn start(
     }
     let mut names = Vec::new();
     for input in &new.inputs {
-        names.push(materials::apply::require_material(txn, input)?.name);
+        names.push(materials::store::require_material(txn, input)?.name);
     }
     // The inputs and the name of each run.
     let runs: Vec<(&[MaterialId], String)> = match new.together && count != 1 {
@@ -85,7 +86,7 @@ pub(crate) fn start(
                     options,
                     ..RunRecord::new(&new.pipeline, &name, inputs, &new.parameters, at)
                 };
-                let run = runs::apply::submit(txn, &record)?;
+                let run = runs::store::submit(txn, &record)?;
                 txn.put::<RunsByDedupKey>(&key, &run)?;
                 run
             }
@@ -129,71 +130,8 @@ pub(crate) fn cancel(txn: &mut StateTransaction<'_>, at: Timestamp, batch: &Batc
     for (_, run) in own {
         let is_own = |run: &RunRecord| run.options.batch.as_ref() == Some(batch) && !run.state.is_final();
         if txn.get_record::<Runs>(&run)?.as_ref().is_some_and(is_own) {
-            runs::apply::cancel(txn, at, &run)?;
+            runs::ending::cancel(txn, at, &run)?;
         }
     }
     Ok(Outcome::Done)
-}
-
-/// Counts a finished run in its batch and records it as a previous result. If it was cancelled or ran out of attempts,
-/// the next batch tries again.
-pub(crate) fn run_ended(
-    txn: &mut StateTransaction<'_>,
-    at: Timestamp,
-    run: &RunId,
-    record: &RunRecord,
-) -> Result<(), ApplyError> {
-    let Some(batch) = &record.options.batch else { return Ok(()) };
-    if let Some(key) = &record.options.dedup_key {
-        let is_given_up = record.state == RunState::Error && record.attempts >= runs::apply::ATTEMPTS_MAX;
-        if record.state != RunState::Canceled && !is_given_up {
-            txn.put::<RunsByDedupKey>(key, run)?;
-        } else if txn.get_record::<RunsByDedupKey>(key)?.as_ref() == Some(run) {
-            txn.remove::<RunsByDedupKey>(key);
-        }
-    }
-    let mut batch_record = require_batch(txn, batch)?;
-    count_end(&mut batch_record.runs, record.state);
-    store(txn, at, batch, batch_record)
-}
-
-fn count_end(tally: &mut Tally, state: RunState) {
-    match state {
-        RunState::Done => tally.done += 1,
-        RunState::Canceled => tally.canceled += 1,
-        _ => tally.failed += 1,
-    }
-}
-
-/// Writes a batch. After its last run, finishes it, queues notifications and lets its schedule continue.
-fn store(
-    txn: &mut StateTransaction<'_>,
-    at: Timestamp,
-    batch: &BatchId,
-    mut record: BatchRecord,
-) -> Result<(), ApplyError> {
-    let ends = record.runs.open() == 0 && record.ended_at.is_none();
-    if ends {
-        record.ended_at = Some(at);
-        if record.state == BatchState::Running {
-            record.state = BatchState::Done;
-        }
-    }
-    txn.put::<Batches>(batch, &record)?;
-    if ends {
-        if record.runs.failed > 0 || !record.notify_failures_only {
-            notifications::enqueue(txn, at, &record.notify, &NotificationSubject::Batch(batch.clone()))?;
-        }
-        if let Some(schedule) = &record.schedule {
-            schedules::apply::batch_ended(txn, at, schedule, record.runs.done > 0)?;
-        }
-    }
-    Ok(())
-}
-
-fn require_batch(txn: &StateTransaction<'_>, batch: &BatchId) -> Result<BatchRecord, ApplyError> {
-    match txn.get_record::<Batches>(batch)? {
-        Some(record) => Ok(record),
-        None => reject(Code::NotFound, format!("there is no batch {batch}")),
-    }
 }

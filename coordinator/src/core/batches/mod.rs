@@ -2,6 +2,7 @@
 
 pub mod apply;
 pub mod input_folder;
+pub mod progress;
 pub mod records;
 pub mod selection;
 pub mod views;

@@ -6,10 +6,10 @@ use crate::core::{
     cluster::id_allocation::next_generation,
     idempotency::{RequestRecord, key_reused, previous_request},
     materials::{
-        apply::{check_name, check_population, next_material, require_material},
+        apply::{check_name, check_population, next_material},
         records::{ConcatRole, MaterialRecord, Materials},
         spec::MaterialSpec,
-        store::store_material,
+        store::{require_material, store_material},
     },
     nodes,
     outcome::Outcome,
@@ -79,7 +79,7 @@ pub(crate) fn concatenate(
             format!("the parts total {size} bytes: the maximum size of a material is {MATERIAL_SIZE_MAX}"),
         );
     }
-    spaces::apply::check_admission(txn, &params.spec.terms, params.spec.owner.as_ref(), size)?;
+    spaces::new_files::check_admission(txn, &params.spec.terms, params.spec.owner.as_ref(), size)?;
     nodes::apply::require_member(txn, node)?;
     let (sequence, id) = next_material(txn, params.id)?;
     for (part, before) in params.parts.iter().zip(parts) {
@@ -153,22 +153,4 @@ pub(crate) fn release(
     let after = MaterialRecord { deleted_at: Some(at), replicas: Vec::new(), ..before.clone() };
     store_material(txn, at, material, Some(&before), after)?;
     Ok(Outcome::Done)
-}
-
-/// Deletes the parts still claimed by a material that is now complete or deleted.
-pub(crate) fn delete_parts(
-    txn: &mut StateTransaction<'_>,
-    at: Timestamp,
-    material: &MaterialId,
-    parts: &[MaterialId],
-) -> Result<(), ApplyError> {
-    for part in parts {
-        let Some(before) = txn.get_record::<Materials>(part)? else { continue };
-        if before.taken_by() == Some(material) {
-            let concat = Some(ConcatRole::Partial { taken_by: None });
-            let after = MaterialRecord { deleted_at: Some(at), concat, ..before.clone() };
-            store_material(txn, at, part, Some(&before), after)?;
-        }
-    }
-    Ok(())
 }

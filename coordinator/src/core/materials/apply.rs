@@ -3,7 +3,7 @@
 use super::{
     records::{ConcatRole, MaterialRecord, Materials},
     spec::MaterialSpec,
-    store::store_material,
+    store::{discard, require_material, store_material},
     tombstones::DeletedMaterials,
 };
 use crate::core::{
@@ -55,7 +55,7 @@ pub(crate) fn create(
         );
     }
     cases::check_case_exists(txn, params.spec.terms.case.as_ref())?;
-    spaces::apply::check_admission(
+    spaces::new_files::check_admission(
         txn,
         &params.spec.terms,
         params.spec.owner.as_ref(),
@@ -168,31 +168,6 @@ pub(crate) fn delete(txn: &mut StateTransaction<'_>, at: Timestamp, material: &M
         return reject(Code::NotFound, format!("there is no material {material}"));
     }
     Ok(Outcome::Done)
-}
-
-/// Deletes a material. Returns whether it existed.
-pub(crate) fn discard(
-    txn: &mut StateTransaction<'_>,
-    at: Timestamp,
-    material: &MaterialId,
-) -> Result<bool, ApplyError> {
-    let Some(before) = txn.get_record::<Materials>(material)? else { return Ok(false) };
-    let mut after = before.clone();
-    after.deleted_at = after.deleted_at.or(Some(at));
-    store_material(txn, at, material, Some(&before), after)?;
-    Ok(true)
-}
-
-/// Loads a material, or rejects the command if it is missing or deleted.
-pub(crate) fn require_material(
-    txn: &StateTransaction<'_>,
-    material: &MaterialId,
-) -> Result<MaterialRecord, ApplyError> {
-    match txn.get_record::<Materials>(material)? {
-        Some(record) if record.is_deleted() => reject(Code::Gone, format!("material {material} was deleted")),
-        Some(record) => Ok(record),
-        None => reject(Code::NotFound, format!("there is no material {material}")),
-    }
 }
 
 pub(crate) fn check_name(name: &str) -> Result<(), ApplyError> {

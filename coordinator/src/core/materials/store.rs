@@ -6,7 +6,7 @@ use super::{
 };
 use crate::core::{
     accounts::{cases, records::MaterialsByCase},
-    apply_error::ApplyError,
+    apply_error::{ApplyError, reject},
     cluster::{id_allocation::meta, records::Meta},
     concatenation,
     idempotency::{RequestRecord, Requests},
@@ -18,15 +18,15 @@ use crate::core::{
     retention::records::MaterialsByExpiry,
     spaces::{
         self,
-        records::{MaterialsByHash, MaterialsBySpace},
+        records::{FilesByKey, MaterialsByHash, MaterialsBySpace},
     },
     state::{
         indexes::{IndexEntries, reindex},
-        reader::{StateError, TableReader as _},
+        reader::{StateError, Table, TableReader as _},
         transaction::StateTransaction,
     },
 };
-use microtome_proto::{MaterialId, NodeId, Timestamp, material::ReplicaState, protocol};
+use microtome_proto::{Code, MaterialId, NodeId, Timestamp, material::ReplicaState, protocol};
 use std::collections::BTreeSet;
 
 /// Writes a material and enforces these rules:
@@ -80,18 +80,18 @@ pub(crate) fn store_material(
         _ => {}
     }
     if let Some(before) = before.filter(|_| after.as_ref().is_none_or(MaterialRecord::is_deleted)) {
-        spaces::apply::release_key(txn, id, before)?;
+        release_key(txn, id, before)?;
     }
     // Older coordinators do not maintain this index, and all must reach the same state.
     let has_hash_index = meta(txn)?.protocol() >= protocol::ACCOUNTS_AND_SPACES;
     reindex(txn, &material_index(id, before, has_hash_index)?, material_index(id, after.as_ref(), has_hash_index)?);
     listing::index::index_material(txn, id, before, after.as_ref())?;
     update_totals(txn, before, after.as_ref())?;
-    spaces::apply::update_totals(txn, before, after.as_ref())?;
+    spaces::quotas::update_totals(txn, before, after.as_ref())?;
     if let Some(case) = before.and_then(|record| record.terms.case.as_ref()) {
         cases::remove_case_if_empty(txn, case)?;
     }
-    concatenation::apply::delete_parts(txn, at, id, ended.unwrap_or_default())
+    delete_parts(txn, at, id, ended.unwrap_or_default())
 }
 
 /// Restarts the idle timer when the upload completes or the idle timeout changes.
@@ -117,7 +117,7 @@ fn material_index(
             index.add::<MaterialsBySpace>(&(space.clone(), record.sequence), id)?;
         }
     }
-    if let Some(key) = spaces::apply::hash_index_key(id, record).filter(|_| has_hash_index) {
+    if let Some(key) = hash_index_key(id, record).filter(|_| has_hash_index) {
         index.add::<MaterialsByHash>(&key, &())?;
     }
     if let Some(case) = record.terms.case.as_ref().filter(|_| !record.is_deleted()) {
@@ -185,4 +185,67 @@ fn update_totals(
         }
     }
     Ok(())
+}
+
+/// Deletes the parts still claimed by a material that is now complete or deleted.
+pub(crate) fn delete_parts(
+    txn: &mut StateTransaction<'_>,
+    at: Timestamp,
+    material: &MaterialId,
+    parts: &[MaterialId],
+) -> Result<(), ApplyError> {
+    for part in parts {
+        let Some(before) = txn.get_record::<Materials>(part)? else { continue };
+        if before.taken_by() == Some(material) {
+            let concat = Some(ConcatRole::Partial { taken_by: None });
+            let after = MaterialRecord { deleted_at: Some(at), concat, ..before.clone() };
+            store_material(txn, at, part, Some(&before), after)?;
+        }
+    }
+    Ok(())
+}
+
+/// Deletes a material. Returns whether it existed.
+pub(crate) fn discard(
+    txn: &mut StateTransaction<'_>,
+    at: Timestamp,
+    material: &MaterialId,
+) -> Result<bool, ApplyError> {
+    let Some(before) = txn.get_record::<Materials>(material)? else { return Ok(false) };
+    let mut after = before.clone();
+    after.deleted_at = after.deleted_at.or(Some(at));
+    store_material(txn, at, material, Some(&before), after)?;
+    Ok(true)
+}
+
+/// Loads a material, or rejects the command if it is missing or deleted.
+pub(crate) fn require_material(
+    txn: &StateTransaction<'_>,
+    material: &MaterialId,
+) -> Result<MaterialRecord, ApplyError> {
+    match txn.get_record::<Materials>(material)? {
+        Some(record) if record.is_deleted() => reject(Code::Gone, format!("material {material} was deleted")),
+        Some(record) => Ok(record),
+        None => reject(Code::NotFound, format!("there is no material {material}")),
+    }
+}
+
+/// Releases the key of a deleted material.
+pub(crate) fn release_key(
+    txn: &mut StateTransaction<'_>,
+    id: &MaterialId,
+    before: &MaterialRecord,
+) -> Result<(), StateError> {
+    let (Some(space), Some(key)) = (&before.terms.space, &before.terms.key) else { return Ok(()) };
+    let location = (space.clone(), key.clone());
+    if txn.get_record::<FilesByKey>(&location)?.as_ref() == Some(id) {
+        txn.remove::<FilesByKey>(&location);
+    }
+    Ok(())
+}
+
+/// Returns the hash index key of a complete material.
+pub(crate) fn hash_index_key(id: &MaterialId, record: &MaterialRecord) -> Option<<MaterialsByHash as Table>::Key> {
+    let hash = record.blake3.clone().filter(|_| !record.is_deleted() && !record.is_partial())?;
+    Some((record.terms.space.clone().unwrap_or_default(), hash, id.clone()))
 }

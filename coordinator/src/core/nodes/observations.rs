@@ -6,7 +6,7 @@
 //! The wait doubles, up to eight times, for a node that was down and came back within the hour. A flapping node
 //! therefore does not cause replicas to be created and deleted repeatedly.
 
-use crate::core::retention::idle_expiry::ReportedReads;
+use crate::core::retention::reported_reads::ReportedReads;
 use microtome_proto::{
     Generation, MaterialId, NodeId, RunId, Timestamp,
     internal::{Heartbeat, RunBeat},

@@ -39,7 +39,7 @@ pub(crate) fn install(
         let is_same = txn.get_record::<Pipelines>(&pipeline)?.is_some_and(|record| record.package == *package);
         return if is_same { Ok(Outcome::Pipeline { pipeline }) } else { key_reused() };
     }
-    let before = materials::apply::require_material(txn, package)?;
+    let before = materials::store::require_material(txn, package)?;
     if before.is_partial() {
         return reject(Code::NotFound, format!("there is no material {package}"));
     }
@@ -57,7 +57,7 @@ pub(crate) fn install(
     }
     let pipeline = PipelineId::from_counter(next_counter(txn, |meta| &mut meta.pipeline_last)?);
     let run = RunRecord::new(INSTALL, &before.name, std::slice::from_ref(package), &empty_object(), at);
-    let run = runs::apply::submit(txn, &run)?;
+    let run = runs::store::submit(txn, &run)?;
     let after = MaterialRecord { package_of: Some(pipeline.clone()), ..before.clone() };
     store_material(txn, at, package, Some(&before), after)?;
     let request = request.map(str::to_owned);
@@ -110,7 +110,7 @@ pub(crate) fn uninstall(txn: &mut StateTransaction<'_>, at: Timestamp, pipeline:
         return reject(Code::Conflict, format!("run {run} of {pipeline} has not finished: cancel it or wait for it"));
     }
     if txn.get_record::<Runs>(&record.run)?.is_some_and(|run| !run.state.is_final()) {
-        runs::apply::cancel(txn, at, &record.run)?;
+        runs::ending::cancel(txn, at, &record.run)?;
     }
     txn.remove::<Pipelines>(pipeline);
     if let Some(request) = &record.request {

@@ -1,9 +1,6 @@
 //! Examines one material for lost assignments, surplus replicas and missing replicas.
 
-use super::{
-    classification::ReplicaSummary, planner_cache::RevisitReason, records::ReplicaRecord,
-    repair_progress::RepairProgress,
-};
+use super::{classification::ReplicaSummary, records::ReplicaRecord, repair_progress::RepairProgress};
 use crate::core::{
     command::Command,
     materials::records::MaterialRecord,
@@ -233,4 +230,21 @@ impl MaterialExaminer<'_> {
         let (material, node, generation) = (self.id.clone(), replica.node.clone(), replica.generation);
         self.actions.lost.push(Command::ReplicaGone { material, node, generation });
     }
+}
+
+/// A reason to revisit a material, in processing order.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum RevisitReason {
+    /// It has clones whose progress changes every round.
+    Copying,
+    /// It has assignments on lost nodes.
+    LostAssignments,
+    /// It has replicas to delete.
+    Drops,
+    /// It lacks a replica. The value is the replica count without that one.
+    Lacks(usize),
+    /// It lacks a replica, but every active node already has one. Waits until the set of active nodes changes.
+    Stuck,
+    /// A timer, in monotonic milliseconds.
+    At(u64),
 }

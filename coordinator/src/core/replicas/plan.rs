@@ -1,8 +1,8 @@
 //! Keeps each material at exactly its target number of replicas.
 
 use super::{
-    examine::{MaterialActions, examine},
-    planner_cache::{PlannerCache, RevisitReason},
+    examine::{MaterialActions, RevisitReason, examine},
+    planner_cache::PlannerCache,
 };
 use crate::core::{
     command::Command,

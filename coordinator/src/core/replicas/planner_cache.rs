@@ -6,7 +6,11 @@
 //! the status of one of its nodes changes, or when a timer expires. An empty cache gives the same plan, which the tests
 //! check for every plan. The cache is local to the leader and never stored.
 
-use super::{classification::materials_needing_attention, examine::examine, records::ReplicasByNode};
+use super::{
+    classification::materials_needing_attention,
+    examine::{RevisitReason, examine},
+    records::ReplicasByNode,
+};
 use crate::core::{
     materials::records::{MaterialRecord, Materials},
     nodes::status::NodeStatus,
@@ -52,23 +56,6 @@ impl ChangedMaterials {
             *self = Self::all();
         }
     }
-}
-
-/// A reason to revisit a material, in processing order.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum RevisitReason {
-    /// It has clones whose progress changes every round.
-    Copying,
-    /// It has assignments on lost nodes.
-    LostAssignments,
-    /// It has replicas to delete.
-    Drops,
-    /// It lacks a replica. The value is the replica count without that one.
-    Lacks(usize),
-    /// It lacks a replica, but every active node already has one. Waits until the set of active nodes changes.
-    Stuck,
-    /// A timer, in monotonic milliseconds.
-    At(u64),
 }
 
 /// The properties of a node that affect how its replicas count.

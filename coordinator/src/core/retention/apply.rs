@@ -5,9 +5,9 @@ use crate::core::{
     apply_error::{ApplyError, ApplyResult},
     cluster::id_allocation::meta,
     materials::{
-        apply::{discard, require_material, update},
+        apply::update,
         records::{MaterialRecord, Materials},
-        store::store_material,
+        store::{discard, require_material, store_material},
     },
     notifications::{self, NotificationSubject},
     outcome::Outcome,

@@ -8,3 +8,4 @@ pub mod commands;
 pub mod idle_expiry;
 pub mod plan;
 pub mod records;
+pub mod reported_reads;

@@ -5,9 +5,10 @@
 //! be split across nodes ([`shards`]).
 
 use super::{
-    records::{NO_ATTEMPT, RunOptions, RunRecord, Runs},
+    ending::{discard_unpublished, end, fail, finish},
+    records::{ATTEMPTS_MAX, NO_ATTEMPT, RunOptions, RunRecord, Runs},
     shards,
-    store::store_run,
+    store::{require_attempt, require_run, store_run, submit},
 };
 use crate::core::{
     apply_error::{ApplyError, ApplyResult, reject},
@@ -29,9 +30,6 @@ use microtome_proto::{
     run::{Output, RunState, Tails},
 };
 use std::collections::BTreeMap;
-
-/// Number of interrupted attempts after which a run fails, since it may be what crashes its nodes.
-pub(crate) const ATTEMPTS_MAX: u32 = 10;
 
 pub(crate) struct CreateRunParams<'a> {
     pub(crate) request: Option<&'a str>,
@@ -69,7 +67,7 @@ pub(crate) fn create(txn: &mut StateTransaction<'_>, at: Timestamp, params: &Cre
         );
     }
     for input in params.inputs {
-        if materials::apply::require_material(txn, input)?.is_partial() {
+        if materials::store::require_material(txn, input)?.is_partial() {
             return reject(Code::NotFound, format!("there is no material {input}"));
         }
     }
@@ -80,13 +78,6 @@ pub(crate) fn create(txn: &mut StateTransaction<'_>, at: Timestamp, params: &Cre
         ..RunRecord::new(params.pipeline, params.name, params.inputs, params.parameters, at)
     };
     Ok(Outcome::Run { run: submit(txn, &record)? })
-}
-
-/// Writes a new run.
-pub(crate) fn submit(txn: &mut StateTransaction<'_>, record: &RunRecord) -> Result<RunId, ApplyError> {
-    let run = RunId::from_counter(next_counter(txn, |meta| &mut meta.run_last)?);
-    store_run(txn, &run, None, record)?;
-    Ok(run)
 }
 
 pub(crate) fn assign(txn: &mut StateTransaction<'_>, at: Timestamp, run: &RunId, node: &NodeId) -> ApplyResult {
@@ -220,7 +211,7 @@ fn publish_outputs(
 ) -> Result<Result<(), String>, ApplyError> {
     let mut placed = BTreeMap::new();
     for output in outputs {
-        let terms = materials::apply::require_material(txn, &output.material)?.terms;
+        let terms = materials::store::require_material(txn, &output.material)?.terms;
         let Some(key) = &terms.key else { continue };
         if let Some((other, _)) = placed.insert(key.clone(), (&output.name, (&output.material, terms.clone()))) {
             let name = &output.name;
@@ -228,7 +219,7 @@ fn publish_outputs(
         }
     }
     for (_, (id, terms)) in placed.into_values() {
-        spaces::apply::publish(txn, at, id, &terms)?;
+        spaces::new_files::publish(txn, at, id, &terms)?;
     }
     Ok(Ok(()))
 }
@@ -250,15 +241,6 @@ pub(crate) fn failed(
     end(txn, at, run, &before, after, RunState::Error)
 }
 
-pub(crate) fn cancel(txn: &mut StateTransaction<'_>, at: Timestamp, run: &RunId) -> ApplyResult {
-    let before = require_run(txn, run)?;
-    match before.state {
-        RunState::Canceled => Ok(Outcome::Done),
-        RunState::Done | RunState::Error => reject(Code::Conflict, format!("run {run} has already finished")),
-        _ => end(txn, at, run, &before, RunRecord { reason: None, ..before.clone() }, RunState::Canceled),
-    }
-}
-
 /// Records a material as created by an attempt, which must be the current one.
 pub(crate) fn track_material(
     txn: &mut StateTransaction<'_>,
@@ -272,74 +254,4 @@ pub(crate) fn track_material(
     let mut after = before.clone();
     after.created_materials.push(material.clone());
     store_run(txn, &origin.run, Some(&before), &after)
-}
-
-pub(crate) fn fail(
-    txn: &mut StateTransaction<'_>,
-    at: Timestamp,
-    run: &RunId,
-    before: &RunRecord,
-    reason: String,
-) -> ApplyResult {
-    end(txn, at, run, before, RunRecord { reason: Some(reason), ..before.clone() }, RunState::Error)
-}
-
-/// Ends a run without outputs.
-fn end(
-    txn: &mut StateTransaction<'_>,
-    at: Timestamp,
-    run: &RunId,
-    before: &RunRecord,
-    after: RunRecord,
-    state: RunState,
-) -> ApplyResult {
-    discard_unpublished(txn, at, before, &[])?;
-    let after =
-        RunRecord { state, started_before_pause: false, created_materials: Vec::new(), ended_at: Some(at), ..after };
-    finish(txn, at, run, before, &after)
-}
-
-/// Writes a finished run, updates its shards or parent and its batch, and queues notifications.
-fn finish(
-    txn: &mut StateTransaction<'_>,
-    at: Timestamp,
-    run: &RunId,
-    before: &RunRecord,
-    after: &RunRecord,
-) -> ApplyResult {
-    store_run(txn, run, Some(before), after)?;
-    shards::propagate_end(txn, at, after)?;
-    batches::apply::run_ended(txn, at, run, after)?;
-    notifications::enqueue(txn, at, &after.options.notify, &NotificationSubject::Run(run.clone()))?;
-    Ok(Outcome::Done)
-}
-
-fn discard_unpublished(
-    txn: &mut StateTransaction<'_>,
-    at: Timestamp,
-    run: &RunRecord,
-    kept: &[Output],
-) -> Result<(), ApplyError> {
-    for material in &run.created_materials {
-        if !kept.iter().any(|output| output.material == *material) {
-            materials::apply::discard(txn, at, material)?;
-        }
-    }
-    Ok(())
-}
-
-pub(crate) fn require_run(txn: &StateTransaction<'_>, run: &RunId) -> Result<RunRecord, ApplyError> {
-    match txn.get_record::<Runs>(run)? {
-        Some(record) => Ok(record),
-        None => reject(Code::NotFound, format!("there is no run {run}")),
-    }
-}
-
-/// Loads a run, or rejects the command if `attempt` is not in progress.
-fn require_attempt(txn: &StateTransaction<'_>, run: &RunId, attempt: Generation) -> Result<RunRecord, ApplyError> {
-    let record = require_run(txn, run)?;
-    if record.attempt != attempt || record.node.is_none() || record.state.is_final() {
-        return reject(Code::StaleGeneration, format!("attempt {attempt} of run {run} has ended"));
-    }
-    Ok(record)
 }

@@ -2,10 +2,10 @@
 //! its progress.
 
 use super::{
-    apply::require_run,
+    ending,
     records::{RunRecord, RunsOnNode},
     shards,
-    store::store_run,
+    store::{require_run, store_run},
 };
 use crate::core::{
     apply_error::{ApplyResult, reject},
@@ -63,7 +63,7 @@ pub(crate) fn resume(txn: &mut StateTransaction<'_>, run: &RunId) -> ApplyResult
     let state = match &before.node {
         Some(_) if before.started_before_pause => RunState::Running,
         Some(_) => RunState::Initializing,
-        None if shards::are_in_progress(txn, &before)? => RunState::Running,
+        None if ending::are_in_progress(txn, &before)? => RunState::Running,
         None => RunState::Waiting,
     };
     let after = RunRecord { state, started_before_pause: false, ..before.clone() };

@@ -2,6 +2,7 @@
 
 use crate::core::state::{
     key_encoding,
+    reader::TableReader as _,
     tables::{is_default, table},
 };
 use microtome_proto::{
@@ -217,3 +218,6 @@ table!(
         Some((node, key_encoding::exact(key_encoding::take_run(rest))?))
     }
 );
+
+/// Number of interrupted attempts after which a run fails, since it may be what crashes its nodes.
+pub(crate) const ATTEMPTS_MAX: u32 = 10;

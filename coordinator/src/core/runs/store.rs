@@ -2,16 +2,17 @@
 
 use super::records::{RunRecord, Runs, RunsOnNode, SuspendedRuns, WaitingRuns};
 use crate::core::{
-    apply_error::ApplyError,
+    apply_error::{ApplyError, reject},
+    cluster::id_allocation::next_counter,
     idempotency::{RequestRecord, Requests},
     listing,
     state::{
         indexes::{IndexEntries, reindex},
-        reader::StateError,
+        reader::{StateError, TableReader as _},
         transaction::StateTransaction,
     },
 };
-use microtome_proto::{RunId, run::RunState};
+use microtome_proto::{Code, Generation, RunId, run::RunState};
 
 /// Writes a run.
 pub(crate) fn store_run(
@@ -46,4 +47,31 @@ fn run_index(id: &RunId, record: Option<&RunRecord>) -> Result<IndexEntries, Sta
         (_, None) => index.add::<SuspendedRuns>(id, &())?,
     }
     Ok(index)
+}
+
+/// Writes a new run.
+pub(crate) fn submit(txn: &mut StateTransaction<'_>, record: &RunRecord) -> Result<RunId, ApplyError> {
+    let run = RunId::from_counter(next_counter(txn, |meta| &mut meta.run_last)?);
+    store_run(txn, &run, None, record)?;
+    Ok(run)
+}
+
+pub(crate) fn require_run(txn: &StateTransaction<'_>, run: &RunId) -> Result<RunRecord, ApplyError> {
+    match txn.get_record::<Runs>(run)? {
+        Some(record) => Ok(record),
+        None => reject(Code::NotFound, format!("there is no run {run}")),
+    }
+}
+
+/// Loads a run, or rejects the command if `attempt` is not in progress.
+pub(super) fn require_attempt(
+    txn: &StateTransaction<'_>,
+    run: &RunId,
+    attempt: Generation,
+) -> Result<RunRecord, ApplyError> {
+    let record = require_run(txn, run)?;
+    if record.attempt != attempt || record.node.is_none() || record.state.is_final() {
+        return reject(Code::StaleGeneration, format!("attempt {attempt} of run {run} has ended"));
+    }
+    Ok(record)
 }

@@ -3,7 +3,10 @@
 //! Triggers are counted, so a file that arrives while a batch is being prepared starts the next one. Schedules that
 //! would trigger each other forever are rejected at creation.
 
-use super::records::{DueSchedules, ScheduleRecord, Schedules, Trigger, TriggeredSchedules};
+use super::{
+    records::{DueSchedules, ScheduleRecord, Schedules, Trigger, TriggeredSchedules},
+    store::{require_schedule, store},
+};
 use crate::core::{
     access::user_of,
     apply_error::{ApplyError, ApplyResult, reject},
@@ -22,9 +25,6 @@ use microtome_proto::{
     protocol,
 };
 use unicode_normalization::UnicodeNormalization as _;
-
-/// Delay after a file arrives, so that one batch covers files uploaded in quick succession.
-const ARRIVAL_DELAY_MS: u64 = 2_000;
 
 pub(crate) fn create(
     txn: &mut StateTransaction<'_>,
@@ -185,91 +185,4 @@ pub(crate) fn fire(
     after.last_batch = started.clone().or(after.last_batch);
     store(txn, schedule, Some(&before), Some(&after))?;
     Ok(started.map_or(Outcome::Done, |batch| Outcome::Batch { batch }))
-}
-
-/// Triggers schedules when a file becomes readable in a space.
-pub(crate) fn file_arrived(
-    txn: &mut StateTransaction<'_>,
-    at: Timestamp,
-    space: &str,
-    key: Option<&str>,
-) -> Result<(), ApplyError> {
-    trigger(txn, at.plus_millis(ARRIVAL_DELAY_MS), Trigger::ArrivalIn(space), key)
-}
-
-/// Makes the matching schedules due at `at`, unless they already have a due time.
-fn trigger(
-    txn: &mut StateTransaction<'_>,
-    at: Timestamp,
-    trigger: Trigger<'_>,
-    key: Option<&str>,
-) -> Result<(), ApplyError> {
-    let prefix = key_encoding::text(&trigger.text());
-    let waiting: Vec<_> = txn.scan_keys::<TriggeredSchedules>(&prefix, None).collect::<Result<_, _>>()?;
-    for (_, id) in waiting {
-        let before = require_schedule(txn, &id)?;
-        let key_prefix = &before.definition.batch.prefix;
-        let is_match = matches!(trigger, Trigger::EndOf(_))
-            || key_prefix.is_empty()
-            || key.is_some_and(|key| key.nfc().collect::<String>().starts_with(&key_prefix.nfc().collect::<String>()));
-        if before.disabled || !is_match {
-            continue;
-        }
-        let next_at = before.next_at.or(Some(at));
-        let after = ScheduleRecord { next_at, triggers: before.triggers + 1, ..before.clone() };
-        store(txn, &id, Some(&before), Some(&after))?;
-    }
-    Ok(())
-}
-
-/// Fires the queued occurrence and dependent schedules after a batch. Dependents do not fire if no run succeeded.
-pub(crate) fn batch_ended(
-    txn: &mut StateTransaction<'_>,
-    at: Timestamp,
-    schedule: &ScheduleId,
-    has_results: bool,
-) -> Result<(), ApplyError> {
-    if has_results {
-        trigger(txn, at, Trigger::EndOf(schedule), None)?;
-    }
-    let Some(before) = txn.get_record::<Schedules>(schedule)?.filter(|record| record.queued) else { return Ok(()) };
-    let after = ScheduleRecord { next_at: Some(at), queued: false, ..before.clone() };
-    store(txn, schedule, Some(&before), Some(&after))
-}
-
-fn require_schedule(txn: &StateTransaction<'_>, schedule: &ScheduleId) -> Result<ScheduleRecord, ApplyError> {
-    match txn.get_record::<Schedules>(schedule)? {
-        Some(record) => Ok(record),
-        None => reject(Code::NotFound, format!("there is no schedule {schedule}")),
-    }
-}
-
-fn store(
-    txn: &mut StateTransaction<'_>,
-    id: &ScheduleId,
-    before: Option<&ScheduleRecord>,
-    after: Option<&ScheduleRecord>,
-) -> Result<(), ApplyError> {
-    let due =
-        |record: Option<&ScheduleRecord>| record.filter(|record| !record.disabled).and_then(|record| record.next_at);
-    if let Some(at) = due(before) {
-        txn.remove::<DueSchedules>(&(at, id.clone()));
-    }
-    if let Some(at) = due(after) {
-        txn.put::<DueSchedules>(&(at, id.clone()), &())?;
-    }
-    let trigger_key = |record: Option<&ScheduleRecord>| record.and_then(ScheduleRecord::trigger).map(Trigger::text);
-    if trigger_key(before) != trigger_key(after) {
-        if let Some(trigger) = trigger_key(before) {
-            txn.remove::<TriggeredSchedules>(&(trigger, id.clone()));
-        }
-        if let Some(trigger) = trigger_key(after) {
-            txn.put::<TriggeredSchedules>(&(trigger, id.clone()), &())?;
-        }
-    }
-    match after {
-        Some(record) => txn.put::<Schedules>(id, record)?,
-        None => txn.remove::<Schedules>(id),
-    }
-    Ok(())
 }

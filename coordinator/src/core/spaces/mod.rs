@@ -5,5 +5,7 @@
 
 pub mod apply;
 pub mod commands;
+pub mod new_files;
+pub mod quotas;
 pub mod records;
 pub mod views;

@@ -1,6 +1,5 @@
 //! `/v1/me` and `/v1/logout`: the caller's own account.
 
-use super::registration::email;
 use crate::{
     core::{
         access::Principal,
@@ -8,7 +7,11 @@ use crate::{
         command::Command,
         state::reader::TableReader as _,
     },
-    http::{App, Shared, access::RequestActor, validate},
+    http::{
+        App, Shared,
+        access::RequestActor,
+        validate::{self, email},
+    },
     login::password_digest,
 };
 use axum::{Extension, extract::State, http::StatusCode};

@@ -15,7 +15,11 @@ use crate::{
         outcome::Outcome,
         state::reader::TableReader as _,
     },
-    http::{App, Shared, leader_forwarding, users::handlers::unexpected, validate},
+    http::{
+        App, Shared, leader_forwarding,
+        users::handlers::unexpected,
+        validate::{self, email},
+    },
     login::{AttemptLimiter, InvitationToken, password_digest},
 };
 use axum::{
@@ -303,16 +307,6 @@ impl App {
             }
         };
         Problem::new(Code::Forbidden, detail)
-    }
-}
-
-/// Validates an e-mail address.
-pub(crate) fn email(text: &str) -> Result<(), Problem> {
-    match is_email(text) {
-        true => Ok(()),
-        false => {
-            Err(validate::bad_request(format!("email must be like ada@lab.example, in at most {EMAIL_LEN_MAX} bytes")))
-        }
     }
 }
 

@@ -1,26 +1,16 @@
 //! Original files and slide metadata.
 
-use super::redirects;
+use super::{image_routes::SLIDE_ERRORS, redirects};
 use crate::http::{
     access::Permission,
     openapi::{
-        builder::{ApiTag, Operation, Parameter, SchemaRef},
+        builder::{ApiTag, Operation, Parameter},
         common::{count, material, text},
+        handler_types::SchemaRef,
     },
 };
 use microtome_proto::{Code, slide::SlideInfo};
 use serde_json::json;
-
-/// Errors of operations that read a file as a slide.
-pub(crate) const SLIDE_ERRORS: &[Code] = &[
-    Code::OutsideSlide,
-    Code::TooLarge,
-    Code::NotASlide,
-    Code::UnsupportedSlide,
-    Code::DamagedSlide,
-    Code::BadIccProfile,
-    Code::TooManyRequests,
-];
 
 pub(crate) fn api_tag() -> ApiTag {
     ApiTag {

@@ -1,11 +1,12 @@
 //! Tiles, Deep Zoom, the IIIF Image API and regions.
 
-use super::{file_routes::SLIDE_ERRORS, redirects};
+use super::redirects;
 use crate::http::{
     access::Permission,
     openapi::{
-        builder::{ApiTag, Operation, Parameter, SchemaRef},
+        builder::{ApiTag, Operation, Parameter},
         common::{location, material, text},
+        handler_types::SchemaRef,
     },
 };
 use microtome_proto::Code;
@@ -215,3 +216,14 @@ fn region() -> Operation {
         .on_nodes()
         .errors(SLIDE_ERRORS)
 }
+
+/// Errors of operations that read a file as a slide.
+pub(crate) const SLIDE_ERRORS: &[Code] = &[
+    Code::OutsideSlide,
+    Code::TooLarge,
+    Code::NotASlide,
+    Code::UnsupportedSlide,
+    Code::DamagedSlide,
+    Code::BadIccProfile,
+    Code::TooManyRequests,
+];

@@ -5,8 +5,9 @@ use crate::http::{
     access::Permission,
     accounts::tokens,
     openapi::{
-        builder::{ApiTag, Link, Operation, Parameter, SchemaRef},
+        builder::{ApiTag, Link, Operation, Parameter},
         common::{conditions, idempotency_key, location, material, next, page},
+        handler_types::SchemaRef,
     },
 };
 use microtome_proto::{Code, material::Material, token::IssuedToken};

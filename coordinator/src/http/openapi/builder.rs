@@ -1,6 +1,6 @@
 //! The declaration of an API operation, from which both the router and the OpenAPI description are built.
 
-use super::handler_types::HandlerTypes;
+use super::handler_types::{HandlerTypes, SchemaRef};
 use crate::http::{App, access::Permission, leader_forwarding::Forwarding};
 use axum::{
     handler::Handler,
@@ -16,20 +16,6 @@ pub(crate) struct ApiTag {
     pub(crate) name: &'static str,
     pub(crate) text: &'static str,
     pub(crate) operations: Vec<Operation>,
-}
-
-#[derive(Clone)]
-pub(crate) enum SchemaRef {
-    /// Derived from a Rust type.
-    Derived(fn(&mut SchemaGenerator) -> Schema),
-    /// A literal JSON Schema.
-    Inline(Value),
-}
-
-impl SchemaRef {
-    pub(crate) fn of<T: JsonSchema>() -> Self {
-        Self::Derived(|generator| generator.subschema_for::<T>())
-    }
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

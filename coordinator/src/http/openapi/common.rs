@@ -1,6 +1,9 @@
 //! Parameters and responses shared by many operations.
 
-use super::builder::{Link, Operation, Parameter, SchemaRef};
+use super::{
+    builder::{Link, Operation, Parameter},
+    handler_types::SchemaRef,
+};
 use microtome_proto::{
     Code, CoordinatorId, MaterialId, NodeId, RunId, UserId,
     limits::{LIFE_S_MAX, PAGE_ITEMS_DEFAULT, PAGE_ITEMS_MAX, POPULATION_MAX},

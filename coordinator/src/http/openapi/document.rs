@@ -1,6 +1,9 @@
 //! Builds the OpenAPI 3.1 document.
 
-use super::builder::{ApiTag, BodySpec, Operation, Parameter, ResponseSpec, SchemaRef};
+use super::{
+    builder::{ApiTag, BodySpec, Operation, Parameter, ResponseSpec},
+    handler_types::SchemaRef,
+};
 use microtome_proto::{Code, Problem, token::may_be_anonymous};
 use schemars::{
     SchemaGenerator,

@@ -1,6 +1,5 @@
 //! Derives the schemas of JSON requests and responses from a handler's signature.
 
-use super::builder::SchemaRef;
 use crate::http::access::RequestActor;
 use axum::{
     Extension,
@@ -13,7 +12,8 @@ use microtome_server::{
     ClientAddresses,
     extract::{Json, Path, Query},
 };
-use schemars::JsonSchema;
+use schemars::{JsonSchema, Schema, SchemaGenerator};
+use serde_json::Value;
 
 /// A JSON response with a `Location` header.
 pub(crate) type Created<T> = (StatusCode, [(HeaderName, String); 1], axum::Json<T>);
@@ -110,3 +110,17 @@ impl JsonBody for RawQuery {}
 impl JsonBody for RequestActor {}
 impl JsonBody for Response {}
 impl JsonBody for StatusCode {}
+
+#[derive(Clone)]
+pub(crate) enum SchemaRef {
+    /// Derived from a Rust type.
+    Derived(fn(&mut SchemaGenerator) -> Schema),
+    /// A literal JSON Schema.
+    Inline(Value),
+}
+
+impl SchemaRef {
+    pub(crate) fn of<T: JsonSchema>() -> Self {
+        Self::Derived(|generator| generator.subschema_for::<T>())
+    }
+}

@@ -3,7 +3,7 @@
 use super::{
     builder::{ApiTag, Operation, ParameterLocation},
     document::{by_status, document},
-    schema_html::{self, kind, plain},
+    schema_html::{self, escaped, inline_html, kind, plain},
 };
 use microtome_proto::Code;
 use serde_json::Value;
@@ -163,31 +163,6 @@ fn curl(operation: &Operation) -> String {
 
 fn anchor(name: &str) -> String {
     name.to_lowercase().replace(' ', "-")
-}
-
-/// Escapes the text and renders backtick spans as `<code>`.
-pub(super) fn inline_html(text: &str) -> String {
-    let parts = escaped(text);
-    let mut is_code = false;
-    let mut out = String::with_capacity(parts.len());
-    for (index, part) in parts.split('`').enumerate() {
-        if index > 0 {
-            is_code = !is_code;
-            out.push_str(if is_code { "<code>" } else { "</code>" });
-        }
-        out.push_str(part);
-    }
-    if is_code {
-        out.push_str("</code>");
-    }
-    out
-}
-
-pub(super) fn escaped(text: &str) -> Cow<'_, str> {
-    if !text.contains(['&', '<', '>', '"']) {
-        return text.into();
-    }
-    text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('"', "&quot;").into()
 }
 
 #[cfg(test)]

@@ -1,8 +1,10 @@
 //! Renders JSON Schemas as short HTML descriptions.
 
-use super::html_pages::{escaped, inline_html};
 use serde_json::{Map, Value};
-use std::fmt::{self, Write as _};
+use std::{
+    borrow::Cow,
+    fmt::{self, Write as _},
+};
 
 /// Renders every named schema with its fields.
 pub(super) fn render(out: &mut String, schemas: &Map<String, Value>) -> fmt::Result {
@@ -75,6 +77,31 @@ pub(super) fn kind(schema: &Value) -> String {
 /// Formats strings without quotes and other values as JSON.
 pub(super) fn plain(value: &Value) -> String {
     value.as_str().map_or_else(|| value.to_string(), str::to_owned)
+}
+
+/// Escapes the text and renders backtick spans as `<code>`.
+pub(super) fn inline_html(text: &str) -> String {
+    let parts = escaped(text);
+    let mut is_code = false;
+    let mut out = String::with_capacity(parts.len());
+    for (index, part) in parts.split('`').enumerate() {
+        if index > 0 {
+            is_code = !is_code;
+            out.push_str(if is_code { "<code>" } else { "</code>" });
+        }
+        out.push_str(part);
+    }
+    if is_code {
+        out.push_str("</code>");
+    }
+    out
+}
+
+pub(super) fn escaped(text: &str) -> Cow<'_, str> {
+    if !text.contains(['&', '<', '>', '"']) {
+        return text.into();
+    }
+    text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('"', "&quot;").into()
 }
 
 #[cfg(test)]

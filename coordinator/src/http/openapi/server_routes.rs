@@ -1,6 +1,9 @@
 //! Health checks, metrics and API documentation.
 
-use super::builder::{ApiTag, Operation, SchemaRef};
+use super::{
+    builder::{ApiTag, Operation},
+    handler_types::SchemaRef,
+};
 use microtome_proto::Code;
 use serde_json::json;
 

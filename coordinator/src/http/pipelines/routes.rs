@@ -5,8 +5,9 @@ use crate::http::{
     access::Permission,
     leader_forwarding::Forwarding,
     openapi::{
-        builder::{ApiTag, Operation, Parameter, SchemaRef},
+        builder::{ApiTag, Operation, Parameter},
         common::{idempotency_key, link, location},
+        handler_types::SchemaRef,
     },
 };
 use microtome_proto::Code;

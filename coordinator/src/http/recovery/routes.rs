@@ -4,8 +4,9 @@ use super::handlers;
 use crate::http::{
     access::Permission,
     openapi::{
-        builder::{ApiTag, Operation, Parameter, SchemaRef},
+        builder::{ApiTag, Operation, Parameter},
         common::text,
+        handler_types::SchemaRef,
     },
 };
 use microtome_proto::Code;

@@ -6,8 +6,9 @@ use crate::http::{
     events,
     leader_forwarding::Forwarding,
     openapi::{
-        builder::{ApiTag, Operation, Parameter, SchemaRef},
+        builder::{ApiTag, Operation, Parameter},
         common::{count, idempotency_key, link, location, next, page, run},
+        handler_types::SchemaRef,
     },
 };
 use microtome_proto::{Code, run::LogStream};

@@ -5,8 +5,9 @@ use crate::http::{
     access::Permission,
     leader_forwarding::Forwarding,
     openapi::{
-        builder::{ApiTag, Link, Operation, Parameter, SchemaRef},
+        builder::{ApiTag, Link, Operation, Parameter},
         common::{conditions, next, page, population, text, time_to_live},
+        handler_types::SchemaRef,
     },
 };
 use microtome_proto::{

@@ -5,9 +5,8 @@ use crate::{
     http::{
         App, Shared,
         access::{RequestActor, forbidden},
-        accounts::registration::email,
         users::handlers::unexpected,
-        validate,
+        validate::{self, email},
     },
     login::InvitationToken,
 };

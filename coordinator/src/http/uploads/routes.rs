@@ -6,8 +6,9 @@ use crate::http::{
     downloads::redirects,
     leader_forwarding::Forwarding,
     openapi::{
-        builder::{ApiTag, Operation, Parameter, SchemaRef},
+        builder::{ApiTag, Operation, Parameter},
         common::{conditions, count, idempotency_key, location, material, text},
+        handler_types::SchemaRef,
     },
 };
 use microtome_proto::{Code, tus};

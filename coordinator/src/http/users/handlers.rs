@@ -12,9 +12,8 @@ use crate::{
     http::{
         App, Shared,
         access::{RequestActor, forbidden},
-        accounts::registration::email,
         openapi::handler_types::Created,
-        validate,
+        validate::{self, email},
     },
 };
 use axum::{

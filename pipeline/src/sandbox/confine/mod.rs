@@ -31,9 +31,6 @@ use std::{
     thread,
 };
 
-/// Name of the hidden command that calls [`confine`].
-pub const CONFINE: &str = "confine";
-
 /// Maximum size of a launch request, which holds the command, the environment and a few paths per input.
 const REQUEST_LEN_MAX: u64 = 64 << 20;
 /// Programs run at a lower priority than the node, which keeps serving reads.

@@ -10,9 +10,9 @@ mod visibility;
 
 use super::{
     ExceededLimit, ProgramControl, ProgramExit, SandboxError, SandboxSettings, SandboxTask,
-    confine::{CONFINE, SPARE_PROCESSES},
+    confine::SPARE_PROCESSES,
     find_executable,
-    launcher_protocol::{LaunchRequest, LauncherEvent},
+    launcher_protocol::{CONFINE, LaunchRequest, LauncherEvent},
     layout::SandboxLayout,
     log_capture::{OutputCapture, check_final_disk_usage},
     processes::ProcessTree,

@@ -9,7 +9,6 @@
 //! averaging only by rounding and clamping. The integers are those of libjpeg's jidctred.c (twice and four times the
 //! factors), so levels that OpenSlide downscales with libjpeg are bit-identical too.
 
-use super::markers::ZIGZAG;
 use fearless_simd::{Bytes, Simd, SimdBase, i16x16, i32x4, i32x8, u8x32};
 
 /// Fractional bits of the factors.
@@ -274,6 +273,13 @@ fn quarter(block: &Block, quanta: &Quanta, plane: &mut [u8], stride: usize) {
             .copy_from_slice(&pair.map(|sample| sample.saturating_add(128).clamp(0, 255) as u8));
     }
 }
+
+/// Maps a zigzag index to a row-major index (T.81, figure A.6).
+pub(crate) const ZIGZAG: [u8; 64] = [
+    0, 1, 8, 16, 9, 2, 3, 10, 17, 24, 32, 25, 18, 11, 4, 5, 12, 19, 26, 33, 40, 48, 41, 34, 27, 20, 13, 6, 7, 14, 21,
+    28, 35, 42, 49, 56, 57, 50, 43, 36, 29, 22, 15, 23, 30, 37, 44, 51, 58, 59, 52, 45, 38, 31, 39, 46, 53, 60, 61, 54,
+    47, 55, 62, 63,
+];
 
 #[cfg(test)]
 mod tests {

@@ -21,7 +21,7 @@ mod partial_decoding;
 mod tests;
 
 pub(crate) use completeness::check_complete;
-pub(crate) use markers::ZIGZAG;
+pub(crate) use idct::ZIGZAG;
 
 use super::header::damaged;
 use crate::{Rgb, SlideError, error::Result, grid::TilePart};

@@ -1,0 +1,129 @@
+//! Appends the body of a PATCH request to an upload.
+
+use super::{
+    body::BodyBuffers,
+    check_state::CheckState,
+    checksum::DeclaredChecksum,
+    idle_timer::IdleTimer,
+    lease::WriterLeases,
+    no_space, receive,
+    state::{Upload, WriterState, taken_over},
+    writer::UploadWriter,
+};
+use crate::{
+    Node,
+    disk::{self, SpaceReservation},
+    incoming::{IncomingReplica, TransferSpec},
+    tasks::blocking,
+};
+use microtome_proto::{Code, Problem, limits::MATERIAL_SIZE_MAX};
+use parking_lot::Mutex;
+use std::{
+    io,
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering},
+    },
+    time::{Duration, Instant},
+};
+use tokio::sync::MutexGuard;
+
+/// Header values of a PATCH request.
+#[derive(Debug)]
+pub(crate) struct AppendParams {
+    /// `Upload-Offset`.
+    pub(crate) offset: u64,
+    /// `Upload-Length`, if present.
+    pub(crate) size: Option<u64>,
+    /// `Upload-Checksum`.
+    pub(crate) checksum: DeclaredChecksum,
+}
+
+impl Upload {
+    /// Appends a request body and returns the new durable offset. The data of an interrupted body is kept unless it has
+    /// a checksum. The last byte completes the upload.
+    ///
+    /// # Errors
+    /// - `offset_mismatch` and `checksum_mismatch` leave the upload unchanged.
+    /// - `hash_mismatch` and `refused_by_check` abort it.
+    /// - `locked` if a newer request took over.
+    /// - `too_large`, `not_checked`, `no_space` and other disk errors.
+    pub(crate) async fn append(
+        self: &Arc<Self>,
+        node: &Arc<Node>,
+        params: AppendParams,
+        buffers: BodyBuffers,
+    ) -> Result<u64, Problem> {
+        let offset = params.offset;
+        if offset < self.durable() {
+            return Err(self.mismatch(offset, self.durable()));
+        }
+        if !self.wait_for_check().await {
+            let detail = format!("{} was received completely and is being checked", self.spec().material);
+            return Err(Problem::new(Code::Locked, detail));
+        }
+        self.idle.touch();
+        let lease = self.leases.acquire(buffers.last_received(), params.checksum == DeclaredChecksum::Absent);
+        let mut state = self.lock().await?;
+        if lease.is_revoked() {
+            return Err(taken_over());
+        }
+        let current = self.open(&mut state).await?.offset();
+        if offset != current {
+            return Err(self.mismatch(offset, current));
+        }
+        if let Some(size) = params.size {
+            self.set_size(&mut state, size).await?;
+        }
+        self.open(&mut state).await?;
+        let WriterState::Open(writer) = std::mem::replace(&mut *state, WriterState::Unopened) else {
+            return Err(Problem::new(Code::Internal, "the upload is not open"));
+        };
+        let (writer, ended) = receive::receive(self, &lease, &node.stop, writer, &params.checksum, buffers).await;
+        self.idle.touch();
+        if self.is_size_deferred() {
+            self.reservation.set_left(0);
+        }
+        if let Some(writer) = writer {
+            *state = WriterState::Open(writer);
+        }
+        ended?;
+        let writer = self.open(&mut state).await?;
+        let offset = writer.offset();
+        if writer.is_complete() {
+            self.complete(node, &mut state).await?;
+        }
+        Ok(offset)
+    }
+
+    /// Sets the size of a deferred-length upload. The writer must be reopened, because hashing depends on the size. All
+    /// received data is durable at this point.
+    async fn set_size(self: &Arc<Self>, state: &mut WriterState, size: u64) -> Result<(), Problem> {
+        let offset = self.open(state).await?.offset();
+        if !self.is_size_deferred() {
+            if size == self.size() {
+                return Ok(());
+            }
+            let detail = format!("the upload's length is {} bytes and cannot be changed to {size}", self.size());
+            return Err(Problem::new(Code::BadRequest, detail));
+        }
+        if size > MATERIAL_SIZE_MAX {
+            return Err(Problem::new(
+                Code::TooLarge,
+                format!("{size} bytes is too large: a material has at most {MATERIAL_SIZE_MAX}"),
+            ));
+        }
+        if size < offset {
+            let detail = format!("Upload-Length is {size}, but {offset} bytes have already been received");
+            return Err(Problem::new(Code::BadRequest, detail));
+        }
+        self.reservation.raise_to(size - offset).map_err(|error| no_space(&error))?;
+        *state = WriterState::Unopened;
+        let upload = Arc::clone(self);
+        let stored = blocking(move || upload.incoming.set_size(size)).await;
+        if stored.is_err() {
+            self.reservation.set_left(0);
+        }
+        stored.map_err(|error| disk::problem(&error))
+    }
+}

@@ -1,0 +1,50 @@
+//! The state of the operator's check of one upload: running, or failed and waiting for a retry.
+
+use parking_lot::Mutex;
+use std::time::{Duration, Instant};
+use tokio::sync::watch;
+
+/// Initial and maximum delay before retrying an inconclusive check.
+const RETRY_DELAYS: (Duration, Duration) = (Duration::from_secs(2), Duration::from_secs(60));
+
+#[derive(Debug, Default)]
+pub(super) struct CheckState {
+    /// The secret of the download URL while a check is running. It grants access to the unpublished file.
+    pub(super) running: watch::Sender<Option<String>>,
+    pub(super) failed: Mutex<Option<CheckFailure>>,
+}
+
+/// The last inconclusive check.
+#[derive(Debug, Clone)]
+struct CheckFailure {
+    pub(super) retry_at: Instant,
+    delay: Duration,
+    pub(super) reason: String,
+}
+
+impl CheckState {
+    pub(super) fn secret(&self) -> Option<String> {
+        self.running.borrow().clone()
+    }
+
+    /// Waits until a check starts.
+    pub(super) async fn started(&self) {
+        // The channel cannot close while `self` is borrowed.
+        let _ = self.running.subscribe().wait_for(Option::is_some).await;
+    }
+
+    pub(super) fn fail(&self, reason: String) {
+        let mut failed = self.failed.lock();
+        let delay = failed.as_ref().map_or(RETRY_DELAYS.0, |before| (before.delay * 2).min(RETRY_DELAYS.1));
+        *failed = Some(CheckFailure { retry_at: Instant::now() + delay, delay, reason });
+    }
+}
+
+/// Marks the check as running until dropped.
+pub(super) struct RunningCheck<'a>(pub(super) &'a CheckState);
+
+impl Drop for RunningCheck<'_> {
+    fn drop(&mut self) {
+        self.0.running.send_replace(None);
+    }
+}
