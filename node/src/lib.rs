@@ -7,6 +7,8 @@
 #![cfg_attr(test, allow(clippy::unwrap_used, clippy::expect_used, clippy::panic))]
 
 mod agent;
+mod pixel_service;
+mod replica_store;
 mod blobs;
 mod check;
 mod clone;
@@ -40,3 +42,4 @@ pub use runs::{Grant, ProgramSettings};
 pub use start::run;
 
 pub(crate) use node::Node;
+pub(crate) use replica_store::ReplicaStore;

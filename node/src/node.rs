@@ -1,84 +1,34 @@
-//! State shared by all components of a node.
+//! The components of a running node. Request handlers get only the ones that they use.
 
-use crate::{
-    blobs::{Blob, Blobs},
-    check::UploadChecker,
-    clone::Clones,
-    disk::{self, DataLayout, DiskSpace},
-    identity::Identity,
-    locator::Locator,
-    pixels::PixelEngine,
-    read_activity::ReadActivity,
-    recovery::Recovery,
-    runs::RunExecutor,
-    scrub::Scrub,
-    upload::Uploads,
-};
+use crate::{ReplicaStore, blobs::{Blob, Blobs}, check::UploadChecker, clone::Clones, disk::{DataLayout, DiskSpace, self}, identity::Identity, locator::Locator, pixel_service::PixelService, pixels::PixelEngine, read_activity::ReadActivity, recovery::Recovery, runs::RunExecutor, scrub::Scrub, upload::Uploads};
 use microtome_client::Client;
 use microtome_proto::{MaterialId, NodeId};
 use microtome_server::{Auth, Metrics, Tls};
 use parking_lot::Mutex;
-use std::{
-    collections::HashSet,
-    sync::{
-        Arc,
-        atomic::{AtomicBool, AtomicU32, AtomicU64},
-    },
-    time::Instant,
-};
+use std::{collections::HashSet, sync::{Arc, atomic::{AtomicBool, AtomicU32, AtomicU64}}, time::Instant};
 use tokio::sync::Notify;
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
 /// A running node.
 pub(crate) struct Node {
-    pub(crate) identity: Identity,
-    /// Base URL for clients and other nodes.
-    pub(crate) url: String,
-    /// Paths in the data folder.
-    pub(crate) layout: DataLayout,
-    /// Free space accounting.
-    pub(crate) space: Arc<DiskSpace>,
-    /// Complete replicas.
-    pub(crate) blobs: Blobs,
-    /// Set when the disk differs from the cluster state, so that the inventory is reported again.
-    pub(crate) inventory_outdated: AtomicBool,
+    pub(crate) store: Arc<ReplicaStore>,
     /// Notified when a coordinator has new orders for this node.
-    pub(crate) orders_due: Notify,
-    /// Uploads in progress.
-    pub(crate) uploads: Uploads,
-    /// True once the inventory has been reported. The agent holds the write lock while reporting, and admitting an
-    /// upload takes the read lock, so that a new upload is not mistaken for a lost one.
-    pub(crate) inventory_reported: tokio::sync::RwLock<bool>,
-    /// Failed replicas that have not been reported yet.
-    pub(crate) unreported_failures: Mutex<HashSet<MaterialId>>,
+    pub(crate) orders_due: Arc<Notify>,
     /// Read activity to report, for idle expiry.
     pub(crate) read_activity: Mutex<ReadActivity>,
-    /// The operator's upload checks, if configured.
-    pub(crate) checks: Option<UploadChecker>,
-    /// Protocol version of the coordinator that the node registered with.
-    pub(crate) coordinator_protocol: AtomicU32,
-    /// Clones in progress.
-    pub(crate) clones: Clones,
     /// Replicas that the cluster state does not know.
-    pub(crate) recovery: Recovery,
-    /// Slide cache, image cache and render pool.
-    pub(crate) pixels: PixelEngine,
+    pub(crate) recovery: Arc<Recovery>,
+    pub(crate) pixels: Arc<PixelService>,
     /// Runs in progress.
-    pub(crate) runs: RunExecutor,
+    pub(crate) runs: Arc<RunExecutor>,
     /// Progress of the scrub.
     pub(crate) scrub: Scrub,
-    /// Locates materials on other nodes.
-    pub(crate) locator: Locator,
     /// API client that authenticates with a server token.
     pub(crate) client: Client,
-    /// Verifies and issues tokens.
-    pub(crate) auth: Auth,
     pub(crate) tls: Tls,
     pub(crate) metrics: Metrics,
     /// Number of requests in progress.
-    pub(crate) requests_active: AtomicU32,
-    /// Number of tiles served since startup.
-    pub(crate) tiles_served: AtomicU64,
+    pub(crate) requests_active: Arc<AtomicU32>,
     pub(crate) started: Instant,
     /// Cancelled when the node stops.
     pub(crate) stop: CancellationToken,
@@ -86,26 +36,3 @@ pub(crate) struct Node {
     pub(crate) tasks: TaskTracker,
 }
 
-impl Node {
-    /// The node's id; `None` before it was first registered.
-    pub(crate) fn id(&self) -> Option<NodeId> {
-        self.identity.node()
-    }
-
-    /// Returns a replica that users may read: a complete one, or a clone in progress. Counts as a read for idle expiry.
-    pub(crate) fn readable(&self, id: &MaterialId) -> Option<Arc<Blob>> {
-        let blob = self.blobs.get(id).or_else(|| self.clones.readable(id));
-        blob.filter(|blob| !blob.manifest().is_partial()).inspect(|blob| blob.record_read())
-    }
-
-    /// Whether the local replica is an upload part. Users cannot read parts.
-    pub(crate) fn is_upload_part(&self, id: &MaterialId) -> bool {
-        self.blobs.get(id).is_some_and(|blob| blob.manifest().is_partial())
-    }
-
-    /// Empties the trash in the background.
-    pub(crate) fn empty_trash(&self) {
-        let layout = self.layout.clone();
-        drop(self.tasks.spawn_blocking(move || disk::empty_trash(&layout)));
-    }
-}

@@ -4,20 +4,10 @@
 //! state may have been restored from an older backup. `microtome recover` recreates their materials from the
 //! description stored with each replica. Outdated descriptions are refreshed in the background.
 
-use crate::{Node, tasks::blocking};
-use microtome_proto::{
-    MaterialId,
-    recovery::{DESCRIPTIONS_MAX, RECOVERY_PAGE_MAX, UnknownCopies},
-};
+use crate::{Node, blobs::Blobs, tasks::blocking};
+use microtome_proto::{MaterialId, recovery::{DESCRIPTIONS_MAX, RECOVERY_PAGE_MAX, UnknownCopies}};
 use parking_lot::Mutex;
-use std::{
-    collections::BTreeSet,
-    ops::Bound,
-    sync::{
-        Arc,
-        atomic::{AtomicBool, Ordering},
-    },
-};
+use std::{collections::BTreeSet, ops::Bound, sync::{Arc, atomic::{AtomicBool, Ordering}}};
 
 /// Local replicas that the coordinators reported as unknown or outdated.
 #[derive(Debug, Default)]
@@ -57,11 +47,11 @@ impl Recovery {
     }
 
     /// Returns the page of unknown replicas that follows `after`.
-    pub(crate) fn page(node: &Node, after: Option<&MaterialId>) -> UnknownCopies {
-        let unknown = node.recovery.unknown.lock();
+    pub(crate) fn page(&self, blobs: &Blobs, after: Option<&MaterialId>) -> UnknownCopies {
+        let unknown = self.unknown.lock();
         let start = after.map_or(Bound::Unbounded, Bound::Excluded);
         let rest = unknown.range::<MaterialId, _>((start, Bound::Unbounded));
-        let mut rest = rest.filter_map(|id| node.blobs.get(id)).map(|blob| blob.recovery_entry());
+        let mut rest = rest.filter_map(|id| blobs.get(id)).map(|blob| blob.recovery_entry());
         let copies = rest.by_ref().take(RECOVERY_PAGE_MAX).collect();
         UnknownCopies { copies, last: rest.next().is_none() }
     }
@@ -86,7 +76,7 @@ impl Recovery {
 
 /// Drains the queue. Stops at the first error, and the next heartbeat restarts it.
 async fn refresh_all(node: &Arc<Node>) {
-    let Some(id) = node.id() else { return };
+    let Some(id) = node.store.id() else { return };
     loop {
         let batch = node.recovery.take_outdated_descriptions();
         if batch.is_empty() {
@@ -104,7 +94,7 @@ async fn refresh_all(node: &Arc<Node>) {
         let written = blocking(move || {
             descriptions
                 .into_iter()
-                .try_for_each(|(material, description)| owner.blobs.set_description(&material, description))
+                .try_for_each(|(material, description)| owner.store.blobs.set_description(&material, description))
         });
         if let Err(error) = written.await {
             tracing::warn!(%error, "cannot write material description; will retry");

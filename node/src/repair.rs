@@ -5,7 +5,7 @@
 //! replica is quarantined and the cluster creates a new one elsewhere.
 
 use crate::{
-    Node,
+    ReplicaStore,
     blobs::{Blob, DiskVerifier, RepairPiece, RepairSource},
     tasks::blocking,
 };
@@ -33,13 +33,13 @@ const FETCH_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Fetches repair data from replicas on other nodes.
 pub(crate) struct RemoteReplicas {
-    node: Weak<Node>,
+    store: Weak<ReplicaStore>,
     runtime: Handle,
 }
 
 impl RemoteReplicas {
-    pub(crate) fn new(node: &Arc<Node>, runtime: Handle) -> Self {
-        Self { node: Arc::downgrade(node), runtime }
+    pub(crate) fn new(store: &Arc<ReplicaStore>, runtime: Handle) -> Self {
+        Self { store: Arc::downgrade(store), runtime }
     }
 }
 
@@ -50,23 +50,23 @@ impl RepairSource for RemoteReplicas {
         piece: RepairPiece,
         is_valid: &(dyn Fn(&[u8]) -> bool + Sync),
     ) -> Result<Vec<u8>, String> {
-        let node = self.node.upgrade().ok_or_else(|| "the node is stopping".to_owned())?;
-        self.runtime.block_on(fetch(&node, material, &piece, is_valid))
+        let store = self.store.upgrade().ok_or_else(|| "the node is stopping".to_owned())?;
+        self.runtime.block_on(fetch(&store, material, &piece, is_valid))
     }
 }
 
 async fn fetch(
-    node: &Node,
+    store: &ReplicaStore,
     material: &MaterialId,
     piece: &RepairPiece,
     is_valid: &(dyn Fn(&[u8]) -> bool + Sync),
 ) -> Result<Vec<u8>, String> {
-    let located = node.locator.locate(material).await;
+    let located = store.locator.locate(material).await;
     let located =
         located.as_ref().as_ref().map_err(|problem| format!("other replicas cannot be located: {problem}"))?;
     let mut last_error = "no other reachable node has a replica".to_owned();
-    for holder in located.holders.iter().filter(|url| **url != node.url) {
-        last_error = match tokio::time::timeout(FETCH_TIMEOUT, fetch_from(node, holder, material, piece)).await {
+    for holder in located.holders.iter().filter(|url| **url != store.url) {
+        last_error = match tokio::time::timeout(FETCH_TIMEOUT, fetch_from(store, holder, material, piece)).await {
             Ok(Ok(bytes)) if is_valid(&bytes) => return Ok(bytes),
             Ok(Ok(_)) => format!("the replica on {holder} is damaged too"),
             Ok(Err(error)) => format!("fetching from {holder} failed: {error}"),
@@ -77,12 +77,12 @@ async fn fetch(
 }
 
 async fn fetch_from(
-    node: &Node,
+    store: &ReplicaStore,
     holder: &str,
     material: &MaterialId,
     piece: &RepairPiece,
 ) -> Result<Vec<u8>, ClientError> {
-    let client = node.client.with_deadline(RESPONSE_TIMEOUT).with_refused_max(Duration::ZERO);
+    let client = store.client.with_deadline(RESPONSE_TIMEOUT).with_refused_max(Duration::ZERO);
     let (stream, len) = match piece {
         RepairPiece::Bytes(range) => (client.data(holder, material, range.clone()).await?, range.end - range.start),
         RepairPiece::Leaves(len) => (client.leaves(holder, material).await?, *len),
@@ -102,24 +102,24 @@ async fn collect_bytes(mut stream: ByteStream, len: u64) -> Result<Vec<u8>, Clie
 }
 
 /// Repairs known damage until the node stops.
-pub(crate) async fn run(node: Arc<Node>) {
+pub(crate) async fn run(store: Arc<ReplicaStore>) {
     let mut delay = RETRY_DELAY_MIN;
     for round in 0.. {
-        let damaged = node.blobs.damaged();
+        let damaged = store.blobs.damaged();
         let has_damage = !damaged.is_empty();
         for blob in damaged {
-            repair(&node, blob, round).await;
+            repair(&store, blob, round).await;
         }
         tokio::select! {
-            () = node.stop.cancelled() => return,
-            () = node.blobs.repair_context().damage_recorded() => delay = RETRY_DELAY_MIN,
+            () = store.stop.cancelled() => return,
+            () = store.blobs.repair_context().damage_recorded() => delay = RETRY_DELAY_MIN,
             () = tokio::time::sleep(delay), if has_damage => delay = (delay * 2).min(RETRY_DELAY_MAX),
         }
     }
 }
 
-async fn repair(node: &Arc<Node>, blob: Arc<Blob>, round: usize) {
-    let (target, stop) = (Arc::clone(&blob), node.stop.clone());
+async fn repair(store: &Arc<ReplicaStore>, blob: Arc<Blob>, round: usize) {
+    let (target, stop) = (Arc::clone(&blob), store.stop.clone());
     let repaired = blocking(move || {
         target.flush_damage_list();
         repair_recorded(&target, round)?;
@@ -127,7 +127,7 @@ async fn repair(node: &Arc<Node>, blob: Arc<Blob>, round: usize) {
     });
     match repaired.await {
         Ok(()) => tracing::info!(material = %blob.manifest().material, "repaired damaged replica"),
-        Err(error) => handle_failed_repair(node, blob, &error).await,
+        Err(error) => handle_failed_repair(store, blob, &error).await,
     }
 }
 
@@ -169,18 +169,18 @@ fn scan_and_repair(blob: &Arc<Blob>, stop: &CancellationToken) -> io::Result<()>
 /// Handles a failed repair. Normally the replica stays and is retried later. If the disk error is permanent and another
 /// node has an intact replica, this one is quarantined and recreated elsewhere. A replica that may be the last one is
 /// never quarantined.
-pub(crate) async fn handle_failed_repair(node: &Arc<Node>, blob: Arc<Blob>, error: &io::Error) {
+pub(crate) async fn handle_failed_repair(store: &Arc<ReplicaStore>, blob: Arc<Blob>, error: &io::Error) {
     let (material, generation) = (blob.manifest().material.clone(), blob.manifest().generation);
-    if !node.blobs.holds(&blob) {
+    if !store.blobs.holds(&blob) {
         // Deleted in the meantime.
         return;
     }
-    if !is_permanent(error) || !has_intact_replica_elsewhere(node, &material).await {
+    if !is_permanent(error) || !has_intact_replica_elsewhere(store, &material).await {
         tracing::warn!(%material, %error, "cannot repair replica; will retry");
         return;
     }
     let reason = format!("permanent disk error on the node: {error}");
-    let (owner, why, failing) = (Arc::clone(node), reason.clone(), node.failure_guard(&material));
+    let (owner, why, failing) = (Arc::clone(store), reason.clone(), store.failure_guard(&material));
     match blocking(move || owner.blobs.quarantine(&blob, &why)).await {
         Ok(true) => {
             tracing::error!(%material, %error, "cannot repair replica on this disk; quarantined it so that it is recreated elsewhere");
@@ -199,9 +199,9 @@ fn is_permanent(error: &io::Error) -> bool {
 
 /// Whether another node has an intact replica and the cluster state no longer counts this one. While this one counts,
 /// the others may be deleted as surplus. If no replica is intact, the damaged ones are listed, including this one.
-async fn has_intact_replica_elsewhere(node: &Node, material: &MaterialId) -> bool {
-    let located = node.locator.locate(material).await;
-    located.as_ref().as_ref().is_ok_and(|located| !located.holders.is_empty() && !located.holders.contains(&node.url))
+async fn has_intact_replica_elsewhere(store: &ReplicaStore, material: &MaterialId) -> bool {
+    let located = store.locator.locate(material).await;
+    located.as_ref().as_ref().is_ok_and(|located| !located.holders.is_empty() && !located.holders.contains(&store.url))
 }
 
 #[cfg(test)]

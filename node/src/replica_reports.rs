@@ -1,6 +1,6 @@
 //! Reports changes of a replica's state to the coordinators, with retries.
 
-use crate::Node;
+use crate::ReplicaStore;
 use microtome_client::ClientError;
 use microtome_proto::{Code, Generation, MaterialId, internal::ReplicaReport};
 use std::{
@@ -22,7 +22,7 @@ pub(crate) enum ReportOutcome {
 /// Guard for a failed upload or clone. While it exists, no new transfer starts under the same assignment, because the
 /// delayed failure report would cancel that one too.
 pub(crate) struct FailureGuard {
-    node: Arc<Node>,
+    store: Arc<ReplicaStore>,
     material: MaterialId,
 }
 
@@ -38,8 +38,8 @@ impl FailureGuard {
 
     /// Sends the report in the background, then releases the guard.
     pub(crate) fn report(self, report: ReplicaReport) {
-        let sending = self.node.report(self.material.clone(), report);
-        self.node.tasks.clone().spawn(async move {
+        let sending = self.store.report(self.material.clone(), report);
+        self.store.tasks.clone().spawn(async move {
             let _ = sending.await;
             drop(self);
         });
@@ -48,23 +48,23 @@ impl FailureGuard {
 
 impl Drop for FailureGuard {
     fn drop(&mut self) {
-        self.node.unreported_failures.lock().remove(&self.material);
+        self.store.unreported_failures.lock().remove(&self.material);
     }
 }
 
 /// Delay between attempts, on top of the client's own retries.
 const RETRY_DELAY: Duration = Duration::from_secs(1);
 
-impl Node {
+impl ReplicaStore {
     /// Spawns a task that sends the report until it is accepted or rejected, or the node stops. The inventory after the
     /// next start covers undelivered reports.
     pub(crate) fn report(self: &Arc<Self>, material: MaterialId, report: ReplicaReport) -> JoinHandle<ReportOutcome> {
-        let node = Arc::clone(self);
+        let store = Arc::clone(self);
         self.tasks.spawn(async move {
-            let stop = node.stop.clone();
+            let stop = store.stop.clone();
             tokio::select! {
                 () = stop.cancelled() => ReportOutcome::NotSent,
-                heard = send_report(&node, &material, &report) => heard,
+                heard = send_report(&store, &material, &report) => heard,
             }
         })
     }
@@ -72,7 +72,7 @@ impl Node {
     /// Marks a replica as failed until the guard is dropped.
     pub(crate) fn failure_guard(self: &Arc<Self>, material: &MaterialId) -> FailureGuard {
         self.unreported_failures.lock().insert(material.clone());
-        FailureGuard { node: Arc::clone(self), material: material.clone() }
+        FailureGuard { store: Arc::clone(self), material: material.clone() }
     }
 
     /// Whether the replica has a failure that has not been reported yet.
@@ -87,15 +87,15 @@ pub(crate) fn is_permanent(code: Code) -> bool {
         || (400..500).contains(&code.status()) && !matches!(code.status(), 401 | 403 | 423 | 429)
 }
 
-async fn send_report(node: &Node, material: &MaterialId, report: &ReplicaReport) -> ReportOutcome {
+async fn send_report(store: &ReplicaStore, material: &MaterialId, report: &ReplicaReport) -> ReportOutcome {
     loop {
         // The first inventory covers everything that happened before registration.
-        let Some(id) = node.id() else { return ReportOutcome::NotSent };
-        if node.identity.is_contested() {
+        let Some(id) = store.id() else { return ReportOutcome::NotSent };
+        if store.identity.is_contested() {
             tokio::time::sleep(RETRY_DELAY).await;
             continue;
         }
-        match node.client.replica_report(&id, material, report).await {
+        match store.client.replica_report(&id, material, report).await {
             Ok(()) => return ReportOutcome::Accepted,
             Err(ClientError::Problem(problem)) if is_permanent(problem.code) => {
                 // The report is stale. If the cluster state no longer knows the replica, no order will mention it, so
@@ -104,7 +104,7 @@ async fn send_report(node: &Node, material: &MaterialId, report: &ReplicaReport)
                 // If the material itself was rejected, the coordinators know the replica and will order its deletion.
                 let is_known = matches!(problem.code, Code::PreconditionFailed | Code::QuotaExceeded);
                 if matches!(report, ReplicaReport::Verified { .. }) && !is_known {
-                    node.inventory_outdated.store(true, Ordering::Relaxed);
+                    store.inventory_outdated.store(true, Ordering::Relaxed);
                 }
                 return ReportOutcome::Rejected(problem.code);
             }

@@ -1,41 +1,12 @@
 //! Starting and stopping a node.
 
-use crate::{
-    Config, Node, NodeError,
-    agent::{Agent, RegistrationInfo},
-    blobs::{Blobs, RepairContext},
-    check::UploadChecker,
-    clone::Clones,
-    disk::{DataLayout, DiskSpace, FolderLock},
-    http,
-    identity::Identity,
-    incoming::IncomingReplica,
-    locator::Locator,
-    pixels::{PixelEngine, PixelLimits},
-    read_activity::ReadActivity,
-    repair::{self, RemoteReplicas},
-    runs::RunExecutor,
-    scrub::{self, Scrub},
-    tasks,
-    upload::Uploads,
-};
+use crate::{Config, Node, NodeError, ReplicaStore, agent::{Agent, RegistrationInfo}, blobs::{Blobs, RepairContext}, check::UploadChecker, clone::Clones, disk::{DataLayout, DiskSpace, FolderLock}, http, identity::Identity, incoming::IncomingReplica, locator::Locator, pixel_service::PixelService, pixels::{PixelEngine, PixelLimits}, read_activity::ReadActivity, repair::{RemoteReplicas, self}, runs::RunExecutor, scrub::{Scrub, self}, tasks, upload::Uploads};
 use microtome_client::{Client, TlsConfig};
 use microtome_proto::protocol::PROTOCOL;
 use microtome_server::{Auth, Metrics, Proxies, Tls, listen, mounts::missing_mount, raise_open_files_max, serve};
 use parking_lot::Mutex;
-use std::{
-    io,
-    net::SocketAddr,
-    sync::{
-        Arc,
-        atomic::{AtomicBool, AtomicU32, AtomicU64},
-    },
-    time::{Duration, Instant},
-};
-use tokio::{
-    runtime::Handle,
-    sync::{Notify, oneshot},
-};
+use std::{io, net::SocketAddr, sync::{Arc, atomic::{AtomicBool, AtomicU32, AtomicU64}}, time::{Duration, Instant}};
+use tokio::{runtime::Handle, sync::{Notify, oneshot}};
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
 /// File descriptors per open replica: the data file and the leaves.
@@ -67,19 +38,19 @@ pub async fn run(config: Config, stop: CancellationToken, ready: oneshot::Sender
     let opened = tokio::task::spawn_blocking(move || open(&owned, url, security, token)).await;
     // The folder stays locked until this function returns.
     let (node, interrupted, _lock) = opened.map_err(|error| folder_error(io::Error::other(error)))??;
-    Uploads::restore(&node, interrupted);
-    node.blobs.repair_context().repair_source(RemoteReplicas::new(&node, Handle::current()));
+    Uploads::restore(&node.store, interrupted);
+    node.store.blobs.repair_context().repair_source(RemoteReplicas::new(&node.store, Handle::current()));
     let scrub_settings = scrub::ScrubSettings { bytes_per_s: config.scrub_bytes_per_s, interval: config.scrub_every };
-    node.tasks.spawn(node.auth.clone().refresh_keys(stop.clone()));
+    node.tasks.spawn(node.store.auth.clone().refresh_keys(stop.clone()));
     node.tasks.spawn(node.tls.clone().watch_files(stop.clone()));
-    node.tasks.spawn(repair::run(Arc::clone(&node)));
+    node.tasks.spawn(repair::run(Arc::clone(&node.store)));
     node.tasks.spawn(scrub::run(Arc::clone(&node), scrub_settings));
     node.tasks.spawn(scrub::expire_checksums(Arc::clone(&node)));
     node.tasks.spawn(RunExecutor::clean_up(Arc::clone(&node)));
-    node.empty_trash();
+    node.store.empty_trash();
 
     let _ = ready.send(address);
-    tracing::info!(%address, url = node.url, data_dir = %config.data_dir.display(), "node is listening");
+    tracing::info!(%address, url = node.store.url, data_dir = %config.data_dir.display(), "node is listening");
     let info = RegistrationInfo {
         name: config.name_or_host(),
         zone: config.zone.clone(),
@@ -87,9 +58,9 @@ pub async fn run(config: Config, stop: CancellationToken, ready: oneshot::Sender
         coordinators: node.client.servers(),
     };
     // Add the stored coordinators, in case all configured ones are down.
-    let coordinators = info.coordinators.iter().cloned().chain(node.identity.coordinators());
+    let coordinators = info.coordinators.iter().cloned().chain(node.store.identity.coordinators());
     node.client.set_servers(coordinators.collect::<Vec<_>>());
-    let fast_path = Some(http::fast_path(&node));
+    let fast_path = Some(http::fast_path(&node.pixels, &node.metrics));
     let frontend = (node.tls.acceptor(), Proxies::new(&config.proxy));
     let serving = serve(listener, frontend, fast_path, http::router(&node), stop.clone());
     let agent = Box::pin(Agent::new(Arc::clone(&node), info).run());
@@ -104,7 +75,7 @@ pub async fn run(config: Config, stop: CancellationToken, ready: oneshot::Sender
         tracing::warn!("some tasks did not finish before the shutdown timeout; they resume at the next start");
     }
     // The server has stopped, so no further reads can occur.
-    let saved = tasks::blocking(move || node.read_activity.lock().save(node.blobs.reads(), &node.layout)).await;
+    let saved = tasks::blocking(move || node.read_activity.lock().save(node.store.blobs.reads(), &node.store.layout)).await;
     if let Err(error) = saved {
         tracing::warn!(%error, "cannot save read activity; idle materials on this node will expire later");
     }
@@ -164,36 +135,21 @@ pub(crate) fn open(
     let tls_config = TlsConfig::of_server(tls_config, tls.encrypts());
     let tokens = Arc::new(move || tokens.server_token(&name));
     let client = Client::encrypted(config.coordinators.clone(), tokens, tls_config);
-    let node = Arc::new(Node {
-        identity,
-        url,
-        layout,
-        space,
-        blobs,
+    let tasks = TaskTracker::new();
+    let store = Arc::new(ReplicaStore { identity, url, layout, space, blobs,
         inventory_outdated: AtomicBool::new(false),
-        orders_due: Notify::new(),
         uploads: Uploads::new(config.uploads_expire_after),
         inventory_reported: tokio::sync::RwLock::new(false),
         unreported_failures: Mutex::default(),
-        read_activity: Mutex::new(readers),
         checks: config.checks.clone().map(UploadChecker::new),
         coordinator_protocol: AtomicU32::new(PROTOCOL),
         clones: Clones::default(),
-        recovery: Default::default(),
-        pixels,
-        runs,
-        scrub,
         locator: Locator::new(&client, &config.proxy),
-        client,
-        auth,
-        tls,
-        metrics,
-        requests_active: AtomicU32::new(0),
-        tiles_served: AtomicU64::new(0),
-        started: Instant::now(),
-        stop,
-        tasks: TaskTracker::new(),
-    });
-    Clones::restore(&node, clones);
+        client: client.clone(), auth, stop: stop.clone(), tasks: tasks.clone() });
+    let node = Arc::new(Node {
+        pixels: Arc::new(PixelService { store: Arc::clone(&store), engine: pixels, tiles_served: AtomicU64::new(0) }),
+        store, orders_due: Arc::default(), read_activity: Mutex::new(readers), recovery: Arc::default(), runs: Arc::new(runs), scrub, client, tls, metrics,
+        requests_active: Arc::default(), started: Instant::now(), stop, tasks });
+    Clones::restore(&node.store, clones);
     Ok((node, uploads, lock))
 }

@@ -64,22 +64,22 @@ impl StatsReporter {
 fn sample(node: &Node, system: &mut System) -> NodeReport {
     system.refresh_cpu_usage();
     system.refresh_memory();
-    let usage = node.space.refresh();
+    let usage = node.store.space.refresh();
     if let Err(error) = &usage {
         tracing::warn!(%error, "cannot determine the free space of the data folder");
     }
-    let (materials, stored) = node.blobs.totals();
+    let (materials, stored) = node.store.blobs.totals();
     NodeReport {
         disk_total: usage.as_ref().map_or(0, |usage| usage.total),
         disk_free: usage.as_ref().map_or(0, |usage| usage.free),
-        disk_reserve: node.space.reserve(),
-        disk_promised: node.space.reserved_for_transfers(),
-        disk_full: node.space.is_full(),
+        disk_reserve: node.store.space.reserve(),
+        disk_promised: node.store.space.reserved_for_transfers(),
+        disk_full: node.store.space.is_full(),
         stored,
         materials,
-        damaged: node.blobs.damaged().len() as u64,
+        damaged: node.store.blobs.damaged().len() as u64,
         unknown_copies: node.recovery.unknown_count(),
-        mended: node.blobs.repair_context().repaired_groups().get(),
+        mended: node.store.blobs.repair_context().repaired_groups().get(),
         scrub: node.scrub.report(stored),
         cpu: f64::from(system.global_cpu_usage() / 100.0).clamp(0.0, 1.0),
         memory_total: system.total_memory(),
@@ -88,7 +88,7 @@ fn sample(node: &Node, system: &mut System) -> NodeReport {
         requests_active: node.requests_active.load(Ordering::Relaxed),
         protocol: PROTOCOL,
         runs_max: u32::try_from(node.runs.limit()).ok(),
-        tiles_served: node.tiles_served.load(Ordering::Relaxed),
+        tiles_served: node.pixels.tiles_served.load(Ordering::Relaxed),
         uptime_s: node.started.elapsed().as_secs(),
     }
 }

@@ -115,15 +115,15 @@ impl Agent {
         let mut delay = RETRY_DELAY_MIN;
         loop {
             let registration = Register {
-                instance: self.node.identity.instance(),
-                cluster: self.node.identity.cluster(),
+                instance: self.node.store.identity.instance(),
+                cluster: self.node.store.identity.cluster(),
                 name: self.info.name.clone(),
-                url: self.node.url.clone(),
+                url: self.node.store.url.clone(),
                 zone: self.info.zone.clone(),
                 labels: self.info.labels.clone(),
                 version: env!("CARGO_PKG_VERSION").to_owned(),
                 protocol: PROTOCOL,
-                start: Some(self.node.identity.process_id().to_owned()),
+                start: Some(self.node.store.identity.process_id().to_owned()),
                 report: self.reporter.report().await,
             };
             match self.node.client.with_deadline(CALL_TIMEOUT).register(&registration).await {
@@ -136,9 +136,9 @@ impl Agent {
                 }
                 Ok(registered) => {
                     let (node, response) = (Arc::clone(&self.node), registered.clone());
-                    blocking(move || node.identity.store_registration(&response))
+                    blocking(move || node.store.identity.store_registration(&response))
                         .await
-                        .map_err(|cause| NodeError::Folder { folder: self.node.layout.root().to_owned(), cause })?;
+                        .map_err(|cause| NodeError::Folder { folder: self.node.store.layout.root().to_owned(), cause })?;
                     self.update_coordinators(&registered.coordinators).await;
                     tracing::info!(node = %registered.node, cluster = %registered.cluster, "registered");
                     if let Some(warning) = &registered.warning {
@@ -147,12 +147,12 @@ impl Agent {
                     self.reached = Some(true);
                     self.was_registered = true;
                     self.coordinator_protocol = registered.protocol;
-                    self.node.coordinator_protocol.store(registered.protocol, Ordering::Relaxed);
+                    self.node.store.coordinator_protocol.store(registered.protocol, Ordering::Relaxed);
                     return Ok(registered);
                 }
                 Err(ClientError::Problem(problem)) if problem.code == Code::WrongCluster => {
                     let node = Arc::clone(&self.node);
-                    if let Err(error) = blocking(move || node.identity.set_contested()).await {
+                    if let Err(error) = blocking(move || node.store.identity.set_contested()).await {
                         tracing::warn!(%error, "cannot write node.json");
                     }
                     // A duplicate that starts second exits. An original that was unreachable when the duplicate
@@ -173,10 +173,7 @@ impl Agent {
     /// Reports the inventory page by page.
     async fn report_inventory(&mut self, id: &NodeId) -> Result<(), ClientError> {
         let coordinators = self.node.client.with_deadline(CALL_TIMEOUT);
-        let count = match self.coordinator_protocol {
-            protocol::FIRST => None,
-            _ => Some(coordinators.begin_inventory(id).await?.count),
-        };
+        let count = Some(coordinators.begin_inventory(id).await?.count);
         // List transfers first, so that an upload that completes in between is reported twice instead of never.
         let mut incoming = self.incoming();
         let held = self.inventory();
@@ -221,8 +218,8 @@ impl Agent {
     /// Moves a replica whose id belongs to another material to a new id, and schedules another inventory.
     async fn rename_misnamed(&self, material: MaterialId, blake3: String) {
         let (node, id) = (Arc::clone(&self.node), material.clone());
-        match blocking(move || node.blobs.rename_misnamed(&id, &blake3)).await {
-            Ok(_) => self.node.inventory_outdated.store(true, Ordering::Relaxed),
+        match blocking(move || node.store.blobs.rename_misnamed(&id, &blake3)).await {
+            Ok(_) => self.node.store.inventory_outdated.store(true, Ordering::Relaxed),
             Err(error) => {
                 tracing::warn!(%material, %error, "cannot rename replica whose id belongs to another material");
             }
@@ -233,19 +230,19 @@ impl Agent {
     /// and one that finishes in between has already removed its replica.
     fn inventory(&self) -> Vec<InventoryEntry> {
         let deleting = self.orders.deleting();
-        let mut inventory = self.node.blobs.inventory();
+        let mut inventory = self.node.store.blobs.inventory();
         inventory.retain(|inventory| !deleting.contains(&inventory.material));
         inventory
     }
 
     fn incoming(&self) -> BTreeMap<MaterialId, Generation> {
-        let all = self.node.uploads.progress().into_iter().chain(self.node.clones.progress());
+        let all = self.node.store.uploads.progress().into_iter().chain(self.node.store.clones.progress());
         all.map(|incoming| (incoming.material, incoming.generation)).collect()
     }
 
     /// Lists damaged replicas.
     fn damaged(&self) -> Vec<(MaterialId, Generation)> {
-        let damaged = self.node.blobs.damaged().into_iter();
+        let damaged = self.node.store.blobs.damaged().into_iter();
         let mut damaged: Vec<_> =
             damaged.map(|blob| (blob.manifest().material.clone(), blob.manifest().generation)).collect();
         damaged.sort_unstable();
@@ -285,12 +282,12 @@ impl Agent {
     }
 
     async fn tick(&mut self, id: &NodeId) -> Result<(), ClientError> {
-        self.inventory_due |= self.node.inventory_outdated.swap(false, Ordering::Relaxed);
+        self.inventory_due |= self.node.store.inventory_outdated.swap(false, Ordering::Relaxed);
         let mut inventory_result = Ok(());
         if self.inventory_due {
             let node = Arc::clone(&self.node);
             // Blocks the admission of uploads during the inventory.
-            let mut inventory_reported = node.inventory_reported.write().await;
+            let mut inventory_reported = node.store.inventory_reported.write().await;
             inventory_result = self.report_inventory(id).await;
             *inventory_reported = inventory_result.is_ok();
         }
@@ -307,14 +304,14 @@ impl Agent {
 
     async fn send_heartbeat(&mut self, id: &NodeId) -> Result<(), ClientError> {
         let heartbeat = Heartbeat {
-            instance: self.node.identity.instance(),
-            start: Some(self.node.identity.process_id().to_owned()),
+            instance: self.node.store.identity.instance(),
+            start: Some(self.node.store.identity.process_id().to_owned()),
             report: self.reporter.report().await,
-            incoming: self.node.uploads.progress().into_iter().chain(self.node.clones.progress()).collect(),
+            incoming: self.node.store.uploads.progress().into_iter().chain(self.node.store.clones.progress()).collect(),
             damaged: self.damaged(),
             runs: self.node.runs.statuses(),
-            uses: self.node.read_activity.lock().report(self.node.blobs.reads()),
-            revoked_version: self.node.auth.revoked_version(),
+            uses: self.node.read_activity.lock().report(self.node.store.blobs.reads()),
+            revoked_version: self.node.store.auth.revoked_version(),
             applied: self.applied,
         };
         let sent_at = Timestamp::of_machine();
@@ -330,7 +327,7 @@ impl Agent {
             tracing::info!("a coordinator is reachable again");
             self.reached = Some(true);
         }
-        self.node.locator.update_public_urls(&response.coordinators, &response.public);
+        self.node.store.locator.update_public_urls(&response.coordinators, &response.public);
         self.update_coordinators(&response.coordinators).await;
         self.inventory_due |= response.inventory_wanted;
         // Coordinators of the previous version send 0.
@@ -345,7 +342,7 @@ impl Agent {
                 tokens = revoked.tokens.len(),
                 "updated the list of revoked tokens"
             );
-            self.node.auth.revoke(revoked.version, revoked.tokens);
+            self.node.store.auth.revoke(revoked.version, revoked.tokens);
         }
         self.node.recovery.add_outdated_descriptions(response.outdated_descriptions);
         Recovery::refresh_descriptions(&self.node);
@@ -360,11 +357,11 @@ impl Agent {
         let configured = &self.info.coordinators;
         let all = coordinators.iter().chain(configured.iter().filter(|url| !coordinators.contains(url)));
         self.node.client.set_servers(all.cloned());
-        if !self.node.identity.coordinators_differ(coordinators) {
+        if !self.node.store.identity.coordinators_differ(coordinators) {
             return;
         }
         let (node, urls) = (Arc::clone(&self.node), coordinators.to_vec());
-        let stored = blocking(move || node.identity.store_coordinators(&urls)).await;
+        let stored = blocking(move || node.store.identity.store_coordinators(&urls)).await;
         if let (Err(error), false) = (&stored, self.store_failed) {
             tracing::warn!(%error, "cannot store the coordinator list; will retry with each heartbeat");
         }
@@ -373,10 +370,10 @@ impl Agent {
 
     async fn handle_removal(&self) -> NodeError {
         let node = Arc::clone(&self.node);
-        if let Err(error) = blocking(move || node.identity.allow_renewal()).await {
+        if let Err(error) = blocking(move || node.store.identity.allow_renewal()).await {
             tracing::warn!(%error, "cannot write node.json");
         }
-        NodeError::Removed(self.node.layout.root().to_owned())
+        NodeError::Removed(self.node.store.layout.root().to_owned())
     }
 
     /// Logs a warning when the kind of failure changes, not on every attempt.
@@ -431,7 +428,7 @@ mod tests {
         };
         let url = "http://127.0.0.1:2".to_owned();
         let (node, _, _lock) = start::open(&config, url, Default::default(), CancellationToken::new()).unwrap();
-        let replicas = [1, 2].map(|number| publish(&node.blobs, number).inventory_entry());
+        let replicas = [1, 2].map(|number| publish(&node.store.blobs, number).inventory_entry());
         let info = RegistrationInfo {
             name: "test".to_owned(),
             zone: None,
@@ -442,14 +439,14 @@ mod tests {
         assert_eq!(agent.inventory(), replicas);
 
         // Stall the deletion halfway.
-        let guard = node.clones.lock_changes().await;
+        let guard = node.store.clones.lock_changes().await;
         agent.orders.delete(replicas[0].material.clone(), replicas[0].generation, DeleteScope::All { blake3: None });
-        assert_eq!(node.blobs.inventory(), replicas, "the replica is still on disk");
+        assert_eq!(node.store.blobs.inventory(), replicas, "the replica is still on disk");
         assert_eq!(agent.inventory(), replicas[1..]);
         drop(guard);
         node.tasks.close();
         node.tasks.wait().await;
-        assert_eq!(node.blobs.inventory(), replicas[1..]);
+        assert_eq!(node.store.blobs.inventory(), replicas[1..]);
         assert!(agent.orders.deleting().is_empty());
         assert_eq!(agent.inventory(), replicas[1..]);
     }

@@ -72,12 +72,12 @@ impl OrderDispatcher {
                     description,
                 };
                 let node = Arc::clone(&self.node);
-                let cloning = async move { Clones::execute(&node, TransferSpec::clone_of(wanted), &sources).await };
+                let cloning = async move { Clones::execute(&node.store, TransferSpec::clone_of(wanted), &sources).await };
                 self.node.tasks.spawn(Box::pin(cloning));
             }
             Order::Join { wanted, parts } => {
                 let node = Arc::clone(&self.node);
-                self.node.tasks.spawn(Box::pin(async move { Uploads::concatenate(&node, wanted, parts).await }));
+                self.node.tasks.spawn(Box::pin(async move { Uploads::concatenate(&node.store, wanted, parts).await }));
             }
             Order::Drop { material, generation, half: true, keeps_upload, .. } => {
                 self.delete(material, generation, DeleteScope::Incomplete { keeps_upload });
@@ -110,13 +110,13 @@ impl OrderDispatcher {
         self.node.tasks.spawn(async move {
             let deleted = match &scope {
                 DeleteScope::Incomplete { keeps_upload } => {
-                    delete_incomplete(&node, &material, generation, *keeps_upload).await
+                    delete_incomplete(&node.store, &material, generation, *keeps_upload).await
                 }
-                DeleteScope::All { blake3 } => delete_replica(&node, &material, generation, blake3.as_deref()).await,
+                DeleteScope::All { blake3 } => delete_replica(&node.store, &material, generation, blake3.as_deref()).await,
             };
             match deleted {
                 Ok(()) if matches!(scope, DeleteScope::Incomplete { .. }) => {}
-                Ok(()) => drop(node.report(material.clone(), ReplicaReport::Dropped { generation })),
+                Ok(()) => drop(node.store.report(material.clone(), ReplicaReport::Dropped { generation })),
                 // The coordinator repeats the order.
                 Err(error) => tracing::warn!(%material, %error, "cannot delete replica"),
             }

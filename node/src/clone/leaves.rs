@@ -2,7 +2,7 @@
 
 use super::{CloneError, CloneTask};
 use crate::{
-    Node,
+    ReplicaStore,
     blobs::{
         LEAVES, Proof, SPINE,
         hash_tree::{self, LEAF_LEN, Leaf, SpineBuilder},
@@ -26,13 +26,13 @@ enum FetchLeavesError {
 }
 
 /// Returns the verified leaves from disk, or from the first source that sends valid ones.
-pub(super) async fn proof(node: &Arc<Node>, cloning: &Arc<CloneTask>, root: Leaf) -> Result<Proof, CloneError> {
+pub(super) async fn proof(store: &Arc<ReplicaStore>, cloning: &Arc<CloneTask>, root: Leaf) -> Result<Proof, CloneError> {
     if let Some(proof) = stored(cloning, root).await? {
         return Ok(proof);
     }
     let mut last_error = "no source is known".to_owned();
     while let Some(source) = cloning.sources.take() {
-        match fetch(node, cloning, &source, root).await {
+        match fetch(store, cloning, &source, root).await {
             Ok(()) => {
                 cloning.sources.succeeded(&source);
                 return stored(cloning, root)
@@ -66,11 +66,11 @@ async fn stored(cloning: &Arc<CloneTask>, root: Leaf) -> io::Result<Option<Proof
     .await
 }
 
-async fn fetch(node: &Node, cloning: &Arc<CloneTask>, source: &str, root: Leaf) -> Result<(), FetchLeavesError> {
+async fn fetch(store: &ReplicaStore, cloning: &Arc<CloneTask>, source: &str, root: Leaf) -> Result<(), FetchLeavesError> {
     let (id, size) = (&cloning.spec().material, cloning.spec().size);
     let expected = hash_tree::group_count(size) * LEAF_LEN;
     let network = |error: microtome_client::ClientError| FetchLeavesError::Network(error.to_string());
-    let mut stream = node.client.with_deadline(RESPONSE_TIMEOUT).leaves(source, id).await.map_err(network)?;
+    let mut stream = store.client.with_deadline(RESPONSE_TIMEOUT).leaves(source, id).await.map_err(network)?;
     let file = Arc::new(cloning.incoming.open_file(UNVERIFIED_LEAVES).map_err(FetchLeavesError::Disk)?);
     let mut spine = SpineBuilder::new(size);
     let mut buffer: Vec<u8> = Vec::new();

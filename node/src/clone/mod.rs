@@ -11,7 +11,7 @@ mod ranges;
 mod sources;
 
 use crate::{
-    Node,
+    ReplicaStore,
     blobs::{Blob, ReceivedRanges},
     disk::{NoSpace, SpaceReservation},
     incoming::{IncomingReplica, TransferSpec},
@@ -108,51 +108,51 @@ impl Clones {
     }
 
     /// Registers the clones interrupted by a restart. Each resumes with its next order. Blocks.
-    pub(crate) fn restore(node: &Node, interrupted: Vec<IncomingReplica>) {
+    pub(crate) fn restore(store: &ReplicaStore, interrupted: Vec<IncomingReplica>) {
         for incoming in interrupted {
             let durable = DurableRanges::read(incoming.folder(), incoming.spec().size);
-            let reservation = node.space.restore_reservation(incoming.space_needed());
-            node.clones.insert(CloneTask::new(node, incoming, reservation, &durable));
+            let reservation = store.space.restore_reservation(incoming.space_needed());
+            store.clones.insert(CloneTask::new(store, incoming, reservation, &durable));
         }
     }
 
     /// Executes a clone order. Returns when the replica is complete or cannot make progress. If the clone is already
     /// running, only updates its sources.
-    pub(crate) async fn execute(node: &Arc<Node>, spec: TransferSpec, sources: &[String]) {
-        if let Some(blob) = node.blobs.get(&spec.material) {
+    pub(crate) async fn execute(store: &Arc<ReplicaStore>, spec: TransferSpec, sources: &[String]) {
+        if let Some(blob) = store.blobs.get(&spec.material) {
             if Some(&blob.manifest().blake3) == spec.blake3.as_ref() {
-                return adopt_existing(node, &blob, &spec).await;
+                return adopt_existing(store, &blob, &spec).await;
             }
-            let (owner, id) = (Arc::clone(node), spec.material.clone());
+            let (owner, id) = (Arc::clone(store), spec.material.clone());
             let other = blob.manifest().blake3.clone();
             if let Err(error) = blocking(move || owner.blobs.rename_misnamed(&id, &other)).await {
                 return tracing::warn!(material = %spec.material, %error, "cannot move a replica of another material that has the same id");
             }
-            node.inventory_outdated.store(true, Ordering::Relaxed);
+            store.inventory_outdated.store(true, Ordering::Relaxed);
         }
-        if node.has_unreported_failure(&spec.material) {
+        if store.has_unreported_failure(&spec.material) {
             // The pending failure report could cancel the new clone.
             return;
         }
         let id = spec.material.clone();
         let generation = spec.generation;
-        let cloning = match Self::admit(node, spec).await {
+        let cloning = match Self::admit(store, spec).await {
             Ok(Some(cloning)) => cloning,
             Ok(None) => return,
-            Err(error) => return report_failure(node.failure_guard(&id), generation, &error),
+            Err(error) => return report_failure(store.failure_guard(&id), generation, &error),
         };
-        cloning.sources.offer(sources.iter().filter(|url| **url != node.url));
+        cloning.sources.offer(sources.iter().filter(|url| **url != store.url));
         let Ok(_busy) = cloning.busy.try_lock() else { return };
         if cloning.is_backing_off() {
             return;
         }
-        match cloning.run(node).await {
+        match cloning.run(store).await {
             Ok(blob) => {
-                node.clones.remove(&cloning);
+                store.clones.remove(&cloning);
                 let entry = blob.inventory_entry();
                 tracing::info!(material = %id, size = entry.size, "clone completed");
                 let (size, blake3) = (entry.size, entry.blake3);
-                drop(node.report(id, ReplicaReport::Verified { generation, size, blake3 }));
+                drop(store.report(id, ReplicaReport::Verified { generation, size, blake3 }));
             }
             Err(CloneError::Cancelled) => {}
             Err(error @ CloneError::Sources(_)) => {
@@ -161,40 +161,40 @@ impl Clones {
             }
             Err(error @ (CloneError::NoSpace(_) | CloneError::Disk(_))) => {
                 if matches!(&error, CloneError::Disk(cause) if cause.kind() == io::ErrorKind::StorageFull) {
-                    node.space.mark_full();
+                    store.space.mark_full();
                 }
-                let guard = node.failure_guard(&id);
-                node.clones.remove(&cloning);
+                let guard = store.failure_guard(&id);
+                store.clones.remove(&cloning);
                 let discarded = Arc::clone(&cloning);
                 let _ = blocking(move || discarded.incoming.discard()).await;
-                node.empty_trash();
+                store.empty_trash();
                 report_failure(guard, generation, &error);
             }
         }
     }
 
     /// Aborts a clone if its generation is at most `generation`, and moves its data to the trash.
-    pub(crate) async fn abort(node: &Arc<Node>, id: &MaterialId, generation: Generation) -> io::Result<()> {
-        let _changing = node.clones.changing.lock().await;
-        let Some(cloning) = node.clones.get(id).filter(|cloning| cloning.spec().generation <= generation) else {
+    pub(crate) async fn abort(store: &Arc<ReplicaStore>, id: &MaterialId, generation: Generation) -> io::Result<()> {
+        let _changing = store.clones.changing.lock().await;
+        let Some(cloning) = store.clones.get(id).filter(|cloning| cloning.spec().generation <= generation) else {
             return Ok(());
         };
         cloning.abort().await;
-        node.clones.remove(&cloning);
+        store.clones.remove(&cloning);
         blocking(move || cloning.incoming.discard()).await
     }
 
     /// Returns the clone for an order: the existing one, one that reuses the data of an older assignment, or a new one.
     /// Returns `None` if the order is stale.
-    async fn admit(node: &Arc<Node>, spec: TransferSpec) -> Result<Option<Arc<CloneTask>>, CloneError> {
-        let _changing = node.clones.changing.lock().await;
-        if let Some(existing) = node.clones.get(&spec.material) {
+    async fn admit(store: &Arc<ReplicaStore>, spec: TransferSpec) -> Result<Option<Arc<CloneTask>>, CloneError> {
+        let _changing = store.clones.changing.lock().await;
+        if let Some(existing) = store.clones.get(&spec.material) {
             let existing_spec = existing.spec();
             if existing_spec.generation >= spec.generation {
                 return Ok((existing_spec.generation == spec.generation).then_some(existing));
             }
             existing.abort().await;
-            node.clones.remove(&existing);
+            store.clones.remove(&existing);
             if (existing_spec.size, &existing_spec.blake3) == (spec.size, &spec.blake3) {
                 let (incoming, durable) = blocking(move || {
                     let incoming = existing.incoming.reassigned(spec)?;
@@ -202,22 +202,22 @@ impl Clones {
                     Ok((incoming, durable))
                 })
                 .await?;
-                let reservation = node.space.restore_reservation(incoming.space_needed());
-                return Ok(Some(node.clones.insert(CloneTask::new(node, incoming, reservation, &durable))));
+                let reservation = store.space.restore_reservation(incoming.space_needed());
+                return Ok(Some(store.clones.insert(CloneTask::new(store, incoming, reservation, &durable))));
             }
             blocking(move || existing.incoming.discard()).await?;
         }
-        if node.uploads.is_newer(&spec.material, spec.generation) {
+        if store.uploads.is_newer(&spec.material, spec.generation) {
             return Ok(None);
         }
-        if Uploads::abort(node, &spec.material, spec.generation).await? {
+        if Uploads::abort(store, &spec.material, spec.generation).await? {
             tracing::info!(material = %spec.material, "replacing an upload with a clone");
         }
-        let reservation = node.space.try_reserve(spec.size)?;
-        let layout = node.layout.clone();
+        let reservation = store.space.try_reserve(spec.size)?;
+        let layout = store.layout.clone();
         let incoming = blocking(move || IncomingReplica::create(&layout, spec)).await?;
         let none = DurableRanges::empty(incoming.spec().size);
-        Ok(Some(node.clones.insert(CloneTask::new(node, incoming, reservation, &none))))
+        Ok(Some(store.clones.insert(CloneTask::new(store, incoming, reservation, &none))))
     }
 
     /// Blocks admitting and aborting clones until the guard is dropped.
@@ -258,10 +258,10 @@ impl Clones {
 
 impl CloneTask {
     /// Creates a clone that already has the ranges in `durable`.
-    fn new(node: &Node, incoming: IncomingReplica, reservation: SpaceReservation, durable: &DurableRanges) -> Self {
+    fn new(store: &ReplicaStore, incoming: IncomingReplica, reservation: SpaceReservation, durable: &DurableRanges) -> Self {
         let arrived = durable.arrived();
         let manifest = incoming.spec().blake3.clone().map(|hash| incoming.manifest(hash));
-        let arriving = |manifest| node.blobs.arriving(manifest, incoming.folder(), Arc::clone(&arrived));
+        let arriving = |manifest| store.blobs.arriving(manifest, incoming.folder(), Arc::clone(&arrived));
         Self {
             written: AtomicU64::new(durable.bytes()),
             readable: manifest.and_then(arriving),
@@ -280,13 +280,13 @@ impl CloneTask {
     }
 
     /// Waits for a slot, then pulls.
-    async fn run(self: &Arc<Self>, node: &Arc<Node>) -> Result<Arc<Blob>, CloneError> {
+    async fn run(self: &Arc<Self>, store: &Arc<ReplicaStore>) -> Result<Arc<Blob>, CloneError> {
         let _slot = tokio::select! {
             () = self.cancel.cancelled() => return Err(CloneError::Cancelled),
-            () = node.stop.cancelled() => return Err(CloneError::Cancelled),
-            slot = node.clones.slots.acquire() => slot.map_err(io::Error::other)?,
+            () = store.stop.cancelled() => return Err(CloneError::Cancelled),
+            slot = store.clones.slots.acquire() => slot.map_err(io::Error::other)?,
         };
-        pull::pull(node, self).await
+        pull::pull(store, self).await
     }
 
     /// Cancels the clone and waits for it to stop.
@@ -312,19 +312,19 @@ impl CloneTask {
 }
 
 /// Handles an order for a replica that already exists, from an earlier assignment or because its report was lost.
-async fn adopt_existing(node: &Arc<Node>, blob: &Arc<Blob>, spec: &TransferSpec) {
+async fn adopt_existing(store: &Arc<ReplicaStore>, blob: &Arc<Blob>, spec: &TransferSpec) {
     let entry = blob.inventory_entry();
     if entry.generation > spec.generation {
         return;
     }
     if entry.generation < spec.generation {
-        let (owner, id, generation) = (Arc::clone(node), entry.material.clone(), spec.generation);
+        let (owner, id, generation) = (Arc::clone(store), entry.material.clone(), spec.generation);
         if let Err(error) = blocking(move || owner.blobs.adopt(&id, generation)).await {
-            return report_failure(node.failure_guard(&entry.material), spec.generation, &error.into());
+            return report_failure(store.failure_guard(&entry.material), spec.generation, &error.into());
         }
     }
     let report = ReplicaReport::Verified { generation: spec.generation, size: entry.size, blake3: entry.blake3 };
-    drop(node.report(entry.material, report));
+    drop(store.report(entry.material, report));
 }
 
 fn report_failure(guard: FailureGuard, generation: Generation, error: &CloneError) {

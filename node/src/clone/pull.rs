@@ -5,7 +5,7 @@ use super::{
     ranges::{self, DurableRanges},
 };
 use crate::{
-    Node,
+    ReplicaStore,
     blobs::{self, Blob, Proof, hash_tree},
     disk::{
         BulkWriter,
@@ -37,7 +37,7 @@ const RANGE_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// State shared by the workers of one clone.
 struct Pull {
-    node: Arc<Node>,
+    store: Arc<ReplicaStore>,
     cloning: Arc<CloneTask>,
     proof: Arc<Proof>,
     file: Arc<BulkWriter>,
@@ -61,14 +61,14 @@ enum FetchRangeError {
 }
 
 /// Fetches the missing ranges and publishes the replica.
-pub(super) async fn pull(node: &Arc<Node>, cloning: &Arc<CloneTask>) -> Result<Arc<Blob>, CloneError> {
+pub(super) async fn pull(store: &Arc<ReplicaStore>, cloning: &Arc<CloneTask>) -> Result<Arc<Blob>, CloneError> {
     cloning.sources.start_attempt();
     let hash = cloning.spec().blake3.as_deref().and_then(blobs::parse_hash);
     let root = hash.ok_or_else(|| io::Error::other("the clone has no expected hash"))?;
     let proof = tokio::select! {
         () = cloning.cancel.cancelled() => return Err(CloneError::Cancelled),
-        () = node.stop.cancelled() => return Err(CloneError::Cancelled),
-        proof = leaves::proof(node, cloning, root) => Arc::new(proof?),
+        () = store.stop.cancelled() => return Err(CloneError::Cancelled),
+        proof = leaves::proof(store, cloning, root) => Arc::new(proof?),
     };
     let opened = Arc::clone(cloning);
     let size = cloning.spec().size;
@@ -82,7 +82,7 @@ pub(super) async fn pull(node: &Arc<Node>, cloning: &Arc<CloneTask>) -> Result<A
     })
     .await?;
     let pull = Pull {
-        node: Arc::clone(node),
+        store: Arc::clone(store),
         cloning: Arc::clone(cloning),
         proof,
         file: Arc::new(file),
@@ -100,8 +100,8 @@ pub(super) async fn pull(node: &Arc<Node>, cloning: &Arc<CloneTask>) -> Result<A
     let checkpointed = pull.checkpoint().await;
     results.into_iter().collect::<Result<(), _>>()?;
     checkpointed?;
-    let (cloning, node, proof) = (Arc::clone(cloning), Arc::clone(node), pull.proof);
-    Ok(blocking(move || cloning.incoming.publish(&node.blobs, proof.spine())).await?)
+    let (cloning, store, proof) = (Arc::clone(cloning), Arc::clone(store), pull.proof);
+    Ok(blocking(move || cloning.incoming.publish(&store.blobs, proof.spine())).await?)
 }
 
 impl Pull {
@@ -116,7 +116,7 @@ impl Pull {
             // Cancellation interrupts a fetch, but never a checkpoint.
             tokio::select! {
                 () = self.cloning.cancel.cancelled() => return Err(CloneError::Cancelled),
-                () = self.node.stop.cancelled() => return Err(CloneError::Cancelled),
+                () = self.store.stop.cancelled() => return Err(CloneError::Cancelled),
                 brought = self.fetch_from_any(index) => brought.inspect_err(|_| self.queue.lock().clear())?,
             }
             self.mark_written(index);
@@ -166,7 +166,7 @@ impl Pull {
     async fn fetch(&self, source: &str, index: u64) -> Result<(), FetchRangeError> {
         let network = |error: microtome_client::ClientError| FetchRangeError::Network(error.to_string());
         let range = ranges::range(self.cloning.spec().size, index);
-        let client = self.node.client.with_deadline(RESPONSE_TIMEOUT);
+        let client = self.store.client.with_deadline(RESPONSE_TIMEOUT);
         let stream = client.data(source, &self.cloning.spec().material, range.clone()).await;
         let mut stream = stream.map_err(network)?;
         if stream.offset() != Some(range.start) {

@@ -2,7 +2,7 @@
 
 use super::{file, stream::ReaderKind, uploads::set_expires};
 use crate::{
-    Node,
+    ReplicaStore,
     blobs::{Blob, hash_tree},
     disk,
     tasks::{blocking, in_task},
@@ -23,24 +23,24 @@ use std::sync::Arc;
 const LEAVES_PER_CHUNK: u64 = (1 << 20) / hash_tree::LEAF_LEN;
 
 /// Reserves disk space for an upload.
-pub(super) async fn reserve(State(node): State<Arc<Node>>, Json(reserve): Json<Reserve>) -> Result<Response, Problem> {
-    if node.stop.is_cancelled() {
+pub(super) async fn reserve(State(store): State<Arc<ReplicaStore>>, Json(reserve): Json<Reserve>) -> Result<Response, Problem> {
+    if store.stop.is_cancelled() {
         return Err(Problem::new(Code::NotReady, "the node is stopping"));
     }
     let is_hash = |hash: &String| crate::blobs::parse_hash(hash).is_some();
     if !reserve.blake3.as_ref().is_none_or(is_hash) {
         return Err(Problem::new(Code::BadRequest, "'blake3' is not 64 hexadecimal digits"));
     }
-    let (owner, id) = (Arc::clone(&node), reserve.material.clone());
-    in_task(&node.tasks, async move { Uploads::reserve(&owner, reserve).await }).await?;
+    let (owner, id) = (Arc::clone(&store), reserve.material.clone());
+    in_task(&store.tasks, async move { Uploads::reserve(&owner, reserve).await }).await?;
     let mut response = StatusCode::NO_CONTENT.into_response();
-    set_expires(&mut response, node.uploads.get(&id).and_then(|upload| upload.expires_at(&node)));
+    set_expires(&mut response, store.uploads.get(&id).and_then(|upload| upload.expires_at(&store)));
     Ok(response)
 }
 
 /// All leaves of the hash tree.
-pub(super) async fn leaves(State(node): State<Arc<Node>>, Path(id): Path<MaterialId>) -> Result<Response, Problem> {
-    let blob = require_replica(&node, &id)?;
+pub(super) async fn leaves(State(store): State<Arc<ReplicaStore>>, Path(id): Path<MaterialId>) -> Result<Response, Problem> {
+    let blob = require_replica(&store, &id)?;
     let count = hash_tree::group_count(blob.len());
     let starts = (0..count).step_by(LEAVES_PER_CHUNK as usize);
     let parts = stream::iter(starts).then(move |start| {
@@ -56,15 +56,15 @@ pub(super) async fn leaves(State(node): State<Arc<Node>>, Path(id): Path<Materia
 
 /// Serves a range of the file. Never redirects, because the caller wants this node's replica.
 pub(super) async fn data(
-    State(node): State<Arc<Node>>,
+    State(store): State<Arc<ReplicaStore>>,
     Path(id): Path<MaterialId>,
     method: Method,
     headers: HeaderMap,
 ) -> Result<Response, Problem> {
-    let blob = require_replica(&node, &id)?;
+    let blob = require_replica(&store, &id)?;
     file::range_response(&blob, &method, &headers, ReaderKind::Node).await.map_err(|error| disk::problem(&error))
 }
 
-fn require_replica(node: &Node, id: &MaterialId) -> Result<Arc<Blob>, Problem> {
-    node.blobs.get(id).ok_or_else(|| Problem::new(Code::NotFound, format!("this node has no replica of {id}")))
+fn require_replica(store: &ReplicaStore, id: &MaterialId) -> Result<Arc<Blob>, Problem> {
+    store.blobs.get(id).ok_or_else(|| Problem::new(Code::NotFound, format!("this node has no replica of {id}")))
 }

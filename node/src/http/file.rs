@@ -8,7 +8,7 @@ use super::{
     stream::{self, ReaderKind},
 };
 use crate::{
-    Node,
+    ReplicaStore,
     blobs::{Blob, not_arrived},
     disk,
 };
@@ -31,17 +31,17 @@ const CHECK_PIECE_LEN: usize = 256 << 10;
 const NOSNIFF: (HeaderName, HeaderValue) = (header::X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
 
 pub(super) async fn download(
-    State(node): State<Arc<Node>>,
+    State(store): State<Arc<ReplicaStore>>,
     Path(id): Path<MaterialId>,
     method: Method,
     uri: Uri,
     headers: HeaderMap,
 ) -> Response {
     if let Some(secret) = check_secret(uri.query()) {
-        return serve_to_check(&node, &id, secret).await;
+        return serve_to_check(&store, &id, secret).await;
     }
-    let Some(blob) = node.readable(&id) else { return redirect_to_replica(&node, &id, &uri).await };
-    serve(&node, &id, &blob, &method, &uri, &headers).await
+    let Some(blob) = store.readable(&id) else { return redirect_to_replica(&store, &id, &uri).await };
+    serve(&store, &id, &blob, &method, &uri, &headers).await
 }
 
 /// Extracts the secret from a check service's download URL.
@@ -50,9 +50,9 @@ fn check_secret(query: Option<&str>) -> Option<&str> {
 }
 
 /// Serves an upload that has not been accepted yet to its check service.
-async fn serve_to_check(node: &Node, id: &MaterialId, secret: &str) -> Response {
+async fn serve_to_check(store: &ReplicaStore, id: &MaterialId, secret: &str) -> Response {
     let gone = || Problem::new(Code::NotFound, format!("{id} is not being checked")).into_response();
-    let Some(upload) = node.uploads.get(id).filter(|upload| upload.is_checked_by(secret)) else { return gone() };
+    let Some(upload) = store.uploads.get(id).filter(|upload| upload.is_checked_by(secret)) else { return gone() };
     let file = match tokio::fs::File::open(upload.path()).await {
         Ok(file) => file.take(upload.size()),
         Err(error) => return disk::problem(&error).into_response(),
@@ -69,7 +69,7 @@ async fn serve_to_check(node: &Node, id: &MaterialId, secret: &str) -> Response 
 
 /// Serves the local replica to a user.
 pub(super) async fn serve(
-    node: &Node,
+    store: &ReplicaStore,
     id: &MaterialId,
     blob: &Arc<Blob>,
     method: &Method,
@@ -85,7 +85,7 @@ pub(super) async fn serve(
         }
         // The local data is incomplete, damaged or was just deleted. Try another node.
         Err(error) if matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::InvalidData) => {
-            let response = redirect_to_replica(node, id, uri).await;
+            let response = redirect_to_replica(store, id, uri).await;
             if response.status().is_redirection() { response } else { disk::problem(&error).into_response() }
         }
         Err(error) => disk::problem(&error).into_response(),

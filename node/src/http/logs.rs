@@ -1,6 +1,6 @@
 //! Serves run logs to coordinators, which request them on behalf of users.
 
-use crate::Node;
+use crate::runs::RunExecutor;
 use axum::{body::Body, extract::State};
 use microtome_proto::{Code, Generation, Problem, RunId, run::LogStream};
 use microtome_server::extract::{Path, Query};
@@ -16,11 +16,11 @@ pub(super) struct ReadLogParams {
 }
 
 pub(super) async fn read(
-    State(node): State<Arc<Node>>,
+    State(runs): State<Arc<RunExecutor>>,
     Path((run, attempt, which)): Path<(RunId, Generation, LogStream)>,
     Query(ReadLogParams { offset, follow }): Query<ReadLogParams>,
 ) -> Result<Body, Problem> {
-    let log = node.runs.log(&run, attempt, which, offset, follow).await;
+    let log = runs.log(&run, attempt, which, offset, follow).await;
     let log = log
         .ok_or_else(|| Problem::new(Code::NotFound, format!("this node has no log for attempt {attempt} of {run}")))?;
     Ok(Body::from_stream(log))

@@ -14,50 +14,38 @@ mod uploads;
 pub(crate) use pixels::{RegionParams, describe, fast_path};
 pub(crate) use redirect::redirect_to_replica;
 
-use crate::{Node, runs::documents};
-use axum::{
-    Router,
-    body::{Body, HttpBody},
-    extract::{Request, State},
-    http::{StatusCode, header},
-    middleware::{self, Next},
-    response::Response,
-    routing::{any, get, post},
-};
+use axum::{Router, body::{Body, HttpBody}, extract::{Request, State}, http::{StatusCode, header}, middleware::{Next, self}, response::Response, routing::{any, get, post}};
 use bytes::Bytes;
+use crate::{Node, ReplicaStore, runs::documents};
 use hyper::body::{Frame, SizeHint};
 use microtome_proto::{internal::NodeIdentity, proxy};
-use microtome_server::{
-    ClientAddresses, Scheme,
-    routes::{Ready, assemble, not_found},
-};
-use std::{
-    pin::Pin,
-    sync::{Arc, atomic::Ordering},
-    task::{Context, Poll},
-};
+use microtome_server::{ClientAddresses, Scheme, routes::{Ready, assemble, not_found}};
+use std::{pin::Pin, sync::{Arc, atomic::{AtomicU32, Ordering}}, task::{Context, Poll}};
+use tokio::sync::Notify;
 
 /// Builds the router with all routes of the node.
 pub(crate) fn router(node: &Arc<Node>) -> Router {
+    let store = || Arc::clone(&node.store);
+    let runs = || Arc::clone(&node.runs);
     let users = Router::new()
         .route("/v1/uploads/{id}", any(uploads::serve))
         .route("/v1/materials/{id}/file", get(file::download))
         .route("/v1/{*rest}", any(redirect::to_coordinator))
-        .merge(pixels::routes())
-        .layer(middleware::from_fn_with_state(Arc::clone(node), redirect::authorise_with_coordinator))
-        .layer(middleware::from_fn_with_state(Arc::clone(node), count_active))
-        .layer(middleware::from_fn_with_state(Arc::clone(node), rewrite_redirects))
-        .with_state(Arc::clone(node));
+        .merge(pixels::routes().with_state(Arc::clone(&node.pixels)))
+        .layer(middleware::from_fn_with_state(store(), redirect::authorise_with_coordinator))
+        .layer(middleware::from_fn_with_state(Arc::clone(&node.requests_active), count_active))
+        .layer(middleware::from_fn_with_state(store(), rewrite_redirects))
+        .with_state(store());
     let servers = Router::new()
         .route("/internal/v1/uploads", post(blobs::reserve))
-        .route("/internal/v1/orders/due", post(orders_due))
-        .route("/internal/v1/runs/{run}/{attempt}/logs/{stream}", get(logs::read))
-        .route("/internal/v1/packages/{pipeline}/{material}", get(documents::read))
-        .route("/internal/v1/copies/unknown", get(recovery::unknown))
+        .route("/internal/v1/orders/due", post(orders_due).with_state(Arc::clone(&node.orders_due)))
+        .route("/internal/v1/runs/{run}/{attempt}/logs/{stream}", get(logs::read).with_state(runs()))
+        .route("/internal/v1/packages/{pipeline}/{material}", get(documents::read).with_state((store(), runs())))
+        .route("/internal/v1/copies/unknown", get(recovery::unknown).with_state((store(), Arc::clone(&node.recovery))))
         .route("/internal/v1/blobs/{id}/leaves", get(blobs::leaves))
         .route("/internal/v1/blobs/{id}/data", get(blobs::data))
-        .layer(middleware::from_fn_with_state(Arc::clone(node), count_active))
-        .with_state(Arc::clone(node));
+        .layer(middleware::from_fn_with_state(Arc::clone(&node.requests_active), count_active))
+        .with_state(store());
     let open = Router::new()
         .route("/", get(redirect::to_coordinator))
         .route("/view/{id}", get(redirect::to_coordinator))
@@ -66,31 +54,31 @@ pub(crate) fn router(node: &Arc<Node>) -> Router {
         .route("/openapi.json", get(redirect::to_coordinator))
         .route("/docs", get(redirect::to_coordinator))
         .route("/docs/problems", get(redirect::to_coordinator))
-        .layer(middleware::from_fn_with_state(Arc::clone(node), rewrite_redirects))
+        .layer(middleware::from_fn_with_state(store(), rewrite_redirects))
         .route("/internal/v1/identity", get(identity))
-        .with_state(Arc::clone(node));
+        .with_state(store());
     let owner = Arc::clone(node);
-    let ready: Ready = Arc::new(move || match owner.id() {
+    let ready: Ready = Arc::new(move || match owner.store.id() {
         _ if owner.stop.is_cancelled() => Err("the node is stopping".to_owned()),
         None => Err("the node has not reached a coordinator yet".to_owned()),
         Some(_) => Ok(()),
     });
-    assemble((&node.auth, &node.tls), &node.metrics, ready, users, servers, open, not_found)
+    assemble((&node.store.auth, &node.tls), &node.metrics, ready, users, servers, open, not_found)
 }
 
 /// Lets a coordinator verify that the registered address reaches this process.
-async fn identity(State(node): State<Arc<Node>>) -> axum::Json<NodeIdentity> {
-    axum::Json(node.identity.to_response())
+async fn identity(State(store): State<Arc<ReplicaStore>>) -> axum::Json<NodeIdentity> {
+    axum::Json(store.identity.to_response())
 }
 
 /// Triggers an immediate heartbeat to fetch new orders.
-async fn orders_due(State(node): State<Arc<Node>>) -> StatusCode {
-    node.orders_due.notify_one();
+async fn orders_due(State(orders_due): State<Arc<Notify>>) -> StatusCode {
+    orders_due.notify_one();
     StatusCode::NO_CONTENT
 }
 
 /// Rewrites redirects to addresses that the client can reach. Requests from servers keep the internal addresses.
-async fn rewrite_redirects(State(node): State<Arc<Node>>, scheme: Scheme, request: Request, next: Next) -> Response {
+async fn rewrite_redirects(State(store): State<Arc<ReplicaStore>>, scheme: Scheme, request: Request, next: Next) -> Response {
     if request.headers().get(proxy::ADDRESSES).is_some_and(|value| value == proxy::INTERNAL) {
         return next.run(request).await;
     }
@@ -98,27 +86,27 @@ async fn rewrite_redirects(State(node): State<Arc<Node>>, scheme: Scheme, reques
     if !response.headers().contains_key(header::LOCATION) {
         return response;
     }
-    ClientAddresses { scheme, public: node.locator.public_urls(), contacted: None }.rewrite_location(response)
+    ClientAddresses { scheme, public: store.locator.public_urls(), contacted: None }.rewrite_location(response)
 }
 
 /// Counts requests in progress. The coordinators send readers to less busy nodes.
-async fn count_active(State(node): State<Arc<Node>>, request: Request, next: Next) -> Response {
-    let active = ActiveRequest::new(node);
+async fn count_active(State(count): State<Arc<AtomicU32>>, request: Request, next: Next) -> Response {
+    let active = ActiveRequest::new(count);
     next.run(request).await.map(|body| Body::new(CountedBody { body, _active: active }))
 }
 
-struct ActiveRequest(Arc<Node>);
+struct ActiveRequest(Arc<AtomicU32>);
 
 impl ActiveRequest {
-    fn new(node: Arc<Node>) -> Self {
-        node.requests_active.fetch_add(1, Ordering::Relaxed);
-        Self(node)
+    fn new(count: Arc<AtomicU32>) -> Self {
+        count.fetch_add(1, Ordering::Relaxed);
+        Self(count)
     }
 }
 
 impl Drop for ActiveRequest {
     fn drop(&mut self) {
-        self.0.requests_active.fetch_sub(1, Ordering::Relaxed);
+        self.0.fetch_sub(1, Ordering::Relaxed);
     }
 }
 

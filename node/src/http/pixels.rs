@@ -13,19 +13,14 @@ pub(crate) use fast_path::fast_path;
 pub(crate) use info::info as describe;
 pub(crate) use regions::RegionParams;
 
-use crate::{Node, blobs::Blob, pixels::OpenedSlide};
-use axum::{
-    Router,
-    http::Uri,
-    response::{IntoResponse as _, Response},
-    routing::get,
-};
+use axum::{Router, http::Uri, response::{IntoResponse as _, Response}, routing::get};
+use crate::{blobs::Blob, pixel_service::PixelService, pixels::OpenedSlide};
 use microtome_proto::{Code, MaterialId, Problem};
 use microtome_slide::icc::ToSrgb;
 use serde::Deserialize;
 use std::sync::Arc;
 
-pub(crate) fn routes() -> Router<Arc<Node>> {
+pub(crate) fn routes() -> Router<Arc<PixelService>> {
     Router::new()
         .route("/tiles/{id}/tiles.json", get(info::slide))
         .route(tiles::ROUTE, get(tiles::tile))
@@ -65,13 +60,13 @@ impl Icc {
 
 /// Returns the requested colour transform, or `None` if none was requested or the slide has no profile.
 async fn srgb_transform(
-    node: &Node,
+    pixels: &PixelService,
     blob: &Blob,
     opened: &Arc<OpenedSlide>,
     icc: Option<Icc>,
 ) -> Result<Option<ToSrgb>, ImageRequestError> {
     match icc {
-        Some(Icc::Srgb) => check_read(blob, node.pixels.to_srgb(opened).await),
+        Some(Icc::Srgb) => check_read(blob, pixels.engine.to_srgb(opened).await),
         None => Ok(None),
     }
 }
@@ -93,21 +88,21 @@ impl From<Problem> for ImageRequestError {
 }
 
 /// Converts a handler's result to a response, redirecting to another replica where that can help.
-async fn reply(node: &Node, uri: &Uri, result: Result<Response, ImageRequestError>) -> Response {
+async fn reply(pixels: &PixelService, uri: &Uri, result: Result<Response, ImageRequestError>) -> Response {
     match result {
         Ok(response) => response,
         Err(ImageRequestError::Problem(problem)) => problem.into_response(),
-        Err(ImageRequestError::Absent(id)) => super::redirect_to_replica(node, &id, uri).await,
+        Err(ImageRequestError::Absent(id)) => super::redirect_to_replica(&pixels.store, &id, uri).await,
         Err(ImageRequestError::Damaged(id, problem)) => {
-            let redirect = super::redirect_to_replica(node, &id, uri).await;
+            let redirect = super::redirect_to_replica(&pixels.store, &id, uri).await;
             if redirect.status().is_redirection() { redirect } else { (*problem).into_response() }
         }
     }
 }
 
-fn require_replica(node: &Node, id: &str) -> Result<Arc<Blob>, ImageRequestError> {
+fn require_replica(pixels: &PixelService, id: &str) -> Result<Arc<Blob>, ImageRequestError> {
     let id: MaterialId = id.parse().map_err(|_| bad_request(format!("'{id}' is not a valid material id")))?;
-    node.readable(&id).ok_or(ImageRequestError::Absent(id))
+    pixels.store.readable(&id).ok_or(ImageRequestError::Absent(id))
 }
 
 /// Classifies the error of a replica read.
@@ -118,8 +113,8 @@ fn check_read<T>(blob: &Blob, result: Result<T, Problem>) -> Result<T, ImageRequ
     })
 }
 
-async fn open_slide(node: &Node, blob: &Arc<Blob>) -> Result<Arc<OpenedSlide>, ImageRequestError> {
-    check_read(blob, node.pixels.slide(blob).await)
+async fn open_slide(pixels: &PixelService, blob: &Arc<Blob>) -> Result<Arc<OpenedSlide>, ImageRequestError> {
+    check_read(blob, pixels.engine.slide(blob).await)
 }
 
 fn bad_request(detail: impl Into<String>) -> Problem {

@@ -1,12 +1,12 @@
 //! Lets coordinators list the local replicas that the cluster state does not know.
 
-use crate::{Node, recovery::Recovery};
+use crate::{ReplicaStore, recovery::Recovery};
 use axum::extract::State;
 use microtome_proto::recovery::{PageAfter, UnknownCopies};
 use microtome_server::extract::Query;
 use std::sync::Arc;
 
 /// `GET /internal/v1/copies/unknown`.
-pub(super) async fn unknown(State(node): State<Arc<Node>>, Query(page): Query<PageAfter>) -> axum::Json<UnknownCopies> {
-    axum::Json(Recovery::page(&node, page.after.as_ref()))
+pub(super) async fn unknown(State((store, recovery)): State<(Arc<ReplicaStore>, Arc<Recovery>)>, Query(page): Query<PageAfter>) -> axum::Json<UnknownCopies> {
+    axum::Json(recovery.page(&store.blobs, page.after.as_ref()))
 }

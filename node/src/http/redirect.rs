@@ -2,7 +2,7 @@
 //!
 //! A redirect carries a token for the material, because clients drop their own credentials when they follow it.
 
-use crate::Node;
+use crate::ReplicaStore;
 use axum::{
     extract::{Request, State},
     http::{HeaderValue, StatusCode, Uri, header},
@@ -14,12 +14,12 @@ use microtome_server::auth::Caller;
 use std::sync::Arc;
 
 /// Redirects with 307 to another node that has the material.
-pub(crate) async fn redirect_to_replica(node: &Node, id: &MaterialId, uri: &Uri) -> Response {
-    if node.is_upload_part(id) {
+pub(crate) async fn redirect_to_replica(store: &ReplicaStore, id: &MaterialId, uri: &Uri) -> Response {
+    if store.is_upload_part(id) {
         return Problem::new(Code::NotFound, format!("there is no material {id}")).into_response();
     }
-    match &*node.locator.locate(id).await {
-        Ok(located) => match located.holders.iter().chain(&located.receiving).find(|url| **url != node.url) {
+    match &*store.locator.locate(id).await {
+        Ok(located) => match located.holders.iter().chain(&located.receiving).find(|url| **url != store.url) {
             Some(holder) => redirect(holder, uri),
             None if located.receiving.is_some() => {
                 Problem::new(Code::Unavailable, format!("the bytes of {id} are still arriving")).into_response()
@@ -33,12 +33,12 @@ pub(crate) async fn redirect_to_replica(node: &Node, id: &MaterialId, uri: &Uri)
 }
 
 /// Redirects with 307 to the node that receives the upload.
-pub(super) async fn redirect_upload(node: &Node, id: &MaterialId, uri: &Uri) -> Response {
+pub(super) async fn redirect_upload(store: &ReplicaStore, id: &MaterialId, uri: &Uri) -> Response {
     let gone = || Problem::new(Code::NotFound, format!("there is no upload of {id}")).into_response();
-    match &*node.locator.locate(id).await {
+    match &*store.locator.locate(id).await {
         Ok(located) => {
             // Any node with a replica can report the upload as complete.
-            let target = located.receiving.iter().chain(&located.holders).find(|url| **url != node.url);
+            let target = located.receiving.iter().chain(&located.holders).find(|url| **url != store.url);
             match target {
                 Some(url) => redirect(url, uri),
                 None if located.joining => {
@@ -54,8 +54,8 @@ pub(super) async fn redirect_upload(node: &Node, id: &MaterialId, uri: &Uri) -> 
 }
 
 /// Redirects to a coordinator.
-pub(super) async fn to_coordinator(State(node): State<Arc<Node>>, uri: Uri) -> Response {
-    match node.client.servers().first() {
+pub(super) async fn to_coordinator(State(store): State<Arc<ReplicaStore>>, uri: Uri) -> Response {
+    match store.client.servers().first() {
         Some(coordinator) => redirect(coordinator, &uri),
         None => Problem::new(Code::NoLeader, "this node has no coordinator address").into_response(),
     }
@@ -64,7 +64,7 @@ pub(super) async fn to_coordinator(State(node): State<Arc<Node>>, uri: Uri) -> R
 /// Middleware for requests whose authorisation needs the cluster state. Material reads are authorised by querying a
 /// coordinator. Other requests are redirected to one.
 pub(super) async fn authorise_with_coordinator(
-    State(node): State<Arc<Node>>,
+    State(store): State<Arc<ReplicaStore>>,
     mut request: Request,
     next: Next,
 ) -> Response {
@@ -73,11 +73,11 @@ pub(super) async fn authorise_with_coordinator(
         Ok(caller) => {
             let caller = caller.clone();
             let read = (request.method(), request.uri(), request.headers());
-            let read = node.auth.material_needing_token(&caller, read);
+            let read = store.auth.material_needing_token(&caller, read);
             let mut response = next.run(request).await;
             if let Some(id) = read
                 && response.status() == StatusCode::TEMPORARY_REDIRECT
-                && let Err(problem) = node.auth.add_redirect_token(&caller, &id, &mut response)
+                && let Err(problem) = store.auth.add_redirect_token(&caller, &id, &mut response)
             {
                 return problem.into_response();
             }
@@ -87,15 +87,15 @@ pub(super) async fn authorise_with_coordinator(
     };
     let id = material_read(request.method(), request.uri().path()).and_then(|id| id.parse::<MaterialId>().ok());
     let (Some(id), Some(bearer)) = (id, caller.bearer()) else {
-        return to_coordinator(State(node), request.uri().clone()).await;
+        return to_coordinator(State(store), request.uri().clone()).await;
     };
-    if let Err(problem) = node.locator.authorise_read(&id, bearer).await {
+    if let Err(problem) = store.locator.authorise_read(&id, bearer).await {
         return problem.into_response();
     }
     request.extensions_mut().insert(caller.allowed());
     let mut response = next.run(request).await;
     if response.status().is_redirection()
-        && let Err(problem) = node.auth.add_redirect_token(&caller, &id, &mut response)
+        && let Err(problem) = store.auth.add_redirect_token(&caller, &id, &mut response)
     {
         return problem.into_response();
     }

@@ -6,7 +6,7 @@
 
 use super::{file, redirect::redirect_upload};
 use crate::{
-    Node,
+    ReplicaStore,
     delete::{delete_incomplete, delete_replica},
     disk,
     tasks::in_task,
@@ -27,14 +27,14 @@ use std::sync::Arc;
 const ALLOWED: HeaderValue = HeaderValue::from_static("HEAD, GET, PATCH, DELETE, OPTIONS");
 
 /// Handles all methods, because `X-HTTP-Method-Override` lets clients tunnel them through POST.
-pub(super) async fn serve(State(node): State<Arc<Node>>, Path(id): Path<MaterialId>, request: Request) -> Response {
+pub(super) async fn serve(State(store): State<Arc<ReplicaStore>>, Path(id): Path<MaterialId>, request: Request) -> Response {
     let method = method(&request);
     let is_head = method == Method::HEAD;
     let result = match method {
         method if method == Method::OPTIONS => Ok(options()),
         method => {
-            match check_version(&method, request.headers()).and_then(|()| check_owner(&node, &id, &method, &request)) {
-                Ok(()) => handle(&node, &id, &method, request).await,
+            match check_version(&method, request.headers()).and_then(|()| check_owner(&store, &id, &method, &request)) {
+                Ok(()) => handle(&store, &id, &method, request).await,
                 Err(problem) => Err(problem),
             }
         }
@@ -63,29 +63,29 @@ fn is_transient(status: StatusCode) -> bool {
     status.is_server_error() || matches!(status, StatusCode::REQUEST_TIMEOUT | StatusCode::TOO_MANY_REQUESTS)
 }
 
-async fn handle(node: &Arc<Node>, id: &MaterialId, method: &Method, request: Request) -> Result<Response, Problem> {
-    let rejection = || Some(node.checks.as_ref()?.rejections().get(id)?.1);
+async fn handle(store: &Arc<ReplicaStore>, id: &MaterialId, method: &Method, request: Request) -> Result<Response, Problem> {
+    let rejection = || Some(store.checks.as_ref()?.rejections().get(id)?.1);
     if let Some(problem) = rejection().filter(|_| *method != Method::DELETE) {
         return Err(problem);
     }
-    match dispatch(node, id, method, request).await {
+    match dispatch(store, id, method, request).await {
         // A check may have rejected the upload while this request was waiting.
         Err(problem) if problem.code == Code::Gone => Err(rejection().unwrap_or(problem)),
         result => result,
     }
 }
 
-async fn dispatch(node: &Arc<Node>, id: &MaterialId, method: &Method, request: Request) -> Result<Response, Problem> {
+async fn dispatch(store: &Arc<ReplicaStore>, id: &MaterialId, method: &Method, request: Request) -> Result<Response, Problem> {
     match *method {
-        Method::HEAD => head(node, id, request.uri()).await,
+        Method::HEAD => head(store, id, request.uri()).await,
         Method::GET => {
             let caller = Caller::of(request.extensions())?;
-            get(node, id, caller, request.uri(), request.headers()).await
+            get(store, id, caller, request.uri(), request.headers()).await
         }
-        Method::PATCH => patch(node, id, request).await,
+        Method::PATCH => patch(store, id, request).await,
         Method::DELETE => {
             let caller = Caller::of(request.extensions())?;
-            delete(node, id, caller, request.uri()).await
+            delete(store, id, caller, request.uri()).await
         }
         _ => Err(Problem::new(Code::MethodNotAllowed, format!("uploads do not support the method {method}"))),
     }
@@ -98,12 +98,12 @@ fn method(request: &Request) -> Method {
 }
 
 /// Hides other users' uploads. The uploader may query a completed upload but not terminate it.
-fn check_owner(node: &Node, id: &MaterialId, method: &Method, request: &Request) -> Result<(), Problem> {
+fn check_owner(store: &ReplicaStore, id: &MaterialId, method: &Method, request: &Request) -> Result<(), Problem> {
     let caller = Caller::of(request.extensions())?;
-    let (owner, is_complete) = match (node.uploads.get(id), node.blobs.get(id)) {
+    let (owner, is_complete) = match (store.uploads.get(id), store.blobs.get(id)) {
         (Some(upload), _) => (upload.spec().owner.clone(), false),
         (None, Some(blob)) => (blob.manifest().owner.clone(), true),
-        (None, None) => match node.checks.as_ref().and_then(|checks| checks.rejections().get(id)) {
+        (None, None) => match store.checks.as_ref().and_then(|checks| checks.rejections().get(id)) {
             Some((owner, _)) => (owner, false),
             None => return Ok(()),
         },
@@ -139,14 +139,14 @@ fn options() -> Response {
     response
 }
 
-async fn head(node: &Arc<Node>, id: &MaterialId, uri: &Uri) -> Result<Response, Problem> {
-    let in_progress = match node.uploads.get(id) {
+async fn head(store: &Arc<ReplicaStore>, id: &MaterialId, uri: &Uri) -> Result<Response, Problem> {
+    let in_progress = match store.uploads.get(id) {
         Some(upload) => {
             let expected = upload.spec();
             let metadata = metadata(expected.metadata.as_deref(), &expected.name, &expected.media_type);
             let size = (!upload.is_size_deferred()).then(|| upload.size());
-            let owner = Arc::clone(node);
-            let expires_at = upload.expires_at(node);
+            let owner = Arc::clone(store);
+            let expires_at = upload.expires_at(store);
             if upload.is_final() {
                 // A concatenation has no offset until its replica exists.
                 return Ok(head_response(UploadHead {
@@ -158,7 +158,7 @@ async fn head(node: &Arc<Node>, id: &MaterialId, uri: &Uri) -> Result<Response, 
                 }));
             }
             let concat = expected.concat.clone();
-            match in_task(&node.tasks, async move { upload.offset(&owner).await }).await {
+            match in_task(&store.tasks, async move { upload.offset(&owner).await }).await {
                 // The upload has just completed.
                 Err(problem) if problem.code == Code::Gone => None,
                 offset => Some(UploadHead { offset: Some(offset?), size, metadata, concat, expires_at }),
@@ -167,7 +167,7 @@ async fn head(node: &Arc<Node>, id: &MaterialId, uri: &Uri) -> Result<Response, 
         None => None,
     };
     let completed = || {
-        let blob = node.blobs.get(id)?;
+        let blob = store.blobs.get(id)?;
         let manifest = blob.manifest();
         Some(UploadHead {
             offset: Some(manifest.size),
@@ -179,7 +179,7 @@ async fn head(node: &Arc<Node>, id: &MaterialId, uri: &Uri) -> Result<Response, 
     };
     match in_progress.or_else(completed) {
         Some(upload) => Ok(head_response(upload)),
-        None => Ok(redirect_upload(node, id, uri).await),
+        None => Ok(redirect_upload(store, id, uri).await),
     }
 }
 
@@ -222,30 +222,30 @@ fn head_response(upload: UploadHead) -> Response {
 /// Serves the completed file to the uploader, as other tus servers do. A coordinator checks the permission, because the
 /// file may belong to a team by now.
 async fn get(
-    node: &Arc<Node>,
+    store: &Arc<ReplicaStore>,
     id: &MaterialId,
     caller: &Caller,
     uri: &Uri,
     headers: &HeaderMap,
 ) -> Result<Response, Problem> {
-    match node.blobs.get(id).filter(|blob| !blob.manifest().is_partial()) {
+    match store.blobs.get(id).filter(|blob| !blob.manifest().is_partial()) {
         Some(blob) => {
             if let Some(bearer) = caller.bearer().filter(|_| caller.owner().is_some()) {
-                node.locator.authorise_read(id, bearer).await?;
+                store.locator.authorise_read(id, bearer).await?;
             }
             blob.record_read();
-            Ok(file::serve(node, id, &blob, &Method::GET, uri, headers).await)
+            Ok(file::serve(store, id, &blob, &Method::GET, uri, headers).await)
         }
-        None if node.uploads.get(id).is_some() => {
+        None if store.uploads.get(id).is_some() => {
             Err(Problem::new(Code::Unavailable, format!("the bytes of {id} are still arriving")))
         }
-        None => Ok(redirect_upload(node, id, uri).await),
+        None => Ok(redirect_upload(store, id, uri).await),
     }
 }
 
-async fn patch(node: &Arc<Node>, id: &MaterialId, request: Request) -> Result<Response, Problem> {
-    let is_concatenated = || node.blobs.get(id).is_some_and(|blob| blob.manifest().is_final());
-    if node.uploads.get(id).map_or_else(is_concatenated, |upload| upload.is_final()) {
+async fn patch(store: &Arc<ReplicaStore>, id: &MaterialId, request: Request) -> Result<Response, Problem> {
+    let is_concatenated = || store.blobs.get(id).is_some_and(|blob| blob.manifest().is_final());
+    if store.uploads.get(id).map_or_else(is_concatenated, |upload| upload.is_final()) {
         return Err(Problem::new(Code::FinalUpload, format!("{id} is concatenated from parts and cannot be patched")));
     }
     let headers = request.headers();
@@ -257,16 +257,16 @@ async fn patch(node: &Arc<Node>, id: &MaterialId, request: Request) -> Result<Re
         .ok_or_else(|| Problem::new(Code::BadRequest, "the header 'Upload-Offset' is missing"))?;
     let length = number(headers, header::CONTENT_LENGTH.as_str())?;
     let declared_checksum = declared_checksum(headers)?;
-    let Some(upload) = node.uploads.get(id) else {
-        return match node.blobs.get(id) {
+    let Some(upload) = store.uploads.get(id) else {
+        return match store.blobs.get(id) {
             Some(blob) if offset == blob.len() && length.unwrap_or(0) == 0 => {
-                Ok(with_etag(node, id, appended(offset, None)))
+                Ok(with_etag(store, id, appended(offset, None)))
             }
             Some(blob) => {
                 let detail = format!("the upload of {id} is already complete at offset {}", blob.len());
                 Err(Problem::new(Code::OffsetMismatch, detail))
             }
-            None => Ok(redirect_upload(node, id, request.uri()).await),
+            None => Ok(redirect_upload(store, id, request.uri()).await),
         };
     };
     let declared_size = number(headers, tus::LENGTH)?;
@@ -276,16 +276,16 @@ async fn patch(node: &Arc<Node>, id: &MaterialId, request: Request) -> Result<Re
     }
     let (filling, buffers) = upload::buffers(request.into_body(), offset, size);
     let params = AppendParams { offset, size: declared_size, checksum: declared_checksum };
-    let (owner, appended_to) = (Arc::clone(node), Arc::clone(&upload));
-    let appending = in_task(&node.tasks, async move { upload.append(&owner, params, buffers).await });
+    let (owner, appended_to) = (Arc::clone(store), Arc::clone(&upload));
+    let appending = in_task(&store.tasks, async move { upload.append(&owner, params, buffers).await });
     let ((), offset) = tokio::join!(filling.run(), appending);
     let offset = offset?;
-    Ok(with_etag(node, id, appended(offset, appended_to.expires_at(node).filter(|_| offset < appended_to.size()))))
+    Ok(with_etag(store, id, appended(offset, appended_to.expires_at(store).filter(|_| offset < appended_to.size()))))
 }
 
 /// Adds the ETag if the upload is complete.
-fn with_etag(node: &Node, id: &MaterialId, mut response: Response) -> Response {
-    let tag = node.blobs.get(id).map(|blob| HeaderValue::try_from(format!("\"{}\"", blob.manifest().blake3)));
+fn with_etag(store: &ReplicaStore, id: &MaterialId, mut response: Response) -> Response {
+    let tag = store.blobs.get(id).map(|blob| HeaderValue::try_from(format!("\"{}\"", blob.manifest().blake3)));
     if let Some(Ok(tag)) = tag {
         response.headers_mut().insert(header::ETAG, tag);
     }
@@ -320,20 +320,20 @@ pub(super) fn set_expires(response: &mut Response, at: Option<Timestamp>) {
 /// The deletion is committed first, because that alone guarantees that the data is eventually removed. Local data is
 /// then deleted immediately, so that later requests fail. A complete replica is kept if the coordinators do not know
 /// the material, because their state may have been restored from an older backup.
-async fn delete(node: &Arc<Node>, id: &MaterialId, caller: &Caller, uri: &Uri) -> Result<Response, Problem> {
-    let is_local = node.uploads.get(id).is_some() || node.blobs.get(id).is_some();
+async fn delete(store: &Arc<ReplicaStore>, id: &MaterialId, caller: &Caller, uri: &Uri) -> Result<Response, Problem> {
+    let is_local = store.uploads.get(id).is_some() || store.blobs.get(id).is_some();
     // A concatenation that has not started on any node can be terminated here too, unless the caller's ownership would
     // have to be checked against the cluster state.
-    if !is_local && (caller.owner().is_some() || !is_pending_concatenation(node, id).await) {
-        return Ok(redirect_upload(node, id, uri).await);
+    if !is_local && (caller.owner().is_some() || !is_pending_concatenation(store, id).await) {
+        return Ok(redirect_upload(store, id, uri).await);
     }
-    let unknown = match node.client.delete_material_for(id, caller.name()).await.map_err(Problem::from) {
+    let unknown = match store.client.delete_material_for(id, caller.name()).await.map_err(Problem::from) {
         Ok(()) => None,
         Err(problem) if matches!(problem.code, Code::NotFound | Code::Gone) => Some(problem),
         Err(problem) => return Err(problem),
     };
-    let (owner, id) = (Arc::clone(node), id.clone());
-    in_task(&node.tasks, async move {
+    let (owner, id) = (Arc::clone(store), id.clone());
+    in_task(&store.tasks, async move {
         let deleted = match &unknown {
             None => delete_replica(&owner, &id, Generation(u64::MAX), None).await,
             Some(_) => delete_incomplete(&owner, &id, Generation(u64::MAX), false).await,
@@ -347,9 +347,9 @@ async fn delete(node: &Arc<Node>, id: &MaterialId, caller: &Caller, uri: &Uri) -
     .await
 }
 
-async fn is_pending_concatenation(node: &Node, id: &MaterialId) -> bool {
-    match &*node.locator.locate(id).await {
-        Ok(located) => located.joining && located.receiving.as_ref().is_none_or(|url| *url == node.url),
+async fn is_pending_concatenation(store: &ReplicaStore, id: &MaterialId) -> bool {
+    match &*store.locator.locate(id).await {
+        Ok(located) => located.joining && located.receiving.as_ref().is_none_or(|url| *url == store.url),
         Err(_) => false,
     }
 }

@@ -28,7 +28,7 @@ pub(super) async fn execute(
     let slide = inputs.into_iter().next().ok_or_else(|| AttemptError::failed("the run has no input"))?;
     let mut parts = Vec::new();
     for produced in job.details.parts.iter().flatten().filter(|produced| produced.name == SHARD_OUTPUT) {
-        parts.push(LocalInput::get(node, &produced.material, folder, handle).await?);
+        parts.push(LocalInput::get(&node.store, &produced.material, folder, handle).await?);
     }
     let shard = job.details.share.map(|shard| SlideShard { index: shard.index, count: shard.count });
     let (folder, progress) = (folder.to_owned(), handle.clone());

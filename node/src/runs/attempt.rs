@@ -25,7 +25,7 @@ const FINAL_REPORT_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Executes `job` and reports the result. Returns whether the coordinators know that the attempt has ended.
 pub(super) async fn execute(node: &Node, job: &RunJob, handle: &AttemptHandle) -> bool {
-    let Some(node_id) = node.id() else { return false };
+    let Some(node_id) = node.store.id() else { return false };
     let folder = node.runs.folder_of(job);
     let failure = attempt(node, &node_id, job, handle, &folder).await.err();
     let path = folder.clone();
@@ -73,7 +73,7 @@ async fn attempt(
     let cleared = crate::tasks::blocking(move || microtome_pipeline::remove_tree(&path)).await;
     cleared.map_err(|error| AttemptError::Rejected(format!("cannot empty the working folder: {error}")))?;
     let program = RunProgram::resolve(node, job, folder, handle).await?;
-    let inputs = LocalInput::all(node, job, folder, handle).await?;
+    let inputs = LocalInput::all(&node.store, job, folder, handle).await?;
     report_unless_stopped(node, node_id, job, handle, &RunReport::Started { attempt: job.attempt }).await?;
 
     handle.set_label(program.label());

@@ -1,13 +1,13 @@
 //! Serves the icons and documents of packages to coordinators.
 
-use super::{attempt_state::AttemptHandle, error::AttemptError};
-use crate::{Node, tasks::blocking};
 use axum::{body::Body, extract::State};
+use crate::{ReplicaStore, tasks::blocking};
 use microtome_pipeline::remove_tree;
 use microtome_proto::{Code, MaterialId, PipelineId, Problem, internal};
 use microtome_server::extract::{Path, Query};
 use serde::Deserialize;
 use std::sync::Arc;
+use super::{RunExecutor, attempt_state::AttemptHandle, error::AttemptError};
 use tokio_util::io::ReaderStream;
 
 #[derive(Debug, Deserialize)]
@@ -18,14 +18,14 @@ pub(crate) struct DocumentParams {
 /// `GET /internal/v1/packages/{pipeline}/{material}?path=…`: returns a file listed in the package's manifest. Unpacks
 /// the package if necessary.
 pub(crate) async fn read(
-    State(node): State<Arc<Node>>,
+    State((store, runs)): State<(Arc<ReplicaStore>, Arc<RunExecutor>)>,
     Path((pipeline, material)): Path<(PipelineId, MaterialId)>,
     Query(DocumentParams { path }): Query<DocumentParams>,
 ) -> Result<Body, Problem> {
-    let work = node.runs.folder.join(format!("documents-{:032x}", rand::random::<u128>()));
-    let handle = AttemptHandle::new(&node.stop, &node.runs.slots, false);
+    let work = runs.folder.join(format!("documents-{:032x}", rand::random::<u128>()));
+    let handle = AttemptHandle::new(&store.stop, &runs.slots, false);
     let package = internal::Package { pipeline, material };
-    let package = Box::pin(node.runs.packages.get(&node, &package, &work, &handle)).await;
+    let package = Box::pin(runs.packages.get(&store, &package, &work, &handle)).await;
     // The archive may have been linked or downloaded into this folder.
     if let Err(error) = blocking(move || remove_tree(&work)).await {
         tracing::warn!(%error, "cannot remove the temporary folder of a package");

@@ -5,7 +5,7 @@ use super::{
     attempt_state::AttemptHandle,
     error::{AttemptError, is_transient},
 };
-use crate::{Node, blobs::Blob, disk::SpaceReservation, pixels, tasks::blocking};
+use crate::{ReplicaStore, blobs::Blob, disk::SpaceReservation, pixels, tasks::blocking};
 use microtome_client::ClientError;
 use microtome_proto::{Code, MaterialId, Problem, material::StorageOptions};
 use microtome_slide::{FileSource, ReadAt, Slide, SlideError};
@@ -40,13 +40,13 @@ enum InputLocation {
 impl LocalInput {
     /// Uses the local replica, or downloads the material into `folder`.
     pub(super) async fn get(
-        node: &Node,
+        store: &ReplicaStore,
         id: &MaterialId,
         folder: &Path,
         handle: &AttemptHandle,
     ) -> Result<Self, AttemptError> {
-        if let Some(blob) = node.blobs.get(id) {
-            let path = link_input(node.layout.material(id).join(crate::blobs::FILE), folder, id).await;
+        if let Some(blob) = store.blobs.get(id) {
+            let path = link_input(store.layout.material(id).join(crate::blobs::FILE), folder, id).await;
             let path = path.map_err(|error| AttemptError::Rejected(format!("cannot link the input {id}: {error}")))?;
             let manifest = blob.manifest();
             return Ok(Self {
@@ -59,11 +59,11 @@ impl LocalInput {
             });
         }
         handle.set_label("copying inputs");
-        let fetching = Box::pin(Self::fetch(node, id, folder, handle));
+        let fetching = Box::pin(Self::fetch(store, id, folder, handle));
         handle.unless_stopped(fetching).await.ok_or(AttemptError::Stopped)?
     }
 
-    async fn fetch(node: &Node, id: &MaterialId, folder: &Path, handle: &AttemptHandle) -> Result<Self, AttemptError> {
+    async fn fetch(store: &ReplicaStore, id: &MaterialId, folder: &Path, handle: &AttemptHandle) -> Result<Self, AttemptError> {
         let fetch_error = |error: ClientError| match error.code() {
             Some(Code::NotFound | Code::Gone) => AttemptError::failed(format!("{id} was deleted")),
             _ if is_transient(&error) => {
@@ -71,9 +71,9 @@ impl LocalInput {
             }
             _ => AttemptError::Rejected(format!("{id}: {error}")),
         };
-        let material = node.client.material(id).await.map_err(fetch_error)?;
+        let material = store.client.material(id).await.map_err(fetch_error)?;
         let reservation =
-            node.space.try_reserve(material.size).map_err(|error| AttemptError::Rejected(error.to_string()))?;
+            store.space.try_reserve(material.size).map_err(|error| AttemptError::Rejected(error.to_string()))?;
         let folder = folder.join("fetched");
         let target = folder.clone();
         blocking(move || std::fs::create_dir_all(target))
@@ -85,7 +85,7 @@ impl LocalInput {
             reservation.set_left(material.size.saturating_sub(downloaded));
             handle.add_bytes_moved(downloaded.saturating_sub(reported.swap(downloaded, Ordering::Relaxed)));
         };
-        node.client.download(&material, &path, &progress).await.map_err(fetch_error)?;
+        store.client.download(&material, &path, &progress).await.map_err(fetch_error)?;
         progress(material.size);
         tracing::info!(material = %id, size = material.size, "downloaded an input for a run");
         Ok(Self {
@@ -100,14 +100,14 @@ impl LocalInput {
 
     /// All inputs of a job.
     pub(super) async fn all(
-        node: &Node,
+        store: &ReplicaStore,
         job: &RunJob,
         folder: &Path,
         handle: &AttemptHandle,
     ) -> Result<Vec<Self>, AttemptError> {
         let mut inputs = Vec::new();
         for id in &job.inputs {
-            inputs.push(Self::get(node, id, folder, handle).await?);
+            inputs.push(Self::get(store, id, folder, handle).await?);
         }
         Ok(inputs)
     }

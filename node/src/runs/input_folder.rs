@@ -35,7 +35,7 @@ pub(super) async fn build(
     let linking = numbered.try_for_each_concurrent(CONCURRENT_FETCHES, |(index, ((key, id), path))| {
         let target = root.join(path);
         async move {
-            let input = LocalInput::get(node, &id, attempt_folder, handle).await?;
+            let input = LocalInput::get(&node.store, &id, attempt_folder, handle).await?;
             handle.set_label(&format!("preparing file {} of {total}", index + 1));
             blocking(move || link(input.path(), &target)).await.map_err(|error| match error.kind() {
                 ErrorKind::AlreadyExists | ErrorKind::NotADirectory => AttemptError::failed(format!(

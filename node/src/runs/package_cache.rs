@@ -5,7 +5,7 @@
 use super::{
     RunExecutor, attempt_state::AttemptHandle, error::AttemptError, input::LocalInput, outputs::AttemptOutputs,
 };
-use crate::{Node, tasks::blocking};
+use crate::{ReplicaStore, tasks::blocking};
 use microtome_client::Client;
 use microtome_pipeline::{PackageError, UnpackLimits, remove_tree, unpack};
 use microtome_proto::{Code, PipelineId, internal, pipeline::Installed, run::Tails};
@@ -46,7 +46,7 @@ impl PackageCache {
     /// Returns the unpacked package. It is not removed while the `Arc` exists.
     pub(super) async fn get(
         &self,
-        node: &Node,
+        store: &ReplicaStore,
         package: &internal::Package,
         work: &Path,
         handle: &AttemptHandle,
@@ -69,7 +69,7 @@ impl PackageCache {
         let found = match cached.await.map_err(|error| io_error(&error))? {
             Some(cached) => cached,
             None => {
-                let source = LocalInput::get(node, &package.material, work, handle).await?;
+                let source = LocalInput::get(store, &package.material, work, handle).await?;
                 let unpacked = blocking(move || {
                     source.verify()?;
                     remove_tree(&folder)?;

@@ -28,7 +28,7 @@ impl RunProgram {
         handle: &AttemptHandle,
     ) -> Result<Self, AttemptError> {
         if let Some(package) = &job.details.package {
-            let getting = Box::pin(node.runs.packages().get(node, package, folder, handle));
+            let getting = Box::pin(node.runs.packages().get(&node.store, package, folder, handle));
             let package = handle.unless_stopped(getting).await.ok_or(AttemptError::Stopped)??;
             grants::check(&package.manifest, &node.runs.grants).map_err(AttemptError::failed)?;
             // Check this before downloading gigabytes of inputs.

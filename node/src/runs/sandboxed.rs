@@ -74,13 +74,13 @@ pub(super) async fn execute(
     for shard in &job.details.parts {
         let mut created = Vec::new();
         for output in shard {
-            created.push((output.name.clone(), LocalInput::get(node, &output.material, folder, handle).await?));
+            created.push((output.name.clone(), LocalInput::get(&node.store, &output.material, folder, handle).await?));
         }
         shards.push(created);
     }
     let mut databases = Vec::new();
     for file in &job.details.databases {
-        databases.push((file.key.clone(), LocalInput::get(node, &file.material, folder, handle).await?));
+        databases.push((file.key.clone(), LocalInput::get(&node.store, &file.material, folder, handle).await?));
     }
 
     let (inputs, tree) = match &job.details.input_folder {
@@ -155,9 +155,9 @@ pub(super) async fn execute(
 }
 
 async fn wait_for_full_disk(node: &Node) {
-    while !node.space.is_full() {
+    while !node.store.space.is_full() {
         tokio::time::sleep(DISK_CHECK_INTERVAL).await;
-        let space = Arc::clone(&node.space);
+        let space = Arc::clone(&node.store.space);
         let _ = blocking(move || space.refresh()).await;
     }
 }

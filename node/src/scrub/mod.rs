@@ -74,7 +74,7 @@ pub(crate) async fn expire_checksums(node: Arc<Node>) {
         }
         let owner = Arc::clone(&node);
         let closed = blocking(move || {
-            owner.blobs.close_opened_before(CHECKSUM_TTL);
+            owner.store.blobs.close_opened_before(CHECKSUM_TTL);
             Ok(())
         });
         if let Err(error) = closed.await {
@@ -124,11 +124,11 @@ async fn round(node: &Arc<Node>, throttle: &mut ScrubThrottle) {
         tracing::info!("scrub started");
     }
     // Replicas added from now on wait for the next round.
-    let rest = node.scrub.progress.lock().remaining(node.blobs.ids());
+    let rest = node.scrub.progress.lock().remaining(node.store.blobs.ids());
     for (id, from) in rest {
-        let Some(blob) = node.blobs.get(&id) else { continue };
+        let Some(blob) = node.store.blobs.get(&id) else { continue };
         if let Err(error) = walk(node, &blob, from, throttle).await {
-            repair::handle_failed_repair(node, Arc::clone(&blob), &error).await;
+            repair::handle_failed_repair(&node.store, Arc::clone(&blob), &error).await;
         }
         let mut progress = node.scrub.progress.lock();
         (progress.material, progress.group) = (Some(id), None);
@@ -150,7 +150,7 @@ async fn walk(node: &Arc<Node>, blob: &Arc<Blob>, from: u64, throttle: &mut Scru
     .await?;
     let count = blob.group_count();
     let mut start = from.min(count);
-    while start < count && node.blobs.holds(blob) {
+    while start < count && node.store.blobs.holds(blob) {
         let groups = start..(start + GROUPS_PER_READ).min(count);
         let (started, batch, replica) = (Instant::now(), groups.clone(), Arc::clone(blob));
         let damaged;

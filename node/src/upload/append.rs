@@ -11,7 +11,7 @@ use super::{
     writer::UploadWriter,
 };
 use crate::{
-    Node,
+    ReplicaStore,
     disk::{self, SpaceReservation},
     incoming::{IncomingReplica, TransferSpec},
     tasks::blocking,
@@ -50,7 +50,7 @@ impl Upload {
     /// - `too_large`, `not_checked`, `no_space` and other disk errors.
     pub(crate) async fn append(
         self: &Arc<Self>,
-        node: &Arc<Node>,
+        store: &Arc<ReplicaStore>,
         params: AppendParams,
         buffers: BodyBuffers,
     ) -> Result<u64, Problem> {
@@ -79,7 +79,7 @@ impl Upload {
         let WriterState::Open(writer) = std::mem::replace(&mut *state, WriterState::Unopened) else {
             return Err(Problem::new(Code::Internal, "the upload is not open"));
         };
-        let (writer, ended) = receive::receive(self, &lease, &node.stop, writer, &params.checksum, buffers).await;
+        let (writer, ended) = receive::receive(self, &lease, &store.stop, writer, &params.checksum, buffers).await;
         self.idle.touch();
         if self.is_size_deferred() {
             self.reservation.set_left(0);
@@ -91,7 +91,7 @@ impl Upload {
         let writer = self.open(&mut state).await?;
         let offset = writer.offset();
         if writer.is_complete() {
-            self.complete(node, &mut state).await?;
+            self.complete(store, &mut state).await?;
         }
         Ok(offset)
     }

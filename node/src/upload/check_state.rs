@@ -16,7 +16,7 @@ pub(super) struct CheckState {
 
 /// The last inconclusive check.
 #[derive(Debug, Clone)]
-struct CheckFailure {
+pub(crate) struct CheckFailure {
     pub(super) retry_at: Instant,
     delay: Duration,
     pub(super) reason: String,

@@ -4,7 +4,7 @@
 
 use super::state::{Upload, WriterState};
 use crate::{
-    Node,
+    ReplicaStore,
     blobs::{self, hash_tree},
     check::CheckVerdict,
     disk,
@@ -32,7 +32,7 @@ enum HashComparison {
 
 impl Upload {
     /// Verifies and checks the fully received file, then publishes and reports it.
-    pub(super) async fn complete(self: &Arc<Self>, node: &Arc<Node>, state: &mut WriterState) -> Result<(), Problem> {
+    pub(super) async fn complete(self: &Arc<Self>, store: &Arc<ReplicaStore>, state: &mut WriterState) -> Result<(), Problem> {
         let upload = Arc::clone(self);
         let WriterState::Open(mut writer) = std::mem::replace(state, WriterState::Unopened) else { return Ok(()) };
         let comparison = blocking(move || {
@@ -46,29 +46,29 @@ impl Upload {
             })
         });
         match comparison.await.map_err(|error| disk::problem(&error))? {
-            HashComparison::Match { spine, blake3 } => match self.run_check(node, &blake3).await? {
-                CheckVerdict::Accepted | CheckVerdict::NotScanned(_) => self.publish(node, state, spine, blake3).await,
-                CheckVerdict::Rejected(reason) => Err(self.reject(node, state, reason).await),
+            HashComparison::Match { spine, blake3 } => match self.run_check(store, &blake3).await? {
+                CheckVerdict::Accepted | CheckVerdict::NotScanned(_) => self.publish(store, state, spine, blake3).await,
+                CheckVerdict::Rejected(reason) => Err(self.reject(store, state, reason).await),
             },
-            HashComparison::Mismatch { blake3 } => Err(self.fail_hash_mismatch(node, state, blake3).await),
+            HashComparison::Mismatch { blake3 } => Err(self.fail_hash_mismatch(store, state, blake3).await),
         }
     }
 
     async fn publish(
         self: &Arc<Self>,
-        node: &Arc<Node>,
+        store: &Arc<ReplicaStore>,
         state: &mut WriterState,
         spine: Vec<hash_tree::Leaf>,
         blake3: String,
     ) -> Result<(), Problem> {
-        let (upload, owner) = (Arc::clone(self), Arc::clone(node));
+        let (upload, owner) = (Arc::clone(self), Arc::clone(store));
         let published = blocking(move || upload.incoming.publish(&owner.blobs, &spine)).await;
         published.map_err(|error| disk::problem(&error))?;
         let (id, generation, size) = (self.spec().material.clone(), self.spec().generation, self.size());
         *state = WriterState::Ended;
-        self.unregister(node);
+        self.unregister(store);
         tracing::info!(material = %id, size, %blake3, "upload completed");
-        let reporting = node.report(id.clone(), ReplicaReport::Verified { generation, size, blake3 });
+        let reporting = store.report(id.clone(), ReplicaReport::Verified { generation, size, blake3 });
         match tokio::time::timeout(REPORT_TIMEOUT, reporting).await {
             Ok(Ok(ReportOutcome::Rejected(code @ (Code::PreconditionFailed | Code::QuotaExceeded)))) => {
                 let what = match code {
@@ -86,7 +86,7 @@ impl Upload {
 
     async fn fail_hash_mismatch(
         self: &Arc<Self>,
-        node: &Arc<Node>,
+        store: &Arc<ReplicaStore>,
         state: &mut WriterState,
         blake3: String,
     ) -> Problem {
@@ -95,8 +95,8 @@ impl Upload {
         let expected_hash = spec.blake3.clone().unwrap_or_default();
         let reason = format!("the received data has the BLAKE3 hash {blake3}, but {expected_hash} was expected");
         tracing::warn!(material = %id, reason, "rejected an upload");
-        let guard = node.failure_guard(&id);
-        if let Err(error) = self.discard(node, state).await {
+        let guard = store.failure_guard(&id);
+        if let Err(error) = self.discard(store, state).await {
             return disk::problem(&error);
         }
         guard.report(match self.is_final() {

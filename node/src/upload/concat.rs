@@ -10,7 +10,7 @@ use super::{
     writer::UploadWriter,
 };
 use crate::{
-    Node,
+    ReplicaStore,
     blobs::{Blob, UncachedReader, hash_tree::GROUP_LEN},
     disk::aligned_buffer::{AlignedBuffer, PIECE_BYTES},
     tasks::blocking,
@@ -41,34 +41,34 @@ enum ConcatError {
 impl Uploads {
     /// Executes a concatenation order. Returns when the file is complete or no progress is possible. The coordinator
     /// repeats the order.
-    pub(crate) async fn concatenate(node: &Arc<Node>, request: Reserve, parts: Vec<MaterialId>) {
+    pub(crate) async fn concatenate(store: &Arc<ReplicaStore>, request: Reserve, parts: Vec<MaterialId>) {
         let (id, generation) = (request.material.clone(), request.generation);
-        if node.blobs.get(&id).is_some() {
-            return adopt_existing(node, id, generation).await;
+        if store.blobs.get(&id).is_some() {
+            return adopt_existing(store, id, generation).await;
         }
-        let Ok(guard) = node.uploads.concatenating.try_lock() else { return };
-        match Self::reserve(node, request).await {
+        let Ok(guard) = store.uploads.concatenating.try_lock() else { return };
+        match Self::reserve(store, request).await {
             Ok(()) => {}
             Err(problem) if problem.code == Code::NoSpace => {
                 tracing::warn!(material = %id, %problem, "cannot concatenate a file on this node");
-                return node.failure_guard(&id).report_failed(generation, problem.detail);
+                return store.failure_guard(&id).report_failed(generation, problem.detail);
             }
             Err(problem) => return tracing::debug!(material = %id, %problem, "cannot start concatenation yet"),
         }
-        if let Some(upload) = node.uploads.get(&id).filter(|upload| upload.spec().generation == generation) {
-            upload.concatenate(node, parts, guard).await;
+        if let Some(upload) = store.uploads.get(&id).filter(|upload| upload.spec().generation == generation) {
+            upload.concatenate(store, parts, guard).await;
         }
     }
 }
 
 /// Handles an order for a file that already exists, because its report was lost or an older assignment concatenated the
 /// same parts.
-async fn adopt_existing(node: &Arc<Node>, id: MaterialId, generation: Generation) {
-    let (owner, adopted) = (Arc::clone(node), id.clone());
+async fn adopt_existing(store: &Arc<ReplicaStore>, id: MaterialId, generation: Generation) {
+    let (owner, adopted) = (Arc::clone(store), id.clone());
     match blocking(move || owner.blobs.adopt(&adopted, generation)).await {
         Ok(blob) if blob.manifest().generation == generation => {
             let entry = blob.inventory_entry();
-            drop(node.report(id, ReplicaReport::Verified { generation, size: entry.size, blake3: entry.blake3 }));
+            drop(store.report(id, ReplicaReport::Verified { generation, size: entry.size, blake3: entry.blake3 }));
         }
         Ok(_) => {}
         Err(error) => tracing::warn!(material = %id, %error, "cannot update the generation of a concatenated file"),
@@ -81,7 +81,7 @@ impl Upload {
         self.spec().is_final()
     }
 
-    async fn concatenate(self: &Arc<Self>, node: &Arc<Node>, parts: Vec<MaterialId>, guard: MutexGuard<'_, ()>) {
+    async fn concatenate(self: &Arc<Self>, store: &Arc<ReplicaStore>, parts: Vec<MaterialId>, guard: MutexGuard<'_, ()>) {
         let Ok(mut state) = self.state.try_lock() else { return };
         if matches!(*state, WriterState::Ended)
             || self.concat_failed_at.lock().is_some_and(|since| since.elapsed() < RETRY_DELAY)
@@ -92,9 +92,9 @@ impl Upload {
         let opened = self.open(&mut state).await.map(drop);
         let result = match (opened, std::mem::replace(&mut *state, WriterState::Unopened)) {
             (Ok(()), WriterState::Open(writer)) => {
-                let (upload, owner) = (Arc::clone(self), Arc::clone(node));
+                let (upload, owner) = (Arc::clone(self), Arc::clone(store));
                 let is_cancelled = move || lease.is_revoked() || owner.stop.is_cancelled();
-                let replicas: Vec<_> = parts.iter().map(|id| (id.clone(), node.blobs.get(id))).collect();
+                let replicas: Vec<_> = parts.iter().map(|id| (id.clone(), store.blobs.get(id))).collect();
                 let work = spawn_blocking(move || concatenate(&upload, writer, replicas, is_cancelled));
                 match work.await {
                     Ok((writer, result)) => {
@@ -115,7 +115,7 @@ impl Upload {
             Ok(()) => {
                 // The check can be slow and must not delay other concatenations.
                 drop(guard);
-                return self.complete_concatenation(node, &mut state).await;
+                return self.complete_concatenation(store, &mut state).await;
             }
             Err(error) => error,
         };
@@ -126,14 +126,14 @@ impl Upload {
                 *self.concat_failed_at.lock() = Some(Instant::now());
             }
             ConcatError::Disk(error) if error.kind() == io::ErrorKind::StorageFull => {
-                node.space.mark_full();
+                store.space.mark_full();
                 tracing::warn!(material = %id, "concatenation is waiting for free disk space");
                 *self.concat_failed_at.lock() = Some(Instant::now());
             }
             ConcatError::Disk(error) => {
                 tracing::warn!(material = %id, %error, "cannot concatenate a file on this node");
-                let failing = node.failure_guard(id);
-                if let Err(error) = self.discard(node, &mut state).await {
+                let failing = store.failure_guard(id);
+                if let Err(error) = self.discard(store, &mut state).await {
                     tracing::warn!(material = %id, %error, "cannot delete the data of a failed concatenation");
                 }
                 failing.report_failed(self.spec().generation, error.to_string());
@@ -141,8 +141,8 @@ impl Upload {
         }
     }
 
-    async fn complete_concatenation(self: &Arc<Self>, node: &Arc<Node>, state: &mut WriterState) {
-        if let Err(problem) = self.complete(node, state).await {
+    async fn complete_concatenation(self: &Arc<Self>, store: &Arc<ReplicaStore>, state: &mut WriterState) {
+        if let Err(problem) = self.complete(store, state).await {
             tracing::warn!(material = %self.spec().material, %problem, "cannot publish a concatenated file");
             *self.concat_failed_at.lock() = Some(Instant::now());
         }

@@ -2,7 +2,7 @@
 //! knows when data last arrived.
 
 use super::state::{Upload, WriterState};
-use crate::{Node, disk};
+use crate::{ReplicaStore, disk};
 use microtome_proto::{Code, Problem, Timestamp};
 use parking_lot::Mutex;
 use std::{
@@ -23,41 +23,41 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 const GRACE_DIVISOR: u32 = 24;
 
 /// Closes and expires idle uploads until the node stops.
-pub(super) async fn run(node: &Arc<Node>) {
-    let after = node.uploads.expire_after;
+pub(super) async fn run(store: &Arc<ReplicaStore>) {
+    let after = store.uploads.expire_after;
     let started = Instant::now();
     let (min, max) = POLL_INTERVAL;
     loop {
-        for upload in node.uploads.all() {
+        for upload in store.uploads.all() {
             upload.close_idle();
             let Some(after) = after.filter(|after| started.elapsed() >= *after / GRACE_DIVISOR) else { continue };
             // A concatenation was already acknowledged, and its client has nothing more to send.
             if upload.is_final() {
                 continue;
             }
-            if let Err(problem) = upload.expire(node, after).await {
+            if let Err(problem) = upload.expire(store, after).await {
                 tracing::warn!(material = %upload.spec().material, %problem, "cannot expire an idle upload");
             }
         }
         if let Some(after) = after.filter(|after| started.elapsed() >= *after / GRACE_DIVISOR) {
-            expire_parts(node, after).await;
+            expire_parts(store, after).await;
         }
         let pause = tokio::time::sleep(after.map_or(max, |after| (after / 10).clamp(min, max)));
-        if node.stop.run_until_cancelled(pause).await.is_none() {
+        if store.stop.run_until_cancelled(pause).await.is_none() {
             return;
         }
     }
 }
 
 /// Requests the deletion of parts older than `after`. The coordinators reject it for parts that a concatenation uses.
-async fn expire_parts(node: &Arc<Node>, after: Duration) {
+async fn expire_parts(store: &Arc<ReplicaStore>, after: Duration) {
     let after_ms = u64::try_from(after.as_millis()).unwrap_or(u64::MAX);
-    for blob in node.blobs.parts() {
+    for blob in store.blobs.parts() {
         let manifest = blob.manifest();
         if Timestamp::now().millis_since(manifest.created_at) < after_ms {
             continue;
         }
-        match node.client.with_deadline(REQUEST_TIMEOUT).delete_material(&manifest.material).await {
+        match store.client.with_deadline(REQUEST_TIMEOUT).delete_material(&manifest.material).await {
             Ok(()) => tracing::info!(material = %manifest.material, "unused upload part expired"),
             Err(error) if matches!(error.code(), Some(Code::Conflict | Code::NotFound | Code::Gone)) => {}
             Err(error) => {
@@ -71,8 +71,8 @@ async fn expire_parts(node: &Arc<Node>, after: Duration) {
 
 impl Upload {
     /// When the upload expires unless more data arrives.
-    pub(crate) fn expires_at(&self, node: &Node) -> Option<Timestamp> {
-        let left = node.uploads.expire_after.filter(|_| !self.is_final())?.saturating_sub(self.idle.elapsed());
+    pub(crate) fn expires_at(&self, store: &ReplicaStore) -> Option<Timestamp> {
+        let left = store.uploads.expire_after.filter(|_| !self.is_final())?.saturating_sub(self.idle.elapsed());
         Some(Timestamp::now().plus_millis(u64::try_from(left.as_millis()).unwrap_or(0)))
     }
 
@@ -90,18 +90,18 @@ impl Upload {
     ///
     /// # Errors
     /// `no_space` if the upload was aborted.
-    pub(super) async fn release_if_empty(self: &Arc<Self>, node: &Arc<Node>) -> Result<(), Problem> {
+    pub(super) async fn release_if_empty(self: &Arc<Self>, store: &Arc<ReplicaStore>) -> Result<(), Problem> {
         // A locked upload is active.
         let Ok(mut state) = self.state.try_lock() else { return Ok(()) };
         if matches!(*state, WriterState::Ended) || self.open(&mut state).await?.offset() > 0 {
             return Ok(());
         }
-        self.discard(node, &mut state).await.map_err(|error| disk::problem(&error))?;
+        self.discard(store, &mut state).await.map_err(|error| disk::problem(&error))?;
         Err(Problem::new(Code::NoSpace, "this node is being drained and has received no data for the upload"))
     }
 
     /// Aborts the upload if it has been idle for `after`. A fully received upload is completed instead.
-    async fn expire(self: &Arc<Self>, node: &Arc<Node>, after: Duration) -> Result<(), Problem> {
+    async fn expire(self: &Arc<Self>, store: &Arc<ReplicaStore>, after: Duration) -> Result<(), Problem> {
         // A locked upload is active.
         let Ok(mut state) = self.state.try_lock() else { return Ok(()) };
         if matches!(*state, WriterState::Ended) || self.idle.elapsed() < after {
@@ -111,13 +111,13 @@ impl Upload {
         if writer.is_complete() {
             drop(state);
             // The check can be slow and must not delay other uploads.
-            let (upload, owner) = (Arc::clone(self), Arc::clone(node));
-            node.tasks.spawn(async move { upload.offset(&owner).await });
+            let (upload, owner) = (Arc::clone(self), Arc::clone(store));
+            store.tasks.spawn(async move { upload.offset(&owner).await });
             return Ok(());
         }
         let offset = writer.offset();
-        let guard = node.failure_guard(&self.spec().material);
-        self.discard(node, &mut state).await.map_err(|error| disk::problem(&error))?;
+        let guard = store.failure_guard(&self.spec().material);
+        self.discard(store, &mut state).await.map_err(|error| disk::problem(&error))?;
         let spec = self.spec();
         let of = if self.is_size_deferred() { String::new() } else { format!("of {} ", self.size()) };
         let reason = format!("no data received for {} s, after {offset} {of}bytes", after.as_secs());

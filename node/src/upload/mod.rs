@@ -33,7 +33,7 @@ pub(crate) use checksum::DeclaredChecksum;
 pub(crate) use state::Upload;
 
 use crate::{
-    Node,
+    ReplicaStore,
     disk::{self, NoSpace},
     incoming::{IncomingReplica, TransferSpec},
     tasks::blocking,
@@ -105,19 +105,19 @@ impl Uploads {
     /// - `stale_generation` if a newer assignment exists.
     /// - `not_ready` while the inventory is being reported.
     /// - Disk errors.
-    pub(crate) async fn reserve(node: &Arc<Node>, reserve: Reserve) -> Result<(), Problem> {
-        let _admitting = node.uploads.admitting.lock().await;
-        let _clones = node.clones.lock_changes().await;
-        if node.clones.is_in_progress(&reserve.material) {
+    pub(crate) async fn reserve(store: &Arc<ReplicaStore>, reserve: Reserve) -> Result<(), Problem> {
+        let _admitting = store.uploads.admitting.lock().await;
+        let _clones = store.clones.lock_changes().await;
+        if store.clones.is_in_progress(&reserve.material) {
             let detail = format!("{} is being cloned to this node under a newer assignment", reserve.material);
             return Err(Problem::new(Code::StaleGeneration, detail));
         }
-        if let Some(upload) = node.uploads.get(&reserve.material) {
+        if let Some(upload) = store.uploads.get(&reserve.material) {
             let spec = upload.spec();
             // A deferred size may have been declared since.
             let same_size = spec.size == reserve.size || reserve.size == SIZE_DEFERRED;
             if reserve.gives_back && spec.generation == reserve.generation {
-                return upload.release_if_empty(node).await;
+                return upload.release_if_empty(store).await;
             }
             if spec.generation == reserve.generation && same_size {
                 return Ok(());
@@ -131,7 +131,7 @@ impl Uploads {
         }
         // Check replicas after uploads: a completing upload is added to the replicas before it is removed from the
         // uploads.
-        if let Some(blob) = node.blobs.get(&reserve.material) {
+        if let Some(blob) = store.blobs.get(&reserve.material) {
             return match blob.manifest().generation == reserve.generation {
                 true => Ok(()),
                 false => Err(Problem::new(
@@ -140,59 +140,59 @@ impl Uploads {
                 )),
             };
         }
-        let reported = node.inventory_reported.try_read().ok().filter(|reported| **reported);
+        let reported = store.inventory_reported.try_read().ok().filter(|reported| **reported);
         let _reported = reported.ok_or_else(|| {
             Problem::new(Code::NotReady, "this node is still reporting its inventory: retry, or use another node")
         })?;
-        if node.has_unreported_failure(&reserve.material) {
+        if store.has_unreported_failure(&reserve.material) {
             let detail = format!(
                 "an upload of {} failed on this node and has not been reported to the coordinators yet",
                 reserve.material
             );
             return Err(Problem::new(Code::NotReady, detail));
         }
-        Self::abort(node, &reserve.material, reserve.generation).await.map_err(|error| disk::problem(&error))?;
-        if node.uploads.uploads.read().len() >= UPLOADS_MAX {
+        Self::abort(store, &reserve.material, reserve.generation).await.map_err(|error| disk::problem(&error))?;
+        if store.uploads.uploads.read().len() >= UPLOADS_MAX {
             let detail = format!("{UPLOADS_MAX} uploads are in progress on this node: finish or cancel some of them");
             return Err(Problem::new(Code::NoSpace, detail));
         }
         // Without a size, require enough space for one checkpoint.
         let is_deferred = reserve.size == SIZE_DEFERRED;
         let size = if is_deferred { CHECKPOINT_BYTES } else { reserve.size };
-        let reservation = node.space.try_reserve(size).map_err(|error| no_space(&error))?;
+        let reservation = store.space.try_reserve(size).map_err(|error| no_space(&error))?;
         if is_deferred {
             reservation.set_left(0);
         }
-        let layout = node.layout.clone();
+        let layout = store.layout.clone();
         let material = reserve.material.clone();
         let created = blocking(move || IncomingReplica::create(&layout, TransferSpec::upload(reserve))).await;
         let created = created.map_err(|error| disk::problem(&error))?;
         let upload = Arc::new(Upload::new(created, reservation, Duration::ZERO));
-        node.uploads.uploads.write().insert(material, Arc::clone(&upload));
+        store.uploads.uploads.write().insert(material, Arc::clone(&upload));
         if upload.size() == 0 {
-            upload.offset(node).await?;
+            upload.offset(store).await?;
         }
         Ok(())
     }
 
     /// Registers the uploads interrupted by a restart. A background task verifies their offsets, completes those that
     /// have all their data, and then runs the expiry and check retry loops.
-    pub(crate) fn restore(node: &Arc<Node>, interrupted: Vec<IncomingReplica>) {
+    pub(crate) fn restore(store: &Arc<ReplicaStore>, interrupted: Vec<IncomingReplica>) {
         for incoming in interrupted {
-            let reservation = node.space.restore_reservation(incoming.space_needed());
+            let reservation = store.space.restore_reservation(incoming.space_needed());
             let id = incoming.spec().material.clone();
             let idle = incoming.idle_time();
-            node.uploads.uploads.write().insert(id, Arc::new(Upload::new(incoming, reservation, idle)));
+            store.uploads.uploads.write().insert(id, Arc::new(Upload::new(incoming, reservation, idle)));
         }
-        let all = node.uploads.all();
-        let node = Arc::clone(node);
-        node.tasks.clone().spawn(async move {
+        let all = store.uploads.all();
+        let store = Arc::clone(store);
+        store.tasks.clone().spawn(async move {
             for upload in all {
-                if node.stop.is_cancelled() {
+                if store.stop.is_cancelled() {
                     return;
                 }
-                let (restored, owner) = (Arc::clone(&upload), Arc::clone(&node));
-                let restoring = node.tasks.spawn(async move {
+                let (restored, owner) = (Arc::clone(&upload), Arc::clone(&store));
+                let restoring = store.tasks.spawn(async move {
                     if let Err(problem) = restored.offset(&owner).await {
                         tracing::warn!(material = %restored.spec().material, %problem, "cannot restore an interrupted upload");
                     }
@@ -203,14 +203,14 @@ impl Uploads {
                     () = upload.check_state.started() => {}
                 }
             }
-            tokio::join!(expire::run(&node), retry_checks(&node));
+            tokio::join!(expire::run(&store), retry_checks(&store));
         });
     }
 
     /// Aborts an upload if its generation is at most `generation`, and moves its data to the trash. Returns whether it
     /// did.
-    pub(crate) async fn abort(node: &Arc<Node>, id: &MaterialId, generation: Generation) -> io::Result<bool> {
-        let Some(upload) = node.uploads.get(id).filter(|upload| upload.spec().generation <= generation) else {
+    pub(crate) async fn abort(store: &Arc<ReplicaStore>, id: &MaterialId, generation: Generation) -> io::Result<bool> {
+        let Some(upload) = store.uploads.get(id).filter(|upload| upload.spec().generation <= generation) else {
             return Ok(false);
         };
         let mut state = loop {
@@ -223,14 +223,14 @@ impl Uploads {
         if matches!(*state, WriterState::Ended) {
             return Ok(false);
         }
-        upload.discard(node, &mut state).await?;
+        upload.discard(store, &mut state).await?;
         Ok(true)
     }
 }
 
-async fn retry_checks(node: &Arc<Node>) {
-    if node.checks.is_some() {
-        operator_check::retry_loop(node).await;
+async fn retry_checks(store: &Arc<ReplicaStore>) {
+    if store.checks.is_some() {
+        operator_check::retry_loop(store).await;
     }
 }
 

@@ -10,7 +10,7 @@ use super::{
     state::{Upload, WriterState},
 };
 use crate::{
-    Node,
+    ReplicaStore,
     blobs::FILE,
     check::{self, CheckSubject, CheckUnavailable, CheckVerdict, UploadChecker},
     disk,
@@ -34,13 +34,13 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 const TOKEN_MARGIN_S: u64 = 60;
 
 /// Retries inconclusive checks until the node stops.
-pub(super) async fn retry_loop(node: &Arc<Node>) {
-    while node.stop.run_until_cancelled(tokio::time::sleep(POLL_INTERVAL)).await.is_some() {
-        for upload in node.uploads.all() {
+pub(super) async fn retry_loop(store: &Arc<ReplicaStore>) {
+    while store.stop.run_until_cancelled(tokio::time::sleep(POLL_INTERVAL)).await.is_some() {
+        for upload in store.uploads.all() {
             let is_due = upload.check_state.failed.lock().as_ref().is_some_and(|it| it.retry_at <= Instant::now());
             if is_due && upload.check_state.secret().is_none() {
-                let owner = Arc::clone(node);
-                node.tasks.spawn(async move { upload.offset(&owner).await });
+                let owner = Arc::clone(store);
+                store.tasks.spawn(async move { upload.offset(&owner).await });
             }
         }
     }
@@ -75,11 +75,11 @@ impl Upload {
     ///
     /// # Errors
     /// `not_checked` if the check is inconclusive, and other codes if it was cancelled. The upload is unchanged.
-    pub(super) async fn run_check(self: &Arc<Self>, node: &Arc<Node>, blake3: &str) -> Result<CheckVerdict, Problem> {
+    pub(super) async fn run_check(self: &Arc<Self>, store: &Arc<ReplicaStore>, blake3: &str) -> Result<CheckVerdict, Problem> {
         let spec = self.spec();
         let is_part = spec.concat.as_deref() == Some(tus::PARTIAL);
         let is_exempt = is_part || spec.context.is_output || self.size() == 0;
-        let Some(checks) = node.checks.as_ref().filter(|_| !is_exempt) else { return Ok(CheckVerdict::Accepted) };
+        let Some(checks) = store.checks.as_ref().filter(|_| !is_exempt) else { return Ok(CheckVerdict::Accepted) };
         let failed = self.check_state.failed.lock().clone();
         if let Some(failed) = failed.filter(|failed| failed.retry_at > Instant::now()) {
             return Err(not_checked(self, &failed.reason));
@@ -87,12 +87,12 @@ impl Upload {
         // Aborting the upload revokes this lease, which cancels the check.
         let lease = self.leases.acquire(Arc::default(), true);
         let secret = format!("{:032x}", rand::random::<u128>());
-        let subject = self.subject(node, checks, blake3, &secret);
+        let subject = self.subject(store, checks, blake3, &secret);
         self.check_state.running.send_replace(Some(secret));
         let running = RunningCheck(&self.check_state);
         let outcome = tokio::select! {
             () = lease.revoked() => Err(Problem::new(Code::Locked, "the check was cancelled together with its upload")),
-            () = node.stop.cancelled() => Err(Problem::new(Code::NotReady, "the node is stopping")),
+            () = store.stop.cancelled() => Err(Problem::new(Code::NotReady, "the node is stopping")),
             verdict = checks.check(&subject) => Ok(verdict),
         };
         drop(running);
@@ -100,7 +100,7 @@ impl Upload {
             Ok(verdict) => {
                 *self.check_state.failed.lock() = None;
                 if !matches!(verdict, CheckVerdict::Rejected(_)) {
-                    self.report_check(node, checks.result(&verdict));
+                    self.report_check(store, checks.result(&verdict));
                 }
                 Ok(verdict)
             }
@@ -113,36 +113,36 @@ impl Upload {
     }
 
     /// Reports the check result if the coordinators' protocol supports it.
-    fn report_check(&self, node: &Arc<Node>, result: CheckResult) {
+    fn report_check(&self, store: &Arc<ReplicaStore>, result: CheckResult) {
         let (id, generation) = (self.spec().material.clone(), self.spec().generation);
         if let Some(reason) = &result.not_scanned {
             tracing::warn!(material = %id, reason, "accepted an upload without a scan");
         }
-        if node.coordinator_protocol.load(Ordering::Relaxed) >= RECOVERY {
-            drop(node.report(id, ReplicaReport::Checked { generation, result }));
+        if store.coordinator_protocol.load(Ordering::Relaxed) >= RECOVERY {
+            drop(store.report(id, ReplicaReport::Checked { generation, result }));
         }
     }
 
     /// Deletes a rejected upload, reports it so that its material is deleted, and returns the error for the client.
-    pub(super) async fn reject(self: &Arc<Self>, node: &Arc<Node>, state: &mut WriterState, reason: String) -> Problem {
+    pub(super) async fn reject(self: &Arc<Self>, store: &Arc<ReplicaStore>, state: &mut WriterState, reason: String) -> Problem {
         let (id, generation) = (self.spec().material.clone(), self.spec().generation);
         tracing::warn!(material = %id, reason, "the check rejected an upload");
-        if let Some(checks) = &node.checks {
+        if let Some(checks) = &store.checks {
             checks.rejections().remember(&id, self.spec().owner.clone(), reason.clone());
         }
-        let guard = node.failure_guard(&id);
-        if let Err(error) = self.discard(node, state).await {
+        let guard = store.failure_guard(&id);
+        if let Err(error) = self.discard(store, state).await {
             return disk::problem(&error);
         }
         guard.report(ReplicaReport::Refused { generation, reason: reason.clone() });
         check::problem(&reason)
     }
 
-    fn subject(&self, node: &Node, checks: &UploadChecker, blake3: &str, secret: &str) -> CheckSubject {
+    fn subject(&self, store: &ReplicaStore, checks: &UploadChecker, blake3: &str, secret: &str) -> CheckSubject {
         let spec = self.spec();
         let id = &spec.material;
-        let mut url = format!("{}/v1/materials/{id}/file?check={secret}", node.url);
-        if let Some(token) = node.auth.token_for_check(id, checks.total_timeout().as_secs() + TOKEN_MARGIN_S) {
+        let mut url = format!("{}/v1/materials/{id}/file?check={secret}", store.url);
+        if let Some(token) = store.auth.token_for_check(id, checks.total_timeout().as_secs() + TOKEN_MARGIN_S) {
             url = format!("{url}&token={token}");
         }
         CheckSubject {

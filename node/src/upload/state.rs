@@ -5,7 +5,7 @@ use super::{
     no_space, receive, writer::UploadWriter,
 };
 use crate::{
-    Node,
+    ReplicaStore,
     disk::{self, SpaceReservation},
     incoming::{IncomingReplica, TransferSpec},
     tasks::blocking,
@@ -41,7 +41,7 @@ pub(crate) struct Upload {
 
 /// The part of an upload that must be locked to modify it.
 #[derive(Debug)]
-pub(super) enum WriterState {
+pub(crate) enum WriterState {
     /// The offset must be recovered from disk, initially or after a failure.
     Unopened,
     /// Ready to be written to.
@@ -99,7 +99,7 @@ impl Upload {
     ///
     /// # Errors
     /// Fails on a disk error or if the file does not have the expected hash.
-    pub(crate) async fn offset(self: &Arc<Self>, node: &Arc<Node>) -> Result<u64, Problem> {
+    pub(crate) async fn offset(self: &Arc<Self>, store: &Arc<ReplicaStore>) -> Result<u64, Problem> {
         if !self.wait_for_check().await {
             return Ok(self.size());
         }
@@ -114,7 +114,7 @@ impl Upload {
         let writer = self.open(&mut state).await?;
         let offset = writer.offset();
         if writer.is_complete() {
-            match self.complete(node, &mut state).await {
+            match self.complete(store, &mut state).await {
                 Err(problem) if problem.code == Code::NotChecked => {}
                 completed => completed?,
             }
@@ -156,20 +156,20 @@ impl Upload {
     }
 
     /// Deletes the upload's data and unregisters it.
-    pub(super) async fn discard(self: &Arc<Self>, node: &Arc<Node>, state: &mut WriterState) -> io::Result<()> {
+    pub(super) async fn discard(self: &Arc<Self>, store: &Arc<ReplicaStore>, state: &mut WriterState) -> io::Result<()> {
         *state = WriterState::Unopened;
         let upload = Arc::clone(self);
         blocking(move || upload.incoming.discard()).await?;
         *state = WriterState::Ended;
-        self.unregister(node);
-        node.empty_trash();
+        self.unregister(store);
+        store.empty_trash();
         Ok(())
     }
 
     /// Releases the reservation and removes the upload from the node's map.
-    pub(super) fn unregister(self: &Arc<Self>, node: &Node) {
+    pub(super) fn unregister(self: &Arc<Self>, store: &ReplicaStore) {
         self.reservation.set_left(0);
-        let mut uploads = node.uploads.uploads.write();
+        let mut uploads = store.uploads.uploads.write();
         if uploads.get(&self.spec().material).is_some_and(|other| Arc::ptr_eq(other, self)) {
             uploads.remove(&self.spec().material);
         }

@@ -2,29 +2,14 @@
 //!
 //! Viewers append the descriptor's query to each tile URL, which passes on the tile size and overlap.
 
-use super::{
-    Icc, ImageRequestError, bad_request, check_read, number, open_slide, reply, require_replica,
-    response::{ImageResponder, NATIVE, RENDERED},
-    srgb_transform, tile_name,
-};
-use crate::{
-    Node,
-    pixels::{ImageEncoding, ImageSpec},
-};
-use axum::{
-    extract::{OriginalUri, State},
-    http::HeaderMap,
-    response::Response,
-};
+use axum::{extract::{OriginalUri, State}, http::HeaderMap, response::Response};
 use bytes::Bytes;
+use crate::{pixel_service::PixelService, pixels::{ImageEncoding, ImageSpec}};
 use microtome_proto::{Code, Problem};
 use microtome_server::extract::{Path, Query};
 use serde::Deserialize;
-use std::{
-    fmt,
-    ops::RangeInclusive,
-    sync::{Arc, atomic::Ordering},
-};
+use std::{fmt, ops::RangeInclusive, sync::{Arc, atomic::Ordering}};
+use super::{Icc, ImageRequestError, bad_request, check_read, number, open_slide, reply, require_replica, response::{ImageResponder, NATIVE, RENDERED}, srgb_transform, tile_name};
 
 /// Route pattern of the tiles.
 pub(super) const ROUTE: &str = "/dzi/{name}/{level}/{tile}";
@@ -90,17 +75,17 @@ impl<'a> DeepZoomAddress<'a> {
 }
 
 pub(super) async fn descriptor(
-    State(node): State<Arc<Node>>,
+    State(pixels): State<Arc<PixelService>>,
     Path(name): Path<String>,
     Query(grid): Query<DeepZoomParams>,
     OriginalUri(uri): OriginalUri,
     headers: HeaderMap,
 ) -> Response {
-    reply(&node, &uri, describe(&node, &name, grid, &headers).await).await
+    reply(&pixels, &uri, describe(&pixels, &name, grid, &headers).await).await
 }
 
 async fn describe(
-    node: &Node,
+    pixels: &PixelService,
     name: &str,
     grid: DeepZoomParams,
     headers: &HeaderMap,
@@ -108,7 +93,7 @@ async fn describe(
     let id =
         name.strip_suffix(".dzi").ok_or_else(|| Problem::new(Code::NotFound, format!("'{name}' is not ID.dzi")))?;
     let DeepZoomParams { tile_size, overlap, .. } = grid.validated()?;
-    let blob = require_replica(node, id)?;
+    let blob = require_replica(pixels, id)?;
     let tagged = ImageResponder::new(
         &blob.manifest().blake3,
         format_args!("dzi-{}-{overlap}", tile_size.unwrap_or(0)),
@@ -117,23 +102,23 @@ async fn describe(
     if let Some(unchanged) = tagged.unchanged() {
         return Ok(unchanged);
     }
-    let slide = open_slide(node, &blob).await?;
+    let slide = open_slide(pixels, &blob).await?;
     let xml = slide.deep_zoom(tile_size, overlap).descriptor("jpg");
     Ok(tagged.image("application/xml", Bytes::from(xml)))
 }
 
 pub(super) async fn tile(
-    State(node): State<Arc<Node>>,
+    State(pixels): State<Arc<PixelService>>,
     Path((name, level, tile)): Path<(String, String, String)>,
     Query(grid): Query<DeepZoomParams>,
     OriginalUri(uri): OriginalUri,
     headers: HeaderMap,
 ) -> Response {
-    reply(&node, &uri, serve_tile(&node, [&name, &level, &tile], grid, &headers).await).await
+    reply(&pixels, &uri, serve_tile(&pixels, [&name, &level, &tile], grid, &headers).await).await
 }
 
 async fn serve_tile(
-    node: &Node,
+    pixels: &PixelService,
     parts: [&str; 3],
     grid: DeepZoomParams,
     headers: &HeaderMap,
@@ -142,14 +127,14 @@ async fn serve_tile(
         || bad_request(format!("'{}' is not ID_files/LEVEL/COLUMN_ROW.jpg (or .jpeg, .png)", parts.join("/")));
     let address = DeepZoomAddress::from_segments(parts).ok_or_else(malformed)?;
     let grid = grid.validated()?;
-    let blob = require_replica(node, address.id)?;
+    let blob = require_replica(pixels, address.id)?;
     let tagged = ImageResponder::new(&blob.manifest().blake3, address.name(grid), headers)?;
     if let Some(unchanged) = tagged.unchanged() {
         return Ok(unchanged);
     }
-    let slide = open_slide(node, &blob).await?;
-    node.tiles_served.fetch_add(1, Ordering::Relaxed);
-    let to_srgb = srgb_transform(node, &blob, &slide, grid.icc).await?;
+    let slide = open_slide(pixels, &blob).await?;
+    pixels.tiles_served.fetch_add(1, Ordering::Relaxed);
+    let to_srgb = srgb_transform(pixels, &blob, &slide, grid.icc).await?;
     let (DeepZoomParams { tile_size, overlap, .. }, DeepZoomAddress { level, column, row, format, .. }) =
         (grid, address);
     // Tiles with an overlap are never native, so skip the lookup.
@@ -157,11 +142,11 @@ async fn serve_tile(
         && to_srgb.is_none()
         && overlap == 0
         && let Some((level, column, row)) = slide.deep_zoom(tile_size, overlap).native(level, column, row)
-        && let Some(tile) = check_read(&blob, node.pixels.native(&slide, level, column, row).await)?
+        && let Some(tile) = check_read(&blob, pixels.engine.native(&slide, level, column, row).await)?
     {
         return Ok(tagged.tile(format.media_type(), tile, NATIVE));
     }
     let image = ImageSpec::DeepZoom { tile_size, overlap, level, column, row, format };
-    let tile = check_read(&blob, node.pixels.image(&slide, image, to_srgb).await)?;
+    let tile = check_read(&blob, pixels.engine.image(&slide, image, to_srgb).await)?;
     Ok(tagged.tile(format.media_type(), tile, RENDERED))
 }

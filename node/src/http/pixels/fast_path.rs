@@ -4,27 +4,17 @@
 //! tile itself. The fast path never blocks, and its responses equal those of the regular handlers. All other requests
 //! fall through to the router.
 
-use super::{
-    deep_zoom::{self, DeepZoomParams},
-    response, tiles,
-};
-use crate::{
-    Node,
-    pixels::{ImageEncoding, OpenedSlide},
-};
 use axum::http::{HeaderValue, Method, Request, Response, header};
 use bytes::Bytes;
-use microtome_server::{FastPath, cors};
-use std::{
-    fmt, mem,
-    sync::{Arc, atomic::Ordering},
-    time::Instant,
-};
+use crate::{pixel_service::PixelService, pixels::{ImageEncoding, OpenedSlide}};
+use microtome_server::{FastPath, Metrics, cors};
+use std::{fmt, mem, sync::{Arc, atomic::Ordering}, time::Instant};
+use super::{deep_zoom::{DeepZoomParams, self}, response, tiles};
 
 /// Creates the fast path handler.
-pub(crate) fn fast_path(node: &Arc<Node>) -> FastPath {
-    let (tiles, zoom) = (node.metrics.route(tiles::ROUTE), node.metrics.route(deep_zoom::ROUTE));
-    let node = Arc::clone(node);
+pub(crate) fn fast_path(pixels: &Arc<PixelService>, metrics: &Metrics) -> FastPath {
+    let (tiles, zoom) = (metrics.route(tiles::ROUTE), metrics.route(deep_zoom::ROUTE));
+    let pixels = Arc::clone(pixels);
     Arc::new(move |request| {
         let start = Instant::now();
         if !is_plain(request) {
@@ -33,19 +23,19 @@ pub(crate) fn fast_path(node: &Arc<Node>) -> FastPath {
         let path = request.uri().path();
         let (tile, tag, route_metrics) = if let Some(address) = tiles::NativeTileAddress::parse(path) {
             let position = |_: &OpenedSlide| Some((address.level, address.column, address.row));
-            let (tile, tag) = read(&node, request, address.id, position, address.name(None))?;
+            let (tile, tag) = read(&pixels, request, address.id, position, address.name(None))?;
             (tile, tag, &tiles)
         } else {
             let address =
                 deep_zoom::DeepZoomAddress::parse(path).filter(|address| address.format == ImageEncoding::Jpeg)?;
             let position = |opened: &OpenedSlide| opened.zoom.native(address.level, address.column, address.row);
-            let (tile, tag) = read(&node, request, address.id, position, address.name(DeepZoomParams::default()))?;
+            let (tile, tag) = read(&pixels, request, address.id, position, address.name(DeepZoomParams::default()))?;
             (tile, tag, &zoom)
         };
         let mut headers = mem::take(request.headers_mut());
         response::set_native_headers(&mut headers, ImageEncoding::Jpeg.media_type(), tag);
         cors::allow(&mut headers);
-        node.tiles_served.fetch_add(1, Ordering::Relaxed);
+        pixels.tiles_served.fetch_add(1, Ordering::Relaxed);
         route_metrics.count(start);
         let mut response = Response::new(tile);
         *response.headers_mut() = headers;
@@ -63,17 +53,17 @@ fn is_plain<B>(request: &Request<B>) -> bool {
 
 /// Returns a tile of material `id` and its ETag. `position` selects the level, column and row.
 fn read<B>(
-    node: &Node,
+    pixels: &PixelService,
     request: &Request<B>,
     id: &str,
     position: impl Fn(&OpenedSlide) -> Option<(usize, u32, u32)>,
     name: impl fmt::Display,
 ) -> Option<(Bytes, HeaderValue)> {
-    if !node.auth.allows_fast_path(request.method(), request.uri(), request.headers()) {
+    if !pixels.store.auth.allows_fast_path(request.method(), request.uri(), request.headers()) {
         return None;
     }
-    let blob = || node.readable(&id.parse().ok()?);
-    let (tile, hash) = node.pixels.try_native(id, blob, position)?;
+    let blob = || pixels.store.readable(&id.parse().ok()?);
+    let (tile, hash) = pixels.engine.try_native(id, blob, position)?;
     Some((tile, response::tag(&hash, name).ok()?))
 }
 

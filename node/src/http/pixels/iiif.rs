@@ -3,24 +3,14 @@
 //! The base URI redirects to `info.json`. Images are at `{region}/{size}/{rotation}/{quality}.{format}`, which
 //! [`microtome_slide::iiif`] interprets.
 
-use super::{
-    ColourParams, Icc, ImageRequestError, base_url, check_read, open_slide, reply, require_replica,
-    response::{ImageResponder, NATIVE, RENDERED},
-    srgb_transform,
-};
-use crate::{Node, blobs::Blob, pixels::ImageSpec};
-use axum::{
-    body::Body,
-    extract::{OriginalUri, State},
-    http::{HeaderMap, HeaderValue, StatusCode, Uri, header},
-    response::Response,
-};
+use axum::{body::Body, extract::{OriginalUri, State}, http::{HeaderMap, HeaderValue, StatusCode, Uri, header}, response::Response};
 use bytes::Bytes;
+use crate::{blobs::Blob, pixel_service::PixelService, pixels::ImageSpec};
 use microtome_proto::{Code, MaterialId, Problem};
-use microtome_server::Scheme;
-use microtome_server::extract::{Path, Query};
+use microtome_server::{Scheme, extract::{Path, Query}};
 use microtome_slide::iiif::{Format, Plan, Refused, Request, Version, info as info_json};
 use std::sync::{Arc, atomic::Ordering};
+use super::{ColourParams, Icc, ImageRequestError, base_url, check_read, open_slide, reply, require_replica, response::{ImageResponder, NATIVE, RENDERED}, srgb_transform};
 
 const JSON: &str = "application/json";
 const JSON_LD: &str = "application/ld+json";
@@ -36,7 +26,7 @@ struct IiifService {
 
 impl IiifService {
     fn find(
-        node: &Node,
+        pixels: &PixelService,
         (version, id): (&str, &str),
         scheme: Scheme,
         headers: &HeaderMap,
@@ -48,22 +38,22 @@ impl IiifService {
         };
         // The specification requires 404 for an invalid identifier.
         let id: MaterialId = id.parse().map_err(|_| not_found(format!("'{id}' is not a valid material id")))?;
-        let blob = require_replica(node, id.as_str())?;
-        let uri = format!("{}/iiif/{name}/{id}", base_url::base(headers, scheme, &node.url));
+        let blob = require_replica(pixels, id.as_str())?;
+        let uri = format!("{}/iiif/{name}/{id}", base_url::base(headers, scheme, &pixels.store.url));
         Ok(Self { version, blob, uri })
     }
 }
 
 pub(super) async fn base(
-    State(node): State<Arc<Node>>,
+    State(pixels): State<Arc<PixelService>>,
     Path((version, id)): Path<(String, String)>,
     OriginalUri(uri): OriginalUri,
     scheme: Scheme,
     headers: HeaderMap,
 ) -> Response {
     let result =
-        IiifService::find(&node, (&version, &id), scheme, &headers).and_then(|service| to_info(&service, &uri));
-    reply(&node, &uri, result).await
+        IiifService::find(&pixels, (&version, &id), scheme, &headers).and_then(|service| to_info(&service, &uri));
+    reply(&pixels, &uri, result).await
 }
 
 fn to_info(service: &IiifService, request_uri: &Uri) -> Result<Response, ImageRequestError> {
@@ -78,22 +68,22 @@ fn to_info(service: &IiifService, request_uri: &Uri) -> Result<Response, ImageRe
 }
 
 pub(super) async fn info(
-    State(node): State<Arc<Node>>,
+    State(pixels): State<Arc<PixelService>>,
     Path((version, id)): Path<(String, String)>,
     OriginalUri(uri): OriginalUri,
     scheme: Scheme,
     headers: HeaderMap,
 ) -> Response {
-    let service = IiifService::find(&node, (&version, &id), scheme, &headers);
+    let service = IiifService::find(&pixels, (&version, &id), scheme, &headers);
     let result = match service {
-        Ok(service) => describe(&node, service, &headers).await,
+        Ok(service) => describe(&pixels, service, &headers).await,
         Err(error) => Err(error),
     };
-    reply(&node, &uri, result).await
+    reply(&pixels, &uri, result).await
 }
 
 async fn describe(
-    node: &Node,
+    pixels: &PixelService,
     IiifService { version, blob, uri }: IiifService,
     headers: &HeaderMap,
 ) -> Result<Response, ImageRequestError> {
@@ -103,7 +93,7 @@ async fn describe(
     if let Some(unchanged) = tagged.unchanged() {
         return Ok(unchanged);
     }
-    let slide = open_slide(node, &blob).await?;
+    let slide = open_slide(pixels, &blob).await?;
     let mut response = tagged.image(media_type, Bytes::from(info_json(version, &slide.slide, &uri)));
     let headers = response.headers_mut();
     headers.insert(header::VARY, HeaderValue::from_static("accept, host, x-forwarded-proto"));
@@ -137,7 +127,7 @@ fn media_type(version: Version, headers: &HeaderMap) -> &'static str {
 }
 
 pub(super) async fn image(
-    State(node): State<Arc<Node>>,
+    State(pixels): State<Arc<PixelService>>,
     Path((version, id, region, size, rotation, last)): Path<(String, String, String, String, String, String)>,
     Query(colours): Query<ColourParams>,
     OriginalUri(uri): OriginalUri,
@@ -145,15 +135,15 @@ pub(super) async fn image(
     headers: HeaderMap,
 ) -> Response {
     let parts = [&region, &size, &rotation, &last].map(String::as_str);
-    let result = match IiifService::find(&node, (&version, &id), scheme, &headers) {
-        Ok(service) => serve_image(&node, &service, parts, colours.icc, &headers).await,
+    let result = match IiifService::find(&pixels, (&version, &id), scheme, &headers) {
+        Ok(service) => serve_image(&pixels, &service, parts, colours.icc, &headers).await,
         Err(error) => Err(error),
     };
-    reply(&node, &uri, result).await
+    reply(&pixels, &uri, result).await
 }
 
 async fn serve_image(
-    node: &Node,
+    pixels: &PixelService,
     service: &IiifService,
     [region, size, rotation, last]: [&str; 4],
     icc: Option<Icc>,
@@ -161,7 +151,7 @@ async fn serve_image(
 ) -> Result<Response, ImageRequestError> {
     let IiifService { version, blob, uri } = service;
     let request = Request::parse(*version, region, size, rotation, last).map_err(rejected)?;
-    let slide = open_slide(node, blob).await?;
+    let slide = open_slide(pixels, blob).await?;
     let plan = Plan::new(&slide.slide, &request).map_err(rejected)?;
     let canonical = plan.canonical(&slide.slide, *version);
     let (suffix, query) = (Icc::tag(icc), if icc.is_some() { "?icc=srgb" } else { "" });
@@ -171,15 +161,15 @@ async fn serve_image(
     if let Some(unchanged) = tagged.unchanged() {
         return Ok(unchanged);
     }
-    node.tiles_served.fetch_add(1, Ordering::Relaxed);
+    pixels.tiles_served.fetch_add(1, Ordering::Relaxed);
     let media_type = match plan.format() {
         Format::Jpeg => "image/jpeg",
         Format::Png => "image/png",
     };
-    let to_srgb = srgb_transform(node, blob, &slide, icc).await?;
+    let to_srgb = srgb_transform(pixels, blob, &slide, icc).await?;
     let native = match plan.native(&slide.slide) {
         Some((level, column, row)) if to_srgb.is_none() => {
-            check_read(blob, node.pixels.native(&slide, level, column, row).await)?
+            check_read(blob, pixels.engine.native(&slide, level, column, row).await)?
         }
         _ => None,
     };
@@ -187,7 +177,7 @@ async fn serve_image(
         Some(tile) => tagged.tile(media_type, tile, NATIVE),
         None => tagged.tile(
             media_type,
-            check_read(blob, node.pixels.image(&slide, ImageSpec::Iiif(plan), to_srgb).await)?,
+            check_read(blob, pixels.engine.image(&slide, ImageSpec::Iiif(plan), to_srgb).await)?,
             RENDERED,
         ),
     };

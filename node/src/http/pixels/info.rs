@@ -1,27 +1,15 @@
 //! The slide's description, its ICC profile, and its associated images.
 
-use super::{
-    Icc, ImageRequestError, check_read, open_slide, reply, require_replica, response::ImageResponder, srgb_transform,
-};
-use crate::{
-    Node,
-    pixels::{ImageEncoding, ImageSpec},
-};
-use axum::{
-    extract::{OriginalUri, State},
-    http::{HeaderMap, HeaderValue, header},
-    response::{IntoResponse as _, Response},
-};
+use axum::{extract::{OriginalUri, State}, http::{HeaderMap, HeaderValue, header}, response::{IntoResponse as _, Response}};
 use bytes::Bytes;
-use microtome_proto::{
-    Code, MaterialId, Problem,
-    slide::{Associated, IccProfile, Level, SlideInfo},
-};
+use crate::{pixel_service::PixelService, pixels::{ImageEncoding, ImageSpec}};
+use microtome_proto::{Code, MaterialId, Problem, slide::{Associated, IccProfile, Level, SlideInfo}};
 use microtome_server::extract::{Path, Query};
 use microtome_slide::{Slide, icc};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::Deserialize;
 use std::sync::Arc;
+use super::{Icc, ImageRequestError, check_read, open_slide, reply, require_replica, response::ImageResponder, srgb_transform};
 
 /// The only associated image that the ICC profile applies to. The others come from a separate camera.
 const PROFILED_IMAGE: &str = "thumbnail";
@@ -30,19 +18,19 @@ const PROFILED_IMAGE: &str = "thumbnail";
 const PATH_SEGMENT: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.');
 
 pub(super) async fn slide(
-    State(node): State<Arc<Node>>,
+    State(pixels): State<Arc<PixelService>>,
     Path(id): Path<String>,
     OriginalUri(uri): OriginalUri,
 ) -> Response {
-    reply(&node, &uri, describe(&node, &id).await).await
+    reply(&pixels, &uri, describe(&pixels, &id).await).await
 }
 
-async fn describe(node: &Node, id: &str) -> Result<Response, ImageRequestError> {
-    let blob = require_replica(node, id)?;
-    let slide = open_slide(node, &blob).await?;
+async fn describe(pixels: &PixelService, id: &str) -> Result<Response, ImageRequestError> {
+    let blob = require_replica(pixels, id)?;
+    let slide = open_slide(pixels, &blob).await?;
     let mut info = info(&slide.slide, &blob.manifest().material, &blob.name());
     // A damaged profile must not hide the slide. The profile's route reports the error.
-    let profile = match node.pixels.icc_profile(&slide).await {
+    let profile = match pixels.engine.icc_profile(&slide).await {
         Err(problem) if problem.code == Code::DamagedSlide => None,
         profile => check_read(&blob, profile)?,
     };
@@ -98,22 +86,22 @@ pub(crate) fn info(slide: &Slide, id: &MaterialId, name: &str) -> SlideInfo {
 }
 
 pub(super) async fn icc_profile(
-    State(node): State<Arc<Node>>,
+    State(pixels): State<Arc<PixelService>>,
     Path(id): Path<String>,
     OriginalUri(uri): OriginalUri,
     headers: HeaderMap,
 ) -> Response {
-    reply(&node, &uri, profile(&node, &id, &headers).await).await
+    reply(&pixels, &uri, profile(&pixels, &id, &headers).await).await
 }
 
-async fn profile(node: &Node, id: &str, headers: &HeaderMap) -> Result<Response, ImageRequestError> {
-    let blob = require_replica(node, id)?;
+async fn profile(pixels: &PixelService, id: &str, headers: &HeaderMap) -> Result<Response, ImageRequestError> {
+    let blob = require_replica(pixels, id)?;
     let tagged = ImageResponder::new(&blob.manifest().blake3, format_args!("icc"), headers)?;
     if let Some(unchanged) = tagged.unchanged() {
         return Ok(unchanged);
     }
-    let slide = open_slide(node, &blob).await?;
-    match check_read(&blob, node.pixels.icc_profile(&slide).await)? {
+    let slide = open_slide(pixels, &blob).await?;
+    match check_read(&blob, pixels.engine.icc_profile(&slide).await)? {
         Some(profile) => Ok(tagged.image("application/vnd.iccprofile", Bytes::from(profile))),
         None => Err(Problem::new(Code::NoIccProfile, format!("{id} has no ICC profile")).into()),
     }
@@ -126,24 +114,24 @@ pub(super) struct AssociatedImageParams {
 }
 
 pub(super) async fn associated(
-    State(node): State<Arc<Node>>,
+    State(pixels): State<Arc<PixelService>>,
     Path((id, name)): Path<(String, String)>,
     Query(colours): Query<AssociatedImageParams>,
     OriginalUri(uri): OriginalUri,
     headers: HeaderMap,
 ) -> Response {
-    reply(&node, &uri, image(&node, &id, &name, colours.icc, &headers).await).await
+    reply(&pixels, &uri, image(&pixels, &id, &name, colours.icc, &headers).await).await
 }
 
 async fn image(
-    node: &Node,
+    pixels: &PixelService,
     id: &str,
     name: &str,
     icc: Option<Icc>,
     headers: &HeaderMap,
 ) -> Result<Response, ImageRequestError> {
-    let blob = require_replica(node, id)?;
-    let slide = open_slide(node, &blob).await?;
+    let blob = require_replica(pixels, id)?;
+    let slide = open_slide(pixels, &blob).await?;
     let by_suffix =
         || name.rsplit_once('.').and_then(|(stem, suffix)| Some((stem, ImageEncoding::from_extension(suffix)?)));
     let index_of = |name: &str| slide.slide.associated().iter().position(|image| image.name == name);
@@ -166,8 +154,8 @@ async fn image(
         return Ok(unchanged);
     }
     let spec = ImageSpec::Associated { name: name.to_owned(), format };
-    let to_srgb = srgb_transform(node, &blob, &slide, icc).await?;
-    let bytes = check_read(&blob, node.pixels.image(&slide, spec, to_srgb).await)?;
+    let to_srgb = srgb_transform(pixels, &blob, &slide, icc).await?;
+    let bytes = check_read(&blob, pixels.engine.image(&slide, spec, to_srgb).await)?;
     let mut response = tagged.image(format.media_type(), bytes);
     response.headers_mut().insert(header::VARY, HeaderValue::from_static("accept"));
     Ok(response)

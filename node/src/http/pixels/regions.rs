@@ -1,22 +1,12 @@
 //! `/regions/{id}?level=&x=&y=&w=&h=&format=jpg|png|raw&icc=srgb`.
 
-use super::{
-    Icc, ImageRequestError, bad_request, check_read, open_slide, reply, require_replica, response::ImageResponder,
-    srgb_transform,
-};
-use crate::{
-    Node,
-    pixels::{ImageEncoding, ImageSpec, RegionSpec},
-};
-use axum::{
-    extract::{OriginalUri, State},
-    http::{HeaderMap, HeaderName, HeaderValue},
-    response::Response,
-};
+use axum::{extract::{OriginalUri, State}, http::{HeaderMap, HeaderName, HeaderValue}, response::Response};
+use crate::{pixel_service::PixelService, pixels::{ImageEncoding, ImageSpec, RegionSpec}};
 use microtome_proto::{Code, Problem, limits::REGION_PIXELS_MAX};
 use microtome_server::extract::{Path, Query};
 use serde::Deserialize;
 use std::sync::Arc;
+use super::{Icc, ImageRequestError, bad_request, check_read, open_slide, reply, require_replica, response::ImageResponder, srgb_transform};
 
 /// Dimensions of the image. Raw pixels have no file header that would contain them.
 const WIDTH: HeaderName = HeaderName::from_static("microtome-width");
@@ -79,23 +69,23 @@ impl RegionParams {
 }
 
 pub(super) async fn region(
-    State(node): State<Arc<Node>>,
+    State(pixels): State<Arc<PixelService>>,
     Path(id): Path<String>,
     Query(params): Query<RegionParams>,
     OriginalUri(uri): OriginalUri,
     headers: HeaderMap,
 ) -> Response {
-    reply(&node, &uri, serve_region(&node, &id, params, &headers).await).await
+    reply(&pixels, &uri, serve_region(&pixels, &id, params, &headers).await).await
 }
 
 async fn serve_region(
-    node: &Node,
+    pixels: &PixelService,
     id: &str,
     params: RegionParams,
     headers: &HeaderMap,
 ) -> Result<Response, ImageRequestError> {
     let region = params.validated()?;
-    let blob = require_replica(node, id)?;
+    let blob = require_replica(pixels, id)?;
     let RegionSpec { x, y, level, width, height, format } = region;
     let suffix = format.map_or("raw", ImageEncoding::suffix);
     let colours = Icc::tag(params.icc);
@@ -107,14 +97,14 @@ async fn serve_region(
     if let Some(unchanged) = tagged.unchanged() {
         return Ok(unchanged);
     }
-    let slide = open_slide(node, &blob).await?;
+    let slide = open_slide(pixels, &blob).await?;
     let levels = slide.slide.levels().len();
     if level >= levels {
         let detail = format!("{id} has levels 0 to {}, not {level}", levels.saturating_sub(1));
         return Err(Problem::new(Code::OutsideSlide, detail).into());
     }
-    let to_srgb = srgb_transform(node, &blob, &slide, params.icc).await?;
-    let bytes = check_read(&blob, node.pixels.image(&slide, ImageSpec::Region(region), to_srgb).await)?;
+    let to_srgb = srgb_transform(pixels, &blob, &slide, params.icc).await?;
+    let bytes = check_read(&blob, pixels.engine.image(&slide, ImageSpec::Region(region), to_srgb).await)?;
     let mut response = tagged.image(format.map_or("application/octet-stream", ImageEncoding::media_type), bytes);
     response.headers_mut().insert(WIDTH, HeaderValue::from(width));
     response.headers_mut().insert(HEIGHT, HeaderValue::from(height));

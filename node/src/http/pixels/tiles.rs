@@ -1,25 +1,11 @@
 //! `/tiles/{id}/{level}/{column}_{row}.jpg`: tiles in the file's own grid and levels. This route is
 //! performance-critical.
 
-use super::{
-    ColourParams, Icc, ImageRequestError, bad_request, check_read, number, open_slide, reply, require_replica,
-    response::{ImageResponder, NATIVE, RENDERED},
-    srgb_transform, tile_name,
-};
-use crate::{
-    Node,
-    pixels::{ImageEncoding, ImageSpec},
-};
-use axum::{
-    extract::{OriginalUri, State},
-    http::HeaderMap,
-    response::Response,
-};
+use axum::{extract::{OriginalUri, State}, http::HeaderMap, response::Response};
+use crate::{pixel_service::PixelService, pixels::{ImageEncoding, ImageSpec}};
 use microtome_server::extract::Query;
-use std::{
-    fmt,
-    sync::{Arc, atomic::Ordering},
-};
+use std::{fmt, sync::{Arc, atomic::Ordering}};
+use super::{ColourParams, Icc, ImageRequestError, bad_request, check_read, number, open_slide, reply, require_replica, response::{ImageResponder, NATIVE, RENDERED}, srgb_transform, tile_name};
 
 pub(super) const ROUTE: &str = "/tiles/{id}/{level}/{tile}";
 
@@ -49,38 +35,38 @@ impl<'a> NativeTileAddress<'a> {
 }
 
 pub(super) async fn tile(
-    State(node): State<Arc<Node>>,
+    State(pixels): State<Arc<PixelService>>,
     Query(colours): Query<ColourParams>,
     OriginalUri(uri): OriginalUri,
     headers: HeaderMap,
 ) -> Response {
-    reply(&node, &uri, serve_tile(&node, uri.path(), colours.icc, &headers).await).await
+    reply(&pixels, &uri, serve_tile(&pixels, uri.path(), colours.icc, &headers).await).await
 }
 
 async fn serve_tile(
-    node: &Node,
+    pixels: &PixelService,
     path: &str,
     icc: Option<Icc>,
     headers: &HeaderMap,
 ) -> Result<Response, ImageRequestError> {
     let malformed = || bad_request(format!("'{path}' is not /tiles/ID/LEVEL/COLUMN_ROW.jpg"));
     let address = NativeTileAddress::parse(path).ok_or_else(malformed)?;
-    let blob = require_replica(node, address.id)?;
+    let blob = require_replica(pixels, address.id)?;
     let tagged = ImageResponder::new(&blob.manifest().blake3, address.name(icc), headers)?;
     if let Some(unchanged) = tagged.unchanged() {
         return Ok(unchanged);
     }
-    let slide = open_slide(node, &blob).await?;
-    node.tiles_served.fetch_add(1, Ordering::Relaxed);
-    let to_srgb = srgb_transform(node, &blob, &slide, icc).await?;
+    let slide = open_slide(pixels, &blob).await?;
+    pixels.tiles_served.fetch_add(1, Ordering::Relaxed);
+    let to_srgb = srgb_transform(pixels, &blob, &slide, icc).await?;
     let NativeTileAddress { level, column, row, .. } = address;
     if to_srgb.is_none()
-        && let Some(tile) = check_read(&blob, node.pixels.native(&slide, level, column, row).await)?
+        && let Some(tile) = check_read(&blob, pixels.engine.native(&slide, level, column, row).await)?
     {
         return Ok(tagged.tile(ImageEncoding::Jpeg.media_type(), tile, NATIVE));
     }
     let image = ImageSpec::Tile { level, column, row };
-    let tile = check_read(&blob, node.pixels.image(&slide, image, to_srgb).await)?;
+    let tile = check_read(&blob, pixels.engine.image(&slide, image, to_srgb).await)?;
     Ok(tagged.tile(ImageEncoding::Jpeg.media_type(), tile, RENDERED))
 }
 
