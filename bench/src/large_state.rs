@@ -5,8 +5,14 @@ use microtome_coordinator::core::{
     apply::apply,
     cluster::records::Meta,
     command::{Command, Proposal},
-    materials::records::{MaterialRecord, Materials, MaterialsByAge},
-    nodes::records::{NodeTotals, TotalsRecord},
+    materials::{
+        commands::NewUpload,
+        records::{MaterialRecord, Materials, MaterialsByAge},
+    },
+    nodes::{
+        commands::NodeRegistration,
+        records::{NodeTotals, TotalsRecord},
+    },
     outcome::Outcome,
     replicas::records::{ReplicaRecord, ReplicasByNode},
     spaces::records::MaterialsByHash,
@@ -62,14 +68,14 @@ pub(crate) fn generate(size: ClusterSize, rng: &mut StdRng) -> Result<(MemorySta
     (0..4).try_for_each(|_| write(&mut view, Command::IndexScopes { records: 1 }).map(drop))?;
     let mut nodes = Vec::new();
     for nth in 0..size.nodes as usize {
-        let register = Command::RegisterNode {
+        let register = Command::RegisterNode(NodeRegistration {
             instance: instance(nth),
             name: format!("node-{nth}"),
             url: url(nth),
             zone: Some(zone(nth)),
             labels: BTreeMap::new(),
             version: "0.1.0".to_owned(),
-        };
+        });
         if let Outcome::Node { node } = write(&mut view, register)? {
             nodes.push(node);
         }
@@ -205,7 +211,7 @@ mod tests {
                 let material = MaterialId::from_counter(&ClusterId::from_random(7), sequence);
                 let assign = match to_create.take() {
                     None => Command::AddReplica { material: material.clone(), node: node.clone() },
-                    Some((name, media_type)) => Command::CreateMaterial {
+                    Some((name, media_type)) => Command::CreateMaterial(NewUpload {
                         id: None,
                         request: None,
                         spec: MaterialSpec {
@@ -222,7 +228,7 @@ mod tests {
                         origin: None,
                         partial: false,
                         node: node.clone(),
-                    },
+                    }),
                 };
                 let (Outcome::Material { generation, .. } | Outcome::Assigned { generation }) =
                     write(&mut view, assign).unwrap()

@@ -7,8 +7,6 @@
 #![cfg_attr(test, allow(clippy::unwrap_used, clippy::expect_used, clippy::panic))]
 
 mod agent;
-mod pixel_service;
-mod replica_store;
 mod blobs;
 mod check;
 mod clone;
@@ -22,11 +20,13 @@ mod identity;
 mod incoming;
 mod locator;
 mod node;
+mod pixel_service;
 mod pixels;
 mod read_activity;
 mod recovery;
 mod repair;
 mod replica_reports;
+mod replica_store;
 mod runs;
 mod scrub;
 mod start;

@@ -1,11 +1,33 @@
 //! The components of a running node. Request handlers get only the ones that they use.
 
-use crate::{ReplicaStore, blobs::{Blob, Blobs}, check::UploadChecker, clone::Clones, disk::{DataLayout, DiskSpace, self}, identity::Identity, locator::Locator, pixel_service::PixelService, pixels::PixelEngine, read_activity::ReadActivity, recovery::Recovery, runs::RunExecutor, scrub::Scrub, upload::Uploads};
+use crate::{
+    ReplicaStore,
+    blobs::{Blob, Blobs},
+    check::UploadChecker,
+    clone::Clones,
+    disk::{self, DataLayout, DiskSpace},
+    identity::Identity,
+    locator::Locator,
+    pixel_service::PixelService,
+    pixels::PixelEngine,
+    read_activity::ReadActivity,
+    recovery::Recovery,
+    runs::RunExecutor,
+    scrub::Scrub,
+    upload::Uploads,
+};
 use microtome_client::Client;
 use microtome_proto::{MaterialId, NodeId};
 use microtome_server::{Auth, Metrics, Tls};
 use parking_lot::Mutex;
-use std::{collections::HashSet, sync::{Arc, atomic::{AtomicBool, AtomicU32, AtomicU64}}, time::Instant};
+use std::{
+    collections::HashSet,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, AtomicU32, AtomicU64},
+    },
+    time::Instant,
+};
 use tokio::sync::Notify;
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
@@ -35,4 +57,3 @@ pub(crate) struct Node {
     /// Background tasks that must finish before the process exits.
     pub(crate) tasks: TaskTracker,
 }
-

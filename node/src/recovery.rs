@@ -5,9 +5,19 @@
 //! description stored with each replica. Outdated descriptions are refreshed in the background.
 
 use crate::{Node, blobs::Blobs, tasks::blocking};
-use microtome_proto::{MaterialId, recovery::{DESCRIPTIONS_MAX, RECOVERY_PAGE_MAX, UnknownCopies}};
+use microtome_proto::{
+    MaterialId,
+    recovery::{DESCRIPTIONS_MAX, RECOVERY_PAGE_MAX, UnknownCopies},
+};
 use parking_lot::Mutex;
-use std::{collections::BTreeSet, ops::Bound, sync::{Arc, atomic::{AtomicBool, Ordering}}};
+use std::{
+    collections::BTreeSet,
+    ops::Bound,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+};
 
 /// Local replicas that the coordinators reported as unknown or outdated.
 #[derive(Debug, Default)]

@@ -1,11 +1,31 @@
 //! The node's replicas, the transfers that create them, and its connection to the coordinators that assign them.
 
-use crate::{blobs::{Blob, Blobs}, check::UploadChecker, clone::Clones, disk::{DataLayout, DiskSpace, self}, identity::Identity, locator::Locator, pixels::PixelEngine, read_activity::ReadActivity, recovery::Recovery, runs::RunExecutor, scrub::Scrub, upload::Uploads};
+use crate::{
+    blobs::{Blob, Blobs},
+    check::UploadChecker,
+    clone::Clones,
+    disk::{self, DataLayout, DiskSpace},
+    identity::Identity,
+    locator::Locator,
+    pixels::PixelEngine,
+    read_activity::ReadActivity,
+    recovery::Recovery,
+    runs::RunExecutor,
+    scrub::Scrub,
+    upload::Uploads,
+};
 use microtome_client::Client;
 use microtome_proto::{MaterialId, NodeId};
 use microtome_server::{Auth, Metrics, Tls};
 use parking_lot::Mutex;
-use std::{collections::HashSet, sync::{Arc, atomic::{AtomicBool, AtomicU32, AtomicU64}}, time::Instant};
+use std::{
+    collections::HashSet,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, AtomicU32, AtomicU64},
+    },
+    time::Instant,
+};
 use tokio::sync::Notify;
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 

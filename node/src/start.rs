@@ -1,12 +1,42 @@
 //! Starting and stopping a node.
 
-use crate::{Config, Node, NodeError, ReplicaStore, agent::{Agent, RegistrationInfo}, blobs::{Blobs, RepairContext}, check::UploadChecker, clone::Clones, disk::{DataLayout, DiskSpace, FolderLock}, http, identity::Identity, incoming::IncomingReplica, locator::Locator, pixel_service::PixelService, pixels::{PixelEngine, PixelLimits}, read_activity::ReadActivity, repair::{RemoteReplicas, self}, runs::RunExecutor, scrub::{Scrub, self}, tasks, upload::Uploads};
+use crate::{
+    Config, Node, NodeError, ReplicaStore,
+    agent::{Agent, RegistrationInfo},
+    blobs::{Blobs, RepairContext},
+    check::UploadChecker,
+    clone::Clones,
+    disk::{DataLayout, DiskSpace, FolderLock},
+    http,
+    identity::Identity,
+    incoming::IncomingReplica,
+    locator::Locator,
+    pixel_service::PixelService,
+    pixels::{PixelEngine, PixelLimits},
+    read_activity::ReadActivity,
+    repair::{self, RemoteReplicas},
+    runs::RunExecutor,
+    scrub::{self, Scrub},
+    tasks,
+    upload::Uploads,
+};
 use microtome_client::{Client, TlsConfig};
 use microtome_proto::protocol::PROTOCOL;
 use microtome_server::{Auth, Metrics, Proxies, Tls, listen, mounts::missing_mount, raise_open_files_max, serve};
 use parking_lot::Mutex;
-use std::{io, net::SocketAddr, sync::{Arc, atomic::{AtomicBool, AtomicU32, AtomicU64}}, time::{Duration, Instant}};
-use tokio::{runtime::Handle, sync::{Notify, oneshot}};
+use std::{
+    io,
+    net::SocketAddr,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, AtomicU32, AtomicU64},
+    },
+    time::{Duration, Instant},
+};
+use tokio::{
+    runtime::Handle,
+    sync::{Notify, oneshot},
+};
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
 /// File descriptors per open replica: the data file and the leaves.
@@ -75,7 +105,8 @@ pub async fn run(config: Config, stop: CancellationToken, ready: oneshot::Sender
         tracing::warn!("some tasks did not finish before the shutdown timeout; they resume at the next start");
     }
     // The server has stopped, so no further reads can occur.
-    let saved = tasks::blocking(move || node.read_activity.lock().save(node.store.blobs.reads(), &node.store.layout)).await;
+    let saved =
+        tasks::blocking(move || node.read_activity.lock().save(node.store.blobs.reads(), &node.store.layout)).await;
     if let Err(error) = saved {
         tracing::warn!(%error, "cannot save read activity; idle materials on this node will expire later");
     }
@@ -136,7 +167,12 @@ pub(crate) fn open(
     let tokens = Arc::new(move || tokens.server_token(&name));
     let client = Client::encrypted(config.coordinators.clone(), tokens, tls_config);
     let tasks = TaskTracker::new();
-    let store = Arc::new(ReplicaStore { identity, url, layout, space, blobs,
+    let store = Arc::new(ReplicaStore {
+        identity,
+        url,
+        layout,
+        space,
+        blobs,
         inventory_outdated: AtomicBool::new(false),
         uploads: Uploads::new(config.uploads_expire_after),
         inventory_reported: tokio::sync::RwLock::new(false),
@@ -145,11 +181,27 @@ pub(crate) fn open(
         coordinator_protocol: AtomicU32::new(PROTOCOL),
         clones: Clones::default(),
         locator: Locator::new(&client, &config.proxy),
-        client: client.clone(), auth, stop: stop.clone(), tasks: tasks.clone() });
+        client: client.clone(),
+        auth,
+        stop: stop.clone(),
+        tasks: tasks.clone(),
+    });
     let node = Arc::new(Node {
         pixels: Arc::new(PixelService { store: Arc::clone(&store), engine: pixels, tiles_served: AtomicU64::new(0) }),
-        store, orders_due: Arc::default(), read_activity: Mutex::new(readers), recovery: Arc::default(), runs: Arc::new(runs), scrub, client, tls, metrics,
-        requests_active: Arc::default(), started: Instant::now(), stop, tasks });
+        store,
+        orders_due: Arc::default(),
+        read_activity: Mutex::new(readers),
+        recovery: Arc::default(),
+        runs: Arc::new(runs),
+        scrub,
+        client,
+        tls,
+        metrics,
+        requests_active: Arc::default(),
+        started: Instant::now(),
+        stop,
+        tasks,
+    });
     Clones::restore(&node.store, clones);
     Ok((node, uploads, lock))
 }

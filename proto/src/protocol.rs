@@ -16,6 +16,8 @@ pub const PIPELINES: u32 = 5;
 pub const CLUSTERED_IDS: u32 = 6;
 /// Adds random material ids, records of deleted materials, recovery of unknown replicas and node maintenance.
 pub const RECOVERY: u32 = 7;
+/// The protocol of version 0.6.0, the oldest from which a cluster can be upgraded.
+pub const OLDEST_SUPPORTED: u32 = CLUSTERED_IDS;
 /// The protocol of this release. In addition to the changes above, 2 added node removal, rebalancing and damaged
 /// replicas, and 4 added teams and the audit log.
 pub const PROTOCOL: u32 = RECOVERY;

@@ -13,7 +13,7 @@ use std::{collections::BTreeMap, env, process::Command};
 
 /// Data of one coordinator and two nodes from version 0.1.0: 5,100 log entries and a snapshot, an image with two
 /// replicas, a text file with one, a run's outputs, and an upload stopped at 65,536 bytes. The coordinator was killed;
-/// the nodes were shut down.
+/// the nodes were shut down. Version 0.6.0 left such records as they were, so its data folders can contain them.
 const STORED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/cluster/stored/0.1.0.tar.gz");
 
 /// Contents of the fixtures' text file and partial upload: lines of 16 bytes.

@@ -10,6 +10,7 @@ mod unused;
 use super::{Control, notifications::AccountMailer};
 use crate::{
     Config,
+    control::leader_timer::LeaderTimer,
     core::{
         accounts::{
             commands::AccountCommand,
@@ -67,7 +68,7 @@ pub(crate) async fn ensure_first_user(
         }
         match group.read(had_users) {
             Ok(true) => break,
-            Ok(false) if group.leads_in_term().is_some() && group.protocol() >= protocol::ACCOUNTS_AND_SPACES => {
+            Ok(false) if group.leads_in_term().is_some() && group.protocol() >= protocol::OLDEST_SUPPORTED => {
                 if let Err(error) = create_first_user(&group, &path, configured.as_ref(), &passwords).await {
                     tracing::warn!(error, "cannot create the first user yet");
                     sleep(POLL_INTERVAL).await;
@@ -186,14 +187,9 @@ pub(crate) async fn clean_up(
 /// Purges expired sessions and tokens. Pauses while the clocks disagree, because a revoked token could become valid
 /// again.
 async fn purge_expired(control: &Control, group: &RaftGroup, stop: &CancellationToken) {
-    let mut tick = interval(CLEANUP_INTERVAL);
-    tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    loop {
-        tokio::select! {
-            () = stop.cancelled() => return,
-            _ = tick.tick() => {}
-        }
-        let can_expire = group.leads_in_term().is_some() && control.expiry_paused().is_none();
+    let mut timer = LeaderTimer::every(CLEANUP_INTERVAL);
+    while timer.tick(group, stop).await {
+        let can_expire = control.expiry_paused().is_none();
         if !can_expire || !group.read(has_expired_records).unwrap_or(false) {
             continue;
         }

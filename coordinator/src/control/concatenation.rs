@@ -10,7 +10,7 @@ use crate::core::{
     apply::apply,
     command::{Actor, Command, Proposal},
     concatenation::node_choice::candidates,
-    materials::{records::Materials, spec::MaterialSpec},
+    materials::{commands::NewConcatenation, records::Materials, spec::MaterialSpec},
     nodes::records::Nodes,
     outcome::Outcome,
     placement::{NoCandidate, node_preference::NodePreference},
@@ -20,7 +20,7 @@ use microtome_proto::{Code, Generation, MaterialId, NodeId, Problem, Timestamp, 
 
 /// A validated request to concatenate parts.
 #[derive(Debug, Clone)]
-pub(crate) struct NewConcatenation {
+pub(crate) struct ConcatenationRequest {
     pub(crate) by: Option<Actor>,
     pub(crate) request: Option<String>,
     pub(crate) spec: MaterialSpec,
@@ -33,16 +33,16 @@ pub(crate) struct NewConcatenation {
     pub(crate) metadata: Option<String>,
 }
 
-impl NewConcatenation {
+impl ConcatenationRequest {
     fn command(&self, id: Option<MaterialId>, node: NodeId) -> Command {
         let Self { request, spec, parts, upload_concat_header, .. } = self.clone();
-        Command::ConcatenateParts { id, request, spec, parts, upload_concat_header, node }
+        Command::ConcatenateParts(NewConcatenation { id, request, spec, parts, upload_concat_header, node })
     }
 }
 
 impl Control {
     /// Claims the parts and reserves space for the result. Releases the parts if no node has enough space.
-    pub(crate) async fn concatenate(&self, new: NewConcatenation) -> Result<MaterialId, Problem> {
+    pub(crate) async fn concatenate(&self, new: ConcatenationRequest) -> Result<MaterialId, Problem> {
         let mut best = match self.concat_candidates(&new.parts)? {
             Some(Ok(best)) => preferred(&new.preference, best)?.into_iter(),
             Some(Err(reason)) => return self.existing_or_error(&new, Some(reason)),
@@ -97,7 +97,11 @@ impl Control {
 
     /// Handles a request for which no node is available. A dry run of the command finds an existing material or invalid
     /// parts, both of which take precedence over the placement error.
-    fn existing_or_error(&self, new: &NewConcatenation, reason: Option<NoCandidate>) -> Result<MaterialId, Problem> {
+    fn existing_or_error(
+        &self,
+        new: &ConcatenationRequest,
+        reason: Option<NoCandidate>,
+    ) -> Result<MaterialId, Problem> {
         let no_nodes = || placement_error(NoCandidate::NoNodeUp, 0);
         let dry_run = self.group.read(|view| {
             let Some(node) = view.scan_keys::<Nodes>(&[], None).next().transpose()? else { return Ok(None) };

@@ -9,6 +9,7 @@ mod availability;
 mod clock_skew;
 mod cluster_init;
 mod concatenation;
+mod leader_timer;
 pub(crate) mod notifications;
 mod notify_nodes;
 mod placement;
@@ -16,7 +17,7 @@ pub(crate) mod protocol_upgrade;
 pub(crate) mod schedules;
 pub(crate) mod unknown_replicas;
 
-pub(crate) use concatenation::NewConcatenation;
+pub(crate) use concatenation::ConcatenationRequest;
 pub(crate) use placement::{CreatedMaterial, NewMaterial};
 
 use crate::{

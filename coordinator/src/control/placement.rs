@@ -9,6 +9,7 @@ use crate::core::{
     command::{Actor, Command},
     idempotency::{RequestRecord, Requests},
     materials::{
+        commands::NewUpload,
         records::{MaterialRecord, Materials},
         spec::MaterialSpec,
     },
@@ -109,7 +110,7 @@ impl Control {
             },
         };
         let mut others = others.into_iter();
-        let command = Command::CreateMaterial {
+        let command = Command::CreateMaterial(NewUpload {
             id: self.generate_material_id(),
             request: new.request,
             spec: new.spec,
@@ -118,7 +119,7 @@ impl Control {
             origin: new.origin,
             partial: needs.part_from.is_some(),
             node: first,
-        };
+        });
         let Outcome::Material { material, existed, .. } =
             self.group.propose_by(new.by, command).await?.into_result()?
         else {

@@ -1,6 +1,7 @@
 //! Fires due schedules on the leader. The state machine ensures that each occurrence fires only once.
 
 use crate::{
+    control::leader_timer::LeaderTimer,
     core::{
         command::Command,
         pipelines::commands::{PipelineCommand, ScheduledAction},
@@ -21,16 +22,8 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Fires due schedules whenever this coordinator is the leader.
 pub(crate) async fn run(group: Arc<RaftGroup>, stop: CancellationToken) {
-    let mut tick = interval(POLL_INTERVAL);
-    tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    loop {
-        tokio::select! {
-            () = stop.cancelled() => return,
-            _ = tick.tick() => {}
-        }
-        if group.leads_in_term().is_none() || group.protocol() < protocol::PIPELINES {
-            continue;
-        }
+    let mut timer = LeaderTimer::every(POLL_INTERVAL);
+    while timer.tick(&group, &stop).await {
         if let Err(error) = fire_due(&group).await {
             tracing::error!(%error, "cannot read the state");
         }

@@ -19,7 +19,7 @@ use microtome_proto::{
     account::TeamRole,
     limits::REVOKED_MAX,
     material::Owner,
-    space::{Member, PUBLIC, SpaceRole, Visibility},
+    space::{Member, PUBLIC, SpaceRole, SpaceSettings, Visibility},
 };
 
 /// The identity that permissions are checked for.
@@ -100,7 +100,7 @@ pub fn space(view: &dyn StateReader, name: &str) -> Result<SpaceRecord, StateErr
 /// Returns the settings of a space that was never configured.
 pub fn default_space(name: &str) -> SpaceRecord {
     let visibility = if name == PUBLIC { Visibility::Public } else { Visibility::Private };
-    SpaceRecord { visibility, ..SpaceRecord::default() }
+    SpaceRecord { settings: SpaceSettings { visibility, ..SpaceSettings::default() }, created_at: None }
 }
 
 impl Principal {
@@ -173,7 +173,7 @@ impl Principal {
             return Ok(SpaceRights::ALL);
         }
         let space = space(view, name)?;
-        let visible = match (space.visibility, self) {
+        let visible = match (space.settings.visibility, self) {
             (Visibility::Anonymous, _)
             | (Visibility::Public, Self::User(_) | Self::ProviderUser(..) | Self::Member(_)) => SpaceRights::READ,
             _ => SpaceRights::default(),
@@ -193,7 +193,7 @@ impl Principal {
         if let Some(id) = self.user()
             && enabled_user(view, id)?.is_some()
         {
-            for (member, role) in &space.members {
+            for (member, role) in &space.settings.members {
                 let applies = match member {
                     Member::User(other) => other == id,
                     Member::Team(team) => self.role_in(view, team)?.is_some(),

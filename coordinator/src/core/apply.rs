@@ -3,23 +3,29 @@
 //!
 //! It is a pure function of the state and the proposal, so all coordinators reach the same state. A rejected command
 //! changes nothing. A repeated report succeeds without changes. A report about an ended assignment is rejected with
-//! `stale_generation`. Indexes and totals (see [`super::state::tables`]) are derived in `records` from each record's old and
+//! `stale_generation`. Indexes and totals (see [`super::state::tables`]) are derived in each subject's `store` from each record's old and
 //! new value.
 
 use super::{
-    accounts,
+    accounts::{
+        self, cases, commands::AccountCommand, invitations, registration_and_removal, revoked_tokens, sessions, teams,
+        users,
+    },
     apply_error::{ApplyError, ApplyResult},
-    audit, cluster,
+    audit, batches, cluster,
     command::{Command, Proposal},
-    concatenation, listing, materials, nodes,
+    concatenation, listing, materials, nodes, notifications,
     outcome::Outcome,
-    pipelines::dispatch,
-    recovery, replicas, retention, runs, spaces,
+    pipelines::{self, commands::PipelineCommand},
+    recovery, replicas, retention,
+    runs::{self, pausing, shards},
+    schedules, spaces,
     state::{
         reader::{StateChange, StateError, StateReader},
         transaction::StateTransaction,
     },
 };
+use microtome_proto::Timestamp;
 
 /// Applies a proposal. Returns the changes in key order, to be written atomically, and the outcome for the proposer.
 ///
@@ -43,36 +49,17 @@ fn dispatch(txn: &mut StateTransaction<'_>, proposal: &Proposal) -> ApplyResult 
         Command::FoundCluster { cluster, name } => cluster::apply::create_cluster(txn, cluster, name),
         Command::RaiseProtocol { protocol } => cluster::apply::raise_protocol(txn, *protocol),
         Command::IndexScopes { records } => listing::index::backfill(txn, *records),
-        Command::RegisterNode { instance, name, url, zone, labels, version } => {
-            let registration = nodes::apply::NodeRegistration { name, url, zone: zone.as_deref(), labels, version };
-            nodes::apply::register(txn, at, instance, &registration)
-        }
+        Command::RegisterNode(params) => nodes::apply::register(txn, at, params),
         Command::ScheduleNode { node, scheduling } => nodes::apply::schedule(txn, node, *scheduling),
         Command::MaintainNode { node, for_ms } => nodes::apply::maintain(txn, at, node, *for_ms),
         Command::EndMaintenance { node } => nodes::apply::end_maintenance(txn, at, node),
         Command::RemoveNode { node, force } => nodes::apply::remove(txn, node, *force),
-        Command::Rebalance { wanted: params } => nodes::apply::rebalance(txn, at, *params),
+        Command::Rebalance { wanted } => nodes::apply::rebalance(txn, at, *wanted),
         Command::ReconcileInventory { node, lost, held } => {
             replicas::apply::reconcile_inventory(txn, at, node, lost, held)
         }
-        Command::CreateMaterial { id, request, spec, size, size_deferred, origin, partial, node } => {
-            let params = materials::apply::CreateMaterialParams {
-                id: id.as_ref(),
-                request: request.as_deref(),
-                spec,
-                size: *size,
-                size_deferred: *size_deferred,
-                origin: origin.as_ref(),
-                partial: *partial,
-            };
-            materials::apply::create(txn, at, &params, node)
-        }
-        Command::ConcatenateParts { id, request, spec, parts, upload_concat_header, node } => {
-            let request = request.as_deref();
-            let params =
-                concatenation::apply::ConcatenateParams { id: id.as_ref(), request, spec, parts, upload_concat_header };
-            concatenation::apply::concatenate(txn, at, &params, node)
-        }
+        Command::CreateMaterial(params) => materials::apply::create(txn, at, params),
+        Command::ConcatenateParts(params) => concatenation::apply::concatenate(txn, at, params),
         Command::ReleaseParts { material, generation } => concatenation::apply::release(txn, at, material, *generation),
         Command::MoveUpload { material, generation, node } => {
             materials::apply::move_upload(txn, at, material, *generation, node)
@@ -95,12 +82,8 @@ fn dispatch(txn: &mut StateTransaction<'_>, proposal: &Proposal) -> ApplyResult 
         Command::ReplicaGone { material, node, generation } => {
             replicas::apply::remove(txn, at, material, node, *generation)
         }
-        Command::Account(command) => accounts::apply::dispatch(txn, at, command),
-        Command::CreateRun { request, pipeline, name, inputs, parameters, owner, options } => {
-            let (request, owner) = (request.as_deref(), owner.as_ref());
-            let params = runs::apply::CreateRunParams { request, pipeline, name, inputs, parameters, owner, options };
-            runs::apply::create(txn, at, &params)
-        }
+        Command::Account(command) => dispatch_account(txn, at, command),
+        Command::CreateRun(params) => runs::apply::create(txn, at, params),
         Command::AssignRun { run, node } => runs::apply::assign(txn, at, run, node),
         Command::RequeueRun { run, attempt, reason } => runs::apply::requeue(txn, at, run, *attempt, reason),
         Command::RunStarted { run, attempt } => runs::apply::started(txn, run, *attempt),
@@ -114,7 +97,100 @@ fn dispatch(txn: &mut StateTransaction<'_>, proposal: &Proposal) -> ApplyResult 
         Command::CancelRun { run } => runs::ending::cancel(txn, at, run),
         Command::Space(command) => spaces::apply::apply(txn, at, command),
         Command::Retention(command) => retention::apply::apply(txn, at, command),
-        Command::Pipeline(command) => dispatch::apply(txn, at, command),
+        Command::Pipeline(command) => dispatch_pipeline(txn, at, command),
         Command::Recovery(command) => recovery::apply::apply(txn, at, command),
+    }
+}
+
+fn dispatch_account(txn: &mut StateTransaction<'_>, at: Timestamp, command: &AccountCommand) -> ApplyResult {
+    match command {
+        AccountCommand::FirstUser { name, password } => users::create_first(txn, at, name, password),
+        AccountCommand::CreateUser { request, name, service, administrator, password } => {
+            let params = users::CreateUserParams {
+                request: request.as_deref(),
+                name,
+                service: *service,
+                administrator: *administrator,
+                password: password.as_ref(),
+            };
+            users::create(txn, at, &params)
+        }
+        AccountCommand::UpdateUser { user, name, password, administrator, disabled } => {
+            let changes = users::UserChanges {
+                name: name.as_deref(),
+                password: password.as_ref(),
+                administrator: *administrator,
+                disabled: *disabled,
+            };
+            users::update(txn, at, user, &changes)
+        }
+        AccountCommand::ChangePassword { user, expected_password_digest, password, keep } => {
+            users::change_password(txn, user, expected_password_digest, password, keep.as_ref())
+        }
+        AccountCommand::DeleteUser { user } => users::delete(txn, at, user),
+        AccountCommand::StartSession { session, user, expected_password_digest, refresh, ends_at, rehashed } => {
+            let login = sessions::LoginParams { expected_password_digest, refresh, rehashed: rehashed.as_ref() };
+            sessions::start(txn, at, session, user, *ends_at, &login)
+        }
+        AccountCommand::StartTokenSession { session, user, label, ends_at } => {
+            sessions::start_token(txn, at, session, user, *ends_at, label)
+        }
+        AccountCommand::RefreshSession { session, old, new, ends_at } => {
+            sessions::refresh(txn, at, session, old, new, *ends_at)
+        }
+        AccountCommand::EndSession { user, session } => sessions::end(txn, at, user, session),
+        AccountCommand::RevokeToken { token, until, .. } => revoked_tokens::revoke(txn, at, token, *until),
+        AccountCommand::Audit { .. } => Ok(Outcome::Done),
+        AccountCommand::PruneExpired => {
+            sessions::prune(txn, at)?;
+            invitations::prune(txn, at)?;
+            revoked_tokens::prune(txn, at)
+        }
+        AccountCommand::CreateTeam { request, name, administrator } => {
+            teams::create(txn, at, request.as_deref(), name, administrator)
+        }
+        AccountCommand::UpdateTeam { team, name } => teams::update(txn, team, name.as_deref()),
+        AccountCommand::DeleteTeam { team } => teams::delete(txn, team),
+        AccountCommand::SetMember { team, user, role } => teams::set_member(txn, team, user, *role),
+        AccountCommand::RemoveMember { team, user } => teams::remove_member(txn, team, user),
+        AccountCommand::CreateCase(params) => cases::create(txn, at, params),
+        AccountCommand::UpdateCase(changes) => cases::update(txn, changes),
+        AccountCommand::DeleteCase { case } => cases::delete(txn, at, case),
+        AccountCommand::Lifecycle(command) => registration_and_removal::apply(txn, at, command),
+    }
+}
+
+fn dispatch_pipeline(txn: &mut StateTransaction<'_>, at: Timestamp, command: &PipelineCommand) -> ApplyResult {
+    match command {
+        PipelineCommand::Install { request, package } => {
+            pipelines::apply::install(txn, at, request.as_deref(), package)
+        }
+        PipelineCommand::Uninstall { pipeline } => pipelines::apply::uninstall(txn, at, pipeline),
+        PipelineCommand::Pause { run } => pausing::pause(txn, run),
+        PipelineCommand::Resume { run } => pausing::resume(txn, run),
+        PipelineCommand::Finalizing { run, attempt } => runs::apply::finalizing(txn, run, *attempt),
+        PipelineCommand::Split { run, shards } => shards::split(txn, at, run, *shards),
+        PipelineCommand::Batch { request, batch } => batches::apply::create(txn, at, request.as_deref(), batch),
+        PipelineCommand::CancelBatch { batch } => batches::apply::cancel(txn, at, batch),
+        PipelineCommand::Schedule { request, definition, owner, next_at } => {
+            schedules::apply::create(txn, at, request.as_deref(), definition, owner.as_ref(), *next_at)
+        }
+        PipelineCommand::SetSchedule { schedule, enabled, next_at } => {
+            schedules::apply::set(txn, at, schedule, *enabled, *next_at)
+        }
+        PipelineCommand::Unschedule { schedule } => schedules::apply::delete(txn, schedule),
+        PipelineCommand::Fire { schedule, due, next_at, triggers, action } => schedules::apply::fire(
+            txn,
+            at,
+            schedule,
+            &schedules::apply::Occurrence { due: *due, next_at: *next_at, triggers: *triggers },
+            action,
+        ),
+        PipelineCommand::Notify { to, subject } => {
+            notifications::enqueue(txn, at, to, subject)?;
+            Ok(Outcome::Done)
+        }
+        PipelineCommand::NotificationSent { message } => notifications::mark_sent(txn, *message),
+        PipelineCommand::NotificationFailed { message, due_at } => notifications::retry_later(txn, *message, *due_at),
     }
 }

@@ -4,9 +4,18 @@
 //! the same state.
 
 use super::{
-    accounts::commands::AccountCommand, materials::spec::MaterialSpec, pipelines::commands::PipelineCommand,
-    recovery::commands::RecoveryCommand, retention::commands::RetentionCommand, runs::records::RunOptions,
-    spaces::commands::SpaceCommand, state::tables::is_default,
+    accounts::commands::AccountCommand,
+    materials::{
+        commands::{NewConcatenation, NewUpload},
+        spec::MaterialSpec,
+    },
+    nodes::commands::NodeRegistration,
+    pipelines::commands::PipelineCommand,
+    recovery::commands::RecoveryCommand,
+    retention::commands::RetentionCommand,
+    runs::{commands::NewRun, records::RunOptions},
+    spaces::commands::SpaceCommand,
+    state::tables::is_default,
 };
 use microtome_proto::{
     ClusterId, Generation, MaterialId, NodeId, RunId, Timestamp,
@@ -25,7 +34,7 @@ use std::{collections::BTreeMap, ops::Not};
 pub struct Proposal {
     /// The proposer's clock.
     pub at: Timestamp,
-    /// The requester. `None` for automatic commands and before [`protocol::BELONGING`].
+    /// The requester. `None` for automatic commands.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub by: Option<Actor>,
     pub command: Command,
@@ -64,18 +73,7 @@ pub enum Command {
         records: usize,
     },
     /// Registers a starting node, or updates its address.
-    RegisterNode {
-        /// See `proto::internal::Register`.
-        instance: String,
-        name: String,
-        /// Its base URL.
-        url: String,
-        /// Its failure domain.
-        zone: Option<String>,
-        labels: BTreeMap<String, String>,
-        /// Software version of the node.
-        version: String,
-    },
+    RegisterNode(NodeRegistration),
     /// Cordons, uncordons or drains a node.
     ScheduleNode { node: NodeId, scheduling: Scheduling },
     /// Starts, reschedules or ends a node's maintenance.
@@ -106,46 +104,11 @@ pub enum Command {
         held: Vec<InventoryEntry>,
     },
     /// Creates a material and reserves space on the node that receives the upload.
-    CreateMaterial {
-        /// Random id from the proposer. `None` before [`protocol::RECOVERY`], when ids came from a counter.
-        #[serde(default, skip_serializing_if = "Option::is_none")]
-        id: Option<MaterialId>,
-        /// The caller's `Idempotency-Key`: the same key gives the same material.
-        request: Option<String>,
-        #[serde(flatten)]
-        spec: MaterialSpec,
-        /// Size in bytes.
-        size: u64,
-        /// Whether the size is unknown until the first replica is verified.
-        #[serde(default, skip_serializing_if = "Not::not")]
-        size_deferred: bool,
-        /// The run attempt that creates the material.
-        origin: Option<Origin>,
-        /// Whether this is a partial upload, to be concatenated later.
-        #[serde(default, skip_serializing_if = "Not::not")]
-        partial: bool,
-        /// The node that receives the upload.
-        node: NodeId,
-    },
+    CreateMaterial(NewUpload),
     /// Creates a material by concatenation and claims its parts. The parts are deleted when the material is complete or
     /// deleted. The same parts in the same order give the same material.
     #[serde(rename = "join_parts")]
-    ConcatenateParts {
-        /// See [`Command::CreateMaterial::id`].
-        #[serde(default, skip_serializing_if = "Option::is_none")]
-        id: Option<MaterialId>,
-        /// The caller's `Idempotency-Key`.
-        request: Option<String>,
-        #[serde(flatten)]
-        spec: MaterialSpec,
-        /// The parts in order. All must be complete and unclaimed.
-        parts: Vec<MaterialId>,
-        /// The `Upload-Concat` header as received.
-        #[serde(rename = "given")]
-        upload_concat_header: String,
-        /// The node that concatenates the parts.
-        node: NodeId,
-    },
+    ConcatenateParts(NewConcatenation),
     /// Undoes a concatenation for which no node has space, before it was acknowledged to the client. Deletes the
     /// material and releases its parts.
     ReleaseParts {
@@ -201,21 +164,7 @@ pub enum Command {
     /// Records that a replica was deleted, failed or was lost. An upload that loses its only node is deleted.
     ReplicaGone { material: MaterialId, node: NodeId, generation: Generation },
     /// Submits a run.
-    CreateRun {
-        /// The caller's `Idempotency-Key`.
-        request: Option<String>,
-        pipeline: String,
-        /// Name chosen by the user.
-        name: String,
-        inputs: Vec<MaterialId>,
-        parameters: serde_json::Value,
-        /// The submitter. `None` for an administrator.
-        #[serde(default, skip_serializing_if = "Option::is_none")]
-        owner: Option<Owner>,
-        #[serde(default, skip_serializing_if = "is_default")]
-        #[serde(rename = "manner")]
-        options: RunOptions,
-    },
+    CreateRun(NewRun),
     /// Users, teams, cases and token revocation.
     Account(AccountCommand),
     /// Assigns a waiting run to a node as a new attempt. If its node died, [`Command::RequeueRun`] comes first.
@@ -268,70 +217,27 @@ pub enum Command {
 
 impl Command {
     /// Returns the protocol version that all coordinators must support before this command is proposed. Otherwise their
-    /// states could diverge.
+    /// states could diverge. Commands that version 0.6.0 knows can always be proposed.
     pub fn protocol(&self) -> u32 {
-        match self {
-            Self::MaintainNode { .. } | Self::EndMaintenance { .. } | Self::IndexScopes { .. } => protocol::RECOVERY,
-            Self::Recovery(_)
-            | Self::CreateMaterial { id: Some(_), .. }
-            | Self::ConcatenateParts { id: Some(_), .. } => protocol::RECOVERY,
-            Self::Retention(RetentionCommand::Check { .. }) => protocol::RECOVERY,
-            Self::RunDone { result, .. } if has_new_keys(result) => protocol::RECOVERY,
-            Self::Account(AccountCommand::Lifecycle(_)) => protocol::RECOVERY,
-            Self::CreateMaterial { spec, .. } | Self::ConcatenateParts { spec, .. }
-                if !spec.terms.metadata.is_empty() || spec.notify.is_some() =>
-            {
-                protocol::RECOVERY
-            }
-            Self::Retention(RetentionCommand::RejectUpload { reason: Some(_), .. }) => protocol::RECOVERY,
-            Self::Pipeline(work) => work.protocol(),
-            Self::CreateRun { options, inputs, .. } if options.to.is_some() || inputs.is_empty() => protocol::RECOVERY,
-            Self::CreateRun { options, pipeline, .. } if *options != RunOptions::default() || pipeline != "tissue" => {
-                protocol::PIPELINES
-            }
-            Self::RunDone { logs, .. } | Self::RunFailed { logs, .. } if !logs.is_none() => protocol::PIPELINES,
-            Self::CreateMaterial { spec, .. } | Self::ConcatenateParts { spec, .. }
-                if spec.terms != StorageOptions::default() =>
-            {
-                protocol::ACCOUNTS_AND_SPACES
-            }
-            Self::Space(SpaceCommand::Configure { patch, .. }) if patch.former_addresses.is_some() => {
-                protocol::RECOVERY
-            }
-            Self::Space(_) | Self::Retention(_) | Self::Account(_) | Self::CreateRun { owner: Some(_), .. } => {
-                protocol::ACCOUNTS_AND_SPACES
-            }
-            Self::CreateMaterial { partial: true, .. }
-            | Self::CreateMaterial { spec: MaterialSpec { owner: Some(_), .. }, .. }
-            | Self::ConcatenateParts { .. }
-            | Self::ReleaseParts { .. } => protocol::CONCATENATION,
-            Self::CreateMaterial { size_deferred: true, .. }
-            | Self::RemoveNode { .. }
-            | Self::Rebalance { .. }
-            | Self::MoveReplica { .. }
-            | Self::ReplicaDamaged { .. } => 2,
-            // `RaiseProtocol` is proposed only after all coordinators have reported support.
-            Self::RaiseProtocol { .. }
-            | Self::FoundCluster { .. }
-            | Self::RegisterNode { .. }
-            | Self::ScheduleNode { .. }
-            | Self::ReconcileInventory { .. }
-            | Self::CreateMaterial { .. }
-            | Self::MoveUpload { .. }
-            | Self::UpdateMaterial { .. }
-            | Self::DeleteMaterial { .. }
-            | Self::AddReplica { .. }
-            | Self::ReplicaVerified { .. }
-            | Self::DropReplica { .. }
-            | Self::ReplicaGone { .. }
-            | Self::CreateRun { .. }
-            | Self::AssignRun { .. }
-            | Self::RequeueRun { .. }
-            | Self::RunStarted { .. }
-            | Self::RunDone { .. }
-            | Self::RunFailed { .. }
-            | Self::CancelRun { .. } => protocol::FIRST,
-        }
+        let is_new_spec = |spec: &MaterialSpec| !spec.terms.metadata.is_empty() || spec.notify.is_some();
+        let is_new = match self {
+            Self::MaintainNode { .. }
+            | Self::EndMaintenance { .. }
+            | Self::IndexScopes { .. }
+            | Self::Recovery(_)
+            | Self::Account(AccountCommand::Lifecycle(_))
+            | Self::Retention(
+                RetentionCommand::Check { .. } | RetentionCommand::RejectUpload { reason: Some(_), .. },
+            ) => true,
+            Self::CreateMaterial(new) => new.id.is_some() || is_new_spec(&new.spec),
+            Self::ConcatenateParts(new) => new.id.is_some() || is_new_spec(&new.spec),
+            Self::CreateRun(new) => new.options.to.is_some() || new.inputs.is_empty(),
+            Self::RunDone { result, .. } => has_new_keys(result),
+            Self::Pipeline(command) => command.needs_recovery_protocol(),
+            Self::Space(SpaceCommand::Configure { patch, .. }) => patch.former_addresses.is_some(),
+            _ => false,
+        };
+        if is_new { protocol::RECOVERY } else { protocol::FIRST }
     }
 
     /// Returns the node that gets an order (clone, run or delete) in its next heartbeat response once this command is

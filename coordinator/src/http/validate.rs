@@ -1,8 +1,18 @@
 //! Input validation. Each error names the field and its limit.
 
-use axum::{http::{HeaderMap, HeaderName}, response::IntoResponse as _};
 use crate::{config::is_base_url, core::state::reader::TableReader as _};
-use microtome_proto::{Code, Problem, account::{Confidential, EMAIL_LEN_MAX, is_email}, limits::{DESCRIPTION_LEN_MAX, FILE_KEY_LEN_MAX, LIFE_S_MAX, MATERIAL_SIZE_MAX, MEDIA_TYPE_LEN_MAX, NAME_LEN_MAX, PASSWORD_LEN_MAX, PASSWORD_LEN_MIN, POPULATION_MAX, USER_NAME_CHARS_MAX}};
+use axum::{
+    http::{HeaderMap, HeaderName},
+    response::IntoResponse as _,
+};
+use microtome_proto::{
+    Code, Problem,
+    account::{Confidential, EMAIL_LEN_MAX, is_email},
+    limits::{
+        DESCRIPTION_LEN_MAX, FILE_KEY_LEN_MAX, LIFE_S_MAX, MATERIAL_SIZE_MAX, MEDIA_TYPE_LEN_MAX, NAME_LEN_MAX,
+        PASSWORD_LEN_MAX, PASSWORD_LEN_MIN, POPULATION_MAX, USER_NAME_CHARS_MAX,
+    },
+};
 
 /// Longest `Idempotency-Key`, in bytes.
 const KEY_LEN_MAX: usize = 128;

@@ -160,7 +160,6 @@ impl RaftGroup {
             return Ok(rejection);
         }
         let audited = by.clone().map(|by| (by, command.clone()));
-        let by = by.filter(|_| self.protocol() >= protocol::ACCOUNTS_AND_SPACES);
         let proposal = Proposal { at: Timestamp::now(), by, command };
         let outcome = self.write(proposal).await?;
         if let Some((by, command)) = audited

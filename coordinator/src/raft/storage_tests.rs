@@ -11,7 +11,7 @@ use crate::{
     Config,
     core::{
         command::{Command, Proposal},
-        nodes::records::Nodes,
+        nodes::{commands::NodeRegistration, records::Nodes},
         state::reader::{MemoryState, TableReader as _},
     },
     store::folder::{DataFolder, Lock},
@@ -102,14 +102,14 @@ fn log_id(index: u64) -> LogId {
 fn entry(index: u64) -> Entry {
     let command = match index {
         0 => Command::FoundCluster { cluster: ClusterId::from_random(1), name: "lab".to_owned() },
-        _ => Command::RegisterNode {
+        _ => Command::RegisterNode(NodeRegistration {
             instance: format!("{index:032x}"),
             name: format!("node {index}"),
             url: format!("http://10.0.0.1:{index}"),
             zone: None,
             labels: Default::default(),
             version: "0.1.0".to_owned(),
-        },
+        }),
     };
     let at = Timestamp::from_millis(i64::try_from(index).unwrap());
     Entry { log_id: log_id(index), payload: EntryPayload::Normal(Proposal { at, by: None, command }) }

@@ -62,6 +62,10 @@ impl RaftGroup {
         let versions = join_all(requests).await;
         let lagging = lagging(own, &versions);
         if !lagging.is_empty() {
+            // A new cluster need not wait for absent coordinators to use what every supported version knows.
+            if self.protocol() < protocol::OLDEST_SUPPORTED {
+                let _ = self.propose(Command::RaiseProtocol { protocol: protocol::OLDEST_SUPPORTED }).await;
+            }
             let mut before = self.upgrade_blocker.lock();
             if *before != lagging {
                 tracing::warn!(

@@ -1,7 +1,10 @@
 //! Submitting, assigning, reporting and cancelling runs over HTTP.
 
 use crate::common::{FakeNode, SeedState, Server, code, eventually, http, read, ready, send};
-use microtome_coordinator::core::{command::Command, runs::records::RunOptions};
+use microtome_coordinator::core::{
+    command::Command,
+    runs::{commands::NewRun, records::RunOptions},
+};
 use microtome_proto::{
     RunId, Timestamp,
     internal::{Order, RunBeat},
@@ -74,7 +77,7 @@ async fn the_run_queue_is_limited() {
     let mut state = SeedState::new(Timestamp::now());
     let (_, material, _) = state.write_upload(&"0".repeat(32));
     for nth in 0..RUNS_WAITING_MAX {
-        state.write(Command::CreateRun {
+        state.write(Command::CreateRun(NewRun {
             request: Some(format!("key-{nth}")),
             pipeline: "tissue".to_owned(),
             name: "tissue".to_owned(),
@@ -82,7 +85,7 @@ async fn the_run_queue_is_limited() {
             parameters: json!({}),
             owner: None,
             options: RunOptions::default(),
-        });
+        }));
     }
     let mut server = state.serve().await;
     let submit = |key: &str| {

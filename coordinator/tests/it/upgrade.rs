@@ -9,7 +9,7 @@ use microtome_proto::{
     cluster::Cluster as Info,
     internal::InventoryResponse,
     material::Material,
-    protocol::{CLUSTERED_IDS, PIPELINES, PROTOCOL, RECOVERY},
+    protocol::{CLUSTERED_IDS, PROTOCOL, RECOVERY},
 };
 use reqwest::StatusCode;
 use serde_json::{Value, json};
@@ -21,12 +21,12 @@ fn with_protocol(protocol: u32) -> Tuning {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn new_features_wait_until_all_coordinators_are_upgraded() {
-    // Schedules were introduced with `PIPELINES`.
-    const BEFORE: u32 = PIPELINES - 1;
+    // `notify_failures_only` was introduced with `RECOVERY`.
+    const BEFORE: u32 = RECOVERY - 1;
     let mut cluster = Cluster::start(3, with_protocol(BEFORE), |_| ()).await;
     let node = FakeNode::join(&cluster.servers[0], "node a").await;
     let nightly = json!({
-        "name": "nightly", "cron": "30 2 * * *", "batch": { "pipeline": "tissue", "space": "public" },
+        "name": "nightly", "cron": "30 2 * * *", "batch": { "pipeline": "tissue", "space": "public", "notify_failures_only": true },
     });
     let schedule = http().post(format!("{}/v1/schedules", cluster.servers[0].url)).json(&nightly);
     // Upgrade one at a time while the cluster keeps serving.
@@ -41,7 +41,7 @@ async fn new_features_wait_until_all_coordinators_are_upgraded() {
         .await;
         assert_eq!(rejected["status"], 503, "{rejected}");
         cluster.servers[upgraded].stop().await;
-        cluster.servers[upgraded].tuning = with_protocol(PIPELINES);
+        cluster.servers[upgraded].tuning = with_protocol(RECOVERY);
         cluster.servers[upgraded].restart().await.unwrap();
         cluster.servers[upgraded].ready().await;
         let material: Material =
@@ -51,7 +51,7 @@ async fn new_features_wait_until_all_coordinators_are_upgraded() {
     }
     eventually("all use the new protocol", || async {
         let info: Info = cluster.servers[1].get("/v1/cluster").await;
-        (info.protocol == PIPELINES).then_some(())
+        (info.protocol == RECOVERY).then_some(())
     })
     .await;
     node.beat(&cluster.servers[0]).await;
@@ -64,7 +64,7 @@ async fn new_features_wait_until_all_coordinators_are_upgraded() {
         Err(rejected) => rejected,
         Ok(()) => cluster.servers[2].ended().await,
     };
-    assert!(matches!(rejected, CoordinatorError::TooOld { cluster: PIPELINES, own: BEFORE }), "{rejected}");
+    assert!(matches!(rejected, CoordinatorError::TooOld { cluster: RECOVERY, own: BEFORE }), "{rejected}");
     cluster.stop().await;
 }
 

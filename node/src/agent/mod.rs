@@ -136,9 +136,9 @@ impl Agent {
                 }
                 Ok(registered) => {
                     let (node, response) = (Arc::clone(&self.node), registered.clone());
-                    blocking(move || node.store.identity.store_registration(&response))
-                        .await
-                        .map_err(|cause| NodeError::Folder { folder: self.node.store.layout.root().to_owned(), cause })?;
+                    blocking(move || node.store.identity.store_registration(&response)).await.map_err(|cause| {
+                        NodeError::Folder { folder: self.node.store.layout.root().to_owned(), cause }
+                    })?;
                     self.update_coordinators(&registered.coordinators).await;
                     tracing::info!(node = %registered.node, cluster = %registered.cluster, "registered");
                     if let Some(warning) = &registered.warning {

@@ -72,7 +72,8 @@ impl OrderDispatcher {
                     description,
                 };
                 let node = Arc::clone(&self.node);
-                let cloning = async move { Clones::execute(&node.store, TransferSpec::clone_of(wanted), &sources).await };
+                let cloning =
+                    async move { Clones::execute(&node.store, TransferSpec::clone_of(wanted), &sources).await };
                 self.node.tasks.spawn(Box::pin(cloning));
             }
             Order::Join { wanted, parts } => {
@@ -112,7 +113,9 @@ impl OrderDispatcher {
                 DeleteScope::Incomplete { keeps_upload } => {
                     delete_incomplete(&node.store, &material, generation, *keeps_upload).await
                 }
-                DeleteScope::All { blake3 } => delete_replica(&node.store, &material, generation, blake3.as_deref()).await,
+                DeleteScope::All { blake3 } => {
+                    delete_replica(&node.store, &material, generation, blake3.as_deref()).await
+                }
             };
             match deleted {
                 Ok(()) if matches!(scope, DeleteScope::Incomplete { .. }) => {}

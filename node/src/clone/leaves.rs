@@ -26,7 +26,11 @@ enum FetchLeavesError {
 }
 
 /// Returns the verified leaves from disk, or from the first source that sends valid ones.
-pub(super) async fn proof(store: &Arc<ReplicaStore>, cloning: &Arc<CloneTask>, root: Leaf) -> Result<Proof, CloneError> {
+pub(super) async fn proof(
+    store: &Arc<ReplicaStore>,
+    cloning: &Arc<CloneTask>,
+    root: Leaf,
+) -> Result<Proof, CloneError> {
     if let Some(proof) = stored(cloning, root).await? {
         return Ok(proof);
     }
@@ -66,7 +70,12 @@ async fn stored(cloning: &Arc<CloneTask>, root: Leaf) -> io::Result<Option<Proof
     .await
 }
 
-async fn fetch(store: &ReplicaStore, cloning: &Arc<CloneTask>, source: &str, root: Leaf) -> Result<(), FetchLeavesError> {
+async fn fetch(
+    store: &ReplicaStore,
+    cloning: &Arc<CloneTask>,
+    source: &str,
+    root: Leaf,
+) -> Result<(), FetchLeavesError> {
     let (id, size) = (&cloning.spec().material, cloning.spec().size);
     let expected = hash_tree::group_count(size) * LEAF_LEN;
     let network = |error: microtome_client::ClientError| FetchLeavesError::Network(error.to_string());

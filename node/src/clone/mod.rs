@@ -258,7 +258,12 @@ impl Clones {
 
 impl CloneTask {
     /// Creates a clone that already has the ranges in `durable`.
-    fn new(store: &ReplicaStore, incoming: IncomingReplica, reservation: SpaceReservation, durable: &DurableRanges) -> Self {
+    fn new(
+        store: &ReplicaStore,
+        incoming: IncomingReplica,
+        reservation: SpaceReservation,
+        durable: &DurableRanges,
+    ) -> Self {
         let arrived = durable.arrived();
         let manifest = incoming.spec().blake3.clone().map(|hash| incoming.manifest(hash));
         let arriving = |manifest| store.blobs.arriving(manifest, incoming.folder(), Arc::clone(&arrived));

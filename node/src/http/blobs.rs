@@ -23,7 +23,10 @@ use std::sync::Arc;
 const LEAVES_PER_CHUNK: u64 = (1 << 20) / hash_tree::LEAF_LEN;
 
 /// Reserves disk space for an upload.
-pub(super) async fn reserve(State(store): State<Arc<ReplicaStore>>, Json(reserve): Json<Reserve>) -> Result<Response, Problem> {
+pub(super) async fn reserve(
+    State(store): State<Arc<ReplicaStore>>,
+    Json(reserve): Json<Reserve>,
+) -> Result<Response, Problem> {
     if store.stop.is_cancelled() {
         return Err(Problem::new(Code::NotReady, "the node is stopping"));
     }
@@ -39,7 +42,10 @@ pub(super) async fn reserve(State(store): State<Arc<ReplicaStore>>, Json(reserve
 }
 
 /// All leaves of the hash tree.
-pub(super) async fn leaves(State(store): State<Arc<ReplicaStore>>, Path(id): Path<MaterialId>) -> Result<Response, Problem> {
+pub(super) async fn leaves(
+    State(store): State<Arc<ReplicaStore>>,
+    Path(id): Path<MaterialId>,
+) -> Result<Response, Problem> {
     let blob = require_replica(&store, &id)?;
     let count = hash_tree::group_count(blob.len());
     let starts = (0..count).step_by(LEAVES_PER_CHUNK as usize);

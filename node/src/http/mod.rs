@@ -14,13 +14,31 @@ mod uploads;
 pub(crate) use pixels::{RegionParams, describe, fast_path};
 pub(crate) use redirect::redirect_to_replica;
 
-use axum::{Router, body::{Body, HttpBody}, extract::{Request, State}, http::{StatusCode, header}, middleware::{Next, self}, response::Response, routing::{any, get, post}};
-use bytes::Bytes;
 use crate::{Node, ReplicaStore, runs::documents};
+use axum::{
+    Router,
+    body::{Body, HttpBody},
+    extract::{Request, State},
+    http::{StatusCode, header},
+    middleware::{self, Next},
+    response::Response,
+    routing::{any, get, post},
+};
+use bytes::Bytes;
 use hyper::body::{Frame, SizeHint};
 use microtome_proto::{internal::NodeIdentity, proxy};
-use microtome_server::{ClientAddresses, Scheme, routes::{Ready, assemble, not_found}};
-use std::{pin::Pin, sync::{Arc, atomic::{AtomicU32, Ordering}}, task::{Context, Poll}};
+use microtome_server::{
+    ClientAddresses, Scheme,
+    routes::{Ready, assemble, not_found},
+};
+use std::{
+    pin::Pin,
+    sync::{
+        Arc,
+        atomic::{AtomicU32, Ordering},
+    },
+    task::{Context, Poll},
+};
 use tokio::sync::Notify;
 
 /// Builds the router with all routes of the node.
@@ -78,7 +96,12 @@ async fn orders_due(State(orders_due): State<Arc<Notify>>) -> StatusCode {
 }
 
 /// Rewrites redirects to addresses that the client can reach. Requests from servers keep the internal addresses.
-async fn rewrite_redirects(State(store): State<Arc<ReplicaStore>>, scheme: Scheme, request: Request, next: Next) -> Response {
+async fn rewrite_redirects(
+    State(store): State<Arc<ReplicaStore>>,
+    scheme: Scheme,
+    request: Request,
+    next: Next,
+) -> Response {
     if request.headers().get(proxy::ADDRESSES).is_some_and(|value| value == proxy::INTERNAL) {
         return next.run(request).await;
     }

@@ -13,8 +13,13 @@ pub(crate) use fast_path::fast_path;
 pub(crate) use info::info as describe;
 pub(crate) use regions::RegionParams;
 
-use axum::{Router, http::Uri, response::{IntoResponse as _, Response}, routing::get};
 use crate::{blobs::Blob, pixel_service::PixelService, pixels::OpenedSlide};
+use axum::{
+    Router,
+    http::Uri,
+    response::{IntoResponse as _, Response},
+    routing::get,
+};
 use microtome_proto::{Code, MaterialId, Problem};
 use microtome_slide::icc::ToSrgb;
 use serde::Deserialize;

@@ -7,6 +7,9 @@ use microtome_server::extract::Query;
 use std::sync::Arc;
 
 /// `GET /internal/v1/copies/unknown`.
-pub(super) async fn unknown(State((store, recovery)): State<(Arc<ReplicaStore>, Arc<Recovery>)>, Query(page): Query<PageAfter>) -> axum::Json<UnknownCopies> {
+pub(super) async fn unknown(
+    State((store, recovery)): State<(Arc<ReplicaStore>, Arc<Recovery>)>,
+    Query(page): Query<PageAfter>,
+) -> axum::Json<UnknownCopies> {
     axum::Json(recovery.page(&store.blobs, page.after.as_ref()))
 }

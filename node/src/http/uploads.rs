@@ -27,7 +27,11 @@ use std::sync::Arc;
 const ALLOWED: HeaderValue = HeaderValue::from_static("HEAD, GET, PATCH, DELETE, OPTIONS");
 
 /// Handles all methods, because `X-HTTP-Method-Override` lets clients tunnel them through POST.
-pub(super) async fn serve(State(store): State<Arc<ReplicaStore>>, Path(id): Path<MaterialId>, request: Request) -> Response {
+pub(super) async fn serve(
+    State(store): State<Arc<ReplicaStore>>,
+    Path(id): Path<MaterialId>,
+    request: Request,
+) -> Response {
     let method = method(&request);
     let is_head = method == Method::HEAD;
     let result = match method {
@@ -63,7 +67,12 @@ fn is_transient(status: StatusCode) -> bool {
     status.is_server_error() || matches!(status, StatusCode::REQUEST_TIMEOUT | StatusCode::TOO_MANY_REQUESTS)
 }
 
-async fn handle(store: &Arc<ReplicaStore>, id: &MaterialId, method: &Method, request: Request) -> Result<Response, Problem> {
+async fn handle(
+    store: &Arc<ReplicaStore>,
+    id: &MaterialId,
+    method: &Method,
+    request: Request,
+) -> Result<Response, Problem> {
     let rejection = || Some(store.checks.as_ref()?.rejections().get(id)?.1);
     if let Some(problem) = rejection().filter(|_| *method != Method::DELETE) {
         return Err(problem);
@@ -75,7 +84,12 @@ async fn handle(store: &Arc<ReplicaStore>, id: &MaterialId, method: &Method, req
     }
 }
 
-async fn dispatch(store: &Arc<ReplicaStore>, id: &MaterialId, method: &Method, request: Request) -> Result<Response, Problem> {
+async fn dispatch(
+    store: &Arc<ReplicaStore>,
+    id: &MaterialId,
+    method: &Method,
+    request: Request,
+) -> Result<Response, Problem> {
     match *method {
         Method::HEAD => head(store, id, request.uri()).await,
         Method::GET => {

@@ -1,13 +1,13 @@
 //! Serves the icons and documents of packages to coordinators.
 
-use axum::{body::Body, extract::State};
+use super::{RunExecutor, attempt_state::AttemptHandle, error::AttemptError};
 use crate::{ReplicaStore, tasks::blocking};
+use axum::{body::Body, extract::State};
 use microtome_pipeline::remove_tree;
 use microtome_proto::{Code, MaterialId, PipelineId, Problem, internal};
 use microtome_server::extract::{Path, Query};
 use serde::Deserialize;
 use std::sync::Arc;
-use super::{RunExecutor, attempt_state::AttemptHandle, error::AttemptError};
 use tokio_util::io::ReaderStream;
 
 #[derive(Debug, Deserialize)]

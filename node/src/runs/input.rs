@@ -63,7 +63,12 @@ impl LocalInput {
         handle.unless_stopped(fetching).await.ok_or(AttemptError::Stopped)?
     }
 
-    async fn fetch(store: &ReplicaStore, id: &MaterialId, folder: &Path, handle: &AttemptHandle) -> Result<Self, AttemptError> {
+    async fn fetch(
+        store: &ReplicaStore,
+        id: &MaterialId,
+        folder: &Path,
+        handle: &AttemptHandle,
+    ) -> Result<Self, AttemptError> {
         let fetch_error = |error: ClientError| match error.code() {
             Some(Code::NotFound | Code::Gone) => AttemptError::failed(format!("{id} was deleted")),
             _ if is_transient(&error) => {

@@ -32,7 +32,11 @@ enum HashComparison {
 
 impl Upload {
     /// Verifies and checks the fully received file, then publishes and reports it.
-    pub(super) async fn complete(self: &Arc<Self>, store: &Arc<ReplicaStore>, state: &mut WriterState) -> Result<(), Problem> {
+    pub(super) async fn complete(
+        self: &Arc<Self>,
+        store: &Arc<ReplicaStore>,
+        state: &mut WriterState,
+    ) -> Result<(), Problem> {
         let upload = Arc::clone(self);
         let WriterState::Open(mut writer) = std::mem::replace(state, WriterState::Unopened) else { return Ok(()) };
         let comparison = blocking(move || {

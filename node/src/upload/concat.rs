@@ -81,7 +81,12 @@ impl Upload {
         self.spec().is_final()
     }
 
-    async fn concatenate(self: &Arc<Self>, store: &Arc<ReplicaStore>, parts: Vec<MaterialId>, guard: MutexGuard<'_, ()>) {
+    async fn concatenate(
+        self: &Arc<Self>,
+        store: &Arc<ReplicaStore>,
+        parts: Vec<MaterialId>,
+        guard: MutexGuard<'_, ()>,
+    ) {
         let Ok(mut state) = self.state.try_lock() else { return };
         if matches!(*state, WriterState::Ended)
             || self.concat_failed_at.lock().is_some_and(|since| since.elapsed() < RETRY_DELAY)

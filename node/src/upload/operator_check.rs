@@ -75,7 +75,11 @@ impl Upload {
     ///
     /// # Errors
     /// `not_checked` if the check is inconclusive, and other codes if it was cancelled. The upload is unchanged.
-    pub(super) async fn run_check(self: &Arc<Self>, store: &Arc<ReplicaStore>, blake3: &str) -> Result<CheckVerdict, Problem> {
+    pub(super) async fn run_check(
+        self: &Arc<Self>,
+        store: &Arc<ReplicaStore>,
+        blake3: &str,
+    ) -> Result<CheckVerdict, Problem> {
         let spec = self.spec();
         let is_part = spec.concat.as_deref() == Some(tus::PARTIAL);
         let is_exempt = is_part || spec.context.is_output || self.size() == 0;
@@ -124,7 +128,12 @@ impl Upload {
     }
 
     /// Deletes a rejected upload, reports it so that its material is deleted, and returns the error for the client.
-    pub(super) async fn reject(self: &Arc<Self>, store: &Arc<ReplicaStore>, state: &mut WriterState, reason: String) -> Problem {
+    pub(super) async fn reject(
+        self: &Arc<Self>,
+        store: &Arc<ReplicaStore>,
+        state: &mut WriterState,
+        reason: String,
+    ) -> Problem {
         let (id, generation) = (self.spec().material.clone(), self.spec().generation);
         tracing::warn!(material = %id, reason, "the check rejected an upload");
         if let Some(checks) = &store.checks {

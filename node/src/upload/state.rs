@@ -156,7 +156,11 @@ impl Upload {
     }
 
     /// Deletes the upload's data and unregisters it.
-    pub(super) async fn discard(self: &Arc<Self>, store: &Arc<ReplicaStore>, state: &mut WriterState) -> io::Result<()> {
+    pub(super) async fn discard(
+        self: &Arc<Self>,
+        store: &Arc<ReplicaStore>,
+        state: &mut WriterState,
+    ) -> io::Result<()> {
         *state = WriterState::Unopened;
         let upload = Arc::clone(self);
         blocking(move || upload.incoming.discard()).await?;

@@ -3,6 +3,7 @@
 //! Files in a case belong to its team and are kept.
 
 use crate::{
+    control::leader_timer::LeaderTimer,
     core::{
         accounts::{
             commands::AccountCommand,
@@ -27,16 +28,8 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 const BATCH_LEN: usize = 100;
 
 pub(super) async fn remove(group: &RaftGroup, stop: &CancellationToken) {
-    let mut tick = interval(POLL_INTERVAL);
-    tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    loop {
-        tokio::select! {
-            () = stop.cancelled() => return,
-            _ = tick.tick() => {}
-        }
-        if group.leads_in_term().is_none() {
-            continue;
-        }
+    let mut timer = LeaderTimer::every(POLL_INTERVAL);
+    while timer.tick(group, stop).await {
         match group.read(next_batch) {
             Ok(Some((user, materials))) => delete(group, user, materials).await,
             Ok(None) => {}

@@ -5,6 +5,7 @@ use super::{
     AccountCleanup,
 };
 use crate::{
+    control::leader_timer::LeaderTimer,
     core::{
         accounts::{
             commands::AccountCommand, lifecycle_commands::UserLifecycleCommand, records::Users,
@@ -31,15 +32,10 @@ const SCAN_INTERVAL: Duration = Duration::from_secs(600);
 const BATCH_LEN: usize = 1_000;
 
 pub(super) async fn report(control: &Control, group: &RaftGroup, cleanup: &AccountCleanup, stop: &CancellationToken) {
-    let mut tick = interval(TICK);
-    tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    let mut timer = LeaderTimer::every(TICK);
     let mut scanned_at: Option<Instant> = None;
-    loop {
-        tokio::select! {
-            () = stop.cancelled() => return,
-            _ = tick.tick() => {}
-        }
-        if group.leads_in_term().is_none() || group.protocol() < protocol::RECOVERY {
+    while timer.tick(group, stop).await {
+        if group.protocol() < protocol::RECOVERY {
             continue;
         }
         match group.read(is_activity_tracked) {

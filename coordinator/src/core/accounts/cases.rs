@@ -1,6 +1,7 @@
 //! Creates, updates and deletes cases.
 
 use super::{
+    commands::{CaseChanges, NewCase},
     records::{CaseRecord, Cases, CasesOfTeam, DeletedCases, MaterialsByCase},
     teams,
     validate::{self, check_text},
@@ -21,58 +22,42 @@ use microtome_proto::{
     limits::{DESCRIPTION_LEN_MAX, LIFE_S_MAX},
 };
 
-/// Default lifetime and idle timeout of materials, in seconds.
-type Lifetimes = (Option<u64>, Option<u64>);
-
-pub(crate) struct CreateCaseParams<'a> {
-    pub(crate) request: Option<&'a str>,
-    pub(crate) team: &'a TeamId,
-    pub(crate) name: &'a str,
-    pub(crate) description: &'a str,
-    pub(crate) created_by: &'a str,
-    pub(crate) lifetimes: Lifetimes,
-}
-
-pub(crate) fn create(txn: &mut StateTransaction<'_>, at: Timestamp, params: &CreateCaseParams<'_>) -> ApplyResult {
-    if let Some(earlier) = previous_request(txn, params.request)? {
+pub(crate) fn create(txn: &mut StateTransaction<'_>, at: Timestamp, params: &NewCase) -> ApplyResult {
+    if let Some(earlier) = previous_request(txn, params.request.as_deref())? {
         let RequestRecord::Case(case) = earlier else { return key_reused() };
         let record = require_case(txn, &case)?;
-        let is_same = (&record.team, record.name.as_str(), record.created_by.as_str())
-            == (params.team, params.name, params.created_by);
+        let is_same =
+            (&record.team, &record.name, &record.created_by) == (&params.team, &params.name, &params.created_by);
         return if is_same { Ok(Outcome::Case { case }) } else { key_reused() };
     }
-    validate::require_team(txn, params.team)?;
-    check_text("name", params.name)?;
-    check_description(params.description)?;
-    check_lifetime(params.lifetimes.0)?;
-    check_lifetime(params.lifetimes.1)?;
+    validate::require_team(txn, &params.team)?;
+    check_text("name", &params.name)?;
+    check_description(&params.description)?;
+    check_lifetime(params.expires_in_s)?;
+    check_lifetime(params.idle_expires_in_s)?;
     let case = CaseId::from_counter(next_counter(txn, |meta| &mut meta.case_last)?);
     let record = CaseRecord {
         team: params.team.clone(),
-        name: params.name.to_owned(),
-        description: params.description.to_owned(),
-        created_by: params.created_by.to_owned(),
+        name: params.name.clone(),
+        description: params.description.clone(),
+        created_by: params.created_by.clone(),
         created_at: at,
-        expires_in_s: params.lifetimes.0,
-        idle_expires_in_s: params.lifetimes.1,
-        request: params.request.map(str::to_owned),
+        expires_in_s: params.expires_in_s,
+        idle_expires_in_s: params.idle_expires_in_s,
+        request: params.request.clone(),
         deleted_at: None,
     };
     txn.put::<Cases>(&case, &record)?;
     txn.put::<CasesOfTeam>(&(record.team, case.clone()), &())?;
-    if let Some(request) = params.request {
-        txn.put::<Requests>(&request.to_owned(), &RequestRecord::Case(case.clone()))?;
+    if let Some(request) = &params.request {
+        txn.put::<Requests>(request, &RequestRecord::Case(case.clone()))?;
     }
     Ok(Outcome::Case { case })
 }
 
 /// Updates a case. A duration of 0 clears the setting.
-pub(crate) fn update(
-    txn: &mut StateTransaction<'_>,
-    case: &CaseId,
-    (name, description): (Option<&str>, Option<&str>),
-    lifetimes: Lifetimes,
-) -> ApplyResult {
+pub(crate) fn update(txn: &mut StateTransaction<'_>, changes: &CaseChanges) -> ApplyResult {
+    let CaseChanges { case, name, description, .. } = changes;
     let mut record = require_case(txn, case)?;
     if let Some(name) = name {
         check_text("name", name)?;
@@ -82,7 +67,8 @@ pub(crate) fn update(
         check_description(description)?;
         description.clone_into(&mut record.description);
     }
-    let fields = [(lifetimes.0, &mut record.expires_in_s), (lifetimes.1, &mut record.idle_expires_in_s)];
+    let fields =
+        [(changes.expires_in_s, &mut record.expires_in_s), (changes.idle_expires_in_s, &mut record.idle_expires_in_s)];
     for (seconds, field) in fields.into_iter().filter(|(seconds, _)| seconds.is_some()) {
         *field = seconds.filter(|seconds| *seconds > 0);
         check_lifetime(*field)?;

@@ -143,28 +143,9 @@ pub enum AccountCommand {
         team: TeamId,
         user: UserId,
     },
-    CreateCase {
-        /// The caller's `Idempotency-Key`.
-        request: Option<String>,
-        team: TeamId,
-        name: String,
-        description: String,
-        created_by: String,
-        /// Default lifetime of its materials in seconds.
-        expires_in_s: Option<u64>,
-        /// Default idle timeout of its materials in seconds.
-        idle_expires_in_s: Option<u64>,
-    },
+    CreateCase(NewCase),
     /// Updates the given fields.
-    UpdateCase {
-        case: CaseId,
-        name: Option<String>,
-        description: Option<String>,
-        /// Default lifetime of its materials in seconds. 0 clears it.
-        expires_in_s: Option<u64>,
-        /// Default idle timeout of its materials in seconds. 0 clears it.
-        idle_expires_in_s: Option<u64>,
-    },
+    UpdateCase(CaseChanges),
     /// Deletes a case. Its materials are deleted gradually.
     DeleteCase {
         case: CaseId,
@@ -172,4 +153,29 @@ pub enum AccountCommand {
     /// Registration, invitations and account removal. Since [`microtome_proto::protocol::RECOVERY`].
     #[serde(rename = "people")]
     Lifecycle(UserLifecycleCommand),
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct NewCase {
+    /// The caller's `Idempotency-Key`.
+    pub request: Option<String>,
+    pub team: TeamId,
+    pub name: String,
+    pub description: String,
+    pub created_by: String,
+    /// Default lifetime of its materials in seconds.
+    pub expires_in_s: Option<u64>,
+    /// Default idle timeout of its materials in seconds.
+    pub idle_expires_in_s: Option<u64>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CaseChanges {
+    pub case: CaseId,
+    pub name: Option<String>,
+    pub description: Option<String>,
+    /// Default lifetime of its materials in seconds. 0 clears it.
+    pub expires_in_s: Option<u64>,
+    /// Default idle timeout of its materials in seconds. 0 clears it.
+    pub idle_expires_in_s: Option<u64>,
 }

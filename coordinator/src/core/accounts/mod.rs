@@ -1,6 +1,5 @@
 //! Users, sessions, teams and cases.
 
-pub mod apply;
 pub mod case_deletion;
 pub mod cases;
 pub mod commands;

@@ -2,8 +2,17 @@
 
 use super::events::AuditEvent;
 use crate::core::{
-    accounts::commands::AccountCommand, command::Command, materials::spec::MaterialSpec, outcome::Outcome,
-    pipelines::commands::PipelineCommand, recovery::commands::RecoveryCommand, retention::commands::RetentionCommand,
+    accounts::commands::{AccountCommand, CaseChanges, NewCase},
+    command::Command,
+    materials::{
+        commands::{NewConcatenation, NewUpload},
+        spec::MaterialSpec,
+    },
+    outcome::Outcome,
+    pipelines::commands::PipelineCommand,
+    recovery::commands::RecoveryCommand,
+    retention::commands::RetentionCommand,
+    runs::commands::NewRun,
     spaces::commands::SpaceCommand,
 };
 use microtome_proto::{MaterialId, node::Scheduling};
@@ -14,18 +23,18 @@ pub fn describe(command: &Command, outcome: &Outcome) -> Option<AuditEvent> {
         return None;
     }
     Some(match command {
-        Command::CreateMaterial { spec: MaterialSpec { name, terms, .. }, size, .. } => {
+        Command::CreateMaterial(NewUpload { spec: MaterialSpec { name, terms, .. }, size, .. }) => {
             let location = terms.case.as_ref().map(|case| format!(", {case}"));
             let location =
                 location.or(terms.space.as_ref().map(|space| format!(", space {space}"))).unwrap_or_default();
             creation_event("create_material", outcome)?.with(format!("{name}, {size} bytes{location}"))
         }
-        Command::ConcatenateParts { spec: MaterialSpec { name, .. }, parts, .. } => {
+        Command::ConcatenateParts(NewConcatenation { spec: MaterialSpec { name, .. }, parts, .. }) => {
             creation_event("create_material", outcome)?.with(format!("{name}, of {} parts", parts.len()))
         }
         Command::UpdateMaterial { material, .. } => AuditEvent::new("update_material", material),
         Command::DeleteMaterial { material } => AuditEvent::new("delete_material", material),
-        Command::CreateRun { pipeline, inputs, .. } => {
+        Command::CreateRun(NewRun { pipeline, inputs, .. }) => {
             let inputs: Vec<_> = inputs.iter().take(10).map(ToString::to_string).collect();
             creation_event("create_run", outcome)?.with(format!("{pipeline} on {}", inputs.join(", ")))
         }
@@ -139,10 +148,10 @@ fn describe_account_command(command: &AccountCommand, outcome: &Outcome) -> Opti
             AuditEvent::new("set_member", team).with(format!("{user}: {role}"))
         }
         AccountCommand::RemoveMember { team, user } => AuditEvent::new("remove_member", team).with(user.to_string()),
-        AccountCommand::CreateCase { team, name, .. } => {
+        AccountCommand::CreateCase(NewCase { team, name, .. }) => {
             creation_event("create_case", outcome)?.with(format!("{name}, {team}"))
         }
-        AccountCommand::UpdateCase { case, .. } => AuditEvent::new("update_case", case),
+        AccountCommand::UpdateCase(CaseChanges { case, .. }) => AuditEvent::new("update_case", case),
         AccountCommand::DeleteCase { case } => AuditEvent::new("delete_case", case),
         AccountCommand::Lifecycle(command) => return command.describe(outcome),
     })

@@ -7,6 +7,7 @@ use crate::core::{
     idempotency::{RequestRecord, key_reused, previous_request},
     materials::{
         apply::{check_name, check_population, next_material},
+        commands::NewConcatenation,
         records::{ConcatRole, MaterialRecord, Materials},
         spec::MaterialSpec,
         store::{require_material, store_material},
@@ -24,24 +25,12 @@ use microtome_proto::{
 };
 use std::collections::BTreeSet;
 
-pub(crate) struct ConcatenateParams<'a> {
-    pub(crate) id: Option<&'a MaterialId>,
-    pub(crate) request: Option<&'a str>,
-    pub(crate) spec: &'a MaterialSpec,
-    pub(crate) parts: &'a [MaterialId],
-    pub(crate) upload_concat_header: &'a str,
-}
-
-pub(crate) fn concatenate(
-    txn: &mut StateTransaction<'_>,
-    at: Timestamp,
-    params: &ConcatenateParams<'_>,
-    node: &NodeId,
-) -> ApplyResult {
-    if let Some(earlier) = previous_request(txn, params.request)? {
+pub(crate) fn concatenate(txn: &mut StateTransaction<'_>, at: Timestamp, params: &NewConcatenation) -> ApplyResult {
+    let node = &params.node;
+    if let Some(earlier) = previous_request(txn, params.request.as_deref())? {
         let RequestRecord::Material(id) = earlier else { return key_reused() };
         let record = require_material(txn, &id)?;
-        let is_same = matches!(&record.concat, Some(ConcatRole::Final { upload_concat_header, .. }) if upload_concat_header == params.upload_concat_header)
+        let is_same = matches!(&record.concat, Some(ConcatRole::Final { upload_concat_header, .. }) if *upload_concat_header == params.upload_concat_header)
             && params.spec.matches(&record);
         return if is_same { Ok(existing_outcome(id, &record)) } else { key_reused() };
     }
@@ -53,7 +42,7 @@ pub(crate) fn concatenate(
         return reject(Code::BadRequest, format!("a concatenation needs 1 to {CONCAT_PARTS_MAX} distinct parts"));
     }
     let mut parts = Vec::with_capacity(params.parts.len());
-    for id in params.parts {
+    for id in &params.parts {
         let record = require_part(txn, id)?;
         // An administrator may concatenate other users' parts.
         if params.spec.owner.is_some() && record.owner.as_ref() != params.spec.owner.as_ref() {
@@ -62,7 +51,7 @@ pub(crate) fn concatenate(
         if let Some(taker) = record.taken_by() {
             // A retry after a lost response.
             let taken = require_material(txn, taker)?;
-            if taken.pending_parts() == Some(params.parts) {
+            if taken.pending_parts() == Some(&params.parts) {
                 return Ok(existing_outcome(taker.clone(), &taken));
             }
             return reject(Code::Conflict, format!("{id} is already a part of {taker}"));
@@ -81,7 +70,7 @@ pub(crate) fn concatenate(
     }
     spaces::new_files::check_admission(txn, &params.spec.terms, params.spec.owner.as_ref(), size)?;
     nodes::apply::require_member(txn, node)?;
-    let (sequence, id) = next_material(txn, params.id)?;
+    let (sequence, id) = next_material(txn, params.id.as_ref())?;
     for (part, before) in params.parts.iter().zip(parts) {
         set_taken_by(txn, at, part, &before, Some(id.clone()))?;
     }
@@ -89,10 +78,10 @@ pub(crate) fn concatenate(
     let record = MaterialRecord {
         size,
         concat: Some(ConcatRole::Final {
-            parts: params.parts.to_vec(),
-            upload_concat_header: params.upload_concat_header.to_owned(),
+            parts: params.parts.clone(),
+            upload_concat_header: params.upload_concat_header.clone(),
         }),
-        request: params.request.map(str::to_owned),
+        request: params.request.clone(),
         ..params.spec.to_record(sequence, at, ReplicaRecord::new(node, ReplicaState::Receiving, generation))
     };
     store_material(txn, at, &id, None, record)?;

@@ -169,8 +169,8 @@ pub(crate) fn index_space(
 }
 
 fn scopes_of_space(record: &SpaceRecord) -> Vec<String> {
-    let non_private = (record.visibility != Visibility::Private).then(|| ListScope::NonPrivateSpaces.text());
-    record.members.keys().map(|member| ListScope::SpacesOf(member).text()).chain(non_private).collect()
+    let non_private = (record.settings.visibility != Visibility::Private).then(|| ListScope::NonPrivateSpaces.text());
+    record.settings.members.keys().map(|member| ListScope::SpacesOf(member).text()).chain(non_private).collect()
 }
 
 /// Backfills the next records that predate the index. Records written meanwhile are indexed on write.

@@ -1,6 +1,7 @@
 //! Creates, updates and deletes materials.
 
 use super::{
+    commands::NewUpload,
     records::{ConcatRole, MaterialRecord, Materials},
     spec::MaterialSpec,
     store::{discard, require_material, store_material},
@@ -27,23 +28,9 @@ use microtome_proto::{
     protocol,
 };
 
-pub(crate) struct CreateMaterialParams<'a> {
-    pub(crate) id: Option<&'a MaterialId>,
-    pub(crate) request: Option<&'a str>,
-    pub(crate) spec: &'a MaterialSpec,
-    pub(crate) size: u64,
-    pub(crate) size_deferred: bool,
-    pub(crate) origin: Option<&'a Origin>,
-    pub(crate) partial: bool,
-}
-
-pub(crate) fn create(
-    txn: &mut StateTransaction<'_>,
-    at: Timestamp,
-    params: &CreateMaterialParams<'_>,
-    node: &NodeId,
-) -> ApplyResult {
-    if let Some(earlier) = previous_request(txn, params.request)? {
+pub(crate) fn create(txn: &mut StateTransaction<'_>, at: Timestamp, params: &NewUpload) -> ApplyResult {
+    let node = &params.node;
+    if let Some(earlier) = previous_request(txn, params.request.as_deref())? {
         return repeated_outcome(txn, &earlier, params);
     }
     check_name(&params.spec.name)?;
@@ -62,8 +49,8 @@ pub(crate) fn create(
         if params.size_deferred { 0 } else { params.size },
     )?;
     nodes::apply::require_member(txn, node)?;
-    let (sequence, id) = next_material(txn, params.id)?;
-    if let Some(origin) = params.origin {
+    let (sequence, id) = next_material(txn, params.id.as_ref())?;
+    if let Some(origin) = &params.origin {
         runs::apply::track_material(txn, origin, &id)?;
     }
     let generation = next_generation(txn)?;
@@ -71,9 +58,9 @@ pub(crate) fn create(
         size: if params.size_deferred { 0 } else { params.size },
         size_deferred: params.size_deferred,
         population: if params.partial { 1 } else { params.spec.population },
-        origin: params.origin.cloned(),
+        origin: params.origin.clone(),
         concat: params.partial.then_some(ConcatRole::Partial { taken_by: None }),
-        request: params.request.map(str::to_owned),
+        request: params.request.clone(),
         ..params.spec.to_record(sequence, at, ReplicaRecord::new(node, ReplicaState::Receiving, generation))
     };
     store_material(txn, at, &id, None, record)?;
@@ -81,16 +68,12 @@ pub(crate) fn create(
 }
 
 /// Returns the outcome for a repeated request.
-fn repeated_outcome(
-    txn: &StateTransaction<'_>,
-    earlier: &RequestRecord,
-    params: &CreateMaterialParams<'_>,
-) -> ApplyResult {
+fn repeated_outcome(txn: &StateTransaction<'_>, earlier: &RequestRecord, params: &NewUpload) -> ApplyResult {
     let RequestRecord::Material(id) = earlier else { return key_reused() };
     let record = require_material(txn, id)?;
     if record.size_deferred != params.size_deferred
         || (!params.size_deferred && record.size != params.size)
-        || record.origin.as_ref() != params.origin
+        || record.origin != params.origin
         || !params.spec.matches(&record)
         || record.concat.is_some() != params.partial
         || record.is_partial() != params.partial

@@ -1,6 +1,7 @@
 //! Materials: the stored files.
 
 pub mod apply;
+pub mod commands;
 pub mod dedup;
 pub mod records;
 pub mod spec;

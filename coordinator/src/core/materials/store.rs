@@ -82,7 +82,7 @@ pub(crate) fn store_material(
     if let Some(before) = before.filter(|_| after.as_ref().is_none_or(MaterialRecord::is_deleted)) {
         release_key(txn, id, before)?;
     }
-    // Older coordinators do not maintain this index, and all must reach the same state.
+    // A log of version 0.6.0 can begin with entries from before this index, and must replay to the same state.
     let has_hash_index = meta(txn)?.protocol() >= protocol::ACCOUNTS_AND_SPACES;
     reindex(txn, &material_index(id, before, has_hash_index)?, material_index(id, after.as_ref(), has_hash_index)?);
     listing::index::index_material(txn, id, before, after.as_ref())?;

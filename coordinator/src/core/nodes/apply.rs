@@ -1,6 +1,9 @@
 //! Registers, cordons, drains and removes nodes, and starts maintenance and rebalancing.
 
-use super::records::{Instances, NodeRecord, Nodes};
+use super::{
+    commands::NodeRegistration,
+    records::{Instances, NodeRecord, Nodes},
+};
 use crate::core::{
     apply_error::{ApplyError, ApplyResult, reject},
     cluster::{
@@ -19,25 +22,11 @@ use microtome_proto::{
 };
 use std::collections::BTreeMap;
 
-/// The data that a node sends at each start.
-pub(crate) struct NodeRegistration<'a> {
-    pub(crate) name: &'a str,
-    pub(crate) url: &'a str,
-    pub(crate) zone: Option<&'a str>,
-    pub(crate) labels: &'a BTreeMap<String, String>,
-    pub(crate) version: &'a str,
-}
-
-pub(crate) fn register(
-    txn: &mut StateTransaction<'_>,
-    at: Timestamp,
-    instance: &str,
-    registration: &NodeRegistration<'_>,
-) -> ApplyResult {
+pub(crate) fn register(txn: &mut StateTransaction<'_>, at: Timestamp, registration: &NodeRegistration) -> ApplyResult {
     if meta(txn)?.cluster.is_none() {
         return reject(Code::NotReady, "the cluster is not founded yet");
     }
-    let existing = txn.get_record::<Instances>(&instance.to_owned())?;
+    let existing = txn.get_record::<Instances>(&registration.instance)?;
     let (id, before) = match existing {
         Some(id) => {
             let record = require_member(txn, &id)?;
@@ -45,17 +34,17 @@ pub(crate) fn register(
         }
         None => {
             let id = NodeId::from_counter(next_counter(txn, |meta| &mut meta.node_last)?);
-            txn.put::<Instances>(&instance.to_owned(), &id)?;
+            txn.put::<Instances>(&registration.instance, &id)?;
             (id, None)
         }
     };
     let record = NodeRecord {
-        instance: instance.to_owned(),
-        name: registration.name.to_owned(),
-        url: registration.url.to_owned(),
-        zone: registration.zone.map(str::to_owned),
+        instance: registration.instance.clone(),
+        name: registration.name.clone(),
+        url: registration.url.clone(),
+        zone: registration.zone.clone(),
         labels: registration.labels.clone(),
-        version: registration.version.to_owned(),
+        version: registration.version.clone(),
         scheduling: before.as_ref().map_or_else(Scheduling::default, |before| before.scheduling),
         lifecycle: Lifecycle::Member,
         registered_at: before.as_ref().map_or(at, |before| before.registered_at),

@@ -4,6 +4,7 @@
 //! and lifecycle (member, removed). A wiped disk gets a new node id, and a data folder belongs to one cluster for life.
 
 pub mod apply;
+pub mod commands;
 pub mod maintenance;
 pub mod observations;
 pub mod operations;

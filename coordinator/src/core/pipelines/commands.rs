@@ -98,8 +98,8 @@ pub enum PipelineCommand {
 
 impl PipelineCommand {
     /// See [`Command::protocol`](crate::core::command::Command::protocol).
-    pub(crate) fn protocol(&self) -> u32 {
-        let needs_recovery_protocol = match self {
+    pub(crate) fn needs_recovery_protocol(&self) -> bool {
+        match self {
             Self::Batch { batch, .. } => batch.needs_recovery_protocol(),
             Self::Schedule { definition, .. } => {
                 let CreateBatch { together, notify_failures_only, to, .. } = &definition.batch;
@@ -113,8 +113,7 @@ impl PipelineCommand {
             Self::Fire { triggers, .. } => *triggers > 0,
             Self::Notify { .. } => true,
             _ => false,
-        };
-        if needs_recovery_protocol { protocol::RECOVERY } else { protocol::PIPELINES }
+        }
     }
 }
 

@@ -2,7 +2,6 @@
 
 pub mod apply;
 pub mod commands;
-pub mod dispatch;
 pub mod parameter_schema;
 pub mod records;
 pub mod resolve;

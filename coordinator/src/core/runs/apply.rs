@@ -5,6 +5,7 @@
 //! be split across nodes ([`shards`]).
 
 use super::{
+    commands::NewRun,
     ending::{discard_unpublished, end, fail, finish},
     records::{ATTEMPTS_MAX, NO_ATTEMPT, RunOptions, RunRecord, Runs},
     shards,
@@ -31,16 +32,6 @@ use microtome_proto::{
 };
 use std::collections::BTreeMap;
 
-pub(crate) struct CreateRunParams<'a> {
-    pub(crate) request: Option<&'a str>,
-    pub(crate) pipeline: &'a str,
-    pub(crate) name: &'a str,
-    pub(crate) inputs: &'a [MaterialId],
-    pub(crate) parameters: &'a serde_json::Value,
-    pub(crate) owner: Option<&'a Owner>,
-    pub(crate) options: &'a RunOptions,
-}
-
 /// The report of a successful attempt.
 pub(crate) struct RunCompletion<'a> {
     pub(crate) outputs: &'a [Output],
@@ -49,15 +40,15 @@ pub(crate) struct RunCompletion<'a> {
     pub(crate) logs: &'a Tails,
 }
 
-pub(crate) fn create(txn: &mut StateTransaction<'_>, at: Timestamp, params: &CreateRunParams<'_>) -> ApplyResult {
-    if let Some(earlier) = previous_request(txn, params.request)? {
+pub(crate) fn create(txn: &mut StateTransaction<'_>, at: Timestamp, params: &NewRun) -> ApplyResult {
+    if let Some(earlier) = previous_request(txn, params.request.as_deref())? {
         let RequestRecord::Run(run) = earlier else { return key_reused() };
         let record = require_run(txn, &run)?;
         let is_same = record.pipeline == params.pipeline
             && record.inputs == params.inputs
-            && record.parameters == *params.parameters
-            && record.owner.as_ref() == params.owner
-            && record.options == *params.options;
+            && record.parameters == params.parameters
+            && record.owner == params.owner
+            && record.options == params.options;
         return if is_same { Ok(Outcome::Run { run }) } else { key_reused() };
     }
     if params.inputs.len() > RUN_INPUTS_MAX {
@@ -66,16 +57,16 @@ pub(crate) fn create(txn: &mut StateTransaction<'_>, at: Timestamp, params: &Cre
             format!("{} inputs exceed the limit of {RUN_INPUTS_MAX} per run", params.inputs.len()),
         );
     }
-    for input in params.inputs {
+    for input in &params.inputs {
         if materials::store::require_material(txn, input)?.is_partial() {
             return reject(Code::NotFound, format!("there is no material {input}"));
         }
     }
     let record = RunRecord {
-        owner: params.owner.cloned(),
+        owner: params.owner.clone(),
         options: params.options.clone(),
-        request: params.request.map(str::to_owned),
-        ..RunRecord::new(params.pipeline, params.name, params.inputs, params.parameters, at)
+        request: params.request.clone(),
+        ..RunRecord::new(&params.pipeline, &params.name, &params.inputs, &params.parameters, at)
     };
     Ok(Outcome::Run { run: submit(txn, &record)? })
 }

@@ -1,6 +1,7 @@
 //! Runs: one execution of a pipeline.
 
 pub mod apply;
+pub mod commands;
 pub mod ending;
 pub mod pausing;
 pub mod plan;

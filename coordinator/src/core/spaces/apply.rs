@@ -53,15 +53,7 @@ fn configure(
     }
     let created_at = existing.as_ref().and_then(|space| space.created_at).or(Some(at));
     let before = existing.clone().filter(|_| !replace).unwrap_or_else(|| access::default_space(name));
-    let after = patch.applied_to(SpaceSettings {
-        visibility: before.visibility,
-        members: before.members,
-        quota_bytes: before.quota_bytes,
-        quota_bytes_per_owner: before.quota_bytes_per_owner,
-        expires_in_s: before.expires_in_s,
-        idle_expires_in_s: before.idle_expires_in_s,
-        former_addresses: before.former_addresses,
-    });
+    let after = patch.applied_to(before.settings);
     if after.members.len() > SPACE_MEMBERS_MAX {
         let detail = format!("{} members exceed the limit of {SPACE_MEMBERS_MAX} per space", after.members.len());
         return reject(Code::BadRequest, detail);
@@ -71,22 +63,13 @@ fn configure(
             return reject(Code::Conflict, format!("'{address}' already redirects to the space '{other}'"));
         }
     }
-    for address in existing.iter().flat_map(|space| &space.former_addresses) {
+    for address in existing.iter().flat_map(|space| &space.settings.former_addresses) {
         txn.remove::<FormerAddresses>(address);
     }
     for address in &after.former_addresses {
         txn.put::<FormerAddresses>(address, name)?;
     }
-    let record = SpaceRecord {
-        visibility: after.visibility,
-        members: after.members,
-        quota_bytes: after.quota_bytes,
-        quota_bytes_per_owner: after.quota_bytes_per_owner,
-        expires_in_s: after.expires_in_s,
-        idle_expires_in_s: after.idle_expires_in_s,
-        former_addresses: after.former_addresses,
-        created_at,
-    };
+    let record = SpaceRecord { settings: after, created_at };
     txn.put::<Spaces>(name, &record)?;
     index_space(txn, name, existing.as_ref(), Some(&record))?;
     Ok(Outcome::Done)
@@ -101,7 +84,7 @@ fn delete_space(txn: &mut StateTransaction<'_>, name: &String) -> ApplyResult {
         let detail = format!("{} materials are still in the space '{name}': delete them first", totals.replicas);
         return reject(Code::Conflict, detail);
     }
-    for address in &record.former_addresses {
+    for address in &record.settings.former_addresses {
         txn.remove::<FormerAddresses>(address);
     }
     txn.remove::<Spaces>(name);

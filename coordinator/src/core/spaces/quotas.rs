@@ -28,13 +28,13 @@ pub(super) fn check_quota(
         let detail = format!("{scope}the space '{name}' uses {used} of {quota} bytes and cannot take {bytes} more");
         reject(Code::QuotaExceeded, detail)
     };
-    if let Some(quota) = space.quota_bytes {
+    if let Some(quota) = space.settings.quota_bytes {
         let used = txn.get_record::<SpaceTotals>(name)?.unwrap_or_default().bytes;
         if used.saturating_add(bytes) > quota {
             return rejected("", used, quota);
         }
     }
-    if let (Some(quota), Some(owner)) = (space.quota_bytes_per_owner, owner) {
+    if let (Some(quota), Some(owner)) = (space.settings.quota_bytes_per_owner, owner) {
         let of_owner = (name.clone(), owner_text(owner));
         let used = txn.get_record::<OwnerTotals>(&of_owner)?.unwrap_or_default().bytes;
         if used.saturating_add(bytes) > quota {

@@ -7,7 +7,7 @@ use crate::core::{
 use microtome_proto::{
     MaterialId, Timestamp,
     material::Owner,
-    space::{Member, SpaceRole, Visibility},
+    space::{Member, SpaceRole, SpaceSettings, Visibility},
 };
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -22,24 +22,8 @@ pub fn owner_text(owner: &Owner) -> String {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct SpaceRecord {
-    /// Read access for non-members.
-    pub visibility: Visibility,
-    pub members: BTreeMap<Member, SpaceRole>,
-    /// Maximum total size, not counting replication.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub quota_bytes: Option<u64>,
-    /// Maximum total size per owner.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub quota_bytes_per_owner: Option<u64>,
-    /// Default lifetime of its materials in seconds.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub expires_in_s: Option<u64>,
-    /// Default idle timeout of its materials in seconds.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub idle_expires_in_s: Option<u64>,
-    /// See [`DescribeSpace::former_addresses`](microtome_proto::space::DescribeSpace::former_addresses); each ends with a slash.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub former_addresses: Vec<String>,
+    #[serde(flatten)]
+    pub settings: SpaceSettings,
     /// When it was first configured.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub created_at: Option<Timestamp>,

@@ -34,15 +34,10 @@ impl ClusterSnapshot<'_> {
             return Ok(None);
         }
         let (totals, record) = (totals.unwrap_or_default(), access::space(self.view, name)?);
-        let description = SpaceSettings {
-            visibility: record.visibility,
-            members: if rights.manage { record.members } else { Default::default() },
-            quota_bytes: record.quota_bytes,
-            quota_bytes_per_owner: record.quota_bytes_per_owner,
-            expires_in_s: record.expires_in_s,
-            idle_expires_in_s: record.idle_expires_in_s,
-            former_addresses: record.former_addresses,
-        };
+        let mut description = record.settings;
+        if !rights.manage {
+            description.members.clear();
+        }
         let (created_at, materials, bytes) = (record.created_at, totals.replicas, totals.bytes);
         Ok(Some(Space { name: key, description, created_at, materials, bytes }))
     }

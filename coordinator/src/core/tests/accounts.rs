@@ -6,7 +6,7 @@ use super::support::*;
 use crate::core::{
     access::{self, Principal},
     accounts::{
-        commands::AccountCommand,
+        commands::{AccountCommand, NewCase},
         records::{
             Cases, DeletedCases, MaterialsByCase, Revoked, SessionRecord, Sessions, SessionsByExpiry, SessionsOfUser,
             StoredPasswordHash, Teams, TeamsOfUser, Users, UsersByName,
@@ -16,8 +16,9 @@ use crate::core::{
     audit::log::Audit,
     cluster::records::Meta,
     command::{Actor, Command, Proposal},
-    materials::{records::Materials, spec::MaterialSpec},
+    materials::{commands::NewUpload, records::Materials, spec::MaterialSpec},
     outcome::Outcome,
+    runs::commands::NewRun,
     state::reader::TableReader as _,
 };
 use microtome_proto::{
@@ -67,7 +68,7 @@ pub(super) fn team(world: &mut TestCluster, administrator: &UserId) -> TeamId {
 }
 
 pub(super) fn create_case(team: &TeamId, description: &str) -> Command {
-    account(AccountCommand::CreateCase {
+    account(AccountCommand::CreateCase(NewCase {
         request: None,
         team: team.clone(),
         name: "case".to_owned(),
@@ -75,7 +76,7 @@ pub(super) fn create_case(team: &TeamId, description: &str) -> Command {
         created_by: "somebody".to_owned(),
         expires_in_s: None,
         idle_expires_in_s: None,
-    })
+    }))
 }
 
 pub(super) fn case(world: &mut TestCluster, team: &TeamId) -> CaseId {
@@ -96,7 +97,7 @@ fn material_in(world: &mut TestCluster, case: &CaseId, nodes: &[NodeId]) -> Mate
 }
 
 pub(super) fn with_terms(wanted: StorageOptions, mut command: Command) -> Command {
-    if let Command::CreateMaterial { spec: MaterialSpec { terms, .. }, .. } = &mut command {
+    if let Command::CreateMaterial(NewUpload { spec: MaterialSpec { terms, .. }, .. }) = &mut command {
         *terms = wanted;
     }
     command
@@ -472,7 +473,7 @@ fn a_run_is_visible_to_readers_of_its_inputs_and_cancellable_by_its_owner() {
     let case = case(&mut world, &team);
     let material = material_in(&mut world, &case, &nodes);
     let mut submit = create_run(None, vec![material.clone()]);
-    if let Command::CreateRun { owner, .. } = &mut submit {
+    if let Command::CreateRun(NewRun { owner, .. }) = &mut submit {
         *owner = Some(Owner { space: String::new(), name: bob.to_string() });
     }
     let Outcome::Run { run } = world.accept(submit) else { panic!() };
@@ -502,7 +503,7 @@ fn an_idempotency_key_creates_only_one_user_team_or_case() {
         if let Command::Account(
             AccountCommand::CreateUser { request, .. }
             | AccountCommand::CreateTeam { request, .. }
-            | AccountCommand::CreateCase { request, .. },
+            | AccountCommand::CreateCase(NewCase { request, .. }),
         ) = &mut command
         {
             *request = Some(key.to_owned());

@@ -5,9 +5,9 @@ use crate::core::{
     cluster::records::Meta,
     command::Command,
     concatenation::node_choice,
-    materials::{records::PendingConcatenations, spec::MaterialSpec},
+    materials::{commands::NewConcatenation, records::PendingConcatenations, spec::MaterialSpec},
     outcome::Outcome,
-    placement::{self},
+    placement,
     replicas::inventory::reconcile_inventory,
     state::reader::TableReader as _,
 };
@@ -143,7 +143,9 @@ fn a_hash_mismatch_deletes_the_concatenation_and_its_parts() {
     let n = world.nodes(1);
     let parts = [world.part(5, &n[0])];
     let mut command = concatenate(&parts, &n[0]);
-    let Command::ConcatenateParts { spec: MaterialSpec { blake3, .. }, .. } = &mut command else { panic!() };
+    let Command::ConcatenateParts(NewConcatenation { spec: MaterialSpec { blake3, .. }, .. }) = &mut command else {
+        panic!()
+    };
     *blake3 = Some("another".to_owned());
     let Outcome::Material { material, generation, .. } = world.accept(command) else { panic!() };
     assert_eq!(world.rejected(verified(&material, &n[0], generation, 5)), Code::HashMismatch);
@@ -292,23 +294,6 @@ fn a_senders_parts_go_to_one_node_while_it_has_space() {
     let others: std::collections::BTreeSet<_> =
         (0..50).map(|nth| of(&world, 5, &format!("lab|10.0.1.{nth}")).unwrap()[0].clone()).collect();
     assert_eq!(others.len(), 4, "senders are spread");
-}
-
-#[test]
-fn parts_are_drained_and_their_commands_need_the_concatenation_protocol() {
-    let mut world = TestCluster::new();
-    let n = world.nodes(2);
-    let part = world.part(5, &n[0]);
-    // Parts are moved off a draining node.
-    schedule(&mut world, &n[0], Scheduling::Draining);
-    assert_eq!(world.plan(), [add(&part, &n[1])]);
-
-    let release = Command::ReleaseParts { material: part.clone(), generation: Generation(1) };
-    for command in [create_part(5, &n[0]), concatenate(&[part], &n[0]), release] {
-        assert_eq!(command.protocol(), protocol::CONCATENATION);
-    }
-    let meta = world.view.get_record::<Meta>(&()).unwrap().unwrap();
-    assert_eq!(meta.protocol(), protocol::PROTOCOL);
 }
 
 #[test]

@@ -8,10 +8,11 @@ use crate::core::{
     access::Principal,
     batches::selection::BatchSelection,
     command::Command,
-    materials::spec::MaterialSpec,
+    materials::{commands::NewUpload, spec::MaterialSpec},
+    nodes::commands::NodeRegistration,
     outcome::Outcome,
     pipelines::commands::{NewBatch, PipelineCommand},
-    runs::records::RunOptions,
+    runs::{commands::NewRun, records::RunOptions},
     schedules,
     spaces::records::FilesByKey,
     state::reader::TableReader as _,
@@ -39,7 +40,7 @@ impl TestCluster {
     fn output_under_key(&mut self, run: &RunId, key: &str, node: &NodeId) -> MaterialId {
         let attempt = self.run(run).attempt;
         let mut command = under("results", key, None, create(10, 1, node));
-        if let Command::CreateMaterial { origin, .. } = &mut command {
+        if let Command::CreateMaterial(NewUpload { origin, .. }) = &mut command {
             *origin = Some(Origin { run: run.clone(), attempt });
         }
         let created = self.accept(command);
@@ -87,7 +88,7 @@ fn uploads_without_a_key_are_found_and_results_are_not() {
     let run = world.submit(&[&keyless]);
     let attempt = world.assign_run(&run, &n[0]);
     let mut output = under("public", "", None, create_output(&run, attempt, &n[0]));
-    if let Command::CreateMaterial { size, .. } = &mut output {
+    if let Command::CreateMaterial(NewUpload { size, .. }) = &mut output {
         *size = 5;
     }
     let created = world.accept(output);
@@ -107,7 +108,7 @@ fn results_take_their_key_when_their_run_is_done() {
     let input = world.uploaded_to("public", "", &n[0]);
     let mut submit = || {
         let mut command = create_run(None, vec![input.clone()]);
-        if let Command::CreateRun { options, .. } = &mut command {
+        if let Command::CreateRun(NewRun { options, .. }) = &mut command {
             *options = to_results("all.csv");
         }
         let Outcome::Run { run } = world.accept(command) else { panic!() };
@@ -277,7 +278,7 @@ fn replicas_go_to_different_machines_if_no_zone_is_set() {
     let mut node = |name: &str, machine: &str| {
         let node = world.node(name, None);
         let mut again = register(name, None);
-        if let Command::RegisterNode { labels, .. } = &mut again {
+        if let Command::RegisterNode(NodeRegistration { labels, .. }) = &mut again {
             labels.insert(MACHINE_LABEL.to_owned(), machine.to_owned());
         }
         world.accept(again);
@@ -303,7 +304,7 @@ fn materials_are_found_by_metadata() {
     world.index_scopes(100);
     let mut send = |batch: &str, kind: &str| {
         let mut command = under("lab", "", None, create(5, 1, &n[0]));
-        if let Command::CreateMaterial { spec: MaterialSpec { terms, .. }, .. } = &mut command {
+        if let Command::CreateMaterial(NewUpload { spec: MaterialSpec { terms, .. }, .. }) = &mut command {
             let metadata = [("batch", batch), ("kind", kind)].map(|(key, value)| (key.to_owned(), value.to_owned()));
             *terms = StorageOptions { metadata: metadata.into(), ..terms.clone() };
         }

@@ -15,6 +15,7 @@ use crate::core::{
     command::Command,
     listing::records::{InScope, ScopesBuilt},
     outcome::Outcome,
+    runs::commands::NewRun,
     state::reader::TableReader as _,
 };
 use microtome_proto::{
@@ -84,7 +85,7 @@ fn a_users_runs_are_listed_among_thousands_of_others() {
     let his = add_material(&mut world, owned(&bob, under("bob", "", None, create(5, 1, &node))));
     let mut submit = |by: Option<&Owner>, input: &MaterialId| -> RunId {
         let mut command = create_run(None, vec![input.clone()]);
-        if let Command::CreateRun { owner, .. } = &mut command {
+        if let Command::CreateRun(NewRun { owner, .. }) = &mut command {
             *owner = by.cloned();
         }
         let Outcome::Run { run } = world.accept(command) else { panic!() };
@@ -187,7 +188,7 @@ fn existing_records_are_listed_before_and_after_the_backfill() {
         let upload = owned(&ada, create(5, 1, &node));
         let mut expected: Vec<_> = (0..7).map(|_| add_material(&mut world, upload.clone())).collect();
         let mut run = create_run(None, vec![expected[0].clone()]);
-        if let Command::CreateRun { owner, .. } = &mut run {
+        if let Command::CreateRun(NewRun { owner, .. }) = &mut run {
             *owner = Some(ada.clone());
         }
         world.accept(run);

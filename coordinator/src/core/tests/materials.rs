@@ -2,14 +2,18 @@
 
 use super::support::*;
 use crate::core::{
-    cluster::records::Meta, command::Command, materials::spec::MaterialSpec, nodes::records::Instances,
-    outcome::Outcome, state::reader::TableReader,
+    cluster::records::Meta,
+    command::Command,
+    materials::{commands::NewUpload, spec::MaterialSpec},
+    nodes::records::Instances,
+    outcome::Outcome,
+    state::reader::TableReader,
 };
 use microtome_proto::{Code, Generation, MaterialId, NodeId, material::ReplicaState::*, node::Scheduling};
 
 /// Adds an `Idempotency-Key` to the command.
 fn under_key(key: &str, mut command: Command) -> Command {
-    let Command::CreateMaterial { request, .. } = &mut command else { panic!() };
+    let Command::CreateMaterial(NewUpload { request, .. }) = &mut command else { panic!() };
     *request = Some(key.to_owned());
     command
 }
@@ -61,7 +65,7 @@ fn an_upload_with_the_wrong_hash_is_rejected_and_removed() {
     let mut world = TestCluster::new();
     let n = world.nodes(1);
     let mut command = create(5, 1, &n[0]);
-    let Command::CreateMaterial { spec: MaterialSpec { blake3, .. }, .. } = &mut command else { panic!() };
+    let Command::CreateMaterial(NewUpload { spec: MaterialSpec { blake3, .. }, .. }) = &mut command else { panic!() };
     *blake3 = Some("announced".to_owned());
     let Outcome::Material { material, generation, .. } = world.accept(command) else { panic!() };
     assert_eq!(world.rejected(verified(&material, &n[0], generation, 5)), Code::HashMismatch);
@@ -74,9 +78,8 @@ fn the_first_replica_sets_a_deferred_size() {
     let mut world = TestCluster::new();
     let n = world.nodes(2);
     let mut command = under_key("key", create(0, 2, &n[0]));
-    let Command::CreateMaterial { size_deferred, .. } = &mut command else { panic!() };
+    let Command::CreateMaterial(NewUpload { size_deferred, .. }) = &mut command else { panic!() };
     *size_deferred = true;
-    assert_eq!((command.protocol(), create(0, 2, &n[0]).protocol()), (2, 1));
     let Outcome::Material { material: m, generation, .. } = world.accept(command.clone()) else { panic!() };
     assert!(world.material(&m).lacks_size());
     world.accept(verified(&m, &n[0], generation, 7));

@@ -14,7 +14,7 @@ use crate::core::{
         commands::{NewBatch, PipelineCommand, ScheduledAction},
         records::{PipelineRecord, Pipelines},
     },
-    runs::records::RunOptions,
+    runs::{commands::NewRun, records::RunOptions},
     schedules::{
         self, cron,
         records::{ScheduleRecord, Schedules},
@@ -63,7 +63,7 @@ pub(super) fn failed(run: &RunId, attempt: Generation, reason: &str) -> Command 
 impl TestCluster {
     fn submit_as(&mut self, input: &MaterialId, options: RunOptions) -> RunId {
         let mut command = create_run(None, vec![input.clone()]);
-        if let Command::CreateRun { options: of_run, pipeline, .. } = &mut command {
+        if let Command::CreateRun(NewRun { options: of_run, pipeline, .. }) = &mut command {
             (*of_run, *pipeline) = (options, "nuclei".to_owned());
         }
         match self.accept(command) {
@@ -214,7 +214,7 @@ fn runs_start_by_priority_within_the_per_user_limit() {
     let m = world.stored(5, 1, &[&n[0]]);
     let mut submit = |priority, owner| {
         let mut command = create_run(None, vec![m.clone()]);
-        if let Command::CreateRun { options, owner: of_run, .. } = &mut command {
+        if let Command::CreateRun(NewRun { options, owner: of_run, .. }) = &mut command {
             (options.priority, *of_run) = (priority, owner);
         }
         match world.accept(command) {

@@ -6,6 +6,7 @@ use crate::core::{
     cluster::{origin::had_users, records::Meta},
     command::Command,
     materials::{
+        commands::NewUpload,
         spec::MaterialSpec,
         tombstones::{DELETED_KEPT_MS, DeletedByAge, DeletedMaterials},
     },
@@ -49,7 +50,7 @@ fn a_used_id_is_rejected() {
     let (mut world, n, m) = TestCluster::replicated(2);
     let again = |id: &MaterialId| {
         let mut command = create(5, 1, &n[0]);
-        let Command::CreateMaterial { id: proposed, .. } = &mut command else { panic!() };
+        let Command::CreateMaterial(NewUpload { id: proposed, .. }) = &mut command else { panic!() };
         *proposed = Some(id.clone());
         command
     };
@@ -108,7 +109,7 @@ fn a_file_is_kept_although_the_restored_state_considers_its_upload_lost() {
     let n = world.nodes(2);
     let id = MaterialId::from_random(world.at(), 7);
     let mut command = create(5, 1, &n[0]);
-    if let Command::CreateMaterial { id: proposed, spec: MaterialSpec { blake3, .. }, .. } = &mut command {
+    if let Command::CreateMaterial(NewUpload { id: proposed, spec: MaterialSpec { blake3, .. }, .. }) = &mut command {
         (*proposed, *blake3) = (Some(id.clone()), Some(hash(&id)));
     }
     let Outcome::Material { generation: first, .. } = world.accept(command) else { panic!() };
@@ -135,7 +136,7 @@ fn a_replica_with_a_reissued_id_does_not_complete_another_upload() {
     let n = world.nodes(2);
     let id: MaterialId = "m-7".parse().unwrap();
     let mut command = create(5, 1, &n[0]);
-    if let Command::CreateMaterial { id: given, .. } = &mut command {
+    if let Command::CreateMaterial(NewUpload { id: given, .. }) = &mut command {
         *given = Some(id.clone());
     }
     world.accept(command);

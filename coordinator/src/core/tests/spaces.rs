@@ -5,7 +5,10 @@ use crate::core::{
     access::Principal,
     command::Command,
     listing::pagination::PresentError,
-    materials::dedup::{DedupQuery, find_duplicate},
+    materials::{
+        commands::NewUpload,
+        dedup::{DedupQuery, find_duplicate},
+    },
     outcome::Outcome,
     spaces::{
         commands::SpaceCommand,
@@ -203,7 +206,7 @@ fn a_deferred_size_is_checked_against_the_quota_on_completion() {
     let n = world.nodes(1);
     world.accept(quota(10, None));
     let mut deferred = under(SPACE, "a", None, create(0, 1, &n[0]));
-    if let Command::CreateMaterial { size_deferred, .. } = &mut deferred {
+    if let Command::CreateMaterial(NewUpload { size_deferred, .. }) = &mut deferred {
         *size_deferred = true;
     }
     let (long, first) = world.start_upload(deferred.clone());

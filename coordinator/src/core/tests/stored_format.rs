@@ -6,6 +6,7 @@ use crate::core::{
     cluster::records::Meta,
     command::{Command, Proposal},
     materials::{
+        commands::NewUpload,
         records::{MaterialRecord, Materials},
         spec::MaterialSpec,
     },
@@ -104,12 +105,12 @@ fn partial_uploads_and_concatenations_since_protocol_3() {
                     "media_type":"image/tiff","blake3":null,"population":1,"parts":["m-a"],
                     "given":"final;/v1/uploads/m-a","node":"n-1"}}"#;
     let proposal: Proposal = serde_json::from_str(entry).unwrap();
-    assert!(matches!(proposal.command, Command::ConcatenateParts { .. }));
+    assert!(matches!(proposal.command, Command::ConcatenateParts(_)));
     let entry = r#"{"at":"2026-11-01T00:00:00.000Z","command":{"do":"create_material","request":null,"name":"a.svs",
                     "size":5,"media_type":"image/tiff","blake3":null,"population":2,"origin":null,"node":"n-1"}}"#;
     let proposal: Proposal = serde_json::from_str(entry).unwrap();
     assert!(
-        matches!(proposal.command, Command::CreateMaterial { partial: false, .. }),
+        matches!(proposal.command, Command::CreateMaterial(NewUpload { partial: false, .. })),
         "earlier versions had no partial uploads"
     );
 }
@@ -129,11 +130,13 @@ fn spaces_and_their_files_since_protocol_4() {
                     "size":5,"media_type":"image/tiff","blake3":null,"population":2,"origin":null,"node":"n-1",
                     "terms":{"space":"lab","key":"a/b","condition":{"any_of":["00"]}}}}"#;
     let proposal: Proposal = serde_json::from_str(entry).unwrap();
-    let Command::CreateMaterial { spec: MaterialSpec { terms, .. }, .. } = proposal.command else { panic!() };
+    let Command::CreateMaterial(NewUpload { spec: MaterialSpec { terms, .. }, .. }) = proposal.command else {
+        panic!()
+    };
     assert_eq!(terms.condition, Some(Condition::AnyOf(vec!["00".to_owned()])));
     assert_eq!(stored_key::<FilesByKey>(&("lab".to_owned(), "a/b".to_owned())), b"Klab\0a/b\0");
     let space: SpaceRecord = serde_json::from_str(r#"{"visibility":"public","quota_bytes":5}"#).unwrap();
-    assert_eq!((space.quota_bytes, space.members.len()), (Some(5), 0));
+    assert_eq!((space.settings.quota_bytes, space.settings.members.len()), (Some(5), 0));
 }
 
 #[test]
@@ -145,7 +148,7 @@ fn users_teams_and_actors_since_protocol_4() {
     ];
     for entry in entries {
         let proposal: Proposal = serde_json::from_str(entry).unwrap();
-        assert!(matches!(&proposal.command, Command::Account(_)) && proposal.command.protocol() == 4);
+        assert!(matches!(&proposal.command, Command::Account(_)));
         assert_eq!(serde_json::to_string(&proposal).unwrap(), entry);
     }
     let user = r#"{"name":"ada","password":"$argon2id$v=19$…","created_at":"2026-12-01T00:00:00.000Z"}"#;

@@ -2,7 +2,15 @@
 
 pub(super) use super::test_cluster::TestCluster;
 
-use crate::core::{command::Command, materials::spec::MaterialSpec, runs::records::RunOptions};
+use crate::core::{
+    command::Command,
+    materials::{
+        commands::{NewConcatenation, NewUpload},
+        spec::MaterialSpec,
+    },
+    nodes::commands::NodeRegistration,
+    runs::{commands::NewRun, records::RunOptions},
+};
 use microtome_proto::{
     Generation, MaterialId, NodeId, RunId, Timestamp,
     internal::{Inventory, InventoryEntry, RunBeat},
@@ -18,14 +26,14 @@ use std::collections::BTreeMap;
 pub(super) const GIB: u64 = 1 << 30;
 
 pub(super) fn register(name: &str, zone: Option<&str>) -> Command {
-    Command::RegisterNode {
+    Command::RegisterNode(NodeRegistration {
         instance: format!("instance of {name}"),
         name: name.to_owned(),
         url: url(name),
         zone: zone.map(str::to_owned),
         labels: BTreeMap::new(),
         version: "0.1.0".to_owned(),
-    }
+    })
 }
 
 /// Returns the URL of a node.
@@ -59,7 +67,7 @@ pub(super) fn schedule(world: &mut TestCluster, node: &NodeId, scheduling: Sched
 }
 
 pub(super) fn create(size: u64, population: u32, node: &NodeId) -> Command {
-    Command::CreateMaterial {
+    Command::CreateMaterial(NewUpload {
         id: None,
         request: None,
         spec: MaterialSpec {
@@ -76,7 +84,7 @@ pub(super) fn create(size: u64, population: u32, node: &NodeId) -> Command {
         origin: None,
         partial: false,
         node: node.clone(),
-    }
+    })
 }
 
 /// The `Upload-Concat` header used in tests.
@@ -84,14 +92,14 @@ pub(super) const CONCAT_HEADER: &str = "final;/v1/uploads/m-1 /v1/uploads/m-2";
 
 pub(super) fn create_part(size: u64, node: &NodeId) -> Command {
     let mut command = create(size, 1, node);
-    if let Command::CreateMaterial { partial, .. } = &mut command {
+    if let Command::CreateMaterial(NewUpload { partial, .. }) = &mut command {
         *partial = true;
     }
     command
 }
 
 pub(super) fn concatenate(parts: &[MaterialId], node: &NodeId) -> Command {
-    Command::ConcatenateParts {
+    Command::ConcatenateParts(NewConcatenation {
         id: None,
         request: None,
         spec: MaterialSpec {
@@ -106,7 +114,7 @@ pub(super) fn concatenate(parts: &[MaterialId], node: &NodeId) -> Command {
         parts: parts.to_vec(),
         upload_concat_header: CONCAT_HEADER.to_owned(),
         node: node.clone(),
-    }
+    })
 }
 
 /// An uploader.
@@ -116,8 +124,8 @@ pub(super) fn lab() -> Owner {
 
 /// Sets the command's owner.
 pub(super) fn owned(new_owner: &Owner, mut command: Command) -> Command {
-    if let Command::CreateMaterial { spec: MaterialSpec { owner, .. }, .. }
-    | Command::ConcatenateParts { spec: MaterialSpec { owner, .. }, .. } = &mut command
+    if let Command::CreateMaterial(NewUpload { spec: MaterialSpec { owner, .. }, .. })
+    | Command::ConcatenateParts(NewConcatenation { spec: MaterialSpec { owner, .. }, .. }) = &mut command
     {
         *owner = Some(new_owner.clone());
     }
@@ -126,8 +134,8 @@ pub(super) fn owned(new_owner: &Owner, mut command: Command) -> Command {
 
 /// Sets the command's space, key and precondition.
 pub(super) fn under(space: &str, key: &str, condition: Option<Condition>, mut command: Command) -> Command {
-    if let Command::CreateMaterial { spec: MaterialSpec { terms, .. }, .. }
-    | Command::ConcatenateParts { spec: MaterialSpec { terms, .. }, .. } = &mut command
+    if let Command::CreateMaterial(NewUpload { spec: MaterialSpec { terms, .. }, .. })
+    | Command::ConcatenateParts(NewConcatenation { spec: MaterialSpec { terms, .. }, .. }) = &mut command
     {
         let key = (!key.is_empty()).then(|| key.to_owned());
         *terms = StorageOptions { space: Some(space.to_owned()), key, condition, ..StorageOptions::default() };
@@ -137,14 +145,16 @@ pub(super) fn under(space: &str, key: &str, condition: Option<Condition>, mut co
 
 /// Sets the command's `Idempotency-Key`.
 pub(super) fn with_key(key: &str, mut command: Command) -> Command {
-    if let Command::CreateMaterial { request, .. } | Command::ConcatenateParts { request, .. } = &mut command {
+    if let Command::CreateMaterial(NewUpload { request, .. })
+    | Command::ConcatenateParts(NewConcatenation { request, .. }) = &mut command
+    {
         *request = Some(key.to_owned());
     }
     command
 }
 
 pub(super) fn create_output(run: &RunId, attempt: Generation, node: &NodeId) -> Command {
-    Command::CreateMaterial {
+    Command::CreateMaterial(NewUpload {
         id: None,
         request: None,
         spec: MaterialSpec {
@@ -161,11 +171,11 @@ pub(super) fn create_output(run: &RunId, attempt: Generation, node: &NodeId) -> 
         origin: Some(Origin { run: run.clone(), attempt }),
         partial: false,
         node: node.clone(),
-    }
+    })
 }
 
 pub(super) fn create_run(request: Option<&str>, inputs: Vec<MaterialId>) -> Command {
-    Command::CreateRun {
+    Command::CreateRun(NewRun {
         request: request.map(str::to_owned),
         pipeline: "tissue".to_owned(),
         name: "tissue".to_owned(),
@@ -173,7 +183,7 @@ pub(super) fn create_run(request: Option<&str>, inputs: Vec<MaterialId>) -> Comm
         parameters: serde_json::json!({}),
         owner: None,
         options: RunOptions::default(),
-    }
+    })
 }
 
 /// The hash that all tests give a material's bytes.

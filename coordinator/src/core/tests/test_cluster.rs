@@ -6,7 +6,10 @@ use crate::core::{
     cluster::records::Meta,
     command::{Command, Proposal},
     listing::records::ScopesBuilt,
-    materials::records::{MaterialRecord, Materials},
+    materials::{
+        commands::{NewConcatenation, NewUpload},
+        records::{MaterialRecord, Materials},
+    },
     nodes::{
         observations::{HeartbeatTimeouts, Observations},
         orders::{NodeOrders, orders},
@@ -114,7 +117,8 @@ impl TestCluster {
     /// Computes a command's changes without writing them. Like a proposer, assigns material ids if the protocol allows
     /// it.
     pub(super) fn decide(&self, mut command: Command) -> (Vec<StateChange>, Outcome) {
-        if let Command::CreateMaterial { id, .. } | Command::ConcatenateParts { id, .. } = &mut command
+        if let Command::CreateMaterial(NewUpload { id, .. }) | Command::ConcatenateParts(NewConcatenation { id, .. }) =
+            &mut command
             && self.view.get_record::<Meta>(&()).unwrap().unwrap().protocol() >= RECOVERY
         {
             *id = id.take().or_else(|| Some(MaterialId::from_random(self.at(), next_random())));

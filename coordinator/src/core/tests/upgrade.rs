@@ -10,18 +10,17 @@ use microtome_proto::protocol::{CLUSTERED_IDS, FIRST, PIPELINES, PROTOCOL};
 
 #[test]
 fn commands_that_a_coordinator_does_not_support_are_not_planned() {
-    let (mut world, n, m) = TestCluster::replicated(3);
-    let generation = world.generation(&m, &n[0]);
-    world.damaged.insert(n[0].clone(), vec![(m.clone(), generation)]);
+    let (mut world, n, _) = TestCluster::replicated(3);
+    world.accept(Command::MaintainNode { node: n[0].clone(), for_ms: Some(0) });
     n.iter().for_each(|node| world.beat(node));
     let mut meta = world.view.get_record::<Meta>(&()).unwrap().unwrap();
-    meta.raised_to = 0;
+    meta.raised_to = CLUSTERED_IDS;
     let key = stored_key::<Meta>(&());
     let old = stored_record::<Meta>(&key, &meta).unwrap();
     let new = world.view.insert(key.clone(), old).unwrap();
     assert_eq!(world.plan(), []);
     world.view.insert(key, new);
-    assert_eq!(world.plan(), [Command::ReplicaDamaged { material: m, node: n[0].clone(), generation }]);
+    assert_eq!(world.plan(), [Command::EndMaintenance { node: n[0].clone() }]);
 }
 
 #[test]

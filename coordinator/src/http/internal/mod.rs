@@ -11,6 +11,7 @@ use crate::{
         cluster::records::Meta,
         command::Command,
         nodes::{
+            commands::NodeRegistration,
             orders::{NodeOrders, lacks_assigned_upload, orders},
             records::{NodeRecord, Nodes},
         },
@@ -70,14 +71,14 @@ pub(super) async fn register(
     }
     app.check_identity(&node).await?;
     let warning = app.unmounted_disk_warning(&node)?;
-    let command = Command::RegisterNode {
+    let command = Command::RegisterNode(NodeRegistration {
         instance: node.instance,
         name: node.name,
         url: node.url,
         zone: node.zone,
         labels: node.labels,
         version: node.version,
-    };
+    });
     let Outcome::Node { node: id } = app.group.propose(command).await?.into_result()? else {
         return Err(Problem::new(Code::Internal, "a command returned an unexpected outcome"));
     };

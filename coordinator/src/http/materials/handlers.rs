@@ -2,7 +2,7 @@
 
 use super::{idempotency_locks::KeyLock, storage_options};
 use crate::{
-    control::{CreatedMaterial, NewConcatenation, NewMaterial},
+    control::{ConcatenationRequest, CreatedMaterial, NewMaterial},
     core::{
         command::{Actor, Command},
         materials::spec::MaterialSpec,
@@ -249,7 +249,7 @@ impl App {
         let request = validate::idempotency_key(headers)?;
         let UploadDetails { metadata, by, .. } = details;
         let preference = NodePreference::from_request(&params).map_err(validate::bad_request)?;
-        let new = NewConcatenation { by, request, spec, parts, upload_concat_header, preference, metadata };
+        let new = ConcatenationRequest { by, request, spec, parts, upload_concat_header, preference, metadata };
         let _lock = self.lock_key(new.request.as_deref()).await;
         self.group.linearize().await?;
         let id = self.control.concatenate(new).await?;

@@ -104,7 +104,7 @@ impl App {
             if let (Some(space), Some(key)) = (storage_options.space.clone(), storage_options.key.take())
                 && view.get_record::<FilesByKey>(&(space.clone(), key))?.as_ref() != Some(&id)
             {
-                storage_options.expires_at = access::space(view, &space)?.expires_in_s.map(ends_at);
+                storage_options.expires_at = access::space(view, &space)?.settings.expires_in_s.map(ends_at);
             }
             Ok((input.owner, storage_options))
         })
@@ -124,7 +124,7 @@ impl App {
         let (rights, space) =
             self.read_state(|view| Ok((principal.rights_in(view, name)?, access::space(view, name)?)))?;
         match rights.write {
-            true => Ok(((space.expires_in_s, space.idle_expires_in_s), !rights.read)),
+            true => Ok(((space.settings.expires_in_s, space.settings.idle_expires_in_s), !rights.read)),
             false => Err(forbidden(&format!("you may not send files to the space '{name}'"))),
         }
     }

@@ -22,7 +22,7 @@ pub(crate) struct ApiTag {
 pub(crate) enum ParameterLocation {
     Path,
     Query,
-    HeaderSpec,
+    Header,
 }
 
 impl ParameterLocation {
@@ -30,7 +30,7 @@ impl ParameterLocation {
         match self {
             Self::Path => "path",
             Self::Query => "query",
-            Self::HeaderSpec => "header",
+            Self::Header => "header",
         }
     }
 }
@@ -56,7 +56,7 @@ impl Parameter {
     }
 
     pub(crate) fn header(name: &'static str, text: &'static str, schema: SchemaRef) -> Self {
-        Self { name, location: ParameterLocation::HeaderSpec, text, schema, is_required: false, example: None }
+        Self { name, location: ParameterLocation::Header, text, schema, is_required: false, example: None }
     }
 
     pub(crate) fn required(self, example: impl Into<Value>) -> Self {

@@ -85,14 +85,6 @@ pub(crate) fn population() -> Parameter {
     Parameter::query("population", "Number of replicas. Defaults to the cluster's setting.", SchemaRef::Inline(schema))
 }
 
-pub(crate) fn time_to_live() -> [Parameter; 2] {
-    let schema = || SchemaRef::Inline(json!({ "type": "integer", "minimum": 1, "maximum": LIFE_S_MAX }));
-    [
-        Parameter::query("expires_in_s", "Seconds until the file is deleted, regardless of use.", schema()),
-        Parameter::query("idle_expires_in_s", "Seconds without a read after which the file is deleted.", schema()),
-    ]
-}
-
 /// A non-negative integer.
 pub(crate) fn count() -> Value {
     json!({ "type": "integer", "minimum": 0 })

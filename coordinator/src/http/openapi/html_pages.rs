@@ -143,7 +143,7 @@ fn curl(operation: &Operation) -> String {
             ParameterLocation::Query => {
                 let _ = write!(query, "{}{}={example}", if query.is_empty() { '?' } else { '&' }, parameter.name);
             }
-            ParameterLocation::HeaderSpec => {
+            ParameterLocation::Header => {
                 let _ = write!(rest, " \\\n  -H '{}: {example}'", parameter.name);
             }
         }

@@ -101,8 +101,8 @@ impl App {
         Ok(StorageOptions {
             space: Some(to.space.clone()),
             key: Some(self.stored_key(&to.space, &key)?),
-            expires_at: space.expires_in_s.map(crate::http::materials::storage_options::ends_at),
-            idle_s: space.idle_expires_in_s,
+            expires_at: space.settings.expires_in_s.map(crate::http::materials::storage_options::ends_at),
+            idle_s: space.settings.idle_expires_in_s,
             ..StorageOptions::default()
         })
     }

@@ -12,7 +12,10 @@ use crate::{
             commands::PipelineCommand,
             resolve::{ResolvedPipeline, resolve_pipeline},
         },
-        runs::records::{RunOptions, Runs, WaitingRuns},
+        runs::{
+            commands::NewRun,
+            records::{RunOptions, Runs, WaitingRuns},
+        },
         state::reader::TableReader as _,
     },
     http::{
@@ -85,7 +88,7 @@ pub(crate) async fn create(
     if options.input_folder.is_some() {
         return Err(Problem::new(Code::BadRun, folder_required(&pipeline)));
     }
-    let command = Command::CreateRun {
+    let command = Command::CreateRun(NewRun {
         request,
         name: params.name.unwrap_or_else(|| pipeline.clone()),
         pipeline,
@@ -93,7 +96,7 @@ pub(crate) async fn create(
         parameters: params.parameters,
         owner: caller.owner(),
         options: RunOptions { priority: params.priority, notify: params.notify, to, ..options },
-    };
+    });
     let Outcome::Run { run } = app.group.propose_by(by, command).await?.into_result()? else {
         return Err(Problem::new(Code::Internal, "a command returned an unexpected outcome"));
     };

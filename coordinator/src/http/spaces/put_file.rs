@@ -9,6 +9,7 @@ use crate::http::{
     access::{RequestActor, forbidden},
     leader_forwarding::was_forwarded,
     materials::handlers::UploadDetails,
+    openapi::{builder::Parameter, handler_types::SchemaRef},
     uploads::{handlers::upload_url, proxy::ProxiedUpload},
     validate::{bad_request, digits},
 };
@@ -19,12 +20,18 @@ use axum::{
     middleware::Next,
     response::{IntoResponse as _, Response},
 };
-use microtome_proto::{Code, MaterialId, Problem, limits::NAME_LEN_MAX, material::CreateMaterial, proxy, tus};
+use microtome_proto::{
+    Code, MaterialId, Problem,
+    limits::{LIFE_S_MAX, NAME_LEN_MAX},
+    material::CreateMaterial,
+    proxy, tus,
+};
 use microtome_server::{
     auth::Caller,
     extract::{Path, Query},
 };
 use serde::Deserialize;
+use serde_json::json;
 use std::sync::Arc;
 
 /// Set if the key already existed when the upload was created.
@@ -165,6 +172,14 @@ async fn receive(app: &Arc<App>, request: Request, next: Next) -> Result<Respons
         headers.extend(HeaderValue::try_from(path.path()).map(|path| (header::LOCATION, path)));
     }
     Ok(response)
+}
+
+pub(crate) fn time_to_live() -> [Parameter; 2] {
+    let schema = || SchemaRef::Inline(json!({ "type": "integer", "minimum": 1, "maximum": LIFE_S_MAX }));
+    [
+        Parameter::query("expires_in_s", "Seconds until the file is deleted, regardless of use.", schema()),
+        Parameter::query("idle_expires_in_s", "Seconds without a read after which the file is deleted.", schema()),
+    ]
 }
 
 #[cfg(test)]

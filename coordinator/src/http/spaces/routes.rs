@@ -1,12 +1,15 @@
 //! `/v1/spaces`, and the files that they serve under keys.
 
-use super::{files, handlers, put_file};
+use super::{
+    files, handlers,
+    put_file::{self, time_to_live},
+};
 use crate::http::{
     access::Permission,
     leader_forwarding::Forwarding,
     openapi::{
         builder::{ApiTag, Link, Operation, Parameter},
-        common::{conditions, next, page, population, text, time_to_live},
+        common::{conditions, next, page, population, text},
         handler_types::SchemaRef,
     },
 };

@@ -2,7 +2,11 @@
 //! of them. Everyone else gets 404.
 
 use crate::{
-    core::{accounts::commands::AccountCommand, command::Command, outcome::Outcome},
+    core::{
+        accounts::commands::{AccountCommand, CaseChanges, NewCase},
+        command::Command,
+        outcome::Outcome,
+    },
     http::{
         App, Shared,
         access::{RequestActor, forbidden},
@@ -69,7 +73,7 @@ pub(crate) async fn create(
     validate::lifetime("expires_in_s", params.expires_in_s)?;
     validate::lifetime("idle_expires_in_s", params.idle_expires_in_s)?;
     app.role_in_team(&caller, &params.team).await?;
-    let command = AccountCommand::CreateCase {
+    let command = AccountCommand::CreateCase(NewCase {
         request: validate::idempotency_key(&headers)?,
         team: params.team,
         name: params.name,
@@ -77,7 +81,7 @@ pub(crate) async fn create(
         created_by: caller.name().to_owned(),
         expires_in_s: params.expires_in_s,
         idle_expires_in_s: params.idle_expires_in_s,
-    };
+    });
     let outcome = app.group.propose_by(by, Command::Account(command)).await?.into_result()?;
     let Outcome::Case { case } = outcome else { return Err(unexpected()) };
     let case = app.local_case(&case)?;
@@ -116,13 +120,13 @@ pub(crate) async fn update(
     validate::lifetime("expires_in_s", patch.expires_in_s.flatten())?;
     validate::lifetime("idle_expires_in_s", patch.idle_expires_in_s.flatten())?;
     app.require_case_editor(&caller, &id).await?;
-    let command = AccountCommand::UpdateCase {
+    let command = AccountCommand::UpdateCase(CaseChanges {
         case: id.clone(),
         name: patch.name,
         description: patch.description,
         expires_in_s: patch.expires_in_s.map(Option::unwrap_or_default),
         idle_expires_in_s: patch.idle_expires_in_s.map(Option::unwrap_or_default),
-    };
+    });
     app.group.propose_by(by, Command::Account(command)).await?.into_result()?;
     app.local_case(&id).map(axum::Json)
 }

@@ -112,14 +112,8 @@ fn create(path: &'static str, id: &'static str, summary: &'static str) -> Operat
                 "1 if the size is sent later.",
                 SchemaRef::Inline(json!({ "type": "string", "const": "1" })),
             ),
-            Parameter::header(
-                "Upload-Metadata",
-                "Pairs of a key and a base64 value, separated by commas: `filename`, `filetype`, `population`, \
-                 `blake3`, `space`, `key`, `case`, `private`, `expires_in_s`, `idle_expires_in_s`, `node`, \
-                 `zone`, `label`. All others are kept as the material's metadata.",
-                SchemaRef::Inline(metadata),
-            )
-            .example("filename c2xpZGUuc3Zz,filetype aW1hZ2UvdGlmZg=="),
+            Parameter::header("Upload-Metadata", super::metadata::DESCRIPTION, SchemaRef::Inline(metadata))
+                .example("filename c2xpZGUuc3Zz,filetype aW1hZ2UvdGlmZg=="),
             Parameter::header(
                 "Upload-Concat",
                 "`partial` for a part, or `final;` followed by the space-separated URLs of the parts to \

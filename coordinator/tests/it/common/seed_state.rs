@@ -5,7 +5,8 @@ use microtome_coordinator::{
     core::{
         apply::apply,
         command::{Command, Proposal},
-        materials::spec::MaterialSpec,
+        materials::{commands::NewUpload, spec::MaterialSpec},
+        nodes::commands::NodeRegistration,
         outcome::Outcome,
         state::reader::MemoryState,
     },
@@ -39,16 +40,16 @@ impl SeedState {
 
     /// Registers a node and creates an upload on it.
     pub fn write_upload(&mut self, instance: &str) -> (NodeId, MaterialId, Generation) {
-        let registered = self.write(Command::RegisterNode {
+        let registered = self.write(Command::RegisterNode(NodeRegistration {
             instance: instance.to_owned(),
             name: "first".to_owned(),
             url: "http://127.0.0.1:1".to_owned(),
             zone: None,
             labels: Default::default(),
             version: "0.1.0".to_owned(),
-        });
+        }));
         let Outcome::Node { node } = registered else { panic!("{registered:?}") };
-        let outcome = self.write(Command::CreateMaterial {
+        let outcome = self.write(Command::CreateMaterial(NewUpload {
             id: None,
             request: None,
             spec: MaterialSpec {
@@ -65,7 +66,7 @@ impl SeedState {
             origin: None,
             partial: false,
             node: node.clone(),
-        });
+        }));
         let Outcome::Material { material, generation, .. } = outcome else { panic!("{outcome:?}") };
         (node, material, generation)
     }

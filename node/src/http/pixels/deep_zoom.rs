@@ -2,14 +2,29 @@
 //!
 //! Viewers append the descriptor's query to each tile URL, which passes on the tile size and overlap.
 
-use axum::{extract::{OriginalUri, State}, http::HeaderMap, response::Response};
+use super::{
+    Icc, ImageRequestError, bad_request, check_read, number, open_slide, reply, require_replica,
+    response::{ImageResponder, NATIVE, RENDERED},
+    srgb_transform, tile_name,
+};
+use crate::{
+    pixel_service::PixelService,
+    pixels::{ImageEncoding, ImageSpec},
+};
+use axum::{
+    extract::{OriginalUri, State},
+    http::HeaderMap,
+    response::Response,
+};
 use bytes::Bytes;
-use crate::{pixel_service::PixelService, pixels::{ImageEncoding, ImageSpec}};
 use microtome_proto::{Code, Problem};
 use microtome_server::extract::{Path, Query};
 use serde::Deserialize;
-use std::{fmt, ops::RangeInclusive, sync::{Arc, atomic::Ordering}};
-use super::{Icc, ImageRequestError, bad_request, check_read, number, open_slide, reply, require_replica, response::{ImageResponder, NATIVE, RENDERED}, srgb_transform, tile_name};
+use std::{
+    fmt,
+    ops::RangeInclusive,
+    sync::{Arc, atomic::Ordering},
+};
 
 /// Route pattern of the tiles.
 pub(super) const ROUTE: &str = "/dzi/{name}/{level}/{tile}";

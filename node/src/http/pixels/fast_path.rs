@@ -4,12 +4,22 @@
 //! tile itself. The fast path never blocks, and its responses equal those of the regular handlers. All other requests
 //! fall through to the router.
 
+use super::{
+    deep_zoom::{self, DeepZoomParams},
+    response, tiles,
+};
+use crate::{
+    pixel_service::PixelService,
+    pixels::{ImageEncoding, OpenedSlide},
+};
 use axum::http::{HeaderValue, Method, Request, Response, header};
 use bytes::Bytes;
-use crate::{pixel_service::PixelService, pixels::{ImageEncoding, OpenedSlide}};
 use microtome_server::{FastPath, Metrics, cors};
-use std::{fmt, mem, sync::{Arc, atomic::Ordering}, time::Instant};
-use super::{deep_zoom::{DeepZoomParams, self}, response, tiles};
+use std::{
+    fmt, mem,
+    sync::{Arc, atomic::Ordering},
+    time::Instant,
+};
 
 /// Creates the fast path handler.
 pub(crate) fn fast_path(pixels: &Arc<PixelService>, metrics: &Metrics) -> FastPath {

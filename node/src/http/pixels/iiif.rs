@@ -3,14 +3,26 @@
 //! The base URI redirects to `info.json`. Images are at `{region}/{size}/{rotation}/{quality}.{format}`, which
 //! [`microtome_slide::iiif`] interprets.
 
-use axum::{body::Body, extract::{OriginalUri, State}, http::{HeaderMap, HeaderValue, StatusCode, Uri, header}, response::Response};
-use bytes::Bytes;
+use super::{
+    ColourParams, Icc, ImageRequestError, base_url, check_read, open_slide, reply, require_replica,
+    response::{ImageResponder, NATIVE, RENDERED},
+    srgb_transform,
+};
 use crate::{blobs::Blob, pixel_service::PixelService, pixels::ImageSpec};
+use axum::{
+    body::Body,
+    extract::{OriginalUri, State},
+    http::{HeaderMap, HeaderValue, StatusCode, Uri, header},
+    response::Response,
+};
+use bytes::Bytes;
 use microtome_proto::{Code, MaterialId, Problem};
-use microtome_server::{Scheme, extract::{Path, Query}};
+use microtome_server::{
+    Scheme,
+    extract::{Path, Query},
+};
 use microtome_slide::iiif::{Format, Plan, Refused, Request, Version, info as info_json};
 use std::sync::{Arc, atomic::Ordering};
-use super::{ColourParams, Icc, ImageRequestError, base_url, check_read, open_slide, reply, require_replica, response::{ImageResponder, NATIVE, RENDERED}, srgb_transform};
 
 const JSON: &str = "application/json";
 const JSON_LD: &str = "application/ld+json";

@@ -1,15 +1,27 @@
 //! The slide's description, its ICC profile, and its associated images.
 
-use axum::{extract::{OriginalUri, State}, http::{HeaderMap, HeaderValue, header}, response::{IntoResponse as _, Response}};
+use super::{
+    Icc, ImageRequestError, check_read, open_slide, reply, require_replica, response::ImageResponder, srgb_transform,
+};
+use crate::{
+    pixel_service::PixelService,
+    pixels::{ImageEncoding, ImageSpec},
+};
+use axum::{
+    extract::{OriginalUri, State},
+    http::{HeaderMap, HeaderValue, header},
+    response::{IntoResponse as _, Response},
+};
 use bytes::Bytes;
-use crate::{pixel_service::PixelService, pixels::{ImageEncoding, ImageSpec}};
-use microtome_proto::{Code, MaterialId, Problem, slide::{Associated, IccProfile, Level, SlideInfo}};
+use microtome_proto::{
+    Code, MaterialId, Problem,
+    slide::{Associated, IccProfile, Level, SlideInfo},
+};
 use microtome_server::extract::{Path, Query};
 use microtome_slide::{Slide, icc};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::Deserialize;
 use std::sync::Arc;
-use super::{Icc, ImageRequestError, check_read, open_slide, reply, require_replica, response::ImageResponder, srgb_transform};
 
 /// The only associated image that the ICC profile applies to. The others come from a separate camera.
 const PROFILED_IMAGE: &str = "thumbnail";

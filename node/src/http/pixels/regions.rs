@@ -1,12 +1,22 @@
 //! `/regions/{id}?level=&x=&y=&w=&h=&format=jpg|png|raw&icc=srgb`.
 
-use axum::{extract::{OriginalUri, State}, http::{HeaderMap, HeaderName, HeaderValue}, response::Response};
-use crate::{pixel_service::PixelService, pixels::{ImageEncoding, ImageSpec, RegionSpec}};
+use super::{
+    Icc, ImageRequestError, bad_request, check_read, open_slide, reply, require_replica, response::ImageResponder,
+    srgb_transform,
+};
+use crate::{
+    pixel_service::PixelService,
+    pixels::{ImageEncoding, ImageSpec, RegionSpec},
+};
+use axum::{
+    extract::{OriginalUri, State},
+    http::{HeaderMap, HeaderName, HeaderValue},
+    response::Response,
+};
 use microtome_proto::{Code, Problem, limits::REGION_PIXELS_MAX};
 use microtome_server::extract::{Path, Query};
 use serde::Deserialize;
 use std::sync::Arc;
-use super::{Icc, ImageRequestError, bad_request, check_read, open_slide, reply, require_replica, response::ImageResponder, srgb_transform};
 
 /// Dimensions of the image. Raw pixels have no file header that would contain them.
 const WIDTH: HeaderName = HeaderName::from_static("microtome-width");

@@ -1,11 +1,25 @@
 //! `/tiles/{id}/{level}/{column}_{row}.jpg`: tiles in the file's own grid and levels. This route is
 //! performance-critical.
 
-use axum::{extract::{OriginalUri, State}, http::HeaderMap, response::Response};
-use crate::{pixel_service::PixelService, pixels::{ImageEncoding, ImageSpec}};
+use super::{
+    ColourParams, Icc, ImageRequestError, bad_request, check_read, number, open_slide, reply, require_replica,
+    response::{ImageResponder, NATIVE, RENDERED},
+    srgb_transform, tile_name,
+};
+use crate::{
+    pixel_service::PixelService,
+    pixels::{ImageEncoding, ImageSpec},
+};
+use axum::{
+    extract::{OriginalUri, State},
+    http::HeaderMap,
+    response::Response,
+};
 use microtome_server::extract::Query;
-use std::{fmt, sync::{Arc, atomic::Ordering}};
-use super::{ColourParams, Icc, ImageRequestError, bad_request, check_read, number, open_slide, reply, require_replica, response::{ImageResponder, NATIVE, RENDERED}, srgb_transform, tile_name};
+use std::{
+    fmt,
+    sync::{Arc, atomic::Ordering},
+};
 
 pub(super) const ROUTE: &str = "/tiles/{id}/{level}/{tile}";
 

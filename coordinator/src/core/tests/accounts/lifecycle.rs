@@ -6,7 +6,7 @@ use crate::core::{
         lifecycle_commands::{InvitationPass, NewUser, ProviderUser, UserLifecycleCommand},
         records::{Invitations, UsersByEmail, UsersByOwner},
     },
-    materials::spec::MaterialSpec,
+    materials::{commands::NewUpload, spec::MaterialSpec},
     spaces::records::owner_text,
 };
 use microtome_proto::{InvitationId, account::INVITATIONS_MAX, protocol, space::PUBLIC};
@@ -230,7 +230,7 @@ fn provider_users_have_teams_cases_and_spaces_and_keep_earlier_uploads() {
     let (bob, eve) = (from_provider("bob", Some("lab")), from_provider("eve", None));
     // Uploaded under version 0.6, which identified the owner by space and subject.
     let mut sent = create(5, 1, &nodes[0]);
-    if let Command::CreateMaterial { spec: MaterialSpec { owner, .. }, .. } = &mut sent {
+    if let Command::CreateMaterial(NewUpload { spec: MaterialSpec { owner, .. }, .. }) = &mut sent {
         owner.clone_from(&bob.owner);
     }
     let Outcome::Material { material, .. } = world.accept(sent) else { panic!() };
@@ -302,7 +302,7 @@ fn a_member_can_delete_and_rename_only_their_own_uploads_in_a_case() {
     let case = case(&mut world, &team);
     let mut sent =
         with_terms(StorageOptions { case: Some(case), ..StorageOptions::default() }, create(5, 1, &nodes[0]));
-    if let Command::CreateMaterial { spec: MaterialSpec { owner, .. }, .. } = &mut sent {
+    if let Command::CreateMaterial(NewUpload { spec: MaterialSpec { owner, .. }, .. }) = &mut sent {
         *owner = Some(Owner { space: String::new(), name: bob.to_string() });
     }
     let Outcome::Material { material, .. } = world.accept(sent) else { panic!() };

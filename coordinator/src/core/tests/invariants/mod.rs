@@ -172,7 +172,7 @@ pub(super) fn check(view: &MemoryState) {
     }
     for entry in view.scan_records::<Spaces>(&[], None) {
         let (name, space) = entry.unwrap();
-        for address in &space.former_addresses {
+        for address in &space.settings.former_addresses {
             expected.add::<FormerAddresses>(address, &name);
         }
     }

@@ -2,14 +2,21 @@
 
 use super::{Model, Step};
 use crate::core::{
-    accounts::{commands::AccountCommand, records::StoredPasswordHash},
+    accounts::{
+        commands::{AccountCommand, NewCase},
+        records::StoredPasswordHash,
+    },
     command::Command,
     materials::{
+        commands::{NewConcatenation, NewUpload},
         records::{MaterialRecord, Materials},
         spec::MaterialSpec,
     },
     retention::{commands::RetentionCommand, records::MaterialsByExpiry},
-    runs::records::{RunOptions, Runs},
+    runs::{
+        commands::NewRun,
+        records::{RunOptions, Runs},
+    },
     spaces::commands::SpaceCommand,
     state::reader::TableReader,
     tests::support::*,
@@ -74,7 +81,7 @@ impl Model {
             return self.account(kind, a, b, c, request);
         }
         match kind {
-            0..=3 => Command::CreateMaterial {
+            0..=3 => Command::CreateMaterial(NewUpload {
                 id: None,
                 request,
                 spec: MaterialSpec {
@@ -91,7 +98,7 @@ impl Model {
                 origin: (c % 6 == 0).then_some(Origin { run, attempt }),
                 partial: false,
                 node,
-            },
+            }),
             4 => Command::MoveUpload { material, generation, node: self.nodes[pick(c, self.nodes.len())].clone() },
             5 => Command::UpdateMaterial { material, name: None, population: Some(u32::from(c % 4)) },
             6 => Command::DeleteMaterial { material },
@@ -115,7 +122,7 @@ impl Model {
                     node,
                 }
             }
-            27 => Command::CreateRun {
+            27 => Command::CreateRun(NewRun {
                 request,
                 pipeline: "p".to_owned(),
                 name: "p".to_owned(),
@@ -127,7 +134,7 @@ impl Model {
                     shards_max: u32::from(c % 4),
                     ..RunOptions::default()
                 },
-            },
+            }),
             28..=30 => Command::AssignRun { run, node },
             31 => Command::RequeueRun { run, attempt, reason: "x".to_owned() },
             32 => Command::RunStarted { run, attempt },
@@ -155,7 +162,7 @@ impl Model {
             40 => Command::MoveReplica { material, from: node, node: self.nodes[pick(c, self.nodes.len())].clone() },
             41 if c % 5 == 0 => Command::MaintainNode { node, for_ms: (c % 2 == 0).then_some(5_000) },
             41 => Command::Rebalance { wanted: c % 2 == 0 },
-            42..=43 => Command::CreateMaterial {
+            42..=43 => Command::CreateMaterial(NewUpload {
                 id: None,
                 request,
                 spec: MaterialSpec {
@@ -172,9 +179,9 @@ impl Model {
                 origin: None,
                 partial: true,
                 node,
-            },
+            }),
             // Mostly complete parts, sometimes with a material that is not a part.
-            44..=45 => Command::ConcatenateParts {
+            44..=45 => Command::ConcatenateParts(NewConcatenation {
                 id: None,
                 request,
                 spec: MaterialSpec {
@@ -189,7 +196,7 @@ impl Model {
                 parts: self.parts(usize::from(1 + c % 3), (c % 8 == 0).then_some(material)),
                 upload_concat_header: format!("final;{}", c % 3),
                 node,
-            },
+            }),
             46 if c % 4 == 0 => Command::ReleaseParts { material, generation },
             47..=49 => self.complete_upload(c, true).unwrap_or_else(|| add(&material, &node)),
             50 => self.complete_upload(c, false).unwrap_or_else(|| add(&material, &node)),
@@ -304,7 +311,7 @@ impl Model {
             71..=74 => AccountCommand::SetMember { team, user, role },
             75..=76 => AccountCommand::RemoveMember { team, user },
             77 if c.is_multiple_of(4) => AccountCommand::DeleteTeam { team },
-            78..=79 => AccountCommand::CreateCase {
+            78..=79 => AccountCommand::CreateCase(NewCase {
                 request,
                 team,
                 name: "case".to_owned(),
@@ -312,12 +319,12 @@ impl Model {
                 created_by: "x".to_owned(),
                 expires_in_s: None,
                 idle_expires_in_s: None,
-            },
+            }),
             80 if c.is_multiple_of(4) => AccountCommand::DeleteCase { case },
             _ => {
                 let node = self.nodes[usize::from(a) % self.nodes.len()].clone();
                 let mut command = create(u64::from(c % 3), u32::from(c % 3), &node);
-                if let Command::CreateMaterial { spec: MaterialSpec { terms, .. }, .. } = &mut command {
+                if let Command::CreateMaterial(NewUpload { spec: MaterialSpec { terms, .. }, .. }) = &mut command {
                     terms.case = Some(case);
                 }
                 return command;

@@ -8,11 +8,15 @@ pub(super) use pipelines::install_result;
 
 use super::{invariants, support::*};
 use crate::core::{
-    accounts::{commands::AccountCommand, records::StoredPasswordHash},
+    accounts::{
+        commands::{AccountCommand, NewCase},
+        records::StoredPasswordHash,
+    },
     apply::apply,
     cluster::records::{Meta, MetaRecord},
     command::{Command, Proposal},
     materials::{
+        commands::{NewConcatenation, NewUpload},
         records::{MaterialRecord, Materials},
         spec::MaterialSpec,
     },
@@ -21,6 +25,7 @@ use crate::core::{
     pipelines::commands::PipelineCommand,
     replicas::records::ReplicaRecord,
     retention::commands::RetentionCommand,
+    runs::commands::NewRun,
     spaces::{
         commands::SpaceCommand,
         records::{SpaceTotals, Spaces},
@@ -90,7 +95,8 @@ impl Model {
     fn step(&mut self, mut command: Command) {
         self.steps += 1;
         // Older coordinators propose no ids.
-        if let Command::CreateMaterial { id, .. } | Command::ConcatenateParts { id, .. } = &mut command
+        if let Command::CreateMaterial(NewUpload { id, .. }) | Command::ConcatenateParts(NewConcatenation { id, .. }) =
+            &mut command
             && self.steps % 4 != 0
         {
             *id = Some(MaterialId::from_random(self.at(), self.steps.unsigned_abs().into()));
@@ -256,12 +262,14 @@ impl Model {
     /// A new material never exceeds the quota. Lowering a quota deletes nothing.
     fn check_quotas(&self, command: &Command) {
         let space = match command {
-            Command::CreateMaterial { spec: MaterialSpec { terms, .. }, .. }
-            | Command::ConcatenateParts { spec: MaterialSpec { terms, .. }, .. } => terms.space.clone(),
+            Command::CreateMaterial(NewUpload { spec: MaterialSpec { terms, .. }, .. })
+            | Command::ConcatenateParts(NewConcatenation { spec: MaterialSpec { terms, .. }, .. }) => {
+                terms.space.clone()
+            }
             _ => None,
         };
         let Some(space) = space else { return };
-        let quota = self.view.get_record::<Spaces>(&space).unwrap().and_then(|space| space.quota_bytes);
+        let quota = self.view.get_record::<Spaces>(&space).unwrap().and_then(|space| space.settings.quota_bytes);
         let used_bytes = self.view.get_record::<SpaceTotals>(&space).unwrap().unwrap_or_default().bytes;
         let before = self.used_bytes.get(&space).copied().unwrap_or_default();
         assert!(
@@ -287,10 +295,10 @@ impl Model {
 
     fn check_idempotence(&self, proposal: &Proposal) {
         let is_idempotent = match &proposal.command {
-            Command::CreateMaterial { request, .. }
-            | Command::CreateRun { request, .. }
+            Command::CreateMaterial(NewUpload { request, .. })
+            | Command::CreateRun(NewRun { request, .. })
             | Command::Account(
-                AccountCommand::CreateTeam { request, .. } | AccountCommand::CreateCase { request, .. },
+                AccountCommand::CreateTeam { request, .. } | AccountCommand::CreateCase(NewCase { request, .. }),
             )
             | Command::Pipeline(PipelineCommand::Batch { request, .. } | PipelineCommand::Schedule { request, .. }) => {
                 request.is_some()
@@ -299,7 +307,7 @@ impl Model {
             // Each attempt is counted.
             Command::Pipeline(PipelineCommand::NotificationFailed { .. }) => false,
             // Its parts are now claimed, so a repeat returns the same material.
-            Command::ConcatenateParts { .. } => true,
+            Command::ConcatenateParts(_) => true,
             _ => true,
         };
         if is_idempotent {
@@ -316,7 +324,8 @@ impl Model {
     fn remember(&mut self, command: &Command, outcome: &Outcome) {
         let assigned = match (command, outcome) {
             (
-                Command::CreateMaterial { node, .. } | Command::ConcatenateParts { node, .. },
+                Command::CreateMaterial(NewUpload { node, .. })
+                | Command::ConcatenateParts(NewConcatenation { node, .. }),
                 Outcome::Material { material, generation, existed: false },
             ) => Some((material, node, generation)),
             (
