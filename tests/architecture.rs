@@ -1,5 +1,4 @@
 //! Checks ARCHITECTURE.md against the code: dependencies between crates, purity of the core, and links.
-#![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
 
 use serde_json::Value;
 use std::{

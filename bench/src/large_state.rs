@@ -5,10 +5,7 @@ use microtome_coordinator::core::{
     apply::apply,
     cluster::records::Meta,
     command::{Command, Proposal},
-    materials::{
-        commands::NewUpload,
-        records::{MaterialRecord, Materials, MaterialsByAge},
-    },
+    materials::records::{MaterialRecord, Materials, MaterialsByAge},
     nodes::{
         commands::NodeRegistration,
         records::{NodeTotals, TotalsRecord},
@@ -195,7 +192,7 @@ fn blake3(sequence: u64) -> String {
 mod tests {
     #![allow(clippy::unwrap_used, clippy::panic)]
     use super::*;
-    use microtome_coordinator::core::materials::spec::MaterialSpec;
+    use microtome_coordinator::core::materials::{commands::NewUpload, spec::MaterialSpec};
     use microtome_coordinator::core::state::reader::StateReader as _;
     use rand::SeedableRng as _;
 

@@ -1,31 +1,14 @@
 //! The components of a running node. Request handlers get only the ones that they use.
 
 use crate::{
-    ReplicaStore,
-    blobs::{Blob, Blobs},
-    check::UploadChecker,
-    clone::Clones,
-    disk::{self, DataLayout, DiskSpace},
-    identity::Identity,
-    locator::Locator,
-    pixel_service::PixelService,
-    pixels::PixelEngine,
-    read_activity::ReadActivity,
-    recovery::Recovery,
-    runs::RunExecutor,
+    ReplicaStore, pixel_service::PixelService, read_activity::ReadActivity, recovery::Recovery, runs::RunExecutor,
     scrub::Scrub,
-    upload::Uploads,
 };
 use microtome_client::Client;
-use microtome_proto::{MaterialId, NodeId};
-use microtome_server::{Auth, Metrics, Tls};
+use microtome_server::{Metrics, Tls};
 use parking_lot::Mutex;
 use std::{
-    collections::HashSet,
-    sync::{
-        Arc,
-        atomic::{AtomicBool, AtomicU32, AtomicU64},
-    },
+    sync::{Arc, atomic::AtomicU32},
     time::Instant,
 };
 use tokio::sync::Notify;

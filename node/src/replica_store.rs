@@ -7,26 +7,19 @@ use crate::{
     disk::{self, DataLayout, DiskSpace},
     identity::Identity,
     locator::Locator,
-    pixels::PixelEngine,
-    read_activity::ReadActivity,
-    recovery::Recovery,
-    runs::RunExecutor,
-    scrub::Scrub,
     upload::Uploads,
 };
 use microtome_client::Client;
 use microtome_proto::{MaterialId, NodeId};
-use microtome_server::{Auth, Metrics, Tls};
+use microtome_server::Auth;
 use parking_lot::Mutex;
 use std::{
     collections::HashSet,
     sync::{
         Arc,
-        atomic::{AtomicBool, AtomicU32, AtomicU64},
+        atomic::{AtomicBool, AtomicU32},
     },
-    time::Instant,
 };
-use tokio::sync::Notify;
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
 pub(crate) struct ReplicaStore {

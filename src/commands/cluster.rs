@@ -3,13 +3,12 @@
 use super::{
     Context, fetch_all_pages,
     node_operations::{self, format_repair_progress},
-    operation_summary::time,
     rebalance,
 };
 use crate::terminal::{self, note, size, state};
 use comfy_table::{Cell, Color};
 use microtome_proto::{
-    cluster::{AuthMode, Cluster, Healing},
+    cluster::{AuthMode, Cluster},
     node::{Lifecycle, Node, NodeReport, Scheduling},
     protocol::PROTOCOL,
     time::CLOCK_TOLERANCE_MS,

@@ -10,6 +10,7 @@ mod coordinators;
 mod demo;
 mod export;
 pub(crate) mod help;
+mod ignore_rules;
 mod import;
 mod maintenance;
 mod materials;

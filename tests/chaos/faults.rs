@@ -1,10 +1,14 @@
 //! Seeded injection of temporary faults.
 
 use crate::{
-    clocks::Clocks,
-    harness::{Cluster, Server},
-    load::Load,
-    network::{Cut, Network},
+    chaos::{
+        load::Load,
+        network::{Cut, Network},
+    },
+    support::{
+        clocks::Clocks,
+        harness::{Cluster, Server},
+    },
 };
 use microtome_proto::MaterialId;
 use rand::{Rng as _, SeedableRng as _, rngs::StdRng, seq::IndexedRandom as _};

@@ -2,8 +2,8 @@
 //! replica.
 
 use crate::{
-    harness::{Cluster, token},
-    load::{History, REQUEST_TIMEOUT},
+    chaos::load::{History, REQUEST_TIMEOUT},
+    support::harness::{Cluster, token},
 };
 use microtome_client::{Client, ClientError};
 use microtome_proto::{

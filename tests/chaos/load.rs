@@ -1,9 +1,8 @@
 //! Background uploads, reads and deletes, with a ledger of acknowledged operations.
 
 use crate::{
-    harness::{Bytes, Cluster, noise, token},
-    invariants,
-    parts::PartUploader,
+    chaos::{invariants, parts::PartUploader},
+    support::harness::{Bytes, Cluster, noise, token},
 };
 use microtome_client::Client;
 use microtome_proto::{Code, MaterialId, material::CreateMaterial};

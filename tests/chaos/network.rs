@@ -1,6 +1,6 @@
 //! Network fault injection, with one network namespace per server on a bridge.
 
-use crate::harness::ServerSpec;
+use crate::support::harness::ServerSpec;
 use std::{
     process::{self, Command, Stdio},
     sync::atomic::{AtomicU8, Ordering},

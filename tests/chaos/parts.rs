@@ -1,8 +1,8 @@
 //! Uploads in parts. The final response acknowledges the file before it is concatenated.
 
 use crate::{
-    harness::{Cluster, token},
-    load::{History, LEN_MAX, REQUEST_TIMEOUT, UploadedFile},
+    chaos::load::{History, LEN_MAX, REQUEST_TIMEOUT, UploadedFile},
+    support::harness::{Cluster, token},
 };
 use microtome_client::Client;
 use microtome_proto::{Code, MaterialId};

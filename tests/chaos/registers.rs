@@ -4,7 +4,7 @@
 //!
 //! A call without a response may take effect at any time after its start, or never.
 
-use crate::harness::{Cluster, token};
+use crate::support::harness::{Cluster, token};
 use microtome_proto::{
     MaterialId,
     material::{Material, PatchMaterial},

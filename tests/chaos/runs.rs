@@ -1,8 +1,11 @@
 //! Runs under faults. Every submitted run must finish, match the fault-free result and be published exactly once.
 
 use crate::{
-    harness::{Bytes, Cluster, TEST_TIMEOUT, eventually},
-    invariants, load, slides,
+    chaos::{invariants, load},
+    support::{
+        harness::{Bytes, Cluster, TEST_TIMEOUT, eventually},
+        slides,
+    },
 };
 use microtome_client::Client;
 use microtome_proto::{

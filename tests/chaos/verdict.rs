@@ -1,11 +1,8 @@
 //! Final checks: acknowledged files are intact and fully replicated, and deleted files are gone.
 
 use crate::{
-    faults::Faults,
-    harness::{Cluster, TEST_TIMEOUT, token},
-    invariants,
-    load::History,
-    parts,
+    chaos::{faults::Faults, invariants, load::History, parts},
+    support::harness::{Cluster, TEST_TIMEOUT, token},
 };
 use microtome_client::Client;
 use microtome_proto::{

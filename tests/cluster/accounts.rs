@@ -3,7 +3,7 @@
 mod people;
 mod providers;
 
-use crate::{
+use crate::support::{
     harness::{Cluster, Server, ServerSpec, TEST_TIMEOUT, eventually, loopback, noise, token},
     slides,
 };

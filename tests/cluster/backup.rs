@@ -1,6 +1,6 @@
 //! Recovery after losing coordinator data: from a backup, from one survivor, or from the nodes only.
 
-use crate::harness::{Cluster, TEST_TIMEOUT, eventually, loopback, noise, token};
+use crate::support::harness::{Cluster, TEST_TIMEOUT, eventually, loopback, noise, token};
 use microtome_proto::{MaterialId, page::PageQuery};
 use serde_json::{Value, json};
 use std::{

@@ -7,7 +7,7 @@ mod numbers;
 mod slow;
 mod wire;
 
-use crate::{
+use crate::support::{
     harness::{Cluster, eventually, noise},
     slides,
 };

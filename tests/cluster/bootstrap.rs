@@ -1,9 +1,11 @@
 //! Cluster bootstrap and coordinator readiness.
 
 use crate::{
-    failover::leader,
-    harness::{Cluster, eventually, loopback, noise},
-    preload,
+    cluster::failover::leader,
+    support::{
+        harness::{Cluster, eventually, loopback, noise},
+        preload,
+    },
 };
 use std::{fs, os::unix::fs::PermissionsExt as _};
 

@@ -1,6 +1,6 @@
 //! The command line, as a person or a script uses it.
 
-use crate::{
+use crate::support::{
     harness::{Cluster, eventually, signal},
     slides,
 };

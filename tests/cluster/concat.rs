@@ -1,6 +1,6 @@
 //! Concatenation of upload parts, including crashes at each stage.
 
-use crate::harness::{Cluster, blake3, eventually, noise};
+use crate::support::harness::{Cluster, blake3, eventually, noise};
 use microtome_proto::{
     MaterialId,
     material::{Material, MaterialState},

@@ -1,6 +1,6 @@
 //! Disk corruption in a material's data, hash tree or manifest is never served and is repaired.
 
-use crate::harness::{Cluster, Server, eventually, noise};
+use crate::support::harness::{Cluster, Server, eventually, noise};
 use microtome_proto::{MaterialId, material::ReplicaState};
 use std::{fs, os::unix::fs::FileExt as _};
 

@@ -1,6 +1,6 @@
 //! Acknowledged writes survive coordinator failures.
 
-use crate::harness::{Cluster, client, eventually, noise};
+use crate::support::harness::{Cluster, client, eventually, noise};
 use microtome_client::{Client, ClientError};
 use microtome_proto::{MaterialId, page::PageQuery};
 use std::collections::BTreeSet;

@@ -1,6 +1,6 @@
 //! Uploading folders from the command line.
 
-use crate::harness::{Cluster, eventually, noise, signal};
+use crate::support::harness::{Cluster, eventually, noise, signal};
 use microtome_proto::{page::PageQuery, space::FilesQuery};
 use std::{
     collections::BTreeMap,

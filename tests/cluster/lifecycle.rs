@@ -1,6 +1,6 @@
 //! Material lifecycle: expiry, idle expiry and upload checks.
 
-use crate::harness::{Cluster, ServerSpec, blake3, eventually, loopback, noise};
+use crate::support::harness::{Cluster, ServerSpec, blake3, eventually, loopback, noise};
 use microtome_proto::{
     Code, MaterialId,
     material::{CreateMaterial, Material, MaterialState, PatchMaterial},

@@ -1,7 +1,7 @@
 //! The OpenAPI description lists exactly the served routes and methods. `cargo xtask openapi` checks the request and
 //! response schemas.
 
-use crate::harness::{Cluster, loopback, token};
+use crate::support::harness::{Cluster, loopback, token};
 use reqwest::{Method, StatusCode, header};
 use serde_json::Value;
 use std::{collections::BTreeSet, fs, path::Path};

@@ -1,10 +1,9 @@
 //! Everyday operations: temporary node outages and clock skew.
 
-#[path = "../chaos/clocks.rs"]
-mod clocks;
-
-use crate::harness::{Cluster, eventually, loopback, noise, token};
-use clocks::Clocks;
+use crate::support::{
+    clocks::Clocks,
+    harness::{Cluster, eventually, loopback, noise, token},
+};
 use microtome_proto::{
     MaterialId, NodeId,
     material::{CreateMaterial, Material},

@@ -1,6 +1,6 @@
 //! Pixels are served from the original file.
 
-use crate::{
+use crate::support::{
     harness::{Cluster, real_slides},
     slides,
 };

@@ -1,6 +1,6 @@
 //! Replicas are created, repaired and trimmed to match the population.
 
-use crate::harness::{Cluster, blake3, eventually, noise};
+use crate::support::harness::{Cluster, blake3, eventually, noise};
 use microtome_proto::{
     material::{MaterialState, PatchMaterial},
     node::Availability,

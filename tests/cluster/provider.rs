@@ -1,6 +1,6 @@
 //! A mock identity provider that serves its keys over TLS, with a private CA.
 
-use crate::forge::Forge;
+use crate::cluster::forge::Forge;
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, IsCa, KeyPair};
 use rustls::{
     ServerConfig,

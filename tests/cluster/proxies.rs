@@ -1,6 +1,6 @@
 //! Reverse proxies: forwarded headers, and the examples of docs/proxies.md run with the real programs.
 
-use crate::{
+use crate::support::{
     harness::{Cluster, TEST_TIMEOUT, eventually, loopback, noise, token},
     slides,
 };

@@ -1,6 +1,6 @@
 //! Files on the nodes are kept and recovered when coordinators are rolled back or lost.
 
-use crate::harness::{Cluster, eventually, noise};
+use crate::support::harness::{Cluster, eventually, noise};
 use microtome_proto::{
     Code, MaterialId,
     material::{Material, PatchMaterial},

@@ -1,6 +1,6 @@
 //! Authorised reads must work although HTTP clients drop their token on the redirect from a coordinator to a node.
 
-use crate::{
+use crate::support::{
     harness::{Cluster, eventually, loopback, token},
     slides,
 };

@@ -1,6 +1,6 @@
 //! Runs execute on the nodes that hold their input.
 
-use crate::{
+use crate::support::{
     harness::{Cluster, eventually},
     slides,
 };

@@ -3,9 +3,11 @@
 mod node_start;
 
 use crate::{
-    harness::{Cluster, ServerSpec, eventually, loopback, noise, signal},
-    slides,
-    small_disk::SmallDisk,
+    cluster::small_disk::SmallDisk,
+    support::{
+        harness::{Cluster, ServerSpec, eventually, loopback, noise, signal},
+        slides,
+    },
 };
 use microtome_proto::{
     MaterialId, NodeId,

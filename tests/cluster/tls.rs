@@ -1,9 +1,11 @@
 //! TLS: confidentiality on the wire and certificate trust.
 
 use crate::{
-    harness::{Cluster, ServerSpec, TEST_TIMEOUT, blake3, eventually, loopback, noise, token},
-    recorder::Recorder,
-    slides,
+    cluster::recorder::Recorder,
+    support::{
+        harness::{Cluster, ServerSpec, TEST_TIMEOUT, blake3, eventually, loopback, noise, token},
+        slides,
+    },
 };
 use microtome_client::{Client, TlsConfig};
 use microtome_proto::{
@@ -229,7 +231,7 @@ async fn an_operator_certificate_is_used_and_reloaded_without_a_restart() {
         let bytes = noise(700_000, seed);
         let material =
             client.with_deadline(TEST_TIMEOUT).create_material(&create_request(bytes.len() as u64)).await.unwrap();
-        client.upload(&material, Arc::new(crate::harness::Bytes(bytes)), &|_| {}).await.unwrap();
+        client.upload(&material, Arc::new(crate::support::harness::Bytes(bytes)), &|_| {}).await.unwrap();
         cluster.wait_until_replicated(&material.id).await;
     };
     put(1, &ca).await;
@@ -299,7 +301,7 @@ async fn tls_can_be_enabled_by_rolling_restarts() {
             let servers = cluster.coordinators.iter().map(|server| server.url.clone()).collect();
             let client = Client::new(servers, Some(own)).with_deadline(TEST_TIMEOUT);
             let material = client.create_material(&create_request(400_000)).await.unwrap();
-            let bytes = crate::harness::Bytes(noise(400_000, seed));
+            let bytes = crate::support::harness::Bytes(noise(400_000, seed));
             client.upload(&material, Arc::new(bytes), &|_| {}).await.unwrap();
             cluster.wait_until_replicated(&material.id).await;
         }

@@ -1,10 +1,14 @@
 //! Token authentication and authorisation, and protection against token leaks.
 
 use crate::{
-    forge::{Forge, Kind},
-    harness::{Cluster, ServerSpec, TEST_TIMEOUT, blake3, configuration, eventually, loopback, noise, token},
-    provider::Provider,
-    slides,
+    cluster::{
+        forge::{Forge, Kind},
+        provider::Provider,
+    },
+    support::{
+        harness::{Cluster, ServerSpec, TEST_TIMEOUT, blake3, configuration, eventually, loopback, noise, token},
+        slides,
+    },
 };
 use microtome_client::Client;
 use microtome_proto::{

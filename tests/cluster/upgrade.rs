@@ -1,6 +1,6 @@
 //! Upgrades: data from earlier versions is readable, and mixed versions work together.
 
-use crate::harness::{Cluster, ServerSpec, blake3, eventually, loopback, noise, token};
+use crate::support::harness::{Cluster, ServerSpec, blake3, eventually, loopback, noise, token};
 use microtome_proto::{
     MaterialId,
     material::{Material, MaterialState},
@@ -149,7 +149,7 @@ async fn a_cluster_of_0_6_opens_with_its_files_users_and_runs() {
 /// Requires the binary of the previous version:
 ///
 /// ```sh
-/// MICROTOME_BEFORE=/path/to/previous/microtome cargo test --test cluster upgrade -- --nocapture
+/// MICROTOME_BEFORE=/path/to/previous/microtome cargo test --test it cluster::upgrade -- --nocapture
 /// ```
 /// Upgrades one server at a time, coordinators first, with uploads, clones and reads in between.
 #[tokio::test(flavor = "multi_thread")]

@@ -2,7 +2,7 @@
 
 mod checks;
 
-use crate::harness::{Cluster, Server, blake3, eventually, noise, signal};
+use crate::support::harness::{Cluster, Server, blake3, eventually, noise, signal};
 use microtome_proto::material::{CreateMaterial, MaterialState};
 use std::{fs, process::Command};
 

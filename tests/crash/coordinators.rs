@@ -1,8 +1,8 @@
 //! Every change that a coordinator acknowledged survives a power failure.
 
 use crate::{
-    harness::Cluster,
-    recorder::{AckLog, Recorder, faults, seed},
+    crash::recorder::{AckLog, Recorder, faults, seed},
+    support::harness::Cluster,
 };
 use microtome_proto::{
     MaterialId,

@@ -1,8 +1,8 @@
 //! Upload offsets and replicas that a node acknowledged survive a power failure.
 
 use crate::{
-    harness::{Cluster, Server, eventually, noise},
-    recorder::{AckLog, Crash, Recorder, faults, seed},
+    crash::recorder::{AckLog, Crash, Recorder, faults, seed},
+    support::harness::{Cluster, Server, eventually, noise},
 };
 use microtome_client::Client;
 use microtome_proto::{

@@ -1,9 +1,11 @@
 //! Records a server's disk I/O and acknowledgements, injects faults and generates crash states.
 
 use crate::{
-    disk::{self, Disk, UnsyncedOdds},
-    harness::{Cluster, Server, ServerSpec, loopback},
-    preload,
+    crash::disk::{self, Disk, UnsyncedOdds},
+    support::{
+        harness::{Cluster, Server, ServerSpec, loopback},
+        preload,
+    },
 };
 use microtome_proto::MaterialId;
 use rand::{Rng as _, SeedableRng as _, rngs::StdRng, seq::IndexedRandom as _};

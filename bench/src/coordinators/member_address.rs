@@ -1,6 +1,5 @@
 //! The addresses of one member of a measured group.
 
-use anyhow::Context as _;
 use std::net::SocketAddr;
 
 #[derive(Clone, Copy, Debug)]

@@ -1,7 +1,7 @@
 //! Sends prepared writes to Microtome or etcd.
 
 use super::etcd::EtcdClient;
-use crate::load_generator::{self, LoadSamples};
+use crate::load_generator::{self, LoadClient as _, LoadSamples};
 use bytes::Bytes;
 use std::{io, net::SocketAddr, sync::Arc, time::Duration};
 

@@ -2,17 +2,11 @@
 
 use super::{
     Coordinators,
-    etcd::EtcdClient,
     group::{Group, GroupKind},
 };
-use crate::{
-    load_generator::{self, LoadClient, LoadSamples, LoadStats},
-    process::Usage,
-    report::note,
-};
-use bytes::Bytes;
+use crate::{load_generator::LoadStats, process::Usage, report::note};
 use serde::Serialize;
-use std::{io, net::SocketAddr, sync::Arc, time::Duration};
+use std::time::Duration;
 
 /// Warm-up before each measurement.
 const WARM: Duration = Duration::from_millis(500);

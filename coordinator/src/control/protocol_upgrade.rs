@@ -2,7 +2,6 @@
 
 use crate::{control::leader_timer::LeaderTimer, raft::RaftGroup};
 use std::{sync::Arc, time::Duration};
-use tokio::time::{MissedTickBehavior, interval};
 use tokio_util::sync::CancellationToken;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
@@ -11,6 +10,6 @@ const POLL_INTERVAL: Duration = Duration::from_millis(250);
 pub(crate) async fn raise(group: Arc<RaftGroup>, stop: CancellationToken) {
     let mut timer = LeaderTimer::every(POLL_INTERVAL);
     while timer.tick(&group, &stop).await {
-        stop.run_until_cancelled(group.raise_protocol()).await;
+        stop.run_until_cancelled(Box::pin(group.raise_protocol())).await;
     }
 }

@@ -13,9 +13,8 @@ use crate::{
     },
     raft::RaftGroup,
 };
-use microtome_proto::{Timestamp, protocol};
+use microtome_proto::Timestamp;
 use std::{sync::Arc, time::Duration};
-use tokio::time::{MissedTickBehavior, interval};
 use tokio_util::sync::CancellationToken;
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);

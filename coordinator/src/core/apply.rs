@@ -8,8 +8,7 @@
 
 use super::{
     accounts::{
-        self, cases, commands::AccountCommand, invitations, registration_and_removal, revoked_tokens, sessions, teams,
-        users,
+        cases, commands::AccountCommand, invitations, registration_and_removal, revoked_tokens, sessions, teams, users,
     },
     apply_error::{ApplyError, ApplyResult},
     audit, batches, cluster,

@@ -13,21 +13,19 @@ use super::{
     pipelines::commands::PipelineCommand,
     recovery::commands::RecoveryCommand,
     retention::commands::RetentionCommand,
-    runs::{commands::NewRun, records::RunOptions},
+    runs::commands::NewRun,
     spaces::commands::SpaceCommand,
     state::tables::is_default,
 };
 use microtome_proto::{
     ClusterId, Generation, MaterialId, NodeId, RunId, Timestamp,
     internal::InventoryEntry,
-    material::{Origin, Owner, StorageOptions},
     node::Scheduling,
     pipeline::has_new_keys,
     protocol,
     run::{Output, Tails},
 };
 use serde::{Deserialize, Serialize};
-use std::{collections::BTreeMap, ops::Not};
 
 /// A command with its timestamp and actor.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]

@@ -1,7 +1,7 @@
 //! Forwarding of requests from followers to the leader.
 
 use super::Shared;
-use crate::{core::state::reader::TableReader as _, raft::Leader};
+use crate::raft::Leader;
 use axum::{
     body::Body,
     extract::{Request, State},

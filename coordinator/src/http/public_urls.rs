@@ -2,7 +2,7 @@
 
 use super::{App, leader_forwarding::ENTRY_COORDINATOR};
 use crate::core::{nodes::records::Nodes, state::reader::TableReader as _};
-use axum::http::{Extensions, HeaderMap, HeaderName, HeaderValue, header};
+use axum::http::{Extensions, HeaderMap, HeaderValue, header};
 use microtome_proto::{node::Lifecycle, proxy};
 use microtome_server::{ClientAddresses, Proxied, Scheme, forwarded_headers::is_plain_host};
 use parking_lot::Mutex;

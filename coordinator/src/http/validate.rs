@@ -1,10 +1,7 @@
 //! Input validation. Each error names the field and its limit.
 
-use crate::{config::is_base_url, core::state::reader::TableReader as _};
-use axum::{
-    http::{HeaderMap, HeaderName},
-    response::IntoResponse as _,
-};
+use crate::config::is_base_url;
+use axum::http::{HeaderMap, HeaderName};
 use microtome_proto::{
     Code, Problem,
     account::{Confidential, EMAIL_LEN_MAX, is_email},

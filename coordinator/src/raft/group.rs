@@ -19,7 +19,7 @@ use crate::{
     store::{StoreError, log::Log, snapshot_folder::Snapshots, snapshot_format::Snapshot, state::State},
 };
 use futures_util::StreamExt as _;
-use microtome_proto::{Code, CoordinatorId, Problem, Timestamp, protocol};
+use microtome_proto::{Code, CoordinatorId, Problem, Timestamp};
 use openraft::{
     LinearizerOption, ReadPolicy,
     async_runtime::watch::WatchReceiver as _,

@@ -3,10 +3,7 @@
 
 use memmap2::{Advice, MmapMut};
 use parking_lot::Mutex;
-use std::{
-    ops::{Deref, DerefMut},
-    os::unix::fs::{MetadataExt as _, OpenOptionsExt as _},
-};
+use std::ops::{Deref, DerefMut};
 
 /// Unit of reading, verifying, writing and sending: one huge page on most systems.
 ///

@@ -11,7 +11,7 @@ mod redirect;
 mod stream;
 mod uploads;
 
-pub(crate) use pixels::{RegionParams, describe, fast_path};
+pub(crate) use pixels::fast_path;
 pub(crate) use redirect::redirect_to_replica;
 
 use crate::{Node, ReplicaStore, runs::documents};

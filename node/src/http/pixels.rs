@@ -10,10 +10,12 @@ mod response;
 mod tiles;
 
 pub(crate) use fast_path::fast_path;
-pub(crate) use info::info as describe;
-pub(crate) use regions::RegionParams;
 
-use crate::{blobs::Blob, pixel_service::PixelService, pixels::OpenedSlide};
+use crate::{
+    blobs::Blob,
+    pixel_service::PixelService,
+    pixels::{OpenedSlide, request_params::Icc},
+};
 use axum::{
     Router,
     http::Uri,
@@ -40,27 +42,10 @@ pub(crate) fn routes() -> Router<Arc<PixelService>> {
         .route("/v1/materials/{id}/associated/{name}", get(info::associated))
 }
 
-/// The requested colour conversion: `icc=srgb`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
-#[serde(rename_all = "lowercase")]
-enum Icc {
-    Srgb,
-}
-
 /// Query parameters of an image request.
 #[derive(Debug, Clone, Copy, Deserialize)]
 struct ColourParams {
     icc: Option<Icc>,
-}
-
-impl Icc {
-    /// ETag suffix for the colour conversion.
-    const fn tag(icc: Option<Self>) -> &'static str {
-        match icc {
-            Some(Self::Srgb) => "-srgb",
-            None => "",
-        }
-    }
 }
 
 /// Returns the requested colour transform, or `None` if none was requested or the slide has no profile.

@@ -9,13 +9,8 @@ use super::{
     program::RunProgram,
     publish,
 };
-use crate::{Node, replica_reports::is_permanent};
-use microtome_client::ClientError;
-use microtome_proto::{
-    Code, NodeId,
-    internal::RunReport,
-    run::{Output, Tails},
-};
+use crate::Node;
+use microtome_proto::{Code, NodeId, internal::RunReport, run::Output};
 use std::{path::Path, time::Duration};
 
 /// Delay between attempts to report, on top of the client's own retries.

@@ -6,10 +6,7 @@ use super::{
     input::LocalInput,
     progress_notice::ProgressNotice,
 };
-use crate::{
-    http::{RegionParams, describe},
-    pixels::{ImageEncoding, JPEG_QUALITY},
-};
+use crate::pixels::{ImageEncoding, JPEG_QUALITY, request_params::RegionParams, slide_info::slide_info};
 use axum::{
     Router,
     extract::{RawQuery, Request, State},
@@ -236,7 +233,7 @@ impl Pixels for RunApiState {
     fn slide(&self, input: usize) -> Result<Vec<u8>, PixelsError> {
         let input = self.inputs.get(input).ok_or(PixelsError::NoInput)?;
         let slide = self.slide(input).map_err(|_| PixelsError::NoSlide)?;
-        serde_json::to_vec(&describe(&slide, &input.id, &input.name)).map_err(|_| PixelsError::NoSlide)
+        serde_json::to_vec(&slide_info(&slide, &input.id, &input.name)).map_err(|_| PixelsError::NoSlide)
     }
 
     fn region(&self, input: usize, region: Region) -> Result<Vec<u8>, PixelsError> {
@@ -264,7 +261,7 @@ async fn slide(State(shared): ApiState, Path(id): Path<String>) -> Result<axum::
     let _permit = shared.permit().await?;
     run_blocking(move || {
         let input = &shared.inputs[index];
-        Ok(axum::Json(describe(&*shared.slide(input)?, &input.id, &input.name)))
+        Ok(axum::Json(slide_info(&*shared.slide(input)?, &input.id, &input.name)))
     })
     .await
 }

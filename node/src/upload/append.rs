@@ -2,31 +2,17 @@
 
 use super::{
     body::BodyBuffers,
-    check_state::CheckState,
     checksum::DeclaredChecksum,
-    idle_timer::IdleTimer,
-    lease::WriterLeases,
     no_space, receive,
     state::{Upload, WriterState, taken_over},
-    writer::UploadWriter,
 };
 use crate::{
     ReplicaStore,
-    disk::{self, SpaceReservation},
-    incoming::{IncomingReplica, TransferSpec},
+    disk::{self},
     tasks::blocking,
 };
 use microtome_proto::{Code, Problem, limits::MATERIAL_SIZE_MAX};
-use parking_lot::Mutex;
-use std::{
-    io,
-    sync::{
-        Arc,
-        atomic::{AtomicU64, Ordering},
-    },
-    time::{Duration, Instant},
-};
-use tokio::sync::MutexGuard;
+use std::sync::Arc;
 
 /// Header values of a PATCH request.
 #[derive(Debug)]

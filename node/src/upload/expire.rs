@@ -4,7 +4,6 @@
 use super::state::{Upload, WriterState};
 use crate::{ReplicaStore, disk};
 use microtome_proto::{Code, Problem, Timestamp};
-use parking_lot::Mutex;
 use std::{
     sync::Arc,
     time::{Duration, Instant},

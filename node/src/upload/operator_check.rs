@@ -19,12 +19,10 @@ use microtome_proto::{
     Code, Problem, internal::ReplicaReport, limits::CHECK_STATUS_LEN_MAX, material::CheckResult, protocol::RECOVERY,
     tus,
 };
-use parking_lot::Mutex;
 use std::{
     sync::{Arc, atomic::Ordering},
     time::{Duration, Instant},
 };
-use tokio::sync::watch;
 
 /// How long a request waits for a running check.
 const WAIT_MAX: Duration = Duration::from_secs(20);

@@ -1,16 +1,13 @@
 //! One upload: its lock, its writer and its offset.
 
-use super::{
-    body::BodyBuffers, check_state::CheckState, checksum::DeclaredChecksum, idle_timer::IdleTimer, lease::WriterLeases,
-    no_space, receive, writer::UploadWriter,
-};
+use super::{check_state::CheckState, idle_timer::IdleTimer, lease::WriterLeases, writer::UploadWriter};
 use crate::{
     ReplicaStore,
     disk::{self, SpaceReservation},
     incoming::{IncomingReplica, TransferSpec},
     tasks::blocking,
 };
-use microtome_proto::{Code, Problem, limits::MATERIAL_SIZE_MAX};
+use microtome_proto::{Code, Problem};
 use parking_lot::Mutex;
 use std::{
     io,

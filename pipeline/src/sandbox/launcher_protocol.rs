@@ -3,7 +3,7 @@
 
 use microtome_proto::pipeline::Resources;
 use serde::{Deserialize, Serialize};
-use std::{io::BufRead as _, os::fd::AsFd as _, path::PathBuf};
+use std::path::PathBuf;
 
 /// Describes the program to launch.
 #[derive(Debug, Serialize, Deserialize)]

@@ -1,12 +1,12 @@
 //! Determines an image's tile format from its tags. Rejects unsupported formats with an error that names them.
 
 use super::{
-    color_tags::{color, photometric_name, unsupported, ycbcr},
+    color_tags::{color, photometric_name, unsupported},
     flipped::Flip,
     old_jpeg_header,
 };
 use crate::{
-    Compression, SlideError,
+    Compression,
     codec::{Alpha, ColorModel, OldJpeg, PixelFormat, TileEncoding, YCbCr},
     error::Result,
     jpeg::{JpegTables, TaggedColor},

@@ -7,7 +7,6 @@ use super::{
     cells::{Cells, Nucleus, NucleusKind, Structure, StructureKind},
     noise::{SeededRng, Texture, hash},
     planes::Planes,
-    shape::Shape,
     stain::Transmittance,
     stroma::StromaPainter,
     tissue::{LATTICE_STEP, Lattice, TissueModel},

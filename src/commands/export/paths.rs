@@ -1,11 +1,9 @@
 //! Assigns paths to exported files. Names are untrusted, so paths are made unique, kept inside the export folder and
 //! shortened to fit the file system.
 
-use anyhow::Context as _;
 use microtome_proto::{MaterialId, Timestamp};
 use std::{
     collections::{BTreeMap, BTreeSet, HashSet},
-    os::unix::fs::{MetadataExt as _, PermissionsExt as _},
     path::PathBuf,
 };
 

@@ -8,7 +8,7 @@ use super::{
 use crate::{
     commands::{
         Context,
-        watch::{IgnoreList, IgnoreRule},
+        ignore_rules::{IgnoreList, IgnoreRule},
     },
     failure::WrongUsage,
     terminal::note,

@@ -1,7 +1,6 @@
 //! Scans a watched folder and identifies versions of its files.
 
-use super::ignored::IgnoreList;
-use crate::terminal::note;
+use crate::{commands::ignore_rules::IgnoreList, terminal::note};
 use serde::{Deserialize, Serialize};
 use std::{
     fs::{self, File, Metadata},

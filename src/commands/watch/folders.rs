@@ -1,10 +1,11 @@
 //! `watch --as-folders`: treats each subfolder as a unit, such as a sequencer run. A complete subfolder is uploaded
 //! with its paths as keys, followed by one pipeline run and one notification.
 
-use super::{IgnoreList, RETRY_DELAY, SCAN_INTERVAL, WatchArgs, not_ready_message};
+use super::{RETRY_DELAY, SCAN_INTERVAL, WatchArgs, not_ready_message};
 use crate::{
     commands::{
         Context,
+        ignore_rules::IgnoreList,
         import::encode_path,
         put::{FolderOptions, FolderUpload, StorageArgs, store_folder},
     },

@@ -5,11 +5,14 @@
 mod complete;
 mod files;
 mod folders;
-mod ignored;
 mod records;
 mod tiff_length;
 
-use super::{Context, put};
+use super::{
+    Context,
+    ignore_rules::{IgnoreList, IgnoreRule},
+    put,
+};
 use crate::{
     config::parse_duration,
     failure::{ExitStatus, Interrupted, ItemsFailed, OutcomeCounter, WrongUsage, describe},
@@ -19,7 +22,6 @@ use anyhow::Context as _;
 use clap::Args;
 use complete::Completeness;
 use files::{FileVersion, find_files, fingerprint};
-pub(in crate::commands) use ignored::{IgnoreList, IgnoreRule};
 use microtome_client::ClientError;
 use microtome_proto::{CaseId, Code, MaterialId, run::CreateRun};
 use records::{WatchLog, WatchRecord};

@@ -107,7 +107,7 @@ fn read(folder: &Path) -> io::Result<(HashMap<FileVersion, WatchRecord>, bool)> 
 #[cfg(test)]
 mod tests {
     use super::{
-        super::{files::find_files, ignored::IgnoreList},
+        super::{IgnoreList, files::find_files},
         *,
     };
 

@@ -1,7 +1,7 @@
 //! Registration, invitations and account e-mails, with a recording SMTP server.
 
 use super::*;
-use crate::analysis::sinks::Sink;
+use crate::cluster::analysis::sinks::Sink;
 use microtome_coordinator::{
     Config,
     core::{

@@ -1,7 +1,7 @@
 //! Users from an identity provider get ordinary accounts.
 
 use super::*;
-use crate::{
+use crate::cluster::{
     forge::{Forge, Kind},
     provider::Provider,
 };

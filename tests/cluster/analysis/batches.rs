@@ -1,7 +1,7 @@
 //! Batches and their notifications.
 
 use super::{sinks::Sink, wait_for_end};
-use crate::{
+use crate::support::{
     harness::{Cluster, eventually, loopback},
     slides,
 };

@@ -1,7 +1,7 @@
 //! Pipelines that take a folder.
 
 use super::{has_sandbox, install, log, wait_for_end};
-use crate::harness::Cluster;
+use crate::support::harness::Cluster;
 use microtome_proto::{
     batch::CreateBatch,
     limits::RUN_INPUTS_MAX,

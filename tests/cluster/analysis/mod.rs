@@ -11,7 +11,7 @@ mod watching;
 
 pub use sinks::Sink;
 
-use crate::harness::{Cluster, eventually};
+use crate::support::harness::{Cluster, eventually};
 use microtome_proto::{
     RunId,
     run::{CreateRun, LogStream, Run},

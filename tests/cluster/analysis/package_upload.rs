@@ -1,7 +1,7 @@
 //! A package from its resumable upload to a run with a database, as Pirus' users know it.
 
 use super::{has_sandbox, log, submit, wait_for_end, write_pipeline};
-use crate::harness::{Cluster, eventually};
+use crate::support::harness::{Cluster, eventually};
 use microtome_proto::{
     material::{CreateMaterial, MaterialState},
     run::{CreateRun, RunState},

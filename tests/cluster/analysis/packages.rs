@@ -1,7 +1,7 @@
 //! User-supplied pipeline packages.
 
 use super::{has_sandbox, install, log, submit, wait_for_end, write_pipeline};
-use crate::{harness::Cluster, slides};
+use crate::support::{harness::Cluster, slides};
 use microtome_proto::run::{CreateRun, Run, RunState};
 use serde_json::{Value, json};
 use std::{fs, io::Write as _, process::Command};
@@ -88,7 +88,7 @@ async fn harmful_packages_are_refused() {
     tar("bomb.tar.zst", &[("pipeline.toml", manifest), ("zeros", &vec![0; 1 << 30])]);
     tar("nothing.tar.zst", &[("readme.txt", b"no pipeline here")]);
     tar("kind.tar.zst", &[("pipeline.toml", of_wasm.as_bytes())]);
-    fs::File::create(folder.join("noise.zip")).unwrap().write_all(&crate::harness::noise(5000, 1)).unwrap();
+    fs::File::create(folder.join("noise.zip")).unwrap().write_all(&crate::support::harness::noise(5000, 1)).unwrap();
     for (package, expected) in [
         ("outside.tar.zst", "evil.sh"),
         ("bomb.tar.zst", "bomb"),

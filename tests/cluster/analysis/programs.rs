@@ -1,7 +1,7 @@
 //! Pipeline programs on the nodes: environment, permissions and exit reasons.
 
 use super::{has_sandbox, install, log, submit, wait_for_end, wait_for_run};
-use crate::harness::{Cluster, eventually, loopback, noise};
+use crate::support::harness::{Cluster, eventually, loopback, noise};
 use microtome_proto::run::{CreateRun, LogStream, RunState};
 use serde_json::{Value, json};
 use std::{

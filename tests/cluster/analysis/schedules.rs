@@ -1,6 +1,6 @@
 //! Scheduled batches.
 
-use crate::{
+use crate::support::{
     harness::{Cluster, eventually},
     slides,
 };

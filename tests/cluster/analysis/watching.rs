@@ -1,7 +1,7 @@
 //! Automatic uploads with `microtome watch`.
 
 use super::{has_sandbox, install, sinks::Sink, wait_for_end};
-use crate::{
+use crate::support::{
     harness::{Cluster, eventually, loopback, noise},
     slides,
 };

@@ -1,7 +1,7 @@
 //! Very large numbers of connections.
 
 use super::wire::address;
-use crate::{
+use crate::support::{
     harness::{Cluster, loopback, noise},
     slides,
 };

@@ -1,7 +1,7 @@
 //! Oversized, deeply nested and malformed request heads and bodies.
 
 use super::wire::{request, send_raw};
-use crate::harness::Cluster;
+use crate::support::harness::Cluster;
 use microtome_proto::{limits::CONTROL_BODY_LEN_MAX, page::PageQuery, tus::format_metadata};
 
 /// Regression test: the HTTP library used to reject these with a bare status.

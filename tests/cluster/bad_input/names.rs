@@ -1,7 +1,7 @@
 //! Untrusted names and keys are never used as paths or otherwise interpreted.
 
 use super::wire::{request, send_raw};
-use crate::harness::{Cluster, Server};
+use crate::support::harness::{Cluster, Server};
 use microtome_proto::material::ReplicaState;
 use serde_json::json;
 use std::{fs, path::Path};

@@ -1,7 +1,7 @@
 //! Untrusted numbers: sizes, offsets, ranges, pixels, pages.
 
 use super::wire::{request, send_raw};
-use crate::{harness::Cluster, slides};
+use crate::support::{harness::Cluster, slides};
 use microtome_proto::page::PageQuery;
 use serde_json::{Value, json};
 

@@ -1,7 +1,7 @@
 //! Slow clients.
 
 use super::wire::{RawResponse, connect, read, request};
-use crate::harness::{Cluster, eventually, loopback, noise, token};
+use crate::support::harness::{Cluster, eventually, loopback, noise, token};
 use std::time::{Duration, Instant};
 use tokio::{
     io::{AsyncWriteExt as _, split},
@@ -123,5 +123,5 @@ async fn a_trickled_upload_keeps_its_bytes_and_yields_to_a_newer_request() {
     trickle.abort();
     let id = url.rsplit('/').next().unwrap().parse().unwrap();
     let material = cluster.wait_until_arrived(&id).await;
-    assert_eq!(material.blake3.as_deref(), Some(crate::harness::blake3(&bytes).as_str()));
+    assert_eq!(material.blake3.as_deref(), Some(crate::support::harness::blake3(&bytes).as_str()));
 }

@@ -1,6 +1,6 @@
 //! Raw HTTP, for requests that no client library would send.
 
-use crate::harness::eventually;
+use crate::support::harness::eventually;
 use serde_json::Value;
 use tokio::{
     io::{AsyncRead, AsyncReadExt as _, AsyncWriteExt as _},

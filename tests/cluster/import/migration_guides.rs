@@ -1,7 +1,7 @@
 //! Runs the commands of the migration guides in docs/moving verbatim, on data in the other systems' layouts.
 
 use super::{stores::swift_container, tusd_upload};
-use crate::harness::{Cluster, loopback, token};
+use crate::support::harness::{Cluster, loopback, token};
 use serde_json::json;
 use std::{fs, path::Path, process::Command};
 

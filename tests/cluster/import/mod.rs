@@ -4,7 +4,7 @@ mod migration_guides;
 mod stores;
 mod web;
 
-use crate::harness::{Cluster, noise};
+use crate::support::harness::{Cluster, noise};
 use serde_json::{Value, json};
 use std::{fs, os::unix::fs::MetadataExt as _, path::Path};
 

@@ -1,8 +1,8 @@
 //! Imports from real object stores: moto in place of Amazon S3, and OpenStack Swift.
 
 use crate::{
-    harness::{Cluster, noise},
-    python,
+    cluster::python,
+    support::harness::{Cluster, noise},
 };
 use reqwest::Method;
 use serde_json::Value;

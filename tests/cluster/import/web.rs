@@ -1,6 +1,6 @@
 //! Imports from web servers: URL lists and dropped connections.
 
-use crate::harness::{Cluster, noise};
+use crate::support::harness::{Cluster, noise};
 use std::{
     fmt::Write as _,
     fs,

@@ -1,6 +1,6 @@
 //! Startup checks of a node: data folder identity, reachability at its URL, and disk mount.
 
-use crate::harness::{Cluster, eventually, loopback, noise};
+use crate::support::harness::{Cluster, eventually, loopback, noise};
 use microtome_proto::{
     node::{Availability, Node},
     page::PageQuery,

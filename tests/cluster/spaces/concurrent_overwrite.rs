@@ -1,7 +1,7 @@
 //! Continuous reads of one key while it is overwritten and a node dies.
 
 use super::address;
-use crate::harness::{Cluster, noise};
+use crate::support::harness::{Cluster, noise};
 use std::{
     sync::{
         Arc,

@@ -1,7 +1,7 @@
 //! Exporting a space to a folder. Tests that change file owners need root and are otherwise skipped with a message.
 
 use super::address;
-use crate::harness::{Cluster, eventually, noise, signal};
+use crate::support::harness::{Cluster, eventually, noise, signal};
 use serde_json::{Value, json};
 use std::{
     fs,

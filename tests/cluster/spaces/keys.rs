@@ -1,13 +1,16 @@
 //! Files under keys: PUT, list, read, conditional overwrite and delete.
 
 use super::{address, build_request, rejection, status_and_code};
-use crate::harness::{Cluster, blake3, eventually, noise};
+use crate::support::harness::{Cluster, blake3, eventually, noise};
 use futures_util::stream;
 use microtome_proto::{
     page::PageQuery,
     space::{FilesQuery, SpaceFiles},
 };
-use reqwest::{Body, Method, Response, header, header::HeaderValue};
+use reqwest::{
+    Body, Method, Response,
+    header::{self, HeaderValue},
+};
 use std::io;
 
 async fn put(cluster: &Cluster, url: &str, bytes: &[u8]) -> Response {

@@ -7,7 +7,7 @@ mod permissions;
 mod quotas;
 mod unicode;
 
-use crate::harness::Cluster;
+use crate::support::harness::Cluster;
 use reqwest::{Method, RequestBuilder, Response};
 use serde_json::Value;
 

@@ -1,7 +1,7 @@
 //! Read and write permissions in spaces, with and without tokens.
 
 use super::{address, build_request, rejection, status_and_code};
-use crate::{
+use crate::support::{
     harness::{Cluster, loopback, token},
     slides,
 };

@@ -1,7 +1,7 @@
 //! Space quotas hold for every upload method and under concurrency.
 
 use super::{address, rejection, status_and_code};
-use crate::harness::{Cluster, eventually, noise};
+use crate::support::harness::{Cluster, eventually, noise};
 use futures_util::future::join_all;
 use microtome_proto::{Code, material::CreateMaterial};
 use reqwest::{Body, StatusCode};

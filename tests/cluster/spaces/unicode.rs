@@ -1,7 +1,7 @@
 //! Keys in decomposed (macOS) and composed Unicode form.
 
 use super::address;
-use crate::harness::{Cluster, noise};
+use crate::support::harness::{Cluster, noise};
 use microtome_proto::{space::FilesQuery, tus::format_metadata};
 
 /// 'é' as two characters and as one.

@@ -1,7 +1,7 @@
 //! Envinorma: documents in public buckets, at well-known URLs.
 
 use super::cluster;
-use crate::harness::token;
+use crate::support::harness::token;
 use microtome_proto::space::{PatchSpace, Visibility};
 use reqwest::header;
 

@@ -2,9 +2,11 @@
 
 use super::{cluster, partner_token};
 use crate::{
-    analysis::Sink,
-    harness::{Cluster, eventually, loopback, token},
-    slides,
+    cluster::analysis::Sink,
+    support::{
+        harness::{Cluster, eventually, loopback, token},
+        slides,
+    },
 };
 use microtome_proto::{
     batch::{CreateBatch, CreateSchedule, Missed, Overlap},

@@ -1,7 +1,7 @@
 //! HSDemo: users register, create teams and cases, and upload, view and analyse slides.
 
 use super::cluster;
-use crate::{
+use crate::support::{
     harness::{Cluster, eventually},
     slides,
 };

@@ -6,7 +6,7 @@ mod hsdemo;
 mod node_choice;
 mod swift;
 
-use crate::harness::{Cluster, loopback};
+use crate::support::harness::{Cluster, loopback};
 use microtome_proto::token::{Claims, Role, Signer, now_s};
 
 const SECRET: &str = "a secret for stories about systems";

@@ -1,7 +1,7 @@
 //! Clients can choose the node for an upload.
 
 use super::{cluster, token_of};
-use crate::harness::{Cluster, eventually, loopback, token};
+use crate::support::harness::{Cluster, eventually, loopback, token};
 use microtome_proto::{Code, material::CreateMaterial, token::Role, tus::format_metadata};
 use serde_json::Value;
 use std::{

@@ -2,8 +2,8 @@
 
 use super::{SECRET, token_of};
 use crate::{
-    harness::{Cluster, loopback},
-    python,
+    cluster::python,
+    support::harness::{Cluster, loopback},
 };
 use microtome_proto::{space::PatchSpace, token::Role};
 use std::process::Command;

@@ -1,6 +1,6 @@
 //! Upload checks, with a fake `clamdscan` that follows its manual.
 
-use crate::harness::{Cluster, eventually, loopback};
+use crate::support::harness::{Cluster, eventually, loopback};
 use microtome_proto::{
     material::{CheckResult, CreateMaterial, Material},
     page::PageQuery,

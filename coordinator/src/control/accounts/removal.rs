@@ -20,7 +20,6 @@ use crate::{
 };
 use microtome_proto::{MaterialId, UserId};
 use std::time::Duration;
-use tokio::time::{MissedTickBehavior, interval};
 use tokio_util::sync::CancellationToken;
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);

@@ -21,7 +21,7 @@ use crate::{
 };
 use microtome_proto::{Timestamp, UserId, protocol};
 use std::{fmt::Write as _, time::Duration};
-use tokio::time::{Instant, MissedTickBehavior, interval};
+use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 /// Interval between leadership checks.

@@ -3,7 +3,6 @@
 use super::{
     commands::{CaseChanges, NewCase},
     records::{CaseRecord, Cases, CasesOfTeam, DeletedCases, MaterialsByCase},
-    teams,
     validate::{self, check_text},
 };
 use crate::core::{
@@ -18,7 +17,7 @@ use crate::core::{
     },
 };
 use microtome_proto::{
-    CaseId, Code, TeamId, Timestamp,
+    CaseId, Code, Timestamp,
     limits::{DESCRIPTION_LEN_MAX, LIFE_S_MAX},
 };
 

@@ -3,7 +3,7 @@
 use super::{
     lifecycle_commands::{InvitationPass, UserLifecycleCommand},
     records::{InvitationRecord, Invitations, PRUNED_MAX},
-    teams, users, validate,
+    teams, validate,
 };
 use crate::core::{
     access::Principal,

@@ -1,6 +1,6 @@
 //! Tables for users, sessions, teams, cases and revoked tokens.
 
-use crate::core::state::{key_encoding, reader::TableReader as _, tables::table};
+use crate::core::state::{key_encoding, tables::table};
 use microtome_proto::{
     CaseId, InvitationId, MaterialId, SessionId, TeamId, Timestamp, UserId, account::TeamRole, material::Owner,
 };

@@ -2,7 +2,7 @@
 
 use super::{
     records::{PRUNED_MAX, SessionRecord, Sessions, SessionsByExpiry, SessionsOfUser, StoredPasswordHash, Users},
-    revoked_tokens, users,
+    revoked_tokens,
     validate::{self, check_text},
 };
 use crate::core::{

@@ -2,7 +2,6 @@
 
 use super::{
     records::{CasesOfTeam, TeamRecord, Teams, TeamsOfUser},
-    users,
     validate::{self, check_text, require_team},
 };
 use crate::core::{

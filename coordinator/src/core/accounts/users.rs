@@ -2,7 +2,7 @@
 
 use super::{
     records::{StoredPasswordHash, UserRecord, Users, UsersByEmail, UsersByName, UsersByOwner},
-    registration_and_removal, sessions, teams,
+    sessions, teams,
     validate::{check_password_unchanged, require_enabled_user, require_user},
 };
 use crate::core::{

@@ -1,11 +1,5 @@
 //! One event of the audit log.
 
-use crate::core::{
-    accounts::commands::AccountCommand, command::Command, materials::spec::MaterialSpec, outcome::Outcome,
-    pipelines::commands::PipelineCommand, recovery::commands::RecoveryCommand, retention::commands::RetentionCommand,
-    spaces::commands::SpaceCommand,
-};
-use microtome_proto::{MaterialId, node::Scheduling};
 use std::borrow::Cow;
 
 /// The audit log's description of an applied command.

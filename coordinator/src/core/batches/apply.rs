@@ -10,21 +10,18 @@ use crate::core::{
     cluster::id_allocation::next_counter,
     idempotency::{RequestRecord, Requests, key_reused, previous_request},
     listing, materials,
-    notifications::{self, NotificationSubject},
     outcome::Outcome,
     pipelines::commands::NewBatch,
     runs::{
         self,
         records::{RunOptions, RunRecord, Runs},
     },
-    schedules,
     state::{reader::TableReader as _, transaction::StateTransaction},
 };
 use microtome_proto::{
-    BatchId, Code, MaterialId, RunId, ScheduleId, Timestamp,
+    BatchId, Code, MaterialId, ScheduleId, Timestamp,
     batch::{BatchState, Tally},
     limits::BATCH_INPUTS_MAX,
-    run::RunState,
 };
 
 pub(crate) fn create(

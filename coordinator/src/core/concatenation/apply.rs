@@ -9,7 +9,6 @@ use crate::core::{
         apply::{check_name, check_population, next_material},
         commands::NewConcatenation,
         records::{ConcatRole, MaterialRecord, Materials},
-        spec::MaterialSpec,
         store::{require_material, store_material},
     },
     nodes,
@@ -19,7 +18,7 @@ use crate::core::{
     state::{reader::TableReader as _, transaction::StateTransaction},
 };
 use microtome_proto::{
-    Code, Generation, MaterialId, NodeId, Timestamp,
+    Code, Generation, MaterialId, Timestamp,
     limits::{CONCAT_PARTS_MAX, MATERIAL_SIZE_MAX},
     material::ReplicaState,
 };

@@ -3,7 +3,6 @@
 use super::{
     commands::NewUpload,
     records::{ConcatRole, MaterialRecord, Materials},
-    spec::MaterialSpec,
     store::{discard, require_material, store_material},
     tombstones::DeletedMaterials,
 };
@@ -24,7 +23,7 @@ use crate::core::{
 use microtome_proto::{
     Code, Generation, MaterialId, NodeId, Timestamp,
     limits::{MATERIAL_SIZE_MAX, NAME_LEN_MAX, POPULATION_MAX},
-    material::{Origin, ReplicaState},
+    material::ReplicaState,
     protocol,
 };
 

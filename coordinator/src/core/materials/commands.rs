@@ -1,17 +1,9 @@
 //! The fields of the commands that create a material.
 
-use crate::core::{materials::spec::MaterialSpec, runs::records::RunOptions, state::tables::is_default};
-use microtome_proto::{
-    ClusterId, Generation, MaterialId, NodeId, RunId, Timestamp,
-    internal::InventoryEntry,
-    material::{Origin, Owner, StorageOptions},
-    node::Scheduling,
-    pipeline::has_new_keys,
-    protocol,
-    run::{Output, Tails},
-};
+use crate::core::materials::spec::MaterialSpec;
+use microtome_proto::{MaterialId, NodeId, material::Origin};
 use serde::{Deserialize, Serialize};
-use std::{collections::BTreeMap, ops::Not};
+use std::ops::Not;
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct NewUpload {

@@ -8,7 +8,6 @@ use crate::core::{
     accounts::{cases, records::MaterialsByCase},
     apply_error::{ApplyError, reject},
     cluster::{id_allocation::meta, records::Meta},
-    concatenation,
     idempotency::{RequestRecord, Requests},
     listing,
     nodes::records::{NodeTotals, TotalsRecord},

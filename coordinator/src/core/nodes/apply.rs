@@ -20,7 +20,6 @@ use microtome_proto::{
     material::ReplicaState,
     node::{Lifecycle, Scheduling},
 };
-use std::collections::BTreeMap;
 
 pub(crate) fn register(txn: &mut StateTransaction<'_>, at: Timestamp, registration: &NodeRegistration) -> ApplyResult {
     if meta(txn)?.cluster.is_none() {

@@ -1,17 +1,7 @@
 //! The fields of the command that registers a node.
 
-use crate::core::{materials::spec::MaterialSpec, runs::records::RunOptions, state::tables::is_default};
-use microtome_proto::{
-    ClusterId, Generation, MaterialId, NodeId, RunId, Timestamp,
-    internal::InventoryEntry,
-    material::{Origin, Owner, StorageOptions},
-    node::Scheduling,
-    pipeline::has_new_keys,
-    protocol,
-    run::{Output, Tails},
-};
 use serde::{Deserialize, Serialize};
-use std::{collections::BTreeMap, ops::Not};
+use std::collections::BTreeMap;
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct NodeRegistration {

@@ -6,7 +6,6 @@ use microtome_proto::{
     BatchId, Generation, MaterialId, PipelineId, RunId, ScheduleId, Timestamp,
     batch::{CreateBatch, CreateSchedule},
     material::Owner,
-    protocol,
 };
 use serde::{Deserialize, Serialize};
 use std::ops::Not;

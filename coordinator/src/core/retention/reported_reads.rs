@@ -1,6 +1,5 @@
 //! The reads that nodes have reported and that are not in the log yet.
 
-use crate::core::state::reader::TableReader as _;
 use microtome_proto::{MaterialId, Timestamp, internal::ReadsReport};
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -7,18 +7,15 @@
 use super::{
     commands::NewRun,
     ending::{discard_unpublished, end, fail, finish},
-    records::{ATTEMPTS_MAX, NO_ATTEMPT, RunOptions, RunRecord, Runs},
-    shards,
+    records::{ATTEMPTS_MAX, NO_ATTEMPT, RunRecord},
     store::{require_attempt, require_run, store_run, submit},
 };
 use crate::core::{
     apply_error::{ApplyError, ApplyResult, reject},
-    batches,
-    cluster::id_allocation::{next_counter, next_generation},
+    cluster::id_allocation::next_generation,
     idempotency::{RequestRecord, key_reused, previous_request},
     materials::{self, records::Materials},
     nodes,
-    notifications::{self, NotificationSubject},
     outcome::Outcome,
     pipelines, spaces,
     state::{reader::TableReader as _, transaction::StateTransaction},
@@ -26,7 +23,7 @@ use crate::core::{
 use microtome_proto::{
     Code, Generation, MaterialId, NodeId, RunId, Timestamp,
     limits::{RUN_INPUTS_MAX, RUN_OUTPUTS_MAX},
-    material::{Origin, Owner},
+    material::Origin,
     pipeline::INSTALL,
     run::{Output, RunState, Tails},
 };

@@ -1,17 +1,8 @@
 //! The fields of the command that submits a run.
 
-use crate::core::{materials::spec::MaterialSpec, runs::records::RunOptions, state::tables::is_default};
-use microtome_proto::{
-    ClusterId, Generation, MaterialId, NodeId, RunId, Timestamp,
-    internal::InventoryEntry,
-    material::{Origin, Owner, StorageOptions},
-    node::Scheduling,
-    pipeline::has_new_keys,
-    protocol,
-    run::{Output, Tails},
-};
+use crate::core::{runs::records::RunOptions, state::tables::is_default};
+use microtome_proto::{MaterialId, material::Owner};
 use serde::{Deserialize, Serialize};
-use std::{collections::BTreeMap, ops::Not};
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct NewRun {

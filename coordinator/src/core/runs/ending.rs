@@ -2,13 +2,12 @@
 
 use super::{
     records::{RunRecord, RunSplit, Runs},
-    shards,
     store::{require_run, store_run},
 };
 use crate::core::{
     apply_error::{ApplyError, ApplyResult, reject},
     batches,
-    materials::{self, store::discard},
+    materials::store::discard,
     notifications::{self, NotificationSubject},
     outcome::Outcome,
     state::{reader::TableReader as _, transaction::StateTransaction},
@@ -75,7 +74,7 @@ pub(super) fn discard_unpublished(
 ) -> Result<(), ApplyError> {
     for material in &run.created_materials {
         if !kept.iter().any(|output| output.material == *material) {
-            materials::store::discard(txn, at, material)?;
+            discard(txn, at, material)?;
         }
     }
     Ok(())

@@ -4,7 +4,6 @@
 use super::{
     ending,
     records::{RunRecord, RunsOnNode},
-    shards,
     store::{require_run, store_run},
 };
 use crate::core::{

@@ -2,7 +2,6 @@
 
 use crate::core::state::{
     key_encoding,
-    reader::TableReader as _,
     tables::{is_default, table},
 };
 use microtome_proto::{

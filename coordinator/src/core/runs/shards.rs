@@ -2,15 +2,13 @@
 //! outputs. Shard outputs are intermediate and are deleted when the parent ends.
 
 use super::{
-    ending::{cancel, fail},
-    records::{RunOptions, RunRecord, RunSplit, Runs},
+    records::{RunOptions, RunRecord, RunSplit},
     store::{require_run, store_run, submit},
 };
 use crate::core::{
-    apply_error::{ApplyError, ApplyResult, reject},
-    materials::store::discard,
+    apply_error::{ApplyResult, reject},
     outcome::Outcome,
-    state::{reader::TableReader as _, transaction::StateTransaction},
+    state::transaction::StateTransaction,
 };
 use microtome_proto::{
     Code, RunId, Timestamp,

@@ -4,7 +4,7 @@
 //! would trigger each other forever are rejected at creation.
 
 use super::{
-    records::{DueSchedules, ScheduleRecord, Schedules, Trigger, TriggeredSchedules},
+    records::{ScheduleRecord, Schedules, Trigger, TriggeredSchedules},
     store::{require_schedule, store},
 };
 use crate::core::{
@@ -24,7 +24,6 @@ use microtome_proto::{
     material::Owner,
     protocol,
 };
-use unicode_normalization::UnicodeNormalization as _;
 
 pub(crate) fn create(
     txn: &mut StateTransaction<'_>,

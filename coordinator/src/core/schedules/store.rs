@@ -6,7 +6,6 @@ use crate::core::{
     state::{reader::TableReader as _, transaction::StateTransaction},
 };
 use microtome_proto::{Code, ScheduleId};
-use unicode_normalization::UnicodeNormalization as _;
 
 pub(super) fn require_schedule(
     txn: &StateTransaction<'_>,

@@ -2,35 +2,17 @@
 
 use super::{
     commands::SpaceCommand,
-    quotas::check_quota,
-    records::{
-        FilesByKey, FormerAddresses, MaterialsByHash, OwnerTotals, SpaceRecord, SpaceTotals, Spaces, owner_text,
-    },
+    records::{FilesByKey, FormerAddresses, SpaceRecord, SpaceTotals, Spaces},
 };
 use crate::core::{
     access,
-    apply_error::{ApplyError, ApplyResult, reject},
+    apply_error::{ApplyResult, reject},
     listing::index::index_space,
-    materials::{
-        apply::delete,
-        records::{MaterialRecord, Materials},
-        store::store_material,
-    },
-    nodes::records::TotalsRecord,
-    notifications::{self, NotificationSubject},
+    materials::apply::delete,
     outcome::Outcome,
-    schedules,
-    state::{
-        reader::{StateError, Table, TableReader as _},
-        transaction::StateTransaction,
-    },
+    state::{reader::TableReader as _, transaction::StateTransaction},
 };
-use microtome_proto::{
-    Code, MaterialId, Timestamp,
-    limits::SPACE_MEMBERS_MAX,
-    material::{Condition, Owner, StorageOptions},
-    space::{PatchSpace, SpaceSettings},
-};
+use microtome_proto::{Code, MaterialId, Timestamp, limits::SPACE_MEMBERS_MAX, space::PatchSpace};
 
 pub(crate) fn apply(txn: &mut StateTransaction<'_>, at: Timestamp, command: &SpaceCommand) -> ApplyResult {
     match command {

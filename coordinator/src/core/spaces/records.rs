@@ -4,13 +4,8 @@ use crate::core::{
     nodes::records::TotalsRecord,
     state::{key_encoding, tables::table},
 };
-use microtome_proto::{
-    MaterialId, Timestamp,
-    material::Owner,
-    space::{Member, SpaceRole, SpaceSettings, Visibility},
-};
+use microtome_proto::{MaterialId, Timestamp, material::Owner, space::SpaceSettings};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
 
 /// Encodes an owner for use in a key. Unambiguous for any token subject.
 pub fn owner_text(owner: &Owner) -> String {

@@ -15,7 +15,7 @@ use microtome_proto::{
     MaterialId,
     limits::FILE_KEY_LEN_MAX,
     page::{Page, PageQuery},
-    space::{FilesQuery, Space, SpaceFile, SpaceFiles, SpaceSettings},
+    space::{FilesQuery, Space, SpaceFile, SpaceFiles},
 };
 
 /// Maximum number of spaces scanned per page. There are far fewer spaces than materials.

@@ -2,7 +2,6 @@
 
 use super::support::*;
 use crate::core::{
-    cluster::records::Meta,
     command::Command,
     concatenation::node_choice,
     materials::{commands::NewConcatenation, records::PendingConcatenations, spec::MaterialSpec},
@@ -17,7 +16,6 @@ use microtome_proto::{
     material::{MaterialState, Owner},
     node::Scheduling,
     page::PageQuery,
-    protocol,
 };
 
 fn ids(parts: &[&MaterialId]) -> Vec<MaterialId> {

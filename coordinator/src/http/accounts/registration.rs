@@ -30,8 +30,7 @@ use axum::{
 use microtome_proto::{
     Code, Problem, UserId,
     account::{
-        EMAIL_LEN_MAX, ForgottenPassword, LINK_TOKEN_LEN_MAX, Register, RegisterByMail, Registration, RegistrationMode,
-        ResetPassword, is_email,
+        ForgottenPassword, LINK_TOKEN_LEN_MAX, Register, RegisterByMail, Registration, RegistrationMode, ResetPassword,
     },
     token::{Link, Purpose, now_s},
 };

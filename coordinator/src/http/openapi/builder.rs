@@ -7,7 +7,7 @@ use axum::{
     routing::{self, MethodRouter},
 };
 use microtome_proto::Code;
-use schemars::{JsonSchema, Schema, SchemaGenerator};
+use schemars::JsonSchema;
 use serde_json::Value;
 use std::sync::Arc;
 

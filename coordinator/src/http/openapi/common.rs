@@ -6,7 +6,7 @@ use super::{
 };
 use microtome_proto::{
     Code, CoordinatorId, MaterialId, NodeId, RunId, UserId,
-    limits::{LIFE_S_MAX, PAGE_ITEMS_DEFAULT, PAGE_ITEMS_MAX, POPULATION_MAX},
+    limits::{PAGE_ITEMS_DEFAULT, PAGE_ITEMS_MAX, POPULATION_MAX},
 };
 use serde_json::{Value, json};
 

@@ -7,10 +7,7 @@ use super::{
 };
 use microtome_proto::Code;
 use serde_json::Value;
-use std::{
-    borrow::Cow,
-    fmt::{self, Write as _},
-};
+use std::fmt::{self, Write as _};
 
 /// A minimal style sheet in the console's colours.
 const STYLE: &str = include_str!("page.css");

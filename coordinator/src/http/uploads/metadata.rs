@@ -1,7 +1,7 @@
 //! Reads the fields of a new material from the tus header `Upload-Metadata`.
 
 use crate::http::validate::{bad_request, digits};
-use axum::{http::HeaderMap, response::IntoResponse as _};
+use axum::http::HeaderMap;
 use microtome_proto::{Problem, material::CreateMaterial, tus};
 
 /// The header's text in the API description.

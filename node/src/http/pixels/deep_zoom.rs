@@ -3,13 +3,13 @@
 //! Viewers append the descriptor's query to each tile URL, which passes on the tile size and overlap.
 
 use super::{
-    Icc, ImageRequestError, bad_request, check_read, number, open_slide, reply, require_replica,
+    ImageRequestError, bad_request, check_read, number, open_slide, reply, require_replica,
     response::{ImageResponder, NATIVE, RENDERED},
     srgb_transform, tile_name,
 };
 use crate::{
     pixel_service::PixelService,
-    pixels::{ImageEncoding, ImageSpec},
+    pixels::{ImageEncoding, ImageSpec, request_params::Icc},
 };
 use axum::{
     extract::{OriginalUri, State},

@@ -4,11 +4,15 @@
 //! [`microtome_slide::iiif`] interprets.
 
 use super::{
-    ColourParams, Icc, ImageRequestError, base_url, check_read, open_slide, reply, require_replica,
+    ColourParams, ImageRequestError, base_url, check_read, open_slide, reply, require_replica,
     response::{ImageResponder, NATIVE, RENDERED},
     srgb_transform,
 };
-use crate::{blobs::Blob, pixel_service::PixelService, pixels::ImageSpec};
+use crate::{
+    blobs::Blob,
+    pixel_service::PixelService,
+    pixels::{ImageSpec, request_params::Icc},
+};
 use axum::{
     body::Body,
     extract::{OriginalUri, State},

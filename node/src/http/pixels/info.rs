@@ -1,11 +1,11 @@
 //! The slide's description, its ICC profile, and its associated images.
 
 use super::{
-    Icc, ImageRequestError, check_read, open_slide, reply, require_replica, response::ImageResponder, srgb_transform,
+    ImageRequestError, check_read, open_slide, reply, require_replica, response::ImageResponder, srgb_transform,
 };
 use crate::{
     pixel_service::PixelService,
-    pixels::{ImageEncoding, ImageSpec},
+    pixels::{ImageEncoding, ImageSpec, request_params::Icc, slide_info::slide_info},
 };
 use axum::{
     extract::{OriginalUri, State},
@@ -13,21 +13,14 @@ use axum::{
     response::{IntoResponse as _, Response},
 };
 use bytes::Bytes;
-use microtome_proto::{
-    Code, MaterialId, Problem,
-    slide::{Associated, IccProfile, Level, SlideInfo},
-};
+use microtome_proto::{Code, Problem, slide::IccProfile};
 use microtome_server::extract::{Path, Query};
-use microtome_slide::{Slide, icc};
-use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+use microtome_slide::icc;
 use serde::Deserialize;
 use std::sync::Arc;
 
 /// The only associated image that the ICC profile applies to. The others come from a separate camera.
 const PROFILED_IMAGE: &str = "thumbnail";
-
-/// Percent-encoding set for a path segment.
-const PATH_SEGMENT: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.');
 
 pub(super) async fn slide(
     State(pixels): State<Arc<PixelService>>,
@@ -40,7 +33,7 @@ pub(super) async fn slide(
 async fn describe(pixels: &PixelService, id: &str) -> Result<Response, ImageRequestError> {
     let blob = require_replica(pixels, id)?;
     let slide = open_slide(pixels, &blob).await?;
-    let mut info = info(&slide.slide, &blob.manifest().material, &blob.name());
+    let mut info = slide_info(&slide.slide, &blob.manifest().material, &blob.name());
     // A damaged profile must not hide the slide. The profile's route reports the error.
     let profile = match pixels.engine.icc_profile(&slide).await {
         Err(problem) if problem.code == Code::DamagedSlide => None,
@@ -53,48 +46,6 @@ async fn describe(pixels: &PixelService, id: &str) -> Result<Response, ImageRequ
     });
     // The response contains the material's name, which can change.
     Ok(([(header::CACHE_CONTROL, "no-cache")], axum::Json(info)).into_response())
-}
-
-/// Returns the slide's metadata without its ICC profile.
-pub(crate) fn info(slide: &Slide, id: &MaterialId, name: &str) -> SlideInfo {
-    let levels: Vec<_> = slide
-        .levels()
-        .iter()
-        .map(|level| Level {
-            width: level.width,
-            height: level.height,
-            downsample: level.downsample,
-            tile_width: level.tile_width,
-            tile_height: level.tile_height,
-            columns: level.columns,
-            rows: level.rows,
-            compression: level.compression.to_string(),
-            native: level.native,
-        })
-        .collect();
-    let associated = slide.associated().iter().map(|image| Associated {
-        name: image.name.clone(),
-        width: image.width,
-        height: image.height,
-        url: format!("/v1/materials/{id}/associated/{}", utf8_percent_encode(&image.name, PATH_SEGMENT)),
-    });
-    SlideInfo {
-        id: id.clone(),
-        name: name.to_owned(),
-        vendor: slide.vendor().to_owned(),
-        width: levels.first().map_or(0, |level| level.width),
-        height: levels.first().map_or(0, |level| level.height),
-        mpp_x: slide.mpp().map(|(x, _)| x),
-        mpp_y: slide.mpp().map(|(_, y)| y),
-        objective_power: slide.objective_power(),
-        levels,
-        associated: associated.collect(),
-        tiles: format!("/tiles/{id}/{{level}}/{{col}}_{{row}}.jpg"),
-        deep_zoom: format!("/dzi/{id}.dzi"),
-        iiif: format!("/iiif/3/{id}"),
-        icc: None,
-        properties: slide.properties().clone(),
-    }
 }
 
 pub(super) async fn icc_profile(

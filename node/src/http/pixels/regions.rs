@@ -1,82 +1,27 @@
 //! `/regions/{id}?level=&x=&y=&w=&h=&format=jpg|png|raw&icc=srgb`.
 
 use super::{
-    Icc, ImageRequestError, bad_request, check_read, open_slide, reply, require_replica, response::ImageResponder,
-    srgb_transform,
+    ImageRequestError, check_read, open_slide, reply, require_replica, response::ImageResponder, srgb_transform,
 };
 use crate::{
     pixel_service::PixelService,
-    pixels::{ImageEncoding, ImageSpec, RegionSpec},
+    pixels::{
+        ImageEncoding, ImageSpec, RegionSpec,
+        request_params::{Icc, RegionParams},
+    },
 };
 use axum::{
     extract::{OriginalUri, State},
     http::{HeaderMap, HeaderName, HeaderValue},
     response::Response,
 };
-use microtome_proto::{Code, Problem, limits::REGION_PIXELS_MAX};
+use microtome_proto::{Code, Problem};
 use microtome_server::extract::{Path, Query};
-use serde::Deserialize;
 use std::sync::Arc;
 
 /// Dimensions of the image. Raw pixels have no file header that would contain them.
 const WIDTH: HeaderName = HeaderName::from_static("microtome-width");
 const HEIGHT: HeaderName = HeaderName::from_static("microtome-height");
-/// The longest side that a JPEG can have.
-const JPEG_SIDE_MAX: u32 = 65_535;
-
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Deserialize)]
-#[serde(rename_all = "lowercase")]
-enum RegionEncoding {
-    #[default]
-    #[serde(alias = "jpeg")]
-    Jpg,
-    Png,
-    Raw,
-}
-
-/// Query parameters of a region request.
-#[derive(Debug, Clone, Copy, Deserialize)]
-pub(crate) struct RegionParams {
-    #[serde(default)]
-    level: usize,
-    #[serde(default)]
-    x: i64,
-    #[serde(default)]
-    y: i64,
-    w: u32,
-    h: u32,
-    #[serde(default)]
-    format: RegionEncoding,
-    icc: Option<Icc>,
-}
-
-impl RegionParams {
-    /// Returns the region if it is non-empty and within the limits.
-    pub(crate) fn validated(self) -> Result<RegionSpec, Problem> {
-        let Self { level, x, y, w: width, h: height, format, .. } = self;
-        let format = match format {
-            RegionEncoding::Jpg => Some(ImageEncoding::Jpeg),
-            RegionEncoding::Png => Some(ImageEncoding::Png),
-            RegionEncoding::Raw => None,
-        };
-        if width == 0 || height == 0 {
-            return Err(bad_request(format!("a region of {width} × {height} pixels is empty")));
-        }
-        let too_large = |limit: String| {
-            Problem::new(
-                Code::TooLarge,
-                format!("a region of {width} × {height} pixels is too large: the limit is {limit}"),
-            )
-        };
-        if u64::from(width) * u64::from(height) > REGION_PIXELS_MAX {
-            return Err(too_large(format!("{REGION_PIXELS_MAX} pixels in total")));
-        }
-        if format == Some(ImageEncoding::Jpeg) && width.max(height) > JPEG_SIDE_MAX {
-            return Err(too_large(format!("{JPEG_SIDE_MAX} pixels per side for JPEG; request png or raw instead")));
-        }
-        Ok(RegionSpec { x, y, level, width, height, format })
-    }
-}
 
 pub(super) async fn region(
     State(pixels): State<Arc<PixelService>>,

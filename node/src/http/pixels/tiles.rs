@@ -2,13 +2,13 @@
 //! performance-critical.
 
 use super::{
-    ColourParams, Icc, ImageRequestError, bad_request, check_read, number, open_slide, reply, require_replica,
+    ColourParams, ImageRequestError, bad_request, check_read, number, open_slide, reply, require_replica,
     response::{ImageResponder, NATIVE, RENDERED},
     srgb_transform, tile_name,
 };
 use crate::{
     pixel_service::PixelService,
-    pixels::{ImageEncoding, ImageSpec},
+    pixels::{ImageEncoding, ImageSpec, request_params::Icc},
 };
 use axum::{
     extract::{OriginalUri, State},

@@ -3,20 +3,15 @@
 //! Each test starts a separate cluster on free ports in a temporary folder, so all can run in parallel. Tests wait for
 //! conditions, never for a fixed time. [`harness::Cluster`] kills its processes on drop and prints the tails of their
 //! logs if the test failed.
-#![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, clippy::print_stderr, unreachable_pub)]
 
 #[path = "../../proto/src/token/tests/forge.rs"]
 mod forge;
-#[allow(dead_code)]
-mod harness;
-mod preload;
 mod provider;
 // Shares its Python environments with `cargo xtask`.
 #[allow(dead_code)]
 #[path = "../../xtask/src/python.rs"]
 mod python;
 mod recorder;
-mod slides;
 #[path = "../../node/tests/it/support/small_disk.rs"]
 mod small_disk;
 
@@ -47,8 +42,3 @@ mod tls;
 mod tokens;
 mod upgrade;
 mod upload;
-
-/// Cargo's target folder.
-fn target() -> std::path::PathBuf {
-    std::path::Path::new(env!("CARGO_TARGET_TMPDIR")).parent().unwrap().to_owned()
-}

@@ -7,16 +7,10 @@
 //!
 //! ```sh
 //! MICROTOME_CRASHES=200 MICROTOME_CRASH_SEED=7 MICROTOME_CRASH_SECONDS=20 MICROTOME_CRASH_ALL=1 \
-//!   cargo test --test crash -- --nocapture
+//!   cargo test --test it crash -- --nocapture
 //! ```
-#![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, clippy::print_stderr, unreachable_pub)]
 
 mod coordinators;
 mod disk;
-#[path = "../cluster/harness.rs"]
-#[allow(dead_code)]
-mod harness;
 mod nodes;
-#[path = "../cluster/preload.rs"]
-mod preload;
 mod recorder;

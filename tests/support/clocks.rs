@@ -1,6 +1,6 @@
 //! Skews the wall clocks of servers.
 
-use crate::{harness::ServerSpec, preload};
+use crate::support::{harness::ServerSpec, preload};
 use std::{fs::File, os::unix::fs::FileExt as _, path::PathBuf};
 
 /// One clock for each server.
@@ -13,7 +13,7 @@ impl Clocks {
     /// Returns `None` if the preload library cannot be built.
     pub fn new(specs: &mut [ServerSpec]) -> Option<Self> {
         let dir = tempfile::tempdir().unwrap();
-        let clocks = Self { preload: preload::build("tests/chaos/clock.c", dir.path())?, dir };
+        let clocks = Self { preload: preload::build("tests/support/clock.c", dir.path())?, dir };
         for (nth, spec) in specs.iter_mut().enumerate() {
             let path = clocks.path(nth);
             File::create(&path).unwrap();

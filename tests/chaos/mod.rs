@@ -4,32 +4,24 @@
 //! upload or wrong byte fails the test.
 //!
 //! ```sh
-//! MICROTOME_CHAOS_SECONDS=600 MICROTOME_CHAOS_SEEDS=1,2,3 cargo test --test chaos -- --nocapture
+//! MICROTOME_CHAOS_SECONDS=600 MICROTOME_CHAOS_SEEDS=1,2,3 cargo test --test it chaos -- --nocapture
 //! ```
 //! A seed fixes the faults and their order. Their exact timing depends on the machine.
-#![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, clippy::print_stderr, unreachable_pub)]
 
-mod clocks;
 mod faults;
-#[path = "../cluster/harness.rs"]
-#[allow(dead_code)]
-mod harness;
 mod invariants;
 mod load;
 mod network;
 mod parts;
-#[path = "../cluster/preload.rs"]
-mod preload;
 mod registers;
 mod runs;
-#[path = "../cluster/slides.rs"]
-#[allow(dead_code)]
-mod slides;
 mod verdict;
 
-use clocks::Clocks;
+use crate::support::{
+    clocks::Clocks,
+    harness::{Cluster, ServerSpec, loopback},
+};
 use faults::Faults;
-use harness::{Cluster, ServerSpec, loopback};
 use load::Load;
 use network::Network;
 use registers::Registers;

@@ -23,7 +23,7 @@ const OPTIONS: MatchOptions =
 
 /// One `--ignore`.
 #[derive(Debug, Clone)]
-pub(in crate::commands) struct IgnoreRule {
+pub(super) struct IgnoreRule {
     pattern: Pattern,
     /// Set by a leading `!`: includes files that an earlier rule ignores.
     is_exception: bool,
@@ -46,17 +46,17 @@ impl FromStr for IgnoreRule {
 
 /// All rules; the last one that matches decides.
 #[derive(Debug)]
-pub(in crate::commands) struct IgnoreList(Vec<IgnoreRule>);
+pub(super) struct IgnoreList(Vec<IgnoreRule>);
 
 impl IgnoreList {
     /// The defaults, and then `more`.
-    pub(in crate::commands) fn new(more: &[IgnoreRule]) -> Self {
+    pub(super) fn new(more: &[IgnoreRule]) -> Self {
         let defaults = DEFAULTS.iter().filter_map(|text| text.parse().ok());
         Self(defaults.chain(more.iter().cloned()).collect())
     }
 
     /// Whether a relative path is ignored. A pattern with a slash matches the whole path, any other only the name.
-    pub(in crate::commands) fn contains(&self, path: &Path) -> bool {
+    pub(super) fn contains(&self, path: &Path) -> bool {
         let name = path.file_name().unwrap_or_default();
         // Hidden files are usually incomplete or private to another program.
         if name.as_encoded_bytes().starts_with(b".") {
@@ -71,7 +71,7 @@ impl IgnoreList {
     }
 
     /// Formats the rules for display.
-    pub(in crate::commands) fn describe(&self) -> String {
+    pub(super) fn describe(&self) -> String {
         let format_rule =
             |rule: &IgnoreRule| format!("{}{}", if rule.is_exception { "not " } else { "" }, rule.pattern);
         self.0.iter().map(format_rule).collect::<Vec<_>>().join(" ")

@@ -1,0 +1,53 @@
+//! Describes a slide's levels and properties for the API.
+
+use microtome_proto::{
+    MaterialId,
+    slide::{Associated, Level, SlideInfo},
+};
+use microtome_slide::Slide;
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+
+/// Percent-encoding set for a path segment.
+const PATH_SEGMENT: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.');
+
+/// Returns the slide's metadata without its ICC profile.
+pub(crate) fn slide_info(slide: &Slide, id: &MaterialId, name: &str) -> SlideInfo {
+    let levels: Vec<_> = slide
+        .levels()
+        .iter()
+        .map(|level| Level {
+            width: level.width,
+            height: level.height,
+            downsample: level.downsample,
+            tile_width: level.tile_width,
+            tile_height: level.tile_height,
+            columns: level.columns,
+            rows: level.rows,
+            compression: level.compression.to_string(),
+            native: level.native,
+        })
+        .collect();
+    let associated = slide.associated().iter().map(|image| Associated {
+        name: image.name.clone(),
+        width: image.width,
+        height: image.height,
+        url: format!("/v1/materials/{id}/associated/{}", utf8_percent_encode(&image.name, PATH_SEGMENT)),
+    });
+    SlideInfo {
+        id: id.clone(),
+        name: name.to_owned(),
+        vendor: slide.vendor().to_owned(),
+        width: levels.first().map_or(0, |level| level.width),
+        height: levels.first().map_or(0, |level| level.height),
+        mpp_x: slide.mpp().map(|(x, _)| x),
+        mpp_y: slide.mpp().map(|(_, y)| y),
+        objective_power: slide.objective_power(),
+        levels,
+        associated: associated.collect(),
+        tiles: format!("/tiles/{id}/{{level}}/{{col}}_{{row}}.jpg"),
+        deep_zoom: format!("/dzi/{id}.dzi"),
+        iiif: format!("/iiif/3/{id}"),
+        icc: None,
+        properties: slide.properties().clone(),
+    }
+}

@@ -1,0 +1,6 @@
+//! Servers, slides and preloaded libraries for the tests.
+
+pub mod clocks;
+pub mod harness;
+pub mod preload;
+pub mod slides;
