@@ -27,13 +27,13 @@ fn main() -> Result<(), Box<dyn Error>> {
     let start = Instant::now();
     let mut parts = Vec::new();
     for index in 0..count {
-        let part = analysis.measure(&slide, SlideShard { index, count }, &mut |_| ControlFlow::Continue(()))?;
+        let part = analysis.measure(&slide, None, SlideShard { index, count }, &mut |_| ControlFlow::Continue(()))?;
         let bytes = part.to_bytes();
         println!("shard {index} of {count}: {:.2} s so far, {} kB", start.elapsed().as_secs_f64(), bytes.len() / 1000);
         parts.push(PartialResult::from_bytes(&bytes)?);
     }
     let measured = start.elapsed().as_secs_f64();
-    let output = analysis.merge(&slide, parts, Path::new(folder))?;
+    let output = analysis.merge(&slide, None, parts, Path::new(folder))?;
     let pixels: u64 = slide.levels().iter().take(1).map(|level| level.width * level.height).sum();
     println!("{:#}", output.result);
     println!(

@@ -4,7 +4,7 @@
 //! full tissue detection, which reads the whole slide if it has no low-resolution level.
 
 use crate::{
-    Analysis, AnalysisError, PartialResult, SlideShard,
+    Analysis, AnalysisError, PartialResult, Region, SlideShard,
     cell_grid::{CellCounts, CellGrid},
     partial_result::PartialResults,
     scaled_slide::{ScaledSlide, TileBlock},
@@ -28,6 +28,7 @@ pub(crate) struct Survey<'a> {
     pub(crate) view: ScaledSlide,
     pub(crate) grid: CellGrid,
     tissue: Tissue,
+    region: Option<&'a Region>,
     /// For each tile, row by row, whether there is tissue in it or near it.
     near_tissue: Vec<bool>,
 }
@@ -43,13 +44,14 @@ pub(crate) fn measure<const N: usize, L: BlockCounter<N>>(
     analysis: Analysis,
     slide: &Slide,
     view: ScaledSlide,
+    region: Option<&Region>,
     shard: SlideShard,
     step: &mut dyn FnMut(f64) -> ControlFlow<()>,
     new_counter: impl Fn(&ScaledSlide) -> L + Sync,
 ) -> Result<PartialResult, AnalysisError> {
     shard.check()?;
     let tissue = Tissue::find(slide, &mut |done| step(DETECTION_FRACTION * done))?;
-    let survey = Survey::new(slide, view, tissue);
+    let survey = Survey::new(slide, view, tissue, region);
     let blocks = survey.view.blocks();
     let costs: Vec<u64> = blocks.iter().map(|block| survey.cost(block)).collect();
     let range = shard.block_range(&costs);
@@ -73,15 +75,19 @@ pub(crate) fn merge_counts<const N: usize>(
 }
 
 impl<'a> Survey<'a> {
-    fn new(slide: &'a Slide, view: ScaledSlide, tissue: Tissue) -> Self {
+    fn new(slide: &'a Slide, view: ScaledSlide, tissue: Tissue, region: Option<&'a Region>) -> Self {
         let around = |tile: u32, side: u32| {
             let pixels = view.pixels(tile..tile + 1, side);
             u64::from(pixels.start.saturating_sub(MARGIN)) * view.scale..u64::from(pixels.end + MARGIN) * view.scale
         };
         let tiles = (0..view.rows).flat_map(|row| (0..view.columns).map(move |column| (column, row)));
-        let near_tissue =
-            tiles.map(|(column, row)| tissue.is_in(&around(column, view.width), &around(row, view.height))).collect();
-        Self { slide, grid: CellGrid::new(slide), view, tissue, near_tissue }
+        let near_tissue = tiles
+            .map(|(column, row)| {
+                let (x, y) = (around(column, view.width), around(row, view.height));
+                region.is_none_or(|region| region.may_overlap(&x, &y)) && tissue.is_in(&x, &y)
+            })
+            .collect();
+        Self { slide, grid: CellGrid::new(slide), view, tissue, region, near_tissue }
     }
 
     fn cost(&self, block: &TileBlock) -> u64 {
@@ -100,9 +106,13 @@ impl<'a> Survey<'a> {
         }
     }
 
-    /// Whether a pixel of the view is tissue.
+    /// Whether a pixel of the view is tissue in the analysed region.
     pub(crate) fn is_tissue(&self, x: u32, y: u32) -> bool {
-        self.tissue.is_at(u64::from(x) * self.view.scale, u64::from(y) * self.view.scale)
+        self.tissue.is_at(u64::from(x) * self.view.scale, u64::from(y) * self.view.scale) && self.is_in_region(x, y)
+    }
+
+    pub(crate) fn is_in_region(&self, x: u32, y: u32) -> bool {
+        self.region.is_none_or(|region| region.contains(x, y, self.view.scale as f64))
     }
 
     /// Creates zeroed counts for the cells that overlap a rectangle of the view.

@@ -6,7 +6,7 @@
 //! strength of the stain cancel out.
 
 use crate::{
-    Analysis, AnalysisError, AnalysisOutput, PartialResult, SlideShard,
+    Analysis, AnalysisError, AnalysisOutput, PartialResult, Region, SlideShard,
     cell_grid::{CellCounts, CellGrid, table_regions},
     driver::{self, BlockCounter, Survey, mm2},
     output::{ClassOpacity, LegendClass, RenderedOutputs, overlay, rounded, table},
@@ -43,10 +43,11 @@ const COUNTS: usize = 4;
 /// See [`Analysis::measure`].
 pub(crate) fn measure(
     slide: &Slide,
+    region: Option<&Region>,
     shard: SlideShard,
     step: &mut dyn FnMut(f64) -> ControlFlow<()>,
 ) -> Result<PartialResult, AnalysisError> {
-    driver::measure(Analysis::Focus, slide, ScaledSlide::new(slide, PIXEL_UM), shard, step, |_| FocusCounter)
+    driver::measure(Analysis::Focus, slide, ScaledSlide::new(slide, PIXEL_UM), region, shard, step, |_| FocusCounter)
 }
 
 struct FocusCounter;

@@ -18,6 +18,7 @@ mod focus;
 mod nuclei;
 mod output;
 mod partial_result;
+mod region;
 mod scaled_slide;
 mod sharding;
 mod stain;
@@ -30,12 +31,13 @@ mod varint;
 
 pub use output::{AnalysisFile, AnalysisOutput};
 pub use partial_result::PartialResult;
+pub use region::Region;
 pub use sharding::SlideShard;
 
 use microtome_slide::{Slide, SlideError};
 use std::{io, ops::ControlFlow, path::Path};
 
-/// An analysis. Each takes one slide and no parameters.
+/// An analysis. Each takes one slide, and optionally a region of it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Analysis {
     /// How much of the slide is tissue, and where.
@@ -102,14 +104,15 @@ impl Analysis {
     pub fn measure(
         self,
         slide: &Slide,
+        region: Option<&Region>,
         shard: SlideShard,
         step: &mut dyn FnMut(f64) -> ControlFlow<()>,
     ) -> Result<PartialResult, AnalysisError> {
         match self {
             Self::Tissue => tissue::measure(slide, shard, step),
-            Self::Stain => stain::measure(slide, shard, step),
-            Self::Focus => focus::measure(slide, shard, step),
-            Self::Nuclei => nuclei::measure(slide, shard, step),
+            Self::Stain => stain::measure(slide, region, shard, step),
+            Self::Focus => focus::measure(slide, region, shard, step),
+            Self::Nuclei => nuclei::measure(slide, region, shard, step),
         }
     }
 
@@ -121,11 +124,12 @@ impl Analysis {
     pub fn merge(
         self,
         slide: &Slide,
+        region: Option<&Region>,
         parts: Vec<PartialResult>,
         folder: &Path,
     ) -> Result<AnalysisOutput, AnalysisError> {
         match self {
-            Self::Tissue => tissue::merge(slide, parts, folder),
+            Self::Tissue => tissue::merge(slide, region, parts, folder),
             Self::Stain => stain::merge(slide, parts, folder),
             Self::Focus => focus::merge(slide, parts, folder),
             Self::Nuclei => nuclei::merge(slide, parts, folder),

@@ -1,7 +1,7 @@
 //! `stain`: how much haematoxylin and eosin there is, and where.
 
 use crate::{
-    Analysis, AnalysisError, AnalysisOutput, PartialResult, SlideShard,
+    Analysis, AnalysisError, AnalysisOutput, PartialResult, Region, SlideShard,
     cell_grid::{CellCounts, CellGrid, table_regions},
     colour_deconvolution::{Stains, UNIT},
     driver::{self, BlockCounter, Survey, mm2},
@@ -30,11 +30,12 @@ const COUNTS: usize = 6;
 /// See [`Analysis::measure`].
 pub(crate) fn measure(
     slide: &Slide,
+    region: Option<&Region>,
     shard: SlideShard,
     step: &mut dyn FnMut(f64) -> ControlFlow<()>,
 ) -> Result<PartialResult, AnalysisError> {
     let view = ScaledSlide::new(slide, PIXEL_UM);
-    driver::measure(Analysis::Stain, slide, view, shard, step, |_| StainCounter(Stains::new()))
+    driver::measure(Analysis::Stain, slide, view, region, shard, step, |_| StainCounter(Stains::new()))
 }
 
 struct StainCounter(Stains);

@@ -17,7 +17,7 @@ use microtome_coordinator::core::{
 };
 use microtome_proto::{
     ClusterId, Generation, MaterialId, NodeId, Timestamp,
-    material::{ReplicaState, StorageOptions},
+    material::{Content, ReplicaState, StorageOptions},
     protocol::PROTOCOL,
 };
 use rand::{Rng as _, rngs::StdRng, seq::IndexedRandom as _};
@@ -159,6 +159,8 @@ impl StateBuilder {
             notify: None,
             package_of: None,
             used_at: None,
+            content: Some(CONTENT),
+            trashed_until: None,
             check: None,
             request: None,
             created_at: Timestamp::from_millis(0),
@@ -178,6 +180,7 @@ impl StateBuilder {
     }
 }
 
+const CONTENT: Content = Content::Slide { barcode: None };
 const MEDIA_TYPE: &str = "image/tiff";
 
 fn name(sequence: u64) -> String {
@@ -233,7 +236,9 @@ mod tests {
                     panic!("refused")
                 };
                 let blake3 = blake3(sequence);
+                let contents = vec![(material.clone(), CONTENT)];
                 write(&mut view, Command::ReplicaVerified { material, node, generation, size, blake3 }).unwrap();
+                write(&mut view, Command::RecordContents { contents }).unwrap();
             }
         }
         view

@@ -6,8 +6,8 @@ use microtome_proto::{
     account::{
         AcceptInvitation, AuditEntry, Case, ChangePassword, Confidential, CreateAccessToken, CreateCase,
         CreateInvitation, CreateTeam, CreateUser, CreatedAccessToken, CreatedInvitation, ForgottenPassword, FoundUser,
-        Invitation, LoggedIn, Login, Me, PatchCase, PatchMe, PatchTeam, PatchUser, PutMember, Refresh, Register,
-        RegisterByMail, ResetPassword, Revoke, Session, Team, TeamRole, User,
+        Invitation, LoggedIn, Login, Me, PatchCase, PatchCaseStatus, PatchMe, PatchTeam, PatchUser, PutMember, Refresh,
+        Register, RegisterByMail, ResetPassword, Revoke, Session, Team, TeamRole, User,
     },
     material::Material,
     page::{Page, PageQuery},
@@ -318,6 +318,14 @@ impl Client {
     /// Error codes include `forbidden`.
     pub async fn patch_case(&self, id: &CaseId, patch: &PatchCase) -> Result<Case, ClientError> {
         self.send_json(&Call::new(Method::PATCH, format!("/v1/cases/{id}")).json(patch)?).await
+    }
+
+    /// `PATCH /v1/cases/{id}/status`.
+    ///
+    /// # Errors
+    /// Error codes include `not_found`.
+    pub async fn set_case_status(&self, id: &CaseId, patch: &PatchCaseStatus) -> Result<(), ClientError> {
+        self.send(&Call::new(Method::PATCH, format!("/v1/cases/{id}/status")).json(patch)?).await.map(drop)
     }
 
     /// `DELETE /v1/cases/{id}`, with all its materials.

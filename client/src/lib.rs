@@ -7,6 +7,7 @@
 #![cfg_attr(test, allow(clippy::unwrap_used, clippy::expect_used, clippy::panic))]
 
 mod accounts;
+mod annotations;
 mod backoff;
 mod backup;
 mod body;
@@ -21,6 +22,7 @@ mod partial_download;
 mod proxy_errors;
 mod recovery;
 mod runs;
+mod search;
 mod servers;
 mod spaces;
 mod tls;

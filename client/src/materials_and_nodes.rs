@@ -5,7 +5,7 @@ use bytes::Bytes;
 use microtome_proto::{
     CoordinatorId, MaterialId, NodeId,
     cluster::{AddCoordinator, Cluster as ClusterInfo, Coordinator},
-    material::{CreateMaterial, Material, PatchMaterial},
+    material::{CreateMaterial, Material, MoveMaterial, PatchMaterial},
     node::{Candidate, Node},
     operation::{
         BeginMaintenance, MaintenanceResult, NodeOperationResult, Operation, OperationOptions, RebalanceResult,
@@ -52,6 +52,30 @@ impl Client {
     /// Error codes include `not_found`.
     pub async fn material(&self, id: &MaterialId) -> Result<Material, ClientError> {
         self.send_json(&Call::get(format!("/v1/materials/{id}"))).await
+    }
+
+    /// `PUT /v1/materials/{id}/case`.
+    ///
+    /// # Errors
+    /// Error codes include `forbidden` and `not_found`.
+    pub async fn move_material(&self, id: &MaterialId, to: &MoveMaterial) -> Result<Material, ClientError> {
+        self.send_json(&Call::new(Method::PUT, format!("/v1/materials/{id}/case")).json(to)?).await
+    }
+
+    /// `POST /v1/materials/{id}/trash`.
+    ///
+    /// # Errors
+    /// Error codes include `forbidden` and `conflict`.
+    pub async fn trash_material(&self, id: &MaterialId) -> Result<Material, ClientError> {
+        self.send_json(&Call::new(Method::POST, format!("/v1/materials/{id}/trash"))).await
+    }
+
+    /// `POST /v1/materials/{id}/restore`.
+    ///
+    /// # Errors
+    /// Error codes include `forbidden` and `conflict`.
+    pub async fn restore_material(&self, id: &MaterialId) -> Result<Material, ClientError> {
+        self.send_json(&Call::new(Method::POST, format!("/v1/materials/{id}/restore"))).await
     }
 
     /// Fetches a page of `GET /v1/materials`.

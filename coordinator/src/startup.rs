@@ -2,7 +2,7 @@
 
 use crate::{
     Config, CoordinatorError, Tuning,
-    control::{Control, accounts, notifications, protocol_upgrade, schedules},
+    control::{Control, accounts, inspections, notifications, protocol_upgrade, schedules},
     http::{self, App},
     login::Passwords,
     raft::{self, network::Peers},
@@ -87,6 +87,7 @@ pub async fn run_tuned(
         leading.clone(),
     ));
     let scheduling = tokio::spawn(schedules::run(Arc::clone(&group), leading.clone()));
+    let inspecting = tokio::spawn(inspections::run(Arc::clone(&control), leading.clone()));
     let first = accounts::ensure_first_user(
         Arc::clone(&group),
         folder,
@@ -113,7 +114,19 @@ pub async fn run_tuned(
     group.stop().await;
     leading.cancel();
     serving.cancel();
-    let _ = tokio::join!(server, leader, notifier, scheduling, upgrader, keys, certificates, first, cleanup, revoked);
+    let _ = tokio::join!(
+        server,
+        leader,
+        notifier,
+        scheduling,
+        inspecting,
+        upgrader,
+        keys,
+        certificates,
+        first,
+        cleanup,
+        revoked
+    );
     result
 }
 

@@ -7,6 +7,7 @@
 #![cfg_attr(test, allow(clippy::unwrap_used, clippy::expect_used, clippy::panic))]
 
 pub mod account;
+pub mod annotation;
 pub mod batch;
 pub mod cluster;
 pub mod event;
@@ -24,6 +25,7 @@ pub mod protocol;
 pub mod proxy;
 pub mod recovery;
 pub mod run;
+pub mod search;
 pub mod slide;
 pub mod space;
 pub mod text;

@@ -142,6 +142,21 @@ pub const LOGINS_WAITING_MAX: usize = 64;
 /// Maximum number of files in the input folder of a run.
 pub const INPUT_FOLDER_FILES_MAX: usize = 500_000;
 
+/// Seconds for which a material in the trash can be restored.
+pub const TRASH_KEPT_S: u64 = 24 * 3_600;
+/// Maximum number of words in a search.
+pub const SEARCH_WORDS_MAX: usize = 16;
+/// Maximum number of slides that a case search lists for each case.
+pub const CASE_PREVIEW_SLIDES_MAX: usize = 12;
+/// Maximum number of changes in one request for annotations.
+pub const ANNOTATION_CHANGES_MAX: usize = 1_000;
+/// Maximum number of annotations of a material, including deleted ones.
+pub const ANNOTATIONS_MAX: u64 = 500_000;
+/// Maximum size of a material's current annotations, in bytes of GeoJSON.
+pub const ANNOTATIONS_LEN_MAX: u64 = 128 << 20;
+/// Bytes of replaced annotations that are kept for a material. The oldest are dropped first.
+pub const ANNOTATION_HISTORY_LEN_MAX: u64 = 16 << 20;
+
 #[doc(hidden)]
 #[deprecated(note = "renamed to `BATCH_FAILURES_LISTED_MAX`")]
 pub const BATCH_FAILURES_TOLD_MAX: usize = BATCH_FAILURES_LISTED_MAX;

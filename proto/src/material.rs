@@ -133,6 +133,35 @@ pub struct CheckResult {
     pub not_scanned: Option<String>,
 }
 
+/// What a file turned out to be when a node read it after its arrival.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(tag = "kind", rename_all = "snake_case")]
+pub enum Content {
+    /// A slide or another image that the viewer can show.
+    Slide {
+        /// The barcode that the scanner has stored in the file.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        barcode: Option<String>,
+    },
+    /// A file that was meant to be a slide, but cannot be shown.
+    Unreadable {
+        /// The cause and the remedy, for the person who uploaded it.
+        reason: String,
+        /// The slide reader's error.
+        detail: String,
+    },
+    /// Any other file.
+    Other,
+}
+
+/// `PUT /v1/materials/{id}/case`.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct MoveMaterial {
+    /// The new case. Without one, only the uploader and administrators see the material.
+    pub case: Option<CaseId>,
+}
+
 /// A stored file.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Material {
@@ -172,6 +201,12 @@ pub struct Material {
     /// Result of the upload check, if the cluster has one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub check: Option<CheckResult>,
+    /// What the file is. Absent until a node has read it, and for the outputs of runs.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub content: Option<Content>,
+    /// If it is in the trash, the time until which it can be restored.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub trashed_until: Option<Timestamp>,
     /// The run that created it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub origin: Option<Origin>,

@@ -18,7 +18,7 @@ use semver::Version;
 use serde::{Deserialize, Deserializer, Serialize};
 use std::ops::Not;
 
-/// Names and descriptions of the built-in pipelines. Each takes one slide and no parameters.
+/// Names and descriptions of the built-in pipelines. Each takes one slide, and optionally a `region` of it.
 pub const BUILT_IN: &[(&str, &str)] = &[
     ("tissue", "Finds the tissue on a slide: its fraction of the area, and a mask"),
     ("stain", "Separates haematoxylin from eosin: how much there is of each, and where"),

@@ -1,6 +1,7 @@
 //! Global options and command dispatch. Each group of commands has one module.
 
 mod accounts;
+mod annotations;
 mod backup;
 mod batches;
 mod ca;
@@ -9,11 +10,13 @@ mod cluster;
 mod coordinators;
 mod demo;
 mod export;
+mod find;
 pub(crate) mod help;
 mod ignore_rules;
 mod import;
 mod maintenance;
 mod materials;
+mod move_and_trash;
 mod node_operations;
 mod operation_summary;
 mod password;
@@ -107,6 +110,19 @@ enum Command {
     Get(materials::GetArgs),
     /// Export a space to a folder
     Export(export::ExportArgs),
+    /// Search materials by name, barcode, case or uploader
+    Find(find::FindArgs),
+    /// Rename a material
+    Rename(move_and_trash::RenameArgs),
+    /// Move materials to a case
+    Mv(move_and_trash::MoveArgs),
+    /// Move materials to the trash, which keeps them for 24 hours
+    Trash(move_and_trash::MaterialIds),
+    /// Restore materials from the trash
+    Untrash(move_and_trash::MaterialIds),
+    /// Import and export a slide's annotations as GeoJSON
+    #[command(subcommand)]
+    Annotations(annotations::AnnotationsCommand),
     /// Delete materials and all their replicas
     Rm(materials::RmArgs),
     /// List storage nodes
@@ -291,6 +307,12 @@ pub(crate) async fn run(program: Cli) -> anyhow::Result<()> {
         Command::Show(show) => materials::show(&context, show).await,
         Command::Get(get) => Box::pin(materials::get(&context, get)).await,
         Command::Export(options) => Box::pin(export::run(&context, options)).await,
+        Command::Find(options) => find::materials(&context, options).await,
+        Command::Rename(options) => move_and_trash::rename(&context, options).await,
+        Command::Mv(options) => move_and_trash::move_to_case(&context, options).await,
+        Command::Trash(ids) => move_and_trash::trash(&context, ids).await,
+        Command::Untrash(ids) => move_and_trash::untrash(&context, ids).await,
+        Command::Annotations(command) => annotations::run(&context, command).await,
         Command::Rm(rm) => materials::remove(&context, rm).await,
         Command::Spaces(command) => spaces::run(&context, command).await,
         Command::Nodes => cluster::nodes(&context).await,

@@ -77,6 +77,8 @@ mod tests {
             terms: StorageOptions::default(),
             owner: None,
             used_at: None,
+            content: None,
+            trashed_until: None,
             check: None,
             origin: None,
             upload_url: None,

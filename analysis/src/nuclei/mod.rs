@@ -15,7 +15,7 @@ mod sliding_window;
 mod watershed;
 
 use crate::{
-    Analysis, AnalysisError, AnalysisOutput, PartialResult, SlideShard,
+    Analysis, AnalysisError, AnalysisOutput, PartialResult, Region, SlideShard,
     cell_grid::{CellCounts, CellGrid, table_regions},
     driver::{self, mm2},
     output::{ClassOpacity, LegendClass, RenderedOutputs, overlay, rounded, table},
@@ -42,10 +42,11 @@ const COUNTS: usize = 2;
 /// See [`Analysis::measure`].
 pub(crate) fn measure(
     slide: &Slide,
+    region: Option<&Region>,
     shard: SlideShard,
     step: &mut dyn FnMut(f64) -> ControlFlow<()>,
 ) -> Result<PartialResult, AnalysisError> {
-    driver::measure(Analysis::Nuclei, slide, ScaledSlide::from_finer(slide, PIXEL_UM), shard, step, Band::new)
+    driver::measure(Analysis::Nuclei, slide, ScaledSlide::from_finer(slide, PIXEL_UM), region, shard, step, Band::new)
 }
 
 /// See [`Analysis::merge`].

@@ -127,7 +127,7 @@ impl BlockCounter<COUNTS> for Band {
             let contrast = self.contrast.of(&self.pixels, self.width, columns.clone(), rows.clone());
             self.blobs.find(contrast, columns.len(), |column, row| {
                 let (x, y) = (across.on_slide(columns.start + column), down.on_slide(rows.start + row));
-                if strip.contains(&x) && down.owned.contains(&y) {
+                if strip.contains(&x) && down.owned.contains(&y) && survey.is_in_region(x, y) {
                     counts.at(u64::from(x) * view.scale, u64::from(y) * view.scale)[NUCLEI] += 1;
                 }
             });

@@ -32,7 +32,7 @@ fn missing_duplicate_and_foreign_parts_are_rejected() {
     assert!(rejected(&[&parts(Analysis::Stain, &slide, 1)[0]]).contains("'stain'"));
     assert!(rejected(&[&parts(Analysis::Focus, &other, 1)[0]]).contains("1300 × 1900"));
     let invalid_shard =
-        Analysis::Focus.measure(&slide, SlideShard { index: 3, count: 3 }, &mut |_| ControlFlow::Continue(()));
+        Analysis::Focus.measure(&slide, None, SlideShard { index: 3, count: 3 }, &mut |_| ControlFlow::Continue(()));
     assert!(matches!(invalid_shard, Err(AnalysisError::Parts(_))));
 }
 

@@ -2,6 +2,7 @@
 
 mod hostile;
 pub(crate) mod real;
+mod regions;
 mod shards;
 mod truth;
 
@@ -22,7 +23,8 @@ fn synthetic_slide(width: u32, height: u32, seed: u64) -> (Slide, Truth) {
 
 /// Returns the serialised partial results of `count` shards.
 fn parts(analysis: Analysis, slide: &Slide, count: u32) -> Vec<Vec<u8>> {
-    let measure = |index| analysis.measure(slide, SlideShard { index, count }, &mut |_| ControlFlow::Continue(()));
+    let measure =
+        |index| analysis.measure(slide, None, SlideShard { index, count }, &mut |_| ControlFlow::Continue(()));
     (0..count).map(|index| measure(index).unwrap().to_bytes()).collect()
 }
 
@@ -32,7 +34,7 @@ type MergedOutput = (Value, Vec<(String, Vec<u8>)>);
 fn merge(analysis: Analysis, slide: &Slide, parts: &[Vec<u8>]) -> Result<MergedOutput, AnalysisError> {
     let folder = tempfile::tempdir().unwrap();
     let parts = parts.iter().map(|bytes| PartialResult::from_bytes(bytes)).collect::<Result<_, _>>()?;
-    let output = analysis.merge(slide, parts, folder.path())?;
+    let output = analysis.merge(slide, None, parts, folder.path())?;
     let read = |file: &crate::AnalysisFile| {
         assert!(file.path.starts_with(folder.path()));
         (format!("{} '{}' {}", file.output, file.name_suffix, file.media_type), std::fs::read(&file.path).unwrap())

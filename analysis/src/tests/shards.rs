@@ -98,7 +98,7 @@ fn a_cancelled_analysis_stops_after_the_current_block() {
             reported.push(done);
             ControlFlow::Continue(())
         };
-        analysis.measure(&slide, SlideShard::WHOLE, &mut step).unwrap();
+        analysis.measure(&slide, None, SlideShard::WHOLE, &mut step).unwrap();
         assert!(
             reported.is_sorted() && reported[0] == 0.0 && reported.last().unwrap() > &0.999,
             "{analysis:?}: {reported:?}"
@@ -106,7 +106,7 @@ fn a_cancelled_analysis_stops_after_the_current_block() {
         for after in [1, reported.len().div_ceil(3), reported.len().div_ceil(2)] {
             let mut steps = 0;
             read.store(0, Ordering::Relaxed);
-            let result = analysis.measure(&slide, SlideShard::WHOLE, &mut |_| {
+            let result = analysis.measure(&slide, None, SlideShard::WHOLE, &mut |_| {
                 steps += 1;
                 if steps == after { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
             });

@@ -10,7 +10,7 @@ mod saturations;
 mod tests;
 
 use crate::{
-    Analysis, AnalysisError, PartialResult, SlideShard,
+    Analysis, AnalysisError, PartialResult, Region, SlideShard,
     cell_grid::table_regions,
     output::{AnalysisOutput, OverlayShape, RenderedOutputs},
     partial_result::{PartialResults, size},
@@ -37,7 +37,7 @@ const THRESHOLD_RANGE: RangeInclusive<u8> = 15..=64;
 /// The result of tissue detection.
 #[derive(Debug, Clone, PartialEq, Serialize)]
 pub(crate) struct Tissue {
-    /// Fraction of the slide that is tissue, 0 to 1.
+    /// Fraction of the slide or region that is tissue, 0 to 1.
     pub(crate) fraction: f64,
     /// Tissue area in square millimetres, if the slide's pixel size is known.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -76,8 +76,16 @@ pub(crate) fn measure(
 }
 
 /// See [`Analysis::merge`].
-pub(crate) fn merge(slide: &Slide, parts: Vec<PartialResult>, folder: &Path) -> Result<AnalysisOutput, AnalysisError> {
-    let tissue = Tissue::from_parts(slide, parts)?;
+pub(crate) fn merge(
+    slide: &Slide,
+    region: Option<&Region>,
+    parts: Vec<PartialResult>,
+    folder: &Path,
+) -> Result<AnalysisOutput, AnalysisError> {
+    let mut tissue = Tissue::from_parts(slide, parts)?;
+    if let Some(region) = region {
+        tissue.limit_to(region);
+    }
     let OverlayShape { width, height, .. } = tissue.mask;
     let outputs = RenderedOutputs {
         analysis: Analysis::Tissue,
@@ -123,6 +131,23 @@ impl Tissue {
             mask: OverlayShape { width: boxes.columns, height: boxes.rows, downsample: boxes.downsample() },
             pixels,
         })
+    }
+
+    /// Removes the tissue outside a region. The threshold stays that of the whole slide.
+    fn limit_to(&mut self, region: &Region) {
+        let (mut inside, mut tissue_inside, mut tissue) = (0_u64, 0_u64, 0_u64);
+        for (row, values) in (0..).zip(self.pixels.chunks_mut(self.mask.width as usize)) {
+            for (column, value) in (0..).zip(values) {
+                tissue += u64::from(*value != 0);
+                match region.contains(column, row, self.mask.downsample) {
+                    true => inside += 1,
+                    false => *value = 0,
+                }
+                tissue_inside += u64::from(*value != 0);
+            }
+        }
+        self.fraction = tissue_inside as f64 / inside.max(1) as f64;
+        self.tissue_mm2 = self.tissue_mm2.map(|mm2| mm2 * tissue_inside as f64 / tissue.max(1) as f64);
     }
 
     /// Converts a level-0 coordinate to a mask coordinate.

@@ -168,6 +168,8 @@ pub(crate) fn receiving(size: usize, upload_url: &str) -> Material {
         terms: StorageOptions::default(),
         owner: None,
         used_at: None,
+        content: None,
+        trashed_until: None,
         origin: None,
         upload_url: Some(upload_url.to_owned()),
         view: format!("/view/{}", id()),

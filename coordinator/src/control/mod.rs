@@ -9,6 +9,7 @@ mod availability;
 mod clock_skew;
 mod cluster_init;
 mod concatenation;
+pub(crate) mod inspections;
 mod leader_timer;
 pub(crate) mod notifications;
 mod notify_nodes;

@@ -6,6 +6,8 @@
 //! - A material in a space may be read by anyone with read access to the space.
 //! - Owners may read and delete their uploads, unless their token is upload-only or the material is in a case of a team
 //!   that they have left.
+//! - A material in the trash is visible only to those who may delete it.
+//! - Annotations may be read with their material, and changed by the members of its case or the writers of its space.
 
 use super::{
     accounts::records::{CaseRecord, Cases, Revoked, TeamsOfUser, UserRecord, Users, UsersByOwner},
@@ -53,10 +55,6 @@ pub struct Rights {
 
 impl Rights {
     const ALL: Self = Self { read: true, change: true, delete: true };
-
-    const fn union(self, other: Self) -> Self {
-        Self { read: self.read || other.read, change: self.change || other.change, delete: self.delete || other.delete }
-    }
 }
 
 /// Permissions in a space.
@@ -274,29 +272,55 @@ impl Principal {
         id: &MaterialId,
         record: &MaterialRecord,
     ) -> Result<Rights, StateError> {
-        if self.is_administrator(view)? {
+        let rights = match (self, &record.terms.case) {
+            (Self::Viewer(own), _) => Rights { read: own == id, ..Rights::default() },
+            _ if self.is_administrator(view)? => Rights::ALL,
+            (_, Some(case)) => {
+                self.rights_in_case(self.role_in_case(view, case)?.map(|(role, _)| role), record.owner.as_ref())
+            }
+            (_, None) => self.rights_outside_cases(view, record.terms.space.as_deref(), record.owner.as_ref())?,
+        };
+        Ok(if record.trashed_until.is_none() || rights.delete { rights } else { Rights::default() })
+    }
+
+    /// Returns the permissions on `owner`'s materials in a case, given the principal's role in its team.
+    pub(crate) fn rights_in_case(&self, role: Option<TeamRole>, owner: Option<&Owner>) -> Rights {
+        match role {
+            Some(TeamRole::Administrator) => Rights::ALL,
+            Some(TeamRole::Member) if self.owns(owner) => Rights::ALL,
+            Some(TeamRole::Member) => Rights { read: true, ..Rights::default() },
+            None => Rights::default(),
+        }
+    }
+
+    /// Returns the permissions on `owner`'s materials in a space, or in none.
+    pub(crate) fn rights_outside_cases(
+        &self,
+        view: &dyn StateReader,
+        space: Option<&str>,
+        owner: Option<&Owner>,
+    ) -> Result<Rights, StateError> {
+        if (self.owns(owner) && self.has_owner_rights(view)?) || self.is_administrator(view)? {
             return Ok(Rights::ALL);
         }
-        if let Self::Viewer(own) = self {
-            return Ok(Rights { read: own == id, ..Rights::default() });
-        }
-        if let Some(case) = &record.terms.case {
-            return Ok(match self.role_in_case(view, case)? {
-                Some((TeamRole::Administrator, _)) => Rights::ALL,
-                // Members may delete and rename their own uploads.
-                Some((TeamRole::Member, _)) if self.owns(record.owner.as_ref()) => Rights::ALL,
-                Some((TeamRole::Member, _)) => Rights { read: true, ..Rights::default() },
-                None => Rights::default(),
-            });
-        }
-        let in_space = match &record.terms.space {
-            Some(space) => self.rights_in(view, space)?,
-            None => SpaceRights::default(),
+        let in_space = space.map_or(Ok(SpaceRights::default()), |space| self.rights_in(view, space))?;
+        Ok(Rights { read: in_space.read, change: in_space.manage, delete: in_space.manage })
+    }
+
+    /// Returns whether the principal may change a material's annotations.
+    pub(crate) fn may_annotate(
+        &self,
+        view: &dyn StateReader,
+        id: &MaterialId,
+        record: &MaterialRecord,
+    ) -> Result<bool, StateError> {
+        let rights = self.rights_on(view, id, record)?;
+        let is_colleague = match (&record.terms.case, &record.terms.space) {
+            (Some(case), _) => self.role_in_case(view, case)?.is_some(),
+            (None, Some(space)) => self.rights_in(view, space)?.write,
+            (None, None) => false,
         };
-        let is_own = self.owns(record.owner.as_ref()) && self.has_owner_rights(view)?;
-        let by_space = Rights { read: in_space.read, change: in_space.manage, delete: in_space.manage };
-        let by_owner = if is_own { Rights::ALL } else { Rights::default() };
-        Ok(by_space.union(by_owner))
+        Ok(rights.change || (rights.read && is_colleague))
     }
 
     /// Returns whether ownership grants access. It does not for upload-only tokens and disabled users.
@@ -337,4 +361,23 @@ pub fn may_revoke_own(view: &dyn StateReader) -> Result<bool, StateError> {
 /// Returns the user's record unless the user is disabled.
 fn enabled_user(view: &dyn StateReader, id: &UserId) -> Result<Option<UserRecord>, StateError> {
     Ok(view.get_record::<Users>(id)?.filter(|enabled_user| !enabled_user.disabled))
+}
+
+/// Returns an owner's display name.
+pub(crate) fn owner_name(view: &dyn StateReader, owner: Option<&Owner>) -> Result<Option<String>, StateError> {
+    let Some(owner) = owner else { return Ok(None) };
+    let user = match user_of(view, owner)? {
+        Some(id) => view.get_record::<Users>(&id)?,
+        None => None,
+    };
+    Ok(Some(match (user, owner.space.as_str()) {
+        (Some(user), _) => user.name,
+        (None, "") => owner.name.clone(),
+        (None, space) => format!("{} ({space})", owner.name).trim_start().to_owned(),
+    }))
+}
+
+/// Returns the display name for a token's subject, which may be a user id.
+pub(crate) fn subject_name(view: &dyn StateReader, subject: &str) -> Result<String, StateError> {
+    Ok(owner_name(view, Some(&Owner { space: String::new(), name: subject.to_owned() }))?.unwrap_or_default())
 }

@@ -10,10 +10,13 @@ use super::{
     accounts::{
         cases, commands::AccountCommand, invitations, registration_and_removal, revoked_tokens, sessions, teams, users,
     },
+    annotations,
     apply_error::{ApplyError, ApplyResult},
     audit, batches, cluster,
     command::{Command, Proposal},
-    concatenation, listing, materials, nodes, notifications,
+    concatenation, listing,
+    materials::{self, move_and_trash},
+    nodes, notifications,
     outcome::Outcome,
     pipelines::{self, commands::PipelineCommand},
     recovery, replicas, retention,
@@ -67,6 +70,13 @@ fn dispatch(txn: &mut StateTransaction<'_>, proposal: &Proposal) -> ApplyResult 
             materials::apply::update(txn, at, material, name.as_deref(), *population)
         }
         Command::DeleteMaterial { material } => materials::apply::delete(txn, at, material),
+        Command::MoveToCase { material, case } => move_and_trash::move_to_case(txn, at, material, case.as_ref()),
+        Command::TrashMaterial { material } => move_and_trash::trash(txn, at, material),
+        Command::RestoreMaterial { material } => move_and_trash::restore(txn, at, material),
+        Command::RecordContents { contents } => materials::inspection::record_contents(txn, contents),
+        Command::SetCaseStatus { case, reader, patch } => cases::set_status(txn, case, reader, patch),
+        Command::Annotate(edits) => annotations::apply::edit(txn, at, edits),
+        Command::PurgeAnnotations { material, records } => annotations::cleanup::purge(txn, material, *records),
         Command::AddReplica { material, node } => replicas::apply::add(txn, at, material, node, None),
         Command::MoveReplica { material, from, node } => replicas::apply::add(txn, at, material, node, Some(from)),
         Command::ReplicaVerified { material, node, generation, size, blake3 } => {

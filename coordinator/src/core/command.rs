@@ -5,6 +5,7 @@
 
 use super::{
     accounts::commands::AccountCommand,
+    annotations::commands::AnnotationEdits,
     materials::{
         commands::{NewConcatenation, NewUpload},
         spec::MaterialSpec,
@@ -18,8 +19,10 @@ use super::{
     state::tables::is_default,
 };
 use microtome_proto::{
-    ClusterId, Generation, MaterialId, NodeId, RunId, Timestamp,
+    CaseId, ClusterId, Generation, MaterialId, NodeId, RunId, Timestamp,
+    account::PatchCaseStatus,
     internal::InventoryEntry,
+    material::Content,
     node::Scheduling,
     pipeline::has_new_keys,
     protocol,
@@ -127,6 +130,20 @@ pub enum Command {
     UpdateMaterial { material: MaterialId, name: Option<String>, population: Option<u32> },
     /// Deletes a material and marks all its replicas for deletion.
     DeleteMaterial { material: MaterialId },
+    /// Moves a material into a case, or out of its case.
+    MoveToCase { material: MaterialId, case: Option<CaseId> },
+    /// Moves a material to the trash.
+    TrashMaterial { material: MaterialId },
+    /// Takes a material out of the trash.
+    RestoreMaterial { material: MaterialId },
+    /// Records what nodes have found in new files.
+    RecordContents { contents: Vec<(MaterialId, Content)> },
+    /// Sets a case's state, or whether the token subject `reader` has read it.
+    SetCaseStatus { case: CaseId, reader: String, patch: PatchCaseStatus },
+    /// Creates, replaces and deletes annotations.
+    Annotate(AnnotationEdits),
+    /// Removes up to `records` annotations of a deleted material.
+    PurgeAnnotations { material: MaterialId, records: usize },
     /// Assigns a new replica to a node, or places a concatenation that has no node. A repeat returns the existing
     /// assignment.
     AddReplica { material: MaterialId, node: NodeId },
@@ -222,6 +239,13 @@ impl Command {
             Self::MaintainNode { .. }
             | Self::EndMaintenance { .. }
             | Self::IndexScopes { .. }
+            | Self::MoveToCase { .. }
+            | Self::TrashMaterial { .. }
+            | Self::RestoreMaterial { .. }
+            | Self::RecordContents { .. }
+            | Self::SetCaseStatus { .. }
+            | Self::Annotate(_)
+            | Self::PurgeAnnotations { .. }
             | Self::Recovery(_)
             | Self::Account(AccountCommand::Lifecycle(_))
             | Self::Retention(

@@ -16,6 +16,7 @@
 
 pub mod access;
 pub mod accounts;
+pub mod annotations;
 pub mod apply;
 pub mod apply_error;
 pub mod audit;
@@ -39,6 +40,7 @@ pub mod replicas;
 pub mod retention;
 pub mod runs;
 pub mod schedules;
+pub(crate) mod search;
 pub mod spaces;
 pub mod state;
 pub mod views;

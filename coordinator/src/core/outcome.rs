@@ -35,6 +35,10 @@ pub enum Outcome {
     Case {
         case: CaseId,
     },
+    /// The new version for each edit, or `None` if it conflicts with another one.
+    Annotated {
+        versions: Vec<Option<u64>>,
+    },
     Pipeline {
         pipeline: PipelineId,
     },

@@ -7,6 +7,7 @@
 
 use super::{
     accounts::case_deletion,
+    annotations,
     cluster::records::Meta,
     command::Command,
     concatenation,
@@ -74,6 +75,7 @@ fn plan_all(ctx: &PlanContext<'_>, cache: &mut PlannerCache) -> Result<Vec<Comma
     }
     commands.extend(runs::plan::plan(ctx)?);
     commands.extend(retention::plan::plan(ctx)?);
+    commands.extend(annotations::cleanup::plan(ctx.view)?);
     commands.extend(maintenance::plan(ctx));
     Ok(commands)
 }

@@ -125,6 +125,9 @@ impl App {
         match self.rights_on(&principal, &id)? {
             // Do not reveal to anonymous callers whether a material exists.
             None if principal == Principal::Anonymous => Err(denied(&principal, "")),
+            Some(rights) if !rights.read && principal != Principal::Anonymous && self.is_trashed(&id)? => {
+                Err(Problem::new(Code::NotFound, format!("material {id} was deleted")))
+            }
             Some(rights) if !allows(rights) => {
                 Err(denied(&principal, &format!("you do not have this permission on {id}")))
             }
@@ -155,6 +158,11 @@ impl App {
             }
             None => Ok(None),
         }
+    }
+
+    /// Returns the id of the caller's account, or else the token's subject.
+    pub(crate) fn subject_of(&self, caller: &Caller) -> Result<String, Problem> {
+        Ok(self.account_of(caller)?.map_or_else(|| caller.name().to_owned(), |user| user.to_string()))
     }
 
     fn principal_of(&self, bearer: &Reader, material: Option<&MaterialId>) -> Result<Principal, Problem> {
@@ -204,6 +212,12 @@ impl App {
         self.read_state(|view| match view.get_record::<Materials>(id)? {
             Some(record) => principal.rights_on(view, id, &record).map(Some),
             None => Ok(None),
+        })
+    }
+
+    fn is_trashed(&self, id: &MaterialId) -> Result<bool, Problem> {
+        self.read_state(|view| {
+            Ok(view.get_record::<Materials>(id)?.is_some_and(|record| record.trashed_until.is_some()))
         })
     }
 

@@ -153,7 +153,7 @@ impl EventListener {
                 Some(record) if app.read_state(|view| caller.rights_on(view, &id, &record))?.read => app
                     .read_local(|snapshot| snapshot.material(&id))?
                     .map(|found| Event::Material(Box::new(self.with_client_addresses(found)))),
-                Some(_) => None,
+                Some(record) => record.trashed_until.map(|_| Event::MaterialDeleted(id)),
             },
             ChangedObject::Node(id) => match app.read_local(|snapshot| snapshot.node(&id))? {
                 Some(node) => Some(Event::Node(Box::new(self.with_client_addresses(node)))),

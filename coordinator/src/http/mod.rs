@@ -7,6 +7,7 @@
 
 mod access;
 mod accounts;
+mod annotations;
 mod batches;
 mod cluster;
 mod downloads;
@@ -22,6 +23,7 @@ mod public_urls;
 mod recovery;
 mod router;
 mod runs;
+mod search;
 mod spaces;
 mod swift;
 mod teams;
@@ -35,7 +37,10 @@ pub(crate) use router::router;
 use crate::{
     Config,
     control::{Control, unreadable},
-    core::{listing::pagination::PresentError, state::reader::StateError, views::ClusterSnapshot},
+    core::{
+        listing::pagination::PresentError, search::index::SearchIndex, state::reader::StateError,
+        views::ClusterSnapshot,
+    },
     login::{AttemptLimiter, Passwords},
     raft::RaftGroup,
 };
@@ -60,6 +65,8 @@ pub(crate) struct App {
     registrations: registration::Registrations,
     activity_writes: activity::ActivityWrites,
     public_urls: public_urls::PublicUrls,
+    /// Built by the first search.
+    search_index: Arc<tokio::sync::Mutex<Option<SearchIndex>>>,
 }
 
 /// Extractor for [`App`].
@@ -86,6 +93,7 @@ impl App {
             registrations,
             activity_writes: activity::ActivityWrites::default(),
             public_urls: public_urls::PublicUrls::default(),
+            search_index: Arc::default(),
         }
     }
 
@@ -112,10 +120,7 @@ impl App {
         &self,
         read: impl FnOnce(ClusterSnapshot<'_>) -> Result<T, E>,
     ) -> Result<T, Problem> {
-        self.control.with_snapshot(read).map_err(|error| match error.into() {
-            PresentError::State(error) => unreadable(&error),
-            PresentError::Query(problem) => *problem,
-        })
+        self.control.with_snapshot(read).map_err(|error| list_problem(error.into()))
     }
 
     /// Explains why the cluster does not exist yet.
@@ -134,5 +139,12 @@ impl App {
             Some(_) => Ok(()),
             None => Err(self.uninitialised_reason()),
         }
+    }
+}
+
+fn list_problem(error: PresentError) -> Problem {
+    match error {
+        PresentError::State(error) => unreadable(&error),
+        PresentError::Query(problem) => *problem,
     }
 }

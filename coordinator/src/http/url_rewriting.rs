@@ -6,6 +6,7 @@ use microtome_proto::{
     material::Material,
     node::{Candidate, Node},
     page::Page,
+    search::{FoundCase, FoundMaterial, SearchPage},
 };
 use microtome_server::ClientAddresses;
 
@@ -66,5 +67,23 @@ impl<T: HasAddresses> HasAddresses for Vec<T> {
 impl<T: HasAddresses> HasAddresses for Page<T> {
     fn addresses(&mut self) -> Vec<&mut String> {
         self.items.addresses()
+    }
+}
+
+impl<T: HasAddresses> HasAddresses for SearchPage<T> {
+    fn addresses(&mut self) -> Vec<&mut String> {
+        self.items.addresses()
+    }
+}
+
+impl HasAddresses for FoundMaterial {
+    fn addresses(&mut self) -> Vec<&mut String> {
+        self.material.addresses()
+    }
+}
+
+impl HasAddresses for FoundCase {
+    fn addresses(&mut self) -> Vec<&mut String> {
+        self.slides.addresses()
     }
 }

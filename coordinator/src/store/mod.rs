@@ -10,6 +10,7 @@
 //! A snapshot writes all records, so large states take fewer: one per 5,000 to 50,000 log entries. The log is kept back
 //! to the previous snapshot.
 
+mod change_tracker;
 pub(crate) mod consistent_scan;
 mod digest;
 mod error;

@@ -5,14 +5,15 @@
 
 use super::{
     StoreError,
+    change_tracker::ChangeTracker,
     consistent_scan::{ConsistentScan, Record},
     digest::StateDigest,
     verify_state::{METADATA_KEY, damage_marker, encode_metadata, io_error, open_verified, recreate},
 };
 use crate::core::state::reader::{ScanEntry, StateChange, StateError, StateReader};
-use parking_lot::RwLock;
+use parking_lot::{Mutex, RwLock};
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     fs, io,
     ops::Bound::{Excluded, Included, Unbounded},
     path::{Path, PathBuf},
@@ -44,6 +45,7 @@ pub(crate) struct State {
 
 #[derive(Debug, Default)]
 struct StateInner {
+    changed_keys: Mutex<ChangeTracker>,
     digest: StateDigest,
     position: Vec<u8>,
     /// Snapshots and backups that are being taken, by number.
@@ -71,6 +73,12 @@ impl State {
     pub(crate) fn read<T>(&self, read: impl FnOnce(&dyn StateReader) -> T) -> T {
         let _guard = self.inner.read();
         read(&SledReader(&self.db))
+    }
+
+    /// Returns the keys of `tables` that have changed since the last call. `None` if they are not known: at the first
+    /// call, after too many changes, and after the state was replaced. There can be only one caller.
+    pub(crate) fn take_changed_keys(&self, tables: &'static [u8]) -> Option<BTreeSet<Vec<u8>>> {
+        self.inner.read().changed_keys.lock().take(tables)
     }
 
     /// Returns the number of records.
@@ -102,6 +110,7 @@ impl State {
             if let Some(old) = &old {
                 digest.remove(key, old);
             }
+            inner.changed_keys.get_mut().record(key);
             inner.scans.values_mut().for_each(|scan| scan.before_change(key, old.as_deref()));
             match record {
                 Some(record) => {

@@ -5,6 +5,7 @@ use crate::{
     ReplicaStore,
     blobs::{Blob, hash_tree},
     disk,
+    pixel_service::PixelService,
     tasks::{blocking, in_task},
     upload::Uploads,
 };
@@ -15,7 +16,7 @@ use axum::{
     response::{IntoResponse as _, Response},
 };
 use futures_util::{StreamExt as _, stream};
-use microtome_proto::{Code, MaterialId, Problem, internal::Reserve};
+use microtome_proto::{Code, MaterialId, Problem, internal::Reserve, material::Content};
 use microtome_server::extract::{Json, Path};
 use std::sync::Arc;
 
@@ -69,6 +70,14 @@ pub(super) async fn data(
 ) -> Result<Response, Problem> {
     let blob = require_replica(&store, &id)?;
     file::range_response(&blob, &method, &headers, ReaderKind::Node).await.map_err(|error| disk::problem(&error))
+}
+
+/// Reports whether a replica is a slide that can be shown.
+pub(super) async fn content(
+    State(pixels): State<Arc<PixelService>>,
+    Path(id): Path<MaterialId>,
+) -> Result<axum::Json<Content>, Problem> {
+    pixels.engine.inspect(require_replica(&pixels.store, &id)?).await.map(axum::Json)
 }
 
 fn require_replica(store: &ReplicaStore, id: &MaterialId) -> Result<Arc<Blob>, Problem> {

@@ -61,6 +61,7 @@ pub(crate) fn router(node: &Arc<Node>) -> Router {
         .route("/internal/v1/packages/{pipeline}/{material}", get(documents::read).with_state((store(), runs())))
         .route("/internal/v1/copies/unknown", get(recovery::unknown).with_state((store(), Arc::clone(&node.recovery))))
         .route("/internal/v1/blobs/{id}/leaves", get(blobs::leaves))
+        .route("/internal/v1/blobs/{id}/content", get(blobs::content).with_state(Arc::clone(&node.pixels)))
         .route("/internal/v1/blobs/{id}/data", get(blobs::data))
         .layer(middleware::from_fn_with_state(Arc::clone(&node.requests_active), count_active))
         .with_state(store());

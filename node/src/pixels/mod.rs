@@ -14,6 +14,7 @@ mod buffer_pool;
 mod colour_transform_cache;
 mod error;
 mod image_cache;
+mod inspection;
 mod recent_slides;
 mod region;
 pub(crate) mod request_params;

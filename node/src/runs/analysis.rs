@@ -8,7 +8,7 @@ use super::{
     outputs::{AttemptOutputs, PendingOutput, output_name},
 };
 use crate::Node;
-use microtome_analysis::{Analysis, AnalysisError, PartialResult, SlideShard};
+use microtome_analysis::{Analysis, AnalysisError, PartialResult, Region, SlideShard};
 use microtome_proto::run::Tails;
 use std::path::Path;
 
@@ -26,6 +26,7 @@ pub(super) async fn execute(
     handle: &AttemptHandle,
 ) -> Result<AttemptOutputs, AttemptError> {
     let slide = inputs.into_iter().next().ok_or_else(|| AttemptError::failed("the run has no input"))?;
+    let region = job.parameters.get("region").map(Region::from_geojson).transpose().map_err(AttemptError::failed)?;
     let mut parts = Vec::new();
     for produced in job.details.parts.iter().flatten().filter(|produced| produced.name == SHARD_OUTPUT) {
         parts.push(LocalInput::get(&node.store, &produced.material, folder, handle).await?);
@@ -38,14 +39,16 @@ pub(super) async fn execute(
         let opened = slide.slide().map_err(|error| slide.attempt_error(&error))?;
         let attempt_error = |error: AnalysisError| attempt_error(&slide, error);
         if let Some(shard) = shard {
-            let part = analysis.measure(&opened, shard, &mut step).map_err(attempt_error)?;
+            let part = analysis.measure(&opened, region.as_ref(), shard, &mut step).map_err(attempt_error)?;
             return shard_outputs(&part, &slide, &folder);
         }
         let found = match parts.is_empty() {
-            true => vec![analysis.measure(&opened, SlideShard::WHOLE, &mut step).map_err(attempt_error)?],
+            true => {
+                vec![analysis.measure(&opened, region.as_ref(), SlideShard::WHOLE, &mut step).map_err(attempt_error)?]
+            }
             false => parts.iter().map(|part| read_shard_output(part, &slide)).collect::<Result<_, _>>()?,
         };
-        let produced = analysis.merge(&opened, found, &folder).map_err(attempt_error)?;
+        let produced = analysis.merge(&opened, region.as_ref(), found, &folder).map_err(attempt_error)?;
         let files = produced.files.into_iter().map(|file| PendingOutput {
             output: file.output.to_owned(),
             relative_path: file.name_suffix.to_owned(),

@@ -78,7 +78,7 @@ fn validate_analysis(name: &str, inputs: usize, parameters: &serde_json::Value) 
     }
     match parameters {
         serde_json::Value::Null => Ok(analysis),
-        serde_json::Value::Object(map) => match map.keys().next() {
+        serde_json::Value::Object(map) => match map.keys().find(|key| *key != "region") {
             None => Ok(analysis),
             Some(key) => Err(format!("'{name}' has no parameter '{key}'")),
         },

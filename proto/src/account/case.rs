@@ -74,3 +74,28 @@ pub struct PatchCase {
     #[schemars(range(min = 1, max = LIFE_S_MAX))]
     pub idle_expires_in_s: Option<Option<u64>>,
 }
+
+/// How far the work on a case is.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum CaseState {
+    /// Nobody has begun.
+    #[default]
+    Open,
+    /// Being read, or waiting for further slides.
+    InProgress,
+    /// Finished.
+    Closed,
+}
+
+/// `PATCH /v1/cases/{id}/status`, which every member of the team may call. Omitted fields are unchanged.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct PatchCaseStatus {
+    /// The new state, for the whole team.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub state: Option<CaseState>,
+    /// Whether the caller has read the case. A new file makes it unread again.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub read: Option<bool>,
+}

@@ -8,7 +8,7 @@ mod registration;
 mod team;
 mod user;
 
-pub use case::{Case, CreateCase, PatchCase};
+pub use case::{Case, CaseState, CreateCase, PatchCase, PatchCaseStatus};
 pub use email::{EMAIL_LEN_MAX, EMAIL_PATTERN, is_email};
 pub use invitation::{
     AcceptInvitation, CreateInvitation, CreatedInvitation, INVITATION_S, INVITATION_S_MAX, INVITATIONS_MAX, Invitation,

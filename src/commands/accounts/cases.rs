@@ -1,7 +1,7 @@
 //! `cases`: manages a team's cases.
 
 use crate::{
-    commands::{Context, fetch_all_pages, materials},
+    commands::{Context, fetch_all_pages, find, materials},
     config::parse_duration,
     terminal::{note, time},
 };
@@ -9,7 +9,7 @@ use clap::{Args, Subcommand};
 use comfy_table::Cell;
 use microtome_proto::{
     CaseId, TeamId,
-    account::{Case, CreateCase, PatchCase},
+    account::{Case, CaseState, CreateCase, PatchCase, PatchCaseStatus},
 };
 use std::time::Duration;
 
@@ -44,6 +44,23 @@ pub(crate) enum CasesCommand {
         /// New description
         #[arg(long, value_name = "TEXT")]
         description: Option<String>,
+    },
+    /// Search cases, the latest activity first
+    Find(find::FindCasesArgs),
+    /// Set a case's state, or mark it as read or unread
+    #[command(group = clap::ArgGroup::new("status").required(true).multiple(true))]
+    Mark {
+        /// Case ID
+        case: CaseId,
+        /// New state: open, in-progress or closed
+        #[arg(long, group = "status", value_parser = find::parse_variant::<CaseState>)]
+        state: Option<CaseState>,
+        /// Mark it as read by you
+        #[arg(long, group = "status")]
+        read: bool,
+        /// Mark it as not read by you
+        #[arg(long, group = "status", conflicts_with = "read")]
+        unread: bool,
     },
     /// Delete a case and all its materials
     Rm {
@@ -92,6 +109,12 @@ pub(crate) async fn run(context: &Context, command: CasesCommand) -> anyhow::Res
         CasesCommand::Set { case, name, description } => {
             let patch = PatchCase { name, description, ..PatchCase::default() };
             print_case(context, &client.patch_case(&case, &patch).await?)
+        }
+        CasesCommand::Find(options) => find::cases(context, options).await,
+        CasesCommand::Mark { case, state, read, unread } => {
+            client.set_case_status(&case, &PatchCaseStatus { state, read: (read || unread).then_some(read) }).await?;
+            note(&format!("marked {case}"));
+            Ok(())
         }
         CasesCommand::Rm { case } => {
             client.delete_case(&case).await?;

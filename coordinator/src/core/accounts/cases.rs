@@ -2,7 +2,7 @@
 
 use super::{
     commands::{CaseChanges, NewCase},
-    records::{CaseRecord, Cases, CasesOfTeam, DeletedCases, MaterialsByCase},
+    records::{CaseReaders, CaseRecord, Cases, CasesOfTeam, DeletedCases, MaterialsByCase},
     validate::{self, check_text},
 };
 use crate::core::{
@@ -18,6 +18,7 @@ use crate::core::{
 };
 use microtome_proto::{
     CaseId, Code, Timestamp,
+    account::{CaseState, PatchCaseStatus},
     limits::{DESCRIPTION_LEN_MAX, LIFE_S_MAX},
 };
 
@@ -45,6 +46,7 @@ pub(crate) fn create(txn: &mut StateTransaction<'_>, at: Timestamp, params: &New
         idle_expires_in_s: params.idle_expires_in_s,
         request: params.request.clone(),
         deleted_at: None,
+        state: CaseState::Open,
     };
     txn.put::<Cases>(&case, &record)?;
     txn.put::<CasesOfTeam>(&(record.team, case.clone()), &())?;
@@ -76,6 +78,34 @@ pub(crate) fn update(txn: &mut StateTransaction<'_>, changes: &CaseChanges) -> A
     Ok(Outcome::Case { case: case.clone() })
 }
 
+pub(crate) fn set_status(
+    txn: &mut StateTransaction<'_>,
+    case: &CaseId,
+    reader: &str,
+    patch: &PatchCaseStatus,
+) -> ApplyResult {
+    let record = require_case(txn, case)?;
+    if let Some(state) = patch.state {
+        txn.put::<Cases>(case, &CaseRecord { state, ..record })?;
+    }
+    let key = (case.clone(), reader.to_owned());
+    match patch.read {
+        Some(true) => txn.put::<CaseReaders>(&key, &())?,
+        Some(false) => txn.remove::<CaseReaders>(&key),
+        None => {}
+    }
+    Ok(Outcome::Done)
+}
+
+/// Makes a case unread for everybody.
+pub(crate) fn mark_unread(txn: &mut StateTransaction<'_>, case: &CaseId) -> Result<(), StateError> {
+    let prefix = key_encoding::numbered(case.as_str());
+    for key in txn.scan_keys::<CaseReaders>(&prefix, None).collect::<Result<Vec<_>, _>>()? {
+        txn.remove::<CaseReaders>(&key);
+    }
+    Ok(())
+}
+
 pub(crate) fn delete(txn: &mut StateTransaction<'_>, at: Timestamp, case: &CaseId) -> ApplyResult {
     let mut record = require_case(txn, case)?;
     record.deleted_at = Some(at);
@@ -85,6 +115,7 @@ pub(crate) fn delete(txn: &mut StateTransaction<'_>, at: Timestamp, case: &CaseI
     }
     txn.put::<Cases>(case, &record)?;
     txn.put::<DeletedCases>(case, &())?;
+    mark_unread(txn, case)?;
     remove_case_if_empty(txn, case)?;
     Ok(Outcome::Done)
 }

@@ -1,8 +1,13 @@
 //! Tables for users, sessions, teams, cases and revoked tokens.
 
-use crate::core::state::{key_encoding, tables::table};
+use crate::core::state::{
+    key_encoding,
+    tables::{is_default, table},
+};
 use microtome_proto::{
-    CaseId, InvitationId, MaterialId, SessionId, TeamId, Timestamp, UserId, account::TeamRole, material::Owner,
+    CaseId, InvitationId, MaterialId, SessionId, TeamId, Timestamp, UserId,
+    account::{CaseState, TeamRole},
+    material::Owner,
 };
 use serde::{Deserialize, Serialize};
 use std::{collections::BTreeMap, fmt, ops::Not};
@@ -164,6 +169,8 @@ pub struct CaseRecord {
     /// Default idle timeout of its materials in seconds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub idle_expires_in_s: Option<u64>,
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub state: CaseState,
     /// The `Idempotency-Key` that it was created with.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub request: Option<String>,
@@ -258,3 +265,13 @@ table!(
 
 /// Maximum number of sessions or tokens pruned per command.
 pub(crate) const PRUNED_MAX: usize = 1_000;
+
+table!(
+    /// The token subjects that have marked a case as read since its last file arrived.
+    CaseReaders, b'=', (CaseId, String) => (),
+    |key| [key_encoding::numbered(key.0.as_str()), key.1.as_bytes().to_vec()].concat(),
+    |bytes| {
+        let (case, reader) = key_encoding::take_id(bytes)?;
+        Some((case, String::from_utf8(reader.to_vec()).ok()?))
+    }
+);

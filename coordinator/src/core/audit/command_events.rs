@@ -38,6 +38,14 @@ pub fn describe(command: &Command, outcome: &Outcome) -> Option<AuditEvent> {
             let inputs: Vec<_> = inputs.iter().take(10).map(ToString::to_string).collect();
             creation_event("create_run", outcome)?.with(format!("{pipeline} on {}", inputs.join(", ")))
         }
+        Command::MoveToCase { material, case } => {
+            AuditEvent::new("move_material", material).with(case.as_ref().map_or("no case", |case| case.as_str()))
+        }
+        Command::TrashMaterial { material } => AuditEvent::new("trash_material", material),
+        Command::RestoreMaterial { material } => AuditEvent::new("restore_material", material),
+        Command::SetCaseStatus { case, patch, .. } => {
+            AuditEvent::new("set_case_state", case).with(serde_json::json!(patch.state?).as_str()?)
+        }
         Command::CancelRun { run } => AuditEvent::new("cancel_run", run),
         Command::ScheduleNode { node, scheduling } => {
             let action = match scheduling {

@@ -105,7 +105,9 @@ impl FileScan {
         let is_upload = record.blake3.is_some() && record.origin.is_none() && record.package_of.is_none();
         match self {
             Self::UnderKeys { .. } => true,
-            Self::WithoutKey { .. } => record.terms.key.is_none() && is_upload && !record.is_deleted(),
+            Self::WithoutKey { .. } => {
+                record.terms.key.is_none() && is_upload && !record.is_deleted() && record.trashed_until.is_none()
+            }
         }
     }
 }

@@ -6,7 +6,10 @@ use crate::core::{
     apply_error::ApplyResult,
     batches::records::{BatchRecord, Batches},
     cluster::{id_allocation::meta, records::Meta},
-    materials::records::{MaterialRecord, Materials},
+    materials::{
+        inspection,
+        records::{MaterialRecord, Materials},
+    },
     outcome::Outcome,
     runs::records::{RunRecord, Runs},
     spaces::records::{SpaceRecord, Spaces},
@@ -179,6 +182,7 @@ pub(crate) fn backfill(txn: &mut StateTransaction<'_>, records: usize) -> ApplyR
     let after = match &meta.scopes_built {
         ScopesBuilt::Materials(last) => {
             let add = |txn: &mut StateTransaction<'_>, id: &MaterialId, record: &MaterialRecord| {
+                inspection::update_pending(txn, id, None, Some(record))?;
                 index_material(txn, id, None, Some(record))
             };
             match add_next::<Materials>(txn, last.as_ref(), records, add)? {

@@ -64,6 +64,7 @@ fn satisfies(
     let is_idle_longer =
         actual.idle_s.is_none_or(|actual| requested.idle_s.is_some_and(|requested| actual >= requested));
     if record.size != query.size
+        || record.trashed_until.is_some()
         || record.population < query.population
         || record.verified().next().is_none()
         || (&actual.key, &actual.case) != (&requested.key, &requested.case)

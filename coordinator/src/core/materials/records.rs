@@ -11,7 +11,7 @@ use microtome_proto::{
     MaterialId, NodeId, PipelineId, Timestamp,
     internal::UploadContext,
     limits::MATERIAL_SIZE_MAX,
-    material::{CheckResult, Origin, Owner, ReplicaState, StorageOptions},
+    material::{CheckResult, Content, Origin, Owner, ReplicaState, StorageOptions},
     recovery::MaterialDescription,
     tus,
 };
@@ -83,6 +83,12 @@ pub struct MaterialRecord {
     /// Result of the upload check.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub check: Option<CheckResult>,
+    /// Set once a node has inspected the file.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub content: Option<Content>,
+    /// When it is deleted, if it is in the trash.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub trashed_until: Option<Timestamp>,
     /// The `Idempotency-Key` that it was created with.
     #[serde(default)]
     pub request: Option<String>,
@@ -129,6 +135,11 @@ impl MaterialRecord {
 
     pub fn is_deleted(&self) -> bool {
         self.deleted_at.is_some()
+    }
+
+    /// Returns whether this is a complete file that somebody has uploaded, and not a part or an output.
+    pub fn is_complete_upload(&self) -> bool {
+        self.blake3.is_some() && self.origin.is_none() && !self.is_partial() && !self.is_deleted()
     }
 
     /// Returns whether this is a partial upload, which is hidden from users.
@@ -202,5 +213,10 @@ table!(
 table!(
     /// Index: pending concatenations, see [`MaterialRecord::pending_parts`].
     PendingConcatenations, b'j', MaterialId => (),
+    |id| key_encoding::material(id), |bytes| key_encoding::exact(key_encoding::take_material(bytes))
+);
+table!(
+    /// Index: complete uploads whose content is not known yet.
+    PendingInspections, b'?', MaterialId => (),
     |id| key_encoding::material(id), |bytes| key_encoding::exact(key_encoding::take_material(bytes))
 );

@@ -45,6 +45,8 @@ impl MaterialSpec {
             notify,
             package_of: None,
             used_at: None,
+            content: None,
+            trashed_until: None,
             check: None,
             request: None,
             created_at,

@@ -1,11 +1,13 @@
 //! Writes a material record together with its indexes and totals.
 
 use super::{
+    inspection,
     records::{ConcatRole, MaterialRecord, Materials, MaterialsByAge, PendingConcatenations},
     tombstones,
 };
 use crate::core::{
     accounts::{cases, records::MaterialsByCase},
+    annotations,
     apply_error::{ApplyError, reject},
     cluster::{id_allocation::meta, records::Meta},
     idempotency::{RequestRecord, Requests},
@@ -25,7 +27,7 @@ use crate::core::{
         transaction::StateTransaction,
     },
 };
-use microtome_proto::{Code, MaterialId, NodeId, Timestamp, material::ReplicaState, protocol};
+use microtome_proto::{CaseId, Code, MaterialId, NodeId, Timestamp, material::ReplicaState, protocol};
 use std::collections::BTreeSet;
 
 /// Writes a material and enforces these rules:
@@ -86,11 +88,23 @@ pub(crate) fn store_material(
     reindex(txn, &material_index(id, before, has_hash_index)?, material_index(id, after.as_ref(), has_hash_index)?);
     listing::index::index_material(txn, id, before, after.as_ref())?;
     update_totals(txn, before, after.as_ref())?;
+    inspection::update_pending(txn, id, before, after.as_ref())?;
+    if let Some(case) = after.as_ref().and_then(arrived_in).filter(|case| before.and_then(arrived_in) != Some(case)) {
+        cases::mark_unread(txn, case)?;
+    }
+    if after.as_ref().is_none_or(MaterialRecord::is_deleted) {
+        annotations::cleanup::schedule(txn, id)?;
+    }
     spaces::quotas::update_totals(txn, before, after.as_ref())?;
     if let Some(case) = before.and_then(|record| record.terms.case.as_ref()) {
         cases::remove_case_if_empty(txn, case)?;
     }
     delete_parts(txn, at, id, ended.unwrap_or_default())
+}
+
+/// Returns the case of a complete upload.
+fn arrived_in(record: &MaterialRecord) -> Option<&CaseId> {
+    record.terms.case.as_ref().filter(|_| record.is_complete_upload())
 }
 
 /// Restarts the idle timer when the upload completes or the idle timeout changes.

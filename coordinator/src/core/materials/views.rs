@@ -2,7 +2,7 @@
 
 use super::records::{MaterialRecord, Materials, MaterialsByAge};
 use crate::core::{
-    access::{Principal, user_of},
+    access::{Principal, owner_name, user_of},
     accounts::records::{MaterialsByCase, Users},
     listing::{
         pagination::{PresentError, filtered_page, page, page_within},
@@ -40,7 +40,7 @@ impl ClusterSnapshot<'_> {
     pub fn material(&self, id: &MaterialId) -> Result<Option<Material>, StateError> {
         let Some(record) = self.view.get_record::<Materials>(id)? else { return Ok(None) };
         let statuses = self.holder_statuses([&record])?;
-        let owner = self.owner_name(record.owner.as_ref())?;
+        let owner = owner_name(self.view, record.owner.as_ref())?;
         Ok(Some(present(id.clone(), record, owner, &statuses)))
     }
 
@@ -125,37 +125,26 @@ impl ClusterSnapshot<'_> {
         Ok(Page { items: self.present_materials(entries.into_iter().map(|(_, id)| id))?, next_cursor })
     }
 
+    /// Returns the materials of a list, without those in the trash.
     pub(crate) fn present_materials(
         &self,
         ids: impl IntoIterator<Item = MaterialId>,
     ) -> Result<Vec<Material>, StateError> {
         let mut records = Vec::new();
         for id in ids {
-            if let Some(record) = self.view.get_record::<Materials>(&id)? {
+            if let Some(record) =
+                self.view.get_record::<Materials>(&id)?.filter(|record| record.trashed_until.is_none())
+            {
                 records.push((id, record));
             }
         }
         let statuses = self.holder_statuses(records.iter().map(|(_, record)| record))?;
         let mut materials = Vec::with_capacity(records.len());
         for (id, record) in records {
-            let owner = self.owner_name(record.owner.as_ref())?;
+            let owner = owner_name(self.view, record.owner.as_ref())?;
             materials.push(present(id, record, owner, &statuses));
         }
         Ok(materials)
-    }
-
-    /// Returns an owner's display name.
-    fn owner_name(&self, owner: Option<&Owner>) -> Result<Option<String>, StateError> {
-        let Some(owner) = owner else { return Ok(None) };
-        let user = match user_of(self.view, owner)? {
-            Some(id) => self.view.get_record::<Users>(&id)?,
-            None => None,
-        };
-        Ok(Some(match (user, owner.space.as_str()) {
-            (Some(user), _) => user.name,
-            (None, "") => owner.name.clone(),
-            (None, space) => format!("{} ({space})", owner.name).trim_start().to_owned(),
-        }))
     }
 
     /// Returns the nodes to read a material from, least busy first. If none is up, falls back to briefly unreachable
@@ -273,6 +262,8 @@ fn present(id: MaterialId, record: MaterialRecord, owner: Option<String>, status
         owner,
         used_at: record.used_at,
         check: record.check,
+        content: record.content,
+        trashed_until: record.trashed_until,
         origin: record.origin,
         upload_url,
     }

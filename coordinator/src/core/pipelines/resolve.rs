@@ -79,7 +79,7 @@ impl ResolvedPipeline {
     /// JSON Schema of its parameters.
     pub fn parameter_schema(&self) -> Value {
         match self {
-            Self::BuiltIn(_) => no_parameters(),
+            Self::BuiltIn(_) => built_in_parameters(),
             Self::Installed(_, installed) => installed.form.clone(),
         }
     }
@@ -146,6 +146,19 @@ impl ResolvedPipeline {
         }
         Ok(Ok(options))
     }
+}
+
+/// Returns the schema that all built-in analyses share.
+pub fn built_in_parameters() -> Value {
+    let region = json!({
+        "title": "Region",
+        "description": "Limits the analysis to a GeoJSON polygon, in pixels of level 0.",
+        "type": "object",
+        "format": "geojson",
+        "properties": { "type": { "enum": ["Polygon", "MultiPolygon"] }, "coordinates": { "type": "array" } },
+        "required": ["type", "coordinates"],
+    });
+    json!({ "type": "object", "properties": { "region": region }, "additionalProperties": false })
 }
 
 /// Returns the schema of a pipeline without parameters.

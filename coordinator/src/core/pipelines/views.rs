@@ -2,7 +2,7 @@
 
 use super::{
     records::{PipelineRecord, Pipelines},
-    resolve::{expand_schema, no_parameters},
+    resolve::{built_in_parameters, expand_schema, no_parameters},
 };
 use crate::core::{
     runs::records::Runs,
@@ -78,7 +78,7 @@ fn built_in(name: &str, description: &str) -> Pipeline {
         progress: 1.0,
         reason: None,
         manifest: None,
-        form: no_parameters(),
+        form: built_in_parameters(),
         package: None,
         created_at: None,
     }

@@ -119,6 +119,8 @@ fn adopt(
         // It may have become a package after the description on its replicas was written.
         package_of: packages.get(id).cloned(),
         used_at: None,
+        content: None,
+        trashed_until: None,
         check: None,
         request: None,
         created_at: description.created_at,

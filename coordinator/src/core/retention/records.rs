@@ -14,7 +14,7 @@ impl MaterialRecord {
     /// Returns when to check the material for expiry, or `None` for never. An upload in progress expires only by date,
     /// because its node aborts it if it stalls. A pipeline package never expires.
     pub fn expiry(&self) -> Option<Timestamp> {
-        let deadlines = [self.terms.expires_at, self.idle_expiry()];
+        let deadlines = [self.terms.expires_at, self.trashed_until, self.idle_expiry()];
         deadlines.into_iter().flatten().min().filter(|_| !self.is_deleted() && self.package_of.is_none())
     }
 

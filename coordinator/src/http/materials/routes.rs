@@ -1,6 +1,6 @@
 //! `/v1/materials`.
 
-use super::handlers;
+use super::{handlers, move_and_trash};
 use crate::http::{
     access::Permission,
     accounts::tokens,
@@ -17,7 +17,7 @@ pub(crate) fn api_tag() -> ApiTag {
     ApiTag {
         name: "Materials",
         text: "Stored files, their replicas and their desired replica counts.",
-        operations: vec![list(), create(), show(), update(), delete(), token()],
+        operations: vec![list(), create(), show(), update(), move_to_case(), trash(), restore(), delete(), token()],
     }
 }
 
@@ -92,6 +92,33 @@ fn update() -> Operation {
         .example(json!({ "population": 2 }))
         .returns(200, "The updated material.")
         .errors(&[Code::NotFound, Code::Conflict, Code::Gone])
+}
+
+fn move_to_case() -> Operation {
+    Operation::put("/v1/materials/{id}/case", "moveMaterial", "Moves a material to another case")
+        .handler(Permission::DeleteMaterial, move_and_trash::move_to_case)
+        .text("It leaves its former case or space, together with its annotations and the outputs of its runs.")
+        .with([material()])
+        .example(json!({ "case": "case-1" }))
+        .returns(200, "The moved material.")
+        .errors(&[Code::NotFound, Code::Conflict, Code::Gone, Code::Upgrading])
+}
+
+fn trash() -> Operation {
+    Operation::post("/v1/materials/{id}/trash", "trashMaterial", "Moves a material to the trash")
+        .handler(Permission::DeleteMaterial, move_and_trash::trash)
+        .text("It disappears from lists at once, and is deleted after 24 hours unless it is restored.")
+        .with([material()])
+        .returns(200, "The material.")
+        .errors(&[Code::NotFound, Code::Conflict, Code::Gone, Code::Upgrading])
+}
+
+fn restore() -> Operation {
+    Operation::post("/v1/materials/{id}/restore", "restoreMaterial", "Takes a material out of the trash")
+        .handler(Permission::DeleteMaterial, move_and_trash::restore)
+        .with([material()])
+        .returns(200, "The material.")
+        .errors(&[Code::NotFound, Code::Conflict, Code::Gone, Code::Upgrading])
 }
 
 fn delete() -> Operation {

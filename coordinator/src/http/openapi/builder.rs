@@ -7,7 +7,7 @@ use axum::{
     routing::{self, MethodRouter},
 };
 use microtome_proto::Code;
-use schemars::JsonSchema;
+use schemars::{JsonSchema, generate::SchemaSettings};
 use serde_json::Value;
 use std::sync::Arc;
 
@@ -37,9 +37,9 @@ impl ParameterLocation {
 
 /// A parameter of a request.
 pub(crate) struct Parameter {
-    pub(crate) name: &'static str,
+    pub(crate) name: String,
     pub(crate) location: ParameterLocation,
-    pub(crate) text: &'static str,
+    pub(crate) text: String,
     pub(crate) schema: SchemaRef,
     pub(crate) is_required: bool,
     pub(crate) example: Option<Value>,
@@ -48,15 +48,51 @@ pub(crate) struct Parameter {
 impl Parameter {
     /// A path parameter with an example value.
     pub(crate) fn path(name: &'static str, text: &'static str, schema: SchemaRef, example: impl Into<Value>) -> Self {
-        Self { name, location: ParameterLocation::Path, text, schema, is_required: true, example: Some(example.into()) }
+        Self {
+            name: name.to_owned(),
+            location: ParameterLocation::Path,
+            text: text.to_owned(),
+            schema,
+            is_required: true,
+            example: Some(example.into()),
+        }
     }
 
-    pub(crate) fn query(name: &'static str, text: &'static str, schema: SchemaRef) -> Self {
-        Self { name, location: ParameterLocation::Query, text, schema, is_required: false, example: None }
+    pub(crate) fn query(name: &str, text: &str, schema: SchemaRef) -> Self {
+        Self {
+            name: name.to_owned(),
+            location: ParameterLocation::Query,
+            text: text.to_owned(),
+            schema,
+            is_required: false,
+            example: None,
+        }
+    }
+
+    /// Describes each field of `T` as an optional query parameter.
+    pub(crate) fn fields_of<T: JsonSchema>() -> Vec<Self> {
+        let settings = SchemaSettings::draft2020_12().with(|settings| settings.inline_subschemas = true);
+        let schema = settings.into_generator().into_root_schema_for::<T>().to_value();
+        let parameter = |(name, field): (&String, &Value)| {
+            // An `Option` adds null as its second alternative, which a query cannot express.
+            let mut schema = field.pointer("/anyOf/0").unwrap_or(field).clone();
+            if let Some(kind) = schema.pointer("/type/0").cloned() {
+                schema["type"] = kind;
+            }
+            Self::query(name, field["description"].as_str().unwrap_or_default(), SchemaRef::Inline(schema))
+        };
+        schema["properties"].as_object().into_iter().flatten().map(parameter).collect()
     }
 
     pub(crate) fn header(name: &'static str, text: &'static str, schema: SchemaRef) -> Self {
-        Self { name, location: ParameterLocation::Header, text, schema, is_required: false, example: None }
+        Self {
+            name: name.to_owned(),
+            location: ParameterLocation::Header,
+            text: text.to_owned(),
+            schema,
+            is_required: false,
+            example: None,
+        }
     }
 
     pub(crate) fn required(self, example: impl Into<Value>) -> Self {

@@ -2,9 +2,9 @@
 
 use super::{builder::ApiTag, server_routes};
 use crate::http::{
-    accounts, batches, cluster,
+    accounts, annotations, batches, cluster,
     downloads::{file_routes, image_routes},
-    materials, nodes, pipelines, recovery, runs, spaces, teams, uploads, users,
+    materials, nodes, pipelines, recovery, runs, search, spaces, teams, uploads, users,
 };
 
 /// Returns all tags in display order.
@@ -14,6 +14,8 @@ pub(crate) fn all() -> Vec<ApiTag> {
         uploads::routes::api_tag(),
         file_routes::api_tag(),
         image_routes::api_tag(),
+        search::routes::api_tag(),
+        annotations::routes::api_tag(),
         spaces::routes::api_tag(),
         pipelines::routes::api_tag(),
         runs::routes::api_tag(),

@@ -23,7 +23,7 @@ use axum::{
 };
 use microtome_proto::{
     CaseId, Code, Problem, TeamId,
-    account::{Case, CreateCase, PatchCase, TeamRole},
+    account::{Case, CreateCase, PatchCase, PatchCaseStatus, TeamRole},
     material::Material,
     page::{Page, PageQuery},
 };
@@ -131,6 +131,19 @@ pub(crate) async fn update(
     app.local_case(&id).map(axum::Json)
 }
 
+pub(crate) async fn set_status(
+    State(app): Shared,
+    Extension(caller): Extension<Caller>,
+    RequestActor(by): RequestActor,
+    Path(case): Path<CaseId>,
+    Json(patch): Json<PatchCaseStatus>,
+) -> Result<StatusCode, Problem> {
+    app.role_in_case(&caller, &case).await?;
+    let reader = app.subject_of(&caller)?;
+    app.group.propose_by(by, Command::SetCaseStatus { case, reader, patch }).await?.into_result()?;
+    Ok(StatusCode::NO_CONTENT)
+}
+
 /// `DELETE /v1/cases/{id}`. The case's materials are deleted in the background.
 pub(crate) async fn delete(
     State(app): Shared,
@@ -144,7 +157,7 @@ pub(crate) async fn delete(
 }
 
 impl App {
-    async fn role_in_case(&self, caller: &Caller, case: &CaseId) -> Result<TeamRole, Problem> {
+    pub(crate) async fn role_in_case(&self, caller: &Caller, case: &CaseId) -> Result<TeamRole, Problem> {
         self.group.linearize().await?;
         let principal = self.principal(caller)?;
         let role = self.read_state(|view| principal.role_in_case(view, case))?;

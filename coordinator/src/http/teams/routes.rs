@@ -169,6 +169,12 @@ pub(crate) fn cases() -> ApiTag {
                 .example(json!({ "description": "Second opinion" }))
                 .returns(200, "The updated case.")
                 .errors(&[Code::NotFound, Code::Conflict, Code::Gone]),
+            Operation::patch("/v1/cases/{id}/status", "setCaseStatus", "Sets a case's state, or marks it as read")
+                .handler(Permission::Authenticated, cases::set_status)
+                .with([case()])
+                .example(json!({ "state": "closed", "read": true }))
+                .returns_empty(204, "The status was set.")
+                .errors(&[Code::NotFound, Code::Gone, Code::Upgrading]),
             Operation::delete("/v1/cases/{id}", "deleteCase", "Deletes a case with all its materials")
                 .handler(Permission::Authenticated, cases::delete)
                 .text("The case immediately stops accepting materials. Its materials are deleted in the background.")

@@ -121,6 +121,8 @@ async fn create(State(fake): Fake, headers: HeaderMap, Json(request): Json<Creat
         terms: StorageOptions::default(),
         owner: None,
         used_at: None,
+        content: None,
+        trashed_until: None,
         check: None,
         origin: request.origin,
         upload_url: (!known).then(|| format!("{node}/v1/uploads/{id}")),

@@ -1,0 +1,104 @@
+//! Moves materials between cases, and into and out of the trash.
+
+use super::{
+    records::{MaterialRecord, Materials},
+    store::{release_key, require_material, store_material},
+};
+use crate::core::{
+    accounts::cases::check_case_exists,
+    apply_error::{ApplyError, ApplyResult, reject},
+    listing::records::{InScope, ListScope},
+    outcome::Outcome,
+    runs::records::{RunRecord, Runs},
+    spaces::records::FilesByKey,
+    state::{key_encoding, reader::TableReader as _, transaction::StateTransaction},
+};
+use microtome_proto::{CaseId, Code, MaterialId, Timestamp, limits::TRASH_KEPT_S, material::StorageOptions};
+use std::collections::BTreeMap;
+
+/// Moves a material out of its case or space. The outputs stored beside it move too, so that its former readers lose
+/// access to them, and deleting the former case does not delete them.
+pub(crate) fn move_to_case(
+    txn: &mut StateTransaction<'_>,
+    at: Timestamp,
+    id: &MaterialId,
+    case: Option<&CaseId>,
+) -> ApplyResult {
+    let record = require_complete(txn, id)?;
+    check_case_exists(txn, case)?;
+    if record.terms.case.as_ref() == case {
+        return Ok(Outcome::Done);
+    }
+    for (id, before) in outputs_beside(txn, id, &record.terms)?.into_iter().chain([(id.clone(), record)]) {
+        release_key(txn, &id, &before)?;
+        let terms =
+            StorageOptions { case: case.cloned(), space: None, key: None, condition: None, ..before.terms.clone() };
+        store_material(txn, at, &id, Some(&before), MaterialRecord { terms, ..before.clone() })?;
+    }
+    Ok(Outcome::Done)
+}
+
+fn outputs_beside(
+    txn: &StateTransaction<'_>,
+    input: &MaterialId,
+    location: &StorageOptions,
+) -> Result<BTreeMap<MaterialId, MaterialRecord>, ApplyError> {
+    let is_beside = |output: &MaterialRecord| {
+        !output.is_deleted() && (&output.terms.case, &output.terms.space) == (&location.case, &location.space)
+    };
+    let mut outputs = BTreeMap::new();
+    for entry in txn.scan_records::<InScope>(&key_encoding::text(&ListScope::RunsOn(input).text()), None) {
+        let Ok(run) = entry?.1.parse() else { continue };
+        // The outputs of a run on several files also reveal the others.
+        let is_on_input_alone =
+            |run: &RunRecord| run.inputs.len() == 1 && run.options.input_folder.is_none() && run.options.to.is_none();
+        for output in txn.get_record::<Runs>(&run)?.filter(is_on_input_alone).into_iter().flat_map(|run| run.outputs) {
+            if let Some(record) = txn.get_record::<Materials>(&output.material)?.filter(is_beside) {
+                outputs.insert(output.material, record);
+            }
+        }
+    }
+    Ok(outputs)
+}
+
+/// Hides a material and frees its key. It expires unless it is restored.
+pub(crate) fn trash(txn: &mut StateTransaction<'_>, at: Timestamp, id: &MaterialId) -> ApplyResult {
+    let before = require_complete(txn, id)?;
+    release_key(txn, id, &before)?;
+    let trashed_until = before.trashed_until.or(Some(at.plus_millis(TRASH_KEPT_S * 1_000)));
+    store_material(txn, at, id, Some(&before), MaterialRecord { trashed_until, ..before.clone() })?;
+    Ok(Outcome::Done)
+}
+
+pub(crate) fn restore(txn: &mut StateTransaction<'_>, at: Timestamp, id: &MaterialId) -> ApplyResult {
+    let before = require_complete(txn, id)?;
+    if let (Some(_), Some(space), Some(key)) = (before.trashed_until, &before.terms.space, &before.terms.key) {
+        let location = (space.clone(), key.clone());
+        if txn.get_record::<FilesByKey>(&location)?.is_some() {
+            let detail = format!("another file is now stored under '{key}' in the space '{space}': delete it first");
+            return reject(Code::Conflict, detail);
+        }
+        txn.put::<FilesByKey>(&location, id)?;
+    }
+    store_material(txn, at, id, Some(&before), MaterialRecord { trashed_until: None, ..before.clone() })?;
+    Ok(Outcome::Done)
+}
+
+fn require_complete(txn: &StateTransaction<'_>, id: &MaterialId) -> Result<MaterialRecord, ApplyError> {
+    let record = require_material(txn, id)?;
+    if record.is_partial() {
+        return reject(Code::NotFound, format!("there is no material {id}"));
+    }
+    if let Some(pipeline) = &record.package_of {
+        return reject(Code::Conflict, format!("{id} is the package of pipeline {pipeline}"));
+    }
+    if let Some(origin) = &record.origin
+        && txn.get_record::<Runs>(&origin.run)?.is_some_and(|run| run.ended_at.is_none())
+    {
+        return reject(Code::Conflict, format!("{id} is an output of {}: wait until that run has ended", origin.run));
+    }
+    if record.blake3.is_none() {
+        return reject(Code::Conflict, format!("{id} is still being uploaded: wait, or delete the upload"));
+    }
+    Ok(record)
+}

@@ -1,0 +1,135 @@
+//! Searches cases by their own fields and those of their slides.
+
+use super::{
+    index::{IndexedMaterial, VisibleCase, VisibleIndex, is_in_period},
+    materials,
+    ranking::Ranking,
+    text::{MissingWords, SearchWords, begins_with_case, fold_parameter},
+};
+use crate::core::{
+    access::{Principal, subject_name},
+    accounts::records::CaseReaders,
+    listing::pagination::{PresentError, limit},
+    state::reader::{StateError, StateReader, TableReader as _},
+    views::ClusterSnapshot,
+};
+use microtome_proto::{
+    CaseId, MaterialId, Timestamp,
+    limits::CASE_PREVIEW_SLIDES_MAX,
+    search::{CaseSearch, FoundCase, MaterialKind, SearchPage},
+};
+
+pub(crate) struct MatchingCase<'a> {
+    id: &'a CaseId,
+    active_at: Timestamp,
+    slides: SearchPage<&'a MaterialId>,
+}
+
+/// A case whose slides decide whether it matches.
+struct Candidate {
+    missing: MissingWords,
+    has_person: bool,
+    is_in_period: bool,
+    active_at: Timestamp,
+}
+
+pub(crate) fn find<'a>(
+    index: &'a VisibleIndex<'_>,
+    search: &CaseSearch,
+    is_read: impl Fn(&CaseId) -> Result<bool, StateError>,
+) -> Result<SearchPage<MatchingCase<'a>>, PresentError> {
+    let mut ranking = Ranking::new(limit(search.limit)?, search.cursor.as_deref())?;
+    for (position, candidate) in candidates(index, search)?.into_iter().enumerate() {
+        let Some(Candidate { missing: 0, has_person: true, is_in_period: true, active_at }) = candidate else {
+            continue;
+        };
+        let id = index.cases[position].id;
+        if search.read.is_none() || search.read == Some(is_read(id)?) {
+            let number: u64 = id.as_str().rsplit('-').next().and_then(|number| number.parse().ok()).unwrap_or(0);
+            let age = u128::from(active_at.as_millis().cast_unsigned()) << 64 | u128::from(number);
+            ranking.add(("", !age), (position, active_at));
+        }
+    }
+    let SearchPage { items, total, next_cursor } = ranking.into_page();
+    let mut place_on_page = vec![None; index.cases.len()];
+    let mut previews = Vec::with_capacity(items.len());
+    for (position, _) in &items {
+        place_on_page[*position] = Some(previews.len());
+        previews.push(Ranking::new(CASE_PREVIEW_SLIDES_MAX, None)?);
+    }
+    for (case, id, slide) in slides_in_cases(index) {
+        if let Some(place) = place_on_page[case] {
+            previews[place].add((&slide.text, slide.sequence.into()), id);
+        }
+    }
+    let items = items.into_iter().zip(previews).map(|((position, active_at), preview)| MatchingCase {
+        id: index.cases[position].id,
+        active_at,
+        slides: preview.into_page(),
+    });
+    Ok(SearchPage { items: items.collect(), total, next_cursor })
+}
+
+/// Returns one entry for each visible case: `None` if its own fields rule it out.
+fn candidates(index: &VisibleIndex<'_>, search: &CaseSearch) -> Result<Vec<Option<Candidate>>, PresentError> {
+    let words = SearchWords::parse(search.q.as_deref())?;
+    let (person, file) = (fold_parameter(search.person.as_deref())?, fold_parameter(search.for_name.as_deref())?);
+    let candidate = |VisibleCase { id, folded: case, creator, .. }: &VisibleCase<'_>| {
+        let is_possible = search.id.as_ref().is_none_or(|wanted| wanted == *id)
+            && search.team.as_ref().is_none_or(|team| *team == case.team)
+            && search.state.is_none_or(|state| state == case.state)
+            && (search.for_name.is_none() || begins_with_case(&file, &case.name));
+        is_possible.then(|| Candidate {
+            missing: words.missing_in(&case.description, words.missing_in(&case.name, words.all())),
+            has_person: creator.contains(&person),
+            is_in_period: is_in_period(case.created_at, search.from, search.before),
+            active_at: case.created_at,
+        })
+    };
+    let mut candidates: Vec<_> = index.cases.iter().map(candidate).collect();
+    let by_person: Vec<_> =
+        index.groups.iter().map(|group| group.as_ref().is_some_and(|group| group.sender.contains(&person))).collect();
+    for (case, _, slide) in slides_in_cases(index) {
+        if let Some(candidate) = &mut candidates[case] {
+            candidate.missing = words.missing_in(&slide.text, candidate.missing);
+            candidate.has_person |= by_person[slide.group];
+            candidate.is_in_period |= is_in_period(slide.created_at, search.from, search.before);
+            candidate.active_at = candidate.active_at.max(slide.created_at);
+        }
+    }
+    Ok(candidates)
+}
+
+/// Yields each visible slide that is in a case, with the position of that case.
+fn slides_in_cases<'a>(
+    index: &'a VisibleIndex<'_>,
+) -> impl Iterator<Item = (usize, &'a MaterialId, &'a IndexedMaterial)> {
+    let slides = index.materials.iter().filter(|(_, slide)| slide.kind == MaterialKind::Slide && !slide.is_trashed);
+    slides.filter_map(|(id, slide)| Some((index.groups[slide.group].as_ref()?.case?, id, slide)))
+}
+
+pub(crate) fn is_read(view: &dyn StateReader, case: &CaseId, reader: &str) -> Result<bool, StateError> {
+    Ok(view.get_record::<CaseReaders>(&(case.clone(), reader.to_owned()))?.is_some())
+}
+
+/// Loads a found case, unless the caller has lost access to it during the search.
+pub(crate) fn present(
+    snapshot: &ClusterSnapshot<'_>,
+    caller: &Principal,
+    reader: &str,
+    found: &MatchingCase<'_>,
+) -> Result<Option<FoundCase>, StateError> {
+    let (Some((_, record)), Some(case)) = (caller.role_in_case(snapshot.view, found.id)?, snapshot.case(found.id)?)
+    else {
+        return Ok(None);
+    };
+    Ok(Some(FoundCase {
+        case,
+        state: record.state,
+        creator: subject_name(snapshot.view, &record.created_by)?,
+        active_at: found.active_at,
+        read: is_read(snapshot.view, found.id, reader)?,
+        slide_count: found.slides.total,
+        slides: materials::present(snapshot, caller, &found.slides.items)?,
+    }))
+}

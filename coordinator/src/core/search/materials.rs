@@ -1,0 +1,79 @@
+//! Searches materials.
+
+use super::{
+    index::{VisibleGroup, VisibleIndex, is_in_period},
+    ranking::Ranking,
+    text::{SearchWords, fold_parameter},
+};
+use crate::core::{
+    access::Principal,
+    accounts::records::Cases,
+    listing::pagination::{PresentError, limit},
+    materials::records::Materials,
+    state::reader::{StateError, TableReader as _},
+    views::ClusterSnapshot,
+};
+use microtome_proto::{
+    MaterialId,
+    search::{FoundMaterial, MaterialOrder, MaterialSearch, SearchPage},
+};
+
+pub(crate) fn find<'a>(
+    index: &'a VisibleIndex<'_>,
+    search: &MaterialSearch,
+) -> Result<SearchPage<&'a MaterialId>, PresentError> {
+    let (words, sender) = (SearchWords::parse(search.q.as_deref())?, fold_parameter(search.sender.as_deref())?);
+    let in_trash = search.trashed.unwrap_or(false);
+    let match_group = |group: &'a VisibleGroup| {
+        let case = group.case.map(|case| &index.cases[case]);
+        let case_name = case.map_or("", |case| &case.folded.name);
+        let is_match = (!in_trash || group.rights.delete)
+            && search.case.as_ref().is_none_or(|id| case.is_some_and(|case| case.id == id))
+            && search.in_case.is_none_or(|in_case| in_case == case.is_some())
+            && group.sender.contains(&sender);
+        let missing = words.missing_in(case_name, words.missing_in(&group.sender, words.all()));
+        is_match.then_some((case_name, group.sender.as_str(), missing))
+    };
+    let groups: Vec<_> = index.groups.iter().map(|group| group.as_ref().and_then(match_group)).collect();
+    let mut ranking = Ranking::new(limit(search.limit)?, search.cursor.as_deref())?;
+    // Ids grow with time, so the default order finds its page at once.
+    for (id, material) in index.materials.iter().rev() {
+        if let Some((case_name, sender, missing)) = groups[material.group]
+            && material.is_trashed == in_trash
+            && search.kind.is_none_or(|kind| kind == material.kind)
+            && is_in_period(material.created_at, search.from, search.before)
+            && words.missing_in(&material.text, missing) == 0
+        {
+            let newest_first = (!material.sequence).into();
+            let key = match search.sort.unwrap_or_default() {
+                MaterialOrder::Newest => ("", newest_first),
+                MaterialOrder::Oldest => ("", material.sequence.into()),
+                MaterialOrder::Name => (&*material.text, newest_first),
+                MaterialOrder::Case => (case_name, newest_first),
+                MaterialOrder::Sender => (sender, newest_first),
+            };
+            ranking.add(key, id);
+        }
+    }
+    Ok(ranking.into_page())
+}
+
+/// Loads the found materials. Permissions are checked again, because the state may have changed during the search.
+pub(crate) fn present(
+    snapshot: &ClusterSnapshot<'_>,
+    caller: &Principal,
+    ids: &[&MaterialId],
+) -> Result<Vec<FoundMaterial>, StateError> {
+    let mut found = Vec::with_capacity(ids.len());
+    for id in ids {
+        let Some(record) = snapshot.view.get_record::<Materials>(id)? else { continue };
+        let rights = caller.rights_on(snapshot.view, id, &record)?;
+        if rights.read
+            && let Some(material) = snapshot.material(id)?
+        {
+            let case = record.terms.case.map_or(Ok(None), |case| snapshot.view.get_record::<Cases>(&case))?;
+            found.push(FoundMaterial { material, case_name: case.map(|case| case.name), may_change: rights.change });
+        }
+    }
+    Ok(found)
+}

@@ -1,0 +1,10 @@
+//! Searches materials and cases by text, and sorts them.
+//!
+//! A search scans a compact copy of all names in memory. That finds any part of a name and allows any order, without
+//! adding a single write to an upload. The copy is not part of the replicated state.
+
+pub(crate) mod cases;
+pub(crate) mod index;
+pub(crate) mod materials;
+mod ranking;
+mod text;

@@ -1,0 +1,80 @@
+//! Compares search words with names.
+
+use crate::core::listing::pagination::{PresentError, bad_query};
+use microtome_proto::limits::{NAME_LEN_MAX, SEARCH_WORDS_MAX};
+use unicode_normalization::{UnicodeNormalization as _, char::is_combining_mark};
+
+/// Removes differences in letter case, accents, Unicode form and the kind of dash.
+pub(super) fn fold(text: &str) -> String {
+    if text.is_ascii() {
+        return text.to_ascii_lowercase();
+    }
+    let letters = text.nfkd().filter(|letter| !is_combining_mark(*letter));
+    // Going through upper case also equates ß with ss.
+    let letters = letters.flat_map(char::to_uppercase).flat_map(char::to_lowercase);
+    letters.map(|letter| if matches!(letter, '\u{2010}'..='\u{2015}' | '\u{2212}') { '-' } else { letter }).collect()
+}
+
+/// Folds an optional query parameter. The empty result occurs in every text.
+pub(super) fn fold_parameter(text: Option<&str>) -> Result<String, PresentError> {
+    let text = text.unwrap_or_default();
+    match text.chars().count() <= NAME_LEN_MAX {
+        true => Ok(fold(text.trim())),
+        false => Err(bad_query(format!("a search text has more than {NAME_LEN_MAX} characters"))),
+    }
+}
+
+/// Whether a file name begins with all groups of letters and digits of a case name. Both are folded.
+pub(super) fn begins_with_case(file: &str, case: &str) -> bool {
+    let [mut file, case] =
+        [file, case].map(|text| text.split(|letter: char| !letter.is_alphanumeric()).filter(|group| !group.is_empty()));
+    let mut case = case.peekable();
+    case.peek().is_some() && case.all(|group| file.next() == Some(group))
+}
+
+/// The words of a search that have not been found yet, one bit for each.
+pub(super) type MissingWords = u32;
+
+pub(super) struct SearchWords(Vec<String>);
+
+impl SearchWords {
+    pub(super) fn parse(query: Option<&str>) -> Result<Self, PresentError> {
+        let words: Vec<_> = fold_parameter(query)?.split_whitespace().map(str::to_owned).collect();
+        match words.len() <= SEARCH_WORDS_MAX {
+            true => Ok(Self(words)),
+            false => Err(bad_query(format!("a search has at most {SEARCH_WORDS_MAX} words"))),
+        }
+    }
+
+    pub(super) fn all(&self) -> MissingWords {
+        (1 << self.0.len()) - 1
+    }
+
+    /// Returns those of `missing` that do not occur in the folded `text` either.
+    pub(super) fn missing_in(&self, text: &str, missing: MissingWords) -> MissingWords {
+        let words = self.0.iter().enumerate().map(|(nth, word)| (1 << nth, word));
+        words.filter(|(bit, word)| missing & bit != 0 && !text.contains(word.as_str())).map(|(bit, _)| bit).sum()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn spellings_of_a_name_fold_to_one() {
+        for name in ["Müller–Weiß", "MU\u{308}LLER-WEISS", "ｍuller\u{2011}weiss"] {
+            assert_eq!(fold(name), "muller-weiss");
+        }
+    }
+
+    #[test]
+    fn a_file_belongs_only_to_the_case_whose_whole_name_it_begins_with() {
+        for file in ["s26-1202 b1 he.svs", "s26_1202_b1.svs", "s26-1202.svs", "s26/1202;b1"] {
+            assert!(begins_with_case(file, "s26-1202"), "{file}");
+        }
+        for case in ["s26-120", "s26-12021", "1202", "b1", "-"] {
+            assert!(!begins_with_case("s26-1202 b1 he.svs", case), "{case}");
+        }
+    }
+}

@@ -1,0 +1,99 @@
+//! Reads and changes annotations.
+
+use crate::{
+    core::{
+        access::{Principal, subject_name},
+        annotations::{
+            commands::{AnnotationEdit, AnnotationEdits},
+            records::{AnnotationHistory, Annotations},
+            views,
+        },
+        command::Command,
+        materials::records::Materials,
+        outcome::Outcome,
+        state::reader::TableReader as _,
+    },
+    http::{
+        App, Shared,
+        access::{denied, forbidden},
+        users::handlers::unexpected,
+        validate,
+    },
+};
+use axum::{Extension, extract::State};
+use microtome_proto::{
+    Code, MaterialId, Problem,
+    annotation::{
+        AnnotationChange, AnnotationPage, AnnotationQuery, ChangeAnnotations, ChangedAnnotations, check_feature,
+    },
+    limits::ANNOTATION_CHANGES_MAX,
+};
+use microtome_server::{
+    auth::Caller,
+    extract::{Json, Path, Query},
+};
+use serde_json::Value;
+
+pub(super) async fn list(
+    State(app): Shared,
+    Extension(caller): Extension<Caller>,
+    Path(id): Path<MaterialId>,
+    Query(query): Query<AnnotationQuery>,
+) -> Result<axum::Json<AnnotationPage>, Problem> {
+    let (may_change, since) = (may_change(&app, &caller, &id).await?, query.since.unwrap_or(0));
+    let page = match query.history.unwrap_or(false) {
+        false => views::page::<Annotations>,
+        true if may_change => views::page::<AnnotationHistory>,
+        // A comment that was deleted before sharing a link must stay hidden.
+        true => return Err(forbidden("only those who may change annotations see their earlier versions")),
+    };
+    app.read_state(|view| page(view, &id, since, may_change)).map(axum::Json)
+}
+
+pub(super) async fn change(
+    State(app): Shared,
+    Extension(caller): Extension<Caller>,
+    Path(id): Path<MaterialId>,
+    Json(ChangeAnnotations { changes }): Json<ChangeAnnotations>,
+) -> Result<axum::Json<ChangedAnnotations>, Problem> {
+    if changes.len() > ANNOTATION_CHANGES_MAX {
+        return Err(validate::bad_request(format!("send at most {ANNOTATION_CHANGES_MAX} changes in one request")));
+    }
+    if !may_change(&app, &caller, &id).await? {
+        return Err(forbidden(&format!("you may read {id}, but not annotate it")));
+    }
+    let edits = changes.into_iter().map(validated).collect::<Result<_, _>>()?;
+    let subject = app.subject_of(&caller)?;
+    let author = app.read_state(|view| subject_name(view, &subject))?;
+    match app.group.propose(Command::Annotate(AnnotationEdits { material: id, author, edits })).await?.into_result()? {
+        Outcome::Annotated { versions } => Ok(axum::Json(ChangedAnnotations { versions })),
+        _ => Err(unexpected()),
+    }
+}
+
+fn validated(AnnotationChange { id, replaces, feature }: AnnotationChange) -> Result<AnnotationEdit, Problem> {
+    validate::name("id", &id)?;
+    if let Some(Err(reason)) = feature.as_ref().map(check_feature) {
+        return Err(validate::bad_request(format!("the annotation '{id}' is not valid: {reason}")));
+    }
+    Ok(AnnotationEdit { id, replaces, feature: feature.map(|feature| Value::Object(feature).to_string()) })
+}
+
+/// Fails if the caller may not even read the annotations.
+async fn may_change(app: &App, caller: &Caller, id: &MaterialId) -> Result<bool, Problem> {
+    app.group.linearize_by_lease().await?;
+    let principal = app.principal(caller)?;
+    // Publishing a file does not publish the names and comments of those who work with it.
+    if principal == Principal::Anonymous {
+        return Err(denied(&principal, ""));
+    }
+    let may_change = app.read_state(|view| match view.get_record::<Materials>(id)? {
+        Some(record)
+            if !record.is_deleted() && !record.is_partial() && principal.rights_on(view, id, &record)?.read =>
+        {
+            principal.may_annotate(view, id, &record).map(Some)
+        }
+        _ => Ok(None),
+    })?;
+    may_change.ok_or_else(|| Problem::new(Code::NotFound, format!("there is no material {id}")))
+}

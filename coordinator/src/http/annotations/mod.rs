@@ -1,0 +1,4 @@
+//! `/v1/materials/{id}/annotations`.
+
+mod handlers;
+pub(super) mod routes;

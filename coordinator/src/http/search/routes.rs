@@ -1,0 +1,25 @@
+//! `/v1/search`.
+
+use super::handlers;
+use crate::http::{
+    access::Permission,
+    openapi::builder::{ApiTag, Operation, Parameter},
+};
+use microtome_proto::search::{CaseSearch, MaterialSearch};
+
+pub(crate) fn api_tag() -> ApiTag {
+    ApiTag {
+        name: "Search",
+        text: "Searches, sorts and counts everything that the caller may read.",
+        operations: vec![
+            Operation::get("/v1/search/materials", "searchMaterials", "Searches materials")
+                .handler(Permission::Authenticated, handlers::materials)
+                .with(Parameter::fields_of::<MaterialSearch>())
+                .returns(200, "A page."),
+            Operation::get("/v1/search/cases", "searchCases", "Searches cases, the latest activity first")
+                .handler(Permission::Authenticated, handlers::cases)
+                .with(Parameter::fields_of::<CaseSearch>())
+                .returns(200, "A page."),
+        ],
+    }
+}

@@ -1,0 +1,59 @@
+//! Finds out whether a file is a slide that can be shown.
+
+use super::{PixelEngine, error, source::BlockingReader};
+use crate::blobs::Blob;
+use microtome_proto::{Problem, limits::NAME_LEN_MAX, material::Content};
+use microtome_slide::{Slide, SlideError};
+use std::{io, sync::Arc};
+
+/// Files with these extensions are expected to be slides.
+const SLIDE_EXTENSIONS: [&str; 14] =
+    ["avs", "bif", "btf", "czi", "isyntax", "mrxs", "ndpi", "qptiff", "scn", "svs", "svslide", "tif", "tiff", "vsi"];
+
+impl PixelEngine {
+    /// Bypasses the slide cache, and does not count as a read for idle expiry.
+    ///
+    /// # Errors
+    /// Fails if this replica cannot be read now, which says nothing about the file.
+    pub(crate) async fn inspect(&self, blob: Arc<Blob>) -> Result<Content, Problem> {
+        let (id, name) = (blob.manifest().material.clone(), blob.name());
+        let read = self.processors.run(move || sample(&Slide::open(Arc::new(BlockingReader(blob)))?)).await?;
+        read.or_else(|error| explain(&name, &error).ok_or_else(|| error::problem(&id, &error)))
+    }
+}
+
+/// Decodes the middle and the last tile of each level. A file that was cut short lacks one of the last.
+fn sample(slide: &Slide) -> Result<Content, SlideError> {
+    for (number, level) in slide.levels().iter().enumerate() {
+        let middle = (level.columns / 2, level.rows / 2);
+        let last = (level.columns.saturating_sub(1), level.rows.saturating_sub(1));
+        for (column, row) in [last].into_iter().chain((middle != last).then_some(middle)) {
+            slide.tile(number, column, row)?.done();
+        }
+    }
+    let properties = slide.properties();
+    let of_vendor =
+        || properties.iter().find(|(key, _)| key.to_ascii_lowercase().ends_with(".barcode")).map(|(_, value)| value);
+    let barcode = properties.get("openslide.barcode").or_else(of_vendor).map(|barcode| printable(barcode));
+    Ok(Content::Slide { barcode: barcode.filter(|barcode| !barcode.is_empty()) })
+}
+
+/// Returns `None` if the error is not caused by the file's content.
+fn explain(name: &str, error: &SlideError) -> Option<Content> {
+    let extension = name.rsplit_once('.').map(|(_, extension)| extension.to_ascii_lowercase()).unwrap_or_default();
+    let reason = match error {
+        SlideError::Io(error) if error.kind() != io::ErrorKind::UnexpectedEof => return None,
+        SlideError::NotASlide(_) if !SLIDE_EXTENSIONS.contains(&extension.as_str()) => return Some(Content::Other),
+        SlideError::NotASlide(_) => "This is not a slide file, or its format is not supported.",
+        SlideError::Unsupported(_) | SlideError::TooLarge(_) => {
+            "This file uses a format or compression that cannot be shown. Export it as SVS or tiled TIFF."
+        }
+        _ => "The file is damaged or cut short. Copy it from the scanner again.",
+    };
+    Some(Content::Unreadable { reason: reason.to_owned(), detail: printable(&error.to_string()) })
+}
+
+/// Limits a text that comes from the file.
+fn printable(text: &str) -> String {
+    text.trim().chars().filter(|letter| !letter.is_control()).take(NAME_LEN_MAX).collect()
+}

@@ -1,0 +1,111 @@
+//! `rename`, `mv`, `trash` and `untrash`.
+
+use super::Context;
+use crate::{failure::OutcomeCounter, terminal::time};
+use anyhow::{Context as _, bail};
+use clap::Args;
+use microtome_proto::{
+    CaseId, MaterialId,
+    material::{Content, Material, MoveMaterial, PatchMaterial},
+    search::CaseSearch,
+};
+use std::collections::BTreeSet;
+
+#[derive(Debug, Args)]
+pub(crate) struct RenameArgs {
+    /// Material ID (see 'microtome find')
+    id: MaterialId,
+    /// New name
+    name: String,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct MaterialIds {
+    /// Material IDs (see 'microtome find')
+    #[arg(required = true)]
+    ids: Vec<MaterialId>,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct MoveArgs {
+    #[command(flatten)]
+    materials: MaterialIds,
+    /// ID of the new case
+    #[arg(long, required_unless_present = "by_name")]
+    case: Option<CaseId>,
+    /// Use the case with whose name the file's name or barcode begins
+    #[arg(long, conflicts_with = "case")]
+    by_name: bool,
+}
+
+pub(super) async fn rename(context: &Context, RenameArgs { id, name }: RenameArgs) -> anyhow::Result<()> {
+    let patch = PatchMaterial { name: Some(name), ..PatchMaterial::default() };
+    change_each(context, &[id], "renamed", async |id| Ok(context.client.patch_material(id, &patch).await?)).await
+}
+
+pub(super) async fn move_to_case(context: &Context, options: MoveArgs) -> anyhow::Result<()> {
+    let change = async |id: &MaterialId| {
+        let case = match &options.case {
+            Some(case) => case.clone(),
+            None => matching_case(context, context.client.material(id).await?).await?,
+        };
+        Ok(context.client.move_material(id, &MoveMaterial { case: Some(case) }).await?)
+    };
+    change_each(context, &options.materials.ids, "moved", change).await
+}
+
+/// Refuses to choose among several cases, because a slide in the wrong case belongs to the wrong patient.
+async fn matching_case(context: &Context, material: Material) -> anyhow::Result<CaseId> {
+    let barcode = if let Some(Content::Slide { barcode }) = material.content { barcode } else { None };
+    let mut cases = BTreeSet::new();
+    for text in barcode.into_iter().chain([material.name.clone()]) {
+        let search = CaseSearch { for_name: Some(text), limit: Some(2), ..CaseSearch::default() };
+        cases.extend(context.client.search_cases(&search).await?.items.into_iter().map(|found| found.case.id));
+    }
+    match (cases.pop_first(), cases.pop_first()) {
+        (Some(case), None) => Ok(case),
+        (Some(one), Some(other)) => bail!("both {one} and {other} match '{}': choose with --case", material.name),
+        _ => bail!("no case matches '{}': create it with 'microtome cases add', or use --case", material.name),
+    }
+}
+
+pub(super) async fn trash(context: &Context, MaterialIds { ids }: MaterialIds) -> anyhow::Result<()> {
+    change_each(context, &ids, "trashed", async |id| Ok(context.client.trash_material(id).await?)).await
+}
+
+pub(super) async fn untrash(context: &Context, MaterialIds { ids }: MaterialIds) -> anyhow::Result<()> {
+    change_each(context, &ids, "restored", async |id| Ok(context.client.restore_material(id).await?)).await
+}
+
+async fn change_each(
+    context: &Context,
+    ids: &[MaterialId],
+    done: &str,
+    change: impl AsyncFn(&MaterialId) -> anyhow::Result<Material>,
+) -> anyhow::Result<()> {
+    let mut outcomes = OutcomeCounter::default();
+    for id in ids {
+        let changed = change(id).await.with_context(|| format!("{id} was not {done}"));
+        let outcome = changed.and_then(|material| print(context, done, &material));
+        if ids.len() == 1 {
+            return outcome;
+        }
+        outcomes.count(id.as_str(), outcome)?;
+        if outcomes.is_cluster_unreachable() {
+            break;
+        }
+    }
+    outcomes.finish(ids.len(), done)
+}
+
+fn print(context: &Context, done: &str, material: &Material) -> anyhow::Result<()> {
+    if context.terminal.json {
+        return context.terminal.record(material);
+    }
+    let place = match (material.trashed_until, &material.terms.case) {
+        (Some(until), _) => format!("; 'microtome untrash' restores it until {}", time(until)),
+        (None, Some(case)) => format!(" in {case}"),
+        (None, None) => String::new(),
+    };
+    context.terminal.line(&format!("{done} {}: {}{place}", material.id, material.name))
+}
