@@ -34,7 +34,7 @@ export function createFrame(parts: FrameParts): Frame {
   const stage = h("main", { class: "stage", "aria-label": "Viewer" });
   const aside = h("aside", { class: "side", "aria-label": "Slide and cluster" });
   const element = h("div", { class: "frame" });
-  const button = (name: IconName, label: string, onclick: () => void, kind = "tool fold"): HTMLButtonElement =>
+  const button = (name: IconName, label: string, onclick: () => void, kind = "tool sidebar-toggle"): HTMLButtonElement =>
     h("button", { type: "button", class: kind, title: label, "aria-label": label, onclick }, icon(name));
   const buttons = {
     list: button("list", "List of slides (L)", () => toggle("list")),
@@ -66,7 +66,7 @@ export function createFrame(parts: FrameParts): Frame {
 
   const brand = h("a", { class: "brand", href: "/" }, logo(), "Microtome");
   const help = button("help", "Keyboard shortcuts (?)", parts.help, "tool");
-  const bar = h("header", { class: "top" }, buttons.list, brand, parts.links, parts.cluster, help, buttons.side);
+  const bar = h("header", { class: "top-bar" }, buttons.list, brand, parts.links, parts.cluster, help, buttons.side);
   element.append(bar, list, stage, aside, boards);
   document.body.append(element);
   return { stage, side: aside, toggle };

@@ -86,8 +86,8 @@ class BatchCard {
   private readonly name = h("h2", { class: "row-name" });
   private readonly chip = h("span", { class: "chip" });
   private readonly about = h("p", { class: "muted" });
-  private readonly bar = h("div", { class: "tally", role: "img" });
-  private readonly summary = h("p", { class: "tally-words" });
+  private readonly bar = h("div", { class: "batch-progress", role: "img" });
+  private readonly summary = h("p", { class: "batch-summary" });
   private readonly cancel: HTMLButtonElement;
   private readonly retry = h(
     "button",
@@ -119,7 +119,7 @@ class BatchCard {
       this.bar,
       this.summary,
       this.failures,
-      h("div", { class: "acts" }, this.retry, runs, this.cancel),
+      h("div", { class: "actions" }, this.retry, runs, this.cancel),
     );
   }
 

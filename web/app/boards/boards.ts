@@ -102,6 +102,6 @@ export class Boards {
       active.title = `${count} in progress`;
       setVisible(active, count > 0);
     });
-    return h("nav", { class: "places", "aria-label": "Sections" }, slides, ...links);
+    return h("nav", { class: "sections", "aria-label": "Sections" }, slides, ...links);
   }
 }

@@ -130,7 +130,7 @@ export class FilesBoard {
         { type: "button", class: "tool", title: `Download ${name}`, "aria-label": `Download ${name}`, onclick: () => save(material) },
         icon("download"),
       );
-    return h("article", { class: "row" }, link, button && h("div", { class: "acts" }, button));
+    return h("article", { class: "row" }, link, button && h("div", { class: "actions" }, button));
   }
 }
 

@@ -34,7 +34,7 @@ export class FilterBar {
       "div",
       { class: "filter" },
       h("label", { class: "search" }, icon("search"), this.search),
-      h("div", { class: "kinds", role: "group", "aria-label": "Filter" }, ...buttons),
+      h("div", { class: "filter-buttons", role: "group", "aria-label": "Filter" }, ...buttons),
     );
   }
 

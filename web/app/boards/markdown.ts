@@ -47,7 +47,7 @@ export function parseBlocks(text: string): Block[] {
 }
 
 export function fromMarkdown(text: string): HTMLElement {
-  return h("div", { class: "leaflet" }, ...parseBlocks(text).map(element));
+  return h("div", { class: "markdown" }, ...parseBlocks(text).map(element));
 }
 
 function element({ kind, level = 1, lines }: Block): HTMLElement {

@@ -52,7 +52,7 @@ export class PipelineCard {
       this.description,
       this.bar,
       this.about,
-      h("div", { class: "acts" }, this.start, this.remove),
+      h("div", { class: "actions" }, this.start, this.remove),
     );
   }
 
@@ -123,12 +123,12 @@ export class PipelineCard {
       const read = (): void =>
         void this.openDocument(path).catch((thrown: unknown) => this.deps.notices.showError(thrown));
       const name = /^(readme|documentation)\b/i.test(nameOf(path)) ? "Documentation" : nameOf(path);
-      facts.push(h("button", { type: "button", class: "as-link", title: path, onclick: read }, name));
+      facts.push(h("button", { type: "button", class: "link-button", title: path, onclick: read }, name));
     }
     if (file !== undefined) {
       const save = (): void =>
         void this.deps.downloads.save(file).catch((thrown: unknown) => this.deps.notices.showError(thrown));
-      facts.push(h("button", { type: "button", class: "as-link", onclick: save }, "Package"));
+      facts.push(h("button", { type: "button", class: "link-button", onclick: save }, "Package"));
     }
     return facts.filter(Boolean).flatMap((fact, index) => (index === 0 ? [fact] : [" · ", fact]));
   }
@@ -145,11 +145,11 @@ function showText(title: string, text: string): void {
     { type: "button", class: "tool", "aria-label": "Close", onclick: () => dialog.close() },
     icon("close"),
   );
-  const body = h("div", { class: "sheet-body" }, fromMarkdown(text));
+  const body = h("div", { class: "dialog-body" }, fromMarkdown(text));
   const dialog: HTMLDialogElement = h(
     "dialog",
-    { class: "sheet", "aria-label": title, onclose: () => dialog.remove() },
-    h("div", { class: "sheet-frame" }, h("header", {}, h("h1", {}, title), close), body),
+    { class: "dialog", "aria-label": title, onclose: () => dialog.remove() },
+    h("div", { class: "dialog-frame" }, h("header", {}, h("h1", {}, title), close), body),
   );
   document.body.append(dialog);
   dialog.showModal();

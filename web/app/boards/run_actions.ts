@@ -15,7 +15,7 @@ const BUTTONS: [RunAction | "again", IconName, string][] = [
 ];
 
 export class RunActions {
-  readonly element = h("div", { class: "acts" });
+  readonly element = h("div", { class: "actions" });
   private readonly buttons: [RunAction | "again", HTMLButtonElement][];
   private run: Run | undefined;
 

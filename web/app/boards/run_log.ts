@@ -26,7 +26,7 @@ export class RunLog {
   private readonly shardSelect = h("select", { "aria-label": "Log source", onchange: () => this.restart() });
   private readonly endButton = h(
     "button",
-    { type: "button", class: "button to-end", onclick: () => this.toEnd() },
+    { type: "button", class: "button scroll-to-end", onclick: () => this.toEnd() },
     "Jump to end",
   );
   private stream: LogStream = "stdout";

@@ -12,7 +12,7 @@ export class RunRow {
   readonly element: HTMLElement;
   private readonly title = h("span", { class: "row-name" });
   private readonly chip = h("span", { class: "chip" });
-  private readonly inputLabel = h("span", { class: "row-on" });
+  private readonly inputLabel = h("span", { class: "row-input" });
   private readonly bar = h("span", { class: "bar" }, h("span"));
   private readonly line = h("span", { class: "muted" });
   private readonly actions: RunActions;

@@ -24,7 +24,7 @@ export class RunShards {
     private readonly deps: BoardDeps,
     private readonly onChange: (shards: Run[]) => void,
   ) {
-    const rows = h("ol", { class: "shares" });
+    const rows = h("ol", { class: "shards" });
     this.list = new KeyedList(
       rows,
       (run) => run.id,

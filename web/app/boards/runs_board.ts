@@ -106,7 +106,7 @@ export class RunsBoard {
       row.toggleAttribute("data-current", (row as HTMLElement).dataset["id"] === this.selectedId);
     this.showOne(this.selectedId, runs);
     // On narrow screens, the URL decides whether the list or the details are shown.
-    this.element.classList.toggle("one", route.item !== undefined);
+    this.element.classList.toggle("has-selection", route.item !== undefined);
   }
 
   private showOne(id: string | undefined, runs: readonly Run[] | undefined): void {

@@ -103,7 +103,7 @@ class ScheduleCard {
       this.next,
       this.target,
       this.last,
-      h("div", { class: "acts" }, now, remove),
+      h("div", { class: "actions" }, now, remove),
     );
   }
 

@@ -10,7 +10,7 @@ export type Control = HTMLInputElement | HTMLSelectElement | HTMLTextAreaElement
 /** A control with a label, a hint and an error message. */
 export class LabelledControl {
   readonly element: HTMLElement;
-  private readonly error = h("p", { class: "fault" });
+  private readonly error = h("p", { class: "error-text" });
 
   constructor(
     readonly control: Control,
@@ -19,16 +19,16 @@ export class LabelledControl {
   ) {
     const id = `field-${(count += 1)}`;
     control.id = id;
-    this.error.id = `${id}-fault`;
+    this.error.id = `${id}-error`;
     this.error.setAttribute("role", "alert");
-    control.setAttribute("aria-describedby", `${id}-hint ${id}-fault`);
+    control.setAttribute("aria-describedby", `${id}-hint ${id}-error`);
     control.addEventListener("input", () => this.setError(undefined));
     const isCheckbox = control instanceof HTMLInputElement && control.type === "checkbox";
     const label = h("label", { for: id }, title);
     const below = h("p", { class: "muted", id: `${id}-hint` }, hint);
     setVisible(below, hint !== "");
     setVisible(this.error, false);
-    const parts = isCheckbox ? [h("div", { class: "tick" }, control, label)] : [label, control];
+    const parts = isCheckbox ? [h("div", { class: "checkbox-field" }, control, label)] : [label, control];
     this.element = h("div", { class: "field" }, ...parts, below, this.error);
   }
 

@@ -60,7 +60,7 @@ export class ScheduleFields {
     );
     const presetField = new LabelledControl(preset, "How often");
     const pair = (...fields: LabelledControl[]): HTMLElement =>
-      h("div", { class: "pair" }, ...fields.map(({ element }) => element));
+      h("div", { class: "field-pair" }, ...fields.map(({ element }) => element));
     this.element = h(
       "div",
       { class: "fields" },

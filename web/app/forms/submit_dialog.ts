@@ -63,7 +63,7 @@ export class SubmitDialog {
     "E-mail addresses or webhooks that the operator allows, separated by spaces",
   );
   private readonly force = new LabelledControl(h("input", { type: "checkbox" }), "Include files that were already analysed");
-  private readonly error = h("p", { class: "fault", role: "alert" });
+  private readonly error = h("p", { class: "error-text", role: "alert" });
   private readonly start = h("button", { class: "button primary" });
 
   constructor(private readonly deps: SubmitDeps) {
@@ -81,7 +81,7 @@ export class SubmitDialog {
     );
     const more = h(
       "details",
-      { class: "more" },
+      { class: "more-options" },
       h("summary", {}, "More"),
       this.name.element,
       this.priority.element,
@@ -94,7 +94,7 @@ export class SubmitDialog {
       h("header", {}, this.title, close),
       h(
         "div",
-        { class: "sheet-body" },
+        { class: "dialog-body" },
         this.schedule.element,
         h("h2", {}, "Pipeline"),
         h("div", { class: "field" }, this.pipeline, this.description),
@@ -106,7 +106,7 @@ export class SubmitDialog {
       ),
       h("footer", {}, this.error, this.start),
     );
-    this.element = h("dialog", { class: "sheet" }, form);
+    this.element = h("dialog", { class: "dialog" }, form);
     deps.store.watch(["pipelines"], () => this.listPipelines());
   }
 
@@ -125,8 +125,8 @@ export class SubmitDialog {
     this.showErrors(undefined);
     this.renderParameters(preset.parameters ?? {});
     this.element.showModal();
-    this.element.querySelector<HTMLElement>(".sheet-body :is(input, select):not([hidden] *)")?.focus();
-    this.element.querySelector(".sheet-body")?.scrollTo(0, 0);
+    this.element.querySelector<HTMLElement>(".dialog-body :is(input, select):not([hidden] *)")?.focus();
+    this.element.querySelector(".dialog-body")?.scrollTo(0, 0);
   }
 
   private get chosen(): Pipeline | undefined {

@@ -68,7 +68,7 @@ export class TargetPicker {
       h("div", { class: "field" }, h("label", {}, text), control);
     this.files = h(
       "div",
-      { class: "pair" },
+      { class: "field-pair" },
       labelled("Space", this.space),
       labelled("Name begins with", this.prefix),
       this.spaces,

@@ -37,11 +37,11 @@ export function openAccountCard(first: Step): void {
   let step = first;
   const title = h("h1", { id: "account-title" });
   const text = h("p", { id: "account-text" });
-  const form = h("form", { class: "sheet-body" });
+  const form = h("form", { class: "dialog-body" });
   const close = h("button", { type: "button", class: "tool", "aria-label": "Close", onclick: () => dialog.close() }, icon("close"));
   const dialog = h(
     "dialog",
-    { class: "sheet account", "aria-labelledby": "account-title", "aria-describedby": "account-text" },
+    { class: "dialog account", "aria-labelledby": "account-title", "aria-describedby": "account-text" },
     h("header", {}, h("div", { "aria-live": "polite" }, title, text), close),
     form,
   );
@@ -66,7 +66,7 @@ export function openAccountCard(first: Step): void {
       const input = h("input", { name, type, autocomplete, value: values[name], placeholder: " ", required: !optional });
       return { name, input, element: new LabelledControl(input, optional ? `${title} (optional)` : title, hint).element };
     });
-    const errorText = h("p", { class: "fault", role: "alert" });
+    const errorText = h("p", { class: "error-text", role: "alert" });
     const submit = h("button", { class: "button primary" }, action);
     form.onsubmit = (event) => {
       event.preventDefault();
@@ -83,9 +83,9 @@ export function openAccountCard(first: Step): void {
     const passwords = inputs.filter(({ name }) => name === "newPassword").map(({ input }) => input);
     const reveal = h("input", { type: "checkbox", id: "account-reveal" });
     reveal.onchange = () => passwords.forEach((input) => (input.type = reveal.checked ? "text" : "password"));
-    const revealing = h("div", { class: "tick" }, reveal, h("label", { for: reveal.id }, "Show the password"));
+    const revealing = h("div", { class: "checkbox-field" }, reveal, h("label", { for: reveal.id }, "Show the password"));
     setVisible(revealing, passwords.length > 0);
-    const others = other && h("button", { type: "button", class: "as-link", onclick: () => show(other.open()) }, other.label);
+    const others = other && h("button", { type: "button", class: "link-button", onclick: () => show(other.open()) }, other.label);
     return [...inputs.map(({ element }) => element), revealing, errorText, submit, ...(others ? [others] : [])];
   };
 

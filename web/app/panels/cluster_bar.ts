@@ -45,8 +45,8 @@ function userMenu(): HTMLElement | undefined {
   };
   return h(
     "div",
-    { class: "own" },
-    h("span", { class: "own-name" }, name),
+    { class: "user-menu" },
+    h("span", { class: "user-name" }, name),
     h("button", { type: "button", class: "button", onclick: () => void leave() }, "Log out"),
   );
 }

@@ -64,9 +64,9 @@ export function loginCard(problem: Problem): HTMLElement {
 
 /** Links for registration and password reset, if the cluster offers them. */
 function accountLinks(): HTMLElement {
-  const element = h("div", { class: "login-more" });
+  const element = h("div", { class: "login-links" });
   const add = (label: string, step: Step): void =>
-    element.append(h("button", { type: "button", class: "as-link", onclick: () => openAccountCard(step) }, label));
+    element.append(h("button", { type: "button", class: "link-button", onclick: () => openAccountCard(step) }, label));
   const fill = async (): Promise<void> => {
     const registration = await getRegistration();
     if (registration.password_reset) add("Forgotten your password?", forgottenStep());

@@ -51,7 +51,7 @@ async function send(page: Page, values: Record<string, string>): Promise<void> {
 
 async function isLoggedIn(page: Page, name: string): Promise<void> {
   await click(page, "Open the slides");
-  await page.locator(".own-name", { hasText: name }).waitFor();
+  await page.locator(".user-name", { hasText: name }).waitFor();
   assert.equal(await page.getByRole("dialog").count(), 0);
 }
 

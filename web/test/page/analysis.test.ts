@@ -58,7 +58,7 @@ const row = (on: Page, id: string, state: string): Locator =>
 
 /** Selects this pipeline and the demo slide in the submit dialog. */
 async function fill(pipeline: string): Promise<Locator> {
-  const sheet = page.locator(".sheet[open]");
+  const sheet = page.locator(".dialog[open]");
   await sheet.getByLabel("Pipeline", { exact: true }).selectOption(pipeline);
   await sheet.getByLabel("Slides with this name").fill("synthetic");
   await sheet.locator(".picker-row", { hasText: demo.material.name }).locator("input").check();
@@ -108,7 +108,7 @@ test("a run submitted elsewhere shows a notice instead of its overlay", async ()
 test("a valid package is installed and an invalid one is rejected with a reason", async () => {
   const wrong = join(folder, "letter.zip");
   writeFileSync(wrong, "Dear colleague, this is a letter.\n");
-  await page.locator(".places a", { hasText: "Pipelines" }).click();
+  await page.locator(".sections a", { hasText: "Pipelines" }).click();
   await page.locator(".board input[type=file]").setInputFiles([newPackage(folder, "demo"), wrong]);
   const rejected = page.locator("[data-state=error]", { hasText: "letter.zip" });
   await rejected.waitFor();
@@ -119,7 +119,7 @@ test("a valid package is installed and an invalid one is rejected with a reason"
   const card = page.locator('[data-pipeline="demo@0.1.0"][data-state=ready]');
   await card.locator(".emblem img").waitFor();
   await card.getByText("Documentation").click();
-  await page.locator(".leaflet", { hasText: "Measures how much of a slide is tissue" }).waitFor();
+  await page.locator(".markdown", { hasText: "Measures how much of a slide is tissue" }).waitFor();
   await page.keyboard.press("Escape");
   await screenshot(page, "12-pipelines");
 });
@@ -130,7 +130,7 @@ test("an installed pipeline runs with the parameters from its form", { skip }, a
   const background = sheet.locator("[data-parameter=background]");
   await background.locator("input").fill("300");
   await sheet.getByText("Start", { exact: true }).click();
-  await background.locator(".fault", { hasText: "300 is greater than the maximum of 255" }).waitFor();
+  await background.locator(".error-text", { hasText: "300 is greater than the maximum of 255" }).waitFor();
   await screenshot(page, "13-form");
   await background.locator("input").fill("200");
   await sheet.getByText("Start", { exact: true }).click();
@@ -146,7 +146,7 @@ test("an installed pipeline runs with the parameters from its form", { skip }, a
 });
 
 test("a run streams its log and can be paused, resumed and cancelled", { skip }, async () => {
-  await page.locator(".places a", { hasText: "Pipelines" }).click();
+  await page.locator(".sections a", { hasText: "Pipelines" }).click();
   await page.locator(".board input[type=file]").setInputFiles(tickerPackage(folder, "ticker"));
   await page.locator('[data-pipeline="ticker@0.1.0"][data-state=ready]').waitFor();
   await page.keyboard.press("a");
@@ -193,7 +193,7 @@ test("a run streams its log and can be paused, resumed and cancelled", { skip },
 
 test("a batch lists its failures and can retry them", async () => {
   await demo.store("synthetic-letter.txt", "Dear colleague, this is a letter.\n");
-  await page.locator(".places a", { hasText: "Batches" }).click();
+  await page.locator(".sections a", { hasText: "Batches" }).click();
   await page.locator(".board:visible header .primary").click();
   const sheet = await fill("tissue");
   await sheet.locator(".picker-row", { hasText: "letter.txt" }).waitFor();
@@ -202,25 +202,25 @@ test("a batch lists its failures and can retry them", async () => {
   await page.waitForURL(/\/batches\/batch-/);
   const id = new URL(page.url()).pathname.split("/").at(-1) ?? "";
   const card = page.locator(`.cards [data-id="${id}"]`);
-  await card.locator(".tally-words", { hasText: "1 done · 1 failed" }).waitFor();
+  await card.locator(".batch-summary", { hasText: "1 done · 1 failed" }).waitFor();
   const failure = card.locator(".failures li", { hasText: "letter.txt" });
   assert.ok((await failure.locator(".reason").innerText()).length > 10);
   await screenshot(page, "15-batch");
   await card.getByText("Retry failed runs").click();
   await page.waitForFunction((old) => !location.pathname.endsWith(`/${old}`), id);
   const again = page.locator(`.cards [data-id="${new URL(page.url()).pathname.split("/").at(-1)}"]`);
-  await again.locator(".tally-words", { hasText: /^1 failed$/ }).waitFor();
+  await again.locator(".batch-summary", { hasText: /^1 failed$/ }).waitFor();
 });
 
 test("a schedule is created, disabled and deleted", async () => {
-  await page.locator(".places a", { hasText: "Schedules" }).click();
+  await page.locator(".sections a", { hasText: "Schedules" }).click();
   await page.getByText("New schedule").first().click();
-  const sheet = page.locator(".sheet[open]");
+  const sheet = page.locator(".dialog[open]");
   await sheet.getByLabel("Name *").fill("nightly");
   const cron = sheet.getByLabel("When, in UTC *");
   await cron.fill("61 * * * *");
   await sheet.getByText("Create schedule").click();
-  await sheet.locator(".fault", { hasText: "invalid cron expression" }).waitFor();
+  await sheet.locator(".error-text", { hasText: "invalid cron expression" }).waitFor();
   await cron.fill("30 2 * * *");
   await sheet.getByText("Create schedule").click();
   const card = page.locator(".cards .row", { hasText: "nightly" });
