@@ -39,6 +39,11 @@ export function setVisible(element: HTMLElement, visible: boolean): void {
   if (element.hidden === visible) element.hidden = !visible;
 }
 
+/** Marks the link to the page that is shown. */
+export function setCurrent(link: Element, current: boolean): void {
+  link.ariaCurrent = current ? "page" : null;
+}
+
 /** A list whose rows keep their elements while the data behind them changes. */
 export class KeyedList<T, R extends { element: HTMLElement; update(item: T): void }> {
   private rows = new Map<string, R>();

@@ -48,12 +48,22 @@ export function duration(seconds: number): string {
   return days === 1 ? "1 day" : `${count(days)} days`;
 }
 
+/** The day in the browser's time zone: 2026-01-31. */
+export function localDate(timeMs: number): string {
+  return new Date(timeMs - new Date(timeMs).getTimezoneOffset() * 60_000).toISOString().slice(0, 10);
+}
+
+/** Date and time in the browser's time zone and language. "medium" includes seconds. Empty if there is no time. */
+export function localTime(time: string | undefined, timeStyle: "short" | "medium" = "short"): string {
+  return time === undefined ? "" : new Date(time).toLocaleString(undefined, { dateStyle: "medium", timeStyle });
+}
+
 /** Relative time: just now, 3 min ago. Uses the date after a month. */
 export function age(then: string, now: number): string {
   const seconds = (now - Date.parse(then)) / 1000;
   if (!Number.isFinite(seconds)) return "";
   if (seconds < 10) return "just now";
-  if (seconds > 30 * 86_400) return then.slice(0, 10);
+  if (seconds > 30 * 86_400) return localDate(Date.parse(then));
   return `${duration(seconds)} ago`;
 }
 

@@ -14,6 +14,8 @@ export interface FrameParts {
   cluster: HTMLElement;
   /** Navigation links, in the bar. */
   links: HTMLElement;
+  /** A message about an outage, below the bar. */
+  banner: HTMLElement;
   list: HTMLElement;
   /** Covers everything below the bar while visible. */
   boards: HTMLElement;
@@ -32,13 +34,13 @@ export interface Frame {
 export function createFrame(parts: FrameParts): Frame {
   const { list, boards } = parts;
   const stage = h("main", { class: "stage", "aria-label": "Viewer" });
-  const aside = h("aside", { class: "side", "aria-label": "Slide and cluster" });
+  const aside = h("aside", { class: "side", "aria-label": "Details" });
   const element = h("div", { class: "frame" });
   const button = (name: IconName, label: string, onclick: () => void, kind = "tool sidebar-toggle"): HTMLButtonElement =>
     h("button", { type: "button", class: kind, title: label, "aria-label": label, onclick }, icon(name));
   const buttons = {
     list: button("list", "List of slides (L)", () => toggle("list")),
-    side: button("panel", "Details, analysis and nodes (I)", () => toggle("side")),
+    side: button("panel", "Details and analysis (I)", () => toggle("side")),
   };
   const collapsed = { list: false, side: false };
   const show = (): void => {
@@ -64,10 +66,10 @@ export function createFrame(parts: FrameParts): Frame {
     if (narrow.matches) fit();
   });
 
-  const brand = h("a", { class: "brand", href: "/" }, logo(), "Microtome");
+  const brand = h("a", { class: "brand", href: "/", "aria-label": "Microtome" }, logo(), h("span", {}, "Microtome"));
   const help = button("help", "Keyboard shortcuts (?)", parts.help, "tool");
   const bar = h("header", { class: "top-bar" }, buttons.list, brand, parts.links, parts.cluster, help, buttons.side);
-  element.append(bar, list, stage, aside, boards);
+  element.append(bar, parts.banner, list, stage, aside, boards);
   document.body.append(element);
   return { stage, side: aside, toggle };
 }

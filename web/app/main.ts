@@ -12,17 +12,21 @@ import "./style/card.css";
 import "./style/details.css";
 import "./style/form.css";
 import "./style/account.css";
+import "./style/table.css";
+import "./style/manage.css";
 import { type Route, startRouter, parseRoute } from "./router.ts";
 import { Api } from "./api/api.ts";
-import { keepLoggedIn, takeLinkFromUrl } from "./api/login.ts";
+import { takeLinkFromUrl } from "./api/login.ts";
 import { MaterialTokens } from "./api/material_tokens.ts";
-import { takeTokenFromUrl } from "./api/token.ts";
+import { keepLoggedIn, leaveLink } from "./api/session.ts";
+import { linkToken, takeTokenFromUrl } from "./api/token.ts";
 import { Boards } from "./boards/boards.ts";
 import { type Preset, SubmitDialog } from "./forms/submit_dialog.ts";
 import { createFrame } from "./frame.ts";
 import { Batches } from "./live/batches.ts";
 import { Downloads } from "./live/downloads.ts";
 import { startFeeds } from "./live/feeds.ts";
+import { isAdministrator } from "./live/identity.ts";
 import { PackageAssets } from "./live/package_assets.ts";
 import { MaterialNames } from "./live/material_names.ts";
 import { OpenMaterial } from "./live/open_material.ts";
@@ -31,6 +35,7 @@ import { Runs } from "./live/runs.ts";
 import { EMPTY, Store } from "./live/store.ts";
 import { followLinks } from "./panels/account_card.ts";
 import { createClusterBar } from "./panels/cluster_bar.ts";
+import { createConnectionBanner, workingLink } from "./panels/connection_banner.ts";
 import { createGallery } from "./panels/gallery.ts";
 import { createHelp } from "./panels/help.ts";
 import { MaterialList } from "./panels/material_list.ts";
@@ -52,9 +57,9 @@ import { connectViewer } from "./viewer_controller.ts";
 
 takeTokenFromUrl();
 const link = takeLinkFromUrl();
-await keepLoggedIn();
 const store = new Store({ ...EMPTY });
 const api = new Api(location.origin);
+await keepLoggedIn(api);
 const health = new NodeHealth();
 const notices = new Notices();
 const tokens = new MaterialTokens(api);
@@ -68,6 +73,9 @@ const downloads = new Downloads(api, tokens, health);
 const packageAssets = new PackageAssets(api);
 
 const show = (route: Route): void => {
+  // A link to one slide gives access to nothing else.
+  const { access, openId } = store.state;
+  if (access === "limited" && linkToken() !== undefined && openId !== undefined && route.material !== openId) return leaveLink();
   store.patch({ route });
   if (route.material === store.state.openId) return; // Only the position changed.
   if (route.material === undefined) open.close();
@@ -77,10 +85,10 @@ const { navigate } = startRouter(show);
 
 const copyLink = async (): Promise<void> => {
   try {
-    await navigator.clipboard.writeText(location.href);
+    await navigator.clipboard.writeText(workingLink(api, store));
     notices.show("Link copied.");
   } catch {
-    notices.show("Could not copy the link. Copy it from the address bar instead.");
+    notices.show(`Could not copy the link. Copy it from here: ${workingLink(api, store)}`);
   }
 };
 
@@ -91,8 +99,9 @@ const uploads = new Uploads(api, store, {
     if (!arrived || (openId === undefined && route.board === undefined)) navigate(`/view/${material}`);
   },
   notify: (text) => notices.show(text),
+  warn: (text, key, restart) => notices.show(text, "warn", key, restart && { label: "Start again", run: restart }),
 });
-const isInstalling = (): boolean => store.state.route.board === "pipelines";
+const isInstalling = (): boolean => store.state.route.board === "pipelines" && isAdministrator();
 const send = (files: File[]): void => (isInstalling() ? pipelines.install(files) : uploads.add(files));
 const chooser = createChooser((files) => uploads.add(files));
 const choose = (): void => chooser.click();
@@ -127,6 +136,7 @@ const boards = new Boards({
   notices,
   navigate,
   submit,
+  upload: (files, folder) => uploads.add(files, folder),
   showOnSlide: (run) => {
     overlays.showOnceOpen(run);
     navigate(`/view/${run.inputs[0]}`);
@@ -135,6 +145,7 @@ const boards = new Boards({
 const list = new MaterialList(store, thumbnails, createUploadsPanel(store, uploads, choose));
 const frame = createFrame({
   cluster: createClusterBar(store),
+  banner: createConnectionBanner(api, store),
   links: boards.links,
   list: list.element,
   boards: boards.element,
@@ -142,12 +153,13 @@ const frame = createFrame({
 });
 const layout = new ViewerLayout(frame.stage, () => void copyLink());
 const overlays = new Overlays({ store, viewer: layout.viewer, downloads, notices });
-frame.stage.append(overlays.element, createGallery(store, thumbnails, notices, choose), createProblemCard(store, open));
+frame.stage.append(overlays.element, createGallery(store, thumbnails, notices, choose), createProblemCard(store, open, downloads));
 frame.side.append(
   createSlidePanel(store, open),
   createRunsPanel({ store, runs, overlays, notices, startOther: () => submit() }),
   createNodesPanel(store, health),
 );
+store.watch(["access"], ({ access }) => (document.body.dataset["access"] = access));
 // Move the notices to the visible area.
 store.watch(["route"], ({ route }) =>
   (route.board === undefined ? frame.stage : boards.element).append(notices.element),
@@ -177,6 +189,6 @@ document.body.append(
 );
 listenForShortcuts(shortcuts);
 
-startFeeds(api, store, runs, batches);
+startFeeds(api, store, runs, batches, open);
 show(parseRoute(location.pathname) ?? {});
 followLinks(link);

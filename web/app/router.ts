@@ -1,7 +1,7 @@
 // Client-side routing.
 
 /** Sections of the console other than the slides. */
-export const BOARDS = ["spaces", "runs", "pipelines", "batches", "schedules"] as const;
+export const BOARDS = ["spaces", "runs", "batches", "pipelines", "schedules", "manage"] as const;
 export type Board = (typeof BOARDS)[number];
 
 /** An empty route shows all slides. */
@@ -13,8 +13,8 @@ export interface Route {
 }
 
 const VIEW = /^\/view\/([a-z0-9-]+)\/?$/;
-/** Optionally followed by a space and a folder path. */
-const SPACES = /^\/spaces(?:\/(.*))?$/;
+/** Boards whose item is a path: a space and a folder, or a part and an id. */
+const NESTED = /^\/(spaces|manage)(?:\/(.+)?)?$/;
 const BOARD = /^\/([a-z]+)(?:\/([a-z0-9-]+))?\/?$/;
 
 /** Returns undefined if the path is not a console route. */
@@ -22,12 +22,19 @@ export function parseRoute(path: string): Route | undefined {
   if (path === "/") return {};
   const material = VIEW.exec(path)?.[1];
   if (material !== undefined) return { material };
-  const spaces = SPACES.exec(path);
-  if (spaces) return spaces[1] ? { board: "spaces", item: spaces[1] } : { board: "spaces" };
-  const [, name, item] = BOARD.exec(path) ?? [];
+  const [, name, item] = NESTED.exec(path) ?? BOARD.exec(path) ?? [];
   const board = BOARDS.find((board) => board === name);
   if (board === undefined) return undefined;
   return item === undefined ? { board } : { board, item };
+}
+
+/** Takes a segment with a malformed escape literally, as in a typed `100%`. */
+export function decodeSegment(segment: string): string {
+  try {
+    return decodeURIComponent(segment);
+  } catch {
+    return segment;
+  }
 }
 
 /** Handles internal links and history navigation without reloading the page. */

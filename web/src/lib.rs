@@ -61,6 +61,8 @@ const PAGES: &[&str] = &[
     "/batches/{id}",
     "/schedules",
     "/schedules/{id}",
+    "/manage",
+    "/manage/{*part}",
 ];
 
 /// Returns the router for the console and the manual. A build without npm serves a fallback page.

@@ -1,7 +1,7 @@
 // Client for the control API. Fails over between coordinators and stays with the last one that responded.
 
 import { Problem, asProblem, problemFrom } from "./problem.ts";
-import { authorization } from "./token.ts";
+import { authorization, token } from "./token.ts";
 
 /** Timeout per request and coordinator. */
 const RESPONSE_TIMEOUT_MS = 8_000;
@@ -23,6 +23,8 @@ const asText = (response: Response): Promise<string> => response.text();
 export class Api {
   /** Called after failing over from an unresponsive coordinator. */
   onFailover: (from: string, to: string) => void = () => {};
+  /** Called when a read fails because of its token. The read is repeated if this returns true. */
+  onRejectedToken: (rejected: string) => Promise<boolean> = async () => false;
   private servers: string[];
   /** Logical clock that orders responses relative to calls. */
   private sequence = 0;
@@ -48,7 +50,7 @@ export class Api {
 
   /** Returns the same object as the previous call if the response is unchanged. */
   async get<T>(path: string): Promise<T> {
-    const text = await this.call("GET", path, asText);
+    const text = await this.read(path);
     const cached = this.cache.get(path);
     if (cached?.text === text) return cached.value as T;
     const value = JSON.parse(text) as T;
@@ -69,6 +71,11 @@ export class Api {
     return (text === "" ? undefined : JSON.parse(text)) as T;
   }
 
+  async put<T>(path: string, body: unknown): Promise<T> {
+    const text = await this.call("PUT", path, asText, { body });
+    return (text === "" ? undefined : JSON.parse(text)) as T;
+  }
+
   async patch<T>(path: string, body: unknown): Promise<T> {
     return JSON.parse(await this.call("PATCH", path, asText, { body })) as T;
   }
@@ -80,6 +87,18 @@ export class Api {
   /** Opens a streaming response. The timeout applies only to the headers. */
   async stream(path: string, signal: AbortSignal): Promise<ReadableStream<Uint8Array>> {
     return this.call("GET", path, async ({ body }) => body ?? new Blob().stream(), { signal });
+  }
+
+  /** Only reads report a rejected token. For a write, the same errors can refer to a password or token in the body. */
+  private async read(path: string): Promise<string> {
+    const used = token();
+    try {
+      return await this.call("GET", path, asText);
+    } catch (thrown) {
+      const rejected = thrown instanceof Problem && thrown.needsLogin && used !== undefined;
+      if (rejected && (await this.onRejectedToken(used))) return this.call("GET", path, asText);
+      throw thrown;
+    }
   }
 
   private async call<T>(method: string, path: string, readBody: (response: Response) => Promise<T>, options: CallOptions = {}): Promise<T> {
@@ -131,7 +150,7 @@ export class Api {
 }
 
 /** Avoids `crypto.randomUUID`, which needs a secure context. The console may be served over plain HTTP. */
-function randomKey(): string {
+export function randomKey(): string {
   const bytes = crypto.getRandomValues(new Uint8Array(16));
   return Array.from(bytes, (byte) => byte.toString(16).padStart(2, "0")).join("");
 }

@@ -30,7 +30,30 @@ export type AnySchema =
   | Space
   | SpaceFiles
   | Team
-  | User;
+  | User
+  | AddCoordinator
+  | ArrivalNotice
+  | AuditEntry
+  | BeginMaintenance
+  | ChangePassword
+  | CreateAccessToken
+  | CreateInvitation
+  | CreateTeam
+  | CreateUser
+  | CreatedAccessToken
+  | CreatedInvitation
+  | FoundUser
+  | Maintained
+  | Operated
+  | PatchMe
+  | PatchSpace
+  | PatchTeam
+  | PatchUser
+  | PutMember
+  | Rebalanced
+  | Recover
+  | RecoveryPage
+  | Revoke;
 export type Timestamp = string;
 export type MaterialId = string;
 export type RunId = string;
@@ -65,6 +88,10 @@ export type RegistrationMode = "closed" | "invitation" | "domain" | "open";
 export type RunState = "waiting" | "initializing" | "running" | "finalizing" | "paused" | "done" | "error" | "canceled";
 export type SpaceRole = "dropper" | "reader" | "writer" | "manager";
 export type Visibility = "private" | "public" | "anonymous";
+export type SessionId = string;
+export type InvitationId = string;
+export type NoPlace = "no_node" | "no_room" | "no_source";
+export type Operation = "cordon" | "uncordon" | "drain" | "remove";
 
 export interface AcceptInvitation {
   token: string;
@@ -556,4 +583,197 @@ export interface TeamMember {
   name: string;
   role: TeamRole;
   user: UserId;
+}
+export interface AddCoordinator {
+  id: number;
+  url: string;
+}
+export interface ArrivalNotice {
+  bytes: number;
+  files: number;
+  notify: string[];
+  prefix: string;
+}
+export interface AuditEntry {
+  act: string;
+  address?: string;
+  at: Timestamp;
+  by: string;
+  detail?: string;
+  object?: string;
+  sequence: number;
+}
+export interface BeginMaintenance {
+  for_s: number;
+}
+export interface ChangePassword {
+  new: string;
+  old: string;
+}
+export interface CreateAccessToken {
+  expires_in_s: number;
+  label: string;
+}
+export interface CreateInvitation {
+  email?: string;
+  expires_in_s?: number;
+  role?: TeamRole;
+  team?: TeamId;
+}
+export interface CreateTeam {
+  administrator?: string;
+  name: string;
+}
+export interface CreateUser {
+  administrator?: boolean;
+  display_name?: string;
+  email?: string;
+  name: string;
+  password?: string;
+  service?: boolean;
+}
+export interface CreatedAccessToken {
+  access_token: string;
+  session: Session;
+  token_type: string;
+}
+export interface Session {
+  created_at: Timestamp;
+  ends_at: Timestamp;
+  id: SessionId;
+  label?: string;
+}
+export interface CreatedInvitation {
+  invitation: Invitation;
+  token?: string;
+  url?: string;
+}
+export interface Invitation {
+  created_at: Timestamp;
+  email?: string;
+  ends_at: Timestamp;
+  id: InvitationId;
+  invited_by?: string;
+  role: TeamRole;
+  team?: TeamId;
+  team_name?: string;
+}
+export interface FoundUser {
+  display_name?: string;
+  id: UserId;
+  name: string;
+}
+export interface Maintained {
+  dry_run: boolean;
+  name: string;
+  node: NodeId;
+  only_here: Amount;
+  until?: Timestamp;
+  uploads: number;
+}
+export interface Amount {
+  bytes: number;
+  copies: number;
+}
+export interface Operated {
+  changes: boolean;
+  departure?: Departure;
+  dry_run: boolean;
+  lifecycle: Lifecycle;
+  name: string;
+  node: NodeId;
+  operation: Operation;
+  refusal?: string;
+  scheduling: Scheduling;
+}
+export interface Departure {
+  held: Amount;
+  only_here: Amount;
+  only_here_materials: MaterialId[];
+  room: number;
+  seconds?: number;
+  to_copy: Amount;
+  unplaced: Unplaced[];
+  upload_materials?: MaterialId[];
+  uploads: number;
+}
+export interface Unplaced {
+  amount: Amount;
+  why: NoPlace;
+}
+export interface PatchMe {
+  display_name?: string | null;
+  email?: string | null;
+  password?: string | null;
+}
+export interface PatchSpace {
+  expires_in_s?: number | null;
+  former_addresses?: string[] | null;
+  idle_expires_in_s?: number | null;
+  members?: {
+    [k: string]: SpaceRole | null;
+  };
+  quota_bytes?: number | null;
+  quota_bytes_per_owner?: number | null;
+  visibility?: Visibility | null;
+}
+export interface PatchTeam {
+  name?: string;
+}
+export interface PatchUser {
+  administrator?: boolean | null;
+  disabled?: boolean | null;
+  display_name?: string | null;
+  email?: string | null;
+  name?: string | null;
+  password?: string | null;
+}
+export interface PutMember {
+  role: TeamRole;
+}
+export interface Rebalanced {
+  dry_run: boolean;
+  evens_out: boolean;
+  goes_on: boolean;
+  nodes: NodeLevel[];
+  seconds?: number;
+  to_move: Amount;
+  tolerance: number;
+  waits_for: NodeId[];
+}
+export interface NodeLevel {
+  name: string;
+  node: NodeId;
+  used: number;
+  used_then: number;
+}
+export interface Recover {
+  after?: MaterialId;
+  delete?: MaterialId[];
+}
+export interface RecoveryPage {
+  items: UnknownMaterial[];
+  next?: MaterialId;
+  silent_nodes?: NodeId[];
+  unknown_copies: number;
+}
+export interface UnknownMaterial {
+  blake3: string;
+  created_at: Timestamp;
+  key?: string;
+  material: MaterialId;
+  name: string;
+  nodes: NodeId[];
+  notes?: string[];
+  owner?: Owner;
+  recoverable: boolean;
+  size: number;
+  space?: string;
+}
+export interface Owner {
+  name: string;
+  space: string;
+}
+export interface Revoke {
+  token: string;
 }

@@ -1,26 +1,17 @@
-// Password login. The session's access token is the page's token, and is refreshed while the page is open.
+// Requests for logging in, registering and resetting a password.
 
+import { randomKey } from "./api.ts";
 import type * as Schema from "./generated.ts";
 import { problemFrom } from "./problem.ts";
-import { LOGIN_KEY as KEY, authorization, clearToken, saveToken } from "./token.ts";
+import { type Login, authorization, clearLinkToken, clearLogin, loadLogin, saveLogin } from "./token.ts";
 
 const RESPONSE_TIMEOUT_MS = 8_000;
-/** An access token is refreshed this long before it expires. */
-const MARGIN_MS = 120_000;
-/** Delay before retrying a failed refresh. */
-const RETRY_DELAY_MS = 5_000;
 
-/** Session data, stored per tab. */
-interface StoredSession {
-  name: string;
-  refresh: string;
-  endsAtMs: number;
-}
+let coordinator = (): string => "";
 
-/** Broadcast after a refresh, because duplicated tabs share a session. */
-interface RefreshMessage {
-  old: string;
-  answer: Schema.LoggedIn;
+/** Sends requests to the coordinator that currently responds. They do not fail over, because they are not repeatable. */
+export function useCoordinator(current: () => string): void {
+  coordinator = current;
 }
 
 const LINK_KINDS = ["register", "invitation", "reset"] as const;
@@ -52,7 +43,18 @@ export function takeLinkFromUrl(): Link | undefined {
 
 /** Throws a `Problem` if the server rejects the login. */
 export async function logIn(name: string, password: string): Promise<void> {
-  saveSession(await request("/v1/login", { name, password } satisfies Schema.Login));
+  const response = await request<Schema.LoggedIn>("/v1/login", { name, password } satisfies Schema.Login);
+  clearLinkToken();
+  saveLogin(loginOf(randomKey(), response));
+}
+
+export function logInWithToken(access: string): void {
+  clearLinkToken();
+  saveLogin({ id: randomKey(), access });
+}
+
+export async function refreshLogin(id: string, refresh: string): Promise<Login> {
+  return loginOf(id, await request("/v1/login/refresh", { refresh_token: refresh } satisfies Schema.Refresh));
 }
 
 export function getRegistration(): Promise<Registration> {
@@ -93,53 +95,22 @@ export async function ownTeams(): Promise<string[]> {
 
 /** Returns the user's name, or undefined if the token is not from a password login. */
 export function loggedInAs(): string | undefined {
-  return loadSession()?.name;
+  return loadLogin()?.name;
 }
 
-/** Ends the session locally and on the cluster. */
-export async function logOut(authorization: Record<string, string>): Promise<void> {
-  clearSession();
-  // If the request fails, the session eventually expires.
-  await fetch("/v1/logout", { method: "POST", headers: authorization }).catch(() => undefined);
-}
-
-/** Refreshes the session while the page is open. An expired token is refreshed before this resolves. */
-export async function keepLoggedIn(): Promise<void> {
-  const channel = new BroadcastChannel(KEY);
-  channel.onmessage = ({ data }: MessageEvent<RefreshMessage>) => {
-    if (loadSession()?.refresh === data.old) saveSession(data.answer);
-  };
-  const tick = async (): Promise<void> => {
-    const wait = await refreshIfDue(channel);
-    setTimeout(() => void tick(), wait);
-  };
-  await tick();
-}
-
-/** Returns the delay until the next check, in milliseconds. */
-async function refreshIfDue(channel: BroadcastChannel): Promise<number> {
-  const login = loadSession();
-  const left = (login?.endsAtMs ?? Infinity) - MARGIN_MS - Date.now();
-  // Check often, because timers fire late after the machine has been suspended.
-  if (login === undefined || left > 0) return Math.min(Math.max(left, 1_000), 30_000);
-  try {
-    const body: Schema.Refresh = { refresh_token: login.refresh };
-    const response = await request<Schema.LoggedIn>("/v1/login/refresh", body);
-    // Another tab may have been faster.
-    if (loadSession()?.refresh === login.refresh) saveSession(response);
-    channel.postMessage({ old: login.refresh, answer: response } satisfies RefreshMessage);
-    return 1_000;
-  } catch (thrown) {
-    const status = thrown instanceof Error && "status" in thrown ? thrown.status : 0;
-    if (status !== 401 && status !== 403) return RETRY_DELAY_MS;
-    if (loadSession()?.refresh === login.refresh) clearSession();
-    return RETRY_DELAY_MS;
-  }
+/** Ends the login in this browser and on the cluster. An entered token is only forgotten: programs may use it too. */
+export function endLogin(): void {
+  const login = loadLogin();
+  clearLogin();
+  if (login?.refresh === undefined) return;
+  const headers = { Authorization: `Bearer ${login.access}` };
+  // The request outlives the page. If it fails, the session eventually expires.
+  fetch(`${coordinator()}/v1/logout`, { method: "POST", headers, keepalive: true }).catch(() => undefined);
 }
 
 /** Sends a POST if there is a body, and a GET otherwise. */
 async function request<T>(path: string, body?: unknown, headers: Record<string, string> = {}): Promise<T> {
-  const response = await fetch(path, {
+  const response = await fetch(coordinator() + path, {
     ...(body !== undefined && { method: "POST", body: JSON.stringify(body) }),
     headers: { "Content-Type": "application/json", Accept: "application/json", ...headers },
     signal: AbortSignal.timeout(RESPONSE_TIMEOUT_MS),
@@ -149,22 +120,12 @@ async function request<T>(path: string, body?: unknown, headers: Record<string, 
   return (text === "" ? undefined : JSON.parse(text)) as T;
 }
 
-function saveSession(response: Schema.LoggedIn): void {
-  const login: StoredSession = {
+function loginOf(id: string, response: Schema.LoggedIn): Login {
+  return {
+    id,
     name: response.user.name,
+    access: response.access_token,
     refresh: response.refresh_token,
     endsAtMs: Date.now() + response.expires_in_s * 1000,
   };
-  sessionStorage.setItem(KEY, JSON.stringify(login));
-  saveToken(response.access_token);
-}
-
-function loadSession(): StoredSession | undefined {
-  const text = sessionStorage.getItem(KEY);
-  return text === null ? undefined : (JSON.parse(text) as StoredSession);
-}
-
-function clearSession(): void {
-  sessionStorage.removeItem(KEY);
-  clearToken();
 }

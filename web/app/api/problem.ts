@@ -12,6 +12,11 @@ export class Problem extends Error {
     this.name = "Problem";
   }
 
+  /** Whether the token is missing or no longer valid, as opposed to lacking a permission. */
+  get needsLogin(): boolean {
+    return this.status === 401 || this.code === "token_revoked" || this.code === "material_token_expired";
+  }
+
   /** Whether the request may succeed later or on another server. */
   get retryable(): boolean {
     return this.status === 0 || [408, 423, 429, 500, 502, 503, 504].includes(this.status);
@@ -54,4 +59,18 @@ export function asProblem(thrown: unknown, server: string): Problem {
     timedOut ? `${server} did not respond in time` : `${server} cannot be reached`,
     "Retrying automatically. Check that the server is running and reachable.",
   );
+}
+
+/** An entry or file that the page itself rejects. */
+export function inputProblem(title: string, detail: string, remedy: string): Problem {
+  return new Problem(400, "invalid_input", title, detail, remedy);
+}
+
+/** Formats the error of a request that is not retried automatically. */
+export function problemText(thrown: unknown): string {
+  const { status, code, title, detail, remedy } = asProblem(thrown, "the cluster");
+  // The server's titles and remedies for these general codes are written for programmers.
+  if (["bad_request", "conflict", "not_found"].includes(code)) return `That did not work: ${detail}.`;
+  if (code === "forbidden") return `You may not do this: ${detail}. Ask an administrator.`;
+  return `${title}: ${detail}. ${status === 0 ? "Try again in a moment." : remedy}`;
 }

@@ -1,32 +1,70 @@
-// The page's access token. A token passed as `?token=…` is stored for this tab and removed from the address bar, so
-// that copied links do not leak it.
+// Where the page's credentials are kept. A login belongs to the browser. A token passed as `?token=…` belongs to one
+// tab, and is removed from the address bar so that copied links do not leak it.
 
-const KEY = "microtome.token";
-/** Storage key of the session, if the token comes from a login. */
-export const LOGIN_KEY = "microtome.login";
+const LOGIN_KEY = "microtome.login";
+const LINK_TOKEN_KEY = "microtome.token";
+/** Id of the login that the link's token must not outlive. */
+const LINK_LOGIN_KEY = "microtome.token-login";
+
+/** Stored as one value, so that no tab reads half of an update. */
+export interface Login {
+  /** Stays the same when the tokens are refreshed. */
+  id: string;
+  access: string;
+  /** The other fields are absent if the user entered a token instead of a password. */
+  name?: string;
+  refresh?: string;
+  endsAtMs?: number;
+}
+
+export function loadLogin(): Login | undefined {
+  try {
+    const login = JSON.parse(localStorage.getItem(LOGIN_KEY) ?? "{}") as Login;
+    return typeof login.access === "string" ? login : undefined;
+  } catch {
+    return undefined; // A damaged value is replaced by the next login.
+  }
+}
+
+export function saveLogin(login: Login): void {
+  localStorage.setItem(LOGIN_KEY, JSON.stringify(login));
+}
+
+export function clearLogin(): void {
+  localStorage.removeItem(LOGIN_KEY);
+}
 
 /** Moves a token from the URL into this tab's storage. */
 export function takeTokenFromUrl(): void {
   const address = new URL(location.href);
   const given = address.searchParams.get("token");
   if (given === null) return;
-  // The token may belong to another user, so drop any earlier session.
-  sessionStorage.removeItem(LOGIN_KEY);
-  saveToken(given);
+  clearLinkToken();
+  sessionStorage.setItem(LINK_TOKEN_KEY, given);
   address.searchParams.delete("token");
   history.replaceState(history.state, "", address);
 }
 
-export function saveToken(token: string): void {
-  sessionStorage.setItem(KEY, token);
+export function linkToken(): string | undefined {
+  return sessionStorage.getItem(LINK_TOKEN_KEY) || undefined;
 }
 
-export function clearToken(): void {
-  sessionStorage.removeItem(KEY);
+export function clearLinkToken(): void {
+  sessionStorage.removeItem(LINK_TOKEN_KEY);
+  sessionStorage.removeItem(LINK_LOGIN_KEY);
+}
+
+/** Ties the link's token to the browser's login, and drops it if that login has ended, even while the tab was closed. */
+export function checkLinkToken(): void {
+  if (linkToken() === undefined) return;
+  const tiedTo = sessionStorage.getItem(LINK_LOGIN_KEY);
+  const current = loadLogin()?.id;
+  if (tiedTo !== null && tiedTo !== current) clearLinkToken();
+  else if (current !== undefined) sessionStorage.setItem(LINK_LOGIN_KEY, current);
 }
 
 export function token(): string | undefined {
-  return sessionStorage.getItem(KEY) || undefined;
+  return linkToken() ?? loadLogin()?.access;
 }
 
 /** Adds a token to the URL's query, so that tile and image requests need no CORS preflight. */

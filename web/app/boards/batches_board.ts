@@ -6,6 +6,8 @@ import { age, count } from "../format.ts";
 import { icon } from "../icons.ts";
 import { failureText, pipelineTitle } from "../panels/run_format.ts";
 import type { Tone } from "../panels/material_state.ts";
+import { actionButton } from "../tables/action.ts";
+import { showBatchResults } from "./batch_results.ts";
 import type { BoardDeps } from "./boards.ts";
 import { confirmButton } from "./confirm.ts";
 import { FilterBar } from "./filter_bar.ts";
@@ -110,6 +112,7 @@ class BatchCard {
     const showError = (thrown: unknown): void => deps.notices.showError(thrown);
     this.cancel = confirmButton("Cancel", "Cancel all its runs?", () => void deps.batches.cancel(batch.id).catch(showError));
     const runs = h("button", { type: "button", class: "button", onclick: () => showRuns(batch.id) }, "View runs");
+    const results = actionButton(["Results table", () => showBatchResults(deps, this.batch)]);
     const head = h("div", { class: "row-head" }, this.name, this.chip);
     this.element = h(
       "article",
@@ -119,7 +122,7 @@ class BatchCard {
       this.bar,
       this.summary,
       this.failures,
-      h("div", { class: "actions" }, this.retry, runs, this.cancel),
+      h("div", { class: "actions" }, results, this.retry, runs, this.cancel),
     );
   }
 

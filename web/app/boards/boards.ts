@@ -1,10 +1,10 @@
-// The console's sections other than the slides: files, runs, pipelines, batches and schedules. The active board fills
-// the page below the top bar.
+// The console's sections other than the slides: files, analyses and management. The active board fills the page below
+// the top bar.
 
 import { BOARDS, type Board } from "../router.ts";
 import type { Api } from "../api/api.ts";
 import { type Run, isFinal } from "../api/analysis_types.ts";
-import { h, setVisible, setText } from "../dom.ts";
+import { h, setCurrent, setVisible, setText } from "../dom.ts";
 import type { Preset } from "../forms/submit_dialog.ts";
 import type { Batches } from "../live/batches.ts";
 import type { Downloads } from "../live/downloads.ts";
@@ -14,7 +14,8 @@ import type { Pipelines } from "../live/pipelines.ts";
 import type { Runs } from "../live/runs.ts";
 import type { State, Store } from "../live/store.ts";
 import type { Notices } from "../panels/notices.ts";
-import { requiresLogin } from "../panels/problem_card.ts";
+import { ManageBoard } from "../manage/manage_board.ts";
+import type { Folder } from "../upload/file_upload.ts";
 import { BatchesBoard } from "./batches_board.ts";
 import { FilesBoard } from "./files_board.ts";
 import type { FilterBar } from "./filter_bar.ts";
@@ -34,6 +35,7 @@ export interface BoardDeps {
   packageAssets: PackageAssets;
   notices: Notices;
   navigate: (path: string) => void;
+  upload: (files: File[], folder: Folder) => void;
   /** Opens the submit dialog. */
   submit: (preset: Preset) => void;
   /** Opens the run's slide with its overlays. */
@@ -46,13 +48,17 @@ const TITLES: Record<Board, string> = {
   pipelines: "Pipelines",
   batches: "Batches",
   schedules: "Schedules",
+  manage: "Manage",
 };
+
+/** The parts of the Analyses section. */
+const ANALYSES: readonly Board[] = ["runs", "batches", "pipelines", "schedules"];
 
 export class Boards {
   readonly element: HTMLElement;
   /** The navigation links. */
   readonly links: HTMLElement;
-  private readonly boards: Record<Board, { element: HTMLElement; filter: FilterBar }>;
+  private readonly boards: Record<Board, { element: HTMLElement; filter?: FilterBar }>;
 
   constructor(private readonly deps: BoardDeps) {
     const runs = new RunsBoard(deps);
@@ -66,12 +72,14 @@ export class Boards {
       pipelines: new PipelinesBoard(deps),
       batches: new BatchesBoard(deps, showRuns),
       schedules: new SchedulesBoard(deps),
+      manage: new ManageBoard(deps),
     };
-    this.element = h("div", { class: "boards", hidden: true }, ...BOARDS.map((board) => this.boards[board].element));
+    const boards = BOARDS.map((board) => this.boards[board].element);
+    this.element = h("main", { class: "boards board-column", hidden: true }, this.createAnalysisLinks(), ...boards);
     this.links = this.createLinks();
-    deps.store.watch(["route", "offline"], ({ route, offline }) => {
+    deps.store.watch(["route", "access"], ({ route, access }) => {
       // The login form is in the viewer area, so do not cover it.
-      setVisible(this.element, route.board !== undefined && !requiresLogin(offline));
+      setVisible(this.element, route.board !== undefined && access !== "none");
       for (const board of BOARDS) setVisible(this.boards[board].element, board === route.board);
       if (route.board !== undefined) document.title = `${TITLES[route.board]} · Microtome`;
     });
@@ -80,28 +88,35 @@ export class Boards {
   /** Returns false if no board is open. */
   focusSearch(): boolean {
     const { board } = this.deps.store.state.route;
-    if (board !== undefined) this.boards[board].filter.focus();
+    if (board !== undefined) this.boards[board].filter?.focus();
     return board !== undefined;
+  }
+
+  private createAnalysisLinks(): HTMLElement {
+    const links = ANALYSES.map((board) => h("a", { href: `/${board}` }, TITLES[board]));
+    const element = h("nav", { class: "parts", "aria-label": "Analyses" }, ...links);
+    this.deps.store.watch(["route"], ({ route }) => {
+      setVisible(element, ANALYSES.some((board) => board === route.board));
+      links.forEach((link, index) => setCurrent(link, ANALYSES[index] === route.board));
+    });
+    return element;
   }
 
   private createLinks(): HTMLElement {
     const active = h("span", { class: "count" });
-    const slides = h("a", { href: "/" }, "Slides");
-    const links = BOARDS.map((board) => h("a", { href: `/${board}` }, TITLES[board], board === "runs" && active));
+    const sections = new Map<HTMLElement, readonly (Board | undefined)[]>([
+      [h("a", { href: "/" }, "Slides"), [undefined]],
+      [h("a", { href: "/spaces" }, "Files"), ["spaces"]],
+      [h("a", { href: "/runs" }, "Analyses", active), ANALYSES],
+      [h("a", { href: "/manage" }, "Manage"), ["manage"]],
+    ]);
     this.deps.store.watch(["route", "runs"], ({ route, runs = [] }) => {
-      const all: [HTMLElement, Board | undefined][] = [
-        [slides, undefined],
-        ...BOARDS.map((board, index): [HTMLElement, Board] => [links[index] ?? slides, board]),
-      ];
-      for (const [link, board] of all) {
-        if (board === route.board) link.setAttribute("aria-current", "page");
-        else link.removeAttribute("aria-current");
-      }
+      for (const [link, boards] of sections) setCurrent(link, boards.includes(route.board));
       const count = runs.filter((run) => !isFinal(run.state)).length;
       setText(active, String(count));
       active.title = `${count} in progress`;
       setVisible(active, count > 0);
     });
-    return h("nav", { class: "sections", "aria-label": "Sections" }, slides, ...links);
+    return h("nav", { class: "sections", "aria-label": "Sections" }, ...sections.keys());
   }
 }

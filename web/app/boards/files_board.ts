@@ -5,8 +5,13 @@ import { asProblem } from "../api/problem.ts";
 import { h, setText } from "../dom.ts";
 import { bytes, plural } from "../format.ts";
 import { icon } from "../icons.ts";
+import { decodeSegment } from "../router.ts";
+import { actionButton, available } from "../tables/action.ts";
+import { createChooser } from "../upload/drop.ts";
+import type { Folder } from "../upload/file_upload.ts";
 import type { BoardDeps } from "./boards.ts";
 import { FilterBar } from "./filter_bar.ts";
+import { deleteFile, notifyOfFiles, uploadToFolder } from "./folder_actions.ts";
 
 /** A row for a space, folder or file. */
 interface Entry {
@@ -18,18 +23,9 @@ interface Entry {
 }
 
 /** Parses the part after `/spaces/` in a path such as `/spaces/lab/2026/`. */
-export function parseFolderPath(item: string): { space: string; prefix: string } | undefined {
+export function parseFolderPath(item: string): Folder | undefined {
   const [space = "", ...folders] = item.split("/").map(decodeSegment);
   return space === "" ? undefined : { space, prefix: folders.join("/") };
-}
-
-/** Takes a segment with a malformed escape literally, as in a typed `100%`. */
-function decodeSegment(segment: string): string {
-  try {
-    return decodeURIComponent(segment);
-  } catch {
-    return segment;
-  }
 }
 
 export function folderPath(space: string, prefix = ""): string {
@@ -42,6 +38,9 @@ export class FilesBoard {
   private readonly path = h("h1");
   private readonly rows = h("div", { class: "cards" });
   private readonly note = h("p", { class: "muted board-note" });
+  private readonly actions = h("div", { class: "actions" });
+  /** Whether the user is a manager of the space. */
+  private manages = false;
   private entries: Entry[] = [];
   private currentItem: string | undefined;
 
@@ -49,7 +48,7 @@ export class FilesBoard {
     this.element = h(
       "section",
       { class: "board", "aria-label": "Files" },
-      h("header", { class: "board-head" }, this.path),
+      h("header", { class: "board-head" }, this.path, this.actions),
       this.filter.element,
       this.rows,
       this.note,
@@ -59,6 +58,29 @@ export class FilesBoard {
       if (route.board !== "spaces") this.currentItem = undefined;
       else if (this.currentItem !== (route.item ?? "")) void this.load(route.item ?? "");
     });
+    let uploading = 0;
+    deps.store.watch(["uploads"], ({ uploads }) => {
+      if (uploads.length < uploading) this.reload();
+      uploading = uploads.length;
+    });
+  }
+
+  private reload(): void {
+    if (this.currentItem !== undefined) void this.load(this.currentItem);
+  }
+
+  /** The server does not tell members whether they may upload, so all of them get these buttons. */
+  private showActions(folder: Folder): void {
+    const { deps } = this;
+    // An address can end with the start of a name.
+    const isFolder = folder.prefix === "" || folder.prefix.endsWith("/");
+    const chooser = createChooser((files) => void uploadToFolder(deps, folder, files, this.entries.map(({ name }) => name)));
+    const actions = available([
+      isFolder && ["Upload here", () => chooser.click()],
+      folder.prefix !== "" && ["Notify people", () => notifyOfFiles(deps, folder)],
+      ["About this space", () => deps.navigate(`/manage/spaces/${encodeURIComponent(folder.space)}`)],
+    ]);
+    this.actions.replaceChildren(...actions.map((action) => actionButton(action)), chooser);
   }
 
   private async load(item: string): Promise<void> {
@@ -67,10 +89,14 @@ export class FilesBoard {
     const folder = parseFolderPath(item);
     this.path.replaceChildren(...breadcrumbs(folder?.space, folder?.prefix ?? ""));
     this.rows.replaceChildren();
+    this.actions.replaceChildren();
     setText(this.note, "Loading …");
     try {
       const found = folder === undefined ? await this.spaces() : await this.files(folder.space, folder.prefix);
+      const space = folder && (await this.deps.api.get<Space>(`/v1/spaces/${encodeURIComponent(folder.space)}`));
       if (this.currentItem !== item) return;
+      this.manages = space?.members !== undefined;
+      if (folder) this.showActions(folder);
       this.entries = found;
       this.show();
     } catch (thrown) {
@@ -130,7 +156,9 @@ export class FilesBoard {
         { type: "button", class: "tool", title: `Download ${name}`, "aria-label": `Download ${name}`, onclick: () => save(material) },
         icon("download"),
       );
-    return h("article", { class: "row" }, link, button && h("div", { class: "actions" }, button));
+    const remove = material !== undefined && actionButton(["Delete", () => deleteFile(this.deps.api, material, name)], () => this.reload(), name);
+    if (remove) remove.classList.toggle("admin-only", !this.manages);
+    return h("article", { class: "row" }, link, button && h("div", { class: "actions" }, button, remove));
   }
 }
 

@@ -43,6 +43,7 @@ export class PipelineCard {
     const action = (): void =>
       void deps.pipelines.remove(pipeline.id).catch((thrown: unknown) => deps.notices.showError(thrown));
     this.remove = confirmButton("Remove", "Remove it with its package?", action);
+    this.remove.classList.add("admin-only");
     this.pipeline = pipeline;
     const head = h("div", { class: "row-head" }, this.emblem, this.name, this.chip);
     this.element = h(

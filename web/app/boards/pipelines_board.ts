@@ -30,7 +30,7 @@ export class PipelinesBoard {
     const chooser = createChooser((files) => deps.pipelines.install(files));
     const install = h(
       "button",
-      { type: "button", class: "button primary", onclick: () => chooser.click() },
+      { type: "button", class: "button primary admin-only", onclick: () => chooser.click() },
       icon("upload"),
       "Install a package",
     );
@@ -48,7 +48,7 @@ export class PipelinesBoard {
     this.filter.onChange = () => this.show();
     const hint = h(
       "p",
-      { class: "muted" },
+      { class: "muted admin-only" },
       "Drop a package here (.zip, .tar.gz, .tar.xz or .tar.zst). ",
       h("code", {}, "microtome pipeline new"),
       " creates a template.",

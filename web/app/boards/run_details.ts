@@ -2,7 +2,7 @@
 
 import { type Run, isFinal } from "../api/analysis_types.ts";
 import { type Child, h, renderIfChanged, setVisible, setText } from "../dom.ts";
-import { bytes, duration, plural } from "../format.ts";
+import { bytes, duration, localTime, plural } from "../format.ts";
 import { icon } from "../icons.ts";
 import { findings } from "../panels/run_results.ts";
 import { showBar } from "../panels/material_card.ts";
@@ -14,6 +14,7 @@ import { RunActions } from "./run_actions.ts";
 import { RunLog } from "./run_log.ts";
 import { RunShards } from "./run_shards.ts";
 import { nodeName } from "./run_row.ts";
+import { isAdministrator } from "../live/identity.ts";
 
 const LISTED_MAX = 50;
 
@@ -153,10 +154,10 @@ export class RunDetails {
     if (named !== undefined) facts.push(["Name", named]);
     const node = nodeName(this.deps, run.node);
     if (node) facts.push(["Node", node]);
-    facts.push(["Priority", String(run.priority)], ["Submitted", formatLocalTime(run.created_at)]);
-    if (run.started_at) facts.push(["Started", formatLocalTime(run.started_at)]);
-    if (run.ended_at)
-      facts.push(["Duration", elapsedText(run) ?? ""], ["Data transferred", run.bytes_moved === 0 ? "None" : bytes(run.bytes_moved)]);
+    facts.push(["Priority", String(run.priority)], ["Submitted", localTime(run.created_at)]);
+    if (run.started_at) facts.push(["Started", localTime(run.started_at)]);
+    if (run.ended_at) facts.push(["Duration", elapsedText(run) ?? ""]);
+    if (run.bytes_moved > 0 && isAdministrator()) facts.push(["Data transferred", bytes(run.bytes_moved)]);
     if (run.attempts > 1) facts.push(["Attempts", String(run.attempts)]);
     const batch = store.state.batches?.find((candidate) => candidate.id === run.batch);
     renderIfChanged(this.facts, [facts, inputs, parameters, batch?.name], () => {
@@ -196,10 +197,6 @@ export class RunDetails {
         priority: run.priority,
       });
   }
-}
-
-export function formatLocalTime(time: string): string {
-  return new Date(time).toLocaleString(undefined, { dateStyle: "medium", timeStyle: "short" });
 }
 
 function capitalise(text: string): string {

@@ -78,7 +78,7 @@ export class RunLog {
       shards.map((shard) => [shard.id, shard.node]),
       () => {
         const parts = shards.map((shard, index) =>
-          h("option", { value: shard.id }, `Shard ${index + 1}, ${nodeName(this.deps, shard.node) ?? "waiting"}`),
+          h("option", { value: shard.id }, [`Shard ${index + 1}`, nodeName(this.deps, shard.node)].filter(Boolean).join(", ")),
         );
         return [...parts, h("option", { value: "" }, "Merge step")];
       },

@@ -7,6 +7,7 @@ import { showBar } from "../panels/material_card.ts";
 import { failureText, customName, pipelineTitle, runProgress, stateLabel } from "../panels/run_format.ts";
 import { RunActions } from "./run_actions.ts";
 import type { BoardDeps } from "./boards.ts";
+import { isAdministrator } from "../live/identity.ts";
 
 export class RunRow {
   readonly element: HTMLElement;
@@ -67,5 +68,6 @@ export function describeInputs({ inputs }: Run, name: (id: string) => string): s
 }
 
 export function nodeName({ store }: BoardDeps, id: string | undefined): string | undefined {
+  if (!isAdministrator()) return undefined;
   return store.state.nodes.find((node) => node.id === id)?.name ?? id;
 }

@@ -30,7 +30,7 @@ export class RunShards {
       (run) => run.id,
       () => new ShardRow(deps),
     );
-    this.element = h("div", { class: "section", hidden: true }, h("h3", {}, "Processed by"), rows);
+    this.element = h("div", { class: "section admin-only", hidden: true }, h("h3", {}, "Processed by"), rows);
   }
 
   show(parent: Run | undefined): void {

@@ -2,14 +2,13 @@
 
 import type { NewBatch, Schedule } from "../api/analysis_types.ts";
 import { KeyedList, h, renderIfChanged, setVisible, setText } from "../dom.ts";
-import { duration, plural } from "../format.ts";
+import { duration, localTime, plural } from "../format.ts";
 import { icon } from "../icons.ts";
-import { describeCron } from "../forms/schedule_fields.ts";
+import { describeCron } from "../forms/cron.ts";
 import { failureText, pipelineTitle } from "../panels/run_format.ts";
 import type { BoardDeps } from "./boards.ts";
 import { confirmButton } from "./confirm.ts";
 import { FilterBar } from "./filter_bar.ts";
-import { formatLocalTime } from "./run_details.ts";
 
 const KINDS: [string, string][] = [
   ["on", "On"],
@@ -116,12 +115,13 @@ class ScheduleCard {
     this.toggle.title = enabled ? "On" : "Off";
     renderIfChanged(this.when, [cron, after], () => {
       if (after !== undefined) return ["After ", h("code", {}, after)];
-      return cron === "" ? ["When files arrive"] : [h("code", {}, cron), ` ${describeCron(cron) ?? ""} UTC`];
+      const description = cron === "" ? "When files arrive" : describeCron(cron);
+      return description === undefined ? [h("code", {}, cron), " in UTC"] : [description];
     });
     setText(
       this.next,
       enabled && nextAt
-        ? `Next ${formatLocalTime(nextAt)}, in ${duration((Date.parse(nextAt) - Date.now()) / 1000)}`
+        ? `Next ${localTime(nextAt)}, in ${duration((Date.parse(nextAt) - Date.now()) / 1000)}`
         : enabled && cron === ""
           ? "Starts automatically"
           : "Does not start automatically",

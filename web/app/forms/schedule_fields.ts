@@ -1,28 +1,21 @@
 // Fields for a schedule's times, and its policies for overlapping and missed batches.
 
-import type { NewSchedule } from "../api/analysis_types.ts";
-import { h } from "../dom.ts";
+import type { NewSchedule, Schedule } from "../api/analysis_types.ts";
+import { h, setVisible } from "../dom.ts";
+import { cronPresets, describeCron } from "./cron.ts";
 import { LabelledControl } from "./field.ts";
 
-/** Common cron expressions, in UTC. */
-const PRESETS: [string, string][] = [
-  ["30 2 * * *", "Every night at 2:30"],
-  ["30 2 * * 1-5", "Every weekday at 2:30"],
-  ["0 * * * *", "Every hour"],
-  ["*/15 * * * *", "Every 15 minutes"],
-  ["0 6 * * 1", "Mondays at 6:00"],
-  ["0 6 1 * *", "On the first of each month at 6:00"],
-];
-
-/** Returns the label of a preset expression. */
-export function describeCron(cron: string): string | undefined {
-  return PRESETS.find(([text]) => text === cron)?.[1];
-}
+const PRESETS = cronPresets().map((cron): [string, string] => [cron, describeCron(cron) ?? cron]);
+const ON_ARRIVAL = "arrival";
+/** Followed by the id of a schedule. */
+const AFTER = "after:";
 
 export class ScheduleFields {
   readonly element: HTMLElement;
   private readonly name = new LabelledControl(h("input", { type: "text", autocomplete: "off" }), "Name *");
   private readonly cron: LabelledControl;
+  private readonly preset = select([...PRESETS, ["", "Other times"], [ON_ARRIVAL, "When files arrive in the shared folder"]]);
+  private readonly others = h("optgroup", { label: "After another schedule" });
   private readonly overlap = new LabelledControl(
     select([
       ["skip", "Skip"],
@@ -48,17 +41,17 @@ export class ScheduleFields {
       class: "cron",
     });
     this.cron = new LabelledControl(text, "When, in UTC *", "Minute, hour, day of the month, month, day of the week");
-    const preset = select([...PRESETS, ["", "Other times"]]);
+    const { preset } = this;
+    preset.append(this.others);
     preset.addEventListener("change", () => {
-      if (preset.value !== "") text.value = preset.value;
+      const timed = "cron" in this.trigger;
+      setVisible(this.cron.element, timed);
+      if (timed && preset.value !== "") text.value = preset.value;
       this.cron.setError(undefined);
       if (preset.value === "") text.focus();
     });
-    text.addEventListener(
-      "input",
-      () => (preset.value = describeCron(text.value.trim()) === undefined ? "" : text.value.trim()),
-    );
-    const presetField = new LabelledControl(preset, "How often");
+    text.addEventListener("input", () => (preset.value = PRESETS.find(([cron]) => cron === text.value.trim())?.[0] ?? ""));
+    const presetField = new LabelledControl(preset, "How often", "Local time. It moves by an hour when the clocks change");
     const pair = (...fields: LabelledControl[]): HTMLElement =>
       h("div", { class: "field-pair" }, ...fields.map(({ element }) => element));
     this.element = h(
@@ -70,17 +63,32 @@ export class ScheduleFields {
     );
   }
 
+  /** Lists the schedules that the new one can follow. */
+  setOthers(schedules: readonly Schedule[]): void {
+    this.others.replaceChildren(...schedules.map(({ id, name }) => h("option", { value: AFTER + id }, `After ${name}`)));
+    setVisible(this.others, schedules.length > 0);
+    // The selected option may have been replaced.
+    this.preset.dispatchEvent(new Event("change"));
+  }
+
+  private get trigger(): Pick<NewSchedule, "cron" | "on_arrival" | "after"> {
+    const { value } = this.preset;
+    if (value === ON_ARRIVAL) return { on_arrival: true };
+    return value.startsWith(AFTER) ? { after: value.slice(AFTER.length) } : { cron: this.cron.control.value.trim() };
+  }
+
   get values(): Omit<NewSchedule, "batch"> {
-    const [name, cron] = [this.name.control.value.trim(), this.cron.control.value.trim()];
+    const name = this.name.control.value.trim();
     const [overlap, missed] = [this.overlap.control.value, this.missed.control.value];
-    return { name, cron, overlap, missed } as Omit<NewSchedule, "batch">;
+    return { name, ...this.trigger, overlap, missed } as Omit<NewSchedule, "batch">;
   }
 
   /** Shows a server error at the field it refers to. Returns false if it refers to no visible field. */
   showError(error: string): boolean {
     if (this.element.hidden) return false;
     const field = /\bcron\b/.test(error) ? this.cron : /^name\b/.test(error) ? this.name : undefined;
-    field?.setError(error);
+    if (field?.element.hidden) return false;
+    field?.setError(field === this.name && field.control.value === "" ? "Give it a name" : error);
     return field !== undefined;
   }
 }

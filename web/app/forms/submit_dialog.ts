@@ -116,6 +116,7 @@ export class SubmitDialog {
     setText(this.title, this.scheduled ? "New schedule" : "Start an analysis");
     this.element.setAttribute("aria-label", this.title.textContent ?? "");
     setVisible(this.schedule.element, this.scheduled);
+    this.schedule.setOthers(this.deps.store.state.schedules ?? []);
     setVisible(this.name.element, !this.scheduled);
     this.listPipelines(preset.pipeline);
     this.priority.control.value = String(preset.priority ?? 0);

@@ -56,7 +56,7 @@ export class TargetPicker {
   ) {
     const tab = (label: string, bySpace: boolean): HTMLButtonElement =>
       h("button", { type: "button", onclick: () => this.selectTab(bySpace) }, label);
-    this.tabs = [tab("Slides", false), tab("Files in a space", true)];
+    this.tabs = [tab("Slides", false), tab("Files in a shared folder", true)];
     this.slides = h(
       "div",
       { class: "picker" },

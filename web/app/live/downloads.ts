@@ -27,10 +27,7 @@ export class Downloads {
       h("a", { href: source.url(`${pathOf(id)}?download=true`), target: "_blank", rel: "noopener" }).click();
       return;
     }
-    const url = URL.createObjectURL(blob);
-    h("a", { href: url, download: material.name }).click();
-    // The browser will have started the download by then.
-    setTimeout(() => URL.revokeObjectURL(url), TIMEOUT_MS);
+    saveBlob(blob, material.name);
   }
 
   /** Returns the contents, or undefined if they exceed `lenMax` bytes. */
@@ -49,6 +46,13 @@ export class Downloads {
   private async blob({ id, size }: Material, source: MaterialSource, lenMax: number): Promise<Blob | undefined> {
     return size > lenMax ? undefined : source.blob(pathOf(id), AbortSignal.timeout(TIMEOUT_MS));
   }
+}
+
+export function saveBlob(blob: Blob, name: string): void {
+  const url = URL.createObjectURL(blob);
+  h("a", { href: url, download: name }).click();
+  // The browser will have started the download by then.
+  setTimeout(() => URL.revokeObjectURL(url), TIMEOUT_MS);
 }
 
 function pathOf(id: string): string {

@@ -2,15 +2,21 @@
 
 import type { Api } from "../api/api.ts";
 import { asProblem } from "../api/problem.ts";
+import { isRestarting } from "../api/session.ts";
+import { token } from "../api/token.ts";
 import type { Cluster, Material, Page, StorageNode } from "../api/types.ts";
 import type { Batches } from "./batches.ts";
 import { type ClusterEvent, subscribeToEvents } from "./events.ts";
+import { isAdministrator, refreshIdentity } from "./identity.ts";
+import type { OpenMaterial } from "./open_material.ts";
 import { poll } from "./poll.ts";
 import type { Runs } from "./runs.ts";
 import { SyncedList } from "./synced_list.ts";
-import type { State, Store } from "./store.ts";
+import { EMPTY, type State, type Store } from "./store.ts";
 
 const CLUSTER_EVERY_MS = 1_500;
+const IDENTITY_EVERY_MS = 15_000;
+const PROBE_TIMEOUT_MS = 2_000;
 /** While events are streaming, polling only catches missed changes. */
 const LIVE_LIST_EVERY_MS = 30_000;
 /** A long list is fetched less often. */
@@ -20,12 +26,22 @@ const LONG_LIST = 200;
 /** Maximum number of materials listed. There is no server-side search yet. */
 const LISTED_MAX = 1_000;
 
-export function startFeeds(api: Api, store: Store<State>, runs: Runs, batches: Batches): void {
+export function startFeeds(api: Api, store: Store<State>, runs: Runs, batches: Batches, open: OpenMaterial): void {
   const reportError = (thrown: unknown): void => {
     const problem = asProblem(thrown, api.server);
+    if (isRestarting()) return;
+    if (problem.needsLogin && token() === undefined) store.patch({ access: "none", offline: undefined });
     // A 403 is expected with a token for a single material.
-    if (problem.status !== 403 || problem.code === "token_revoked") store.patch({ offline: problem });
+    else if (problem.status === 403 && !problem.needsLogin) store.patch({ access: "limited", offline: undefined });
+    else store.patch({ offline: problem });
   };
+
+  // The lists wait for this, because what they show depends on the user's role.
+  let identified = Promise.resolve();
+  poll(
+    () => (identified = refreshIdentity(api, store).then(() => undefined, reportError)),
+    () => (store.state.me || store.state.access !== "full" ? IDENTITY_EVERY_MS : CLUSTER_EVERY_MS),
+  );
 
   const materials = new SyncedList<Material>((items) => store.patch({ materials: items }));
   const list = poll(
@@ -33,6 +49,7 @@ export function startFeeds(api: Api, store: Store<State>, runs: Runs, batches: B
       try {
         await materials.refresh(async () => {
           const page = await api.get<Page<Material>>(`/v1/materials?limit=${LISTED_MAX}`);
+          await identified;
           store.patch({ materialsTruncated: page.next_cursor !== undefined });
           return { items: page.items, whole: true };
         });
@@ -49,14 +66,16 @@ export function startFeeds(api: Api, store: Store<State>, runs: Runs, batches: B
   poll(
     async () => {
       try {
+        await identified;
         const [cluster, nodes] = await Promise.all([
           api.get<Cluster>("/v1/cluster"),
-          api.get<Page<StorageNode>>("/v1/nodes?limit=1000"),
+          isAdministrator() ? api.get<Page<StorageNode>>("/v1/nodes?limit=1000") : undefined,
         ]);
         api.setCoordinators(cluster.coordinators.map((coordinator) => coordinator.url));
         // Replica liveness follows the nodes. It is not part of the cluster state, so it has no events.
         if (cluster.nodes_up !== store.state.cluster?.nodes_up) list.now();
-        store.patch({ cluster, nodes: nodes.items, offline: undefined });
+        store.patch({ cluster, nodes: nodes?.items ?? EMPTY.nodes, access: "full", offline: undefined });
+        store.patch({ originDown: api.server !== location.origin && !(await originResponds()) });
       } catch (thrown) {
         reportError(thrown);
       }
@@ -75,6 +94,7 @@ export function startFeeds(api: Api, store: Store<State>, runs: Runs, batches: B
     else if (event.kind === "material") materials.put(event.data);
     else if (event.kind === "material_deleted") materials.drop(event.data);
     else refreshAll();
+    if (event.kind === "material_deleted" && event.data === store.state.openId) open.refreshNow();
   };
   // Refresh to catch changes from before the stream opened or after it closed.
   const onLiveChange = (live: boolean): void => {
@@ -83,4 +103,8 @@ export function startFeeds(api: Api, store: Store<State>, runs: Runs, batches: B
     refreshAll();
   };
   subscribeToEvents(api, { onEvent, onLiveChange });
+}
+
+function originResponds(): Promise<boolean> {
+  return fetch("/healthz", { signal: AbortSignal.timeout(PROBE_TIMEOUT_MS) }).then(({ ok }) => ok, () => false);
 }

@@ -1,7 +1,7 @@
 // Tracks the replicas and slide properties of the open material.
 
 import type { Api } from "../api/api.ts";
-import { asProblem } from "../api/problem.ts";
+import { Problem, asProblem } from "../api/problem.ts";
 import { type TokenProvider, MaterialTokens } from "../api/material_tokens.ts";
 import type { Material, SlideInfo } from "../api/types.ts";
 import type { NodeHealth } from "../pixels/replicas.ts";
@@ -12,6 +12,14 @@ import type { State, Store } from "./store.ts";
 
 const OPENING_EVERY_MS = 500;
 const OPEN_EVERY_MS = 1_500;
+
+const DELETED = new Problem(
+  410,
+  "deleted",
+  "This slide has been deleted",
+  "It was deleted, or it expired, while you had it open.",
+  "If you still need it, ask the person who uploaded it.",
+);
 
 export class OpenMaterial {
   source: MaterialSource;
@@ -55,20 +63,33 @@ export class OpenMaterial {
     try {
       material = await this.api.get<Material>(`/v1/materials/${id}`);
     } catch (thrown) {
-      const problem = asProblem(thrown, this.api.server);
-      // Keep showing the slide during a coordinator outage, because the nodes still serve it.
-      if (!signal.aborted && !(problem.retryable && this.store.state.slide)) this.store.patch({ problem });
+      if (!signal.aborted) this.showFailure(asProblem(thrown, this.api.server));
       return;
     }
+    if (signal.aborted) return;
+    if (material.state === "deleting") return this.showFailure(DELETED);
     await tokenProvider.credentials(); // Links need the token to be cached.
     if (signal.aborted) return;
     this.source.update(material.replicas);
-    this.store.patch({ material });
+    // Access may have been granted since the last attempt.
+    this.store.patch({ material, ...(this.store.state.material === undefined && { problem: undefined }) });
     const { slide, problem } = this.store.state;
     if (slide !== undefined || (problem !== undefined && !problem.retryable)) return;
     // Nothing can be loaded during the upload. Clear any earlier error, which would hide the progress.
     if (material.replicas.some((replica) => replica.state === "verified")) await this.load(id, signal);
     else this.store.patch({ problem: undefined });
+  }
+
+  private showFailure(problem: Problem): void {
+    const { material, slide, problem: previous } = this.store.state;
+    if (problem.needsLogin) return; // The session renews the token or shows the login form.
+    if (problem.retryable) {
+      // Keep showing the file during a coordinator outage, because the nodes still serve it.
+      if (!slide && (previous?.retryable ?? true)) this.store.patch({ problem });
+      return;
+    }
+    const deleted = [404, 410].includes(problem.status) && (material !== undefined || previous === DELETED);
+    this.store.patch({ problem: deleted ? DELETED : problem, material: undefined, slide: undefined });
   }
 
   private async load(id: string, signal: AbortSignal): Promise<void> {

@@ -1,6 +1,7 @@
 // The page's state. Feeds write it, and components watch the keys that they display.
 
 import type { Route } from "../router.ts";
+import type { Me } from "../api/generated.ts";
 import type { Problem } from "../api/problem.ts";
 import type { Progress } from "../upload/file_upload.ts";
 import type { Cluster, Material, SlideInfo, StorageNode } from "../api/types.ts";
@@ -8,10 +9,17 @@ import type { Batch, Pipeline, Run, Schedule } from "../api/analysis_types.ts";
 
 export interface State {
   route: Route;
+  /** Undefined until loaded, and if access is not "full". */
+  me: Me | undefined;
+  /** "limited" for a token that only reads one slide or only uploads; "none" if the visitor has to log in. */
+  access: "full" | "limited" | "none";
+  /** Whether the server in the address bar is down while another coordinator responds. */
+  originDown: boolean;
   /** Whether the event stream is connected. Otherwise the page polls. */
   live: boolean;
   /** Undefined until loaded. */
   cluster: Cluster | undefined;
+  /** Empty unless the user is an administrator. */
   nodes: StorageNode[];
   /** Undefined until loaded. */
   materials: Material[] | undefined;
@@ -42,6 +50,9 @@ export interface State {
 
 export const EMPTY: State = {
   route: {},
+  me: undefined,
+  access: "full",
+  originDown: false,
   live: false,
   cluster: undefined,
   nodes: [],

@@ -1,10 +1,11 @@
 // The dialog for registering, resetting a password or accepting an invitation.
 
 import { type Link, takeLinkFromUrl } from "../api/login.ts";
+import { problemText } from "../api/problem.ts";
 import { h, setVisible, setText } from "../dom.ts";
 import { LabelledControl } from "../forms/field.ts";
 import { icon } from "../icons.ts";
-import { type FieldName, type Step, type Values, problemText, stepOfLink } from "./account_steps.ts";
+import { type FieldName, type Step, type Values, stepOfLink } from "./account_steps.ts";
 
 const FIELDS: Record<FieldName, { title: string; hint?: string; type?: string; autocomplete: string }> = {
   user: { title: "Name or e-mail address", autocomplete: "username" },
@@ -47,7 +48,7 @@ export function openAccountCard(first: Step): void {
   );
   dialog.addEventListener("close", () => {
     dialog.remove();
-    if (step.loggedIn) location.assign("/");
+    if (step.loggedIn) location.reload();
   });
 
   const show = (next: Step): void => {

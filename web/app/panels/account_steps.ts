@@ -13,7 +13,7 @@ import {
   registerByMail,
   resetPassword,
 } from "../api/login.ts";
-import { Problem, asProblem } from "../api/problem.ts";
+import { Problem, problemText } from "../api/problem.ts";
 import { token as pageToken } from "../api/token.ts";
 
 export type FieldName = "user" | "name" | "email" | "password" | "newPassword";
@@ -197,11 +197,4 @@ function joinByLoginStep(invitation: Invitation): Step {
 
 function joined(team: string): Step {
   return welcomeStep("You have joined the team", `You are in the team ${team} now and can see its shared files.`);
-}
-
-/** Formats an error for display. */
-export function problemText(thrown: unknown): string {
-  const { status, title, detail, remedy } = asProblem(thrown, "the cluster");
-  // Forms are not retried automatically.
-  return `${title}: ${detail}. ${status === 0 ? "Try again in a moment." : remedy}`;
 }

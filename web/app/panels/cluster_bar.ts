@@ -1,13 +1,11 @@
 // The cluster's health at a glance, in the bar on top.
 
-import { loggedInAs, logOut } from "../api/login.ts";
-import type { Problem } from "../api/problem.ts";
-import { authorization } from "../api/token.ts";
 import type { Cluster } from "../api/types.ts";
 import { h, setVisible, setText } from "../dom.ts";
 import { bytes, duration, plural } from "../format.ts";
 import type { State, Store } from "../live/store.ts";
 import type { Tone } from "./material_state.ts";
+import { createUserMenu } from "./user_menu.ts";
 
 export function createClusterBar(store: Store<State>): HTMLElement {
   const text = h("span", { class: "health-text" });
@@ -15,12 +13,14 @@ export function createClusterBar(store: Store<State>): HTMLElement {
   const health = h("div", { class: "health", role: "status" }, dot, text);
   const facts = h("div", { class: "health-facts" });
   const name = h("span", { class: "cluster-name" });
-  store.watch(["cluster", "offline"], ({ cluster, offline }) => {
-    const summary = offline ? offlineSummary(offline, cluster !== undefined) : cluster ? healthSummary(cluster) : undefined;
-    setText(text, summary?.text ?? "Connecting …");
+  store.watch(["cluster", "offline", "me"], ({ cluster, offline, me }) => {
+    // Other users are only told about an outage.
+    const summary = offline ? UNAVAILABLE : cluster && me?.administrator ? healthSummary(cluster) : undefined;
+    setVisible(health, summary !== undefined);
+    setText(text, summary?.text ?? "");
     dot.className = `dot ${summary?.tone ?? "quiet"}`;
-    health.title = offline ? `${offline.title}: ${offline.detail}` : "";
-    setVisible(facts, cluster !== undefined && !offline);
+    health.title = offline ? `${offline.title}: ${offline.detail}` : (summary?.text ?? "");
+    setVisible(facts, summary !== undefined && !offline);
     if (!cluster) return;
     setText(name, cluster.name);
     const live = cluster.coordinators.filter((coordinator) => coordinator.live).length;
@@ -29,26 +29,11 @@ export function createClusterBar(store: Store<State>): HTMLElement {
       `${live}/${plural(cluster.coordinators.length, "coordinator")}`,
       `${plural(cluster.materials, "file")}, ${bytes(cluster.bytes)}`,
     ];
-    if (cluster.auth === "off") parts.push("no login required: anyone can access everything");
-    setText(facts, parts.join(" · "));
+    if (cluster.auth === "off") parts.unshift("No login needed: everybody who reaches this page sees everything");
+    facts.title = parts.join(" · ");
+    setText(facts, facts.title);
   });
-  return h("div", { class: "cluster" }, name, health, facts, userMenu());
-}
-
-/** The user's name and the logout button. */
-function userMenu(): HTMLElement | undefined {
-  const name = loggedInAs();
-  if (name === undefined) return undefined;
-  const leave = async (): Promise<void> => {
-    await logOut(authorization());
-    location.reload();
-  };
-  return h(
-    "div",
-    { class: "user-menu" },
-    h("span", { class: "user-name" }, name),
-    h("button", { type: "button", class: "button", onclick: () => void leave() }, "Log out"),
-  );
+  return h("div", { class: "cluster" }, name, health, facts, createUserMenu(store));
 }
 
 interface HealthSummary {
@@ -56,10 +41,7 @@ interface HealthSummary {
   text: string;
 }
 
-function offlineSummary(offline: Problem, known: boolean): HealthSummary {
-  if (offline.status === 401 || offline.code === "token_revoked") return { tone: "quiet", text: "Not logged in" };
-  return { tone: "bad", text: known ? "Cluster unreachable; you can keep viewing the open slide" : "Cluster unreachable" };
-}
+const UNAVAILABLE: HealthSummary = { tone: "bad", text: "Reconnecting …" };
 
 /** Reports the most severe condition. */
 export function healthSummary(cluster: Cluster): HealthSummary {

@@ -1,14 +1,14 @@
 // The login form, for a name and password or a token.
 
-import { getRegistration, logIn } from "../api/login.ts";
-import { Problem, asProblem } from "../api/problem.ts";
-import { saveToken } from "../api/token.ts";
+import { getRegistration, logIn, logInWithToken } from "../api/login.ts";
+import { asProblem } from "../api/problem.ts";
+import { takeLoginMessage } from "../api/session.ts";
 import { h, setVisible, setText } from "../dom.ts";
 import { icon } from "../icons.ts";
 import { openAccountCard } from "./account_card.ts";
 import { type Step, createStep, forgottenStep } from "./account_steps.ts";
 
-export function loginCard(problem: Problem): HTMLElement {
+export function loginCard(): HTMLElement {
   const name = h("input", { name: "name", "aria-label": "Name", autocomplete: "username", placeholder: "Name", required: true });
   const password = h("input", {
     name: "password",
@@ -19,7 +19,7 @@ export function loginCard(problem: Problem): HTMLElement {
     required: true,
   });
   const enter = h("button", { class: "button primary" }, "Log in");
-  const errorText = h("p", { class: "way-out refused", role: "alert" });
+  const errorText = h("p", { class: "error-text refused", role: "alert" });
   setVisible(errorText, false);
   const submit = async (event: SubmitEvent): Promise<void> => {
     event.preventDefault();
@@ -37,19 +37,19 @@ export function loginCard(problem: Problem): HTMLElement {
   };
 
   const token = h("input", { type: "password", "aria-label": "Token", autocomplete: "off", placeholder: "Token", required: true });
+  token.pattern = " *[!-~]+ *"; // Other characters cannot be sent in a header.
   const use = (event: SubmitEvent): void => {
     event.preventDefault();
-    saveToken(token.value.trim());
+    logInWithToken(token.value.trim());
     location.reload();
   };
-  // Show the error for an expired session or token, but not on a first visit.
-  const isNew = problem.code === "unauthorized";
+  const message = takeLoginMessage();
   return h(
     "div",
-    { class: "card-large problem", "data-code": problem.code },
+    { class: "card-large problem" },
     h("div", { class: "emblem" }, icon("slide")),
     h("h1", {}, "Log in"),
-    !isNew && h("p", {}, `${problem.title}: ${problem.detail}`),
+    message && h("p", {}, message),
     h("form", { class: "login", onsubmit: (event: SubmitEvent) => void submit(event) }, name, password, enter),
     errorText,
     accountLinks(),

@@ -2,6 +2,7 @@
 
 import type { Material } from "../api/types.ts";
 import { plural } from "../format.ts";
+import { isAdministrator } from "../live/identity.ts";
 
 export type Tone = "good" | "busy" | "warn" | "bad" | "quiet";
 
@@ -12,8 +13,9 @@ export interface StateLine {
   progress?: number | "unknown";
 }
 
-export function materialState(material: Material): StateLine {
+export function materialState(material: Material, showCopies = isAdministrator()): StateLine {
   const { state, population, population_live: live } = material;
+  if (!showCopies && (state === "ready" || state === "degraded")) return { tone: "good", text: "Ready" };
   switch (state) {
     case "ready":
       return { tone: "good", text: `Ready · ${plural(live, "copy", "copies")}` };

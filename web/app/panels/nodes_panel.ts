@@ -20,7 +20,7 @@ export function createNodesPanel(store: Store<State>, health: NodeHealth): HTMLE
     list.show(members);
     setVisible(note, cluster !== undefined && members.length === 0);
   });
-  return h("section", { class: "panel", "aria-label": "Storage nodes" }, h("h2", {}, "Storage nodes"), rows, note);
+  return h("section", { class: "panel admin-only", "aria-label": "Storage nodes" }, h("h2", {}, "Storage nodes"), rows, note);
 }
 
 class NodeRow {

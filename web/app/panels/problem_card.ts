@@ -2,22 +2,24 @@
 
 import { Problem } from "../api/problem.ts";
 import type { Material } from "../api/types.ts";
-import { h, setVisible } from "../dom.ts";
+import { type Child, h, setVisible } from "../dom.ts";
 import { fileSize } from "../format.ts";
 import { icon } from "../icons.ts";
+import type { Downloads } from "../live/downloads.ts";
 import type { OpenMaterial } from "../live/open_material.ts";
 import type { State, Store } from "../live/store.ts";
-import { NO_SMALL_LEVELS } from "../pixels/pyramid.ts";
+import { csvCard, isCsv } from "./csv_card.ts";
 import { loginCard } from "./login_card.ts";
 import { showBar } from "./material_card.ts";
 import { materialState } from "./material_state.ts";
+import { explainProblem } from "./problem_text.ts";
 import { factRows, bindHref } from "./slide_panel.ts";
 
-export function createProblemCard(store: Store<State>, open: OpenMaterial): HTMLElement {
+export function createProblemCard(store: Store<State>, open: OpenMaterial, downloads: Downloads): HTMLElement {
   const element = h("div", { class: "stage-message", "aria-live": "polite" });
   let currentKey = "";
-  store.watch(["openId", "material", "slide", "problem", "offline"], (state) => {
-    const card = chooseCard(state);
+  store.watch(["openId", "material", "slide", "problem", "access"], (state) => {
+    const card = chooseCard(state, downloads);
     setVisible(element, card !== undefined);
     const key = card?.key ?? "";
     if (key === currentKey) return;
@@ -27,20 +29,18 @@ export function createProblemCard(store: Store<State>, open: OpenMaterial): HTML
   return element;
 }
 
-export function requiresLogin(problem: Problem | undefined): boolean {
-  return problem?.status === 401 || problem?.code === "token_revoked";
-}
-
 interface Card {
   /** The card is rebuilt when this changes. */
   key: string;
   build: (open: OpenMaterial) => HTMLElement;
 }
 
-function chooseCard({ openId, material, slide, problem, offline }: Readonly<State>): Card | undefined {
-  const unauthorized = [problem, offline].find(requiresLogin);
-  if (unauthorized) return { key: `login ${unauthorized.code}`, build: () => loginCard(unauthorized) };
+function chooseCard({ openId, material, slide, problem, access }: Readonly<State>, downloads: Downloads): Card | undefined {
+  if (access === "none") return { key: "login", build: loginCard };
   if (openId === undefined || slide) return undefined;
+  if (problem && !problem.retryable && material && isCsv(material)) {
+    return { key: `table ${material.id}`, build: () => csvCard(material, downloads) };
+  }
   if (problem) {
     const key = JSON.stringify([problem.code, problem.detail, material?.id, material?.state]);
     return { key, build: (open) => problemCard(problem, material, open) };
@@ -53,13 +53,15 @@ function chooseCard({ openId, material, slide, problem, offline }: Readonly<Stat
 }
 
 function problemCard(problem: Problem, material: Material | undefined, open: OpenMaterial): HTMLElement {
-  // Let the browser preview ordinary images, but not a slide without a pyramid, which is far too large.
-  const isImage = material?.media_type.startsWith("image/") === true && problem.code !== NO_SMALL_LEVELS;
-  const children: (HTMLElement | SVGSVGElement)[] = [
+  // Browsers cannot show a TIFF, so its own problem is reported.
+  const isImage = /^image\/(png|jpeg|gif|webp|avif|bmp|svg)/.test(material?.media_type ?? "") && !problem.retryable;
+  const plain = explainProblem(problem);
+  const { title, remedy } = plain ?? problem;
+  const children: Child[] = [
     h("div", { class: "emblem" }, icon(problem.retryable ? "warning" : material ? "file" : "search")),
-    h("h1", {}, isImage ? "This image cannot be opened as a slide" : problem.title),
-    h("p", {}, problem.detail),
-    h("p", { class: "way-out" }, problem.remedy),
+    h("h1", {}, isImage ? "This image cannot be opened as a slide" : title),
+    !plain && h("p", {}, problem.detail),
+    h("p", { class: "remedy" }, remedy),
   ];
   if (problem.retryable) children.push(h("p", { class: "opening" }, h("span", { class: "spinner" }), "Trying again …"));
   if (material && !problem.retryable) {
@@ -75,19 +77,20 @@ function problemCard(problem: Problem, material: Material | undefined, open: Ope
       children.push(download);
     }
   }
-  children.push(h("p", { class: "muted code" }, problem.status ? `${problem.status} · ${problem.code}` : problem.code));
+  if (!material && !problem.retryable) children.push(h("a", { class: "button primary", href: "/" }, "Back to the slides"));
+  const technical = [plain && problem.detail, `Error code: ${problem.code}`, material?.blake3 && `BLAKE3: ${material.blake3}`];
+  const lines = technical.map((line) => line && h("p", {}, line));
+  children.push(h("details", { class: "muted problem-details" }, h("summary", {}, "Technical details"), ...lines));
   return h("div", { class: "card-large problem", "data-code": problem.code }, ...children);
 }
 
 function fileFacts(material: Material): [string, string][] {
-  const facts: [string, string][] = [
+  return [
     ["Name", material.name],
     ["Size", fileSize(material)],
     ["Type", material.media_type],
     ["State", materialState(material).text],
   ];
-  if (material.blake3) facts.push(["BLAKE3", material.blake3]);
-  return facts;
 }
 
 function uploadingCard(material: Material): HTMLElement {

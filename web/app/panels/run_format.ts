@@ -1,7 +1,7 @@
 // Display helpers for a run's state, duration, outcome and actions.
 
 import { type Run, type RunState, isFinal } from "../api/analysis_types.ts";
-import { bytes, duration, percent, plural } from "../format.ts";
+import { duration, percent, plural } from "../format.ts";
 import type { RunAction } from "../live/runs.ts";
 import type { Tone } from "./material_state.ts";
 
@@ -56,8 +56,7 @@ export function outcomeText(run: Run, node: string | undefined): string {
   if (run.state !== "done" || !run.started_at || !run.ended_at) return run.reason ?? "";
   const where = node === undefined ? "" : ` on ${node}`;
   const attempts = run.attempts > 1 ? `, ${plural(run.attempts, "attempt")}` : "";
-  const moved = run.bytes_moved === 0 ? "no bytes moved" : `${bytes(run.bytes_moved)} moved`;
-  return `${elapsedText(run) ?? ""}${where}, ${moved}${attempts}`;
+  return `${elapsedText(run) ?? ""}${where}${attempts}`;
 }
 
 /** Total duration, or the duration so far. */

@@ -30,11 +30,16 @@ const NAMES: Record<string, string> = {
 /** The most important keys. A result's keys are not in the author's order. */
 const FIRST = ["fraction", "tissue_fraction", "nuclei", "nuclei_per_mm2", "sharp", "blurred", "haematoxylin", "eosin"];
 
+/** Sorts the most important keys first, and those that describe the method last. */
+export function compareResultKeys(a: string, b: string): number {
+  const rank = (key: string): number => (FIRST.includes(key) ? FIRST.indexOf(key) : FIRST.length + Number(HIDDEN_KEYS.has(key)));
+  return rank(a) - rank(b);
+}
+
 /** Returns a result's displayable values, most important first. */
 export function findings(result: Values | undefined): Finding[] {
-  const rank = (key: string): number => (FIRST.includes(key) ? FIRST.indexOf(key) : FIRST.length);
   const entries = Object.entries(result ?? {}).filter(([key]) => !HIDDEN_KEYS.has(key));
-  const sorted = entries.sort(([a], [b]) => rank(a) - rank(b));
+  const sorted = entries.sort(([a], [b]) => compareResultKeys(a, b));
   return sorted.flatMap(([key, value]) => toFindings(key, value)).slice(0, SHOWN_MAX);
 }
 

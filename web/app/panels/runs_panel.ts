@@ -13,6 +13,7 @@ import { showBar } from "./material_card.ts";
 import type { Notices } from "./notices.ts";
 import type { Overlays } from "./overlays.ts";
 import { outcomeText, pipelineTitle, runProgress, stateLabel } from "./run_format.ts";
+import { isAdministrator } from "../live/identity.ts";
 
 /** Used until the pipeline list has loaded. */
 const BUILT_IN = ["tissue", "stain", "focus", "nuclei"];
@@ -140,7 +141,7 @@ class RunRow {
     this.run = run;
     const { nodes } = this.deps.store.state;
     const final = isFinal(run.state);
-    const node = nodes.find((candidate) => candidate.id === run.node)?.name ?? run.node;
+    const node = isAdministrator() ? (nodes.find((candidate) => candidate.id === run.node)?.name ?? run.node) : undefined;
     this.element.dataset["state"] = run.state;
     setText(this.title, pipelineTitle(run.pipeline));
     this.title.title = `${run.id}: parameters, files, log`;

@@ -26,6 +26,7 @@ class Row {
   private readonly remedy = h("p", { class: "muted" });
   private readonly pause: HTMLButtonElement;
   private readonly resume: HTMLButtonElement;
+  private readonly restart: HTMLButtonElement;
   private readonly chooseAgain: HTMLButtonElement;
 
   constructor({ key, name }: Progress, uploads: Uploads, choose: () => void) {
@@ -34,9 +35,10 @@ class Row {
     this.pause = tool("pause", "Pause", () => uploads.pause(key));
     this.resume = tool("play", "Resume", () => uploads.resume(key));
     this.chooseAgain = tool("file", "Choose the file again", choose);
+    this.restart = h("button", { type: "button", class: "button", onclick: () => void uploads.restart(key) }, "Start again");
     const discard = tool("close", "Cancel upload", () => void uploads.discard(key).catch(() => {}));
     const head = h("div", { class: "upload-head" }, h("span", { class: "card-name", title: name }, name), this.pause, this.resume, this.chooseAgain, discard);
-    this.element = h("div", { class: "upload-row", "data-upload": name }, head, this.line, this.bar, this.remedy);
+    this.element = h("div", { class: "upload-row", "data-upload": name }, head, this.line, this.bar, this.remedy, this.restart);
   }
 
   update(progress: Progress): void {
@@ -49,6 +51,7 @@ class Row {
     setVisible(this.pause, state === "sending" || state === "waiting");
     setVisible(this.resume, state === "paused" || state === "failed");
     setVisible(this.chooseAgain, state === "interrupted");
+    setVisible(this.restart, problem?.retryable === true);
     const fraction = sent !== undefined && size > 0 ? sent / size : undefined;
     showBar(this.bar, state === "sending" ? (fraction ?? "unknown") : fraction);
   }
@@ -61,6 +64,7 @@ export function describe({ state, problem, sent, size, rate }: Progress): string
     case "waiting":
       return `${amount} · queued`;
     case "sending": {
+      if (problem) return `${problem.title}: ${problem.detail}`;
       if (sent === undefined) return `${amount} · starting`;
       if (!rate) return amount;
       return `${amount} · ${bytes(rate)}/s · ${duration((size - sent) / rate)} left`;
@@ -75,7 +79,7 @@ export function describe({ state, problem, sent, size, rate }: Progress): string
 }
 
 function remedy({ state, problem }: Progress): string {
-  if (state === "failed") return problem?.remedy ?? "";
+  if (problem) return problem.remedy;
   if (state === "interrupted") return "Drop or choose the same file again to resume the upload.";
   return "";
 }

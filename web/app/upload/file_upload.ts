@@ -1,6 +1,6 @@
 // Resumable upload of one file with tus.
 
-import { DetailedError, Upload } from "tus-js-client";
+import { DetailedError, Upload, defaultOptions } from "tus-js-client";
 import type { Api } from "../api/api.ts";
 import { Problem, asProblem, problemFrom } from "../api/problem.ts";
 import { authorization } from "../api/token.ts";
@@ -9,6 +9,22 @@ import { Rate } from "./rate.ts";
 /** Retry delays, long enough for a node to restart. The sequence resets whenever a request makes progress. */
 const RETRY_AFTER_MS = [0, 500, 1_000, 2_000, 4_000, 8_000, 15_000, 15_000];
 const REPORT_EVERY_MS = 200;
+/** A machine that loses power does not close its connections, so silence counts as a failure too. */
+const STALLED_AFTER_MS = 10_000;
+
+const STALLED = new Problem(
+  0,
+  "unreachable",
+  "The upload has stalled",
+  "the server that receives the file is not responding",
+  "It goes on if the server comes back. Or start again, on a server that responds.",
+);
+
+/** A folder in a space. */
+export interface Folder {
+  space: string;
+  prefix: string;
+}
 
 export type UploadState = "waiting" | "sending" | "paused" | "failed" | "interrupted";
 
@@ -24,7 +40,7 @@ export interface Progress {
   /** Bytes per second. */
   rate?: number | undefined;
   state: UploadState;
-  /** Why it failed. */
+  /** Why it failed, or is being retried. */
   problem?: Problem;
 }
 
@@ -36,8 +52,9 @@ export interface Listeners {
 }
 
 /** Returns a fingerprint of the file that is stable across reloads. */
-export function keyOf(file: File): string {
-  return ["microtome", file.name, file.size, file.lastModified].join("-");
+export function keyOf(file: File, folder?: Folder): string {
+  const place = folder ? [encodeURIComponent(`${folder.space}/${folder.prefix}`)] : [];
+  return ["microtome", file.name, file.size, file.lastModified, ...place].join("-");
 }
 
 export class FileUpload {
@@ -49,12 +66,18 @@ export class FileUpload {
   private reportedAtMs = 0;
   /** Incremented on each start and stop, so that stale callbacks are ignored. */
   private generation = 0;
+  private stallTimer: ReturnType<typeof setTimeout> | undefined;
 
-  constructor(private readonly file: File, private readonly api: Api, private readonly listeners: Listeners) {}
+  constructor(
+    private readonly file: File,
+    private readonly api: Api,
+    private readonly listeners: Listeners,
+    private readonly folder?: Folder,
+  ) {}
 
   get progress(): Progress {
     const { name, size } = this.file;
-    const progress: Progress = { key: keyOf(this.file), name, size, sent: this.sent, state: this.state };
+    const progress: Progress = { key: keyOf(this.file, this.folder), name, size, sent: this.sent, state: this.state };
     if (this.state === "sending") progress.rate = this.rate.perSecond();
     if (this.problem) progress.problem = this.problem;
     return progress;
@@ -71,6 +94,7 @@ export class FileUpload {
 
   pause(): void {
     this.generation += 1;
+    this.problem = undefined;
     void this.upload?.abort();
     this.setState("paused");
   }
@@ -83,7 +107,22 @@ export class FileUpload {
   /** Cancels the upload and deletes it from the cluster. */
   async discard(): Promise<void> {
     this.generation += 1;
-    await this.upload?.abort(this.upload.url !== null);
+    clearTimeout(this.stallTimer);
+    if (this.problem?.retryable) await this.abandon();
+    else await this.upload?.abort(this.upload.url !== null);
+  }
+
+  /** Gives up what has been sent, without contacting the node. The next start creates a new upload. */
+  async abandon(): Promise<void> {
+    const { upload } = this;
+    this.upload = undefined;
+    this.sent = undefined;
+    this.pause();
+    if (!upload) return;
+    await upload.abort();
+    for (const { urlStorageKey } of await upload.findPreviousUploads()) await defaultOptions.urlStorage?.removeUpload(urlStorageKey);
+    // If this fails, the unfinished upload expires.
+    if (upload.url) this.api.delete(`/v1/materials/${materialOf(upload.url)}`).catch(() => {});
   }
 
   private async run(generation: number): Promise<void> {
@@ -97,7 +136,7 @@ export class FileUpload {
       this.upload = upload;
     }
     this.upload.options.onError = (error) => {
-      void problemOf(error, this.api.server).then((problem) => this.fail(generation, problem));
+      void problemOf(error).then((problem) => this.fail(generation, problem));
     };
     this.upload.start();
   }
@@ -105,9 +144,18 @@ export class FileUpload {
   private options(): Upload["options"] {
     return {
       endpoint: `${this.api.server}/v1/uploads`,
-      metadata: { filename: this.file.name, ...(this.file.type && { filetype: this.file.type }) },
+      metadata: {
+        filename: this.file.name,
+        ...(this.file.type && { filetype: this.file.type }),
+        ...(this.folder && { space: this.folder.space, key: this.folder.prefix + this.file.name }),
+      },
+      onShouldRetry: (error, attempt, options) => {
+        // The first retry is immediate, and is enough for a dropped connection.
+        if (attempt > 0 && [0, 502, 503, 504].includes(error.originalResponse?.getStatus() ?? 0)) this.reportStall();
+        return defaultOptions.onShouldRetry?.(error, attempt, options) ?? false;
+      },
       retryDelays: RETRY_AFTER_MS,
-      fingerprint: () => Promise.resolve(keyOf(this.file)),
+      fingerprint: () => Promise.resolve(keyOf(this.file, this.folder)),
       removeFingerprintOnSuccess: true,
       onBeforeRequest: (request) => {
         for (const [name, value] of Object.entries(authorization())) request.setHeader(name, value);
@@ -122,7 +170,17 @@ export class FileUpload {
     return materialOf(this.upload?.url ?? "");
   }
 
+  private reportStall(): void {
+    if (this.state !== "sending") return;
+    this.problem = STALLED;
+    this.listeners.changed(this.progress);
+  }
+
   private onProgress(sent: number): void {
+    this.problem = undefined;
+    clearTimeout(this.stallTimer);
+    // After the last byte, the node may need long to check the file.
+    if (sent < this.file.size) this.stallTimer = setTimeout(() => this.reportStall(), STALLED_AFTER_MS);
     this.sent = sent;
     const now = performance.now();
     this.rate.add(now, sent);
@@ -138,6 +196,7 @@ export class FileUpload {
   }
 
   private setState(state: UploadState): void {
+    clearTimeout(this.stallTimer);
     this.state = state;
     this.listeners.changed(this.progress);
   }
@@ -148,12 +207,12 @@ export function materialOf(url: string): string {
   return new URL(url).pathname.split("/").filter(Boolean).at(-1) ?? "";
 }
 
-async function problemOf(error: Error | DetailedError, server: string): Promise<Problem> {
+async function problemOf(error: Error | DetailedError): Promise<Problem> {
   const response = error instanceof DetailedError ? error.originalResponse : null;
   const status = response?.getStatus() ?? 0;
   if (!response || status < 200) {
-    const remedy = "Your progress is saved. Resume the upload when the server is back.";
-    return new Problem(0, "unreachable", "The upload has stalled", `no server is accepting the file (${server})`, remedy);
+    const remedy = "Your progress is saved. Resume the upload when the server is back, or start again on another one.";
+    return new Problem(0, "unreachable", STALLED.title, STALLED.detail, remedy);
   }
   return problemFrom(new Response(response.getBody(), { status }));
 }

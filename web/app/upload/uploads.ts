@@ -2,14 +2,21 @@
 
 import { type PreviousUpload, Upload, defaultOptions } from "tus-js-client";
 import type { Api } from "../api/api.ts";
-import { authorization } from "../api/token.ts";
+import type { Problem } from "../api/problem.ts";
+import { isRestarting } from "../api/session.ts";
+import { authorization, linkToken } from "../api/token.ts";
 import type { State, Store } from "../live/store.ts";
-import { type Progress, FileUpload, keyOf } from "./file_upload.ts";
+import { type Folder, type Listeners, type Progress, FileUpload, keyOf } from "./file_upload.ts";
+
+/** Whose unfinished uploads this browser remembers. */
+const OWNER_KEY = "microtome.uploader";
 
 export interface UploadEvents {
   /** Called when a lone file's material is created, and when any upload completes. */
   show: (material: string, arrived: boolean) => void;
   notify: (text: string) => void;
+  /** Called when an upload stalls or fails. `restart` is given if another server may accept the file. */
+  warn: (text: string, key: string, restart: (() => void) | undefined) => void;
 }
 
 export class Uploads {
@@ -19,23 +26,35 @@ export class Uploads {
 
   constructor(private readonly api: Api, private readonly store: Store<State>, private readonly events: UploadEvents) {
     window.addEventListener("beforeunload", (event) => {
+      if (isRestarting()) return;
       if (this.store.state.uploads.some(({ state }) => state === "sending" || state === "waiting")) event.preventDefault();
     });
-    void this.loadInterrupted();
+    let loaded = false;
+    store.watch(["me"], ({ me }) => {
+      if (!me || loaded) return;
+      loaded = true;
+      void this.loadInterrupted(me.name);
+    });
   }
 
   /** Queues files. Previously started uploads are resumed. */
-  add(files: readonly File[]): void {
-    const alone = files.length === 1 && this.uploads.size === 0;
+  add(files: readonly File[], folder?: Folder): void {
+    const alone = files.length === 1 && this.uploads.size === 0 && !folder;
     for (const file of files) {
-      const key = keyOf(file);
+      const key = keyOf(file, folder);
       if (this.uploads.has(key)) continue;
-      const upload = new FileUpload(file, this.api, {
-        changed: () => this.publish(),
+      let warned = false;
+      const listeners: Listeners = {
+        changed: ({ problem, state }) => {
+          if (problem && !warned) this.warn(key, file.name, problem);
+          warned = problem !== undefined;
+          if (state === "failed") this.next();
+          else this.publish();
+        },
         created: (material) => alone && this.events.show(material, false),
         done: (material) => this.done(key, file.name, material),
-      });
-      this.uploads.set(key, upload);
+      };
+      this.uploads.set(key, new FileUpload(file, this.api, listeners, folder));
       this.interrupted.delete(key);
     }
     this.next();
@@ -51,6 +70,14 @@ export class Uploads {
     this.next();
   }
 
+  /** Sends a stalled upload again from its first byte, to a node that the coordinator chooses anew. */
+  async restart(key: string): Promise<void> {
+    const upload = this.uploads.get(key);
+    if (!upload?.progress.problem) return; // It has recovered in the meantime.
+    await upload.abandon();
+    this.resume(key);
+  }
+
   /** Cancels an upload and deletes it from the cluster. */
   async discard(key: string): Promise<void> {
     const upload = this.uploads.get(key);
@@ -63,6 +90,10 @@ export class Uploads {
       await defaultOptions.urlStorage?.removeUpload(previous.urlStorageKey);
       if (previous.uploadUrl) await Upload.terminate(previous.uploadUrl, { headers: authorization() });
     }
+  }
+
+  private warn(key: string, name: string, { title, detail, retryable }: Problem): void {
+    this.events.warn(`${title} (${name}): ${detail}.`, key, retryable ? () => void this.restart(key) : undefined);
   }
 
   private done(key: string, name: string, material: string): void {
@@ -90,12 +121,18 @@ export class Uploads {
   }
 
   /** Loads unfinished uploads from earlier visits. A page cannot reopen files, so the user must select them again. */
-  private async loadInterrupted(): Promise<void> {
+  private async loadInterrupted(user: string): Promise<void> {
     const known = (await defaultOptions.urlStorage?.findAllUploads()) ?? [];
+    const sameUser = (localStorage.getItem(OWNER_KEY) ?? user) === user;
+    // File names can identify patients, so the next user of this browser must not see them.
+    if (!sameUser && linkToken() !== undefined) return;
+    localStorage.setItem(OWNER_KEY, user);
     for (const previous of known) {
       // tus-js-client's key format is "tus::FINGERPRINT::NUMBER".
       const key = previous.urlStorageKey.split("::")[1] ?? "";
-      if (key.startsWith("microtome-") && !this.uploads.has(key)) this.interrupted.set(key, previous);
+      if (!key.startsWith("microtome-") || this.uploads.has(key)) continue;
+      if (sameUser) this.interrupted.set(key, previous);
+      else await defaultOptions.urlStorage?.removeUpload(previous.urlStorageKey);
     }
     this.publish();
   }

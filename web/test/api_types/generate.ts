@@ -11,7 +11,13 @@ const USED = `
   AcceptInvitation Batch Cluster CreateBatch CreateRun CreateSchedule CreateToken ForgottenPassword InstallPipeline
   LoggedIn Login MadeToken Material Me Node Page PatchSchedule Pipeline Refresh Register RegisterByMail Registration
   ResetPassword Run Schedule SlideInfo Space SpaceFiles Team User
+  AddCoordinator ArrivalNotice AuditEntry BeginMaintenance ChangePassword CreateAccessToken CreateInvitation CreateTeam
+  CreateUser CreatedAccessToken CreatedInvitation FoundUser Maintained Operated PatchMe PatchSpace PatchTeam PatchUser
+  PutMember Rebalanced Recover RecoveryPage Revoke
 `.trim().split(/\s+/);
+
+/** Requests in which `null` clears a value. */
+const NULLABLE = ["PatchMe", "PatchSpace", "PatchUser"];
 
 /** Starts a temporary coordinator and returns what `GENERATED_FILE` should contain. */
 export async function generate(): Promise<string> {
@@ -19,7 +25,7 @@ export async function generate(): Promise<string> {
   const missing = USED.filter((name) => !(name in schemas));
   if (missing.length > 0) throw new Error(`/openapi.json has no schema ${missing.join(", ")}: update test/api_types/generate.ts`);
   for (const [name, schema] of Object.entries(schemas)) {
-    simplify(schema);
+    simplify(schema, NULLABLE.includes(name));
     schema.title = name;
   }
   const root = { anyOf: USED.map((name) => ({ $ref: `#/definitions/${name}` })), definitions: schemas };
@@ -46,13 +52,12 @@ async function fetchSchemas(): Promise<Record<string, JSONSchema>> {
 }
 
 /** Removes, in place, what would become comments, tuples or duplicate types, and `null` from optional fields. */
-function simplify(schema: JSONSchema): void {
+function simplify(schema: JSONSchema, keepNull = false): void {
   for (const key of ["description", "title", "default", "examples", "minItems", "maxItems"]) delete schema[key];
   const { properties = {}, required, items, additionalProperties, anyOf, oneOf, allOf } = schema;
   for (const [name, field] of Object.entries(properties)) {
-    if (Array.isArray(required) && required.includes(name)) continue;
+    if (keepNull || (Array.isArray(required) && required.includes(name))) continue;
     // Every Rust `Option` is described as nullable, but the server and the page both omit optional fields instead.
-    // Requests in which `null` clears a value, such as `PatchSpace`, will need an exception if they join `USED`.
     if (Array.isArray(field.type)) field.type = field.type.filter((type) => type !== "null");
     if (field.anyOf) field.anyOf = field.anyOf.filter(({ type }) => type !== "null");
   }

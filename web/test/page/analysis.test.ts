@@ -58,11 +58,16 @@ const row = (on: Page, id: string, state: string): Locator =>
 
 /** Selects this pipeline and the demo slide in the submit dialog. */
 async function fill(pipeline: string): Promise<Locator> {
-  const sheet = page.locator(".dialog[open]");
-  await sheet.getByLabel("Pipeline", { exact: true }).selectOption(pipeline);
-  await sheet.getByLabel("Slides with this name").fill("synthetic");
-  await sheet.locator(".picker-row", { hasText: demo.material.name }).locator("input").check();
-  return sheet;
+  const dialog = page.locator(".dialog[open]");
+  await dialog.getByLabel("Pipeline", { exact: true }).selectOption(pipeline);
+  await dialog.getByLabel("Slides with this name").fill("synthetic");
+  await dialog.locator(".picker-row", { hasText: demo.material.name }).locator("input").check();
+  return dialog;
+}
+
+async function openAnalyses(part: string): Promise<void> {
+  await page.locator(".sections a", { hasText: "Analyses" }).click();
+  await page.getByRole("navigation", { name: "Analyses" }).getByText(part).click();
 }
 
 test("an overlay is aligned with the slide", async () => {
@@ -108,7 +113,7 @@ test("a run submitted elsewhere shows a notice instead of its overlay", async ()
 test("a valid package is installed and an invalid one is rejected with a reason", async () => {
   const wrong = join(folder, "letter.zip");
   writeFileSync(wrong, "Dear colleague, this is a letter.\n");
-  await page.locator(".sections a", { hasText: "Pipelines" }).click();
+  await openAnalyses("Pipelines");
   await page.locator(".board input[type=file]").setInputFiles([newPackage(folder, "demo"), wrong]);
   const rejected = page.locator("[data-state=error]", { hasText: "letter.zip" });
   await rejected.waitFor();
@@ -126,14 +131,14 @@ test("a valid package is installed and an invalid one is rejected with a reason"
 
 test("an installed pipeline runs with the parameters from its form", { skip }, async () => {
   await page.locator('[data-pipeline="demo@0.1.0"]').getByText("Start").click();
-  const sheet = await fill("demo@0.1.0");
-  const background = sheet.locator("[data-parameter=background]");
+  const dialog = await fill("demo@0.1.0");
+  const background = dialog.locator("[data-parameter=background]");
   await background.locator("input").fill("300");
-  await sheet.getByText("Start", { exact: true }).click();
+  await dialog.getByText("Start", { exact: true }).click();
   await background.locator(".error-text", { hasText: "300 is greater than the maximum of 255" }).waitFor();
   await screenshot(page, "13-form");
   await background.locator("input").fill("200");
-  await sheet.getByText("Start", { exact: true }).click();
+  await dialog.getByText("Start", { exact: true }).click();
   const id = await runIdFromUrl(page);
   await row(page, id, "done").waitFor();
   const details = page.locator(".details[data-state=done]");
@@ -146,12 +151,12 @@ test("an installed pipeline runs with the parameters from its form", { skip }, a
 });
 
 test("a run streams its log and can be paused, resumed and cancelled", { skip }, async () => {
-  await page.locator(".sections a", { hasText: "Pipelines" }).click();
+  await openAnalyses("Pipelines");
   await page.locator(".board input[type=file]").setInputFiles(tickerPackage(folder, "ticker"));
   await page.locator('[data-pipeline="ticker@0.1.0"][data-state=ready]').waitFor();
   await page.keyboard.press("a");
-  const sheet = await fill("ticker@0.1.0");
-  await sheet.getByText("Start", { exact: true }).click();
+  const dialog = await fill("ticker@0.1.0");
+  await dialog.getByText("Start", { exact: true }).click();
   const id = await runIdFromUrl(page);
   const log = page.locator(".log");
   const steps = async (): Promise<number> => (await log.innerText()).trim().split("\n").length;
@@ -193,12 +198,12 @@ test("a run streams its log and can be paused, resumed and cancelled", { skip },
 
 test("a batch lists its failures and can retry them", async () => {
   await demo.store("synthetic-letter.txt", "Dear colleague, this is a letter.\n");
-  await page.locator(".sections a", { hasText: "Batches" }).click();
+  await openAnalyses("Batches");
   await page.locator(".board:visible header .primary").click();
-  const sheet = await fill("tissue");
-  await sheet.locator(".picker-row", { hasText: "letter.txt" }).waitFor();
-  await sheet.getByText("All 2 with this name").click();
-  await sheet.getByText("Start 2 runs").click();
+  const dialog = await fill("tissue");
+  await dialog.locator(".picker-row", { hasText: "letter.txt" }).waitFor();
+  await dialog.getByText("All 2 with this name").click();
+  await dialog.getByText("Start 2 runs").click();
   await page.waitForURL(/\/batches\/batch-/);
   const id = new URL(page.url()).pathname.split("/").at(-1) ?? "";
   const card = page.locator(`.cards [data-id="${id}"]`);
@@ -213,16 +218,16 @@ test("a batch lists its failures and can retry them", async () => {
 });
 
 test("a schedule is created, disabled and deleted", async () => {
-  await page.locator(".sections a", { hasText: "Schedules" }).click();
+  await openAnalyses("Schedules");
   await page.getByText("New schedule").first().click();
-  const sheet = page.locator(".dialog[open]");
-  await sheet.getByLabel("Name *").fill("nightly");
-  const cron = sheet.getByLabel("When, in UTC *");
+  const dialog = page.locator(".dialog[open]");
+  await dialog.getByLabel("Name *").fill("nightly");
+  const cron = dialog.getByLabel("When, in UTC *");
   await cron.fill("61 * * * *");
-  await sheet.getByText("Create schedule").click();
-  await sheet.locator(".error-text", { hasText: "invalid cron expression" }).waitFor();
+  await dialog.getByText("Create schedule").click();
+  await dialog.locator(".error-text", { hasText: "invalid cron expression" }).waitFor();
   await cron.fill("30 2 * * *");
-  await sheet.getByText("Create schedule").click();
+  await dialog.getByText("Create schedule").click();
   const card = page.locator(".cards .row", { hasText: "nightly" });
   await card.locator("p", { hasText: "Next" }).waitFor();
   await screenshot(page, "16-schedules");

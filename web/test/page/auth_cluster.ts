@@ -16,7 +16,7 @@ export const PASSWORD = "correct horse battery";
 
 export class AuthCluster {
   private readonly folder = mkdtempSync(join(tmpdir(), "microtome-guarded-"));
-  private readonly servers: ChildProcess[] = [];
+  private readonly servers = new Map<string, ChildProcess>();
   /** An administrator token. */
   readonly token = this.run("token");
   server = "";
@@ -29,21 +29,56 @@ export class AuthCluster {
   /** Starts the coordinator alone. */
   async startCoordinator(): Promise<void> {
     writeFileSync(join(this.folder, "password"), PASSWORD);
-    this.server = await this.serve("coordinator");
+    this.server = await this.serve("coordinator", await freeUrl(), ["coordinator"]);
   }
 
   async start(slide: Uint8Array): Promise<void> {
     await this.startCoordinator();
-    this.node = await this.serve("node", "--coordinator", this.server);
-    const file = join(this.folder, "slide.svs");
-    writeFileSync(file, slide);
+    this.node = await this.startNode("storage-1");
+    this.material = await this.put("slide.svs", slide);
+  }
+
+  async startNode(name: string): Promise<string> {
+    return this.serve(name, await freeUrl(), ["node", "--name", name, "--coordinator", this.server]);
+  }
+
+  /** Starts a coordinator that waits to be added. */
+  async startSpareCoordinator(id: number): Promise<string> {
+    const url = await freeUrl();
+    const flags = ["--id", String(id), "--coordinator", `1=${this.server}`, "--coordinator", `${id}=${url}`];
+    return this.serve(`coordinator-${id}`, url, ["coordinator", ...flags]);
+  }
+
+  /** Replaces the coordinator with one that is restored from a backup. */
+  async restore(backup: string): Promise<void> {
+    await this.kill(this.server);
+    this.run("restore", backup, "--data-dir", join(this.folder, "restored"), "--id", "1", "--coordinator", `1=${this.server}`);
+    await this.serve("restored", this.server, ["coordinator"]);
+  }
+
+  /** Calls the API as an administrator. */
+  async call<T>(method: string, path: string, body?: unknown): Promise<T> {
+    const headers = { "Content-Type": "application/json", Authorization: `Bearer ${this.token}` };
+    const end = Date.now() + TIMEOUT_MS;
+    for (;;) {
+      const response = await fetch(this.server + path, { method, headers, body: body === undefined ? null : JSON.stringify(body) });
+      const text = await response.text();
+      if (response.ok) return JSON.parse(text || "null") as T;
+      if (response.status !== 503 || Date.now() > end) throw new Error(`${method} ${path}: ${text}`);
+      await sleep(100); // There is no leader yet.
+    }
+  }
+
+  /** Stores a file with one replica and returns its id. */
+  async put(name: string, content: Uint8Array | string, ...options: string[]): Promise<string> {
+    const file = join(this.folder, name);
+    writeFileSync(file, content);
     const end = Date.now() + TIMEOUT_MS;
     for (;;) {
       try {
-        const flags = ["--server", this.server, "--token", this.token, "--json"];
+        const flags = ["--server", this.server, "--token", this.token, "--json", ...options];
         const put = JSON.parse(this.run("put", file, "--population", "1", ...flags)) as { id: string };
-        this.material = put.id;
-        return;
+        return put.id;
       } catch (error) {
         if (Date.now() > end) throw error; // The node has not joined yet.
         await sleep(250);
@@ -51,13 +86,16 @@ export class AuthCluster {
     }
   }
 
+  async kill(url: string, signal: NodeJS.Signals = "SIGKILL"): Promise<void> {
+    const server = this.servers.get(url);
+    if (!server || server.exitCode !== null || server.signalCode !== null) return;
+    const ended = new Promise((resolve) => server.once("exit", resolve));
+    server.kill(signal);
+    await ended;
+  }
+
   async stop(): Promise<void> {
-    for (const server of this.servers) {
-      if (server.exitCode !== null || server.signalCode !== null) continue;
-      const ended = new Promise((resolve) => server.once("exit", resolve));
-      server.kill("SIGTERM");
-      await ended;
-    }
+    await Promise.all([...this.servers.keys()].map((url) => this.kill(url, "SIGTERM")));
     rmSync(this.folder, { recursive: true, force: true });
   }
 
@@ -67,22 +105,21 @@ export class AuthCluster {
   }
 
   /** Starts a server and returns its URL once it is listening. */
-  private async serve(...args: string[]): Promise<string> {
-    const url = `127.0.0.1:${await freePort()}`;
-    const flags = ["--json", "--listen", url, "--data-dir", join(this.folder, args[0] ?? "")];
+  private async serve(folder: string, url: string, args: string[]): Promise<string> {
+    const flags = ["--json", "--listen", new URL(url).host, "--data-dir", join(this.folder, folder)];
     const env = { ...ENVIRONMENT, ...this.settings, MICROTOME_AUTH_FIRST_PASSWORD_FILE: join(this.folder, "password") };
     const server = spawn(binary(), [...args, ...flags], { env, stdio: ["ignore", "pipe", "ignore"] });
-    this.servers.push(server);
+    this.servers.set(url, server);
     for await (const line of createInterface({ input: server.stdout })) return (JSON.parse(line) as { url: string }).url;
     throw new Error(`${args.join(" ")} ended before it listened`);
   }
 }
 
-function freePort(): Promise<number> {
+function freeUrl(): Promise<string> {
   return new Promise((resolve) => {
     const listener = createServer().listen(0, "127.0.0.1", () => {
       const { port } = listener.address() as AddressInfo;
-      listener.close(() => resolve(port));
+      listener.close(() => resolve(`http://127.0.0.1:${port}`));
     });
   });
 }

@@ -13,7 +13,8 @@ const login = (): Response =>
 const wrongLogin = (): Response => json({ code: "wrong_login", title: "Name or password is wrong" }, 401);
 
 Object.assign(globalThis, {
-  sessionStorage: {
+  sessionStorage: { getItem: () => null, removeItem: () => {} },
+  localStorage: {
     getItem: (key: string) => storage.get(key) ?? null,
     setItem: (key: string, value: string) => storage.set(key, value),
     removeItem: (key: string) => storage.delete(key),

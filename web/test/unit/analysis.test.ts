@@ -112,6 +112,6 @@ test("a run's outcome is formatted as a sentence", () => {
   const times = { started_at: "2026-01-01T00:00:00Z", ended_at: "2026-01-01T00:00:04Z" };
   assert.equal(
     outcomeText(run({ state: "done", attempts: 2, bytes_moved: 2_000, ...times }), "node-1"),
-    "4 s on node-1, 2 kB moved, 2 attempts",
+    "4 s on node-1, 2 attempts",
   );
 });

@@ -49,7 +49,7 @@ test("ages tolerate a clock that is behind the server's", () => {
   const now = Date.parse("2026-01-10T12:00:00.000Z");
   assert.equal(age("2026-01-10T12:00:05.000Z", now), "just now");
   assert.equal(age("2026-01-10T11:57:00.000Z", now), "3 min ago");
-  assert.equal(age("2025-06-01T00:00:00.000Z", now), "2025-06-01");
+  assert.equal(age(new Date(2025, 5, 1).toISOString(), now), "2025-06-01");
   assert.equal(age("nonsense", now), "");
 });
 

@@ -26,13 +26,15 @@ function material(change: Partial<Material>): Material {
   };
 }
 
+const stateWithCopies = (of: Material) => materialState(of, true);
+
 test("a material's state includes transfer progress", () => {
-  assert.deepEqual(materialState(material({})), { tone: "good", text: "Ready · 2 copies" });
+  assert.deepEqual(stateWithCopies(material({})), { tone: "good", text: "Ready · 2 copies" });
   const degraded = { state: "degraded", population_live: 1 } as const;
-  assert.deepEqual(materialState(material(degraded)), { tone: "warn", text: "Degraded · 1 of 2 copies" });
-  const copying = materialState(material({ ...degraded, replicas: [COPYING] }));
+  assert.deepEqual(stateWithCopies(material(degraded)), { tone: "warn", text: "Degraded · 1 of 2 copies" });
+  const copying = stateWithCopies(material({ ...degraded, replicas: [COPYING] }));
   assert.deepEqual(copying, { tone: "busy", text: "Copying · 1 of 2 copies", progress: "unknown" });
-  const half = materialState(material({ ...degraded, replicas: [{ ...COPYING, offset: 500 }] }));
+  const half = stateWithCopies(material({ ...degraded, replicas: [{ ...COPYING, offset: 500 }] }));
   assert.equal(half.progress, 0.5);
 });
 

@@ -1,0 +1,44 @@
+// Actions on a folder of a space.
+
+import type { Api } from "../api/api.ts";
+import type { ArrivalNotice } from "../api/generated.ts";
+import { fetchAll } from "../api/paging.ts";
+import { plural } from "../format.ts";
+import { confirm, openForm } from "../forms/form_dialog.ts";
+import { text } from "../forms/inputs.ts";
+import type { Folder } from "../upload/file_upload.ts";
+import type { BoardDeps } from "./boards.ts";
+
+/** Asks first if a file would replace one of the `existing` names. */
+export async function uploadToFolder({ upload, notices }: BoardDeps, folder: Folder, files: File[], existing: string[]): Promise<void> {
+  const start = async (): Promise<void> => {
+    upload(files, folder);
+    notices.show(`Uploading ${plural(files.length, "file")}. The progress is shown under Slides.`);
+  };
+  const taken = new Set(existing.map((name) => name.normalize()));
+  const replaced = files.map(({ name }) => name).filter((name) => taken.has(name.normalize()));
+  if (replaced.length === 0) return start();
+  await confirm(`Replace ${plural(replaced.length, "file")}?`, `This folder already has ${replaced.join(", ")}.`, "Replace", start);
+}
+
+export function deleteFile(api: Api, material: string, name: string): Promise<void> {
+  // By id, because the key may have been given to a newer file.
+  return confirm(`Delete ${name}?`, "It is deleted for all members.", "Delete", () => api.delete(`/v1/materials/${material}`));
+}
+
+export function notifyOfFiles({ api, notices }: BoardDeps, { space, prefix }: Folder): Promise<void> {
+  const path = `/v1/spaces/${encodeURIComponent(space)}`;
+  return openForm({
+    title: "Notify people",
+    text: ["They get a message that these files have arrived, with a link to this folder."],
+    fields: { recipients: text("Recipients", { hint: "E-mail addresses or webhook URLs, separated by commas" }) },
+    action: "Send",
+    send: async ({ recipients }) => {
+      const notify = recipients.split(/[\s,;]+/).filter(Boolean).map((to) => (to.includes(":") ? to : `mailto:${to}`));
+      const files = await fetchAll<{ size: number }>(api, `${path}/files?prefix=${encodeURIComponent(prefix)}`);
+      const bytes = files.reduce((sum, { size }) => sum + size, 0);
+      await api.post(`${path}/arrivals`, { prefix, notify, files: files.length, bytes } satisfies ArrivalNotice);
+      notices.show("The message is being sent.");
+    },
+  });
+}

@@ -1,0 +1,70 @@
+// The users and teams that are members of a space.
+
+import type { PatchSpace, Space, SpaceRole, Team } from "../api/generated.ts";
+import { fetchAll, localPages } from "../api/paging.ts";
+import { confirm, openForm, showMessage } from "../forms/form_dialog.ts";
+import { type Input, choice, fixed } from "../forms/inputs.ts";
+import { type Context, tableSection } from "./layout.ts";
+import { namesOf, personInput, userId } from "./people.ts";
+
+const ROLES: Record<SpaceRole, string> = {
+  reader: "Can read",
+  writer: "Can read and upload",
+  dropper: "Can only upload",
+  manager: "Can manage files and members",
+};
+
+interface Member {
+  kind: string;
+  id: string;
+  name: string;
+  role: SpaceRole;
+}
+
+export function membersSection(context: Context, space: Space): HTMLElement {
+  const { api } = context;
+  const members = Object.entries(space.members ?? {}).map(([key, role]): Member => {
+    const [kind = "", id = ""] = key.split(":");
+    return { kind, id, name: id, role };
+  });
+  const save = (kind: string, id: string, role: SpaceRole | null) =>
+    api.patch(`/v1/spaces/${encodeURIComponent(space.name)}`, { members: { [`${kind}:${id}`]: role } } satisfies PatchSpace);
+  const setRole = (title: string, kind: string, member: Input<string>, current?: SpaceRole) =>
+    openForm({
+      title,
+      fields: { member, role: choice("Role", ROLES, current) },
+      action: "Save",
+      send: async ({ member, role }) => save(kind, kind === "user" ? await userId(context, member) : member, role),
+    });
+  const addTeam = async (): Promise<unknown> => {
+    const teams = await fetchAll<Team>(api, "/v1/teams");
+    if (teams.length === 0) return showMessage("Add a team", "You have no teams. Create one under Teams first.");
+    return setRole("Add a team", "team", choice("Team", Object.fromEntries(teams.map(({ id, name }) => [id, name]))));
+  };
+  return tableSection<Member>(
+    {
+      label: "Members",
+      source: async (cursor) => {
+        const page = await localPages(() => members)(cursor);
+        const names = await namesOf(api, page.items.map(({ id }) => id));
+        return { ...page, items: page.items.map((member) => ({ ...member, name: names.get(member.id) ?? member.id })) };
+      },
+      key: ({ id }) => id,
+      columns: [
+        ["Name", ({ name }) => name],
+        ["Kind", ({ kind }) => (kind === "team" ? "Team" : "User")],
+        ["Role", ({ role }) => ROLES[role]],
+      ],
+      empty: "No members.",
+      actions: ({ kind, id, name, role }) => [
+        ["Change role", () => setRole(`Role of ${name}`, kind, fixed(id), role)],
+        ["Remove", () => confirm(`Remove ${name}?`, `Their files stay in ${space.name}.`, "Remove", () => save(kind, id, null))],
+      ],
+      onChange: context.reload,
+    },
+    [
+      ["Add a user", () => setRole("Add a user", "user", personInput(context, "User"))],
+      ["Add a team", addTeam],
+    ],
+  );
+}

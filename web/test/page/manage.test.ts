@@ -1,0 +1,281 @@
+// Browser tests of the Manage section, result tables and the header. Buttons and links are used by keyboard.
+
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { after, before, test } from "node:test";
+import type { Browser, Page } from "playwright-core";
+import type { Batch, Run, Schedule } from "../../app/api/analysis_types.ts";
+import type { AuditEntry, Cluster, Material, Space, Team, User } from "../../app/api/generated.ts";
+import { decodeText, parseCsv } from "../../app/tables/csv.ts";
+import { AuthCluster, PASSWORD } from "./auth_cluster.ts";
+import { launchBrowser } from "./browser.ts";
+import { DESKTOP, TIME_ZONE, assertAccessible, download, follow, press, row, scriptErrors, submit, until, visit } from "./console.ts";
+import { smallSlide } from "./small_slide.ts";
+import { screenshot } from "./visual.ts";
+
+const LONG_NAME = "Prof. Dr. Adelheid <b>Schmidt-Leutheusser</b> von Hohenzollern-Sigmaringen";
+const cluster = new AuthCluster({ MICROTOME_CLUSTER_NAME: "institute-of-pathology-of-the-university-hospital-north" });
+let browser: Browser;
+let admin: Page;
+let ada: Page;
+
+const list = async <T>(path: string): Promise<T[]> => (await cluster.call<{ items: T[] }>("GET", path)).items;
+const readCsv = (path: string): string[][] => parseCsv(decodeText(readFileSync(path)));
+
+async function open(page: Page, part: string): Promise<void> {
+  if (!page.url().includes("/manage")) await follow(page, "Manage");
+  await follow(page.getByRole("navigation", { name: "Manage" }), part);
+}
+
+async function act(page: Page, button: string, values: Record<string, string> = {}, error?: string | RegExp): Promise<void> {
+  await press(page, button);
+  await submit(page, values, error);
+}
+
+async function takeSecret(): Promise<string> {
+  const secret = await admin.locator("dialog input[readonly]").inputValue();
+  await admin.keyboard.press("Escape");
+  return secret;
+}
+
+before(async () => {
+  browser = await launchBrowser();
+  await cluster.start(smallSlide());
+  admin = await visit(browser, `${cluster.server}/manage/users`, "admin");
+});
+
+after(async () => {
+  await browser?.close();
+  await cluster.stop();
+});
+
+test("a user is created, edited, disabled and enabled", async () => {
+  await act(admin, "New user", { Name: "admin", Password: PASSWORD }, "taken");
+  await assertAccessible(admin);
+  await screenshot(admin, "50-new-user");
+  await submit(admin, { Name: "ada", Password: "a first password" });
+  await act(admin, "Edit", { "E-mail address (optional)": "ada@lab.example" });
+  await act(admin, "Set password", { "New password": PASSWORD });
+  await act(admin, "Disable");
+  const user = (await list<User>("/v1/users")).find(({ name }) => name === "ada");
+  assert.deepEqual([user?.email, user?.disabled], ["ada@lab.example", true]);
+  await press(admin, "Enable");
+  await admin.getByText("Active", { exact: true }).waitFor();
+  ada = await visit(browser, `${cluster.server}/manage`, "ada");
+});
+
+test("users change their own name and password", async () => {
+  await act(ada, "Change display name", { "Display name (optional)": LONG_NAME });
+  await ada.locator(".user-name", { hasText: LONG_NAME }).waitFor();
+  const password = "another horse battery";
+  await act(ada, "Change password", { "Current password": "not this one", "New password": password, "New password again": password }, "wrong");
+  await submit(ada, { "Current password": PASSWORD });
+  await cluster.call("POST", "/v1/login", { name: "ada", password });
+});
+
+test("a service account's tokens work until they are revoked", async () => {
+  const status = async (token: string): Promise<number> => (await fetch(`${cluster.server}/v1/me?token=${token}`)).status;
+  await open(admin, "Users");
+  await act(admin, "New service account", { Name: "scanner" });
+  await act(admin, "New token", { Purpose: "room 1" });
+  const first = await takeSecret();
+  await act(admin, "New token", { Purpose: "room 2" });
+  const second = await takeSecret();
+  await act(admin, "Revoke: room 1");
+  assert.deepEqual([await status(first), await status(second)], [403, 200]);
+  await open(admin, "My account");
+  await act(admin, "Revoke a token", { Token: second });
+  assert.equal(await status(second), 403);
+});
+
+test("users are paged, found and deleted", async () => {
+  await Promise.all(Array.from({ length: 50 }, (_, index) => cluster.call("POST", "/v1/users", { name: `robot ${index}`, service: true })));
+  await open(admin, "Users");
+  await press(admin, "Next");
+  await admin.getByText("Page 2").waitFor();
+  assert.equal(await row(admin, "").count(), 3);
+  await assertAccessible(admin);
+  await screenshot(admin, "51-users");
+  await admin.getByLabel("Find a user").fill("ROBOT 25");
+  await follow(admin, "robot 25");
+  await act(admin, "Delete");
+  assert.ok(!(await list<User>("/v1/users")).some(({ name }) => name === "robot 25"));
+});
+
+test("a team gets members and invitations, which only its administrators can change", async () => {
+  await open(admin, "Teams");
+  await act(admin, "New team", { Name: "skin" });
+  await act(admin, "Rename", { Name: "Dermatology" });
+  await act(admin, "Add a member", { User: "ada" });
+  await row(admin, "ada").waitFor();
+  await act(admin, "Invite");
+  assert.match(await takeSecret(), /#invitation=/);
+  await screenshot(admin, "52-team");
+  await act(admin, "Revoke: Anyone with the link");
+  assert.deepEqual(await list("/v1/invitations"), []);
+  await open(ada, "Teams");
+  await follow(ada, "Dermatology");
+  await row(ada, "ada").waitFor();
+  assert.deepEqual(await ada.locator(".manage button:visible").allInnerTexts(), ["Leave"]);
+  await act(ada, "Leave");
+  assert.deepEqual((await list<Team>("/v1/teams"))[0]?.members.map(({ name }) => name), ["admin"]);
+});
+
+test("a space gets quotas and members, and a new space does not replace it", async () => {
+  await open(admin, "Spaces");
+  await act(admin, "New space", { Name: "lab/skin", "Quota (GB)": "much" }, "Enter a number");
+  await submit(admin, { "Quota (GB)": "1,5", "Quota per person (GB)": "1" });
+  await act(admin, "Add a user", { User: "ada", Role: "Can manage files and members" });
+  await act(admin, "Add a team", { Team: "Dermatology" });
+  await act(admin, "Edit", { "Quota per person (GB)": "" });
+  await row(admin, "Dermatology").waitFor();
+  await open(admin, "Spaces");
+  await act(admin, "New space", { Name: "lab/skin" }, "already exists");
+  await press(admin, "Cancel");
+  const space = await cluster.call<Space>("GET", "/v1/spaces/lab%2Fskin");
+  assert.deepEqual([space.quota_bytes, space.quota_bytes_per_owner], [1.5e9, undefined]);
+  assert.deepEqual(space.members, { "user:u-2": "manager", "team:t-1": "reader" });
+});
+
+test("a CSV file is uploaded to a space, opens as a table, and is deleted", async () => {
+  await follow(ada, "Files");
+  await ada.getByRole("link", { name: "lab/skin" }).press("Enter");
+  const buffer = Buffer.from('\ufeffRegion;Fläche\r\n"<i>a;b</i>";10,5\r\nc;9,75\r\n');
+  await ada.locator("[aria-label=Files] input[type=file]").setInputFiles({ name: "AREAS.CSV", mimeType: "text/csv", buffer });
+  await ada.locator(".row-link", { hasText: "AREAS.CSV" }).press("Enter");
+  await ada.getByLabel("Sort by").selectOption("Fläche");
+  assert.deepEqual(await ada.locator(".csv-card td").allInnerTexts(), ["c", "9,75", "<i>a;b</i>", "10,5"]);
+  await screenshot(ada, "53-csv");
+  await ada.goBack();
+  await act(ada, "Delete: AREAS.CSV");
+  assert.deepEqual(await list("/v1/spaces/lab%2Fskin/files"), []);
+});
+
+test("pathologists see no nodes, copies, load or administration", async () => {
+  const technical = /storage-1|\bn-1\b|\bnodes?\b|coordinator|\d cop(y|ies)|replica|CPU|Install a package/i;
+  await ada.goto(`${cluster.server}/view/${await cluster.put("own.tif", smallSlide(), "--space", "lab/skin")}`);
+  await ada.locator("[data-run=tissue]").click();
+  await ada.locator(".run[data-state=done]").waitFor();
+  assert.doesNotMatch(await ada.locator("body").innerText(), technical);
+  for (const link of ["Analyses", "Pipelines"]) {
+    await follow(ada, link);
+    assert.doesNotMatch(await ada.locator("body").innerText(), technical);
+  }
+  await ada.goto(`${cluster.server}/manage/nodes`);
+  await ada.getByText("only for administrators").waitFor();
+  assert.deepEqual(await ada.locator(".parts a:visible").allInnerTexts(), ["My account", "Teams", "Spaces"]);
+  await ada.context().close();
+});
+
+test("the header holds with long names on small and zoomed screens", async () => {
+  await open(admin, "My account");
+  await act(admin, "Change display name", { "Display name (optional)": LONG_NAME });
+  await admin.locator(".user-name", { hasText: LONG_NAME }).waitFor();
+  await follow(admin, "Slides");
+  // At 150 % and 200 % zoom, a window of 1280 pixels is 853 and 640 CSS pixels wide.
+  for (const width of [320, 390, 640, 701, 853, 901, DESKTOP.width]) {
+    await admin.setViewportSize({ ...DESKTOP, width });
+    const broken = await admin.locator(".top-bar :is(a, button, .health, .health-facts, .cluster-name):visible").evaluateAll((all) =>
+      all.flatMap((element) => {
+        const a = element.getBoundingClientRect();
+        const others = all.filter((other) => other !== element).map((other) => other.getBoundingClientRect());
+        const overlaps = others.some((b) => a.left < b.right - 1 && b.left < a.right - 1 && a.top < b.bottom && b.top < a.bottom);
+        return overlaps || a.left < 0 || a.right > innerWidth || a.height > 40 || a.bottom > 90 ? [element.outerHTML] : [];
+      }),
+    );
+    assert.deepEqual(broken, [], `at ${width} pixels`);
+  }
+});
+
+test("a batch has one table and one download", async () => {
+  const inputs = [cluster.material, await cluster.put("=quarter.tif", smallSlide(0.25)), await cluster.put("letter.txt", "Dear colleague")];
+  const { id } = await cluster.call<Batch>("POST", "/v1/batches", { pipeline: "tissue", inputs });
+  await follow(admin, "Analyses");
+  await follow(admin, "Batches");
+  await press(admin.locator(`[data-id="${id}"][data-state=done]`), "Results table");
+  const runs = await list<Run>(`/v1/batches/${id}/runs`);
+  const [half, quarter] = inputs.map((input) => String(runs.find((run) => run.inputs[0] === input)?.result?.["fraction"]));
+  assert.equal(await row(admin, "=quarter.tif").locator("[data-title=fraction]").innerText(), quarter);
+  await assertAccessible(admin);
+  await screenshot(admin, "54-batch-results");
+  const [, ...rows] = readCsv(await download(admin, "Download as CSV")).map((cells) => cells.slice(0, 3));
+  assert.deepEqual(rows.sort(), [["'=quarter.tif", "Done", quarter], ["letter.txt", "Failed", ""], ["slide.svs", "Done", half]]);
+  await admin.keyboard.press("Escape");
+});
+
+test("schedules are set in local time, or follow another schedule", async () => {
+  await follow(admin, "Schedules");
+  for (const [name, when] of Object.entries({ first: "Every weekday at 2:30", second: "After first" })) {
+    await press(admin, "New schedule");
+    await press(admin, "Files in a shared folder");
+    await admin.locator("dialog[open] option", { hasText: "lab/skin" }).waitFor({ state: "attached" });
+    await submit(admin, { "Name *": name, "How often": when });
+  }
+  await admin.getByText(/Next .* 0?2:30/).waitFor();
+  const [first, second] = (await list<Schedule>("/v1/schedules")).sort((a, b) => a.name.localeCompare(b.name));
+  assert.deepEqual([first?.cron, second?.after], ["30 17 * * 0,1,2,3,4", first?.id]);
+});
+
+test("the audit trail has names and local times, and is downloaded whole", async () => {
+  await open(admin, "Audit trail");
+  const entries = await list<AuditEntry>("/v1/audit?limit=1000");
+  const time = new Date(entries[0]?.at ?? "").toLocaleTimeString("en-GB", { timeZone: TIME_ZONE });
+  await row(admin, time).first().waitFor();
+  await row(admin, "ada (u-2)").first().waitFor();
+  assert.equal(readCsv(await download(admin, "Download as CSV")).length, entries.length + 1);
+});
+
+test("a node is cordoned, maintained, drained after a preview, and removed", async () => {
+  await open(admin, "Nodes");
+  await press(admin, "Cordon: storage-1");
+  await press(admin, "Uncordon: storage-1");
+  await act(admin, "Maintenance: storage-1", { "Duration (hours)": "2" });
+  await row(admin, "In maintenance until").waitFor();
+  await assertAccessible(admin);
+  await press(admin, "End maintenance: storage-1");
+  await act(admin, "Remove: storage-1", { "Name of the node": "yes" }, "does not match");
+  await screenshot(admin, "55-remove-node");
+  await press(admin, "Cancel");
+  const other = await cluster.startNode("storage-2");
+  await until(async () => (await cluster.call<Cluster>("GET", "/v1/cluster")).nodes_up === 2);
+  await press(admin, "Rebalance");
+  await admin.getByRole("dialog").getByRole("cell", { name: "storage-1" }).waitFor();
+  await admin.keyboard.press("Escape");
+  await press(admin, "Drain: storage-1");
+  assert.match(await admin.locator("dialog .properties").innerText(), /On this node\s+\d+ replicas/);
+  assert.equal((await cluster.call<{ scheduling: string }>("GET", "/v1/nodes/n-1")).scheduling, "active");
+  await submit(admin);
+  await row(admin, "Drained: nothing is left").waitFor();
+  await screenshot(admin, "56-nodes");
+  await act(admin, "Remove: storage-1");
+  const { replicas } = await cluster.call<Material>("GET", `/v1/materials/${cluster.material}`);
+  assert.deepEqual(replicas.map(({ url }) => url), [other]);
+});
+
+test("a coordinator is added and removed", async () => {
+  const url = await cluster.startSpareCoordinator(2);
+  await open(admin, "Coordinators");
+  await act(admin, "Add a coordinator", { Number: "2", Address: `${url}/` });
+  await act(admin, "Remove: 2");
+  assert.deepEqual((await cluster.call<Cluster>("GET", "/v1/cluster")).coordinators.map(({ id }) => id), [1]);
+  await cluster.kill(url);
+});
+
+test("a downloaded backup can be restored, and newer files recovered or deleted", async () => {
+  await open(admin, "Backup and recovery");
+  const backup = await download(admin, "Download a backup");
+  await admin.goto("about:blank");
+  const wanted = await cluster.put("wanted.txt", "newer than the backup");
+  await cluster.put("unwanted.txt", "also newer");
+  await cluster.restore(backup);
+  await until(async () => (await list("/v1/recovery")).length === 2);
+  await admin.goto(`${cluster.server}/manage/backup?token=${cluster.token}`);
+  await act(admin, "Delete: unwanted.txt");
+  await act(admin, "Recover all");
+  await admin.getByText("1 file recovered.").waitFor();
+  assert.equal((await cluster.call<Material>("GET", `/v1/materials/${wanted}`)).name, "wanted.txt");
+});
+
+test("no script errors occurred", () => {
+  assert.deepEqual(scriptErrors, []);
+});
