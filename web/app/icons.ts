@@ -25,6 +25,19 @@ const SHAPES = {
   warning: "M12 4l9 16H3zM12 10v4M12 17h.01",
   copy: "M9 9h10v11H9zM5 15V4h10",
   node: "M5 5h14v5H5zM5 14h14v5H5zM8 7.5h.01M8 16.5h.01",
+  select: "M6 4l12 8-5.5 1.5L10 19z",
+  length: "M3 16L16 3l5 5L8 21zM7.5 11.5l2 2M11.5 7.5l2 2",
+  angle: "M15 5L4 19h16M9 12.6a8 8 0 0 1 3 6.4",
+  rectangle: "M4 6h16v12H4z",
+  ellipse: "M3 12a9 6.5 0 1 0 18 0 9 6.5 0 1 0-18 0z",
+  region: "M5 8l8-4 7 6-4 3 1 7-11-2z",
+  point: "M5 8a2 2 0 1 0 4 0 2 2 0 1 0-4 0zM15 9a2 2 0 1 0 4 0 2 2 0 1 0-4 0zM9 17a2 2 0 1 0 4 0 2 2 0 1 0-4 0z",
+  pencil: "M4 20l1-5L16 4l4 4L9 19zM14 6l4 4",
+  undo: "M8 5L4 9l4 4M4 9h11a5 5 0 0 1 0 10h-4",
+  redo: "M16 5l4 4-4 4M20 9H9a5 5 0 0 0 0 10h4",
+  sliders: "M4 7h16M4 17h16M9 4v6M15 14v6",
+  compare: "M3 5h7v14H3zM14 5h7v14h-7z",
+  camera: "M3 8h4l2-3h6l2 3h4v11H3zM9 13a3 3 0 1 0 6 0 3 3 0 1 0-6 0z",
 } as const;
 
 export type IconName = keyof typeof SHAPES;

@@ -5,12 +5,14 @@ import type { State, Store } from "./live/store.ts";
 import { runsOnOpenMaterial } from "./live/runs.ts";
 import type { MaterialList } from "./panels/material_list.ts";
 import type { Overlays } from "./panels/overlays.ts";
+import { POWERS } from "./pixels/scale.ts";
 import { type Shortcut, onKey } from "./viewer/keyboard.ts";
-import { stepZoom } from "./viewer/magnification_buttons.ts";
 import type { ViewerLayout } from "./viewer/viewer_layout.ts";
 import { ZOOM_STEP } from "./viewer/toolbar.ts";
 
 const PAN_FRACTION = 0.2;
+/** With Shift, for placing points by keyboard. */
+const FINE_PAN_FRACTION = 0.005;
 
 const PANS: Record<string, [number, number]> = {
   ArrowLeft: [-1, 0],
@@ -36,7 +38,8 @@ export interface ShortcutDeps {
 }
 
 export function createShortcuts(deps: ShortcutDeps): Shortcut[] {
-  const { viewer } = deps.layout;
+  const { layout } = deps;
+  const { viewer } = layout;
   const neighbour = (step: 1 | -1): void => {
     const id = deps.list.neighbour(step);
     if (id !== undefined) deps.navigate(`/view/${id}`);
@@ -50,27 +53,30 @@ export function createShortcuts(deps: ShortcutDeps): Shortcut[] {
   return [
     {
       keys: "← ↑ → ↓",
-      label: "Move",
+      label: "Move; with Shift in small steps",
       matches: (event) => event.key in PANS && viewer.slide !== undefined,
       run: (event) => {
         const [across, down] = PANS[event.key] ?? [0, 0];
-        viewer.panBy(across * PAN_FRACTION, down * PAN_FRACTION);
+        const fraction = event.shiftKey ? FINE_PAN_FRACTION : PAN_FRACTION;
+        layout.active.panBy(across * fraction, down * fraction);
       },
     },
-    onKey("+", "Zoom in", ["+", "="], () => viewer.zoomBy(ZOOM_STEP)),
-    onKey("−", "Zoom out", ["-", "_"], () => viewer.zoomBy(1 / ZOOM_STEP)),
-    onKey("0", "Whole slide", ["0", "Home"], () => viewer.home()),
+    onKey("+", "Zoom in", ["+", "="], () => layout.active.zoomBy(ZOOM_STEP)),
+    onKey("−", "Zoom out", ["-", "_"], () => layout.active.zoomBy(1 / ZOOM_STEP)),
+    onKey("0", "Whole slide", ["0", "Home"], () => layout.active.home()),
     {
-      keys: "1 … 9",
-      label: "Select a magnification button",
+      keys: "1 … 6",
+      label: POWERS.map((power) => `${power}×`).join(", "),
       matches: (event) => /^[1-9]$/.test(event.key),
       run: (event) => {
-        const zoom = stepZoom(viewer, Number(event.key) - 1);
-        if (zoom !== undefined) viewer.zoomTo(zoom);
+        const zoom = layout.active.steps[Number(event.key) - 1]?.zoom;
+        if (zoom !== undefined) layout.active.zoomTo(zoom);
       },
     },
-    onKey("R", "Rotate right", ["r"], () => viewer.rotateBy(90)),
-    onKey("Shift R", "Rotate left", ["R"], () => viewer.rotateBy(-90)),
+    onKey("R", "Rotate right", ["r"], () => layout.active.rotateBy(90)),
+    onKey("Shift R", "Rotate left", ["R"], () => layout.active.rotateBy(-90)),
+    onKey(", .", "Rotate by 5°", [",", "."], ({ key }) => layout.active.rotateBy(key === "," ? -5 : 5)),
+    ...layout.shortcuts,
     onKey("A", "Start an analysis", ["a", "A"], deps.submit),
     onKey("M", "Show or hide analysis results", ["m", "M"], () => viewer.slide && deps.overlays.toggle(runsOnOpenMaterial(deps.store.state))),
     onKey("C", "Copy a link to this view", ["c", "C"], deps.copyLink),

@@ -6,7 +6,13 @@ import type { OpenMaterial } from "./live/open_material.ts";
 import type { State, Store } from "./live/store.ts";
 import type { Notices } from "./panels/notices.ts";
 import type { NodeHealth } from "./pixels/replicas.ts";
-import { formatPosition, parsePosition } from "./viewer/position.ts";
+import { writePosition } from "./viewer/address.ts";
+import { connectComparison } from "./viewer/compare/panel.ts";
+import { connectImagePanel } from "./viewer/image_panel.ts";
+import { connectMarks } from "./viewer/marks/controller.ts";
+import { MarkModel } from "./viewer/marks/model.ts";
+import { parsePosition } from "./viewer/position.ts";
+import { connectSharing } from "./viewer/share/panel.ts";
 import type { ViewerLayout } from "./viewer/viewer_layout.ts";
 
 export interface ViewerDeps {
@@ -22,6 +28,11 @@ export function connectViewer(deps: ViewerDeps): void {
   openSlides(deps);
   syncPositionWithUrl(deps);
   reportFailover(deps);
+  const marks = new MarkModel();
+  const markLayer = connectMarks(marks, deps);
+  connectImagePanel(deps);
+  const comparison = connectComparison(deps);
+  connectSharing(deps, comparison, markLayer);
 }
 
 function openSlides({ store, open, layout }: ViewerDeps): void {
@@ -43,10 +54,7 @@ function openSlides({ store, open, layout }: ViewerDeps): void {
 }
 
 function syncPositionWithUrl({ layout }: ViewerDeps): void {
-  layout.viewer.onIdle(() => {
-    const { position } = layout.viewer;
-    if (position) history.replaceState(history.state, "", formatPosition(position));
-  });
+  layout.viewer.onIdle(() => writePosition(layout.viewer));
   window.addEventListener("hashchange", () => {
     const position = parsePosition(location.hash);
     if (position) layout.viewer.goTo(position);

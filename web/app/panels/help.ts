@@ -18,7 +18,7 @@ export function createHelp(shortcuts: readonly Shortcut[]): HTMLDialogElement {
       h("h1", {}, "Keyboard"),
       h("button", { type: "button", class: "tool", "aria-label": "Close", onclick: () => dialog.close() }, icon("close")),
     ),
-    h("dl", {}, ...rows),
+    h("dl", { tabindex: 0 }, ...rows),
   );
   dialog.addEventListener("click", (event) => {
     if (event.target === dialog) dialog.close();

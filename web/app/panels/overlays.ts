@@ -6,8 +6,9 @@ import { h, setVisible } from "../dom.ts";
 import type { Downloads } from "../live/downloads.ts";
 import type { State, Store } from "../live/store.ts";
 import { downsampleOf, drawOverlay, isMask, isOverlay } from "../pixels/overlay.ts";
+import { onAddress, readAddress, writeAddress } from "../viewer/address.ts";
 import type { OverlayHandle, SlideViewer } from "../viewer/slide_viewer.ts";
-import { LegendCard } from "./legend_card.ts";
+import { LegendCard, type OverlayStyle } from "./legend_card.ts";
 import type { Notices } from "./notices.ts";
 
 const IMAGE_BYTES_MAX = 100e6;
@@ -40,6 +41,8 @@ export class Overlays {
   /** The most recently hidden overlays, which `toggle` restores. */
   private last: { run: Run; output: Output }[] = [];
   private pendingRun: Run | undefined;
+  /** Overlays named in the address, until the runs are loaded. */
+  private linked: string[] = [];
   private readonly listeners = new Set<() => void>();
 
   constructor(private readonly deps: OverlayDeps) {
@@ -51,6 +54,11 @@ export class Overlays {
       this.pendingRun = undefined;
       if (pendingRun.inputs.includes(slide.id)) this.showOnly(pendingRun);
     });
+    onAddress(deps.viewer, () => {
+      this.linked = deps.viewer.slide ? readAddress("overlay") : [];
+      this.showLinked();
+    });
+    deps.store.watch(["runs"], () => this.linked.length > 0 && this.showLinked());
   }
 
   onChange(listener: () => void): void {
@@ -74,12 +82,12 @@ export class Overlays {
     this.pendingRun = run;
   }
 
-  async show(run: Run, output: Output): Promise<void> {
+  async show(run: Run, output: Output, style?: OverlayStyle): Promise<void> {
     const key = keyOf(run, output);
     const { slide } = this.deps.store.state;
     if (this.active.has(key) || !slide) return;
-    const colour = isMask(output) ? LegendCard.colours[0] : undefined;
-    const opacity = colour === undefined ? OPACITY.overlay : OPACITY.mask;
+    const colour = isMask(output) ? (style?.colour ?? LegendCard.colours[0]) : undefined;
+    const opacity = style?.opacity ?? (colour === undefined ? OPACITY.overlay : OPACITY.mask);
     const card = new LegendCard(
       run,
       output,
@@ -127,6 +135,28 @@ export class Overlays {
     else this.deps.notices.show("No results to show yet. Start an analysis first.");
   }
 
+  private showLinked(): void {
+    const { runs, slide } = this.deps.store.state;
+    if (!runs || !slide) return;
+    for (const entry of this.linked.splice(0)) {
+      const [key, percent, hex] = entry.split(",");
+      const run = runs.find(({ id, inputs }) => key?.startsWith(`${id}/`) && inputs.includes(slide.id));
+      const output = run?.outputs.filter(isOverlay).find((candidate) => keyOf(run, candidate) === key);
+      const opacity = Math.min(1, Math.max(0.05, Number(percent) / 100 || OPACITY.mask));
+      if (run && output) void this.show(run, output, { opacity, colour: LegendCard.colours.find((colour) => colour === `#${hex}`) });
+      else this.deps.notices.show("The link's analysis result is not shown, because it is not among your recent analyses.", "warn");
+    }
+    this.updateAddress();
+  }
+
+  private updateAddress(): void {
+    const entries = [...this.active].map(([key, { opacity, colour }]) =>
+      [key, Math.round(opacity * 100), ...(colour ? [colour.slice(1)] : [])].join(","),
+    );
+    // A slide that closes because the login has ended keeps its address.
+    if (this.deps.store.state.slide) writeAddress(this.deps.viewer, { overlay: entries });
+  }
+
   private hideAll(): void {
     const all = [...this.active.values()];
     for (const { run, output } of all) this.hide(run, output);
@@ -162,17 +192,20 @@ export class Overlays {
     if (!overlay) return;
     overlay.opacity = opacity;
     overlay.handle?.setOpacity(opacity);
+    this.updateAddress();
   }
 
   private setColour(key: string, colour: string): void {
     const overlay = this.active.get(key);
     if (!overlay) return;
     overlay.colour = colour;
+    this.updateAddress();
     void this.draw(overlay);
   }
 
   private notify(): void {
     setVisible(this.element, this.active.size > 0);
+    this.updateAddress();
     for (const listener of this.listeners) listener();
   }
 }

@@ -7,6 +7,7 @@ import { count, expiry, fileSize, length } from "../format.ts";
 import { icon } from "../icons.ts";
 import type { OpenMaterial } from "../live/open_material.ts";
 import type { State, Store } from "../live/store.ts";
+import { turnableLabel } from "../viewer/label.ts";
 
 /** Associated images to display, with their captions. */
 const IMAGES: Record<string, string> = { label: "Label", macro: "Overview" };
@@ -18,35 +19,41 @@ const RETRY_DELAY_MS = 3_000;
 export function createSlidePanel(store: Store<State>, open: OpenMaterial): HTMLElement {
   const images = h("div", { class: "pictures" });
   const facts = h("dl", { class: "facts" });
+  const technical = h("dl", { class: "facts" });
+  const details = h("details", { class: "slide-technical" }, h("summary", {}, "Technical details"), technical);
   const download = h("a", { class: "button", target: "_blank", rel: "noopener" }, icon("download"), "Original file");
-  const element = h("section", { class: "panel", "aria-label": "Slide" }, h("h2", {}, "Slide"), images, facts, download);
+  const element = h("section", { class: "panel", "aria-label": "Slide" }, h("h2", {}, "Slide"), images, facts, details, download);
   let current: SlideInfo | undefined;
 
   store.watch(["slide", "material"], ({ slide, material }) => {
     setVisible(element, slide !== undefined);
+    if (!slide) for (const part of [images, facts, technical]) part.replaceChildren();
     if (!slide || !material) return;
     bindHref(download, () => open.source.url(`/v1/materials/${material.id}/file?download=true`));
     if (slide === current) return;
     current = slide;
     facts.replaceChildren(...factRows(slideFacts(slide, material)));
+    technical.replaceChildren(...factRows(technicalFacts(slide, material)));
     images.replaceChildren();
     for (const [name, title] of Object.entries(IMAGES)) {
       const image = slide.associated.find((associated) => associated.name === name);
-      if (image) images.append(imageFigure(title, name, image.url, open));
+      if (image) images.append(imageFigure(title, name, image.url, slide, open));
     }
   });
   return element;
 }
 
-function imageFigure(title: string, name: string, path: string, open: OpenMaterial): HTMLElement {
+function imageFigure(title: string, name: string, path: string, slide: SlideInfo, open: OpenMaterial): HTMLElement {
   const frame = h("figure", { class: `picture ${name}`, "data-image": name }, h("figcaption", {}, title));
   const { source } = open;
   const load = (): void => {
     source.image(path, AbortSignal.timeout(IMAGE_TIMEOUT_MS)).then(
       (image) => {
         image.alt = title;
-        image.addEventListener("click", () => frame.classList.toggle("large"));
-        frame.prepend(image);
+        const onclick = (): void => enlarge.setAttribute("aria-pressed", String(frame.classList.toggle("large")));
+        const enlarge = h("button", { type: "button", class: "enlarge", title: "Enlarge", "aria-pressed": "false", onclick }, image);
+        frame.prepend(enlarge);
+        if (name === "label") frame.lastElementChild?.append(turnableLabel(image, slide));
       },
       (thrown: unknown) => {
         const final = thrown instanceof Problem && !thrown.retryable;
@@ -91,15 +98,25 @@ const FORMATS: Record<string, string> = {
 };
 
 function slideFacts(slide: SlideInfo, material: Material): [string, string][] {
+  const { width, height, mpp_x: mppX, mpp_y: mppY } = slide;
+  const facts: [string, string][] = [];
+  if (mppX && mppY) facts.push(["Area", `${length(width * mppX)} × ${length(height * mppY)}`]);
+  if (slide.objective_power) facts.push(["Scanned at", `${slide.objective_power}×`]);
+  facts.push(["Stored", new Date(material.created_at).toLocaleString(undefined, { dateStyle: "medium", timeStyle: "short" })]);
+  const expires = expiry(material, Date.now());
+  if (expires) facts.push(["Expires", expires.replace(/^expires /, "")]);
+  return facts;
+}
+
+function technicalFacts(slide: SlideInfo, material: Material): [string, string][] {
   const { width, height, mpp_x: mppX, mpp_y: mppY, levels } = slide;
   const facts: [string, string][] = [["Size", `${count(width)} × ${count(height)} px`]];
   if (mppX && mppY) {
-    facts.push(["Area", `${length(width * mppX)} × ${length(height * mppY)}`]);
     const same = Math.abs(mppX - mppY) / mppX < 1e-3;
     const mpp = same ? mppX.toPrecision(4) : `${mppX.toPrecision(4)} × ${mppY.toPrecision(4)}`;
     facts.push(["Pixel", `${mpp} µm`]);
   }
-  if (slide.objective_power) facts.push(["Objective", `${slide.objective_power}×`]);
+  if (slide.icc) facts.push(["Colours", slide.icc.description || "unnamed profile"]);
   facts.push(["Levels", levels.map((level) => `${Math.round(level.downsample * 100) / 100}`).join(", ")]);
   const [largest] = levels;
   if (largest) {
@@ -107,8 +124,6 @@ function slideFacts(slide: SlideInfo, material: Material): [string, string][] {
     facts.push(["Tiles", `${largest.tile_width} × ${largest.tile_height}, ${largest.compression}, ${delivery}`]);
   }
   facts.push(["Format", FORMATS[slide.vendor] ?? slide.vendor]);
-  facts.push(["File", fileSize(material)], ["Stored", material.created_at.replace("T", " ").slice(0, 16)]);
-  const expires = expiry(material, Date.now());
-  if (expires) facts.push(["Expires", expires.replace(/^expires /, "")]);
+  facts.push(["File", fileSize(material)]);
   return facts;
 }

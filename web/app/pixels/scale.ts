@@ -38,16 +38,37 @@ export interface Step {
   label: string;
   /** Screen pixels per pixel of level 0. */
   zoom: number;
+  /** Whether this is more than the scanner resolved. */
+  enlarged: boolean;
 }
 
-/** Returns the steps between `fitZoom` (the whole slide) and 1:1. */
-export function magnificationSteps(native: number | undefined, fitZoom: number): Step[] {
-  if (native === undefined) {
-    const ratios: [number, string][] = [[1 / 16, "1:16"], [1 / 4, "1:4"], [1, "1:1"]];
-    return ratios.map(([zoom, label]) => ({ zoom, label })).filter((step) => step.zoom > fitZoom * 1.05);
-  }
-  const powers = [1, 5, 10, 20, 40, 60, 100].filter((power) => power <= native * 1.01);
-  if (powers.at(-1) !== native && !powers.some((power) => Math.abs(power - native) / native < 0.02)) powers.push(native);
-  const steps = powers.map((power) => ({ label: `${Math.round(power * 10) / 10}×`, zoom: power / native }));
-  return steps.filter((step) => step.zoom > fitZoom * 1.05);
+/** The magnifications of the keys 1 to 6, on every slide. */
+export const POWERS = [1, 2, 5, 10, 20, 40];
+/** The same keys on slides without a scale. */
+const RATIOS = [32, 16, 8, 4, 2, 1];
+
+/** Returns the fixed steps, and the scan's own magnification if it is above them. */
+export function magnificationSteps(native: number | undefined): Step[] {
+  if (native === undefined) return RATIOS.map((ratio) => ({ label: `1:${ratio}`, zoom: 1 / ratio, enlarged: false }));
+  const powers = native > Math.max(...POWERS) * 1.1 ? [...POWERS, native] : POWERS;
+  return powers.map((power) => ({ label: `${Math.round(power)}×`, zoom: power / native, enlarged: isEnlarged(power / native) }));
+}
+
+export function isEnlarged(zoom: number): boolean {
+  return zoom > 1.02;
+}
+
+/** Micrometres per pixel of level 0, across and down. */
+export type PixelSize = [number, number];
+
+/** Pixels count as square if the file states only one side. */
+export function pixelSize(slide: { mpp_x?: number; mpp_y?: number } | undefined): PixelSize | undefined {
+  const [across, down] = [slide?.mpp_x || slide?.mpp_y, slide?.mpp_y || slide?.mpp_x];
+  return across && down ? [across, down] : undefined;
+}
+
+/** Micrometres per pixel of level 0 along the screen's horizontal, in a view rotated by `degrees`. */
+export function horizontalPixelSize([across, down]: PixelSize, degrees: number): number {
+  const radians = (degrees * Math.PI) / 180;
+  return Math.hypot(across * Math.cos(radians), down * Math.sin(radians));
 }

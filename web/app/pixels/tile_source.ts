@@ -15,7 +15,12 @@ export class SlideTileSource extends OpenSeadragon.TileSource {
   private readonly pyramid: readonly PyramidLevel[];
   private readonly grid: Grid;
 
-  constructor(slide: SlideInfo, private readonly source: MaterialSource) {
+  /** @param profile if given, nodes convert the tiles with the scanner's colour profile */
+  constructor(
+    slide: SlideInfo,
+    private readonly source: MaterialSource,
+    private readonly profile?: { onUnusable: () => void },
+  ) {
     const levels = pyramid(slide);
     const grid = new Grid(levels);
     const { width, height, tile_width: tileWidth, tile_height: tileHeight } = grid.level(0);
@@ -66,7 +71,8 @@ export class SlideTileSource extends OpenSeadragon.TileSource {
 
   /** Returns only a path. The node is chosen at load time, so the tile's cache key does not depend on it. */
   override getTileUrl(level: number, x: number, y: number): string {
-    return (this.pyramid[this.apiLevel(level)]?.tiles ?? "").replace("{col}", String(x)).replace("{row}", String(y));
+    const path = (this.pyramid[this.apiLevel(level)]?.tiles ?? "").replace("{col}", String(x)).replace("{row}", String(y));
+    return this.profile ? `${path}${path.includes("?") ? "&" : "?"}icc=srgb` : path;
   }
 
   override downloadTileStart(job: OpenSeadragon.ImageJob): void {
@@ -79,6 +85,7 @@ export class SlideTileSource extends OpenSeadragon.TileSource {
         if (abort.signal.aborted) return;
         const final = thrown instanceof Problem && !thrown.retryable;
         job.fail(`${final ? FINAL : "later"}: ${String(thrown)}`, null);
+        if (final && thrown.code === "bad_icc_profile") this.profile?.onUnusable();
       },
     );
   }

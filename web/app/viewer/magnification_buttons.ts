@@ -1,49 +1,35 @@
-// The current magnification, and a button for each available objective power.
+// The current magnification, and a button for each objective power.
 
-import { h, setVisible, setText } from "../dom.ts";
+import { h, renderIfChanged, setText } from "../dom.ts";
 import { magnification } from "../format.ts";
-import { magnificationSteps, nativeMagnification } from "../pixels/scale.ts";
+import { isEnlarged } from "../pixels/scale.ts";
 import type { SlideViewer } from "./slide_viewer.ts";
+import type { ViewerLayout } from "./viewer_layout.ts";
 
-export function createMagnifier(viewer: SlideViewer): HTMLElement {
-  const now = h("output", { class: "magnification", title: "Magnification" });
-  const buttons = h("div", { class: "steps", role: "group", "aria-label": "Magnification" });
-  const element = h("div", { class: "magnifier glass" }, buttons, now);
-  let built = "";
+const ENLARGED = "Enlarged beyond the resolution of the scan";
 
-  const build = (): void => {
-    const slide = viewer.slide;
-    const native = nativeMagnification(slide?.objective_power, slide?.mpp_x);
-    const steps = slide ? magnificationSteps(native, viewer.fitZoom) : [];
-    const key = JSON.stringify(steps);
-    if (key === built) return;
-    built = key;
-    buttons.replaceChildren(
-      ...steps.map(({ label, zoom }) =>
-        h("button", { type: "button", "data-zoom": zoom, onclick: () => viewer.zoomTo(zoom) }, label),
-      ),
-    );
-  };
-
-  viewer.onChange(() => {
-    setVisible(element, viewer.slide !== undefined);
-    if (!viewer.slide) return;
-    build();
-    const { zoom } = viewer;
-    const native = nativeMagnification(viewer.slide.objective_power, viewer.slide.mpp_x);
-    setText(now, native === undefined ? `${Math.round(zoom * 100)} %` : magnification(zoom * native));
-    for (const button of buttons.children) {
-      const near = Math.abs(Number((button as HTMLElement).dataset["zoom"]) / zoom - 1) < 0.02;
-      button.setAttribute("aria-pressed", String(near));
-    }
-  });
-  return element;
+export function magnificationText({ zoom, nativeMagnification: native }: SlideViewer): string {
+  return native === undefined ? `${Math.round(zoom * 100)} %` : magnification(zoom * native);
 }
 
-/** The zoom of the `index`th button, for the number keys. */
-export function stepZoom(viewer: SlideViewer, index: number): number | undefined {
-  const slide = viewer.slide;
-  if (!slide) return undefined;
-  const native = nativeMagnification(slide.objective_power, slide.mpp_x);
-  return magnificationSteps(native, viewer.fitZoom)[index]?.zoom;
+export function createMagnifier(layout: ViewerLayout): HTMLElement {
+  const now = h("output", { class: "magnification" });
+  const buttons = h("div", { class: "steps", role: "group", "aria-label": "Magnification" });
+  layout.onChange(() => {
+    const { slide, steps, zoom } = layout.active;
+    if (!slide) return;
+    renderIfChanged(buttons, steps, () =>
+      steps.map((step, index) => {
+        const title = `${step.enlarged ? ENLARGED : step.label} (${index + 1})`;
+        const onclick = (): void => layout.active.zoomTo(step.zoom);
+        return h("button", { type: "button", class: step.enlarged && "enlarged", title, onclick }, step.label);
+      }),
+    );
+    setText(now, magnificationText(layout.active));
+    now.title = now.classList.toggle("enlarged", isEnlarged(zoom)) ? ENLARGED : "Magnification";
+    for (const [index, step] of steps.entries()) {
+      buttons.children[index]?.setAttribute("aria-pressed", String(Math.abs(step.zoom / zoom - 1) < 0.02));
+    }
+  });
+  return h("div", { class: "magnifier glass" }, buttons, now);
 }

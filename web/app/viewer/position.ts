@@ -1,5 +1,8 @@
 // Encodes the view in the URL fragment, so that a copied link opens the same view.
 
+/** In pixels of level 0, from the top left. */
+export type Point = [x: number, y: number];
+
 export interface Position {
   /** Centre in pixels of level 0. */
   x: number;
@@ -10,9 +13,14 @@ export interface Position {
   rotation: number;
 }
 
+/** Rounds to a tenth of a degree, from 0 up to 360. */
+export function normalRotation(degrees: number): number {
+  return (((Math.round(degrees * 10) % 3600) + 3600) % 3600) / 10;
+}
+
 export function formatPosition(position: Position): string {
   const zoom = Number(position.zoom.toPrecision(4));
-  const rotation = ((Math.round(position.rotation) % 360) + 360) % 360;
+  const rotation = normalRotation(position.rotation);
   const turned = rotation === 0 ? "" : `&rotation=${rotation}`;
   return `#x=${Math.round(position.x)}&y=${Math.round(position.y)}&zoom=${zoom}${turned}`;
 }

@@ -2,18 +2,23 @@
 
 import { h, setVisible, setText } from "../dom.ts";
 import { length } from "../format.ts";
-import { scaleBar } from "../pixels/scale.ts";
+import { type Bar, horizontalPixelSize, pixelSize, scaleBar } from "../pixels/scale.ts";
 import type { SlideViewer } from "./slide_viewer.ts";
 
 const WIDTH_MAX_PX = 160;
+
+export function scaleBarOf({ slide, size, drawnPosition: position }: SlideViewer): Bar | undefined {
+  const pixel = pixelSize(slide);
+  if (!pixel || !position) return undefined;
+  return scaleBar(horizontalPixelSize(pixel, position.rotation) / position.zoom, Math.min(WIDTH_MAX_PX, size.x / 2));
+}
 
 export function createScaleBar(viewer: SlideViewer): HTMLElement {
   const label = h("span", { class: "scale-label" });
   const line = h("span", { class: "scale-line" });
   const element = h("div", { class: "scale-bar glass", role: "img" }, label, line);
   viewer.onChange(() => {
-    const mpp = viewer.slide?.mpp_x;
-    const bar = mpp === undefined ? undefined : scaleBar(mpp / viewer.zoom, WIDTH_MAX_PX);
+    const bar = scaleBarOf(viewer);
     setVisible(element, bar !== undefined);
     if (bar === undefined) return;
     const text = length(bar.micrometres);

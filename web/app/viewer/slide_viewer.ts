@@ -2,9 +2,13 @@
 
 import OpenSeadragon from "openseadragon";
 import type { SlideInfo } from "../api/types.ts";
+import { type Step, magnificationSteps, nativeMagnification } from "../pixels/scale.ts";
 import type { MaterialSource } from "../pixels/source.ts";
-import { FINAL, SlideTileSource } from "../pixels/tile_source.ts";
+import { chooseDrawer } from "./drawer.ts";
+import { Gestures } from "./gestures.ts";
 import type { Position } from "./position.ts";
+import { SlideColours } from "./slide_colours.ts";
+import { TileRetry } from "./tile_retry.ts";
 
 /** Number of decoded tiles cached. A large screen needs about 700 between two levels a factor of four apart. */
 const TILES_CACHED_MAX = 1_200;
@@ -12,8 +16,9 @@ const TILES_CACHED_MAX = 1_200;
 const TILES_LOADING_MAX = 18;
 /** Longer than trying three replicas, so that the page's own timeouts fire first. */
 const TILE_TIMEOUT_MS = 90_000;
-/** Delay before retrying failed tiles. */
-const RETRY_DELAY_MS = 1_000;
+/** Zoom limits, unless a magnification button lies beyond them: a share of the whole slide's zoom, and screen pixels. */
+const HOME_SHARE_MIN = 0.7;
+const ZOOM_MAX = 4;
 
 export interface OverlayHandle {
   /** 0 to 1 */
@@ -27,16 +32,22 @@ export type Transform = [number, number, number, number, number, number];
 export class SlideViewer {
   /** The current slide, set once it has opened. */
   slide: SlideInfo | undefined;
+  readonly gestures: Gestures;
+  readonly colours: SlideColours;
   private readonly osd: OpenSeadragon.Viewer;
-  private readonly missing = new Set<OpenSeadragon.Tile>();
+  private readonly retry: TileRetry;
   private readonly listeners: (() => void)[] = [];
-  private retryTimer: ReturnType<typeof setTimeout> | undefined;
+  private readonly slideListeners: (() => void)[] = [];
+  private opening: { slide: SlideInfo; position: Position | undefined } | undefined;
 
-  constructor(element: HTMLElement, navigator: HTMLElement) {
+  constructor(
+    readonly element: HTMLElement,
+    navigator?: HTMLElement,
+  ) {
     this.osd = OpenSeadragon({
       element,
-      navigatorElement: navigator,
-      showNavigator: true,
+      drawer: chooseDrawer(),
+      ...(navigator && { navigatorElement: navigator, showNavigator: true }),
       navigatorAutoFade: false,
       navigatorRotate: false,
       showNavigationControl: false,
@@ -44,11 +55,10 @@ export class SlideViewer {
       maxImageCacheCount: TILES_CACHED_MAX,
       maxTilesPerFrame: 8,
       timeout: TILE_TIMEOUT_MS,
-      animationTime: 0.6,
+      animationTime: matchMedia("(prefers-reduced-motion: reduce)").matches ? 0 : 0.6,
       springStiffness: 9,
       zoomPerScroll: 1.3,
-      minZoomImageRatio: 0.7,
-      maxZoomPixelRatio: 4,
+      preserveImageSizeOnResize: true,
       visibilityRatio: 0.4,
       gestureSettingsMouse: { clickToZoom: false, dblClickToZoom: true },
       gestureSettingsTouch: { pinchRotate: false },
@@ -57,11 +67,31 @@ export class SlideViewer {
     this.osd.addHandler("canvas-key", (event) => {
       event.preventDefaultAction = true;
     });
-    for (const event of ["open", "update-viewport", "resize", "animation-finish"] as const) {
-      this.osd.addHandler(event, () => this.notify());
-    }
-    this.watchFailures(this.osd);
-    if (this.osd.navigator) this.watchFailures(this.osd.navigator);
+    this.osd.canvas.setAttribute("role", "application");
+    this.osd.canvas.setAttribute("aria-label", "Slide");
+    this.osd.addHandler("open", () => this.opened());
+    for (const event of ["update-viewport", "animation-finish"] as const) this.osd.addHandler(event, () => this.notify());
+    this.osd.addHandler("viewport-change", () => this.limitZoom());
+    this.retry = new TileRetry(this.osd);
+    this.colours = new SlideColours(this.osd);
+    this.gestures = new Gestures(this.osd, () => this.slide?.width ?? 1);
+  }
+
+  /** Resizing keeps the magnification. After this call, a view of the whole slide is fitted to the new size instead. */
+  refitOnResize(): void {
+    const { viewport } = this.osd;
+    let [whole, resized] = [false, false];
+    this.osd.addHandler("after-resize", () => void (resized = true));
+    this.osd.addHandler("viewport-change", () => {
+      if (resized && whole) viewport.goHome(true);
+      resized = false;
+    });
+    this.onChange(() => (whole = Math.abs(viewport.getZoom() / viewport.getHomeZoom() - 1) < 1e-6));
+  }
+
+  /** Called when a slide has opened or closed. */
+  onSlide(listener: () => void): void {
+    this.slideListeners.push(listener);
   }
 
   /** Called after each change of the view. */
@@ -75,35 +105,51 @@ export class SlideViewer {
   }
 
   show(slide: SlideInfo, source: MaterialSource, position: Position | undefined): void {
-    this.slide = undefined;
-    this.osd.addOnceHandler("open", () => {
-      this.slide = slide;
-      this.osd.navigator?.updateSize(); // It was measured before being moved into place.
-      this.osd.viewport.setRotation(position?.rotation ?? 0, true);
-      if (position) this.goTo(position, true);
-      else this.osd.viewport.goHome(true);
-      this.notify();
-    });
-    this.osd.open(new SlideTileSource(slide, source) as never);
+    if (this.slide) this.close();
+    this.opening = { slide, position };
+    this.osd.open(this.colours.open(slide, source) as never);
   }
 
   close(): void {
-    this.slide = undefined;
-    this.missing.clear();
+    this.slide = this.opening = undefined;
+    this.retry.clear();
+    this.colours.close();
     this.osd.close();
+    for (const listener of this.slideListeners) listener();
     this.notify();
+  }
+
+  destroy(): void {
+    this.close();
+    this.osd.destroy();
+  }
+
+  focus(): void {
+    this.osd.canvas.focus({ preventScroll: true });
+  }
+
+  /** The drawn slide with its overlays. */
+  get canvas(): HTMLCanvasElement {
+    return this.osd.drawer.canvas as HTMLCanvasElement;
+  }
+
+  /** In CSS pixels. */
+  get size(): { x: number; y: number } {
+    return this.osd.viewport.getContainerSize();
+  }
+
+  /** The magnification at zoom 1, if the slide has a scale. */
+  get nativeMagnification(): number | undefined {
+    return nativeMagnification(this.slide?.objective_power, this.slide?.mpp_x);
+  }
+
+  get steps(): Step[] {
+    return magnificationSteps(this.nativeMagnification);
   }
 
   /** Screen pixels per pixel of level 0. */
   get zoom(): number {
     return this.osd.viewport.getZoom(true) * this.zoomUnit;
-  }
-
-  /** The zoom that shows the whole slide. */
-  get fitZoom(): number {
-    const size = this.osd.viewport.getContainerSize();
-    const slide = this.slide;
-    return slide ? Math.min(size.x / slide.width, size.y / slide.height) : 1;
   }
 
   zoomTo(zoom: number): void {
@@ -126,6 +172,10 @@ export class SlideViewer {
     this.osd.viewport.rotateBy(degrees).applyConstraints();
   }
 
+  rotateTo(degrees: number): void {
+    this.osd.viewport.setRotation(degrees, true);
+  }
+
   home(): void {
     this.osd.viewport.setRotation(0);
     this.osd.viewport.goHome();
@@ -133,25 +183,27 @@ export class SlideViewer {
 
   /** The view's target position, ignoring any animation in progress. */
   get position(): Position | undefined {
-    const { slide } = this;
-    if (!slide) return undefined;
-    const centre = this.osd.viewport.getCenter(false);
-    return {
-      x: centre.x * slide.width,
-      y: centre.y * slide.width,
-      zoom: this.osd.viewport.getZoom(false) * this.zoomUnit,
-      rotation: this.osd.viewport.getRotation(),
-    };
+    return this.positionAt(false);
+  }
+
+  /** The position on the screen now. */
+  get drawnPosition(): Position | undefined {
+    return this.positionAt(true);
   }
 
   goTo(position: Position, immediately = false): void {
+    this.place(position, immediately);
+    if (this.slide) this.osd.viewport.applyConstraints(immediately);
+  }
+
+  /** Like `goTo`, but also to positions outside the slide. */
+  place(position: Position, immediately = true): void {
     const { slide } = this;
     if (!slide) return;
     const { viewport } = this.osd;
     viewport.setRotation(position.rotation, immediately);
     viewport.zoomTo(position.zoom / this.zoomUnit, undefined, immediately);
     viewport.panTo(new OpenSeadragon.Point(position.x / slide.width, position.y / slide.width), immediately);
-    viewport.applyConstraints(immediately);
   }
 
   /** From pixels of level 0 to pixels of the viewer's element. */
@@ -193,34 +245,36 @@ export class SlideViewer {
 
   /** Retries failed tiles, which may now be available on another node. */
   retryMissing(): void {
-    clearTimeout(this.retryTimer);
-    this.retryTimer = undefined;
-    if (this.missing.size === 0) return;
-    for (const tile of this.missing) {
-      tile.exists = true;
-      tile.unload(true); // It may be marked as loaded despite being empty.
-    }
-    this.missing.clear();
-    // An idle view counts as complete once all tiles have loaded or failed, so a plain redraw would request nothing.
-    this.osd.world.update(true);
-    this.osd.navigator?.world.update(true);
+    this.retry.now();
   }
 
-  private watchFailures(viewer: OpenSeadragon.Viewer): void {
-    viewer.addHandler("tile-load-failed", ({ tile, message }) => {
-      if (!message.startsWith(FINAL)) this.markMissing(tile);
+  private opened(): void {
+    if (!this.opening) return;
+    const { slide, position } = this.opening;
+    this.slide = slide;
+    this.osd.navigator?.updateSize(); // It was measured before being moved into place.
+    this.rotateTo(position?.rotation ?? 0);
+    this.limitZoom();
+    if (position) this.goTo(position, true);
+    else this.osd.viewport.goHome(true);
+    for (const listener of this.slideListeners) listener();
+    this.notify();
+  }
+
+  private limitZoom(): void {
+    const zooms = this.steps.map((step) => step.zoom / this.zoomUnit);
+    const home = this.osd.viewport.getHomeZoom();
+    Object.assign(this.osd.viewport, {
+      minZoomLevel: Math.min(HOME_SHARE_MIN * home, ...zooms),
+      maxZoomLevel: Math.max(ZOOM_MAX / this.zoomUnit, ...zooms),
     });
-    // This is the only way to detect a tile that was downloaded but could not be prepared for drawing.
-    for (const event of ["tile-loaded", "tile-unloaded"] as const) {
-      viewer.addHandler(event, ({ tile }) => {
-        if (!tile.exists) this.markMissing(tile);
-      });
-    }
   }
 
-  private markMissing(tile: OpenSeadragon.Tile): void {
-    this.missing.add(tile);
-    this.retryTimer ??= setTimeout(() => this.retryMissing(), RETRY_DELAY_MS);
+  private positionAt(current: boolean): Position | undefined {
+    if (!this.slide) return undefined;
+    const { viewport } = this.osd;
+    const { x, y } = viewport.getCenter(current).times(this.slide.width);
+    return { x, y, zoom: viewport.getZoom(current) * this.zoomUnit, rotation: viewport.getRotation(current) };
   }
 
   /** At OpenSeadragon's zoom 1, the image is as wide as the viewer. */

@@ -7,6 +7,7 @@ import type { SlideInfo } from "../../app/api/types.ts";
 import { launchBrowser } from "./browser.ts";
 import { Demo } from "./demo.ts";
 import { AuthCluster, PASSWORD } from "./auth_cluster.ts";
+import { ViewerPage, eventually } from "./viewer_page.ts";
 import { TIMEOUT_MS, TileLog, screenshot, tilesInView, waitForTissue } from "./visual.ts";
 
 declare global {
@@ -78,11 +79,33 @@ test("the scale bar, magnification, label and nodes are shown", async () => {
   await screenshot(page, "1-slide");
 });
 
+test("technical details are folded away, and a turned label stays turned", async () => {
+  const panel = page.locator(".panel[aria-label=Slide]");
+  assert.doesNotMatch(await panel.innerText(), /Levels|Tiles/);
+  await panel.getByText("Technical details").click();
+  assert.match(await panel.innerText(), /Levels[^]*sent as scanned/);
+  /** The label's corner pixels, clockwise from the top left. */
+  const corners = (on: Page): Promise<string[]> =>
+    on.locator("[data-image=label] img").evaluate((image: HTMLImageElement) => {
+      const [right, bottom] = [image.naturalWidth - 1, image.naturalHeight - 1];
+      const context = new OffscreenCanvas(right + 1, bottom + 1).getContext("2d")!;
+      context.drawImage(image, 0, 0);
+      return [[0, 0], [right, 0], [right, bottom], [0, bottom]].map(([x = 0, y = 0]) => context.getImageData(x, y, 1, 1).data.join());
+    });
+  const [a, b, c, d] = await corners(page);
+  assert.notEqual(a, d);
+  await panel.getByLabel("Turn the labels of this scanner").click();
+  const other = await page.context().newPage();
+  await other.goto(demo.viewer);
+  for (const tab of [page, other]) await eventually(async () => assert.deepEqual(await corners(tab), [d, a, b, c]));
+  await other.close();
+});
+
 test("zooming in loads the tiles of the largest level", async () => {
   // The middle of the slide is glass between two pieces of tissue, so go to the left piece.
   await goTo(0.25, 0.6, 0.25);
   await page.locator(".magnification", { hasText: /^5(\.0)?×$/ }).waitFor();
-  await page.locator(".steps button").last().click();
+  await page.locator(".steps button", { hasText: "20×" }).click();
   await page.waitForFunction(() => /zoom=1(&|$)/.test(location.hash));
   const expected = await tilesInView(page, slide);
   assert.ok(expected.length >= 9, `${expected.length} tiles fill the stage`);
@@ -131,8 +154,19 @@ test("a tissue analysis started from the page shows its results", async () => {
   assert.match(await page.locator(".run-figure").first().innerText(), /^\d+\.\d % tissue · [\d.]+ [mc]m²$/);
   await page.locator(".legend .laid:not([aria-busy])").waitFor();
   await screenshot(page, "4-tissue");
+});
+
+test("the link carries the overlay with its colour and opacity", async () => {
+  await page.locator(".laid [type=range]").fill("70");
+  await page.getByLabel("Blue mask").click();
+  const other = await page.context().newPage();
+  await other.goto(page.url());
+  assert.equal(await other.locator(".laid:not([aria-busy]) [type=range]").inputValue(), "70");
+  assert.equal(await other.getByLabel("Blue mask").getAttribute("aria-pressed"), "true");
+  await other.close();
   await page.keyboard.press("m");
   await page.locator(".legend .laid").waitFor({ state: "detached" });
+  assert.doesNotMatch(page.url(), /overlay/);
 });
 
 test("a link to a view opens that view", async () => {
@@ -225,12 +259,35 @@ test("the page's token never appears in node URLs", async () => {
     const link = new URL((await other.locator("a.button", { hasText: "Original file" }).getAttribute("href")) ?? "");
     assert.ok(seenTokens.has(link.searchParams.get("token") ?? ""));
     assert.equal((await fetch(link, { method: "HEAD" })).status, 200);
+    await sharesWithGuest(new ViewerPage(other), cluster);
     await other.close();
     await logsInAndOut(cluster);
   } finally {
     await cluster.stop();
   }
 });
+
+/** Checks that a guest link shows the slide without a login, for the chosen time or until it is ended. */
+async function sharesWithGuest(owner: ViewerPage, cluster: AuthCluster): Promise<void> {
+  await owner.press("s");
+  await owner.page.getByLabel("Valid for").selectOption("5 min");
+  const [request] = await Promise.all([owner.page.waitForRequest(/\/tokens$/), owner.button("Create a guest link").click()]);
+  assert.deepEqual(request.postDataJSON(), { expires_in_s: 300 });
+  const link = new URL(await owner.page.getByLabel("Guest link, until").inputValue());
+  await owner.expectAccessible("guest-link");
+  const guest = await browser.newPage();
+  guest.on("pageerror", (error) => errors.push(String(error)));
+  await guest.goto(link.href, { timeout: TIMEOUT_MS });
+  await waitForTissue(guest, CANVAS, 0.02);
+  assert.equal(await guest.locator(".login").count(), 0);
+  await screenshot(guest, "guest");
+  await guest.close();
+  const headers = { Authorization: `Bearer ${link.searchParams.get("token")}` };
+  const mayRead = async (path: string): Promise<boolean> => (await fetch(`${cluster.server}/v1/${path}`, { headers })).ok;
+  assert.deepEqual([await mayRead(`materials/${cluster.material}`), await mayRead("users")], [true, false]);
+  await owner.button("End now").click();
+  await eventually(async () => assert.equal(await mayRead(`materials/${cluster.material}`), false));
+}
 
 /** Checks that a visitor must log in, stays logged in after a reload, and can log out. */
 async function logsInAndOut(cluster: AuthCluster): Promise<void> {

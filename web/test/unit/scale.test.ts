@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { magnificationSteps, nativeMagnification, scaleBar } from "../../app/pixels/scale.ts";
+import { horizontalPixelSize, magnificationSteps, nativeMagnification, scaleBar } from "../../app/pixels/scale.ts";
 
 test("the scale bar has the longest round length that fits", () => {
   assert.deepEqual(scaleBar(0.5, 160), { micrometres: 50, widthPx: 100 });
@@ -32,12 +32,16 @@ test("the objective power comes from the scanner or is estimated from the pixel 
   assert.equal(nativeMagnification(0, undefined), undefined);
 });
 
-test("there is a button for each common magnification up to 1:1", () => {
-  const labels = (native: number | undefined, fit: number): string[] =>
-    magnificationSteps(native, fit).map((step) => step.label);
-  assert.deepEqual(labels(40, 0.01), ["1×", "5×", "10×", "20×", "40×"]);
-  assert.deepEqual(labels(20, 0.3), ["10×", "20×"]);
-  assert.deepEqual(labels(32, 0.01), ["1×", "5×", "10×", "20×", "32×"]);
-  assert.deepEqual(labels(undefined, 0.1), ["1:4", "1:1"]);
-  assert.equal(magnificationSteps(40, 0.01).find((step) => step.label === "10×")?.zoom, 0.25);
+test("every slide has the same magnifications, with those beyond the scan marked", () => {
+  const labels = (native: number | undefined): string =>
+    magnificationSteps(native).map(({ label, enlarged }) => (enlarged ? `(${label})` : label)).join(" ");
+  assert.equal(labels(40), "1× 2× 5× 10× 20× 40×");
+  assert.equal(labels(10), "1× 2× 5× 10× (20×) (40×)");
+  assert.equal(labels(100), "1× 2× 5× 10× 20× 40× 100×");
+  assert.equal(labels(undefined), "1:32 1:16 1:8 1:4 1:2 1:1");
+  assert.equal(magnificationSteps(40)[3]?.zoom, 0.25);
+});
+
+test("with pixels that are not square, the bar follows the rotation", () => {
+  assert.deepEqual([0, 90, 180].map((degrees) => horizontalPixelSize([0.25, 0.5], degrees)), [0.25, 0.5, 0.25]);
 });

@@ -1,0 +1,20 @@
+// Helpers for 2D canvases.
+
+export function createContext(width: number, height: number, settings?: CanvasRenderingContext2DSettings): CanvasRenderingContext2D {
+  const context = Object.assign(document.createElement("canvas"), { width, height }).getContext("2d", settings);
+  if (!context) throw new Error("the browser does not have enough memory for an image of this size");
+  return context;
+}
+
+/** Empties the canvas and prepares it for drawing in CSS pixels. */
+export function clearContext(context: CanvasRenderingContext2D, size: { x: number; y: number }): void {
+  const { canvas } = context;
+  const [width, height] = [Math.ceil(size.x * devicePixelRatio), Math.ceil(size.y * devicePixelRatio)];
+  if (canvas.width !== width || canvas.height !== height) {
+    Object.assign(canvas, { width, height });
+    canvas.style.width = `${width / devicePixelRatio}px`;
+  }
+  context.resetTransform();
+  context.clearRect(0, 0, width, height);
+  context.scale(devicePixelRatio, devicePixelRatio);
+}

@@ -1,0 +1,163 @@
+// The slides that are compared with the open one. Keeps their views together, and the comparison in the address.
+
+import type { ViewerDeps } from "../../viewer_controller.ts";
+import { onAddress, readAddress, writeAddress } from "../address.ts";
+import type { Position } from "../position.ts";
+import type { SlideViewer } from "../slide_viewer.ts";
+import { type Alignment, centred, formatAlignment, fromViews, inverse, mapPosition, parseAlignment } from "./alignment.ts";
+import { Pane } from "./pane.ts";
+
+/** Besides the open slide. */
+export const PANES_MAX = 3;
+const MATERIAL_ID = /^[a-z0-9-]{1,64}$/;
+
+/** Side by side and moved together or separately, or one over the other. */
+export type Mode = "together" | "separate" | "over";
+
+export class Comparison {
+  panes: Pane[] = [];
+  mode: Mode = "together";
+  private readonly main: SlideViewer;
+  /** Where each viewer was when they were last brought together. One that is elsewhere has been moved by the user. */
+  private readonly placed = new WeakMap<SlideViewer, Position>();
+  private readonly listeners: (() => void)[] = [];
+
+  constructor(private readonly deps: ViewerDeps) {
+    const { layout } = deps;
+    this.main = layout.viewer;
+    this.watch(this.main);
+    this.main.onIdle(() => this.mode === "separate" && this.updateAddress());
+    onAddress(this.main, () => this.restore());
+  }
+
+  onChange(listener: () => void): void {
+    this.listeners.push(listener);
+  }
+
+  add(id: string): void {
+    if (this.panes.length === PANES_MAX) return;
+    this.createPane(id);
+    this.changed();
+  }
+
+  remove(pane: Pane): void {
+    this.closePane(pane);
+    if (this.panes.length === 0) this.mode = "together";
+    this.changed();
+  }
+
+  /** After moving separately, the views as they are become the alignment, unless `keepViews` is false. */
+  setMode(mode: Mode, keepViews = true): void {
+    if (keepViews) for (const pane of this.panes) pane.alignment = this.currentAlignment(pane);
+    this.mode = mode;
+    this.changed();
+    this.moveOthers(this.main);
+  }
+
+  align(pane: Pane, alignment: Alignment): void {
+    pane.alignment = alignment;
+    this.placePane(pane);
+    this.changed();
+  }
+
+  setOpacity(pane: Pane, percent: number): void {
+    pane.opacity = percent;
+    this.changed();
+  }
+
+  private createPane(id: string): Pane {
+    const pane = new Pane(id, this.deps, () => this.changed());
+    const { viewer } = pane;
+    this.panes.push(pane);
+    viewer.onSlide(() => viewer.slide && this.main.slide && this.align(pane, pane.alignment ?? centred(this.main.slide, viewer.slide)));
+    viewer.onIdle(() => this.mode === "separate" && this.updateAddress());
+    this.watch(viewer);
+    return pane;
+  }
+
+  private closePane(pane: Pane): void {
+    this.panes = this.panes.filter((other) => other !== pane);
+    this.deps.layout.activate(this.main);
+    pane.close();
+  }
+
+  private watch(viewer: SlideViewer): void {
+    viewer.onChange(() => {
+      const [now, before] = [viewer.drawnPosition, this.placed.get(viewer)];
+      if (now && !(before && isSameView(now, before))) this.moveOthers(viewer);
+    });
+    // Stops another viewer that is still moving, which would override this input.
+    for (const event of ["pointerdown", "wheel", "focusin"]) {
+      viewer.element.addEventListener(event, () => this.moveOthers(viewer), { capture: true, passive: true });
+    }
+  }
+
+  private moveOthers(moved: SlideViewer): void {
+    const position = moved.drawnPosition;
+    if (!position || this.mode === "separate") return;
+    this.placed.set(moved, position);
+    const alignment = this.panes.find(({ viewer }) => viewer === moved)?.alignment;
+    if (alignment) this.place(this.main, mapPosition(inverse(alignment), position));
+    for (const pane of this.panes) if (pane.viewer !== moved) this.placePane(pane);
+  }
+
+  private placePane({ viewer, alignment }: Pane): void {
+    const position = this.mode === "separate" ? this.main.position : this.main.drawnPosition;
+    if (alignment && position) this.place(viewer, mapPosition(alignment, position));
+  }
+
+  private place(viewer: SlideViewer, position: Position): void {
+    viewer.place(position);
+    this.placed.set(viewer, position);
+  }
+
+  private currentAlignment(pane: Pane): Alignment | undefined {
+    const [from, to] = [this.main.position, pane.viewer.position];
+    return this.mode === "separate" && from && to ? fromViews(from, to) : pane.alignment;
+  }
+
+  private restore(): void {
+    const given = this.main.slide ? readAddress("with").map((entry) => entry.split(",")) : [];
+    const entries = given.filter(([id = ""]) => MATERIAL_ID.test(id)).slice(0, PANES_MAX);
+    if (entries.length < given.length) this.deps.notices.show("Some slides of the link are left out: it is damaged, or names more than four.", "warn");
+    if (entries.map(([id]) => id).join() !== this.panes.map(({ id }) => id).join()) {
+      for (const pane of this.panes) this.closePane(pane);
+    }
+    const [mode] = entries.length > 0 ? readAddress("compare") : [];
+    this.mode = mode === "over" || mode === "separate" ? mode : "together";
+    for (const [index, [id = "", opacity = "", ...alignment]] of entries.entries()) {
+      const pane = this.panes[index] ?? this.createPane(id);
+      if (/^\d+$/.test(opacity)) pane.opacity = Math.min(100, Number(opacity));
+      pane.alignment = parseAlignment(alignment) ?? pane.alignment;
+      this.placePane(pane);
+    }
+    this.changed();
+  }
+
+  private updateAddress(): void {
+    const entries = this.panes.map((pane) => {
+      const alignment = this.currentAlignment(pane);
+      return [pane.id, Math.round(pane.opacity), ...(alignment ? [formatAlignment(alignment)] : [])].join(",");
+    });
+    writeAddress(this.main, { with: entries, compare: this.mode === "together" ? [] : [this.mode] });
+  }
+
+  private changed(): void {
+    const { layout } = this.deps;
+    const over = this.mode === "over";
+    layout.panes.classList.toggle("over", over);
+    layout.panes.classList.toggle("split", !over && this.panes.length > 0);
+    layout.activate(over ? this.main : layout.active);
+    for (const [index, { element, viewer, opacity }] of this.panes.entries()) {
+      element.style.setProperty("--index", String(index + 1));
+      viewer.element.inert = over;
+      viewer.element.style.opacity = over ? String(opacity / 100) : "";
+    }
+    this.updateAddress();
+    for (const listener of this.listeners) listener();
+  }
+}
+
+function isSameView(a: Position, b: Position): boolean {
+  return Math.hypot(a.x - b.x, a.y - b.y, a.zoom / b.zoom - 1, a.rotation - b.rotation) < 1e-6;
+}

@@ -1,0 +1,165 @@
+// Turns clicks and drags into new, selected and changed marks.
+
+import type { Drag, GestureHandler } from "../gestures.ts";
+import type { Point } from "../position.ts";
+import type { SlideViewer } from "../slide_viewer.ts";
+import { distance, isOnOutline, mapPoints } from "./geometry.ts";
+import { type Classification, type Mark, SHAPE, newId } from "./mark.ts";
+import type { MarkModel } from "./model.ts";
+import { TOOLS, type Tool, finished, handlesOf, moveHandle, shapeOf } from "./shapes.ts";
+import type { SpatialIndex } from "./spatial_index.ts";
+
+/** How near a click must be, in screen pixels. */
+const TOLERANCE_PX = 8;
+
+export class MarkEditor implements GestureHandler {
+  tool: Tool = "select";
+  /** The class of new marks. */
+  classification: Classification | undefined;
+  /** May name a mark that has not been loaded yet. */
+  selectedId: string | undefined;
+  visible = true;
+  /** The mark being drawn or changed. It enters the model when it is finished. */
+  draft: Mark | undefined;
+  private points: Point[] = [];
+  /** A drag that the keyboard has begun, and that the next click ends. */
+  private held: Drag | undefined;
+  private readonly listeners: (() => void)[] = [];
+
+  constructor(
+    readonly model: MarkModel,
+    private readonly index: SpatialIndex,
+    private readonly viewer: SlideViewer,
+  ) {
+    model.onChange((change) => (change.delete.includes(this.selectedId ?? "") ? this.select(undefined) : this.notify()));
+  }
+
+  get selected(): Mark | undefined {
+    return this.model.get(this.selectedId ?? "");
+  }
+
+  /** Called when the model or the editor's state changes. */
+  onChange(listener: () => void): void {
+    this.listeners.push(listener);
+  }
+
+  setTool(tool: Tool): void {
+    this.tool = tool;
+    this.visible = true;
+    this.viewer.gestures.cancel();
+    this.discard();
+  }
+
+  toggleVisible(): void {
+    const { visible } = this;
+    this.setTool("select");
+    this.visible = !visible;
+    this.notify();
+  }
+
+  select(id: string | undefined): void {
+    this.selectedId = id;
+    this.notify();
+  }
+
+  deleteSelected(): void {
+    if (this.selected) this.model.edit({ delete: [this.selected.id] });
+  }
+
+  /** Takes back the last click of an unfinished shape, or else the last edit. */
+  undo(): void {
+    if (!this.points.pop()) this.model.undo();
+    else if (this.points.length > 0) this.preview(this.points);
+    else this.discard();
+  }
+
+  takesDoubleClick(): boolean {
+    return this.tool !== "select";
+  }
+
+  click(at: Point): void {
+    if (this.held) {
+      this.held.move(at);
+      return this.held.end();
+    }
+    if (this.tool === "select") return this.select(this.visible ? this.index.at(at, this.tolerance)?.id : undefined);
+    const repeats = [this.points[0], this.points.at(-1)].some((point) => point && distance(point, at) < this.tolerance / 2);
+    if (!repeats) this.points.push(at);
+    this.preview(this.points);
+    if (this.points.length === TOOLS[this.tool].points || (repeats && this.points.length > 2)) this.commit();
+  }
+
+  hover(at: Point): void {
+    if (this.held) this.held.move(at);
+    else if (this.points.length > 0) this.preview([...this.points, at]);
+  }
+
+  drag(from: Point): Drag | undefined {
+    if (this.tool === "select") return this.dragSelected(from);
+    if (this.points.length > 0 || this.tool === "point" || this.tool === "angle") return undefined;
+    const path = [from];
+    const move = (to: Point): void => {
+      if (this.tool !== "region") path[1] = to;
+      else if (distance(path.at(-1) ?? from, to) > this.tolerance / 2) path.push(to);
+      this.preview(path);
+    };
+    return { move, end: () => this.commit(), cancel: () => this.discard() };
+  }
+
+  /** Picks up the selected mark's corner at this point, or else the whole mark. */
+  pickUp(at: Point): void {
+    this.setTool("select");
+    this.held = this.dragSelected(at, true);
+    this.held?.move(at);
+  }
+
+  private dragSelected(from: Point, anywhere = false): Drag | undefined {
+    const { selected: mark, tolerance } = this;
+    if (!mark || !this.visible) return undefined;
+    const near = handlesOf(mark.geometry).filter((point) => distance(point, from) <= tolerance);
+    const [handle] = near.sort((a, b) => distance(a, from) - distance(b, from));
+    // Dragging inside a region moves the view, because the region may fill the screen.
+    if (!handle && !anywhere && !isOnOutline(mark.geometry, from, tolerance)) return undefined;
+    const move = (to: Point): void => {
+      const shift = ([x, y]: Point): Point => [x + to[0] - from[0], y + to[1] - from[1]];
+      const geometry = handle ? moveHandle(mark.geometry, handle, shift(handle)) : mapPoints(mark.geometry, shift);
+      const nucleus = !handle && mark.nucleusGeometry && { nucleusGeometry: mapPoints(mark.nucleusGeometry, shift) };
+      this.draft = { ...mark, geometry, ...nucleus };
+      this.notify();
+    };
+    return { move, end: () => this.commit(), cancel: () => this.discard() };
+  }
+
+  private preview(points: Point[]): void {
+    const geometry = shapeOf(this.tool, points, this.viewer.position?.rotation ?? 0);
+    const metadata = this.tool === "angle" ? { [SHAPE]: "angle" } : undefined;
+    const properties = { objectType: "annotation", classification: this.classification, metadata };
+    this.draft = { type: "Feature", id: this.draft?.id ?? newId(), geometry, properties };
+    this.notify();
+  }
+
+  private commit(): void {
+    const { draft } = this;
+    this.discard();
+    const geometry = draft && finished(draft.geometry);
+    if (!geometry) return;
+    // A colleague may have changed the comment during the drag.
+    const { properties } = this.model.get(draft.id) ?? draft;
+    this.model.edit({ put: [{ ...draft, geometry, properties }] });
+    this.select(draft.id);
+  }
+
+  private discard(): void {
+    this.points = [];
+    this.draft = this.held = undefined;
+    this.notify();
+  }
+
+  private get tolerance(): number {
+    return TOLERANCE_PX / this.viewer.zoom;
+  }
+
+  private notify(): void {
+    for (const listener of this.listeners) listener();
+  }
+}

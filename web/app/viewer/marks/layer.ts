@@ -1,0 +1,130 @@
+// Shows the marks over the slide. If drawing them takes longer than a frame, it continues off screen in the next
+// frames, while the last complete picture moves with the slide.
+
+import { h, setVisible } from "../../dom.ts";
+import { pixelSize } from "../../pixels/scale.ts";
+import { clearContext, createContext } from "../canvas.ts";
+import type { Point } from "../position.ts";
+import type { SlideViewer, Transform } from "../slide_viewer.ts";
+import type { MarkEditor } from "./editor.ts";
+import { boundsOf } from "./geometry.ts";
+import { Painter } from "./painter.ts";
+import { type SpatialIndex, entryOf, extentOf } from "./spatial_index.ts";
+
+const FRAME_BUDGET_MS = 8;
+/** Marks drawn between two looks at the clock. */
+const BATCH = 500;
+/** The most marks in view that get wide lines and captions. */
+const BOLD_MAX = 300;
+/** Captions and points reach beyond their marks' bounds. */
+const MARGIN_PX = 40;
+
+export class MarkLayer {
+  private front = createContext(1, 1, { willReadFrequently: true });
+  private back = createContext(1, 1, { willReadFrequently: true });
+  /** The selected mark or the draft, which change without the others. */
+  private readonly top = createContext(1, 1);
+  readonly element = h("div", { class: "mark-layer", hidden: true }, this.front.canvas, this.top.canvas);
+  private frontTransform = new DOMMatrix();
+  /** Identifies the marks and view of the picture that was begun last. */
+  private begun = "";
+  private revision = 0;
+  private job: Generator<void, void> | undefined;
+  private frame = 0;
+  private workedAt: unknown;
+
+  constructor(
+    private readonly editor: MarkEditor,
+    private readonly index: SpatialIndex,
+    private readonly viewer: SlideViewer,
+  ) {
+    editor.model.onChange(() => (this.revision += 1));
+    editor.onChange(() => this.schedule());
+    viewer.onChange(() => this.draw());
+  }
+
+  /** Draws all marks in view at once, without handles. */
+  paintInto(context: CanvasRenderingContext2D): void {
+    const { transform } = this.viewer;
+    if (transform && this.editor.visible) Array.from(this.paint(context, transform));
+  }
+
+  private schedule(): void {
+    this.frame ||= requestAnimationFrame(() => {
+      this.frame = 0;
+      this.draw();
+    });
+  }
+
+  private draw(): void {
+    const { transform, size, slide } = this.viewer;
+    const { model, draft, selected, visible } = this.editor;
+    const shown = transform !== undefined && visible && (model.size > 0 || draft !== undefined);
+    if (!shown && !this.element.hidden) {
+      clearContext(this.front, size);
+      this.job = undefined;
+      this.begun = "";
+    }
+    setVisible(this.element, shown);
+    if (!shown) return;
+    this.advance(transform);
+    this.front.canvas.style.transform = String(new DOMMatrix(transform).multiply(this.frontTransform.inverse()));
+    const mark = draft ?? selected;
+    setVisible(this.top.canvas, mark !== undefined);
+    if (!mark) return;
+    clearContext(this.top, size);
+    const [painter, entry] = [new Painter(this.top, transform, pixelSize(slide)), entryOf(mark)];
+    painter.bold(entry, 4);
+    painter.handles(entry);
+    painter.caption(entry, true);
+  }
+
+  private advance(transform: Transform): void {
+    const wanted = [this.revision, this.editor.draft?.id, this.viewer.size.x, this.viewer.size.y, ...transform].join();
+    // The viewer and the layer's own request may both call in one frame.
+    if (this.workedAt !== document.timeline.currentTime) {
+      if (!this.job && wanted !== this.begun) {
+        this.begun = wanted;
+        this.job = this.render(transform);
+      }
+      const end = performance.now() + FRAME_BUDGET_MS;
+      while (this.job && performance.now() < end) {
+        if (this.job.next().done) this.job = undefined;
+        else this.workedAt = document.timeline.currentTime;
+      }
+    }
+    const busy = this.job !== undefined || wanted !== this.begun;
+    this.element.setAttribute("aria-busy", String(busy));
+    if (busy) this.schedule();
+  }
+
+  private *render(transform: Transform): Generator<void, void> {
+    clearContext(this.back, this.viewer.size);
+    for (const _ of this.paint(this.back, transform)) {
+      this.back.getImageData(0, 0, 1, 1); // Browsers defer drawing until pixels are needed, which would hide its cost.
+      yield;
+    }
+    this.front.canvas.replaceWith(this.back.canvas);
+    [this.front, this.back] = [this.back, this.front];
+    this.frontTransform = new DOMMatrix(transform);
+  }
+
+  private *paint(context: CanvasRenderingContext2D, transform: Transform): Generator<void, void> {
+    const { size, slide, zoom } = this.viewer;
+    const inverse = new DOMMatrix(transform).inverse();
+    const corners = [-MARGIN_PX, size.x + MARGIN_PX].flatMap((x) => [-MARGIN_PX, size.y + MARGIN_PX].map((y) => inverse.transformPoint({ x, y })));
+    const entries = this.index.within(boundsOf({ type: "MultiPoint", coordinates: corners.map(({ x, y }): Point => [x, y]) }));
+    const painter = new Painter(context, transform, pixelSize(slide));
+    const editedId = this.editor.draft?.id;
+    const bold = [];
+    for (const [done, entry] of entries.entries()) {
+      if (entry.mark.id === editedId) continue;
+      const prominent = entries.length <= BOLD_MAX || (extentOf(entry) * zoom > MARGIN_PX && entry.mark.properties.objectType === "annotation");
+      if (prominent && bold.length < BOLD_MAX) bold.push(entry);
+      else painter.thin(entry);
+      if (done % BATCH === BATCH - 1) yield;
+    }
+    for (const entry of bold) painter.bold(entry);
+    for (const entry of bold) painter.caption(entry);
+  }
+}

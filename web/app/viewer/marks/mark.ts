@@ -1,0 +1,73 @@
+// A mark is a GeoJSON feature in level-0 pixels, with the properties that QuPath uses.
+
+import { type Rgb, toHex } from "../../pixels/adjustment.ts";
+import type { Point } from "../position.ts";
+
+export type Geometry = { isEllipse?: boolean } & (
+  | { type: "Point"; coordinates: Point }
+  | { type: "MultiPoint"; coordinates: Point[] }
+  | { type: "LineString"; coordinates: Point[] }
+  | { type: "MultiLineString"; coordinates: Point[][] }
+  | { type: "Polygon"; coordinates: Point[][] }
+  | { type: "MultiPolygon"; coordinates: Point[][][] }
+);
+
+/** A class has a `name`, or several `names` if it is derived ("Tumor: Positive"). */
+export interface Classification {
+  name?: string;
+  names?: string[];
+  color?: Rgb | undefined;
+}
+
+export interface Properties {
+  objectType: string;
+  name?: string | undefined;
+  /** Overrides the colour of the class. */
+  color?: Rgb | undefined;
+  classification?: Classification | undefined;
+  metadata?: Record<string, unknown> | undefined;
+  /** Measurements and other imported properties are exported unchanged. */
+  [other: string]: unknown;
+}
+
+/** Never changed in place: an edit makes a new object with the same id. */
+export interface Mark {
+  readonly type: "Feature";
+  /** A UUID. */
+  readonly id: string;
+  readonly geometry: Geometry;
+  /** The nucleus of a QuPath cell. */
+  readonly nucleusGeometry?: Geometry;
+  readonly properties: Readonly<Properties>;
+}
+
+/** The metadata key of an annotation's description in QuPath. */
+export const COMMENT = "ANNOTATION_DESCRIPTION";
+/** The metadata key that tells an angle from other lines of three points. */
+export const SHAPE = "microtome.shape";
+/** Contrasts with pink, violet and brown. */
+export const DEFAULT_COLOUR: Rgb = [0, 163, 122];
+
+/** Avoids `crypto.randomUUID`, which pages served over plain HTTP do not have. */
+export function newId(): string {
+  const hex = Array.from(crypto.getRandomValues(new Uint32Array(4)), (word) => word.toString(16).padStart(8, "0")).join("");
+  return `${hex.slice(0, 8)}-${hex.slice(8, 12)}-4${hex.slice(13, 16)}-8${hex.slice(17, 20)}-${hex.slice(20)}`;
+}
+
+/** Empty for a mark without a class. */
+export function classOf({ properties: { classification } }: Mark): string {
+  return classification?.name ?? classification?.names?.join(": ") ?? "";
+}
+
+export function colourOf({ properties }: Mark): string {
+  return toHex(properties.color ?? properties.classification?.color ?? DEFAULT_COLOUR);
+}
+
+export function commentOf({ properties }: Mark): string {
+  const comment = properties.metadata?.[COMMENT];
+  return typeof comment === "string" ? comment : "";
+}
+
+export function withProperties(mark: Mark, changes: Partial<Properties>): Mark {
+  return { ...mark, properties: { ...mark.properties, ...changes } };
+}

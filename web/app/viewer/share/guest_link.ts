@@ -1,0 +1,66 @@
+// A link that shows the open slide to someone without an account, for a limited time.
+
+import type { CreateToken, MadeToken } from "../../api/generated.ts";
+import { Problem } from "../../api/problem.ts";
+import { token } from "../../api/token.ts";
+import { h, setText, setVisible } from "../../dom.ts";
+import { duration } from "../../format.ts";
+import type { ViewerDeps } from "../../viewer_controller.ts";
+import { controlRow, labelled, textButton } from "../controls.ts";
+import { formatPosition } from "../position.ts";
+
+/** The first is the longest that coordinators allow. */
+const LIFETIMES_S = [900, 300, 60];
+
+export function createGuestLink(deps: ViewerDeps): HTMLElement {
+  const { api, layout, notices } = deps;
+  const { viewer } = layout;
+  const lifetime = h("select", {}, ...LIFETIMES_S.map((value) => h("option", { value }, duration(value))));
+  const links = h("div", { class: "control-group" });
+  const create = async (): Promise<void> => {
+    const { slide, position } = viewer;
+    if (!slide || !position) return;
+    const body: CreateToken = { expires_in_s: Number(lifetime.value) };
+    const made = await api.post<MadeToken>(`/v1/materials/${slide.id}/tokens`, body);
+    if (viewer.slide !== slide) return;
+    // The token covers neither analysis results nor other slides, so the link leaves them out.
+    links.prepend(linkRow(`${location.origin}/view/${slide.id}?token=${encodeURIComponent(made.token)}${formatPosition(position)}`, made, deps));
+    links.querySelector("input")?.focus();
+  };
+  const report = (thrown: unknown): void => {
+    if (thrown instanceof Problem && thrown.status === 403) notices.show("You may not share this slide. Ask the person who shared it with you.", "warn");
+    else notices.showError(thrown);
+  };
+  const note = h("p", { class: "muted" });
+  const button = textButton("Create a guest link", () => void create().catch(report));
+  const form = h("div", { class: "control-group" }, labelled("Valid for", lifetime), button, links);
+  viewer.onSlide(() => {
+    links.replaceChildren();
+    setVisible(form, token() !== undefined);
+    const scope = "Anyone with a guest link can see this slide with its name and label, and download its file.";
+    setText(note, form.hidden ? "This slide needs no login, so the link above works for everyone who can reach this page." : scope);
+  });
+  return h("div", { class: "control-group" }, h("h3", {}, "For someone without an account"), note, form);
+}
+
+function linkRow(address: string, made: MadeToken, { api, notices }: ViewerDeps): HTMLElement {
+  const field: HTMLInputElement = h("input", { readonly: true, value: address, onfocus: () => field.select() });
+  const copy = async (): Promise<void> => {
+    try {
+      await navigator.clipboard.writeText(address);
+      notices.show("Link copied.");
+    } catch {
+      field.focus();
+      notices.show("The browser did not allow copying. Copy the selected link yourself.");
+    }
+  };
+  const end = async (): Promise<void> => {
+    await api.post("/v1/tokens/revoke", { token: made.token });
+    row.remove();
+    notices.show("The guest link no longer works.");
+  };
+  const until = new Date(made.expires_at).toLocaleTimeString(undefined, { timeStyle: "short" });
+  const actions = controlRow(textButton("Copy", () => void copy()), textButton("End now", () => void end().catch((thrown) => notices.showError(thrown))));
+  const row = h("div", { class: "control-group" }, labelled(`Guest link, until ${until}`, field), actions);
+  return row;
+}

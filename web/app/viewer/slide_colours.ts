@@ -1,0 +1,67 @@
+// A viewer's colour profile and adjustments. Tiles are adjusted once each, so panning costs no more, and overlays keep
+// the colours of their legend.
+
+import type OpenSeadragon from "openseadragon";
+import type { SlideInfo } from "../api/types.ts";
+import { type Adjustment, NEUTRAL, adjust, isNeutral } from "../pixels/adjustment.ts";
+import type { MaterialSource } from "../pixels/source.ts";
+import { SlideTileSource } from "../pixels/tile_source.ts";
+
+/** Limits the work while a slider is dragged. */
+const REDRAW_DELAY_MS = 60;
+
+export type ProfileState = "on" | "off" | "absent" | "unusable";
+
+export class SlideColours {
+  adjustment = NEUTRAL;
+  profile: ProfileState = "absent";
+  private current: { slide: SlideInfo; source: MaterialSource } | undefined;
+  private timer: ReturnType<typeof setTimeout> | undefined;
+
+  constructor(private readonly osd: OpenSeadragon.Viewer) {
+    osd.addHandler("tile-invalidated", async (event) => {
+      if (isNeutral(this.adjustment) || !(event.tiledImage.source instanceof SlideTileSource)) return;
+      const context = (await event.getData("context2d")) as CanvasRenderingContext2D | undefined;
+      if (!context) return;
+      const image = context.getImageData(0, 0, context.canvas.width, context.canvas.height);
+      adjust(image.data, this.adjustment);
+      context.putImageData(image, 0, 0);
+      await event.setData(context, "context2d");
+    });
+  }
+
+  /** Each slide starts unadjusted, so that nobody judges a stain with the settings of another. */
+  open(slide: SlideInfo, source: MaterialSource): SlideTileSource {
+    this.current = { slide, source };
+    this.adjustment = NEUTRAL;
+    this.profile = slide.icc ? "on" : "absent";
+    return this.tileSource(slide, source);
+  }
+
+  close(): void {
+    clearTimeout(this.timer);
+    this.current = this.timer = undefined;
+  }
+
+  setAdjustment(adjustment: Adjustment): void {
+    this.adjustment = adjustment;
+    this.timer ??= setTimeout(() => {
+      this.timer = undefined;
+      void this.osd.requestInvalidate();
+    }, REDRAW_DELAY_MS);
+  }
+
+  setProfile(state: ProfileState): void {
+    if (!this.current || state === this.profile) return;
+    this.profile = state;
+    const tileSource = this.tileSource(this.current.slide, this.current.source);
+    this.osd.addTiledImage({ tileSource, index: 0, replace: true });
+  }
+
+  private tileSource(slide: SlideInfo, source: MaterialSource): SlideTileSource {
+    const onUnusable = (): void => {
+      if (this.current?.slide === slide) this.setProfile("unusable");
+    };
+    return new SlideTileSource(slide, source, this.profile === "on" ? { onUnusable } : undefined);
+  }
+}

@@ -1,0 +1,52 @@
+// Requests failed tiles again, which OpenSeadragon would leave empty.
+
+import type OpenSeadragon from "openseadragon";
+import { FINAL } from "../pixels/tile_source.ts";
+
+const RETRY_DELAY_MS = 1_000;
+
+export class TileRetry {
+  private readonly missing = new Set<OpenSeadragon.Tile>();
+  private timer: ReturnType<typeof setTimeout> | undefined;
+
+  constructor(private readonly osd: OpenSeadragon.Viewer) {
+    this.watch(osd);
+    if (osd.navigator) this.watch(osd.navigator);
+  }
+
+  now(): void {
+    const tiles = [...this.missing];
+    for (const tile of tiles) {
+      tile.exists = true;
+      tile.unload(true); // It may be marked as loaded despite being empty.
+    }
+    this.clear();
+    if (tiles.length === 0) return;
+    // An idle view counts as complete once all tiles have loaded or failed, so a plain redraw would request nothing.
+    this.osd.world.update(true);
+    this.osd.navigator?.world.update(true);
+  }
+
+  clear(): void {
+    clearTimeout(this.timer);
+    this.timer = undefined;
+    this.missing.clear();
+  }
+
+  private watch(viewer: OpenSeadragon.Viewer): void {
+    viewer.addHandler("tile-load-failed", ({ tile, message }) => {
+      if (!message.startsWith(FINAL)) this.add(tile);
+    });
+    // This is the only way to detect a tile that was downloaded but could not be prepared for drawing.
+    for (const event of ["tile-loaded", "tile-unloaded"] as const) {
+      viewer.addHandler(event, ({ tile }) => {
+        if (!tile.exists) this.add(tile);
+      });
+    }
+  }
+
+  private add(tile: OpenSeadragon.Tile): void {
+    this.missing.add(tile);
+    this.timer ??= setTimeout(() => this.now(), RETRY_DELAY_MS);
+  }
+}

@@ -1,0 +1,333 @@
+// Browser tests of the viewer's tools, on slides whose every pixel is known.
+
+import assert from "node:assert/strict";
+import { execFile } from "node:child_process";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { after, before, test } from "node:test";
+import { promisify } from "node:util";
+import type { Browser, Page } from "playwright-core";
+import type { Material } from "../../app/api/types.ts";
+import type { Rgb } from "../../app/pixels/adjustment.ts";
+import { mapPoint, parseAlignment } from "../../app/viewer/compare/alignment.ts";
+import { launchBrowser } from "./browser.ts";
+import { Demo, binary } from "./demo.ts";
+import { GLASS, TISSUE, type TestSlide, isInL, isInTurnedL, linearProfile, makeTiff } from "./test_slide.ts";
+import { MAIN, MARKS, SECOND, ViewerPage, assertNear, eventually } from "./viewer_page.ts";
+import { TIMEOUT_MS, TileLog, screenshot, waitForTissue } from "./visual.ts";
+
+const BROWN: Rgb = [140, 100, 40];
+const SLIDES = {
+  he: { isTissue: isInL, mpp: 0.5 },
+  turned: { isTissue: isInTurnedL, mpp: 0.5, colour: BROWN },
+  profiled: { isTissue: (x, y) => Math.hypot(x - 512, y - 512) < 300, profile: linearProfile() },
+  damaged: { isTissue: isInL, profile: Buffer.alloc(200, 1) },
+} satisfies Record<string, TestSlide>;
+const ID = "0b6f3c1e-52a4-4f0e-9d57-3e1c2a7b8d90";
+
+const folder = mkdtempSync(join(tmpdir(), "microtome-reading-"));
+const ids: Record<string, string> = {};
+const errors: string[] = [];
+let demo: Demo;
+let browser: Browser;
+let page: Page;
+let view: ViewerPage;
+
+before(async () => {
+  browser = await launchBrowser();
+  demo = await Demo.start();
+  const env = { ...process.env, XDG_STATE_HOME: folder, XDG_CONFIG_HOME: folder };
+  const uploads = Object.entries(SLIDES).map(async ([name, slide]) => {
+    const file = join(folder, `${name}.tif`);
+    writeFileSync(file, makeTiff(slide));
+    const { stdout } = await promisify(execFile)(binary(), ["put", file, "--population", "2", "--server", demo.server, "--json"], { env });
+    ids[name] = (JSON.parse(stdout) as Material).id;
+  });
+  await Promise.all(uploads);
+  const permissions = ["clipboard-read", "clipboard-write"];
+  const context = await browser.newContext({ viewport: { width: 1600, height: 700 }, permissions, reducedMotion: "reduce", hasTouch: true });
+  context.setDefaultTimeout(TIMEOUT_MS);
+  page = await context.newPage();
+  page.on("pageerror", (error) => errors.push(String(error.stack)));
+  view = new ViewerPage(page);
+});
+
+after(async () => {
+  await browser?.close();
+  await demo?.stop();
+  rmSync(folder, { recursive: true, force: true });
+});
+
+/** Loads the page anew, on the slide's centre. */
+async function open(name: keyof typeof SLIDES, rest = "zoom=1"): Promise<void> {
+  await page.goto("about:blank");
+  await page.goto(`${demo.server}/view/${ids[name]}#x=512&y=512&${rest}`);
+  await page.locator(".magnifier").waitFor();
+}
+
+async function expectNotice(text: string): Promise<void> {
+  await page.locator(".notice", { hasText: text }).getByLabel("Close").click();
+}
+
+async function deleteAllMarks(): Promise<void> {
+  while ((await view.button("Undo").getAttribute("aria-disabled")) === "false") await view.press("Control+z");
+}
+
+test("the number keys are fixed magnifications, and enlarged ones are marked", async () => {
+  await open("he");
+  await view.expectTexts(".steps button", ["1×", "2×", "5×", "10×", "20×", "40×"]);
+  await view.expectTexts(".steps .enlarged", ["40×"]);
+  for (const [key, zoom] of [["1", "0.05"], ["6", "2"], ["5", "1"]] as const) {
+    await view.press(key);
+    await eventually(() => assert.equal(view.address("zoom"), zoom));
+  }
+  await view.press("k");
+  await view.resized();
+  await view.expectTexts(".magnification", ["20×"]);
+});
+
+test("lengths, areas and angles are measured in real units", async () => {
+  await view.press("d");
+  await view.drag([[300, 400], [420, 560]]);
+  await view.press("q");
+  await view.click([[450, 400], [650, 500]]);
+  await view.press("g");
+  await view.click([[400, 600], [300, 700], [450, 700]]);
+  await view.press("o");
+  await view.click([[500, 600], [600, 600], [600, 700], [600, 700]]);
+  // This outline crosses itself, and encloses two triangles.
+  await view.drag([[620, 600], [700, 680], [700, 600], [620, 680]]);
+  await view.press("e");
+  await view.drag([[500, 530], [580, 570]]);
+  await view.expectTexts(".mark-value", ["628 µm²", "800 µm²", "1 250 µm²", "45.0°", "5 000 µm²", "100 µm"]);
+});
+
+test("a mark is selected, changed, exported, deleted and restored", async () => {
+  await view.press("Escape");
+  await view.click([[500, 450]]);
+  await view.drag([[650, 500], [690, 500]]);
+  await view.drag([[500, 400], [500, 380]]);
+  await view.expectTexts(".mark-form h3", ["Region 6 000 µm²"]);
+  for (const [label, text] of Object.entries({ Name: "<b>Margin</b>", Class: "Tumor", Comment: "Look here", Colour: "#0000ff" })) await view.fill(label, text);
+  await view.expectTexts(".mark-rows [aria-current=true]", ["<b>Margin</b> · Tumor 6 000 µm² Look here"]);
+  const mark = (await view.exported()).find(({ id }) => id === view.address("mark"));
+  assert.deepEqual(mark?.properties, {
+    objectType: "annotation",
+    name: "<b>Margin</b>",
+    color: [0, 0, 255],
+    classification: { name: "Tumor", color: [224, 32, 32] },
+    metadata: { ANNOTATION_DESCRIPTION: "Look here" },
+  });
+  assertNear(mark.geometry.coordinates.flat(3), [450, 380, 690, 380, 690, 480, 450, 480, 450, 380], 1);
+  await view.expectAccessible("reading-marks");
+  await view.press("Delete");
+  await view.expectTexts(".mark-total", ["5 marks"]);
+  await view.press("Control+z");
+  await view.fill("Find marks", "LOOK");
+  await view.expectTexts(".mark-total", ["1 of 6 marks"]);
+  await view.fill("Find marks", "");
+  await deleteAllMarks();
+});
+
+test("points are counted by class, also by touch", async () => {
+  await view.fill("Class of new marks", "Positive");
+  await view.press("p");
+  await view.click([[400, 400], [410, 400], [420, 400]]);
+  await view.fill("Class of new marks", "Negative");
+  for (const point of await view.onScreen([[500, 500]])) await page.touchscreen.tap(...point);
+  await view.expectTexts(".class-counts tbody tr", ["Positive 3 75.0 % 0", "Negative 1 25.0 % 0"]);
+  await view.expectColour(MARKS, [224, 32, 32], [-112, -112]);
+  await deleteAllMarks();
+});
+
+test("a length is drawn and changed by keyboard alone", async () => {
+  // An arrow key moves by a fifth of the view.
+  const step = (((await page.locator(MAIN).boundingBox())?.width ?? 0) / 5) * SLIDES.he.mpp;
+  const shown = async (): Promise<number[]> => (await page.locator(".mark-value").allInnerTexts()).map(Number.parseFloat);
+  await view.press("d", "Enter", "ArrowRight", "Enter");
+  assertNear(await shown(), [step], 0.5);
+  await view.press("Shift+Enter", "ArrowRight", "Enter");
+  assertNear(await shown(), [2 * step], 0.5);
+  await deleteAllMarks();
+});
+
+test("QuPath's GeoJSON is imported, and the link's mark is selected when it arrives", async () => {
+  await open("he", `zoom=1&mark=${ID}`);
+  await view.press("k");
+  await view.import('[{"type":"Feature"');
+  await expectNotice("marks.geojson was not imported: it is not JSON");
+  const square = (from: number, to: number): number[][] => [[from, from], [to, from], [to, to], [from, to], [from, from]];
+  const geometry = { type: "MultiPolygon", coordinates: [[square(400, 600), square(450, 550)], [square(620, 640)]] };
+  await view.import(`\ufeff${JSON.stringify([{ type: "Feature", id: ID, geometry, properties: { classification: { name: "Tumor", colorRGB: -3670016 } } }])}`);
+  await view.expectTexts(".mark-rows [aria-current=true]", ["Region · Tumor 7 600 µm²"]);
+  await view.expectColour(MARKS, [200, 0, 0], [38, 0]);
+  await view.click([[500, 500]]);
+  await view.expectTexts(".mark-rows [aria-current=true]", []);
+});
+
+test("the picture has the slide, marks, a true scale bar, name and date", async () => {
+  await view.press("s");
+  await view.expectColour(MAIN, TISSUE);
+  const texts = await page.evaluateHandle(() => {
+    const [drawn, { fillText }] = [[] as string[], CanvasRenderingContext2D.prototype];
+    CanvasRenderingContext2D.prototype.fillText = function record(...args): void {
+      drawn.push(args[0]);
+      fillText.apply(this, args);
+    };
+    return drawn;
+  });
+  const { name, bytes } = await view.download("Save a picture");
+  assert.deepEqual([name, bytes.toString("latin1", 1, 4)], ["he.png", "PNG"]);
+  assert.match((await texts.jsonValue()).join("|"), /50 µm\|he\.tif · 20×\|.*20\d\d/);
+  await view.button("Copy a picture").click();
+  await expectNotice("Picture copied");
+  const copied = await page.locator(MAIN).evaluate(async ({ width, height }: HTMLCanvasElement) => {
+    const image = await createImageBitmap(await (await navigator.clipboard.read())[0]!.getType("image/png"));
+    const context = new OffscreenCanvas(image.width, image.height).getContext("2d")!;
+    context.drawImage(image, 0, 0);
+    const at = (x: number): number[] => [...context.getImageData(width / 2 + x, height / 2, 1, 1).data.slice(0, 3)];
+    const bar = context.getImageData(0, height - 19, width, 1).data.filter((value, index) => index % 4 === 0 && value < 50).length;
+    return { colours: [...at(0), ...at(38)], bar };
+  });
+  assertNear(copied.colours, [...TISSUE, 200, 0, 0], 5);
+  assert.equal(copied.bar, 100);
+});
+
+test("printing shows the slide on one page, without the menus", async () => {
+  await page.evaluate(() => window.dispatchEvent(new Event("beforeprint")));
+  await page.emulateMedia({ media: "print" });
+  await view.expectColour(".printed-view canvas:visible", TISSUE);
+  assert.equal(await page.locator("button:visible, a:visible").count(), 0);
+  await screenshot(page, "reading-print");
+  await page.emulateMedia({ media: null });
+  assert.equal((await page.pdf()).toString("latin1").match(/\/Type \/Page\b/g)?.length, 1);
+  await view.press("k");
+  await deleteAllMarks();
+});
+
+test("100,000 shapes are drawn, counted and selectable", async () => {
+  const features = Array.from({ length: 100_000 }, (_, index) => {
+    const [x, y] = [212 + (index % 400) * 1.5, 324 + Math.floor(index / 400) * 1.5];
+    return { type: "Polygon", coordinates: [[[x, y], [x + 2, y], [x, y + 2], [x, y]]] };
+  });
+  const file = join(folder, "nuclei.geojson");
+  writeFileSync(file, JSON.stringify(features));
+  await open("damaged");
+  await view.press("k");
+  await page.locator(".dock [type=file]").setInputFiles(file);
+  await view.expectTexts(".mark-total", ["100 000 marks"]);
+  for (const corner of [-180, 180]) await view.expectColour(MARKS, [0, 163, 122], [corner, corner]);
+  assert.equal(await page.locator(".mark-rows button").count(), 50);
+  await view.click([[512, 512]]);
+  // This slide has no scale.
+  await view.expectTexts(".mark-form h3", ["Region 2 px²"]);
+});
+
+test("the scanner's profile is applied by default, unless it is switched off or damaged", async () => {
+  await view.press("j");
+  await view.expectColour(MAIN, TISSUE);
+  await page.getByText("The slide's profile is damaged").waitFor();
+  await open("profiled");
+  await view.expectColour(MAIN, TISSUE.map((linear) => 255 * (1.055 * (linear / 255) ** (1 / 2.4) - 0.055)));
+  await view.press("j");
+  await page.getByLabel("Scanner's colour profile").uncheck();
+  await view.expectColour(MAIN, TISSUE);
+  await view.expectColour(".navigator canvas", TISSUE);
+});
+
+test("brightness, contrast, gamma, channels and rotation change the view", async () => {
+  await view.fill("Brightness", "0.5");
+  await view.expectColour(MAIN, [90, 50, 70]);
+  await view.fill("Contrast", "0.5");
+  await view.fill("Gamma", "2");
+  await view.expectColour(MAIN, [167, 150, 159]);
+  await view.button("Reset colours").click();
+  await view.expectColour(MAIN, TISSUE);
+  await page.getByLabel("Green", { exact: true }).uncheck();
+  await view.fill("Red is shown as", "#00ff00");
+  await view.expectColour(MAIN, [0, 180, 140]);
+  await view.fill("Rotation in degrees", "37.5");
+  await eventually(() => assert.equal(view.address("rotation"), "37.5"));
+  await view.expectAccessible("reading-colours");
+});
+
+/** Checks where the address says that two corners of the L lie on the turned slide. */
+function assertAligned(tolerance: number): void {
+  const alignment = parseAlignment(view.address("with").split(",").slice(2));
+  assert.ok(alignment);
+  assertNear([...mapPoint(alignment, [380, 200]), ...mapPoint(alignment, [780, 800])], [864, 380, 264, 780], tolerance);
+}
+
+test("two slides are aligned by two points, and move together", async () => {
+  await open("he", "zoom=0.25");
+  await view.press("x");
+  await view.button("turned.tif").click();
+  await view.button("Align by two points").click();
+  await view.click([[380, 200]]);
+  await view.click([[864, 380]], SECOND);
+  await view.click([[780, 800]]);
+  await view.click([[264, 780]], SECOND);
+  assertAligned(8);
+  // Dragging the second slide brings the short arm of the L to the centre of both.
+  await view.drag([[712, 740], [512, 512]], SECOND);
+  await eventually(() => assertNear([view.address("x"), view.address("y")].map(Number), [712, 740], 2));
+  await view.expectColour(MAIN, TISSUE);
+  await view.expectColour(SECOND, BROWN);
+  await view.expectColour(SECOND, GLASS, [0, -25]);
+});
+
+test("one slide lies over the other, and the address restores the comparison", async () => {
+  await page.getByLabel("One over the other").check();
+  await view.fill("Opacity in %", "30");
+  await view.expectAccessible("reading-over");
+  await page.reload();
+  await view.expectColour(SECOND, BROWN);
+  assertAligned(8);
+  assert.deepEqual(await page.locator(SECOND).boundingBox(), await page.locator(MAIN).boundingBox());
+  assert.equal(await page.locator(".compared .canvas").evaluate((element) => getComputedStyle(element).opacity), "0.3");
+});
+
+test("of four slides, matching tissue is aligned automatically and other tissue is refused", async () => {
+  await open("he", `zoom=0.25&with=${ids["turned"]}&with=${ids["profiled"]}&with=m-000000000000`);
+  await view.press("x");
+  await page.getByText("Four slides are the limit").waitFor();
+  await page.locator(".pane-message", { hasText: "m-000000000000" }).waitFor();
+  await view.button("Align automatically").first().click();
+  await expectNotice("of the tissue overlaps");
+  assertAligned(6);
+  await view.button("Align automatically").nth(1).click();
+  await expectNotice("profiled.tif was not aligned: the outlines of the tissue differ too much");
+  await view.button("Remove from the comparison").nth(1).click();
+  await view.expectTexts(".slide-title", ["he.tif", "turned.tif", "m-000000000000"]);
+});
+
+test("the controls fit on a tablet and a phone", async () => {
+  for (const [name, width, height] of [["tablet", 820, 1100], ["phone", 360, 740]] as const) {
+    await page.setViewportSize({ width, height });
+    await view.press(name === "tablet" ? "s" : "k");
+    for (const control of await page.locator(".magnifier, .toolbars .toolbar, .dock").all()) {
+      const box = await control.boundingBox();
+      assert.ok(box && box.x >= 0 && box.x + box.width <= width && box.y + box.height <= height, JSON.stringify(box));
+    }
+    await screenshot(page, `reading-${name}`);
+  }
+  await page.setViewportSize({ width: 1600, height: 700 });
+});
+
+test("a compared slide fails over to another node", async () => {
+  const served = page.waitForResponse((response) => response.url().includes(`/tiles/${demo.material.id}/`));
+  await open("he", `zoom=0.05&with=${demo.material.id}`);
+  const lost = new URL((await served).url()).origin;
+  demo.kill(lost);
+  const tiles = new TileLog(page);
+  // This alignment shows both slides at the position in the address.
+  await page.evaluate((hash) => (location.hash = hash), `x=512&y=512&zoom=1&with=${demo.material.id},50,1,0,0,0`);
+  await eventually(() => assert.equal(view.address("zoom"), "1"));
+  await tiles.waitFor(page, ["1_1", "1_2", "2_1", "2_2"].map((tile) => `/tiles/${demo.material.id}/0/${tile}.jpg`));
+  await waitForTissue(page, SECOND, 0);
+});
+
+test("no script errors occurred", () => {
+  assert.deepEqual(errors, []);
+});

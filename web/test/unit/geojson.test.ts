@@ -1,0 +1,48 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { MARKS_MAX, readFeatures, readGeoJson, writeGeoJson } from "../../app/viewer/marks/geojson.ts";
+import { classOf, colourOf } from "../../app/viewer/marks/mark.ts";
+
+const POINT = { type: "Point", coordinates: [1.5, 2] };
+const RING = [[0, 0], [9, 0], [9, 9], [0, 0]];
+const CELL = {
+  type: "Feature",
+  id: "0b6f3c1e-52a4-4f0e-9d57-3e1c2a7b8d90",
+  geometry: { type: "Polygon", coordinates: [RING], plane: { c: -1, z: 1, t: 0 } },
+  nucleusGeometry: { type: "Polygon", coordinates: [RING] },
+  properties: { objectType: "cell", name: "Größe", classification: { names: ["Tumor", "Positive"], color: [1, 2, 3] }, isLocked: true, measurements: { Area: 4 } },
+};
+
+test("a cell is written as it was read, in any encoding", () => {
+  const collection = { type: "FeatureCollection", features: [CELL] };
+  const text = `\ufeff${JSON.stringify(collection)}`;
+  for (const bytes of [Buffer.from(text), Buffer.from(text, "utf16le"), Buffer.from(text, "utf16le").swap16()]) {
+    assert.deepEqual(JSON.parse(writeGeoJson(readGeoJson(bytes))), collection);
+  }
+  assert.deepEqual(readFeatures(CELL).map(classOf), ["Tumor: Positive"]);
+});
+
+test("old types and colours are converted, and every mark gets a UUID of its own", () => {
+  const old = { id: "PathDetectionObject", geometry: POINT, properties: { classification: { name: "Tumor", colorRGB: -3670016 } } };
+  const marks = readFeatures([old, { geometry: POINT, properties: { object_type: "tile" } }, CELL, CELL]);
+  assert.deepEqual(marks.map(({ properties }) => properties.objectType), ["detection", "tile", "cell", "cell"]);
+  assert.equal(marks.map(colourOf)[0], "#c80000");
+  for (const { id } of marks) assert.match(id, /^\w{8}-\w{4}-4\w{3}-[89ab]\w{3}-\w{12}$/);
+});
+
+test("children, collections of geometries, open rings and NaN are read", () => {
+  const geometry = { type: "GeometryCollection", geometries: [POINT, { type: "Polygon", coordinates: [RING.slice(0, 3)] }] };
+  const root = { geometry: {}, properties: { objectType: "root", childObjects: [{ geometry, properties: null }] } };
+  assert.deepEqual(readFeatures(root).map((mark) => mark.geometry.coordinates), [POINT.coordinates, [RING]]);
+  const [mark] = readGeoJson(Buffer.from(`{"geometry":${JSON.stringify(POINT)},"properties":{"name":"a \\" NaN","measurements":{"b":NaN}}}`));
+  assert.deepEqual([mark?.properties.name, mark?.properties["measurements"]], ['a " NaN', { b: "NaN" }]);
+});
+
+test("unusable files are refused with the reason", () => {
+  for (const coordinates of [[1], ["1", "2"], [1e30, 0], [[1, 2]], null]) {
+    assert.throws(() => readFeatures([POINT, { type: "Point", coordinates }]), /shape 2 is not/);
+  }
+  assert.throws(() => readGeoJson(Buffer.from("")), /not JSON/);
+  assert.throws(() => readGeoJson(Buffer.from("[".repeat(100) + "]".repeat(100))), /nested/);
+  assert.throws(() => readFeatures(Array(MARKS_MAX + 1).fill(POINT)), /more than 250.000 shapes/);
+});
