@@ -1,5 +1,6 @@
 // The keyboard shortcuts, in a dialog.
 
+import "../style/help.css";
 import { h } from "../dom.ts";
 import { icon } from "../icons.ts";
 import type { Shortcut } from "../viewer/keyboard.ts";

@@ -22,7 +22,7 @@ export function labelled(label: string, control: HTMLElement): HTMLElement {
 
 export function checkbox(label: string, onChange: (checked: boolean) => void): { element: HTMLElement; input: HTMLInputElement } {
   const input: HTMLInputElement = h("input", { type: "checkbox", onchange: () => onChange(input.checked) });
-  return { element: h("label", { class: "tick" }, input, label), input };
+  return { element: h("label", { class: "dock-option" }, input, label), input };
 }
 
 export interface Slider {

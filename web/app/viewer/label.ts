@@ -14,7 +14,9 @@ export function turnableLabel(image: HTMLImageElement, slide: SlideInfo): HTMLEl
   const { naturalWidth: width, naturalHeight: height } = image;
   const original = createContext(width, height);
   original.drawImage(image, 0, 0);
-  let turns = Number(localStorage.getItem(key)) & 3;
+  // A label is wider than tall, and Aperio scanners photograph it with its top to the left. The demo draws it upright.
+  const sideways = slide.vendor === "aperio" && height > width && scanner !== "SYNTHETIC";
+  let turns = Number(localStorage.getItem(key) ?? sideways) & 3;
   const draw = (): void => {
     const context = turns % 2 === 0 ? createContext(width, height) : createContext(height, width);
     context.translate(context.canvas.width / 2, context.canvas.height / 2);

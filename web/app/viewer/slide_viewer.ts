@@ -63,6 +63,8 @@ export class SlideViewer {
       gestureSettingsMouse: { clickToZoom: false, dblClickToZoom: true },
       gestureSettingsTouch: { pinchRotate: false },
     });
+    // OpenSeadragon starts with one object for the present and the previous size, so the first resize would zoom.
+    Object.assign(this.osd.viewport, { containerSize: this.osd.viewport.getContainerSize() });
     // The page handles keys itself, so that they work regardless of focus.
     this.osd.addHandler("canvas-key", (event) => {
       event.preventDefaultAction = true;

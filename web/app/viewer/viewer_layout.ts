@@ -124,7 +124,7 @@ export class ViewerLayout {
     this.addKey("Enter", "Click at the centre of the view", click, (event) => event.key === "Enter" && !event.shiftKey && isOnSlide(event));
     this.addKey("Esc", "Stop drawing or aligning", () => this.task?.stop(), ({ key }) => key === "Escape" && this.task !== undefined);
     document.addEventListener("keydown", () => this.panes.classList.add("by-keyboard"));
-    this.panes.addEventListener("pointermove", () => this.panes.classList.remove("by-keyboard"));
+    document.addEventListener("pointermove", () => this.panes.classList.remove("by-keyboard"));
   }
 
   private notify(): void {

@@ -296,17 +296,27 @@ test("of four slides, matching tissue is aligned automatically and other tissue 
   await view.button("Align automatically").first().click();
   await expectNotice("of the tissue overlaps");
   assertAligned(6);
+  await view.expectTexts(".magnification", ["5×"]);
   await view.button("Align automatically").nth(1).click();
   await expectNotice("profiled.tif was not aligned: the outlines of the tissue differ too much");
   await view.button("Remove from the comparison").nth(1).click();
   await view.expectTexts(".slide-title", ["he.tif", "turned.tif", "m-000000000000"]);
 });
 
+test("leaving the slide ends the comparison, and Back restores it", async () => {
+  await page.locator(".brand").click();
+  await eventually(async () => assert.equal(await page.locator(".compared").count(), 0));
+  assert.equal(new URL(page.url()).hash, "");
+  await page.goBack();
+  await view.expectColour(SECOND, BROWN);
+  assertAligned(6);
+});
+
 test("the controls fit on a tablet and a phone", async () => {
   for (const [name, width, height] of [["tablet", 820, 1100], ["phone", 360, 740]] as const) {
     await page.setViewportSize({ width, height });
     await view.press(name === "tablet" ? "s" : "k");
-    for (const control of await page.locator(".magnifier, .toolbars .toolbar, .dock").all()) {
+    for (const control of await page.locator(".magnifier, .toolbars .toolbar:visible, .dock").all()) {
       const box = await control.boundingBox();
       assert.ok(box && box.x >= 0 && box.x + box.width <= width && box.y + box.height <= height, JSON.stringify(box));
     }
@@ -323,8 +333,9 @@ test("a compared slide fails over to another node", async () => {
   const tiles = new TileLog(page);
   // This alignment shows both slides at the position in the address.
   await page.evaluate((hash) => (location.hash = hash), `x=512&y=512&zoom=1&with=${demo.material.id},50,1,0,0,0`);
-  await eventually(() => assert.equal(view.address("zoom"), "1"));
-  await tiles.waitFor(page, ["1_1", "1_2", "2_1", "2_2"].map((tile) => `/tiles/${demo.material.id}/0/${tile}.jpg`));
+  const inView = ["1_1", "1_2", "2_1", "2_2"].map((tile) => `/tiles/${demo.material.id}/0/${tile}.jpg`);
+  await tiles.waitFor(page, inView);
+  assert.ok(inView.every((path) => tiles.tiles.get(path) !== lost));
   await waitForTissue(page, SECOND, 0);
 });
 

@@ -55,8 +55,10 @@ export function physicalScale(from: SlideInfo, to: SlideInfo): number | undefine
   return from.mpp_x && to.mpp_x ? from.mpp_x / to.mpp_x : undefined;
 }
 
-export function centred(from: SlideInfo, to: SlideInfo): Alignment {
-  return through([from.width / 2, from.height / 2], [to.width / 2, to.height / 2], physicalScale(from, to) ?? to.width / from.width, 0);
+/** Until the user aligns them, the view's centre maps to the same relative place, which is never beside the slide. */
+export function initialAlignment(from: SlideInfo, to: SlideInfo, { x, y }: Position): Alignment {
+  const [across, down] = [to.width / from.width, to.height / from.height];
+  return through([x, y], [x * across, y * down], physicalScale(from, to) ?? across, 0);
 }
 
 /** Precise to a pixel on slides of 200,000 pixels. */

@@ -4,7 +4,7 @@ import type { ViewerDeps } from "../../viewer_controller.ts";
 import { onAddress, readAddress, writeAddress } from "../address.ts";
 import type { Position } from "../position.ts";
 import type { SlideViewer } from "../slide_viewer.ts";
-import { type Alignment, centred, formatAlignment, fromViews, inverse, mapPosition, parseAlignment } from "./alignment.ts";
+import { type Alignment, formatAlignment, fromViews, initialAlignment, inverse, mapPosition, parseAlignment } from "./alignment.ts";
 import { Pane } from "./pane.ts";
 
 /** Besides the open slide. */
@@ -69,7 +69,10 @@ export class Comparison {
     const pane = new Pane(id, this.deps, () => this.changed());
     const { viewer } = pane;
     this.panes.push(pane);
-    viewer.onSlide(() => viewer.slide && this.main.slide && this.align(pane, pane.alignment ?? centred(this.main.slide, viewer.slide)));
+    viewer.onSlide(() => {
+      const { slide, position } = this.main;
+      if (viewer.slide && slide && position) this.align(pane, pane.alignment ?? initialAlignment(slide, viewer.slide, position));
+    });
     viewer.onIdle(() => this.mode === "separate" && this.updateAddress());
     this.watch(viewer);
     return pane;
@@ -84,7 +87,9 @@ export class Comparison {
   private watch(viewer: SlideViewer): void {
     viewer.onChange(() => {
       const [now, before] = [viewer.drawnPosition, this.placed.get(viewer)];
-      if (now && !(before && isSameView(now, before))) this.moveOthers(viewer);
+      if (!now || (before && isSameView(now, before))) return;
+      // The navigator and the address move the open slide. Any other inactive viewer has only been resized.
+      this.moveOthers(viewer === this.main ? viewer : this.deps.layout.active);
     });
     // Stops another viewer that is still moving, which would override this input.
     for (const event of ["pointerdown", "wheel", "focusin"]) {

@@ -39,7 +39,7 @@ export class Pane {
       // The slide was deleted, or the user may no longer see it.
       if (problem && this.viewer.slide) this.viewer.close();
       setVisible(message, !slide || problem !== undefined);
-      setText(message, problem ? `${problem.title}: ${problem.detail}. ${problem.remedy}` : "Opening …");
+      setText(message, problem ? `${problem.title}: ${problem.detail.replace(/\.$/, "")}. ${problem.remedy}` : "Opening …");
       this.viewer.retryMissing();
       if (title.textContent === this.name) return;
       setText(title, this.name);

@@ -25,7 +25,7 @@ export function connectComparison(deps: ViewerDeps): Comparison {
   const choices = MODES.map(([mode, label]) => {
     const input = h("input", { type: "radio", name: "comparison", onchange: () => comparison.setMode(mode) });
     comparison.onChange(() => (input.checked = comparison.mode === mode));
-    return h("label", { class: "tick" }, input, label);
+    return h("label", { class: "dock-option" }, input, label);
   });
   const modes = h("div", { class: "control-group", role: "radiogroup", "aria-label": "Arrangement" }, ...choices);
   const list = h("div", { class: "control-group" });

@@ -13,7 +13,7 @@ import { type SpatialIndex, entryOf, extentOf } from "./spatial_index.ts";
 
 const FRAME_BUDGET_MS = 8;
 /** Marks drawn between two looks at the clock. */
-const BATCH = 500;
+const BATCH = 200;
 /** The most marks in view that get wide lines and captions. */
 const BOLD_MAX = 300;
 /** Captions and points reach beyond their marks' bounds. */
