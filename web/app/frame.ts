@@ -28,6 +28,8 @@ export interface Frame {
   /** Where the panels go. */
   side: HTMLElement;
   toggle: (side: Side) => void;
+  /** Hides a sidebar and its button while it has nothing to show. */
+  setEmpty: (side: Side, isEmpty: boolean) => void;
 }
 
 /** Builds the layout and attaches it to the document, so that its contents can be measured immediately. */
@@ -45,7 +47,7 @@ export function createFrame(parts: FrameParts): Frame {
   const collapsed = { list: false, side: false };
   const show = (): void => {
     for (const side of ["list", "side"] as const) {
-      element.classList.toggle(`no-${side}`, collapsed[side]);
+      element.classList.toggle(`no-${side}`, collapsed[side] || buttons[side].hidden === true);
       buttons[side].setAttribute("aria-pressed", String(!collapsed[side]));
     }
   };
@@ -71,7 +73,11 @@ export function createFrame(parts: FrameParts): Frame {
   const bar = h("header", { class: "top-bar" }, buttons.list, brand, parts.links, parts.cluster, help, buttons.side);
   element.append(bar, parts.banner, list, stage, aside, boards);
   document.body.append(element);
-  return { stage, side: aside, toggle };
+  const setEmpty = (side: Side, isEmpty: boolean): void => {
+    buttons[side].hidden = isEmpty;
+    show();
+  };
+  return { stage, side: aside, toggle, setEmpty };
 }
 
 function logo(): HTMLElement {

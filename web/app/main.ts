@@ -19,7 +19,7 @@ import { Api } from "./api/api.ts";
 import { takeLinkFromUrl } from "./api/login.ts";
 import { MaterialTokens } from "./api/material_tokens.ts";
 import { keepLoggedIn, leaveLink } from "./api/session.ts";
-import { linkToken, takeTokenFromUrl } from "./api/token.ts";
+import { linkPath, takeTokenFromUrl } from "./api/token.ts";
 import { Boards } from "./boards/boards.ts";
 import { type Preset, SubmitDialog } from "./forms/submit_dialog.ts";
 import { createFrame } from "./frame.ts";
@@ -73,9 +73,6 @@ const downloads = new Downloads(api, tokens, health);
 const packageAssets = new PackageAssets(api);
 
 const show = (route: Route): void => {
-  // A link to one slide gives access to nothing else.
-  const { access, openId } = store.state;
-  if (access === "limited" && linkToken() !== undefined && openId !== undefined && route.material !== openId) return leaveLink();
   store.patch({ route });
   if (route.material === store.state.openId) return; // Only the position changed.
   if (route.material === undefined) open.close();
@@ -98,7 +95,7 @@ const uploads = new Uploads(api, store, {
     const { openId, route } = store.state;
     if (!arrived || (openId === undefined && route.board === undefined)) navigate(`/view/${material}`);
   },
-  notify: (text) => notices.show(text),
+  notify: (text, key) => notices.show(text, "plain", key),
   warn: (text, key, restart) => notices.show(text, "warn", key, restart && { label: "Start again", run: restart }),
 });
 const isInstalling = (): boolean => store.state.route.board === "pipelines" && isAdministrator();
@@ -159,7 +156,13 @@ frame.side.append(
   createRunsPanel({ store, runs, overlays, notices, startOther: () => submit() }),
   createNodesPanel(store, health),
 );
-store.watch(["access"], ({ access }) => (document.body.dataset["access"] = access));
+store.watch(["access", "route", "openId", "problem", "me"], ({ access, openId, problem }) => {
+  document.body.dataset["access"] = access;
+  frame.setEmpty("list", access === "slide");
+  frame.setEmpty("side", !isAdministrator() && (openId === undefined || problem?.retryable === false));
+  // A link to one slide gives access to nothing else.
+  if (access === "slide" && location.pathname !== linkPath()) leaveLink();
+});
 // Move the notices to the visible area.
 store.watch(["route"], ({ route }) =>
   (route.board === undefined ? frame.stage : boards.element).append(notices.element),

@@ -15,6 +15,7 @@ const PAGES: &[(&str, &str)] = pages![
     "checks.md",
     "command-line.md",
     "configuration.md",
+    "console.md",
     "glossary.md",
     "images.md",
     "limits.md",

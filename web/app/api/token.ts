@@ -5,6 +5,7 @@ const LOGIN_KEY = "microtome.login";
 const LINK_TOKEN_KEY = "microtome.token";
 /** Id of the login that the link's token must not outlive. */
 const LINK_LOGIN_KEY = "microtome.token-login";
+const LINK_PATH_KEY = "microtome.token-path";
 
 /** Stored as one value, so that no tab reads half of an update. */
 export interface Login {
@@ -41,6 +42,7 @@ export function takeTokenFromUrl(): void {
   if (given === null) return;
   clearLinkToken();
   sessionStorage.setItem(LINK_TOKEN_KEY, given);
+  sessionStorage.setItem(LINK_PATH_KEY, address.pathname);
   address.searchParams.delete("token");
   history.replaceState(history.state, "", address);
 }
@@ -49,9 +51,15 @@ export function linkToken(): string | undefined {
   return sessionStorage.getItem(LINK_TOKEN_KEY) || undefined;
 }
 
+/** The path that the link with the token led to. */
+export function linkPath(): string | undefined {
+  return sessionStorage.getItem(LINK_PATH_KEY) ?? undefined;
+}
+
 export function clearLinkToken(): void {
   sessionStorage.removeItem(LINK_TOKEN_KEY);
   sessionStorage.removeItem(LINK_LOGIN_KEY);
+  sessionStorage.removeItem(LINK_PATH_KEY);
 }
 
 /** Ties the link's token to the browser's login, and drops it if that login has ended, even while the tab was closed. */

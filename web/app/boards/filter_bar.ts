@@ -53,8 +53,9 @@ export class FilterBar {
   apply<T>(items: readonly T[], kindOf: (item: T) => string, textOf: (item: T) => string): T[] {
     const words = this.search.value.toLowerCase().split(/\s+/).filter(Boolean);
     const matching = words.length === 0 ? items : items.filter((item) => hasAll(textOf(item).toLowerCase(), words));
-    const counts = new Map([["", matching.length]]);
+    const counts = new Map<string, number>();
     for (const item of matching) counts.set(kindOf(item), (counts.get(kindOf(item)) ?? 0) + 1);
+    counts.set("", matching.length);
     for (const [key, { button, count }] of this.buttons) {
       setText(count, String(counts.get(key) ?? 0));
       // Hide empty kinds.

@@ -3,7 +3,7 @@
 import type { Api } from "../api/api.ts";
 import { asProblem } from "../api/problem.ts";
 import { isRestarting } from "../api/session.ts";
-import { token } from "../api/token.ts";
+import { linkPath, token } from "../api/token.ts";
 import type { Cluster, Material, Page, StorageNode } from "../api/types.ts";
 import type { Batches } from "./batches.ts";
 import { type ClusterEvent, subscribeToEvents } from "./events.ts";
@@ -27,12 +27,13 @@ const LONG_LIST = 200;
 const LISTED_MAX = 1_000;
 
 export function startFeeds(api: Api, store: Store<State>, runs: Runs, batches: Batches, open: OpenMaterial): void {
+  const limitedAccess = linkPath()?.startsWith("/view/") ? "slide" : "upload";
   const reportError = (thrown: unknown): void => {
     const problem = asProblem(thrown, api.server);
     if (isRestarting()) return;
     if (problem.needsLogin && token() === undefined) store.patch({ access: "none", offline: undefined });
-    // A 403 is expected with a token for a single material.
-    else if (problem.status === 403 && !problem.needsLogin) store.patch({ access: "limited", offline: undefined });
+    // A 403 is expected with a token for a single material, or for uploads.
+    else if (problem.status === 403 && !problem.needsLogin) store.patch({ access: limitedAccess, offline: undefined });
     else store.patch({ offline: problem });
   };
 

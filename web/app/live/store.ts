@@ -11,8 +11,8 @@ export interface State {
   route: Route;
   /** Undefined until loaded, and if access is not "full". */
   me: Me | undefined;
-  /** "limited" for a token that only reads one slide or only uploads; "none" if the visitor has to log in. */
-  access: "full" | "limited" | "none";
+  /** "slide" and "upload" for tokens that allow nothing else; "none" if the visitor has to log in. */
+  access: "full" | "slide" | "upload" | "none";
   /** Whether the server in the address bar is down while another coordinator responds. */
   originDown: boolean;
   /** Whether the event stream is connected. Otherwise the page polls. */

@@ -68,6 +68,8 @@ export class ManageBoard {
     this.tasks = tasks;
     const { api, store, navigate, notices } = this.deps;
     if (store.state.route.board !== "manage" || store.state.me === undefined) return;
+    // These buttons would act on outdated values.
+    for (const button of this.content.querySelectorAll("button")) button.ariaDisabled = "true";
     const reload = (): void => void this.load();
     let children: Child[];
     try {

@@ -89,7 +89,6 @@ function fileFacts(material: Material): [string, string][] {
     ["Name", material.name],
     ["Size", fileSize(material)],
     ["Type", material.media_type],
-    ["State", materialState(material).text],
   ];
 }
 

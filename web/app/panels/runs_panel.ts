@@ -48,7 +48,7 @@ export function createRunsPanel(deps: RunsPanelDeps): HTMLElement {
     (run) => run.id,
     (run) => new RunRow(run, deps),
   );
-  const element = h("section", { class: "panel", "aria-label": "Analysis" }, h("h2", {}, "Analysis"), starts, rows);
+  const element = h("section", { class: "panel analysis-panel", "aria-label": "Analysis" }, h("h2", {}, "Analysis"), starts, rows);
 
   const start = async (pipeline: string, button: HTMLButtonElement): Promise<void> => {
     const { openId } = store.state;

@@ -2,8 +2,8 @@
 
 import type { PageSource } from "../api/paging.ts";
 import { problemText } from "../api/problem.ts";
-import { type Child, KeyedList, h, renderIfChanged, setText, setVisible } from "../dom.ts";
-import { type Actions, actionButton, available } from "./action.ts";
+import { type Child, KeyedList, h, setText, setVisible } from "../dom.ts";
+import { type Action, type Actions, actionButton, available } from "./action.ts";
 
 export type Column<T> = readonly [title: string, cell: (item: T) => Child];
 
@@ -39,7 +39,7 @@ export class Table<T> {
     const head = h("thead", {}, h("tr", {}, ...titles.map((title) => h("th", { scope: "col" }, title))));
     const body = h("tbody");
     const table = h("table", { "aria-label": label, class: actions && "with-actions" }, head, body);
-    this.rows = new KeyedList(body, key, (item) => new Row(item, options, onChange));
+    this.rows = new KeyedList(body, key, () => new Row(options, onChange));
     this.scroller = h("div", { class: "table-scroll", tabindex: 0, role: "group", "aria-label": label, hidden: true }, table);
     this.element = h("div", { class: "data-table", tabindex: -1 }, this.scroller, this.note, this.pager);
     void this.reload();
@@ -78,29 +78,34 @@ export class Table<T> {
 /** Replaces only the cells that have changed, which keeps the focus and selected text. */
 class Row<T> {
   readonly element = h("tr");
-  private readonly buttons = h("div", { class: "actions" });
+  private readonly actions = h("div", { class: "actions" });
+  private readonly buttons = new Map<string, { element: HTMLElement; run: Action[1] }>();
 
   constructor(
-    private item: T,
     private readonly options: TableOptions<T>,
     private readonly onChange: () => unknown,
   ) {
     this.element.append(...options.columns.map(() => h("td")));
-    if (options.actions) this.element.append(h("td", {}, this.buttons));
+    if (options.actions) this.element.append(h("td", {}, this.actions));
   }
 
   update(item: T): void {
-    this.item = item;
     const { cells } = this.element;
     this.options.columns.forEach(([title, content], index) => {
       const cell = h("td", { "data-title": title }, content(item));
       if (!cells[index]?.isEqualNode(cell)) cells[index]?.replaceWith(cell);
     });
-    const current = () => available(this.options.actions?.(this.item) ?? []);
-    const labels = current().map(([label]) => label);
-    const name = cells[0]?.textContent ?? "";
-    renderIfChanged(this.buttons, [labels, name], () =>
-      labels.map((label, index) => actionButton([label, () => current()[index]?.[1]()], this.onChange, name)),
-    );
+    this.showActions(available(this.options.actions?.(item) ?? []), cells[0]?.textContent ?? "");
+  }
+
+  /** Buttons that stay are not moved, because that would take their focus. */
+  private showActions(actions: Action[], name: string): void {
+    for (const [label, { element }] of this.buttons) if (!actions.some(([other]) => other === label)) element.remove();
+    actions.forEach(([label, run], index) => {
+      const runLatest = (): unknown => this.buttons.get(label)?.run();
+      const element = this.buttons.get(label)?.element ?? actionButton([label, runLatest], this.onChange, name);
+      this.buttons.set(label, { element, run });
+      if (!element.parentElement) this.actions.insertBefore(element, this.actions.children[index] ?? null);
+    });
   }
 }

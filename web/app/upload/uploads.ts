@@ -14,7 +14,8 @@ const OWNER_KEY = "microtome.uploader";
 export interface UploadEvents {
   /** Called when a lone file's material is created, and when any upload completes. */
   show: (material: string, arrived: boolean) => void;
-  notify: (text: string) => void;
+  /** Replaces any warning with the same key. */
+  notify: (text: string, key: string) => void;
   /** Called when an upload stalls or fails. `restart` is given if another server may accept the file. */
   warn: (text: string, key: string, restart: (() => void) | undefined) => void;
 }
@@ -30,10 +31,10 @@ export class Uploads {
       if (this.store.state.uploads.some(({ state }) => state === "sending" || state === "waiting")) event.preventDefault();
     });
     let loaded = false;
-    store.watch(["me"], ({ me }) => {
-      if (!me || loaded) return;
+    store.watch(["me", "access"], ({ me, access }) => {
+      if (loaded || (!me && access !== "upload")) return;
       loaded = true;
-      void this.loadInterrupted(me.name);
+      void this.loadInterrupted(me?.name ?? "");
     });
   }
 
@@ -99,7 +100,7 @@ export class Uploads {
   private done(key: string, name: string, material: string): void {
     this.uploads.delete(key);
     this.next();
-    this.events.notify(`${name} uploaded.`);
+    this.events.notify(`${name} uploaded.`, key);
     this.events.show(material, true);
   }
 

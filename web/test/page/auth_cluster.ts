@@ -18,13 +18,15 @@ export class AuthCluster {
   private readonly folder = mkdtempSync(join(tmpdir(), "microtome-guarded-"));
   private readonly servers = new Map<string, ChildProcess>();
   /** An administrator token. */
-  readonly token = this.run("token");
+  readonly token: string;
   server = "";
   node = "";
   material = "";
 
   /** The coordinator gets these settings as variables. */
-  constructor(private readonly settings: Record<string, string> = {}) {}
+  constructor(private readonly settings: Record<string, string> = {}) {
+    this.token = this.run("token");
+  }
 
   /** Starts the coordinator alone. */
   async startCoordinator(): Promise<void> {
@@ -52,7 +54,9 @@ export class AuthCluster {
   /** Replaces the coordinator with one that is restored from a backup. */
   async restore(backup: string): Promise<void> {
     await this.kill(this.server);
-    this.run("restore", backup, "--data-dir", join(this.folder, "restored"), "--id", "1", "--coordinator", `1=${this.server}`);
+    const config = join(this.folder, "restore.toml");
+    writeFileSync(config, `[[coordinators]]\nid = 1\nurl = "${this.server}"\n`);
+    this.run("restore", backup, "--data-dir", join(this.folder, "restored"), "--id", "1", "--config", config);
     await this.serve("restored", this.server, ["coordinator"]);
   }
 
@@ -100,7 +104,7 @@ export class AuthCluster {
   }
 
   private run(...args: string[]): string {
-    const env = { ...ENVIRONMENT, XDG_STATE_HOME: this.folder, XDG_CONFIG_HOME: this.folder };
+    const env = { ...ENVIRONMENT, ...this.settings, XDG_STATE_HOME: this.folder, XDG_CONFIG_HOME: this.folder };
     return execFileSync(binary(), args, { encoding: "utf8", env, stdio: ["ignore", "pipe", "pipe"] }).trim();
   }
 

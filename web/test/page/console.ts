@@ -58,7 +58,8 @@ export async function submit(page: Page, values: Record<string, string> = {}, er
   }
   await dialog.locator("footer button").last().press("Enter");
   if (error !== undefined) return dialog.getByRole("alert").filter({ hasText: error }).waitFor();
-  await page.waitForFunction((form) => !form?.hasAttribute("open"), element);
+  // The submit dialog is only closed. The others are removed, and their section then reloads.
+  await page.waitForFunction((form) => !form?.isConnected || !form.matches("[open], .narrow"), element);
 }
 
 export function row(page: Page, text: string | RegExp): Locator {

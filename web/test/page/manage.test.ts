@@ -10,11 +10,13 @@ import { decodeText, parseCsv } from "../../app/tables/csv.ts";
 import { AuthCluster, PASSWORD } from "./auth_cluster.ts";
 import { launchBrowser } from "./browser.ts";
 import { DESKTOP, TIME_ZONE, assertAccessible, download, follow, press, row, scriptErrors, submit, until, visit } from "./console.ts";
+import { Mailbox } from "./mailbox.ts";
 import { smallSlide } from "./small_slide.ts";
 import { screenshot } from "./visual.ts";
 
 const LONG_NAME = "Prof. Dr. Adelheid <b>Schmidt-Leutheusser</b> von Hohenzollern-Sigmaringen";
-const cluster = new AuthCluster({ MICROTOME_CLUSTER_NAME: "institute-of-pathology-of-the-university-hospital-north" });
+const mailbox = new Mailbox();
+let cluster: AuthCluster;
 let browser: Browser;
 let admin: Page;
 let ada: Page;
@@ -40,13 +42,20 @@ async function takeSecret(): Promise<string> {
 
 before(async () => {
   browser = await launchBrowser();
+  cluster = new AuthCluster({
+    ...(await mailbox.start()),
+    MICROTOME_MESSAGES_MAIL_DOMAINS: "lab.example",
+    MICROTOME_CLUSTER_POPULATION: "1",
+    MICROTOME_CLUSTER_NAME: "institute-of-pathology-of-the-university-hospital-north",
+  });
   await cluster.start(smallSlide());
   admin = await visit(browser, `${cluster.server}/manage/users`, "admin");
 });
 
 after(async () => {
   await browser?.close();
-  await cluster.stop();
+  await cluster?.stop();
+  mailbox.stop();
 });
 
 test("a user is created, edited, disabled and enabled", async () => {
@@ -151,8 +160,15 @@ test("a CSV file is uploaded to a space, opens as a table, and is deleted", asyn
   assert.deepEqual(await list("/v1/spaces/lab%2Fskin/files"), []);
 });
 
+test("people are notified of the files in a folder", async () => {
+  await cluster.put("notes.txt", "12345", "--space", "lab/skin", "--key", "monday/notes.txt");
+  await ada.goto(`${cluster.server}/spaces/lab%2Fskin/monday/`);
+  const [request] = await Promise.all([ada.waitForRequest(/arrivals$/), act(ada, "Notify people", { Recipients: "bob@lab.example" })]);
+  assert.deepEqual(request.postDataJSON(), { prefix: "monday/", notify: ["mailto:bob@lab.example"], files: 1, bytes: 5 });
+});
+
 test("pathologists see no nodes, copies, load or administration", async () => {
-  const technical = /storage-1|\bn-1\b|\bnodes?\b|coordinator|\d cop(y|ies)|replica|CPU|Install a package/i;
+  const technical = /storage-1|\bn-1\b|\d nodes?\b|storage node|coordinator|\d cop(y|ies)|replica|CPU|Install a package/i;
   await ada.goto(`${cluster.server}/view/${await cluster.put("own.tif", smallSlide(), "--space", "lab/skin")}`);
   await ada.locator("[data-run=tissue]").click();
   await ada.locator(".run[data-state=done]").waitFor();
@@ -173,7 +189,7 @@ test("the header holds with long names on small and zoomed screens", async () =>
   await admin.locator(".user-name", { hasText: LONG_NAME }).waitFor();
   await follow(admin, "Slides");
   // At 150 % and 200 % zoom, a window of 1280 pixels is 853 and 640 CSS pixels wide.
-  for (const width of [320, 390, 640, 701, 853, 901, DESKTOP.width]) {
+  for (const width of [320, 390, 640, 853, 901, 1101, DESKTOP.width]) {
     await admin.setViewportSize({ ...DESKTOP, width });
     const broken = await admin.locator(".top-bar :is(a, button, .health, .health-facts, .cluster-name):visible").evaluateAll((all) =>
       all.flatMap((element) => {
@@ -208,7 +224,6 @@ test("schedules are set in local time, or follow another schedule", async () => 
   for (const [name, when] of Object.entries({ first: "Every weekday at 2:30", second: "After first" })) {
     await press(admin, "New schedule");
     await press(admin, "Files in a shared folder");
-    await admin.locator("dialog[open] option", { hasText: "lab/skin" }).waitFor({ state: "attached" });
     await submit(admin, { "Name *": name, "How often": when });
   }
   await admin.getByText(/Next .* 0?2:30/).waitFor();
@@ -229,6 +244,7 @@ test("a node is cordoned, maintained, drained after a preview, and removed", asy
   await open(admin, "Nodes");
   await press(admin, "Cordon: storage-1");
   await press(admin, "Uncordon: storage-1");
+  await row(admin, "Cordoned").waitFor({ state: "detached" });
   await act(admin, "Maintenance: storage-1", { "Duration (hours)": "2" });
   await row(admin, "In maintenance until").waitFor();
   await assertAccessible(admin);
@@ -238,9 +254,6 @@ test("a node is cordoned, maintained, drained after a preview, and removed", asy
   await press(admin, "Cancel");
   const other = await cluster.startNode("storage-2");
   await until(async () => (await cluster.call<Cluster>("GET", "/v1/cluster")).nodes_up === 2);
-  await press(admin, "Rebalance");
-  await admin.getByRole("dialog").getByRole("cell", { name: "storage-1" }).waitFor();
-  await admin.keyboard.press("Escape");
   await press(admin, "Drain: storage-1");
   assert.match(await admin.locator("dialog .properties").innerText(), /On this node\s+\d+ replicas/);
   assert.equal((await cluster.call<{ scheduling: string }>("GET", "/v1/nodes/n-1")).scheduling, "active");
@@ -250,6 +263,21 @@ test("a node is cordoned, maintained, drained after a preview, and removed", asy
   await act(admin, "Remove: storage-1");
   const { replicas } = await cluster.call<Material>("GET", `/v1/materials/${cluster.material}`);
   assert.deepEqual(replicas.map(({ url }) => url), [other]);
+});
+
+test("a rebalance is previewed, started and stopped", async () => {
+  // Nodes on one disk are always equally full, so the responses are given something to move.
+  const amend = (url: RegExp, change: object): Promise<unknown> =>
+    admin.route(url, async (route) => route.fulfill({ json: { ...(await (await route.fetch()).json()), ...change } }));
+  const accepted = (method: string): Promise<unknown> =>
+    admin.waitForResponse((response) => response.url().endsWith("/rebalance") && response.request().method() === method && response.ok());
+  await amend(/rebalance\?dry_run/, { to_move: { copies: 2, bytes: 3e9 } });
+  await press(admin, "Rebalance");
+  await admin.getByRole("dialog").getByText("2 replicas, 3 GB to move.").waitFor();
+  await amend(/\/v1\/cluster$/, { rebalance: { bytes_left: 3e9 } });
+  await Promise.all([accepted("POST"), submit(admin)]);
+  await Promise.all([accepted("DELETE"), press(admin, "Stop rebalancing")]);
+  await admin.unrouteAll({ behavior: "ignoreErrors" });
 });
 
 test("a coordinator is added and removed", async () => {

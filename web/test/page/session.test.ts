@@ -92,7 +92,12 @@ test("a link's token does not replace the login, and logging out ends both in al
   await second.close();
 });
 
-test("a link with an invalid token falls back to the login", async () => {
+test("the login applies outside a link's slide, and if the link is not valid", async () => {
+  await page.goto(await sharedLink());
+  await page.locator(".list").waitFor({ state: "hidden" });
+  await page.locator(".user-name", { hasText: "Shared link" }).waitFor();
+  await page.goto(cluster.server, { waitUntil: "commit" });
+  await page.locator(".user-name", { hasText: "ada" }).waitFor();
   await page.goto(`${view(slide)}?token=expired#x=200&y=250&zoom=1&rotation=90`, { waitUntil: "commit" });
   await page.locator(".user-name", { hasText: "ada" }).waitFor();
   await waitForTissue(page, CANVAS, 0.02);
