@@ -10,7 +10,12 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { binary } from "./demo.ts";
 import { TIMEOUT_MS } from "./visual.ts";
 
-const ENVIRONMENT = { ...process.env, MICROTOME_AUTH_SECRET: "a secret for the page's tests" };
+const ENVIRONMENT = {
+  ...process.env,
+  MICROTOME_AUTH_SECRET: "a secret for the page's tests",
+  // Nodes get their orders with heartbeats, so this shortens most waits.
+  MICROTOME_CLUSTER_HEARTBEAT_MS: "200",
+};
 /** Password of the first user, `admin`. */
 export const PASSWORD = "correct horse battery";
 
