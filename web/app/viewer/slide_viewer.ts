@@ -59,6 +59,7 @@ export class SlideViewer {
       springStiffness: 9,
       zoomPerScroll: 1.3,
       preserveImageSizeOnResize: true,
+      preserveViewport: true, // Switching the colour profile replaces the image.
       visibilityRatio: 0.4,
       gestureSettingsMouse: { clickToZoom: false, dblClickToZoom: true },
       gestureSettingsTouch: { pinchRotate: false },

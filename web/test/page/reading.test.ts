@@ -234,6 +234,7 @@ test("the scanner's profile is applied by default, unless it is switched off or 
   await page.getByLabel("Scanner's colour profile").uncheck();
   await view.expectColour(MAIN, TISSUE);
   await view.expectColour(".navigator canvas", TISSUE);
+  await view.expectTexts(".magnification", ["100 %"]);
 });
 
 test("brightness, contrast, gamma, channels and rotation change the view", async () => {
