@@ -20,7 +20,7 @@ function compressed(): Plugin {
 }
 
 export default defineConfig({
-  build: { target: "es2022", modulePreload: { polyfill: false }, chunkSizeWarningLimit: 700 },
+  build: { target: "es2022", modulePreload: { polyfill: false }, chunkSizeWarningLimit: 1000 },
   plugins: [compressed()],
   // `npm run dev` serves the working tree and proxies the API to a running cluster.
   server: { proxy: { "/v1": process.env["MICROTOME_SERVER"] ?? "http://127.0.0.1:7400" } },
