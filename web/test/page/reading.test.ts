@@ -293,7 +293,7 @@ test("of four slides, matching tissue is aligned automatically and other tissue 
   await open("he", `zoom=0.25&with=${ids["turned"]}&with=${ids["profiled"]}&with=m-000000000000`);
   await view.press("x");
   await page.getByText("Four slides are the limit").waitFor();
-  await page.locator(".pane-message", { hasText: "m-000000000000" }).waitFor();
+  await page.locator(".pane-message", { hasText: "does not exist" }).waitFor();
   await view.button("Align automatically").first().click();
   await expectNotice("of the tissue overlaps");
   assertAligned(6);

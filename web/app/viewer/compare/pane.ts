@@ -1,5 +1,6 @@
 // A compared slide. It follows its own replicas, so it fails over like the open slide.
 
+import type { Problem } from "../../api/problem.ts";
 import { h, setText, setVisible } from "../../dom.ts";
 import { OpenMaterial } from "../../live/open_material.ts";
 import { EMPTY, Store } from "../../live/store.ts";
@@ -39,7 +40,7 @@ export class Pane {
       // The slide was deleted, or the user may no longer see it.
       if (problem && this.viewer.slide) this.viewer.close();
       setVisible(message, !slide || problem !== undefined);
-      setText(message, problem ? `${problem.title}: ${problem.detail.replace(/\.$/, "")}. ${problem.remedy}` : "Opening …");
+      setText(message, problem ? explain(problem) : "Opening …");
       this.viewer.retryMissing();
       if (title.textContent === this.name) return;
       setText(title, this.name);
@@ -58,4 +59,10 @@ export class Pane {
     this.viewer.destroy();
     this.element.remove();
   }
+}
+
+function explain({ status, title, detail, remedy }: Problem): string {
+  if (status === 403) return "You may not see this slide. Ask the person who uploaded it.";
+  if (status === 404 || status === 410) return "This slide does not exist any more, or the link is incomplete.";
+  return `${title}: ${detail}. ${remedy}`;
 }

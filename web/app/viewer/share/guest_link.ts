@@ -6,6 +6,7 @@ import { token } from "../../api/token.ts";
 import { h, setText, setVisible } from "../../dom.ts";
 import { duration } from "../../format.ts";
 import type { ViewerDeps } from "../../viewer_controller.ts";
+import { readAddress } from "../address.ts";
 import { controlRow, labelled, textButton } from "../controls.ts";
 import { formatPosition } from "../position.ts";
 
@@ -24,7 +25,8 @@ export function createGuestLink(deps: ViewerDeps): HTMLElement {
     const made = await api.post<MadeToken>(`/v1/materials/${slide.id}/tokens`, body);
     if (viewer.slide !== slide) return;
     // The token covers neither analysis results nor other slides, so the link leaves them out.
-    links.prepend(linkRow(`${location.origin}/view/${slide.id}?token=${encodeURIComponent(made.token)}${formatPosition(position)}`, made, deps));
+    const fragment = [formatPosition(position), ...readAddress("mark").map((id) => `mark=${encodeURIComponent(id)}`)].join("&");
+    links.prepend(linkRow(`${location.origin}/view/${slide.id}?token=${encodeURIComponent(made.token)}${fragment}`, made, deps));
     links.querySelector("input")?.focus();
   };
   const report = (thrown: unknown): void => {
