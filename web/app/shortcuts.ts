@@ -88,7 +88,7 @@ export function createShortcuts(deps: ShortcutDeps): Shortcut[] {
     onKey("B", "Next section", ["b"], () => nextBoard(1)),
     onKey("Shift B", "Previous section", ["B"], () => nextBoard(-1)),
     onKey("L", "List of slides", ["l", "L"], () => deps.toggle("list")),
-    onKey("I", "Details, analysis and nodes", ["i", "I"], () => deps.toggle("side")),
+    onKey("I", "Details and analysis", ["i", "I"], () => deps.toggle("side")),
     onKey("?", "This help", ["?"], deps.help),
   ];
 }

@@ -2,6 +2,7 @@
 // failovers.
 
 import type { Api } from "./api/api.ts";
+import { isAdministrator } from "./live/identity.ts";
 import type { OpenMaterial } from "./live/open_material.ts";
 import type { State, Store } from "./live/store.ts";
 import type { Notices } from "./panels/notices.ts";
@@ -68,15 +69,18 @@ function reportFailover({ store, api, health, open, notices }: ViewerDeps): void
     const { material } = store.state;
     if (!material?.replicas.some((replica) => replica.url === url)) return;
     if (healthy) {
-      notices.show(`${nodeName(url)} is back online.`, "plain", url);
+      if (isAdministrator()) notices.show(`${nodeName(url)} is back online.`, "plain", url);
       return;
     }
     const next = material.replicas.find((replica) => {
       return replica.state === "verified" && replica.live && health.isHealthy(replica.url);
     });
     const now = next ? `switched to ${nodeName(next.url)}. You can keep working.` : "no other server has the slide available yet. Retrying.";
-    notices.show(`${nodeName(url)} is not responding; ${now}`, "warn", url);
+    const plain = next ? "A server has failed; you can go on working." : "The server with this slide has failed. Retrying.";
+    notices.show(isAdministrator() ? `${nodeName(url)} is not responding; ${now}` : plain, "warn", url);
   };
-  api.onFailover = (from, to) => notices.show(`The coordinator at ${from} is not responding; switched to ${to}.`, "warn", "api");
+  api.onFailover = (from, to) => {
+    if (isAdministrator()) notices.show(`The coordinator at ${from} is not responding; switched to ${to}.`, "warn", "api");
+  };
   window.addEventListener("online", () => health.resetBackoff());
 }

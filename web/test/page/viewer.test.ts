@@ -305,24 +305,24 @@ async function logsInAndOut(cluster: AuthCluster): Promise<void> {
   await visitor.locator(".refused").filter({ hasText: "Name or password is wrong" }).waitFor();
   await screenshot(visitor, "8-login");
   await enter(PASSWORD);
-  await visitor.locator(".own-name").filter({ hasText: "admin" }).waitFor();
+  await visitor.locator(".user-name").filter({ hasText: "admin" }).waitFor();
   await waitForTissue(visitor, CANVAS, 0.05);
+  const before = await visitor.evaluate(() => JSON.parse(localStorage["microtome.login"]).access);
   // An access token that is about to expire is refreshed before any other request.
   await visitor.evaluate(() => {
-    const login = JSON.parse(sessionStorage.getItem("microtome.login") ?? "{}") as Record<string, unknown>;
-    sessionStorage.setItem("microtome.login", JSON.stringify({ ...login, endsAtMs: Date.now() }));
+    const login = JSON.parse(localStorage.getItem("microtome.login") ?? "{}") as Record<string, unknown>;
+    localStorage.setItem("microtome.login", JSON.stringify({ ...login, endsAtMs: Date.now() }));
   });
   // Events, runs and results work with authentication.
   await visitor.locator("[data-run=focus]").click();
   await visitor.locator(".legend .laid", { hasText: "sharp" }).waitFor();
-  const before = await visitor.evaluate(() => sessionStorage.getItem("microtome.token"));
   await visitor.reload({ timeout: TIMEOUT_MS });
-  await visitor.locator(".own-name").waitFor();
-  await visitor.waitForFunction((old) => sessionStorage.getItem("microtome.token") !== old, before);
+  await visitor.locator(".user-name").waitFor();
+  await visitor.waitForFunction((old) => JSON.parse(localStorage["microtome.login"]).access !== old, before);
   await waitForTissue(visitor, CANVAS, 0.05);
-  await visitor.locator(".own button").click();
+  await visitor.locator(".user-menu button").click();
   await visitor.locator(".login").waitFor();
-  assert.equal(await visitor.evaluate(() => sessionStorage.length), 0);
+  assert.equal(await visitor.evaluate(() => localStorage.getItem("microtome.login")), null);
   await context.close();
 }
 

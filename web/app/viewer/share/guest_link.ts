@@ -26,7 +26,8 @@ export function createGuestLink(deps: ViewerDeps): HTMLElement {
     if (viewer.slide !== slide) return;
     // The token covers neither analysis results nor other slides, so the link leaves them out.
     const fragment = [formatPosition(position), ...readAddress("mark").map((id) => `mark=${encodeURIComponent(id)}`)].join("&");
-    links.prepend(linkRow(`${location.origin}/view/${slide.id}?token=${encodeURIComponent(made.token)}${fragment}`, made, deps));
+    const server = deps.store.state.originDown ? api.server : location.origin;
+    links.prepend(linkRow(`${server}/view/${slide.id}?token=${encodeURIComponent(made.token)}${fragment}`, made, deps));
     links.querySelector("input")?.focus();
   };
   const report = (thrown: unknown): void => {
