@@ -1,7 +1,9 @@
 //! Generates the state of a large cluster. Records are written directly, as from a snapshot, because applying a million
 //! uploads takes minutes. A test compares the result with the state that commands produce.
 
+use anyhow::bail;
 use microtome_coordinator::core::{
+    accounts::commands::{AccountCommand, NewCase},
     apply::apply,
     cluster::records::Meta,
     command::{Command, Proposal},
@@ -85,6 +87,47 @@ pub(crate) fn generate(size: ClusterSize, rng: &mut StdRng) -> Result<(MemorySta
         builder.store(rng.random_range(1..=16) * SIZE_UNIT, &holders)?;
     }
     Ok((builder.finish()?, nodes))
+}
+
+/// Distributes the materials over the cases of one team and names them as a laboratory would. Returns the names.
+pub(crate) fn group_into_cases(view: &mut MemoryState, slides_per_case: usize) -> anyhow::Result<Vec<String>> {
+    let user = AccountCommand::CreateUser {
+        request: None,
+        name: "scanner".to_owned(),
+        service: true,
+        administrator: false,
+        password: None,
+    };
+    let Outcome::User { user } = write(view, Command::Account(user))? else { bail!("cannot create a user") };
+    let team = AccountCommand::CreateTeam { request: None, name: "pathology".to_owned(), administrator: user.clone() };
+    let Outcome::Team { team } = write(view, Command::Account(team))? else { bail!("cannot create a team") };
+    let materials = view.scan_keys::<Materials>(&[], None).collect::<Result<Vec<_>, _>>()?;
+    let mut names = Vec::new();
+    for (number, slides) in materials.chunks(slides_per_case).enumerate() {
+        let name = format!("S26-{number:05}");
+        let new = NewCase {
+            request: None,
+            team: team.clone(),
+            name: name.clone(),
+            description: "Biopsy".to_owned(),
+            created_by: user.to_string(),
+            expires_in_s: None,
+            idle_expires_in_s: None,
+        };
+        let Outcome::Case { case } = write(view, Command::Account(AccountCommand::CreateCase(new)))? else {
+            bail!("cannot create a case")
+        };
+        for (nth, material) in slides.iter().enumerate() {
+            let name = format!("{name} B{} {}.svs", nth / 4 + 1, ["HE", "PAS", "Ki67", "CD3"][nth % 4]);
+            write(
+                view,
+                Command::UpdateMaterial { material: material.clone(), name: Some(name.clone()), population: None },
+            )?;
+            write(view, Command::MoveToCase { material: material.clone(), case: Some(case.clone()) })?;
+            names.push(name);
+        }
+    }
+    Ok(names)
 }
 
 /// Picks `count` random nodes in distinct zones.

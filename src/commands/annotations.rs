@@ -104,7 +104,7 @@ fn split_into_requests(changes: Vec<AnnotationChange>) -> anyhow::Result<Vec<Cha
         request_len += len;
         match requests.last_mut() {
             Some(last) if request_len <= CHANGES_LEN_MAX && last.changes.len() < ANNOTATION_CHANGES_MAX => {
-                last.changes.push(change)
+                last.changes.push(change);
             }
             _ => {
                 requests.push(ChangeAnnotations { changes: vec![change] });

@@ -1,5 +1,6 @@
 //! Logins and access control, through the command line and the API.
 
+mod case_work;
 mod people;
 mod providers;
 

@@ -51,6 +51,10 @@ const PAGE_HEADERS: [(header::HeaderName, HeaderValue); 2] = [
 const PAGES: &[&str] = &[
     "/",
     "/view/{id}",
+    "/cases/{id}",
+    "/slides",
+    "/files",
+    "/trash",
     "/spaces",
     "/spaces/{*folder}",
     "/runs",

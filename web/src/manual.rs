@@ -12,6 +12,8 @@ macro_rules! pages {
 
 /// The path and the Markdown of each page.
 const PAGES: &[(&str, &str)] = pages![
+    "annotations.md",
+    "cases.md",
     "checks.md",
     "command-line.md",
     "configuration.md",
@@ -38,6 +40,7 @@ const PAGES: &[(&str, &str)] = pages![
     "swift.md",
     "unknown-files.md",
     "uploads.md",
+    "viewer.md",
 ];
 
 pub(super) fn routes() -> Router {

@@ -10,6 +10,7 @@ mod lists;
 mod member_address;
 mod microtome;
 mod output;
+mod search;
 mod write_load;
 mod write_values;
 mod writes;
@@ -64,6 +65,8 @@ enum CoordinatorBenchmark {
     Large,
     /// Listing materials in a small and a large cluster state
     Lists,
+    /// Searching slides and cases in a large cluster state
+    Search,
 }
 
 #[derive(Debug, Default, Serialize)]
@@ -72,6 +75,7 @@ struct Report {
     leader: Vec<FailoverMeasurement>,
     large: Option<LargeStateReport>,
     lists: Vec<ListMeasurement>,
+    search: Option<search::SearchReport>,
 }
 
 pub(crate) async fn run(options: &Coordinators) -> anyhow::Result<()> {
@@ -106,5 +110,11 @@ pub(crate) async fn run(options: &Coordinators) -> anyhow::Result<()> {
         let folder = temporary.path().join("lists");
         report.lists = lists::measure(&program, &folder, size, options.common.rounds).await?;
     }
-    output::show(&report, options.common.json)
+    if is_selected(CoordinatorBenchmark::Search) {
+        let size = ClusterSize { nodes: options.nodes, materials: options.materials };
+        report.search =
+            Some(search::measure(&program, &temporary.path().join("search"), size, options.common.rounds).await?);
+    }
+    output::show(&report, options.common.json)?;
+    report.search.as_ref().filter(|_| !options.common.json).map_or(Ok(()), search::show)
 }

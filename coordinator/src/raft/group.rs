@@ -143,10 +143,6 @@ impl RaftGroup {
         &self.changes
     }
 
-    pub(crate) fn state(&self) -> &State {
-        &self.state
-    }
-
     /// Reads a consistent view of the applied state.
     pub(crate) fn read<T>(&self, read: impl FnOnce(&dyn StateReader) -> T) -> T {
         self.state.read(read)

@@ -2,8 +2,8 @@
 
 use super::records::{MaterialRecord, Materials, MaterialsByAge};
 use crate::core::{
-    access::{Principal, owner_name, user_of},
-    accounts::records::{MaterialsByCase, Users},
+    access::{Principal, owner_name},
+    accounts::records::MaterialsByCase,
     listing::{
         pagination::{PresentError, filtered_page, page, page_within},
         records::{InScope, ListScope},
@@ -20,7 +20,7 @@ use crate::core::{
 use microtome_proto::{
     CaseId, MaterialId, NodeId,
     internal::Located,
-    material::{Material, MaterialState, Owner, Replica, ReplicaState},
+    material::{Material, MaterialState, Replica, ReplicaState},
     page::{Page, PageQuery},
 };
 

@@ -3,6 +3,7 @@
 #![allow(clippy::needless_pass_by_value, reason = "commands are built at the call site")]
 
 mod accounts;
+mod annotations;
 mod concatenation;
 mod convergence;
 mod cost;

@@ -101,10 +101,10 @@ fn render_operation(out: &mut String, operation: &Operation, spec: &Value) -> fm
             write!(
                 out,
                 "<tr><td><code>{}</code></td><td>{}</td><td>{}</td><td>{}{optional}</td></tr>",
-                escaped(parameter.name),
+                escaped(&parameter.name),
                 parameter.location.name(),
                 kind(&spec["parameters"][at]["schema"]),
-                inline_html(parameter.text)
+                inline_html(&parameter.text)
             )?;
         }
         out.write_str("</table>")?;

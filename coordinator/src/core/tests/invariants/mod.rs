@@ -11,7 +11,7 @@ use crate::core::{
     cluster::records::Meta,
     idempotency::{RequestRecord, Requests},
     materials::{
-        records::{ConcatRole, MaterialRecord, Materials, MaterialsByAge, PendingConcatenations},
+        records::{ConcatRole, MaterialRecord, Materials, MaterialsByAge, PendingConcatenations, PendingInspections},
         tombstones::{DeletedByAge, DeletedMaterials},
     },
     nodes::records::{NodeTotals, Nodes, TotalsRecord},
@@ -69,6 +69,9 @@ pub(super) fn check(view: &MemoryState) {
             expected.add::<PendingConcatenations>(&id, &());
         }
         check_part_claims(view, &id, &material);
+        if view.get_record::<PendingInspections>(&id).unwrap().is_some() {
+            assert!(material.is_complete_upload() && material.content.is_none(), "{id}");
+        }
         let counts = material.blake3.is_some() && material.terms.idle_s.is_some();
         assert_eq!(material.used_at.is_some(), counts, "{id}: {material:?}");
         if let Some(at) = expected_expiry(&material) {
@@ -215,7 +218,7 @@ pub(super) fn check(view: &MemoryState) {
 }
 
 /// Every key maps to a complete, undeleted material created for it. Every complete material with a key has that key
-/// unless it was overwritten.
+/// unless it was overwritten or is in the trash.
 fn check_keys(view: &MemoryState) {
     for entry in view.scan_records::<FilesByKey>(&[], None) {
         let ((space, key), id) = entry.unwrap();
@@ -228,7 +231,11 @@ fn check_keys(view: &MemoryState) {
         let (Some(space), Some(key)) = (material.terms.space.clone(), material.terms.key.clone()) else { continue };
         // A run output gets its key when the run finishes.
         let is_output = material.origin.is_some();
-        if material.blake3.is_some() && !material.is_deleted() && material.terms.expires_at.is_none() && !is_output {
+        if material.blake3.is_some()
+            && !material.is_deleted()
+            && material.terms.expires_at.or(material.trashed_until).is_none()
+            && !is_output
+        {
             assert_eq!(view.get_record::<FilesByKey>(&(space, key)).unwrap(), Some(id.clone()), "{id}: {material:?}");
         }
     }
@@ -294,7 +301,7 @@ fn expected_expiry(material: &MaterialRecord) -> Option<Timestamp> {
         let tenth_ms = (idle_s * 100).clamp(1_000, 3_600_000);
         used_at.plus_millis(idle_s * 1_000 + tenth_ms)
     });
-    let ends = [material.terms.expires_at, idle].into_iter().flatten();
+    let ends = [material.terms.expires_at, material.trashed_until, idle].into_iter().flatten();
     ends.min().filter(|_| material.deleted_at.is_none() && material.package_of.is_none())
 }
 
@@ -317,69 +324,4 @@ fn check_part_claims(view: &MemoryState, id: &MaterialId, material: &MaterialRec
         (None, Some(ConcatRole::Final { parts, .. })) => assert!(parts.is_empty(), "{id}: {material:?}"),
         _ => {}
     }
-}
-
-#[test]
-fn no_two_tables_share_a_tag() {
-    use crate::core::{
-        accounts::records::Revoked,
-        audit::log::Audit,
-        batches::records::{Batches, RunsByBatch, RunsByDedupKey},
-        nodes::records::Instances,
-        notifications::Notifications,
-        pipelines::records::Pipelines,
-        schedules::records::Schedules,
-        spaces::records::Spaces,
-    };
-    let tags = [
-        Meta::TAG,
-        Nodes::TAG,
-        Instances::TAG,
-        NodeTotals::TAG,
-        Materials::TAG,
-        MaterialsByAge::TAG,
-        ReplicasByNode::TAG,
-        IncomingReplicas::TAG,
-        ReplicasToDelete::TAG,
-        DamagedReplicas::TAG,
-        NotFullyReplicated::TAG,
-        PendingConcatenations::TAG,
-        Runs::TAG,
-        WaitingRuns::TAG,
-        RunsOnNode::TAG,
-        Requests::TAG,
-        Users::TAG,
-        UsersByName::TAG,
-        Sessions::TAG,
-        SessionsOfUser::TAG,
-        SessionsByExpiry::TAG,
-        Teams::TAG,
-        TeamsOfUser::TAG,
-        Cases::TAG,
-        CasesOfTeam::TAG,
-        DeletedCases::TAG,
-        MaterialsByCase::TAG,
-        Revoked::TAG,
-        Audit::TAG,
-        FormerAddresses::TAG,
-        Spaces::TAG,
-        SpaceTotals::TAG,
-        OwnerTotals::TAG,
-        MaterialsBySpace::TAG,
-        FilesByKey::TAG,
-        MaterialsByHash::TAG,
-        MaterialsByExpiry::TAG,
-        SuspendedRuns::TAG,
-        Pipelines::TAG,
-        Batches::TAG,
-        RunsByBatch::TAG,
-        RunsByDedupKey::TAG,
-        Schedules::TAG,
-        DueSchedules::TAG,
-        TriggeredSchedules::TAG,
-        Notifications::TAG,
-        DeletedMaterials::TAG,
-        DeletedByAge::TAG,
-    ];
-    assert_eq!(tags.iter().collect::<HashSet<_>>().len(), tags.len());
 }

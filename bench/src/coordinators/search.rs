@@ -1,0 +1,114 @@
+//! Time of a search among many slides and cases, compared with SQLite on the same names.
+
+use super::{
+    heartbeats::HeartbeatLoad,
+    large_state::{GRACE_PERIOD, NAME, start},
+};
+use crate::{
+    large_state::{self, ClusterSize},
+    report::{self, note},
+};
+use anyhow::ensure;
+use microtome_coordinator::Config;
+use rand::{SeedableRng as _, rngs::StdRng};
+use serde::Serialize;
+use serde_json::Value;
+use std::{fs, path::Path, process::Command, time::Instant};
+
+const SLIDES_PER_CASE: usize = 100;
+const SQLITE: &str = include_str!("../../peers/sqlite_search.py");
+/// What is searched, the word, and the order.
+const SEARCHES: [(&str, &str, &str); 5] = [
+    ("cases", "", ""),
+    ("cases", "00007", ""),
+    ("materials", "", "newest"),
+    ("materials", "00007", "newest"),
+    ("materials", "ki67", "name"),
+];
+
+#[derive(Debug, Serialize)]
+pub(super) struct SearchReport {
+    /// Time and memory of the first search, which builds the index.
+    first_s: f64,
+    index_mb: f64,
+    searches: Vec<SearchMeasurement>,
+}
+
+/// Medians of the rounds.
+#[derive(Debug, Serialize)]
+struct SearchMeasurement {
+    query: String,
+    total: u64,
+    microtome_ms: f64,
+    sqlite_ms: f64,
+}
+
+pub(super) async fn measure(
+    program: &Path,
+    folder: &Path,
+    size: ClusterSize,
+    rounds: u32,
+) -> anyhow::Result<SearchReport> {
+    note(&format!("a coordinator with {} slides, {SLIDES_PER_CASE} in each case", size.materials));
+    fs::create_dir_all(folder)?;
+    let (data_dir, names) = (folder.join(NAME), folder.join("names.txt"));
+    let seeding = tokio::task::spawn_blocking(move || {
+        let (mut state, nodes) = large_state::generate(size, &mut StdRng::seed_from_u64(0))?;
+        fs::write(names, large_state::group_into_cases(&mut state, SLIDES_PER_CASE)?.join("\n"))?;
+        microtome_coordinator::seed(&Config { data_dir, ..Config::default() }, &state)?;
+        anyhow::Ok(nodes)
+    });
+    let nodes = seeding.await??;
+    let (server, _) = start(program, folder, size).await?;
+    let address = server.address()?;
+    let _heartbeats = HeartbeatLoad::start(address, &nodes, size.disk_total())?;
+    tokio::time::sleep(GRACE_PERIOD).await;
+    let http = reqwest::Client::new();
+    let search = async |query: &str| {
+        let started = Instant::now();
+        let page: Value = http
+            .get(format!("http://{address}/v1/search/{query}&limit=30"))
+            .send()
+            .await?
+            .error_for_status()?
+            .json()
+            .await?;
+        anyhow::Ok((page["total"].as_u64().unwrap_or(0), started.elapsed().as_secs_f64() * 1e3))
+    };
+    let memory_before = server.process.usage()?.resident_bytes;
+    let first_s = search("cases?").await?.1 / 1e3;
+    let index_mb = server.process.usage()?.resident_bytes.saturating_sub(memory_before) as f64 / 1e6;
+    note(&format!("searching at http://{address}"));
+    let mut searches = Vec::new();
+    for (list, word, order) in SEARCHES {
+        let query = format!("{list}?q={word}{}{order}", if order.is_empty() { "" } else { "&sort=" });
+        let (mut total, mut own, mut peer) = (0, Vec::new(), Vec::new());
+        for _ in 0..rounds {
+            let (found, ms) = search(&query).await?;
+            let sqlite =
+                Command::new("python3").args(["-c", SQLITE, list, word, order]).current_dir(folder).output()?;
+            let (expected, sqlite_ms): (u64, f64) = serde_json::from_slice(&sqlite.stdout)?;
+            ensure!(found == expected, "{query} finds {found}, but SQLite {expected}");
+            total = found;
+            own.push(ms);
+            peer.push(sqlite_ms);
+        }
+        let [microtome_ms, sqlite_ms] = [own, peer].map(|mut times| {
+            times.sort_by(f64::total_cmp);
+            times[times.len() / 2]
+        });
+        searches.push(SearchMeasurement { query, total, microtome_ms, sqlite_ms });
+    }
+    Ok(SearchReport { first_s, index_mb, searches })
+}
+
+pub(super) fn show(found: &SearchReport) -> anyhow::Result<()> {
+    let row = |SearchMeasurement { query, total, microtome_ms: own, sqlite_ms: peer }: &SearchMeasurement| {
+        vec![query.clone(), total.to_string(), format!("{own:.0}"), format!("{peer:.0}"), format!("{:.2}", own / peer)]
+    };
+    report::table(
+        &["search", "results", "Microtome ms", "SQLite ms", "ratio"],
+        found.searches.iter().map(row).collect(),
+    )?;
+    report::line(&format!("first search: {:.1} s and {:.0} MB", found.first_s, found.index_mb))
+}
