@@ -14,6 +14,7 @@ use std::{
     fs,
     path::{Path, PathBuf},
     process::{Command, ExitCode, Stdio},
+    thread,
     time::Instant,
 };
 
@@ -88,16 +89,20 @@ fn test() -> Outcome {
     if let Err(reason) = step("build with lints", tests().arg("--no-run")) {
         return run_all(&[&format, &|| Err(reason.clone())]);
     }
-    run_all(&[
-        &format,
-        &rust_tests,
-        &licences,
-        &openslide_comparison::short,
-        &iiif_validation::check,
-        &tus_client_tests::check,
-        &openapi_conformance::short,
-        &page,
-    ])
+    // The other checks use one processor at most, and many Rust tests wait for timeouts, so they run side by side.
+    let others = thread::spawn(|| {
+        run_all(&[
+            &licences,
+            &openslide_comparison::short,
+            &iiif_validation::check,
+            &tus_client_tests::check,
+            &openapi_conformance::short,
+            &page,
+        ])
+    });
+    let own = run_all(&[&format, &rust_tests]);
+    let others = others.join().unwrap_or_else(|_| Err("a check panicked".to_owned()));
+    run_all(&[&|| own.clone(), &|| others.clone()])
 }
 
 fn soak() -> Outcome {
@@ -141,7 +146,7 @@ fn tests() -> Command {
     }
     // Many tests mostly wait for timeouts of servers.
     if env::var_os("RUST_TEST_THREADS").is_none() {
-        let cores = std::thread::available_parallelism().map_or(1, usize::from);
+        let cores = thread::available_parallelism().map_or(1, usize::from);
         command.env("RUST_TEST_THREADS", (cores + 2).to_string());
     }
     command.args(["test", "--workspace", "--all-targets", "--locked"]).env("PATH", proxies::path());
