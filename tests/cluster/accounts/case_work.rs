@@ -6,7 +6,7 @@ use crate::support::{
     slides,
 };
 use serde_json::{Value, json};
-use std::fs;
+use std::{fs, process::Output};
 
 /// Ada administers a team with two cases, Bob is a member, and Eve is not.
 struct Department {
@@ -56,6 +56,15 @@ impl Department {
         })
         .await;
         id.to_owned()
+    }
+
+    /// Runs a command as Ada.
+    fn command(&self, arguments: &[&str]) -> Output {
+        self.cluster.command(&[arguments, &["--token", &self.ada]].concat())
+    }
+
+    fn command_json(&self, arguments: &[&str]) -> Value {
+        self.cluster.command_json(&[arguments, &["--token", &self.ada]].concat())
     }
 
     async fn get(&self, user: &str, path: &str) -> Value {
@@ -130,8 +139,8 @@ async fn searches_cover_exactly_what_the_caller_may_read() {
     assert_eq!(lab.find(ada, "cases?read=false&state=closed").await, "S26-1202");
     lab.upload(ada, "recut.svs", Some("case-1"), slide).await;
     assert_eq!(lab.find(bob, "cases?read=true").await, "");
-    assert!(lab.cluster.command(&["cases", "mark", "case-2", "--state", "In-Progress"]).status.success());
-    assert_eq!(lab.cluster.command_json(&["cases", "find", "--state", "in-progress"])["items"][0]["slide_count"], 1);
+    assert!(lab.command(&["cases", "mark", "case-2", "--state", "In-Progress"]).status.success());
+    assert_eq!(lab.command_json(&["cases", "find", "--state", "in-progress"])["items"][0]["slide_count"], 1);
 
     call_api(&lab.cluster, ada, "DELETE /v1/teams/t-1/members/bob", Value::Null).await;
     assert_eq!(lab.find(bob, "materials?").await, "");
@@ -156,9 +165,9 @@ async fn a_slide_is_moved_with_its_results_and_restored_from_the_trash() {
             .await;
     assert_eq!(run["result"]["nuclei"], 0, "the corner is bare glass");
 
-    assert!(String::from_utf8(cluster.command(&["mv", &id, "--by-name"]).stderr).unwrap().contains("no case matches"));
-    cluster.command_json(&["rename", &id, "S26-1202 B1 HE.svs"]);
-    assert_eq!(cluster.command_json(&["mv", &id, "--by-name"])["case"], "case-1");
+    assert!(String::from_utf8(lab.command(&["mv", &id, "--by-name"]).stderr).unwrap().contains("no case matches"));
+    lab.command_json(&["rename", &id, "S26-1202 B1 HE.svs"]);
+    assert_eq!(lab.command_json(&["mv", &id, "--by-name"])["case"], "case-1");
     assert_eq!(lab.find(bob, "materials?kind=slide").await, "S26-1202 B1 HE.svs");
     assert_eq!(lab.get(bob, "search/materials?kind=output&case=case-1").await["total"], 3);
     assert_eq!(lab.get(bob, "runs").await["items"][0]["id"], "r-1");
@@ -167,12 +176,12 @@ async fn a_slide_is_moved_with_its_results_and_restored_from_the_trash() {
     assert_eq!(lab.status(bob, "PUT", &format!("{path}/case"), json!({ "case": "case-2" })).await, 403);
     assert_eq!(lab.status(bob, "POST", &format!("{path}/trash"), Value::Null).await, 403);
 
-    cluster.command_json(&["trash", &id]);
+    lab.command_json(&["trash", &id]);
     assert_eq!(lab.status(bob, "GET", &format!("{path}/file"), Value::Null).await, 404);
     assert_eq!(lab.find(ada, "materials?kind=slide").await + &lab.find(bob, "materials?trashed=true").await, "");
     assert!(!lab.get(ada, "cases/case-1/materials").await.to_string().contains(&id));
-    assert_eq!(cluster.command_json(&["find", "--trashed"])["items"][0]["material"]["id"], id);
-    cluster.command_json(&["untrash", &id]);
+    assert_eq!(lab.command_json(&["find", "--trashed"])["items"][0]["material"]["id"], id);
+    lab.command_json(&["untrash", &id]);
     assert_eq!(cluster.get(&format!("{}/v1/{path}/file?token={bob}", cluster.coordinators[0].url)).await, *slide);
 }
 
@@ -210,7 +219,7 @@ async fn annotations_follow_the_case_and_survive_an_import_and_export_unchanged(
     let file = cluster.dir.path().join("cells.geojson");
     fs::write(&file, format!("\u{feff}{:#}", json!(features))).unwrap();
     let import = ["annotations", "import", &id, file.to_str().unwrap(), "--replace"];
-    assert!(String::from_utf8(cluster.command(&import[..4]).stderr).unwrap().contains("1 of 2100 annotations differ"));
-    assert_eq!(cluster.command_json(&import)["imported"], 2_100);
-    assert_eq!(cluster.command_json(&["annotations", "export", &id])["features"], json!(features));
+    assert!(String::from_utf8(lab.command(&import[..4]).stderr).unwrap().contains("1 of 2100 annotations differ"));
+    assert_eq!(lab.command_json(&import)["imported"], 2_100);
+    assert_eq!(lab.command_json(&["annotations", "export", &id])["features"], json!(features));
 }

@@ -1,6 +1,9 @@
 //! The API description: `/openapi.json`, `/docs` and `/docs/problems`.
 //!
 //! It is built from the same declarations as the router: each subject lists its operations in its `routes` module.
+//!
+//! No library does this: `utoipa-axum` needs a second schema derive on every type, and `aide` 0.15 an older `schemars` than
+//! that of `proto`. Neither declares a route's permission and its forwarding to the leader.
 
 pub(super) mod builder;
 pub(super) mod common;
