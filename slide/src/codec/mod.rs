@@ -5,7 +5,7 @@
 
 mod bit_depth;
 mod deflate;
-mod jpeg2000;
+pub(crate) mod jpeg2000;
 mod lzw;
 mod old_jpeg;
 mod packbits;

@@ -4,7 +4,7 @@
 use super::{JpegPieces, retiled::PieceSource};
 use crate::{
     Compression, ReadAt, Rgb, SlideError,
-    codec::{Alpha, ColorModel, PixelFormat, TileEncoding},
+    codec::{Alpha, ColorModel, PixelFormat, TileEncoding, jpeg2000},
     error::Result,
     grid::Grid,
     jpeg,
@@ -123,6 +123,7 @@ impl StandaloneImage {
             let count = image.color_space().num_channels() + u8::from(image.has_alpha());
             let alpha = if image.has_alpha() { Alpha::Unassociated } else { Alpha::Ignored };
             let samples = PixelFormat { count: count.into(), bits: 8, order: ByteOrder::Big, color, alpha };
+            jpeg2000::check_headers(&bytes, width, height).map_err(|why| invalid(&why))?;
             let mut context = DecoderContext::default();
             let decoded = image.decode(&mut context).map_err(|error| invalid(&error.to_string()))?;
             let pixels = width as usize * height as usize;

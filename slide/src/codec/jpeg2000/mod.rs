@@ -20,6 +20,12 @@ const BOXES: &[u8] = b"\0\0\0\x0cjP  \r\n\x87\n\0\0\0\x14ftypjp2 \0\0\0\0jp2 \
     \0\0\0\x17jp2h\0\0\0\x0fcolr\x01\0\0\0\0\0\x10\0\0\0\0jp2c";
 const EOC: [u8; 2] = [0xff, 0xd9];
 
+/// Rejects an image whose headers would make the decoder allocate far more memory than its pixels need.
+pub(crate) fn check_headers(compressed: &[u8], width: u32, height: u32) -> Result<(), String> {
+    let size = TileSize { width: width as usize, height: height as usize };
+    CodestreamHeader::read(codestream::find(compressed)?, size).map(drop)
+}
+
 /// Decodes a tile to `count` 8-bit samples per pixel. Subsampled components are upsampled by repetition, as in other
 /// readers.
 pub(super) fn decode(compressed: &[u8], size: TileSize, count: usize) -> Result<Vec<u8>, String> {

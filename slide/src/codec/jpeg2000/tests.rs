@@ -140,3 +140,14 @@ fn oversized_headers_are_rejected_before_allocating() {
     precincts.splice(end..end, vec![0; levels + 1]);
     assert_large_rejected(precincts, 4096, "too many precincts and blocks");
 }
+
+/// Only tiles of TIFF files had their headers checked.
+#[test]
+fn a_standalone_image_has_the_same_limits() {
+    let mut stream = bytes(RGB);
+    for (at, side) in [(8, 1024), (12, 1024), (24, 8), (28, 8)] {
+        stream[at..at + 4].copy_from_slice(&u32::to_be_bytes(side));
+    }
+    let error = crate::Slide::open(std::sync::Arc::new(stream)).unwrap().tile(0, 0, 0).unwrap_err();
+    assert!(error.to_string().contains("more than 1024 tiles"), "{error}");
+}
