@@ -59,7 +59,8 @@ impl Upload {
 
     /// Whether `secret` belongs to the running check.
     pub(crate) fn is_checked_by(&self, secret: &str) -> bool {
-        self.check_state.secret().as_deref() == Some(secret)
+        // Hashes are compared in constant time.
+        self.check_state.secret().is_some_and(|own| blake3::hash(own.as_bytes()) == blake3::hash(secret.as_bytes()))
     }
 
     /// Waits up to `WAIT_MAX` for a running check. Returns `false` if it is still running.
