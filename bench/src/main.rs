@@ -41,7 +41,8 @@ struct BenchCli {
 #[derive(Debug, Subcommand)]
 enum Command {
     /// Tile and region routes, compared with other image servers
-    Roads(serving::ServingArgs),
+    #[command(alias = "roads")]
+    Serving(serving::ServingArgs),
     /// Time to first tile and cost of an open slide, compared with openslide-python
     Opening(opening::Opening),
     /// Many concurrent viewers, with and without slow readers
@@ -130,7 +131,7 @@ async fn run(program: BenchCli) -> anyhow::Result<()> {
     let mut hangup = signal(SignalKind::hangup())?;
     let benchmark = async {
         match program.command {
-            Command::Roads(options) => Box::pin(serving::run(&options)).await,
+            Command::Serving(options) => Box::pin(serving::run(&options)).await,
             Command::Opening(options) => Box::pin(opening::run(&options)).await,
             Command::Crowd(options) => Box::pin(mixed_load::run(&options)).await,
             Command::Upload(options) => Box::pin(upload::run(&options)).await,

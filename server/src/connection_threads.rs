@@ -31,7 +31,7 @@ impl ConnectionThread {
         let runtime = Builder::new_current_thread().enable_all().build()?;
         let handle = runtime.handle().clone();
         let (running, ended) = oneshot::channel::<()>();
-        thread::Builder::new().name(format!("lane-{number}")).spawn(move || {
+        thread::Builder::new().name(format!("connections-{number}")).spawn(move || {
             let _ = runtime.block_on(ended);
         })?;
         Ok(Self { runtime: handle, connections: Arc::default(), _running: Some(running) })

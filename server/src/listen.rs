@@ -335,7 +335,7 @@ mod tests {
     }
 
     fn fast_path() -> Option<FastPath> {
-        Some(Arc::new(|request| (request.uri().path() == "/at_hand").then(|| Response::new(thread_name().into()))))
+        Some(Arc::new(|request| (request.uri().path() == "/fast").then(|| Response::new(thread_name().into()))))
     }
 
     async fn fetch(address: SocketAddr, path: &str) -> String {
@@ -350,15 +350,15 @@ mod tests {
     #[tokio::test(flavor = "multi_thread")]
     async fn the_fast_path_runs_on_connection_threads_and_spawned_tasks_do_not() {
         let TestServer { address, .. } = started(fast_path()).await;
-        assert!(fetch(address, "/at_hand").await.starts_with("lane-"));
+        assert!(fetch(address, "/fast").await.starts_with("connections-"));
         let routed = fetch(address, "/routed").await;
-        assert!(routed.len() > 4 && !routed.contains("lane-"), "{routed}");
+        assert!(routed.len() > 4 && !routed.contains("connections-"), "{routed}");
     }
 
     #[tokio::test]
     async fn without_a_fast_path_no_threads_are_started() {
         let TestServer { address, .. } = started(None).await;
-        assert!(!fetch(address, "/routed").await.contains("lane-"));
+        assert!(!fetch(address, "/routed").await.contains("connections-"));
     }
 
     #[tokio::test(flavor = "multi_thread")]
@@ -379,7 +379,7 @@ mod tests {
     async fn shutdown_finishes_active_requests_and_closes_idle_connections() {
         let TestServer { address, begun, stop, serving } = started(fast_path()).await;
         let mut idle = TcpStream::connect(address).await.unwrap();
-        idle.write_all(b"GET /at_hand HTTP/1.1\r\nhost: here\r\n\r\n").await.unwrap();
+        idle.write_all(b"GET /fast HTTP/1.1\r\nhost: here\r\n\r\n").await.unwrap();
         assert!(idle.read(&mut [0; 1024]).await.unwrap() > 0);
         let in_progress = tokio::spawn(fetch(address, "/slow"));
         begun.notified().await;

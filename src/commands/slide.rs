@@ -143,7 +143,7 @@ fn info(terminal: Terminal, options: &InfoArgs) -> anyhow::Result<()> {
         ]
     };
     let rows = slide.levels().iter().enumerate().map(row).collect();
-    terminal.table(&["LEVEL", "PIXELS", "DOWNSAMPLE", "TILE", "TILES", "COMPRESSION", "ROAD"], rows, &[0, 1, 2, 3, 4])
+    terminal.table(&["LEVEL", "PIXELS", "DOWNSAMPLE", "TILE", "TILES", "COMPRESSION", "SERVED"], rows, &[0, 1, 2, 3, 4])
 }
 
 fn tile(terminal: Terminal, options: &TileArgs) -> anyhow::Result<()> {

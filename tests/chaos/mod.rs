@@ -31,7 +31,7 @@ use std::{env, time::Duration};
 const COORDINATORS: usize = 3;
 const NODES: usize = 4;
 /// Servers require a secret to listen beyond loopback.
-const SECRET: &str = "a secret for stories about faults";
+const SECRET: &str = "a secret for tests of faults";
 
 fn seconds() -> Duration {
     let configured = env::var("MICROTOME_CHAOS_SECONDS").ok().and_then(|text| text.parse().ok());

@@ -14,7 +14,7 @@ use reqwest::Response;
 use serde_json::{Value, json};
 use std::{fs, process::Command};
 
-const SECRET: &str = "a secret for stories about accounts";
+const SECRET: &str = "a secret for tests of accounts";
 const PASSWORD: &str = "correct horse battery";
 
 /// Starts a cluster with authentication whose first user has `PASSWORD`.

@@ -10,7 +10,7 @@ use std::{
     process::{Output, Stdio},
 };
 
-const SECRET: &str = "a secret for stories about backups";
+const SECRET: &str = "a secret for tests of backups";
 const PASSWORD: &str = "correct horse battery";
 
 async fn start_with_auth(coordinators: usize, nodes: usize) -> Cluster {

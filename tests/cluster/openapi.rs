@@ -6,7 +6,7 @@ use reqwest::{Method, StatusCode, header};
 use serde_json::Value;
 use std::{collections::BTreeSet, fs, path::Path};
 
-const SECRET: &str = "a secret for stories about the description";
+const SECRET: &str = "a secret for tests of the description";
 /// Pages of the web console, which are not part of the API.
 const PAGES: [&str; 2] = ["/", "/view/{id}"];
 /// Source folders that define routes.

@@ -17,7 +17,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-const SECRET: &str = "a secret for stories about proxies";
+const SECRET: &str = "a secret for tests of proxies";
 const PASSWORD: &str = "correct horse battery";
 /// Address of the trusted proxy. `STRANGER` is a client that connects directly.
 const PROXY: &str = "127.0.0.1";

@@ -12,7 +12,7 @@ use reqwest::{Client, Method, redirect::Policy};
 use serde_json::{Value, json};
 use std::fs;
 
-const SECRET: &str = "a secret for stories about redirects";
+const SECRET: &str = "a secret for tests of redirects";
 const PASSWORD: &str = "correct horse battery";
 
 /// Like curl and python-requests, `cluster.http` drops `Authorization` when the host or port changes.

@@ -23,7 +23,7 @@ use std::{
     sync::Arc,
 };
 
-const SECRET: &str = "a secret for stories about encryption";
+const SECRET: &str = "a secret for tests of encryption";
 
 fn secret() -> String {
     format!("secret = \"{SECRET}\"\n")
@@ -250,7 +250,7 @@ async fn a_server_with_another_secret_is_not_trusted() {
     let free = loopback(1).remove(0).address;
     let cluster = Cluster::start_with(&specs[..1], &specs[1..2], &secret(), Some(token(SECRET))).await;
     let other = cluster.dir.path().join("other.toml");
-    fs::write(&other, "[auth]\nsecret = \"another secret for stories about encryption\"\n").unwrap();
+    fs::write(&other, "[auth]\nsecret = \"another secret for tests of encryption\"\n").unwrap();
     let log = cluster.dir.path().join("stranger.log");
     let mut stranger = cluster
         .program(&["node", "--config", "other.toml", "--coordinator", &cluster.coordinators[0].url])
@@ -323,7 +323,7 @@ async fn plaintext_internal_requests_from_other_machines_are_rejected() {
         |spec: ServerSpec| ServerSpec { address: spec.address.replace("127.0.0.1", &address.to_string()), ..spec };
     let specs: Vec<ServerSpec> = loopback(3).into_iter().map(external).collect();
     let cluster = Cluster::start_with(&specs[..1], &specs[1..], &secret(), Some(token(SECRET))).await;
-    let claims = Claims::new("node story", Role::Server, now_s(), 600);
+    let claims = Claims::new("node test", Role::Server, now_s(), 600);
     let own = Signer::from_secret(SECRET).unwrap().sign(&claims).unwrap();
     let https = https(&authority(&cluster));
     for (server, path) in

@@ -20,7 +20,7 @@ use reqwest::{Method, Response, header};
 use serde_json::{Value, json};
 use std::{collections::BTreeMap, fs, time::Duration};
 
-const SECRET: &str = "a secret for stories about tokens";
+const SECRET: &str = "a secret for tests of tokens";
 const ISSUER: &str = "https://login.lab.example";
 
 /// Claims from [`ISSUER`] for the administrator `ada`, with overrides.

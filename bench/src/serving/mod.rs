@@ -1,4 +1,4 @@
-//! The `roads` command: image serving scenarios. Microtome and its peers get the same requests, in turn, in each round.
+//! The `serving` command: image serving scenarios. Microtome and its peers get the same requests, in turn, in each round.
 //!
 //! - *Cold* never repeats a request within a scenario, so response caches do not help. The file is in the page cache.
 //! - *Hot* repeats a small set of requests.

@@ -109,7 +109,7 @@ fn summary(scenarios: &[ServingReport]) -> anyhow::Result<()> {
         }
     }
     report::line("## CPU s/1000, cold\n")?;
-    report::table(&["road", "connections", "ours", "peer", "peer's", "ours / peer"], rows)
+    report::table(&["scenario", "connections", "ours", "peer", "peer's", "ours / peer"], rows)
 }
 
 fn table(ServingReport { measured, ratios }: &ServingReport) -> anyhow::Result<()> {
@@ -184,7 +184,7 @@ mod tests {
             resident_mb: 5.0,
         };
         let measured = ServingResult {
-            name: "road".into(),
+            name: "scenario".into(),
             title: String::new(),
             slide: String::new(),
             servers: vec!["ours".into(), "peer".into()],

@@ -13,7 +13,7 @@ use reqwest::{Method, RequestBuilder, Response, StatusCode};
 use serde_json::{Value, json};
 use std::{fs, os::unix::fs::PermissionsExt as _, time::Duration};
 
-const SECRET: &str = "a secret for stories about accounts";
+const SECRET: &str = "a secret for tests of accounts";
 const PASSWORD: &str = "correct horse battery";
 
 /// Starts a coordinator with authentication and waits for its first user.

@@ -39,7 +39,7 @@ fn install(cluster: &Cluster, name: &str, script: &str, rest_of_manifest: &str) 
 fn write_pipeline(folder: &Path, name: &str, script: &str, rest_of_manifest: &str) {
     fs::create_dir_all(folder).unwrap();
     let manifest = format!(
-        "name = \"{name}\"\nversion = \"1.0.0\"\ndescription = \"For a story\"\nkind = \"process\"\n\
+        "name = \"{name}\"\nversion = \"1.0.0\"\ndescription = \"For a test\"\nkind = \"process\"\n\
          command = [\"sh\", \"main.sh\"]\n{rest_of_manifest}\n"
     );
     fs::write(folder.join("pipeline.toml"), manifest).unwrap();

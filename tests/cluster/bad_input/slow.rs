@@ -53,7 +53,7 @@ async fn trickled_heads_and_bodies_time_out() {
 /// The TLS handshake and a connection's first byte each have a deadline of 20 s.
 #[tokio::test(flavor = "multi_thread")]
 async fn trickled_handshakes_time_out() {
-    let secret = "a secret for stories about the slow";
+    let secret = "a secret for tests of the slow";
     let specs = loopback(2);
     let cluster = Cluster::start_at(&specs[..1], &specs[1..], Some(secret)).await;
     let servers = [&cluster.coordinators[0], &cluster.nodes[0]];

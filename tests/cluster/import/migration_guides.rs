@@ -105,7 +105,7 @@ async fn pirus_guide_installs_and_runs_a_pipeline() {
         return;
     }
     let cluster = cluster().await;
-    let manifest = "name = \"simple\"\nversion = \"1.0.0\"\ndescription = \"For a story\"\nkind = \"process\"\n\
+    let manifest = "name = \"simple\"\nversion = \"1.0.0\"\ndescription = \"For a test\"\nkind = \"process\"\n\
                     command = [\"sh\", \"main.sh\"]\ndatabases = [\"hg19\"]\n";
     for (path, text) in [
         ("pipelines/simple/pipeline.toml", manifest),

@@ -9,7 +9,7 @@ use microtome_proto::token::{Claims, Role, Signer, now_s};
 use reqwest::{Method, header};
 use serde_json::{Value, json};
 
-const SECRET: &str = "a secret for stories about spaces";
+const SECRET: &str = "a secret for tests of spaces";
 
 fn in_space(role: Role, name: &str, space: &str) -> String {
     let mut claims = Claims::new(name, role, now_s(), 3_600);

@@ -9,7 +9,7 @@ mod swift;
 use crate::support::harness::{Cluster, loopback};
 use microtome_proto::token::{Claims, Role, Signer, now_s};
 
-const SECRET: &str = "a secret for stories about systems";
+const SECRET: &str = "a secret for tests of systems";
 
 /// Starts a cluster with authentication and these coordinator settings.
 async fn cluster(nodes: usize, settings: &[(&str, String)]) -> Cluster {
