@@ -13,12 +13,12 @@
 
 mod cell_grid;
 mod colour_deconvolution;
+mod drawn_region;
 mod driver;
 mod focus;
 mod nuclei;
 mod output;
 mod partial_result;
-mod region;
 mod scaled_slide;
 mod sharding;
 mod stain;
@@ -29,9 +29,9 @@ mod tests;
 mod tissue;
 mod varint;
 
+pub use drawn_region::Region;
 pub use output::{AnalysisFile, AnalysisOutput};
 pub use partial_result::PartialResult;
-pub use region::Region;
 pub use sharding::SlideShard;
 
 use microtome_slide::{Slide, SlideError};

@@ -4,10 +4,10 @@
 //! `form.json` (the parameter schema) and optional documents and an icon.
 
 mod endpoint;
-mod paths;
+mod sandbox_paths;
 
 pub use endpoint::Endpoint;
-pub use paths::{PACKAGE, Paths};
+pub use sandbox_paths::{PACKAGE, Paths};
 
 use crate::{
     MaterialId, PipelineId, Timestamp,

@@ -15,9 +15,10 @@
 #![warn(missing_docs)]
 #![cfg_attr(test, allow(clippy::unwrap_used, clippy::expect_used, clippy::panic))]
 
-mod cache;
 mod codec;
+mod decoded_piece_cache;
 pub mod deep_zoom;
+mod edge_interpolation;
 pub mod encode;
 mod error;
 mod grid;
@@ -30,7 +31,6 @@ mod raster;
 mod region;
 mod resample;
 mod rgb;
-mod seams;
 mod slide;
 mod source;
 mod subpixel;

@@ -3,6 +3,7 @@
 
 use crate::{
     Rgb, Slide, SlideError,
+    edge_interpolation::{self, AxisTiling},
     error::Result,
     grid::{Grid, TilePart, Window},
     limits::{
@@ -11,7 +12,6 @@ use crate::{
     },
     raster::Raster,
     resample::{self, BoxMean},
-    seams::{self, AxisTiling},
     subpixel::SubpixelPoint,
 };
 use std::ops::Range;
@@ -77,7 +77,7 @@ impl Slide {
         let mut interpolated_region = point.interpolated(&region);
         let (across, down) =
             (AxisTiling { len: grid.width, tile: tile.0 }, AxisTiling { len: grid.height, tile: tile.1 });
-        seams::paint(&region, point, across, down, &mut interpolated_region);
+        edge_interpolation::paint(&region, point, across, down, &mut interpolated_region);
         region.done();
         Ok(interpolated_region)
     }

@@ -5,7 +5,7 @@
 //! integral when rounded to 1/256. Otherwise it passes the offset to pixman in units of 1/65536, ties to even. Pixman
 //! (`bilinear_interpolation_float`, `float_to_unorm`) interpolates in 32-bit floats and quantises to 256 equal steps.
 //!
-//! Tile boundaries are handled in [`seams`](crate::seams).
+//! Tile boundaries are handled in [`seams`](crate::edge_interpolation).
 
 use crate::Rgb;
 use fearless_simd::{Level, dispatch};

@@ -19,7 +19,7 @@ mod materials;
 mod move_and_trash;
 mod node_operations;
 mod operation_summary;
-mod password;
+mod password_input;
 mod pipelines;
 mod put;
 mod rebalance;

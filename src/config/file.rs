@@ -3,7 +3,7 @@
 use super::{
     ConfigError, SettingOrigin,
     mount::MountSetting,
-    programs::GrantSection,
+    programs_and_messages::GrantSection,
     sizes_and_durations::{ConfigDuration, Size},
 };
 use microtome_proto::text;

@@ -4,19 +4,18 @@
 
 mod auth;
 mod backup_copy;
-mod checks;
 mod effective;
 mod env_and_flags;
 mod file;
 mod mount;
-mod programs;
+mod programs_and_messages;
 mod proxy;
+mod setting_validation;
 mod sizes_and_durations;
 mod tls;
 mod typo_suggestions;
 mod validate;
 
-pub(crate) use checks::unreachable_loopback;
 pub(crate) use effective::EffectiveValue;
 use effective::EffectiveValues;
 pub(crate) use env_and_flags::parse_pair;
@@ -28,6 +27,7 @@ use microtome_coordinator::{
 };
 use microtome_node::{CheckConfig, Config as NodeConfig, FolderOptions};
 use microtome_proto::CoordinatorId;
+pub(crate) use setting_validation::unreachable_loopback;
 use sizes_and_durations::ConfigDuration;
 pub(crate) use sizes_and_durations::{Size, parse_duration};
 use std::{
@@ -247,7 +247,7 @@ impl ConfigLayers {
 
     /// Resolves only the settings needed to initialise a coordinator's data folder.
     pub(crate) fn coordinator_folder(&self, flags: &ConfigFlags) -> Result<RestoreTarget, ConfigError> {
-        let all = checks::coordinators(self.all_coordinators(&flags.coordinators)?)?;
+        let all = setting_validation::coordinators(self.all_coordinators(&flags.coordinators)?)?;
         let id = self.own_id(flags.id, &all)?;
         let own = self.file.coordinators.iter().find(|one| *one.id.get_ref() == id);
         let data_dir =
@@ -255,21 +255,21 @@ impl ConfigLayers {
                 format!("microtome-data/coordinator-{id}")
             })?;
         let name = self.get_or(&self.file.cluster.name, None, "CLUSTER_NAME", "microtome".to_owned())?;
-        Ok(RestoreTarget { id, path: PathBuf::from(data_dir.value), cluster_name: checks::name(name)? })
+        Ok(RestoreTarget { id, path: PathBuf::from(data_dir.value), cluster_name: setting_validation::name(name)? })
     }
 
     /// Resolves a coordinator's configuration.
     pub(crate) fn coordinator(&self, flags: &ConfigFlags) -> Result<CoordinatorConfig, ConfigError> {
-        let all = checks::coordinators(self.all_coordinators(&flags.coordinators)?)?;
+        let all = setting_validation::coordinators(self.all_coordinators(&flags.coordinators)?)?;
         let RestoreTarget { id, path: data_dir, cluster_name } = self.coordinator_folder(flags)?;
         let own = self.file.coordinators.iter().find(|one| *one.id.get_ref() == id);
         let listed = all.get(&id).map(String::as_str);
         let listen =
             self.get_or_else(own.map(|own| &own.listen), flags.listen.as_deref(), "COORDINATOR_LISTEN", || {
-                listed.and_then(checks::authority).unwrap_or_else(|| "127.0.0.1:7400".to_owned())
+                listed.and_then(setting_validation::authority).unwrap_or_else(|| "127.0.0.1:7400".to_owned())
             })?;
         let url = self.apply_overrides(None, flags.url.as_deref(), "COORDINATOR_URL")?;
-        let url = checks::own_url(url.as_ref(), id, listed)?;
+        let url = setting_validation::own_url(url.as_ref(), id, listed)?;
         let require_mount = self.get(own.map_or(&None, |own| &own.require_mount), None, "COORDINATOR_REQUIRE_MOUNT")?;
         let cluster = &self.file.cluster;
         let election_timeout = self.get(&cluster.election_timeout_ms, None, "CLUSTER_ELECTION_TIMEOUT_MS")?;
@@ -280,12 +280,12 @@ impl ConfigLayers {
         let heartbeat = self.get_or(&cluster.heartbeat_ms, None, "CLUSTER_HEARTBEAT_MS", 1000)?;
         let unreachable = self.get_or(&cluster.unreachable_after_ms, None, "CLUSTER_UNREACHABLE_AFTER_MS", 3000)?;
         let down = self.get_or(&cluster.down_after_ms, None, "CLUSTER_DOWN_AFTER_MS", 10_000)?;
-        checks::timing(&heartbeat, &unreachable, &down)?;
+        setting_validation::timing(&heartbeat, &unreachable, &down)?;
         let repair = self.get_or(&cluster.repair_after_ms, None, "CLUSTER_REPAIR_AFTER_MS", 600_000)?;
         let auth = self.auth()?;
         Ok(CoordinatorConfig {
             id,
-            listen: checks::listen(listen)?,
+            listen: setting_validation::listen(listen)?,
             url,
             first_password: self.first_password(&data_dir)?,
             data_dir,
@@ -304,10 +304,10 @@ impl ConfigLayers {
             heartbeat_ms: heartbeat.value,
             unreachable_after_ms: unreachable.value,
             down_after_ms: down.value,
-            repair_after_ms: checks::repair_after(&repair, &down)?,
-            population: checks::population(&population)?,
-            copies_max: checks::at_least_one("copies_max", &copies)?,
-            copies_per_node_max: checks::at_least_one("copies_per_node_max", &per_node)?,
+            repair_after_ms: setting_validation::repair_after(&repair, &down)?,
+            population: setting_validation::population(&population)?,
+            copies_max: setting_validation::at_least_one("copies_max", &copies)?,
+            copies_per_node_max: setting_validation::at_least_one("copies_per_node_max", &per_node)?,
             runs_per_user_max: runs_per_user.value,
             messages: self.messages()?,
             accounts: self.accounts()?,
@@ -336,12 +336,12 @@ impl ConfigLayers {
         let scrub_every = self.get_or(&node.scrub_every, None, "NODE_SCRUB_EVERY", ConfigDuration(SCRUB_INTERVAL))?;
         let auth = self.auth()?;
         Ok(NodeConfig {
-            listen: checks::listen(listen)?,
-            url: url.as_ref().map(checks::url).transpose()?,
+            listen: setting_validation::listen(listen)?,
+            url: url.as_ref().map(setting_validation::url).transpose()?,
             data_dir: PathBuf::from(&data_dir.value),
             coordinators: self.coordinators_of_node(&flags.coordinators)?,
-            name: name.map(checks::name).transpose()?,
-            zone: zone.map(checks::name).transpose()?,
+            name: name.map(setting_validation::name).transpose()?,
+            zone: zone.map(setting_validation::name).transpose()?,
             labels: self.labels(&flags.labels)?,
             tls: self.tls(auth.is_on())?,
             auth,
@@ -349,7 +349,7 @@ impl ConfigLayers {
             reserve_bytes: reserve.map(|size: Setting<Size>| size.value.0),
             checks: self.checks()?,
             uploads_expire_after: Some(expire_after.value.0).filter(|after| !after.is_zero()),
-            runs_max: checks::runs_max(&runs_max)?,
+            runs_max: setting_validation::runs_max(&runs_max)?,
             programs: self.programs(Path::new(&data_dir.value))?,
             scrub_bytes_per_s: scrub_rate.value.0,
             scrub_every: scrub_every.value.0,
@@ -367,15 +367,15 @@ impl ConfigLayers {
         let url = self.get(&configured.url, None, "CHECKS_URL")?;
         let within = self.get_or(&configured.within, None, "CHECKS_WITHIN", ConfigDuration(CHECK_TIMEOUT))?;
         let at_once = self.get_or(&configured.at_once, None, "CHECKS_AT_ONCE", CHECK_CONCURRENCY)?;
-        let within = checks::check_timeout(&within)?;
-        let at_once = checks::check_concurrency(&at_once)?;
+        let within = setting_validation::check_timeout(&within)?;
+        let at_once = setting_validation::check_concurrency(&at_once)?;
         if program.is_none() && url.is_none() {
             return Ok(None);
         }
-        let url = url.map(checks::check_url).transpose()?;
-        let program = program.map(checks::check_program).transpose()?.unwrap_or_default();
+        let url = url.map(setting_validation::check_url).transpose()?;
+        let program = program.map(setting_validation::check_program).transpose()?.unwrap_or_default();
         let refuse_on = self.get_or(&configured.refuse_on, None, "CHECKS_REFUSE_ON", Vec::new())?;
-        let refuse_on = checks::check_refuse_on(refuse_on)?;
+        let refuse_on = setting_validation::check_refuse_on(refuse_on)?;
         let not_scanned = self.get(&configured.not_scanned, None, "CHECKS_NOT_SCANNED")?;
         let not_scanned = not_scanned.map(|text| text.value).filter(|text| !text.is_empty());
         Ok(Some(CheckConfig { program, refuse_on, not_scanned, url, timeout: within, concurrency: at_once }))
@@ -510,7 +510,7 @@ impl ConfigLayers {
         let found = match (flags, self.get(&self.file.node.coordinators, None, "NODE_COORDINATORS")?) {
             ([], Some(found)) => found,
             ([], None) => {
-                let all = checks::coordinators(self.all_coordinators(&[])?)?;
+                let all = setting_validation::coordinators(self.all_coordinators(&[])?)?;
                 let default = || vec!["http://127.0.0.1:7400".to_owned()];
                 return Ok(if all.is_empty() { default() } else { all.into_values().collect() });
             }
@@ -520,7 +520,11 @@ impl ConfigLayers {
             return Err(found.invalid("at least one coordinator's address is needed"));
         }
         let origin = found.origin;
-        found.value.into_iter().map(|value| checks::url(&Setting { value, origin: origin.clone() })).collect()
+        found
+            .value
+            .into_iter()
+            .map(|value| setting_validation::url(&Setting { value, origin: origin.clone() }))
+            .collect()
     }
 
     fn labels(&self, flags: &[(String, String)]) -> Result<BTreeMap<String, String>, ConfigError> {
@@ -528,7 +532,7 @@ impl ConfigLayers {
         let origin = if flags.is_empty() { found.origin } else { Some(SettingOrigin::new("--label")) };
         let mut value = found.value;
         value.extend(flags.iter().cloned());
-        checks::labels(Setting { value, origin })
+        setting_validation::labels(Setting { value, origin })
     }
 }
 

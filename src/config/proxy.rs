@@ -1,6 +1,6 @@
 //! Reverse proxy settings: trusted proxies and public URLs.
 
-use super::{ConfigError, ConfigLayers, Setting, checks, file::ConfigValue};
+use super::{ConfigError, ConfigLayers, Setting, file::ConfigValue, setting_validation};
 use microtome_proto::proxy::{Settings, TrustedProxies};
 
 impl ConfigLayers {
@@ -22,7 +22,7 @@ impl ConfigLayers {
                 value: value.get_ref().clone(),
                 origin: Some(self.file.origin(value)),
             };
-            Ok((checks::url(&setting(url))?, public(&setting(public_url))?))
+            Ok((setting_validation::url(&setting(url))?, public(&setting(public_url))?))
         });
         Ok(Settings {
             trusted: trusted.map(parse).transpose()?.unwrap_or_default(),
@@ -34,7 +34,7 @@ impl ConfigLayers {
 
 /// Validates a public URL.
 fn public(url: &Setting<String>) -> Result<String, ConfigError> {
-    let address = checks::url(url)?;
+    let address = setting_validation::url(url)?;
     let host = address.split_once("://").map_or(address.as_str(), |(_, host)| host);
     match host.contains(['/', '?', '#']) {
         true => {

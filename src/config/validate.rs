@@ -1,6 +1,6 @@
 //! Validates a configuration for all its servers without starting any.
 
-use super::{ConfigFlags, ConfigLayers, checks, effective::EffectiveValue, unreachable_loopback};
+use super::{ConfigFlags, ConfigLayers, effective::EffectiveValue, setting_validation, unreachable_loopback};
 use microtome_proto::CoordinatorId;
 use serde::Serialize;
 use std::{collections::BTreeMap, fmt::Display};
@@ -19,7 +19,7 @@ impl ConfigLayers {
     /// Reads all settings as each coordinator and a node would.
     pub(crate) fn validate(&self) -> ValidationReport {
         let mut validated = ValidationReport::default();
-        let listed = self.all_coordinators(&[]).and_then(checks::coordinators);
+        let listed = self.all_coordinators(&[]).and_then(setting_validation::coordinators);
         let ids: Vec<CoordinatorId> = match &listed {
             Ok(all) if !all.is_empty() => all.keys().copied().collect(),
             _ => vec![1],

@@ -11,7 +11,7 @@
 
 mod contrast;
 mod haematoxylin;
-mod sliding_window;
+mod haematoxylin_window;
 mod watershed;
 
 use crate::{
@@ -22,9 +22,9 @@ use crate::{
     partial_result::size,
     scaled_slide::{ScaledSlide, pixel_um},
 };
+use haematoxylin_window::Band;
 use microtome_slide::Slide;
 use serde_json::json;
-use sliding_window::Band;
 use std::{ops::ControlFlow, path::Path};
 
 /// Size of a pixel in µm; all lengths below are in such pixels.

@@ -5,7 +5,7 @@
 
 mod mask_level;
 mod otsu;
-mod saturations;
+mod saturation_encoding;
 #[cfg(test)]
 mod tests;
 
@@ -70,7 +70,7 @@ pub(crate) fn measure(
     let range = shard.block_range(&costs);
     let found = sharding::map_blocks(range.clone(), &costs, step, || {
         let (boxes, blocks) = (&boxes, &blocks);
-        move |block| Ok(saturations::pack(&boxes.saturations(slide, &blocks[block])?))
+        move |block| Ok(saturation_encoding::pack(&boxes.saturations(slide, &blocks[block])?))
     })?;
     Ok(PartialResult::new(Analysis::Tissue, slide, blocks.len(), range.start, &found))
 }
@@ -110,7 +110,7 @@ impl Tissue {
         let (mut pixels, mut histogram) = (vec![0_u8; columns * rows], [0; 256]);
         for (block, found) in blocks.iter().zip(parts.findings()) {
             let (across, down) = boxes.cells(block);
-            saturations::unpack(found, &mut histogram, &mut pixels, columns, &across, &down)?;
+            saturation_encoding::unpack(found, &mut histogram, &mut pixels, columns, &across, &down)?;
         }
 
         let threshold = threshold(&histogram);

@@ -3,8 +3,8 @@
 
 mod cluster;
 mod metrics;
-mod nodes;
 mod scenario;
+mod simulated_nodes;
 
 use std::time::Duration;
 

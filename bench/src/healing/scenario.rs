@@ -3,7 +3,7 @@
 use super::{
     cluster::SimulatedCluster,
     metrics::{DiskUtilisation, Tally},
-    nodes::SLOWDOWN,
+    simulated_nodes::SLOWDOWN,
 };
 use crate::large_state::{ClusterSize, ZONES};
 use clap::ValueEnum;

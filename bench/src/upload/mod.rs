@@ -1,8 +1,8 @@
 //! Single and concurrent uploads and clones, compared with nginx, two tus servers and a plain copy. All use the same
 //! file and disk, with fsync.
 
-mod direct_io;
-mod files;
+mod direct_io_copy;
+mod file_operations;
 mod send;
 mod table;
 
@@ -25,7 +25,7 @@ use crate::prefault;
 use crate::process::Usage;
 use crate::report::note;
 use crate::servers::{Dav, TusServer};
-use files::{evict, stamp, through_cache, write_random};
+use file_operations::{evict, stamp, through_cache, write_random};
 use send::{FileBody, send};
 use table::{CLONE, COLD_COPY, COPY, DIRECT_COPY, Measurement, PUT, RUSTUS, Report, TUS_NODE, UPLOAD};
 
@@ -124,7 +124,7 @@ impl Bench {
     async fn copies(&mut self, fleet: &Fleet, original: &Path, folder: &Path) -> anyhow::Result<()> {
         self.copy(COPY, folder, |_, to| through_cache(original, to))?;
         let size = self.size;
-        self.cold_copy(DIRECT_COPY, fleet, original, folder, |from, to| direct_io::copy(from, to, size)).await?;
+        self.cold_copy(DIRECT_COPY, fleet, original, folder, |from, to| direct_io_copy::copy(from, to, size)).await?;
         self.cold_copy(COLD_COPY, fleet, original, folder, through_cache).await
     }
 

@@ -5,7 +5,7 @@
 //! takes effect once the log has committed it.
 
 pub(crate) mod accounts;
-mod availability;
+mod availability_log;
 mod clock_skew;
 mod cluster_init;
 mod concatenation;
@@ -39,7 +39,7 @@ use crate::{
     raft::RaftGroup,
     store::folder::DataFolder,
 };
-use availability::AvailabilityLog;
+use availability_log::AvailabilityLog;
 use clock_skew::Clocks;
 use cluster_init::PendingInit;
 use microtome_proto::{ClusterId, Code, MaterialId, NodeId, Problem, Timestamp, cluster::Healing};

@@ -50,7 +50,7 @@ fn dispatch(txn: &mut StateTransaction<'_>, proposal: &Proposal) -> ApplyResult 
     match &proposal.command {
         Command::FoundCluster { cluster, name } => cluster::apply::create_cluster(txn, cluster, name),
         Command::RaiseProtocol { protocol } => cluster::apply::raise_protocol(txn, *protocol),
-        Command::IndexScopes { records } => listing::index::backfill(txn, *records),
+        Command::IndexScopes { records } => listing::scope_index::backfill(txn, *records),
         Command::RegisterNode(params) => nodes::apply::register(txn, at, params),
         Command::ScheduleNode { node, scheduling } => nodes::apply::schedule(txn, node, *scheduling),
         Command::MaintainNode { node, for_ms } => nodes::apply::maintain(txn, at, node, *for_ms),
@@ -73,7 +73,7 @@ fn dispatch(txn: &mut StateTransaction<'_>, proposal: &Proposal) -> ApplyResult 
         Command::MoveToCase { material, case } => move_and_trash::move_to_case(txn, at, material, case.as_ref()),
         Command::TrashMaterial { material } => move_and_trash::trash(txn, at, material),
         Command::RestoreMaterial { material } => move_and_trash::restore(txn, at, material),
-        Command::RecordContents { contents } => materials::inspection::record_contents(txn, contents),
+        Command::RecordContents { contents } => materials::pending_inspections::record_contents(txn, contents),
         Command::SetCaseStatus { case, reader, patch } => cases::set_status(txn, case, reader, patch),
         Command::Annotate(edits) => annotations::apply::edit(txn, at, edits),
         Command::PurgeAnnotations { material, records } => annotations::cleanup::purge(txn, material, *records),

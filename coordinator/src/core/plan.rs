@@ -13,7 +13,7 @@ use super::{
     concatenation,
     listing::records::ScopesBuilt,
     nodes::{
-        maintenance,
+        maintenance_expiry,
         observations::{HeartbeatTimeouts, Observations},
         status::NodeStatuses,
     },
@@ -76,7 +76,7 @@ fn plan_all(ctx: &PlanContext<'_>, cache: &mut PlannerCache) -> Result<Vec<Comma
     commands.extend(runs::plan::plan(ctx)?);
     commands.extend(retention::plan::plan(ctx)?);
     commands.extend(annotations::cleanup::plan(ctx.view)?);
-    commands.extend(maintenance::plan(ctx));
+    commands.extend(maintenance_expiry::plan(ctx));
     Ok(commands)
 }
 

@@ -1,6 +1,6 @@
 //! `/v1/events`: a stream of changes as server-sent events, filtered by the listener's read access.
 
-use super::{App, Shared, url_rewriting::HasAddresses};
+use super::{App, Shared, response_url_rewriting::HasAddresses};
 use crate::{
     change_broadcast::ChangedObject,
     core::{
@@ -163,7 +163,7 @@ impl EventListener {
     }
 
     fn with_client_addresses<T: HasAddresses>(&self, mut value: T) -> T {
-        super::url_rewriting::rewrite(&self.client, &mut value);
+        super::response_url_rewriting::rewrite(&self.client, &mut value);
         value
     }
 }

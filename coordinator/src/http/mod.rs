@@ -21,6 +21,7 @@ mod openapi;
 mod pipelines;
 mod public_urls;
 mod recovery;
+mod response_url_rewriting;
 mod router;
 mod runs;
 mod search;
@@ -28,7 +29,6 @@ mod spaces;
 mod swift;
 mod teams;
 mod uploads;
-mod url_rewriting;
 mod users;
 mod validate;
 
@@ -50,7 +50,7 @@ use microtome_proto::Problem;
 use microtome_server::{Auth, Tls};
 use parking_lot::Mutex;
 use std::sync::Arc;
-use users::activity;
+use users::activity_recording;
 
 /// State shared by all handlers.
 pub(crate) struct App {
@@ -63,7 +63,7 @@ pub(crate) struct App {
     passwords: Arc<Passwords>,
     attempts: Mutex<AttemptLimiter>,
     registrations: registration::Registrations,
-    activity_writes: activity::ActivityWrites,
+    activity_writes: activity_recording::ActivityWrites,
     public_urls: public_urls::PublicUrls,
     /// Built by the first search.
     search_index: Arc<tokio::sync::Mutex<Option<SearchIndex>>>,
@@ -91,7 +91,7 @@ impl App {
             passwords,
             attempts: Mutex::default(),
             registrations,
-            activity_writes: activity::ActivityWrites::default(),
+            activity_writes: activity_recording::ActivityWrites::default(),
             public_urls: public_urls::PublicUrls::default(),
             search_index: Arc::default(),
         }

@@ -8,7 +8,7 @@ use super::{
     metrics,
     openapi::{self, builder::Operation, tags},
     pipelines, recovery,
-    spaces::{legacy_urls, put_file},
+    spaces::{migrated_url_redirects, put_file},
     swift, uploads,
 };
 use axum::{
@@ -44,7 +44,8 @@ pub(crate) fn router(app: &Arc<App>, metrics: &Metrics, console: Router) -> Rout
     metrics::register(metrics, app);
     let (ready_app, fallback_app) = (Arc::clone(app), Arc::clone(app));
     let ready = Arc::new(move || ready_app.ready());
-    let fallback = move |method: Method, uri: Uri| legacy_urls::redirect(Arc::clone(&fallback_app), method, uri);
+    let fallback =
+        move |method: Method, uri: Uri| migrated_url_redirects::redirect(Arc::clone(&fallback_app), method, uri);
     let api = assemble((&app.auth, &app.tls), metrics, ready, users, internal_routes(app), open, fallback);
     swift::routes(api.clone(), Arc::clone(&app.group)).route_layer(from_fn(no_store)).merge(api)
 }

@@ -4,17 +4,17 @@
 //! that it was made for, so `apply` rejects it after a password change. Failed attempts are counted in the leader's
 //! memory.
 
+mod account_settings;
 mod invitation_token;
 mod passwords;
 mod rate_limit;
 mod refresh_token;
-mod settings;
 
+pub use account_settings::{AccountSettings, UnusedAccountPolicy};
 pub(crate) use invitation_token::InvitationToken;
 pub(crate) use passwords::{Passwords, password_digest};
 pub(crate) use rate_limit::AttemptLimiter;
 pub(crate) use refresh_token::RefreshToken;
-pub use settings::{AccountSettings, UnusedAccountPolicy};
 
 /// How long a refresh token lives, in seconds: thirty days from the last refresh.
 pub(crate) const REFRESH_S: u64 = 30 * 86_400;

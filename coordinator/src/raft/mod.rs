@@ -5,13 +5,13 @@
 
 pub(crate) mod bootstrap;
 mod group;
+pub(crate) mod initial_snapshot;
 mod leader;
 mod log;
 mod members;
 pub(crate) mod network;
 mod open;
 mod quorum_recovery;
-mod seed;
 pub(crate) mod state_machine;
 #[cfg(test)]
 mod storage_tests;
@@ -19,11 +19,11 @@ pub(crate) mod types;
 mod version_negotiation;
 
 pub(crate) use group::RaftGroup;
+pub(crate) use initial_snapshot::init_folder;
+pub use initial_snapshot::seed;
 pub(crate) use leader::Leader;
 pub(crate) use open::open;
 pub(crate) use quorum_recovery::keep_only;
-pub(crate) use seed::init_folder;
-pub use seed::seed;
 
 use microtome_proto::protocol::PROTOCOL;
 use std::time::Duration;

@@ -3,7 +3,7 @@
 //! All entries in its log are applied, including uncommitted ones. The group restarts with a snapshot of the result and
 //! an empty log.
 
-use super::{log::RaftLog, seed::write_first_snapshot, state_machine::apply_one, types::AppliedPosition};
+use super::{initial_snapshot::write_first_snapshot, log::RaftLog, state_machine::apply_one, types::AppliedPosition};
 use crate::{
     CoordinatorError,
     change_broadcast::ChangeBroadcast,

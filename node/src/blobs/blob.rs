@@ -2,12 +2,12 @@
 
 use super::{
     Manifest, ReceivedRanges, RepairContext,
-    description::CachedDescription,
     hash_tree::{self, GROUP_LEN, Leaf},
     leaf_verification::{damaged, is_damage},
-    lookup_cache::PAGE_LEN,
+    material_description::CachedDescription,
     open_files::{OpenFileSlot, OpenFiles, OpenReplica},
     repair::DamageList,
+    small_read_cache::PAGE_LEN,
 };
 use microtome_proto::MaterialId;
 use parking_lot::RwLock;

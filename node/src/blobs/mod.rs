@@ -11,19 +11,19 @@
 
 mod bit_set;
 mod blob;
-mod description;
 mod disk_verifier;
 pub(crate) mod hash_tree;
 mod id_conflicts;
 mod imported;
 mod leaf_verification;
-mod lookup_cache;
 mod manifest;
+mod material_description;
 mod open_files;
 mod page_checksums;
 mod read_tracking;
 mod received_ranges;
 mod repair;
+mod small_read_cache;
 mod startup_scan;
 mod uncached_reader;
 

@@ -3,9 +3,9 @@
 use super::{
     FILE, MANIFEST, hash_tree,
     leaf_verification::{Proof, damaged},
-    lookup_cache::LookupCache,
     page_checksums::{PAGE_LEN, PageChecksums},
     read_tracking::ReadTracker,
+    small_read_cache::LookupCache,
 };
 use parking_lot::{Mutex, RwLock};
 use rustix::{

@@ -3,7 +3,7 @@
 
 use super::{CheckSubject, CheckUnavailable, CheckVerdict, reason};
 use http::StatusCode;
-use microtome_server::outbound;
+use microtome_server::external_requests;
 use serde_json::Value;
 use std::time::Duration;
 
@@ -17,7 +17,7 @@ pub(super) async fn call(
     timeout: Duration,
 ) -> Result<CheckVerdict, CheckUnavailable> {
     let body = serde_json::to_vec(subject).map_err(|error| CheckUnavailable(error.to_string()))?;
-    let (status, response) = outbound::post_json(url, body, timeout).await.map_err(CheckUnavailable)?;
+    let (status, response) = external_requests::post_json(url, body, timeout).await.map_err(CheckUnavailable)?;
     let reason = || match reason(&extract_reason(&response)) {
         empty if empty.is_empty() => format!("the check service returned {status}"),
         reason => reason,

@@ -5,9 +5,9 @@
 //! Received ranges are readable during the clone, so coordinators can send readers here if no complete replica is
 //! reachable.
 
+mod durable_ranges;
 mod leaves;
 mod pull;
-mod ranges;
 mod sources;
 
 use crate::{
@@ -19,12 +19,12 @@ use crate::{
     tasks::blocking,
     upload::Uploads,
 };
+use durable_ranges::DurableRanges;
 use microtome_proto::{
     Generation, MaterialId,
     internal::{self, ReplicaReport},
 };
 use parking_lot::Mutex;
-use ranges::DurableRanges;
 use sources::CloneSources;
 use std::{
     collections::HashMap,

@@ -1,8 +1,9 @@
 //! Second step of a clone: fetches the data from all sources in parallel.
 
 use super::{
-    CloneError, CloneTask, leaves,
-    ranges::{self, DurableRanges},
+    CloneError, CloneTask,
+    durable_ranges::{self, DurableRanges},
+    leaves,
 };
 use crate::{
     ReplicaStore,
@@ -165,7 +166,7 @@ impl Pull {
     /// Receives the next buffer while the previous one is verified and written.
     async fn fetch(&self, source: &str, index: u64) -> Result<(), FetchRangeError> {
         let network = |error: microtome_client::ClientError| FetchRangeError::Network(error.to_string());
-        let range = ranges::range(self.cloning.spec().size, index);
+        let range = durable_ranges::range(self.cloning.spec().size, index);
         let client = self.store.client.with_deadline(RESPONSE_TIMEOUT);
         let stream = client.data(source, &self.cloning.spec().material, range.clone()).await;
         let mut stream = stream.map_err(network)?;
@@ -212,7 +213,7 @@ impl Pull {
     }
 
     fn mark_written(&self, index: u64) {
-        let range = ranges::range(self.cloning.spec().size, index);
+        let range = durable_ranges::range(self.cloning.spec().size, index);
         let mut unsynced = self.unsynced.lock();
         unsynced.indexes.push(index);
         unsynced.bytes += range.end - range.start;

@@ -7,16 +7,16 @@ pub(crate) mod aligned_buffer;
 mod bulk_writer;
 pub(crate) mod direct;
 mod error;
-mod folders;
 mod layout;
 mod lock;
+mod quarantine_and_trash;
 mod space;
 
 pub(crate) use bulk_writer::{BulkWriter, LARGE_FILE_MIN};
 pub(crate) use error::{is_lost, problem};
-pub(crate) use folders::{empty_trash, entries, quarantine, to_trash};
 pub(crate) use layout::DataLayout;
 pub(crate) use lock::FolderLock;
+pub(crate) use quarantine_and_trash::{empty_trash, entries, quarantine, to_trash};
 pub(crate) use space::{DiskSpace, NoSpace, SpaceReservation};
 
 pub(crate) use microtome_server::durable::{create_folder, rename, sync_folder, write};

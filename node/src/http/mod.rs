@@ -1,20 +1,20 @@
 //! The node's HTTP API. Each submodule handles one group of routes and leaves decisions to other modules.
 
-mod blobs;
 mod file;
-mod logs;
 mod pixels;
 mod preconditions;
 mod range;
 mod recovery;
 mod redirect;
+mod reservations_and_replicas;
+mod run_logs;
 mod stream;
 mod uploads;
 
 pub(crate) use pixels::fast_path;
 pub(crate) use redirect::redirect_to_replica;
 
-use crate::{Node, ReplicaStore, runs::documents};
+use crate::{Node, ReplicaStore, runs::package_documents};
 use axum::{
     Router,
     body::{Body, HttpBody},
@@ -55,14 +55,20 @@ pub(crate) fn router(node: &Arc<Node>) -> Router {
         .layer(middleware::from_fn_with_state(store(), rewrite_redirects))
         .with_state(store());
     let servers = Router::new()
-        .route("/internal/v1/uploads", post(blobs::reserve))
+        .route("/internal/v1/uploads", post(reservations_and_replicas::reserve))
         .route("/internal/v1/orders/due", post(orders_due).with_state(Arc::clone(&node.orders_due)))
-        .route("/internal/v1/runs/{run}/{attempt}/logs/{stream}", get(logs::read).with_state(runs()))
-        .route("/internal/v1/packages/{pipeline}/{material}", get(documents::read).with_state((store(), runs())))
+        .route("/internal/v1/runs/{run}/{attempt}/logs/{stream}", get(run_logs::read).with_state(runs()))
+        .route(
+            "/internal/v1/packages/{pipeline}/{material}",
+            get(package_documents::read).with_state((store(), runs())),
+        )
         .route("/internal/v1/copies/unknown", get(recovery::unknown).with_state((store(), Arc::clone(&node.recovery))))
-        .route("/internal/v1/blobs/{id}/leaves", get(blobs::leaves))
-        .route("/internal/v1/blobs/{id}/content", get(blobs::content).with_state(Arc::clone(&node.pixels)))
-        .route("/internal/v1/blobs/{id}/data", get(blobs::data))
+        .route("/internal/v1/blobs/{id}/leaves", get(reservations_and_replicas::leaves))
+        .route(
+            "/internal/v1/blobs/{id}/content",
+            get(reservations_and_replicas::content).with_state(Arc::clone(&node.pixels)),
+        )
+        .route("/internal/v1/blobs/{id}/data", get(reservations_and_replicas::data))
         .layer(middleware::from_fn_with_state(Arc::clone(&node.requests_active), count_active))
         .with_state(store());
     let open = Router::new()

@@ -2,7 +2,7 @@
 //!
 //! The key contains the file's hash, so adding or deleting a replica needs no invalidation.
 
-use super::{JPEG_QUALITY, OpenedSlide, region::RegionSpec, worker_pool::BlockingPool};
+use super::{JPEG_QUALITY, OpenedSlide, uncached_rendering::RegionSpec, worker_pool::BlockingPool};
 use bytes::Bytes;
 use microtome_proto::Problem;
 use microtome_slide::{Rgb, SlideError, encode, icc::ToSrgb, iiif::Plan};

@@ -10,25 +10,25 @@
 //!
 //! This module owns the slide cache and these limits. It must not depend on HTTP or on how replicas are transferred.
 
-mod buffer_pool;
 mod colour_transform_cache;
 mod error;
 mod image_cache;
-mod inspection;
-mod recent_slides;
-mod region;
+mod native_tile_buffers;
+mod native_tile_cache;
+mod per_thread_slide_cache;
+mod readability_check;
 pub(crate) mod request_params;
 mod slide_cache;
 pub(crate) mod slide_info;
 mod source;
-mod tile_cache;
+mod uncached_rendering;
 mod worker_pool;
 
 pub(crate) use error::problem;
 pub(crate) use image_cache::{ImageEncoding, ImageSpec};
-pub(crate) use region::RegionSpec;
 pub(crate) use slide_cache::OpenedSlide;
 pub(crate) use source::BlockingReader;
+pub(crate) use uncached_rendering::RegionSpec;
 
 use crate::blobs::Blob;
 use bytes::Bytes;
@@ -122,7 +122,7 @@ impl PixelEngine {
             colours: TransformCache::default(),
             processors: BlockingPool::new("a processor", workers, workers * WAITING_PER_PROCESSOR_MAX),
             disk: BlockingPool::new("the disk", DISK_READS_MAX, DISK_READS_WAITING_MAX),
-            region_budget: region::budget(limits.region_bytes_max),
+            region_budget: uncached_rendering::budget(limits.region_bytes_max),
             counts,
         }
     }
@@ -192,17 +192,20 @@ impl PixelEngine {
         let read = |opened: &OpenedSlide| {
             let (level, column, row) = position(opened)?;
             let reader = opened.blob().non_blocking()?;
-            let tile = tile_cache::get(tile_cache::TileCacheKey { slide: opened.number, level, column, row }, || {
-                let mut tile = buffer_pool::take();
-                let native = opened.slide.native_tile(&reader, level, column, row, &mut tile).ok()?;
-                native.then(|| buffer_pool::into_bytes(tile))
-            })?;
+            let tile = native_tile_cache::get(
+                native_tile_cache::TileCacheKey { slide: opened.number, level, column, row },
+                || {
+                    let mut tile = native_tile_buffers::take();
+                    let native = opened.slide.native_tile(&reader, level, column, row, &mut tile).ok()?;
+                    native.then(|| native_tile_buffers::into_bytes(tile))
+                },
+            )?;
             Some((tile, opened.content_hash()))
         };
-        let found = recent_slides::with(self.number, id, read).or_else(|| {
+        let found = per_thread_slide_cache::with(self.number, id, read).or_else(|| {
             let opened = self.slides.get_if_open(&blob()?)?;
             let found = read(&opened)?;
-            recent_slides::insert(self.number, opened);
+            per_thread_slide_cache::insert(self.number, opened);
             Some(found)
         })?;
         self.counts.native.inc();
@@ -221,10 +224,11 @@ impl PixelEngine {
         image: ImageSpec,
         to_srgb: Option<ToSrgb>,
     ) -> Result<Bytes, Problem> {
-        let Some(bytes) = region::uncached_memory(&image) else {
+        let Some(bytes) = uncached_rendering::uncached_memory(&image) else {
             return self.image_cache.get(opened, image, to_srgb, &self.processors).await;
         };
-        let rendered = region::render(opened, image, bytes, to_srgb, &self.region_budget, &self.processors).await?;
+        let rendered =
+            uncached_rendering::render(opened, image, bytes, to_srgb, &self.region_budget, &self.processors).await?;
         self.counts.regions.inc();
         Ok(rendered)
     }

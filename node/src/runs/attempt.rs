@@ -6,7 +6,7 @@ use super::{
     error::{AttemptError, is_transient},
     input::LocalInput,
     outputs::AttemptOutputs,
-    program::RunProgram,
+    program_kinds::RunProgram,
     publish,
 };
 use crate::Node;

@@ -11,17 +11,17 @@
 mod analysis;
 mod attempt;
 mod attempt_state;
-pub(crate) mod documents;
 mod error;
-mod grants;
+mod granted_hosts_and_secrets;
 mod input;
 mod input_folder;
 mod logs;
 mod outputs;
 mod package_cache;
-mod program;
+pub(crate) mod package_documents;
 mod program_api;
-mod progress_notice;
+mod program_kinds;
+mod progress_parsing;
 mod publish;
 mod sandboxed;
 
@@ -29,7 +29,7 @@ use crate::{Node, disk::DataLayout, tasks::blocking};
 use attempt_state::AttemptHandle;
 use bytes::Bytes;
 use futures_util::Stream;
-pub use grants::Grant;
+pub use granted_hosts_and_secrets::Grant;
 use logs::RunLogs;
 use microtome_pipeline::{Sandbox, SandboxSettings, remove_tree};
 use microtome_proto::{

@@ -4,7 +4,7 @@
 use super::{
     attempt_state::{AttemptHandle, COMPUTING_FRACTION},
     input::LocalInput,
-    progress_notice::ProgressNotice,
+    progress_parsing::ProgressNotice,
 };
 use crate::pixels::{ImageEncoding, JPEG_QUALITY, request_params::RegionParams, slide_info::slide_info};
 use axum::{

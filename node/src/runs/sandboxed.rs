@@ -7,7 +7,7 @@ use super::{
     RunJob,
     attempt_state::{AttemptHandle, COMPUTING_FRACTION},
     error::AttemptError,
-    grants,
+    granted_hosts_and_secrets,
     input::LocalInput,
     input_folder::{self, FOLDER_NAME},
     outputs::{AttemptOutputs, PendingOutput, output_name},
@@ -57,7 +57,8 @@ pub(super) async fn execute(
         return Err(AttemptError::Rejected(NO_NETWORK.to_owned()));
     }
     let (of, grants) = (Arc::clone(package), node.runs.grants.clone());
-    let secrets = blocking(move || Ok(grants::secrets(&of.manifest, &grants))).await.map_err(node_error)?;
+    let secrets =
+        blocking(move || Ok(granted_hosts_and_secrets::secrets(&of.manifest, &grants))).await.map_err(node_error)?;
     let secrets = secrets.map_err(AttemptError::failed)?;
     let redacted: Vec<_> = secrets.iter().map(|(_, value)| value.clone()).collect();
     let (stdout, stderr) = blocking(move || {
@@ -92,7 +93,7 @@ pub(super) async fn execute(
     let proxy = match manifest.network.is_empty() {
         true => None,
         false => {
-            let allowed = grants::allowed(manifest, &node.runs.grants);
+            let allowed = granted_hosts_and_secrets::allowed(manifest, &node.runs.grants);
             let listener = bind(folder, PROXY).map_err(node_error)?;
             Some(Proxy::serve(listener, allowed, Some(api.socket()), stderr.clone()))
         }

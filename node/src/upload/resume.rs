@@ -11,7 +11,7 @@ use crate::{
     disk::{self, BulkWriter},
     incoming::IncomingReplica,
     upload::{
-        partial_group::Tail,
+        incomplete_last_group::Tail,
         writer::{LEAVES_PER_BATCH, UploadWriter},
     },
 };

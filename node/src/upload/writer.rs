@@ -7,7 +7,7 @@
 use crate::{
     blobs::hash_tree::{self, GROUP_LEN, LEAF_LEN, Leaf, LeafHasher, SpineBuilder},
     disk::BulkWriter,
-    upload::{CHECKPOINT_BYTES, partial_group::Tail},
+    upload::{CHECKPOINT_BYTES, incomplete_last_group::Tail},
 };
 use std::{fs::File, io, os::unix::fs::FileExt as _, path::PathBuf, sync::Arc};
 

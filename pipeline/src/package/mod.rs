@@ -7,7 +7,7 @@ mod compressed;
 mod documents;
 mod limits;
 mod pack;
-mod parameter_schema;
+mod parameter_schema_conversion;
 mod path_validation;
 mod staging;
 mod tar;
@@ -138,7 +138,7 @@ impl Package {
         if !form.is_object() {
             return Err(PackageError::entry(FORM, "it must be a JSON Schema object"));
         }
-        let form = parameter_schema::convert(form).map_err(|reason| PackageError::entry(FORM, reason))?;
+        let form = parameter_schema_conversion::convert(form).map_err(|reason| PackageError::entry(FORM, reason))?;
         documents::complete(folder, &mut manifest).map_err(|reason| PackageError::entry(MANIFEST, reason))?;
         let package = Self { folder: folder.to_owned(), manifest, form };
         package.check_programs().map_err(|reason| PackageError::entry(MANIFEST, reason))?;

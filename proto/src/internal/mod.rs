@@ -24,16 +24,16 @@
 mod access_and_location;
 mod heartbeat;
 mod orders;
-mod registration;
-mod upload;
+mod registration_and_inventory;
+mod upload_reservation;
 
 pub use access_and_location::{ASKED_BY, Located, Reader};
 pub use heartbeat::{Heartbeat, HeartbeatResponse, Incoming, Read, ReadsReport, RevokedTokens, RunBeat};
 pub use orders::{DatabaseFile, InputFolder, Order, Package, ReplicaReport, RunDetails, RunReport};
-pub use registration::{
+pub use registration_and_inventory::{
     Inventory, InventoryEntry, InventoryResponse, InventoryTicket, NodeIdentity, Register, Registered,
 };
-pub use upload::{Reserve, SIZE_DEFERRED, UploadContext};
+pub use upload_reservation::{Reserve, SIZE_DEFERRED, UploadContext};
 
 #[doc(hidden)]
 #[deprecated(note = "renamed to `ReadsReport`")]

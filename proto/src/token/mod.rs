@@ -13,7 +13,6 @@ mod bearer;
 mod email_link;
 mod error;
 mod jwks;
-mod key;
 mod key_ring;
 mod provider_accounts;
 mod rights;
@@ -23,12 +22,12 @@ mod signer;
 #[cfg(test)]
 mod tests;
 mod verification_cache;
+mod verification_key;
 
 pub use bearer::{Bearer, Role, Validity};
 pub use email_link::{Link, Purpose};
 pub use error::TokenError;
 pub use jwks::Jwks;
-pub use key::{InvalidKey, Key};
 pub use key_ring::KeyRing;
 pub use provider_accounts::Person;
 pub use rights::{Allowed, Denied, admits_wrong_clocks, material_read, may_be_anonymous};
@@ -36,6 +35,7 @@ pub use role_mapping::Policy;
 pub use settings::{KeysAt, Provider, Secret, Settings};
 pub use signer::{Claims, Signer};
 pub use verification_cache::Checker;
+pub use verification_key::{InvalidKey, Key};
 
 use crate::Timestamp;
 use schemars::JsonSchema;

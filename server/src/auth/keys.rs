@@ -4,7 +4,7 @@
 //! If a provider or file cannot be read, its last keys remain in use.
 
 use super::revoked::RevocationList;
-use crate::outbound;
+use crate::external_requests;
 use futures_util::future::{join, join_all};
 use microtome_proto::token::{
     Bearer, Checker, InvalidKey, JWKS_LEN_MAX, Jwks, Key, KeysAt, Link, Provider, Purpose, Role, Settings, TokenError,
@@ -222,7 +222,7 @@ impl VerifyingKeys {
     async fn fetch(&self, index: usize) -> Result<(), InvalidKey> {
         let Some(source) = self.providers.get(index) else { return Ok(()) };
         let read = match &source.from.keys {
-            KeysAt::Url(url) => outbound::get(url, self.intervals.timeout).await,
+            KeysAt::Url(url) => external_requests::get(url, self.intervals.timeout).await,
             KeysAt::File(path) => read_file(path),
         };
         self.update(index, read)

@@ -2,8 +2,8 @@
 
 use super::{
     color_tags::{color, photometric_name, unsupported},
-    flipped::Flip,
     old_jpeg_header,
+    orientation::Flip,
 };
 use crate::{
     Compression,

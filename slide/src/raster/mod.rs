@@ -4,20 +4,20 @@
 //! be read through a TIFF's tables (`stored`), mirrored (`flipped`), merged from `planes`, cut from a standalone image
 //! or from restart intervals (`retiled`), `blended` from channels, or assembled from scanned areas (`mosaic`).
 
-mod blended;
+mod blended_channels;
 mod clipped;
 mod color_tags;
 mod downscaled_levels;
-mod flipped;
 mod format;
 mod jpeg_prefix;
 mod jpeg_restart_markers;
 mod mosaic;
 mod old_jpeg_header;
+mod orientation;
 mod planes;
 mod retiled;
 mod standalone;
-mod stored;
+mod tiff_tiles;
 
 pub(crate) use downscaled_levels::{Halved, JpegPieces};
 pub(crate) use jpeg_prefix::JpegPrefix;
@@ -34,9 +34,9 @@ use crate::{
     resample::BoxMean,
     tiff::{Directory, Tiff, tags},
 };
-use flipped::FlippedTiles;
+use orientation::FlippedTiles;
 use std::{fmt, ops::Range};
-use stored::StoredTiles;
+use tiff_tiles::StoredTiles;
 
 /// Supplies the tiles of an image. Callers guarantee that columns and rows are inside the grid.
 pub(crate) trait TileSource: fmt::Debug + Send + Sync {

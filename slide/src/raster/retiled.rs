@@ -1,10 +1,10 @@
 //! Cuts viewer-sized tiles from pieces that can only be decoded whole: a standalone image or a section of a large JPEG.
-//! A [`PieceSource`] decodes each piece on first use, and the process-wide [cache](crate::cache) keeps it.
+//! A [`PieceSource`] decodes each piece on first use, and the process-wide [cache](crate::decoded_piece_cache) keeps it.
 
 use super::{Raster, TileSource};
 use crate::{
     Compression, ReadAt, Rgb,
-    cache::CacheHandle,
+    decoded_piece_cache::CacheHandle,
     error::Result,
     grid::{Grid, TilePart},
     resample::BoxMean,

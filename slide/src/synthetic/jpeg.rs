@@ -7,7 +7,7 @@ use std::io;
 
 use jpeg_encoder::{Encoder, ImageBuffer, JpegColorType, QuantizationTableType, SamplingFactor};
 
-use super::planes::Planes;
+use super::planar_rgb::Planes;
 
 /// Annex K.1 of ITU-T T.81, the luminance table, here for all three components.
 const LUMINANCE: [u16; 64] = [

@@ -1,7 +1,7 @@
 //! Generates the label and macro images.
 
 use super::noise::{SeededRng, hash};
-use super::planes::Planes;
+use super::planar_rgb::Planes;
 
 /// A 5×7 dot matrix font with five bits per row.
 const LETTERS: &[(char, [u8; 7])] = &[

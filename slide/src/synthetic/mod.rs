@@ -11,7 +11,7 @@ mod jpeg;
 mod label;
 mod noise;
 mod paint;
-mod planes;
+mod planar_rgb;
 mod scatter;
 mod shape;
 mod stain;
@@ -25,7 +25,7 @@ use canvas::TILE;
 use cells::{Cells, LATTICE_MARGIN};
 use jpeg::TileEncoder;
 use paint::Painter;
-use planes::{Planes, ThumbnailBuilder};
+use planar_rgb::{Planes, ThumbnailBuilder};
 use std::{
     io,
     path::Path,

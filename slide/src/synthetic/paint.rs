@@ -6,7 +6,7 @@ use super::{
     canvas::{Canvas, SIDE, TILE},
     cells::{Cells, Nucleus, NucleusKind, Structure, StructureKind},
     noise::{SeededRng, Texture, hash},
-    planes::Planes,
+    planar_rgb::Planes,
     stain::Transmittance,
     stroma::StromaPainter,
     tissue::{LATTICE_STEP, Lattice, TissueModel},

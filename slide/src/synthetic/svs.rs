@@ -9,7 +9,7 @@ use std::path::Path;
 use weezl::{BitOrder, encode::Encoder};
 
 use super::jpeg::TileEncoder;
-use super::planes::Planes;
+use super::planar_rgb::Planes;
 
 const HEADER_BYTES: u64 = 16;
 /// Rows per strip in Aperio's thumbnails and macro images.

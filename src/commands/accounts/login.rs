@@ -2,7 +2,7 @@
 
 use super::teams::extract_token;
 use crate::{
-    commands::{Context, password},
+    commands::{Context, password_input},
     terminal::note,
 };
 use anyhow::Context as _;
@@ -80,7 +80,7 @@ pub(crate) async fn log_in(context: &Context, login: LoginArgs) -> anyhow::Resul
             line.trim().to_owned()
         }
     };
-    let password = password::get(login.password_file.as_deref(), "password: ")?;
+    let password = password_input::get(login.password_file.as_deref(), "password: ")?;
     let response = context.client.log_in(&name, &password).await?;
     let user = response.user.clone();
     credentials.remember(&Credential::new(&context.servers, response))?;
@@ -100,7 +100,7 @@ pub(crate) async fn register(context: &Context, options: RegisterArgs) -> anyhow
         note(&format!("sending a registration link to {email}"));
         return Ok(());
     };
-    let password = password::get_new(options.password_file.as_deref(), "your password: ")?;
+    let password = password_input::get_new(options.password_file.as_deref(), "your password: ")?;
     let request = NewAccount {
         name: name.clone(),
         password: Confidential(password.clone()),
@@ -153,20 +153,20 @@ pub(crate) async fn passwd(context: &Context, options: PasswdArgs) -> anyhow::Re
         return Ok(());
     }
     if let Some(token) = options.reset {
-        let new = password::get_new(options.new_file.as_deref(), "new password: ")?;
+        let new = password_input::get_new(options.new_file.as_deref(), "new password: ")?;
         context.client.reset_password(extract_token(&token), &new).await?;
         note("password reset; all sessions were logged out");
         return Ok(());
     }
     if let Some(email) = options.email {
-        let password = Some(Confidential(password::get(options.old_file.as_deref(), "current password: ")?));
+        let password = Some(Confidential(password_input::get(options.old_file.as_deref(), "current password: ")?));
         let email = Some(Some(email).filter(|email| !email.is_empty()));
         context.client.patch_me(&PatchMe { email, password, display_name: None }).await?;
         note("e-mail address changed");
         return Ok(());
     }
-    let old = password::get(options.old_file.as_deref(), "current password: ")?;
-    let new = password::get_new(options.new_file.as_deref(), "new password: ")?;
+    let old = password_input::get(options.old_file.as_deref(), "current password: ")?;
+    let new = password_input::get_new(options.new_file.as_deref(), "new password: ")?;
     context.client.change_password(&old, &new).await?;
     note("password changed; all other sessions were logged out");
     Ok(())

@@ -1,7 +1,7 @@
 //! `users`: user management for administrators.
 
 use crate::{
-    commands::{Context, accounts::teams::print_invitation, fetch_all_pages, password},
+    commands::{Context, accounts::teams::print_invitation, fetch_all_pages, password_input},
     config::parse_duration,
     failure::NotFound,
     terminal::{note, time},
@@ -154,9 +154,10 @@ pub(crate) async fn run(context: &Context, command: UsersCommand) -> anyhow::Res
         UsersCommand::Add(add) => {
             let password = match add.service {
                 true => None,
-                false => {
-                    Some(Confidential(password::get_new(add.password_file.as_deref(), "password for the new user: ")?))
-                }
+                false => Some(Confidential(password_input::get_new(
+                    add.password_file.as_deref(),
+                    "password for the new user: ",
+                )?)),
             };
             let AddUserArgs { name, administrator, service, display_name, email, .. } = add;
             let request = CreateUser { name, password, service, administrator, display_name, email };
@@ -164,9 +165,10 @@ pub(crate) async fn run(context: &Context, command: UsersCommand) -> anyhow::Res
         }
         UsersCommand::Set(set) => {
             let password = match set.password || set.password_file.is_some() {
-                true => {
-                    Some(Confidential(password::get_new(set.password_file.as_deref(), "new password for the user: ")?))
-                }
+                true => Some(Confidential(password_input::get_new(
+                    set.password_file.as_deref(),
+                    "new password for the user: ",
+                )?)),
                 false => None,
             };
             let id = resolve_user(context, &set.user).await?;

@@ -9,8 +9,9 @@ mod urls;
 use super::{
     Context,
     put::{
-        FolderOptions, FolderUpload, StorageArgs, clean_key, store_folder,
-        transfer::{ItemContent, SourceEntry, Transfer, TransferItem},
+        FolderOptions, FolderUpload, StorageArgs, clean_key,
+        concurrent_uploads::{ItemContent, SourceEntry, Transfer, TransferItem},
+        store_folder,
     },
 };
 use crate::{failure::WrongUsage, terminal::note};
@@ -102,7 +103,7 @@ async fn import_path(
     context: &Context,
     options: &ImportArgs,
     interrupt: &mut Signal,
-) -> anyhow::Result<super::put::transfer::TransferReport> {
+) -> anyhow::Result<super::put::concurrent_uploads::TransferReport> {
     let path = options.source.as_path();
     let display_path = path.display().to_string();
     let is_folder = path.metadata().with_context(|| display_path.clone())?.is_dir();
@@ -174,7 +175,7 @@ async fn import_store<S: Stream<Item = anyhow::Result<Vec<ListedObject>>>>(
     pages: impl Fn() -> S,
     prefix: &str,
     interrupt: &mut Signal,
-) -> anyhow::Result<super::put::transfer::TransferReport> {
+) -> anyhow::Result<super::put::concurrent_uploads::TransferReport> {
     let space = options.space()?;
     let source = options.source.display().to_string();
     let mut transfer = Transfer::new(context, &options.store, &source, &source).with_options(&options.folder)?;

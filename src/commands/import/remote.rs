@@ -1,6 +1,6 @@
 //! Streams files from other servers, resumes interrupted reads and verifies the checksum that the server provides.
 
-use crate::commands::put::transfer::{OpenedRemote, RemoteContent};
+use crate::commands::put::concurrent_uploads::{OpenedRemote, RemoteContent};
 use anyhow::{Context as _, bail};
 use aws_lc_rs::digest;
 use base64::{Engine as _, prelude::BASE64_STANDARD};

@@ -5,8 +5,8 @@ use crate::{
     commands::{
         Context,
         put::{
+            concurrent_uploads::{FileAttributes, ItemContent, SourceEntry, Transfer, TransferItem, TransferReport},
             sanitise_name,
-            transfer::{FileAttributes, ItemContent, SourceEntry, Transfer, TransferItem, TransferReport},
         },
     },
     terminal::note,

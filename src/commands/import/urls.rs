@@ -7,7 +7,7 @@ use super::{
 use crate::{
     commands::{
         Context,
-        put::transfer::{ItemContent, SourceEntry, Transfer, TransferItem, TransferReport},
+        put::concurrent_uploads::{ItemContent, SourceEntry, Transfer, TransferItem, TransferReport},
     },
     failure::WrongUsage,
 };

@@ -2,8 +2,8 @@
 
 use super::{
     PutArgs, StorageArgs,
-    keys::{clean_key, path_to_string},
-    transfer::{ItemContent, SourceEntry, Transfer, TransferItem, TransferReport},
+    concurrent_uploads::{ItemContent, SourceEntry, Transfer, TransferItem, TransferReport},
+    keys_from_file_names::{clean_key, path_to_string},
 };
 use crate::{
     commands::{

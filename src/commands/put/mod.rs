@@ -1,17 +1,17 @@
 //! `put`: uploads files and folders directly to nodes, and resumes interrupted uploads.
 
+pub(in crate::commands) mod concurrent_uploads;
 mod existing_files;
 mod folder;
-mod keys;
+mod keys_from_file_names;
 mod local_node;
-mod options;
-pub(in crate::commands) mod transfer;
+mod storage_options;
 mod upload;
 mod upload_cache;
 
 pub(in crate::commands) use folder::{FolderOptions, FolderUpload, store_folder};
-pub(in crate::commands) use keys::{clean_key, sanitise_name};
-pub(in crate::commands) use options::StorageArgs;
+pub(in crate::commands) use keys_from_file_names::{clean_key, sanitise_name};
+pub(in crate::commands) use storage_options::StorageArgs;
 
 use super::{Context, replication_wait};
 use crate::{

@@ -1,6 +1,6 @@
 //! Heuristics for whether a file has been written completely.
 
-use super::{files::FileVersion, tiff_length};
+use super::{folder_scan::FileVersion, tiff_length};
 use std::{fs, io, os::unix::fs::MetadataExt as _, path::Path};
 
 /// Verdict on a file that has settled.

@@ -3,9 +3,9 @@
 //! The folder is polled, because file system notifications are dropped under load and do not work on network disks.
 
 mod complete;
-mod files;
-mod folders;
+mod folder_scan;
 mod records;
+mod subfolder_upload;
 mod tiff_length;
 
 use super::{
@@ -21,7 +21,7 @@ use crate::{
 use anyhow::Context as _;
 use clap::Args;
 use complete::Completeness;
-use files::{FileVersion, find_files, fingerprint};
+use folder_scan::{FileVersion, find_files, fingerprint};
 use microtome_client::ClientError;
 use microtome_proto::{CaseId, Code, MaterialId, run::CreateRun};
 use records::{WatchLog, WatchRecord};
@@ -90,7 +90,7 @@ pub(crate) async fn run(context: &Context, options: WatchArgs) -> anyhow::Result
     let interrupted = || Interrupted(format!("stopped watching {folder}: run the same command to resume"));
     if options.as_folders {
         return tokio::select! {
-            ended = Box::pin(folders::run(context, &options)) => ended,
+            ended = Box::pin(subfolder_upload::run(context, &options)) => ended,
             _ = interrupt.recv() => Err(interrupted().into()),
         };
     }

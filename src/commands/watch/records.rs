@@ -1,6 +1,6 @@
 //! Log of processed files, stored in the watched folder so that no step is repeated. It has one JSON line per step.
 
-use super::files::{FileVersion, fingerprint};
+use super::folder_scan::{FileVersion, fingerprint};
 use crate::terminal::note;
 use anyhow::Context as _;
 use microtome_proto::{MaterialId, RunId};
@@ -107,7 +107,7 @@ fn read(folder: &Path) -> io::Result<(HashMap<FileVersion, WatchRecord>, bool)> 
 #[cfg(test)]
 mod tests {
     use super::{
-        super::{IgnoreList, files::find_files},
+        super::{IgnoreList, folder_scan::find_files},
         *,
     };
 

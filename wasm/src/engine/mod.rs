@@ -6,12 +6,12 @@
 //! limits are in seconds rather than instructions, and checking a counter is cheaper than maintaining one.
 
 mod imports;
-mod limits;
+mod limits_and_control;
 mod module_cache;
 mod wasi_context;
 
 use crate::{Error, ModuleExit, ModuleLimit, ModuleTask, Pixels, ProgramControl, pause_and_stop::DesiredState};
-use limits::{EpochTicker, MemoryLimiter, Supervisor};
+use limits_and_control::{EpochTicker, MemoryLimiter, Supervisor};
 use module_cache::ModuleCache;
 use std::{
     fs::File,

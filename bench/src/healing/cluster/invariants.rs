@@ -1,7 +1,7 @@
 //! Planner invariants, checked in every round.
 
 use super::SimulatedCluster;
-use crate::{healing::nodes::VirtualNode, large_state::zone};
+use crate::{healing::simulated_nodes::VirtualNode, large_state::zone};
 use microtome_coordinator::core::{
     materials::records::{MaterialRecord, Materials},
     plan_context::PlannerLimits,

@@ -5,7 +5,7 @@ mod invariants;
 
 use super::{
     metrics::{DiskUtilisation, Tally},
-    nodes::{BANDWIDTH, CompletedClone, Pull, VirtualNode, advance},
+    simulated_nodes::{BANDWIDTH, CompletedClone, Pull, VirtualNode, advance},
 };
 use crate::large_state::{self, ClusterSize, url};
 use microtome_coordinator::core::{

@@ -5,7 +5,7 @@
 
 use super::{
     MAIL_TIMEOUT,
-    email::Email,
+    email_templates::Email,
     smtp_client::{DeliveryError, SmtpClient},
 };
 use crate::config::NotificationSettings;

@@ -4,7 +4,7 @@
 //! before recording it as sent.
 
 mod account_mail;
-mod email;
+mod email_templates;
 mod recipient_validation;
 mod smtp_client;
 
@@ -22,7 +22,7 @@ use crate::{
     },
     raft::RaftGroup,
 };
-use email::{Email, compose};
+use email_templates::{Email, compose};
 use microtome_proto::{Timestamp, event::Event};
 use smtp_client::{DeliveryError, SmtpClient};
 use std::{collections::BTreeSet, sync::Arc, time::Duration};

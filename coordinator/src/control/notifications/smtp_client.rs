@@ -1,6 +1,6 @@
 //! SMTP client (RFC 5321) for the configured mail server.
 
-use super::email::Email;
+use super::email_templates::Email;
 use crate::config::{NotificationSettings, Smtp};
 use lettre::{
     AsyncSmtpTransport, AsyncTransport as _, Message, Tokio1Executor,

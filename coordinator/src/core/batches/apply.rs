@@ -109,7 +109,7 @@ pub(crate) fn start(
         created_at: at,
         ended_at: None,
     };
-    listing::index::index_new_batch(txn, &batch, &record)?;
+    listing::scope_index::index_new_batch(txn, &batch, &record)?;
     store(txn, at, &batch, record)?;
     Ok(batch)
 }

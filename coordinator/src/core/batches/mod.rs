@@ -1,7 +1,7 @@
 //! Batches: one pipeline applied to many materials.
 
 pub mod apply;
-pub mod input_folder;
+pub mod input_folder_summary;
 pub mod progress;
 pub mod records;
 pub mod selection;

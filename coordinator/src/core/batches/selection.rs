@@ -1,7 +1,7 @@
 //! Selects the inputs of a batch and skips those that have a previous result.
 
 use super::{
-    input_folder::{FolderScan, folder_required},
+    input_folder_summary::{FolderScan, folder_required},
     records::RunsByDedupKey,
 };
 use crate::core::{

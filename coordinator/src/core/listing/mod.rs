@@ -1,6 +1,6 @@
 //! Paginated lists, limited to the records that a caller may see.
 
-pub mod index;
 pub mod pagination;
 pub mod records;
+pub mod scope_index;
 pub mod views;

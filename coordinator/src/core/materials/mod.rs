@@ -3,8 +3,8 @@
 pub mod apply;
 pub mod commands;
 pub mod dedup;
-pub(crate) mod inspection;
 pub(crate) mod move_and_trash;
+pub(crate) mod pending_inspections;
 pub mod records;
 pub mod spec;
 pub mod store;

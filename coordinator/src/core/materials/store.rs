@@ -1,7 +1,7 @@
 //! Writes a material record together with its indexes and totals.
 
 use super::{
-    inspection,
+    pending_inspections,
     records::{ConcatRole, MaterialRecord, Materials, MaterialsByAge, PendingConcatenations},
     tombstones,
 };
@@ -22,7 +22,7 @@ use crate::core::{
         records::{FilesByKey, MaterialsByHash, MaterialsBySpace},
     },
     state::{
-        indexes::{IndexEntries, reindex},
+        index_updates::{IndexEntries, reindex},
         reader::{StateError, Table, TableReader as _},
         transaction::StateTransaction,
     },
@@ -86,9 +86,9 @@ pub(crate) fn store_material(
     // A log of version 0.6.0 can begin with entries from before this index, and must replay to the same state.
     let has_hash_index = meta(txn)?.protocol() >= protocol::ACCOUNTS_AND_SPACES;
     reindex(txn, &material_index(id, before, has_hash_index)?, material_index(id, after.as_ref(), has_hash_index)?);
-    listing::index::index_material(txn, id, before, after.as_ref())?;
+    listing::scope_index::index_material(txn, id, before, after.as_ref())?;
     update_totals(txn, before, after.as_ref())?;
-    inspection::update_pending(txn, id, before, after.as_ref())?;
+    pending_inspections::update_pending(txn, id, before, after.as_ref())?;
     if let Some(case) = after.as_ref().and_then(arrived_in).filter(|case| before.and_then(arrived_in) != Some(case)) {
         cases::mark_unread(txn, case)?;
     }

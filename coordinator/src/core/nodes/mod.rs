@@ -5,7 +5,7 @@
 
 pub mod apply;
 pub mod commands;
-pub mod maintenance;
+pub mod maintenance_expiry;
 pub mod observations;
 pub mod operations;
 pub mod orders;

@@ -6,7 +6,7 @@ use super::{observations::Observations, status::NodeStatuses};
 use crate::core::{
     materials::records::{MaterialRecord, Materials},
     placement::{NodeCapacities, PlacementRequest},
-    replicas::{classification::ReplicaSummary, clone_rate, records::ReplicasByNode},
+    replicas::{classification::ReplicaSummary, clone_throughput, records::ReplicasByNode},
     state::{
         key_encoding,
         reader::{StateError, TableReader as _},
@@ -62,7 +62,7 @@ pub fn preview_removal(
         }
     }
     let RemovalScan { impact, unplaced, .. } = scan;
-    let rate = clone_rate::measure(snapshot.view, snapshot.observations, |_| Ok(true))?;
+    let rate = clone_throughput::measure(snapshot.view, snapshot.observations, |_| Ok(true))?;
     Ok(RemovalImpact {
         room: free_space,
         seconds: rate.seconds(impact.to_copy.bytes),

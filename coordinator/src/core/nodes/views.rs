@@ -7,7 +7,7 @@ use super::{
 use crate::core::{
     listing::pagination::{PresentError, page},
     materials::records::Materials,
-    replicas::{clone_rate, records::IncomingReplicas},
+    replicas::{clone_throughput, records::IncomingReplicas},
     runs::records::RunsOnNode,
     state::{
         key_encoding,
@@ -79,7 +79,7 @@ impl ClusterSnapshot<'_> {
             uploads += u64::from(!entry?.1.copying);
         }
         let runs = self.view.scan_keys::<RunsOnNode>(&key_encoding::node(id), None).collect::<Result<Vec<_>, _>>()?;
-        let outgoing = clone_rate::measure(self.view, self.observations, |material| {
+        let outgoing = clone_throughput::measure(self.view, self.observations, |material| {
             let record = self.view.get_record::<Materials>(material)?;
             Ok(record.is_some_and(|record| record.verified().any(|replica| replica.node == *id)))
         })?;

@@ -7,7 +7,7 @@ use super::{
 use crate::core::{
     cluster::records::Meta,
     nodes::status::NodeStatuses,
-    replicas::clone_rate::{self, CloneRate},
+    replicas::clone_throughput::{self, CloneRate},
     state::reader::{StateError, TableReader as _},
     views::ClusterSnapshot,
 };
@@ -46,7 +46,7 @@ impl ClusterSnapshot<'_> {
             evens_out: balance.is_even(),
             tolerance: TOLERANCE,
             nodes: nodes.collect(),
-            seconds: clone_rate::measure(self.view, self.observations, |_| Ok(true))?.seconds(to_move.bytes),
+            seconds: clone_throughput::measure(self.view, self.observations, |_| Ok(true))?.seconds(to_move.bytes),
             waits_for: balance.waits_for,
         })
     }

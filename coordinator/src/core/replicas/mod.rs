@@ -2,7 +2,7 @@
 
 pub mod apply;
 pub mod classification;
-pub mod clone_rate;
+pub mod clone_throughput;
 pub mod damage;
 pub mod examine;
 pub mod inventory;

@@ -7,7 +7,7 @@ use crate::core::{
     idempotency::{RequestRecord, Requests},
     listing,
     state::{
-        indexes::{IndexEntries, reindex},
+        index_updates::{IndexEntries, reindex},
         reader::{StateError, TableReader as _},
         transaction::StateTransaction,
     },
@@ -26,7 +26,7 @@ pub(crate) fn store_run(
     }
     txn.put::<Runs>(id, after)?;
     if before.is_none() {
-        listing::index::index_new_run(txn, id, after)?;
+        listing::scope_index::index_new_run(txn, id, after)?;
     }
     if before.is_none()
         && let Some(request) = &after.request

@@ -4,7 +4,7 @@ use super::{
     index::{IndexedMaterial, VisibleCase, VisibleIndex, is_in_period},
     materials,
     ranking::Ranking,
-    text::{MissingWords, SearchWords, begins_with_case, fold_parameter},
+    word_matching::{MissingWords, SearchWords, begins_with_case, fold_parameter},
 };
 use crate::core::{
     access::{Principal, subject_name},

@@ -1,6 +1,6 @@
 //! The searchable fields of all materials and cases.
 
-use super::text::fold;
+use super::word_matching::fold;
 use crate::core::{
     access::{Principal, Rights, owner_name, subject_name},
     accounts::records::{CaseRecord, Cases},

@@ -3,7 +3,7 @@
 use super::{
     index::{VisibleGroup, VisibleIndex, is_in_period},
     ranking::Ranking,
-    text::{SearchWords, fold_parameter},
+    word_matching::{SearchWords, fold_parameter},
 };
 use crate::core::{
     access::Principal,

@@ -7,4 +7,4 @@ pub(crate) mod cases;
 pub(crate) mod index;
 pub(crate) mod materials;
 mod ranking;
-mod text;
+mod word_matching;

@@ -7,7 +7,7 @@ use super::{
 use crate::core::{
     access,
     apply_error::{ApplyResult, reject},
-    listing::index::index_space,
+    listing::scope_index::index_space,
     materials::apply::delete,
     outcome::Outcome,
     state::{reader::TableReader as _, transaction::StateTransaction},

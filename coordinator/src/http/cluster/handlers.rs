@@ -6,7 +6,7 @@ use crate::{
         command::{Actor, Command},
         outcome::Outcome,
     },
-    http::{App, Shared, access::RequestActor, url_rewriting::json_for, validate},
+    http::{App, Shared, access::RequestActor, response_url_rewriting::json_for, validate},
 };
 use axum::{extract::State, http::StatusCode};
 use microtome_proto::{

@@ -1,7 +1,7 @@
 //! The API for nodes: `/internal/v1/nodes` and `/internal/v1/materials`.
 
-pub(super) mod node_verification;
 pub(super) mod raft;
+pub(super) mod registration_checks;
 
 use super::{App, Shared, runs::handlers::check_sized, validate};
 use crate::{
@@ -39,7 +39,7 @@ use microtome_proto::{
     run::{Output, Tails},
 };
 use microtome_server::extract::{Json, Path};
-use node_verification::identity_taken;
+use registration_checks::identity_taken;
 
 /// Longest reason that a node may give, in bytes.
 const REASON_LEN_MAX: usize = 4 << 10;

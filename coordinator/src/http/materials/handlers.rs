@@ -9,7 +9,7 @@ use crate::{
         placement::node_preference::NodePreference,
         retention::commands::RetentionCommand,
     },
-    http::{App, Shared, access::RequestActor, url_rewriting::json_for, validate},
+    http::{App, Shared, access::RequestActor, response_url_rewriting::json_for, validate},
 };
 use axum::{
     Extension,

@@ -5,7 +5,7 @@ use crate::{
     http::{
         Shared,
         access::{RequestActor, forbidden},
-        url_rewriting::json_for,
+        response_url_rewriting::json_for,
     },
 };
 use axum::{Extension, extract::State};

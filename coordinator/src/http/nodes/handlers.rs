@@ -2,7 +2,7 @@
 
 use crate::{
     core::{nodes, placement},
-    http::{Shared, access::RequestActor, url_rewriting::json_for, validate},
+    http::{Shared, access::RequestActor, response_url_rewriting::json_for, validate},
 };
 use axum::extract::State;
 use microtome_proto::{

@@ -4,7 +4,7 @@ use crate::{
     control::notifications,
     core::{
         access::{Principal, Rights},
-        batches::input_folder::folder_required,
+        batches::input_folder_summary::folder_required,
         command::{Actor, Command},
         idempotency::Requests,
         outcome::Outcome,

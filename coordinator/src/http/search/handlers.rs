@@ -7,7 +7,7 @@ use crate::{
         listing::pagination::PresentError,
         search::{cases, index::VisibleIndex, materials},
     },
-    http::{App, Shared, list_problem, url_rewriting::json_for},
+    http::{App, Shared, list_problem, response_url_rewriting::json_for},
 };
 use axum::{Extension, extract::State};
 use microtome_proto::{

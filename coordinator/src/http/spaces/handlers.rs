@@ -1,6 +1,6 @@
 //! `/v1/spaces`: spaces, their members and their usage.
 
-use super::legacy_urls;
+use super::migrated_url_redirects;
 use crate::{
     core::{
         access::{Principal, SpaceRights},
@@ -125,7 +125,7 @@ pub(crate) async fn notify_arrival(
         let detail = format!("there are no files under '{}' in the space '{space}'", notice.prefix);
         return Err(Problem::new(Code::NotFound, detail));
     }
-    let address = format!("{}{}", app.own_url(), legacy_urls::page_of(&space, &notice.prefix));
+    let address = format!("{}{}", app.own_url(), migrated_url_redirects::page_of(&space, &notice.prefix));
     let address = client.address(&address).into_owned();
     let ArrivalNotice { prefix, files, bytes, notify } = notice;
     let subject = NotificationSubject::Arrival { space, prefix, files, bytes, address };
@@ -158,7 +158,7 @@ impl App {
         by: Option<Actor>,
     ) -> Result<Space, Problem> {
         if let Some(addresses) = &mut patch.former_addresses {
-            legacy_urls::check(addresses)?;
+            migrated_url_redirects::check(addresses)?;
         }
         validate::lifetime("expires_in_s", patch.expires_in_s.flatten())?;
         validate::lifetime("idle_expires_in_s", patch.idle_expires_in_s.flatten())?;

@@ -2,8 +2,8 @@
 
 pub(super) mod files;
 pub(super) mod handlers;
-pub(super) mod legacy_urls;
 pub(super) mod list_files;
+pub(super) mod migrated_url_redirects;
 pub(super) mod preconditions;
 pub(super) mod put_file;
 pub(super) mod routes;

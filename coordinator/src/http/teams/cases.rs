@@ -11,7 +11,7 @@ use crate::{
         App, Shared,
         access::{RequestActor, forbidden},
         openapi::handler_types::Created,
-        url_rewriting::json_for,
+        response_url_rewriting::json_for,
         users::handlers::unexpected,
         validate,
     },

@@ -1,5 +1,5 @@
 //! The API for managing users.
 
-pub(super) mod activity;
+pub(super) mod activity_recording;
 pub(super) mod handlers;
 pub(super) mod routes;

@@ -3,7 +3,7 @@
 use super::{
     FolderOptions, StorageArgs,
     existing_files::{SpaceListing, parse_hash},
-    keys::{name_of, printable},
+    keys_from_file_names::{name_of, printable},
     local_node::{Linkable, LocalNode},
     upload::{FileUpload, hash},
     upload_cache::SentFiles,

@@ -1,7 +1,7 @@
 //! The kinds of work a run can execute: a built-in analysis, a package program, or the inspection of a package.
 
 use super::{
-    RunJob, analysis, attempt_state::AttemptHandle, error::AttemptError, grants, input::LocalInput,
+    RunJob, analysis, attempt_state::AttemptHandle, error::AttemptError, granted_hosts_and_secrets, input::LocalInput,
     outputs::AttemptOutputs, package_cache, sandboxed,
 };
 use crate::Node;
@@ -30,7 +30,7 @@ impl RunProgram {
         if let Some(package) = &job.details.package {
             let getting = Box::pin(node.runs.packages().get(&node.store, package, folder, handle));
             let package = handle.unless_stopped(getting).await.ok_or(AttemptError::Stopped)??;
-            grants::check(&package.manifest, &node.runs.grants).map_err(AttemptError::failed)?;
+            granted_hosts_and_secrets::check(&package.manifest, &node.runs.grants).map_err(AttemptError::failed)?;
             // Check this before downloading gigabytes of inputs.
             let sandbox =
                 handle.unless_stopped(node.runs.sandbox(package.manifest.kind)).await.ok_or(AttemptError::Stopped)?;

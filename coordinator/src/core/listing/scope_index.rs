@@ -7,7 +7,7 @@ use crate::core::{
     batches::records::{BatchRecord, Batches},
     cluster::{id_allocation::meta, records::Meta},
     materials::{
-        inspection,
+        pending_inspections,
         records::{MaterialRecord, Materials},
     },
     outcome::Outcome,
@@ -182,7 +182,7 @@ pub(crate) fn backfill(txn: &mut StateTransaction<'_>, records: usize) -> ApplyR
     let after = match &meta.scopes_built {
         ScopesBuilt::Materials(last) => {
             let add = |txn: &mut StateTransaction<'_>, id: &MaterialId, record: &MaterialRecord| {
-                inspection::update_pending(txn, id, None, Some(record))?;
+                pending_inspections::update_pending(txn, id, None, Some(record))?;
                 index_material(txn, id, None, Some(record))
             };
             match add_next::<Materials>(txn, last.as_ref(), records, add)? {
