@@ -196,8 +196,12 @@ async fn an_upload_rejected_by_the_check_is_not_published_and_reports_why() {
     let output = cluster.command(&["put", "bad.svs"]);
     let stderr = String::from_utf8_lossy(&output.stderr);
     assert!(!output.status.success() && stderr.contains("bad.svs: VIRUS found"), "{stderr}");
-    let all = cluster.client.materials(&PageQuery::default()).await.unwrap().items;
-    assert_eq!(all.iter().map(|material| &material.id).collect::<Vec<_>>(), [&good.id]);
+    // The node responds to the client before it reports the rejection.
+    eventually("only the accepted file is listed", || async {
+        let all = cluster.client.materials(&PageQuery::default()).await.unwrap().items;
+        all.iter().map(|material| &material.id).eq([&good.id]).then_some(())
+    })
+    .await;
 }
 
 /// While the scanner is unavailable the upload stays unpublished and shows the reason. It need not be sent again.
