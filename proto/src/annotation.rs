@@ -75,7 +75,7 @@ pub struct ChangeAnnotations {
     pub changes: Vec<AnnotationChange>,
 }
 
-/// The result of [`ChangeAnnotations`].
+/// The result of changing annotations.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct ChangedAnnotations {
     /// The new version for each change. Null if it was not applied, because somebody else changed the annotation first.

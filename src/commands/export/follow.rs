@@ -172,6 +172,7 @@ fn latest(changes: Vec<Event>) -> impl Iterator<Item = (MaterialId, Option<Box<M
     let mut last = BTreeMap::new();
     for change in changes {
         match change {
+            Event::Material(material) if material.trashed_until.is_some() => last.insert(material.id, None),
             Event::Material(material) => last.insert(material.id.clone(), Some(material)),
             Event::MaterialDeleted(id) => last.insert(id, None),
             _ => None,

@@ -134,7 +134,11 @@ impl FileUpload<'_> {
             Some(Ok(None)) | None => return Ok(None),
         };
         match self.context.client.material(&id).await {
-            Ok(material) if material.state != MaterialState::Deleting && material.size == self.source.size() => {
+            Ok(material)
+                if material.state != MaterialState::Deleting
+                    && material.trashed_until.is_none()
+                    && material.size == self.source.size() =>
+            {
                 Ok(Some(material))
             }
             Ok(_) => Ok(None),

@@ -1,4 +1,6 @@
 //! Moves materials between cases, and into and out of the trash.
+//!
+//! Both release the idempotency key, so that uploading the file again creates a new material.
 
 use super::{
     records::{MaterialRecord, Materials},
@@ -33,7 +35,7 @@ pub(crate) fn move_to_case(
         release_key(txn, &id, &before)?;
         let terms =
             StorageOptions { case: case.cloned(), space: None, key: None, condition: None, ..before.terms.clone() };
-        store_material(txn, at, &id, Some(&before), MaterialRecord { terms, ..before.clone() })?;
+        store_material(txn, at, &id, Some(&before), MaterialRecord { terms, request: None, ..before.clone() })?;
     }
     Ok(Outcome::Done)
 }
@@ -66,7 +68,7 @@ pub(crate) fn trash(txn: &mut StateTransaction<'_>, at: Timestamp, id: &Material
     let before = require_complete(txn, id)?;
     release_key(txn, id, &before)?;
     let trashed_until = before.trashed_until.or(Some(at.plus_millis(TRASH_KEPT_S * 1_000)));
-    store_material(txn, at, id, Some(&before), MaterialRecord { trashed_until, ..before.clone() })?;
+    store_material(txn, at, id, Some(&before), MaterialRecord { trashed_until, request: None, ..before.clone() })?;
     Ok(Outcome::Done)
 }
 

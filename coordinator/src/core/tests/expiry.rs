@@ -373,7 +373,7 @@ fn the_trash_is_emptied_after_a_day_except_for_what_was_restored() {
 fn restoring_from_the_trash_never_replaces_a_newer_file() {
     let (mut world, n, _) = TestCluster::replicated(2);
     let store = |world: &mut TestCluster| {
-        let created = world.accept(under("lab", "a.svs", None, create(5, 1, &n[0])));
+        let created = world.accept(with_key("same file", under("lab", "a.svs", None, create(5, 1, &n[0]))));
         let Outcome::Material { material, generation, .. } = created else { panic!("{created:?}") };
         world.verify(&material, &n[0], generation);
         material
