@@ -10,7 +10,7 @@ import { compareResultKeys } from "../panels/run_results.ts";
 import { actionButton } from "../tables/action.ts";
 import { COLUMNS_MAX, formatCsv } from "../tables/csv.ts";
 import { type ValueRow, valueTable } from "../tables/value_table.ts";
-import type { BoardDeps } from "./boards.ts";
+import type { BoardDeps } from "./deps.ts";
 
 /** These describe how to draw the result. */
 const DRAWING_KEYS = new Set(["legend", "mask", "overlay"]);

@@ -8,7 +8,7 @@ import { failureText, pipelineTitle } from "../panels/run_format.ts";
 import type { Tone } from "../panels/material_state.ts";
 import { actionButton } from "../tables/action.ts";
 import { showBatchResults } from "./batch_results.ts";
-import type { BoardDeps } from "./boards.ts";
+import type { BoardDeps } from "./deps.ts";
 import { confirmButton } from "./confirm.ts";
 import { FilterBar } from "./filter_bar.ts";
 import { type ProgressSegment, progressSegments, progressSummary } from "./batch_progress.ts";

@@ -2,45 +2,16 @@
 // the top bar.
 
 import { BOARDS, type Board } from "../router.ts";
-import type { Api } from "../api/api.ts";
-import { type Run, isFinal } from "../api/analysis_types.ts";
+import { isFinal } from "../api/analysis_types.ts";
 import { h, setCurrent, setVisible, setText } from "../dom.ts";
-import type { Preset } from "../forms/submit_dialog.ts";
-import type { Batches } from "../live/batches.ts";
-import type { Downloads } from "../live/downloads.ts";
-import type { PackageAssets } from "../live/package_assets.ts";
-import type { MaterialNames } from "../live/material_names.ts";
-import type { Pipelines } from "../live/pipelines.ts";
-import type { Runs } from "../live/runs.ts";
-import type { State, Store } from "../live/store.ts";
-import type { Notices } from "../panels/notices.ts";
 import { ManageBoard } from "../manage/manage_board.ts";
-import type { Folder } from "../upload/file_upload.ts";
 import { BatchesBoard } from "./batches_board.ts";
+import type { BoardDeps } from "./deps.ts";
 import { FilesBoard } from "./files_board.ts";
 import type { FilterBar } from "./filter_bar.ts";
 import { PipelinesBoard } from "./pipelines_board.ts";
 import { RunsBoard } from "./runs_board.ts";
 import { SchedulesBoard } from "./schedules_board.ts";
-
-/** Services shared by all boards. */
-export interface BoardDeps {
-  api: Api;
-  store: Store<State>;
-  runs: Runs;
-  batches: Batches;
-  pipelines: Pipelines;
-  names: MaterialNames;
-  downloads: Downloads;
-  packageAssets: PackageAssets;
-  notices: Notices;
-  navigate: (path: string) => void;
-  upload: (files: File[], folder: Folder) => void;
-  /** Opens the submit dialog. */
-  submit: (preset: Preset) => void;
-  /** Opens the run's slide with its overlays. */
-  showOnSlide: (run: Run) => void;
-}
 
 const TITLES: Record<Board, string> = {
   spaces: "Files",

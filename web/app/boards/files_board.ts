@@ -9,7 +9,7 @@ import { decodeSegment } from "../router.ts";
 import { actionButton, available } from "../tables/action.ts";
 import { createChooser } from "../upload/drop.ts";
 import type { Folder } from "../upload/file_upload.ts";
-import type { BoardDeps } from "./boards.ts";
+import type { BoardDeps } from "./deps.ts";
 import { FilterBar } from "./filter_bar.ts";
 import { deleteFile, notifyOfFiles, uploadToFolder } from "./folder_actions.ts";
 

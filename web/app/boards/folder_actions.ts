@@ -7,7 +7,7 @@ import { plural } from "../format.ts";
 import { confirm, openForm } from "../forms/form_dialog.ts";
 import { text } from "../forms/inputs.ts";
 import type { Folder } from "../upload/file_upload.ts";
-import type { BoardDeps } from "./boards.ts";
+import type { BoardDeps } from "./deps.ts";
 
 /** Asks first if a file would replace one of the `existing` names. */
 export async function uploadToFolder({ upload, notices }: BoardDeps, folder: Folder, files: File[], existing: string[]): Promise<void> {

@@ -8,7 +8,7 @@ import { isInstalling } from "../live/pipelines.ts";
 import { showBar } from "../panels/material_card.ts";
 import type { Tone } from "../panels/material_state.ts";
 import { failureText, pipelineTitle } from "../panels/run_format.ts";
-import type { BoardDeps } from "./boards.ts";
+import type { BoardDeps } from "./deps.ts";
 import { confirmButton } from "./confirm.ts";
 import { fromMarkdown } from "./markdown.ts";
 

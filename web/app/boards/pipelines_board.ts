@@ -8,7 +8,7 @@ import { showBar } from "../panels/material_card.ts";
 import { describe } from "../panels/uploads_panel.ts";
 import { createChooser } from "../upload/drop.ts";
 import type { Progress } from "../upload/file_upload.ts";
-import type { BoardDeps } from "./boards.ts";
+import type { BoardDeps } from "./deps.ts";
 import { FilterBar } from "./filter_bar.ts";
 import { PipelineCard } from "./pipeline_card.ts";
 

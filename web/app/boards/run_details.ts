@@ -9,7 +9,7 @@ import { showBar } from "../panels/material_card.ts";
 import { failureText, customName, pipelineTitle, runProgress, stateLabel, elapsedText } from "../panels/run_format.ts";
 import { factRows } from "../panels/slide_panel.ts";
 import { isOverlay } from "../pixels/overlay.ts";
-import type { BoardDeps } from "./boards.ts";
+import type { BoardDeps } from "./deps.ts";
 import { RunActions } from "./run_actions.ts";
 import { RunLog } from "./run_log.ts";
 import { RunShards } from "./run_shards.ts";

@@ -6,7 +6,7 @@ import { age, duration, plural } from "../format.ts";
 import { showBar } from "../panels/material_card.ts";
 import { failureText, customName, pipelineTitle, runProgress, stateLabel } from "../panels/run_format.ts";
 import { RunActions } from "./run_actions.ts";
-import type { BoardDeps } from "./boards.ts";
+import type { BoardDeps } from "./deps.ts";
 import { isAdministrator } from "../live/identity.ts";
 
 export class RunRow {

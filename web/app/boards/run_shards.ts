@@ -5,7 +5,7 @@ import { KeyedList, h, setVisible, setText } from "../dom.ts";
 import { poll } from "../live/poll.ts";
 import { showBar } from "../panels/material_card.ts";
 import { runProgress, stateLabel } from "../panels/run_format.ts";
-import type { BoardDeps } from "./boards.ts";
+import type { BoardDeps } from "./deps.ts";
 import { nodeName } from "./run_row.ts";
 
 const EVERY_MS = 1_000;

@@ -5,7 +5,7 @@ import { type Run, type RunState } from "../api/analysis_types.ts";
 import { KeyedList, h, setVisible, setText } from "../dom.ts";
 import { plural } from "../format.ts";
 import { icon } from "../icons.ts";
-import type { BoardDeps } from "./boards.ts";
+import type { BoardDeps } from "./deps.ts";
 import { FilterBar } from "./filter_bar.ts";
 import { RunDetails } from "./run_details.ts";
 import { RunRow } from "./run_row.ts";

@@ -6,7 +6,7 @@ import { duration, localTime, plural } from "../format.ts";
 import { icon } from "../icons.ts";
 import { describeCron } from "../forms/cron.ts";
 import { failureText, pipelineTitle } from "../panels/run_format.ts";
-import type { BoardDeps } from "./boards.ts";
+import type { BoardDeps } from "./deps.ts";
 import { confirmButton } from "./confirm.ts";
 import { FilterBar } from "./filter_bar.ts";
 

@@ -2,7 +2,7 @@
 
 import type { Me } from "../api/generated.ts";
 import { problemText } from "../api/problem.ts";
-import type { BoardDeps } from "../boards/boards.ts";
+import type { BoardDeps } from "../boards/deps.ts";
 import { type Child, h, renderIfChanged, setCurrent } from "../dom.ts";
 import { refreshIdentity } from "../live/identity.ts";
 import { poll } from "../live/poll.ts";
