@@ -14,6 +14,7 @@ import "./style/form.css";
 import "./style/account.css";
 import "./style/table.css";
 import "./style/manage.css";
+import "./style/library.css";
 import { type Route, startRouter, parseRoute } from "./router.ts";
 import { Api } from "./api/api.ts";
 import { takeLinkFromUrl } from "./api/login.ts";
@@ -23,22 +24,26 @@ import { linkPath, takeTokenFromUrl } from "./api/token.ts";
 import { Boards } from "./boards/boards.ts";
 import { type Preset, SubmitDialog } from "./forms/submit_dialog.ts";
 import { createFrame } from "./frame.ts";
+import type { LibraryDeps } from "./library/deps.ts";
+import { restore } from "./library/file_actions.ts";
+import { Library } from "./library/library.ts";
+import { Sidebar } from "./library/sidebar.ts";
 import { Batches } from "./live/batches.ts";
 import { Downloads } from "./live/downloads.ts";
 import { startFeeds } from "./live/feeds.ts";
 import { isAdministrator } from "./live/identity.ts";
 import { PackageAssets } from "./live/package_assets.ts";
 import { MaterialNames } from "./live/material_names.ts";
+import { OpenCase } from "./live/open_case.ts";
 import { OpenMaterial } from "./live/open_material.ts";
 import { Pipelines } from "./live/pipelines.ts";
 import { Runs } from "./live/runs.ts";
+import { Searches } from "./live/searches.ts";
 import { EMPTY, Store } from "./live/store.ts";
 import { followLinks } from "./panels/account_card.ts";
 import { createClusterBar } from "./panels/cluster_bar.ts";
 import { createConnectionBanner, workingLink } from "./panels/connection_banner.ts";
-import { createGallery } from "./panels/gallery.ts";
 import { createHelp } from "./panels/help.ts";
-import { MaterialList } from "./panels/material_list.ts";
 import { createNodesPanel } from "./panels/nodes_panel.ts";
 import { Notices } from "./panels/notices.ts";
 import { Overlays } from "./panels/overlays.ts";
@@ -50,6 +55,7 @@ import { createUploadsPanel } from "./panels/uploads_panel.ts";
 import { NodeHealth } from "./pixels/replicas.ts";
 import { createShortcuts } from "./shortcuts.ts";
 import { createChooser, createDropZone } from "./upload/drop.ts";
+import { UploadSummary } from "./upload/summary.ts";
 import { Uploads } from "./upload/uploads.ts";
 import { listenForShortcuts } from "./viewer/keyboard.ts";
 import { ViewerLayout } from "./viewer/viewer_layout.ts";
@@ -64,6 +70,9 @@ const health = new NodeHealth();
 const notices = new Notices();
 const tokens = new MaterialTokens(api);
 const thumbnails = new Thumbnails(health, tokens);
+const labels = new Thumbnails(health, tokens, "label");
+const searches = new Searches(api, store);
+const openCase = new OpenCase(store, searches);
 const open = new OpenMaterial(api, store, health, tokens);
 const runs = new Runs(api, store);
 const batches = new Batches(api, store);
@@ -89,19 +98,25 @@ const copyLink = async (): Promise<void> => {
   }
 };
 
+let chosenCase: string | undefined;
+const chooser = createChooser((files) => upload(files, chosenCase));
+const choose = (caseId?: string): void => {
+  chosenCase = caseId;
+  chooser.click();
+};
+const libraryDeps: LibraryDeps = { api, store, searches, openCase, thumbnails, labels, notices, navigate, choose };
+const summary = new UploadSummary(libraryDeps);
 const uploads = new Uploads(api, store, {
-  // A finished upload does not navigate away from another slide or a board.
-  show: (material, arrived) => {
-    const { openId, route } = store.state;
-    if (!arrived || (openId === undefined && route.board === undefined)) navigate(`/view/${material}`);
+  show: (material) => navigate(`/view/${material}`),
+  arrived: (material, name, key) => {
+    notices.hide(key);
+    void summary.add(material, name);
   },
-  notify: (text, key) => notices.show(text, "plain", key),
   warn: (text, key, restart) => notices.show(text, "warn", key, restart && { label: "Start again", run: restart }),
 });
 const isInstalling = (): boolean => store.state.route.board === "pipelines" && isAdministrator();
-const send = (files: File[]): void => (isInstalling() ? pipelines.install(files) : uploads.add(files));
-const chooser = createChooser((files) => uploads.add(files));
-const choose = (): void => chooser.click();
+const upload = (files: File[], caseId = store.state.route.case): void => uploads.add(files, caseId === undefined ? undefined : { case: caseId });
+const send = (files: File[], caseId?: string): void => (isInstalling() ? pipelines.install(files) : upload(files, caseId));
 
 const dialog = new SubmitDialog({
   api,
@@ -139,7 +154,10 @@ const boards = new Boards({
     navigate(`/view/${run.inputs[0]}`);
   },
 });
-const list = new MaterialList(store, thumbnails, createUploadsPanel(store, uploads, choose));
+const list = new Sidebar(libraryDeps);
+const library = new Library(libraryDeps);
+const uploadsPanel = createUploadsPanel(store, uploads, () => choose());
+store.watch(["openId"], ({ openId }) => (openId === undefined ? library.bar.append(uploadsPanel) : list.element.prepend(uploadsPanel)));
 const frame = createFrame({
   cluster: createClusterBar(store),
   banner: createConnectionBanner(api, store),
@@ -150,7 +168,7 @@ const frame = createFrame({
 });
 const layout = new ViewerLayout(frame.stage, () => void copyLink());
 const overlays = new Overlays({ store, viewer: layout.viewer, downloads, notices });
-frame.stage.append(overlays.element, createGallery(store, thumbnails, notices, choose), createProblemCard(store, open, downloads));
+frame.stage.append(overlays.element, library.element, createProblemCard(store, open, downloads, (id) => restore(libraryDeps, id)));
 frame.side.append(
   createSlidePanel(store, open),
   createRunsPanel({ store, runs, overlays, notices, startOther: () => submit() }),
@@ -158,10 +176,14 @@ frame.side.append(
 );
 store.watch(["access", "route", "openId", "problem", "me"], ({ access, openId, problem }) => {
   document.body.dataset["access"] = access;
-  frame.setEmpty("list", access === "slide");
+  frame.setEmpty("list", access === "slide" || openId === undefined);
   frame.setEmpty("side", !isAdministrator() && (openId === undefined || problem?.retryable === false));
   // A link to one slide gives access to nothing else.
   if (access === "slide" && location.pathname !== linkPath()) leaveLink();
+});
+// A cut file can open and still lack tiles.
+store.watch(["slide"], ({ slide, material }) => {
+  if (slide && material?.content?.kind === "unreadable") notices.show(material.content.reason, "warn");
 });
 // Move the notices to the visible area.
 store.watch(["route"], ({ route }) =>
@@ -176,8 +198,8 @@ const shortcuts = createShortcuts({
   overlays,
   navigate,
   submit: () => submit(),
-  searchBoard: () => boards.focusSearch(),
-  choose,
+  searchBoard: () => boards.focusSearch() || library.focusSearch(),
+  choose: () => choose(),
   copyLink: () => void copyLink(),
   toggle: frame.toggle,
   help: () => help.showModal(),
@@ -192,6 +214,6 @@ document.body.append(
 );
 listenForShortcuts(shortcuts);
 
-startFeeds(api, store, runs, batches, open);
+startFeeds(api, store, runs, batches, open, searches);
 show(parseRoute(location.pathname) ?? {});
 followLinks(link);

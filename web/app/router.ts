@@ -4,9 +4,14 @@
 export const BOARDS = ["spaces", "runs", "batches", "pipelines", "schedules", "manage"] as const;
 export type Board = (typeof BOARDS)[number];
 
-/** An empty route shows all slides. */
+export const LISTS = ["slides", "files", "trash"] as const;
+export type List = (typeof LISTS)[number];
+
+/** An empty route shows the cases. */
 export interface Route {
   material?: string;
+  case?: string;
+  list?: List;
   board?: Board;
   /** The selected item on the board. */
   item?: string;
@@ -23,6 +28,9 @@ export function parseRoute(path: string): Route | undefined {
   const material = VIEW.exec(path)?.[1];
   if (material !== undefined) return { material };
   const [, name, item] = NESTED.exec(path) ?? BOARD.exec(path) ?? [];
+  if (name === "cases" && item !== undefined) return { case: item };
+  const list = LISTS.find((list) => list === name);
+  if (list !== undefined && item === undefined) return { list };
   const board = BOARDS.find((board) => board === name);
   if (board === undefined) return undefined;
   return item === undefined ? { board } : { board, item };

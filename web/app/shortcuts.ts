@@ -3,7 +3,7 @@
 import { BOARDS } from "./router.ts";
 import type { State, Store } from "./live/store.ts";
 import { runsOnOpenMaterial } from "./live/runs.ts";
-import type { MaterialList } from "./panels/material_list.ts";
+import type { Sidebar } from "./library/sidebar.ts";
 import type { Overlays } from "./panels/overlays.ts";
 import { POWERS } from "./pixels/scale.ts";
 import { type Shortcut, onKey } from "./viewer/keyboard.ts";
@@ -24,12 +24,12 @@ const PANS: Record<string, [number, number]> = {
 export interface ShortcutDeps {
   store: Store<State>;
   layout: ViewerLayout;
-  list: MaterialList;
+  list: Sidebar;
   overlays: Overlays;
   navigate: (path: string) => void;
   /** Opens the submit dialog for the open slide. */
   submit: () => void;
-  /** Focuses the current board's search. Returns false if no board is open. */
+  /** Focuses the search of the current board or list. Returns false if a slide is open. */
   searchBoard: () => boolean;
   choose: () => void;
   copyLink: () => void;
@@ -40,10 +40,6 @@ export interface ShortcutDeps {
 export function createShortcuts(deps: ShortcutDeps): Shortcut[] {
   const { layout } = deps;
   const { viewer } = layout;
-  const neighbour = (step: 1 | -1): void => {
-    const id = deps.list.neighbour(step);
-    if (id !== undefined) deps.navigate(`/view/${id}`);
-  };
   const nextBoard = (step: 1 | -1): void => {
     const paths = ["/", ...BOARDS.map((board) => `/${board}`)];
     const { board } = deps.store.state.route;
@@ -81,8 +77,8 @@ export function createShortcuts(deps: ShortcutDeps): Shortcut[] {
     onKey("M", "Show or hide analysis results", ["m", "M"], () => viewer.slide && deps.overlays.toggle(runsOnOpenMaterial(deps.store.state))),
     onKey("C", "Copy a link to this view", ["c", "C"], deps.copyLink),
     onKey("F", "Full screen", ["f", "F"], () => viewer.slide && deps.layout.toggleFullscreen()),
-    onKey("[", "Previous slide in the list", ["["], () => neighbour(-1)),
-    onKey("]", "Next slide in the list", ["]"], () => neighbour(1)),
+    onKey("[", "Previous slide of the case", ["["], () => deps.list.step(-1)),
+    onKey("]", "Next slide of the case", ["]"], () => deps.list.step(1)),
     onKey("U", "Upload files", ["u", "U"], deps.choose),
     onKey("/", "Search", ["/"], () => deps.searchBoard() || deps.list.focusSearch()),
     onKey("B", "Next section", ["b"], () => nextBoard(1)),

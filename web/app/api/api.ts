@@ -77,7 +77,8 @@ export class Api {
   }
 
   async patch<T>(path: string, body: unknown): Promise<T> {
-    return JSON.parse(await this.call("PATCH", path, asText, { body })) as T;
+    const text = await this.call("PATCH", path, asText, { body });
+    return (text === "" ? undefined : JSON.parse(text)) as T;
   }
 
   async delete(path: string): Promise<void> {

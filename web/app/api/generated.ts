@@ -53,7 +53,14 @@ export type AnySchema =
   | Rebalanced
   | Recover
   | RecoveryPage
-  | Revoke;
+  | Revoke
+  | CreateCase
+  | FoundCase
+  | FoundMaterial
+  | MoveMaterial
+  | PatchCase
+  | PatchCaseStatus
+  | PatchMaterial;
 export type Timestamp = string;
 export type MaterialId = string;
 export type RunId = string;
@@ -71,6 +78,19 @@ export type Condition =
   | "something"
   | {
       any_of: string[];
+    };
+export type Content =
+  | {
+      barcode?: string;
+      kind: "slide";
+    }
+  | {
+      detail: string;
+      kind: "unreadable";
+      reason: string;
+    }
+  | {
+      kind: "other";
     };
 export type Generation = number;
 export type NodeId = string;
@@ -92,6 +112,7 @@ export type SessionId = string;
 export type InvitationId = string;
 export type NoPlace = "no_node" | "no_room" | "no_source";
 export type Operation = "cordon" | "uncordon" | "drain" | "remove";
+export type CaseState = "open" | "in_progress" | "closed";
 
 export interface AcceptInvitation {
   token: string;
@@ -251,6 +272,7 @@ export interface Material {
   case?: CaseId;
   check?: CheckResult;
   condition?: Condition;
+  content?: Content;
   created_at: Timestamp;
   expires_at?: Timestamp;
   id: MaterialId;
@@ -270,6 +292,7 @@ export interface Material {
   size_unknown?: boolean;
   space?: string;
   state: MaterialState;
+  trashed_until?: Timestamp;
   upload_url?: string;
   used_at?: Timestamp;
   view: string;
@@ -776,4 +799,54 @@ export interface Owner {
 }
 export interface Revoke {
   token: string;
+}
+export interface CreateCase {
+  description?: string;
+  expires_in_s?: number;
+  idle_expires_in_s?: number;
+  name: string;
+  team: TeamId;
+}
+export interface FoundCase {
+  active_at: Timestamp;
+  case: Case;
+  creator: string;
+  read: boolean;
+  slide_count: number;
+  slides: FoundMaterial[];
+  state: CaseState;
+}
+export interface Case {
+  created_at: Timestamp;
+  created_by: string;
+  description?: string;
+  expires_in_s?: number;
+  id: CaseId;
+  idle_expires_in_s?: number;
+  name: string;
+  team: TeamId;
+}
+export interface FoundMaterial {
+  case_name?: string;
+  material: Material;
+  may_change: boolean;
+}
+export interface MoveMaterial {
+  case?: CaseId | null;
+}
+export interface PatchCase {
+  description?: string | null;
+  expires_in_s?: number | null;
+  idle_expires_in_s?: number | null;
+  name?: string | null;
+}
+export interface PatchCaseStatus {
+  read?: boolean;
+  state?: CaseState;
+}
+export interface PatchMaterial {
+  expires_in_s?: number | null;
+  idle_expires_in_s?: number | null;
+  name?: string | null;
+  population?: number | null;
 }

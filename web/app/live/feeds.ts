@@ -4,29 +4,24 @@ import type { Api } from "../api/api.ts";
 import { asProblem } from "../api/problem.ts";
 import { isRestarting } from "../api/session.ts";
 import { linkPath, token } from "../api/token.ts";
-import type { Cluster, Material, Page, StorageNode } from "../api/types.ts";
+import type { Cluster, Page, StorageNode } from "../api/types.ts";
 import type { Batches } from "./batches.ts";
 import { type ClusterEvent, subscribeToEvents } from "./events.ts";
 import { isAdministrator, refreshIdentity } from "./identity.ts";
 import type { OpenMaterial } from "./open_material.ts";
 import { poll } from "./poll.ts";
 import type { Runs } from "./runs.ts";
-import { SyncedList } from "./synced_list.ts";
+import type { Searches } from "./searches.ts";
 import { EMPTY, type State, type Store } from "./store.ts";
 
 const CLUSTER_EVERY_MS = 1_500;
 const IDENTITY_EVERY_MS = 15_000;
 const PROBE_TIMEOUT_MS = 2_000;
-/** While events are streaming, polling only catches missed changes. */
+/** Changes to cases have no events, so lists are also polled while the event stream is up. */
 const LIVE_LIST_EVERY_MS = 30_000;
-/** A long list is fetched less often. */
-const LIST_EVERY_MS = 1_500;
-const LONG_LIST_EVERY_MS = 6_000;
-const LONG_LIST = 200;
-/** Maximum number of materials listed. There is no server-side search yet. */
-const LISTED_MAX = 1_000;
+const LIST_EVERY_MS = 5_000;
 
-export function startFeeds(api: Api, store: Store<State>, runs: Runs, batches: Batches, open: OpenMaterial): void {
+export function startFeeds(api: Api, store: Store<State>, runs: Runs, batches: Batches, open: OpenMaterial, searches: Searches): void {
   const limitedAccess = linkPath()?.startsWith("/view/") ? "slide" : "upload";
   const reportError = (thrown: unknown): void => {
     const problem = asProblem(thrown, api.server);
@@ -37,31 +32,16 @@ export function startFeeds(api: Api, store: Store<State>, runs: Runs, batches: B
     else store.patch({ offline: problem });
   };
 
-  // The lists wait for this, because what they show depends on the user's role.
+  // The cluster poll waits for this, because what it fetches depends on the user's role.
   let identified = Promise.resolve();
   poll(
     () => (identified = refreshIdentity(api, store).then(() => undefined, reportError)),
     () => (store.state.me || store.state.access !== "full" ? IDENTITY_EVERY_MS : CLUSTER_EVERY_MS),
   );
 
-  const materials = new SyncedList<Material>((items) => store.patch({ materials: items }));
   const list = poll(
-    async () => {
-      try {
-        await materials.refresh(async () => {
-          const page = await api.get<Page<Material>>(`/v1/materials?limit=${LISTED_MAX}`);
-          await identified;
-          store.patch({ materialsTruncated: page.next_cursor !== undefined });
-          return { items: page.items, whole: true };
-        });
-      } catch (thrown) {
-        reportError(thrown);
-      }
-    },
-    () => {
-      if (store.state.live) return LIVE_LIST_EVERY_MS;
-      return (store.state.materials?.length ?? 0) > LONG_LIST ? LONG_LIST_EVERY_MS : LIST_EVERY_MS;
-    },
+    async () => searches.refresh("soon"),
+    () => (store.state.live ? LIVE_LIST_EVERY_MS : LIST_EVERY_MS),
   );
 
   poll(
@@ -74,7 +54,7 @@ export function startFeeds(api: Api, store: Store<State>, runs: Runs, batches: B
         ]);
         api.setCoordinators(cluster.coordinators.map((coordinator) => coordinator.url));
         // Replica liveness follows the nodes. It is not part of the cluster state, so it has no events.
-        if (cluster.nodes_up !== store.state.cluster?.nodes_up) list.now();
+        if (store.state.cluster && cluster.nodes_up !== store.state.cluster.nodes_up) list.now();
         store.patch({ cluster, nodes: nodes?.items ?? EMPTY.nodes, access: "full", offline: undefined });
         store.patch({ originDown: api.server !== location.origin && !(await originResponds()) });
       } catch (thrown) {
@@ -92,10 +72,11 @@ export function startFeeds(api: Api, store: Store<State>, runs: Runs, batches: B
   const onEvent = (event: ClusterEvent): void => {
     if (event.kind === "run") runs.applyEvent(event.data);
     else if (event.kind === "batch") batches.applyEvent(event.data);
-    else if (event.kind === "material") materials.put(event.data);
-    else if (event.kind === "material_deleted") materials.drop(event.data);
+    else if (event.kind === "material") searches.applyChange(event.data);
+    else if (event.kind === "material_deleted") searches.applyDeletion(event.data);
     else refreshAll();
-    if (event.kind === "material_deleted" && event.data === store.state.openId) open.refreshNow();
+    const changed = event.kind === "material" ? event.data.id : event.kind === "material_deleted" && event.data;
+    if (changed === store.state.openId) open.refreshNow();
   };
   // Refresh to catch changes from before the stream opened or after it closed.
   const onLiveChange = (live: boolean): void => {

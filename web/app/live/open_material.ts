@@ -21,6 +21,9 @@ const DELETED = new Problem(
   "If you still need it, ask the person who uploaded it.",
 );
 
+/** Only those who may restore a file learn that it is in the trash. */
+const TRASHED = new Problem(410, "trashed", "This file is in the trash", "It is deleted for good after 24 hours there.", "Restore it to view it.");
+
 export class OpenMaterial {
   source: MaterialSource;
   private poll: Poll | undefined;
@@ -68,6 +71,7 @@ export class OpenMaterial {
     }
     if (signal.aborted) return;
     if (material.state === "deleting") return this.showFailure(DELETED);
+    if (material.trashed_until !== undefined) return this.store.patch({ problem: TRASHED, material: undefined, slide: undefined });
     await tokenProvider.credentials(); // Links need the token to be cached.
     if (signal.aborted) return;
     this.source.update(material.replicas);
@@ -88,7 +92,7 @@ export class OpenMaterial {
       if (!slide && (previous?.retryable ?? true)) this.store.patch({ problem });
       return;
     }
-    const deleted = [404, 410].includes(problem.status) && (material !== undefined || previous === DELETED);
+    const deleted = [404, 410].includes(problem.status) && (material !== undefined || previous === DELETED || previous === TRASHED);
     this.store.patch({ problem: deleted ? DELETED : problem, material: undefined, slide: undefined });
   }
 

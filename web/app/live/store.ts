@@ -21,10 +21,8 @@ export interface State {
   cluster: Cluster | undefined;
   /** Empty unless the user is an administrator. */
   nodes: StorageNode[];
-  /** Undefined until loaded. */
+  /** Those that the lists show at present, and the open one. Undefined until loaded. */
   materials: Material[] | undefined;
-  /** Whether there are more materials than are listed. */
-  materialsTruncated: boolean;
   /** The error, while requests to the coordinators fail. */
   offline: Problem | undefined;
   /** Id of the open material. */
@@ -57,7 +55,6 @@ export const EMPTY: State = {
   cluster: undefined,
   nodes: [],
   materials: undefined,
-  materialsTruncated: false,
   offline: undefined,
   openId: undefined,
   material: undefined,

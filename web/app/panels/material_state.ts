@@ -8,17 +8,23 @@ export type Tone = "good" | "busy" | "warn" | "bad" | "quiet";
 
 export interface StateLine {
   tone: Tone;
+  /** Empty if there is nothing to say. */
   text: string;
   /** 0 to 1 if known; absent if no transfer is in progress. */
   progress?: number | "unknown";
 }
 
 export function materialState(material: Material, showCopies = isAdministrator()): StateLine {
-  const { state, population, population_live: live } = material;
-  if (!showCopies && (state === "ready" || state === "degraded")) return { tone: "good", text: "Ready" };
-  switch (state) {
-    case "ready":
-      return { tone: "good", text: `Ready · ${plural(live, "copy", "copies")}` };
+  const { state, population, population_live: live, content } = material;
+  if (material.trashed_until !== undefined) return { tone: "quiet", text: "In the trash" };
+  if (content?.kind === "unreadable") return { tone: "bad", text: "Cannot be shown" };
+  switch (state === "degraded" && !showCopies ? "ready" : state) {
+    case "ready": {
+      const copies = showCopies ? ` · ${plural(live, "copy", "copies")}` : "";
+      if (content?.kind === "other") return { tone: "quiet", text: `Not a slide${copies}` };
+      if (!content && !material.origin) return { tone: "quiet", text: `Not checked yet${copies}` };
+      return { tone: "good", text: showCopies ? `Ready${copies}` : "" };
+    }
     case "degraded": {
       const copying = material.replicas.some((replica) => replica.state === "copying" && replica.live);
       const text = `${copying ? "Copying" : "Degraded"} · ${live} of ${plural(population, "copy", "copies")}`;

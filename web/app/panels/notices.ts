@@ -14,6 +14,8 @@ export type NoticeTone = "plain" | "warn";
 export interface NoticeAction {
   label: string;
   run: () => void;
+  /** Moves the keyboard focus to the button. */
+  focus?: boolean;
 }
 
 export class Notices {
@@ -37,8 +39,14 @@ export class Notices {
     );
     this.visible.set(key, note);
     this.element.append(note);
-    if (this.element.childElementCount > NOTES_MAX) this.element.firstElementChild?.remove();
+    if (action?.focus) note.querySelector("button")?.focus();
+    const notes = this.element.querySelectorAll(".notice");
+    if (notes.length > NOTES_MAX) notes[0]?.remove();
     setTimeout(remove, action ? ACTION_SHOWN_FOR_MS : SHOWN_FOR_MS);
+  }
+
+  hide(key: string): void {
+    this.visible.get(key)?.remove();
   }
 
   showError(thrown: unknown): void {

@@ -8,6 +8,7 @@ import { icon } from "../icons.ts";
 import type { Downloads } from "../live/downloads.ts";
 import type { OpenMaterial } from "../live/open_material.ts";
 import type { State, Store } from "../live/store.ts";
+import { actionButton } from "../tables/action.ts";
 import { csvCard, isCsv } from "./csv_card.ts";
 import { loginCard } from "./login_card.ts";
 import { showBar } from "./material_card.ts";
@@ -15,11 +16,13 @@ import { materialState } from "./material_state.ts";
 import { explainProblem } from "./problem_text.ts";
 import { factRows, bindHref } from "./slide_panel.ts";
 
-export function createProblemCard(store: Store<State>, open: OpenMaterial, downloads: Downloads): HTMLElement {
+type Restore = (id: string) => Promise<void>;
+
+export function createProblemCard(store: Store<State>, open: OpenMaterial, downloads: Downloads, restore: Restore): HTMLElement {
   const element = h("div", { class: "stage-message", "aria-live": "polite" });
   let currentKey = "";
   store.watch(["openId", "material", "slide", "problem", "access"], (state) => {
-    const card = chooseCard(state, downloads);
+    const card = chooseCard(state, downloads, restore);
     setVisible(element, card !== undefined);
     const key = card?.key ?? "";
     if (key === currentKey) return;
@@ -35,15 +38,15 @@ interface Card {
   build: (open: OpenMaterial) => HTMLElement;
 }
 
-function chooseCard({ openId, material, slide, problem, access }: Readonly<State>, downloads: Downloads): Card | undefined {
+function chooseCard({ openId, material, slide, problem, access }: Readonly<State>, downloads: Downloads, restore: Restore): Card | undefined {
   if (access === "none") return { key: "login", build: loginCard };
   if (openId === undefined || slide) return undefined;
   if (problem && !problem.retryable && material && isCsv(material)) {
     return { key: `table ${material.id}`, build: () => csvCard(material, downloads) };
   }
   if (problem) {
-    const key = JSON.stringify([problem.code, problem.detail, material?.id, material?.state]);
-    return { key, build: (open) => problemCard(problem, material, open) };
+    const key = JSON.stringify([problem.code, problem.detail, openId, material?.name, material?.state, material?.content]);
+    return { key, build: (open) => problemCard(problem, material, open, () => restore(openId)) };
   }
   if (material?.state === "receiving") {
     const line = materialState(material);
@@ -52,10 +55,11 @@ function chooseCard({ openId, material, slide, problem, access }: Readonly<State
   return { key: "opening", build: () => h("p", { class: "opening" }, h("span", { class: "spinner" }), "Opening …") };
 }
 
-function problemCard(problem: Problem, material: Material | undefined, open: OpenMaterial): HTMLElement {
+function problemCard(problem: Problem, material: Material | undefined, open: OpenMaterial, restore: () => Promise<void>): HTMLElement {
   // Browsers cannot show a TIFF, so its own problem is reported.
   const isImage = /^image\/(png|jpeg|gif|webp|avif|bmp|svg)/.test(material?.media_type ?? "") && !problem.retryable;
-  const plain = explainProblem(problem);
+  const content = problem.retryable ? undefined : material?.content;
+  const plain = content?.kind === "unreadable" ? { title: "This file cannot be shown", remedy: content.reason } : explainProblem(problem);
   const { title, remedy } = plain ?? problem;
   const children: Child[] = [
     h("div", { class: "emblem" }, icon(problem.retryable ? "warning" : material ? "file" : "search")),
@@ -77,6 +81,7 @@ function problemCard(problem: Problem, material: Material | undefined, open: Ope
       children.push(download);
     }
   }
+  if (problem.code === "trashed") children.push(actionButton(["Restore", restore]));
   if (!material && !problem.retryable) children.push(h("a", { class: "button primary", href: "/" }, "Back to the slides"));
   const technical = [plain && problem.detail, `Error code: ${problem.code}`, material?.blake3 && `BLAKE3: ${material.blake3}`];
   const lines = technical.map((line) => line && h("p", {}, line));

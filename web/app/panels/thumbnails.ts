@@ -1,4 +1,4 @@
-// Loads thumbnails as they scroll into view, a few at a time.
+// Loads thumbnails or labels as they scroll into view, a few at a time.
 
 import { Problem } from "../api/problem.ts";
 import type { MaterialTokens } from "../api/material_tokens.ts";
@@ -7,6 +7,7 @@ import { h } from "../dom.ts";
 import { icon } from "../icons.ts";
 import type { NodeHealth } from "../pixels/replicas.ts";
 import { MaterialSource } from "../pixels/source.ts";
+import { turnableLabel } from "../viewer/label.ts";
 
 const CONCURRENT_MAX = 4;
 /** Number of cached thumbnails. */
@@ -30,6 +31,7 @@ export class Thumbnails {
   constructor(
     private readonly health: NodeHealth,
     private readonly tokens: MaterialTokens,
+    private readonly kind: "thumbnail" | "label" = "thumbnail",
   ) {}
 
   /** An empty frame with an icon. */
@@ -59,7 +61,10 @@ export class Thumbnails {
       }
     }
     load.then(
-      (image) => frame.replaceChildren(image ? image.cloneNode() : icon("file")),
+      (image) => {
+        if (image) frame.replaceChildren(image.cloneNode());
+        else if (this.kind === "thumbnail") frame.replaceChildren(icon("file"));
+      },
       () => {
         this.loads.delete(material.id);
         setTimeout(() => this.observer.observe(frame), RETRY_DELAY_MS);
@@ -72,12 +77,13 @@ export class Thumbnails {
     source.update(material.replicas);
     const signal = AbortSignal.timeout(30_000);
     if (material.media_type.startsWith("image/") && material.media_type !== "image/tiff") {
-      if (material.size > IMAGE_BYTES_MAX) return undefined;
+      if (this.kind === "label" || material.size > IMAGE_BYTES_MAX) return undefined;
       return loadScaled(source, `/v1/materials/${material.id}/file`, signal);
     }
-    if (material.origin) return undefined; // A run's output, such as a table.
+    if (material.origin || (material.content && material.content.kind !== "slide")) return undefined;
     try {
       const slide = await source.json<SlideInfo>(`/v1/materials/${material.id}/slide`, signal);
+      if (this.kind === "label") return await loadLabel(source, slide, signal);
       const path = thumbnailPath(slide);
       return path === undefined ? undefined : await loadScaled(source, path, signal);
     } catch (thrown) {
@@ -96,6 +102,14 @@ export class Thumbnails {
       this.waiting.shift()?.();
     }
   }
+}
+
+async function loadLabel(source: MaterialSource, slide: SlideInfo, signal: AbortSignal): Promise<HTMLImageElement | undefined> {
+  const label = slide.associated.find(({ name }) => name === "label");
+  if (!label) return undefined;
+  const image = await loadScaled(source, label.url, signal);
+  turnableLabel(image, slide); // Turns it as the viewer does.
+  return image;
 }
 
 /** The scanner's own thumbnail, or the smallest Deep Zoom level that fills the frame. */

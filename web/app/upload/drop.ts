@@ -3,22 +3,33 @@
 import { h, setVisible, setText } from "../dom.ts";
 import { icon } from "../icons.ts";
 
-/** Accepts files dropped anywhere on the page. Returns the overlay shown during a drag, titled by `label`. */
-export function createDropZone(onFiles: (files: File[]) => void, warn: (text: string) => void, label: () => string): HTMLElement {
-  const title = h("h1", {});
+/**
+ * Accepts files dropped anywhere on the page, and reports the case under the pointer. Returns the overlay shown during a
+ * drag, titled by `label` outside cases.
+ */
+export function createDropZone(onFiles: (files: File[], caseId?: string) => void, warn: (text: string) => void, label: () => string): HTMLElement {
+  const title = h("span");
   const overlay = h(
     "div",
     { class: "drop", hidden: true, "aria-hidden": "true" },
-    h("div", { class: "card-large" }, h("div", { class: "emblem" }, icon("upload")), title),
+    h("div", { class: "drop-title" }, icon("upload"), title),
   );
   // dragenter and dragleave fire for each element under the pointer.
   let depth = 0;
+  let highlighted: HTMLElement | undefined;
+  const highlight = (target?: HTMLElement): void => {
+    highlighted?.classList.remove("drop-target");
+    highlighted = target;
+    target?.classList.add("drop-target");
+  };
   const hasFiles = (event: DragEvent): boolean => event.dataTransfer?.types.includes("Files") === true;
   const over = (step: number) => (event: DragEvent): void => {
     if (!hasFiles(event)) return;
     event.preventDefault();
     depth = Math.max(0, depth + step);
-    setText(title, label());
+    if (depth === 0) highlight();
+    else if (step >= 0) highlight(caseUnder(event));
+    setText(title, highlighted ? `Drop to add to ${highlighted.dataset["caseName"]}` : label());
     setVisible(overlay, depth > 0);
   };
   window.addEventListener("dragenter", over(1));
@@ -28,14 +39,19 @@ export function createDropZone(onFiles: (files: File[]) => void, warn: (text: st
     if (!hasFiles(event)) return;
     event.preventDefault();
     depth = 0;
+    highlight();
     setVisible(overlay, false);
     const items = [...(event.dataTransfer?.items ?? [])];
     const folders = items.filter((item) => item.webkitGetAsEntry()?.isDirectory).length;
     const files = items.flatMap((item) => (item.webkitGetAsEntry()?.isDirectory ? [] : (item.getAsFile() ?? [])));
     if (folders > 0) warn("Folders cannot be uploaded here. Drop the files inside instead.");
-    if (files.length > 0) onFiles(files);
+    if (files.length > 0) onFiles(files, caseUnder(event)?.dataset["case"]);
   });
   return overlay;
+}
+
+function caseUnder({ target }: DragEvent): HTMLElement | undefined {
+  return (target instanceof Element && target.closest<HTMLElement>("[data-case]")) || undefined;
 }
 
 /** Creates a file input. Attach it to the document, or the browser may discard it along with the selection. */

@@ -26,6 +26,8 @@ export interface Folder {
   prefix: string;
 }
 
+export type Destination = Folder | { case: string };
+
 export type UploadState = "waiting" | "sending" | "paused" | "failed" | "interrupted";
 
 /** An upload's state for display. */
@@ -52,8 +54,8 @@ export interface Listeners {
 }
 
 /** Returns a fingerprint of the file that is stable across reloads. */
-export function keyOf(file: File, folder?: Folder): string {
-  const place = folder ? [encodeURIComponent(`${folder.space}/${folder.prefix}`)] : [];
+export function keyOf(file: File, to?: Destination): string {
+  const place = to ? [encodeURIComponent("case" in to ? to.case : `${to.space}/${to.prefix}`)] : [];
   return ["microtome", file.name, file.size, file.lastModified, ...place].join("-");
 }
 
@@ -72,12 +74,12 @@ export class FileUpload {
     private readonly file: File,
     private readonly api: Api,
     private readonly listeners: Listeners,
-    private readonly folder?: Folder,
+    private readonly to?: Destination,
   ) {}
 
   get progress(): Progress {
     const { name, size } = this.file;
-    const progress: Progress = { key: keyOf(this.file, this.folder), name, size, sent: this.sent, state: this.state };
+    const progress: Progress = { key: keyOf(this.file, this.to), name, size, sent: this.sent, state: this.state };
     if (this.state === "sending") progress.rate = this.rate.perSecond();
     if (this.problem) progress.problem = this.problem;
     return progress;
@@ -147,7 +149,7 @@ export class FileUpload {
       metadata: {
         filename: this.file.name,
         ...(this.file.type && { filetype: this.file.type }),
-        ...(this.folder && { space: this.folder.space, key: this.folder.prefix + this.file.name }),
+        ...(this.to && ("case" in this.to ? this.to : { space: this.to.space, key: this.to.prefix + this.file.name })),
       },
       onShouldRetry: (error, attempt, options) => {
         // The first retry is immediate, and is enough for a dropped connection.
@@ -155,7 +157,7 @@ export class FileUpload {
         return defaultOptions.onShouldRetry?.(error, attempt, options) ?? false;
       },
       retryDelays: RETRY_AFTER_MS,
-      fingerprint: () => Promise.resolve(keyOf(this.file, this.folder)),
+      fingerprint: () => Promise.resolve(keyOf(this.file, this.to)),
       removeFingerprintOnSuccess: true,
       onBeforeRequest: (request) => {
         for (const [name, value] of Object.entries(authorization())) request.setHeader(name, value);

@@ -6,16 +6,16 @@ import type { Problem } from "../api/problem.ts";
 import { isRestarting } from "../api/session.ts";
 import { authorization, linkToken } from "../api/token.ts";
 import type { State, Store } from "../live/store.ts";
-import { type Folder, type Listeners, type Progress, FileUpload, keyOf } from "./file_upload.ts";
+import { type Destination, type Listeners, type Progress, FileUpload, keyOf } from "./file_upload.ts";
 
 /** Whose unfinished uploads this browser remembers. */
 const OWNER_KEY = "microtome.uploader";
 
 export interface UploadEvents {
-  /** Called when a lone file's material is created, and when any upload completes. */
-  show: (material: string, arrived: boolean) => void;
-  /** Replaces any warning with the same key. */
-  notify: (text: string, key: string) => void;
+  /** Called when the material of a lone file without a destination is created. */
+  show: (material: string) => void;
+  /** `key` is that of the upload's warnings. */
+  arrived: (material: string, name: string, key: string) => void;
   /** Called when an upload stalls or fails. `restart` is given if another server may accept the file. */
   warn: (text: string, key: string, restart: (() => void) | undefined) => void;
 }
@@ -39,10 +39,11 @@ export class Uploads {
   }
 
   /** Queues files. Previously started uploads are resumed. */
-  add(files: readonly File[], folder?: Folder): void {
-    const alone = files.length === 1 && this.uploads.size === 0 && !folder;
+  add(files: readonly File[], destination?: Destination): void {
+    const alone = files.length === 1 && this.uploads.size === 0 && !destination;
     for (const file of files) {
-      const key = keyOf(file, folder);
+      const to = destination ?? this.interruptedCase(file);
+      const key = keyOf(file, to);
       if (this.uploads.has(key)) continue;
       let warned = false;
       const listeners: Listeners = {
@@ -52,10 +53,10 @@ export class Uploads {
           if (state === "failed") this.next();
           else this.publish();
         },
-        created: (material) => alone && this.events.show(material, false),
+        created: (material) => alone && this.events.show(material),
         done: (material) => this.done(key, file.name, material),
       };
-      this.uploads.set(key, new FileUpload(file, this.api, listeners, folder));
+      this.uploads.set(key, new FileUpload(file, this.api, listeners, to));
       this.interrupted.delete(key);
     }
     this.next();
@@ -93,6 +94,15 @@ export class Uploads {
     }
   }
 
+  /** An interrupted upload into a case also resumes if its file is chosen outside that case. */
+  private interruptedCase(file: File): Destination | undefined {
+    for (const [key, { metadata }] of this.interrupted) {
+      const id = metadata["case"];
+      if (id !== undefined && key === keyOf(file, { case: id })) return { case: id };
+    }
+    return undefined;
+  }
+
   private warn(key: string, name: string, { title, detail, retryable }: Problem): void {
     this.events.warn(`${title} (${name}): ${detail}.`, key, retryable ? () => void this.restart(key) : undefined);
   }
@@ -100,8 +110,7 @@ export class Uploads {
   private done(key: string, name: string, material: string): void {
     this.uploads.delete(key);
     this.next();
-    this.events.notify(`${name} uploaded.`, key);
-    this.events.show(material, true);
+    this.events.arrived(material, name, key);
   }
 
   /** Starts the next upload if none is active. */

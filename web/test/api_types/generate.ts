@@ -14,10 +14,11 @@ const USED = `
   AddCoordinator ArrivalNotice AuditEntry BeginMaintenance ChangePassword CreateAccessToken CreateInvitation CreateTeam
   CreateUser CreatedAccessToken CreatedInvitation FoundUser Maintained Operated PatchMe PatchSpace PatchTeam PatchUser
   PutMember Rebalanced Recover RecoveryPage Revoke
+  CreateCase FoundCase FoundMaterial MoveMaterial PatchCase PatchCaseStatus PatchMaterial
 `.trim().split(/\s+/);
 
 /** Requests in which `null` clears a value. */
-const NULLABLE = ["PatchMe", "PatchSpace", "PatchUser"];
+const NULLABLE = ["MoveMaterial", "PatchCase", "PatchMaterial", "PatchMe", "PatchSpace", "PatchUser"];
 
 /** Starts a temporary coordinator and returns what `GENERATED_FILE` should contain. */
 export async function generate(): Promise<string> {

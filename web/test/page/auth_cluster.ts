@@ -2,12 +2,12 @@
 
 import { type ChildProcess, execFileSync, spawn } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { type AddressInfo, createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 import { binary } from "./demo.ts";
+import { reservePort } from "./ports.ts";
 import { TIMEOUT_MS } from "./visual.ts";
 
 const ENVIRONMENT = {
@@ -124,11 +124,6 @@ export class AuthCluster {
   }
 }
 
-function freeUrl(): Promise<string> {
-  return new Promise((resolve) => {
-    const listener = createServer().listen(0, "127.0.0.1", () => {
-      const { port } = listener.address() as AddressInfo;
-      listener.close(() => resolve(`http://127.0.0.1:${port}`));
-    });
-  });
+async function freeUrl(): Promise<string> {
+  return `http://127.0.0.1:${await reservePort()}`;
 }

@@ -46,8 +46,9 @@ async function unpacked(): Promise<string | undefined> {
   process.env["TMPDIR"] = staging; // The package unpacks into the folder for temporary files.
   try {
     await npmChromium.executablePath();
-    rmSync(home, { recursive: true, force: true });
     renameSync(staging, home);
+  } catch (error) {
+    if (!existsSync(program)) throw error; // Otherwise another test file was faster.
   } finally {
     if (before === undefined) delete process.env["TMPDIR"];
     else process.env["TMPDIR"] = before;

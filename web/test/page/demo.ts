@@ -1,12 +1,13 @@
 // Runs `microtome demo`: three coordinator and three node processes, with a slide on two nodes.
 
 import { type ChildProcess, execFileSync, spawn } from "node:child_process";
-import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Material } from "../../app/api/types.ts";
+import { reservePort } from "./ports.ts";
 
 const TARGET = join(import.meta.dirname, "..", "..", "..", "..", "..", "..", "target");
 
@@ -28,6 +29,8 @@ export class Demo {
 
   static async start(): Promise<Demo> {
     const folder = mkdtempSync(join(tmpdir(), "microtome-page-"));
+    const ports = (): Promise<number[]> => Promise.all([reservePort(), reservePort(), reservePort()]);
+    writeFileSync(join(folder, "ports.json"), JSON.stringify({ version: 1, coordinators: await ports(), nodes: await ports() }));
     const program = spawn(binary(), ["demo", "--json", "--data", folder], { stdio: ["ignore", "pipe", "inherit"] });
     try {
       const { viewer, server, material } = await announcement(program);

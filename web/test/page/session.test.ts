@@ -68,7 +68,7 @@ test("tabs that need a new token together refresh it once", async () => {
   });
   await page.evaluate((login) => (localStorage["microtome.login"] = JSON.stringify({ ...login, access: "expired" })), old);
   await Promise.all([page.reload(), second.reload()]);
-  for (const tab of [page, second]) await tab.locator(".list").getByText("Miller HE.tif").waitFor();
+  for (const tab of [page, second]) await tab.locator(".card:visible").getByText("Miller HE.tif").waitFor();
   assert.equal(refreshes, 1);
   assert.notEqual((await storedLogin()).refresh, old.refresh);
   await context.unroute("**/v1/login/refresh");

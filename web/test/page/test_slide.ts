@@ -13,6 +13,8 @@ export interface TestSlide {
   colour?: Rgb;
   /** Makes it an Aperio slide of this many micrometres per pixel. */
   mpp?: number;
+  /** Needs `mpp`. */
+  barcode?: string;
   profile?: Buffer;
 }
 
@@ -26,7 +28,7 @@ export function isInTurnedL(x: number, y: number): boolean {
   return isInL(y, SIDE + 40 - x);
 }
 
-export function makeTiff({ isTissue, colour = TISSUE, mpp, profile }: TestSlide): Buffer {
+export function makeTiff({ isTissue, colour = TISSUE, mpp, barcode, profile }: TestSlide): Buffer {
   const header = Buffer.from("II*\0\0\0\0\0");
   const parts: Buffer[] = [header];
   let end = header.length;
@@ -61,7 +63,7 @@ export function makeTiff({ isTissue, colour = TISSUE, mpp, profile }: TestSlide)
     short(258, 8, 8, 8), // BitsPerSample
     short(259, 8), // Compression: deflate
     short(262, 2), // PhotometricInterpretation: RGB
-    entry(270, 2, Buffer.from(mpp ? `Aperio Image Library\n|AppMag = ${10 / mpp}|MPP = ${mpp}\0` : "No scale\0")),
+    entry(270, 2, Buffer.from(mpp ? `Aperio Image Library\n|AppMag = ${10 / mpp}|MPP = ${mpp}${barcode ? `|Barcode = ${barcode}` : ""}\0` : "No scale\0")),
     short(277, 3), // SamplesPerPixel
     short(322, TILE), // TileWidth
     short(323, TILE), // TileLength

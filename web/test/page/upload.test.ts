@@ -149,13 +149,14 @@ test("several files upload in sequence without leaving the open slide", async ()
   const files = ["a.txt", "b.txt"].map((name) => join(folder, name));
   for (const path of files) writeFileSync(path, path);
   await page.locator(".brand").click();
-  await page.locator(`.gallery [data-open="${demo.material.id}"]`).click();
+  await page.locator(`.library [data-open="${demo.material.id}"]`).click();
   await waitForTissue(page, CANVAS, 0.02);
   const viewedPath = new URL(page.url()).pathname;
   chosen = files;
   await page.keyboard.press("u");
+  await page.getByRole("button", { name: "Other", exact: true }).click();
   for (const name of ["a.txt", "b.txt"]) {
-    await page.locator(".list .card", { hasText: name }).locator(".chip:is(.good, .busy, .warn)").waitFor();
+    await page.locator(".list .card", { hasText: name }).getByText("Not a slide").waitFor();
   }
   await page.locator(".upload-row").first().waitFor({ state: "detached" });
   assert.equal(new URL(page.url()).pathname, viewedPath);

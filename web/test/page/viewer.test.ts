@@ -214,6 +214,7 @@ test("tiles that fail to load or draw are retried while the view is idle", async
 
 test("a file that is not a slide shows its properties and a download link", async () => {
   const id = await demo.store("letter.txt", "Dear colleague, this is a letter.\n");
+  await page.getByRole("button", { name: "Other", exact: true }).click();
   await page.locator(`.list [data-open="${id}"]`).click();
   const card = page.locator(".problem[data-code=not_a_slide]");
   await card.waitFor();
@@ -224,11 +225,11 @@ test("a file that is not a slide shows its properties and a download link", asyn
   await screenshot(page, "5-not-a-slide");
 });
 
-test("the gallery shows all slides in dark mode", async () => {
+test("without teams, the home page shows the slides with their labels", async () => {
   await page.emulateMedia({ colorScheme: "dark" });
   await page.locator(".brand").click();
-  await page.locator(`.gallery [data-open="${demo.material.id}"] .thumb img`).waitFor();
-  await screenshot(page, "6-gallery-dark");
+  for (const part of [".thumb", ".card-label"]) await page.locator(`.library [data-open="${demo.material.id}"] ${part} img`).waitFor();
+  await screenshot(page, "6-home-dark");
   await page.goBack();
   await page.goBack();
   await waitForTissue(page, CANVAS, 0.02);

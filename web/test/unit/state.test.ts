@@ -17,6 +17,7 @@ function material(change: Partial<Material>): Material {
     size: 1_000,
     media_type: "application/octet-stream",
     state: "ready",
+    content: { kind: "slide" },
     population: 2,
     population_live: 2,
     replicas: [],
@@ -27,6 +28,14 @@ function material(change: Partial<Material>): Material {
 }
 
 const stateWithCopies = (of: Material) => materialState(of, true);
+
+test("only a file that was read as a slide is ready, and only administrators are told", () => {
+  const { content: _, ...unread } = material({});
+  assert.deepEqual(materialState(unread, false), { tone: "quiet", text: "Not checked yet" });
+  assert.equal(stateWithCopies(material({ content: { kind: "other" } })).tone, "quiet");
+  assert.equal(stateWithCopies(material({ content: { kind: "unreadable", reason: "", detail: "" } })).tone, "bad");
+  assert.equal(materialState(material({ state: "degraded" }), false).text, "");
+});
 
 test("a material's state includes transfer progress", () => {
   assert.deepEqual(stateWithCopies(material({})), { tone: "good", text: "Ready · 2 copies" });
@@ -78,6 +87,8 @@ test("a position round-trips through the URL", () => {
 test("paths are parsed into routes", () => {
   assert.deepEqual(parseRoute("/"), {});
   assert.deepEqual(parseRoute("/view/m-0123456789"), { material: "m-0123456789" });
+  assert.deepEqual(parseRoute("/cases/case-1"), { case: "case-1" });
+  assert.deepEqual(parseRoute("/trash"), { list: "trash" });
   assert.deepEqual(parseRoute("/runs"), { board: "runs" });
   assert.deepEqual(parseRoute("/spaces"), { board: "spaces" });
   assert.deepEqual(parseRoute("/spaces/lab%2F1/RUN%201/"), { board: "spaces", item: "lab%2F1/RUN%201/" });

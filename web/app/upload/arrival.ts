@@ -1,0 +1,59 @@
+// Finds out what an uploaded file is, and puts it into the case that its name or barcode gives.
+
+import type { Api } from "../api/api.ts";
+import type { Case, FoundCase } from "../api/generated.ts";
+import { problemText } from "../api/problem.ts";
+import { type SearchPage, searchPath } from "../api/search.ts";
+import type { Material } from "../api/types.ts";
+
+/** Waits between requests while a node reads the file: a minute in all. */
+const READ_WAITS_MS = [100, 200, 200, 500, 500, 500, 1_000, 2_000, 5_000, 10_000, 20_000, 20_000];
+
+export interface Arrival {
+  id: string;
+  name: string;
+  /** Absent if the uploader cannot read it. */
+  material?: Material;
+  /** The case that its name or barcode has put it into. */
+  assigned?: Case | undefined;
+  /** What the uploader should check. */
+  warning?: string;
+}
+
+export async function examine(api: Api, id: string, name: string): Promise<Arrival> {
+  let arrival: Arrival = { id, name };
+  try {
+    const material = await whenRead(api, id);
+    arrival = { ...arrival, material };
+    // Its barcode could contradict its name.
+    if (!material.content) return { ...arrival, warning: "It has not been checked yet. Look at its card later." };
+    // Leaving a space cannot be undone.
+    return material.space === undefined ? { ...arrival, ...(await assign(api, material)) } : arrival;
+  } catch (thrown) {
+    return { ...arrival, warning: `Check whether it is in the right case. ${problemText(thrown)}` };
+  }
+}
+
+async function whenRead(api: Api, id: string): Promise<Material> {
+  for (let attempt = 0; ; attempt += 1) {
+    const material = await api.get<Material>(`/v1/materials/${id}`);
+    if (material.content || attempt === READ_WAITS_MS.length) return material;
+    await new Promise((resolve) => setTimeout(resolve, READ_WAITS_MS[attempt]));
+  }
+}
+
+async function assign(api: Api, material: Material): Promise<Partial<Arrival>> {
+  const cases = await matchingCases(api, material);
+  const [first] = cases;
+  if (!first || (cases.length === 1 && first.id === material.case)) return {};
+  const names = cases.map(({ name }) => name).join(" and ");
+  if (material.case !== undefined) return { warning: `Its name or barcode matches ${names}. Check that you chose the right case.` };
+  if (cases.length > 1) return { warning: `Its name or barcode matches ${names}. Move it to the right case.` };
+  return { assigned: first, material: await api.put<Material>(`/v1/materials/${material.id}/case`, { case: first.id }) };
+}
+
+async function matchingCases(api: Api, { name, content }: Material): Promise<Case[]> {
+  const texts = content?.kind === "slide" && content.barcode ? [name, content.barcode] : [name];
+  const pages = await Promise.all(texts.map((text) => api.get<SearchPage<FoundCase>>(searchPath("cases", { for_name: text, limit: 2 }))));
+  return [...new Map(pages.flatMap(({ items }) => items.map((found) => [found.case.id, found.case] as const))).values()];
+}

@@ -1,0 +1,284 @@
+// Browser tests of cases, the lists of files, and the trash. Ada uploads, and Ben reads.
+
+import assert from "node:assert/strict";
+import { after, before, test } from "node:test";
+import { isDeepStrictEqual } from "node:util";
+import type { Browser, Locator, Page } from "playwright-core";
+import type { Case, FoundMaterial, Material, Run, Team, User } from "../../app/api/generated.ts";
+import type { SearchPage } from "../../app/api/search.ts";
+import { AuthCluster, PASSWORD } from "./auth_cluster.ts";
+import { launchBrowser } from "./browser.ts";
+import { DESKTOP, TIME_ZONE, assertAccessible, follow, press, scriptErrors, submit, until, visit } from "./console.ts";
+import { isInL, makeTiff } from "./test_slide.ts";
+import { screenshot } from "./visual.ts";
+
+const slide = (barcode?: string): Buffer => makeTiff({ isTissue: isInL, mpp: 0.5, ...(barcode && { barcode }) });
+const SLIDE = slide();
+const [B2, B10] = ["S26-1202 B2 HE.svs", "s26_1202 B10 ki67.svs"];
+const CUT = "The file is damaged or cut short. Copy it from the scanner again.";
+
+const cluster = new AuthCluster();
+let browser: Browser;
+let ada: Page;
+let ben: Page;
+let team: Team;
+let colon: string;
+let skin: string;
+/** What Ada selects in the file chooser. */
+let chosen: Record<string, Buffer> = {};
+
+const shown = (page: Page): Locator => page.locator(".library-page:visible");
+const caseRow = (page: Page, name: string): Locator => page.getByRole("article", { name, exact: true });
+const card = (page: Page, name: string): Locator => page.locator(".file-card:visible", { hasText: name });
+const filter = (page: Page, name: string): Locator => shown(page).getByLabel(name, { exact: true });
+const summary = (): Locator => ada.locator(".upload-summary");
+const expectCards = (within: Locator, ...names: string[]): Promise<void> => expectTexts(within.locator(".card .card-name:visible"), names);
+const expectCases = (page: Page, ...names: string[]): Promise<void> => expectTexts(page.locator(".case-list[aria-busy=false] h3"), names);
+
+async function expectTexts(elements: Locator, expected: string[]): Promise<void> {
+  let texts: string[] = [];
+  await until(async () => isDeepStrictEqual((texts = await elements.allTextContents()), expected)).catch(() => assert.deepEqual(texts, expected));
+}
+
+async function stored(name: string): Promise<Material> {
+  const { items } = await cluster.call<SearchPage<FoundMaterial>>("GET", "/v1/search/materials");
+  return items.find(({ material }) => material.name === name)?.material ?? assert.fail(`${name} is not stored`);
+}
+
+async function act(page: Page, name: string, action: string): Promise<void> {
+  await press(page, `Actions: ${name}`);
+  await press(page.getByRole("dialog"), action);
+}
+
+before(async () => {
+  [browser] = await Promise.all([launchBrowser(), cluster.start(SLIDE)]);
+  const addUser = async (name: string): Promise<string> => (await cluster.call<User>("POST", "/v1/users", { name, password: PASSWORD })).id;
+  team = await cluster.call("POST", "/v1/teams", { name: "Histology", administrator: await addUser("ada") });
+  await cluster.call("PUT", `/v1/teams/${team.id}/members/${await addUser("ben")}`, { role: "member" });
+  [ada, ben] = await Promise.all([visit(browser, cluster.server, "ada"), visit(browser, cluster.server, "ben")]);
+  ada.on("filechooser", (chooser) => void chooser.setFiles(Object.entries(chosen).map(([name, buffer]) => ({ name, buffer, mimeType: "" }))));
+});
+
+after(async () => {
+  await browser?.close();
+  await cluster.stop();
+});
+
+test("a case is created and edited", async () => {
+  await ada.getByRole("heading", { name: "Upload your first slide" }).waitFor();
+  skin = (await cluster.call<Case>("POST", "/v1/cases", { team: team.id, name: "S26-12", description: "Skin, punch" })).id;
+  await press(ada, "New case");
+  await submit(ada, { "Case number": "S26-1202" });
+  await press(ada, "Edit");
+  await submit(ada, { "Description (optional)": "Colon, <b>biopsy</b>" });
+  await shown(ada).getByText("Colon, <b>biopsy</b>").waitFor();
+  colon = ada.url().split("/").at(-1) ?? "";
+  assert.equal((await cluster.call<Case>("GET", `/v1/cases/${colon}`)).name, "S26-1202");
+});
+
+test("uploads go to the case of their name or barcode, and one summary tells the rest", async () => {
+  await follow(ada, "Cases");
+  chosen = {
+    [B10]: SLIDE,
+    [B2]: slide("S26-1202-B2"),
+    "scan.svs": slide("S26-12-A1"),
+    "S26-12 conflict.svs": slide("S26-1202-C1"),
+    "cut.svs": SLIDE.subarray(0, 2_000),
+    "letter.txt": Buffer.from("Dear colleague"),
+  };
+  await press(ada, "Upload");
+  await summary().getByText("6 files arrived, 1 cannot be shown").waitFor();
+  assert.deepEqual(await summary().locator("li > span").allTextContents(), [
+    "S26-12 conflict.svs: Its name or barcode matches S26-12 and S26-1202. Move it to the right case.",
+    `cut.svs: ${CUT}`,
+    `${B10} and ${B2} went to S26-1202.`,
+    "scan.svs went to S26-12.",
+    "Not a slide: letter.txt. See Other files.",
+    "Only you and administrators can see 3 files. To share a file, move it to a case.",
+  ]);
+  await expectCards(caseRow(ada, "S26-12"), "scan.svs");
+  await screenshot(ada, "70-upload-summary");
+  await assertAccessible(ada);
+  await press(summary(), "Undo: S26-12");
+  await summary().getByText("can see 4 files").waitFor();
+  await expectCards(ada.locator(".loose-slides"), "cut.svs", "S26-12 conflict.svs", "scan.svs");
+  await press(summary(), "Close");
+});
+
+test("a cut file says why it cannot be shown, and other files have their own list", async () => {
+  await expectTexts(card(ada, "cut.svs").locator(".chip:visible, .bad"), ["Cannot be shown", CUT]);
+  await card(ada, "cut.svs").getByRole("link").press("Enter");
+  await ada.locator(".problem").getByText(CUT).waitFor();
+  await ada.goBack();
+  await follow(ada, "Other files");
+  await expectCards(shown(ada), "letter.txt");
+  await expectTexts(card(ada, "letter.txt").locator(".chip:visible"), ["Not a slide"]);
+});
+
+test("a colleague sees the slides arrive, with stains and without copies or actions", async () => {
+  await expectCards(shown(ben), B2, B10);
+  await expectTexts(shown(ben).locator(".card .chip:visible"), ["H&E", "Ki-67"]);
+  await expectCases(ben, "S26-1202", "S26-12");
+  assert.equal(await ben.getByRole("button", { name: /^Actions/ }).count(), 0);
+});
+
+test("cases are filtered by words, person, local day, state and unread", async () => {
+  await caseRow(ben, "S26-12").getByRole("combobox").selectOption("In progress");
+  await press(caseRow(ben, "S26-12"), "Mark as read");
+  await caseRow(ben, "S26-12").getByText("Mark as unread").waitFor();
+  await filter(ben, "Search").fill("PUNCH");
+  await expectCases(ben, "S26-12");
+  await filter(ben, "Search").fill("");
+  await filter(ben, "Person").fill("ada");
+  await expectCases(ben, "S26-1202");
+  const [request] = await Promise.all([ben.waitForRequest(/cases.*from=/), filter(ben, "Day").fill("2020-03-01")]);
+  assert.match(decodeURIComponent(request.url()), /from=2020-02-29T15:00:00.000Z&before=2020-03-01T15:00:00.000Z/);
+  await ben.getByText("No case matches.").waitFor();
+  await filter(ben, "Day").fill(new Date((await stored(B2)).created_at).toLocaleDateString("sv", { timeZone: TIME_ZONE }));
+  await expectCases(ben, "S26-1202");
+  for (const name of ["Person", "Day"]) await filter(ben, name).fill("");
+  await filter(ben, "State").selectOption("In progress");
+  await expectCases(ben, "S26-12");
+  await filter(ben, "State").selectOption("Any");
+  await filter(ben, "Show").selectOption("Unread");
+  await expectCases(ben, "S26-1202");
+});
+
+test("files that are dropped onto a case, or added with its button, go there and make it unread", async () => {
+  await follow(ada, "Cases");
+  const dataTransfer = await ada.evaluateHandle((bytes) => {
+    const transfer = new DataTransfer();
+    transfer.items.add(new File([Uint8Array.from(bytes)], "A1 PAS.svs"));
+    return transfer;
+  }, [...SLIDE]);
+  await caseRow(ada, "S26-12").dispatchEvent("dragenter", { dataTransfer });
+  assert.equal(await ada.locator(".drop").innerText(), "Drop to add to S26-12");
+  await caseRow(ada, "S26-12").dispatchEvent("drop", { dataTransfer });
+  await ada.getByText("1 file arrived.").waitFor();
+  chosen = { "S26-1202 request.txt": Buffer.from("Please examine") };
+  await press(caseRow(ada, "S26-12"), "Add files");
+  await summary().getByText("matches S26-1202. Check that you chose the right case.").waitFor();
+  await press(summary(), "Close");
+  await follow(ada, "S26-12");
+  await expectCards(shown(ada), "A1 PAS.svs", "S26-1202 request.txt");
+  await screenshot(ada, "71-case");
+  await assertAccessible(ada);
+  await expectCases(ben, "S26-12", "S26-1202");
+});
+
+test("the home page groups cases by day, and fits a tablet and a phone", async () => {
+  await ben.clock.setFixedTime((await stored("A1 PAS.svs")).created_at);
+  await filter(ben, "Show").selectOption("All cases");
+  await expectTexts(ben.locator(".case-list h2").first(), ["Today"]);
+  for (const [name, width] of Object.entries({ phone: 360, tablet: 820, desktop: DESKTOP.width })) {
+    await ben.setViewportSize({ ...DESKTOP, width });
+    assert.equal(await ben.locator(".library").evaluate((element) => element.scrollWidth - element.clientWidth), 0);
+    await screenshot(ben, `72-cases-${name}`);
+  }
+  await ben.clock.setSystemTime(Date.now());
+});
+
+test("next and previous stay within the case, in natural order", async () => {
+  await card(ben, B2).getByRole("link").press("Enter");
+  await ben.getByText("1 of 2").waitFor();
+  for (const [key, name] of [["[", B2], ["]", B10], ["]", B10]] as const) {
+    await ben.keyboard.press(key);
+    assert.equal(await ben.locator(".list [aria-current] .card-name").innerText(), name);
+  }
+  await screenshot(ben, "73-slide-in-case");
+  await assertAccessible(ben);
+  await press(ben, "Previous slide");
+  await expectTexts(ben.locator(".list [aria-current] .card-name"), [B2]);
+});
+
+test("a slide that goes to the trash is closed for all who view it, and comes back with undo", async () => {
+  await follow(ada, "All slides");
+  await card(ada, B2).getByRole("link").press("Enter");
+  await act(ada, B2, "Delete");
+  await ada.getByRole("heading", { name: "This file is in the trash" }).waitFor();
+  await ben.getByRole("heading", { name: "This slide has been deleted" }).waitFor();
+  await press(ada, "Undo");
+  for (const page of [ada, ben]) await page.getByRole("link", { name: "Original file" }).waitFor();
+  await ada.goBack();
+});
+
+test("a slide is renamed and moved, with undo", async () => {
+  await act(ada, "scan.svs", "Rename");
+  await submit(ada, { Name: "A2 CD3.svs" });
+  await expectTexts(card(ada, "A2 CD3.svs").locator(".stain"), ["CD3"]);
+  await ada.keyboard.press("Enter"); // Undo has the focus.
+  await act(ada, "scan.svs", "Move to a case");
+  await submit(ada, { "Find a case": "skin" }, "none is chosen");
+  await expectTexts(ada.locator("dialog[open] option"), ["S26-12 · Skin, punch"]);
+  await screenshot(ada, "74-move");
+  await assertAccessible(ada);
+  await submit(ada, { Case: "S26-12 · Skin, punch" });
+  assert.equal((await stored("scan.svs")).case, skin);
+  await press(ada, "Undo");
+  await until(async () => (await stored("scan.svs")).case === undefined);
+});
+
+test("the trash restores a file, or deletes it for good", async () => {
+  const { id } = await stored("cut.svs");
+  for (const name of ["cut.svs", "scan.svs"]) {
+    await act(ada, name, "Delete");
+    await card(ada, name).waitFor({ state: "detached" });
+  }
+  await follow(ada, "Trash");
+  await expectCards(shown(ada), "cut.svs", "scan.svs");
+  await screenshot(ada, "75-trash");
+  await act(ada, "scan.svs", "Restore");
+  await act(ada, "cut.svs", "Delete for good");
+  await submit(ada);
+  await ada.getByText("The trash is empty.").waitFor();
+  assert.equal((await stored("scan.svs")).trashed_until, undefined);
+  await assert.rejects(cluster.call("POST", `/v1/materials/${id}/restore`), /gone|not_found/);
+});
+
+test("the uploader sets a file's expiry, and only an administrator its copies", async () => {
+  await follow(ada, "All slides");
+  await press(ada, "Actions: scan.svs");
+  await expectTexts(ada.locator(".action-list button"), ["Rename", "Move to a case", "Set expiry", "Delete"]);
+  await press(ada, "Set expiry");
+  await submit(ada, { "Days from now": "3", "Days without use": "1,5" });
+  await card(ada, "scan.svs").getByText("expires in 3 days").waitFor();
+  const admin = await visit(browser, `${cluster.server}/slides?token=${cluster.token}`);
+  await act(admin, "scan.svs", "Set number of copies");
+  await submit(admin, { "Number of copies": "3" });
+  await admin.close();
+  const { idle_s: idleS, population } = await stored("scan.svs");
+  assert.deepEqual([idleS, population], [129_600, 3]);
+});
+
+test("the server sorts, pages and searches slides, without the outputs of runs", async () => {
+  const { id } = await cluster.call<Run>("POST", "/v1/runs", { pipeline: "tissue", inputs: [(await stored(B2)).id] });
+  await until(async () => (await cluster.call<Run>("GET", `/v1/runs/${id}`)).state === "done");
+  await press(ben, "Results");
+  await ben.locator(".list .card:visible").first().waitFor();
+  await filter(ada, "Sort by").selectOption("Name");
+  await expectCards(shown(ada), "A1 PAS.svs", "S26-12 conflict.svs", B2, B10, "scan.svs");
+  await filter(ada, "Sort by").selectOption("Case");
+  await expectCards(shown(ada), "S26-12 conflict.svs", "scan.svs", "A1 PAS.svs", B2, B10);
+  await Promise.all(Array.from({ length: 45 }, (_, at) => cluster.call("POST", "/v1/materials", { name: `new ${at}.tif`, size: 1, case: skin })));
+  await filter(ada, "Sort by").selectOption("Newest first");
+  await shown(ada).locator("[aria-busy=false] + *").getByText("1–48 of 50").waitFor();
+  await press(ada, "Next page");
+  await expectCards(shown(ada), B2, B10);
+  await filter(ada, "Search").fill("KI67 ada");
+  await expectCards(shown(ada), B10);
+});
+
+test("only the team's administrator deletes a case, after typing its number", async () => {
+  await Promise.all([ada, ben].map((page) => page.goto(`${cluster.server}/cases/${colon}`)));
+  await expectTexts(shown(ben).locator(".case-controls button:visible"), ["Mark as read", "Add files"]);
+  await press(ada, "Delete case");
+  await submit(ada, { "Type the case number": "S26-12" }, "does not match");
+  await submit(ada, { "Type the case number": "S26-1202" });
+  await expectCases(ada, "S26-12");
+  await ben.reload();
+  await ben.getByText("This case does not exist any more").waitFor();
+});
+
+test("no script errors occurred", () => {
+  assert.deepEqual(scriptErrors, []);
+});
