@@ -19,6 +19,7 @@ export class LiveSearch<S extends keyof Queries> {
   private query: Queries[S] | undefined;
   /** The cursors that led to the current page. */
   private cursors: string[] = [];
+  private stopped: { key: string; cursors: string[] } | undefined;
   private readonly listeners: (() => void)[] = [];
   private loading = false;
   private wanted: "now" | "soon" | undefined;
@@ -44,12 +45,15 @@ export class LiveSearch<S extends keyof Queries> {
     listener();
   }
 
-  /** Goes to the first page of another query. Undefined stops the search and forgets its results. */
+  /** Undefined stops the search and forgets its results. The same query then returns to its page, and others to the first. */
   set(query: Queries[S] | undefined): void {
-    if (JSON.stringify(query) === JSON.stringify(this.query)) return;
+    const [key, before] = [JSON.stringify(query), JSON.stringify(this.query)];
+    if (key === before) return;
+    const cursors = query && this.stopped?.key === key ? [...this.stopped.cursors] : [];
+    this.stopped = query ? undefined : { key: before, cursors: this.cursors };
     this.query = query;
     if (!query) this.page = undefined;
-    this.goTo([]);
+    this.goTo(cursors);
   }
 
   turnPage(step: 1 | -1): void {

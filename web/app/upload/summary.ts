@@ -67,7 +67,12 @@ export class UploadSummary {
     return [...cases].map(([id, name]) => {
       const files = this.shown.filter(({ assigned }) => assigned?.id === id);
       const item = line(`${subject(files)} went to `, h("a", { href: `/cases/${id}` }, name), ".");
-      item.append(actionButton(["Undo", () => this.unassign(files)], () => this.render(), name));
+      const showResult = (): void => {
+        if (!this.element.isConnected) return;
+        this.render();
+        this.element.querySelector("ul")?.focus();
+      };
+      item.append(actionButton(["Undo", () => this.unassign(files)], showResult, name));
       return item;
     });
   }

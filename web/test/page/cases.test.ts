@@ -8,9 +8,9 @@ import type { Case, FoundMaterial, Material, Run, Team, User } from "../../app/a
 import type { SearchPage } from "../../app/api/search.ts";
 import { AuthCluster, PASSWORD } from "./auth_cluster.ts";
 import { launchBrowser } from "./browser.ts";
-import { DESKTOP, TIME_ZONE, assertAccessible, follow, press, scriptErrors, submit, until, visit } from "./console.ts";
+import { CANVAS, DESKTOP, TIME_ZONE, assertAccessible, follow, press, scriptErrors, submit, until, visit } from "./console.ts";
 import { isInL, makeTiff } from "./test_slide.ts";
-import { screenshot } from "./visual.ts";
+import { screenshot, waitForTissue } from "./visual.ts";
 
 const slide = (barcode?: string): Buffer => makeTiff({ isTissue: isInL, mpp: 0.5, ...(barcode && { barcode }) });
 const SLIDE = slide();
@@ -101,7 +101,9 @@ test("uploads go to the case of their name or barcode, and one summary tells the
   await assertAccessible(ada);
   await press(summary(), "Undo: S26-12");
   await summary().getByText("can see 4 files").waitFor();
-  await expectCards(ada.locator(".loose-slides"), "cut.svs", "S26-12 conflict.svs", "scan.svs");
+  await filter(ada, "Show").selectOption("Without a case");
+  await expectCards(shown(ada), "cut.svs", "S26-12 conflict.svs", "scan.svs");
+  await filter(ada, "Show").selectOption("All cases");
   await press(summary(), "Close");
 });
 
@@ -116,9 +118,8 @@ test("a cut file says why it cannot be shown, and other files have their own lis
 });
 
 test("a colleague sees the slides arrive, with stains and without copies or actions", async () => {
-  await expectCards(shown(ben), B2, B10);
+  await expectCards(caseRow(ben, "S26-1202"), B2, B10);
   await expectTexts(shown(ben).locator(".card .chip:visible"), ["H&E", "Ki-67"]);
-  await expectCases(ben, "S26-1202", "S26-12");
   assert.equal(await ben.getByRole("button", { name: /^Actions/ }).count(), 0);
 });
 
@@ -185,6 +186,7 @@ test("next and previous stay within the case, in natural order", async () => {
     await ben.keyboard.press(key);
     assert.equal(await ben.locator(".list [aria-current] .card-name").innerText(), name);
   }
+  await waitForTissue(ben, CANVAS, 0.02);
   await screenshot(ben, "73-slide-in-case");
   await assertAccessible(ben);
   await press(ben, "Previous slide");
@@ -245,6 +247,8 @@ test("the uploader sets a file's expiry, and only an administrator its copies", 
   const admin = await visit(browser, `${cluster.server}/slides?token=${cluster.token}`);
   await act(admin, "scan.svs", "Set number of copies");
   await submit(admin, { "Number of copies": "3" });
+  await filter(admin, "Sort by").selectOption("Sender");
+  await expectTexts(shown(admin).locator(".card-name").first(), ["slide.svs"]);
   await admin.close();
   const { idle_s: idleS, population } = await stored("scan.svs");
   assert.deepEqual([idleS, population], [129_600, 3]);
@@ -264,8 +268,33 @@ test("the server sorts, pages and searches slides, without the outputs of runs",
   await shown(ada).locator("[aria-busy=false] + *").getByText("1–48 of 50").waitFor();
   await press(ada, "Next page");
   await expectCards(shown(ada), B2, B10);
+  await follow(ada, "Trash");
+  await ada.goBack();
+  await shown(ada).getByText("49–50 of 50").waitFor();
   await filter(ada, "Search").fill("KI67 ada");
   await expectCards(shown(ada), B10);
+});
+
+test("an interrupted upload resumes into its case from anywhere", async () => {
+  await ben.goto(`${cluster.server}/cases/${colon}`);
+  const drop = (): Promise<void> =>
+    shown(ben).locator(".card").first().evaluate(() => {
+      const dataTransfer = new DataTransfer();
+      dataTransfer.items.add(new File(["Report"], "report.txt", { lastModified: 1 }));
+      document.body.dispatchEvent(new DragEvent("drop", { dataTransfer, bubbles: true }));
+    });
+  const uploads = `${cluster.node}/v1/uploads/*`;
+  await ben.route(uploads, (route) => route.abort());
+  const [request] = await Promise.all([ben.waitForRequest(uploads), drop()]);
+  await press(ben, "Pause: report.txt");
+  await ben.goto(cluster.server);
+  await ben.unroute(uploads);
+  await ben.locator("[data-state=interrupted]").waitFor();
+  await screenshot(ben, "76-interrupted");
+  await drop();
+  await ben.getByText("1 file arrived").waitFor();
+  const report = await stored("report.txt");
+  assert.deepEqual([report.id, report.case], [request.url().split("/").at(-1), colon]);
 });
 
 test("only the team's administrator deletes a case, after typing its number", async () => {

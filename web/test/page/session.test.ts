@@ -116,6 +116,7 @@ test("a slide that is deleted while it is open says so", async () => {
   await page.getByRole("heading", { name: "This slide has been deleted" }).waitFor();
   await screenshot(page, "41-deleted");
   await page.getByRole("link", { name: "Back to the slides" }).click();
+  await until(() => cluster.call("GET", `/v1/materials/${slide}`).then(() => false, () => true));
   await page.goBack();
   await page.getByRole("heading", { name: "This slide does not exist any more" }).waitFor();
 });
