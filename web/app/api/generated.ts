@@ -60,7 +60,12 @@ export type AnySchema =
   | MoveMaterial
   | PatchCase
   | PatchCaseStatus
-  | PatchMaterial;
+  | PatchMaterial
+  | AnnotationPage
+  | AnnotationVersion
+  | ChangedAnnotations
+  | FoundCasePage
+  | FoundMaterialPage;
 export type Timestamp = string;
 export type MaterialId = string;
 export type RunId = string;
@@ -849,4 +854,33 @@ export interface PatchMaterial {
   idle_expires_in_s?: number | null;
   name?: string | null;
   population?: number | null;
+}
+export interface AnnotationPage {
+  items: AnnotationVersion[];
+  may_change: boolean;
+  more: boolean;
+  version: number;
+}
+export interface AnnotationVersion {
+  at: Timestamp;
+  author: string;
+  created_by: string;
+  feature?: {
+    [k: string]: unknown;
+  };
+  id: string;
+  version: number;
+}
+export interface ChangedAnnotations {
+  versions: (number | null)[];
+}
+export interface FoundCasePage {
+  items: FoundCase[];
+  next_cursor?: string;
+  total: number;
+}
+export interface FoundMaterialPage {
+  items: FoundMaterial[];
+  next_cursor?: string;
+  total: number;
 }

@@ -15,6 +15,7 @@ const USED = `
   CreateUser CreatedAccessToken CreatedInvitation FoundUser Maintained Operated PatchMe PatchSpace PatchTeam PatchUser
   PutMember Rebalanced Recover RecoveryPage Revoke
   CreateCase FoundCase FoundMaterial MoveMaterial PatchCase PatchCaseStatus PatchMaterial
+  AnnotationPage AnnotationVersion ChangedAnnotations FoundCasePage FoundMaterialPage
 `.trim().split(/\s+/);
 
 /** Requests in which `null` clears a value. */
