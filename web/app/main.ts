@@ -115,8 +115,8 @@ const uploads = new Uploads(api, store, {
   warn: (text, key, restart) => notices.show(text, "warn", key, restart && { label: "Start again", run: restart }),
 });
 const isInstalling = (): boolean => store.state.route.board === "pipelines" && isAdministrator();
-const upload = (files: File[], caseId = store.state.route.case): void => uploads.add(files, caseId === undefined ? undefined : { case: caseId });
-const send = (files: File[], caseId?: string): void => (isInstalling() ? pipelines.install(files) : upload(files, caseId));
+const upload = (files: File[], caseId?: string): void => uploads.add(files, caseId === undefined ? undefined : { case: caseId });
+const send = (files: File[], caseId = store.state.route.case): void => (isInstalling() ? pipelines.install(files) : upload(files, caseId));
 
 const dialog = new SubmitDialog({
   api,
@@ -156,7 +156,7 @@ const boards = new Boards({
 });
 const list = new Sidebar(libraryDeps);
 const library = new Library(libraryDeps);
-const uploadsPanel = createUploadsPanel(store, uploads, () => choose());
+const uploadsPanel = createUploadsPanel(store, uploads, choose);
 store.watch(["openId"], ({ openId }) => (openId === undefined ? library.bar.append(uploadsPanel) : list.element.prepend(uploadsPanel)));
 const frame = createFrame({
   cluster: createClusterBar(store),
@@ -199,7 +199,7 @@ const shortcuts = createShortcuts({
   navigate,
   submit: () => submit(),
   searchBoard: () => boards.focusSearch() || library.focusSearch(),
-  choose: () => choose(),
+  choose: () => choose(store.state.route.case),
   copyLink: () => void copyLink(),
   toggle: frame.toggle,
   help: () => help.showModal(),

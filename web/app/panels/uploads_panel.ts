@@ -8,9 +8,10 @@ import type { Progress } from "../upload/file_upload.ts";
 import type { Uploads } from "../upload/uploads.ts";
 import { showBar } from "./material_card.ts";
 
-export function createUploadsPanel(store: Store<State>, uploads: Uploads, choose: () => void): HTMLElement {
+export function createUploadsPanel(store: Store<State>, uploads: Uploads, choose: (caseId?: string) => void): HTMLElement {
   const rows = h("div", { class: "upload-rows" });
-  const button = h("button", { type: "button", class: "button upload", title: "Upload files (U)", onclick: choose }, icon("upload"), "Upload");
+  const onclick = (): void => choose(store.state.route.case);
+  const button = h("button", { type: "button", class: "button upload", title: "Upload files (U)", onclick }, icon("upload"), "Upload");
   const list = new KeyedList<Progress, Row>(rows, (progress) => progress.key, (progress) => new Row(progress, uploads, choose));
   store.watch(["uploads"], ({ uploads: items }) => {
     list.show(items);
@@ -34,7 +35,7 @@ class Row {
       h("button", { type: "button", class: "tool", title: label, "aria-label": `${label}: ${name}`, onclick }, icon(shape));
     this.pause = tool("pause", "Pause", () => uploads.pause(key));
     this.resume = tool("play", "Resume", () => uploads.resume(key));
-    this.chooseAgain = tool("file", "Choose the file again", choose);
+    this.chooseAgain = tool("file", "Choose the file again", () => choose());
     this.restart = h("button", { type: "button", class: "button", onclick: () => void uploads.restart(key) }, "Start again");
     const discard = tool("close", "Cancel upload", () => void uploads.discard(key).catch(() => {}));
     const head = h("div", { class: "upload-head" }, h("span", { class: "card-name", title: name }, name), this.pause, this.resume, this.chooseAgain, discard);

@@ -275,7 +275,7 @@ test("the server sorts, pages and searches slides, without the outputs of runs",
   await expectCards(shown(ada), B10);
 });
 
-test("an interrupted upload resumes into its case from anywhere", async () => {
+test("an interrupted upload resumes into its case from the home page", async () => {
   await ben.goto(`${cluster.server}/cases/${colon}`);
   const drop = (): Promise<void> =>
     shown(ben).locator(".card").first().evaluate(() => {
