@@ -152,7 +152,7 @@ test("a CSV file is uploaded to a space, opens as a table, and is deleted", asyn
   const buffer = Buffer.from('\ufeffRegion;Fläche\r\n"<i>a;b</i>";10,5\r\nc;9,75\r\n');
   await ada.locator("[aria-label=Files] input[type=file]").setInputFiles({ name: "AREAS.CSV", mimeType: "text/csv", buffer });
   await ada.locator(".row-link", { hasText: "AREAS.CSV" }).press("Enter");
-  await ada.getByLabel("Sort by").selectOption("Fläche");
+  await ada.getByRole("combobox", { name: "Sort by" }).selectOption("Fläche");
   assert.deepEqual(await ada.locator(".csv-card td").allInnerTexts(), ["c", "9,75", "<i>a;b</i>", "10,5"]);
   await screenshot(ada, "53-csv");
   await ada.goBack();
