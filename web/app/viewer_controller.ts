@@ -10,8 +10,7 @@ import type { NodeHealth } from "./pixels/replicas.ts";
 import { writePosition } from "./viewer/address.ts";
 import { connectComparison } from "./viewer/compare/panel.ts";
 import { connectImagePanel } from "./viewer/image_panel.ts";
-import { connectMarks } from "./viewer/marks/controller.ts";
-import { MarkModel } from "./viewer/marks/model.ts";
+import { connectAnnotations } from "./viewer/annotations/controller.ts";
 import { parsePosition } from "./viewer/position.ts";
 import { connectSharing } from "./viewer/share/panel.ts";
 import type { ViewerLayout } from "./viewer/viewer_layout.ts";
@@ -29,11 +28,10 @@ export function connectViewer(deps: ViewerDeps): void {
   openSlides(deps);
   syncPositionWithUrl(deps);
   reportFailover(deps);
-  const marks = new MarkModel();
-  const markLayer = connectMarks(marks, deps);
+  connectAnnotations(deps);
   connectImagePanel(deps);
   const comparison = connectComparison(deps);
-  connectSharing(deps, comparison, markLayer);
+  connectSharing(deps, comparison);
 }
 
 function openSlides({ store, open, layout }: ViewerDeps): void {

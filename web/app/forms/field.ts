@@ -32,6 +32,14 @@ export class LabelledControl {
     this.element = h("div", { class: "field" }, ...parts, below, this.error);
   }
 
+  get checked(): boolean {
+    return this.control.matches(":checked");
+  }
+
+  set checked(checked: boolean) {
+    if (this.control instanceof HTMLInputElement) this.control.checked = checked;
+  }
+
   /** Shows an error, or clears it if undefined. */
   setError(error: string | undefined): void {
     setText(this.error, error ?? "");
@@ -59,7 +67,7 @@ export class ParameterField extends LabelledControl {
   }
 }
 
-function controlOf({ kind, initial, choices, required, step, minimum, maximum }: Field): Control {
+function controlOf({ kind, initial, choices, noChoice = "–", required, step, minimum, maximum }: Field): Control {
   switch (kind) {
     case "boolean":
       return h("input", { type: "checkbox", checked: initial === "true" });
@@ -68,7 +76,7 @@ function controlOf({ kind, initial, choices, required, step, minimum, maximum }:
       const options = choices.map(({ label }, index) =>
         h("option", { value: index, selected: String(index) === initial }, label),
       );
-      return h("select", { disabled: choices.length === 0 }, none && h("option", { value: "" }, "–"), ...options);
+      return h("select", { disabled: choices.length === 0 }, none && h("option", { value: "" }, noChoice), ...options);
     }
     case "json": {
       const area = h("textarea", { rows: 3, spellcheck: "false", placeholder: "JSON" });

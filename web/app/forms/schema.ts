@@ -2,6 +2,7 @@
 // server, which implements all of JSON Schema.
 
 import type { FormSchema, ParameterSchema, Values } from "../api/analysis_types.ts";
+import { describeRegion, takesRegion } from "./region.ts";
 
 export type FieldKind = "text" | "number" | "boolean" | "choice" | "json";
 
@@ -20,6 +21,8 @@ export interface Field {
   /** Initial text or, for a choice, its zero-based index. */
   initial: string;
   choices: Choice[];
+  /** Label of the choice that leaves the parameter out. */
+  noChoice?: string;
   /** Step of a number input. */
   step?: "1" | "any";
   minimum?: number;
@@ -36,9 +39,25 @@ export interface Input {
 export function fieldsOf(form: FormSchema, inputs: readonly Input[] = [], values: Values = {}): Field[] {
   const required = new Set(form.required);
   const fields = Object.entries(form.properties ?? {}).map(([name, schema]) => {
+    if (takesRegion(schema)) return regionField(name, schema, required.has(name), values[name] ?? schema.default);
     return fieldOf(name, schema, required.has(name), inputs, values[name]);
   });
   return fields.sort((a, b) => Number(b.required) - Number(a.required));
+}
+
+/** Regions are drawn on the slide, so the form only offers to use or leave out the given one. */
+function regionField(name: string, schema: ParameterSchema, required: boolean, value: unknown): Field {
+  const given = value !== undefined;
+  return {
+    name,
+    kind: "choice",
+    title: schema.title ?? titleFromName(name),
+    hint: given ? "" : "For a part of a slide, draw an area on it and choose “Analyse this region”",
+    required,
+    initial: given ? "0" : "",
+    choices: given ? [{ value, label: describeRegion(value) }] : [],
+    noChoice: required ? "No region drawn" : "Whole slide",
+  };
 }
 
 function fieldOf(

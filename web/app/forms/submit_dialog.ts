@@ -12,6 +12,8 @@ import type { Runs } from "../live/runs.ts";
 import type { State, Store } from "../live/store.ts";
 import { pipelineTitle } from "../panels/run_format.ts";
 import { LabelledControl, ParameterField } from "./field.ts";
+import { regionOf, regionParameter } from "./region.ts";
+import { RunOptions } from "./run_options.ts";
 import { ScheduleFields } from "./schedule_fields.ts";
 import { parseValidationErrors, fieldsOf } from "./schema.ts";
 import { TargetPicker } from "./target_picker.ts";
@@ -36,33 +38,31 @@ export interface Preset {
   scheduled?: boolean;
 }
 
+const OPEN_EVENT = "microtome-analyse";
+
+/** Opens the page's dialog. */
+export function requestAnalysis(preset: Preset): void {
+  document.dispatchEvent(new CustomEvent(OPEN_EVENT, { detail: preset }));
+}
+
 export class SubmitDialog {
   readonly element: HTMLDialogElement;
   private scheduled = false;
+  private preset: Preset = {};
   private parameters: ParameterField[] = [];
   private readonly title = h("h1");
-  private readonly pipeline = h("select", { "aria-label": "Pipeline", onchange: () => this.renderParameters({}) });
+  private readonly pipeline = h("select", { "aria-label": "Pipeline", onchange: () => this.showPipeline({}) });
   private readonly description = h("p", { class: "muted" });
   private readonly heading = h("h2", {}, "Parameters");
-  private readonly fields = h("div", { class: "fields" });
+  private readonly fields = h("div", { class: "fields", onchange: () => this.showRegionWarning() });
   private readonly target: TargetPicker;
   private readonly schedule = new ScheduleFields();
-  private readonly name = new LabelledControl(
-    h("input", { type: "text", autocomplete: "off" }),
-    "Name",
-    "Defaults to the pipeline's name",
+  private readonly together = new LabelledControl(
+    h("input", { type: "checkbox", onchange: () => this.showKind() }),
+    "Analyse all inputs together in one run",
   );
-  private readonly priority = new LabelledControl(
-    h("input", { type: "number", min: -100, max: 100, step: 1, value: 0 }),
-    "Priority",
-    "−100 to 100; higher priorities start first",
-  );
-  private readonly notify = new LabelledControl(
-    h("input", { type: "text", autocomplete: "off", placeholder: "mailto:ada@lab.example" }),
-    "Notify when finished",
-    "E-mail addresses or webhooks that the operator allows, separated by spaces",
-  );
-  private readonly force = new LabelledControl(h("input", { type: "checkbox" }), "Include files that were already analysed");
+  private readonly regionWarning = h("p", { class: "error-text", role: "status" });
+  private readonly options = new RunOptions();
   private readonly error = h("p", { class: "error-text", role: "alert" });
   private readonly start = h("button", { class: "button primary" });
 
@@ -79,15 +79,6 @@ export class SubmitDialog {
       { type: "button", class: "tool", "aria-label": "Close", onclick: () => this.element.close() },
       icon("close"),
     );
-    const more = h(
-      "details",
-      { class: "more-options" },
-      h("summary", {}, "More"),
-      this.name.element,
-      this.priority.element,
-      this.notify.element,
-      this.force.element,
-    );
     const form = h(
       "form",
       { novalidate: true, onsubmit: (event: SubmitEvent) => void this.submit(event) },
@@ -100,31 +91,37 @@ export class SubmitDialog {
         h("div", { class: "field" }, this.pipeline, this.description),
         h("h2", {}, "Inputs"),
         this.target.element,
+        this.together.element,
         this.heading,
         this.fields,
-        more,
+        this.regionWarning,
+        this.options.element,
       ),
       h("footer", {}, this.error, this.start),
     );
     this.element = h("dialog", { class: "dialog" }, form);
-    deps.store.watch(["pipelines"], () => this.listPipelines());
+    deps.store.watch(["pipelines"], () => {
+      const before = this.pipeline.value;
+      this.listPipelines(before || this.preset.pipeline);
+      // The dialog may have been opened before the pipelines were loaded.
+      if (this.element.open && this.pipeline.value !== before) this.showPipeline(this.preset.parameters ?? {});
+    });
+    document.addEventListener(OPEN_EVENT, (event) => this.open((event as CustomEvent<Preset>).detail));
   }
 
   open(preset: Preset = {}): void {
+    this.preset = preset;
     this.scheduled = preset.scheduled === true;
     this.deps.pipelines.refreshNow();
     setText(this.title, this.scheduled ? "New schedule" : "Start an analysis");
     this.element.setAttribute("aria-label", this.title.textContent ?? "");
     setVisible(this.schedule.element, this.scheduled);
     this.schedule.setOthers(this.deps.store.state.schedules ?? []);
-    setVisible(this.name.element, !this.scheduled);
     this.listPipelines(preset.pipeline);
-    this.priority.control.value = String(preset.priority ?? 0);
-    for (const { control } of [this.name, this.notify]) control.value = "";
-    (this.force.control as HTMLInputElement).checked = false;
+    this.options.reset(preset.priority ?? 0);
     this.target.open(preset.inputs ?? [], this.scheduled && preset.inputs === undefined);
     this.showErrors(undefined);
-    this.renderParameters(preset.parameters ?? {});
+    this.showPipeline(preset.parameters ?? {});
     this.element.showModal();
     this.element.querySelector<HTMLElement>(".dialog-body :is(input, select):not([hidden] *)")?.focus();
     this.element.querySelector(".dialog-body")?.scrollTo(0, 0);
@@ -149,6 +146,18 @@ export class SubmitDialog {
     this.pipeline.replaceChildren(...groups.filter((one) => one !== false));
   }
 
+  /** The region stays when another pipeline is chosen. */
+  private showPipeline(values: Values): void {
+    const name = regionParameter(this.chosen?.form);
+    const region = this.chosen?.name === this.preset.pipeline ? this.preset.parameters?.[name ?? ""] : regionOf(this.preset.parameters);
+    this.together.checked = this.inputLimits.max !== 1;
+    this.renderParameters({ ...(name !== undefined && { [name]: region }), ...values });
+  }
+
+  private get inputLimits(): { min: number; max: number } {
+    return this.chosen?.manifest?.inputs ?? { min: 1, max: 1 };
+  }
+
   private renderParameters(values: Values): void {
     const { chosen } = this;
     setText(this.description, chosen?.description ?? "");
@@ -160,11 +169,10 @@ export class SubmitDialog {
     this.showKind();
   }
 
-  /** Whether each selected input gets a separate run. */
   private isBatch(): boolean {
     const { target } = this.target;
     if (!("inputs" in target)) return true;
-    return target.inputs.length > 1 && (this.chosen?.manifest?.inputs?.max ?? 1) === 1;
+    return target.inputs.length > 1 && !this.together.checked;
   }
 
   private showKind(): void {
@@ -172,8 +180,19 @@ export class SubmitDialog {
     const count = "inputs" in target ? target.inputs.length : undefined;
     const runs = count === undefined ? "Start the batch" : `Start ${plural(count, "run")}`;
     setText(this.start, this.scheduled ? "Create schedule" : this.isBatch() ? runs : "Start");
-    this.start.disabled = count === 0 || this.chosen === undefined;
-    setVisible(this.force.element, this.isBatch() || this.scheduled);
+    this.start.disabled = (count === 0 && this.inputLimits.min > 0) || this.chosen === undefined;
+    setVisible(this.together.element, this.inputLimits.max > 1 && (count === undefined || count > 1));
+    this.options.showFor(this.scheduled ? "schedule" : this.isBatch() ? "batch" : "run");
+    this.showRegionWarning();
+  }
+
+  private showRegionWarning(): void {
+    const { target } = this.target;
+    const used = regionOf(this.values()) !== undefined;
+    const ignored = !used && regionOf(this.preset.parameters) !== undefined && regionParameter(this.chosen?.form) === undefined;
+    const elsewhere = !("inputs" in target) || target.inputs.some((id) => !this.preset.inputs?.includes(id));
+    if (ignored) setText(this.regionWarning, "This pipeline takes no region, so it analyses the whole slide.");
+    else setText(this.regionWarning, used && elsewhere ? "The region was drawn on one slide. The same coordinates are used on the others." : "");
   }
 
   private async submit(event: SubmitEvent): Promise<void> {
@@ -181,7 +200,7 @@ export class SubmitDialog {
     this.showErrors(undefined);
     this.start.disabled = true;
     try {
-      const [text, address] = await this.send(this.buildRequest());
+      const [text, address] = await this.send();
       this.element.close();
       this.deps.onSubmitted(text, address);
     } catch (thrown) {
@@ -195,32 +214,19 @@ export class SubmitDialog {
     return Object.fromEntries(values.filter(([, value]) => value !== undefined));
   }
 
-  private buildRequest(): NewBatch {
-    const name = this.scheduled ? "" : this.name.control.value.trim();
-    const notify = this.notify.control.value.split(/[\s,]+/).filter(Boolean);
-    return {
-      pipeline: this.pipeline.value,
-      parameters: this.values(),
-      priority: Number(this.priority.control.value),
-      ...this.target.target,
-      ...(name && { name }),
-      ...(notify.length > 0 && { notify }),
-    };
-  }
-
-  private async send(request: NewBatch): Promise<[text: string, address: string]> {
+  private async send(): Promise<[text: string, address: string]> {
     const { runs, batches } = this.deps;
-    const force = (this.force.control as HTMLInputElement).checked;
+    const analysis = { pipeline: this.pipeline.value, parameters: this.values() };
+    const request: NewBatch = { ...this.options.forBatch, ...analysis, ...this.target.target, together: this.together.checked };
     if (this.scheduled) {
-      await batches.schedule({ ...this.schedule.values, batch: { ...request, force } });
+      await batches.schedule({ ...this.schedule.values, batch: request });
       return ["Schedule created.", "/schedules"];
     }
     if (this.isBatch()) {
-      const batch = await batches.start({ ...request, force });
+      const batch = await batches.start(request);
       return [`${plural(batch.runs.total, "run")} of ${pipelineTitle(batch.pipeline)} submitted.`, `/batches/${batch.id}`];
     }
-    const { inputs = [], parameters = {}, ...rest } = request;
-    const run = await runs.start({ ...rest, inputs, parameters });
+    const run = await runs.start({ ...this.options.forRun, ...analysis, inputs: request.inputs ?? [] });
     return [`${pipelineTitle(run.pipeline)} submitted.`, `/runs/${run.id}`];
   }
 

@@ -2,9 +2,12 @@
 
 import type { Output, Run } from "../api/analysis_types.ts";
 import { h } from "../dom.ts";
+import { count, plural } from "../format.ts";
 import { icon } from "../icons.ts";
-import { findings, legendOf } from "./run_results.ts";
-import { pipelineTitle } from "./run_format.ts";
+import { toHex } from "../pixels/adjustment.ts";
+import { countByClass } from "../viewer/annotations/classes.ts";
+import { DEFAULT_COLOUR, type Annotation } from "../viewer/annotations/annotation.ts";
+import { type LegendClass, findings, legendOf, resultTitle } from "./run_results.ts";
 
 /** Mask colours that contrast with pink and violet. */
 const COLOURS: [string, string][] = [
@@ -13,6 +16,7 @@ const COLOURS: [string, string][] = [
   ["Yellow", "#f2b800"],
   ["Black", "#101014"],
 ];
+const CLASSES_MAX = 12;
 /** On a small screen the legend would hide the slide. */
 const NARROW = "(max-width: 700px)";
 
@@ -32,9 +36,10 @@ export interface LegendHandlers {
 export class LegendCard {
   static readonly colours = COLOURS.map(([, colour]) => colour);
   readonly element: HTMLElement;
+  private readonly classes = h("ul");
 
   constructor(run: Run, output: Output, style: OverlayStyle, handlers: LegendHandlers) {
-    const title = pipelineTitle(run.pipeline);
+    const title = resultTitle(run);
     const opacity = h("input", {
       type: "range",
       min: 5,
@@ -50,11 +55,7 @@ export class LegendCard {
       icon("close"),
     );
     const found = findings(run.result).flatMap(({ label: term, value }) => [h("dt", {}, term), h("dd", {}, value)]);
-    const classes = legendOf(run.result).map(({ colour, label: meaning }) => {
-      const patch = h("span", { class: "patch" });
-      patch.style.background = colour;
-      return h("li", {}, patch, meaning);
-    });
+    this.classes.append(...legendOf(run.result).map(classRow));
     const isOpen = !window.matchMedia(NARROW).matches;
     this.element = h(
       "article",
@@ -65,11 +66,28 @@ export class LegendCard {
         { open: isOpen },
         h("summary", {}, title),
         h("dl", {}, ...found),
-        style.colour === undefined ? h("ul", {}, ...classes) : swatches(style.colour, handlers.setColour),
+        style.colour === undefined ? this.classes : swatches(style.colour, handlers.setColour),
       ),
       opacity,
     );
   }
+
+  /** Lists the classes of a GeoJSON output, once it is loaded. */
+  showShapes(annotations: Annotation[]): void {
+    const classes = countByClass(annotations).filter(({ name }) => name !== "");
+    const rows = classes.slice(0, CLASSES_MAX).map(({ name, classification, points, shapes }) =>
+      classRow({ colour: toHex(classification?.color ?? DEFAULT_COLOUR), label: `${name}: ${count(points + shapes)}` }),
+    );
+    if (classes.length > CLASSES_MAX) rows.push(h("li", {}, `and ${count(classes.length - CLASSES_MAX)} more`));
+    this.classes.replaceChildren(h("li", {}, plural(annotations.length, "shape")), ...rows);
+    this.element.removeAttribute("aria-busy");
+  }
+}
+
+function classRow({ colour, label }: LegendClass): HTMLElement {
+  const patch = h("span", { class: "patch" });
+  patch.style.background = colour;
+  return h("li", {}, patch, label);
 }
 
 function swatches(chosen: string, setColour: (colour: string) => void): HTMLElement {

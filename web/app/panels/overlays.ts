@@ -5,11 +5,13 @@ import type { Output, Run } from "../api/analysis_types.ts";
 import { h, setVisible } from "../dom.ts";
 import type { Downloads } from "../live/downloads.ts";
 import type { State, Store } from "../live/store.ts";
-import { downsampleOf, drawOverlay, isMask, isOverlay } from "../pixels/overlay.ts";
+import { downsampleOf, drawOverlay, isMask } from "../pixels/overlay.ts";
 import { onAddress, readAddress, writeAddress } from "../viewer/address.ts";
+import { addShapeOverlay } from "../viewer/annotations/shape_overlay.ts";
 import type { OverlayHandle, SlideViewer } from "../viewer/slide_viewer.ts";
 import { LegendCard, type OverlayStyle } from "./legend_card.ts";
 import type { Notices } from "./notices.ts";
+import { hasShapes, loadShapes, overlaysOf } from "./shape_outputs.ts";
 
 const IMAGE_BYTES_MAX = 100e6;
 const OPACITY = { mask: 0.4, overlay: 0.8 };
@@ -41,7 +43,7 @@ export class Overlays {
   /** The most recently hidden overlays, which `toggle` restores. */
   private last: { run: Run; output: Output }[] = [];
   private pendingRun: Run | undefined;
-  /** Overlays named in the address, until the runs are loaded. */
+  /** Overlays named in the address, until the runs and pipelines are loaded. */
   private linked: string[] = [];
   private readonly listeners = new Set<() => void>();
 
@@ -58,11 +60,15 @@ export class Overlays {
       this.linked = deps.viewer.slide ? readAddress("overlay") : [];
       this.showLinked();
     });
-    deps.store.watch(["runs"], () => this.linked.length > 0 && this.showLinked());
+    deps.store.watch(["runs", "pipelines"], () => this.linked.length > 0 && this.showLinked());
   }
 
   onChange(listener: () => void): void {
     this.listeners.add(listener);
+  }
+
+  outputsOf(run: Run): Output[] {
+    return overlaysOf(run, this.deps.store.state.pipelines);
   }
 
   isShown(run: Run, output: Output): boolean {
@@ -71,7 +77,7 @@ export class Overlays {
 
   /** Shows a run's overlays and hides all others. */
   showOnly(run: Run): void {
-    const outputs = run.outputs.filter(isOverlay);
+    const outputs = this.outputsOf(run);
     if (outputs.length === 0) return;
     this.hideAll();
     for (const output of outputs) void this.show(run, output);
@@ -84,9 +90,10 @@ export class Overlays {
 
   async show(run: Run, output: Output, style?: OverlayStyle): Promise<void> {
     const key = keyOf(run, output);
-    const { slide } = this.deps.store.state;
+    const { slide, pipelines } = this.deps.store.state;
     if (this.active.has(key) || !slide) return;
-    const colour = isMask(output) ? (style?.colour ?? LegendCard.colours[0]) : undefined;
+    const isShapes = hasShapes(run, output, pipelines);
+    const colour = !isShapes && isMask(output) ? (style?.colour ?? LegendCard.colours[0]) : undefined;
     const opacity = style?.opacity ?? (colour === undefined ? OPACITY.overlay : OPACITY.mask);
     const card = new LegendCard(
       run,
@@ -103,6 +110,7 @@ export class Overlays {
     this.element.append(card.element);
     this.notify();
     try {
+      if (isShapes) return await this.showShapes(overlay);
       const image = await this.load(output.material);
       if (this.active.get(key) !== overlay) return;
       overlay.image = image;
@@ -111,7 +119,7 @@ export class Overlays {
       if (this.active.get(key) !== overlay) return;
       this.hide(run, output);
       const problem = asProblem(thrown, "the node");
-      this.deps.notices.show(`The overlay cannot be shown: ${problem.detail}`, "warn");
+      this.deps.notices.show(`The overlay cannot be shown: ${problem.detail}. ${problem.retryable ? "Try again." : problem.remedy}`, "warn");
     }
   }
 
@@ -129,19 +137,19 @@ export class Overlays {
   /** Hides all overlays. If none is visible, restores the last ones or shows those of the newest run. */
   toggle(runs: readonly Run[]): void {
     if (this.active.size > 0) return this.hideAll();
-    const newest = runs.find((run) => run.outputs.some(isOverlay));
+    const newest = runs.find((run) => this.outputsOf(run).length > 0);
     if (this.last.length > 0) for (const { run, output } of this.last) void this.show(run, output);
     else if (newest) this.showOnly(newest);
     else this.deps.notices.show("No results to show yet. Start an analysis first.");
   }
 
   private showLinked(): void {
-    const { runs, slide } = this.deps.store.state;
-    if (!runs || !slide) return;
+    const { runs, slide, pipelines } = this.deps.store.state;
+    if (!runs || !slide || !pipelines) return;
     for (const entry of this.linked.splice(0)) {
       const [key, percent, hex] = entry.split(",");
       const run = runs.find(({ id, inputs }) => key?.startsWith(`${id}/`) && inputs.includes(slide.id));
-      const output = run?.outputs.filter(isOverlay).find((candidate) => keyOf(run, candidate) === key);
+      const output = run && this.outputsOf(run).find((candidate) => keyOf(run, candidate) === key);
       const opacity = Math.min(1, Math.max(0.05, Number(percent) / 100 || OPACITY.mask));
       if (run && output) void this.show(run, output, { opacity, colour: LegendCard.colours.find((colour) => colour === `#${hex}`) });
       else this.deps.notices.show("The link's analysis result is not shown, because it is not among your recent analyses.", "warn");
@@ -161,6 +169,13 @@ export class Overlays {
     const all = [...this.active.values()];
     for (const { run, output } of all) this.hide(run, output);
     if (all.length > 0) this.last = all;
+  }
+
+  private async showShapes(overlay: ActiveOverlay): Promise<void> {
+    const shapes = await loadShapes(this.deps.downloads, overlay.output);
+    if (this.active.get(keyOf(overlay.run, overlay.output)) !== overlay) return;
+    overlay.handle = addShapeOverlay(this.deps.viewer, shapes, overlay.opacity);
+    overlay.card.showShapes(shapes);
   }
 
   private async load(id: string): Promise<ImageBitmap> {

@@ -2,6 +2,8 @@
 
 import type { Values } from "../api/analysis_types.ts";
 import { area, count, percent } from "../format.ts";
+import { regionOf } from "../forms/region.ts";
+import { pipelineTitle } from "./run_format.ts";
 
 export interface Finding {
   label: string;
@@ -29,6 +31,11 @@ const NAMES: Record<string, string> = {
 };
 /** The most important keys. A result's keys are not in the author's order. */
 const FIRST = ["fraction", "tissue_fraction", "nuclei", "nuclei_per_mm2", "sharp", "blurred", "haematoxylin", "eosin"];
+
+/** Figures of a region must not be taken for those of the whole slide. */
+export function resultTitle({ pipeline, parameters }: { pipeline: string; parameters?: Values }): string {
+  return `${pipelineTitle(pipeline)}${regionOf(parameters) ? " in a region" : ""}`;
+}
 
 /** Sorts the most important keys first, and those that describe the method last. */
 export function compareResultKeys(a: string, b: string): number {

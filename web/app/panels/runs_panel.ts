@@ -7,8 +7,7 @@ import { icon } from "../icons.ts";
 import type { Runs } from "../live/runs.ts";
 import { runsOnOpenMaterial } from "../live/runs.ts";
 import type { State, Store } from "../live/store.ts";
-import { isOverlay } from "../pixels/overlay.ts";
-import { headline } from "./run_results.ts";
+import { headline, resultTitle } from "./run_results.ts";
 import { showBar } from "./material_card.ts";
 import type { Notices } from "./notices.ts";
 import type { Overlays } from "./overlays.ts";
@@ -86,12 +85,12 @@ export function createRunsPanel(deps: RunsPanelDeps): HTMLElement {
   // One subscription for all rows, so that removed rows leak no listeners.
   overlays.onChange(show);
   const ended = new Map<string, boolean>();
-  store.watch(["runs", "slide", "nodes", "openId"], (state) => {
+  store.watch(["runs", "slide", "nodes", "openId", "pipelines"], (state) => {
     setVisible(element, state.slide !== undefined);
     show();
     for (const run of runsOnOpenMaterial(state)) {
       // Announce only runs that were seen in progress.
-      if (ended.get(run.id) === false && run.state === "done" && run.outputs.some(isOverlay)) announceResult(run, deps);
+      if (ended.get(run.id) === false && run.state === "done" && overlays.outputsOf(run).length > 0) announceResult(run, deps);
       ended.set(run.id, isFinal(run.state));
     }
   });
@@ -104,7 +103,7 @@ export function createRunsPanel(deps: RunsPanelDeps): HTMLElement {
 function announceResult(run: Run, { runs, overlays, notices }: RunsPanelDeps): void {
   if (runs.submittedHere.has(run.id)) overlays.showOnly(run);
   else
-    notices.show(`${pipelineTitle(run.pipeline)} has finished.`, "plain", run.id, {
+    notices.show(`${resultTitle(run)} has finished.`, "plain", run.id, {
       label: "Show results",
       run: () => overlays.showOnly(run),
     });
@@ -143,7 +142,7 @@ class RunRow {
     const final = isFinal(run.state);
     const node = isAdministrator() ? (nodes.find((candidate) => candidate.id === run.node)?.name ?? run.node) : undefined;
     this.element.dataset["state"] = run.state;
-    setText(this.title, pipelineTitle(run.pipeline));
+    setText(this.title, resultTitle(run));
     this.title.title = `${run.id}: parameters, files, log`;
     const { tone, text } = stateLabel(run);
     setText(this.chip, text);
@@ -165,7 +164,7 @@ class RunRow {
 
   private showOverlays(): void {
     const { run } = this;
-    const outputs = run.state === "done" ? run.outputs.filter(isOverlay) : [];
+    const outputs = run.state === "done" ? this.deps.overlays.outputsOf(run) : [];
     const { overlays } = this.deps;
     const shown = outputs.map((output) => overlays.isShown(run, output));
     renderIfChanged(this.overlays, [outputs, shown], () =>

@@ -1,4 +1,4 @@
-// The URL fragment holds the position, overlays, selected mark and comparison. Each feature changes only its own keys.
+// The URL fragment holds the position, overlays, selected annotation and comparison. Each feature changes only its own keys.
 
 import { formatPosition } from "./position.ts";
 import type { SlideViewer } from "./slide_viewer.ts";

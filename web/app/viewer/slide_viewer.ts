@@ -26,6 +26,12 @@ export interface OverlayHandle {
   remove: () => void;
 }
 
+/** Shapes on a canvas of their own, over the slide. */
+export interface Layer {
+  draw: () => void;
+  paintInto: (context: CanvasRenderingContext2D) => void;
+}
+
 /** Canvas matrix `[a, b, c, d, e, f]` from level 0 to the screen. */
 export type Transform = [number, number, number, number, number, number];
 
@@ -34,6 +40,8 @@ export class SlideViewer {
   slide: SlideInfo | undefined;
   readonly gestures: Gestures;
   readonly colours: SlideColours;
+  /** From top to bottom. */
+  readonly layers = new Set<Layer>();
   private readonly osd: OpenSeadragon.Viewer;
   private readonly retry: TileRetry;
   private readonly listeners: (() => void)[] = [];
@@ -286,6 +294,7 @@ export class SlideViewer {
   }
 
   private notify(): void {
+    for (const layer of this.layers) layer.draw();
     for (const listener of this.listeners) listener();
   }
 }

@@ -115,7 +115,7 @@ export class ViewerLayout {
     toggleFullscreen(this.element);
   }
 
-  /** Enter clicks at the centre of the view, which a cross marks while the keyboard is in use. */
+  /** Enter clicks at the centre of the view, which a cross shows while the keyboard is in use. */
   private addKeyboardPointer(): void {
     const click = (): void => {
       const { position, gestures } = this.active;

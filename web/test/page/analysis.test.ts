@@ -13,6 +13,8 @@ import { Demo } from "./demo.ts";
 import { TIMEOUT_MS, screenshot, waitForTissue } from "./visual.ts";
 import { rightmostPoint, loadMask, waitForMaskInPlace } from "./mask_alignment.ts";
 import { newPackage, tickerPackage, withoutSandbox } from "./packages.ts";
+import { shapesPackage } from "./shapes_package.ts";
+import { ViewerPage } from "./viewer_page.ts";
 
 const CANVAS = ".canvas .openseadragon-canvas canvas";
 const skip = withoutSandbox();
@@ -236,6 +238,36 @@ test("a schedule is created, disabled and deleted", async () => {
   await card.getByText("Delete").click();
   await card.getByText("Delete it?").click();
   await card.waitFor({ state: "detached" });
+});
+
+test("an output of 100,000 shapes is drawn and counted, but not stored", { skip }, async () => {
+  const view = new ViewerPage(page);
+  await openAnalyses("Pipelines");
+  await page.locator(".board input[type=file]").setInputFiles(shapesPackage(folder));
+  await page.locator('[data-pipeline="cells@0.1.0"][data-state=ready]').waitFor();
+  await page.goto(`${demo.server}/view/${demo.material.id}#x=512&y=512&zoom=1`);
+  await page.getByText("Other …").click();
+  await (await fill("cells@0.1.0")).getByText("Start", { exact: true }).click();
+  await view.expectTexts(".legend li", ["100 000 shapes", "Tumor: 100 000"]);
+  for (const corner of [-180, 180]) await view.expectColour(".shape-overlay canvas:first-child", [200, 0, 0], [corner, corner]);
+  await screenshot(page, "17-shapes");
+  assert.match(view.address("overlay"), /\/outlines,80$/);
+  assert.deepEqual((await getJson<{ items: unknown[] }>(`/v1/materials/${demo.material.id}/annotations`)).items, []);
+  await page.getByLabel("Hide cells").click();
+  await page.locator(".shape-overlay").waitFor({ state: "detached" });
+});
+
+test("a pipeline for several inputs takes them together or one by one", { skip }, async () => {
+  await page.keyboard.press("a");
+  const dialog = await fill("cells@0.1.0");
+  await dialog.getByText("All 2 with this name").click();
+  await dialog.getByLabel("together in one run").uncheck();
+  await dialog.getByText("Start 2 runs").waitFor();
+  await dialog.getByLabel("together in one run").check();
+  await dialog.getByText("Files in a shared folder").click();
+  const request = page.waitForRequest((sent) => sent.method() === "POST" && sent.url().endsWith("/v1/batches"));
+  await dialog.getByText("Start the batch").click();
+  assert.equal((await request).postDataJSON().together, true);
 });
 
 test("no script errors occurred", () => {

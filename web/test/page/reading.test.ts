@@ -14,7 +14,7 @@ import { mapPoint, parseAlignment } from "../../app/viewer/compare/alignment.ts"
 import { launchBrowser } from "./browser.ts";
 import { Demo, binary } from "./demo.ts";
 import { GLASS, TISSUE, type TestSlide, isInL, isInTurnedL, linearProfile, makeTiff } from "./test_slide.ts";
-import { MAIN, MARKS, SECOND, ViewerPage, assertNear, eventually } from "./viewer_page.ts";
+import { MAIN, ANNOTATIONS, SECOND, ViewerPage, assertNear, eventually } from "./viewer_page.ts";
 import { TIMEOUT_MS, TileLog, screenshot, waitForTissue } from "./visual.ts";
 
 const BROWN: Rgb = [140, 100, 40];
@@ -70,8 +70,9 @@ async function expectNotice(text: string): Promise<void> {
   await page.locator(".notice", { hasText: text }).getByLabel("Close").click();
 }
 
-async function deleteAllMarks(): Promise<void> {
+async function deleteAllAnnotations(): Promise<void> {
   while ((await view.button("Undo").getAttribute("aria-disabled")) === "false") await view.press("Control+z");
+  await view.expectTexts(".save-status", ["Saved"]);
 }
 
 test("the number keys are fixed magnifications, and enlarged ones are marked", async () => {
@@ -100,73 +101,74 @@ test("lengths, areas and angles are measured in real units", async () => {
   await view.drag([[620, 600], [700, 680], [700, 600], [620, 680]]);
   await view.press("e");
   await view.drag([[500, 530], [580, 570]]);
-  await view.expectTexts(".mark-value", ["628 µm²", "800 µm²", "1 250 µm²", "45.0°", "5 000 µm²", "100 µm"]);
+  await view.expectTexts(".annotation-value", ["628 µm²", "800 µm²", "1 250 µm²", "45.0°", "5 000 µm²", "100 µm"]);
 });
 
-test("a mark is selected, changed, exported, deleted and restored", async () => {
+test("an annotation is selected, changed, exported, deleted and restored", async () => {
   await view.press("Escape");
   await view.click([[500, 450]]);
   await view.drag([[650, 500], [690, 500]]);
   await view.drag([[500, 400], [500, 380]]);
-  await view.expectTexts(".mark-form h3", ["Region 6 000 µm²"]);
+  await view.expectTexts(".annotation-form h3", ["Region 6 000 µm²"]);
   for (const [label, text] of Object.entries({ Name: "<b>Margin</b>", Class: "Tumor", Comment: "Look here", Colour: "#0000ff" })) await view.fill(label, text);
-  await view.expectTexts(".mark-rows [aria-current=true]", ["<b>Margin</b> · Tumor 6 000 µm² Look here"]);
-  const mark = (await view.exported()).find(({ id }) => id === view.address("mark"));
-  assert.deepEqual(mark?.properties, {
+  await view.expectTexts(".annotation-rows [aria-current=true]", ["<b>Margin</b> · Tumor 6 000 µm² Look here"]);
+  const annotation = (await view.exported()).find(({ id }) => id === view.address("annotation"));
+  assert.deepEqual(annotation?.properties, {
     objectType: "annotation",
     name: "<b>Margin</b>",
     color: [0, 0, 255],
     classification: { name: "Tumor", color: [224, 32, 32] },
     metadata: { ANNOTATION_DESCRIPTION: "Look here" },
   });
-  assertNear(mark.geometry.coordinates.flat(3), [450, 380, 690, 380, 690, 480, 450, 480, 450, 380], 1);
-  await view.expectAccessible("reading-marks");
+  assertNear(annotation.geometry.coordinates.flat(3), [450, 380, 690, 380, 690, 480, 450, 480, 450, 380], 1);
+  await view.expectAccessible("reading-annotations");
   await view.press("Delete");
-  await view.expectTexts(".mark-total", ["5 marks"]);
+  await view.expectTexts(".annotation-total", ["5 annotations"]);
   await view.press("Control+z");
-  await view.fill("Find marks", "LOOK");
-  await view.expectTexts(".mark-total", ["1 of 6 marks"]);
-  await view.fill("Find marks", "");
-  await deleteAllMarks();
+  await view.fill("Find annotations", "LOOK");
+  await view.expectTexts(".annotation-total", ["1 of 6 annotations"]);
+  await view.fill("Find annotations", "");
+  await deleteAllAnnotations();
 });
 
 test("points are counted by class, also by touch", async () => {
-  await view.fill("Class of new marks", "Positive");
+  await view.fill("Class of new annotations", "Positive");
   await view.press("p");
   await view.click([[400, 400], [410, 400], [420, 400]]);
-  await view.fill("Class of new marks", "Negative");
+  await view.fill("Class of new annotations", "Negative");
   for (const point of await view.onScreen([[500, 500]])) await page.touchscreen.tap(...point);
   await view.expectTexts(".class-counts tbody tr", ["Positive 3 75.0 % 0", "Negative 1 25.0 % 0"]);
-  await view.expectColour(MARKS, [224, 32, 32], [-112, -112]);
-  await deleteAllMarks();
+  await view.expectColour(ANNOTATIONS, [224, 32, 32], [-112, -112]);
+  await deleteAllAnnotations();
 });
 
 test("a length is drawn and changed by keyboard alone", async () => {
   // An arrow key moves by a fifth of the view.
   const step = (((await page.locator(MAIN).boundingBox())?.width ?? 0) / 5) * SLIDES.he.mpp;
-  const shown = async (): Promise<number[]> => (await page.locator(".mark-value").allInnerTexts()).map(Number.parseFloat);
+  const shown = async (): Promise<number[]> => (await page.locator(".annotation-value").allInnerTexts()).map(Number.parseFloat);
   await view.press("d", "Enter", "ArrowRight", "Enter");
   assertNear(await shown(), [step], 0.5);
   await view.press("Shift+Enter", "ArrowRight", "Enter");
   assertNear(await shown(), [2 * step], 0.5);
-  await deleteAllMarks();
+  await deleteAllAnnotations();
 });
 
-test("QuPath's GeoJSON is imported, and the link's mark is selected when it arrives", async () => {
-  await open("he", `zoom=1&mark=${ID}`);
+test("QuPath's GeoJSON is imported, and the link's annotation is selected when it arrives", async () => {
+  await open("he", `zoom=1&annotation=${ID}`);
   await view.press("k");
+  await expectNotice("The link's annotation has been deleted");
   await view.import('[{"type":"Feature"');
-  await expectNotice("marks.geojson was not imported: it is not JSON");
+  await expectNotice("annotations.geojson was not imported: it is not JSON");
   const square = (from: number, to: number): number[][] => [[from, from], [to, from], [to, to], [from, to], [from, from]];
   const geometry = { type: "MultiPolygon", coordinates: [[square(400, 600), square(450, 550)], [square(620, 640)]] };
   await view.import(`\ufeff${JSON.stringify([{ type: "Feature", id: ID, geometry, properties: { classification: { name: "Tumor", colorRGB: -3670016 } } }])}`);
-  await view.expectTexts(".mark-rows [aria-current=true]", ["Region · Tumor 7 600 µm²"]);
-  await view.expectColour(MARKS, [200, 0, 0], [38, 0]);
+  await view.expectTexts(".annotation-rows [aria-current=true]", ["Region · Tumor 7 600 µm²"]);
+  await view.expectColour(ANNOTATIONS, [200, 0, 0], [38, 0]);
   await view.click([[500, 500]]);
-  await view.expectTexts(".mark-rows [aria-current=true]", []);
+  await view.expectTexts(".annotation-rows [aria-current=true]", []);
 });
 
-test("the picture has the slide, marks, a true scale bar, name and date", async () => {
+test("the picture has the slide, annotations, a true scale bar, name and date", async () => {
   await view.press("s");
   await view.expectColour(MAIN, TISSUE);
   const texts = await page.evaluateHandle(() => {
@@ -203,25 +205,19 @@ test("printing shows the slide on one page, without the menus", async () => {
   await page.emulateMedia({ media: null });
   assert.equal((await page.pdf()).toString("latin1").match(/\/Type \/Page\b/g)?.length, 1);
   await view.press("k");
-  await deleteAllMarks();
+  await deleteAllAnnotations();
 });
 
-test("100,000 shapes are drawn, counted and selectable", async () => {
-  const features = Array.from({ length: 100_000 }, (_, index) => {
-    const [x, y] = [212 + (index % 400) * 1.5, 324 + Math.floor(index / 400) * 1.5];
-    return { type: "Polygon", coordinates: [[[x, y], [x + 2, y], [x, y + 2], [x, y]]] };
-  });
-  const file = join(folder, "nuclei.geojson");
-  writeFileSync(file, JSON.stringify(features));
+test("a visitor who is refused the annotations measures without being asked to log in", async () => {
+  const requests = /\/annotations\?/;
+  await page.route(requests, (route) => route.fulfill({ status: 401, json: { code: "unauthorized" } }));
   await open("damaged");
-  await view.press("k");
-  await page.locator(".dock [type=file]").setInputFiles(file);
-  await view.expectTexts(".mark-total", ["100 000 marks"]);
-  for (const corner of [-180, 180]) await view.expectColour(MARKS, [0, 163, 122], [corner, corner]);
-  assert.equal(await page.locator(".mark-rows button").count(), 50);
-  await view.click([[512, 512]]);
+  await view.press("k", "d");
+  await view.click([[400, 450], [400, 550]]);
   // This slide has no scale.
-  await view.expectTexts(".mark-form h3", ["Region 2 px²"]);
+  await view.expectTexts(".annotation-value", ["100 px"]);
+  await view.expectTexts(".save-status, .login", ["Annotations are only shown with a login. What you measure is not saved."]);
+  await page.unroute(requests);
 });
 
 test("the scanner's profile is applied by default, unless it is switched off or damaged", async () => {
@@ -263,6 +259,8 @@ function assertAligned(tolerance: number): void {
 test("two slides are aligned by two points, and move together", async () => {
   await open("he", "zoom=0.25");
   await view.press("x");
+  await view.fill("Add a slide", "TURNED");
+  await view.expectTexts(".choice-rows button", ["turned.tif"]);
   await view.button("turned.tif").click();
   await view.button("Align by two points").click();
   await view.click([[380, 200]]);
@@ -338,6 +336,16 @@ test("a compared slide fails over to another node", async () => {
   await tiles.waitFor(page, inView);
   assert.ok(inView.every((path) => tiles.tiles.get(path) !== lost));
   await waitForTissue(page, SECOND, 0);
+});
+
+test("an annotation is saved although the page's coordinator has died", async () => {
+  await view.press("k");
+  await view.expectTexts(".save-status", ["Saved"]);
+  demo.kill(demo.server);
+  const saved = page.waitForResponse((response) => response.url().endsWith("/annotations") && response.ok());
+  await view.press("p", "Enter");
+  assert.notEqual(new URL((await saved).url()).origin, demo.server);
+  await view.expectTexts(".save-status, .annotation-total", ["Saved", "1 annotation"]);
 });
 
 test("no script errors occurred", () => {

@@ -5,13 +5,13 @@ import { readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import axe from "axe-core";
 import type { Locator, Page } from "playwright-core";
-import type { Mark } from "../../app/viewer/marks/mark.ts";
+import type { Annotation } from "../../app/viewer/annotations/annotation.ts";
 import { type Point, parsePosition } from "../../app/viewer/position.ts";
 import { TIMEOUT_MS, screenshot } from "./visual.ts";
 
 export const MAIN = ".slide-pane:first-child .openseadragon-canvas canvas";
 export const SECOND = ".slide-pane:nth-child(2) .openseadragon-canvas canvas";
-export const MARKS = ".mark-layer canvas:first-child";
+export const ANNOTATIONS = ".annotation-layer canvas:first-child";
 
 /** Repeats assertions until they hold. */
 export async function eventually(check: () => Promise<void> | void): Promise<void> {
@@ -98,12 +98,12 @@ export class ViewerPage {
     return { name: download.suggestedFilename(), bytes: readFileSync(await download.path()) };
   }
 
-  async exported(): Promise<Mark[]> {
-    return (JSON.parse(String((await this.download("Export")).bytes)) as { features: Mark[] }).features;
+  async exported(): Promise<Annotation[]> {
+    return (JSON.parse(String((await this.download("Export")).bytes)) as { features: Annotation[] }).features;
   }
 
   async import(text: string): Promise<void> {
-    await this.page.locator(".dock [type=file]").setInputFiles({ name: "marks.geojson", mimeType: "application/geo+json", buffer: Buffer.from(text) });
+    await this.page.locator(".dock [type=file]").setInputFiles({ name: "annotations.geojson", mimeType: "application/geo+json", buffer: Buffer.from(text) });
   }
 
   /** Runs axe on the viewer in both colour schemes. */

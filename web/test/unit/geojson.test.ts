@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { MARKS_MAX, readFeatures, readGeoJson, writeGeoJson } from "../../app/viewer/marks/geojson.ts";
-import { classOf, colourOf } from "../../app/viewer/marks/mark.ts";
+import { ANNOTATIONS_MAX, readFeatures, readGeoJson, writeGeoJson } from "../../app/viewer/annotations/geojson.ts";
+import { classOf, colourOf } from "../../app/viewer/annotations/annotation.ts";
 
 const POINT = { type: "Point", coordinates: [1.5, 2] };
 const RING = [[0, 0], [9, 0], [9, 9], [0, 0]];
@@ -22,20 +22,20 @@ test("a cell is written as it was read, in any encoding", () => {
   assert.deepEqual(readFeatures(CELL).map(classOf), ["Tumor: Positive"]);
 });
 
-test("old types and colours are converted, and every mark gets a UUID of its own", () => {
+test("old types and colours are converted, and every annotation gets a UUID of its own", () => {
   const old = { id: "PathDetectionObject", geometry: POINT, properties: { classification: { name: "Tumor", colorRGB: -3670016 } } };
-  const marks = readFeatures([old, { geometry: POINT, properties: { object_type: "tile" } }, CELL, CELL]);
-  assert.deepEqual(marks.map(({ properties }) => properties.objectType), ["detection", "tile", "cell", "cell"]);
-  assert.equal(marks.map(colourOf)[0], "#c80000");
-  for (const { id } of marks) assert.match(id, /^\w{8}-\w{4}-4\w{3}-[89ab]\w{3}-\w{12}$/);
+  const annotations = readFeatures([old, { geometry: POINT, properties: { object_type: "tile" } }, CELL, CELL]);
+  assert.deepEqual(annotations.map(({ properties }) => properties.objectType), ["detection", "tile", "cell", "cell"]);
+  assert.equal(annotations.map(colourOf)[0], "#c80000");
+  for (const { id } of annotations) assert.match(id, /^\w{8}-\w{4}-4\w{3}-[89ab]\w{3}-\w{12}$/);
 });
 
 test("children, collections of geometries, open rings and NaN are read", () => {
   const geometry = { type: "GeometryCollection", geometries: [POINT, { type: "Polygon", coordinates: [RING.slice(0, 3)] }] };
   const root = { geometry: {}, properties: { objectType: "root", childObjects: [{ geometry, properties: null }] } };
-  assert.deepEqual(readFeatures(root).map((mark) => mark.geometry.coordinates), [POINT.coordinates, [RING]]);
-  const [mark] = readGeoJson(Buffer.from(`{"geometry":${JSON.stringify(POINT)},"properties":{"name":"a \\" NaN","measurements":{"b":NaN}}}`));
-  assert.deepEqual([mark?.properties.name, mark?.properties["measurements"]], ['a " NaN', { b: "NaN" }]);
+  assert.deepEqual(readFeatures(root).map((annotation) => annotation.geometry.coordinates), [POINT.coordinates, [RING]]);
+  const [annotation] = readGeoJson(Buffer.from(`{"geometry":${JSON.stringify(POINT)},"properties":{"name":"a \\" NaN","measurements":{"b":NaN}}}`));
+  assert.deepEqual([annotation?.properties.name, annotation?.properties["measurements"]], ['a " NaN', { b: "NaN" }]);
 });
 
 test("unusable files are refused with the reason", () => {
@@ -44,5 +44,5 @@ test("unusable files are refused with the reason", () => {
   }
   assert.throws(() => readGeoJson(Buffer.from("")), /not JSON/);
   assert.throws(() => readGeoJson(Buffer.from("[".repeat(100) + "]".repeat(100))), /nested/);
-  assert.throws(() => readFeatures(Array(MARKS_MAX + 1).fill(POINT)), /more than 250.000 shapes/);
+  assert.throws(() => readFeatures(Array(ANNOTATIONS_MAX + 1).fill(POINT)), /more than 250.000 shapes/);
 });

@@ -69,7 +69,11 @@ function done(id: string): Run {
 test("the panel listens for overlays once, and its buttons follow them", async () => {
   const listeners: (() => void)[] = [];
   let shown = "";
-  const overlays = { isShown: (run: Run) => run.id === shown, onChange: (one: () => void) => listeners.push(one) } as unknown as Overlays;
+  const overlays = {
+    outputsOf: (run: Run) => run.outputs,
+    isShown: (run: Run) => run.id === shown,
+    onChange: (one: () => void) => listeners.push(one),
+  } as unknown as Overlays;
   const store = new Store<State>({ ...EMPTY, openId: "m-1" });
   const parts = { store, overlays, runs: {} as Runs, notices: {} as Notices, startOther: () => {} };
   const panel = createRunsPanel(parts) as unknown as Element;

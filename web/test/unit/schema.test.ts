@@ -92,3 +92,10 @@ test("validation errors are assigned to their fields", () => {
   assert.deepEqual(others, ["parameters: Additional properties are not allowed ('speed' was unexpected)"]);
   assert.deepEqual(parseValidationErrors("2 inputs: a run of 'tissue' has 1", []).others, ["2 inputs: a run of 'tissue' has 1"]);
 });
+
+test("a region is offered as a choice, not as JSON", () => {
+  const form = { properties: { region: { type: "object", format: "geojson" } } };
+  const region = { type: "Polygon", coordinates: [[[5, 6], [45, 6], [45, 36]]] };
+  assert.deepEqual(fieldsOf(form, [], { region })[0]?.choices, [{ value: region, label: "Region of 40 × 30 px at x 5, y 6" }]);
+  assert.deepEqual(fieldsOf(form).map(({ kind, choices, noChoice }) => [kind, choices, noChoice]), [["choice", [], "Whole slide"]]);
+});

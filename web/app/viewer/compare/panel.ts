@@ -29,13 +29,13 @@ export function connectComparison(deps: ViewerDeps): Comparison {
   });
   const modes = h("div", { class: "control-group", role: "radiogroup", "aria-label": "Arrangement" }, ...choices);
   const list = h("div", { class: "control-group" });
-  const picker = createSlidePicker(deps.store, (id) => comparison.add(id));
+  const picker = createSlidePicker(deps, (id) => comparison.add(id));
   const full = h("p", { class: "muted" }, "Four slides are the limit. Remove one to add another.");
   const rows = new Map<Pane, Row>();
   comparison.onChange(() => {
     const { panes } = comparison;
     for (const part of [modes, list]) setVisible(part, panes.length > 0);
-    setVisible(picker, panes.length < PANES_MAX);
+    setVisible(picker.element, panes.length < PANES_MAX);
     setVisible(full, panes.length === PANES_MAX);
     for (const pane of panes.filter((candidate) => !rows.has(candidate))) {
       const row = createRow(pane, comparison, aligner, deps);
@@ -47,7 +47,7 @@ export function connectComparison(deps: ViewerDeps): Comparison {
       else if (rows.delete(pane)) row.element.remove();
     }
   });
-  deps.layout.addPanel({ title: "Compare slides", icon: "compare", key: "X", content: [modes, list, picker, full] });
+  deps.layout.addPanel({ title: "Compare slides", icon: "compare", key: "X", content: [modes, list, picker.element, full], onOpen: picker.refresh });
   return comparison;
 }
 

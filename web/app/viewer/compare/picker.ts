@@ -1,34 +1,36 @@
-// Chooses a slide to compare: a listed one, those of the same case first, or any other by its link.
+// Chooses a slide to compare, by a search or by its link. Slides of the same case come first.
 
-import type { Material } from "../../api/types.ts";
-import { h, renderIfChanged } from "../../dom.ts";
-import type { State, Store } from "../../live/store.ts";
+import { h } from "../../dom.ts";
+import { LatestSearch, QUERY_LENGTH_MAX, TYPING_PAUSE_MS, findMaterials } from "../../forms/picker_search.ts";
+import type { ViewerDeps } from "../../viewer_controller.ts";
 import { labelled } from "../controls.ts";
 
 const ROWS_MAX = 20;
 
-export function createSlidePicker(store: Store<State>, pick: (id: string) => void): HTMLElement {
-  const search = h("input", { type: "search", placeholder: "Name or link", oninput: () => show() });
+type Candidate = [id: string, label: string];
+
+export function createSlidePicker(deps: ViewerDeps, pick: (id: string) => void): { element: HTMLElement; refresh: () => void } {
+  const query = h("input", { type: "search", placeholder: "Name, case or link", maxlength: QUERY_LENGTH_MAX, oninput: () => refresh(TYPING_PAUSE_MS) });
   const rows = h("div", { class: "choice-rows" });
-  const show = (): void => {
-    const linked = /\/view\/([a-z0-9-]+)/.exec(search.value)?.[1];
-    const found = linked ? [{ id: linked, name: "The slide of this link" }] : candidates(store.state, search.value);
-    renderIfChanged(rows, found, () => [
-      ...found.map(({ id, name }) => h("button", { type: "button", onclick: () => pick(id) }, name)),
-      found.length === 0 && h("p", { class: "muted" }, "No listed slide matches. Paste a slide's link instead."),
-    ]);
+  const say = (text: string): void => rows.replaceChildren(h("p", { class: "muted" }, text));
+  const search = new LatestSearch(say);
+  const show = (found: Candidate[]): void => {
+    if (found.length === 0) say("No slide matches.");
+    else rows.replaceChildren(...found.map(([id, label]) => h("button", { type: "button", onclick: () => pick(id) }, label)));
   };
-  store.watch(["materials", "material"], show);
-  return h("div", { class: "control-group" }, labelled("Add a slide", search), rows);
+  const refresh = (delayMs = 0): void => search.start(() => candidates(deps, query.value.trim()), show, delayMs);
+  deps.layout.viewer.onSlide(() => rows.isConnected && deps.layout.viewer.slide && refresh());
+  return { element: h("div", { class: "control-group" }, labelled("Add a slide", query), rows), refresh };
 }
 
-function candidates({ materials = [], material: open }: Readonly<State>, typed: string): { id: string; name: string }[] {
-  const wanted = typed.trim().toLowerCase();
+async function candidates({ api, store }: ViewerDeps, q: string): Promise<Candidate[]> {
+  const linked = /\/view\/([a-z0-9-]+)/.exec(q)?.[1];
+  if (linked) return [[linked, "The slide of this link"]];
+  const { material: open, access } = store.state;
+  if (access !== "full") return open ? [[open.id, open.name]] : [];
+  const filters = [...(open?.case ? [{ q, case: open.case, sort: "name" }] : []), { q }];
+  const found = (await Promise.all(filters.map((filter) => findMaterials(api, "slide", ROWS_MAX, filter)))).flatMap(({ items }) => items);
+  const labels = new Map(found.map(({ material, case_name: caseName }) => [material.id, [material.name, caseName].filter(Boolean).join(" · ")]));
   // The open slide comes last. Adding it shows two places of one slide.
-  const rank = (material: Material): number => (material.id === open?.id ? 2 : material.case === open?.case ? 0 : 1);
-  return materials
-    .filter(({ name, origin, media_type: type }) => !origin && /^image\/|octet-stream/.test(type) && name.toLowerCase().includes(wanted))
-    .sort((a, b) => rank(a) - rank(b))
-    .slice(0, ROWS_MAX)
-    .map(({ id, name }) => ({ id, name }));
+  return [...labels].sort(([a], [b]) => Number(a === open?.id) - Number(b === open?.id));
 }

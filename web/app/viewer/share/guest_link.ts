@@ -25,7 +25,7 @@ export function createGuestLink(deps: ViewerDeps): HTMLElement {
     const made = await api.post<MadeToken>(`/v1/materials/${slide.id}/tokens`, body);
     if (viewer.slide !== slide) return;
     // The token covers neither analysis results nor other slides, so the link leaves them out.
-    const fragment = [formatPosition(position), ...readAddress("mark").map((id) => `mark=${encodeURIComponent(id)}`)].join("&");
+    const fragment = [formatPosition(position), ...readAddress("annotation").map((id) => `annotation=${encodeURIComponent(id)}`)].join("&");
     const server = deps.store.state.originDown ? api.server : location.origin;
     links.prepend(linkRow(`${server}/view/${slide.id}?token=${encodeURIComponent(made.token)}${fragment}`, made, deps));
     links.querySelector("input")?.focus();
@@ -40,7 +40,7 @@ export function createGuestLink(deps: ViewerDeps): HTMLElement {
   viewer.onSlide(() => {
     links.replaceChildren();
     setVisible(form, token() !== undefined);
-    const scope = "Anyone with a guest link can see this slide with its name and label, and download its file.";
+    const scope = "Anyone with a guest link can see this slide with its name, label and annotations, and download its file.";
     setText(note, form.hidden ? "This slide needs no login, so the link above works for everyone who can reach this page." : scope);
   });
   return h("div", { class: "control-group" }, h("h3", {}, "For someone without an account"), note, form);

@@ -5,14 +5,13 @@ import { h } from "../../dom.ts";
 import type { ViewerDeps } from "../../viewer_controller.ts";
 import type { Comparison } from "../compare/comparison.ts";
 import { textButton } from "../controls.ts";
-import type { MarkLayer } from "../marks/layer.ts";
 import { saveFile } from "../save_file.ts";
 import { createGuestLink } from "./guest_link.ts";
 import { drawPicture } from "./picture.ts";
 
-export function connectSharing(deps: ViewerDeps, comparison: Comparison, marks: MarkLayer): void {
+export function connectSharing(deps: ViewerDeps, comparison: Comparison): void {
   const { layout, notices } = deps;
-  const draw = (): HTMLCanvasElement => drawPicture(layout, comparison, marks);
+  const draw = (): HTMLCanvasElement => drawPicture(layout, comparison);
   const png = (): Promise<Blob> => new Promise((resolve, reject) => draw().toBlob((blob) => (blob ? resolve(blob) : reject(new Error("no memory")))));
   const save = async (): Promise<void> => {
     try {

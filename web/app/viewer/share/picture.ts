@@ -1,11 +1,10 @@
-// Draws the view as a picture: the slides with overlays, marks and scale bars, above their names and the date.
+// Draws the view as a picture: the slides with overlays, annotations and scale bars, above their names and the date.
 
 import { length } from "../../format.ts";
 import { isNeutral } from "../../pixels/adjustment.ts";
 import { createContext } from "../canvas.ts";
 import type { Comparison } from "../compare/comparison.ts";
 import { magnificationText } from "../magnification_buttons.ts";
-import type { MarkLayer } from "../marks/layer.ts";
 import { scaleBarOf } from "../scale_bar.ts";
 import type { SlideViewer } from "../slide_viewer.ts";
 import type { ViewerLayout } from "../viewer_layout.ts";
@@ -15,7 +14,7 @@ const LINE = 20;
 const PADDING = 10;
 const FONT = "13px system-ui, sans-serif";
 
-export function drawPicture(layout: ViewerLayout, comparison: Comparison, marks: MarkLayer): HTMLCanvasElement {
+export function drawPicture(layout: ViewerLayout, comparison: Comparison): HTMLCanvasElement {
   const slides = [{ viewer: layout.viewer, name: layout.title, opacity: 100 }, ...comparison.panes].filter(({ viewer }) => viewer.slide);
   const over = comparison.mode === "over";
   const numbered = slides.length > 1 && !over;
@@ -45,7 +44,7 @@ export function drawPicture(layout: ViewerLayout, comparison: Comparison, marks:
     inPane(viewer, () => context.drawImage(viewer.canvas, 0, 0, viewer.size.x, viewer.size.y));
   }
   context.globalAlpha = 1;
-  inPane(layout.viewer, () => marks.paintInto(context));
+  for (const layer of [...layout.viewer.layers].reverse()) inPane(layout.viewer, () => layer.paintInto(context));
   for (const [index, { viewer }] of (over ? slides.slice(0, 1) : slides).entries()) {
     inPane(viewer, () => drawScaleBar(context, viewer));
     if (numbered) inPane(viewer, () => drawBox(context, String(index + 1), PADDING, 24, 24));

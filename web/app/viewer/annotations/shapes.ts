@@ -3,7 +3,7 @@
 import { union } from "polyclip-ts";
 import type { Point } from "../position.ts";
 import { boundsOf, distance, isArea, isPoints, mapPoints, pathsOf } from "./geometry.ts";
-import type { Geometry } from "./mark.ts";
+import type { Geometry } from "./annotation.ts";
 
 /** `points` is the number of clicks that complete the shape. */
 export const TOOLS = {

@@ -1,40 +1,40 @@
-// Turns clicks and drags into new, selected and changed marks.
+// Turns clicks and drags into new, selected and changed annotations.
 
 import type { Drag, GestureHandler } from "../gestures.ts";
 import type { Point } from "../position.ts";
 import type { SlideViewer } from "../slide_viewer.ts";
 import { distance, isOnOutline, mapPoints } from "./geometry.ts";
-import { type Classification, type Mark, SHAPE, newId } from "./mark.ts";
-import type { MarkModel } from "./model.ts";
+import { type Classification, type Annotation, SHAPE, newId } from "./annotation.ts";
+import { type AnnotationModel, isSameJson } from "./model.ts";
 import { TOOLS, type Tool, finished, handlesOf, moveHandle, shapeOf } from "./shapes.ts";
 import type { SpatialIndex } from "./spatial_index.ts";
 
 /** How near a click must be, in screen pixels. */
 const TOLERANCE_PX = 8;
 
-export class MarkEditor implements GestureHandler {
+export class AnnotationEditor implements GestureHandler {
   tool: Tool = "select";
-  /** The class of new marks. */
+  /** The class of new annotations. */
   classification: Classification | undefined;
-  /** May name a mark that has not been loaded yet. */
+  /** May name an annotation that has not been loaded yet. */
   selectedId: string | undefined;
   visible = true;
-  /** The mark being drawn or changed. It enters the model when it is finished. */
-  draft: Mark | undefined;
+  /** The annotation being drawn or changed. It enters the model when it is finished. */
+  draft: Annotation | undefined;
   private points: Point[] = [];
   /** A drag that the keyboard has begun, and that the next click ends. */
   private held: Drag | undefined;
   private readonly listeners: (() => void)[] = [];
 
   constructor(
-    readonly model: MarkModel,
+    readonly model: AnnotationModel,
     private readonly index: SpatialIndex,
     private readonly viewer: SlideViewer,
   ) {
     model.onChange((change) => (change.delete.includes(this.selectedId ?? "") ? this.select(undefined) : this.notify()));
   }
 
-  get selected(): Mark | undefined {
+  get selected(): Annotation | undefined {
     return this.model.get(this.selectedId ?? "");
   }
 
@@ -106,7 +106,7 @@ export class MarkEditor implements GestureHandler {
     return { move, end: () => this.commit(), cancel: () => this.discard() };
   }
 
-  /** Picks up the selected mark's corner at this point, or else the whole mark. */
+  /** Picks up the selected annotation's corner at this point, or else the whole annotation. */
   pickUp(at: Point): void {
     this.setTool("select");
     this.held = this.dragSelected(at, true);
@@ -114,20 +114,20 @@ export class MarkEditor implements GestureHandler {
   }
 
   private dragSelected(from: Point, anywhere = false): Drag | undefined {
-    const { selected: mark, tolerance } = this;
-    if (!mark || !this.visible) return undefined;
-    const near = handlesOf(mark.geometry).filter((point) => distance(point, from) <= tolerance);
+    const { selected: annotation, tolerance } = this;
+    if (!annotation || !this.visible || this.model.isLocked(annotation.id)) return undefined;
+    const near = handlesOf(annotation.geometry).filter((point) => distance(point, from) <= tolerance);
     const [handle] = near.sort((a, b) => distance(a, from) - distance(b, from));
     // Dragging inside a region moves the view, because the region may fill the screen.
-    if (!handle && !anywhere && !isOnOutline(mark.geometry, from, tolerance)) return undefined;
+    if (!handle && !anywhere && !isOnOutline(annotation.geometry, from, tolerance)) return undefined;
     const move = (to: Point): void => {
       const shift = ([x, y]: Point): Point => [x + to[0] - from[0], y + to[1] - from[1]];
-      const geometry = handle ? moveHandle(mark.geometry, handle, shift(handle)) : mapPoints(mark.geometry, shift);
-      const nucleus = !handle && mark.nucleusGeometry && { nucleusGeometry: mapPoints(mark.nucleusGeometry, shift) };
-      this.draft = { ...mark, geometry, ...nucleus };
+      const geometry = handle ? moveHandle(annotation.geometry, handle, shift(handle)) : mapPoints(annotation.geometry, shift);
+      const nucleus = !handle && annotation.nucleusGeometry && { nucleusGeometry: mapPoints(annotation.nucleusGeometry, shift) };
+      this.draft = { ...annotation, geometry, ...nucleus };
       this.notify();
     };
-    return { move, end: () => this.commit(), cancel: () => this.discard() };
+    return { move, end: () => this.commit(annotation), cancel: () => this.discard() };
   }
 
   private preview(points: Point[]): void {
@@ -138,14 +138,16 @@ export class MarkEditor implements GestureHandler {
     this.notify();
   }
 
-  private commit(): void {
+  private commit(original?: Annotation): void {
     const { draft } = this;
     this.discard();
     const geometry = draft && finished(draft.geometry);
     if (!geometry) return;
-    // A colleague may have changed the comment during the drag.
-    const { properties } = this.model.get(draft.id) ?? draft;
-    this.model.edit({ put: [{ ...draft, geometry, properties }] });
+    // A colleague may have changed the comment or the shape during the drag.
+    const current = this.model.get(draft.id);
+    const changed = { ...draft, geometry, properties: (current ?? draft).properties };
+    if (current && !isSameJson(current.geometry, original?.geometry)) this.model.keepBoth(changed);
+    else this.model.edit({ put: [changed] });
     this.select(draft.id);
   }
 

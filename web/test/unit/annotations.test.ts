@@ -1,31 +1,31 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { classNamed, countByClass } from "../../app/viewer/marks/classes.ts";
-import { type Geometry, type Mark, SHAPE, withProperties } from "../../app/viewer/marks/mark.ts";
-import { measure, measureText } from "../../app/viewer/marks/measure.ts";
-import { type MarkChange, MarkModel } from "../../app/viewer/marks/model.ts";
-import { finished, moveHandle, shapeOf } from "../../app/viewer/marks/shapes.ts";
-import { SpatialIndex } from "../../app/viewer/marks/spatial_index.ts";
+import { classNamed, countByClass } from "../../app/viewer/annotations/classes.ts";
+import { type Geometry, type Annotation, SHAPE, withProperties } from "../../app/viewer/annotations/annotation.ts";
+import { measure, measureText } from "../../app/viewer/annotations/measure.ts";
+import { type AnnotationChange, AnnotationModel } from "../../app/viewer/annotations/model.ts";
+import { finished, moveHandle, shapeOf } from "../../app/viewer/annotations/shapes.ts";
+import { SpatialIndex } from "../../app/viewer/annotations/spatial_index.ts";
 
-const mark = (geometry: Geometry, id = "a"): Mark => ({ type: "Feature", id, geometry, properties: { objectType: "annotation" } });
-const square = (from: number, to: number, id?: string): Mark => mark(shapeOf("rectangle", [[from, from], [to, to]], 0), id);
+const annotation = (geometry: Geometry, id = "a"): Annotation => ({ type: "Feature", id, geometry, properties: { objectType: "annotation" } });
+const square = (from: number, to: number, id?: string): Annotation => annotation(shapeOf("rectangle", [[from, from], [to, to]], 0), id);
 
 test("measurements use both sides of pixels that are not square", () => {
-  assert.equal(measureText(mark(shapeOf("length", [[0, 0], [120, 80]], 0)), [0.25, 0.5]), "50 µm");
+  assert.equal(measureText(annotation(shapeOf("length", [[0, 0], [120, 80]], 0)), [0.25, 0.5]), "50 µm");
   assert.equal(measureText(square(0, 4000), [0.25, 0.5]), "2 mm²");
-  const angle = withProperties(mark(shapeOf("angle", [[-20, 10], [0, 0], [-20, -10]], 0)), { metadata: { [SHAPE]: "angle" } });
+  const angle = withProperties(annotation(shapeOf("angle", [[-20, 10], [0, 0], [-20, -10]], 0)), { metadata: { [SHAPE]: "angle" } });
   assert.equal(measureText(angle, [0.25, 0.5]), "90.0°");
 });
 
 test("without a scale, measurements are in pixels", () => {
-  assert.equal(measureText(mark(shapeOf("length", [[0, 0], [3, 4]], 0)), undefined), "5 px");
+  assert.equal(measureText(annotation(shapeOf("length", [[0, 0], [3, 4]], 0)), undefined), "5 px");
   assert.equal(measureText(square(0, 10), undefined), "100 px²");
 });
 
 test("shapes are upright in a rotated view, and a resized ellipse stays one", () => {
   assert.deepEqual(finished(shapeOf("rectangle", [[0, 0], [20, 0]], 45))?.coordinates, [[[0, 0], [10, -10], [20, 0], [10, 10], [0, 0]]]);
   assert.equal(shapeOf("ellipse", [[0, 0], [20, 0]], 45).isEllipse, undefined);
-  assert.equal(Math.round(measure(mark(moveHandle(shapeOf("ellipse", [[0, 0], [10, 10]], 0), [10, 10], [20, 20])))), 314);
+  assert.equal(Math.round(measure(annotation(moveHandle(shapeOf("ellipse", [[0, 0], [10, 10]], 0), [10, 10], [20, 20])))), 314);
 });
 
 test("shapes without length or area are dropped", () => {
@@ -34,7 +34,7 @@ test("shapes without length or area are dropped", () => {
 });
 
 test("edits, undo and redo are local changes, but remote changes and opening a slide are not", () => {
-  const [model, a, local] = [new MarkModel(), square(0, 1), [] as MarkChange[]];
+  const [model, a, local] = [new AnnotationModel(), square(0, 1), [] as AnnotationChange[]];
   model.onLocalChange((change) => local.push(change));
   model.edit({ put: [a] });
   model.undo();
@@ -46,16 +46,16 @@ test("edits, undo and redo are local changes, but remote changes and opening a s
   assert.deepEqual([model.size, model.canUndo], [0, false]);
 });
 
-test("undo spares a mark that someone else has changed, but not one that the server echoed", () => {
-  const [model, theirs] = [new MarkModel(), square(0, 9, "b")];
+test("undo spares an annotation that someone else has changed, but not one that the server echoed", () => {
+  const [model, theirs] = [new AnnotationModel(), square(0, 9, "b")];
   model.edit({ put: [withProperties(square(0, 1), { name: undefined }), square(0, 2, "b")] });
   model.applyRemote({ put: [square(0, 1), theirs] });
   model.undo();
   assert.deepEqual(model.all(), [theirs]);
 });
 
-test("the smallest mark at a point is found, after small and large changes", () => {
-  const model = new MarkModel();
+test("the smallest annotation at a point is found, after small and large changes", () => {
+  const model = new AnnotationModel();
   const index = new SpatialIndex(model);
   model.edit({ put: [square(0, 100, "large"), square(40, 60, "small")] });
   assert.equal(index.at([50, 50], 1)?.id, "small");
@@ -67,8 +67,8 @@ test("the smallest mark at a point is found, after small and large changes", () 
 
 test("each point of a group counts, and class names match in any letter case", () => {
   const classification = classNamed("Tumor", []);
-  const marks = [mark({ type: "MultiPoint", coordinates: [[0, 0], [1, 1]] }), square(0, 1)].map((one) => withProperties(one, { classification }));
-  assert.deepEqual(countByClass(marks), [{ name: "Tumor", classification, points: 2, shapes: 1 }]);
-  assert.equal(classNamed(" tumor ", marks), classification);
-  assert.notDeepEqual(classNamed("Stroma", marks)?.color, classification?.color);
+  const annotations = [annotation({ type: "MultiPoint", coordinates: [[0, 0], [1, 1]] }), square(0, 1)].map((one) => withProperties(one, { classification }));
+  assert.deepEqual(countByClass(annotations), [{ name: "Tumor", classification, points: 2, shapes: 1 }]);
+  assert.equal(classNamed(" tumor ", annotations), classification);
+  assert.notDeepEqual(classNamed("Stroma", annotations)?.color, classification?.color);
 });

@@ -1,10 +1,10 @@
-// Draws marks, their captions and their handles on a canvas.
+// Draws annotations, their captions and their handles on a canvas.
 
 import type { PixelSize } from "../../pixels/scale.ts";
 import type { Point } from "../position.ts";
 import type { Transform } from "../slide_viewer.ts";
 import { isPoints, pathsOf } from "./geometry.ts";
-import type { Geometry } from "./mark.ts";
+import type { Geometry } from "./annotation.ts";
 import { measureText } from "./measure.ts";
 import { handlesOf } from "./shapes.ts";
 import { type Entry, extentOf } from "./spatial_index.ts";
@@ -29,10 +29,10 @@ export class Painter {
     context.font = "600 12.5px system-ui, sans-serif";
   }
 
-  /** For views with many marks. Lines of one device pixel are several times quicker to draw than wider ones. */
+  /** For views with many annotations. Lines of one device pixel are several times quicker to draw than wider ones. */
   thin(entry: Entry): void {
     this.setColour(entry.colour);
-    const { geometry, nucleusGeometry } = entry.mark;
+    const { geometry, nucleusGeometry } = entry.annotation;
     if (extentOf(entry) * this.zoom < OUTLINE_MIN_PX) {
       const [x, y] = this.onScreen([(entry.minX + entry.maxX) / 2, (entry.minY + entry.maxY) / 2]);
       const side = isPoints(geometry) ? 4 : 2;
@@ -43,21 +43,21 @@ export class Painter {
     this.stroke(entry.colour, 1 / devicePixelRatio);
   }
 
-  /** The white edge keeps the mark visible on tissue of its own colour. */
-  bold({ mark, colour }: Entry, width = 2): void {
-    this.trace(mark.geometry, mark.nucleusGeometry);
+  /** The white edge keeps the annotation visible on tissue of its own colour. */
+  bold({ annotation, colour }: Entry, width = 2): void {
+    this.trace(annotation.geometry, annotation.nucleusGeometry);
     this.stroke("#ffffff", width + 2);
     this.stroke(colour, width);
-    if (isPoints(mark.geometry)) this.context.fill();
+    if (isPoints(annotation.geometry)) this.context.fill();
   }
 
   caption(entry: Entry, always = false): void {
-    const { mark } = entry;
-    const small = !isPoints(mark.geometry) && extentOf(entry) * this.zoom < CAPTION_MIN_PX;
-    if (!always && (small || mark.properties.objectType !== "annotation")) return;
-    const text = [mark.properties.name?.slice(0, CAPTION_LENGTH_MAX), measureText(mark, this.pixel)].filter(Boolean).join(" · ");
+    const { annotation } = entry;
+    const small = !isPoints(annotation.geometry) && extentOf(entry) * this.zoom < CAPTION_MIN_PX;
+    if (!always && (small || annotation.properties.objectType !== "annotation")) return;
+    const text = [annotation.properties.name?.slice(0, CAPTION_LENGTH_MAX), measureText(annotation, this.pixel)].filter(Boolean).join(" · ");
     if (text === "") return;
-    const corners = pathsOf(mark.geometry).flat().map((point) => this.onScreen(point));
+    const corners = pathsOf(annotation.geometry).flat().map((point) => this.onScreen(point));
     const top = corners.reduce((least, [, y]) => Math.min(least, y), Infinity);
     const highest = corners.filter(([, y]) => y < top + 1).map(([x]) => x).sort((a, b) => a - b);
     const { width } = this.context.measureText(text);
@@ -68,10 +68,10 @@ export class Painter {
     this.context.fillText(text, left, Math.round(top) - 15);
   }
 
-  handles({ mark }: Entry): void {
-    if (isPoints(mark.geometry)) return;
+  handles({ annotation }: Entry): void {
+    if (isPoints(annotation.geometry)) return;
     let [lastX, lastY] = [Infinity, Infinity];
-    for (const [x, y] of handlesOf(mark.geometry).map((point) => this.onScreen(point))) {
+    for (const [x, y] of handlesOf(annotation.geometry).map((point) => this.onScreen(point))) {
       if (Math.hypot(x - lastX, y - lastY) < HANDLE_GAP_PX) continue;
       [lastX, lastY] = [x, y];
       this.setColour("#1e1a29");

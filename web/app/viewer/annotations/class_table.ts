@@ -1,17 +1,17 @@
-// The class of new marks, and the number of marks in each class.
+// The class of new annotations, and the number of annotations in each class.
 
 import { h, renderIfChanged, setVisible } from "../../dom.ts";
 import { count, percent } from "../../format.ts";
 import { toHex } from "../../pixels/adjustment.ts";
 import { labelled } from "../controls.ts";
 import { type ClassCount, classNamed, countByClass } from "./classes.ts";
-import type { MarkEditor } from "./editor.ts";
+import type { AnnotationEditor } from "./editor.ts";
 import { CLASS_LIST, NAME_LENGTH_MAX } from "./form.ts";
-import { DEFAULT_COLOUR } from "./mark.ts";
+import { DEFAULT_COLOUR } from "./annotation.ts";
 
 const ROWS_MAX = 50;
 
-export function createClassTable(editor: MarkEditor): { element: HTMLElement; update: () => void } {
+export function createClassTable(editor: AnnotationEditor): { element: HTMLElement; update: () => void } {
   const choose = (): void => void (editor.classification = classNamed(input.value, editor.model.all()));
   const input = h("input", { maxlength: NAME_LENGTH_MAX, list: CLASS_LIST, placeholder: "No class", oninput: choose });
   const suggestions = h("datalist", { id: CLASS_LIST });
@@ -26,7 +26,7 @@ export function createClassTable(editor: MarkEditor): { element: HTMLElement; up
       input.value = name;
       choose();
     };
-    const button = h("button", { type: "button", title: "Use for new marks", onclick }, patch, name || "No class");
+    const button = h("button", { type: "button", title: "Use for new annotations", onclick }, patch, name || "No class");
     const figures = [count(points), points === 0 ? "" : percent(points / allPoints, 1), count(shapes)];
     return h("tr", {}, h("td", {}, button), ...figures.map((figure) => h("td", {}, figure)));
   };
@@ -41,5 +41,5 @@ export function createClassTable(editor: MarkEditor): { element: HTMLElement; up
     ]);
     renderIfChanged(suggestions, shown, () => shown.map(({ name }) => name !== "" && h("option", { value: name })));
   };
-  return { element: h("div", { class: "control-group" }, labelled("Class of new marks", input), suggestions, table), update };
+  return { element: h("div", { class: "control-group" }, labelled("Class of new annotations", input), suggestions, table), update };
 }

@@ -1,14 +1,14 @@
-// Lengths, areas and angles of marks.
+// Lengths, areas and angles of annotations.
 
 import { count, length, plural } from "../../format.ts";
 import type { PixelSize } from "../../pixels/scale.ts";
 import type { Point } from "../position.ts";
 import { distance, edgesOf, isArea, isPoints, mapPoints, pathsOf } from "./geometry.ts";
-import { type Mark, SHAPE } from "./mark.ts";
+import { type Annotation, SHAPE } from "./annotation.ts";
 
 export type Kind = "Point" | "Length" | "Angle" | "Region";
 
-export function kindOf({ geometry, properties }: Mark): Kind {
+export function kindOf({ geometry, properties }: Annotation): Kind {
   if (isPoints(geometry)) return "Point";
   if (isArea(geometry)) return "Region";
   const hasCorner = geometry.type === "LineString" && geometry.coordinates.length === 3;
@@ -16,20 +16,20 @@ export function kindOf({ geometry, properties }: Mark): Kind {
 }
 
 /** Returns a number of points, degrees, µm or µm². Without a pixel size, lengths and areas are in pixels. */
-export function measure(mark: Mark, [across, down]: PixelSize = [1, 1]): number {
-  const geometry = mapPoints(mark.geometry, ([x, y]) => [x * across, y * down]);
+export function measure(annotation: Annotation, [across, down]: PixelSize = [1, 1]): number {
+  const geometry = mapPoints(annotation.geometry, ([x, y]) => [x * across, y * down]);
   if (geometry.type === "Polygon") return polygonArea(geometry.coordinates);
   if (geometry.type === "MultiPolygon") return sum(geometry.coordinates.map(polygonArea));
   const paths = pathsOf(geometry);
   if (isPoints(geometry)) return paths.length;
-  if (kindOf(mark) === "Angle") return angle(...(paths[0] as [Point, Point, Point]));
+  if (kindOf(annotation) === "Angle") return angle(...(paths[0] as [Point, Point, Point]));
   return sum(paths.flatMap(edgesOf).map((edge) => distance(...edge)));
 }
 
 /** Empty for a single point. */
-export function measureText(mark: Mark, pixel: PixelSize | undefined): string {
-  const value = measure(mark, pixel);
-  switch (kindOf(mark)) {
+export function measureText(annotation: Annotation, pixel: PixelSize | undefined): string {
+  const value = measure(annotation, pixel);
+  switch (kindOf(annotation)) {
     case "Point":
       return value === 1 ? "" : plural(value, "point");
     case "Angle":

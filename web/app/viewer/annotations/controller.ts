@@ -1,54 +1,52 @@
-// Connects the marks to the viewer, the panel, the keyboard and the address.
+// Connects the annotations to the viewer, the panel, the keyboard, the address and the server.
 
 import { h, setVisible } from "../../dom.ts";
 import { pixelSize } from "../../pixels/scale.ts";
 import type { ViewerDeps } from "../../viewer_controller.ts";
-import { onAddress, readAddress, writeAddress } from "../address.ts";
 import { controlRow, iconButton } from "../controls.ts";
 import { isOnSlide } from "../keyboard.ts";
 import type { ViewerLayout } from "../viewer_layout.ts";
+import { createAnalyseButton } from "./analyse.ts";
 import { createClassTable } from "./class_table.ts";
-import { MarkEditor } from "./editor.ts";
+import { AnnotationEditor } from "./editor.ts";
 import { createFileButtons } from "./files.ts";
-import { createMarkForm } from "./form.ts";
-import { MarkLayer } from "./layer.ts";
-import { createMarkList } from "./list.ts";
-import type { MarkModel } from "./model.ts";
+import { createAnnotationForm } from "./form.ts";
+import { createHistory } from "./history.ts";
+import { AnnotationLayer } from "./layer.ts";
+import { linkSelection } from "./link.ts";
+import { createAnnotationList } from "./list.ts";
+import { AnnotationModel } from "./model.ts";
+import { createSaveStatus } from "./save_status.ts";
 import { TOOLS, type Tool } from "./shapes.ts";
 import { SpatialIndex } from "./spatial_index.ts";
+import { AnnotationStorage } from "./storage.ts";
 
-export function connectMarks(model: MarkModel, deps: ViewerDeps): MarkLayer {
+export function connectAnnotations(deps: ViewerDeps): void {
   const { layout } = deps;
   const { viewer } = layout;
+  const model = new AnnotationModel();
+  const storage = new AnnotationStorage(model, deps);
   const index = new SpatialIndex(model);
-  const editor = new MarkEditor(model, index, viewer);
-  const layer = new MarkLayer(editor, index, viewer);
-  viewer.element.after(layer.element);
+  const editor = new AnnotationEditor(model, index, viewer);
+  new AnnotationLayer(editor, index, viewer);
   viewer.gestures.add(editor);
   viewer.onSlide(() => {
     model.open(viewer.slide?.id);
     editor.setTool("select");
   });
-  onAddress(viewer, () => editor.select(viewer.slide && readAddress("mark")[0]));
-  let linked: string | undefined;
-  editor.onChange(() => {
-    if (editor.selectedId === linked) return;
-    linked = editor.selectedId;
-    writeAddress(viewer, { mark: linked ? [linked] : [] });
-  });
-  addPanel(editor, deps);
+  linkSelection(editor, storage, deps);
+  addPanel(editor, storage, deps);
   addEditingKeys(editor, layout);
-  return layer;
 }
 
-function addPanel(editor: MarkEditor, deps: ViewerDeps): void {
+function addPanel(editor: AnnotationEditor, storage: AnnotationStorage, deps: ViewerDeps): void {
   const { layout } = deps;
   const { model } = editor;
-  const [classes, list] = [createClassTable(editor), createMarkList(editor, layout.viewer)];
+  const [classes, list] = [createClassTable(editor), createAnnotationList(editor, layout.viewer)];
   const noScale = h("p", { class: "muted" }, "This slide does not state its pixel size, so lengths and areas are in pixels.");
   const undo = iconButton("undo", "Undo", () => editor.undo(), "Ctrl Z");
   const redo = iconButton("redo", "Redo", () => model.redo(), "Ctrl Y");
-  const eye = iconButton("eye", "Show marks", () => editor.toggleVisible(), "H");
+  const eye = iconButton("eye", "Show annotations", () => editor.toggleVisible(), "H");
   const update = (): void => {
     // A draft changes with every movement of the pointer, and the panel does not show it.
     if (!list.element.isConnected || editor.draft) return;
@@ -69,11 +67,14 @@ function addPanel(editor: MarkEditor, deps: ViewerDeps): void {
     });
   });
   const actions = controlRow(undo, redo, eye, createFileButtons(model, deps));
-  const content = [createTools(editor, layout), actions, noScale, classes.element, createMarkForm(editor, layout.viewer), list.element];
-  layout.addPanel({ title: "Measure and mark", icon: "pencil", key: "K", content, onOpen: update });
+  const history = createHistory(editor, storage, deps);
+  const form = createAnnotationForm(editor, layout.viewer, [history.selected, createAnalyseButton(editor, deps)]);
+  const status = createSaveStatus(storage, model, layout);
+  const content = [createTools(editor, layout), actions, status, noScale, classes.element, form, list.element, history.deleted];
+  layout.addPanel({ title: "Measure and annotate", icon: "pencil", key: "K", content, onOpen: update });
 }
 
-function createTools(editor: MarkEditor, layout: ViewerLayout): HTMLElement {
+function createTools(editor: AnnotationEditor, layout: ViewerLayout): HTMLElement {
   const stop = (): void => editor.setTool("select");
   let shown: Tool = "select";
   editor.onChange(() => {
@@ -92,10 +93,10 @@ function createTools(editor: MarkEditor, layout: ViewerLayout): HTMLElement {
     editor.onChange(() => button.setAttribute("aria-pressed", String(editor.tool === tool)));
     return button;
   });
-  return h("div", { class: "mark-tools", role: "group", "aria-label": "Drawing tools" }, ...buttons);
+  return h("div", { class: "annotation-tools", role: "group", "aria-label": "Drawing tools" }, ...buttons);
 }
 
-function addEditingKeys(editor: MarkEditor, layout: ViewerLayout): void {
+function addEditingKeys(editor: AnnotationEditor, layout: ViewerLayout): void {
   const { viewer, panes } = layout;
   const pickUp = (): void => viewer.position && editor.pickUp([viewer.position.x, viewer.position.y]);
   const deselect = (): void => {
@@ -104,10 +105,10 @@ function addEditingKeys(editor: MarkEditor, layout: ViewerLayout): void {
   };
   const whenSelected = (...keys: string[]) => (event: KeyboardEvent) => keys.includes(event.key) && editor.visible && editor.selected !== undefined;
   const isLetter = (event: KeyboardEvent, letter: string): boolean => event.key.toUpperCase() === letter;
-  layout.addKey("H", "Show or hide marks", () => editor.toggleVisible());
-  layout.addKey("Shift Enter", "Pick up the selected mark or its corner", pickUp, (event) => whenSelected("Enter")(event) && isOnSlide(event));
-  layout.addKey("Esc", "Deselect the mark", deselect, whenSelected("Escape"));
-  layout.addKey("Del", "Delete the selected mark", () => editor.draft ?? editor.deleteSelected(), whenSelected("Delete", "Backspace"));
+  layout.addKey("H", "Show or hide annotations", () => editor.toggleVisible());
+  layout.addKey("Shift Enter", "Pick up the selected annotation or its corner", pickUp, (event) => whenSelected("Enter")(event) && isOnSlide(event));
+  layout.addKey("Esc", "Deselect the annotation", deselect, whenSelected("Escape"));
+  layout.addKey("Del", "Delete the selected annotation", () => editor.draft ?? editor.deleteSelected(), whenSelected("Delete", "Backspace"));
   layout.addKey("Ctrl Z", "Undo", () => editor.undo(), (event) => isLetter(event, "Z") && !event.shiftKey);
   layout.addKey("Ctrl Y", "Redo", () => editor.model.redo(), (event) => isLetter(event, "Y") || isLetter(event, "Z"));
   editor.onChange(() => panes.classList.toggle("editing", editor.selected !== undefined));

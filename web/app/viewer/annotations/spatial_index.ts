@@ -1,22 +1,22 @@
-// Finds marks by position.
+// Finds annotations by position.
 
 import RBush, { type BBox } from "rbush";
 import type { Point } from "../position.ts";
 import { boundsOf, isInside, isOnOutline } from "./geometry.ts";
-import { type Mark, colourOf } from "./mark.ts";
-import type { MarkChange, MarkModel } from "./model.ts";
+import { type Annotation, colourOf } from "./annotation.ts";
+import type { AnnotationChange, AnnotationModel } from "./model.ts";
 
 /** Beyond this, building a new tree is quicker than removing entries. */
 const REMOVALS_MAX = 2_000;
 
 export interface Entry extends BBox {
-  mark: Mark;
+  annotation: Annotation;
   colour: string;
 }
 
-export function entryOf(mark: Mark): Entry {
-  const { minX, minY, maxX, maxY } = boundsOf(mark.geometry);
-  return { minX, minY, maxX, maxY, mark, colour: colourOf(mark) };
+export function entryOf(annotation: Annotation): Entry {
+  const { minX, minY, maxX, maxY } = boundsOf(annotation.geometry);
+  return { minX, minY, maxX, maxY, annotation, colour: colourOf(annotation) };
 }
 
 export function extentOf(box: BBox): number {
@@ -27,7 +27,7 @@ export class SpatialIndex {
   private readonly tree = new RBush<Entry>();
   private readonly entries = new Map<string, Entry>();
 
-  constructor(model: MarkModel) {
+  constructor(model: AnnotationModel) {
     model.onChange((change) => this.update(change));
   }
 
@@ -35,19 +35,19 @@ export class SpatialIndex {
     return this.tree.search(box);
   }
 
-  /** The smallest mark at the point, so that marks inside a region can be selected. */
-  at(point: Point, tolerance: number): Mark | undefined {
+  /** The smallest annotation at the point, so that annotations inside a region can be selected. */
+  at(point: Point, tolerance: number): Annotation | undefined {
     const [x, y] = point;
     return this.within({ minX: x - tolerance, minY: y - tolerance, maxX: x + tolerance, maxY: y + tolerance })
       .sort((a, b) => extentOf(a) - extentOf(b))
-      .find(({ mark }) => isInside(mark.geometry, point) || isOnOutline(mark.geometry, point, tolerance))?.mark;
+      .find(({ annotation }) => isInside(annotation.geometry, point) || isOnOutline(annotation.geometry, point, tolerance))?.annotation;
   }
 
-  private update(change: MarkChange): void {
+  private update(change: AnnotationChange): void {
     const removed = [...change.delete, ...change.put.map(({ id }) => id)].flatMap((id) => this.entries.get(id) ?? []);
     const added = change.put.map(entryOf);
     for (const id of change.delete) this.entries.delete(id);
-    for (const entry of added) this.entries.set(entry.mark.id, entry);
+    for (const entry of added) this.entries.set(entry.annotation.id, entry);
     if (removed.length > REMOVALS_MAX) {
       this.tree.clear().load([...this.entries.values()]);
       return;

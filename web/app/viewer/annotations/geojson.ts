@@ -4,9 +4,10 @@ import { count } from "../../format.ts";
 import { type Rgb, fromHex, unpackRgb } from "../../pixels/adjustment.ts";
 import type { Point } from "../position.ts";
 import { distance, isArea, isPoints, pathsOf } from "./geometry.ts";
-import { type Classification, type Geometry, type Mark, newId } from "./mark.ts";
+import { type Classification, type Geometry, type Annotation, newId } from "./annotation.ts";
 
-export const MARKS_MAX = 250_000;
+export const FILE_BYTES_MAX = 200e6;
+export const ANNOTATIONS_MAX = 250_000;
 const COORDINATE_MAX = 1e9;
 const NESTING_MAX = 64;
 const UUID = /^[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}$/i;
@@ -19,19 +20,19 @@ const OLD_TYPES = new Map<unknown, string>(
 
 type Json = Record<string, unknown>;
 
-export function writeGeoJson(marks: readonly Mark[]): string {
-  return `{"type":"FeatureCollection","features":[\n${marks.map((mark) => JSON.stringify(mark)).join(",\n")}\n]}\n`;
+export function writeGeoJson(annotations: readonly Annotation[]): string {
+  return `{"type":"FeatureCollection","features":[\n${annotations.map((annotation) => JSON.stringify(annotation)).join(",\n")}\n]}\n`;
 }
 
 /** Throws an error with the reason if any part of the file is unusable. */
-export function readGeoJson(bytes: Uint8Array): Mark[] {
+export function readGeoJson(bytes: Uint8Array): Annotation[] {
   const encoding = bytes[0] === 0xff ? "utf-16le" : bytes[0] === 0xfe ? "utf-16be" : "utf-8";
   return readFeatures(parse(new TextDecoder(encoding).decode(bytes)));
 }
 
-/** Accepts a collection, a feature, a geometry or an array of these. Child objects become marks of their own. */
-export function readFeatures(json: unknown): Mark[] {
-  const marks = new Map<string, Mark>();
+/** Accepts a collection, a feature, a geometry or an array of these. Child objects become annotations of their own. */
+export function readFeatures(json: unknown): Annotation[] {
+  const annotations = new Map<string, Annotation>();
   const visit = (value: unknown, depth: number): void => {
     if (depth > NESTING_MAX) throw new Error(`its objects are nested more than ${NESTING_MAX} deep`);
     const object = asObject(value) ?? {};
@@ -44,16 +45,16 @@ export function readFeatures(json: unknown): Mark[] {
     if (Array.isArray(parts)) {
       visit(parts.map((geometry: unknown) => ({ geometry, properties })), depth + 1);
     } else if (objectType !== "root" && feature["geometry"] !== null) {
-      if (marks.size === MARKS_MAX) throw new Error(`it has more than ${count(MARKS_MAX)} shapes`);
+      if (annotations.size === ANNOTATIONS_MAX) throw new Error(`it has more than ${count(ANNOTATIONS_MAX)} shapes`);
       const given = asText(feature["id"])?.toLowerCase() ?? "";
-      const mark = readMark(UUID.test(given) && !marks.has(given) ? given : newId(), objectType, feature, properties);
-      if (!mark) throw new Error(`shape ${marks.size + 1} is not a point, line or polygon with valid coordinates`);
-      marks.set(mark.id, mark);
+      const annotation = readAnnotation(UUID.test(given) && !annotations.has(given) ? given : newId(), objectType, feature, properties);
+      if (!annotation) throw new Error(`shape ${annotations.size + 1} is not a point, line or polygon with valid coordinates`);
+      annotations.set(annotation.id, annotation);
     }
     if (Array.isArray(childObjects)) visit(childObjects, depth + 1);
   };
   visit(json, 0);
-  return [...marks.values()];
+  return [...annotations.values()];
 }
 
 function parse(text: string): unknown {
@@ -66,7 +67,7 @@ function parse(text: string): unknown {
   }
 }
 
-function readMark(id: string, objectType: string, feature: Json, given: Json): Mark | undefined {
+function readAnnotation(id: string, objectType: string, feature: Json, given: Json): Annotation | undefined {
   const geometry = readGeometry(feature["geometry"]);
   const nucleusGeometry = readGeometry(feature["nucleusGeometry"]);
   const properties = Object.assign(given, {

@@ -1,4 +1,4 @@
-// Shows the marks over the slide. If drawing them takes longer than a frame, it continues off screen in the next
+// Shows the annotations over the slide. If drawing them takes longer than a frame, it continues off screen in the next
 // frames, while the last complete picture moves with the slide.
 
 import { h, setVisible } from "../../dom.ts";
@@ -6,46 +6,60 @@ import { pixelSize } from "../../pixels/scale.ts";
 import { clearContext, createContext } from "../canvas.ts";
 import type { Point } from "../position.ts";
 import type { SlideViewer, Transform } from "../slide_viewer.ts";
-import type { MarkEditor } from "./editor.ts";
+import type { AnnotationEditor } from "./editor.ts";
 import { boundsOf } from "./geometry.ts";
 import { Painter } from "./painter.ts";
 import { type SpatialIndex, entryOf, extentOf } from "./spatial_index.ts";
 
 const FRAME_BUDGET_MS = 8;
-/** Marks drawn between two looks at the clock. */
+/** Annotations drawn between two looks at the clock. */
 const BATCH = 200;
-/** The most marks in view that get wide lines and captions. */
+/** The most annotations in view that get wide lines and captions. */
 const BOLD_MAX = 300;
-/** Captions and points reach beyond their marks' bounds. */
+/** Captions and points reach beyond their annotations' bounds. */
 const MARGIN_PX = 40;
 
-export class MarkLayer {
+export class AnnotationLayer {
   private front = createContext(1, 1, { willReadFrequently: true });
   private back = createContext(1, 1, { willReadFrequently: true });
-  /** The selected mark or the draft, which change without the others. */
+  /** The selected annotation or the draft, which change without the others. */
   private readonly top = createContext(1, 1);
-  readonly element = h("div", { class: "mark-layer", hidden: true }, this.front.canvas, this.top.canvas);
+  readonly element = h("div", { class: "annotation-layer", hidden: true }, this.front.canvas, this.top.canvas);
   private frontTransform = new DOMMatrix();
-  /** Identifies the marks and view of the picture that was begun last. */
+  /** Identifies the annotations and view of the picture that was begun last. */
   private begun = "";
   private revision = 0;
   private job: Generator<void, void> | undefined;
   private frame = 0;
+  private opacity = 1;
   private workedAt: unknown;
 
   constructor(
-    private readonly editor: MarkEditor,
+    private readonly editor: Pick<AnnotationEditor, "model" | "visible" | "draft" | "selected" | "onChange">,
     private readonly index: SpatialIndex,
     private readonly viewer: SlideViewer,
   ) {
     editor.model.onChange(() => (this.revision += 1));
     editor.onChange(() => this.schedule());
-    viewer.onChange(() => this.draw());
+    viewer.layers.add(this);
+    viewer.element.after(this.element);
   }
 
-  /** Draws all marks in view at once, without handles. */
+  setOpacity(opacity: number): void {
+    this.opacity = opacity;
+    this.element.style.opacity = String(opacity);
+  }
+
+  remove(): void {
+    cancelAnimationFrame(this.frame);
+    this.viewer.layers.delete(this);
+    this.element.remove();
+  }
+
+  /** Draws all annotations in view at once, without handles. */
   paintInto(context: CanvasRenderingContext2D): void {
     const { transform } = this.viewer;
+    context.globalAlpha = this.opacity;
     if (transform && this.editor.visible) Array.from(this.paint(context, transform));
   }
 
@@ -56,7 +70,7 @@ export class MarkLayer {
     });
   }
 
-  private draw(): void {
+  draw(): void {
     const { transform, size, slide } = this.viewer;
     const { model, draft, selected, visible } = this.editor;
     const shown = transform !== undefined && visible && (model.size > 0 || draft !== undefined);
@@ -69,11 +83,11 @@ export class MarkLayer {
     if (!shown) return;
     this.advance(transform);
     this.front.canvas.style.transform = String(new DOMMatrix(transform).multiply(this.frontTransform.inverse()));
-    const mark = draft ?? selected;
-    setVisible(this.top.canvas, mark !== undefined);
-    if (!mark) return;
+    const annotation = draft ?? selected;
+    setVisible(this.top.canvas, annotation !== undefined);
+    if (!annotation) return;
     clearContext(this.top, size);
-    const [painter, entry] = [new Painter(this.top, transform, pixelSize(slide)), entryOf(mark)];
+    const [painter, entry] = [new Painter(this.top, transform, pixelSize(slide)), entryOf(annotation)];
     painter.bold(entry, 4);
     painter.handles(entry);
     painter.caption(entry, true);
@@ -118,8 +132,8 @@ export class MarkLayer {
     const editedId = this.editor.draft?.id;
     const bold = [];
     for (const [done, entry] of entries.entries()) {
-      if (entry.mark.id === editedId) continue;
-      const prominent = entries.length <= BOLD_MAX || (extentOf(entry) * zoom > MARGIN_PX && entry.mark.properties.objectType === "annotation");
+      if (entry.annotation.id === editedId) continue;
+      const prominent = entries.length <= BOLD_MAX || (extentOf(entry) * zoom > MARGIN_PX && entry.annotation.properties.objectType === "annotation");
       if (prominent && bold.length < BOLD_MAX) bold.push(entry);
       else painter.thin(entry);
       if (done % BATCH === BATCH - 1) yield;

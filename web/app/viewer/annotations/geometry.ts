@@ -2,7 +2,7 @@
 
 import type { BBox } from "rbush";
 import type { Point } from "../position.ts";
-import type { Geometry } from "./mark.ts";
+import type { Geometry } from "./annotation.ts";
 
 export function isArea({ type }: Geometry): boolean {
   return type === "Polygon" || type === "MultiPolygon";

@@ -1,4 +1,4 @@
-// A mark is a GeoJSON feature in level-0 pixels, with the properties that QuPath uses.
+// An annotation is a GeoJSON feature in level-0 pixels, with the properties that QuPath uses.
 
 import { type Rgb, toHex } from "../../pixels/adjustment.ts";
 import type { Point } from "../position.ts";
@@ -31,7 +31,7 @@ export interface Properties {
 }
 
 /** Never changed in place: an edit makes a new object with the same id. */
-export interface Mark {
+export interface Annotation {
   readonly type: "Feature";
   /** A UUID. */
   readonly id: string;
@@ -54,20 +54,25 @@ export function newId(): string {
   return `${hex.slice(0, 8)}-${hex.slice(8, 12)}-4${hex.slice(13, 16)}-8${hex.slice(17, 20)}-${hex.slice(20)}`;
 }
 
-/** Empty for a mark without a class. */
-export function classOf({ properties: { classification } }: Mark): string {
+/** Empty for an annotation without a class. */
+export function classOf({ properties: { classification } }: Annotation): string {
   return classification?.name ?? classification?.names?.join(": ") ?? "";
 }
 
-export function colourOf({ properties }: Mark): string {
+export function colourOf({ properties }: Annotation): string {
   return toHex(properties.color ?? properties.classification?.color ?? DEFAULT_COLOUR);
 }
 
-export function commentOf({ properties }: Mark): string {
+export function commentOf({ properties }: Annotation): string {
   const comment = properties.metadata?.[COMMENT];
   return typeof comment === "string" ? comment : "";
 }
 
-export function withProperties(mark: Mark, changes: Partial<Properties>): Mark {
-  return { ...mark, properties: { ...mark.properties, ...changes } };
+export function withProperties(annotation: Annotation, changes: Partial<Properties>): Annotation {
+  return { ...annotation, properties: { ...annotation.properties, ...changes } };
+}
+
+/** This user's version of an annotation that somebody else has changed at the same time. */
+export function conflictingCopy(annotation: Annotation): Annotation {
+  return withProperties({ ...annotation, id: newId() }, { name: `${annotation.properties.name ?? ""} (conflicting copy)`.trim() });
 }

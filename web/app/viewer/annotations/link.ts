@@ -1,0 +1,31 @@
+// Keeps the selected annotation in the address, and shows the one that a link names.
+
+import type { ViewerDeps } from "../../viewer_controller.ts";
+import { onAddress, readAddress, writeAddress } from "../address.ts";
+import { parsePosition } from "../position.ts";
+import type { AnnotationEditor } from "./editor.ts";
+import { goToAnnotation } from "./list.ts";
+import type { AnnotationStorage } from "./storage.ts";
+
+export function linkSelection(editor: AnnotationEditor, storage: AnnotationStorage, { layout: { viewer }, notices }: ViewerDeps): void {
+  let awaited: { id: string; hasPosition: boolean } | undefined;
+  onAddress(viewer, () => {
+    const id = viewer.slide && readAddress("annotation")[0];
+    awaited = id ? { id, hasPosition: parsePosition(location.hash) !== undefined } : undefined;
+    editor.select(id);
+  });
+  storage.onChange(() => {
+    if (!awaited || !(storage.current?.loaded || storage.needsLogin)) return;
+    const annotation = editor.model.get(awaited.id);
+    const reason = storage.needsLogin ? "is only shown with a login" : "has been deleted, or was not saved";
+    if (!annotation) notices.show(`The link's annotation ${reason}.`, "warn");
+    else if (!awaited.hasPosition) goToAnnotation(annotation, viewer);
+    awaited = undefined;
+  });
+  let linked: string | undefined;
+  editor.onChange(() => {
+    if (editor.selectedId === linked) return;
+    linked = editor.selectedId;
+    writeAddress(viewer, { annotation: linked ? [linked] : [] });
+  });
+}

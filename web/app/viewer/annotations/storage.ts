@@ -1,0 +1,122 @@
+// Decides when annotations are exchanged: for the open slide, and for slides that were left with unsent changes.
+
+import { isRestarting } from "../../api/session.ts";
+import { token } from "../../api/token.ts";
+import { plural } from "../../format.ts";
+import type { ViewerDeps } from "../../viewer_controller.ts";
+import { saveAnnotations } from "./files.ts";
+import type { Conflict, AnnotationModel } from "./model.ts";
+import { AnnotationSync } from "./sync.ts";
+import { keepUnsent, takeUnsent } from "./unsent.ts";
+
+const EXCHANGE_EVERY_MS = 1_000;
+
+export class AnnotationStorage {
+  /** Of the open slide. */
+  current: AnnotationSync | undefined;
+  private readonly slides = new Map<string, AnnotationSync>();
+  private readonly reported = new WeakSet<object>();
+  private readonly listeners: (() => void)[] = [];
+
+  constructor(
+    private readonly model: AnnotationModel,
+    private readonly deps: ViewerDeps,
+  ) {
+    model.isLocked = (id) => this.current?.isLocked(id) === true;
+    model.onConflict = (conflict) => this.reportConflict(conflict);
+    model.onOpen(() => {
+      this.current = model.slideId === undefined ? undefined : this.syncOf(model.slideId);
+      this.current?.show();
+      this.retry();
+    });
+    model.onLocalChange((change) => {
+      this.current?.add(change);
+      this.exchange();
+    });
+    setInterval(() => this.exchange(), EXCHANGE_EVERY_MS);
+    this.protectUnsent();
+  }
+
+  /** Anonymous visitors may see a public slide, but not its annotations. */
+  get needsLogin(): boolean {
+    return this.current?.readProblem?.status === 401 && token() === undefined;
+  }
+
+  get unsavedElsewhere(): number {
+    return [...this.slides.values()].reduce((total, sync) => total + (sync === this.current ? 0 : sync.unsaved), 0);
+  }
+
+  onChange(listener: () => void): void {
+    this.listeners.push(listener);
+  }
+
+  retry(): void {
+    if (this.current?.refused) this.current.sendProblem = undefined;
+    this.exchange();
+    this.notify();
+  }
+
+  private syncOf(slideId: string): AnnotationSync {
+    const sync = this.slides.get(slideId) ?? new AnnotationSync(slideId, this.deps.api, this.model);
+    sync.onChange = () => this.notify();
+    this.slides.set(slideId, sync);
+    return sync;
+  }
+
+  private exchange(): void {
+    if (isRestarting()) return; // The token may already be somebody else's.
+    for (const sync of this.slides.values()) {
+      const watched = sync === this.current && !document.hidden && !this.needsLogin;
+      if (watched || (sync.unsaved > 0 && !sync.refused)) void sync.exchange();
+      else if (sync === this.current) continue;
+      else if (sync.finished) this.slides.delete(sync.slideId);
+      else this.offerFile(sync);
+    }
+  }
+
+  private protectUnsent(): void {
+    let user: string | undefined;
+    this.deps.store.watch(["me"], ({ me }) => {
+      if (!me || user !== undefined) return;
+      user = me.user?.id ?? me.name;
+      const { slides, lost } = takeUnsent(user);
+      for (const [id, edits] of slides) if (edits.length > 0) this.syncOf(id).resume(edits);
+      if (lost > 0) this.deps.notices.show(`The browser had no room to keep ${plural(lost, "unsaved annotation")}. Import the file again.`, "warn");
+    });
+    window.addEventListener("beforeunload", (event) => {
+      this.model.finishInput();
+      // After a login has ended, the page is blank and staying is of no use.
+      if (!isRestarting() && (this.current?.unsaved || this.unsavedElsewhere)) event.preventDefault();
+    });
+    window.addEventListener("pagehide", () => {
+      this.model.finishInput();
+      if (user !== undefined) keepUnsent(user, [...this.slides].map(([id, { outbox }]) => [id, [...outbox.edits.values()]]));
+    });
+  }
+
+  /** The slide may have been deleted, so its panel cannot be relied on. */
+  private offerFile(sync: AnnotationSync): void {
+    const { sendProblem: problem, slideId } = sync;
+    if (!problem || this.reported.has(problem)) return;
+    this.reported.add(problem);
+    const run = (): void => {
+      saveAnnotations([...sync.outbox.edits.values()].flatMap(({ feature }) => feature ?? []), slideId);
+      sync.discard();
+    };
+    const text = `${plural(sync.unsaved, "annotation")} of an earlier slide could not be saved: ${problem.detail}.`;
+    this.deps.notices.show(text, "warn", slideId, { label: "Export instead", run });
+  }
+
+  private reportConflict({ copied, notDeleted }: Conflict): void {
+    const sentences = [
+      `Somebody else changed ${plural(copied + notDeleted, "annotation")} at the same time.`,
+      copied > 0 && "Both versions are kept: yours is named “conflicting copy”.",
+      notDeleted > 0 && "What they changed was not deleted.",
+    ];
+    this.deps.notices.show(sentences.filter(Boolean).join(" "), "warn", "conflict");
+  }
+
+  private notify(): void {
+    for (const listener of this.listeners) listener();
+  }
+}
