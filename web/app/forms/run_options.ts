@@ -46,7 +46,7 @@ export class RunOptions {
     "details",
     { class: "more-options", oninput: () => setVisible(this.key.element, textOf(this.space) !== "") },
     h("summary", {}, "More"),
-    ...this.fields.map(({ element }) => element),
+    h("div", { class: "fields" }, ...this.fields.map(({ element }) => element)),
   );
 
   reset(priority: number): void {
