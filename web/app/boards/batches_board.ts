@@ -4,7 +4,8 @@ import type { Batch, BatchFailure } from "../api/analysis_types.ts";
 import { KeyedList, h, renderIfChanged, setVisible, setText } from "../dom.ts";
 import { age, count } from "../format.ts";
 import { icon } from "../icons.ts";
-import { failureText, pipelineTitle } from "../panels/run_format.ts";
+import { failureText } from "../panels/run_format.ts";
+import { resultTitle } from "../panels/run_results.ts";
 import type { Tone } from "../panels/material_state.ts";
 import { actionButton } from "../tables/action.ts";
 import { showBatchResults } from "./batch_results.ts";
@@ -132,14 +133,14 @@ class BatchCard {
     const [tone, text] = CHIPS[kindOf(batch)] ?? ["quiet", batch.state];
     this.element.dataset["state"] = batch.state;
     this.element.toggleAttribute("data-current", route.item === batch.id);
-    setText(this.name, batch.name === batch.pipeline ? pipelineTitle(batch.pipeline) : batch.name);
+    setText(this.name, batch.name === batch.pipeline ? resultTitle(batch) : batch.name);
     setText(this.chip, text);
     this.chip.className = `chip ${tone}`;
     const by =
       batch.schedule && `started by ${schedules?.find(({ id }) => id === batch.schedule)?.name ?? batch.schedule}`;
     const about = [
       batch.id,
-      batch.name !== batch.pipeline && pipelineTitle(batch.pipeline),
+      batch.name !== batch.pipeline && resultTitle(batch),
       by,
       age(batch.created_at, Date.now()),
     ];

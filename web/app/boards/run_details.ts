@@ -3,12 +3,13 @@
 import { type Run, isFinal } from "../api/analysis_types.ts";
 import { type Child, h, renderIfChanged, setVisible, setText } from "../dom.ts";
 import { bytes, duration, localTime, plural } from "../format.ts";
+import { describeRegion, isRegion } from "../forms/region.ts";
 import { icon } from "../icons.ts";
-import { findings } from "../panels/run_results.ts";
+import { findings, resultTitle } from "../panels/run_results.ts";
 import { showBar } from "../panels/material_card.ts";
-import { failureText, customName, pipelineTitle, runProgress, stateLabel, elapsedText } from "../panels/run_format.ts";
+import { failureText, customName, runProgress, stateLabel, elapsedText } from "../panels/run_format.ts";
 import { factRows } from "../panels/slide_panel.ts";
-import { isOverlay } from "../pixels/overlay.ts";
+import { overlaysOf } from "../panels/shape_outputs.ts";
 import type { BoardDeps } from "./deps.ts";
 import { RunActions } from "./run_actions.ts";
 import { RunLog } from "./run_log.ts";
@@ -70,7 +71,7 @@ export class RunDetails {
     if (!run) return;
     const { tone, text } = stateLabel(run);
     this.element.dataset["state"] = run.state;
-    setText(this.title, pipelineTitle(run.pipeline));
+    setText(this.title, resultTitle(run));
     setText(this.chip, text);
     this.chip.className = `chip ${tone}`;
     this.actions.update(run);
@@ -103,10 +104,11 @@ export class RunDetails {
     ]);
   }
 
-  private showResult({ result, outputs, inputs, state }: Run): void {
+  private showResult(run: Run): void {
+    const { result, outputs, inputs, state } = run;
     const results = findings(result);
-    setVisible(this.results, results.length > 0);
-    const overlaid = state === "done" && inputs.length === 1 && outputs.some(isOverlay);
+    const overlaid = state === "done" && inputs.length === 1 && overlaysOf(run, this.deps.store.state.pipelines).length > 0;
+    setVisible(this.results, results.length > 0 || overlaid);
     renderIfChanged(this.results, [results, overlaid, this.run?.id], () => [
       h("h3", {}, "Results"),
       h("dl", { class: "facts" }, ...factRows(results.map(({ label, value }) => [capitalise(label), value]))),
@@ -172,7 +174,7 @@ export class RunDetails {
       );
       const parameterRows = parameters.map(([name, value]): [string, string] => [
         name,
-        typeof value === "string" ? value : JSON.stringify(value),
+        typeof value === "string" ? value : isRegion(value) ? describeRegion(value) : JSON.stringify(value),
       ]);
       return [
         h("h3", {}, "Inputs"),

@@ -4,7 +4,8 @@ import { type Run, isFinal } from "../api/analysis_types.ts";
 import { h, setVisible, setText } from "../dom.ts";
 import { age, duration, plural } from "../format.ts";
 import { showBar } from "../panels/material_card.ts";
-import { failureText, customName, pipelineTitle, runProgress, stateLabel } from "../panels/run_format.ts";
+import { failureText, customName, runProgress, stateLabel } from "../panels/run_format.ts";
+import { resultTitle } from "../panels/run_results.ts";
 import { RunActions } from "./run_actions.ts";
 import type { BoardDeps } from "./deps.ts";
 import { isAdministrator } from "../live/identity.ts";
@@ -31,7 +32,7 @@ export class RunRow {
   update(run: Run): void {
     const { tone, text } = stateLabel(run);
     this.element.dataset["state"] = run.state;
-    setText(this.title, pipelineTitle(run.pipeline));
+    setText(this.title, resultTitle(run));
     setText(this.chip, text);
     this.chip.className = `chip ${tone}`;
     const inputLabel = describeInputs(run, (id) => this.deps.names.of(id));

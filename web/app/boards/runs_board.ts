@@ -82,7 +82,7 @@ export class RunsBoard {
       side,
       h("div", { class: "board-details" }, this.missing, this.details.element),
     );
-    deps.store.watch(["runs", "runsTruncated", "route", "nodes", "names", "materials"], () => this.show());
+    deps.store.watch(["runs", "runsTruncated", "route", "nodes", "names", "materials", "pipelines"], () => this.show());
     setInterval(() => this.show(), AGES_EVERY_MS);
   }
 

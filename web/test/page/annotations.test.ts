@@ -187,6 +187,7 @@ test("a drawn region is analysed, and stays when the run is changed", async () =
   // The tissue begins at x = 380.
   assertNear([Number(run?.result?.["fraction"])], [0.6], 0.03);
   await follow(page.locator(".analysis-panel"), "Tissue in a region");
+  await page.locator(".details", { hasText: "Tissue in a region" }).getByText(description).waitFor();
   await page.getByText("Change and run").click();
   await page.getByRole("dialog").getByLabel("Pipeline", { exact: true }).selectOption("stain");
   await ada.expectTexts(chosen, [description]);
