@@ -1,28 +1,15 @@
 // Connects the open material to the viewer: opens and closes slides, keeps the URL in sync with the view, and reports
 // failovers.
 
-import type { Api } from "./api/api.ts";
 import { isAdministrator } from "./live/identity.ts";
-import type { OpenMaterial } from "./live/open_material.ts";
-import type { State, Store } from "./live/store.ts";
-import type { Notices } from "./panels/notices.ts";
-import type { NodeHealth } from "./pixels/replicas.ts";
+import type { State } from "./live/store.ts";
 import { writePosition } from "./viewer/address.ts";
 import { connectComparison } from "./viewer/compare/panel.ts";
 import { connectImagePanel } from "./viewer/image_panel.ts";
 import { connectAnnotations } from "./viewer/annotations/controller.ts";
 import { parsePosition } from "./viewer/position.ts";
 import { connectSharing } from "./viewer/share/panel.ts";
-import type { ViewerLayout } from "./viewer/viewer_layout.ts";
-
-export interface ViewerDeps {
-  store: Store<State>;
-  api: Api;
-  health: NodeHealth;
-  open: OpenMaterial;
-  layout: ViewerLayout;
-  notices: Notices;
-}
+import type { ViewerDeps } from "./viewer/deps.ts";
 
 export function connectViewer(deps: ViewerDeps): void {
   openSlides(deps);

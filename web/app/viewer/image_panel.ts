@@ -2,7 +2,7 @@
 
 import { h, setText } from "../dom.ts";
 import { type Adjustment, NEUTRAL, isNeutral } from "../pixels/adjustment.ts";
-import type { ViewerDeps } from "../viewer_controller.ts";
+import type { ViewerDeps } from "./deps.ts";
 import { checkbox, controlRow, slider, textButton } from "./controls.ts";
 import { normalRotation } from "./position.ts";
 import type { ProfileState } from "./slide_colours.ts";

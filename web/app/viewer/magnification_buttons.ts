@@ -4,7 +4,6 @@ import { h, renderIfChanged, setText } from "../dom.ts";
 import { magnification } from "../format.ts";
 import { isEnlarged } from "../pixels/scale.ts";
 import type { SlideViewer } from "./slide_viewer.ts";
-import type { ViewerLayout } from "./viewer_layout.ts";
 
 const ENLARGED = "Enlarged beyond the resolution of the scan";
 
@@ -12,7 +11,7 @@ export function magnificationText({ zoom, nativeMagnification: native }: SlideVi
   return native === undefined ? `${Math.round(zoom * 100)} %` : magnification(zoom * native);
 }
 
-export function createMagnifier(layout: ViewerLayout): HTMLElement {
+export function createMagnifier(layout: { readonly active: SlideViewer; onChange(listener: () => void): void }): HTMLElement {
   const now = h("output", { class: "magnification" });
   const buttons = h("div", { class: "steps", role: "group", "aria-label": "Magnification" });
   layout.onChange(() => {

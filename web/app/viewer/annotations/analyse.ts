@@ -2,7 +2,7 @@
 
 import { setVisible } from "../../dom.ts";
 import { requestAnalysis } from "../../forms/submit_dialog.ts";
-import type { ViewerDeps } from "../../viewer_controller.ts";
+import type { ViewerDeps } from "../deps.ts";
 import { textButton } from "../controls.ts";
 import type { AnnotationEditor } from "./editor.ts";
 import { isArea } from "./geometry.ts";

@@ -2,7 +2,7 @@
 
 import { h, setVisible } from "../../dom.ts";
 import { pixelSize } from "../../pixels/scale.ts";
-import type { ViewerDeps } from "../../viewer_controller.ts";
+import type { ViewerDeps } from "../deps.ts";
 import { controlRow, iconButton } from "../controls.ts";
 import { isOnSlide } from "../keyboard.ts";
 import type { ViewerLayout } from "../viewer_layout.ts";

@@ -2,7 +2,7 @@
 
 import { h } from "../../dom.ts";
 import { bytes, count, plural } from "../../format.ts";
-import type { ViewerDeps } from "../../viewer_controller.ts";
+import type { ViewerDeps } from "../deps.ts";
 import { controlRow, textButton } from "../controls.ts";
 import { saveFile } from "../save_file.ts";
 import { FILE_BYTES_MAX, ANNOTATIONS_MAX, readGeoJson, writeGeoJson } from "./geojson.ts";

@@ -5,7 +5,7 @@ import { problemText } from "../../api/problem.ts";
 import { h, setText, setVisible } from "../../dom.ts";
 import { localTime } from "../../format.ts";
 import { pixelSize } from "../../pixels/scale.ts";
-import type { ViewerDeps } from "../../viewer_controller.ts";
+import type { ViewerDeps } from "../deps.ts";
 import { textButton } from "../controls.ts";
 import type { AnnotationEditor } from "./editor.ts";
 import { titleOf } from "./list.ts";

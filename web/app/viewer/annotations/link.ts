@@ -1,6 +1,6 @@
 // Keeps the selected annotation in the address, and shows the one that a link names.
 
-import type { ViewerDeps } from "../../viewer_controller.ts";
+import type { ViewerDeps } from "../deps.ts";
 import { onAddress, readAddress, writeAddress } from "../address.ts";
 import { parsePosition } from "../position.ts";
 import type { AnnotationEditor } from "./editor.ts";

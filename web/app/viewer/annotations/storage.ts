@@ -3,7 +3,7 @@
 import { isRestarting } from "../../api/session.ts";
 import { token } from "../../api/token.ts";
 import { plural } from "../../format.ts";
-import type { ViewerDeps } from "../../viewer_controller.ts";
+import type { ViewerDeps } from "../deps.ts";
 import { saveAnnotations } from "./files.ts";
 import type { Conflict, AnnotationModel } from "./model.ts";
 import { AnnotationSync } from "./sync.ts";

@@ -4,7 +4,7 @@ import type { SlideInfo } from "../../api/types.ts";
 import { h } from "../../dom.ts";
 import { percent } from "../../format.ts";
 import { type MaterialSource, RENDER_TIMEOUTS } from "../../pixels/source.ts";
-import type { ViewerDeps } from "../../viewer_controller.ts";
+import type { ViewerDeps } from "../deps.ts";
 import { createContext } from "../canvas.ts";
 import type { Point } from "../position.ts";
 import type { SlideViewer } from "../slide_viewer.ts";

@@ -1,6 +1,6 @@
 // The slides that are compared with the open one. Keeps their views together, and the comparison in the address.
 
-import type { ViewerDeps } from "../../viewer_controller.ts";
+import type { ViewerDeps } from "../deps.ts";
 import { onAddress, readAddress, writeAddress } from "../address.ts";
 import type { Position } from "../position.ts";
 import type { SlideViewer } from "../slide_viewer.ts";

@@ -4,7 +4,7 @@ import type { Problem } from "../../api/problem.ts";
 import { h, setText, setVisible } from "../../dom.ts";
 import { OpenMaterial } from "../../live/open_material.ts";
 import { EMPTY, Store } from "../../live/store.ts";
-import type { ViewerDeps } from "../../viewer_controller.ts";
+import type { ViewerDeps } from "../deps.ts";
 import { createScaleBar } from "../scale_bar.ts";
 import { SlideViewer } from "../slide_viewer.ts";
 import type { Alignment } from "./alignment.ts";

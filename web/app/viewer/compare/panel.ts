@@ -1,7 +1,7 @@
 // The panel that adds, arranges and aligns compared slides.
 
 import { h, setText, setVisible } from "../../dom.ts";
-import type { ViewerDeps } from "../../viewer_controller.ts";
+import type { ViewerDeps } from "../deps.ts";
 import { controlRow, iconButton, slider, textButton } from "../controls.ts";
 import { PointAligner, alignAutomatically } from "./align_actions.ts";
 import { Comparison, type Mode, PANES_MAX } from "./comparison.ts";

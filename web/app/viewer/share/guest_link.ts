@@ -5,7 +5,7 @@ import { Problem } from "../../api/problem.ts";
 import { token } from "../../api/token.ts";
 import { h, setText, setVisible } from "../../dom.ts";
 import { duration } from "../../format.ts";
-import type { ViewerDeps } from "../../viewer_controller.ts";
+import type { ViewerDeps } from "../deps.ts";
 import { readAddress } from "../address.ts";
 import { controlRow, labelled, textButton } from "../controls.ts";
 import { formatPosition } from "../position.ts";

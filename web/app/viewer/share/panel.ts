@@ -2,7 +2,7 @@
 
 import "../../style/viewer_print.css";
 import { h } from "../../dom.ts";
-import type { ViewerDeps } from "../../viewer_controller.ts";
+import type { ViewerDeps } from "../deps.ts";
 import type { Comparison } from "../compare/comparison.ts";
 import { textButton } from "../controls.ts";
 import { saveFile } from "../save_file.ts";
