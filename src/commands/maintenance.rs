@@ -1,7 +1,9 @@
 //! `maintenance`: planned downtime of a storage node.
 
 use super::{
-    Context, fetch_all_pages, node_operations::resolve_node, operation_summary::amount, operation_summary::pluralise,
+    Context, fetch_all_pages,
+    node_operation_summary::{amount, pluralise},
+    node_operations::resolve_node,
 };
 use crate::{config::parse_duration, terminal};
 use clap::Args;

@@ -2,7 +2,7 @@
 
 use super::{
     Context, fetch_all_pages,
-    operation_summary::{self, amount, pluralise, time},
+    node_operation_summary::{self, amount, pluralise, time},
 };
 use crate::{
     failure::NotFound,
@@ -71,13 +71,13 @@ async fn execute(context: &Context, operation: Operation, args: NodeOperationArg
     if context.terminal.json {
         context.terminal.document(&result)?;
     } else {
-        context.terminal.line(&operation_summary::operated(&result))?;
+        context.terminal.line(&node_operation_summary::operated(&result))?;
     }
     let Some(mut interrupt) = interrupt else { return Ok(()) };
     tokio::select! {
         done = wait_until_done(&context.client, &result) => done,
         _ = interrupt.recv() => {
-            note(&format!("the operation continues in the background: {}", operation_summary::background_hint(&result)));
+            note(&format!("the operation continues in the background: {}", node_operation_summary::background_hint(&result)));
             Ok(())
         }
     }
@@ -175,7 +175,7 @@ async fn diagnose_stall(
         "{name} ({node}) still has {}: {}. No data is lost, and the drain resumes as soon as the replicas can be \
          placed: add a node, delete materials or lower their population. 'microtome uncordon {node}' cancels it",
         amount(impact.held),
-        operation_summary::unplaced(&impact),
+        node_operation_summary::unplaced(&impact),
     )
 }
 

@@ -1,6 +1,9 @@
 //! `rebalance`: evens out disk usage across nodes.
 
-use super::{Context, operation_summary, operation_summary::time};
+use super::{
+    Context,
+    node_operation_summary::{self, time},
+};
 use crate::{
     progress::Progress,
     terminal::{note, size},
@@ -59,7 +62,7 @@ pub(crate) async fn run(context: &Context, options: RebalanceArgs) -> anyhow::Re
     if context.terminal.json {
         return context.terminal.document(&reply);
     }
-    context.terminal.line(&operation_summary::describe_rebalance(&reply))
+    context.terminal.line(&node_operation_summary::describe_rebalance(&reply))
 }
 
 async fn wait_until_finished(client: &Client) -> anyhow::Result<()> {

@@ -21,7 +21,7 @@ import { takeLinkFromUrl } from "./api/login.ts";
 import { MaterialTokens } from "./api/material_tokens.ts";
 import { keepLoggedIn, leaveLink } from "./api/session.ts";
 import { linkPath, takeTokenFromUrl } from "./api/token.ts";
-import { Boards } from "./boards/boards.ts";
+import { Boards } from "./boards/section_switcher.ts";
 import { type Preset, SubmitDialog } from "./forms/submit_dialog.ts";
 import { createFrame } from "./frame.ts";
 import type { LibraryDeps } from "./library/deps.ts";

@@ -4,7 +4,7 @@ import OpenSeadragon from "openseadragon";
 import type { SlideInfo } from "../api/types.ts";
 import { type Step, magnificationSteps, nativeMagnification } from "../pixels/scale.ts";
 import type { MaterialSource } from "../pixels/source.ts";
-import { chooseDrawer } from "./drawer.ts";
+import { chooseDrawer } from "./canvas_or_webgl.ts";
 import { Gestures } from "./gestures.ts";
 import type { Position } from "./position.ts";
 import { SlideColours } from "./slide_colours.ts";
