@@ -98,7 +98,7 @@ async fn the_client_calls_only_described_paths() {
     for entry in fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("client/src")).unwrap() {
         let source = fs::read_to_string(entry.unwrap().path()).unwrap();
         for rest in source.split("#[cfg(test)]").next().unwrap().split("\"/v1/").skip(1) {
-            let path = format!("/v1/{}", rest.split(['"', '?']).next().unwrap());
+            let path = format!("/v1/{}", rest.split('"').next().unwrap().trim_end_matches("{query}"));
             assert!(
                 description["paths"].as_object().unwrap().keys().any(|described| matches(described, &path)),
                 "{path}"
