@@ -21,11 +21,11 @@ pub struct AnnotationVersion {
     /// The GeoJSON feature. Absent if this change deleted the annotation.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub feature: Option<Map<String, Value>>,
-    /// Who made this change.
+    /// Author of this change.
     pub author: String,
     /// When it was made.
     pub at: Timestamp,
-    /// Who created the annotation.
+    /// Author of the first version.
     pub created_by: String,
 }
 

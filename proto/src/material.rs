@@ -133,7 +133,7 @@ pub struct CheckResult {
     pub not_scanned: Option<String>,
 }
 
-/// What a file turned out to be when a node read it after its arrival.
+/// The result of inspecting an uploaded file.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(tag = "kind", rename_all = "snake_case")]
 pub enum Content {
@@ -201,7 +201,7 @@ pub struct Material {
     /// Result of the upload check, if the cluster has one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub check: Option<CheckResult>,
-    /// What the file is. Absent until a node has read it, and for the outputs of runs.
+    /// Inspection result. Absent until a node has read it, and for the outputs of runs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub content: Option<Content>,
     /// If it is in the trash, the time until which it can be restored.

@@ -7,6 +7,7 @@ use super::{
 use crate::{
     large_state::{self, ClusterSize},
     report::{self, note},
+    stats::Spread,
 };
 use anyhow::ensure;
 use microtome_coordinator::Config;
@@ -17,7 +18,7 @@ use std::{fs, path::Path, process::Command, time::Instant};
 
 const SLIDES_PER_CASE: usize = 100;
 const SQLITE: &str = include_str!("../../peers/sqlite_search.py");
-/// What is searched, the word, and the order.
+/// The list, the search word and the sort order.
 const SEARCHES: [(&str, &str, &str); 5] = [
     ("cases", "", ""),
     ("cases", "00007", ""),
@@ -93,10 +94,8 @@ pub(super) async fn measure(
             own.push(ms);
             peer.push(sqlite_ms);
         }
-        let [microtome_ms, sqlite_ms] = [own, peer].map(|mut times| {
-            times.sort_by(f64::total_cmp);
-            times[times.len() / 2]
-        });
+        let [microtome_ms, sqlite_ms] =
+            [own, peer].map(|times| Spread::of(times).map_or(f64::NAN, |spread| spread.median));
         searches.push(SearchMeasurement { query, total, microtome_ms, sqlite_ms });
     }
     Ok(SearchReport { first_s, index_mb, searches })

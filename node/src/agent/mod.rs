@@ -63,8 +63,6 @@ pub(crate) struct Agent {
     store_failed: bool,
     /// Whether the inventory must be reported.
     inventory_due: bool,
-    /// Protocol version of the coordinator that the node registered with.
-    coordinator_protocol: u32,
     /// The leader's applied log index at the last heartbeat.
     applied: u64,
 }
@@ -83,7 +81,7 @@ impl Agent {
             was_registered: false,
             store_failed: false,
             inventory_due: true,
-            coordinator_protocol: PROTOCOL,
+
             applied: 0,
         }
     }
@@ -146,7 +144,7 @@ impl Agent {
                     }
                     self.reached = Some(true);
                     self.was_registered = true;
-                    self.coordinator_protocol = registered.protocol;
+
                     self.node.store.coordinator_protocol.store(registered.protocol, Ordering::Relaxed);
                     return Ok(registered);
                 }

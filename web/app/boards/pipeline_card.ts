@@ -3,6 +3,7 @@
 import type { Pipeline } from "../api/analysis_types.ts";
 import { type Child, h, renderIfChanged, setVisible, setText } from "../dom.ts";
 import { percent } from "../format.ts";
+import { saveBlob } from "../live/downloads.ts";
 import { icon } from "../icons.ts";
 import { isInstalling } from "../live/pipelines.ts";
 import { showBar } from "../panels/material_card.ts";
@@ -15,7 +16,6 @@ import { fromMarkdown } from "./markdown.ts";
 const KINDS = { process: "Program", wasm: "WebAssembly", container: "Container" };
 /** Documents that are displayed in the page. Others are downloaded. */
 const TEXTS = /(^|\/)[^./]+(\.(md|txt))?$/i;
-const REVOKE_AFTER_MS = 120_000;
 
 export class PipelineCard {
   readonly element: HTMLElement;
@@ -102,9 +102,7 @@ export class PipelineCard {
       showText(pipelineTitle(this.pipeline.name), await document.text());
       return;
     }
-    const url = URL.createObjectURL(new Blob([document], { type: "application/octet-stream" }));
-    h("a", { href: url, download: nameOf(path) }).click();
-    setTimeout(() => URL.revokeObjectURL(url), REVOKE_AFTER_MS);
+    saveBlob(new Blob([document], { type: "application/octet-stream" }), nameOf(path));
   }
 
   private fileName(): string {

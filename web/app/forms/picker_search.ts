@@ -3,12 +3,13 @@
 import type { Api } from "../api/api.ts";
 import type { FoundMaterialPage } from "../api/generated.ts";
 import { problemText } from "../api/problem.ts";
+import { searchPath } from "../api/search.ts";
 
 export const QUERY_LENGTH_MAX = 255;
 export const TYPING_PAUSE_MS = 150;
 
 export function findMaterials(api: Api, kind: "slide" | "other", limit: number, filters: Record<string, string>): Promise<FoundMaterialPage> {
-  return api.get(`/v1/search/materials?${new URLSearchParams({ kind, limit: String(limit), ...filters })}`);
+  return api.get(searchPath("materials", { kind, limit, ...filters }));
 }
 
 /** Shows only the result of the search that was started last. */

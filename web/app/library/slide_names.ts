@@ -1,4 +1,4 @@
-// What a slide's name says: its place in the case, and its stain.
+// Derives a slide's sort order and stain from its name.
 
 import type { Material } from "../api/types.ts";
 

@@ -1,4 +1,4 @@
-// Who uses the page. This only decides what is shown: the server checks every request.
+// The current user. This only decides what is shown: the server checks every request.
 
 import type { Api } from "../api/api.ts";
 import type { Me } from "../api/generated.ts";

@@ -1,4 +1,4 @@
-// What the parts of the Manage section share.
+// Shared dependencies of the Manage section.
 
 import type { Api } from "../api/api.ts";
 import type { Me } from "../api/generated.ts";

@@ -16,7 +16,7 @@ export interface Arrival {
   material?: Material;
   /** The case that its name or barcode has put it into. */
   assigned?: Case | undefined;
-  /** What the uploader should check. */
+  /** Warnings for the uploader. */
   warning?: string;
 }
 

@@ -24,7 +24,7 @@ let ben: Page;
 let team: Team;
 let colon: string;
 let skin: string;
-/** What Ada selects in the file chooser. */
+/** The files for Ada's upload. */
 let chosen: Record<string, Buffer> = {};
 
 const shown = (page: Page): Locator => page.locator(".library-page:visible");

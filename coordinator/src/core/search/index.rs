@@ -22,7 +22,8 @@ pub(crate) const SOURCE_TABLES: [u8; 2] = [Cases::TAG, Materials::TAG];
 #[derive(Default)]
 pub(crate) struct SearchIndex {
     pub(super) materials: BTreeMap<MaterialId, IndexedMaterial>,
-    pub(super) cases: BTreeMap<CaseId, IndexedCase>,
+    /// Names and descriptions are folded.
+    cases: BTreeMap<CaseId, CaseRecord>,
     /// Numbers the groups from 0. A search checks permissions once for each group.
     groups: BTreeMap<AccessGroup, usize>,
 }
@@ -44,9 +45,6 @@ pub(super) struct IndexedMaterial {
     pub(super) kind: MaterialKind,
     pub(super) is_trashed: bool,
 }
-
-/// A case whose name and description are folded.
-pub(super) struct IndexedCase(pub(super) CaseRecord);
 
 /// The part of the index that one caller may read. Searching it needs no access to the cluster state.
 pub(crate) struct VisibleIndex<'a> {
@@ -88,7 +86,7 @@ impl SearchIndex {
             match record.filter(|record| record.deleted_at.is_none()) {
                 Some(case) => {
                     let folded = CaseRecord { name: fold(&case.name), description: fold(&case.description), ..case };
-                    self.cases.insert(id, IndexedCase(folded))
+                    self.cases.insert(id, folded)
                 }
                 None => self.cases.remove(&id),
             };
@@ -122,7 +120,7 @@ impl SearchIndex {
     ) -> Result<VisibleIndex<'_>, StateError> {
         let (mut roles, mut creators, mut senders) = (BTreeMap::<&TeamId, _>::new(), BTreeMap::new(), BTreeMap::new());
         let mut cases = Vec::new();
-        for (id, IndexedCase(folded)) in &self.cases {
+        for (id, folded) in &self.cases {
             if let Some(role) = cached(&mut roles, &folded.team, || caller.role_in(view, &folded.team))? {
                 let creator =
                     cached(&mut creators, &folded.created_by, || Ok(fold(&subject_name(view, &folded.created_by)?)))?;

@@ -1,4 +1,4 @@
-// Who changed the selected annotation and when, and the earlier versions and deleted annotations that can be restored.
+// Shows an annotation's author and time, and restores earlier versions and deleted annotations.
 
 import type { AnnotationVersion } from "../../api/generated.ts";
 import { problemText } from "../../api/problem.ts";
