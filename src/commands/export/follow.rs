@@ -172,7 +172,6 @@ fn latest(changes: Vec<Event>) -> impl Iterator<Item = (MaterialId, Option<Box<M
     let mut last = BTreeMap::new();
     for change in changes {
         match change {
-            Event::Material(material) if material.trashed_until.is_some() => last.insert(material.id, None),
             Event::Material(material) => last.insert(material.id.clone(), Some(material)),
             Event::MaterialDeleted(id) => last.insert(id, None),
             _ => None,
@@ -226,15 +225,15 @@ async fn apply<'a>(
     trees: &mut BTreeMap<String, SpaceTree<'a>>,
     (id, material): (MaterialId, Option<Box<Material>>),
 ) -> anyhow::Result<()> {
-    let Some(material) = material else {
-        for tree in trees.values_mut() {
-            if let Some(path) = tree.forget(&id)? {
-                print_change(context, "removed", &path)?;
-            }
+    // A file leaves its space when it is deleted, trashed or moved to a case.
+    let material = material.filter(|material| material.trashed_until.is_none());
+    let space = material.as_ref().and_then(|material| material.terms.space.clone());
+    for (_, tree) in trees.iter_mut().filter(|(name, _)| Some(*name) != space.as_ref()) {
+        if let Some(path) = tree.forget(&id)? {
+            print_change(context, "removed", &path)?;
         }
-        return Ok(());
-    };
-    let Some(space) = material.terms.space.clone() else { return Ok(()) };
+    }
+    let Some((material, space)) = material.zip(space) else { return Ok(()) };
     if let Some(tree) = trees.get_mut(&space) {
         return match tree.update(&material).await? {
             Some(path) => print_change(context, "written", &path),

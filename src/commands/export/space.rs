@@ -146,7 +146,7 @@ impl<'a> SpaceTree<'a> {
         Ok(self.paths.get(&material.id).map(|path| self.writer.dir.join(path)))
     }
 
-    /// Handles a deleted material. Returns its path if the file was removed.
+    /// Handles a material that has left the space. Returns its path if the file was removed.
     pub(super) fn forget(&mut self, id: &MaterialId) -> anyhow::Result<Option<PathBuf>> {
         self.files.remove(id);
         let Some(path) = self.paths.remove(id).filter(|_| self.options.delete) else { return Ok(None) };

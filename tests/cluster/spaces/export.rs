@@ -146,6 +146,21 @@ async fn export_follow_writes_files_as_they_arrive() {
     let removed = cluster.http.delete(address(&cluster, 0, "lab", "first")).send().await.unwrap();
     assert_eq!(removed.status(), 204);
     eventually("it is removed", || async { (!tree.join("lab/first").exists()).then_some(()) }).await;
+    for (path, body) in [
+        ("users", json!({ "name": "scanner", "service": true })),
+        ("teams", json!({ "name": "lab", "administrator": "scanner" })),
+        ("cases", json!({ "team": "t-1", "name": "S26-1" })),
+    ] {
+        let created =
+            cluster.send(&cluster.http.post(format!("{}/v1/{path}", cluster.coordinators[0].url)).json(&body)).await;
+        assert_eq!(created.status(), 201, "{:?}", created.text().await);
+    }
+    let late = cluster.client.file_under("lab", "late").await.unwrap().unwrap().material;
+    for (command, is_exported) in [(&["trash"][..], false), (&["untrash"], true), (&["mv", "--case", "case-1"], false)]
+    {
+        cluster.command_json(&[command, &[late.as_str()]].concat());
+        eventually(command[0], || async { (tree.join("lab/late").exists() == is_exported).then_some(()) }).await;
+    }
     assert!(tree.join("lab/other").exists());
     signal(follow.id(), "INT");
     assert_eq!(tokio::task::spawn_blocking(move || follow.wait()).await.unwrap().unwrap().code(), Some(1));
