@@ -2,9 +2,21 @@
 
 use crate::core::listing::pagination::{PresentError, invalid_cursor};
 use microtome_proto::search::SearchPage;
+use std::cmp::Ordering;
 
 /// Sorts by a text, then by a number. No two results have the same key.
 pub(super) type SortKey<'a> = (&'a str, u128);
+
+/// Compares numbers within the texts by their length first, so that B2 comes before B10.
+fn compare(a: SortKey<'_>, b: SortKey<'_>) -> Ordering {
+    let common = a.0.bytes().zip(b.0.bytes()).take_while(|(a, b)| a == b).count();
+    let (rest_a, rest_b) = (&a.0.as_bytes()[common..], &b.0.as_bytes()[common..]);
+    let [digits_a, digits_b] =
+        [rest_a, rest_b].map(|rest| rest.iter().take_while(|byte| byte.is_ascii_digit()).count());
+    let is_in_number = a.0.as_bytes()[..common].last().is_some_and(u8::is_ascii_digit) || digits_a.min(digits_b) > 0;
+    let by_length = if is_in_number { digits_a.cmp(&digits_b) } else { Ordering::Equal };
+    by_length.then(rest_a.first().cmp(&rest_b.first())).then(a.1.cmp(&b.1))
+}
 
 pub(super) struct Ranking<'a, T> {
     limit: usize,
@@ -25,8 +37,8 @@ impl<'a, T> Ranking<'a, T> {
 
     pub(super) fn add(&mut self, key: SortKey<'a>, item: T) {
         self.total += 1;
-        let is_earlier = self.after.as_ref().is_some_and(|(text, number)| key <= (text.as_str(), *number));
-        if !is_earlier && self.beyond.is_none_or(|beyond| key < beyond) {
+        let is_earlier = self.after.as_ref().is_some_and(|(text, number)| compare(key, (text, *number)).is_le());
+        if !is_earlier && self.beyond.is_none_or(|beyond| compare(key, beyond).is_lt()) {
             self.best.push((key, item));
             if self.best.len() > 2 * self.limit {
                 self.keep_one_page();
@@ -36,7 +48,7 @@ impl<'a, T> Ranking<'a, T> {
 
     fn keep_one_page(&mut self) {
         if self.best.len() > self.limit {
-            let (_, (first_beyond, _), _) = self.best.select_nth_unstable_by_key(self.limit, |(key, _)| *key);
+            let (_, (first_beyond, _), _) = self.best.select_nth_unstable_by(self.limit, |a, b| compare(a.0, b.0));
             self.beyond = Some(*first_beyond);
             self.best.truncate(self.limit);
         }
@@ -44,7 +56,7 @@ impl<'a, T> Ranking<'a, T> {
 
     pub(super) fn into_page(mut self) -> SearchPage<T> {
         self.keep_one_page();
-        self.best.sort_unstable_by_key(|(key, _)| *key);
+        self.best.sort_unstable_by(|a, b| compare(a.0, b.0));
         let last = self.beyond.and(self.best.last());
         let next_cursor = last.and_then(|(key, _)| serde_json::to_vec(key).ok()).map(hex::encode);
         SearchPage { items: self.best.into_iter().map(|(_, item)| item).collect(), total: self.total, next_cursor }
@@ -56,9 +68,19 @@ mod tests {
     use super::*;
     use proptest::prelude::*;
 
+    #[test]
+    fn numbers_in_names_are_sorted_by_value() {
+        let sorted = ["b", "b 1", "b1", "b1 he", "b1a", "b2", "b10", "b10-9", "b10-10", "b19", "ba"];
+        for (index, first) in sorted.iter().enumerate() {
+            for second in &sorted[index + 1..] {
+                assert!(compare((first, 1), (second, 0)).is_lt(), "{first} {second}");
+            }
+        }
+    }
+
     proptest! {
         #[test]
-        fn the_pages_together_are_the_sorted_results(names in prop::collection::vec("[a-c]{0,2}", 0..60), limit in 1..9_usize) {
+        fn the_pages_together_are_the_sorted_results(names in prop::collection::vec("[-a0-2]{0,4}", 0..60), limit in 1..9_usize) {
             let mut keys: Vec<SortKey<'_>> = names.iter().map(String::as_str).zip(u128::MAX - 99..).collect();
             let (mut listed, mut cursor) = (Vec::new(), None::<String>);
             loop {
@@ -73,7 +95,7 @@ mod tests {
                     break;
                 }
             }
-            keys.sort_unstable();
+            keys.sort_unstable_by(|a, b| compare(*a, *b));
             prop_assert_eq!(listed, keys);
         }
     }
