@@ -207,7 +207,7 @@ impl RemoteContent for RemoteFile {
                         hashed: 0,
                     }),
                 }),
-                None => Arc::new(SpooledSource::fetch(response, &self.url).await?),
+                None => Arc::new(SpooledSource::fetch(response, &self.url, expected.map(ChecksumVerifier::new)).await?),
             };
             Ok(OpenedRemote { source, version, media_type })
         })
@@ -439,11 +439,13 @@ struct SpooledSource {
 }
 
 impl SpooledSource {
-    async fn fetch(mut response: Response, url: &Url) -> anyhow::Result<Self> {
+    async fn fetch(mut response: Response, url: &Url, mut digest: Option<ChecksumVerifier>) -> anyhow::Result<Self> {
         let mut file = tempfile::NamedTempFile::new().context("cannot create a temporary file")?;
         while let Some(chunk) = response.chunk().await.map_err(transport_error)? {
             file.write_all(&chunk).context("cannot write to a temporary file")?;
+            digest.iter_mut().for_each(|digest| digest.update(&chunk));
         }
+        digest.map_or(Ok(()), |digest| digest.check()).map_err(io::Error::other)?;
         let path = file.into_temp_path();
         if path.metadata()?.len() == 0 {
             bail!("the server sent an empty response");

@@ -70,7 +70,7 @@ async fn a_url_list_is_imported_despite_dropped_connections() {
     let bytes = Arc::new(noise(3_000_000, 1));
     let (server, downloads) = serve(Arc::clone(&bytes));
     let list = format!(
-        "# documents\n{server}/P/6/broken%20one.pdf\n{server}/get?id=7 named/7.pdf\n{server}/endless\n{server}/wrong\n{server}/missing\nno address\n"
+        "# documents\n{server}/P/6/broken%20one.pdf\n{server}/get?id=7 named/7.pdf\n{server}/endless\n{server}/wrong\n{server}/wrong-and-endless\n{server}/missing\nno address\n"
     );
     fs::write(cluster.dir.path().join("list.txt"), list).unwrap();
     let import = || {
@@ -91,7 +91,7 @@ async fn a_url_list_is_imported_despite_dropped_connections() {
     let (status, out, _) = import();
     // A file without a length or ETag is fetched again.
     assert!(status == Some(6) && out.starts_with("1 stored") && out.contains("2 already present"), "{out}");
-    assert_eq!(downloads.load(Ordering::Relaxed) - before, 5, "one request for each address");
+    assert_eq!(downloads.load(Ordering::Relaxed) - before, 6, "one request for each address");
 
     let single = cluster.command_json(&["import", &format!("{server}/a.pdf"), "--space", "lab", "--key", "single/"]);
     assert_eq!(single["stored"], 1);
