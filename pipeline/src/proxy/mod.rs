@@ -25,7 +25,7 @@ use tokio::{
     net::{TcpStream, UnixListener, UnixStream, lookup_host},
     sync::Semaphore,
     task::{JoinHandle, JoinSet},
-    time::timeout,
+    time::{sleep, timeout},
 };
 
 /// Maximum concurrent connections per program.
@@ -34,6 +34,7 @@ const CONNECTIONS_MAX: usize = 64;
 const HEAD_TIMEOUT: Duration = Duration::from_secs(30);
 /// Timeout for resolving a host, and again for connecting to it.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(15);
+const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
 /// Maximum number of distinct log lines.
 const LINES_MAX: usize = 200;
 
@@ -73,7 +74,11 @@ impl Proxy {
         Self(tokio::spawn(async move {
             let (permits, mut connections) = (Arc::new(Semaphore::new(CONNECTIONS_MAX)), JoinSet::new());
             while let Ok(permit) = Arc::clone(&permits).acquire_owned().await {
-                let Ok((program, _)) = listener.accept().await else { return };
+                let Ok((program, _)) = listener.accept().await else {
+                    // The node may be out of file descriptors for a moment.
+                    sleep(ACCEPT_RETRY_DELAY).await;
+                    continue;
+                };
                 while connections.try_join_next().is_some() {}
                 let shared = Arc::clone(&shared);
                 connections.spawn(async move {

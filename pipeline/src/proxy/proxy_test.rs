@@ -67,6 +67,6 @@ async fn only_granted_hosts_are_reached_and_all_are_logged() {
     drop(proxy);
     let gone = || net::UnixStream::connect(&socket).is_err();
     while !gone() {
-        tokio::time::sleep(Duration::from_millis(5)).await;
+        sleep(Duration::from_millis(5)).await;
     }
 }
