@@ -219,6 +219,10 @@ impl<'a> ReplicaReader<'a> {
                 Ok(None) => ClientError::protocol("a replica", "fewer bytes than it announced"),
                 Err(error) => error,
             };
+            if failure.code() == Some(Code::Restoring) {
+                // A restore may take hours. If it fails, the error code changes.
+                self.last_progress = Instant::now();
+            }
             self.stream = None;
             self.source_index += 1;
             self.failures += 1;

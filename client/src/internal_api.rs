@@ -4,8 +4,8 @@ use crate::{ByteStream, Client, ClientError, materials_and_nodes::with_range, tr
 use microtome_proto::{
     MaterialId, NodeId, RunId,
     internal::{
-        ASKED_BY, Heartbeat, HeartbeatResponse, Inventory, InventoryResponse, InventoryTicket, Located, Reader,
-        Register, Registered, ReplicaReport, RunReport,
+        ASKED_BY, AccessReport, Heartbeat, HeartbeatResponse, Inventory, InventoryResponse, InventoryTicket, Located,
+        Reader, Register, Registered, ReplicaReport, RunReport,
     },
 };
 use reqwest::{
@@ -83,6 +83,14 @@ impl Client {
     /// Error codes include `forbidden`, `token_revoked` and `not_found`.
     pub async fn may_read(&self, material: &MaterialId, reader: &Reader) -> Result<(), ClientError> {
         self.send(&Call::post(format!("/internal/v1/materials/{material}/reader"), reader)?).await.map(|_| ())
+    }
+
+    /// Reports viewings and downloads for the audit log.
+    ///
+    /// # Errors
+    /// Error codes include `no_leader`.
+    pub async fn report_accesses(&self, report: &AccessReport) -> Result<(), ClientError> {
+        self.send(&Call::post("/internal/v1/accesses", report)?).await.map(|_| ())
     }
 
     /// Like [`Self::delete_material`], on behalf of the user `name`, who is recorded in the audit log.

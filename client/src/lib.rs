@@ -7,7 +7,9 @@
 #![cfg_attr(test, allow(clippy::unwrap_used, clippy::expect_used, clippy::panic))]
 
 mod accounts;
+mod alerts_and_audit;
 mod annotations;
+mod archives_and_holds;
 mod backoff;
 mod backup;
 mod client;

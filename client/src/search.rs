@@ -24,7 +24,7 @@ impl Client {
 }
 
 /// Adds the fields that are set as query parameters.
-fn with_fields(call: Call, search: &impl Serialize) -> Call {
+pub(crate) fn with_fields(call: Call, search: &impl Serialize) -> Call {
     let fields = serde_json::to_value(search).unwrap_or_default();
     fields.as_object().into_iter().flatten().fold(call, |call, (name, value)| match value {
         Value::Null => call,

@@ -1,6 +1,7 @@
 //! Best-effort broadcast of recent changes. Listeners that disconnect or lag behind must reload everything.
 
 use crate::core::{
+    accounts::records::{Cases, MaterialsByCase},
     batches::records::Batches,
     materials::records::Materials,
     nodes::records::Nodes,
@@ -8,7 +9,7 @@ use crate::core::{
     spaces::records::FilesByKey,
     state::reader::{StateChange, Table, decode_record},
 };
-use microtome_proto::{BatchId, MaterialId, NodeId, RunId};
+use microtome_proto::{BatchId, CaseId, MaterialId, NodeId, RunId};
 use tokio::sync::broadcast;
 
 /// Maximum number of changes that a listener may lag behind.
@@ -21,6 +22,7 @@ pub(crate) enum ChangedObject {
     Batch(BatchId),
     Material(MaterialId),
     Node(NodeId),
+    Case(CaseId),
 }
 
 /// Broadcasts changes. Clones share the same listeners.
@@ -65,6 +67,11 @@ fn changed(key: &[u8], record: Option<&[u8]>) -> Option<ChangedObject> {
         Batches::TAG => Batches::decode(rest).map(ChangedObject::Batch),
         Materials::TAG => Materials::decode(rest).map(ChangedObject::Material),
         Nodes::TAG => Nodes::decode(rest).map(ChangedObject::Node),
+        Cases::TAG => Cases::decode(rest).map(ChangedObject::Case),
+        // The team may no longer read a material that has left its case.
+        MaterialsByCase::TAG if record.is_none() => {
+            MaterialsByCase::decode(rest).map(|(case, _)| ChangedObject::Case(case))
+        }
         // A run's output gets its key when the run finishes.
         FilesByKey::TAG => decode_record::<FilesByKey>(key, record?).ok().map(ChangedObject::Material),
         _ => None,

@@ -1,6 +1,6 @@
 //! Coordinator configuration and its validation.
 
-use crate::{CoordinatorError, backup::SavedConfiguration, login::AccountSettings};
+use crate::{AlertSettings, ArchivePolicy, CoordinatorError, backup::SavedConfiguration, login::AccountSettings};
 use microtome_proto::{
     CoordinatorId,
     limits::{COORDINATORS_MAX, NAME_LEN_MAX, PASSWORD_LEN_MAX, PASSWORD_LEN_MIN, POPULATION_MAX},
@@ -71,6 +71,10 @@ pub struct Config {
     pub messages: NotificationSettings,
     /// Account settings.
     pub accounts: AccountSettings,
+    /// When alerts begin, and who is told.
+    pub alerts: AlertSettings,
+    /// Which materials go to which archive.
+    pub archives: Vec<ArchivePolicy>,
 }
 
 /// Settings for e-mail and webhook notifications.
@@ -125,6 +129,8 @@ impl Default for Config {
             runs_per_user_max: 0,
             messages: NotificationSettings::default(),
             accounts: AccountSettings::default(),
+            alerts: AlertSettings::default(),
+            archives: Vec::new(),
         }
     }
 }
@@ -212,6 +218,12 @@ impl Config {
             return reject(format!(
                 "election_timeout_ms is {timeout}: it must be {ELECTION_TIMEOUT_MS_MIN} to {ELECTION_TIMEOUT_MS_MAX}"
             ));
+        }
+        if let Some(address) = self.alerts.to.iter().find(|address| address.parse::<lettre::Address>().is_err()) {
+            return reject(format!("'to' under [alerts]: '{address}' is not a valid e-mail address"));
+        }
+        if !self.alerts.to.is_empty() && self.messages.smtp.is_none() {
+            return reject("'to' under [alerts] needs a mail server: set 'smtp' under [messages]".to_owned());
         }
         if self.heartbeat_ms == 0 || self.heartbeat_ms >= self.unreachable_after_ms {
             return reject(format!(

@@ -24,6 +24,10 @@ mod raft;
 mod startup;
 mod store;
 
+pub use self::core::{
+    alerts::settings::{AlertSettings, WebhookFormat},
+    archive::policy::ArchivePolicy,
+};
 pub use config::{Config, NotificationSettings, Smtp};
 pub use error::CoordinatorError;
 pub use login::{AccountSettings, UnusedAccountPolicy};

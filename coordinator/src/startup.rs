@@ -2,7 +2,9 @@
 
 use crate::{
     Config, CoordinatorError, Tuning,
-    control::{Control, accounts, inspections, notifications, protocol_upgrade, schedules},
+    control::{
+        Control, accounts, alerts::AlertMonitor, archives, inspections, notifications, protocol_upgrade, schedules,
+    },
     http::{self, App},
     login::Passwords,
     raft::{self, network::Peers},
@@ -69,23 +71,27 @@ pub async fn run_tuned(
     let control = Arc::new(Control::new(Arc::clone(&group), Arc::clone(&folder), &config));
     let passwords = Arc::new(Passwords::new());
     let first_password = config.first_password.clone();
-    let (notification_settings, proxies) = (config.messages.clone(), Proxies::new(&config.proxy));
+    let proxies = Proxies::new(&config.proxy);
+    let alerts = AlertMonitor::new(Arc::clone(&control), config.clone());
 
     let cleanup_settings = accounts::AccountCleanup::new(&config);
     let metrics = Metrics::default();
-    let app =
-        App::new(Arc::clone(&group), Arc::clone(&control), (auth.clone(), tls.clone()), config, Arc::clone(&passwords));
+    let app = App::new(
+        Arc::clone(&group),
+        Arc::clone(&control),
+        (auth.clone(), tls.clone()),
+        config.clone(),
+        Arc::clone(&passwords),
+        Arc::clone(&alerts),
+    );
     let router = http::router(&Arc::new(app), &metrics, console);
     let (serving, leading) = (CancellationToken::new(), CancellationToken::new());
     let serve = microtome_server::serve(listener, (tls.acceptor(), proxies), None, router, serving.clone());
     let server = tokio::spawn(serve);
     let leader = tokio::spawn(Arc::clone(&control).run(leading.clone()));
-    let notifier = tokio::spawn(notifications::send(
-        Arc::clone(&control),
-        Arc::clone(&group),
-        notification_settings,
-        leading.clone(),
-    ));
+    let alerting = tokio::spawn(alerts.run(leading.clone()));
+    let archiving = tokio::spawn(archives::run(Arc::clone(&control), config.archives.clone(), leading.clone()));
+    let notifier = tokio::spawn(notifications::send(Arc::clone(&control), Arc::clone(&group), config, leading.clone()));
     let scheduling = tokio::spawn(schedules::run(Arc::clone(&group), leading.clone()));
     let inspecting = tokio::spawn(inspections::run(Arc::clone(&control), leading.clone()));
     let first = accounts::ensure_first_user(
@@ -117,6 +123,8 @@ pub async fn run_tuned(
     let _ = tokio::join!(
         server,
         leader,
+        alerting,
+        archiving,
         notifier,
         scheduling,
         inspecting,

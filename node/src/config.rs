@@ -1,6 +1,6 @@
 //! Node configuration.
 
-use crate::{CheckConfig, NodeError, ProgramSettings};
+use crate::{ArchiveLocation, CheckConfig, NodeError, ProgramSettings};
 use microtome_proto::{
     limits::{LABELS_MAX, NAME_LEN_MAX},
     node::MACHINE_LABEL,
@@ -44,6 +44,8 @@ pub struct Config {
     pub uploads_expire_after: Option<Duration>,
     /// Checks that an upload must pass before it is accepted.
     pub checks: Option<CheckConfig>,
+    /// The archives, by name.
+    pub archives: BTreeMap<String, ArchiveLocation>,
     /// Maximum number of concurrent runs. 0 disables runs.
     pub runs_max: usize,
     /// Settings for running package programs.
@@ -172,6 +174,7 @@ mod tests {
             reserve_bytes: None,
             uploads_expire_after: None,
             checks: None,
+            archives: Default::default(),
             runs_max: 2,
             programs: ProgramSettings::default(),
             scrub_bytes_per_s: 0,

@@ -6,7 +6,9 @@
 
 #![cfg_attr(test, allow(clippy::unwrap_used, clippy::expect_used, clippy::panic))]
 
+mod access_log;
 mod agent;
+mod archive;
 mod blobs;
 mod check;
 mod clone;
@@ -33,6 +35,7 @@ mod start;
 mod tasks;
 mod upload;
 
+pub use archive::{ArchiveLocation, S3Bucket};
 pub use check::CheckConfig;
 pub use config::{Config, FolderOptions};
 pub use error::NodeError;

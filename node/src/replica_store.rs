@@ -1,6 +1,8 @@
 //! The node's replicas, the transfers that create them, and its connection to the coordinators that assign them.
 
 use crate::{
+    access_log::AccessLog,
+    archive::Archives,
     blobs::{Blob, Blobs},
     check::UploadChecker,
     clone::Clones,
@@ -47,6 +49,9 @@ pub(crate) struct ReplicaStore {
     pub(crate) coordinator_protocol: AtomicU32,
     /// Clones in progress.
     pub(crate) clones: Clones,
+    pub(crate) archives: Arc<Archives>,
+    /// Viewings and downloads.
+    pub(crate) accesses: AccessLog,
     /// Locates materials on other nodes.
     pub(crate) locator: Locator,
     /// API client that authenticates with a server token.

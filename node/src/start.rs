@@ -2,7 +2,9 @@
 
 use crate::{
     Config, Node, NodeError, ReplicaStore,
+    access_log::{self, AccessLog},
     agent::{Agent, RegistrationInfo},
+    archive::Archives,
     blobs::{Blobs, RepairContext},
     check::UploadChecker,
     clone::Clones,
@@ -71,6 +73,7 @@ pub async fn run(config: Config, stop: CancellationToken, ready: oneshot::Sender
     node.tasks.spawn(node.store.auth.clone().refresh_keys(stop.clone()));
     node.tasks.spawn(node.tls.clone().watch_files(stop.clone()));
     node.tasks.spawn(repair::run(Arc::clone(&node.store)));
+    node.tasks.spawn(access_log::report(Arc::clone(&node.store)));
     node.tasks.spawn(scrub::run(Arc::clone(&node), scrub_settings));
     node.tasks.spawn(scrub::expire_checksums(Arc::clone(&node)));
     node.tasks.spawn(RunExecutor::clean_up(Arc::clone(&node)));
@@ -177,6 +180,8 @@ pub(crate) fn open(
         checks: config.checks.clone().map(UploadChecker::new),
         coordinator_protocol: AtomicU32::new(PROTOCOL),
         clones: Clones::default(),
+        archives: Archives::new(config.archives.clone()),
+        accesses: AccessLog::default(),
         locator: Locator::new(&client, &config.proxy),
         client: client.clone(),
         auth,

@@ -7,10 +7,14 @@
 #![cfg_attr(test, allow(clippy::unwrap_used, clippy::expect_used, clippy::panic))]
 
 pub mod account;
+pub mod alert;
 pub mod annotation;
+pub mod archive;
+pub mod audit;
 pub mod batch;
 pub mod cluster;
 pub mod event;
+pub mod hold;
 pub mod ids;
 pub mod internal;
 pub mod limits;

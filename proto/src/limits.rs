@@ -132,7 +132,9 @@ pub const DESCRIPTION_LEN_MAX: usize = 4 << 10;
 /// Maximum revoked tokens that have not expired yet. Every node receives the full set.
 pub const REVOKED_MAX: usize = 4_096;
 /// Entries kept in the audit log. The oldest are deleted first.
-pub const AUDIT_MAX: u64 = 100_000;
+pub const AUDIT_MAX: u64 = 1_000_000;
+/// Materials recovered from an archive in one request.
+pub const ARCHIVE_RECOVERY_BATCH_MAX: usize = 100;
 /// Failed logins allowed per user name in 15 minutes.
 pub const LOGIN_FAILURES_PER_NAME_MAX: u32 = 10;
 /// Failed logins allowed per client address in 15 minutes.

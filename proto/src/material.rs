@@ -4,7 +4,7 @@ use crate::limits::{
     FILE_KEY_LEN_MAX, FILE_KEY_PATTERN, LIFE_S_MAX, MATERIAL_SIZE_MAX, MEDIA_TYPE_LEN_MAX, MEDIA_TYPE_PATTERN,
     METADATA_ENTRIES_MAX, NAME_LEN_MAX, NAME_PATTERN, POPULATION_MAX,
 };
-use crate::{CaseId, Generation, MaterialId, NodeId, RunId, Timestamp};
+use crate::{CaseId, Generation, MaterialId, NodeId, RunId, Timestamp, archive::ArchiveStatus, hold::Hold};
 use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, Serialize};
 use std::{collections::BTreeMap, ops::Not};
@@ -195,7 +195,7 @@ pub struct Material {
     /// The uploader: a user name, or a token's claims in the form `partner (user1)`. Absent for an administrator.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub owner: Option<String>,
-    /// Time of the last reported read, for materials with idle expiry.
+    /// When it was last viewed, downloaded, analysed or restored, to within an hour. With idle expiry, any read counts.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub used_at: Option<Timestamp>,
     /// Result of the upload check, if the cluster has one.
@@ -207,6 +207,12 @@ pub struct Material {
     /// If it is in the trash, the time until which it can be restored.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub trashed_until: Option<Timestamp>,
+    /// Its copy in an archive.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub archive: Option<ArchiveStatus>,
+    /// Protection against deletion.
+    #[serde(flatten)]
+    pub hold: Hold,
     /// The run that created it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub origin: Option<Origin>,

@@ -101,6 +101,9 @@ codes! {
     /// The request conflicts with the state of the resource.
     Conflict = "conflict", 409, "The current state does not allow this",
         "Check the current state before trying again.";
+    /// The material is under a legal hold, or must be kept until a date.
+    OnHold = "on_hold", 409, "The material is protected against deletion",
+        "Ask an administrator to release it with 'microtome release'.";
     /// The offset of a PATCH differs from the upload's offset.
     OffsetMismatch = "offset_mismatch", 409, "The upload is at a different offset",
         "Get the offset with HEAD and resume from there.";
@@ -188,6 +191,12 @@ codes! {
     /// None of the nodes that hold the material is reachable.
     Unavailable = "unavailable", 503, "No node that holds the material is reachable",
         "Start the nodes that hold it ('microtome show ID' lists them), then retry.";
+    /// The material was archived. The request has started to restore it.
+    Restoring = "restoring", 503, "The material is being restored from its archive",
+        "Retry later. 'microtome unarchive ID' waits and shows the progress.";
+    /// A node cannot read from or write to an archive.
+    ArchiveUnavailable = "archive_unavailable", 503, "The archive is not available",
+        "Check the archive's server or mount, and its settings under [archives] on every node.";
     /// The upload is complete, but the operator's upload check could not be run.
     NotChecked = "not_checked", 503, "The file could not be checked yet",
         "There is no need to upload again: the check is retried automatically. Poll the material's state, or contact \

@@ -14,7 +14,8 @@ pub const ACCOUNTS_AND_SPACES: u32 = 4;
 pub const PIPELINES: u32 = 5;
 /// Gives consecutive materials ids that sort together.
 pub const CLUSTERED_IDS: u32 = 6;
-/// Adds random material ids, records of deleted materials, recovery of unknown replicas and node maintenance.
+/// Adds random material ids, records of deleted materials, recovery of unknown replicas, node maintenance,
+/// archives, holds and alerts.
 pub const RECOVERY: u32 = 7;
 /// The protocol of version 0.6.0, the oldest from which a cluster can be upgraded.
 pub const OLDEST_SUPPORTED: u32 = CLUSTERED_IDS;

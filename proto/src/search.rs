@@ -57,6 +57,8 @@ pub struct MaterialSearch {
     pub from: Option<Timestamp>,
     /// Only materials created before this time.
     pub before: Option<Timestamp>,
+    /// Only materials that nobody has used since this time.
+    pub unused_since: Option<Timestamp>,
     /// Searches the trash instead.
     pub trashed: Option<bool>,
     /// The order. Defaults to `newest`.

@@ -1,12 +1,13 @@
 //! `find`: searches materials and cases on the server.
 
-use super::Context;
+use super::{Context, dates::parse_past};
 use crate::terminal::{name_of, note, time};
 use clap::Args;
 use comfy_table::Cell;
 use microtome_proto::{
+    Timestamp,
     account::CaseState,
-    material::Content,
+    material::{Content, MaterialState},
     search::{CaseSearch, FoundCase, FoundMaterial, MaterialKind, MaterialOrder, MaterialSearch, SearchPage},
 };
 use serde::{Serialize, de::DeserializeOwned};
@@ -21,6 +22,9 @@ pub(crate) struct FindArgs {
     /// Order: newest, oldest, name, case or sender
     #[arg(long, value_parser = parse_variant::<MaterialOrder>)]
     sort: Option<MaterialOrder>,
+    /// Only materials that nobody has used since this date, or for this long (90d)
+    #[arg(long, value_name = "TIME", value_parser = parse_past)]
+    unused_since: Option<Timestamp>,
     /// Search the trash
     #[arg(long)]
     trashed: bool,
@@ -50,11 +54,12 @@ pub(super) fn parse_variant<T: DeserializeOwned>(text: &str) -> Result<T, serde_
 }
 
 pub(super) async fn materials(context: &Context, options: FindArgs) -> anyhow::Result<()> {
-    let FindArgs { words, kind, sort, trashed, limit } = options;
+    let FindArgs { words, kind, sort, unused_since, trashed, limit } = options;
     let search = MaterialSearch {
         q: Some(words.join(" ")),
         kind,
         sort,
+        unused_since,
         trashed: Some(trashed),
         limit: Some(limit),
         ..MaterialSearch::default()
@@ -63,6 +68,7 @@ pub(super) async fn materials(context: &Context, options: FindArgs) -> anyhow::R
         let remark = match (material.trashed_until, &material.content) {
             (Some(until), _) => format!("can be restored until {}", time(until)),
             (None, Some(Content::Unreadable { reason, .. })) => reason.clone(),
+            _ if material.state == MaterialState::Archived => "archived".to_owned(),
             _ => String::new(),
         };
         let [case, sender] = [case_name, &material.owner].map(|name| Cell::new(name.as_deref().unwrap_or("-")));

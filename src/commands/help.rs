@@ -25,6 +25,10 @@ const GROUPS: &[(&str, &[&str])] = &[
         ],
     ),
     (
+        "Archive and retain",
+        &["archive m-0123456789", "unarchive m-0123456789", "hold --case case-1 --until 10y", "release m-0123456789"],
+    ),
+    (
         "Analyse",
         &[
             "run nuclei m-0123456789 --follow",
@@ -52,10 +56,17 @@ const GROUPS: &[(&str, &[&str])] = &[
             "annotations import m-0123456789 tumour.geojson",
         ],
     ),
-    ("Manage access", &["users add ada", "token --space lab --expires-in 1h", "audit", "ca"]),
+    ("Manage access", &["users add ada", "token --space lab --expires-in 1h", "audit --user ada --from 30d", "ca"]),
     (
         "Run servers",
-        &["coordinator --config cluster.toml", "node --config cluster.toml", "check cluster.toml", "cluster", "nodes"],
+        &[
+            "coordinator --config cluster.toml",
+            "node --config cluster.toml",
+            "check cluster.toml",
+            "status",
+            "cluster",
+            "nodes",
+        ],
     ),
     (
         "Add, maintain and remove servers",

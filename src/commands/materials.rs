@@ -1,6 +1,6 @@
 //! `ls`, `show`, `get`, `rm`: the stored files.
 
-use super::{Context, fetch_all_pages};
+use super::{Context, archive, fetch_all_pages, move_and_trash::describe_hold};
 use crate::{
     config::parse_pair,
     failure::{NotFound, OutcomeCounter, WrongUsage},
@@ -175,6 +175,8 @@ pub(crate) async fn show(context: &Context, options: ShowArgs) -> anyhow::Result
     if material.terms.expires_at.is_some() || material.terms.idle_s.is_some() {
         pairs.push(("ends", expiry(&material)));
     }
+    pairs.extend(material.archive.as_ref().map(|status| ("archive", archive::describe(status))));
+    pairs.extend(describe_hold(&material).map(|hold| ("hold", hold)));
     pairs.extend(material.owner.clone().map(|owner| ("sent by", owner)));
     pairs.extend(material.used_at.map(|used_at| ("last read", time(used_at))));
     pairs.extend(material.replicas.iter().find_map(|replica| replica.check.clone()).map(|check| ("check", check)));
@@ -189,6 +191,7 @@ pub(crate) async fn show(context: &Context, options: ShowArgs) -> anyhow::Result
             pairs.push(("slide", describe_slide(&slide)));
             pairs.push(("viewer", context.page_url(&material.view)));
         }
+        None if material.state == MaterialState::Archived => pairs.push(("viewer", context.page_url(&material.view))),
         None if material.blake3.is_some() => pairs.push(("slide", "no".to_owned())),
         None => {}
     }
@@ -242,7 +245,13 @@ pub(crate) async fn get(context: &Context, options: GetArgs) -> anyhow::Result<(
             )
         })?,
     };
-    let material = context.client.material(&id).await?;
+    let mut material = context.client.material(&id).await?;
+    // Anonymous readers and material tokens may not ask for a restore, but their download starts one.
+    if material.state == MaterialState::Archived
+        && let Ok(restoring) = context.client.unarchive_material(&id).await
+    {
+        material = archive::wait_for_transfer(context, restoring).await?;
+    }
     if material.state == MaterialState::Deleting {
         bail!("{} was deleted: its replicas are being removed", material.id);
     }

@@ -2,16 +2,19 @@
 
 mod accounts;
 mod annotations;
+mod archive;
 mod backup;
 mod batches;
 mod ca;
 mod check_config;
 mod cluster;
 mod coordinators;
+mod dates;
 mod demo;
 mod export;
 mod find;
 pub(crate) mod help;
+mod holds;
 mod ignore_rules;
 mod import;
 mod maintenance;
@@ -24,6 +27,7 @@ mod pipelines;
 mod put;
 mod rebalance;
 mod recover;
+mod recover_archive;
 mod replication_wait;
 mod restore_coordinator;
 mod run_logs;
@@ -32,6 +36,7 @@ mod schedules;
 mod serve;
 mod slide;
 mod spaces;
+mod status;
 mod token;
 mod watch;
 
@@ -120,6 +125,14 @@ enum Command {
     Trash(move_and_trash::MaterialIds),
     /// Restore materials from the trash
     Untrash(move_and_trash::MaterialIds),
+    /// Move materials to their archive now
+    Archive(archive::ArchiveArgs),
+    /// Restore materials from their archive
+    Unarchive(archive::ArchiveArgs),
+    /// Protect materials against deletion, until a date or by a legal hold
+    Hold(holds::HoldArgs),
+    /// End a legal hold
+    Release(holds::ReleaseArgs),
     /// Import and export a slide's annotations as GeoJSON
     #[command(subcommand)]
     Annotations(annotations::AnnotationsCommand),
@@ -149,7 +162,9 @@ enum Command {
     Backup(backup::BackupArgs),
     /// Recreate a coordinator's data folder after data loss
     Restore(restore_coordinator::RestoreArgs),
-    /// Show cluster status: coordinators, leader and repair progress
+    /// Show whether all is well, and if not, what to do
+    Status,
+    /// Show the coordinators, the leader and the repair progress
     Cluster,
     /// Recover files that exist on nodes but are missing from the cluster state
     Recover(recover::RecoverArgs),
@@ -312,6 +327,10 @@ pub(crate) async fn run(program: Cli) -> anyhow::Result<()> {
         Command::Mv(options) => move_and_trash::move_to_case(&context, options).await,
         Command::Trash(ids) => move_and_trash::trash(&context, ids).await,
         Command::Untrash(ids) => move_and_trash::untrash(&context, ids).await,
+        Command::Archive(options) => archive::archive(&context, options).await,
+        Command::Unarchive(options) => archive::unarchive(&context, options).await,
+        Command::Hold(options) => holds::hold(&context, options).await,
+        Command::Release(options) => holds::release(&context, options).await,
         Command::Annotations(command) => annotations::run(&context, command).await,
         Command::Rm(rm) => materials::remove(&context, rm).await,
         Command::Spaces(command) => spaces::run(&context, command).await,
@@ -325,6 +344,7 @@ pub(crate) async fn run(program: Cli) -> anyhow::Result<()> {
         Command::Coordinators(command) => coordinators::run(&context, command).await,
         Command::Backup(options) => backup::run(&context, &options).await,
         Command::Restore(options) => restore_coordinator::run(terminal, options),
+        Command::Status => status::run(&context).await,
         Command::Cluster => cluster::cluster(&context).await,
         Command::Recover(options) => recover::run(&context, options).await,
         Command::Run(run) => runs::run(&context, run).await,

@@ -23,7 +23,7 @@ pub(crate) struct RenameArgs {
 pub(crate) struct MaterialIds {
     /// Material IDs (see 'microtome find')
     #[arg(required = true)]
-    ids: Vec<MaterialId>,
+    pub(super) ids: Vec<MaterialId>,
 }
 
 #[derive(Debug, Args)]
@@ -77,7 +77,7 @@ pub(super) async fn untrash(context: &Context, MaterialIds { ids }: MaterialIds)
     change_each(context, &ids, "restored", async |id| Ok(context.client.restore_material(id).await?)).await
 }
 
-async fn change_each(
+pub(super) async fn change_each(
     context: &Context,
     ids: &[MaterialId],
     done: &str,
@@ -107,5 +107,13 @@ fn print(context: &Context, done: &str, material: &Material) -> anyhow::Result<(
         (None, Some(case)) => format!(" in {case}"),
         (None, None) => String::new(),
     };
-    context.terminal.line(&format!("{done} {}: {}{place}", material.id, material.name))
+    let hold = describe_hold(material).map(|hold| format!("; {hold}")).unwrap_or_default();
+    context.terminal.line(&format!("{done} {}: {}{place}{hold}", material.id, material.name))
+}
+
+/// Says why a material cannot be deleted, if so.
+pub(super) fn describe_hold(Material { hold, .. }: &Material) -> Option<String> {
+    let legal = hold.legal_hold.as_ref().map(|reason| format!("legal hold ({reason})"));
+    let date = hold.keep_until.map(|until| format!("kept at least until {}", time(until)));
+    legal.into_iter().chain(date).reduce(|legal, date| format!("{legal}, {date}"))
 }

@@ -24,6 +24,9 @@ pub(crate) struct RecoverArgs {
     /// Permanently delete these unknown files instead of recovering anything
     #[arg(long, value_name = "MATERIAL", num_args = 1.., conflicts_with = "dry_run")]
     delete: Vec<MaterialId>,
+    /// Recover the files in this archive instead of those on the nodes
+    #[arg(long, value_name = "NAME", conflicts_with = "delete")]
+    archive: Option<String>,
 }
 
 /// The `--json` output.
@@ -42,6 +45,9 @@ struct RecoveryReport {
 
 /// Recovers, lists or deletes.
 pub(crate) async fn run(context: &Context, options: RecoverArgs) -> anyhow::Result<()> {
+    if let Some(archive) = &options.archive {
+        return super::recover_archive::run(context, archive, options.dry_run).await;
+    }
     let mut report = RecoveryReport { dry_run: options.dry_run, ..RecoveryReport::default() };
     for chunk in options.delete.chunks(RECOVERY_PAGE_MAX) {
         let request = Recover { delete: chunk.to_vec(), after: None };

@@ -79,6 +79,8 @@ mod tests {
             used_at: None,
             content: None,
             trashed_until: None,
+            archive: None,
+            hold: Default::default(),
             check: None,
             origin: None,
             upload_url: None,

@@ -30,10 +30,11 @@ impl ConfigLayers {
 }
 
 fn without_secrets(file: &ConfigFile) -> SavedConfiguration {
-    let ConfigFile { auth, tls, messages, .. } = file;
+    let ConfigFile { auth, tls, messages, alerts, archives, .. } = file;
     let mut text = file.text().to_owned();
     let mut left_out = Vec::new();
-    let values: [&ConfigValue<String>; SECRETS.len()] = [&auth.secret, &auth.previous_secret, &messages.smtp];
+    let values: [&ConfigValue<String>; SECRETS.len()] =
+        [&auth.secret, &auth.previous_secret, &messages.smtp, &alerts.webhook, &alerts.slack, &alerts.teams];
     let mut secrets: Vec<_> =
         SECRETS.iter().zip(values).filter_map(|(name, value)| Some((name, value.as_ref()?.span()))).collect();
     // Replace from the end, so that earlier spans stay valid.
@@ -44,7 +45,13 @@ fn without_secrets(file: &ConfigFile) -> SavedConfiguration {
     }
     let files =
         [&auth.secret_file, &auth.previous_secret_file, &auth.signing_key_file, &tls.key_file, &messages.smtp_file];
-    left_out.extend(files.into_iter().flatten().map(|file| format!("the file {}", file.get_ref())));
+    left_out.extend(
+        files
+            .into_iter()
+            .chain(archives.values().map(|archive| &archive.secret_key_file))
+            .flatten()
+            .map(|file| format!("the file {}", file.get_ref())),
+    );
     left_out.sort();
     SavedConfiguration { text, left_out }
 }

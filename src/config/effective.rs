@@ -7,7 +7,8 @@ use std::{
 };
 
 /// Variable names of the settings to redact.
-pub(super) const SECRETS: [&str; 3] = ["AUTH_SECRET", "AUTH_PREVIOUS_SECRET", "MESSAGES_SMTP"];
+pub(super) const SECRETS: [&str; 6] =
+    ["AUTH_SECRET", "AUTH_PREVIOUS_SECRET", "MESSAGES_SMTP", "ALERTS_WEBHOOK", "ALERTS_SLACK", "ALERTS_TEAMS"];
 
 /// A value as the servers use it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]

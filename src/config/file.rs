@@ -2,6 +2,8 @@
 
 use super::{
     ConfigError, SettingOrigin,
+    alerts::AlertsSection,
+    archives::ArchiveSection,
     mount::MountSetting,
     programs_and_messages::GrantSection,
     sizes_and_durations::{ConfigDuration, Size},
@@ -30,6 +32,8 @@ pub(crate) struct ConfigFile {
     pub(crate) checks: ChecksSection,
     pub(crate) programs: ProgramsSection,
     pub(crate) messages: MessagesSection,
+    pub(crate) alerts: AlertsSection,
+    pub(crate) archives: BTreeMap<String, ArchiveSection>,
     /// The file's name and text, for line numbers in errors.
     #[serde(skip)]
     source: ConfigSource,

@@ -2,6 +2,8 @@
 //!
 //! Every value has a default. Errors name the line, variable or flag that the invalid value came from.
 
+mod alerts;
+mod archives;
 mod auth;
 mod backup_copy;
 mod effective;
@@ -115,7 +117,7 @@ impl CoordinatorEntry {
 }
 
 /// The settings' variables, without their prefix `MICROTOME_`.
-const VARIABLES: [&str; 65] = [
+const VARIABLES: &[&str] = &[
     "CLUSTER_NAME",
     "CLUSTER_POPULATION",
     "CLUSTER_COPIES_MAX",
@@ -140,6 +142,15 @@ const VARIABLES: [&str; 65] = [
     "ACCOUNTS_URL",
     "ACCOUNTS_UNUSED_AFTER",
     "ACCOUNTS_UNUSED",
+    "ALERTS_TO",
+    "ALERTS_WEBHOOK",
+    "ALERTS_SLACK",
+    "ALERTS_TEAMS",
+    "ALERTS_DELAY",
+    "ALERTS_DISK_PERCENT",
+    "ALERTS_DISK_FULL_WITHIN",
+    "ALERTS_BACKUP_OLDER_THAN",
+    "ALERTS_CERTIFICATE_EXPIRES_WITHIN",
     "TLS_CERTIFICATE_FILE",
     "TLS_KEY_FILE",
     "TLS_CA_FILE",
@@ -311,6 +322,8 @@ impl ConfigLayers {
             runs_per_user_max: runs_per_user.value,
             messages: self.messages()?,
             accounts: self.accounts()?,
+            alerts: self.alerts()?,
+            archives: self.archive_policies()?,
         })
     }
 
@@ -348,6 +361,7 @@ impl ConfigLayers {
             proxy: self.proxy(&node.public_url, flags.public_url.as_deref(), "NODE_PUBLIC_URL")?,
             reserve_bytes: reserve.map(|size: Setting<Size>| size.value.0),
             checks: self.checks()?,
+            archives: self.archive_locations()?,
             uploads_expire_after: Some(expire_after.value.0).filter(|after| !after.is_zero()),
             runs_max: setting_validation::runs_max(&runs_max)?,
             programs: self.programs(Path::new(&data_dir.value))?,

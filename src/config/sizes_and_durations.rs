@@ -60,15 +60,17 @@ impl TryFrom<String> for ConfigDuration {
     }
 }
 
-/// Parses a duration such as `90s`, `30m`, `12h` or `7d`.
+/// Parses a duration such as `90s`, `30m`, `12h`, `7d` or `10y`.
 pub(crate) fn parse_duration(text: &str) -> Result<Duration, String> {
-    let invalid = || format!("'{text}' is not a valid duration: expected a value such as 90s, 30m, 12h or 7d");
+    let invalid = || format!("'{text}' is not a valid duration: expected a value such as 90s, 30m, 12h, 7d or 10y");
     let (number, unit) = text.split_at_checked(text.len().saturating_sub(1)).ok_or_else(invalid)?;
     let seconds = match unit {
         "s" => 1,
         "m" => 60,
         "h" => 3600,
         "d" => 86_400,
+        // Never shorter than a calendar year, because retention periods are minimums.
+        "y" => 366 * 86_400,
         _ => return Err(invalid()),
     };
     let number: u64 = number.parse().map_err(|_| invalid())?;

@@ -154,7 +154,7 @@ fn the_commented_lines_of_the_example_are_right() {
         .lines()
         .map(|line| line.strip_prefix("#: ").unwrap_or(line).to_owned() + "\n")
         // Skip settings that name files, because these would be read.
-        .filter(|line| !line.contains("_file = "))
+        .filter(|line| !line.contains("_file = ") || line.starts_with("secret_key_file"))
         .collect();
     let layers = ConfigLayers::of(&text, &[]).unwrap();
     layers.node(&ConfigFlags::default()).unwrap();
@@ -415,5 +415,22 @@ fn check_settings_are_parsed_and_validated() {
     ] {
         let error = node(&format!("[checks]\n{wrong}"), &[]).unwrap_err().to_string();
         assert!(error.contains(word) && error.contains("line"), "{error}");
+    }
+}
+
+#[test]
+fn mistakes_in_archives_and_alerts_name_their_line() {
+    let s3 = "location = 's3://b'\naccess_key_id = 'a'\nsecret_key_file = 'k'";
+    for (text, expected) in [
+        ("[archives.a]\nlocation = 'archive'".to_owned(), "line 2: location must be an absolute path"),
+        ("[archives.a]\nlocation = 'S3://b'".to_owned(), "line 2: an S3 archive needs"),
+        ("[archives.'a/b']\nlocation = '/a'".to_owned(), "line 2: an archive's name"),
+        (format!("[archives.a]\n{s3}\nendpoint = 's3.lab.example:9000'"), "line 5: endpoint must be a URL"),
+        (format!("[archives.a]\nlocation = '/a'\n[archives.b]\n{s3}"), "line 4: the archives 'a' and 'b'"),
+        ("[alerts]\nslack = 'hooks.slack.com/secret'".to_owned(), "line 2: a webhook must be a URL"),
+        ("[alerts]\ndisk_percent = 0".to_owned(), "line 2: disk_percent"),
+    ] {
+        let error = ConfigLayers::of(&text, &[]).unwrap().coordinator(&ConfigFlags::default()).unwrap_err().to_string();
+        assert!(error.contains(expected), "{error}");
     }
 }

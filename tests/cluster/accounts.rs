@@ -1,5 +1,7 @@
 //! Logins and access control, through the command line and the API.
 
+mod audit_and_holds;
+mod case_events;
 mod case_work;
 mod people;
 mod providers;

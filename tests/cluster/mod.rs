@@ -16,7 +16,9 @@ mod recorder;
 mod small_disk;
 
 mod accounts;
+mod alerts;
 mod analysis;
+mod archive;
 mod backup;
 mod bad_input;
 mod bootstrap;

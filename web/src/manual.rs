@@ -12,7 +12,10 @@ macro_rules! pages {
 
 /// The path and the Markdown of each page.
 const PAGES: &[(&str, &str)] = pages![
+    "alerts.md",
     "annotations.md",
+    "archives.md",
+    "audit.md",
     "cases.md",
     "checks.md",
     "command-line.md",
@@ -34,6 +37,7 @@ const PAGES: &[(&str, &str)] = pages![
     "problems.md",
     "proxies.md",
     "recovery.md",
+    "retention.md",
     "scaling.md",
     "security.md",
     "spaces.md",

@@ -3,8 +3,8 @@
 mod iiif_validation;
 mod openapi_conformance;
 mod openslide_comparison;
-mod proxy_downloads;
 mod python;
+mod server_downloads;
 mod servers;
 mod tus_client_tests;
 
@@ -83,7 +83,7 @@ fn sandbox() {
 fn test() -> Outcome {
     packages()?;
     sandbox();
-    proxy_downloads::fetch();
+    server_downloads::fetch();
     let format = || step("format", cargo().args(["fmt", "--all", "--check"]));
     let rust_tests = || step("tests", tests().arg("--no-fail-fast"));
     if let Err(reason) = step("build with lints", tests().arg("--no-run")) {
@@ -149,7 +149,7 @@ fn tests() -> Command {
         let cores = thread::available_parallelism().map_or(1, usize::from);
         command.env("RUST_TEST_THREADS", (cores + 2).to_string());
     }
-    command.args(["test", "--workspace", "--all-targets", "--locked"]).env("PATH", proxy_downloads::path());
+    command.args(["test", "--workspace", "--all-targets", "--locked"]).env("PATH", server_downloads::path());
     command
 }
 

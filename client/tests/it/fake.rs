@@ -170,6 +170,8 @@ pub(crate) fn receiving(size: usize, upload_url: &str) -> Material {
         used_at: None,
         content: None,
         trashed_until: None,
+        archive: None,
+        hold: Default::default(),
         origin: None,
         upload_url: Some(upload_url.to_owned()),
         view: format!("/view/{}", id()),

@@ -9,7 +9,9 @@ use crate::core::{
     nodes::records::Nodes,
     state::reader::{StateError, TableReader as _},
 };
-use microtome_proto::{CoordinatorId, NodeId, Timestamp, node::Lifecycle, time::CLOCK_TOLERANCE_MS};
+use microtome_proto::{
+    CoordinatorId, NodeId, Timestamp, cluster::Coordinator, node::Lifecycle, time::CLOCK_TOLERANCE_MS,
+};
 use reqwest::{Method, header::DATE};
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -179,6 +181,13 @@ impl Control {
             true => Some("this coordinator's clock was changed a moment ago".to_owned()),
             false => clocks.comparison.pauses_expiry.clone(),
         }
+    }
+
+    /// Returns the coordinators with the offsets of their clocks.
+    pub(crate) fn coordinators(&self) -> Vec<Coordinator> {
+        let with_offset =
+            |one: Coordinator| Coordinator { clock_offset_ms: self.coordinator_clock_offset(one.id), ..one };
+        self.group.coordinators().into_iter().map(with_offset).collect()
     }
 
     /// How far the clock of a coordinator is ahead of most servers', in milliseconds.

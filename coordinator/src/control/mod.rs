@@ -5,12 +5,15 @@
 //! takes effect once the log has committed it.
 
 pub(crate) mod accounts;
+pub(crate) mod alerts;
+pub(crate) mod archives;
 mod availability_log;
 mod clock_skew;
 mod cluster_init;
 mod concatenation;
 pub(crate) mod inspections;
 mod leader_timer;
+mod node_calls;
 pub(crate) mod notifications;
 mod notify_nodes;
 mod placement;

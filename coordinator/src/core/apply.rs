@@ -10,9 +10,9 @@ use super::{
     accounts::{
         cases, commands::AccountCommand, invitations, registration_and_removal, revoked_tokens, sessions, teams, users,
     },
-    annotations,
+    alerts, annotations,
     apply_error::{ApplyError, ApplyResult},
-    audit, batches, cluster,
+    archive, audit, batches, cluster,
     command::{Command, Proposal},
     concatenation, listing,
     materials::{self, move_and_trash},
@@ -37,7 +37,11 @@ pub fn apply(view: &dyn StateReader, proposal: &Proposal) -> Result<(Vec<StateCh
     let mut txn = StateTransaction::new(view);
     match dispatch(&mut txn, proposal) {
         Ok(outcome) => {
-            audit::log::append_audit_entry(&mut txn, proposal, &outcome)?;
+            if let Some(actor) = &proposal.by
+                && let Some(event) = audit::command_events::describe(&proposal.command, &outcome)
+            {
+                audit::log::append(&mut txn, proposal.at, actor.clone(), event)?;
+            }
             Ok((txn.into_changes(), outcome))
         }
         Err(ApplyError::Rejected(code, detail)) => Ok((Vec::new(), Outcome::Rejected { code, detail })),
@@ -107,6 +111,10 @@ fn dispatch(txn: &mut StateTransaction<'_>, proposal: &Proposal) -> ApplyResult 
         Command::Space(command) => spaces::apply::apply(txn, at, command),
         Command::Retention(command) => retention::apply::apply(txn, at, command),
         Command::Pipeline(command) => dispatch_pipeline(txn, at, command),
+        Command::SetHold { material, patch } => retention::holds::set(txn, at, material, patch),
+        Command::RecordAccesses { accesses } => audit::accesses::record(txn, at, accesses),
+        Command::Archive(command) => archive::apply::apply(txn, at, command),
+        Command::Alert(command) => alerts::apply::apply(txn, at, command),
         Command::Recovery(command) => recovery::apply::apply(txn, at, command),
     }
 }

@@ -5,7 +5,9 @@
 
 use super::{
     accounts::commands::AccountCommand,
+    alerts::commands::AlertCommand,
     annotations::commands::AnnotationEdits,
+    archive::commands::ArchiveCommand,
     materials::{
         commands::{NewConcatenation, NewUpload},
         spec::MaterialSpec,
@@ -21,7 +23,8 @@ use super::{
 use microtome_proto::{
     CaseId, ClusterId, Generation, MaterialId, NodeId, RunId, Timestamp,
     account::PatchCaseStatus,
-    internal::InventoryEntry,
+    hold::PatchHold,
+    internal::{InventoryEntry, MaterialAccess},
     material::Content,
     node::Scheduling,
     pipeline::has_new_keys,
@@ -76,7 +79,10 @@ pub enum Command {
     /// Registers a starting node, or updates its address.
     RegisterNode(NodeRegistration),
     /// Cordons, uncordons or drains a node.
-    ScheduleNode { node: NodeId, scheduling: Scheduling },
+    ScheduleNode {
+        node: NodeId,
+        scheduling: Scheduling,
+    },
     /// Starts, reschedules or ends a node's maintenance.
     MaintainNode {
         node: NodeId,
@@ -84,7 +90,9 @@ pub enum Command {
         for_ms: Option<u64>,
     },
     /// Ends a node's maintenance if it has expired. Respects an extension made after this command was planned.
-    EndMaintenance { node: NodeId },
+    EndMaintenance {
+        node: NodeId,
+    },
     /// Removes a node permanently. Its replicas are recreated elsewhere and its id is never reused. Rejected if it
     /// holds data that no other member has.
     RemoveNode {
@@ -94,7 +102,9 @@ pub enum Command {
         force: bool,
     },
     /// Starts or stops rebalancing.
-    Rebalance { wanted: bool },
+    Rebalance {
+        wanted: bool,
+    },
     /// Applies a node's inventory (see [`super::replicas::inventory`]): removes lost replicas and adds found ones.
     #[serde(rename = "settle_node")]
     ReconcileInventory {
@@ -127,26 +137,51 @@ pub enum Command {
         node: NodeId,
     },
     /// Changes a material's name or population.
-    UpdateMaterial { material: MaterialId, name: Option<String>, population: Option<u32> },
+    UpdateMaterial {
+        material: MaterialId,
+        name: Option<String>,
+        population: Option<u32>,
+    },
     /// Deletes a material and marks all its replicas for deletion.
-    DeleteMaterial { material: MaterialId },
+    DeleteMaterial {
+        material: MaterialId,
+    },
     /// Moves a material into a case, or out of its case.
-    MoveToCase { material: MaterialId, case: Option<CaseId> },
+    MoveToCase {
+        material: MaterialId,
+        case: Option<CaseId>,
+    },
     /// Moves a material to the trash.
-    TrashMaterial { material: MaterialId },
+    TrashMaterial {
+        material: MaterialId,
+    },
     /// Takes a material out of the trash.
-    RestoreMaterial { material: MaterialId },
+    RestoreMaterial {
+        material: MaterialId,
+    },
     /// Records what nodes have found in new files.
-    RecordContents { contents: Vec<(MaterialId, Content)> },
+    RecordContents {
+        contents: Vec<(MaterialId, Content)>,
+    },
     /// Sets a case's state, or whether the token subject `reader` has read it.
-    SetCaseStatus { case: CaseId, reader: String, patch: PatchCaseStatus },
+    SetCaseStatus {
+        case: CaseId,
+        reader: String,
+        patch: PatchCaseStatus,
+    },
     /// Creates, replaces and deletes annotations.
     Annotate(AnnotationEdits),
     /// Removes up to `records` annotations of a deleted material.
-    PurgeAnnotations { material: MaterialId, records: usize },
+    PurgeAnnotations {
+        material: MaterialId,
+        records: usize,
+    },
     /// Assigns a new replica to a node, or places a concatenation that has no node. A repeat returns the existing
     /// assignment.
-    AddReplica { material: MaterialId, node: NodeId },
+    AddReplica {
+        material: MaterialId,
+        node: NodeId,
+    },
     /// Assigns a replica that replaces the one on another node. The old one stays until the new one is verified. A
     /// repeat returns the existing assignment.
     MoveReplica {
@@ -172,18 +207,33 @@ pub enum Command {
         blake3: String,
     },
     /// Marks a verified replica as damaged. It does not count until it is verified again.
-    ReplicaDamaged { material: MaterialId, node: NodeId, generation: Generation },
+    ReplicaDamaged {
+        material: MaterialId,
+        node: NodeId,
+        generation: Generation,
+    },
     /// Marks a replica for deletion. A verified replica must be surplus, and a damaged one requires a verified one, so
     /// the last replica is never deleted.
-    DropReplica { material: MaterialId, node: NodeId, generation: Generation },
+    DropReplica {
+        material: MaterialId,
+        node: NodeId,
+        generation: Generation,
+    },
     /// Records that a replica was deleted, failed or was lost. An upload that loses its only node is deleted.
-    ReplicaGone { material: MaterialId, node: NodeId, generation: Generation },
+    ReplicaGone {
+        material: MaterialId,
+        node: NodeId,
+        generation: Generation,
+    },
     /// Submits a run.
     CreateRun(NewRun),
     /// Users, teams, cases and token revocation.
     Account(AccountCommand),
     /// Assigns a waiting run to a node as a new attempt. If its node died, [`Command::RequeueRun`] comes first.
-    AssignRun { run: RunId, node: NodeId },
+    AssignRun {
+        run: RunId,
+        node: NodeId,
+    },
     /// Ends an attempt, deletes its materials and queues the run again. The run fails after too many attempts.
     RequeueRun {
         run: RunId,
@@ -193,7 +243,10 @@ pub enum Command {
         reason: String,
     },
     /// A run's program has started.
-    RunStarted { run: RunId, attempt: Generation },
+    RunStarted {
+        run: RunId,
+        attempt: Generation,
+    },
     /// Completes a run and publishes its outputs exactly once.
     RunDone {
         run: RunId,
@@ -217,7 +270,9 @@ pub enum Command {
         logs: Tails,
     },
     /// Cancels a run at a user's request.
-    CancelRun { run: RunId },
+    CancelRun {
+        run: RunId,
+    },
     /// Changes a space.
     Space(SpaceCommand),
     /// Expiry and last use of materials.
@@ -228,6 +283,17 @@ pub enum Command {
     Pipeline(PipelineCommand),
     /// Recovery of materials that nodes hold but the state does not know.
     Recovery(RecoveryCommand),
+    /// Protects a material against deletion, or releases it.
+    SetHold {
+        material: MaterialId,
+        patch: PatchHold,
+    },
+    /// Records viewings and downloads.
+    RecordAccesses {
+        accesses: Vec<MaterialAccess>,
+    },
+    Archive(ArchiveCommand),
+    Alert(AlertCommand),
 }
 
 impl Command {
@@ -247,6 +313,10 @@ impl Command {
             | Self::Annotate(_)
             | Self::PurgeAnnotations { .. }
             | Self::Recovery(_)
+            | Self::SetHold { .. }
+            | Self::RecordAccesses { .. }
+            | Self::Archive(_)
+            | Self::Alert(_)
             | Self::Account(AccountCommand::Lifecycle(_))
             | Self::Retention(
                 RetentionCommand::Check { .. } | RetentionCommand::RejectUpload { reason: Some(_), .. },

@@ -16,9 +16,11 @@
 
 pub mod access;
 pub mod accounts;
+pub mod alerts;
 pub mod annotations;
 pub mod apply;
 pub mod apply_error;
+pub mod archive;
 pub mod audit;
 pub mod batches;
 pub mod cluster;

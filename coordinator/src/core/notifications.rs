@@ -11,7 +11,7 @@ use super::{
         transaction::StateTransaction,
     },
 };
-use microtome_proto::{BatchId, Code, RunId, Timestamp, limits::MESSAGES_MAX};
+use microtome_proto::{BatchId, Code, RunId, Timestamp, alert::Alert, limits::MESSAGES_MAX};
 use serde::{Deserialize, Serialize};
 
 /// The subject of a notification.
@@ -30,6 +30,8 @@ pub enum NotificationSubject {
         /// The reason, if the upload check rejected it.
         refused: Option<String>,
     },
+    /// An alert has begun or ended.
+    Alert { cluster: String, alert: Alert, ended_at: Option<Timestamp> },
     /// A group of files has been uploaded.
     Arrival {
         space: String,
@@ -70,7 +72,10 @@ pub(crate) fn enqueue(
     subject: &NotificationSubject,
 ) -> Result<(), ApplyError> {
     for to in to {
-        if txn.scan_keys::<Notifications>(&[], None).nth(MESSAGES_MAX - 1).is_some() {
+        // Alerts are few, and matter most when other deliveries fail.
+        if !matches!(subject, NotificationSubject::Alert { .. })
+            && txn.scan_keys::<Notifications>(&[], None).nth(MESSAGES_MAX - 1).is_some()
+        {
             return Ok(());
         }
         let number = next_counter(txn, |meta| &mut meta.message_last)?;

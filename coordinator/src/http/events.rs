@@ -4,8 +4,8 @@ use super::{App, Shared, response_url_rewriting::HasAddresses};
 use crate::{
     change_broadcast::ChangedObject,
     core::{
-        access::Principal, batches::records::Batches, materials::records::Materials, runs::records::Runs,
-        state::reader::TableReader as _,
+        access::Principal, accounts::records::Cases, batches::records::Batches, materials::records::Materials,
+        runs::records::Runs, state::reader::TableReader as _,
     },
     raft::Leader,
 };
@@ -51,7 +51,7 @@ struct EventListener {
     caller: Caller,
     client: ClientAddresses,
     changes: Receiver<ChangedObject>,
-    pending: VecDeque<Event>,
+    pending: VecDeque<sse::Event>,
     until: Instant,
 }
 
@@ -72,7 +72,7 @@ pub(super) async fn listen(
     };
     let events = futures_util::stream::unfold(listener, |mut listener| async move {
         let event = listener.next().await?;
-        Some((Ok::<_, Infallible>(to_sse(&event)), listener))
+        Some((Ok::<_, Infallible>(event), listener))
     });
     let mut response = Sse::new(events).keep_alive(KeepAlive::new().interval(KEEP_ALIVE_INTERVAL)).into_response();
     response.headers_mut().insert(UNBUFFERED, HeaderValue::from_static("no"));
@@ -88,7 +88,7 @@ fn to_sse(event: &Event) -> sse::Event {
 
 impl EventListener {
     /// Returns the next event, or `None` once this coordinator is no longer the leader or the session has ended.
-    async fn next(&mut self) -> Option<Event> {
+    async fn next(&mut self) -> Option<sse::Event> {
         loop {
             if let Some(event) = self.pending.pop_front() {
                 return Some(event);
@@ -102,14 +102,14 @@ impl EventListener {
             match first {
                 Err(_) => continue,
                 Ok(Err(RecvError::Closed)) => return None,
-                Ok(Err(RecvError::Lagged(_))) => return Some(Event::Missed),
+                Ok(Err(RecvError::Lagged(_))) => return Some(to_sse(&Event::Missed)),
                 Ok(Ok(first)) => changed.insert(first),
             };
             sleep(DEBOUNCE).await;
             loop {
                 match self.changes.try_recv() {
                     Ok(more) => drop(changed.insert(more)),
-                    Err(TryRecvError::Lagged(_)) => return Some(Event::Missed),
+                    Err(TryRecvError::Lagged(_)) => return Some(to_sse(&Event::Missed)),
                     Err(TryRecvError::Empty | TryRecvError::Closed) => break,
                 }
             }
@@ -123,10 +123,18 @@ impl EventListener {
     }
 
     /// Builds an event with the object's current state, if the caller may read it.
-    fn event(&self, caller: &Principal, changed: ChangedObject) -> Result<Option<Event>, Problem> {
+    fn event(&self, caller: &Principal, changed: ChangedObject) -> Result<Option<sse::Event>, Problem> {
         let app = &self.app;
         let is_admin = app.read_state(|view| caller.is_administrator(view))?;
-        Ok(match changed {
+        let event = match changed {
+            ChangedObject::Case(id) => {
+                let can_read = app.read_state(|view| match view.get_record::<Cases>(&id)? {
+                    Some(case) => Ok(caller.role_in(view, &case.team)?.is_some()),
+                    None => Ok(false),
+                })?;
+                // Not a variant of `Event`, because programs match on that exhaustively.
+                return Ok(can_read.then(|| sse::Event::default().event("case").data(format!("\"{id}\""))));
+            }
             ChangedObject::Run(id) => {
                 // For a shard, report the split run, whose progress depends on it.
                 let parent = app.read_state(|view| {
@@ -159,7 +167,8 @@ impl EventListener {
                 Some(node) => Some(Event::Node(Box::new(self.with_client_addresses(node)))),
                 None => Some(Event::NodeRemoved(id)),
             },
-        })
+        };
+        Ok(event.as_ref().map(to_sse))
     }
 
     fn with_client_addresses<T: HasAddresses>(&self, mut value: T) -> T {

@@ -8,6 +8,8 @@
 mod access;
 mod accounts;
 mod annotations;
+mod archives;
+mod audit;
 mod batches;
 mod cluster;
 mod downloads;
@@ -36,7 +38,7 @@ pub(crate) use router::router;
 
 use crate::{
     Config,
-    control::{Control, unreadable},
+    control::{Control, alerts::AlertMonitor, unreadable},
     core::{
         listing::pagination::PresentError, search::index::SearchIndex, state::reader::StateError,
         views::ClusterSnapshot,
@@ -46,7 +48,7 @@ use crate::{
 };
 use accounts::registration;
 use materials::idempotency_locks;
-use microtome_proto::Problem;
+use microtome_proto::{Problem, internal::RecentAccesses};
 use microtome_server::{Auth, Tls};
 use parking_lot::Mutex;
 use std::sync::Arc;
@@ -65,6 +67,9 @@ pub(crate) struct App {
     registrations: registration::Registrations,
     activity_writes: activity_recording::ActivityWrites,
     public_urls: public_urls::PublicUrls,
+    alerts: Arc<AlertMonitor>,
+    /// Several nodes report the same viewing. Locked while a report is committed.
+    recent_accesses: tokio::sync::Mutex<RecentAccesses>,
     /// Built by the first search.
     search_index: Arc<tokio::sync::Mutex<Option<SearchIndex>>>,
 }
@@ -79,6 +84,7 @@ impl App {
         (auth, tls): (Auth, Tls),
         config: Config,
         passwords: Arc<Passwords>,
+        alerts: Arc<AlertMonitor>,
     ) -> Self {
         let registrations = registration::Registrations::new(&config);
         Self {
@@ -93,6 +99,8 @@ impl App {
             registrations,
             activity_writes: activity_recording::ActivityWrites::default(),
             public_urls: public_urls::PublicUrls::default(),
+            alerts,
+            recent_accesses: tokio::sync::Mutex::default(),
             search_index: Arc::default(),
         }
     }

@@ -3,6 +3,7 @@
 use super::{
     App,
     access::{self, Permission},
+    audit,
     internal::{self, raft},
     leader_forwarding::{self, Forwarding},
     metrics,
@@ -90,7 +91,9 @@ fn internal_routes(app: &Arc<App>) -> Router {
         .route("/internal/v1/nodes/{id}/runs/{run}", post(internal::run))
         .route("/internal/v1/materials/{id}", get(internal::locate))
         .route("/internal/v1/materials/{id}/reader", post(internal::reader))
+        .route("/internal/v1/accesses", post(audit::handlers::record_accesses))
         .route_layer(from_fn_with_state(Arc::clone(app), leader_forwarding::forward_to_leader))
+        .route("/internal/v1/health", get(internal::health))
         .merge(raft::routes())
         .with_state(Arc::clone(app))
 }
@@ -122,9 +125,9 @@ mod tests {
         for operation in tags::all().into_iter().flat_map(|tag| tag.operations) {
             let is_under = |prefixes: &[&str]| prefixes.iter().any(|prefix| operation.path.starts_with(prefix));
             let expected = match (operation.method, operation.id) {
-                (_, "listUsers") => true,
+                (_, "listUsers" | "holdMaterial") => true,
                 (_, "endSession") => false,
-                ("get", _) => is_under(&["/v1/audit", "/v1/cluster/", "/v1/recovery"]),
+                ("get", _) => is_under(&["/v1/alerts", "/v1/audit", "/v1/cluster/", "/v1/recovery"]),
                 _ => is_under(&[
                     "/v1/cluster",
                     "/v1/coordinators",

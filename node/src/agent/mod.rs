@@ -418,6 +418,7 @@ mod tests {
             reserve_bytes: Some(0),
             uploads_expire_after: None,
             checks: None,
+            archives: Default::default(),
             programs: Default::default(),
             runs_max: 1,
             scrub_bytes_per_s: 0,

@@ -1,6 +1,9 @@
 //! First step of a clone: fetches and verifies the leaves of the hash tree.
 
-use super::{CloneError, CloneTask};
+use super::{
+    CloneError, CloneTask,
+    source_stream::{self, SourceError},
+};
 use crate::{
     ReplicaStore,
     blobs::{
@@ -11,12 +14,11 @@ use crate::{
     incoming::UNVERIFIED_LEAVES,
     tasks::blocking,
 };
-use std::{io, os::unix::fs::FileExt as _, sync::Arc, time::Duration};
+use futures_util::TryStreamExt as _;
+use std::{io, os::unix::fs::FileExt as _, sync::Arc};
 
 /// Size of the write buffer.
 const BUFFER_BYTES: usize = 1 << 20;
-/// Timeout for the start of a source's response.
-const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
 
 #[derive(Debug)]
 enum FetchLeavesError {
@@ -78,14 +80,14 @@ async fn fetch(
 ) -> Result<(), FetchLeavesError> {
     let (id, size) = (&cloning.spec().material, cloning.spec().size);
     let expected = hash_tree::group_count(size) * LEAF_LEN;
-    let network = |error: microtome_client::ClientError| FetchLeavesError::Network(error.to_string());
-    let mut stream = store.client.with_deadline(RESPONSE_TIMEOUT).leaves(source, id).await.map_err(network)?;
+    let network = |error: SourceError| FetchLeavesError::Network(error.to_string());
+    let mut stream = source_stream::leaves(store, source, id).await.map_err(network)?;
     let file = Arc::new(cloning.incoming.open_file(UNVERIFIED_LEAVES).map_err(FetchLeavesError::Disk)?);
     let mut spine = SpineBuilder::new(size);
     let mut buffer: Vec<u8> = Vec::new();
     let mut written = 0;
     loop {
-        let piece = stream.chunk().await.map_err(network)?;
+        let piece = stream.try_next().await.map_err(network)?;
         buffer.extend_from_slice(piece.as_deref().unwrap_or_default());
         if written + buffer.len() as u64 > expected {
             return Err(FetchLeavesError::InvalidData);

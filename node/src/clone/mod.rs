@@ -1,4 +1,4 @@
-//! Cloning: creates a replica by pulling it from the nodes that already have one.
+//! Cloning: creates a replica by pulling it from the nodes that already have one, or from an archive.
 //!
 //! Ranges are fetched from all sources in parallel and verified before they are written. Durable ranges are never
 //! fetched again, even after a crash. The coordinators decide placement and repeat the order until the replica exists.
@@ -8,6 +8,7 @@
 mod durable_ranges;
 mod leaves;
 mod pull;
+mod source_stream;
 mod sources;
 
 use crate::{
@@ -69,6 +70,8 @@ struct CloneTask {
     /// Held during the transfer.
     busy: tokio::sync::Mutex<()>,
     backoff: Mutex<Option<(Instant, Duration)>>,
+    /// Why the last attempt could not read the archive. Cleared when data arrives.
+    restore_error: Mutex<Option<String>>,
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -105,6 +108,11 @@ impl Clones {
             check: None,
         };
         self.clones.lock().values().map(progress).collect()
+    }
+
+    pub(crate) fn restore_errors(&self) -> Vec<(MaterialId, String)> {
+        let clones = self.clones.lock();
+        clones.iter().filter_map(|(id, cloning)| Some((id.clone(), cloning.restore_error.lock().clone()?))).collect()
     }
 
     /// Registers the clones interrupted by a restart. Each resumes with its next order. Blocks.
@@ -157,6 +165,8 @@ impl Clones {
             Err(CloneError::Cancelled) => {}
             Err(error @ CloneError::Sources(_)) => {
                 cloning.back_off();
+                let is_restore = sources.iter().any(|source| source.starts_with(internal::ARCHIVE_SOURCE_PREFIX));
+                *cloning.restore_error.lock() = is_restore.then(|| error.to_string());
                 tracing::warn!(material = %id, %error, "clone stalled; will retry");
             }
             Err(error @ (CloneError::NoSpace(_) | CloneError::Disk(_))) => {
@@ -277,6 +287,7 @@ impl CloneTask {
             cancel: CancellationToken::new(),
             busy: tokio::sync::Mutex::default(),
             backoff: Mutex::default(),
+            restore_error: Mutex::default(),
         }
     }
 
@@ -302,6 +313,7 @@ impl CloneTask {
 
     fn set_written(&self, bytes: u64) {
         self.written.store(bytes, Ordering::Relaxed);
+        *self.restore_error.lock() = None;
         self.reservation.set_left(self.spec().size - bytes.min(self.spec().size));
     }
 

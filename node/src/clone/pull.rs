@@ -4,6 +4,7 @@ use super::{
     CloneError, CloneTask,
     durable_ranges::{self, DurableRanges},
     leaves,
+    source_stream::{self, SourceError},
 };
 use crate::{
     ReplicaStore,
@@ -15,7 +16,7 @@ use crate::{
     tasks::blocking,
 };
 use bytes::Bytes;
-use futures_util::future::join_all;
+use futures_util::{TryStreamExt as _, future::join_all};
 use parking_lot::Mutex;
 use std::{
     collections::VecDeque,
@@ -30,9 +31,6 @@ const CONCURRENT_RANGES: usize = 4;
 /// A checkpoint is written after this many bytes or `CHECKPOINT_INTERVAL`, whichever comes first.
 const CHECKPOINT_BYTES: u64 = 256 << 20;
 const CHECKPOINT_INTERVAL: Duration = Duration::from_secs(5);
-/// Timeout for the start of a source's response.
-const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
-
 /// Timeout for a whole range. Keeps a source with a failing disk from stalling this clone and the queued ones.
 const RANGE_TIMEOUT: Duration = Duration::from_secs(120);
 
@@ -165,14 +163,10 @@ impl Pull {
 
     /// Receives the next buffer while the previous one is verified and written.
     async fn fetch(&self, source: &str, index: u64) -> Result<(), FetchRangeError> {
-        let network = |error: microtome_client::ClientError| FetchRangeError::Network(error.to_string());
+        let network = |error: SourceError| FetchRangeError::Network(error.to_string());
         let range = durable_ranges::range(self.cloning.spec().size, index);
-        let client = self.store.client.with_deadline(RESPONSE_TIMEOUT);
-        let stream = client.data(source, &self.cloning.spec().material, range.clone()).await;
+        let stream = source_stream::data(&self.store, source, &self.cloning.spec().material, range.clone()).await;
         let mut stream = stream.map_err(network)?;
-        if stream.offset() != Some(range.start) {
-            return Err(FetchRangeError::Network("the response has the wrong range".to_owned()));
-        }
         let mut at = range.start;
         let mut received = Bytes::new();
         let mut writing = None;
@@ -183,7 +177,7 @@ impl Pull {
             let mut filled = 0;
             while filled < len {
                 if received.is_empty() {
-                    let next = stream.chunk().await.map_err(network)?;
+                    let next = stream.try_next().await.map_err(network)?;
                     received = next.ok_or_else(|| FetchRangeError::Network("the response ended early".to_owned()))?;
                 }
                 let part = received.split_to(received.len().min(len - filled));

@@ -45,7 +45,7 @@ pub(super) async fn download(
 }
 
 /// Extracts the secret from a check service's download URL.
-fn check_secret(query: Option<&str>) -> Option<&str> {
+pub(super) fn check_secret(query: Option<&str>) -> Option<&str> {
     query?.split('&').find_map(|pair| pair.strip_prefix("check="))
 }
 

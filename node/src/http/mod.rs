@@ -1,5 +1,7 @@
 //! The node's HTTP API. Each submodule handles one group of routes and leaves decisions to other modules.
 
+mod access_recording;
+mod archives;
 mod file;
 mod pixels;
 mod preconditions;
@@ -26,9 +28,12 @@ use axum::{
 };
 use bytes::Bytes;
 use hyper::body::{Frame, SizeHint};
-use microtome_proto::{internal::NodeIdentity, proxy};
+use microtome_proto::{
+    internal::{NodeIdentity, ServerHealth},
+    proxy,
+};
 use microtome_server::{
-    ClientAddresses, Scheme,
+    ClientAddresses, Scheme, Tls,
     routes::{Ready, assemble, not_found},
 };
 use std::{
@@ -50,6 +55,7 @@ pub(crate) fn router(node: &Arc<Node>) -> Router {
         .route("/v1/materials/{id}/file", get(file::download))
         .route("/v1/{*rest}", any(redirect::to_coordinator))
         .merge(pixels::routes().with_state(Arc::clone(&node.pixels)))
+        .layer(middleware::from_fn_with_state(store(), access_recording::record))
         .layer(middleware::from_fn_with_state(store(), redirect::authorise_with_coordinator))
         .layer(middleware::from_fn_with_state(Arc::clone(&node.requests_active), count_active))
         .layer(middleware::from_fn_with_state(store(), rewrite_redirects))
@@ -69,6 +75,8 @@ pub(crate) fn router(node: &Arc<Node>) -> Router {
             get(reservations_and_replicas::content).with_state(Arc::clone(&node.pixels)),
         )
         .route("/internal/v1/blobs/{id}/data", get(reservations_and_replicas::data))
+        .route("/internal/v1/health", get(health).with_state((store(), node.tls.clone())))
+        .merge(archives::routes(&node.pixels))
         .layer(middleware::from_fn_with_state(Arc::clone(&node.requests_active), count_active))
         .with_state(store());
     let open = Router::new()
@@ -94,6 +102,14 @@ pub(crate) fn router(node: &Arc<Node>) -> Router {
 /// Lets a coordinator verify that the registered address reaches this process.
 async fn identity(State(store): State<Arc<ReplicaStore>>) -> axum::Json<NodeIdentity> {
     axum::Json(store.identity.to_response())
+}
+
+async fn health(State((store, tls)): State<(Arc<ReplicaStore>, Tls)>) -> axum::Json<ServerHealth> {
+    axum::Json(ServerHealth {
+        upload_check_error: store.uploads.check_error(),
+        restore_errors: store.clones.restore_errors(),
+        ..microtome_server::health(&store.auth, &tls)
+    })
 }
 
 /// Triggers an immediate heartbeat to fetch new orders.

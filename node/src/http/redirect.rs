@@ -19,6 +19,8 @@ pub(crate) async fn redirect_to_replica(store: &ReplicaStore, id: &MaterialId, u
         return Problem::new(Code::NotFound, format!("there is no material {id}")).into_response();
     }
     match &*store.locator.locate(id).await {
+        // A coordinator starts the restore.
+        Ok(located) if located.archived => redirect_to_coordinator(store, uri),
         Ok(located) => match located.holders.iter().chain(&located.receiving).find(|url| **url != store.url) {
             Some(holder) => redirect(holder, uri),
             None if located.receiving.is_some() => {
@@ -55,8 +57,12 @@ pub(super) async fn redirect_upload(store: &ReplicaStore, id: &MaterialId, uri: 
 
 /// Redirects to a coordinator.
 pub(super) async fn to_coordinator(State(store): State<Arc<ReplicaStore>>, uri: Uri) -> Response {
+    redirect_to_coordinator(&store, &uri)
+}
+
+fn redirect_to_coordinator(store: &ReplicaStore, uri: &Uri) -> Response {
     match store.client.servers().first() {
-        Some(coordinator) => redirect(coordinator, &uri),
+        Some(coordinator) => redirect(coordinator, uri),
         None => Problem::new(Code::NoLeader, "this node has no coordinator address").into_response(),
     }
 }

@@ -16,6 +16,7 @@ mod image_cache;
 mod native_tile_buffers;
 mod native_tile_cache;
 mod per_thread_slide_cache;
+mod previews;
 mod readability_check;
 pub(crate) mod request_params;
 mod slide_cache;

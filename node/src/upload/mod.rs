@@ -98,6 +98,11 @@ impl Uploads {
         self.uploads.read().values().map(progress).collect()
     }
 
+    /// Returns why an upload is waiting for its check, if one is.
+    pub(crate) fn check_error(&self) -> Option<String> {
+        self.uploads.read().values().find_map(|upload| Some(upload.check_state.failed.lock().as_ref()?.reason.clone()))
+    }
+
     /// Reserves space for an upload and creates its folder durably. Idempotent. An empty file completes immediately.
     ///
     /// # Errors

@@ -49,6 +49,9 @@ pub struct AuditEntry {
     pub at: Timestamp,
     /// The actor: a user id or a token's subject. Empty if tokens are not checked.
     pub by: String,
+    /// The actor's current user name, if the actor is a user.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub by_name: String,
     /// The client's address, if known.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub address: String,

@@ -46,6 +46,9 @@ pub struct Located {
     /// Whether concatenation is pending. The material then exists even if no node has any of it yet.
     #[serde(default, skip_serializing_if = "Not::not")]
     pub joining: bool,
+    /// Whether its bytes must be restored from an archive first.
+    #[serde(default, skip_serializing_if = "Not::not")]
+    pub archived: bool,
     /// Public URLs of these servers, keyed by internal URL.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub public: BTreeMap<String, String>,

@@ -15,6 +15,12 @@
 //! | coordinator `POST /internal/v1/nodes/{id}/runs/{run}` | [`RunReport`] | 204 |
 //! | coordinator `GET /internal/v1/materials/{id}` | – | [`Located`] |
 //! | coordinator `POST /internal/v1/materials/{id}/reader` | [`Reader`] | 204, or an error |
+//! | coordinator `POST /internal/v1/accesses` | [`AccessReport`] | 204 |
+//! | both `GET /internal/v1/health` | – | [`ServerHealth`] |
+//! | node `GET /internal/v1/archives/{name}` | – | [`ArchiveListing`](crate::archive::ArchiveListing) |
+//! | node `PUT /internal/v1/archives/{name}/{id}`, repeated | [`ArchiveManifest`] | [`ArchiveProgress`] |
+//! | node `GET`, `DELETE /internal/v1/archives/{name}/{id}` | – | [`ArchiveManifest`], 204 |
+//! | node `GET /internal/v1/archives/{name}/{id}/{preview}` | – | a JPEG image |
 //! | node `GET /internal/v1/identity`, without a token | – | [`NodeIdentity`] |
 //! | node `POST /internal/v1/uploads` | [`Reserve`] | 204, or 507 `no_space` if the node has none of the upload |
 //! | node `GET /internal/v1/copies/unknown` | – | [`UnknownCopies`](crate::recovery::UnknownCopies) |
@@ -22,17 +28,25 @@
 //! | node `GET /internal/v1/blobs/{id}/data` with `Range` | – | bytes of the file |
 
 mod access_and_location;
+mod archive;
 mod heartbeat;
+mod material_access;
 mod orders;
 mod registration_and_inventory;
+mod server_health;
 mod upload_reservation;
 
 pub use access_and_location::{ASKED_BY, Located, Reader};
+pub use archive::{ARCHIVE_LEASE_MS, ARCHIVE_SOURCE_PREFIX, ArchiveManifest, ArchiveProgress};
 pub use heartbeat::{Heartbeat, HeartbeatResponse, Incoming, Read, ReadsReport, RevokedTokens, RunBeat};
+pub use material_access::{
+    ACCESS_WINDOW_MS, ACCESSES_PER_REPORT_MAX, AccessKind, AccessReport, MaterialAccess, RecentAccesses,
+};
 pub use orders::{DatabaseFile, InputFolder, Order, Package, ReplicaReport, RunDetails, RunReport};
 pub use registration_and_inventory::{
     Inventory, InventoryEntry, InventoryResponse, InventoryTicket, NodeIdentity, Register, Registered,
 };
+pub use server_health::ServerHealth;
 pub use upload_reservation::{Reserve, SIZE_DEFERRED, UploadContext};
 
 #[doc(hidden)]

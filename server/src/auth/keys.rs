@@ -243,6 +243,11 @@ impl VerifyingKeys {
         })
     }
 
+    pub(super) fn unreachable_providers(&self) -> Vec<String> {
+        let failing = self.providers.iter().filter(|source| source.last_read.lock().is_ok_and(|read| read.fails));
+        failing.map(|source| source.from.policy.issuer.clone()).collect()
+    }
+
     /// Returns the number of sources that cannot be read.
     #[cfg(test)]
     pub(super) fn failing(&self) -> usize {

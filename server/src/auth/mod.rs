@@ -127,14 +127,19 @@ impl Auth {
         ))
     }
 
-    /// Authorises a request using only cached tokens, without blocking. `false` means that the router has to decide.
-    pub fn allows_fast_path(&self, method: &Method, uri: &Uri, headers: &HeaderMap) -> bool {
+    /// Authorises a request using only cached tokens, without blocking. `None` means that the router has to decide.
+    pub fn fast_path_caller(&self, method: &Method, uri: &Uri, headers: &HeaderMap) -> Option<Caller> {
         let Some(state) = &self.0 else {
-            return check_origin(Role::Administrator, method, headers).is_ok();
+            return check_origin(Role::Administrator, method, headers).ok().map(|()| Caller::unrestricted());
         };
-        let Some(token) = token(method, uri, headers) else { return false };
-        let is_allowed = |bearer: Arc<Bearer>| bearer.may(method, uri.path()) == Ok(Allowed::Whatever);
-        state.keys.cached(token, now_s()).is_some_and(is_allowed)
+        let bearer = state.keys.cached(token(method, uri, headers)?, now_s())?;
+        let is_allowed = bearer.may(method, uri.path()) == Ok(Allowed::Whatever);
+        is_allowed.then_some(Caller { bearer: Some(bearer), needs_permission_check: false })
+    }
+
+    /// Returns the issuers of the identity providers whose keys could not be read last time.
+    pub fn unreachable_providers(&self) -> Vec<String> {
+        self.0.as_ref().map(|state| state.keys.unreachable_providers()).unwrap_or_default()
     }
 
     /// Authenticates and authorises a request. `role` is [`Role::Server`] for the internal API. For the public API it

@@ -24,6 +24,7 @@ pub(crate) use require_tls::require_tls;
 
 use authority::Authority;
 use microtome_proto::{
+    Timestamp,
     tls::{BetweenServers, Settings, to_https},
     token,
 };
@@ -102,6 +103,11 @@ impl Tls {
         let config = ClientConfig::builder_with_provider(Arc::new(provider())).with_safe_default_protocol_versions();
         let config = config.map_err(|error| TlsError(error.to_string()))?.dangerous();
         Ok(config.with_custom_certificate_verifier(Arc::clone(&self.trust) as _).with_no_client_auth())
+    }
+
+    /// Returns when the operator's certificate expires, if there is one.
+    pub fn certificate_expires_at(&self) -> Option<Timestamp> {
+        self.resolver.as_ref()?.expires_at()
     }
 
     /// Whether requests to other servers use TLS even for `http` URLs.

@@ -4,7 +4,7 @@
 //! An operator's certificate is reloaded when its files change. Open connections are not affected.
 
 use super::{TlsError, authority::Authority, files, provider};
-use microtome_proto::tls::CertificateFiles;
+use microtome_proto::{Timestamp, tls::CertificateFiles};
 use rustls::{
     pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject as _},
     server::{ClientHello, ResolvesServerCert},
@@ -15,6 +15,7 @@ use std::{
     sync::{Arc, PoisonError, RwLock},
     time::{Duration, SystemTime},
 };
+use x509_cert::{Certificate, der::Decode as _};
 
 /// Age at which an issued certificate is renewed.
 const RENEW_AFTER: Duration = Duration::from_secs(86_400);
@@ -65,6 +66,15 @@ impl CertificateResolver {
         let changed = current.0.cert != read.cert;
         *current = (read, now);
         Ok(changed)
+    }
+
+    /// Returns the earliest expiry in the operator's chain. `None` for the cluster's certificates, which are renewed.
+    pub(super) fn expires_at(&self) -> Option<Timestamp> {
+        let CertificateSource::Files(_) = &self.source else { return None };
+        let current = self.at(SystemTime::now());
+        let chain = current.cert.iter().filter_map(|der| Certificate::from_der(der).ok());
+        let not_after = chain.map(|one| one.tbs_certificate().validity().not_after.to_unix_duration()).min()?;
+        i64::try_from(not_after.as_millis()).ok().map(Timestamp::from_millis)
     }
 
     fn at(&self, now: SystemTime) -> Arc<CertifiedKey> {

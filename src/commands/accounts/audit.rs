@@ -1,25 +1,61 @@
-//! `audit`: prints the audit log.
+//! `audit`: prints or exports the audit log.
 
-use crate::{commands::Context, terminal::time};
+use crate::{
+    commands::{Context, dates::parse_past, find::parse_variant},
+    terminal::{output_failed, time},
+};
 use clap::Args;
 use comfy_table::Cell;
-use microtome_proto::{limits::PAGE_ITEMS_MAX, page::PageQuery};
+use microtome_proto::{
+    Timestamp,
+    audit::{AuditFilter, AuditFormat},
+    limits::PAGE_ITEMS_MAX,
+    page::PageQuery,
+};
+use std::io::{self, Write as _};
 
 /// Shows the audit log, newest entry first.
 #[derive(Debug, Args)]
 pub(crate) struct AuditArgs {
+    /// Only entries of this user (name or ID) or token subject
+    #[arg(long)]
+    user: Option<String>,
+    /// Only entries about this material or other object
+    #[arg(long, visible_alias = "material", value_name = "ID")]
+    object: Option<String>,
+    /// Only this action, such as view_material, download_material or expire_material
+    #[arg(long)]
+    action: Option<String>,
+    /// Only entries from this date (UTC) or time on, or of the last 12h or 30d
+    #[arg(long, value_name = "TIME", value_parser = parse_past)]
+    from: Option<Timestamp>,
+    /// Only entries before this date (UTC) or time
+    #[arg(long, value_name = "TIME", value_parser = parse_past)]
+    before: Option<Timestamp>,
+    /// Write all matching entries to standard output, as csv or jsonl
+    #[arg(long, value_name = "FORMAT", value_parser = parse_variant::<AuditFormat>, conflicts_with = "limit")]
+    export: Option<AuditFormat>,
     /// Maximum number of entries
     #[arg(long, value_name = "N", default_value_t = 50, value_parser = clap::value_parser!(u32).range(1..))]
     limit: u32,
 }
 
 pub(crate) async fn audit(context: &Context, options: AuditArgs) -> anyhow::Result<()> {
+    let AuditArgs { user, object, action, from, before, export, limit } = options;
+    let filter = AuditFilter { user, object, action, from, before };
+    if let Some(format) = export {
+        let mut file = context.client.export_audit(&filter, format).await?;
+        while let Some(bytes) = file.chunk().await? {
+            io::stdout().lock().write_all(&bytes).map_err(output_failed)?;
+        }
+        return io::stdout().lock().flush().map_err(output_failed);
+    }
     let mut entries = Vec::new();
     let mut cursor = None;
-    while entries.len() < options.limit as usize {
-        let left = options.limit - u32::try_from(entries.len()).unwrap_or(options.limit);
+    while entries.len() < limit as usize {
+        let left = limit - u32::try_from(entries.len()).unwrap_or(limit);
         let query = PageQuery { limit: Some(left.min(PAGE_ITEMS_MAX)), cursor };
-        let page = context.client.audit(&query).await?;
+        let page = context.client.filtered_audit(&filter, &query).await?;
         entries.extend(page.items);
         cursor = page.next_cursor;
         if cursor.is_none() {
@@ -32,7 +68,7 @@ pub(crate) async fn audit(context: &Context, options: AuditArgs) -> anyhow::Resu
     let rows = entries.iter().map(|entry| {
         vec![
             Cell::new(time(entry.at)),
-            Cell::new(&entry.by),
+            Cell::new(if entry.by_name.is_empty() { &entry.by } else { &entry.by_name }),
             Cell::new(&entry.address),
             Cell::new(&entry.act),
             Cell::new(&entry.object),

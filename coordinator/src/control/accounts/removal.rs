@@ -1,6 +1,6 @@
 //! Deletes users together with their files: first the files in batches, then the user.
 //!
-//! Files in a case belong to its team and are kept.
+//! Files in a case belong to its team and are kept. So are files on hold.
 
 use crate::{
     control::leader_timer::LeaderTimer,
@@ -18,7 +18,7 @@ use crate::{
     },
     raft::RaftGroup,
 };
-use microtome_proto::{MaterialId, UserId};
+use microtome_proto::{MaterialId, Timestamp, UserId};
 use std::time::Duration;
 use tokio_util::sync::CancellationToken;
 
@@ -28,9 +28,14 @@ const BATCH_LEN: usize = 100;
 
 pub(super) async fn remove(group: &RaftGroup, stop: &CancellationToken) {
     let mut timer = LeaderTimer::every(POLL_INTERVAL);
+    // Users take turns, so that one who cannot be removed does not hold up the others.
+    let mut previous = None;
     while timer.tick(group, stop).await {
-        match group.read(next_batch) {
-            Ok(Some((user, materials))) => delete(group, user, materials).await,
+        match group.read(|view| next_batch(view, previous.take().as_ref())) {
+            Ok(Some((user, materials))) => {
+                previous = Some(user.clone());
+                delete(group, user, materials).await;
+            }
             Ok(None) => {}
             Err(error) => tracing::error!(%error, "cannot read the state"),
         }
@@ -53,12 +58,12 @@ async fn delete(group: &RaftGroup, user: UserId, materials: Vec<MaterialId>) {
 }
 
 /// Returns a user who is being removed and the next batch of their files.
-fn next_batch(view: &dyn StateReader) -> Result<Option<(UserId, Vec<MaterialId>)>, StateError> {
+fn next_batch(view: &dyn StateReader, after: Option<&UserId>) -> Result<Option<(UserId, Vec<MaterialId>)>, StateError> {
     let Some(meta) = view.get_record::<Meta>(&())? else { return Ok(None) };
     if meta.users_removing == 0 || meta.scopes_built != ScopesBuilt::Everything {
         return Ok(None);
     }
-    for entry in view.scan_records::<Users>(&[], None) {
+    for entry in view.scan_records::<Users>(&[], after).chain(view.scan_records::<Users>(&[], None)) {
         let (id, user) = entry?;
         if user.removing_since.is_some() {
             let materials = materials_of(view, &id, &user)?;
@@ -75,6 +80,7 @@ fn materials_of(view: &dyn StateReader, id: &UserId, user: &UserRecord) -> Resul
         for entry in view.scan_records::<InScope>(&scope, None) {
             let Ok(material) = entry?.1.parse::<MaterialId>() else { continue };
             let record = view.get_record::<Materials>(&material)?;
+            let record = record.filter(|record| record.hold_reason(Timestamp::now()).is_none());
             // An installed pipeline keeps its package.
             if record.is_some_and(|record| !record.is_deleted() && record.package_of.is_none()) {
                 found.push(material);

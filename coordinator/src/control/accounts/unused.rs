@@ -8,8 +8,9 @@ use crate::{
     control::leader_timer::LeaderTimer,
     core::{
         accounts::{
-            commands::AccountCommand, lifecycle_commands::UserLifecycleCommand, records::Users,
-            user_queries::UnusedAccounts,
+            commands::AccountCommand,
+            lifecycle_commands::UserLifecycleCommand,
+            user_queries::{UnusedAccounts, administrator_addresses},
         },
         cluster::records::Meta,
         command::Command,
@@ -115,12 +116,7 @@ fn send_report(group: &RaftGroup, cleanup: &AccountCleanup, unused: &[(UserId, S
             "\nThey will be removed in a week with all their files, unless they are used before then.\n"
         }
     });
-    let administrators = group.read(|view| {
-        let all = view.scan_records::<Users>(&[], None).map(|entry| entry.map(|(_, user)| user));
-        let addresses = all.map(|user| user.map(|user| user.email.filter(|_| user.administrator && !user.disabled)));
-        addresses.filter_map(Result::transpose).collect::<Result<Vec<String>, StateError>>()
-    });
-    for address in administrators.unwrap_or_default() {
+    for address in group.read(administrator_addresses).unwrap_or_default() {
         if notifications::check(&[format!("mailto:{address}")], cleanup.mailer.settings()).is_ok() {
             cleanup.mailer.send(&address, "Unused accounts", text.clone());
         }

@@ -3,6 +3,7 @@
 use super::NotificationContent;
 use crate::{config::NotificationSettings, core::notifications::NotificationSubject};
 use microtome_proto::{
+    alert::Alert,
     batch::{Batch, BatchState},
     event::Event,
     run::{Run, RunState},
@@ -23,7 +24,7 @@ pub(super) struct Email {
 pub(super) fn compose(content: &NotificationContent, settings: &NotificationSettings) -> Email {
     let content = match content {
         NotificationContent::Event(event) => event,
-        NotificationContent::Other(subject) => return compose_for_files(subject),
+        NotificationContent::Other(subject) => return compose_without_template(subject),
     };
     let (id, name, pipeline, outcome, details) = match content {
         Event::Run(run) => (run.id.to_string(), &run.name, &run.pipeline, outcome_of_run(run), details_of_run(run)),
@@ -48,8 +49,8 @@ pub(super) fn compose(content: &NotificationContent, settings: &NotificationSett
     Email { subject, text }
 }
 
-/// Renders a notification about uploaded files.
-fn compose_for_files(subject: &NotificationSubject) -> Email {
+/// Renders a notification about uploaded files or an alert.
+fn compose_without_template(subject: &NotificationSubject) -> Email {
     match subject {
         NotificationSubject::Arrival { space, prefix, files, bytes, address } => Email {
             subject: subject_line(&format!("{} has arrived", prefix.trim_end_matches('/'))),
@@ -62,6 +63,17 @@ fn compose_for_files(subject: &NotificationSubject) -> Email {
         NotificationSubject::File { name, refused: Some(reason), .. } => Email {
             subject: subject_line(&format!("{name}: rejected")),
             text: format!("'{name}' was rejected and not stored: {reason}\n"),
+        },
+        NotificationSubject::Alert { cluster, alert: Alert { summary, remedy, since, .. }, ended_at } => match ended_at
+        {
+            None => Email {
+                subject: subject_line(&format!("[{cluster}] Alert: {summary}")),
+                text: format!("{summary}.\n\nSince: {since}\nWhat to do: {remedy}\n"),
+            },
+            Some(ended_at) => Email {
+                subject: subject_line(&format!("[{cluster}] Resolved: {summary}")),
+                text: format!("This no longer applies: {summary}.\n\nIt lasted from {since} to {ended_at}.\n"),
+            },
         },
         NotificationSubject::Run(_) | NotificationSubject::Batch(_) => {
             Email { subject: String::new(), text: String::new() }

@@ -7,12 +7,14 @@ mod account_mail;
 mod email_templates;
 mod recipient_validation;
 mod smtp_client;
+mod webhook_formats;
 
 pub(crate) use account_mail::AccountMailer;
 pub(crate) use recipient_validation::check;
 
 use super::Control;
 use crate::{
+    Config, WebhookFormat,
     config::NotificationSettings,
     core::{
         command::Command,
@@ -23,9 +25,13 @@ use crate::{
     raft::RaftGroup,
 };
 use email_templates::{Email, compose};
-use microtome_proto::{Timestamp, event::Event};
+use microtome_proto::{Timestamp, event::Event, token::Secret};
 use smtp_client::{DeliveryError, SmtpClient};
-use std::{collections::BTreeSet, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::Duration,
+};
 use tokio::{
     task::JoinSet,
     time::{MissedTickBehavior, interval, timeout},
@@ -45,14 +51,9 @@ const TRIES_MAX: u32 = 30;
 const BACKOFF_MS: (u64, u64) = (15_000, 3_600_000);
 
 /// Sends due notifications whenever this coordinator is the leader.
-pub(crate) async fn send(
-    control: Arc<Control>,
-    group: Arc<RaftGroup>,
-    settings: NotificationSettings,
-    stop: CancellationToken,
-) {
-    let sender = match NotificationSender::new(settings) {
-        Ok(sender) => Arc::new(sender),
+pub(crate) async fn send(control: Arc<Control>, group: Arc<RaftGroup>, config: Config, stop: CancellationToken) {
+    let sender = match NotificationSender::new(&config) {
+        Ok(sender) => sender,
         Err(error) => return tracing::error!(error, "cannot send notifications"),
     };
     let mut tick = interval(POLL_INTERVAL);
@@ -99,7 +100,7 @@ fn due(group: &RaftGroup, sending: &BTreeSet<u64>) -> Result<Vec<(u64, Notificat
         let (mut slots, mut due) = ([CONCURRENCY; 2], Vec::new());
         for entry in view.scan_records::<Notifications>(&[], None) {
             let (number, message) = entry?;
-            let slots = &mut slots[usize::from(is_mail(&message))];
+            let slots = &mut slots[usize::from(is_mail(&message.to))];
             match sending.contains(&number) {
                 true => *slots = slots.saturating_sub(1),
                 false if message.due_at <= now => due.push((number, message)),
@@ -109,7 +110,7 @@ fn due(group: &RaftGroup, sending: &BTreeSet<u64>) -> Result<Vec<(u64, Notificat
         // Fewest attempts first, so that failing recipients do not block others.
         due.sort_by_key(|(number, message)| (message.tries, *number));
         due.retain(|(_, message)| {
-            let slots = &mut slots[usize::from(is_mail(message))];
+            let slots = &mut slots[usize::from(is_mail(&message.to))];
             let has_slot = *slots > 0;
             *slots = slots.saturating_sub(1);
             has_slot
@@ -118,12 +119,16 @@ fn due(group: &RaftGroup, sending: &BTreeSet<u64>) -> Result<Vec<(u64, Notificat
     })
 }
 
-fn is_mail(message: &NotificationRecord) -> bool {
-    message.to.starts_with(recipient_validation::MAILTO)
+fn is_mail(to: &str) -> bool {
+    to.starts_with(recipient_validation::MAILTO)
 }
 
-fn timeout_for(message: &NotificationRecord) -> Duration {
-    if is_mail(message) { MAIL_TIMEOUT } else { WEBHOOK_TIMEOUT }
+fn timeout_for(to: &str) -> Duration {
+    if is_mail(to) { MAIL_TIMEOUT } else { WEBHOOK_TIMEOUT }
+}
+
+fn backoff_ms(tries: u32) -> u64 {
+    BACKOFF_MS.0.saturating_mul(1 << tries.min(20)).min(BACKOFF_MS.1)
 }
 
 /// The event that a notification reports.
@@ -136,27 +141,43 @@ enum NotificationContent {
 }
 
 /// The e-mail and webhook clients.
-struct NotificationSender {
+pub(super) struct NotificationSender {
     settings: NotificationSettings,
+    alert_webhooks: BTreeMap<WebhookFormat, Secret>,
     mail: Option<SmtpClient>,
     http: reqwest::Client,
 }
 
 impl NotificationSender {
-    fn new(settings: NotificationSettings) -> Result<Self, String> {
+    pub(super) fn new(config: &Config) -> Result<Arc<Self>, String> {
+        let (settings, alert_webhooks) = (config.messages.clone(), config.alerts.webhooks.clone());
         let mail = SmtpClient::new(&settings)?;
         let http = reqwest::Client::builder().redirect(reqwest::redirect::Policy::none()).build();
-        Ok(Self { settings, mail, http: http.map_err(|error| error.to_string())? })
+        Ok(Arc::new(Self { settings, alert_webhooks, mail, http: http.map_err(|error| error.to_string())? }))
+    }
+
+    /// Sends in the background, without the queue in the cluster state. Retries end when the process does.
+    pub(super) fn send_unqueued(self: &Arc<Self>, to: String, subject: NotificationSubject) {
+        let (sender, id) = (Arc::clone(self), format!("{:032x}", rand::random::<u128>()));
+        tokio::spawn(async move {
+            let content = NotificationContent::Other(subject);
+            for tries in 0..TRIES_MAX {
+                match sender.send_content(&id, &to, &content).await {
+                    Ok(()) => return,
+                    Err(DeliveryError::Permanent(error)) => {
+                        return tracing::error!(error, to, "an e-mail was rejected");
+                    }
+                    Err(DeliveryError::Transient(error)) => tracing::warn!(error, to, "cannot send a notification"),
+                }
+                tokio::time::sleep(Duration::from_millis(backoff_ms(tries))).await;
+            }
+        });
     }
 
     async fn deliver(&self, control: &Control, group: &RaftGroup, number: u64, message: NotificationRecord) {
-        let limit = timeout_for(&message);
         let cluster = group.peers().cluster().map(|cluster| cluster.to_string()).unwrap_or_default();
         let id = format!("{cluster}.{number}");
-        let sent = match timeout(limit, self.send(control, &id, &message)).await {
-            Ok(sent) => sent,
-            Err(_) => Err(DeliveryError::Transient(format!("no response within {} s", limit.as_secs()))),
-        };
+        let sent = self.send(control, &id, &message).await;
         let to = recipient_validation::redact(&message.to);
         let command = match sent {
             Ok(()) => PipelineCommand::NotificationSent { message: number },
@@ -174,7 +195,7 @@ impl NotificationSender {
             }
             Err(DeliveryError::Transient(error)) => {
                 tracing::warn!(error, to, "cannot send a notification; will retry");
-                let pause_ms = BACKOFF_MS.0.saturating_mul(1 << message.tries.min(20)).min(BACKOFF_MS.1);
+                let pause_ms = backoff_ms(message.tries);
                 PipelineCommand::NotificationFailed { message: number, due_at: Timestamp::now().plus_millis(pause_ms) }
             }
         };
@@ -197,27 +218,29 @@ impl NotificationSender {
         let Some(content) = content.map_err(|error| DeliveryError::Transient(error.to_string()))? else {
             return Ok(());
         };
-        let transient = |error: String| DeliveryError::Transient(error);
-        let rendered = compose(&content, &self.settings);
-        match message.to.strip_prefix(recipient_validation::MAILTO) {
-            Some(to) => {
-                let mail = self.mail.as_ref().ok_or_else(|| transient("no mail server is configured".to_owned()))?;
-                mail.send(id, to, &rendered).await
-            }
-            None => {
-                let url = recipient_validation::webhook(&message.to, &self.settings).map_err(transient)?;
-                self.webhook(url, &content, &rendered).await.map_err(transient)
-            }
-        }
+        self.send_content(id, &message.to, &content).await
     }
 
-    async fn webhook(&self, url: reqwest::Url, content: &NotificationContent, rendered: &Email) -> Result<(), String> {
-        // Slack, Mattermost and Teams show 'text'.
-        let mut body = match content {
-            NotificationContent::Event(event) => serde_json::json!(event),
-            NotificationContent::Other(subject) => serde_json::json!(subject),
+    async fn send_content(&self, id: &str, to: &str, content: &NotificationContent) -> Result<(), DeliveryError> {
+        let transient = DeliveryError::Transient;
+        let rendered = compose(content, &self.settings);
+        let send = async {
+            let Some(to) = to.strip_prefix(recipient_validation::MAILTO) else {
+                return self.webhook(to, content, &rendered).await.map_err(transient);
+            };
+            let mail = self.mail.as_ref().ok_or_else(|| transient("no mail server is configured".to_owned()))?;
+            mail.send(id, to, &rendered).await
         };
-        body["text"] = format!("*{}*\n{}", rendered.subject, rendered.text).into();
+        let limit = timeout_for(to);
+        timeout(limit, send).await.map_err(|_| transient(format!("no response within {} s", limit.as_secs())))?
+    }
+
+    async fn webhook(&self, to: &str, content: &NotificationContent, rendered: &Email) -> Result<(), String> {
+        let (format, url) = match self.alert_webhooks.iter().find(|(format, _)| format.recipient() == to) {
+            Some((format, url)) => (*format, url.as_str().to_owned()),
+            None => (WebhookFormat::Json, recipient_validation::webhook(to, &self.settings)?.into()),
+        };
+        let body = webhook_formats::body(format, content, rendered);
         // The URL may contain a secret.
         let sent = self.http.post(url).json(&body).send().await.map_err(|error| error.without_url().to_string())?;
         if sent.status().is_success() { Ok(()) } else { Err(format!("the webhook returned {}", sent.status())) }
@@ -231,11 +254,7 @@ mod tests {
     /// RFC 5321, 4.5.3.2: up to 5 min for a reply, and 10 after the last byte.
     #[test]
     fn e_mails_have_a_longer_timeout_than_webhooks() {
-        let time = |to: &str| {
-            let subject = NotificationSubject::Run("r-1".parse().unwrap());
-            timeout_for(&NotificationRecord { to: to.to_owned(), subject, tries: 0, due_at: Timestamp::default() })
-        };
-        assert!(time("mailto:ada@lab.example") >= Duration::from_secs(600));
-        assert!(time("https://hooks.lab.example/x") <= Duration::from_secs(30));
+        assert!(timeout_for("mailto:ada@lab.example") >= Duration::from_secs(600));
+        assert!(timeout_for("https://hooks.lab.example/x") <= Duration::from_secs(30));
     }
 }

@@ -9,6 +9,7 @@ use crate::core::{
     apply_error::{ApplyError, ApplyResult, reject},
     cluster::id_allocation::next_counter,
     idempotency::{RequestRecord, Requests, key_reused, previous_request},
+    materials::records::Materials,
     outcome::Outcome,
     state::{
         key_encoding,
@@ -108,6 +109,11 @@ pub(crate) fn mark_unread(txn: &mut StateTransaction<'_>, case: &CaseId) -> Resu
 
 pub(crate) fn delete(txn: &mut StateTransaction<'_>, at: Timestamp, case: &CaseId) -> ApplyResult {
     let mut record = require_case(txn, case)?;
+    for entry in txn.scan_records::<MaterialsByCase>(&key_encoding::numbered(case.as_str()), None) {
+        if let Some(reason) = txn.get_record::<Materials>(&entry?.1)?.and_then(|material| material.hold_reason(at)) {
+            return reject(Code::OnHold, format!("{case} cannot be deleted: {reason}"));
+        }
+    }
     record.deleted_at = Some(at);
     txn.remove::<CasesOfTeam>(&(record.team.clone(), case.clone()));
     if let Some(request) = record.request.take() {

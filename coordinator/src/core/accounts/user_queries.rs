@@ -10,7 +10,7 @@ use crate::core::{
     listing::pagination::{PresentError, bad_query, filtered_page},
     state::{
         key_encoding,
-        reader::{StateError, TableReader as _},
+        reader::{StateError, StateReader, TableReader as _},
     },
     views::ClusterSnapshot,
 };
@@ -195,4 +195,12 @@ impl ClusterSnapshot<'_> {
             ends_at: record.ends_at,
         })
     }
+}
+
+/// Returns the e-mail addresses of the enabled administrators.
+pub(crate) fn administrator_addresses(view: &dyn StateReader) -> Result<Vec<String>, StateError> {
+    let users = view.scan_records::<Users>(&[], None);
+    let addresses =
+        users.map(|entry| entry.map(|(_, user)| user.email.filter(|_| user.administrator && !user.disabled)));
+    addresses.filter_map(Result::transpose).collect()
 }

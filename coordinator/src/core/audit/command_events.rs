@@ -3,6 +3,8 @@
 use super::events::AuditEvent;
 use crate::core::{
     accounts::commands::{AccountCommand, CaseChanges, NewCase},
+    alerts::commands::AlertCommand,
+    archive::commands::ArchiveCommand,
     command::Command,
     materials::{
         commands::{NewConcatenation, NewUpload},
@@ -15,7 +17,7 @@ use crate::core::{
     runs::commands::NewRun,
     spaces::commands::SpaceCommand,
 };
-use microtome_proto::{MaterialId, node::Scheduling};
+use microtome_proto::{MaterialId, hold::PatchHold, node::Scheduling};
 
 /// Describes a command. Returns `None` for rejected, insignificant and internal commands.
 pub fn describe(command: &Command, outcome: &Outcome) -> Option<AuditEvent> {
@@ -45,6 +47,13 @@ pub fn describe(command: &Command, outcome: &Outcome) -> Option<AuditEvent> {
         Command::RestoreMaterial { material } => AuditEvent::new("restore_material", material),
         Command::SetCaseStatus { case, patch, .. } => {
             AuditEvent::new("set_case_state", case).with(serde_json::json!(patch.state?).as_str()?)
+        }
+        Command::SetHold { material, patch } => describe_hold(material, patch)?,
+        Command::Archive(ArchiveCommand::Start { material, .. }) => AuditEvent::new("request_archiving", material),
+        Command::Archive(ArchiveCommand::Restore { material }) => AuditEvent::new("unarchive_material", material),
+        Command::Alert(AlertCommand::RecordBackup) => AuditEvent::new("back_up_cluster", ""),
+        Command::Recovery(RecoveryCommand::AdoptArchived { archive, manifests }) => {
+            AuditEvent::new("recover_materials", archive).with(list(manifests.iter().map(|found| &found.material)))
         }
         Command::CancelRun { run } => AuditEvent::new("cancel_run", run),
         Command::ScheduleNode { node, scheduling } => {
@@ -79,6 +88,17 @@ pub fn describe(command: &Command, outcome: &Outcome) -> Option<AuditEvent> {
         }
         _ => return None,
     })
+}
+
+fn describe_hold(material: &MaterialId, patch: &PatchHold) -> Option<AuditEvent> {
+    let legal = patch.legal_hold.as_ref().map(|reason| match reason {
+        Some(reason) => format!("legal hold: {reason}"),
+        None => "no legal hold".to_owned(),
+    });
+    let date = patch.keep_until.map(|until| until.map_or("no date".to_owned(), |until| format!("keep until {until}")));
+    let detail = legal.into_iter().chain(date).reduce(|legal, date| format!("{legal}; {date}"))?;
+    let releases = patch.legal_hold == Some(None) || patch.keep_until == Some(None);
+    Some(AuditEvent::new(if releases { "release_material" } else { "hold_material" }, material).with(detail))
 }
 
 /// Formats the number of materials and the first few ids.

@@ -1,32 +1,24 @@
-//! Stores and lists an entry for each command with an actor. Automatic commands are not logged.
+//! Stores the entries of the audit log.
 
-use super::command_events::describe;
+use super::events::AuditEvent;
 use crate::core::{
-    cluster::id_allocation::next_counter,
-    command::Proposal,
-    listing::pagination::{PresentError, page},
-    outcome::Outcome,
+    cluster::id_allocation::{meta, next_counter},
+    command::Actor,
     state::{
         key_encoding,
         reader::StateError,
         tables::{is_default, table},
         transaction::StateTransaction,
     },
-    views::ClusterSnapshot,
 };
-use microtome_proto::{
-    Timestamp,
-    account::AuditEntry,
-    limits::AUDIT_MAX,
-    page::{Page, PageQuery},
-};
+use microtome_proto::{Timestamp, limits::AUDIT_MAX, protocol};
 use serde::{Deserialize, Serialize};
 
 /// An audit log entry.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AuditRecord {
     pub at: Timestamp,
-    /// See [`Actor`](crate::core::command::Actor).
+    /// See [`Actor`].
     pub by: String,
     /// The client address, if known.
     #[serde(default, skip_serializing_if = "String::is_empty")]
@@ -46,46 +38,39 @@ table!(
     |sequence| key_encoding::newest_first(*sequence), |bytes| key_encoding::decode_newest_first(bytes)
 );
 
-impl ClusterSnapshot<'_> {
-    /// Lists the audit log, newest first.
-    ///
-    /// # Errors
-    /// See [`Self::users`].
-    pub fn audit(&self, query: &PageQuery) -> Result<Page<AuditEntry>, PresentError> {
-        let (entries, next_cursor) = page::<Audit>(self.view, query)?;
-        let convert = |(sequence, entry): (u64, AuditRecord)| AuditEntry {
-            sequence,
-            at: entry.at,
-            by: entry.by,
-            address: entry.address,
-            act: entry.act,
-            object: entry.object,
-            detail: entry.detail,
-        };
-        Ok(Page { items: entries.into_iter().map(convert).collect(), next_cursor })
-    }
-}
+/// The length of the log in version 0.6.0, which applies until all coordinators are upgraded.
+const FORMER_AUDIT_MAX: u64 = 100_000;
+/// The actor of entries that nobody has requested.
+const AUTOMATIC: &str = "(automatic)";
 
 /// Appends an entry and removes the oldest one if the log is full.
-pub(crate) fn append_audit_entry(
+pub(crate) fn append(
     txn: &mut StateTransaction<'_>,
-    proposal: &Proposal,
-    outcome: &Outcome,
+    at: Timestamp,
+    by: Actor,
+    event: AuditEvent,
 ) -> Result<(), StateError> {
-    let Some(actor) = &proposal.by else { return Ok(()) };
-    let Some(event) = describe(&proposal.command, outcome) else { return Ok(()) };
     let sequence = next_counter(txn, |meta| &mut meta.audit_last)?;
-    let record = AuditRecord {
-        at: proposal.at,
-        by: actor.name.clone(),
-        address: actor.address.clone(),
-        act: event.action.into_owned(),
-        object: event.object,
-        detail: event.detail,
-    };
-    txn.put::<Audit>(&sequence, &record)?;
-    if let Some(oldest) = sequence.checked_sub(AUDIT_MAX) {
+    let AuditEvent { action, object, detail } = event;
+    txn.put::<Audit>(
+        &sequence,
+        &AuditRecord { at, by: by.name, address: by.address, act: action.into_owned(), object, detail },
+    )?;
+    let is_upgraded = sequence > FORMER_AUDIT_MAX && meta(txn)?.protocol() >= protocol::RECOVERY;
+    if let Some(oldest) = sequence.checked_sub(if is_upgraded { AUDIT_MAX } else { FORMER_AUDIT_MAX }) {
         txn.remove::<Audit>(&oldest);
     }
     Ok(())
+}
+
+/// Appends an entry for something that the cluster has done by itself. Version 0.6.0 has no such entries.
+pub(crate) fn append_automatic(
+    txn: &mut StateTransaction<'_>,
+    at: Timestamp,
+    event: AuditEvent,
+) -> Result<(), StateError> {
+    if meta(txn)?.protocol() < protocol::RECOVERY {
+        return Ok(());
+    }
+    append(txn, at, Actor { name: AUTOMATIC.to_owned(), address: String::new() }, event)
 }

@@ -58,6 +58,9 @@ pub struct MetaRecord {
     /// When tracking of user activity started.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub activity_followed_since: Option<Timestamp>,
+    /// When the last backup was downloaded.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub backup_at: Option<Timestamp>,
     /// Number of users being removed with their files.
     #[serde(skip_serializing_if = "is_default")]
     pub users_removing: u64,

@@ -44,13 +44,24 @@ pub(crate) fn filtered_page<T: Table>(
     view: &dyn StateReader,
     prefix: &[u8],
     query: &PageQuery,
+    filter: impl FnMut(&T::Key, &T::Record) -> Result<bool, StateError>,
+) -> Result<Entries<T>, PresentError> {
+    filtered_page_scanning::<T>(view, prefix, query, SCANNED_MAX, filter)
+}
+
+/// Like [`filtered_page`], with another limit on the scanned entries.
+pub(crate) fn filtered_page_scanning<T: Table>(
+    view: &dyn StateReader,
+    prefix: &[u8],
+    query: &PageQuery,
+    scanned_max: usize,
     mut filter: impl FnMut(&T::Key, &T::Record) -> Result<bool, StateError>,
 ) -> Result<Entries<T>, PresentError> {
     let (limit, after) = (limit(query.limit)?, after::<T>(prefix, query)?);
     let mut entries: Vec<(T::Key, T::Record)> = Vec::new();
     let mut last = None;
     for (nth, entry) in view.scan_records::<T>(prefix, after.as_ref()).enumerate() {
-        if entries.len() == limit || nth == SCANNED_MAX {
+        if entries.len() == limit || nth == scanned_max {
             return Ok((entries, last));
         }
         let (key, record) = entry?;

@@ -4,7 +4,7 @@
 
 use super::{
     records::{MaterialRecord, Materials},
-    store::{release_key, require_material, store_material},
+    store::{release_key, require_complete, store_material},
 };
 use crate::core::{
     accounts::cases::check_case_exists,
@@ -84,23 +84,4 @@ pub(crate) fn restore(txn: &mut StateTransaction<'_>, at: Timestamp, id: &Materi
     }
     store_material(txn, at, id, Some(&before), MaterialRecord { trashed_until: None, ..before.clone() })?;
     Ok(Outcome::Done)
-}
-
-fn require_complete(txn: &StateTransaction<'_>, id: &MaterialId) -> Result<MaterialRecord, ApplyError> {
-    let record = require_material(txn, id)?;
-    if record.is_partial() {
-        return reject(Code::NotFound, format!("there is no material {id}"));
-    }
-    if let Some(pipeline) = &record.package_of {
-        return reject(Code::Conflict, format!("{id} is the package of pipeline {pipeline}"));
-    }
-    if let Some(origin) = &record.origin
-        && txn.get_record::<Runs>(&origin.run)?.is_some_and(|run| run.ended_at.is_none())
-    {
-        return reject(Code::Conflict, format!("{id} is an output of {}: wait until that run has ended", origin.run));
-    }
-    if record.blake3.is_none() {
-        return reject(Code::Conflict, format!("{id} is still being uploaded: wait, or delete the upload"));
-    }
-    Ok(record)
 }

@@ -27,7 +27,7 @@ pub(crate) fn update_pending(
 }
 
 fn is_pending(record: &MaterialRecord) -> bool {
-    record.is_complete_upload() && record.content.is_none()
+    record.is_complete_upload() && record.content.is_none() && !record.is_archived()
 }
 
 pub(crate) fn record_contents(txn: &mut StateTransaction<'_>, contents: &[(MaterialId, Content)]) -> ApplyResult {

@@ -9,6 +9,7 @@ use crate::core::{
 };
 use microtome_proto::{
     MaterialId, NodeId, PipelineId, Timestamp,
+    hold::Hold,
     internal::UploadContext,
     limits::MATERIAL_SIZE_MAX,
     material::{CheckResult, Content, Origin, Owner, ReplicaState, StorageOptions},
@@ -36,6 +37,28 @@ pub enum ConcatRole {
         #[serde(rename = "given")]
         upload_concat_header: String,
     },
+}
+
+/// A material's copy in an archive.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ArchiveRecord {
+    /// The archive's name in the configuration.
+    pub name: String,
+    pub stage: ArchiveStage,
+    /// Whether the copy was read back and had the material's hash.
+    pub is_verified: bool,
+}
+
+/// Where a material's bytes should be.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum ArchiveStage {
+    OnNodes,
+    /// On the nodes until the copy in the archive is verified.
+    Copying {
+        since: Timestamp,
+    },
+    Archived,
 }
 
 /// A material and its replicas.
@@ -80,6 +103,13 @@ pub struct MaterialRecord {
     /// Last recorded read. Only set for materials with an idle timeout.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub used_at: Option<Timestamp>,
+    /// Start of the last viewing, download, run or restore. Unlike `used_at`, it ignores thumbnails.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub accessed_at: Option<Timestamp>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub archive: Option<ArchiveRecord>,
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub hold: Hold,
     /// Result of the upload check.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub check: Option<CheckResult>,
@@ -135,6 +165,38 @@ impl MaterialRecord {
 
     pub fn is_deleted(&self) -> bool {
         self.deleted_at.is_some()
+    }
+
+    pub fn last_use(&self) -> Timestamp {
+        self.accessed_at.unwrap_or(self.created_at)
+    }
+
+    pub fn archive_stage(&self) -> ArchiveStage {
+        self.archive.as_ref().map_or(ArchiveStage::OnNodes, |copy| copy.stage)
+    }
+
+    /// Returns whether an archive keeps the material, so that it should have no replicas.
+    pub fn is_archived(&self) -> bool {
+        self.archive_stage() == ArchiveStage::Archived
+    }
+
+    /// Returns the name of the archive that has a verified copy.
+    pub fn verified_archive(&self) -> Option<&str> {
+        self.archive.as_ref().filter(|copy| copy.is_verified).map(|copy| copy.name.as_str())
+    }
+
+    /// Returns whether the material is archived or being restored.
+    pub fn is_only_in_archive(&self) -> bool {
+        self.verified_archive().is_some() && self.readable().next().is_none()
+    }
+
+    /// Explains why the material must not be deleted at this time, if so.
+    pub fn hold_reason(&self, at: Timestamp) -> Option<String> {
+        match (&self.hold.legal_hold, self.hold.keep_until) {
+            (Some(reason), _) => Some(format!("'{}' is under a legal hold ({reason})", self.name)),
+            (None, Some(until)) if at < until => Some(format!("'{}' must be kept until {until}", self.name)),
+            _ => None,
+        }
     }
 
     /// Returns whether this is a complete file that somebody has uploaded, and not a part or an output.
@@ -196,7 +258,7 @@ impl MaterialRecord {
     /// Returns whether the material has exactly the target number of replicas, all verified.
     pub fn is_fully_replicated(&self) -> bool {
         !self.is_deleted()
-            && self.replicas.len() == self.population as usize
+            && self.replicas.len() == if self.is_archived() { 0 } else { self.population as usize }
             && self.verified().count() == self.replicas.len()
     }
 }

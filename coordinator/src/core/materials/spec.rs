@@ -4,6 +4,7 @@ use super::records::MaterialRecord;
 use crate::core::{replicas::records::ReplicaRecord, state::tables::is_default};
 use microtome_proto::{
     Timestamp,
+    hold::Hold,
     material::{Owner, StorageOptions},
 };
 use serde::{Deserialize, Serialize};
@@ -45,6 +46,9 @@ impl MaterialSpec {
             notify,
             package_of: None,
             used_at: None,
+            accessed_at: None,
+            archive: None,
+            hold: Hold::default(),
             content: None,
             trashed_until: None,
             check: None,

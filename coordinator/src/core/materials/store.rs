@@ -9,6 +9,7 @@ use crate::core::{
     accounts::{cases, records::MaterialsByCase},
     annotations,
     apply_error::{ApplyError, reject},
+    archive,
     cluster::{id_allocation::meta, records::Meta},
     idempotency::{RequestRecord, Requests},
     listing,
@@ -17,6 +18,7 @@ use crate::core::{
         DamagedReplicas, IncomingReplicaRecord, IncomingReplicas, NotFullyReplicated, ReplicasByNode, ReplicasToDelete,
     },
     retention::records::MaterialsByExpiry,
+    runs::records::Runs,
     spaces::{
         self,
         records::{FilesByKey, MaterialsByHash, MaterialsBySpace},
@@ -33,7 +35,9 @@ use std::collections::BTreeSet;
 /// Writes a material and enforces these rules:
 ///
 /// - An upload that loses its only node is deleted. A pending concatenation is not, because its parts still exist.
-/// - All replicas of a deleted material are marked for deletion. The record is removed with the last one.
+/// - A material on hold is neither deleted nor moved to the trash.
+/// - All replicas of a deleted or archived material are marked for deletion. The record of a deleted one is removed with
+///   its last replica.
 /// - `replaces` is cleared once the replaced replica is gone.
 /// - A deleted upload that never completed releases its idempotency key, so that a retry creates a new material.
 /// - The parts of a concatenation are deleted once it is complete or deleted.
@@ -48,7 +52,13 @@ pub(crate) fn store_material(
     if is_lost && !after.is_deleted() {
         after.deleted_at = Some(at);
     }
-    if after.is_deleted() {
+    if let Some(before) = before
+        && (after.is_deleted() != before.is_deleted() || after.trashed_until > before.trashed_until)
+        && let Some(reason) = before.hold_reason(at)
+    {
+        return reject(Code::OnHold, reason);
+    }
+    if after.is_deleted() || after.is_archived() {
         if after.blake3.is_none() {
             after.request = None;
         }
@@ -65,6 +75,7 @@ pub(crate) fn store_material(
     if let (Some(_), Some(ConcatRole::Final { parts, .. })) = (ended, &mut after.concat) {
         parts.clear();
     }
+    archive::tasks::update(txn, at, id, before, &after)?;
     tombstones::record_deletion(txn, at, id, before, &after)?;
     let after = (!after.is_deleted() || !after.replicas.is_empty()).then_some(after);
     if before == after.as_ref() {
@@ -241,6 +252,26 @@ pub(crate) fn require_material(
         Some(record) => Ok(record),
         None => reject(Code::NotFound, format!("there is no material {material}")),
     }
+}
+
+/// Loads a complete material that no pipeline, run or concatenation manages.
+pub(crate) fn require_complete(txn: &StateTransaction<'_>, id: &MaterialId) -> Result<MaterialRecord, ApplyError> {
+    let record = require_material(txn, id)?;
+    if record.is_partial() {
+        return reject(Code::NotFound, format!("there is no material {id}"));
+    }
+    if let Some(pipeline) = &record.package_of {
+        return reject(Code::Conflict, format!("{id} is the package of pipeline {pipeline}"));
+    }
+    if let Some(origin) = &record.origin
+        && txn.get_record::<Runs>(&origin.run)?.is_some_and(|run| run.ended_at.is_none())
+    {
+        return reject(Code::Conflict, format!("{id} is an output of {}: wait until that run has ended", origin.run));
+    }
+    if record.blake3.is_none() {
+        return reject(Code::Conflict, format!("{id} is still being uploaded: wait, or delete the upload"));
+    }
+    Ok(record)
 }
 
 /// Releases the key of a deleted material.

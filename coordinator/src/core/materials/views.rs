@@ -4,11 +4,15 @@ use super::records::{MaterialRecord, Materials, MaterialsByAge};
 use crate::core::{
     access::{Principal, owner_name},
     accounts::records::MaterialsByCase,
+    archive::views::archive_status,
     listing::{
         pagination::{PresentError, filtered_page, page, page_within},
         records::{InScope, ListScope},
     },
-    nodes::status::{NodeStatus, NodeStatuses},
+    nodes::{
+        observations::Observations,
+        status::{NodeStatus, NodeStatuses},
+    },
     replicas::records::ReplicaRecord,
     spaces::records::MaterialsBySpace,
     state::{
@@ -41,7 +45,7 @@ impl ClusterSnapshot<'_> {
         let Some(record) = self.view.get_record::<Materials>(id)? else { return Ok(None) };
         let statuses = self.holder_statuses([&record])?;
         let owner = owner_name(self.view, record.owner.as_ref())?;
-        Ok(Some(present(id.clone(), record, owner, &statuses)))
+        Ok(Some(present(id.clone(), record, owner, &statuses, self.observations)))
     }
 
     /// Lists materials, newest first.
@@ -142,7 +146,7 @@ impl ClusterSnapshot<'_> {
         let mut materials = Vec::with_capacity(records.len());
         for (id, record) in records {
             let owner = owner_name(self.view, record.owner.as_ref())?;
-            materials.push(present(id, record, owner, &statuses));
+            materials.push(present(id, record, owner, &statuses, self.observations));
         }
         Ok(materials)
     }
@@ -178,6 +182,7 @@ impl ClusterSnapshot<'_> {
             holders: holders.into_iter().map(|status| status.record.url.clone()).collect(),
             receiving: receiving.map(|status| status.record.url.clone()),
             joining: record.pending_parts().is_some(),
+            archived: record.is_only_in_archive(),
             public: Default::default(),
         }))
     }
@@ -206,7 +211,13 @@ impl ClusterSnapshot<'_> {
     }
 }
 
-fn present(id: MaterialId, record: MaterialRecord, owner: Option<String>, statuses: &NodeStatuses<'_>) -> Material {
+fn present(
+    id: MaterialId,
+    record: MaterialRecord,
+    owner: Option<String>,
+    statuses: &NodeStatuses<'_>,
+    observations: &Observations,
+) -> Material {
     let is_up = |node: &NodeId| statuses.is(node, |status| status.is_up());
     let url = |node: &NodeId| statuses.get(node).map(|status| status.record.url.clone()).unwrap_or_default();
     let live = record.verified().filter(|replica| is_up(&replica.node)).count();
@@ -218,6 +229,8 @@ fn present(id: MaterialId, record: MaterialRecord, owner: Option<String>, status
         MaterialState::Unavailable
     } else if record.blake3.is_none() {
         MaterialState::Receiving
+    } else if record.is_only_in_archive() {
+        MaterialState::Archived
     } else if live >= record.population as usize {
         MaterialState::Ready
     } else if live > 0 || record.readable().any(|replica| is_up(&replica.node)) {
@@ -246,6 +259,7 @@ fn present(id: MaterialId, record: MaterialRecord, owner: Option<String>, status
         .collect();
     let population_live = u32::try_from(live).unwrap_or(u32::MAX);
     Material {
+        archive: archive_status(&id, &record, observations),
         view: format!("/view/{id}"),
         id,
         size_unknown: record.lacks_size(),
@@ -260,7 +274,8 @@ fn present(id: MaterialId, record: MaterialRecord, owner: Option<String>, status
         created_at: record.created_at,
         terms: record.terms,
         owner,
-        used_at: record.used_at,
+        used_at: record.used_at.or(record.accessed_at),
+        hold: record.hold,
         check: record.check,
         content: record.content,
         trashed_until: record.trashed_until,

@@ -6,7 +6,7 @@
 //! The wait doubles, up to eight times, for a node that was down and came back within the hour. A flapping node
 //! therefore does not cause replicas to be created and deleted repeatedly.
 
-use crate::core::retention::reported_reads::ReportedReads;
+use crate::core::{archive::progress::ArchiveTransfers, retention::reported_reads::ReportedReads};
 use microtome_proto::{
     Generation, MaterialId, NodeId, RunId, Timestamp,
     internal::{Heartbeat, RunBeat},
@@ -144,6 +144,7 @@ pub struct Observations {
     since_ms: u64,
     /// Number of planning rounds, for round-robin decisions.
     rounds: u64,
+    pub(crate) archive_transfers: ArchiveTransfers,
 }
 
 impl Observations {

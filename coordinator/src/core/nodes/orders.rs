@@ -26,7 +26,7 @@ use crate::core::{
 };
 use microtome_proto::{
     Generation, MaterialId, NodeId, RunId, Timestamp,
-    internal::{Order, Package, Reserve, RunDetails},
+    internal::{ARCHIVE_SOURCE_PREFIX, Order, Package, Reserve, RunDetails},
     limits::ORDERS_MAX,
     protocol,
     run::RunState,
@@ -157,7 +157,7 @@ fn run_order(view: &dyn StateReader, run: RunId, record: RunRecord) -> Result<Or
     Ok(Order::Run { run, attempt, pipeline, inputs, parameters, particulars })
 }
 
-/// Returns `None` while no reachable node has a replica. Damaged replicas are valid sources for the ranges that verify.
+/// Returns `None` while there is no source. Damaged replicas are valid sources for the ranges that verify.
 fn clone_order(
     snapshot: &ClusterSnapshot<'_>,
     material: MaterialId,
@@ -169,7 +169,12 @@ fn clone_order(
     let statuses = NodeStatuses::of(view, observations, now_ms, timing, holders)?;
     let mut sources: Vec<_> = statuses.iter().map(|(_, status)| status).filter(|status| status.is_up()).collect();
     sources.sort_by_key(|status| status.load());
-    let sources: Vec<_> = sources.into_iter().map(|status| status.record.url.clone()).collect();
+    let mut sources: Vec<_> = sources.into_iter().map(|status| status.record.url.clone()).collect();
+    if let Some(archive) = record.verified_archive()
+        && !record.verified().any(|replica| statuses.is(&replica.node, |status| status.is_up()))
+    {
+        sources.push(format!("{ARCHIVE_SOURCE_PREFIX}{archive}"));
+    }
     let (concat, owner) = (record.concat_header(), record.owner.clone());
     let description = Some(record.description());
     let MaterialRecord { size, name, media_type, blake3: Some(blake3), .. } = record else { return Ok(None) };

@@ -122,6 +122,7 @@ pub(crate) fn uninstall(txn: &mut StateTransaction<'_>, at: Timestamp, pipeline:
 
 fn delete_package(txn: &mut StateTransaction<'_>, at: Timestamp, package: &MaterialId) -> Result<(), ApplyError> {
     let Some(before) = txn.get_record::<Materials>(package)? else { return Ok(()) };
-    let after = MaterialRecord { package_of: None, deleted_at: before.deleted_at.or(Some(at)), ..before.clone() };
+    let deleted_at = before.deleted_at.or(before.hold_reason(at).is_none().then_some(at));
+    let after = MaterialRecord { package_of: None, deleted_at, ..before.clone() };
     store_material(txn, at, package, Some(&before), after)
 }

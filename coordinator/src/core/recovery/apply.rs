@@ -4,13 +4,14 @@ use super::commands::{Adoption, RecoveryCommand};
 use crate::core::{
     accounts::records::{Cases, Users},
     apply_error::{ApplyError, ApplyResult, reject},
+    archive::tasks::ArchiveTasks,
     cluster::{
         id_allocation::{meta, next_counter},
         origin::{CounterMargins, Founding, founding, skip_numbers},
         records::Meta,
     },
     materials::{
-        records::{MaterialRecord, Materials},
+        records::{ArchiveRecord, ArchiveStage, MaterialRecord, Materials},
         store::store_material,
         tombstones::{self, DeletedMaterials, DeletedRecord},
     },
@@ -27,6 +28,8 @@ use crate::core::{
 };
 use microtome_proto::{
     Code, Generation, MaterialId, PipelineId, Timestamp, UserId,
+    hold::Hold,
+    internal::ArchiveManifest,
     limits::POPULATION_MAX,
     material::{Owner, ReplicaState},
     recovery::FoundMaterial,
@@ -46,8 +49,13 @@ pub(crate) fn apply(txn: &mut StateTransaction<'_>, at: Timestamp, command: &Rec
         RecoveryCommand::RaiseCounters { generation } => raise_counters(txn, at, *generation),
         RecoveryCommand::Adopt { materials } => {
             let packages = packages(txn)?;
-            let adopted = materials.iter().map(|found| adopt(txn, at, found, &packages)).collect::<Result<_, _>>()?;
+            let adopted =
+                materials.iter().map(|found| adopt(txn, at, found, &packages, None)).collect::<Result<_, _>>()?;
             Ok(Outcome::Adopted { materials: adopted })
+        }
+        RecoveryCommand::AdoptArchived { archive, manifests } => {
+            let adopted = manifests.iter().map(|manifest| adopt_archived(txn, at, archive, manifest));
+            Ok(Outcome::Adopted { materials: adopted.collect::<Result<_, _>>()? })
         }
         RecoveryCommand::Delete { materials } => delete(txn, at, materials),
     }
@@ -75,11 +83,39 @@ fn raise_counters(txn: &mut StateTransaction<'_>, at: Timestamp, generation: Gen
     Ok(Outcome::Done)
 }
 
+/// Records a copy in an archive, and creates its material if the state lacks that too.
+fn adopt_archived(
+    txn: &mut StateTransaction<'_>,
+    at: Timestamp,
+    archive: &str,
+    manifest: &ArchiveManifest,
+) -> Result<Adoption, ApplyError> {
+    let ArchiveManifest { material, size, blake3, description } = manifest.clone();
+    let not_adopted =
+        |note: &str| Ok(Adoption { material: material.clone(), adopted: false, notes: vec![note.to_owned()] });
+    let copy = |stage| Some(ArchiveRecord { name: archive.to_owned(), stage, is_verified: true });
+    if txn.get_record::<ArchiveTasks>(&material)?.is_some_and(|task| task.delete_at.is_some()) {
+        return not_adopted("this material was deleted");
+    }
+    let Some(before) = txn.get_record::<Materials>(&material)? else {
+        let found = FoundMaterial { material, size, blake3, description, copies: Vec::new() };
+        return adopt(txn, at, &found, &BTreeMap::new(), copy(ArchiveStage::Archived));
+    };
+    if before.is_deleted() || before.blake3 != Some(blake3) || before.verified_archive().is_some() {
+        return not_adopted("a material with this id already exists");
+    }
+    // The copy has not been read, so it is no reason to delete replicas.
+    let stage = if before.replicas.is_empty() { ArchiveStage::Archived } else { ArchiveStage::OnNodes };
+    store_material(txn, at, &material, Some(&before), MaterialRecord { archive: copy(stage), ..before.clone() })?;
+    Ok(Adoption { material, adopted: true, notes: Vec::new() })
+}
+
 fn adopt(
     txn: &mut StateTransaction<'_>,
     at: Timestamp,
     found: &FoundMaterial,
     packages: &BTreeMap<MaterialId, PipelineId>,
+    archive: Option<ArchiveRecord>,
 ) -> Result<Adoption, ApplyError> {
     let id = &found.material;
     let not_adopted = |note: String| Ok(Adoption { material: id.clone(), adopted: false, notes: vec![note] });
@@ -98,7 +134,7 @@ fn adopt(
             replicas.push(ReplicaRecord::new(node, ReplicaState::Verified, *generation));
         }
     }
-    if replicas.is_empty() {
+    if replicas.is_empty() && archive.is_none() {
         return not_adopted("none of its nodes has reported its inventory to this leader yet: try again".to_owned());
     }
     let description = found.description.clone();
@@ -119,6 +155,9 @@ fn adopt(
         // It may have become a package after the description on its replicas was written.
         package_of: packages.get(id).cloned(),
         used_at: None,
+        accessed_at: None,
+        archive,
+        hold: Hold::default(),
         content: None,
         trashed_until: None,
         check: None,

@@ -1,12 +1,14 @@
 //! Commands for recovering from a restored or lost cluster state.
 
-use microtome_proto::{Generation, MaterialId, recovery::FoundMaterial};
+use microtome_proto::{Generation, MaterialId, internal::ArchiveManifest, recovery::FoundMaterial};
 use serde::{Deserialize, Serialize};
 
 /// A command that brings the cluster state in line with the data on the nodes.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(tag = "recovery", rename_all = "snake_case")]
 pub enum RecoveryCommand {
+    /// Records copies that were found in an archive.
+    AdoptArchived { archive: String, manifests: Vec<ArchiveManifest> },
     /// Raises all counters so that no id is issued twice. Proposed when a node reports a generation that this state has
     /// not assigned, which shows that the state is outdated.
     RaiseCounters {

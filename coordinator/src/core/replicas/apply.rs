@@ -40,7 +40,10 @@ pub(crate) fn add(
     if before.pending_parts().is_some() {
         return assign_concatenation(txn, at, material, &before, node);
     }
-    if before.verified().next().is_none() {
+    if before.is_archived() {
+        return reject(Code::Conflict, format!("{material} is archived"));
+    }
+    if before.verified().next().is_none() && before.verified_archive().is_none() {
         return reject(Code::Conflict, format!("{material} has no verified replica to clone"));
     }
     if let Some(from) = replaces

@@ -85,7 +85,7 @@ impl<'m> ReplicaSummary<'m> {
     /// Returns the number of replicas to create now, excluding those being cloned, repaired or waited for. Zero for an
     /// incomplete upload.
     pub(crate) fn shortage(&self, record: &MaterialRecord) -> usize {
-        if record.is_deleted() || record.blake3.is_none() {
+        if record.is_deleted() || record.is_archived() || record.blake3.is_none() {
             return 0;
         }
         self.wanted_now(record).saturating_sub(self.kept + self.cloning.len() + self.repairing.len())
@@ -111,7 +111,7 @@ pub(crate) fn is_last_replica(snapshot: &ClusterSnapshot<'_>, record: &MaterialR
     let ClusterSnapshot { view, observations, now_ms, timing } = *snapshot;
     let statuses =
         NodeStatuses::of(view, observations, now_ms, timing, record.verified().map(|replica| &replica.node))?;
-    Ok(!record.is_deleted() && !statuses.iter().any(|(_, status)| status.counts()))
+    Ok(!record.is_deleted() && !record.is_archived() && !statuses.iter().any(|(_, status)| status.counts()))
 }
 
 /// Returns the materials that may need action: those not fully replicated, and those with a replica on a node that is

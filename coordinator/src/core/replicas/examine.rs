@@ -84,11 +84,18 @@ struct MaterialExaminer<'a> {
 impl MaterialExaminer<'_> {
     fn run(&mut self) -> Result<(), StateError> {
         self.end_lost_assignments();
-        if self.record.is_deleted() {
+        if self.record.is_deleted() || self.record.is_archived() {
             return Ok(());
         }
         let (statuses, summary) = (self.ctx.statuses, self.summary);
-        if !self.record.readable().any(|replica| statuses.is(&replica.node, |status| status.counts())) {
+        let is_counted = |replica: &ReplicaRecord| statuses.is(&replica.node, |status| status.counts());
+        if self.record.verified_archive().is_some() && !self.record.verified().any(is_counted) {
+            // One node reads the archive. The others then clone from that node.
+            self.actions.copying = summary.cloning.len();
+            self.actions.missing = usize::from(summary.cloning.is_empty());
+            return Ok(());
+        }
+        if !self.record.readable().any(is_counted) {
             // No source is expected back soon. Cancel the clones to release their slots; they are planned again when a
             // source returns.
             summary.cloning.iter().for_each(|replica| self.drop(replica));

@@ -27,7 +27,7 @@ impl RepairProgress {
         record: &MaterialRecord,
         summary: &ReplicaSummary<'_>,
     ) -> Option<Self> {
-        if record.is_deleted() || record.blake3.is_none() {
+        if record.is_deleted() || record.is_archived() || record.blake3.is_none() {
             return None;
         }
         let lacking = (record.population as usize).checked_sub(summary.counted).filter(|lacking| *lacking > 0)?;

@@ -3,6 +3,7 @@
 use super::{commands::RetentionCommand, idle_expiry::used_by_runs};
 use crate::core::{
     apply_error::{ApplyError, ApplyResult},
+    audit::{events::AuditEvent, log::append_automatic},
     cluster::id_allocation::meta,
     materials::{
         apply::update,
@@ -51,9 +52,11 @@ fn expire(txn: &mut StateTransaction<'_>, at: Timestamp, due: &[(MaterialId, Tim
     let in_use = used_by_runs(txn)?;
     for (material, deadline) in due.iter().filter(|(material, _)| !in_use.contains(material)) {
         let record = txn.get_record::<Materials>(material)?;
-        let is_still_due = record.and_then(|record| record.expiry()) == Some(*deadline) && *deadline <= at;
-        if is_still_due {
+        if let Some(record) = record.filter(|record| record.expiry() == Some(*deadline) && *deadline <= at) {
             discard(txn, at, material)?;
+            let MaterialRecord { name, size, created_at, .. } = record;
+            let detail = format!("{name}, {size} bytes, created {created_at}");
+            append_automatic(txn, at, AuditEvent::new("expire_material", material).with(detail))?;
         }
     }
     Ok(Outcome::Done)

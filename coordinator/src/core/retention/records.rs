@@ -15,7 +15,8 @@ impl MaterialRecord {
     /// because its node aborts it if it stalls. A pipeline package never expires.
     pub fn expiry(&self) -> Option<Timestamp> {
         let deadlines = [self.terms.expires_at, self.trashed_until, self.idle_expiry()];
-        deadlines.into_iter().flatten().min().filter(|_| !self.is_deleted() && self.package_of.is_none())
+        let deadline = Some(deadlines.into_iter().flatten().min()?).max(self.hold.keep_until);
+        deadline.filter(|_| !self.is_deleted() && self.package_of.is_none() && self.hold.legal_hold.is_none())
     }
 
     /// Returns when the material expires unless it is read. This is at least the idle timeout after the last

@@ -3,6 +3,7 @@
 use super::records::{RunRecord, Runs, RunsOnNode, SuspendedRuns, WaitingRuns};
 use crate::core::{
     apply_error::{ApplyError, reject},
+    archive,
     cluster::id_allocation::next_counter,
     idempotency::{RequestRecord, Requests},
     listing,
@@ -27,6 +28,9 @@ pub(crate) fn store_run(
     txn.put::<Runs>(id, after)?;
     if before.is_none() {
         listing::scope_index::index_new_run(txn, id, after)?;
+        for material in after.inputs.iter().chain(after.options.databases.iter().map(|file| &file.material)) {
+            archive::apply::keep_on_nodes(txn, after.created_at, material)?;
+        }
     }
     if before.is_none()
         && let Some(request) = &after.request

@@ -42,6 +42,7 @@ pub(super) struct IndexedMaterial {
     pub(super) group: usize,
     pub(super) sequence: u64,
     pub(super) created_at: Timestamp,
+    pub(super) last_use: Timestamp,
     pub(super) kind: MaterialKind,
     pub(super) is_trashed: bool,
 }
@@ -99,13 +100,14 @@ impl SearchIndex {
             Some(Content::Slide { barcode: Some(barcode) }) => fold(&format!("{}\n{barcode}", record.name)),
             _ => fold(&record.name),
         };
-        let (kind, next_group) = (kind_of(&record), self.groups.len());
+        let (kind, last_use, next_group) = (kind_of(&record), record.last_use(), self.groups.len());
         let group = AccessGroup { case: record.terms.case, space: record.terms.space, owner: record.owner };
         let material = IndexedMaterial {
             text: text.into(),
             group: *self.groups.entry(group).or_insert(next_group),
             sequence: record.sequence,
             created_at: record.created_at,
+            last_use,
             kind,
             is_trashed: record.trashed_until.is_some(),
         };

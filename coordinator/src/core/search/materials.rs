@@ -42,6 +42,7 @@ pub(crate) fn find<'a>(
             && material.is_trashed == in_trash
             && search.kind.is_none_or(|kind| kind == material.kind)
             && is_in_period(material.created_at, search.from, search.before)
+            && search.unused_since.is_none_or(|since| material.last_use < since)
             && words.missing_in(&material.text, missing) == 0
         {
             let newest_first = (!material.sequence).into();

@@ -440,7 +440,7 @@ fn user_actions_are_audited_and_automatic_ones_are_not() {
     action(&mut world, delete(&"m-none".parse().unwrap()));
     action(&mut world, change(&ada, Some(true), None));
     world.accept(create(5, 1, &nodes[0]));
-    let page = world.snapshot().audit(&PageQuery { limit: Some(2), cursor: None }).unwrap();
+    let page = world.snapshot().audit(&Default::default(), &PageQuery { limit: Some(2), cursor: None }).unwrap();
     let logged: Vec<_> =
         page.items.iter().map(|entry| (entry.act.as_str(), entry.object.as_str(), entry.by.as_str())).collect();
     assert_eq!(
@@ -448,7 +448,8 @@ fn user_actions_are_audited_and_automatic_ones_are_not() {
         [("update_user", ada.as_str(), ada.as_str()), ("delete_material", material.as_str(), ada.as_str())]
     );
     assert_eq!(page.items[0].detail, "administrator true");
-    let rest = world.snapshot().audit(&PageQuery { limit: None, cursor: page.next_cursor }).unwrap();
+    let rest =
+        world.snapshot().audit(&Default::default(), &PageQuery { limit: None, cursor: page.next_cursor }).unwrap();
     assert_eq!(rest.items.len(), 1);
     assert_eq!((rest.items[0].act.as_str(), rest.items[0].address.as_str()), ("create_material", "10.0.0.7:1"));
     // Password hashes are redacted.

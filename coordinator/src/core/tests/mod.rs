@@ -3,7 +3,9 @@
 #![allow(clippy::needless_pass_by_value, reason = "commands are built at the call site")]
 
 mod accounts;
+mod alerts;
 mod annotations;
+mod archives_and_holds;
 mod concatenation;
 mod convergence;
 mod cost;

@@ -1,6 +1,5 @@
-//! The API for registration, login, tokens and the audit log.
+//! The API for registration, login and tokens.
 
-pub(super) mod audit;
 pub(super) mod login;
 pub(super) mod me;
 pub(super) mod registration;

@@ -1,11 +1,11 @@
-//! `/v1/login`, `/v1/register`, `/v1/logout`, `/v1/me`, `/v1/tokens/revoke` and `/v1/audit`.
+//! `/v1/login`, `/v1/register`, `/v1/logout`, `/v1/me` and `/v1/tokens/revoke`.
 
-use super::{audit, login, me, registration, tokens};
+use super::{login, me, registration, tokens};
 use crate::http::{
     access::Permission,
     openapi::{
         builder::{ApiTag, Operation},
-        common::{location, next, page},
+        common::location,
     },
 };
 use microtome_proto::{Code, account::User};
@@ -41,12 +41,6 @@ pub(crate) fn api_tag() -> ApiTag {
                 .errors(&[Code::WrongLogin, Code::NotFound, Code::Conflict]),
             change_password(),
             revoke(),
-            Operation::get("/v1/audit", "listAudit", "Lists the audit log, newest first")
-                .handler(Permission::Administrator, audit::list)
-                .text("For administrators of the cluster. The last 100,000 entries are kept.")
-                .with(page())
-                .returns(200, "A page.")
-                .links([next("listAudit")]),
         ],
     }
 }

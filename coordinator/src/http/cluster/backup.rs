@@ -2,13 +2,13 @@
 
 use crate::{
     backup::{self, BackupHeader},
-    core::{cluster::records::Meta, state::reader::TableReader as _},
-    http::{App, Shared},
+    core::{alerts::commands::AlertCommand, cluster::records::Meta, command::Command, state::reader::TableReader as _},
+    http::{App, Shared, access::RequestActor},
 };
 use axum::{
     body::Body,
     extract::State,
-    http::{HeaderName, HeaderValue, header},
+    http::{HeaderName, HeaderValue, Method, header, request::Parts},
     response::{IntoResponse as _, Response},
 };
 use bytes::Bytes;
@@ -23,18 +23,28 @@ const CHUNK_LEN: usize = 256 << 10;
 /// Number of chunks buffered for a slow client. The coordinator is not blocked in the meantime.
 const CHUNKS_MAX: usize = 4;
 
-pub(crate) async fn show(State(app): Shared) -> Result<Response, Problem> {
+pub(crate) async fn show(
+    State(app): Shared,
+    RequestActor(by): RequestActor,
+    request: Parts,
+) -> Result<Response, Problem> {
     app.group.linearize().await?;
     let header = app.backup_header()?;
     let name = format!("attachment; filename=\"{}.backup\"", header.cluster);
     let (sender, receiver) = mpsc::channel(CHUNKS_MAX);
     let state = Arc::clone(app.group.state());
-    spawn_blocking(move || {
-        let mut to = BufWriter::with_capacity(CHUNK_LEN, ChunkWriter(sender.clone()));
-        if let Err(error) = backup::write(&state, header, &mut to) {
-            tracing::warn!(%error, "a backup could not be completed");
-            // Abort the response so that the client does not mistake it for a complete backup.
-            let _ = sender.blocking_send(Err(error));
+    let mut to = BufWriter::with_capacity(CHUNK_LEN, ChunkWriter(sender.clone()));
+    let writing = spawn_blocking(move || backup::write(&state, header, &mut to).map(drop));
+    tokio::spawn(async move {
+        match writing.await.unwrap_or_else(|error| Err(io::Error::other(error))) {
+            Ok(()) if request.method == Method::HEAD => {}
+            // If this fails, the alert about an old backup comes too early, which is harmless.
+            Ok(()) => drop(app.group.propose_by(by, Command::Alert(AlertCommand::RecordBackup)).await),
+            Err(error) => {
+                tracing::warn!(%error, "a backup could not be completed");
+                // Abort the response so that the client does not mistake it for a complete backup.
+                let _ = sender.send(Err(error)).await;
+            }
         }
     });
     let chunks = futures_util::stream::unfold(receiver, |mut receiver| async {

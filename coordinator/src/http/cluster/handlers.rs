@@ -11,6 +11,7 @@ use crate::{
 use axum::{extract::State, http::StatusCode};
 use microtome_proto::{
     Code, CoordinatorId, Problem,
+    alert::Alerts,
     cluster::{AddCoordinator, AuthMode, Cluster, Coordinator},
     operation::{OperationOptions, RebalanceResult},
 };
@@ -24,10 +25,7 @@ pub(crate) async fn show(State(app): Shared, client: ClientAddresses) -> Result<
     let id = overview.id.ok_or_else(|| Problem::new(Code::NotReady, "the cluster is being initialised"))?;
     let healing = app.control.repair_status().await?;
     let (term, _) = app.group.position();
-    let mut coordinators = app.group.coordinators();
-    for coordinator in &mut coordinators {
-        coordinator.clock_offset_ms = app.control.coordinator_clock_offset(coordinator.id);
-    }
+    let coordinators = app.control.coordinators();
     let cluster = Cluster {
         id,
         name: overview.name,
@@ -46,6 +44,11 @@ pub(crate) async fn show(State(app): Shared, client: ClientAddresses) -> Result<
         expiry_paused: app.control.expiry_paused(),
     };
     Ok(json_for(&client, cluster))
+}
+
+pub(crate) async fn alerts(State(app): Shared) -> Result<axum::Json<Alerts>, Problem> {
+    app.group.linearize().await?;
+    app.alerts.alerts().await.map(axum::Json)
 }
 
 /// `POST /v1/coordinators`. Returns the new list of coordinators, or the current one for a dry run.

@@ -20,6 +20,9 @@ pub(crate) fn api_tag() -> ApiTag {
             Operation::get("/v1/cluster", "showCluster", "Shows the cluster and its repair status")
                 .handler(Permission::Authenticated, handlers::show)
                 .returns(200, "The cluster."),
+            Operation::get("/v1/alerts", "listAlerts", "Lists the problems that need an administrator")
+                .handler(Permission::Administrator, handlers::alerts)
+                .returns(200, "The alerts, each with its remedy."),
             Operation::get("/v1/cluster/backup", "backUpCluster", "Returns a backup of the cluster state")
                 .handler(Permission::Administrator, backup::show)
                 .forwarding(Forwarding::Streaming)

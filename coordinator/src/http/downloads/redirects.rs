@@ -94,6 +94,9 @@ impl App {
     pub(crate) async fn redirect_to_replica(&self, id: &MaterialId, uri: &Uri) -> Result<Response, Problem> {
         let located = self.located(id).await?;
         self.require_visible(id)?;
+        if located.archived {
+            return Err(self.restore_for_reading(id).await);
+        }
         // The receiving node may have finished without having reported it yet.
         let node = match located.holders.into_iter().next().or(located.receiving) {
             Some(node) => Some(node),

@@ -29,7 +29,7 @@ use microtome_proto::{
     ClusterId, Code, Generation, MaterialId, NodeId, Problem, RunId, Timestamp,
     internal::{
         Heartbeat, HeartbeatResponse, Inventory, InventoryResponse, InventoryTicket, Located, Reader, Register,
-        Registered, ReplicaReport, RevokedTokens, RunReport,
+        Registered, ReplicaReport, RevokedTokens, RunReport, ServerHealth,
     },
     limits::{INVENTORY_PAGE_MAX, LABELS_MAX, LOG_TAIL_LEN_MAX, ORDERS_MAX, RUN_OUTPUTS_MAX, RUN_PARAMETERS_LEN_MAX},
     material::CheckResult,
@@ -319,6 +319,11 @@ pub(super) async fn reader(
 ) -> Result<StatusCode, Problem> {
     app.group.linearize_by_lease().await?;
     app.require_read(&reader, &id).map(|()| StatusCode::NO_CONTENT)
+}
+
+/// `GET /internal/v1/health`.
+pub(super) async fn health(State(app): Shared) -> axum::Json<ServerHealth> {
+    axum::Json(microtome_server::health(&app.auth, &app.tls))
 }
 
 impl App {

@@ -110,7 +110,7 @@ fn trash() -> Operation {
         .text("It disappears from lists at once, and is deleted after 24 hours unless it is restored.")
         .with([material()])
         .returns(200, "The material.")
-        .errors(&[Code::NotFound, Code::Conflict, Code::Gone, Code::Upgrading])
+        .errors(&[Code::NotFound, Code::Conflict, Code::OnHold, Code::Gone, Code::Upgrading])
 }
 
 fn restore() -> Operation {
@@ -127,7 +127,7 @@ fn delete() -> Operation {
         .text("Replicas are deleted in the background, including those on nodes that are currently offline.")
         .with([material()])
         .returns_empty(202, "The material was deleted.")
-        .errors(&[Code::NotFound, Code::Conflict, Code::Gone])
+        .errors(&[Code::NotFound, Code::Conflict, Code::OnHold, Code::Gone])
 }
 
 fn token() -> Operation {

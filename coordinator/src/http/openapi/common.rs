@@ -104,7 +104,7 @@ impl Operation {
     pub(crate) fn on_nodes(self) -> Self {
         self.returns_empty(307, "Redirect to a server that has the data. The query is preserved.")
             .required_headers([location("The same path and query on that server.")])
-            .errors(&[Code::NotFound])
+            .errors(&[Code::NotFound, Code::Restoring, Code::ArchiveUnavailable])
     }
 
     /// Adds `ETag` and conditional requests.

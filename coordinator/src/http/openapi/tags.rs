@@ -2,7 +2,7 @@
 
 use super::{builder::ApiTag, server_routes};
 use crate::http::{
-    accounts, annotations, batches, cluster,
+    accounts, annotations, archives, audit, batches, cluster,
     downloads::{file_routes, image_routes},
     materials, nodes, pipelines, recovery, runs, search, spaces, teams, uploads, users,
 };
@@ -17,6 +17,7 @@ pub(crate) fn all() -> Vec<ApiTag> {
         search::routes::api_tag(),
         annotations::routes::api_tag(),
         spaces::routes::api_tag(),
+        archives::routes::api_tag(),
         pipelines::routes::api_tag(),
         runs::routes::api_tag(),
         batches::routes::api_tag(),
@@ -25,6 +26,7 @@ pub(crate) fn all() -> Vec<ApiTag> {
         teams::routes::teams(),
         users::routes::api_tag(),
         accounts::routes::api_tag(),
+        audit::routes::api_tag(),
         nodes::routes::api_tag(),
         cluster::routes::api_tag(),
         recovery::routes::api_tag(),

@@ -69,7 +69,9 @@ fn read<B>(
     position: impl Fn(&OpenedSlide) -> Option<(usize, u32, u32)>,
     name: impl fmt::Display,
 ) -> Option<(Bytes, HeaderValue)> {
-    if !pixels.store.auth.allows_fast_path(request.method(), request.uri(), request.headers()) {
+    let caller = pixels.store.auth.fast_path_caller(request.method(), request.uri(), request.headers())?;
+    // The router records the first tile of a viewing.
+    if !pixels.store.accesses.has_viewing(id, caller.name()) {
         return None;
     }
     let blob = || pixels.store.readable(&id.parse().ok()?);

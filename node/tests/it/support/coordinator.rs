@@ -113,9 +113,10 @@ impl FakeCoordinator {
 
     pub fn locate(&self, id: &MaterialId, holders: &[&str]) {
         let holders = holders.iter().map(|url| (*url).to_owned()).collect();
-        self.seen()
-            .located
-            .insert(id.clone(), Located { holders, receiving: None, joining: false, public: Default::default() });
+        self.seen().located.insert(
+            id.clone(),
+            Located { archived: false, holders, receiving: None, joining: false, public: Default::default() },
+        );
     }
 
     /// Waits until the state satisfies `condition`.

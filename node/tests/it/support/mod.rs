@@ -54,6 +54,7 @@ pub fn config(folder: &Path, coordinator: &str) -> Config {
         reserve_bytes: Some(0),
         uploads_expire_after: None,
         checks: None,
+        archives: Default::default(),
         programs: ProgramSettings::default(),
         runs_max: 1,
         scrub_bytes_per_s: 0,

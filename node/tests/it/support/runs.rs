@@ -123,6 +123,8 @@ async fn create(State(fake): Fake, headers: HeaderMap, Json(request): Json<Creat
         used_at: None,
         content: None,
         trashed_until: None,
+        archive: None,
+        hold: Default::default(),
         check: None,
         origin: request.origin,
         upload_url: (!known).then(|| format!("{node}/v1/uploads/{id}")),

@@ -53,12 +53,12 @@ async fn a_material_token_passes_the_fast_path_once_verified() {
     assert!((290_000..=300_000).contains(&issued.expires_at.millis_since(Timestamp::now())));
     let uri: Uri = format!("/tiles/m-1/0/0_0.jpg?token={}", issued.token).parse().unwrap();
     let nothing = HeaderMap::new();
-    assert!(!auth.allows_fast_path(&Method::GET, &uri, &nothing));
+    assert!(auth.fast_path_caller(&Method::GET, &uri, &nothing).is_none());
     let viewer = auth.check(Role::Administrator, &Method::GET, &uri, &nothing).await.unwrap();
     assert_eq!((viewer.name(), viewer.bearer().unwrap().role), ("page", Role::Viewer));
-    assert!(auth.allows_fast_path(&Method::GET, &uri, &nothing));
+    assert!(auth.fast_path_caller(&Method::GET, &uri, &nothing).is_some());
     let other: Uri = format!("/tiles/m-2/0/0_0.jpg?token={}", issued.token).parse().unwrap();
-    assert!(!auth.allows_fast_path(&Method::GET, &other, &nothing));
+    assert!(auth.fast_path_caller(&Method::GET, &other, &nothing).is_none());
     assert_eq!(
         auth.check(Role::Administrator, &Method::GET, &other, &nothing).await.unwrap_err().code,
         Code::Forbidden
@@ -128,7 +128,7 @@ async fn anonymous_requests_are_limited_to_reads_on_coordinators() {
     assert_eq!(wrong.code, Code::Unauthorized, "an invalid token is not treated as anonymous");
     assert_eq!(authenticate(&closed, "GET /v1/materials/m-1/file", None).await.unwrap_err().code, Code::Unauthorized);
     let uri = Uri::from_static("/v1/materials/m-1/file");
-    assert!(!coordinator.allows_fast_path(&Method::GET, &uri, &HeaderMap::new()));
+    assert!(coordinator.fast_path_caller(&Method::GET, &uri, &HeaderMap::new()).is_none());
 }
 
 #[test]
@@ -180,7 +180,7 @@ async fn a_revoked_token_is_rejected_even_if_it_was_cached() {
         let checked = auth.check(Role::Administrator, &Method::GET, &uri, &HeaderMap::new()).await;
         (
             checked.map(|_| ()).map_err(|problem| problem.code),
-            auth.allows_fast_path(&Method::GET, &uri, &HeaderMap::new()),
+            auth.fast_path_caller(&Method::GET, &uri, &HeaderMap::new()).is_some(),
         )
     };
     assert_eq!(check(&revoked).await, (Ok(()), true));

@@ -108,7 +108,8 @@ pub(super) fn check(view: &MemoryState) {
         assert!(!deleted || count(ReplicaState::Dropping) == material.replicas.len(), "{id}: {material:?}");
         let waits = receiving == 1 || material.pending_parts().is_some();
         assert!(deleted || material.blake3.is_some() || waits, "{id} waits for nothing: {material:?}");
-        let population = material.population as usize;
+        let population = if material.is_archived() { 0 } else { material.population as usize };
+        assert!(!material.is_archived() || material.verified_archive().is_some(), "{id}: {material:?}");
         if deleted || verified != population || material.replicas.len() != population {
             expected.add::<NotFullyReplicated>(&id, &());
         }
@@ -302,7 +303,8 @@ fn expected_expiry(material: &MaterialRecord) -> Option<Timestamp> {
         used_at.plus_millis(idle_s * 1_000 + tenth_ms)
     });
     let ends = [material.terms.expires_at, material.trashed_until, idle].into_iter().flatten();
-    ends.min().filter(|_| material.deleted_at.is_none() && material.package_of.is_none())
+    let end = ends.min().map(|end| material.hold.keep_until.map_or(end, |until| end.max(until)));
+    end.filter(|_| material.hold.legal_hold.is_none() && material.deleted_at.is_none() && material.package_of.is_none())
 }
 
 /// A pending concatenation has an exclusive claim on all its parts, which are complete. Every claim belongs to a

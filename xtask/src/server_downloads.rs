@@ -1,29 +1,33 @@
-//! Reverse proxies for the tests of docs/proxies.md: nginx and Caddy from Debian's packages, Traefik from conda-forge. Nothing
-//! is installed outside the target folder, and no service starts.
+//! Reverse proxies and an S3 server for the tests: nginx and Caddy from Debian's packages, Traefik and Garage from
+//! conda-forge. Nothing is installed outside the target folder, and no service starts.
 
 use crate::{has, step, target};
 use std::{env, ffi::OsString, fs, path::PathBuf, process::Command};
 
-/// Downloads a program into the proxies folder.
+/// Downloads a program into the servers folder.
 type Fetch = fn(&str) -> Result<(), String>;
 
 /// Name, subfolder and download function of each program.
-const PROGRAMS: [(&str, &str, Fetch); 3] =
-    [("nginx", "usr/sbin", from_debian), ("caddy", "usr/bin", from_debian), ("traefik", "conda/bin", from_conda_forge)];
+const PROGRAMS: [(&str, &str, Fetch); 4] = [
+    ("nginx", "usr/sbin", from_debian),
+    ("caddy", "usr/bin", from_debian),
+    ("traefik", "traefik/bin", from_conda_forge),
+    ("garage", "garage/bin", from_conda_forge),
+];
 
-/// Downloads missing proxies. Tests of unavailable proxies are skipped with a message.
+/// Downloads missing servers. Tests of unavailable ones are skipped with a message.
 pub(crate) fn fetch() {
     for (program, subfolder, fetch) in PROGRAMS {
         if has(program) || folder().join(subfolder).join(program).is_file() {
             continue;
         }
         if let Err(reason) = fetch(program) {
-            eprintln!("\n== {reason}: install {program} to test the example for it in docs/proxies.md");
+            eprintln!("\n== {reason}: install {program} to run the tests that use it");
         }
     }
 }
 
-/// `PATH` for the tests, including the downloaded proxies.
+/// `PATH` for the tests, including the downloaded servers.
 pub(crate) fn path() -> OsString {
     let inherited = env::var_os("PATH").unwrap_or_default();
     let downloaded = PROGRAMS.map(|(_, subfolder, _)| folder().join(subfolder));
@@ -31,13 +35,13 @@ pub(crate) fn path() -> OsString {
 }
 
 fn folder() -> PathBuf {
-    target().join("proxies")
+    target().join("servers")
 }
 
 fn from_conda_forge(program: &str) -> Result<(), String> {
     let mut create = Command::new("micromamba");
     create.args(["create", "--yes", "--quiet", "--channel", "conda-forge", program, "--prefix"]);
-    step(program, create.arg(folder().join("conda")))
+    step(program, create.arg(folder().join(program)))
 }
 
 fn from_debian(program: &str) -> Result<(), String> {

@@ -1,0 +1,41 @@
+//! The leader's work on archives. Only nodes have access to them.
+
+mod reads;
+mod tasks;
+
+use super::{Control, leader_timer::LeaderTimer};
+use crate::core::{
+    archive::policy::{ArchivePolicy, find_unused},
+    command::Command,
+};
+use microtome_proto::{Timestamp, protocol};
+use std::{sync::Arc, time::Duration};
+use tokio_util::sync::CancellationToken;
+
+/// Interval between the steps of a search for unused materials.
+const STEP_INTERVAL: Duration = Duration::from_secs(1);
+const SEARCH_PAUSE_MAX: Duration = Duration::from_secs(3_600);
+
+pub(crate) async fn run(control: Arc<Control>, policies: Vec<ArchivePolicy>, stop: CancellationToken) {
+    tokio::join!(archive_unused(&control, &policies, &stop), tasks::execute(&control, &stop));
+}
+
+async fn archive_unused(control: &Control, policies: &[ArchivePolicy], stop: &CancellationToken) {
+    let Some(shortest) = policies.iter().filter_map(|policy| policy.after).min() else { return };
+    let (mut timer, mut cursor) = (LeaderTimer::every(STEP_INTERVAL), None);
+    while timer.tick(&control.group, stop).await {
+        if control.group.protocol() < protocol::RECOVERY {
+            continue;
+        }
+        let found = control.group.read(|view| find_unused(view, policies, Timestamp::now(), cursor.as_ref()));
+        let commands;
+        (commands, cursor) =
+            found.inspect_err(|error| tracing::error!(%error, "cannot read the state")).unwrap_or_default();
+        if !commands.is_empty() {
+            control.propose_planned(commands.into_iter().map(Command::Archive).collect()).await;
+        }
+        if cursor.is_none() {
+            stop.run_until_cancelled(tokio::time::sleep(SEARCH_PAUSE_MAX.min(shortest / 10))).await;
+        }
+    }
+}

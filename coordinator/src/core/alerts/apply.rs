@@ -1,0 +1,50 @@
+//! Begins and ends alerts, and records backups and disk usage.
+
+use super::{
+    commands::AlertCommand,
+    disk_forecast::HISTORY_MS,
+    records::{ActiveAlerts, DiskHistory, alert_key},
+};
+use crate::core::{
+    apply_error::ApplyResult,
+    cluster::{
+        id_allocation::meta,
+        records::{Meta, MetaRecord},
+    },
+    notifications::{NotificationSubject, enqueue},
+    outcome::Outcome,
+    state::{reader::TableReader as _, transaction::StateTransaction},
+};
+use microtome_proto::Timestamp;
+
+pub(crate) fn apply(txn: &mut StateTransaction<'_>, at: Timestamp, command: &AlertCommand) -> ApplyResult {
+    let meta = meta(txn)?;
+    match command {
+        AlertCommand::Begin { alert, to } => {
+            let key = alert_key(alert);
+            if txn.get_record::<ActiveAlerts>(&key)?.is_none() {
+                txn.put::<ActiveAlerts>(&key, alert)?;
+                enqueue(
+                    txn,
+                    at,
+                    to,
+                    &NotificationSubject::Alert { cluster: meta.name, alert: alert.clone(), ended_at: None },
+                )?;
+            }
+        }
+        AlertCommand::End { key, to } => {
+            if let Some(alert) = txn.get_record::<ActiveAlerts>(key)? {
+                txn.remove::<ActiveAlerts>(key);
+                enqueue(txn, at, to, &NotificationSubject::Alert { cluster: meta.name, alert, ended_at: Some(at) })?;
+            }
+        }
+        AlertCommand::RecordDiskUsage { node, used } => {
+            let mut history = txn.get_record::<DiskHistory>(node)?.unwrap_or_default();
+            history.retain(|(sampled_at, _)| *sampled_at < at && at.millis_since(*sampled_at) < HISTORY_MS);
+            history.push((at, *used));
+            txn.put::<DiskHistory>(node, &history)?;
+        }
+        AlertCommand::RecordBackup => txn.put::<Meta>(&(), &MetaRecord { backup_at: Some(at), ..meta })?,
+    }
+    Ok(Outcome::Done)
+}

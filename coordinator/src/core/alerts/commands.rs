@@ -1,0 +1,24 @@
+//! Commands for alerts and the facts that they depend on.
+
+use microtome_proto::{NodeId, alert::Alert};
+use serde::{Deserialize, Serialize};
+
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(tag = "step", rename_all = "snake_case")]
+pub enum AlertCommand {
+    /// Begins an alert and notifies `to`, unless it is active.
+    Begin {
+        alert: Alert,
+        to: Vec<String>,
+    },
+    /// Ends an alert and notifies `to`, if it is active.
+    End {
+        key: String,
+        to: Vec<String>,
+    },
+    RecordDiskUsage {
+        node: NodeId,
+        used: u64,
+    },
+    RecordBackup,
+}

@@ -1,0 +1,80 @@
+//! Applies the steps of archiving, and records when materials are used.
+
+use super::{commands::ArchiveCommand, tasks::ArchiveTasks};
+use crate::core::{
+    apply_error::{ApplyError, ApplyResult, reject},
+    audit::{events::AuditEvent, log::append_automatic},
+    cluster::id_allocation::meta,
+    materials::{
+        records::{ArchiveRecord, ArchiveStage, MaterialRecord, Materials},
+        store::{require_complete, require_material, store_material},
+    },
+    outcome::Outcome,
+    retention::idle_expiry::used_by_runs,
+    state::{reader::TableReader as _, transaction::StateTransaction},
+};
+use microtome_proto::{Code, MaterialId, Timestamp, protocol};
+
+pub(crate) fn apply(txn: &mut StateTransaction<'_>, at: Timestamp, command: &ArchiveCommand) -> ApplyResult {
+    match command {
+        ArchiveCommand::Start { material, archive } => start(txn, at, material, archive)?,
+        ArchiveCommand::Verified { material, archive } => mark_verified(txn, at, material, archive)?,
+        ArchiveCommand::Restore { material } => {
+            require_material(txn, material)?;
+            keep_on_nodes(txn, at, material)?;
+        }
+        ArchiveCommand::Deleted { material } => txn.remove::<ArchiveTasks>(material),
+    }
+    Ok(Outcome::Done)
+}
+
+fn start(txn: &mut StateTransaction<'_>, at: Timestamp, id: &MaterialId, archive: &str) -> Result<(), ApplyError> {
+    let before = require_complete(txn, id)?;
+    if before.archive_stage() != ArchiveStage::OnNodes {
+        return Ok(());
+    }
+    if used_by_runs(txn)?.contains(id) {
+        return reject(Code::Conflict, format!("a run uses {id}: wait until it has ended"));
+    }
+    let mut after = before.clone();
+    let stage = ArchiveStage::Copying { since: at };
+    let earlier = after.archive.take().filter(|copy| copy.is_verified);
+    let is_verified = earlier.is_some();
+    let name = earlier.map_or_else(|| archive.to_owned(), |copy| copy.name);
+    after.archive = Some(ArchiveRecord { name, stage, is_verified });
+    store_material(txn, at, id, Some(&before), after)
+}
+
+fn mark_verified(
+    txn: &mut StateTransaction<'_>,
+    at: Timestamp,
+    id: &MaterialId,
+    archive: &str,
+) -> Result<(), ApplyError> {
+    let before = require_material(txn, id)?;
+    let mut after = before.clone();
+    let Some(copy) = after.archive.as_mut().filter(|copy| copy.name == archive) else {
+        return reject(Code::Conflict, format!("{id} is not being copied to the archive '{archive}'"));
+    };
+    copy.is_verified = true;
+    if matches!(copy.stage, ArchiveStage::Copying { .. }) {
+        copy.stage = ArchiveStage::Archived;
+        append_automatic(
+            txn,
+            at,
+            AuditEvent::new("archive_material", id).with(format!("{}, to {archive}", before.name)),
+        )?;
+    }
+    store_material(txn, at, id, Some(&before), after)
+}
+
+/// Records that a material is needed now, which restores it or cancels archiving.
+pub(crate) fn keep_on_nodes(txn: &mut StateTransaction<'_>, at: Timestamp, id: &MaterialId) -> Result<(), ApplyError> {
+    // Version 0.6.0 applies the submission of a run without this change.
+    if meta(txn)?.protocol() < protocol::RECOVERY {
+        return Ok(());
+    }
+    let Some(before) = txn.get_record::<Materials>(id)? else { return Ok(()) };
+    let archive = before.archive.clone().map(|copy| ArchiveRecord { stage: ArchiveStage::OnNodes, ..copy });
+    store_material(txn, at, id, Some(&before), MaterialRecord { archive, accessed_at: Some(at), ..before.clone() })
+}

@@ -1,0 +1,34 @@
+//! Records viewings and downloads in the audit log, and as the last use of their materials.
+
+use super::{events::AuditEvent, log::append};
+use crate::core::{
+    apply_error::ApplyResult,
+    command::Actor,
+    materials::{
+        records::{ArchiveStage, Materials},
+        store::store_material,
+    },
+    outcome::Outcome,
+    state::{reader::TableReader as _, transaction::StateTransaction},
+};
+use microtome_proto::{Timestamp, internal::MaterialAccess};
+
+pub(crate) fn record(txn: &mut StateTransaction<'_>, at: Timestamp, accesses: &[MaterialAccess]) -> ApplyResult {
+    for access in accesses {
+        let accessed_at = access.at.min(at);
+        let mut event = AuditEvent::new(access.kind.action(), &access.material);
+        if let Some(before) = txn.get_record::<Materials>(&access.material)? {
+            event = event.with(&before.name);
+            let mut after = before.clone();
+            after.accessed_at = after.accessed_at.max(Some(accessed_at));
+            if let Some(copy) = &mut after.archive
+                && matches!(copy.stage, ArchiveStage::Copying { since } if since < accessed_at)
+            {
+                copy.stage = ArchiveStage::OnNodes;
+            }
+            store_material(txn, at, &access.material, Some(&before), after)?;
+        }
+        append(txn, accessed_at, Actor { name: access.by.clone(), address: access.address.clone() }, event)?;
+    }
+    Ok(Outcome::Done)
+}

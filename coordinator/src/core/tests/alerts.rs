@@ -1,0 +1,118 @@
+//! When alerts begin and end.
+
+use super::support::*;
+use crate::core::{
+    alerts::{
+        conditions::AlertInputs, delays::AlertDelays, disk_forecast::due_samples, records::ActiveAlerts,
+        settings::AlertSettings,
+    },
+    command::Command,
+    nodes::observations::Observations,
+    notifications::{NotificationSubject, Notifications},
+    state::reader::TableReader as _,
+};
+use microtome_proto::{
+    NodeId,
+    alert::{Alert, AlertKind},
+    node::NodeReport,
+};
+use std::collections::BTreeMap;
+
+/// Does what the leader does at each check. Returns the alerts to show.
+fn check(world: &mut TestCluster, delays: &mut AlertDelays) -> Vec<Alert> {
+    let (healing, snapshot) = (world.healing(), world.snapshot());
+    let active = world.view.scan_records::<ActiveAlerts>(&[], None).map(Result::unwrap).collect();
+    let (settings, health) = (&AlertSettings::default(), &BTreeMap::new());
+    let inputs = AlertInputs {
+        snapshot: &snapshot,
+        settings,
+        at: world.at(),
+        coordinators: &[],
+        healing: &healing,
+        health,
+        active: &active,
+    };
+    let (alerts, mut commands) =
+        delays.compare(inputs.problems().unwrap(), active, (world.now_ms, 60_000), &["to".to_owned()]);
+    commands.extend(due_samples(&snapshot, world.at()).unwrap());
+    for command in commands {
+        world.accept(Command::Alert(command));
+    }
+    alerts
+}
+
+fn watch(world: &mut TestCluster, delays: &mut AlertDelays, seconds: u64, nodes: &[&NodeId]) {
+    for _ in 0..seconds {
+        world.run_for(1, nodes);
+        check(world, delays);
+    }
+}
+
+/// Returns the kind of each queued message, and whether it tells of an end.
+fn messages(world: &TestCluster) -> Vec<(AlertKind, bool)> {
+    let queued = world.view.scan_records::<Notifications>(&[], None).map(|entry| entry.unwrap().1.subject);
+    let summarise = |subject| match subject {
+        NotificationSubject::Alert { alert, ended_at, .. } => (alert.kind, ended_at.is_some()),
+        other => panic!("{other:?}"),
+    };
+    queued.map(summarise).collect()
+}
+
+#[test]
+fn a_brief_outage_sends_nothing_and_a_long_one_two_messages_despite_a_new_leader() {
+    let (mut world, n, _) = TestCluster::replicated(3);
+    let (all, delays) = ([&n[0], &n[1], &n[2]], &mut AlertDelays::default());
+    watch(&mut world, delays, 40, &all[1..]);
+    watch(&mut world, delays, 70, &all);
+    assert_eq!(messages(&world), []);
+    watch(&mut world, delays, 100, &all[1..]);
+    assert_eq!(messages(&world), [(AlertKind::NodeDown, false)], "the replicas were repaired");
+    (world.observations, *delays) = (Observations::new(world.now_ms), AlertDelays::default());
+    watch(&mut world, delays, 100, &all[1..]);
+    watch(&mut world, delays, 70, &all);
+    assert_eq!(messages(&world), [(AlertKind::NodeDown, false), (AlertKind::NodeDown, true)]);
+}
+
+#[test]
+fn replicas_that_cannot_be_made_raise_an_alert() {
+    let (mut world, n, m) = TestCluster::replicated(2);
+    let delays = &mut AlertDelays::default();
+    world.accept(set_population(&m, 3));
+    watch(&mut world, delays, 70, &[&n[0], &n[1]]);
+    assert_eq!(messages(&world), [(AlertKind::MissingReplicas, false)]);
+}
+
+#[test]
+fn a_filling_disk_is_forecast_before_it_passes_the_threshold() {
+    let mut world = TestCluster::new();
+    let (node, delays) = (world.node("a", None), &mut AlertDelays::default());
+    let mut first_seen = BTreeMap::new();
+    // 6 of 100 GiB a day.
+    for hour in 1..350 {
+        world.now_ms += 3_600_000;
+        world.beat_as(&node, report(100 * GIB - hour * GIB / 4));
+        for alert in check(&mut world, delays) {
+            first_seen.entry(alert.kind).or_insert(hour);
+        }
+    }
+    let expected = [
+        (AlertKind::DiskUsage, 340),
+        (AlertKind::DiskForecast, 400 - 7 * 24 + 1),
+        (AlertKind::BackupTooOld, 8 * 24 + 1),
+    ];
+    assert_eq!(first_seen, expected.into());
+}
+
+#[test]
+fn the_alert_about_a_silent_nodes_damage_does_not_end() {
+    let mut world = TestCluster::new();
+    let (node, delays) = (world.node("a", None), &mut AlertDelays::default());
+    for _ in 0..70 {
+        world.now_ms += 1_000;
+        world.beat_as(&node, NodeReport { damaged: 1, ..report(50 * GIB) });
+        check(&mut world, delays);
+    }
+    world.observations = Observations::new(world.now_ms);
+    watch(&mut world, delays, 100, &[]);
+    assert_eq!(messages(&world), [(AlertKind::DamagedReplicas, false), (AlertKind::NodeDown, false)]);
+}

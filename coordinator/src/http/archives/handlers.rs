@@ -1,0 +1,119 @@
+//! Archives, restores and holds single materials.
+
+use crate::{
+    core::{
+        archive::{commands::ArchiveCommand, policy::policy_for},
+        command::{Actor, Command},
+        materials::records::{MaterialRecord, Materials},
+        state::reader::TableReader as _,
+    },
+    http::{App, Shared, access::RequestActor, response_url_rewriting::json_for, validate},
+};
+use axum::{
+    extract::State,
+    http::header,
+    response::{IntoResponse as _, Response},
+};
+use microtome_proto::{
+    Code, MaterialId, Problem,
+    archive::{ArchiveState, ArchiveStatus, Preview},
+    hold::PatchHold,
+    material::Material,
+};
+use microtome_server::{
+    ClientAddresses,
+    extract::{Json, Path},
+};
+
+/// Seconds after which a client should ask again for a material that is being restored.
+const RESTORE_RETRY_S: u32 = 2;
+
+pub(super) async fn archive(
+    State(app): Shared,
+    client: ClientAddresses,
+    Path(id): Path<MaterialId>,
+    RequestActor(by): RequestActor,
+) -> Result<axum::Json<Material>, Problem> {
+    let record = app.require_record(&id).await?;
+    let Some(policy) = policy_for(&app.config.archives, &record) else {
+        let detail = format!("no archive is configured for {id}: add one under [archives] in cluster.toml");
+        return Err(Problem::new(Code::Conflict, detail));
+    };
+    let start = ArchiveCommand::Start { material: id.clone(), archive: policy.name.clone() };
+    app.group.propose_by(by, Command::Archive(start)).await?.into_result()?;
+    Ok(json_for(&client, app.local_material(&id)?))
+}
+
+pub(super) async fn unarchive(
+    State(app): Shared,
+    client: ClientAddresses,
+    Path(id): Path<MaterialId>,
+    RequestActor(by): RequestActor,
+) -> Result<axum::Json<Material>, Problem> {
+    app.group.linearize().await?;
+    Ok(json_for(&client, app.start_restore(&id, by).await?))
+}
+
+pub(super) async fn preview(
+    State(app): Shared,
+    Path((id, preview)): Path<(MaterialId, Preview)>,
+) -> Result<Response, Problem> {
+    let record = app.require_record(&id).await?;
+    let archive =
+        record.verified_archive().ok_or_else(|| Problem::new(Code::NotFound, format!("{id} is not in an archive")))?;
+    let jpeg = app.control.archived_preview(archive, &id, preview).await.map_err(|problem| match problem.code {
+        Code::NotFound => Problem::new(Code::NotFound, format!("{id} has no {} in the archive", preview.as_str())),
+        _ => problem,
+    })?;
+    Ok(([(header::CONTENT_TYPE, "image/jpeg"), (header::X_CONTENT_TYPE_OPTIONS, "nosniff")], jpeg).into_response())
+}
+
+pub(super) async fn hold(
+    State(app): Shared,
+    client: ClientAddresses,
+    Path(id): Path<MaterialId>,
+    RequestActor(by): RequestActor,
+    Json(patch): Json<PatchHold>,
+) -> Result<axum::Json<Material>, Problem> {
+    if let Some(Some(reason)) = &patch.legal_hold {
+        validate::name("legal_hold", reason)?;
+    }
+    app.group.propose_by(by, Command::SetHold { material: id.clone(), patch }).await?.into_result()?;
+    Ok(json_for(&client, app.local_material(&id)?))
+}
+
+impl App {
+    async fn require_record(&self, id: &MaterialId) -> Result<MaterialRecord, Problem> {
+        let record = self.read(|snapshot| snapshot.view.get_record::<Materials>(id)).await?;
+        let record = record.filter(|record| !record.is_deleted());
+        record.ok_or_else(|| Problem::new(Code::NotFound, format!("there is no material {id}")))
+    }
+
+    /// Starts to restore a material, or cancels archiving. Otherwise writes nothing, because clients poll.
+    async fn start_restore(&self, id: &MaterialId, by: Option<Actor>) -> Result<Material, Problem> {
+        let material = self.local_material(id)?;
+        let state = material.archive.as_ref().map(|archive| archive.state);
+        if !matches!(state, Some(ArchiveState::Archived | ArchiveState::Archiving)) {
+            return Ok(material);
+        }
+        self.control.observe(|observed| observed.archive_transfers.restore_errors.remove(id));
+        let restore = Command::Archive(ArchiveCommand::Restore { material: id.clone() });
+        self.group.propose_by(by, restore).await?.into_result()?;
+        self.local_material(id)
+    }
+
+    /// Starts to restore a material that somebody wants to read, and returns the error for that request.
+    pub(crate) async fn restore_for_reading(&self, id: &MaterialId) -> Problem {
+        match self.start_restore(id, None).await.map(|material| material.archive) {
+            Ok(Some(ArchiveStatus { name, error: Some(error), .. })) => {
+                Problem::new(Code::ArchiveUnavailable, format!("{id} cannot be restored from '{name}': {error}"))
+            }
+            Ok(status) => {
+                let percent = status.and_then(|status| status.percent).unwrap_or(0);
+                let problem = Problem::new(Code::Restoring, format!("{percent} % of {id} are restored"));
+                Problem { retry_after_s: Some(RESTORE_RETRY_S), ..problem }
+            }
+            Err(problem) => problem,
+        }
+    }
+}

@@ -1,0 +1,5 @@
+//! Archives and holds.
+
+mod handlers;
+mod recovery;
+pub(super) mod routes;

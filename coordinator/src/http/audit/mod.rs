@@ -1,0 +1,4 @@
+//! The audit log.
+
+pub(super) mod handlers;
+pub(super) mod routes;

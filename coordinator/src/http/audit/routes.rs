@@ -1,0 +1,35 @@
+//! `/v1/audit`.
+
+use super::handlers;
+use crate::http::{
+    access::Permission,
+    leader_forwarding::Forwarding,
+    openapi::{
+        builder::{ApiTag, Operation, Parameter},
+        common::{next, page},
+        handler_types::SchemaRef,
+    },
+};
+use microtome_proto::audit::{AuditFilter, AuditFormat};
+
+pub(crate) fn api_tag() -> ApiTag {
+    ApiTag {
+        name: "Audit",
+        text: "Who has changed, viewed or downloaded what. The last 1,000,000 entries are kept.",
+        operations: vec![
+            Operation::get("/v1/audit", "listAudit", "Lists the audit log, newest first")
+                .handler(Permission::Administrator, handlers::list)
+                .text("With a filter, a page can be short or empty although `next_cursor` leads to more entries.")
+                .with(Parameter::fields_of::<AuditFilter>())
+                .with(page())
+                .returns(200, "A page.")
+                .links([next("listAudit")]),
+            Operation::get("/v1/audit/exports/{format}", "exportAudit", "Returns all matching entries as one file")
+                .handler(Permission::Administrator, handlers::export)
+                .forwarding(Forwarding::Streaming)
+                .with([Parameter::path("format", "The file format.", SchemaRef::of::<AuditFormat>(), "csv")])
+                .with(Parameter::fields_of::<AuditFilter>())
+                .returns_bytes(200, "The entries, newest first.", &["text/csv", "application/x-ndjson"]),
+        ],
+    }
+}

@@ -1,0 +1,79 @@
+//! Filters and export formats of the audit log.
+
+use crate::{Timestamp, account::AuditEntry};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+/// Selects the entries that match all given fields.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct AuditFilter {
+    /// Name or id of a user, or a token's subject.
+    pub user: Option<String>,
+    /// Id or name of the affected object, such as a material id.
+    pub object: Option<String>,
+    /// An action, such as `view_material`.
+    pub action: Option<String>,
+    /// Only entries from this time on.
+    pub from: Option<Timestamp>,
+    /// Only entries before this time.
+    pub before: Option<Timestamp>,
+}
+
+/// The file format of an export.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum AuditFormat {
+    /// Comma-separated values in UTF-8, with a header line.
+    Csv,
+    /// One JSON object per line.
+    Jsonl,
+}
+
+impl AuditFormat {
+    /// Its file extension, and its name in a URL.
+    pub const fn as_str(self) -> &'static str {
+        match self {
+            Self::Csv => "csv",
+            Self::Jsonl => "jsonl",
+        }
+    }
+
+    /// The text before the first entry. Without the byte-order mark, Excel would not read CSV as UTF-8.
+    pub const fn header(self) -> &'static str {
+        match self {
+            Self::Csv => "\u{feff}sequence,at,by,by_name,address,act,object,detail\r\n",
+            Self::Jsonl => "",
+        }
+    }
+
+    /// Formats an entry, with its line ending.
+    pub fn line(self, entry: &AuditEntry) -> String {
+        let AuditEntry { sequence, at, by, by_name, address, act, object, detail } = entry;
+        match self {
+            Self::Csv => {
+                let texts = [by, by_name, address, act, object, detail].map(|text| csv_field(text));
+                format!("{sequence},{at},{}\r\n", texts.join(","))
+            }
+            Self::Jsonl => format!("{}\n", serde_json::json!(entry)),
+        }
+    }
+}
+
+/// Quotes a text. An apostrophe keeps spreadsheets from evaluating one that looks like a formula.
+fn csv_field(text: &str) -> String {
+    let apostrophe = if text.trim_start().starts_with(['=', '+', '-', '@']) { "'" } else { "" };
+    format!("\"{apostrophe}{}\"", text.replace('"', "\"\""))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_file_name_stays_text_in_a_spreadsheet() {
+        assert_eq!(csv_field("a, \"b\"; c"), "\"a, \"\"b\"\"; c\"");
+        for formula in ["=1+1", "+1", "-1", "@SUM(A1)", "\t=1"] {
+            assert_eq!(csv_field(formula), format!("\"'{formula}\""));
+        }
+    }
+}

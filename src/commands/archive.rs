@@ -1,0 +1,73 @@
+//! `archive` and `unarchive`.
+
+use super::{
+    Context,
+    move_and_trash::{MaterialIds, change_each},
+};
+use crate::{progress::Progress, terminal::name_of};
+use anyhow::bail;
+use clap::Args;
+use microtome_proto::{
+    MaterialId,
+    archive::{ArchiveState, ArchiveStatus},
+    material::Material,
+};
+use std::time::Duration;
+
+const POLL_INTERVAL: Duration = Duration::from_millis(300);
+
+#[derive(Debug, Args)]
+pub(crate) struct ArchiveArgs {
+    #[command(flatten)]
+    materials: MaterialIds,
+    /// Only start the transfers
+    #[arg(long)]
+    no_wait: bool,
+}
+
+pub(super) async fn archive(context: &Context, ArchiveArgs { materials, no_wait }: ArchiveArgs) -> anyhow::Result<()> {
+    let change = async |id: &MaterialId| {
+        let started = context.client.archive_material(id).await?;
+        if no_wait {
+            return Ok(started);
+        }
+        let material = wait_for_transfer(context, started).await?;
+        if material.archive.as_ref().is_none_or(|archive| archive.state != ArchiveState::Archived) {
+            bail!("somebody has used it in the meantime");
+        }
+        Ok(material)
+    };
+    change_each(context, &materials.ids, if no_wait { "queued" } else { "archived" }, change).await
+}
+
+pub(super) async fn unarchive(
+    context: &Context,
+    ArchiveArgs { materials, no_wait }: ArchiveArgs,
+) -> anyhow::Result<()> {
+    let change = async |id: &MaterialId| {
+        let started = context.client.unarchive_material(id).await?;
+        if no_wait { Ok(started) } else { wait_for_transfer(context, started).await }
+    };
+    change_each(context, &materials.ids, if no_wait { "queued" } else { "restored" }, change).await
+}
+
+/// Shows the progress until the material is neither being archived nor being restored.
+pub(super) async fn wait_for_transfer(context: &Context, mut material: Material) -> anyhow::Result<Material> {
+    let progress = Progress::of_fraction(&material.name);
+    while let Some(status @ ArchiveStatus { percent: Some(percent), .. }) = &material.archive {
+        if let Some(error) = &status.error {
+            bail!("the archive '{}' fails: {error}. The cluster keeps trying", status.name);
+        }
+        progress.set_fraction(f64::from(*percent) / 100.0, &name_of(&status.state));
+        tokio::time::sleep(POLL_INTERVAL).await;
+        material = context.client.material(&material.id).await?;
+    }
+    Ok(material)
+}
+
+/// Describes a material's copy in an archive.
+pub(super) fn describe(ArchiveStatus { name, state, percent, error }: &ArchiveStatus) -> String {
+    let percent = percent.map(|percent| format!(", {percent} %")).unwrap_or_default();
+    let error = error.as_ref().map(|error| format!("; failing: {error}")).unwrap_or_default();
+    format!("{name} ({}{percent}){error}", name_of(state))
+}

@@ -1,0 +1,116 @@
+//! An archive on an S3 server that fails in several ways.
+
+use super::{
+    download,
+    garage::{BUCKET, Garage, KEY_ID, SECRET_KEY},
+    wait_for_failure, wait_until_freed,
+};
+use crate::support::harness::{Cluster, eventually, loopback, noise};
+use std::{fs, sync::Arc};
+use tokio::{
+    io::{AsyncReadExt as _, AsyncWriteExt as _},
+    net::{TcpListener, TcpStream},
+    sync::watch,
+};
+
+/// Forwards connections, and stalls once the allowed number of request bytes has passed.
+struct Valve {
+    address: String,
+    allowed: Arc<watch::Sender<usize>>,
+}
+
+impl Valve {
+    async fn start(target: String) -> Self {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let valve = Self {
+            address: listener.local_addr().unwrap().to_string(),
+            allowed: Arc::new(watch::Sender::new(usize::MAX)),
+        };
+        let allowed = Arc::clone(&valve.allowed);
+        tokio::spawn(async move {
+            while let Ok((client, _)) = listener.accept().await {
+                if let Ok(server) = TcpStream::connect(&target).await {
+                    tokio::spawn(forward(client, server, Arc::clone(&allowed)));
+                }
+            }
+        });
+        valve
+    }
+
+    async fn stall_after(&self, bytes: usize, start: impl Future) {
+        self.allowed.send_replace(bytes);
+        start.await;
+        eventually("the transfer stalls", || async { (*self.allowed.borrow() == 0).then_some(()) }).await;
+    }
+
+    fn open(&self) {
+        self.allowed.send_replace(usize::MAX);
+    }
+}
+
+async fn forward(mut client: TcpStream, mut server: TcpStream, allowed: Arc<watch::Sender<usize>>) {
+    let ((mut from_client, mut to_client), (mut from_server, mut to_server)) = (client.split(), server.split());
+    let requests = async {
+        let mut buffer = vec![0; 1 << 16];
+        loop {
+            let len = from_client.read(&mut buffer).await.ok().filter(|len| *len > 0)?;
+            allowed.subscribe().wait_for(|allowed| *allowed > 0).await.ok()?;
+            allowed.send_modify(|allowed| *allowed = allowed.saturating_sub(len));
+            to_server.write_all(&buffer[..len]).await.ok()?;
+        }
+    };
+    tokio::select! {
+        None::<()> = requests => {}
+        _ = tokio::io::copy(&mut from_server, &mut to_client) => {}
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn nothing_is_freed_with_a_wrong_key_a_full_bucket_or_a_killed_server() {
+    let Some(mut garage) = Garage::new().await else { return };
+    let (valve, folder) = (Valve::start(garage.address.clone()).await, tempfile::tempdir().unwrap());
+    let key_file = folder.path().join("key");
+    let config = format!(
+        "[archives.cold]\nlocation = 's3://{BUCKET}/a folder/'\nendpoint = 'http://{}/'\nregion = 'garage'\n\
+         access_key_id = '{KEY_ID}'\nsecret_key_file = {key_file:?}\n",
+        valve.address
+    );
+    let specs = loopback(3);
+    let mut cluster = Cluster::start_with(&specs[..1], &specs[1..], &config, None).await;
+    // Three parts.
+    let bytes = noise(17 << 20, 1);
+    let id = cluster.put("reads.bam", &bytes, 2).await.id;
+    cluster.wait_until_replicated(&id).await;
+
+    fs::write(&key_file, "wrong").unwrap();
+    garage.run(&format!("bucket set-quotas {BUCKET} --max-size 1MiB"));
+    cluster.client.archive_material(&id).await.unwrap();
+    wait_for_failure(&cluster, &id, "403").await;
+    fs::write(&key_file, format!("\u{feff}{SECRET_KEY}\r\n")).unwrap();
+    wait_for_failure(&cluster, &id, "quota").await;
+
+    valve.stall_after(9 << 20, async { garage.run(&format!("bucket set-quotas {BUCKET} --max-size none")) }).await;
+    garage.kill();
+    wait_for_failure(&cluster, &id, "error sending request").await;
+
+    // The writing node and the leader die, too.
+    valve.stall_after(9 << 20, garage.start()).await;
+    cluster.nodes.iter_mut().chain(&mut cluster.coordinators).for_each(|server| server.kill());
+    assert!(cluster.nodes.iter().all(|node| Cluster::holds(node, &id)));
+    valve.open();
+    cluster.nodes.iter_mut().chain(&mut cluster.coordinators).for_each(|server| server.start());
+    wait_until_freed(&cluster, &id).await;
+
+    let specs = loopback(2);
+    let other = Cluster::start_with(&specs[..1], &specs[1..], &config, None).await;
+    assert_eq!(other.command_json(&["recover", "--archive", "cold", "--dry-run"]), serde_json::json!([id]));
+    drop(other);
+    assert!(download(&cluster, &id) == bytes);
+    cluster.command_json(&["archive", id.as_str()]);
+    cluster.client.delete_material(&id).await.unwrap();
+    let is_empty = |line: &str| line.split_whitespace().eq(["Objects:", "0"]);
+    eventually("the bucket is empty", || async {
+        garage.run(&format!("bucket info {BUCKET}")).lines().any(is_empty).then_some(())
+    })
+    .await;
+}
