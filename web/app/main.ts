@@ -41,6 +41,8 @@ import { Runs } from "./live/runs.ts";
 import { Searches } from "./live/searches.ts";
 import { EMPTY, Store } from "./live/store.ts";
 import { followLinks } from "./panels/account_card.ts";
+import { createAlertsLink } from "./panels/alerts_link.ts";
+import { createArchivedView } from "./panels/archived_view.ts";
 import { createClusterBar } from "./panels/cluster_bar.ts";
 import { createConnectionBanner, workingLink } from "./panels/connection_banner.ts";
 import { createHelp } from "./panels/help.ts";
@@ -69,8 +71,8 @@ await keepLoggedIn(api);
 const health = new NodeHealth();
 const notices = new Notices();
 const tokens = new MaterialTokens(api);
-const thumbnails = new Thumbnails(health, tokens);
-const labels = new Thumbnails(health, tokens, "label");
+const thumbnails = new Thumbnails(api, health, tokens);
+const labels = new Thumbnails(api, health, tokens, "label");
 const searches = new Searches(api, store);
 const openCase = new OpenCase(store, searches);
 const open = new OpenMaterial(api, store, health, tokens);
@@ -159,7 +161,7 @@ const library = new Library(libraryDeps);
 const uploadsPanel = createUploadsPanel(store, uploads, choose);
 store.watch(["openId"], ({ openId }) => (openId === undefined ? library.bar.append(uploadsPanel) : list.element.prepend(uploadsPanel)));
 const frame = createFrame({
-  cluster: createClusterBar(store),
+  cluster: createClusterBar(store, createAlertsLink(api, store)),
   banner: createConnectionBanner(api, store),
   links: boards.links,
   list: list.element,
@@ -168,7 +170,7 @@ const frame = createFrame({
 });
 const layout = new ViewerLayout(frame.stage, () => void copyLink());
 const overlays = new Overlays({ store, viewer: layout.viewer, downloads, notices });
-frame.stage.append(overlays.element, library.element, createProblemCard(store, open, downloads, (id) => restore(libraryDeps, id)));
+frame.stage.append(overlays.element, library.element, createArchivedView(api, store), createProblemCard(store, open, downloads, (id) => restore(libraryDeps, id)));
 frame.side.append(
   createSlidePanel(store, open),
   createRunsPanel({ store, runs, overlays, notices, startOther: () => submit() }),

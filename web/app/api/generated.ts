@@ -65,7 +65,9 @@ export type AnySchema =
   | AnnotationVersion
   | ChangedAnnotations
   | FoundCasePage
-  | FoundMaterialPage;
+  | FoundMaterialPage
+  | Alerts
+  | PatchHold;
 export type Timestamp = string;
 export type MaterialId = string;
 export type RunId = string;
@@ -77,6 +79,7 @@ export type ClusterId = string;
 export type Missed = "skip" | "once";
 export type Overlap = "skip" | "queue" | "replace";
 export type UserId = string;
+export type ArchiveState = "archiving" | "archived" | "restoring" | "restored";
 export type CaseId = string;
 export type Condition =
   | "nothing"
@@ -118,6 +121,21 @@ export type InvitationId = string;
 export type NoPlace = "no_node" | "no_room" | "no_source";
 export type Operation = "cordon" | "uncordon" | "drain" | "remove";
 export type CaseState = "open" | "in_progress" | "closed";
+export type AlertKind =
+  | "no_leader"
+  | "coordinator_down"
+  | "node_down"
+  | "damaged_replicas"
+  | "missing_replicas"
+  | "disk_usage"
+  | "disk_forecast"
+  | "archive_failing"
+  | "upload_check_failing"
+  | "identity_provider_unreachable"
+  | "certificate_expiring"
+  | "clock_skew"
+  | "backup_too_old";
+export type AlertState = "pending" | "active" | "ending";
 
 export interface AcceptInvitation {
   token: string;
@@ -273,6 +291,7 @@ export interface MadeToken {
   token: string;
 }
 export interface Material {
+  archive?: ArchiveStatus;
   blake3?: string;
   case?: CaseId;
   check?: CheckResult;
@@ -282,7 +301,9 @@ export interface Material {
   expires_at?: Timestamp;
   id: MaterialId;
   idle_s?: number;
+  keep_until?: Timestamp;
   key?: string;
+  legal_hold?: string;
   media_type: string;
   metadata?: {
     [k: string]: string;
@@ -301,6 +322,12 @@ export interface Material {
   upload_url?: string;
   used_at?: Timestamp;
   view: string;
+}
+export interface ArchiveStatus {
+  error?: string;
+  name: string;
+  percent?: number;
+  state: ArchiveState;
 }
 export interface CheckResult {
   by: string[];
@@ -627,6 +654,7 @@ export interface AuditEntry {
   address?: string;
   at: Timestamp;
   by: string;
+  by_name?: string;
   detail?: string;
   object?: string;
   sequence: number;
@@ -883,4 +911,21 @@ export interface FoundMaterialPage {
   items: FoundMaterial[];
   next_cursor?: string;
   total: number;
+}
+export interface Alerts {
+  backup_at?: Timestamp;
+  items: Alert[];
+  recipients: number;
+}
+export interface Alert {
+  kind: AlertKind;
+  remedy: string;
+  since: Timestamp;
+  state: AlertState;
+  subject: string;
+  summary: string;
+}
+export interface PatchHold {
+  keep_until?: Timestamp | null;
+  legal_hold?: string | null;
 }

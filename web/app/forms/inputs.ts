@@ -27,7 +27,7 @@ interface TextOptions {
   value?: string | undefined;
   hint?: string;
   optional?: boolean;
-  type?: "email" | "url";
+  type?: "date" | "email" | "url";
   /** Returns the value and label of each suggestion. */
   suggest?: (typed: string) => Promise<[string, string][]>;
 }

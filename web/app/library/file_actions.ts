@@ -1,8 +1,10 @@
-// Renames, moves, deletes and restores a file, and sets its expiry and number of copies.
+// Renames, moves, archives, deletes and restores a file, and sets its expiry, hold and number of copies.
 
-import type { MoveMaterial, PatchMaterial } from "../api/generated.ts";
+import { startRestore } from "../api/archive.ts";
+import type { MoveMaterial, PatchHold, PatchMaterial } from "../api/generated.ts";
 import type { Material } from "../api/types.ts";
 import { h } from "../dom.ts";
+import { localDate } from "../format.ts";
 import { confirm, openDialog, openForm, showError } from "../forms/form_dialog.ts";
 import { DAY_S, choice, limit, text } from "../forms/inputs.ts";
 import { isAdministrator } from "../live/identity.ts";
@@ -31,6 +33,10 @@ function actionsOn(deps: Deps, material: Material): Actions {
     ["Move to a case", () => move(deps, material)],
     ["Set expiry", () => setExpiry(deps, material)],
     isAdministrator() && ["Set number of copies", () => setCopies(deps, material)],
+    isAdministrator() && ["Protect against deletion", () => setHold(deps, material)],
+    material.state === "archived" || material.archive?.state === "archiving"
+      ? ["Restore from the archive", () => deps.searches.after(startRestore(deps.api, material.id))]
+      : isAdministrator() && ["Archive now", () => deps.searches.after(deps.api.post(`/v1/materials/${material.id}/archive`))],
     ["Delete", () => trash(deps, material)],
   ];
 }
@@ -95,6 +101,26 @@ function setExpiry(deps: Deps, { id, name, expires_at: date, idle_s: idleS }: Ma
     action: "Save",
     // Sending an unchanged period would start it again.
     send: ({ fixed, idle }) => patch(deps, id, { ...(fixed !== leftS && { expires_in_s: fixed }), ...(idle !== idleS && { idle_expires_in_s: idle }) }),
+  });
+}
+
+function setHold({ api, searches }: Deps, { id, name, legal_hold: reason = "", keep_until: until }: Material): Promise<unknown> {
+  const date = until === undefined ? "" : localDate(Date.parse(until) - 1);
+  return openForm({
+    title: `Protect ${name}`,
+    text: ["Nobody can delete the file while either field applies. Empty a field to release the file. The audit trail records both."],
+    fields: {
+      legal: text("Reason for a legal hold", { value: reason, optional: true }),
+      keep: text("Keep at least until", { value: date, optional: true, type: "date" }),
+    },
+    action: "Save",
+    send: ({ legal, keep }) => {
+      const changes: PatchHold = {
+        ...(legal !== reason && { legal_hold: legal || null }),
+        ...(keep !== date && { keep_until: keep ? new Date(`${keep}T24:00`).toISOString() : null }),
+      };
+      return searches.after(api.patch(`/v1/materials/${id}/hold`, changes));
+    },
   });
 }
 

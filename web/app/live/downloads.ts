@@ -2,6 +2,8 @@
 // set.
 
 import type { Api } from "../api/api.ts";
+import { startRestore } from "../api/archive.ts";
+import { Problem } from "../api/problem.ts";
 import type { MaterialTokens } from "../api/material_tokens.ts";
 import type { Material } from "../api/types.ts";
 import { h } from "../dom.ts";
@@ -38,6 +40,10 @@ export class Downloads {
 
   private async find(id: string): Promise<{ material: Material; source: MaterialSource }> {
     const material = await this.api.get<Material>(`/v1/materials/${id}`);
+    if (material.state === "archived") {
+      await startRestore(this.api, id);
+      throw new Problem(503, "restoring", "The file is being restored from the archive", material.name, "Try again in a moment.");
+    }
     const source = new MaterialSource(this.health, this.tokens.of(id));
     source.update(material.replicas);
     return { material, source };

@@ -17,6 +17,8 @@ export type ClusterEvent =
   | { kind: "batch"; data: Batch }
   | { kind: "material"; data: Material }
   | { kind: "material_deleted"; data: string }
+  /** The id of a case that was created, changed or deleted, or has lost a file. */
+  | { kind: "case"; data: string }
   /** Some events were dropped. */
   | { kind: "missed" };
 
@@ -26,7 +28,7 @@ export interface EventHandlers {
   onLiveChange: (live: boolean) => void;
 }
 
-const KINDS = new Set<string>(["run", "batch", "material", "material_deleted", "missed"] satisfies ClusterEvent["kind"][]);
+const KINDS = new Set<string>(["run", "batch", "material", "material_deleted", "case", "missed"] satisfies ClusterEvent["kind"][]);
 
 export function subscribeToEvents(api: Api, handlers: EventHandlers): void {
   void keepListening(api, handlers);

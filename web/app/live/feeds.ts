@@ -17,7 +17,7 @@ import { EMPTY, type State, type Store } from "./store.ts";
 const CLUSTER_EVERY_MS = 1_500;
 const IDENTITY_EVERY_MS = 15_000;
 const PROBE_TIMEOUT_MS = 2_000;
-/** Changes to cases have no events, so lists are also polled while the event stream is up. */
+/** Changes to teams have no events, so lists are also polled while the event stream is up. */
 const LIVE_LIST_EVERY_MS = 30_000;
 const LIST_EVERY_MS = 5_000;
 
@@ -74,6 +74,7 @@ export function startFeeds(api: Api, store: Store<State>, runs: Runs, batches: B
     else if (event.kind === "batch") batches.applyEvent(event.data);
     else if (event.kind === "material") searches.applyChange(event.data);
     else if (event.kind === "material_deleted") searches.applyDeletion(event.data);
+    else if (event.kind === "case") searches.refresh("soon");
     else refreshAll();
     const changed = event.kind === "material" ? event.data.id : event.kind === "material_deleted" && event.data;
     if (changed === store.state.openId) open.refreshNow();

@@ -1,6 +1,7 @@
 // Tracks the replicas and slide properties of the open material.
 
 import type { Api } from "../api/api.ts";
+import { startRestore } from "../api/archive.ts";
 import { Problem, asProblem } from "../api/problem.ts";
 import { type TokenProvider, MaterialTokens } from "../api/material_tokens.ts";
 import type { Material, SlideInfo } from "../api/types.ts";
@@ -28,6 +29,7 @@ export class OpenMaterial {
   source: MaterialSource;
   private poll: Poll | undefined;
   private abort = new AbortController();
+  private wasOnNodes = false;
 
   constructor(
     private readonly api: Api,
@@ -40,6 +42,7 @@ export class OpenMaterial {
 
   open(id: string): void {
     this.close();
+    this.wasOnNodes = false;
     const { abort } = this;
     const known = this.store.state.materials?.find((material) => material.id === id);
     const tokenProvider = this.tokens.of(id);
@@ -77,11 +80,19 @@ export class OpenMaterial {
     this.source.update(material.replicas);
     // Access may have been granted since the last attempt.
     this.store.patch({ material, ...(this.store.state.material === undefined && { problem: undefined }) });
+    if (material.state === "archived") return this.restore(material);
+    this.wasOnNodes = true;
     const { slide, problem } = this.store.state;
     if (slide !== undefined || (problem !== undefined && !problem.retryable)) return;
     // Nothing can be loaded during the upload. Clear any earlier error, which would hide the progress.
     if (material.replicas.some((replica) => replica.state === "verified")) await this.load(id, signal);
     else this.store.patch({ problem: undefined });
+  }
+
+  /** Opening restores a file. One that is archived while it is open stays there, or a forgotten tab would undo that. */
+  private async restore({ id, archive }: Material): Promise<void> {
+    this.store.patch({ slide: undefined, problem: undefined });
+    if (archive?.state === "archived" && !this.wasOnNodes) await startRestore(this.api, id);
   }
 
   private showFailure(problem: Problem): void {

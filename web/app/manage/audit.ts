@@ -1,41 +1,71 @@
-// The audit trail, newest first.
+// The audit trail, newest first, with filters and exports.
 
 import type { Api } from "../api/api.ts";
 import type { AuditEntry } from "../api/generated.ts";
-import { fetchAll, serverPages } from "../api/paging.ts";
-import type { Child } from "../dom.ts";
+import { serverPages } from "../api/paging.ts";
+import { type Child, h } from "../dom.ts";
 import { localDate, localTime } from "../format.ts";
+import { filterRow, searchInput } from "../library/filters.ts";
 import { saveBlob } from "../live/downloads.ts";
-import { formatCsv } from "../tables/csv.ts";
-import type { TableOptions } from "../tables/table.ts";
-import { type Context, tableSection } from "./layout.ts";
+import type { Actions } from "../tables/action.ts";
+import { Table } from "../tables/table.ts";
+import { type Context, section } from "./layout.ts";
 import { namesOf } from "./people.ts";
 
+const COMMON_ACTIONS = ["view", "download", "create", "delete", "expire", "archive", "hold", "release"].map((verb) => `${verb} material`);
+
 export function auditPart({ api }: Context): Child[] {
-  const table: TableOptions<AuditEntry> = {
+  const filters = createFilters(() => void table.reload([]));
+  const table = new Table<AuditEntry>({
     label: "Audit trail",
     source: async (cursor) => {
-      const page = await serverPages<AuditEntry>(api, "/v1/audit")(cursor);
-      const names = await namesOf(api, page.items.flatMap(({ by, object = "" }) => [by, object]));
-      const named = (id = ""): string => (names.has(id) ? `${names.get(id)} (${id})` : id);
-      return { ...page, items: page.items.map((entry) => ({ ...entry, by: named(entry.by), object: named(entry.object) })) };
+      const page = await serverPages<AuditEntry>(api, `/v1/audit${filters.query()}`)(cursor);
+      const names = await namesOf(api, page.items.map(({ object = "" }) => object));
+      return { ...page, items: page.items.map(({ object = "", ...entry }) => ({ ...entry, object: withName(object, names.get(object)) })) };
     },
     key: ({ sequence }) => String(sequence),
     columns: [
       ["Time", ({ at }) => localTime(at, "medium")],
-      ["Who", ({ by }) => by],
+      ["Who", ({ by, by_name: name }) => withName(by, name)],
       ["Action", ({ act }) => act.replaceAll("_", " ")],
       ["Object", ({ object }) => object],
       ["Details", ({ detail }) => detail],
       ["From", ({ address }) => address],
     ],
-    empty: "Nothing has been recorded yet.",
-  };
-  return [tableSection(table, [["Download as CSV", () => download(api)]])];
+    empty: "No entry matches.",
+  });
+  const exports: Actions = [
+    ["Download as CSV", () => download(api, "csv", filters.query())],
+    ["Download as JSON lines", () => download(api, "jsonl", filters.query())],
+  ];
+  return [section("Audit trail", exports, undefined, filters.element, table.element)];
 }
 
-async function download(api: Api): Promise<void> {
-  const fields = ["sequence", "at", "by", "act", "object", "detail", "address"] as const;
-  const rows = (await fetchAll<AuditEntry>(api, "/v1/audit")).map((entry) => fields.map((field) => String(entry[field] ?? "")));
-  saveBlob(new Blob([formatCsv([fields, ...rows])], { type: "text/csv" }), `audit-${localDate(Date.now())}.csv`);
+function withName(id: string, name: string | undefined): string {
+  return name ? `${name} (${id})` : id;
+}
+
+function createFilters(onchange: () => void): { element: HTMLElement; query: () => string } {
+  const [user, object, action] = [searchInput("Name or id", onchange), searchInput("m-…", onchange), searchInput("view material", onchange)];
+  const [from, to] = [h("input", { type: "date", onchange }), h("input", { type: "date", onchange })];
+  const element = filterRow({ User: user, "File or other object": object, Action: action, "First day": from, "Last day": to });
+  element.append(h("datalist", { id: "audit-actions" }, ...COMMON_ACTIONS.map((value) => h("option", { value }))));
+  action.setAttribute("list", "audit-actions");
+  const query = (): string => {
+    const values = {
+      user: user.value.trim(),
+      object: object.value.trim(),
+      action: action.value.trim().replaceAll(" ", "_"),
+      from: new Date(`${from.value}T00:00`).toJSON(),
+      before: new Date(`${to.value}T24:00`).toJSON(),
+    };
+    const parameters = String(new URLSearchParams(Object.entries(values).filter(([, value]) => value)));
+    return parameters && `?${parameters}`;
+  };
+  return { element, query };
+}
+
+async function download(api: Api, format: "csv" | "jsonl", query: string): Promise<void> {
+  const stream = await api.stream(`/v1/audit/exports/${format}${query}`, new AbortController().signal);
+  saveBlob(await new Response(stream).blob(), `audit-${localDate(Date.now())}.${format}`);
 }

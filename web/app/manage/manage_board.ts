@@ -9,6 +9,7 @@ import { poll } from "../live/poll.ts";
 import { decodeSegment } from "../router.ts";
 import { actionButton } from "../tables/action.ts";
 import { accountPart } from "./account.ts";
+import { alertsPart } from "./alerts.ts";
 import { auditPart } from "./audit.ts";
 import { backupPart } from "./backup.ts";
 import { coordinatorsPart } from "./coordinators.ts";
@@ -37,6 +38,7 @@ const PARTS: Part[] = [
   { path: "users", title: "Users", allowed: administrators, show: usersPart, details: userDetails },
   { path: "teams", title: "Teams", allowed: users, show: teamsPart, details: teamDetails },
   { path: "spaces", title: "Spaces", allowed: () => true, show: spacesPart, details: spaceDetails },
+  { path: "alerts", title: "Alerts", allowed: administrators, show: alertsPart },
   { path: "nodes", title: "Nodes", allowed: administrators, show: nodesPart },
   { path: "coordinators", title: "Coordinators", allowed: administrators, show: coordinatorsPart },
   { path: "audit", title: "Audit trail", allowed: administrators, show: auditPart },

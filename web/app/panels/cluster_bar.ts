@@ -7,7 +7,7 @@ import type { State, Store } from "../live/store.ts";
 import type { Tone } from "./material_state.ts";
 import { createUserMenu } from "./user_menu.ts";
 
-export function createClusterBar(store: Store<State>): HTMLElement {
+export function createClusterBar(store: Store<State>, alerts: HTMLElement): HTMLElement {
   const text = h("span", { class: "health-text" });
   const dot = h("span", { class: "dot" });
   const health = h("div", { class: "health", role: "status" }, dot, text);
@@ -33,7 +33,7 @@ export function createClusterBar(store: Store<State>): HTMLElement {
     facts.title = parts.join(" · ");
     setText(facts, facts.title);
   });
-  return h("div", { class: "cluster" }, name, health, facts, createUserMenu(store));
+  return h("div", { class: "cluster" }, name, alerts, health, facts, createUserMenu(store));
 }
 
 interface HealthSummary {

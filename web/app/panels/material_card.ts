@@ -31,7 +31,7 @@ export class MaterialCard {
     this.name.title = material.name;
     const now = Date.now();
     const { content, trashed_until: trashedUntil } = material;
-    const facts = [caseName, material.owner, fileSize(material), age(material.created_at, now), expiry(material, now)];
+    const facts = [caseName, material.owner, fileSize(material), age(material.created_at, now), holdText(material, now) ?? expiry(material, now)];
     if (trashedUntil) facts.push(`can be restored until ${localTime(trashedUntil)}`);
     setText(this.meta, facts.filter(Boolean).join(" · "));
     setText(this.stain, (content?.kind !== "other" && !material.origin && stainOf(material)) || "");
@@ -43,6 +43,11 @@ export class MaterialCard {
     this.thumbnails.request(this.thumb, material);
     if (content?.kind === "slide") this.labels?.request(this.label, material);
   }
+}
+
+function holdText({ legal_hold: reason, keep_until: until }: Material, now: number): string | undefined {
+  if (reason !== undefined) return `legal hold: ${reason}`;
+  return until !== undefined && Date.parse(until) > now ? `kept until ${localTime(until)}` : undefined;
 }
 
 /** Updates a progress bar. "unknown" makes it indeterminate, and undefined hides it. */

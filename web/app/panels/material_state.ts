@@ -38,7 +38,8 @@ export function materialState(material: Material, showCopies = isAdministrator()
     case "unavailable":
       return { tone: "bad", text: "File unavailable" };
     case "archived":
-      return { tone: "quiet", text: "Archived" };
+      if (material.archive?.state !== "restoring") return { tone: "quiet", text: "Archived" };
+      return { tone: material.archive.error ? "warn" : "busy", text: "Restoring", progress: (material.archive.percent ?? 0) / 100 };
     case "deleting":
       return { tone: "quiet", text: "Being deleted" };
   }

@@ -40,7 +40,7 @@ interface Card {
 
 function chooseCard({ openId, material, slide, problem, access }: Readonly<State>, downloads: Downloads, restore: Restore): Card | undefined {
   if (access === "none") return { key: "login", build: loginCard };
-  if (openId === undefined || slide) return undefined;
+  if (openId === undefined || slide || material?.state === "archived") return undefined;
   if (problem && !problem.retryable && material && isCsv(material)) {
     return { key: `table ${material.id}`, build: () => csvCard(material, downloads) };
   }

@@ -1,5 +1,7 @@
 // Loads thumbnails or labels as they scroll into view, a few at a time.
 
+import type { Api } from "../api/api.ts";
+import { loadPreview } from "../api/archive.ts";
 import { Problem } from "../api/problem.ts";
 import type { MaterialTokens } from "../api/material_tokens.ts";
 import type { Material, SlideInfo } from "../api/types.ts";
@@ -29,6 +31,7 @@ export class Thumbnails {
   }, { rootMargin: "200px" });
 
   constructor(
+    private readonly api: Api,
     private readonly health: NodeHealth,
     private readonly tokens: MaterialTokens,
     private readonly kind: "thumbnail" | "label" = "thumbnail",
@@ -43,7 +46,7 @@ export class Thumbnails {
   request(frame: HTMLElement, material: Material): void {
     const known = this.frames.get(frame);
     this.frames.set(frame, material);
-    const readable = (of?: Material): boolean => of?.replicas.some((replica) => replica.state === "verified") ?? false;
+    const readable = (of?: Material): boolean => of?.state === "archived" || (of?.replicas.some((replica) => replica.state === "verified") ?? false);
     if (!readable(known) && readable(material)) this.observer.observe(frame);
   }
 
@@ -73,9 +76,10 @@ export class Thumbnails {
   }
 
   private async load(material: Material): Promise<HTMLImageElement | undefined> {
+    const signal = AbortSignal.timeout(30_000);
+    if (material.state === "archived") return this.loadFromArchive(material, signal);
     const source = new MaterialSource(this.health, this.tokens.of(material.id));
     source.update(material.replicas);
-    const signal = AbortSignal.timeout(30_000);
     if (material.media_type.startsWith("image/") && material.media_type !== "image/tiff") {
       if (this.kind === "label" || material.size > IMAGE_BYTES_MAX) return undefined;
       return loadScaled(source, `/v1/materials/${material.id}/file`, signal);
@@ -90,6 +94,11 @@ export class Thumbnails {
       if (thrown instanceof Problem && !thrown.retryable) return undefined; // Not a slide, or a damaged one.
       throw thrown;
     }
+  }
+
+  private async loadFromArchive({ id, content }: Material, signal: AbortSignal): Promise<HTMLImageElement | undefined> {
+    const preview = content?.kind === "other" ? undefined : await loadPreview(this.api, id, this.kind, signal);
+    return preview && scaleDown(preview).finally(() => URL.revokeObjectURL(preview.src));
   }
 
   private async withSlot<T>(task: () => Promise<T>): Promise<T> {
@@ -121,9 +130,12 @@ function thumbnailPath(slide: SlideInfo): string | undefined {
   return `/dzi/${slide.id}_files/8/0_0.jpg?tile_size=256&overlap=0`;
 }
 
-/** Loads an image and scales it down to save memory: scanner thumbnails have about a million pixels. */
 async function loadScaled(source: MaterialSource, path: string, signal: AbortSignal): Promise<HTMLImageElement> {
-  const large = await source.image(path, signal);
+  return scaleDown(await source.image(path, signal));
+}
+
+/** Saves memory: scanner thumbnails have about a million pixels. */
+async function scaleDown(large: HTMLImageElement): Promise<HTMLImageElement> {
   const scale = Math.min(1, 480 / Math.max(large.naturalWidth, large.naturalHeight));
   const canvas = h("canvas", {
     width: Math.max(1, Math.round(large.naturalWidth * scale)),

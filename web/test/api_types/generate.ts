@@ -16,10 +16,11 @@ const USED = `
   PutMember Rebalanced Recover RecoveryPage Revoke
   CreateCase FoundCase FoundMaterial MoveMaterial PatchCase PatchCaseStatus PatchMaterial
   AnnotationPage AnnotationVersion ChangedAnnotations FoundCasePage FoundMaterialPage
+  Alerts PatchHold
 `.trim().split(/\s+/);
 
 /** Requests in which `null` clears a value. */
-const NULLABLE = ["MoveMaterial", "PatchCase", "PatchMaterial", "PatchMe", "PatchSpace", "PatchUser"];
+const NULLABLE = ["MoveMaterial", "PatchCase", "PatchHold", "PatchMaterial", "PatchMe", "PatchSpace", "PatchUser"];
 
 /** Starts a temporary coordinator and returns what `GENERATED_FILE` should contain. */
 export async function generate(): Promise<string> {

@@ -1,7 +1,7 @@
 // A coordinator with authentication and, optionally, a node with one slide.
 
 import { type ChildProcess, execFileSync, spawn } from "node:child_process";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
@@ -31,6 +31,15 @@ export class AuthCluster {
   /** The coordinator gets these settings as variables. */
   constructor(private readonly settings: Record<string, string> = {}) {
     this.token = this.run("token");
+  }
+
+  /** Gives the servers an archive in a folder, and returns that folder. Call it before `start`. */
+  addArchive(): string {
+    const [archive, config] = [join(this.folder, "archive"), join(this.folder, "cluster.toml")];
+    mkdirSync(archive);
+    writeFileSync(config, `[archives.cold]\nlocation = "${archive}"\n`);
+    this.settings["MICROTOME_CONFIG"] = config;
+    return archive;
   }
 
   /** Starts the coordinator alone. */
