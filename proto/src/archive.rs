@@ -28,9 +28,8 @@ pub struct ArchiveStatus {
     /// Progress of archiving or restoring, 0 to 100.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub percent: Option<u8>,
-    /// Why the last attempt failed. It is repeated automatically.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub error: Option<String>,
+    /// Whether the last attempt failed. It is repeated automatically, and an alert tells administrators the cause.
+    pub failing: bool,
 }
 
 /// A JPEG image that is kept beside an archived slide.

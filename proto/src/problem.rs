@@ -196,7 +196,7 @@ codes! {
         "Retry later. 'microtome unarchive ID' waits and shows the progress.";
     /// A node cannot read from or write to an archive.
     ArchiveUnavailable = "archive_unavailable", 503, "The archive is not available",
-        "Check the archive's server or mount, and its settings under [archives] on every node.";
+        "Retry later. 'microtome status' shows administrators the cause.";
     /// The upload is complete, but the operator's upload check could not be run.
     NotChecked = "not_checked", 503, "The file could not be checked yet",
         "There is no need to upload again: the check is retried automatically. Poll the material's state, or contact \

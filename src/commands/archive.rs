@@ -55,8 +55,11 @@ pub(super) async fn unarchive(
 pub(super) async fn wait_for_transfer(context: &Context, mut material: Material) -> anyhow::Result<Material> {
     let progress = Progress::of_fraction(&material.name);
     while let Some(status @ ArchiveStatus { percent: Some(percent), .. }) = &material.archive {
-        if let Some(error) = &status.error {
-            bail!("the archive '{}' fails: {error}. The cluster keeps trying", status.name);
+        if status.failing {
+            bail!(
+                "the archive '{}' fails, and the cluster keeps trying: 'microtome status' shows the cause",
+                status.name
+            );
         }
         progress.set_fraction(f64::from(*percent) / 100.0, &name_of(&status.state));
         tokio::time::sleep(POLL_INTERVAL).await;
@@ -66,8 +69,8 @@ pub(super) async fn wait_for_transfer(context: &Context, mut material: Material)
 }
 
 /// Describes a material's copy in an archive.
-pub(super) fn describe(ArchiveStatus { name, state, percent, error }: &ArchiveStatus) -> String {
+pub(super) fn describe(ArchiveStatus { name, state, percent, failing }: &ArchiveStatus) -> String {
     let percent = percent.map(|percent| format!(", {percent} %")).unwrap_or_default();
-    let error = error.as_ref().map(|error| format!("; failing: {error}")).unwrap_or_default();
-    format!("{name} ({}{percent}){error}", name_of(state))
+    let failing = if *failing { "; failing: see 'microtome status'" } else { "" };
+    format!("{name} ({}{percent}){failing}", name_of(state))
 }

@@ -3,7 +3,10 @@
 use super::node_operations::format_repair_progress;
 use crate::progress::Progress;
 use microtome_client::Client;
-use microtome_proto::{cluster::Healing, material::Material};
+use microtome_proto::{
+    cluster::Healing,
+    material::{Material, MaterialState},
+};
 use std::time::Duration;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
@@ -20,13 +23,18 @@ pub(crate) async fn wait_for_replicas(
     let progress = Progress::of_fraction(&format!("replicas of {}", material.name));
     loop {
         let now = client.material(&material.id).await?;
-        if now.population_live >= now.population {
+        if is_replicated(&now) {
             return Ok(now);
         }
         check()?;
         show(client, &now, &progress).await?;
         tokio::time::sleep(POLL_INTERVAL).await;
     }
+}
+
+/// Whether a material has all the replicas that it should have. An archived one needs none.
+pub(crate) fn is_replicated(material: &Material) -> bool {
+    material.population_live >= material.population || material.state == MaterialState::Archived
 }
 
 /// Updates the bar with the replica count and the ETA of the missing replicas.
@@ -56,10 +64,7 @@ fn replicated_fraction(material: &Material, healing: &Healing) -> f64 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use microtome_proto::{
-        Timestamp,
-        material::{MaterialState, StorageOptions},
-    };
+    use microtome_proto::{Timestamp, material::StorageOptions};
 
     fn material(population: u32, population_live: u32) -> Material {
         Material {

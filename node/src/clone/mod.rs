@@ -163,10 +163,10 @@ impl Clones {
                 drop(store.report(id, ReplicaReport::Verified { generation, size, blake3 }));
             }
             Err(CloneError::Cancelled) => {}
-            Err(error @ CloneError::Sources(_)) => {
+            Err(ref error @ CloneError::Sources(ref cause)) => {
                 cloning.back_off();
                 let is_restore = sources.iter().any(|source| source.starts_with(internal::ARCHIVE_SOURCE_PREFIX));
-                *cloning.restore_error.lock() = is_restore.then(|| error.to_string());
+                *cloning.restore_error.lock() = is_restore.then(|| cause.clone());
                 tracing::warn!(material = %id, %error, "clone stalled; will retry");
             }
             Err(error @ (CloneError::NoSpace(_) | CloneError::Disk(_))) => {

@@ -10,6 +10,7 @@ use super::{
 };
 use crate::{
     commands::Context,
+    commands::replication_wait::is_replicated,
     failure::{Interrupted, OutcomeCounter},
     progress::{FileProgress, TotalProgress},
     terminal::{note, size},
@@ -401,7 +402,7 @@ impl<'a> Transfer<'a> {
     async fn wait_for_replicas(&self, material: &Material) -> Result<(), ClientError> {
         loop {
             let now = self.context.client.material(&material.id).await?;
-            if now.population_live >= now.population {
+            if is_replicated(&now) {
                 return Ok(());
             }
             tokio::time::sleep(POLL_INTERVAL).await;

@@ -1,6 +1,6 @@
 //! An archive in a folder.
 
-use super::{download, wait_for_failure, wait_until_freed};
+use super::{download, wait_for_alert, wait_for_failure, wait_until_freed};
 use crate::support::{
     harness::{Cluster, eventually, loopback, noise},
     slides,
@@ -11,8 +11,13 @@ use std::{fs, path::Path, sync::Arc};
 
 async fn start(archive: &Path, settings: &str) -> Cluster {
     let specs = loopback(3);
-    Cluster::start_with(&specs[..1], &specs[1..], &format!("[archives.cold]\nlocation = {archive:?}\n{settings}"), None)
-        .await
+    Cluster::start_with(
+        &specs[..1],
+        &specs[1..],
+        &format!("[alerts]\ndelay = '3s'\n[archives.cold]\nlocation = {archive:?}\n{settings}"),
+        None,
+    )
+    .await
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -57,7 +62,7 @@ async fn a_missing_or_damaged_archive_frees_nothing_and_serves_no_wrong_byte() {
     let id = cluster.put("reads.bam", &bytes, 2).await.id;
     cluster.wait_until_replicated(&id).await;
     let output = cluster.command(&["archive", id.as_str()]);
-    assert!(!output.status.success() && String::from_utf8_lossy(&output.stderr).contains("does not exist"));
+    assert!(!output.status.success() && String::from_utf8_lossy(&output.stderr).contains("'cold' fails"));
     wait_for_failure(&cluster, &id, "does not exist").await;
     assert!(String::from_utf8(cluster.command(&["status"]).stdout).unwrap().contains("The archive 'cold' fails"));
     fs::create_dir(&archive).unwrap();
@@ -69,10 +74,10 @@ async fn a_missing_or_damaged_archive_frees_nothing_and_serves_no_wrong_byte() {
     eventually("the damage is reported", || async {
         let response = cluster.http.get(&url).send().await.unwrap();
         assert_eq!(response.status(), 503);
-        Some(response.text().await.unwrap())
-            .filter(|text| text.contains("archive_unavailable") && text.contains("wrong bytes"))
+        Some(response.text().await.unwrap()).filter(|text| text.contains("archive_unavailable"))
     })
     .await;
+    wait_for_alert(&cluster, "wrong bytes").await;
     fs::write(&file, &bytes).unwrap();
     assert_eq!(cluster.get(&url).await, bytes);
     cluster.wait_until_replicated(&id).await;

@@ -19,10 +19,14 @@ async fn wait_until_freed(cluster: &Cluster, id: &MaterialId) -> Material {
 
 /// Waits until archiving fails with an error that contains `cause`, and checks that no replica was deleted.
 async fn wait_for_failure(cluster: &Cluster, id: &MaterialId, cause: &str) {
+    wait_for_alert(cluster, cause).await;
+    assert!(cluster.client.material(id).await.unwrap().archive.unwrap().failing);
+    assert!(cluster.nodes.iter().all(|node| Cluster::holds(node, id)));
+}
+
+async fn wait_for_alert(cluster: &Cluster, cause: &str) {
     eventually(&format!("the error '{cause}'"), || async {
-        let material = cluster.client.material(id).await.ok()?;
-        assert!(cluster.nodes.iter().all(|node| Cluster::holds(node, id)), "{material:?}");
-        material.archive?.error.filter(|error| error.to_lowercase().contains(cause))
+        cluster.client.alerts().await.ok()?.items.into_iter().find(|alert| alert.summary.to_lowercase().contains(cause))
     })
     .await;
 }

@@ -39,7 +39,7 @@ export function createArchivedView(api: Api, store: Store<State>): HTMLElement {
 
 function describe(material: Material): string {
   if (material.archive?.state !== "restoring") return "This file is in the archive.";
-  if (material.archive.error) return "The archive cannot be read at the moment. The restore continues when it can. Tell an administrator.";
+  if (material.archive.failing) return "The archive cannot be read at the moment. The restore continues when it can. Tell an administrator.";
   return `Restoring ${fileSize(material)} from the archive: ${material.archive.percent ?? 0} %. It opens here when that is done.`;
 }
 

@@ -39,7 +39,7 @@ export function materialState(material: Material, showCopies = isAdministrator()
       return { tone: "bad", text: "File unavailable" };
     case "archived":
       if (material.archive?.state !== "restoring") return { tone: "quiet", text: "Archived" };
-      return { tone: material.archive.error ? "warn" : "busy", text: "Restoring", progress: (material.archive.percent ?? 0) / 100 };
+      return { tone: material.archive.failing ? "warn" : "busy", text: "Restoring", progress: (material.archive.percent ?? 0) / 100 };
     case "deleting":
       return { tone: "quiet", text: "Being deleted" };
   }

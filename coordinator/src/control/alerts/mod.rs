@@ -103,7 +103,10 @@ impl AlertMonitor {
             health.or_else(|| state.health.remove(&server)).map(|health| (server, health))
         };
         state.health = responses.into_iter().filter_map(or_previous).collect();
-        let restore_errors = state.health.values().flat_map(|health| health.restore_errors.clone()).collect();
+        let restore_errors = state.health.iter().flat_map(|(server, health)| {
+            health.restore_errors.iter().map(move |(id, error)| (id.clone(), format!("{server}: {error}")))
+        });
+        let restore_errors = restore_errors.collect();
         drop(state);
         self.control.observe(|observed| observed.archive_transfers.restore_errors = restore_errors);
         Ok(())

@@ -149,12 +149,14 @@ impl AlertInputs<'_> {
             return Some(active.clone());
         }
         let Healing { materials, copies, waiting, .. } = *self.healing;
-        // The clones of new uploads and a planned maintenance need nobody.
-        let expected = if statuses.iter().any(|(id, status)| self.is_down(id, status)) { 0 } else { copies + waiting };
+        let has_lost_node = statuses.iter().any(|(id, status)| self.is_down(id, status));
+        // A queue of new uploads or restores needs nobody while it moves, and neither does a planned maintenance.
+        let is_stuck = materials > copies + waiting && (copies == 0 || self.is_active(AlertKind::MissingReplicas, ""));
         let summary = format!("Materials with fewer replicas than wanted: {materials}");
         let remedy =
             "Start or add nodes, free disk space, or lower the population. 'microtome cluster' shows the repair.";
-        (materials > expected).then(|| self.alert(AlertKind::MissingReplicas, "", summary, remedy))
+        (is_stuck || (has_lost_node && materials > 0))
+            .then(|| self.alert(AlertKind::MissingReplicas, "", summary, remedy))
     }
 
     fn old_backup(&self, statuses: &NodeStatuses<'_>) -> Result<Option<Alert>, StateError> {

@@ -32,10 +32,10 @@ pub(crate) fn archive_status(
         ArchiveStage::OnNodes if copy.is_verified => (ArchiveState::Restored, None),
         ArchiveStage::OnNodes => return None,
     };
-    let error = match state {
-        ArchiveState::Archiving => transfers.task_errors.get(id).cloned(),
-        ArchiveState::Restoring => transfers.restore_errors.get(id).cloned(),
-        ArchiveState::Archived | ArchiveState::Restored => None,
+    let failing = match state {
+        ArchiveState::Archiving => transfers.task_errors.contains_key(id),
+        ArchiveState::Restoring => transfers.restore_errors.contains_key(id),
+        ArchiveState::Archived | ArchiveState::Restored => false,
     };
-    Some(ArchiveStatus { name: copy.name.clone(), state, percent, error })
+    Some(ArchiveStatus { name: copy.name.clone(), state, percent, failing })
 }

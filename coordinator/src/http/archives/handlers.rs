@@ -63,7 +63,10 @@ pub(super) async fn preview(
         record.verified_archive().ok_or_else(|| Problem::new(Code::NotFound, format!("{id} is not in an archive")))?;
     let jpeg = app.control.archived_preview(archive, &id, preview).await.map_err(|problem| match problem.code {
         Code::NotFound => Problem::new(Code::NotFound, format!("{id} has no {} in the archive", preview.as_str())),
-        _ => problem,
+        _ => {
+            tracing::warn!(material = %id, %problem, "cannot read a preview");
+            unreadable_archive(&id)
+        }
     })?;
     Ok(([(header::CONTENT_TYPE, "image/jpeg"), (header::X_CONTENT_TYPE_OPTIONS, "nosniff")], jpeg).into_response())
 }
@@ -80,6 +83,11 @@ pub(super) async fn hold(
     }
     app.group.propose_by(by, Command::SetHold { material: id.clone(), patch }).await?.into_result()?;
     Ok(json_for(&client, app.local_material(&id)?))
+}
+
+/// Leaves out the cause, which names paths and servers that only administrators should see.
+fn unreadable_archive(id: &MaterialId) -> Problem {
+    Problem::new(Code::ArchiveUnavailable, format!("{id} cannot be read from its archive"))
 }
 
 impl App {
@@ -105,9 +113,7 @@ impl App {
     /// Starts to restore a material that somebody wants to read, and returns the error for that request.
     pub(crate) async fn restore_for_reading(&self, id: &MaterialId) -> Problem {
         match self.start_restore(id, None).await.map(|material| material.archive) {
-            Ok(Some(ArchiveStatus { name, error: Some(error), .. })) => {
-                Problem::new(Code::ArchiveUnavailable, format!("{id} cannot be restored from '{name}': {error}"))
-            }
+            Ok(Some(ArchiveStatus { failing: true, .. })) => unreadable_archive(id),
             Ok(status) => {
                 let percent = status.and_then(|status| status.percent).unwrap_or(0);
                 let problem = Problem::new(Code::Restoring, format!("{percent} % of {id} are restored"));

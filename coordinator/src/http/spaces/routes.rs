@@ -182,5 +182,5 @@ fn delete_file() -> Operation {
         .with([space(), key()])
         .with(conditions())
         .returns_empty(204, "The file was deleted.")
-        .errors(&[Code::NotFound, Code::Conflict, Code::Gone, Code::PreconditionFailed])
+        .errors(&[Code::NotFound, Code::Conflict, Code::OnHold, Code::Gone, Code::PreconditionFailed])
 }

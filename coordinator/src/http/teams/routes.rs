@@ -180,7 +180,7 @@ pub(crate) fn cases() -> ApiTag {
                 .text("The case immediately stops accepting materials. Its materials are deleted in the background.")
                 .with([case()])
                 .returns_empty(202, "The case was deleted.")
-                .errors(&[Code::NotFound, Code::Conflict, Code::Gone]),
+                .errors(&[Code::NotFound, Code::Conflict, Code::OnHold, Code::Gone]),
             Operation::get("/v1/cases/{id}/materials", "listMaterialsOfCase", "Lists the materials of a case")
                 .handler(Permission::Authenticated, cases::materials)
                 .with([case()])

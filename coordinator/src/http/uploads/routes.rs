@@ -231,7 +231,7 @@ fn terminate() -> Operation {
             .with([material(), version_parameter()])
             .returns_empty(204, "The upload was deleted.")
             .required_headers([version_header()]);
-    on_upload_node(operation).errors(&[Code::Conflict, Code::Locked])
+    on_upload_node(operation).errors(&[Code::Conflict, Code::OnHold, Code::Locked])
 }
 
 fn method_override() -> Operation {
