@@ -25,6 +25,7 @@ pub struct Client {
     pub(crate) shared: Arc<ClientShared>,
     pub(crate) deadline: Duration,
     pub(crate) refused_max: Duration,
+    pub(crate) trace_parent: fn() -> Option<HeaderValue>,
 }
 
 pub(crate) struct ClientShared {
@@ -59,20 +60,26 @@ impl Client {
             http: config.and_then(|config| http_client(config, is_server)),
             requires_tls,
         };
-        Self { shared: Arc::new(shared), deadline: DEADLINE, refused_max: DEADLINE }
+        Self { shared: Arc::new(shared), deadline: DEADLINE, refused_max: DEADLINE, trace_parent: || None }
     }
 
     /// Returns a client that stops retrying after `deadline`. The default is 30 s.
     #[must_use]
     pub fn with_deadline(&self, deadline: Duration) -> Self {
-        Self { shared: Arc::clone(&self.shared), deadline, refused_max: deadline }
+        Self { deadline, refused_max: deadline, ..self.clone() }
     }
 
     /// Returns a client that stops retrying after `refused_max` if all servers refuse the connection. Meant for
     /// interactive use.
     #[must_use]
     pub fn with_refused_max(&self, refused_max: Duration) -> Self {
-        Self { shared: Arc::clone(&self.shared), deadline: self.deadline, refused_max }
+        Self { refused_max, ..self.clone() }
+    }
+
+    /// Returns a client that sends the result of `trace_parent` as the W3C header `traceparent` of each API call.
+    #[must_use]
+    pub fn with_trace_parent(&self, trace_parent: fn() -> Option<HeaderValue>) -> Self {
+        Self { trace_parent, ..self.clone() }
     }
 
     /// Returns the known servers in the order in which they are tried.

@@ -227,6 +227,9 @@ impl Client {
             if let Some(token) = (self.shared.token)() {
                 request = request.bearer_auth(token);
             }
+            if let Some(parent) = (self.trace_parent)() {
+                request = request.header(microtome_proto::proxy::TRACE_PARENT, parent);
+            }
             if let Some(body) = &call.body {
                 request = request.body(body.clone());
             }

@@ -6,7 +6,7 @@ use microtome_proto::{
     limits::{COORDINATORS_MAX, NAME_LEN_MAX, PASSWORD_LEN_MAX, PASSWORD_LEN_MIN, POPULATION_MAX},
     proxy, tls, token,
 };
-use microtome_server::{Auth, Tls, mounts::RequireMount};
+use microtome_server::{Auth, Tls, mounts::RequireMount, traces::TraceSettings};
 use std::{
     collections::BTreeMap,
     net::{SocketAddr, ToSocketAddrs as _},
@@ -40,6 +40,8 @@ pub struct Config {
     pub tls: tls::Settings,
     /// Reverse proxy settings.
     pub proxy: proxy::Settings,
+    /// Export of traces. `None` disables them.
+    pub traces: Option<TraceSettings>,
     /// Password of the first user, the same on every coordinator. Random by default.
     pub first_password: Option<token::Secret>,
     /// Mount that the data folder requires. By default, an empty folder is rejected if the machine is configured to
@@ -115,6 +117,7 @@ impl Default for Config {
             auth: token::Settings::default(),
             tls: tls::Settings::default(),
             proxy: proxy::Settings::default(),
+            traces: None,
             first_password: None,
             require_mount: None,
             election_timeout_ms: None,

@@ -31,7 +31,7 @@ pub use self::core::{
 pub use config::{Config, NotificationSettings, Smtp};
 pub use error::CoordinatorError;
 pub use login::{AccountSettings, UnusedAccountPolicy};
-pub use microtome_server::{private_folders::set_private_umask, tls::authority_pem};
+pub use microtome_server::{private_folders::set_private_umask, tls::authority_pem, traces::TraceSettings};
 #[doc(hidden)]
 pub use raft::{Tuning, seed};
 pub use startup::run;

@@ -14,6 +14,7 @@ use axum::Router;
 use microtome_server::{
     Auth, Metrics, Proxies, Tls,
     mounts::{RequireMount, missing_mount},
+    traces::Tracer,
 };
 use std::{net::SocketAddr, path::Path, sync::Arc};
 use tokio::sync::oneshot;
@@ -76,6 +77,7 @@ pub async fn run_tuned(
 
     let cleanup_settings = accounts::AccountCleanup::new(&config);
     let metrics = Metrics::default();
+    let tracer = Tracer::new(config.traces.as_ref(), "coordinator", &format!("coordinator {id}"), &metrics);
     let app = App::new(
         Arc::clone(&group),
         Arc::clone(&control),
@@ -84,10 +86,11 @@ pub async fn run_tuned(
         Arc::clone(&passwords),
         Arc::clone(&alerts),
     );
-    let router = http::router(&Arc::new(app), &metrics, console);
+    let router = tracer.instrument(http::router(&Arc::new(app), &metrics, console));
     let (serving, leading) = (CancellationToken::new(), CancellationToken::new());
     let serve = microtome_server::serve(listener, (tls.acceptor(), proxies), None, router, serving.clone());
     let server = tokio::spawn(serve);
+    let exporter = tokio::spawn(tracer.export(serving.clone()));
     let leader = tokio::spawn(Arc::clone(&control).run(leading.clone()));
     let alerting = tokio::spawn(alerts.run(leading.clone()));
     let archiving = tokio::spawn(archives::run(Arc::clone(&control), config.archives.clone(), leading.clone()));
@@ -122,6 +125,7 @@ pub async fn run_tuned(
     serving.cancel();
     let _ = tokio::join!(
         server,
+        exporter,
         leader,
         alerting,
         archiving,

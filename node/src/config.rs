@@ -6,7 +6,7 @@ use microtome_proto::{
     node::MACHINE_LABEL,
     proxy, tls, token,
 };
-use microtome_server::{Auth, Tls, mounts::RequireMount};
+use microtome_server::{Auth, Tls, mounts::RequireMount, traces::TraceSettings};
 use std::{
     collections::BTreeMap,
     fmt,
@@ -38,6 +38,8 @@ pub struct Config {
     pub tls: tls::Settings,
     /// Reverse proxy settings.
     pub proxy: proxy::Settings,
+    /// Export of traces. `None` disables them.
+    pub traces: Option<TraceSettings>,
     /// Disk space reserved for deletions and repairs. Defaults to a fraction of the file system.
     pub reserve_bytes: Option<u64>,
     /// Idle time after which an upload expires and releases its space. `None` means never.
@@ -171,6 +173,7 @@ mod tests {
             auth: token::Settings::of_secret("a secret of some length"),
             tls: tls::Settings::default(),
             proxy: proxy::Settings::default(),
+            traces: None,
             reserve_bytes: None,
             uploads_expire_after: None,
             checks: None,

@@ -3,6 +3,7 @@
 use crate::ReplicaStore;
 use microtome_client::ClientError;
 use microtome_proto::{Code, Generation, MaterialId, internal::ReplicaReport};
+use microtome_server::traces::in_current_trace;
 use std::{
     sync::{Arc, atomic::Ordering},
     time::Duration,
@@ -60,13 +61,13 @@ impl ReplicaStore {
     /// next start covers undelivered reports.
     pub(crate) fn report(self: &Arc<Self>, material: MaterialId, report: ReplicaReport) -> JoinHandle<ReportOutcome> {
         let store = Arc::clone(self);
-        self.tasks.spawn(async move {
+        self.tasks.spawn(in_current_trace(async move {
             let stop = store.stop.clone();
             tokio::select! {
                 () = stop.cancelled() => ReportOutcome::NotSent,
                 heard = send_report(&store, &material, &report) => heard,
             }
-        })
+        }))
     }
 
     /// Marks a replica as failed until the guard is dropped.

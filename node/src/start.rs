@@ -24,7 +24,12 @@ use crate::{
 };
 use microtome_client::{Client, TlsConfig};
 use microtome_proto::protocol::PROTOCOL;
-use microtome_server::{Auth, Metrics, Proxies, Tls, listen, mounts::missing_mount, raise_open_files_max, serve};
+use microtome_server::{
+    Auth, Metrics, Proxies, Tls, listen,
+    mounts::missing_mount,
+    raise_open_files_max, serve,
+    traces::{Tracer, trace_parent},
+};
 use parking_lot::Mutex;
 use std::{
     io,
@@ -90,9 +95,11 @@ pub async fn run(config: Config, stop: CancellationToken, ready: oneshot::Sender
     // Add the stored coordinators, in case all configured ones are down.
     let coordinators = info.coordinators.iter().cloned().chain(node.store.identity.coordinators());
     node.client.set_servers(coordinators.collect::<Vec<_>>());
-    let fast_path = Some(http::fast_path(&node.pixels, &node.metrics));
+    let tracer = Tracer::new(config.traces.as_ref(), "node", &config.name_or_host(), &node.metrics);
+    let fast_path = Some(tracer.bypass(http::fast_path(&node.pixels, &node.metrics)));
     let frontend = (node.tls.acceptor(), Proxies::new(&config.proxy));
-    let serving = serve(listener, frontend, fast_path, http::router(&node), stop.clone());
+    let serving = serve(listener, frontend, fast_path, tracer.instrument(http::router(&node)), stop.clone());
+    node.tasks.spawn(tracer.export(stop.clone()));
     let agent = Box::pin(Agent::new(Arc::clone(&node), info).run());
     let ended = async {
         let ended = agent.await;
@@ -165,7 +172,7 @@ pub(crate) fn open(
     let tls_config = tls.client_config().map_err(|error| NodeError::Config(error.to_string()))?;
     let tls_config = TlsConfig::of_server(tls_config, tls.encrypts());
     let tokens = Arc::new(move || tokens.server_token(&name));
-    let client = Client::encrypted(config.coordinators.clone(), tokens, tls_config);
+    let client = Client::encrypted(config.coordinators.clone(), tokens, tls_config).with_trace_parent(trace_parent);
     let tasks = TaskTracker::new();
     let store = Arc::new(ReplicaStore {
         identity,

@@ -9,6 +9,8 @@ pub const PUBLIC_URL_LABEL: &str = "public_url";
 pub const ADDRESSES: &str = "microtome-addresses";
 /// Value of the [`ADDRESSES`] header.
 pub const INTERNAL: &str = "internal";
+/// Header that names the trace and the span that a request belongs to (W3C Trace Context).
+pub const TRACE_PARENT: &str = "traceparent";
 /// Maximum number of trusted networks.
 pub const TRUSTED_MAX: usize = 256;
 

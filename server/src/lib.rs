@@ -1,5 +1,5 @@
-//! Code shared by coordinators and nodes: HTTP serving, TLS, problem+json errors, authentication, metrics and
-//! crash-safe writes.
+//! Code shared by coordinators and nodes: HTTP serving, TLS, problem+json errors, authentication, metrics,
+//! traces and crash-safe writes.
 //!
 //! This crate defines no API routes and does not handle materials.
 
@@ -13,6 +13,7 @@ pub mod durable;
 pub mod external_requests;
 pub mod extract;
 pub mod forwarded_headers;
+mod gauges;
 mod header_timer;
 mod health;
 mod linger;
@@ -25,10 +26,12 @@ mod problem_rewriter;
 pub mod routes;
 mod scheme;
 pub mod tls;
+pub mod traces;
 
 pub use auth::Auth;
 pub use client_addresses::ClientAddresses;
 pub use forwarded_headers::{Proxied, Proxies};
+pub use gauges::Gauges;
 pub use health::health;
 pub use listen::{ClientIp, FastPath, ListenError, listen, serve};
 pub use metrics::{Metrics, RouteMetrics};

@@ -25,6 +25,8 @@ enum RoleArg {
     Member,
     /// Can read one material (--material)
     Viewer,
+    /// Can only read /metrics, for Prometheus
+    Metrics,
 }
 
 /// Maximum number of bytes read from standard input for a token.
@@ -98,6 +100,7 @@ pub(crate) async fn run(context: &Context, options: &TokenArgs) -> anyhow::Resul
         Role::Uploader => "uploader",
         Role::Member => "member",
         Role::Viewer => "viewer",
+        Role::Metrics => "metrics",
         _ => "administrator",
     });
     let mut claims = Claims::new(name, role, now_s(), options.expires_in.as_secs());
@@ -126,6 +129,10 @@ impl TokenArgs {
             (RoleArg::Member, RoleArg::Uploader) => Ok(Role::Member),
             (RoleArg::Viewer, RoleArg::Viewer) => Ok(Role::Viewer),
             (RoleArg::Administrator, RoleArg::Administrator) => Ok(Role::Administrator),
+            (RoleArg::Metrics, RoleArg::Administrator) => Ok(Role::Metrics),
+            (RoleArg::Metrics, _) => {
+                Err(WrongUsage("a metrics token cannot be limited to a space or a material".to_owned()))
+            }
             (RoleArg::Uploader | RoleArg::Member, _) => {
                 Err(WrongUsage("the uploader and member roles require --space".to_owned()))
             }

@@ -27,6 +27,7 @@ pub(crate) struct ConfigFile {
     pub(crate) auth: AuthSection,
     pub(crate) accounts: AccountsSection,
     pub(crate) tls: TlsSection,
+    pub(crate) traces: super::traces::TracesSection,
     pub(crate) coordinators: Vec<CoordinatorSection>,
     pub(crate) node: NodeSection,
     pub(crate) checks: ChecksSection,

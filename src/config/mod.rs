@@ -15,6 +15,7 @@ mod proxy;
 mod setting_validation;
 mod sizes_and_durations;
 mod tls;
+mod traces;
 mod typo_suggestions;
 mod validate;
 
@@ -155,6 +156,8 @@ const VARIABLES: &[&str] = &[
     "TLS_KEY_FILE",
     "TLS_CA_FILE",
     "TLS_BETWEEN_SERVERS",
+    "TRACES_URL",
+    "TRACES_SAMPLE_PERCENT",
     "COORDINATORS",
     "COORDINATOR_ID",
     "COORDINATOR_LISTEN",
@@ -303,6 +306,7 @@ impl ConfigLayers {
             coordinators: all,
             cluster_name,
             tls: self.tls(auth.is_on())?,
+            traces: self.traces()?,
             auth,
             proxy: self.proxy(
                 own.map_or(&None, |own| &own.public_url),
@@ -357,6 +361,7 @@ impl ConfigLayers {
             zone: zone.map(setting_validation::name).transpose()?,
             labels: self.labels(&flags.labels)?,
             tls: self.tls(auth.is_on())?,
+            traces: self.traces()?,
             auth,
             proxy: self.proxy(&node.public_url, flags.public_url.as_deref(), "NODE_PUBLIC_URL")?,
             reserve_bytes: reserve.map(|size: Setting<Size>| size.value.0),

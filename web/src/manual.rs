@@ -25,6 +25,7 @@ const PAGES: &[(&str, &str)] = pages![
     "images.md",
     "limits.md",
     "logins.md",
+    "metrics.md",
     "moving/envinorma.md",
     "moving/goup.md",
     "moving/hsdemo.md",

@@ -1,4 +1,4 @@
-//! Reverse proxies and an S3 server for the tests: nginx and Caddy from Debian's packages, Traefik and Garage from
+//! Servers that the tests run: nginx, Caddy and Prometheus from Debian's packages, Traefik and Garage from
 //! conda-forge. Nothing is installed outside the target folder, and no service starts.
 
 use crate::{has, step, target};
@@ -8,9 +8,10 @@ use std::{env, ffi::OsString, fs, path::PathBuf, process::Command};
 type Fetch = fn(&str) -> Result<(), String>;
 
 /// Name, subfolder and download function of each program.
-const PROGRAMS: [(&str, &str, Fetch); 4] = [
+const PROGRAMS: [(&str, &str, Fetch); 5] = [
     ("nginx", "usr/sbin", from_debian),
     ("caddy", "usr/bin", from_debian),
+    ("prometheus", "usr/bin", from_debian),
     ("traefik", "traefik/bin", from_conda_forge),
     ("garage", "garage/bin", from_conda_forge),
 ];

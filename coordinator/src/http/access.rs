@@ -25,7 +25,7 @@ use microtome_proto::{
     Code, MaterialId, Problem, Timestamp, UserId,
     internal::{ASKED_BY, Reader},
     material::Owner,
-    token::Role,
+    token::{Denied, Role},
 };
 use microtome_server::auth::Caller;
 use std::sync::Arc;
@@ -186,6 +186,7 @@ impl App {
             }
             Role::Uploader => Principal::Uploader(owner(&bearer.space)),
             Role::Viewer => Principal::Viewer(material.cloned().ok_or_else(ended)?),
+            Role::Metrics => return Err(Denied::MetricsOnly.into()),
             Role::User => {
                 let session = bearer.session.as_ref().ok_or_else(ended)?;
                 let session = self.read_state(|view| view.get_record::<Sessions>(session))?.ok_or_else(ended)?;

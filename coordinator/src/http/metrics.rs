@@ -1,71 +1,98 @@
-//! Coordinator metrics, collected at scrape time.
+//! Coordinator metrics, collected at scrape time. Only the leader reports on the cluster, because only it receives
+//! heartbeats. docs/metrics.md lists every metric.
 
 use super::App;
-use crate::core::{state::reader::StateError, views::ClusterSnapshot};
-use microtome_server::Metrics;
-use prometheus_client::{
-    collector::Collector,
-    encoding::{DescriptorEncoder, EncodeMetric as _},
-    metrics::gauge::ConstGauge,
+use crate::core::{
+    cluster::statistics::{NodeStatistics, PendingWork, pending_work},
+    state::reader::StateError,
+    views::ClusterSnapshot,
 };
-use std::{
-    fmt,
-    sync::{Arc, Weak},
-};
+use microtome_proto::{Problem, cluster::Healing};
+use microtome_server::{Gauges, Metrics};
+use std::sync::Arc;
 
 pub(super) fn register(metrics: &Metrics, app: &Arc<App>) {
-    let gauges = Gauges(Arc::downgrade(app));
-    metrics.register(|registry| registry.register_collector(Box::new(gauges)));
+    let commits = app.group.commit_seconds().clone();
+    metrics.register(|registry| registry.register("raft_commit_seconds", "Time to commit a change", commits));
+    metrics.describe_server("coordinator");
+    // A strong reference would keep the server alive.
+    let app = Arc::downgrade(app);
+    metrics.collect(move |gauges| {
+        let Some(app) = app.upgrade() else { return };
+        add_own(gauges, &app);
+        if app.group.leads_in_term().is_some() {
+            // An unreadable state is logged where it is read.
+            let _ = add_cluster(gauges, &app);
+        }
+    });
 }
 
-/// Holds a weak reference so that it does not keep the server alive.
-struct Gauges(Weak<App>);
-
-impl fmt::Debug for Gauges {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("Gauges")
-    }
+fn add_own(gauges: &mut Gauges<'_>, app: &App) {
+    let (term, applied) = app.group.position();
+    gauges.add("raft_term", "Raft's term", term);
+    gauges.add("raft_is_leader", "1 if this coordinator is the leader", app.group.leads_in_term().is_some());
+    gauges.add("raft_last_applied", "Index of the last log entry applied", applied);
+    gauges.add("passwords_hashed", "Passwords hashed since the start", app.passwords.computed());
+    let offset_ms = app.control.coordinator_clock_offset(app.group.id()).unwrap_or(0);
+    gauges.add("clock_offset_ms", "Milliseconds that this clock is ahead of most servers'", offset_ms);
 }
 
-impl Collector for Gauges {
-    fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
-        let Some(app) = self.0.upgrade() else { return Ok(()) };
-        let (term, applied) = app.group.position();
-        let leads = app.group.leads_in_term().is_some();
-        let mut gauges = vec![
-            ("raft_term", "Raft's term", term),
-            ("raft_is_leader", "1 if this coordinator is the leader", u64::from(leads)),
-            ("raft_last_applied", "Index of the last log entry applied", applied),
-            ("passwords_hashed", "Passwords hashed since the start", app.passwords.computed()),
-        ];
-        // Only the leader receives heartbeats.
-        let read = |snapshot: ClusterSnapshot<'_>| {
-            Ok::<_, StateError>((snapshot.overview()?, snapshot.observations.clock_offset_max_ms()))
-        };
-        if leads && let Ok((overview, clocks_ms)) = app.read_local(read) {
-            gauges.extend([
-                ("nodes", "Nodes that belong to the cluster", overview.nodes),
-                ("nodes_up", "Nodes that are up", overview.nodes_up),
-                ("nodes_clock_offset_max_ms", "Largest clock offset of any node, in milliseconds", clocks_ms),
-                ("materials", "Materials", overview.materials),
-                ("materials_bytes", "Bytes of materials, each counted once", overview.bytes),
-            ]);
-        }
-        if let Some(healing) = app.control.last_repair_status() {
-            gauges.extend([
-                ("healing_materials", "Under-replicated materials", healing.materials),
-                ("healing_copies", "Clones in progress", healing.copies),
-                ("healing_bytes_left", "Bytes still to copy", healing.bytes_left),
-            ]);
-        }
-        let gauges =
-            gauges.into_iter().map(|(name, help, value)| (name, help, i64::try_from(value).unwrap_or(i64::MAX)));
-        let offset_ms = app.control.coordinator_clock_offset(app.group.id()).unwrap_or(0);
-        let clock = ("clock_offset_ms", "Milliseconds that this clock is ahead of most servers'", offset_ms);
-        for (name, help, value) in gauges.chain([clock]) {
-            let gauge = ConstGauge::new(value);
-            gauge.encode(encoder.encode_descriptor(name, help, None, gauge.metric_type())?)?;
-        }
-        Ok(())
+fn add_cluster(gauges: &mut Gauges<'_>, app: &App) -> Result<(), Problem> {
+    let (overview, nodes, clocks_ms) = app.read_local(|snapshot: ClusterSnapshot<'_>| {
+        let clocks_ms = snapshot.observations.clock_offset_max_ms();
+        Ok::<_, StateError>((snapshot.overview()?, snapshot.node_statistics()?, clocks_ms))
+    })?;
+    // Read separately, so that counting does not hold up heartbeats.
+    let pending = app.read_state(pending_work)?;
+    let coordinators = app.group.coordinators();
+    gauges.add("coordinators", "Coordinators that belong to the cluster", coordinators.len());
+    let live = coordinators.iter().filter(|coordinator| coordinator.live).count();
+    gauges.add("coordinators_up", "Coordinators that respond to the leader", live);
+    gauges.add("nodes", "Nodes that belong to the cluster", overview.nodes);
+    gauges.add("nodes_up", "Nodes that are up", overview.nodes_up);
+    gauges.add("nodes_clock_offset_max_ms", "Largest clock offset of any node, in milliseconds", clocks_ms);
+    gauges.add("materials", "Materials", overview.materials);
+    gauges.add("materials_bytes", "Bytes of materials, each counted once", overview.bytes);
+    add_nodes(gauges, &nodes);
+    add_replicas(gauges, &nodes, &pending);
+    gauges.add("runs_assigned", "Runs that are assigned to a node", pending.runs_assigned);
+    gauges.add_queues([
+        ("runs", pending.runs_waiting),
+        ("inspections", pending.inspections),
+        ("notifications", pending.notifications),
+    ]);
+    if let Some(healing) = app.control.last_repair_status() {
+        add_repair(gauges, &healing);
     }
+    Ok(())
+}
+
+fn add_nodes(gauges: &mut Gauges<'_>, nodes: &[NodeStatistics]) {
+    let mut add = |name, help, value: fn(&NodeStatistics) -> bool| {
+        let rows = nodes.iter().map(|node| ([node.id.as_str(), node.name.as_str()], value(node)));
+        gauges.add_labelled((name, ["node", "name"]), help, rows);
+    };
+    add("node_up", "1 if the node's heartbeats arrive", |node| node.is_up);
+    add("node_in_maintenance", "1 if the node is in maintenance", |node| node.is_in_maintenance);
+}
+
+fn add_replicas(gauges: &mut Gauges<'_>, nodes: &[NodeStatistics], pending: &PendingWork) {
+    let verified = |is_up| nodes.iter().filter(|node| node.is_up == is_up).map(|node| node.replicas).sum::<u64>();
+    let states = [
+        (["verified"], verified(true)),
+        (["offline"], verified(false)),
+        (["receiving"], pending.replicas_receiving),
+        (["copying"], pending.replicas_copying),
+        (["damaged"], pending.replicas_damaged),
+        (["dropping"], pending.replicas_dropping),
+    ];
+    gauges.add_labelled(("replicas", ["state"]), "Replicas by state", states);
+}
+
+fn add_repair(gauges: &mut Gauges<'_>, healing: &Healing) {
+    gauges.add("healing_materials", "Under-replicated materials", healing.materials);
+    gauges.add("healing_single_copy", "Under-replicated materials with one replica left", healing.single_copy);
+    gauges.add("healing_waiting", "Materials whose repair waits for a node to return", healing.waiting);
+    gauges.add("healing_copies", "Clones in progress", healing.copies);
+    gauges.add("healing_bytes_left", "Bytes still to copy", healing.bytes_left);
 }

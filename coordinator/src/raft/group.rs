@@ -20,6 +20,7 @@ use crate::{
 };
 use futures_util::StreamExt as _;
 use microtome_proto::{Code, CoordinatorId, Problem, Timestamp};
+use microtome_server::{metrics::duration_histogram, traces::Span};
 use openraft::{
     LinearizerOption, ReadPolicy,
     async_runtime::watch::WatchReceiver as _,
@@ -30,6 +31,7 @@ use openraft::{
     },
 };
 use parking_lot::Mutex;
+use prometheus_client::metrics::histogram::Histogram;
 use std::{
     io, mem,
     sync::{
@@ -93,6 +95,7 @@ pub(crate) struct RaftGroup {
     last_leader_contact: Mutex<Option<Instant>>,
     /// Time without contact after which the leader counts as lost. Includes slack for busy machines.
     contact_timeout: Duration,
+    commit_seconds: Histogram,
 }
 
 impl RaftGroup {
@@ -118,11 +121,17 @@ impl RaftGroup {
             upgrade_blocker: Mutex::default(),
             last_leader_contact: Mutex::default(),
             contact_timeout,
+            commit_seconds: duration_histogram(),
         }
     }
 
     pub(crate) fn id(&self) -> CoordinatorId {
         self.peers.id
+    }
+
+    /// Durations of single proposals.
+    pub(crate) fn commit_seconds(&self) -> &Histogram {
+        &self.commit_seconds
     }
 
     pub(crate) fn peers(&self) -> &Arc<Peers> {
@@ -173,7 +182,9 @@ impl RaftGroup {
     }
 
     async fn write(&self, proposal: Proposal) -> Result<Outcome, RaftUnavailable> {
+        let (_span, start) = (Span::step("raft commit"), Instant::now());
         let written = timeout(WRITE_TIMEOUT, self.raft.client_write(proposal)).await;
+        self.commit_seconds.observe(start.elapsed().as_secs_f64());
         match written.map_err(|_| RaftUnavailable::Unconfirmed)? {
             Ok(response) => Ok(response.data),
             Err(RaftError::APIError(error)) => Err(write_error(&error)),

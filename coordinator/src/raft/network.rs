@@ -112,7 +112,11 @@ impl Peers {
 
     /// Builds a request without this server's token. Uses TLS if the cluster does.
     pub(crate) fn proxy_request(&self, method: reqwest::Method, url: &str) -> reqwest::RequestBuilder {
-        self.http.request(method, &*self.tls.request_url(url))
+        let request = self.http.request(method, &*self.tls.request_url(url));
+        match microtome_server::traces::trace_parent() {
+            Some(parent) => request.header(microtome_proto::proxy::TRACE_PARENT, parent),
+            None => request,
+        }
     }
 
     /// Builds a request with this server's token, if authentication is on.

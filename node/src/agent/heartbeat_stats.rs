@@ -1,10 +1,9 @@
 //! Collects the node statistics sent with each heartbeat.
 
+use super::gauges::{self, LastReport};
 use crate::Node;
 use microtome_proto::{node::NodeReport, protocol::PROTOCOL};
-use microtome_server::Metrics;
 use parking_lot::Mutex;
-use prometheus_client::metrics::gauge::Gauge;
 use std::sync::{Arc, atomic::Ordering};
 use sysinfo::System;
 
@@ -12,43 +11,14 @@ use sysinfo::System;
 pub(super) struct StatsReporter {
     node: Arc<Node>,
     system: Arc<Mutex<System>>,
-    gauges: AlertGauges,
-}
-
-/// Values of the report that are exported as metrics for alerting.
-#[derive(Clone, Default)]
-struct AlertGauges {
-    disk_full: Gauge,
-    damaged: Gauge,
-    scrub_left: Gauge,
-}
-
-impl AlertGauges {
-    fn register(&self, metrics: &Metrics) {
-        metrics.register(|registry| {
-            let Self { disk_full, damaged, scrub_left } = self.clone();
-            registry.register(
-                "disk_full",
-                "1 while another process has filled the disk and the node accepts no new data",
-                disk_full,
-            );
-            registry.register("damaged_copies", "Damaged replicas that have not been repaired yet", damaged);
-            registry.register("scrub_left_bytes", "Bytes left to read in the current scrub", scrub_left);
-        });
-    }
-
-    fn set(&self, report: &NodeReport) {
-        self.disk_full.set(report.disk_full.into());
-        self.damaged.set(report.damaged.cast_signed());
-        self.scrub_left.set(report.scrub.as_ref().map_or(0, |scrub| scrub.left.cast_signed()));
-    }
+    last_report: LastReport,
 }
 
 impl StatsReporter {
     pub(super) fn new(node: Arc<Node>) -> Self {
-        let gauges = AlertGauges::default();
-        gauges.register(&node.metrics);
-        Self { node, system: Arc::new(Mutex::new(System::new())), gauges }
+        let last_report = LastReport::default();
+        gauges::register(&node, Arc::clone(&last_report));
+        Self { node, system: Arc::new(Mutex::new(System::new())), last_report }
     }
 
     /// Returns the current report. Unavailable values are zero.
@@ -56,7 +26,7 @@ impl StatsReporter {
         let (node, system) = (Arc::clone(&self.node), Arc::clone(&self.system));
         let sampling = tokio::task::spawn_blocking(move || sample(&node, &mut system.lock()));
         let report = sampling.await.unwrap_or_default();
-        self.gauges.set(&report);
+        self.last_report.lock().clone_from(&report);
         report
     }
 }

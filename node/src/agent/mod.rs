@@ -8,6 +8,7 @@
 //! If no coordinator is reachable, the node keeps serving its replicas and the agent keeps retrying.
 
 mod clock;
+mod gauges;
 mod heartbeat_stats;
 mod orders;
 
@@ -415,6 +416,7 @@ mod tests {
             auth: Settings::default(),
             tls: Default::default(),
             proxy: Default::default(),
+            traces: None,
             reserve_bytes: Some(0),
             uploads_expire_after: None,
             checks: None,

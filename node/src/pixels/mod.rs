@@ -139,6 +139,11 @@ impl PixelEngine {
         });
     }
 
+    /// Returns the numbers of requests that wait for a processor and for the disk.
+    pub(crate) fn queue_lengths(&self) -> (usize, usize) {
+        (self.processors.queue_length(), self.disk.queue_length())
+    }
+
     /// Returns the slide in `blob`, opening it if necessary.
     ///
     /// # Errors

@@ -4,6 +4,7 @@
 //! starts.
 
 use microtome_proto::{Code, Problem};
+use microtome_server::traces::Span;
 use std::{
     sync::{
         Arc,
@@ -29,6 +30,10 @@ impl BlockingPool {
         Self { name, permits: Arc::new(Semaphore::new(permits)), waiting: AtomicUsize::new(0), waiting_max }
     }
 
+    pub(crate) fn queue_length(&self) -> usize {
+        self.waiting.load(Ordering::Relaxed)
+    }
+
     /// Runs `work` on a blocking thread once a permit is available.
     ///
     /// # Errors
@@ -38,6 +43,7 @@ impl BlockingPool {
             Ok(permit) => permit,
             Err(_) => self.wait().await?,
         };
+        let _span = Span::step("image work");
         let done = tokio::task::spawn_blocking(move || {
             let done = work();
             drop(permit);
@@ -50,6 +56,7 @@ impl BlockingPool {
     }
 
     async fn wait(&self) -> Result<tokio::sync::OwnedSemaphorePermit, Problem> {
+        let _span = Span::step("image queue");
         let waiting = QueueGuard::enter(&self.waiting);
         if waiting.before >= self.waiting_max {
             return Err(self.busy());

@@ -21,6 +21,8 @@ pub enum Role {
     Uploader,
     /// Can read one material's pixels, metadata and file.
     Viewer,
+    /// Can only read `/metrics`.
+    Metrics,
 }
 
 /// The claims of a verified token. An uploader has a space, a viewer a material, a user a session, and a member a space
@@ -79,7 +81,7 @@ impl Bearer {
             },
             // Users own their uploads in any space.
             Role::User => String::new(),
-            Role::Server | Role::Administrator | Role::Viewer => return None,
+            Role::Server | Role::Administrator | Role::Viewer | Role::Metrics => return None,
         };
         Some(Owner { space, name: self.name.clone() })
     }

@@ -63,6 +63,9 @@ pub enum Denied {
     /// The token only uploads.
     #[error("the token only allows uploads")]
     UploadsOnly,
+    /// The token only reads metrics.
+    #[error("the token only allows reading /metrics")]
+    MetricsOnly,
 }
 
 /// A request that its bearer's role does not forbid.
@@ -112,6 +115,8 @@ impl Bearer {
                 _ => Err(Denied::OtherMaterial),
             },
             (Role::Viewer, _) => Err(Denied::ReadsOnly),
+            (Role::Metrics, _) if reads && path == "/metrics" => Ok(Allowed::Whatever),
+            (Role::Metrics, _) => Err(Denied::MetricsOnly),
         }
     }
 }
@@ -239,6 +244,17 @@ mod tests {
         for request in ["GET /v1/materials", "DELETE /v1/materials/m-1", "POST /v1/runs", "GET /v1/nodes"] {
             assert_eq!(may(Role::Uploader, request), Err(Denied::UploadsOnly), "{request}");
         }
+    }
+
+    #[test]
+    fn a_metrics_token_reads_metrics_and_nothing_else() {
+        assert_eq!(may(Role::Metrics, "GET /metrics"), Ok(()));
+        let others =
+            ["POST /metrics", "GET /metrics/x", "GET /v1/cluster", "GET /v1/spaces/metrics", "POST /v1/uploads"];
+        for request in PIXELS.into_iter().chain(others) {
+            assert_eq!(may(Role::Metrics, request), Err(Denied::MetricsOnly), "{request}");
+        }
+        assert_eq!(may(Role::Metrics, "POST /internal/v1/uploads"), Err(Denied::ServersOnly));
     }
 
     #[test]

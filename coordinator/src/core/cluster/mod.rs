@@ -4,4 +4,5 @@ pub mod apply;
 pub mod id_allocation;
 pub mod origin;
 pub mod records;
+pub mod statistics;
 pub mod views;

@@ -6,13 +6,16 @@ use super::{
 };
 use crate::core::{
     access::Principal,
+    cluster::statistics::{COUNT_MAX, PendingWork, pending_work},
     command::Command,
+    materials::records::PendingInspections,
     nodes::orders::orders,
     outcome::Outcome,
     replicas::planner_cache::{ChangedMaterials, PlannerCache},
     retention::commands::RetentionCommand,
+    runs::records::WaitingRuns,
     spaces::commands::SpaceCommand,
-    state::reader::{MemoryState, ScanEntry, StateError, StateReader},
+    state::reader::{MemoryState, ScanEntry, StateError, StateReader, Table as _},
     views::ClusterSnapshot,
 };
 use microtome_proto::{
@@ -251,4 +254,26 @@ fn future_expiry_adds_no_planning_cost() {
     world.plan_with(&counting, &mut cache);
     let after = counting.take();
     assert!(after <= before + 1, "{before} reads, then {after}");
+}
+
+#[test]
+fn the_cost_of_metrics_does_not_depend_on_the_stored_materials() {
+    let mut world = cluster_with_dead_node();
+    let clones = world.plan_and_apply().len() as u64;
+    // Nodes inspect new materials within seconds.
+    world.view.retain(|key, _| key[0] != PendingInspections::TAG);
+    let view = CountingReader::of(&world);
+    let nodes = ClusterSnapshot { view: &view, ..world.snapshot() }.node_statistics().unwrap();
+    let replicas: Vec<_> = nodes.iter().map(|node| (node.is_up, node.replicas)).collect();
+    assert_eq!(replicas, [(false, 300), (true, 100), (true, 100), (true, 100)]);
+    assert_eq!(pending_work(&view).unwrap(), PendingWork { replicas_copying: clones, ..PendingWork::default() });
+    let reads = view.take() as u64;
+    assert!(clones > 0 && reads <= clones + 4 * 4, "{reads} records read with {clones} clones");
+
+    // A backlog is counted only up to the limit.
+    let queued = |number: usize| ([&[WaitingRuns::TAG], &number.to_be_bytes()[..]].concat(), Vec::new());
+    world.view.extend((0..2 * COUNT_MAX).map(queued));
+    let view = CountingReader::of(&world);
+    assert_eq!(pending_work(&view).unwrap().runs_waiting, COUNT_MAX as u64);
+    assert_eq!(view.take() as u64, COUNT_MAX as u64 + clones);
 }

@@ -39,6 +39,7 @@ pub(crate) async fn show(State(app): Shared, Extension(caller): Extension<Caller
         Some(Role::Member) => "member",
         Some(Role::Uploader) => "uploader",
         Some(Role::Viewer) => "viewer",
+        Some(Role::Metrics) => "metrics",
         None => "everybody",
     };
     let ends = |until_s: u64| Timestamp::from_millis(i64::try_from(until_s.saturating_mul(1000)).unwrap_or(i64::MAX));

@@ -39,6 +39,7 @@ use microtome_proto::{
 use microtome_server::{
     auth::Caller,
     extract::{Json, Path},
+    traces::in_current_trace,
 };
 use std::{sync::Arc, time::Duration};
 
@@ -258,7 +259,7 @@ where
     let transfer =
         ProxiedUpload { app: Arc::clone(app), url: format!("{upload}{query}"), token, id: id.clone(), length: None };
     // Spawned so that the upload is completed or aborted even if the client disconnects.
-    let sent = tokio::spawn(transfer.run(bytes)).await;
+    let sent = tokio::spawn(in_current_trace(transfer.run(bytes))).await;
     sent.map_err(|_| Problem::new(Code::Internal, "forwarding the upload failed"))??;
     Ok(id)
 }

@@ -51,6 +51,7 @@ pub fn config(folder: &Path, coordinator: &str) -> Config {
         auth: Settings::default(),
         tls: Default::default(),
         proxy: Default::default(),
+        traces: None,
         reserve_bytes: Some(0),
         uploads_expire_after: None,
         checks: None,

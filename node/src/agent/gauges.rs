@@ -1,0 +1,48 @@
+//! The node's gauges. Disk figures come from the last heartbeat, so a scrape neither waits for the disk nor visits the
+//! replicas. docs/metrics.md lists every metric.
+
+use crate::Node;
+use microtome_proto::node::NodeReport;
+use microtome_server::Gauges;
+use parking_lot::Mutex;
+use std::sync::{Arc, atomic::Ordering};
+
+/// The report of the last heartbeat.
+pub(super) type LastReport = Arc<Mutex<NodeReport>>;
+
+pub(super) fn register(node: &Arc<Node>, last_report: LastReport) {
+    node.metrics.describe_server("node");
+    // The node owns its metrics, so a strong reference would be a cycle.
+    let weak = Arc::downgrade(node);
+    node.metrics.collect(move |gauges| {
+        let report = last_report.lock().clone();
+        add_disk(gauges, &report);
+        if let Some(node) = weak.upgrade() {
+            add_load(gauges, &node);
+        }
+    });
+}
+
+fn add_disk(gauges: &mut Gauges<'_>, report: &NodeReport) {
+    let help = "1 while another process has filled the disk and the node accepts no new data";
+    gauges.add("disk_full", help, report.disk_full);
+    gauges.add("damaged_copies", "Damaged replicas that have not been repaired yet", report.damaged);
+    let scrub_left = report.scrub.as_ref().map_or(0, |scrub| scrub.left);
+    gauges.add("scrub_left_bytes", "Bytes left to read in the current scrub", scrub_left);
+    // The disk has not been measured. Zeros would look like a full disk and distort the forecast.
+    if report.disk_total == 0 {
+        return;
+    }
+    gauges.add("disk_size_bytes", "Size of the file system that holds the data folder", report.disk_total);
+    gauges.add("disk_available_bytes", "Bytes available for new replicas", report.available_bytes());
+    gauges.add("stored_bytes", "Bytes of the replicas on this node", report.stored);
+    gauges.add("stored_replicas", "Replicas on this node", report.materials);
+}
+
+fn add_load(gauges: &mut Gauges<'_>, node: &Node) {
+    gauges.add("requests_active", "Requests in progress", node.requests_active.load(Ordering::Relaxed));
+    gauges.add("run_slots", "Maximum number of concurrent runs", node.runs.limit());
+    let (rendering, disk_reads) = node.pixels.engine.queue_lengths();
+    let checks = node.store.uploads.progress().iter().filter(|upload| upload.check.is_some()).count();
+    gauges.add_queues([("rendering", rendering), ("disk_reads", disk_reads), ("upload_checks", checks)]);
+}
