@@ -264,6 +264,14 @@ impl Client {
         self.stream(with_range(Call::get(format!("/v1/materials/{id}/file")), range)).await
     }
 
+    /// Requests the first byte of a file without waiting for a retry. This starts the restore of an archived material.
+    ///
+    /// # Errors
+    /// A problem with the status 503 while the file cannot be read.
+    pub async fn probe_file(&self, id: &MaterialId) -> Result<(), ClientError> {
+        self.send(&with_range(Call::get(format!("/v1/materials/{id}/file")), Some(0..1)).once()).await.map(drop)
+    }
+
     pub(crate) async fn stream(&self, call: Call) -> Result<ByteStream, ClientError> {
         Ok(ByteStream::new(self.send(&call.streamed()).await?))
     }

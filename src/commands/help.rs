@@ -21,6 +21,7 @@ const GROUPS: &[(&str, &[&str])] = &[
             "watch /mnt/scanner --run tissue",
             "import s3://slides --space lab",
             "export lab /srv/lab",
+            "replicate lab --to https://annex:7400 --follow",
             "spaces set lab --quota 500GiB",
         ],
     ),

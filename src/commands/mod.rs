@@ -18,6 +18,7 @@ mod holds;
 mod ignore_rules;
 mod import;
 mod maintenance;
+mod material_events;
 mod materials;
 mod move_and_trash;
 mod node_operation_summary;
@@ -28,6 +29,7 @@ mod put;
 mod rebalance;
 mod recover;
 mod recover_archive;
+mod replicate;
 mod replication_wait;
 mod restore_coordinator;
 mod run_logs;
@@ -35,6 +37,7 @@ mod runs;
 mod schedules;
 mod serve;
 mod slide;
+mod space_contents;
 mod spaces;
 mod status;
 mod token;
@@ -115,6 +118,8 @@ enum Command {
     Get(materials::GetArgs),
     /// Export a space to a folder
     Export(export::ExportArgs),
+    /// Copy a space to another cluster, and keep the copy up to date
+    Replicate(replicate::ReplicateArgs),
     /// Search materials by name, barcode, case or uploader
     Find(find::FindArgs),
     /// Rename a material
@@ -322,6 +327,7 @@ pub(crate) async fn run(program: Cli) -> anyhow::Result<()> {
         Command::Show(show) => materials::show(&context, show).await,
         Command::Get(get) => Box::pin(materials::get(&context, get)).await,
         Command::Export(options) => Box::pin(export::run(&context, options)).await,
+        Command::Replicate(options) => Box::pin(replicate::run(&context, &options)).await,
         Command::Find(options) => find::materials(&context, options).await,
         Command::Rename(options) => move_and_trash::rename(&context, options).await,
         Command::Mv(options) => move_and_trash::move_to_case(&context, options).await,

@@ -4,7 +4,7 @@ use super::VARIABLES;
 use std::env;
 
 /// Variables that the command line itself reads.
-const CLI_VARIABLES: [&str; 5] = ["SERVER", "TOKEN", "CA", "CONFIG", "LOG"];
+const CLI_VARIABLES: [&str; 7] = ["SERVER", "TOKEN", "CA", "CONFIG", "LOG", "TO_TOKEN", "TO_CA"];
 /// Variables that servers set for their child programs, which may in turn run this binary.
 const PROGRAM_VARIABLES: [&str; 12] =
     ["FILE", "ID", "NAME", "SIZE", "MEDIA_TYPE", "BLAKE3", "SPACE", "CASE", "RUN", "API", "ROOT", "NOTIFY"];

@@ -37,6 +37,7 @@ mod population;
 mod proxies;
 mod recovery;
 mod redirects;
+mod replicate;
 mod runs;
 mod scaling;
 mod spaces;

@@ -38,6 +38,7 @@ const PAGES: &[(&str, &str)] = pages![
     "problems.md",
     "proxies.md",
     "recovery.md",
+    "replication.md",
     "retention.md",
     "scaling.md",
     "security.md",

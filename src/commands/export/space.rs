@@ -7,13 +7,13 @@ use super::{
     writer::{ExportOutcome, ExportWriter},
 };
 use crate::{
-    commands::{Context, fetch_all_pages, materials::fetch_all_files},
+    commands::{Context, space_contents::list_space},
     failure::{NotFound, Refused},
     progress::TotalProgress,
 };
 use anyhow::Context as _;
 use microtome_proto::{
-    Code, MaterialId, Timestamp,
+    MaterialId, Timestamp,
     material::{Material, MaterialState},
 };
 use std::{
@@ -57,8 +57,8 @@ impl<'a> SpaceTree<'a> {
     /// Compares the whole folder with the space and applies the differences.
     pub(super) async fn sync(&mut self) -> anyhow::Result<ExportReport> {
         let (space, options) = (&self.space, self.options);
-        let materials = match find_files(self.context, space).await? {
-            Some(files) => files,
+        let materials = match list_space(self.context, space).await? {
+            Some(contents) => contents.files,
             // An implicit space disappears with its last file.
             None if self.writer.dir.is_dir() && !self.writer.find_written(space)?.is_empty() => Vec::new(),
             None => {
@@ -67,8 +67,7 @@ impl<'a> SpaceTree<'a> {
                 return Err(NotFound(message).into());
             }
         };
-        self.files =
-            materials.iter().map(|(key, material)| (material.id.clone(), path_inputs(key.clone(), material))).collect();
+        self.files = materials.iter().map(|material| (material.id.clone(), path_inputs(material))).collect();
         self.paths = self.find_paths();
         self.writer.prepare()?;
         if let Some(store) = &self.store {
@@ -98,8 +97,8 @@ impl<'a> SpaceTree<'a> {
             }
         }
         let total = Arc::new(TotalProgress::new(space));
-        total.expect(materials.len() as u64, materials.iter().map(|(_, material)| material.size).sum());
-        for (_, material) in &materials {
+        total.expect(materials.len() as u64, materials.iter().map(|material| material.size).sum());
+        for material in &materials {
             let file_progress = total.start_file(material.size);
             match self.export_file(material, &|done| file_progress.set(done)).await? {
                 ExportOutcome::Copied => {
@@ -121,7 +120,7 @@ impl<'a> SpaceTree<'a> {
             return Ok(None);
         }
         let key = material.terms.key.clone();
-        let path_inputs = path_inputs(key.clone(), material);
+        let path_inputs = path_inputs(material);
         if self.files.get(&material.id) == Some(&path_inputs) {
             return Ok(None);
         }
@@ -195,28 +194,8 @@ impl<'a> SpaceTree<'a> {
     }
 }
 
-fn path_inputs(key: Option<String>, material: &Material) -> PathInputs {
-    PathInputs { key, name: material.name.clone(), created_at: material.created_at }
-}
-
-/// The visible files of a space with their keys; `None` if there is no such space.
-async fn find_files(context: &Context, space: &str) -> anyhow::Result<Option<Vec<(Option<String>, Material)>>> {
-    match context.client.space(space).await {
-        Err(error) if error.code() == Some(Code::NotFound) => return Ok(None),
-        other => drop(other?),
-    }
-    let files = fetch_all_files(context, space, "").await?;
-    let mut keys: BTreeMap<_, _> = files.into_iter().map(|file| (file.material, file.key)).collect();
-    let mut visible = Vec::new();
-    for material in fetch_all_pages(async |query| context.client.materials_in(space, &query).await).await? {
-        let key = keys.remove(&material.id);
-        // A material that has a key but is not listed under it was overwritten.
-        let is_visible = key.is_some() || material.terms.key.is_none();
-        if is_visible && material.blake3.is_some() && material.state != MaterialState::Deleting {
-            visible.push((key, material));
-        }
-    }
-    Ok(Some(visible))
+fn path_inputs(material: &Material) -> PathInputs {
+    PathInputs { key: material.terms.key.clone(), name: material.name.clone(), created_at: material.created_at }
 }
 
 fn info(space: &str, key: Option<String>, material: &Material) -> InfoFile {

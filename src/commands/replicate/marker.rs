@@ -1,0 +1,46 @@
+//! The metadata entry that marks a file at the target as a copy: `replicated_from=CLUSTER/SPACE/MATERIAL`.
+//!
+//! Only marked files are resumed, renamed, replaced or deleted, so other files in the target space are safe.
+
+use super::plan::normalised;
+use microtome_proto::{
+    ClusterId,
+    limits::{METADATA_ENTRIES_MAX, METADATA_LEN_MAX},
+    material::Material,
+};
+use std::collections::BTreeMap;
+
+const KEY: &str = "replicated_from";
+
+/// Marks the copies of one space.
+pub(super) struct Marker {
+    prefix: String,
+}
+
+impl Marker {
+    pub(super) fn new(cluster: &ClusterId, space: &str) -> Self {
+        Self { prefix: format!("{cluster}/{}", normalised(space)) }
+    }
+
+    /// Returns the metadata for a copy of `file`. It lacks the marker if that would exceed the limits.
+    pub(super) fn metadata_for(&self, file: &Material) -> BTreeMap<String, String> {
+        let mut metadata = file.terms.metadata.clone();
+        metadata.insert(KEY.to_owned(), format!("{}/{}", self.prefix, file.id));
+        let len: usize = metadata.iter().map(|(key, value)| key.len() + value.len()).sum();
+        if metadata.len() > METADATA_ENTRIES_MAX || len > METADATA_LEN_MAX {
+            metadata.remove(KEY);
+        }
+        metadata
+    }
+
+    /// Returns the id of the original, if `copy` was replicated from this space.
+    pub(super) fn original_of<'a>(&self, copy: &'a Material) -> Option<&'a str> {
+        let (prefix, id) = copy.terms.metadata.get(KEY)?.rsplit_once('/')?;
+        (prefix == self.prefix).then_some(id)
+    }
+}
+
+/// Returns a file's metadata without any marker.
+pub(super) fn user_metadata(file: &Material) -> impl Iterator<Item = (&String, &String)> {
+    file.terms.metadata.iter().filter(|(key, _)| *key != KEY)
+}

@@ -1,0 +1,95 @@
+//! How far the target is behind the source.
+
+use super::plan::Plan;
+use crate::terminal::{Terminal, size};
+use indicatif::HumanDuration;
+use microtome_proto::{
+    MaterialId, Timestamp,
+    material::{Material, MaterialState},
+};
+use serde::Serialize;
+use std::{collections::BTreeSet, fmt, time::Duration};
+
+/// The state of the replication, and what was done to reach it.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
+pub(super) struct Status {
+    space: String,
+    /// Files in the source.
+    files: usize,
+    bytes: u64,
+    /// Files that the target lacks.
+    pub(super) missing: usize,
+    missing_bytes: u64,
+    /// Missing files that must be restored from the source's archive first.
+    pub(super) archived: usize,
+    /// Age of the oldest missing file, or 0 if none is missing.
+    pub(super) delay_s: u64,
+    /// Copies that are kept although their original has left the source.
+    pub(super) gone: usize,
+    #[serde(flatten)]
+    pub(super) changes: Changes,
+}
+
+/// Numbers of files changed at the target.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize)]
+pub(super) struct Changes {
+    pub(super) copied: usize,
+    pub(super) renamed: usize,
+    pub(super) deleted: usize,
+}
+
+impl Changes {
+    pub(super) fn add(&mut self, other: Self) {
+        self.copied += other.copied;
+        self.renamed += other.renamed;
+        self.deleted += other.deleted;
+    }
+}
+
+impl Status {
+    pub(super) fn of(space: &str, plan: &Plan) -> Self {
+        let (files, bytes, gone) = (plan.files.len(), plan.bytes, plan.gone.len());
+        let mut status = Self { space: space.to_owned(), files, bytes, gone, ..Self::default() };
+        status.count_missing(plan, &BTreeSet::new());
+        status
+    }
+
+    /// Counts the plan's missing files again, except for those that are `done`.
+    pub(super) fn count_missing(&mut self, plan: &Plan, done: &BTreeSet<&MaterialId>) {
+        let missing = || plan.missing.iter().map(|missing| &missing.file).filter(|file| !done.contains(&file.id));
+        self.missing = missing().count();
+        self.missing_bytes = missing().map(|file| file.size).sum();
+        self.archived = missing().filter(|file| is_archived(file)).count();
+        let oldest = missing().map(|file| file.created_at).min();
+        self.delay_s = oldest.map_or(0, |oldest| Timestamp::now().millis_since(oldest).div_ceil(1000));
+    }
+
+    pub(super) fn print(&self, terminal: Terminal) -> anyhow::Result<()> {
+        if terminal.json { terminal.record(self) } else { terminal.line(&self.to_string()) }
+    }
+}
+
+pub(super) fn is_archived(file: &Material) -> bool {
+    file.state == MaterialState::Archived
+}
+
+impl fmt::Display for Status {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { space, files, missing, changes, .. } = self;
+        match missing {
+            0 => write!(f, "{space}: up to date, {files} files ({})", size(self.bytes))?,
+            _ => {
+                let (delay, bytes) = (HumanDuration(Duration::from_secs(self.delay_s)), size(self.missing_bytes));
+                write!(f, "{space}: {delay} behind, {missing} of {files} files missing ({bytes})")?;
+            }
+        }
+        let details = [
+            (self.archived, "to restore from the archive"),
+            (changes.copied, "copied"),
+            (changes.renamed, "renamed"),
+            (changes.deleted, "deleted"),
+            (self.gone, "only at the target"),
+        ];
+        details.iter().filter(|(count, _)| *count > 0).try_for_each(|(count, what)| write!(f, "; {count} {what}"))
+    }
+}

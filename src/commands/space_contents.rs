@@ -1,0 +1,43 @@
+//! Lists the current files of a space, for commands that mirror it.
+
+use super::{Context, fetch_all_pages, materials::fetch_all_files};
+use microtome_client::ClientError;
+use microtome_proto::{
+    Code,
+    material::{Material, MaterialState},
+};
+use std::collections::BTreeMap;
+
+/// The materials of a space, without overwritten and deleted ones.
+#[derive(Debug, Default)]
+pub(super) struct SpaceContents {
+    /// Complete files, with or without a key.
+    pub(super) files: Vec<Material>,
+    /// Uploads in progress.
+    pub(super) uploads: Vec<Material>,
+}
+
+/// Returns `None` if there is no such space.
+pub(super) async fn list_space(context: &Context, space: &str) -> Result<Option<SpaceContents>, ClientError> {
+    match context.client.space(space).await {
+        Err(error) if error.code() == Some(Code::NotFound) => return Ok(None),
+        other => drop(other?),
+    }
+    let files = fetch_all_files(context, space, "").await?;
+    let mut keys: BTreeMap<_, _> = files.into_iter().map(|file| (file.material, file.key)).collect();
+    let mut contents = SpaceContents::default();
+    for mut material in fetch_all_pages(async |query| context.client.materials_in(space, &query).await).await? {
+        let key = keys.remove(&material.id);
+        if material.state == MaterialState::Deleting || material.trashed_until.is_some() {
+            continue;
+        }
+        if material.blake3.is_none() {
+            contents.uploads.push(material);
+        // A material that has a key but is not listed under it was overwritten.
+        } else if key.is_some() || material.terms.key.is_none() {
+            material.terms.key = key;
+            contents.files.push(material);
+        }
+    }
+    Ok(Some(contents))
+}

@@ -1,0 +1,104 @@
+//! A proxy in front of a cluster with one node. It records downloads, and can stall them, corrupt them, or present
+//! their material as archived.
+
+use crate::support::harness::Cluster;
+use axum::{
+    Router,
+    body::Body,
+    extract::{Request, State},
+    http::{StatusCode, header},
+    response::{IntoResponse as _, Response},
+};
+use futures_util::{StreamExt as _, stream};
+use microtome_proto::MaterialId;
+use serde_json::{Value, json};
+use std::{
+    collections::BTreeMap,
+    convert::Infallible,
+    sync::{Arc, Mutex, MutexGuard},
+};
+use tokio::net::TcpListener;
+
+#[derive(Default)]
+pub(super) struct ProxyState {
+    /// The material and first byte of each download.
+    pub(super) reads: Vec<(MaterialId, u64)>,
+    /// Number of bytes after which a download hangs.
+    pub(super) stall_at: Option<usize>,
+    pub(super) corrupts: bool,
+    /// Archived materials, with the number of reads that are still rejected.
+    pub(super) archived: BTreeMap<MaterialId, u32>,
+}
+
+#[derive(Clone)]
+pub(super) struct SourceProxy {
+    pub(super) url: String,
+    coordinator: String,
+    http: reqwest::Client,
+    state: Arc<Mutex<ProxyState>>,
+}
+
+impl SourceProxy {
+    pub(super) async fn start(cluster: &Cluster) -> Self {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let (url, coordinator) =
+            (format!("http://{}", listener.local_addr().unwrap()), cluster.coordinators[0].url.clone());
+        let proxy = Self { url, coordinator, http: cluster.http.clone(), state: Arc::default() };
+        tokio::spawn(axum::serve(listener, Router::new().fallback(handle).with_state(proxy.clone())).into_future());
+        proxy
+    }
+
+    pub(super) fn state(&self) -> MutexGuard<'_, ProxyState> {
+        self.state.lock().unwrap()
+    }
+
+    /// Records a download. Returns true if the material is still being restored.
+    fn begin_read(&self, id: MaterialId, offset: u64) -> bool {
+        let mut state = self.state();
+        state.reads.push((id.clone(), offset));
+        let rejections = state.archived.remove(&id);
+        state.archived.extend(rejections.filter(|left| *left > 1).map(|left| (id, left - 1)));
+        rejections.is_some()
+    }
+
+    fn rewrite(&self, material: &mut Value) {
+        let Some(replicas) = material.get_mut("replicas").and_then(Value::as_array_mut) else { return };
+        replicas.iter_mut().for_each(|replica| replica["url"] = json!(self.url));
+        if self.state().archived.keys().any(|id| material["id"] == id.as_str()) {
+            (material["state"], material["replicas"]) = (json!("archived"), json!([]));
+        }
+    }
+}
+
+async fn handle(State(proxy): State<SourceProxy>, request: Request) -> Response {
+    let (request, _) = request.into_parts();
+    let upstream = proxy.http.get(format!("{}{}", proxy.coordinator, request.uri));
+    let download = request.uri.path().strip_prefix("/v1/materials/").and_then(|rest| rest.strip_suffix("/file"));
+    let Some(id) = download else {
+        let response = upstream.send().await.unwrap();
+        let (status, mut body) = (response.status(), response.json::<Value>().await.unwrap());
+        proxy.rewrite(&mut body);
+        body.get_mut("items").and_then(Value::as_array_mut).into_iter().flatten().for_each(|item| proxy.rewrite(item));
+        return (status, axum::Json(body)).into_response();
+    };
+    let range = request.headers[header::RANGE].to_str().unwrap();
+    let offset = range.trim_start_matches("bytes=").split('-').next().unwrap().parse().unwrap();
+    if proxy.begin_read(id.parse().unwrap(), offset) {
+        let problem = json!({
+            "type": "", "title": "", "status": 503, "code": "restoring", "detail": "", "way_out": "", "retry_after_s": 1,
+        });
+        return (StatusCode::SERVICE_UNAVAILABLE, [(header::RETRY_AFTER, "1")], axum::Json(problem)).into_response();
+    }
+    let response = upstream.header(header::RANGE, range).send().await.unwrap();
+    let (status, headers) = (response.status(), response.headers().clone());
+    let mut bytes = response.bytes().await.unwrap().to_vec();
+    let state = proxy.state();
+    bytes[0] ^= u8::from(state.corrupts);
+    let body = match state.stall_at {
+        Some(len) => {
+            Body::from_stream(stream::iter([Ok::<_, Infallible>(bytes[..len].to_vec())]).chain(stream::pending()))
+        }
+        None => Body::from(bytes),
+    };
+    (status, headers, body).into_response()
+}
