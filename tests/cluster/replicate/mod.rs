@@ -152,7 +152,7 @@ async fn each_side_has_its_own_token_and_certificate_authority() {
     }
     let member = |cluster, space| printed(cluster, &["token", "--role", "member", "--space", space]);
     let [from, to] = [&source, &target].map(|cluster| cluster.coordinators[0].url.replace("http:", "https:"));
-    put(&source, new_file("a", Some("a")), b"patient data").await;
+    let file = put(&source, new_file("a", Some("a")), b"patient data").await;
     let (source_token, target_token) = (member(&source, "lab"), member(&target, "lab"));
     let source_side = ["--server", &from, "--ca", "source.pem", "--token", &source_token];
     let replicate =
@@ -169,7 +169,18 @@ async fn each_side_has_its_own_token_and_certificate_authority() {
     let stored = target.client.materials(&PageQuery::default()).await.unwrap().items;
     assert!(stored.iter().all(|file| file.blake3.is_none()), "{stored:?}");
 
-    replicate(&["--to-ca", "target.pem", "--to-token", &target_token], 0).await;
+    // A member's token is enough to copy, rename, delete and follow.
+    let as_member = ["--to-ca", "target.pem", "--to-token", &target_token, "--delete"];
+    let deleted = put(&source, new_file("deleted", None), b"deleted").await;
+    replicate(&as_member, 0).await;
+    let rename = PatchMaterial { name: Some("renamed".to_owned()), ..PatchMaterial::default() };
+    source.client.patch_material(&file.id, &rename).await.unwrap();
+    source.client.delete_material(&deleted.id).await.unwrap();
+    let mut follow = command(&source, &to, &[&source_side[..], &as_member, &["--follow"]].concat());
+    let mut follow = follow.stdout(Stdio::piped()).spawn().unwrap();
+    let line = BufReader::new(follow.stdout.take().unwrap()).lines().next_line().await.unwrap().unwrap();
+    assert!(line.contains(r#""renamed":1,"deleted":1"#), "{line}");
+    follow.kill().await.unwrap();
     assert_eq!(contents(&target).await, contents(&source).await);
     replicate(&["--to-ca", "target.pem", "--to-token", &token(SECRETS[1]), "--to-space", "annex"], 0).await;
     assert!(target.client.file_under("annex", "a").await.unwrap().is_some());
