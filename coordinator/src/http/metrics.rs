@@ -55,6 +55,7 @@ fn add_cluster(gauges: &mut Gauges<'_>, app: &App) -> Result<(), Problem> {
     gauges.add("materials_bytes", "Bytes of materials, each counted once", overview.bytes);
     add_nodes(gauges, &nodes);
     add_replicas(gauges, &nodes, &pending);
+    gauges.add("alerts", "Active alerts", pending.alerts);
     gauges.add("runs_assigned", "Runs that are assigned to a node", pending.runs_assigned);
     gauges.add_queues([
         ("runs", pending.runs_waiting),
@@ -74,6 +75,8 @@ fn add_nodes(gauges: &mut Gauges<'_>, nodes: &[NodeStatistics]) {
     };
     add("node_up", "1 if the node's heartbeats arrive", |node| node.is_up);
     add("node_in_maintenance", "1 if the node is in maintenance", |node| node.is_in_maintenance);
+    let filling = nodes.iter().filter_map(|node| Some(([node.id.as_str(), &node.name], node.disk_full_in?.as_secs())));
+    gauges.add_labelled(("node_disk_full_in_seconds", ["node", "name"]), "Forecast of a filling disk", filling);
 }
 
 fn add_replicas(gauges: &mut Gauges<'_>, nodes: &[NodeStatistics], pending: &PendingWork) {

@@ -5,6 +5,7 @@ mod source_proxy;
 use crate::support::harness::{Cluster, TEST_TIMEOUT, eventually, loopback, noise, signal, token};
 use bytes::Bytes;
 use microtome_proto::{
+    archive::ArchiveState,
     material::{CreateMaterial, Material, MaterialState, PatchMaterial},
     page::PageQuery,
 };
@@ -240,22 +241,26 @@ async fn bytes_that_change_on_the_way_do_not_replace_the_copy() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_archived_file_is_restored_only_if_the_target_lacks_it() {
-    let (source, target) = start().await;
-    let (proxy, to) = (SourceProxy::start(&source).await, &target.coordinators[0].url);
+    let (archive, specs) = (tempfile::tempdir().unwrap(), loopback(2));
+    let config = format!("[archives.cold]\nlocation = {:?}\n", archive.path());
+    let (source, target) =
+        tokio::join!(Cluster::start_with(&specs[..1], &specs[1..], &config, None), Cluster::start(1, 1));
+    let to = &target.coordinators[0].url;
     let copied = put(&source, new_file("copied", None), b"copied").await;
     expect(&source, to, &[], 0, json!({ "copied": 1 })).await;
     let archived = put(&source, new_file("archived", None), b"archived").await;
     put(&source, new_file("local", None), b"local").await;
-    // Each is back after this many reads.
-    proxy.state().archived = [(copied.id.clone(), 1), (archived.id.clone(), 3)].into();
+    assert!(source.command(&["archive", copied.id.as_str(), archived.id.as_str()]).status.success());
+    expect(&source, to, &["--status"], 0, json!({ "missing": 2, "archived": 1 })).await;
 
-    expect(&source, to, &["--server", &proxy.url, "--status"], 0, json!({ "missing": 2, "archived": 1 })).await;
-    assert_eq!(proxy.state().reads, []);
-    let impatient = ["--server", &proxy.url, "--restore-timeout", "0s"];
-    let errors = expect(&source, to, &impatient, 1, json!({ "copied": 1, "missing": 1, "archived": 1 })).await;
+    let (folder, away) = (archive.path().join(archived.id.as_str()), archive.path().join("away"));
+    fs::rename(&folder, &away).unwrap();
+    let errors =
+        expect(&source, to, &["--restore-timeout", "0s"], 1, json!({ "copied": 1, "missing": 1, "archived": 1 })).await;
     assert!(errors.contains("--restore-timeout"), "{errors}");
-    expect(&source, to, &["--server", &proxy.url], 0, json!({ "copied": 1, "missing": 0 })).await;
-    assert!(proxy.state().reads.iter().all(|(id, _)| *id != copied.id));
+    fs::rename(&away, &folder).unwrap();
+    expect(&source, to, &[], 0, json!({ "copied": 1, "missing": 0 })).await;
+    assert_eq!(source.client.material(&copied.id).await.unwrap().archive.unwrap().state, ArchiveState::Archived);
     assert_eq!(contents(&target).await, contents(&source).await);
 }
 

@@ -1,19 +1,17 @@
-//! A proxy in front of a cluster with one node. It records downloads, and can stall them, corrupt them, or present
-//! their material as archived.
+//! A proxy in front of a cluster with one node. It records downloads, and can stall or corrupt them.
 
 use crate::support::harness::Cluster;
 use axum::{
     Router,
     body::Body,
     extract::{Request, State},
-    http::{StatusCode, header},
+    http::header,
     response::{IntoResponse as _, Response},
 };
 use futures_util::{StreamExt as _, stream};
 use microtome_proto::MaterialId;
 use serde_json::{Value, json};
 use std::{
-    collections::BTreeMap,
     convert::Infallible,
     sync::{Arc, Mutex, MutexGuard},
 };
@@ -26,8 +24,6 @@ pub(super) struct ProxyState {
     /// Number of bytes after which a download hangs.
     pub(super) stall_at: Option<usize>,
     pub(super) corrupts: bool,
-    /// Archived materials, with the number of reads that are still rejected.
-    pub(super) archived: BTreeMap<MaterialId, u32>,
 }
 
 #[derive(Clone)]
@@ -52,21 +48,9 @@ impl SourceProxy {
         self.state.lock().unwrap()
     }
 
-    /// Records a download. Returns true if the material is still being restored.
-    fn begin_read(&self, id: MaterialId, offset: u64) -> bool {
-        let mut state = self.state();
-        state.reads.push((id.clone(), offset));
-        let rejections = state.archived.remove(&id);
-        state.archived.extend(rejections.filter(|left| *left > 1).map(|left| (id, left - 1)));
-        rejections.is_some()
-    }
-
     fn rewrite(&self, material: &mut Value) {
         let Some(replicas) = material.get_mut("replicas").and_then(Value::as_array_mut) else { return };
         replicas.iter_mut().for_each(|replica| replica["url"] = json!(self.url));
-        if self.state().archived.keys().any(|id| material["id"] == id.as_str()) {
-            (material["state"], material["replicas"]) = (json!("archived"), json!([]));
-        }
     }
 }
 
@@ -83,12 +67,7 @@ async fn handle(State(proxy): State<SourceProxy>, request: Request) -> Response 
     };
     let range = request.headers[header::RANGE].to_str().unwrap();
     let offset = range.trim_start_matches("bytes=").split('-').next().unwrap().parse().unwrap();
-    if proxy.begin_read(id.parse().unwrap(), offset) {
-        let problem = json!({
-            "type": "", "title": "", "status": 503, "code": "restoring", "detail": "", "way_out": "", "retry_after_s": 1,
-        });
-        return (StatusCode::SERVICE_UNAVAILABLE, [(header::RETRY_AFTER, "1")], axum::Json(problem)).into_response();
-    }
+    proxy.state().reads.push((id.parse().unwrap(), offset));
     let response = upstream.header(header::RANGE, range).send().await.unwrap();
     let (status, headers) = (response.status(), response.headers().clone());
     let mut bytes = response.bytes().await.unwrap().to_vec();

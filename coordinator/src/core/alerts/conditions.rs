@@ -2,7 +2,7 @@
 
 use super::{
     disk_forecast::time_until_full,
-    records::{DiskHistory, alert_key},
+    records::alert_key,
     settings::{AlertSettings, DAY_S},
 };
 use crate::core::{
@@ -113,9 +113,8 @@ impl AlertInputs<'_> {
             let summary = format!("The disk of node {name} is {percent} % full");
             problems.push(self.alert(AlertKind::DiskUsage, &server, summary, FREE_SPACE));
         }
-        let history = self.snapshot.view.get_record::<DiskHistory>(id)?.unwrap_or_default();
         let factor = if self.is_active(AlertKind::DiskForecast, &server) { 2 } else { 1 };
-        if let Some(left) = time_until_full(&history, report.available_bytes())
+        if let Some(left) = time_until_full(self.snapshot.view, id, status)?
             && left < self.settings.disk_full_within.saturating_mul(factor)
         {
             let days = left.as_secs_f64() / DAY_S as f64;

@@ -2,11 +2,11 @@
 
 use super::{commands::AlertCommand, records::DiskHistory};
 use crate::core::{
-    nodes::status::NodeStatuses,
-    state::reader::{StateError, TableReader as _},
+    nodes::status::{NodeStatus, NodeStatuses},
+    state::reader::{StateError, StateReader, TableReader as _},
     views::ClusterSnapshot,
 };
-use microtome_proto::Timestamp;
+use microtome_proto::{NodeId, Timestamp};
 use std::time::Duration;
 
 const SAMPLE_INTERVAL_MS: u64 = 3_600_000;
@@ -35,8 +35,18 @@ pub(crate) fn due_samples(snapshot: &ClusterSnapshot<'_>, at: Timestamp) -> Resu
     Ok(commands)
 }
 
-/// Extends the least-squares line through the history. `None` if usage does not grow, or the history is too short.
-pub(crate) fn time_until_full(history: &[(Timestamp, u64)], available_bytes: u64) -> Option<Duration> {
+/// Returns `None` if the node's disk usage does not grow, or its history is too short.
+pub(crate) fn time_until_full(
+    view: &dyn StateReader,
+    node: &NodeId,
+    status: &NodeStatus<'_>,
+) -> Result<Option<Duration>, StateError> {
+    let history = view.get_record::<DiskHistory>(node)?.unwrap_or_default();
+    Ok(status.observation.and_then(|observation| extrapolate(&history, observation.report.available_bytes())))
+}
+
+/// Extends the least-squares line through the history.
+fn extrapolate(history: &[(Timestamp, u64)], available_bytes: u64) -> Option<Duration> {
     let (first, last) = (history.first()?, history.last()?);
     if last.0.millis_since(first.0) < HISTORY_MIN_MS {
         return None;

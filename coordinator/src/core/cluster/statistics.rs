@@ -1,6 +1,7 @@
 //! Counts of replicas and queued work, for metrics. Their cost does not depend on the number of stored materials.
 
 use crate::core::{
+    alerts::{disk_forecast::time_until_full, records::ActiveAlerts},
     materials::records::PendingInspections,
     nodes::{records::NodeTotals, status::NodeStatuses},
     notifications::Notifications,
@@ -10,6 +11,7 @@ use crate::core::{
     views::ClusterSnapshot,
 };
 use microtome_proto::NodeId;
+use std::time::Duration;
 
 /// Pending work is counted up to this number, because an index can grow as large as the cluster's contents.
 pub const COUNT_MAX: usize = 10_000;
@@ -23,6 +25,8 @@ pub struct NodeStatistics {
     pub is_in_maintenance: bool,
     /// Number of verified replicas.
     pub replicas: u64,
+    /// The forecast, if its disk is filling.
+    pub disk_full_in: Option<Duration>,
 }
 
 /// Sizes of the indexes of pending work, each at most [`COUNT_MAX`].
@@ -36,6 +40,7 @@ pub struct PendingWork {
     pub runs_assigned: u64,
     pub inspections: u64,
     pub notifications: u64,
+    pub alerts: u64,
 }
 
 impl ClusterSnapshot<'_> {
@@ -54,6 +59,7 @@ impl ClusterSnapshot<'_> {
                     is_up: status.is_up(),
                     is_in_maintenance: status.is_in_maintenance(),
                     replicas: self.view.get_record::<NodeTotals>(id)?.unwrap_or_default().replicas,
+                    disk_full_in: time_until_full(self.view, id, status)?,
                 })
             })
             .collect()
@@ -81,6 +87,7 @@ pub fn pending_work(view: &dyn StateReader) -> Result<PendingWork, StateError> {
         runs_assigned: count::<RunsOnNode>(view)?,
         inspections: count::<PendingInspections>(view)?,
         notifications: count::<Notifications>(view)?,
+        alerts: count::<ActiveAlerts>(view)?,
     })
 }
 

@@ -101,6 +101,8 @@ fn a_filling_disk_is_forecast_before_it_passes_the_threshold() {
         (AlertKind::BackupTooOld, 8 * 24 + 1),
     ];
     assert_eq!(first_seen, expected.into());
+    let left = world.snapshot().node_statistics().unwrap()[0].disk_full_in.unwrap();
+    assert_eq!((left.as_secs_f64() / 3_600.0).round(), 51.0);
 }
 
 #[test]
