@@ -4,7 +4,7 @@
 
 use crate::target;
 use std::{
-    fs,
+    fs::{self, File},
     path::{Path, PathBuf},
     process::{Command, Stdio},
 };
@@ -22,7 +22,12 @@ pub fn is_available() -> bool {
 /// # Errors
 /// Names the failed step and includes its error output.
 pub fn venv(packages: &[&str]) -> Result<PathBuf, String> {
-    let folder = target().join("python").join(name(packages));
+    let (parent, name) = (target().join("python"), name(packages));
+    // Two tests may need the same environment at once.
+    let lock = fs::create_dir_all(&parent).and_then(|()| File::create(parent.join(format!("{name}.lock"))));
+    let _lock =
+        lock.and_then(|file| file.lock().map(|()| file)).map_err(|error| format!("cannot lock {name}: {error}"))?;
+    let folder = parent.join(name);
     let python = folder.join("bin/python");
     // Written last, to mark the environment as complete.
     let finished = folder.join("finished");
