@@ -324,7 +324,7 @@ export interface Material {
   view: string;
 }
 export interface ArchiveStatus {
-  error?: string;
+  failing: boolean;
   name: string;
   percent?: number;
   state: ArchiveState;
