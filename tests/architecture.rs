@@ -98,6 +98,26 @@ fn dependencies_point_one_way() {
     }
 }
 
+/// Regression test: `cargo install --git URL` failed with "multiple packages with binaries". It reads every manifest
+/// outside hidden folders and `target`, whether or not the package is in the workspace.
+#[test]
+fn only_the_program_has_a_binary() {
+    fn packages(folder: &Path) -> Vec<PathBuf> {
+        let is_searched = |name: &str| !name.starts_with('.') && !["target", "node_modules"].contains(&name);
+        let entries = fs::read_dir(folder).unwrap().map(Result::unwrap);
+        let folders =
+            entries.filter(|entry| entry.path().is_dir() && is_searched(&entry.file_name().to_string_lossy()));
+        let own = Some(folder.to_owned()).filter(|folder| folder.join("Cargo.toml").is_file());
+        folders.flat_map(|entry| packages(&entry.path())).chain(own).collect()
+    }
+    let has_binary = |folder: &PathBuf| {
+        let manifest = fs::read_to_string(folder.join("Cargo.toml")).unwrap();
+        let is_implied = ["src/main.rs", "src/bin"].iter().any(|path| folder.join(path).exists());
+        manifest.contains("[[bin]]") || is_implied && !manifest.contains("autobins = false")
+    };
+    assert_eq!(packages(root()).into_iter().filter(has_binary).collect::<Vec<_>>(), [root()]);
+}
+
 #[test]
 fn pure_crates_have_no_async_or_network_dependencies() {
     let found = dependencies();

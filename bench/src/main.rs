@@ -84,7 +84,7 @@ impl CommonArgs {
         let program = match &self.microtome {
             Some(program) => program.clone(),
             None => {
-                std::env::current_exe().context("cannot locate the current executable")?.with_file_name("microtome")
+                std::env::current_exe().context("cannot locate the current executable")?.with_file_name("../microtome")
             }
         };
         if !program.is_file() {

@@ -40,7 +40,7 @@ pub(crate) fn settings(dir: &Path) -> SandboxSettings {
     // Probing podman takes a second, and few tests need it.
     SandboxSettings {
         podman: "/no/podman".into(),
-        ..SandboxSettings::new(env!("CARGO_BIN_EXE_microtome-confine").into(), dir.join("kept"))
+        ..SandboxSettings::new(env!("CARGO_BIN_EXE_microtome").into(), dir.join("kept"))
     }
 }
 
