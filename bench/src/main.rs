@@ -64,7 +64,7 @@ enum Command {
 /// Options shared by the benchmarks.
 #[derive(Debug, Args)]
 struct CommonArgs {
-    /// The binary to measure [default: `microtome` next to this binary]
+    /// The binary to measure [default: `microtome` in the folder above this binary]
     #[arg(long, value_name = "FILE")]
     microtome: Option<PathBuf>,
     /// Parent of the temporary folder, which selects the disk to measure [default: the system's]

@@ -19,6 +19,7 @@ mod control;
 pub mod core;
 mod error;
 mod http;
+pub mod join;
 mod login;
 mod raft;
 mod startup;
@@ -27,7 +28,7 @@ mod store;
 pub use config::{Config, NotificationSettings, Smtp};
 pub use error::CoordinatorError;
 pub use login::{AccountSettings, UnusedAccountPolicy};
-pub use microtome_server::{private_folders::set_private_umask, tls::authority_pem};
+pub use microtome_server::{Tls, private_folders::set_private_umask, tls::authority_pem};
 #[doc(hidden)]
 pub use raft::{Tuning, seed};
 pub use startup::run;

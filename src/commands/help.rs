@@ -6,6 +6,7 @@ use clap::CommandFactory as _;
 /// The title of each group, and its examples. The first word of an example is the command.
 const GROUPS: &[(&str, &[&str])] = &[
     ("Get started", &["demo --slide slide.svs", "slide region slide.svs 0 0 0 512 512 -o corner.png"]),
+    ("Install", &["setup", "completions bash", "man /usr/local/share/man/man1"]),
     (
         "Store and retrieve files",
         &[

@@ -30,6 +30,8 @@ mod run_logs;
 mod runs;
 mod schedules;
 mod serve;
+mod setup;
+mod shell_files;
 mod slide;
 mod spaces;
 mod token;
@@ -94,6 +96,8 @@ struct GlobalArgs {
 enum Command {
     /// Start a local demo cluster with a replicated slide, an analysis and the viewer
     Demo(demo::DemoArgs),
+    /// Set up this machine as the first server of a cluster, or join it to one
+    Setup(setup::SetupArgs),
     /// Run a coordinator
     Coordinator(serve::CoordinatorArgs),
     /// Run a storage node
@@ -212,6 +216,10 @@ enum Command {
     Check(check_config::CheckArgs),
     /// Print the cluster's CA certificate, for --ca and for browsers
     Ca(ca::CaArgs),
+    /// Print a shell completion script
+    Completions(shell_files::CompletionsArgs),
+    /// Write the man pages to a folder
+    Man(shell_files::ManArgs),
 }
 
 impl Command {
@@ -220,6 +228,9 @@ impl Command {
         !matches!(
             self,
             Self::Demo(_)
+                | Self::Setup(_)
+                | Self::Completions(_)
+                | Self::Man(_)
                 | Self::Coordinator(_)
                 | Self::Node(_)
                 | Self::Slide(_)
@@ -299,6 +310,9 @@ pub(crate) async fn run(program: Cli) -> anyhow::Result<()> {
     let terminal = context.terminal;
     match program.command {
         Command::Demo(demo) => Box::pin(demo::run(terminal, demo)).await,
+        Command::Setup(options) => Box::pin(setup::run(terminal, options)).await,
+        Command::Completions(options) => shell_files::completions(terminal, &options),
+        Command::Man(options) => shell_files::man(&options),
         Command::Coordinator(options) => Box::pin(serve::coordinator(terminal, options)).await,
         Command::Node(options) => Box::pin(serve::node(terminal, options)).await,
         Command::Put(put) => Box::pin(put::run(&context, put)).await,

@@ -91,6 +91,7 @@ pub(crate) async fn coordinator(terminal: Terminal, options: CoordinatorArgs) ->
     let saved = layers.saved();
     let flags = ConfigFlags { id: options.id, coordinators: options.coordinator, ..options.common.into_flags() };
     let config = CoordinatorConfig { configuration: saved, ..layers.coordinator(&flags)? };
+    layers.check_not_lost(&config.data_dir)?;
     if config.coordinators.len().is_multiple_of(2) && !config.coordinators.is_empty() {
         tracing::warn!(
             coordinators = config.coordinators.len(),

@@ -1,7 +1,7 @@
 //! `[auth]` and `[accounts]`. Keys and files are validated here, so that errors can name the configuration line.
 
 use super::{
-    ConfigError, ConfigLayers, Setting,
+    ConfigError, ConfigLayers, Setting, credentials,
     file::{ConfigValue, OneOrMore, ProviderSection},
 };
 use microtome_coordinator::{AccountSettings, backup::is_unused};
@@ -87,7 +87,7 @@ impl ConfigLayers {
             return Ok(None);
         };
         let has_state = || !is_unused(data_dir).unwrap_or(true);
-        if !Path::new(&file.value).exists() && has_state() {
+        if !credentials::resolve(&file.value).exists() && has_state() {
             return Ok(None);
         }
         let password = read(&file)?.trim_end_matches(['\r', '\n']).to_owned();
@@ -238,8 +238,9 @@ fn decode(file: &Setting<String>, bytes: Vec<u8>) -> Result<String, ConfigError>
 
 fn read_bytes(file: &Setting<String>) -> Result<Vec<u8>, ConfigError> {
     let failed = |error: std::io::Error| file.invalid(format!("cannot read {}: {error}", file.value));
-    if fs::metadata(&file.value).map_err(failed)?.len() > FILE_LEN_MAX {
+    let path = credentials::resolve(&file.value);
+    if fs::metadata(&path).map_err(failed)?.len() > FILE_LEN_MAX {
         return Err(file.invalid(format!("{} is longer than {FILE_LEN_MAX} bytes", file.value)));
     }
-    fs::read(&file.value).map_err(failed)
+    fs::read(path).map_err(failed)
 }

@@ -25,6 +25,7 @@ pub(crate) struct ConfigFile {
     pub(crate) auth: AuthSection,
     pub(crate) accounts: AccountsSection,
     pub(crate) tls: TlsSection,
+    pub(crate) coordinator: OwnCoordinatorSection,
     pub(crate) coordinators: Vec<CoordinatorSection>,
     pub(crate) node: NodeSection,
     pub(crate) checks: ChecksSection,
@@ -116,6 +117,14 @@ pub(crate) struct ProviderSection {
 pub(crate) enum OneOrMore {
     One(String),
     More(Vec<String>),
+}
+
+/// `[coordinator]`: which of the listed coordinators runs on this machine.
+#[derive(Debug, Default, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub(crate) struct OwnCoordinatorSection {
+    pub(crate) id: ConfigValue<u64>,
+    pub(crate) initialised: bool,
 }
 
 /// One `[[coordinators]]`.

@@ -4,10 +4,12 @@
 
 mod auth;
 mod backup_copy;
+mod credentials;
 mod effective;
 mod env_and_flags;
 mod file;
 mod mount;
+mod own_coordinator;
 mod programs_and_messages;
 mod proxy;
 mod setting_validation;
@@ -213,17 +215,25 @@ pub(crate) struct ConfigLayers {
 impl ConfigLayers {
     /// Loads the file, if any, and the process environment.
     pub(crate) fn load(path: Option<&Path>) -> Result<Self, ConfigError> {
-        let file = path.map(ConfigFile::read).transpose()?.unwrap_or_default();
+        Ok(Self::with_environment(path.map(ConfigFile::read).transpose()?.unwrap_or_default()))
+    }
+
+    /// Like [`load`](Self::load), for a file that is not written yet. Errors refer to it as `name`.
+    pub(crate) fn from_text(name: &str, text: String) -> Result<Self, ConfigError> {
+        ConfigFile::parse(name, text).map(Self::with_environment)
+    }
+
+    fn with_environment(file: ConfigFile) -> Self {
         let variables = env::vars_os().filter_map(|(name, value)| {
             let name = name.into_string().ok().filter(|name| name.starts_with("MICROTOME_"))?;
             Some((name, value.to_string_lossy().into_owned()))
         });
-        Ok(Self {
+        Self {
             file,
             variables: variables.collect(),
             effective: EffectiveValues::default(),
             value_warnings: Mutex::default(),
-        })
+        }
     }
 
     #[cfg(test)]
@@ -488,7 +498,8 @@ impl ConfigLayers {
     /// Determines this coordinator's ID.
     fn own_id(&self, flag: Option<CoordinatorId>, all: &BTreeMap<u64, String>) -> Result<CoordinatorId, ConfigError> {
         let flag = flag.map(|id| id.to_string());
-        let found: Option<Setting<CoordinatorId>> = self.apply_overrides(None, flag.as_deref(), "COORDINATOR_ID")?;
+        let found: Option<Setting<CoordinatorId>> =
+            self.get(&self.file.coordinator.id, flag.as_deref(), "COORDINATOR_ID")?;
         let listed = || all.keys().map(ToString::to_string).collect::<Vec<_>>().join(", ");
         match found {
             Some(id) if all.is_empty() || all.contains_key(&id.value) => Ok(id.value),

@@ -26,6 +26,8 @@ mod damage;
 mod failover;
 mod folders;
 mod import;
+mod installed;
+mod join;
 mod lifecycle;
 mod openapi;
 mod operation;

@@ -3,6 +3,7 @@
 mod iiif_validation;
 mod openapi_conformance;
 mod openslide_comparison;
+mod package;
 mod proxy_downloads;
 mod python;
 mod servers;
@@ -26,6 +27,9 @@ cargo xtask tus     only the tus clients
 cargo xtask openapi only the generated API calls, in the long form; options: --examples N, --seed N
 cargo xtask page    only the web page
 cargo xtask agree   compares the slide reader with OpenSlide; options: --only KIND, --regions N, --seed N
+cargo xtask package builds the Debian package, archives and container image; option: --program FILE
+cargo xtask files   only the checks of the package, its units, the compose file and the Kubernetes manifests
+cargo xtask debian  installs, operates, upgrades and removes the package in Debian with systemd; option: --program FILE
 cargo xtask docs    regenerates docs/problems.md
 cargo xtask fix     formats the code and applies clippy's fixes";
 
@@ -39,6 +43,9 @@ fn main() -> ExitCode {
         "openapi" => program().and_then(|()| openapi_conformance::check(&env::args().skip(2).collect::<Vec<_>>())),
         "page" => packages().and_then(|()| program()).and_then(|()| page()),
         "agree" => openslide_comparison::all(&env::args().skip(2).collect::<Vec<_>>()),
+        "package" => package::all(&env::args().skip(2).collect::<Vec<_>>()),
+        "files" => program().and_then(|()| package::check::check()),
+        "debian" => package::in_debian::check(&env::args().skip(2).collect::<Vec<_>>()),
         "docs" => docs(),
         "fix" => fix(),
         _ => {
@@ -68,21 +75,24 @@ fn packages() -> Outcome {
     step("the page's packages and browser", npm().arg("ci").args(["--no-audit", "--no-fund"]))
 }
 
-/// Installs bubblewrap. Without it the sandbox tests are skipped.
-fn sandbox() {
-    if has("bwrap") {
-        return;
-    }
-    let install = ["install", "--yes", "--no-install-recommends", "bubblewrap"];
-    if let Err(reason) = step("bubblewrap", Command::new("apt-get").args(install)) {
-        eprintln!("\n== {reason}: install bubblewrap to test the sandbox");
+/// Installs missing tools from Debian. Tests that lack one are skipped.
+fn system_tools() {
+    // Podman's default runtime, crun, does not work with all cgroup setups.
+    for (program, package) in [("bwrap", "bubblewrap"), ("podman", "podman"), ("runc", "runc")] {
+        if has(program) {
+            continue;
+        }
+        let install = ["install", "--yes", "--no-install-recommends", package];
+        if let Err(reason) = step(package, Command::new("apt-get").args(install)) {
+            eprintln!("\n== {reason}: install {package} to test the sandbox");
+        }
     }
 }
 
 /// Runs all checks. A failure does not stop later checks, unless the build fails.
 fn test() -> Outcome {
     packages()?;
-    sandbox();
+    system_tools();
     proxy_downloads::fetch();
     let format = || step("format", cargo().args(["fmt", "--all", "--check"]));
     let rust_tests = || step("tests", tests().arg("--no-fail-fast"));
@@ -93,6 +103,7 @@ fn test() -> Outcome {
     let others = thread::spawn(|| {
         run_all(&[
             &licences,
+            &package::check::check,
             &openslide_comparison::short,
             &iiif_validation::check,
             &tus_client_tests::check,

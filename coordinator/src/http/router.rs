@@ -23,7 +23,7 @@ use microtome_server::{Metrics, routes::assemble};
 use std::{collections::BTreeSet, sync::Arc};
 
 pub(crate) fn router(app: &Arc<App>, metrics: &Metrics, console: Router) -> Router {
-    let (mut users, mut open) = (Router::new(), Router::new());
+    let (mut users, mut open) = (Router::new(), internal::join::routes());
     let mut routed = BTreeSet::new();
     for operation in tags::all().into_iter().flat_map(|tag| tag.operations) {
         let Operation { handler: Some((permission, handler)), method, router_path, forwarding, .. } = operation else {

@@ -1,5 +1,6 @@
 //! The API for nodes: `/internal/v1/nodes` and `/internal/v1/materials`.
 
+pub(super) mod join;
 pub(super) mod raft;
 pub(super) mod registration_checks;
 

@@ -1,0 +1,44 @@
+# One coordinator and two nodes on one machine. See docs/install.md.
+# ADDRESS is the name at which browsers reach this machine.
+name: microtome
+
+x-server: &server
+  image: ${IMAGE:-localhost/microtome:latest}
+  restart: unless-stopped
+  read_only: true
+  tmpfs: [/tmp]
+  cap_drop: [ALL]
+  security_opt: [no-new-privileges]
+  secrets: [cluster, first-password]
+  environment:
+    MICROTOME_AUTH_SECRET_FILE: /run/secrets/cluster
+    MICROTOME_AUTH_FIRST_PASSWORD_FILE: /run/secrets/first-password
+    MICROTOME_COORDINATORS: 1=http://coordinator:7400
+
+services:
+  coordinator:
+    <<: *server
+    command: coordinator --public-url http://${ADDRESS:-localhost}:7400
+    ports: ["7400:7400"]
+    volumes: [coordinator:/var/lib/microtome]
+  node-1:
+    <<: *server
+    command: node --name node-1 --url http://node-1:7500 --public-url http://${ADDRESS:-localhost}:7501
+    ports: ["7501:7500"]
+    volumes: [node-1:/var/lib/microtome]
+  node-2:
+    <<: *server
+    command: node --name node-2 --url http://node-2:7500 --public-url http://${ADDRESS:-localhost}:7502
+    ports: ["7502:7500"]
+    volumes: [node-2:/var/lib/microtome]
+
+volumes:
+  coordinator:
+  node-1:
+  node-2:
+
+secrets:
+  cluster:
+    file: secrets/cluster
+  first-password:
+    file: secrets/first-password

@@ -1,0 +1,66 @@
+//! A server as a folder and a pair of ports. The scripts in `stand_ins` replace `sudo`, `systemctl` and `apt`.
+
+use crate::support::harness::loopback;
+use std::{
+    env, fs,
+    path::{Path, PathBuf},
+    process::Command,
+};
+
+/// Differs from the address on which other tests look for free ports, so they cannot take a stopped server's port.
+const ADDRESS: &str = "127.0.0.2";
+
+pub struct Machine {
+    name: String,
+    root: PathBuf,
+    home: PathBuf,
+    ports: Vec<String>,
+}
+
+impl Machine {
+    /// A machine with the same home folder as an earlier one has the same ports.
+    pub fn new(name: &str, root: PathBuf, home: &Path) -> Self {
+        fs::create_dir_all(root.join("run")).unwrap();
+        fs::create_dir_all(root.join("etc/microtome")).unwrap();
+        let file = home.join("ports");
+        if !file.exists() {
+            let ports: Vec<_> = loopback(2).iter().map(|spec| spec.address.replace("127.0.0.1:", "")).collect();
+            fs::write(&file, ports.join(" ")).unwrap();
+        }
+        let ports = fs::read_to_string(file).unwrap().split(' ').map(str::to_owned).collect();
+        Self { name: name.to_owned(), root, home: home.to_owned(), ports }
+    }
+
+    pub fn address(&self) -> String {
+        format!("{ADDRESS}:{}", self.ports[0])
+    }
+
+    pub fn shell(&self, script: &str) -> Command {
+        let root = self.root.display();
+        let script = [" /etc/microtome", "\"/etc/microtome", " /var/", " / "]
+            .iter()
+            .fold(script.to_owned(), |script, path| {
+                script.replace(path, &format!("{}{root}{}", &path[..1], &path[1..]))
+            })
+            .replace(" -g microtome", "");
+        let stand_ins = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/cluster/installed/stand_ins");
+        let program = Path::new(env!("CARGO_BIN_EXE_microtome")).parent().unwrap().display();
+        let mut shell = Command::new("sh");
+        shell.args(["-ec", &script]).current_dir(&self.home).env_clear();
+        shell.env("PATH", format!("{stand_ins}:{program}:{}", env::var("PATH").unwrap())).env("HOME", &self.home);
+        shell.env("ROOT", &self.root).env("NAME", &self.name).env("ADDRESS", ADDRESS);
+        shell.env("PORT", &self.ports[0]).env("NODE_PORT", &self.ports[1]);
+        shell.env("MICROTOME_CONFIG", self.root.join("etc/microtome/cluster.toml"));
+        shell.env("MICROTOME_SERVER", self.address());
+        shell
+    }
+}
+
+impl Drop for Machine {
+    fn drop(&mut self) {
+        let kill = r#"for unit in coordinator node; do
+            if systemctl is-active $unit; then kill -KILL "$(cat "$ROOT/run/$unit.pid")" || true; systemctl stop $unit; fi
+        done"#;
+        let _ = self.shell(kill).output();
+    }
+}

@@ -1,0 +1,110 @@
+//! Checks the Debian package of the debug program, its units, the compose file and the Kubernetes manifests, each with
+//! its own tool. Installs nothing; [`in_debian`](super::in_debian) does.
+
+use super::{debian, failed, kubernetes, packaging, read, shell, tree, write};
+use crate::{
+    Outcome, has, run_all,
+    servers::{TempFolder, succeed},
+    step, target,
+};
+use std::{
+    fs,
+    path::{Path, PathBuf},
+    process::Command,
+};
+
+/// The tools from conda-forge.
+const TOOLS: [&str; 4] = ["docker-compose=5", "kubernetes-server=1.34", "kubernetes-client=1.34", "etcd=3"];
+/// Highest accepted result of `systemd-analyze security`, which rates a unit's exposure from 0 to 100.
+const EXPOSURE_MAX: u32 = 30;
+
+pub(crate) fn check() -> Outcome {
+    let folder = TempFolder::new("package")?;
+    let work = folder.path();
+    let with_tools = || match tools() {
+        Ok(tools) => run_all(&[&|| compose(&tools), &|| kubernetes::check(&tools, work)]),
+        Err(reason) => skip("compose file and Kubernetes manifests", &reason),
+    };
+    run_all(&[&|| package(work), &with_tools])
+}
+
+fn skip(what: &str, reason: &str) -> Outcome {
+    eprintln!("\n== {what}: skipped; {reason}");
+    Ok(())
+}
+
+fn package(work: &Path) -> Outcome {
+    if !has("dpkg-deb") {
+        return skip("Debian package", "it needs dpkg-deb");
+    }
+    tree::build(&target().join("debug/microtome"), &work.join("prefix"))?;
+    let (package, root) = (debian::build(&work.join("prefix"), work, work, 1, "none")?, work.join("root"));
+    let listing = succeed(Command::new("dpkg-deb").arg("--contents").arg(&package), "listing the package")?;
+    for line in listing.lines() {
+        // dpkg would replace or delete anything that the package owns.
+        let is_in_usr = line.contains(" ./usr/") || line.ends_with(" ./");
+        let has_usual_mode = ["drwxr-xr-x", "-rwxr-xr-x", "-rw-r--r--", "lrwxrwxrwx"].contains(&&line[..10]);
+        if !(is_in_usr && has_usual_mode && line.contains(" root/root ")) {
+            return Err(format!("the package has an unexpected entry: {line}"));
+        }
+    }
+    succeed(Command::new("dpkg-deb").arg("--raw-extract").arg(&package).arg(&root), "extracting the package")?;
+    let contents = r#"
+        for script in DEBIAN/p*; do sh -n $script; done
+        usr/bin/microtome --version
+        zgrep -q -e '\\-\\-join' usr/share/man/man1/microtome-setup.1.gz
+        zgrep -q 'coordinator' usr/share/man/man1/microtome-coordinators-add.1.gz
+        grep -q node-port usr/share/zsh/vendor-completions/_microtome
+        grep -q node-port usr/share/fish/vendor_completions.d/microtome.fish
+        bash -c '. usr/share/bash-completion/completions/microtome; COMP_WORDS=(microtome setup --jo); COMP_CWORD=2
+            _microtome microtome --jo setup; test "$COMPREPLY" = --join'
+    "#;
+    shell(contents, &root)?;
+    units(&root)
+}
+
+fn units(root: &Path) -> Outcome {
+    if !has("systemd-analyze") {
+        return skip("systemd units", "they need systemd-analyze");
+    }
+    let folder = root.join("usr/lib/systemd/system");
+    for service in tree::SERVICES {
+        // The program is not installed.
+        let (path, program) = (folder.join(service), root.join("usr/bin/microtome"));
+        write(&path, &read(&path)?.replace("ExecStart=microtome", &format!("ExecStart={}", program.display())))?;
+        let link = folder.join(format!("{service}.d/20-setup.conf"));
+        fs::remove_file(&link).map_err(failed(&link))?;
+    }
+    let mut verify = Command::new("systemd-analyze");
+    verify.args(["verify", "--man=no"]).args(tree::SERVICES.iter().chain([&tree::TIMER]).map(|unit| folder.join(unit)));
+    // Unknown keys and invalid values are only warnings.
+    let printed = succeed(&mut verify, "systemd-analyze verify")?;
+    if printed.contains("microtome") {
+        return Err(format!("systemd-analyze verify has warnings:\n{printed}"));
+    }
+    for service in tree::SERVICES {
+        let mut rate = Command::new("systemd-analyze");
+        rate.args(["security", "--offline=true", &format!("--threshold={EXPOSURE_MAX}")]).arg(folder.join(service));
+        eprintln!("{}", succeed(&mut rate, service)?.trim_end().lines().last().unwrap_or_default());
+    }
+    Ok(())
+}
+
+/// Returns the folder with the programs of [`TOOLS`], downloading them if needed.
+fn tools() -> Result<PathBuf, String> {
+    let prefix = target().join("packaging-tools");
+    // Written last, to mark the folder as complete.
+    let finished = prefix.join("finished");
+    if read(&finished).ok() != Some(TOOLS.join(" ")) {
+        let mut create = Command::new("micromamba");
+        create.args(["create", "--yes", "--quiet", "--channel", "conda-forge", "--prefix"]).arg(&prefix);
+        step("downloading their tools with micromamba", create.args(TOOLS))?;
+        write(&finished, &TOOLS.join(" "))?;
+    }
+    Ok(prefix.join("bin"))
+}
+
+fn compose(tools: &Path) -> Outcome {
+    let mut compose = Command::new(tools.join("docker-compose"));
+    step("compose file", compose.arg("--file").arg(packaging("container/compose.yaml")).args(["config", "--quiet"]))
+}

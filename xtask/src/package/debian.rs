@@ -1,0 +1,46 @@
+//! The Debian package.
+
+use super::{VERSION, fresh_folder, install, packaging, read, shell, tree, write};
+use crate::{root, servers::succeed, step};
+use std::{
+    path::{Path, PathBuf},
+    process::Command,
+};
+
+/// Packs the files of `prefix` and returns the package's path in `out`. `compression` is a value of `dpkg-deb -Z`.
+pub(super) fn build(
+    prefix: &Path,
+    work: &Path,
+    out: &Path,
+    revision: u32,
+    compression: &str,
+) -> Result<PathBuf, String> {
+    let folder = fresh_folder(&work.join("debian"))?;
+    succeed(Command::new("cp").arg("-al").arg(prefix).arg(folder.join("usr")), "linking the files")?;
+    let copyright = format!(
+        "Microtome is licensed under the Apache License 2.0 (/usr/share/common-licenses/Apache-2.0)\n\
+         or the following license, at your option.\n\n{}",
+        read(&root().join("LICENSE-MIT"))?
+    );
+    write(&folder.join("usr/share/doc/microtome/copyright"), &copyright)?;
+    // Debian's zsh looks elsewhere.
+    shell("mv usr/share/zsh/site-functions usr/share/zsh/vendor-completions; rm usr/share/doc/*/LICENSE-*", &folder)?;
+
+    let architecture = shell("dpkg --print-architecture", &folder)?.trim().to_owned();
+    let version = format!("{VERSION}-{revision}");
+    let control = read(&packaging("debian/control"))?
+        .replace("@VERSION@", &version)
+        .replace("@ARCHITECTURE@", &architecture)
+        .replace("@SIZE@", shell("du -sk usr | cut -f1", &folder)?.trim())
+        .replace("@GLIBC@", &tree::glibc_needed(&prefix.join("bin/microtome"))?);
+    write(&folder.join("DEBIAN/control"), &control)?;
+    for script in ["postinst", "prerm", "postrm"] {
+        install(&packaging("debian").join(script), &folder.join("DEBIAN").join(script))?;
+    }
+    shell("find usr -type f -exec md5sum {} + | sort -k2 > DEBIAN/md5sums; chmod -R u=rwX,go=rX .", &folder)?;
+
+    let package = out.join(format!("microtome_{version}_{architecture}.deb"));
+    let mut pack = Command::new("dpkg-deb");
+    pack.args(["--root-owner-group", &format!("-Z{compression}"), "--build"]).arg(&folder).arg(&package);
+    step("Debian package", &mut pack).map(|()| package)
+}
