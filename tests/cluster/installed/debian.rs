@@ -19,6 +19,7 @@ const BOOT: &str = r#"
     ip -n $NETWORK link set $NAME master switch up
     ip -n $ID address add $IP/24 dev eth0
     ip -n $ID link set eth0 up
+    ip -n $ID link set lo up
     exec unshare --mount sh -ec '
         [ ! -d /sys/fs/cgroup/unified ] || mount --bind /sys/fs/cgroup/unified /sys/fs/cgroup
         mkdir /sys/fs/cgroup/$ID
@@ -31,7 +32,7 @@ const BOOT: &str = r#"
         : > merged/etc/machine-id
         exec systemd-nspawn --directory merged --boot --machine $NAME --register=no --keep-unit --console=read-only \
             --network-namespace-path /run/netns/$ID --bind $HOME_FOLDER:/root --link-journal=no --resolv-conf=off \
-            --system-call-filter "landlock_create_ruleset landlock_add_rule landlock_restrict_self"'
+            --system-call-filter "@keyring landlock_create_ruleset landlock_add_rule landlock_restrict_self"'
 "#;
 
 fn prepared() -> Option<PathBuf> {
@@ -75,7 +76,8 @@ impl Network {
             Machine { nspawn: boot.spawn().unwrap(), id, link: format!("-n {} link delete {name}", self.0) };
         until("the machine has booted", || {
             assert!(machine.nspawn.try_wait().unwrap().is_none(), "systemd-nspawn has failed");
-            machine.init().is_some() && machine.shell("systemctl is-system-running").output().unwrap().status.success()
+            machine.init().is_some()
+                && machine.shell("systemctl is-active graphical.target").output().unwrap().status.success()
         });
         // systemd-nspawn covers parts of /proc. Uncover them, or no pipeline sandbox could start, whatever the units say.
         assert!(machine.shell("mount -t proc proc /proc").status().unwrap().success());

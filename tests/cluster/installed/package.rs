@@ -23,6 +23,14 @@ fn wait_for_tile(server: &Server) {
     assert_serves_tile(server);
 }
 
+/// Runs the pipeline `probe` on a file of 1000 bytes.
+fn output_of_probe(server: &Server) -> String {
+    let input = server.json("head -c 1000 /dev/zero > upload; microtome put upload");
+    server.run(&format!("timeout 60 microtome run probe {} --follow", input["id"]));
+    let output = &server.json("microtome runs")[0]["outputs"][0]["material"];
+    server.run(&format!("microtome get {output} -o -"))
+}
+
 #[test]
 #[ignore = "needs 'cargo xtask debian'"]
 fn the_package_is_installed_upgraded_and_removed_without_losing_data() {
@@ -45,7 +53,7 @@ fn the_package_is_installed_upgraded_and_removed_without_losing_data() {
     assert!(server.run(&processes).split_whitespace().all(|pid| pid != "0" && !before.lines().any(|old| old == pid)));
     wait_for_tile(server);
 
-    page.run(6, server);
+    page.run(7, server);
     server.fail(&format!("systemctl is-active {SERVICES} microtome-backup.timer || command -v microtome"));
     server.install();
     server.run("systemctl is-active microtome-backup.timer");
@@ -64,7 +72,7 @@ fn the_archive_provides_the_same_services() {
     let (site, page) = (Site::new(1), Page::read("install.md"));
     let server = &site.servers[0];
     debian::download(&server.home, ".tar.gz");
-    page.run(7, server);
+    page.run(8, server);
     site.form_cluster(1);
     write_slide(server);
     server.run("microtome put slide.svs; systemctl start microtome-backup; ls /var/backups/microtome/*day.backup");
@@ -92,14 +100,29 @@ fn the_services_are_confined_and_pipelines_run_in_their_sandbox() {
     );
     fs::create_dir(server.home.join("probe")).unwrap();
     fs::write(server.home.join("probe/pipeline.toml"), manifest).unwrap();
-    server.run("head -c 1000 /dev/zero > upload; microtome pipeline install probe");
-    let input = server.json("microtome put upload");
-    server.run(&format!("microtome run probe {} --follow", input["id"]));
-    let output = &server.json("microtome runs")[0]["outputs"][0]["material"];
-    assert_eq!(server.run(&format!("microtome get {output} -o -")), "nobody\npipeline\n1000\n2\n");
+    server.run("microtome pipeline install probe");
+    assert_eq!(output_of_probe(server), "nobody\npipeline\n1000\n2\n");
     // The node warns about each restriction that it cannot enforce, such as Landlock.
     let log = server.run("journalctl --unit microtome-node");
     assert!(!log.lines().any(|line| line.contains("WARN") && line.contains("program")), "{log}");
+}
+
+#[test]
+#[ignore = "needs 'cargo xtask debian'"]
+fn container_pipelines_run_once_the_unit_allows_it() {
+    let (site, page) = (Site::with_cluster(1, 1), Page::read("install.md"));
+    let server = &site.servers[0];
+    page.run(6, server);
+    server.run(
+        r#"mkdir probe
+        tar -chf root.tar /bin/sh $(ldd /bin/sh | grep -o '/[^ ]*')
+        podman --root /var/tmp/images --storage-driver vfs import root.tar localhost/probe
+        podman --root /var/tmp/images --storage-driver vfs save --format oci-archive --output probe/image.tar localhost/probe
+        printf '%s\n' "name = 'probe'" "version = '1.0.0'" "description = ''" "kind = 'container'" "image = 'image.tar'" \
+            "command = ['/bin/sh', '-c', 'echo /inputs/* > /outputs/seen']" > probe/pipeline.toml
+        microtome pipeline install probe"#,
+    );
+    assert_eq!(output_of_probe(server), "/inputs/run.json /inputs/upload\n");
 }
 
 #[test]

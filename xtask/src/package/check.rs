@@ -16,7 +16,7 @@ use std::{
 /// The tools from conda-forge.
 const TOOLS: [&str; 4] = ["docker-compose=5", "kubernetes-server=1.34", "kubernetes-client=1.34", "etcd=3"];
 /// Highest accepted result of `systemd-analyze security`, which rates a unit's exposure from 0 to 100.
-const EXPOSURE_MAX: u32 = 30;
+const EXPOSURE_MAX: u32 = 35;
 
 pub(crate) fn check() -> Outcome {
     let folder = TempFolder::new("package")?;

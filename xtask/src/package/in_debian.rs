@@ -7,7 +7,7 @@ use std::process::Command;
 
 const SUITE: &str = "bookworm";
 /// What a minimal server has, and the package's recommendations. The machines cannot reach a mirror.
-const PACKAGES: &str = "systemd,systemd-sysv,dbus,sudo,curl,openssl,ca-certificates,bubblewrap";
+const PACKAGES: &str = "systemd,systemd-sysv,dbus,sudo,curl,openssl,ca-certificates,bubblewrap,podman,crun,uidmap";
 
 pub(crate) fn check(arguments: &[String]) -> Outcome {
     if !has("debootstrap") || !has("systemd-nspawn") {

@@ -78,6 +78,8 @@ impl Podman {
                 };
                 match podman.run_probe(&folder).await {
                     Ok(()) => return Ok(podman),
+                    // A missing alternative runtime does not explain why the default one has failed.
+                    Err(reason) if reason.contains("\"runc\" not found") && !last_error.is_empty() => {}
                     Err(reason) => last_error = reason,
                 }
             }
