@@ -178,8 +178,14 @@ async fn configure(
     configuration.set_node(host, options.node_port, &answers.data_dir.join("node"));
     configuration.set_coordinators(&coordinators, id.map(|id| (id, host, options.port, folder.as_path())))?;
     start::check_ports(host, id.map(|_| options.port).into_iter().chain([options.node_port]))?;
-    configuration.set_secret_file(&files::write_secret(path, &secret)?);
-    write(path, &configuration)
+    let secret_file = files::write_secret(path, &secret)?;
+    configuration.set_secret_file(&secret_file);
+    let written = write(path, &configuration);
+    if written.is_err() && answers.invitation.is_some() {
+        // Otherwise a later 'setup --first' would create a cluster with the other one's secret.
+        fs::remove_file(&secret_file).with_context(|| format!("cannot remove {}", secret_file.display()))?;
+    }
+    written
 }
 
 /// Handles a machine that is already configured. With an invitation, it gets a new coordinator if it has lost its own

@@ -156,6 +156,7 @@ fn certificates_are_installed_and_renewed() {
     // On loopback, the new server inherits the paths of the first one's files.
     first.run("rm /etc/microtome/server-key.pem");
     assert!(new.fail(&join).contains("Copy the files that it names"));
+    assert_eq!(new.run("ls /etc/microtome/secrets"), "");
     page.run(0, first);
     page.run(0, new);
     new.run(&join);
