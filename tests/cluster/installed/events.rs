@@ -28,8 +28,9 @@ fn a_disk_is_full() {
     page.set_join(&page.run(2, first));
     page.run(3, new);
     page.run(4, first);
-    let nodes = first.json("microtome nodes");
-    assert!(nodes.as_array().unwrap().iter().all(|node| node["replicas"] == 2), "{nodes}");
+    until("the replicas are spread evenly", || {
+        first.json("microtome nodes").as_array().unwrap().iter().all(|node| node["replicas"] == 2)
+    });
     first.assert_healthy(3, 3, &[&files[1], &files[2], &files[3], &first.put(4, 4 << 20)]);
     page.assert_all_were_run();
 }
@@ -39,7 +40,11 @@ fn a_server_is_dead() {
     let (mut site, page) = (Site::with_cluster(3, 3), Page::read("events/server-dead.md"));
     let file = site.servers[0].put(1, LEN);
     site.servers[1].run("systemctl stop microtome-node microtome-coordinator");
-    until("the node is missed", || page.run(0, &site.servers[0]).contains("unreachable"));
+    until("the node is missed", || {
+        let printed = page.run(0, &site.servers[0]);
+        let is_missed = |line: &str| line.contains(" unreachable ") || line.contains(" down ");
+        printed.lines().any(|line| line.contains("n-2") && is_missed(line))
+    });
     page.run(1, &site.servers[1]);
     site.servers[0].assert_healthy(3, 3, &[&file]);
 
@@ -70,6 +75,10 @@ fn the_majority_is_lost() {
     let (mut site, page) = (Site::with_cluster(3, 3), Page::read("events/majority-lost.md"));
     site.servers[2].log_in();
     let file = site.servers[2].put(1, LEN);
+    until("all coordinators have the whole log", || {
+        let cluster = site.servers[2].json("microtome cluster");
+        cluster["coordinators"].as_array().unwrap().iter().all(|one| one["leader"] == true || one["lag"] == 0)
+    });
     site.destroy(0);
     let [_, second, survivor] = &site.servers[..] else { panic!() };
     second.run("systemctl stop microtome-coordinator");

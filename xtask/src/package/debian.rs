@@ -34,6 +34,12 @@ pub(super) fn build(
         .replace("@SIZE@", shell("du -sk usr | cut -f1", &folder)?.trim())
         .replace("@GLIBC@", &tree::glibc_needed(&prefix.join("bin/microtome"))?);
     write(&folder.join("DEBIAN/control"), &control)?;
+    let maintainer = control.lines().find_map(|line| line.strip_prefix("Maintainer: ")).unwrap_or_default();
+    let date = shell("date -R", &folder)?;
+    let changelog =
+        format!("microtome ({version}) stable; urgency=medium\n\n  * Version {VERSION}.\n\n -- {maintainer}  {date}");
+    write(&folder.join("usr/share/doc/microtome/changelog.Debian"), &changelog)?;
+    shell("gzip -9n usr/share/doc/microtome/changelog.Debian", &folder)?;
     for script in ["postinst", "prerm", "postrm"] {
         install(&packaging("debian").join(script), &folder.join("DEBIAN").join(script))?;
     }
