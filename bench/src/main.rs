@@ -64,7 +64,7 @@ enum Command {
 /// Options shared by the benchmarks.
 #[derive(Debug, Args)]
 struct CommonArgs {
-    /// The binary to measure [default: `microtome` next to this binary]
+    /// The binary to measure [default: `microtome` in the folder above this binary]
     #[arg(long, value_name = "FILE")]
     microtome: Option<PathBuf>,
     /// Parent of the temporary folder, which selects the disk to measure [default: the system's]
@@ -84,7 +84,7 @@ impl CommonArgs {
         let program = match &self.microtome {
             Some(program) => program.clone(),
             None => {
-                std::env::current_exe().context("cannot locate the current executable")?.with_file_name("microtome")
+                std::env::current_exe().context("cannot locate the current executable")?.with_file_name("../microtome")
             }
         };
         if !program.is_file() {

@@ -19,6 +19,7 @@ mod control;
 pub mod core;
 mod error;
 mod http;
+pub mod join;
 mod login;
 mod raft;
 mod startup;
@@ -31,7 +32,7 @@ pub use self::core::{
 pub use config::{Config, NotificationSettings, Smtp};
 pub use error::CoordinatorError;
 pub use login::{AccountSettings, UnusedAccountPolicy};
-pub use microtome_server::{private_folders::set_private_umask, tls::authority_pem, traces::TraceSettings};
+pub use microtome_server::{Tls, private_folders::set_private_umask, tls::authority_pem, traces::TraceSettings};
 #[doc(hidden)]
 pub use raft::{Tuning, seed};
 pub use startup::run;

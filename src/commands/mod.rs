@@ -36,6 +36,8 @@ mod run_logs;
 mod runs;
 mod schedules;
 mod serve;
+mod setup;
+mod shell_files;
 mod slide;
 mod space_contents;
 mod spaces;
@@ -102,6 +104,8 @@ struct GlobalArgs {
 enum Command {
     /// Start a local demo cluster with a replicated slide, an analysis and the viewer
     Demo(demo::DemoArgs),
+    /// Set up this machine as the first server of a cluster, or join it to one
+    Setup(setup::SetupArgs),
     /// Run a coordinator
     Coordinator(serve::CoordinatorArgs),
     /// Run a storage node
@@ -232,6 +236,10 @@ enum Command {
     Check(check_config::CheckArgs),
     /// Print the cluster's CA certificate, for --ca and for browsers
     Ca(ca::CaArgs),
+    /// Print a shell completion script
+    Completions(shell_files::CompletionsArgs),
+    /// Write the man pages to a folder
+    Man(shell_files::ManArgs),
 }
 
 impl Command {
@@ -240,6 +248,9 @@ impl Command {
         !matches!(
             self,
             Self::Demo(_)
+                | Self::Setup(_)
+                | Self::Completions(_)
+                | Self::Man(_)
                 | Self::Coordinator(_)
                 | Self::Node(_)
                 | Self::Slide(_)
@@ -319,6 +330,9 @@ pub(crate) async fn run(program: Cli) -> anyhow::Result<()> {
     let terminal = context.terminal;
     match program.command {
         Command::Demo(demo) => Box::pin(demo::run(terminal, demo)).await,
+        Command::Setup(options) => Box::pin(setup::run(terminal, options)).await,
+        Command::Completions(options) => shell_files::completions(terminal, &options),
+        Command::Man(options) => shell_files::man(&options),
         Command::Coordinator(options) => Box::pin(serve::coordinator(terminal, options)).await,
         Command::Node(options) => Box::pin(serve::node(terminal, options)).await,
         Command::Put(put) => Box::pin(put::run(&context, put)).await,

@@ -28,6 +28,8 @@ mod damage;
 mod failover;
 mod folders;
 mod import;
+mod installed;
+mod join;
 mod lifecycle;
 mod monitoring;
 mod openapi;
