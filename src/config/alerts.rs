@@ -11,8 +11,11 @@ use std::collections::BTreeMap;
 pub(crate) struct AlertsSection {
     to: ConfigValue<Vec<String>>,
     pub(super) webhook: ConfigValue<String>,
+    pub(super) webhook_file: ConfigValue<String>,
     pub(super) slack: ConfigValue<String>,
+    pub(super) slack_file: ConfigValue<String>,
     pub(super) teams: ConfigValue<String>,
+    pub(super) teams_file: ConfigValue<String>,
     delay: ConfigValue<ConfigDuration>,
     disk_percent: ConfigValue<u64>,
     disk_full_within: ConfigValue<ConfigDuration>,
@@ -24,16 +27,17 @@ impl ConfigLayers {
     pub(super) fn alerts(&self) -> Result<AlertSettings, ConfigError> {
         let (section, defaults) = (&self.file.alerts, AlertSettings::default());
         let mut webhooks = BTreeMap::new();
-        for (format, value, variable) in [
-            (WebhookFormat::Json, &section.webhook, "ALERTS_WEBHOOK"),
-            (WebhookFormat::Slack, &section.slack, "ALERTS_SLACK"),
-            (WebhookFormat::Teams, &section.teams, "ALERTS_TEAMS"),
+        for (format, inline, file) in [
+            (WebhookFormat::Json, (&section.webhook, "ALERTS_WEBHOOK"), (&section.webhook_file, "ALERTS_WEBHOOK_FILE")),
+            (WebhookFormat::Slack, (&section.slack, "ALERTS_SLACK"), (&section.slack_file, "ALERTS_SLACK_FILE")),
+            (WebhookFormat::Teams, (&section.teams, "ALERTS_TEAMS"), (&section.teams_file, "ALERTS_TEAMS_FILE")),
         ] {
-            let Some(url) = self.get(value, None, variable)? else { continue };
-            if !reqwest::Url::parse(&url.value).is_ok_and(|url| matches!(url.scheme(), "http" | "https")) {
+            let Some(url) = self.confidential(inline, file)? else { continue };
+            let text = url.value.trim_start_matches('\u{feff}').trim();
+            if !reqwest::Url::parse(text).is_ok_and(|url| matches!(url.scheme(), "http" | "https")) {
                 return Err(url.invalid("a webhook must be a URL that starts with https:// or http://"));
             }
-            webhooks.insert(format, Secret::new(url.value));
+            webhooks.insert(format, Secret::new(text.to_owned()));
         }
         let disk_percent = self.get_or(&section.disk_percent, None, "ALERTS_DISK_PERCENT", defaults.disk_percent)?;
         if !(1..=100).contains(&disk_percent.value) {

@@ -48,6 +48,7 @@ fn without_secrets(file: &ConfigFile) -> SavedConfiguration {
     left_out.extend(
         files
             .into_iter()
+            .chain([&alerts.webhook_file, &alerts.slack_file, &alerts.teams_file])
             .chain(archives.values().map(|archive| &archive.secret_key_file))
             .flatten()
             .map(|file| format!("the file {}", file.get_ref())),

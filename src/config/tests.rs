@@ -434,3 +434,13 @@ fn mistakes_in_archives_and_alerts_name_their_line() {
         assert!(error.contains(expected), "{error}");
     }
 }
+
+#[test]
+fn an_alert_webhook_can_be_in_a_file() {
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("slack");
+    std::fs::write(&file, "\u{feff}https://hooks.example/secret\r\n").unwrap();
+    let layers = ConfigLayers::of(&format!("[alerts]\nslack_file = '{}'", file.display()), &[]).unwrap();
+    let urls: Vec<_> = layers.alerts().unwrap().webhooks.into_values().collect();
+    assert_eq!(urls, [microtome_proto::token::Secret::new("https://hooks.example/secret".to_owned())]);
+}
