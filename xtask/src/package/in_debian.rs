@@ -7,7 +7,10 @@ use std::process::Command;
 
 const SUITE: &str = "bookworm";
 /// What a minimal server has, and the package's recommendations. The machines cannot reach a mirror.
-const PACKAGES: &str = "systemd,systemd-sysv,dbus,sudo,curl,openssl,ca-certificates,bubblewrap,podman,crun,uidmap";
+const PACKAGES: &str = "systemd,systemd-sysv,dbus,sudo,curl,openssl,ca-certificates,bubblewrap";
+/// Runs in the new root's folder. debootstrap cannot resolve podman's dependencies.
+const ADD_PODMAN: &str = "cp /etc/hosts etc/; mount -t proc proc proc; chroot . apt-get update; \
+                          DEBIAN_FRONTEND=noninteractive chroot . apt-get install --yes --no-install-recommends podman crun uidmap";
 
 pub(crate) fn check(arguments: &[String]) -> Outcome {
     if !has("debootstrap") || !has("systemd-nspawn") {
@@ -19,6 +22,7 @@ pub(crate) fn check(arguments: &[String]) -> Outcome {
         let mut create = Command::new("debootstrap");
         create.args(["--variant=minbase", &format!("--include={PACKAGES}"), SUITE]).arg(fresh_folder(&root)?);
         step("Debian root", &mut create)?;
+        step("podman", Command::new("unshare").args(["--mount", "sh", "-ec", ADD_PODMAN]).current_dir(&root))?;
         write(&finished, "")?;
     }
     let (work, packages) = (fresh_folder(&folder.join("work"))?, fresh_folder(&folder.join("packages"))?);
