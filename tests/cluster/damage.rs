@@ -1,7 +1,7 @@
 //! Disk corruption in a material's data, hash tree or manifest is never served and is repaired.
 
-use crate::support::harness::{Cluster, Server, eventually, noise};
-use microtome_proto::{MaterialId, material::ReplicaState};
+use crate::support::harness::{Cluster, Server, eventually, loopback, noise};
+use microtome_proto::{MaterialId, alert::AlertKind, material::ReplicaState};
 use std::{fs, os::unix::fs::FileExt as _};
 
 fn flip(node: &Server, id: &MaterialId, name: &str, offset: u64) {
@@ -60,7 +60,8 @@ async fn a_damaged_replica_is_repaired_transparently_on_read() {
 /// Repair is automatic once the other node returns.
 #[tokio::test(flavor = "multi_thread")]
 async fn damage_is_reported_until_it_can_be_repaired() {
-    let mut cluster = Cluster::start(1, 2).await;
+    let specs = loopback(3);
+    let mut cluster = Cluster::start_with(&specs[..1], &specs[1..], "[alerts]\ndelay = '1s'\n", None).await;
     let bytes = noise(1_000_000, 32);
     let id = cluster.put("slide.bin", &bytes, 2).await.id;
     cluster.wait_until_replicated(&id).await;
@@ -83,10 +84,21 @@ async fn damage_is_reported_until_it_can_be_repaired() {
     assert!(String::from_utf8_lossy(&output.stdout).contains("damaged"), "{output:?}");
     let rest = part("bytes=0-899999").await.unwrap();
     assert!(rest.bytes().await.unwrap() == bytes[..900_000]);
+    wait_for_replica_alerts(&cluster, true).await;
 
     cluster.nodes[1].start();
     cluster.wait_until_replicated(&id).await;
     assert!(cluster.get(&url).await == bytes);
+    wait_for_replica_alerts(&cluster, false).await;
+}
+
+async fn wait_for_replica_alerts(cluster: &Cluster, are_active: bool) {
+    eventually("the alerts about replicas", || async {
+        let alerts = cluster.client.alerts().await.ok()?.items;
+        let is_active = |kind| alerts.iter().any(|alert| alert.kind == kind);
+        ([AlertKind::DamagedReplicas, AlertKind::MissingReplicas].map(is_active) == [are_active; 2]).then_some(())
+    })
+    .await;
 }
 
 /// An unreadable manifest is detected at startup.
