@@ -79,6 +79,12 @@ fn the_majority_is_lost() {
         let cluster = site.servers[2].json("microtome cluster");
         cluster["coordinators"].as_array().unwrap().iter().all(|one| one["leader"] == true || one["lag"] == 0)
     });
+    // The node learns of the last coordinator from the response to a heartbeat. A further heartbeat shows that it has.
+    let last_heartbeat = || site.servers[2].json("microtome nodes")[1]["seen_at"].as_str().map(str::to_owned);
+    for _ in 0..2 {
+        let before = last_heartbeat();
+        until("a heartbeat of the second node", || last_heartbeat() != before);
+    }
     site.destroy(0);
     let [_, second, survivor] = &site.servers[..] else { panic!() };
     second.run("systemctl stop microtome-coordinator");
