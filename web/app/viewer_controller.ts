@@ -3,11 +3,11 @@
 
 import { isAdministrator } from "./live/identity.ts";
 import type { State } from "./live/store.ts";
-import { writePosition } from "./viewer/address.ts";
+import { writePosition } from "./viewer/url_fragment.ts";
 import { connectComparison } from "./viewer/compare/panel.ts";
 import { connectImagePanel } from "./viewer/image_panel.ts";
 import { connectAnnotations } from "./viewer/annotations/controller.ts";
-import { parsePosition } from "./viewer/position.ts";
+import { parsePosition } from "./viewer/position_encoding.ts";
 import { connectSharing } from "./viewer/share/panel.ts";
 import type { ViewerDeps } from "./viewer/deps.ts";
 

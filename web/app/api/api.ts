@@ -1,7 +1,7 @@
 // Client for the control API. Fails over between coordinators and stays with the last one that responded.
 
 import { Problem, asProblem, problemFrom } from "./problem.ts";
-import { authorization, token } from "./token.ts";
+import { authorization, token } from "./credential_storage.ts";
 
 /** Timeout per request and coordinator. */
 const RESPONSE_TIMEOUT_MS = 8_000;

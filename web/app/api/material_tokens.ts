@@ -4,7 +4,7 @@
 import type { Api } from "./api.ts";
 import type { CreateToken, MadeToken } from "./generated.ts";
 import { Problem } from "./problem.ts";
-import { authorization, token } from "./token.ts";
+import { authorization, token } from "./credential_storage.ts";
 
 /** The maximum lifetime that coordinators allow. */
 const LIFETIME_S = 900;

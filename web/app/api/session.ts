@@ -1,10 +1,10 @@
 // Keeps the browser's login valid, and empties the tab when the login ends or changes.
 
 import type { Api } from "./api.ts";
-import { endLogin, refreshLogin, useCoordinator } from "./login.ts";
+import { endLogin, refreshLogin, useCoordinator } from "./account_requests.ts";
 import { Problem } from "./problem.ts";
-import { CLAIM_MS, claimRefresh } from "./refresh_claim.ts";
-import { checkLinkToken, clearLinkToken, clearLogin, linkToken, loadLogin, saveLogin, token } from "./token.ts";
+import { CLAIM_MS, claimRefresh } from "./token_refresh_lock.ts";
+import { checkLinkToken, clearLinkToken, clearLogin, linkToken, loadLogin, saveLogin, token } from "./credential_storage.ts";
 
 /** An access token is refreshed this long before it expires. */
 const MARGIN_MS = 120_000;

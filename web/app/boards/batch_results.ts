@@ -6,10 +6,10 @@ import { h } from "../dom.ts";
 import { openDialog } from "../forms/form_dialog.ts";
 import { saveBlob } from "../live/downloads.ts";
 import { STATE_LABELS } from "../panels/run_format.ts";
-import { compareResultKeys } from "../panels/run_results.ts";
+import { compareResultKeys } from "../panels/run_result_format.ts";
 import { actionButton } from "../tables/action.ts";
 import { COLUMNS_MAX, formatCsv } from "../tables/csv.ts";
-import { type ValueRow, valueTable } from "../tables/value_table.ts";
+import { type ValueRow, valueTable } from "../tables/sortable_table.ts";
 import type { BoardDeps } from "./deps.ts";
 
 /** These describe how to draw the result. */

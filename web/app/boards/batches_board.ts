@@ -5,12 +5,12 @@ import { KeyedList, h, renderIfChanged, setVisible, setText } from "../dom.ts";
 import { age, count } from "../format.ts";
 import { icon } from "../icons.ts";
 import { failureText } from "../panels/run_format.ts";
-import { resultTitle } from "../panels/run_results.ts";
+import { resultTitle } from "../panels/run_result_format.ts";
 import type { Tone } from "../panels/material_state.ts";
 import { actionButton } from "../tables/action.ts";
 import { showBatchResults } from "./batch_results.ts";
 import type { BoardDeps } from "./deps.ts";
-import { confirmButton } from "./confirm.ts";
+import { confirmButton } from "./confirm_button.ts";
 import { FilterBar } from "./filter_bar.ts";
 import { type ProgressSegment, progressSegments, progressSummary } from "./batch_progress.ts";
 

@@ -2,7 +2,7 @@
 
 import type { Run } from "../api/analysis_types.ts";
 import type { Api } from "../api/api.ts";
-import type { Preset } from "../forms/submit_dialog.ts";
+import type { Preset } from "../forms/new_analysis_dialog.ts";
 import type { Batches } from "../live/batches.ts";
 import type { Downloads } from "../live/downloads.ts";
 import type { PackageAssets } from "../live/package_assets.ts";

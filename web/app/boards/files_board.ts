@@ -7,7 +7,7 @@ import { bytes, plural } from "../format.ts";
 import { icon } from "../icons.ts";
 import { decodeSegment } from "../router.ts";
 import { actionButton, available } from "../tables/action.ts";
-import { createChooser } from "../upload/drop.ts";
+import { createChooser } from "../upload/file_selection.ts";
 import type { Folder } from "../upload/file_upload.ts";
 import type { BoardDeps } from "./deps.ts";
 import { FilterBar } from "./filter_bar.ts";

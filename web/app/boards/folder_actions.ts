@@ -5,7 +5,7 @@ import type { ArrivalNotice } from "../api/generated.ts";
 import { fetchAll } from "../api/paging.ts";
 import { plural } from "../format.ts";
 import { confirm, openForm } from "../forms/form_dialog.ts";
-import { text } from "../forms/inputs.ts";
+import { text } from "../forms/dialog_fields.ts";
 import type { Folder } from "../upload/file_upload.ts";
 import type { BoardDeps } from "./deps.ts";
 

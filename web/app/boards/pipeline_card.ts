@@ -10,7 +10,7 @@ import { showBar } from "../panels/material_card.ts";
 import type { Tone } from "../panels/material_state.ts";
 import { failureText, pipelineTitle } from "../panels/run_format.ts";
 import type { BoardDeps } from "./deps.ts";
-import { confirmButton } from "./confirm.ts";
+import { confirmButton } from "./confirm_button.ts";
 import { fromMarkdown } from "./markdown.ts";
 
 const KINDS = { process: "Program", wasm: "WebAssembly", container: "Container" };

@@ -6,7 +6,7 @@ import { icon } from "../icons.ts";
 import { isInstalling } from "../live/pipelines.ts";
 import { showBar } from "../panels/material_card.ts";
 import { describe } from "../panels/uploads_panel.ts";
-import { createChooser } from "../upload/drop.ts";
+import { createChooser } from "../upload/file_selection.ts";
 import type { Progress } from "../upload/file_upload.ts";
 import type { BoardDeps } from "./deps.ts";
 import { FilterBar } from "./filter_bar.ts";

@@ -3,9 +3,9 @@
 import { type Run, isFinal } from "../api/analysis_types.ts";
 import { type Child, h, renderIfChanged, setVisible, setText } from "../dom.ts";
 import { bytes, duration, localTime, plural } from "../format.ts";
-import { describeRegion, isRegion } from "../forms/region.ts";
+import { describeRegion, isRegion } from "../forms/region_parameter.ts";
 import { icon } from "../icons.ts";
-import { findings, resultTitle } from "../panels/run_results.ts";
+import { findings, resultTitle } from "../panels/run_result_format.ts";
 import { showBar } from "../panels/material_card.ts";
 import { failureText, customName, runProgress, stateLabel, elapsedText } from "../panels/run_format.ts";
 import { factRows } from "../panels/slide_panel.ts";

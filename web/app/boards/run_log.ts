@@ -3,7 +3,7 @@
 import { asProblem } from "../api/problem.ts";
 import { type Run, isFinal } from "../api/analysis_types.ts";
 import { h, renderIfChanged, setVisible, setText } from "../dom.ts";
-import { type LogStream, Tail, followLog } from "../live/log.ts";
+import { type LogStream, Tail, followLog } from "../live/run_log_stream.ts";
 import type { BoardDeps } from "./deps.ts";
 import { nodeName } from "./run_row.ts";
 

@@ -5,7 +5,7 @@ import { h, setVisible, setText } from "../dom.ts";
 import { age, duration, plural } from "../format.ts";
 import { showBar } from "../panels/material_card.ts";
 import { failureText, customName, runProgress, stateLabel } from "../panels/run_format.ts";
-import { resultTitle } from "../panels/run_results.ts";
+import { resultTitle } from "../panels/run_result_format.ts";
 import { RunActions } from "./run_actions.ts";
 import type { BoardDeps } from "./deps.ts";
 import { isAdministrator } from "../live/identity.ts";

@@ -7,7 +7,7 @@ import { icon } from "../icons.ts";
 import { describeCron } from "../forms/cron.ts";
 import { failureText, pipelineTitle } from "../panels/run_format.ts";
 import type { BoardDeps } from "./deps.ts";
-import { confirmButton } from "./confirm.ts";
+import { confirmButton } from "./confirm_button.ts";
 import { FilterBar } from "./filter_bar.ts";
 
 const KINDS: [string, string][] = [

@@ -3,7 +3,7 @@
 import { problemText } from "../api/problem.ts";
 import { type Child, h, setText } from "../dom.ts";
 import { icon } from "../icons.ts";
-import type { Input } from "./inputs.ts";
+import type { Input } from "./dialog_fields.ts";
 
 interface DialogOptions {
   title: string;

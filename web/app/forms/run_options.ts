@@ -3,7 +3,7 @@
 import type { NewBatch, NewRun } from "../api/analysis_types.ts";
 import { h, setVisible } from "../dom.ts";
 import { LabelledControl } from "./field.ts";
-import { SPACE_LIST } from "./target_picker.ts";
+import { SPACE_LIST } from "./analysis_input_picker.ts";
 
 const PARTS_MAX = 16;
 const DEFAULT_KEY = "{name}/{run}/{output}";

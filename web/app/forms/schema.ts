@@ -2,7 +2,7 @@
 // server, which implements all of JSON Schema.
 
 import type { FormSchema, ParameterSchema, Values } from "../api/analysis_types.ts";
-import { describeRegion, takesRegion } from "./region.ts";
+import { describeRegion, takesRegion } from "./region_parameter.ts";
 
 export type FieldKind = "text" | "number" | "boolean" | "choice" | "json";
 

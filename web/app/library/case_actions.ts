@@ -7,7 +7,7 @@ import { h } from "../dom.ts";
 import { plural } from "../format.ts";
 import { LabelledControl } from "../forms/field.ts";
 import { openForm, showMessage } from "../forms/form_dialog.ts";
-import { DAY_S, type Input, choice, limit, text } from "../forms/inputs.ts";
+import { DAY_S, type Input, choice, limit, text } from "../forms/dialog_fields.ts";
 import type { LibraryDeps } from "./deps.ts";
 
 export const CASE_STATES: Record<CaseState, string> = { open: "Open", in_progress: "In progress", closed: "Closed" };

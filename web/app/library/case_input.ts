@@ -5,7 +5,7 @@ import type { Case } from "../api/generated.ts";
 import { inputProblem, problemText } from "../api/problem.ts";
 import { h } from "../dom.ts";
 import { LabelledControl } from "../forms/field.ts";
-import type { Input } from "../forms/inputs.ts";
+import type { Input } from "../forms/dialog_fields.ts";
 import { LiveSearch } from "../live/live_search.ts";
 import { searchInput } from "./filters.ts";
 

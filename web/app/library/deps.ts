@@ -2,7 +2,7 @@
 
 import type { Api } from "../api/api.ts";
 import type { OpenCase } from "../live/open_case.ts";
-import type { Searches } from "../live/searches.ts";
+import type { Searches } from "../live/live_search_registry.ts";
 import type { State, Store } from "../live/store.ts";
 import type { Notices } from "../panels/notices.ts";
 import type { Thumbnails } from "../panels/thumbnails.ts";

@@ -6,7 +6,7 @@ import type { Material } from "../api/types.ts";
 import { h } from "../dom.ts";
 import { localDate } from "../format.ts";
 import { confirm, openDialog, openForm, showError } from "../forms/form_dialog.ts";
-import { DAY_S, choice, limit, text } from "../forms/inputs.ts";
+import { DAY_S, choice, limit, text } from "../forms/dialog_fields.ts";
 import { isAdministrator } from "../live/identity.ts";
 import { type Actions, actionButton, available } from "../tables/action.ts";
 import { caseInput } from "./case_input.ts";

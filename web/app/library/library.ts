@@ -5,7 +5,7 @@ import { LISTS } from "../router.ts";
 import { createCasePage } from "./case_page.ts";
 import type { LibraryDeps } from "./deps.ts";
 import { createHomePage } from "./home_page.ts";
-import { LIST_PAGES, createListPage } from "./list_page.ts";
+import { LIST_PAGES, createListPage } from "./file_list_page.ts";
 
 export class Library {
   readonly element: HTMLElement;

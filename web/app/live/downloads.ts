@@ -8,7 +8,7 @@ import type { MaterialTokens } from "../api/material_tokens.ts";
 import type { Material } from "../api/types.ts";
 import { h } from "../dom.ts";
 import type { NodeHealth } from "../pixels/replicas.ts";
-import { MaterialSource } from "../pixels/source.ts";
+import { MaterialSource } from "../pixels/material_reader.ts";
 
 /** Larger files are downloaded directly. */
 const BUFFERED_BYTES_MAX = 200e6;

@@ -2,7 +2,7 @@
 
 import type { FoundCase } from "../api/generated.ts";
 import type { LiveSearch } from "./live_search.ts";
-import type { Searches } from "./searches.ts";
+import type { Searches } from "./live_search_registry.ts";
 import type { State, Store } from "./store.ts";
 
 /** The server's largest page. */

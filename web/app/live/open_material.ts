@@ -7,7 +7,7 @@ import { type TokenProvider, MaterialTokens } from "../api/material_tokens.ts";
 import type { Material, SlideInfo } from "../api/types.ts";
 import type { NodeHealth } from "../pixels/replicas.ts";
 import { checkPyramid } from "../pixels/pyramid.ts";
-import { MaterialSource } from "../pixels/source.ts";
+import { MaterialSource } from "../pixels/material_reader.ts";
 import { type Poll, poll } from "./poll.ts";
 import type { State, Store } from "./store.ts";
 

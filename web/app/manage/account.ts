@@ -5,7 +5,7 @@ import { inputProblem } from "../api/problem.ts";
 import { type Child, h } from "../dom.ts";
 import { localTime } from "../format.ts";
 import { openForm } from "../forms/form_dialog.ts";
-import { password, text } from "../forms/inputs.ts";
+import { password, text } from "../forms/dialog_fields.ts";
 import type { Actions } from "../tables/action.ts";
 import { type Context, properties, section } from "./layout.ts";
 import { sessionsSection } from "./sessions.ts";

@@ -10,7 +10,7 @@ import { saveBlob } from "../live/downloads.ts";
 import type { Actions } from "../tables/action.ts";
 import { Table } from "../tables/table.ts";
 import { type Context, section } from "./layout.ts";
-import { namesOf } from "./people.ts";
+import { namesOf } from "./user_and_team_lookup.ts";
 
 const COMMON_ACTIONS = ["view", "download", "create", "delete", "expire", "archive", "hold", "release"].map((verb) => `${verb} material`);
 

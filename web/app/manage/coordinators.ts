@@ -7,7 +7,7 @@ import { inputProblem } from "../api/problem.ts";
 import { type Child, h, renderIfChanged } from "../dom.ts";
 import { count, plural } from "../format.ts";
 import { confirm, openForm } from "../forms/form_dialog.ts";
-import { text } from "../forms/inputs.ts";
+import { text } from "../forms/dialog_fields.ts";
 import { Table } from "../tables/table.ts";
 import { type Context, properties, section } from "./layout.ts";
 

@@ -4,9 +4,9 @@ import type { CreateInvitation, CreatedInvitation, Invitation, Registration, Tea
 import { serverPages } from "../api/paging.ts";
 import { localTime } from "../format.ts";
 import { confirm, openForm, showMessage, showSecret } from "../forms/form_dialog.ts";
-import { DAY_S, amount, choice, fixed, text } from "../forms/inputs.ts";
+import { DAY_S, amount, choice, fixed, text } from "../forms/dialog_fields.ts";
 import { type Context, tableSection } from "./layout.ts";
-import { TEAM_ROLES } from "./people.ts";
+import { TEAM_ROLES } from "./user_and_team_lookup.ts";
 
 export function invitationsSection(context: Context, team?: Team): HTMLElement {
   const { api } = context;

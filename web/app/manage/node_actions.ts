@@ -7,7 +7,7 @@ import type { StorageNode } from "../api/types.ts";
 import { type Child, h } from "../dom.ts";
 import { bytes, count, duration, plural } from "../format.ts";
 import { openForm } from "../forms/form_dialog.ts";
-import { HOUR_S, amount, fixed, text } from "../forms/inputs.ts";
+import { HOUR_S, amount, fixed, text } from "../forms/dialog_fields.ts";
 import { failureText } from "../panels/run_format.ts";
 import type { Actions } from "../tables/action.ts";
 import { properties } from "./layout.ts";

@@ -4,7 +4,7 @@ import type { CreateAccessToken, CreatedAccessToken, Session, User } from "../ap
 import { serverPages } from "../api/paging.ts";
 import { localTime } from "../format.ts";
 import { confirm, openForm, showSecret } from "../forms/form_dialog.ts";
-import { DAY_S, amount, text } from "../forms/inputs.ts";
+import { DAY_S, amount, text } from "../forms/dialog_fields.ts";
 import { type Context, tableSection } from "./layout.ts";
 
 export function sessionsSection(context: Context, user: User): HTMLElement {

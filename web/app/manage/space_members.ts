@@ -3,9 +3,9 @@
 import type { PatchSpace, Space, SpaceRole, Team } from "../api/generated.ts";
 import { fetchAll, localPages } from "../api/paging.ts";
 import { confirm, openForm, showMessage } from "../forms/form_dialog.ts";
-import { type Input, choice, fixed } from "../forms/inputs.ts";
+import { type Input, choice, fixed } from "../forms/dialog_fields.ts";
 import { type Context, tableSection } from "./layout.ts";
-import { namesOf, personInput, userId } from "./people.ts";
+import { namesOf, personInput, userId } from "./user_and_team_lookup.ts";
 
 const ROLES: Record<SpaceRole, string> = {
   reader: "Can read",

@@ -8,7 +8,7 @@ import { folderPath } from "../boards/files_board.ts";
 import type { Child } from "../dom.ts";
 import { bytes, count, duration } from "../format.ts";
 import { confirm, openForm } from "../forms/form_dialog.ts";
-import { DAY_S, choice, fixed, limit, text } from "../forms/inputs.ts";
+import { DAY_S, choice, fixed, limit, text } from "../forms/dialog_fields.ts";
 import type { Actions } from "../tables/action.ts";
 import type { TableOptions } from "../tables/table.ts";
 import { type Context, itemLink, itemPath, properties, section, tableSection } from "./layout.ts";

@@ -5,12 +5,12 @@ import { localPages, serverPages } from "../api/paging.ts";
 import type { Child } from "../dom.ts";
 import { count, localTime } from "../format.ts";
 import { confirm, openForm } from "../forms/form_dialog.ts";
-import { choice, fixed, text } from "../forms/inputs.ts";
+import { choice, fixed, text } from "../forms/dialog_fields.ts";
 import type { Actions } from "../tables/action.ts";
 import type { TableOptions } from "../tables/table.ts";
 import { invitationsSection } from "./invitations.ts";
 import { type Context, itemLink, itemPath, properties, section, tableSection } from "./layout.ts";
-import { TEAM_ROLES, personInput } from "./people.ts";
+import { TEAM_ROLES, personInput } from "./user_and_team_lookup.ts";
 
 export function teamsPart(context: Context): Child[] {
   const table: TableOptions<Team> = {

@@ -4,7 +4,7 @@ import type { PatchUser, User } from "../api/generated.ts";
 import type { Child } from "../dom.ts";
 import { localTime } from "../format.ts";
 import { confirm, openForm } from "../forms/form_dialog.ts";
-import { checkbox, password, text } from "../forms/inputs.ts";
+import { checkbox, password, text } from "../forms/dialog_fields.ts";
 import type { Actions } from "../tables/action.ts";
 import { type Context, properties, section } from "./layout.ts";
 import { sessionsSection } from "./sessions.ts";

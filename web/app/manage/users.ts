@@ -6,7 +6,7 @@ import { type Child, h } from "../dom.ts";
 import { localTime } from "../format.ts";
 import { LabelledControl } from "../forms/field.ts";
 import { openForm } from "../forms/form_dialog.ts";
-import { DAY_S, checkbox, fixed, password, text } from "../forms/inputs.ts";
+import { DAY_S, checkbox, fixed, password, text } from "../forms/dialog_fields.ts";
 import type { Actions } from "../tables/action.ts";
 import { Table } from "../tables/table.ts";
 import { invitationsSection } from "./invitations.ts";

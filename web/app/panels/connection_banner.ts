@@ -22,7 +22,7 @@ export function createConnectionBanner(api: Api, store: Store<State>): HTMLEleme
     renderIfChanged(element, [unreachable, originDown, slide !== undefined], () => {
       const cause = `The server at ${location.host} is not responding. `;
       if (unreachable) {
-        const remedy = "Do not reload: the page reconnects by itself. If this lasts, ask for a link to another server.";
+        const remedy = "Do not reload: the page reconnects automatically. If this lasts, ask for a link to another server.";
         return [cause, slide && "You can keep viewing this slide. ", remedy];
       }
       const remedy = "You can go on working, but links to this address and reloading will fail. ";

@@ -7,7 +7,7 @@ import { bytes } from "../format.ts";
 import type { Downloads } from "../live/downloads.ts";
 import { actionButton } from "../tables/action.ts";
 import { decodeText, parseCsv, unreadable } from "../tables/csv.ts";
-import { valueTable } from "../tables/value_table.ts";
+import { valueTable } from "../tables/sortable_table.ts";
 
 const BYTES_MAX = 10e6;
 

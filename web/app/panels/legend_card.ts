@@ -7,7 +7,7 @@ import { icon } from "../icons.ts";
 import { toHex } from "../pixels/adjustment.ts";
 import { countByClass } from "../viewer/annotations/classes.ts";
 import { DEFAULT_COLOUR, type Annotation } from "../viewer/annotations/annotation.ts";
-import { type LegendClass, findings, legendOf, resultTitle } from "./run_results.ts";
+import { type LegendClass, findings, legendOf, resultTitle } from "./run_result_format.ts";
 
 /** Mask colours that contrast with pink and violet. */
 const COLOURS: [string, string][] = [

@@ -1,12 +1,12 @@
 // The login form, for a name and password or a token.
 
-import { getRegistration, logIn, logInWithToken } from "../api/login.ts";
+import { getRegistration, logIn, logInWithToken } from "../api/account_requests.ts";
 import { asProblem } from "../api/problem.ts";
 import { takeLoginMessage } from "../api/session.ts";
 import { h, setVisible, setText } from "../dom.ts";
 import { icon } from "../icons.ts";
-import { openAccountCard } from "./account_card.ts";
-import { type Step, createStep, forgottenStep } from "./account_steps.ts";
+import { openAccountCard } from "./account_dialog.ts";
+import { type Step, createStep, forgottenStep } from "./account_dialog_steps.ts";
 
 export function loginCard(): HTMLElement {
   const name = h("input", { name: "name", "aria-label": "Name", autocomplete: "username", placeholder: "Name", required: true });

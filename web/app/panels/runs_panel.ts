@@ -7,7 +7,7 @@ import { icon } from "../icons.ts";
 import type { Runs } from "../live/runs.ts";
 import { runsOnOpenMaterial } from "../live/runs.ts";
 import type { State, Store } from "../live/store.ts";
-import { headline, resultTitle } from "./run_results.ts";
+import { headline, resultTitle } from "./run_result_format.ts";
 import { showBar } from "./material_card.ts";
 import type { Notices } from "./notices.ts";
 import type { Overlays } from "./overlays.ts";

@@ -4,7 +4,7 @@ import type { Output, Pipeline, Run } from "../api/analysis_types.ts";
 import { inputProblem } from "../api/problem.ts";
 import { bytes } from "../format.ts";
 import type { Downloads } from "../live/downloads.ts";
-import { isOverlay } from "../pixels/overlay.ts";
+import { isOverlay } from "../pixels/overlay_resampling.ts";
 import { FILE_BYTES_MAX, readGeoJson } from "../viewer/annotations/geojson.ts";
 import type { Annotation } from "../viewer/annotations/annotation.ts";
 

@@ -7,7 +7,7 @@ import { count, expiry, fileSize, length } from "../format.ts";
 import { icon } from "../icons.ts";
 import type { OpenMaterial } from "../live/open_material.ts";
 import type { State, Store } from "../live/store.ts";
-import { turnableLabel } from "../viewer/label.ts";
+import { turnableLabel } from "../viewer/label_rotation.ts";
 
 /** Associated images to display, with their captions. */
 const IMAGES: Record<string, string> = { label: "Label", macro: "Overview" };

@@ -8,8 +8,8 @@ import type { Material, SlideInfo } from "../api/types.ts";
 import { h } from "../dom.ts";
 import { icon } from "../icons.ts";
 import type { NodeHealth } from "../pixels/replicas.ts";
-import { MaterialSource } from "../pixels/source.ts";
-import { turnableLabel } from "../viewer/label.ts";
+import { MaterialSource } from "../pixels/material_reader.ts";
+import { turnableLabel } from "../viewer/label_rotation.ts";
 
 const CONCURRENT_MAX = 4;
 /** Number of cached thumbnails. */

@@ -5,7 +5,7 @@ import { bytes, duration, percent } from "../format.ts";
 import { type IconName, icon } from "../icons.ts";
 import type { State, Store } from "../live/store.ts";
 import type { Progress } from "../upload/file_upload.ts";
-import type { Uploads } from "../upload/uploads.ts";
+import type { Uploads } from "../upload/upload_queue.ts";
 import { showBar } from "./material_card.ts";
 
 export function createUploadsPanel(store: Store<State>, uploads: Uploads, choose: (caseId?: string) => void): HTMLElement {

@@ -1,7 +1,7 @@
 // The user's name and the logout button, in the bar on top.
 
 import { leaveLink, logOut } from "../api/session.ts";
-import { linkToken, loadLogin } from "../api/token.ts";
+import { linkToken, loadLogin } from "../api/credential_storage.ts";
 import { h, setText } from "../dom.ts";
 import type { State, Store } from "../live/store.ts";
 

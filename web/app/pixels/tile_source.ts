@@ -6,7 +6,7 @@ import { Problem } from "../api/problem.ts";
 import type { SlideInfo } from "../api/types.ts";
 import { Grid } from "./grid.ts";
 import { type PyramidLevel, pyramid } from "./pyramid.ts";
-import { RENDER_TIMEOUTS, type MaterialSource, DEFAULT_TIMEOUTS } from "./source.ts";
+import { RENDER_TIMEOUTS, type MaterialSource, DEFAULT_TIMEOUTS } from "./material_reader.ts";
 
 /** Message prefix of tile failures that should not be retried. */
 export const FINAL = "final";

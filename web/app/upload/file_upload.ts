@@ -3,7 +3,7 @@
 import { DetailedError, Upload, defaultOptions } from "tus-js-client";
 import type { Api } from "../api/api.ts";
 import { Problem, asProblem, problemFrom } from "../api/problem.ts";
-import { authorization } from "../api/token.ts";
+import { authorization } from "../api/credential_storage.ts";
 import { Rate } from "./rate.ts";
 
 /** Retry delays, long enough for a node to restart. The sequence resets whenever a request makes progress. */

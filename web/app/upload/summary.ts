@@ -8,7 +8,7 @@ import { icon } from "../icons.ts";
 import type { LibraryDeps } from "../library/deps.ts";
 import { moveToCase } from "../library/file_actions.ts";
 import { actionButton } from "../tables/action.ts";
-import { type Arrival, examine } from "./arrival.ts";
+import { type Arrival, examine } from "./case_assignment.ts";
 
 export class UploadSummary {
   private readonly element = h("section", { class: "upload-summary", "aria-label": "Uploaded files" });

@@ -2,7 +2,7 @@
 
 import { h, setText, setVisible } from "../dom.ts";
 import type { IconName } from "../icons.ts";
-import { iconButton } from "./controls.ts";
+import { iconButton } from "./panel_widgets.ts";
 
 export interface DockPanel {
   title: string;

@@ -3,8 +3,8 @@
 import { h, setText } from "../dom.ts";
 import { type Adjustment, NEUTRAL, isNeutral } from "../pixels/adjustment.ts";
 import type { ViewerDeps } from "./deps.ts";
-import { checkbox, controlRow, slider, textButton } from "./controls.ts";
-import { normalRotation } from "./position.ts";
+import { checkbox, controlRow, slider, textButton } from "./panel_widgets.ts";
+import { normalRotation } from "./position_encoding.ts";
 import type { ProfileState } from "./slide_colours.ts";
 
 const FACTORS = [["brightness", "Brightness"], ["contrast", "Contrast"], ["gamma", "Gamma"]] as const;

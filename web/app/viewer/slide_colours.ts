@@ -4,7 +4,7 @@
 import type OpenSeadragon from "openseadragon";
 import type { SlideInfo } from "../api/types.ts";
 import { type Adjustment, NEUTRAL, adjust, isNeutral } from "../pixels/adjustment.ts";
-import type { MaterialSource } from "../pixels/source.ts";
+import type { MaterialSource } from "../pixels/material_reader.ts";
 import { SlideTileSource } from "../pixels/tile_source.ts";
 
 /** Limits the work while a slider is dragged. */

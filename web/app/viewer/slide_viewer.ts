@@ -3,10 +3,10 @@
 import OpenSeadragon from "openseadragon";
 import type { SlideInfo } from "../api/types.ts";
 import { type Step, magnificationSteps, nativeMagnification } from "../pixels/scale.ts";
-import type { MaterialSource } from "../pixels/source.ts";
+import type { MaterialSource } from "../pixels/material_reader.ts";
 import { chooseDrawer } from "./canvas_or_webgl.ts";
 import { Gestures } from "./gestures.ts";
-import type { Position } from "./position.ts";
+import type { Position } from "./position_encoding.ts";
 import { SlideColours } from "./slide_colours.ts";
 import { TileRetry } from "./tile_retry.ts";
 

@@ -3,10 +3,10 @@
 import "../style/viewer_layout.css";
 import "../style/viewer_dock.css";
 import { h, setText, setVisible } from "../dom.ts";
-import { textButton } from "./controls.ts";
-import { createCursorReadout } from "./cursor.ts";
+import { textButton } from "./panel_widgets.ts";
+import { createCursorReadout } from "./cursor_coordinates.ts";
 import { Dock, type DockPanel } from "./dock.ts";
-import { type Shortcut, isOnSlide } from "./keyboard.ts";
+import { type Shortcut, isOnSlide } from "./shortcut_listener.ts";
 import { createMagnifier } from "./magnification_buttons.ts";
 import { createScaleBar } from "./scale_bar.ts";
 import { SlideViewer } from "./slide_viewer.ts";

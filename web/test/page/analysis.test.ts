@@ -10,7 +10,7 @@ import type { Material, SlideInfo } from "../../app/api/types.ts";
 import type { Run } from "../../app/api/analysis_types.ts";
 import { launchBrowser } from "./browser.ts";
 import { Demo } from "./demo.ts";
-import { TIMEOUT_MS, screenshot, waitForTissue } from "./visual.ts";
+import { TIMEOUT_MS, screenshot, waitForTissue } from "./canvas_and_tile_checks.ts";
 import { rightmostPoint, loadMask, waitForMaskInPlace } from "./mask_alignment.ts";
 import { newPackage, tickerPackage, withoutSandbox } from "./packages.ts";
 import { shapesPackage } from "./shapes_package.ts";

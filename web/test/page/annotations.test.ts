@@ -8,10 +8,10 @@ import type { AnnotationPage, MadeToken, Session, Team, User } from "../../app/a
 import type { Page } from "../../app/api/types.ts";
 import { AuthCluster, PASSWORD } from "./auth_cluster.ts";
 import { launchBrowser } from "./browser.ts";
-import { DESKTOP, assertAccessible, follow, logIn, press, scriptErrors, submit, visit } from "./console.ts";
-import { isInL, makeTiff } from "./test_slide.ts";
+import { DESKTOP, assertAccessible, follow, logIn, press, scriptErrors, submit, visit } from "./shared_steps.ts";
+import { isInL, makeTiff } from "./tiled_slide_generator.ts";
 import { ANNOTATIONS, ViewerPage, assertNear, eventually } from "./viewer_page.ts";
-import { screenshot } from "./visual.ts";
+import { screenshot } from "./canvas_and_tile_checks.ts";
 
 const POSITION = "#x=512&y=512&zoom=0.5";
 const REQUESTS = /\/annotations(\?|$)/;

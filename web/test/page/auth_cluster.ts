@@ -8,7 +8,7 @@ import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 import { binary } from "./demo.ts";
 import { reservePort } from "./ports.ts";
-import { TIMEOUT_MS } from "./visual.ts";
+import { TIMEOUT_MS } from "./canvas_and_tile_checks.ts";
 
 const ENVIRONMENT = {
   ...process.env,

@@ -8,9 +8,9 @@ import type { Case, FoundMaterial, Material, Run, Team, User } from "../../app/a
 import type { SearchPage } from "../../app/api/search.ts";
 import { AuthCluster, PASSWORD } from "./auth_cluster.ts";
 import { launchBrowser } from "./browser.ts";
-import { CANVAS, DESKTOP, TIME_ZONE, assertAccessible, follow, press, scriptErrors, submit, until, visit } from "./console.ts";
-import { isInL, makeTiff } from "./test_slide.ts";
-import { screenshot, waitForTissue } from "./visual.ts";
+import { CANVAS, DESKTOP, TIME_ZONE, assertAccessible, follow, press, scriptErrors, submit, until, visit } from "./shared_steps.ts";
+import { isInL, makeTiff } from "./tiled_slide_generator.ts";
+import { screenshot, waitForTissue } from "./canvas_and_tile_checks.ts";
 
 const slide = (barcode?: string): Buffer => makeTiff({ isTissue: isInL, mpp: 0.5, ...(barcode && { barcode }) });
 const SLIDE = slide();

@@ -3,7 +3,7 @@
 import { EventEmitter, once } from "node:events";
 import { type AddressInfo, createServer } from "node:net";
 import { createInterface } from "node:readline";
-import { TIMEOUT_MS } from "./visual.ts";
+import { TIMEOUT_MS } from "./canvas_and_tile_checks.ts";
 
 export class Mailbox {
   private readonly messages: string[] = [];

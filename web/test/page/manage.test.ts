@@ -9,10 +9,10 @@ import type { AuditEntry, Cluster, Material, Space, Team, User } from "../../app
 import { decodeText, parseCsv } from "../../app/tables/csv.ts";
 import { AuthCluster, PASSWORD } from "./auth_cluster.ts";
 import { launchBrowser } from "./browser.ts";
-import { DESKTOP, TIME_ZONE, assertAccessible, download, follow, press, row, scriptErrors, submit, until, visit } from "./console.ts";
+import { DESKTOP, TIME_ZONE, assertAccessible, download, follow, press, row, scriptErrors, submit, until, visit } from "./shared_steps.ts";
 import { Mailbox } from "./mailbox.ts";
-import { smallSlide } from "./small_slide.ts";
-import { screenshot } from "./visual.ts";
+import { smallSlide } from "./single_tile_slide.ts";
+import { screenshot } from "./canvas_and_tile_checks.ts";
 
 const LONG_NAME = "Prof. Dr. Adelheid <b>Schmidt-Leutheusser</b> von Hohenzollern-Sigmaringen";
 const mailbox = new Mailbox();

@@ -2,7 +2,7 @@
 
 import type { Page } from "playwright-core";
 import type { Material, SlideInfo } from "../../app/api/types.ts";
-import { TIMEOUT_MS } from "./visual.ts";
+import { TIMEOUT_MS } from "./canvas_and_tile_checks.ts";
 
 declare global {
   interface Window {

@@ -4,12 +4,12 @@ import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import type { Browser, Page } from "playwright-core";
 import type { Cluster, MadeToken, Material, Session, User } from "../../app/api/generated.ts";
-import type { Login } from "../../app/api/token.ts";
+import type { Login } from "../../app/api/credential_storage.ts";
 import { AuthCluster, PASSWORD } from "./auth_cluster.ts";
 import { launchBrowser } from "./browser.ts";
-import { CANVAS, assertAccessible, logIn, newTab, press, scriptErrors, until, visit } from "./console.ts";
-import { smallSlide } from "./small_slide.ts";
-import { screenshot, waitForTissue } from "./visual.ts";
+import { CANVAS, assertAccessible, logIn, newTab, press, scriptErrors, until, visit } from "./shared_steps.ts";
+import { smallSlide } from "./single_tile_slide.ts";
+import { screenshot, waitForTissue } from "./canvas_and_tile_checks.ts";
 
 const LOGGED_OUT = "You have been logged out. Log in to go on where you were.";
 const cluster = new AuthCluster();

@@ -11,8 +11,8 @@ import type { Browser, CDPSession, Page, Request } from "playwright-core";
 import type { Material } from "../../app/api/types.ts";
 import { launchBrowser } from "./browser.ts";
 import { Demo } from "./demo.ts";
-import { TIMEOUT_MS, screenshot, waitForTissue } from "./visual.ts";
-import { UppyPage } from "./uppy.ts";
+import { TIMEOUT_MS, screenshot, waitForTissue } from "./canvas_and_tile_checks.ts";
+import { UppyPage } from "./uppy_server.ts";
 
 const CANVAS = ".canvas .openseadragon-canvas canvas";
 /** Slow enough for the test to act during an upload. */

@@ -8,7 +8,7 @@ import { launchBrowser } from "./browser.ts";
 import { Demo } from "./demo.ts";
 import { AuthCluster, PASSWORD } from "./auth_cluster.ts";
 import { ViewerPage, eventually } from "./viewer_page.ts";
-import { TIMEOUT_MS, TileLog, screenshot, tilesInView, waitForTissue } from "./visual.ts";
+import { TIMEOUT_MS, TileLog, screenshot, tilesInView, waitForTissue } from "./canvas_and_tile_checks.ts";
 
 declare global {
   interface Window {

@@ -6,8 +6,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 import axe from "axe-core";
 import type { Locator, Page } from "playwright-core";
 import type { Annotation } from "../../app/viewer/annotations/annotation.ts";
-import { type Point, parsePosition } from "../../app/viewer/position.ts";
-import { TIMEOUT_MS, screenshot } from "./visual.ts";
+import { type Point, parsePosition } from "../../app/viewer/position_encoding.ts";
+import { TIMEOUT_MS, screenshot } from "./canvas_and_tile_checks.ts";
 
 export const MAIN = ".slide-pane:first-child .openseadragon-canvas canvas";
 export const SECOND = ".slide-pane:nth-child(2) .openseadragon-canvas canvas";

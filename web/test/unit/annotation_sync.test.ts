@@ -6,7 +6,7 @@ import type { Annotation } from "../../app/viewer/annotations/annotation.ts";
 import { AnnotationModel, type Conflict, isSameJson } from "../../app/viewer/annotations/model.ts";
 import { type Edit, Outbox } from "../../app/viewer/annotations/outbox.ts";
 import { AnnotationSync } from "../../app/viewer/annotations/sync.ts";
-import { keepUnsent, takeUnsent } from "../../app/viewer/annotations/unsent.ts";
+import { keepUnsent, takeUnsent } from "../../app/viewer/annotations/outbox_persistence.ts";
 
 const geometry: Annotation["geometry"] = { type: "Point", coordinates: [1, 2] };
 const point = (name: string, id = "a"): Annotation => ({ type: "Feature", id, geometry, properties: { objectType: "annotation", name } });

@@ -4,7 +4,7 @@ import { classNamed, countByClass } from "../../app/viewer/annotations/classes.t
 import { type Geometry, type Annotation, SHAPE, withProperties } from "../../app/viewer/annotations/annotation.ts";
 import { measure, measureText } from "../../app/viewer/annotations/measure.ts";
 import { type AnnotationChange, AnnotationModel } from "../../app/viewer/annotations/model.ts";
-import { finished, moveHandle, shapeOf } from "../../app/viewer/annotations/shapes.ts";
+import { finished, moveHandle, shapeOf } from "../../app/viewer/annotations/drawing_tools.ts";
 import { SpatialIndex } from "../../app/viewer/annotations/spatial_index.ts";
 
 const annotation = (geometry: Geometry, id = "a"): Annotation => ({ type: "Feature", id, geometry, properties: { objectType: "annotation" } });

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { Api } from "../../app/api/api.ts";
 import { MaterialTokens } from "../../app/api/material_tokens.ts";
 import { NodeHealth } from "../../app/pixels/replicas.ts";
-import { MaterialSource } from "../../app/pixels/source.ts";
+import { MaterialSource } from "../../app/pixels/material_reader.ts";
 
 let pageToken: string | null = "administrators";
 Object.assign(globalThis, { sessionStorage: { getItem: () => pageToken } });

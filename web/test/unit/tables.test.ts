@@ -4,9 +4,9 @@ import type { Run } from "../../app/api/analysis_types.ts";
 import type { Api } from "../../app/api/api.ts";
 import { fetchAll, serverPages } from "../../app/api/paging.ts";
 import { resultRows } from "../../app/boards/batch_results.ts";
-import { parseAmount } from "../../app/forms/inputs.ts";
+import { parseAmount } from "../../app/forms/dialog_fields.ts";
 import { COLUMNS_MAX, decodeText, formatCsv, parseCsv } from "../../app/tables/csv.ts";
-import { sortRows } from "../../app/tables/value_table.ts";
+import { sortRows } from "../../app/tables/sortable_table.ts";
 
 test("CSV is read with any common separator, line ending and encoding", () => {
   for (const text of ['a,ä\n"1,5",\n', "a;ä\r\n\r\n1,5;", "a\tä\r1,5\t\r", "sep=|\na|ä\n1,5|"]) {

@@ -1,7 +1,7 @@
 // An annotation is a GeoJSON feature in level-0 pixels, with the properties that QuPath uses.
 
 import { type Rgb, toHex } from "../../pixels/adjustment.ts";
-import type { Point } from "../position.ts";
+import type { Point } from "../position_encoding.ts";
 
 export type Geometry = { isEllipse?: boolean } & (
   | { type: "Point"; coordinates: Point }

@@ -3,7 +3,7 @@
 import { h, renderIfChanged, setVisible } from "../../dom.ts";
 import { count, percent } from "../../format.ts";
 import { toHex } from "../../pixels/adjustment.ts";
-import { labelled } from "../controls.ts";
+import { labelled } from "../panel_widgets.ts";
 import { type ClassCount, classNamed, countByClass } from "./classes.ts";
 import type { AnnotationEditor } from "./editor.ts";
 import { CLASS_LIST, NAME_LENGTH_MAX } from "./form.ts";

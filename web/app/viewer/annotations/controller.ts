@@ -3,23 +3,23 @@
 import { h, setVisible } from "../../dom.ts";
 import { pixelSize } from "../../pixels/scale.ts";
 import type { ViewerDeps } from "../deps.ts";
-import { controlRow, iconButton } from "../controls.ts";
-import { isOnSlide } from "../keyboard.ts";
+import { controlRow, iconButton } from "../panel_widgets.ts";
+import { isOnSlide } from "../shortcut_listener.ts";
 import type { ViewerLayout } from "../viewer_layout.ts";
-import { createAnalyseButton } from "./analyse.ts";
+import { createAnalyseButton } from "./analyse_button.ts";
 import { createClassTable } from "./class_table.ts";
 import { AnnotationEditor } from "./editor.ts";
-import { createFileButtons } from "./files.ts";
+import { createFileButtons } from "./import_export.ts";
 import { createAnnotationForm } from "./form.ts";
-import { createHistory } from "./history.ts";
+import { createHistory } from "./version_history.ts";
 import { AnnotationLayer } from "./layer.ts";
-import { linkSelection } from "./link.ts";
+import { linkSelection } from "./selection_in_url.ts";
 import { createAnnotationList } from "./list.ts";
 import { AnnotationModel } from "./model.ts";
 import { createSaveStatus } from "./save_status.ts";
-import { TOOLS, type Tool } from "./shapes.ts";
+import { TOOLS, type Tool } from "./drawing_tools.ts";
 import { SpatialIndex } from "./spatial_index.ts";
-import { AnnotationStorage } from "./storage.ts";
+import { AnnotationStorage } from "./sync_scheduler.ts";
 
 export function connectAnnotations(deps: ViewerDeps): void {
   const { layout } = deps;

@@ -1,12 +1,12 @@
 // Turns clicks and drags into new, selected and changed annotations.
 
 import type { Drag, GestureHandler } from "../gestures.ts";
-import type { Point } from "../position.ts";
+import type { Point } from "../position_encoding.ts";
 import type { SlideViewer } from "../slide_viewer.ts";
 import { distance, isOnOutline, mapPoints } from "./geometry.ts";
 import { type Classification, type Annotation, SHAPE, newId } from "./annotation.ts";
 import { type AnnotationModel, isSameJson } from "./model.ts";
-import { TOOLS, type Tool, finished, handlesOf, moveHandle, shapeOf } from "./shapes.ts";
+import { TOOLS, type Tool, finished, handlesOf, moveHandle, shapeOf } from "./drawing_tools.ts";
 import type { SpatialIndex } from "./spatial_index.ts";
 
 /** How near a click must be, in screen pixels. */

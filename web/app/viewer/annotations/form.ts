@@ -3,7 +3,7 @@
 import { h, setText, setVisible } from "../../dom.ts";
 import { fromHex } from "../../pixels/adjustment.ts";
 import { pixelSize } from "../../pixels/scale.ts";
-import { controlRow, labelled, textButton } from "../controls.ts";
+import { controlRow, labelled, textButton } from "../panel_widgets.ts";
 import type { SlideViewer } from "../slide_viewer.ts";
 import { classNamed } from "./classes.ts";
 import type { AnnotationEditor } from "./editor.ts";

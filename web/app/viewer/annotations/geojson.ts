@@ -2,7 +2,7 @@
 
 import { count } from "../../format.ts";
 import { type Rgb, fromHex, unpackRgb } from "../../pixels/adjustment.ts";
-import type { Point } from "../position.ts";
+import type { Point } from "../position_encoding.ts";
 import { distance, isArea, isPoints, pathsOf } from "./geometry.ts";
 import { type Classification, type Geometry, type Annotation, newId } from "./annotation.ts";
 

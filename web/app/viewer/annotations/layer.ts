@@ -3,8 +3,8 @@
 
 import { h, setVisible } from "../../dom.ts";
 import { pixelSize } from "../../pixels/scale.ts";
-import { clearContext, createContext } from "../canvas.ts";
-import type { Point } from "../position.ts";
+import { clearContext, createContext } from "../canvas_helpers.ts";
+import type { Point } from "../position_encoding.ts";
 import type { SlideViewer, Transform } from "../slide_viewer.ts";
 import type { AnnotationEditor } from "./editor.ts";
 import { boundsOf } from "./geometry.ts";

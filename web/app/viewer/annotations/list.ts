@@ -3,7 +3,7 @@
 import { KeyedList, h, setText, setVisible } from "../../dom.ts";
 import { count, plural } from "../../format.ts";
 import { pixelSize } from "../../pixels/scale.ts";
-import { labelled, textButton } from "../controls.ts";
+import { labelled, textButton } from "../panel_widgets.ts";
 import type { SlideViewer } from "../slide_viewer.ts";
 import type { AnnotationEditor } from "./editor.ts";
 import { boundsOf } from "./geometry.ts";

@@ -2,7 +2,7 @@
 
 import { count, length, plural } from "../../format.ts";
 import type { PixelSize } from "../../pixels/scale.ts";
-import type { Point } from "../position.ts";
+import type { Point } from "../position_encoding.ts";
 import { distance, edgesOf, isArea, isPoints, mapPoints, pathsOf } from "./geometry.ts";
 import { type Annotation, SHAPE } from "./annotation.ts";
 

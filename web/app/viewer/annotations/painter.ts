@@ -1,12 +1,12 @@
 // Draws annotations, their captions and their handles on a canvas.
 
 import type { PixelSize } from "../../pixels/scale.ts";
-import type { Point } from "../position.ts";
+import type { Point } from "../position_encoding.ts";
 import type { Transform } from "../slide_viewer.ts";
 import { isPoints, pathsOf } from "./geometry.ts";
 import type { Geometry } from "./annotation.ts";
 import { measureText } from "./measure.ts";
-import { handlesOf } from "./shapes.ts";
+import { handlesOf } from "./drawing_tools.ts";
 import { type Entry, extentOf } from "./spatial_index.ts";
 
 /** In screen pixels: smaller shapes are dots, and have no caption. */

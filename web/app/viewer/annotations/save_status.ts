@@ -2,10 +2,10 @@
 
 import { h, setText, setVisible } from "../../dom.ts";
 import { count, plural } from "../../format.ts";
-import { controlRow, textButton } from "../controls.ts";
+import { controlRow, textButton } from "../panel_widgets.ts";
 import type { ViewerLayout } from "../viewer_layout.ts";
 import type { AnnotationModel } from "./model.ts";
-import type { AnnotationStorage } from "./storage.ts";
+import type { AnnotationStorage } from "./sync_scheduler.ts";
 import type { AnnotationSync } from "./sync.ts";
 
 export function createSaveStatus(storage: AnnotationStorage, model: AnnotationModel, layout: ViewerLayout): HTMLElement {

@@ -1,7 +1,7 @@
 // Finds annotations by position.
 
 import RBush, { type BBox } from "rbush";
-import type { Point } from "../position.ts";
+import type { Point } from "../position_encoding.ts";
 import { boundsOf, isInside, isOnOutline } from "./geometry.ts";
 import { type Annotation, colourOf } from "./annotation.ts";
 import type { AnnotationChange, AnnotationModel } from "./model.ts";

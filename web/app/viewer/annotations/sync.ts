@@ -5,7 +5,7 @@ import { type Problem, asProblem, inputProblem } from "../../api/problem.ts";
 import { type Annotation, conflictingCopy } from "./annotation.ts";
 import type { AnnotationChange, AnnotationModel } from "./model.ts";
 import { type Edit, Outbox } from "./outbox.ts";
-import { type AnnotationApi, annotationsPath, shapesOf, storedIdOf } from "./stored.ts";
+import { type AnnotationApi, annotationsPath, shapesOf, storedIdOf } from "./server_versions.ts";
 
 const TOO_LARGE = inputProblem("Too large", "a single annotation is larger than 1 MiB", "Simplify its shape.");
 

@@ -3,10 +3,10 @@
 import type { SlideInfo } from "../../api/types.ts";
 import { h } from "../../dom.ts";
 import { percent } from "../../format.ts";
-import { type MaterialSource, RENDER_TIMEOUTS } from "../../pixels/source.ts";
+import { type MaterialSource, RENDER_TIMEOUTS } from "../../pixels/material_reader.ts";
 import type { ViewerDeps } from "../deps.ts";
-import { createContext } from "../canvas.ts";
-import type { Point } from "../position.ts";
+import { createContext } from "../canvas_helpers.ts";
+import type { Point } from "../position_encoding.ts";
 import type { SlideViewer } from "../slide_viewer.ts";
 import { fromPoints, physicalScale } from "./alignment.ts";
 import type { Comparison, Mode } from "./comparison.ts";

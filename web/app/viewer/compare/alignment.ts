@@ -1,7 +1,7 @@
 // How a place on the open slide maps to a compared slide: scaled, rotated, then shifted.
 
 import type { SlideInfo } from "../../api/types.ts";
-import type { Point, Position } from "../position.ts";
+import type { Point, Position } from "../position_encoding.ts";
 
 export interface Alignment {
   scale: number;

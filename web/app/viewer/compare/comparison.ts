@@ -1,8 +1,8 @@
 // The slides that are compared with the open one. Keeps their views together, and the comparison in the address.
 
 import type { ViewerDeps } from "../deps.ts";
-import { onAddress, readAddress, writeAddress } from "../address.ts";
-import type { Position } from "../position.ts";
+import { onAddress, readAddress, writeAddress } from "../url_fragment.ts";
+import type { Position } from "../position_encoding.ts";
 import type { SlideViewer } from "../slide_viewer.ts";
 import { type Alignment, formatAlignment, fromViews, initialAlignment, inverse, mapPosition, parseAlignment } from "./alignment.ts";
 import { Pane } from "./pane.ts";

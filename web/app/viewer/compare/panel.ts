@@ -2,7 +2,7 @@
 
 import { h, setText, setVisible } from "../../dom.ts";
 import type { ViewerDeps } from "../deps.ts";
-import { controlRow, iconButton, slider, textButton } from "../controls.ts";
+import { controlRow, iconButton, slider, textButton } from "../panel_widgets.ts";
 import { PointAligner, alignAutomatically } from "./align_actions.ts";
 import { Comparison, type Mode, PANES_MAX } from "./comparison.ts";
 import type { Pane } from "./pane.ts";

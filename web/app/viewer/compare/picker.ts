@@ -3,7 +3,7 @@
 import { h } from "../../dom.ts";
 import { LatestSearch, QUERY_LENGTH_MAX, TYPING_PAUSE_MS, findMaterials } from "../../forms/picker_search.ts";
 import type { ViewerDeps } from "../deps.ts";
-import { labelled } from "../controls.ts";
+import { labelled } from "../panel_widgets.ts";
 
 const ROWS_MAX = 20;
 

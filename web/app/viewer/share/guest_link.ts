@@ -2,13 +2,13 @@
 
 import type { CreateToken, MadeToken } from "../../api/generated.ts";
 import { Problem } from "../../api/problem.ts";
-import { token } from "../../api/token.ts";
+import { token } from "../../api/credential_storage.ts";
 import { h, setText, setVisible } from "../../dom.ts";
 import { duration } from "../../format.ts";
 import type { ViewerDeps } from "../deps.ts";
-import { readAddress } from "../address.ts";
-import { controlRow, labelled, textButton } from "../controls.ts";
-import { formatPosition } from "../position.ts";
+import { readAddress } from "../url_fragment.ts";
+import { controlRow, labelled, textButton } from "../panel_widgets.ts";
+import { formatPosition } from "../position_encoding.ts";
 
 /** The first is the longest that coordinators allow. */
 const LIFETIMES_S = [900, 300, 60];

@@ -4,7 +4,7 @@ import "../../style/viewer_print.css";
 import { h } from "../../dom.ts";
 import type { ViewerDeps } from "../deps.ts";
 import type { Comparison } from "../compare/comparison.ts";
-import { textButton } from "../controls.ts";
+import { textButton } from "../panel_widgets.ts";
 import { saveFile } from "../save_file.ts";
 import { createGuestLink } from "./guest_link.ts";
 import { drawPicture } from "./picture.ts";

@@ -2,7 +2,7 @@
 
 import { length } from "../../format.ts";
 import { isNeutral } from "../../pixels/adjustment.ts";
-import { createContext } from "../canvas.ts";
+import { createContext } from "../canvas_helpers.ts";
 import type { Comparison } from "../compare/comparison.ts";
 import { magnificationText } from "../magnification_buttons.ts";
 import { scaleBarOf } from "../scale_bar.ts";

@@ -6,7 +6,7 @@ import { runsOnOpenMaterial } from "./live/runs.ts";
 import type { Sidebar } from "./library/sidebar.ts";
 import type { Overlays } from "./panels/overlays.ts";
 import { POWERS } from "./pixels/scale.ts";
-import { type Shortcut, onKey } from "./viewer/keyboard.ts";
+import { type Shortcut, onKey } from "./viewer/shortcut_listener.ts";
 import type { ViewerLayout } from "./viewer/viewer_layout.ts";
 import { ZOOM_STEP } from "./viewer/toolbar.ts";
 

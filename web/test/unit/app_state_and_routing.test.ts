@@ -6,7 +6,7 @@ import type { Cluster, Material, Replica } from "../../app/api/types.ts";
 import { Store } from "../../app/live/store.ts";
 import { healthSummary } from "../../app/panels/cluster_bar.ts";
 import { materialState } from "../../app/panels/material_state.ts";
-import { formatPosition, parsePosition } from "../../app/viewer/position.ts";
+import { formatPosition, parsePosition } from "../../app/viewer/position_encoding.ts";
 
 const COPYING: Replica = { node: "n-2", state: "copying", generation: 1, url: "http://b", live: true };
 

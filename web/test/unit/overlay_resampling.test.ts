@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { downsampleOf, isMask, isOverlay, planOverlay } from "../../app/pixels/overlay.ts";
+import { downsampleOf, isMask, isOverlay, planOverlay } from "../../app/pixels/overlay_resampling.ts";
 
 const SLIDE = { width: 12_000, height: 9_000 };
 

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { afterEach, test } from "node:test";
 import type { Replica } from "../../app/api/types.ts";
 import { NodeHealth } from "../../app/pixels/replicas.ts";
-import { MaterialSource } from "../../app/pixels/source.ts";
+import { MaterialSource } from "../../app/pixels/material_reader.ts";
 
 Object.assign(globalThis, { sessionStorage: { getItem: () => null } });
 const { fetch: realFetch } = globalThis;

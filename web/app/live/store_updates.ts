@@ -3,7 +3,7 @@
 import type { Api } from "../api/api.ts";
 import { asProblem } from "../api/problem.ts";
 import { isRestarting } from "../api/session.ts";
-import { linkPath, token } from "../api/token.ts";
+import { linkPath, token } from "../api/credential_storage.ts";
 import type { Cluster, Page, StorageNode } from "../api/types.ts";
 import type { Batches } from "./batches.ts";
 import { type ClusterEvent, subscribeToEvents } from "./events.ts";
@@ -11,7 +11,7 @@ import { isAdministrator, refreshIdentity } from "./identity.ts";
 import type { OpenMaterial } from "./open_material.ts";
 import { poll } from "./poll.ts";
 import type { Runs } from "./runs.ts";
-import type { Searches } from "./searches.ts";
+import type { Searches } from "./live_search_registry.ts";
 import { EMPTY, type State, type Store } from "./store.ts";
 
 const CLUSTER_EVERY_MS = 1_500;

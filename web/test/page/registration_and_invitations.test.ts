@@ -5,7 +5,7 @@ import { after, before, test } from "node:test";
 import type { Browser, Page } from "playwright-core";
 import { launchBrowser } from "./browser.ts";
 import { AuthCluster, PASSWORD } from "./auth_cluster.ts";
-import { TIMEOUT_MS, screenshot } from "./visual.ts";
+import { TIMEOUT_MS, screenshot } from "./canvas_and_tile_checks.ts";
 import { Mailbox } from "./mailbox.ts";
 
 const NEW_PASSWORD = "another horse battery";

@@ -1,7 +1,7 @@
 // The drawing tools, and the geometries that they make and change.
 
 import { union } from "polyclip-ts";
-import type { Point } from "../position.ts";
+import type { Point } from "../position_encoding.ts";
 import { boundsOf, distance, isArea, isPoints, mapPoints, pathsOf } from "./geometry.ts";
 import type { Geometry } from "./annotation.ts";
 

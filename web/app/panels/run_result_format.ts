@@ -2,7 +2,7 @@
 
 import type { Values } from "../api/analysis_types.ts";
 import { area, count, percent } from "../format.ts";
-import { regionOf } from "../forms/region.ts";
+import { regionOf } from "../forms/region_parameter.ts";
 import { pipelineTitle } from "./run_format.ts";
 
 export interface Finding {

@@ -5,7 +5,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import axe from "axe-core";
 import type { Browser, Locator, Page } from "playwright-core";
 import { PASSWORD } from "./auth_cluster.ts";
-import { TIMEOUT_MS } from "./visual.ts";
+import { TIMEOUT_MS } from "./canvas_and_tile_checks.ts";
 
 export const CANVAS = ".canvas .openseadragon-canvas canvas";
 export const DESKTOP = { width: 1280, height: 800 };

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { Api } from "../../app/api/api.ts";
 import { Problem } from "../../app/api/problem.ts";
 import type { Run, RunState } from "../../app/api/analysis_types.ts";
-import { Tail, followLog } from "../../app/live/log.ts";
+import { Tail, followLog } from "../../app/live/run_log_stream.ts";
 
 Object.assign(globalThis, { sessionStorage: { getItem: () => null } });
 

@@ -12,9 +12,9 @@ import {
   register,
   registerByMail,
   resetPassword,
-} from "../api/login.ts";
+} from "../api/account_requests.ts";
 import { Problem, problemText } from "../api/problem.ts";
-import { token as pageToken } from "../api/token.ts";
+import { token as pageToken } from "../api/credential_storage.ts";
 
 export type FieldName = "user" | "name" | "email" | "password" | "newPassword";
 export type Values = Partial<Record<FieldName, string>>;

@@ -3,7 +3,7 @@
 import { randomKey } from "./api.ts";
 import type * as Schema from "./generated.ts";
 import { problemFrom } from "./problem.ts";
-import { type Login, authorization, clearLinkToken, clearLogin, loadLogin, saveLogin } from "./token.ts";
+import { type Login, authorization, clearLinkToken, clearLogin, loadLogin, saveLogin } from "./credential_storage.ts";
 
 const RESPONSE_TIMEOUT_MS = 8_000;
 

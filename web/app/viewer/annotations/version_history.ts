@@ -6,13 +6,13 @@ import { h, setText, setVisible } from "../../dom.ts";
 import { localTime } from "../../format.ts";
 import { pixelSize } from "../../pixels/scale.ts";
 import type { ViewerDeps } from "../deps.ts";
-import { textButton } from "../controls.ts";
+import { textButton } from "../panel_widgets.ts";
 import type { AnnotationEditor } from "./editor.ts";
 import { titleOf } from "./list.ts";
 import { commentOf } from "./annotation.ts";
 import { measureText } from "./measure.ts";
-import type { AnnotationStorage } from "./storage.ts";
-import { loadHistory, shapesOf } from "./stored.ts";
+import type { AnnotationStorage } from "./sync_scheduler.ts";
+import { loadHistory, shapesOf } from "./server_versions.ts";
 
 const PAGE = 20;
 

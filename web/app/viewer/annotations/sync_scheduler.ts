@@ -1,13 +1,13 @@
 // Decides when annotations are exchanged: for the open slide, and for slides that were left with unsent changes.
 
 import { isRestarting } from "../../api/session.ts";
-import { token } from "../../api/token.ts";
+import { token } from "../../api/credential_storage.ts";
 import { plural } from "../../format.ts";
 import type { ViewerDeps } from "../deps.ts";
-import { saveAnnotations } from "./files.ts";
+import { saveAnnotations } from "./import_export.ts";
 import type { Conflict, AnnotationModel } from "./model.ts";
 import { AnnotationSync } from "./sync.ts";
-import { keepUnsent, takeUnsent } from "./unsent.ts";
+import { keepUnsent, takeUnsent } from "./outbox_persistence.ts";
 
 const EXCHANGE_EVERY_MS = 1_000;
 

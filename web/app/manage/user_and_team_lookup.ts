@@ -5,7 +5,7 @@ import type { FoundUser, TeamRole } from "../api/generated.ts";
 import { fetchAll } from "../api/paging.ts";
 import { Problem, inputProblem } from "../api/problem.ts";
 import type { Page } from "../api/types.ts";
-import { type Input, text } from "../forms/inputs.ts";
+import { type Input, text } from "../forms/dialog_fields.ts";
 import type { Context } from "./layout.ts";
 
 export const TEAM_ROLES: Record<TeamRole, string> = { member: "Member", administrator: "Team administrator" };

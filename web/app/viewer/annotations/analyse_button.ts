@@ -1,9 +1,9 @@
 // Opens the analysis form for the selected area.
 
 import { setVisible } from "../../dom.ts";
-import { requestAnalysis } from "../../forms/submit_dialog.ts";
+import { requestAnalysis } from "../../forms/new_analysis_dialog.ts";
 import type { ViewerDeps } from "../deps.ts";
-import { textButton } from "../controls.ts";
+import { textButton } from "../panel_widgets.ts";
 import type { AnnotationEditor } from "./editor.ts";
 import { isArea } from "./geometry.ts";
 

@@ -2,8 +2,8 @@
 // browser remembers the turn for each scanner.
 
 import type { SlideInfo } from "../api/types.ts";
-import { createContext } from "./canvas.ts";
-import { iconButton } from "./controls.ts";
+import { createContext } from "./canvas_helpers.ts";
+import { iconButton } from "./panel_widgets.ts";
 
 const SCANNER_PROPERTY = /scanscope id|serial|tiff\.model/i;
 

@@ -12,11 +12,11 @@ import type { Runs } from "../live/runs.ts";
 import type { State, Store } from "../live/store.ts";
 import { pipelineTitle } from "../panels/run_format.ts";
 import { LabelledControl, ParameterField } from "./field.ts";
-import { regionOf, regionParameter } from "./region.ts";
+import { regionOf, regionParameter } from "./region_parameter.ts";
 import { RunOptions } from "./run_options.ts";
 import { ScheduleFields } from "./schedule_fields.ts";
 import { parseValidationErrors, fieldsOf } from "./schema.ts";
-import { TargetPicker } from "./target_picker.ts";
+import { TargetPicker } from "./analysis_input_picker.ts";
 
 export interface SubmitDeps {
   api: Api;

@@ -2,7 +2,7 @@
 
 import { Problem, asProblem, problemFrom } from "../api/problem.ts";
 import { NO_AUTH, type TokenProvider } from "../api/material_tokens.ts";
-import { withToken } from "../api/token.ts";
+import { withToken } from "../api/credential_storage.ts";
 import type { Replica } from "../api/types.ts";
 import { type SendRequest, hedged } from "./hedge.ts";
 import { NodeHealth, replicaOrder } from "./replicas.ts";

@@ -1,11 +1,11 @@
 // The dialog for registering, resetting a password or accepting an invitation.
 
-import { type Link, takeLinkFromUrl } from "../api/login.ts";
+import { type Link, takeLinkFromUrl } from "../api/account_requests.ts";
 import { problemText } from "../api/problem.ts";
 import { h, setVisible, setText } from "../dom.ts";
 import { LabelledControl } from "../forms/field.ts";
 import { icon } from "../icons.ts";
-import { type FieldName, type Step, type Values, stepOfLink } from "./account_steps.ts";
+import { type FieldName, type Step, type Values, stepOfLink } from "./account_dialog_steps.ts";
 
 const FIELDS: Record<FieldName, { title: string; hint?: string; type?: string; autocomplete: string }> = {
   user: { title: "Name or e-mail address", autocomplete: "username" },

@@ -1,6 +1,6 @@
 // The URL fragment holds the position, overlays, selected annotation and comparison. Each feature changes only its own keys.
 
-import { formatPosition } from "./position.ts";
+import { formatPosition } from "./position_encoding.ts";
 import type { SlideViewer } from "./slide_viewer.ts";
 
 const POSITION_KEYS = ["x", "y", "zoom", "rotation"];

@@ -1,11 +1,11 @@
 // Keeps the selected annotation in the address, and shows the one that a link names.
 
 import type { ViewerDeps } from "../deps.ts";
-import { onAddress, readAddress, writeAddress } from "../address.ts";
-import { parsePosition } from "../position.ts";
+import { onAddress, readAddress, writeAddress } from "../url_fragment.ts";
+import { parsePosition } from "../position_encoding.ts";
 import type { AnnotationEditor } from "./editor.ts";
 import { goToAnnotation } from "./list.ts";
-import type { AnnotationStorage } from "./storage.ts";
+import type { AnnotationStorage } from "./sync_scheduler.ts";
 
 export function linkSelection(editor: AnnotationEditor, storage: AnnotationStorage, { layout: { viewer }, notices }: ViewerDeps): void {
   let awaited: { id: string; hasPosition: boolean } | undefined;

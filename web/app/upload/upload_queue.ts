@@ -4,7 +4,7 @@ import { type PreviousUpload, Upload, defaultOptions } from "tus-js-client";
 import type { Api } from "../api/api.ts";
 import type { Problem } from "../api/problem.ts";
 import { isRestarting } from "../api/session.ts";
-import { authorization, linkToken } from "../api/token.ts";
+import { authorization, linkToken } from "../api/credential_storage.ts";
 import type { State, Store } from "../live/store.ts";
 import { type Destination, type Listeners, type Progress, FileUpload, keyOf } from "./file_upload.ts";
 

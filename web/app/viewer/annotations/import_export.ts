@@ -3,7 +3,7 @@
 import { h } from "../../dom.ts";
 import { bytes, count, plural } from "../../format.ts";
 import type { ViewerDeps } from "../deps.ts";
-import { controlRow, textButton } from "../controls.ts";
+import { controlRow, textButton } from "../panel_widgets.ts";
 import { saveFile } from "../save_file.ts";
 import { FILE_BYTES_MAX, ANNOTATIONS_MAX, readGeoJson, writeGeoJson } from "./geojson.ts";
 import { boundsOf } from "./geometry.ts";

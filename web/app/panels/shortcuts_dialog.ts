@@ -1,9 +1,9 @@
 // The keyboard shortcuts, in a dialog.
 
-import "../style/help.css";
+import "../style/shortcuts_dialog.css";
 import { h } from "../dom.ts";
 import { icon } from "../icons.ts";
-import type { Shortcut } from "../viewer/keyboard.ts";
+import type { Shortcut } from "../viewer/shortcut_listener.ts";
 
 export function createHelp(shortcuts: readonly Shortcut[]): HTMLDialogElement {
   const rows = shortcuts.flatMap(({ keys, label }) => [

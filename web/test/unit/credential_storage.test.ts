@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { beforeEach, test } from "node:test";
-import { checkLinkToken, saveLogin, takeTokenFromUrl, token } from "../../app/api/token.ts";
+import { checkLinkToken, saveLogin, takeTokenFromUrl, token } from "../../app/api/credential_storage.ts";
 
 function storage(): Pick<Storage, "getItem" | "setItem" | "removeItem"> {
   const values = new Map<string, string>();

@@ -13,9 +13,9 @@ import type { Rgb } from "../../app/pixels/adjustment.ts";
 import { mapPoint, parseAlignment } from "../../app/viewer/compare/alignment.ts";
 import { launchBrowser } from "./browser.ts";
 import { Demo, binary } from "./demo.ts";
-import { GLASS, TISSUE, type TestSlide, isInL, isInTurnedL, linearProfile, makeTiff } from "./test_slide.ts";
+import { GLASS, TISSUE, type TestSlide, isInL, isInTurnedL, linearProfile, makeTiff } from "./tiled_slide_generator.ts";
 import { MAIN, ANNOTATIONS, SECOND, ViewerPage, assertNear, eventually } from "./viewer_page.ts";
-import { TIMEOUT_MS, TileLog, screenshot, waitForTissue } from "./visual.ts";
+import { TIMEOUT_MS, TileLog, screenshot, waitForTissue } from "./canvas_and_tile_checks.ts";
 
 const BROWN: Rgb = [140, 100, 40];
 const SLIDES = {
