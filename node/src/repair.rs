@@ -126,7 +126,7 @@ async fn repair(store: &Arc<ReplicaStore>, blob: Arc<Blob>, round: usize) {
         if target.needs_full_scan() { scan_and_repair(&target, &stop) } else { Ok(()) }
     });
     match repaired.await {
-        Ok(()) => tracing::info!(material = %blob.manifest().material, "repaired damaged replica"),
+        Ok(()) => tracing::info!(material = %blob.manifest().replica.material, "repaired damaged replica"),
         Err(error) => handle_failed_repair(store, blob, &error).await,
     }
 }
@@ -170,7 +170,7 @@ fn scan_and_repair(blob: &Arc<Blob>, stop: &CancellationToken) -> io::Result<()>
 /// node has an intact replica, this one is quarantined and recreated elsewhere. A replica that may be the last one is
 /// never quarantined.
 pub(crate) async fn handle_failed_repair(store: &Arc<ReplicaStore>, blob: Arc<Blob>, error: &io::Error) {
-    let (material, generation) = (blob.manifest().material.clone(), blob.manifest().generation);
+    let (material, generation) = (blob.manifest().replica.material.clone(), blob.manifest().replica.generation);
     if !store.blobs.holds(&blob) {
         // Deleted in the meantime.
         return;

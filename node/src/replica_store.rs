@@ -73,12 +73,12 @@ impl ReplicaStore {
     /// Returns a replica that users may read: a complete one, or a clone in progress. Counts as a read for idle expiry.
     pub(crate) fn readable(&self, id: &MaterialId) -> Option<Arc<Blob>> {
         let blob = self.blobs.get(id).or_else(|| self.clones.readable(id));
-        blob.filter(|blob| !blob.manifest().is_partial()).inspect(|blob| blob.record_read())
+        blob.filter(|blob| !blob.manifest().replica.is_partial()).inspect(|blob| blob.record_read())
     }
 
     /// Whether the local replica is an upload part. Users cannot read parts.
     pub(crate) fn is_upload_part(&self, id: &MaterialId) -> bool {
-        self.blobs.get(id).is_some_and(|blob| blob.manifest().is_partial())
+        self.blobs.get(id).is_some_and(|blob| blob.manifest().replica.is_partial())
     }
 
     /// Empties the trash in the background.

@@ -242,8 +242,9 @@ impl Agent {
     /// Lists damaged replicas.
     fn damaged(&self) -> Vec<(MaterialId, Generation)> {
         let damaged = self.node.store.blobs.damaged().into_iter();
-        let mut damaged: Vec<_> =
-            damaged.map(|blob| (blob.manifest().material.clone(), blob.manifest().generation)).collect();
+        let mut damaged: Vec<_> = damaged
+            .map(|blob| (blob.manifest().replica.material.clone(), blob.manifest().replica.generation))
+            .collect();
         damaged.sort_unstable();
         damaged.truncate(DAMAGED_MAX);
         damaged

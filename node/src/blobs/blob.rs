@@ -54,7 +54,7 @@ impl Blob {
         repair_context: RepairContext,
     ) -> Option<Self> {
         let root = manifest.root()?;
-        let described = RwLock::new(manifest.description.take().map(CachedDescription::from));
+        let described = RwLock::new(manifest.replica.description.take().map(CachedDescription::from));
         let damage_list = DamageList::read(&folder);
         let (slot, last_read_period) = (Arc::default(), AtomicU32::default());
         Some(Self {
@@ -144,13 +144,13 @@ impl Blob {
 
     /// Records a read for idle expiry.
     pub(crate) fn record_read(&self) {
-        self.open_files.reads.record(&self.last_read_period, &self.manifest.material);
+        self.open_files.reads.record(&self.last_read_period, &self.manifest.replica.material);
     }
 
     /// Marks the replica as being read until the guard is dropped.
     pub(crate) fn read_guard(&self) -> ReadGuard {
         let read_guard =
-            ReadGuard { open_files: Arc::clone(&self.open_files), material: self.manifest.material.clone() };
+            ReadGuard { open_files: Arc::clone(&self.open_files), material: self.manifest.replica.material.clone() };
         read_guard.open_files.reads.start(&read_guard.material);
         read_guard
     }
@@ -244,7 +244,7 @@ impl Blob {
     fn log_damage(&self, error: &io::Error) {
         if is_damage(error) {
             self.repair_context.damaged_reads().inc();
-            tracing::error!(material = %self.manifest.material, %error, "replica is damaged on this node's disk");
+            tracing::error!(material = %self.manifest.replica.material, %error, "replica is damaged on this node's disk");
         }
     }
 }

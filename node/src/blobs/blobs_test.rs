@@ -1,10 +1,7 @@
 use super::*;
 use crate::disk::{aligned_buffer::AlignedBuffer, direct};
 use microtome_proto::Timestamp;
-use rustix::{
-    fs::{Advice, fadvise},
-    io::{ReadWriteFlags, preadv2},
-};
+use rustix::fs::{Advice, fadvise};
 use std::{
     fs,
     os::unix::fs::FileExt as _,
@@ -44,19 +41,22 @@ pub(crate) fn incoming(blobs: &Blobs, number: u8, data: &[u8]) -> (PathBuf, Mani
     if spine.len() > 1 {
         fs::write(folder.join(SPINE), hash_tree::to_bytes(&spine)).unwrap();
     }
-    let manifest = Manifest {
-        version: MANIFEST_VERSION,
+    let replica = ReplicaSpec {
         material: id(number),
         generation: Generation(3),
-        size: data.len() as u64,
-        blake3: format_hash(&hash_tree::root(&spine)),
         name: "a".to_owned(),
         media_type: "image/tiff".to_owned(),
         concat: None,
         owner: None,
         metadata: None,
-        created_at: Timestamp::from_millis(0),
         description: None,
+    };
+    let manifest = Manifest {
+        version: MANIFEST_VERSION,
+        replica,
+        size: data.len() as u64,
+        blake3: format_hash(&hash_tree::root(&spine)),
+        created_at: Timestamp::from_millis(0),
     };
     (folder, manifest)
 }
@@ -200,7 +200,7 @@ fn a_replica_with_another_materials_id_moves_to_a_fallback_id() {
 
     // A restart finds both, even after a crash between the rename and the manifest update.
     let layout = DataLayout::create(dir.path()).unwrap();
-    let manifest = Manifest { material: id(1), ..first.manifest().clone() };
+    let manifest = first.manifest().clone().with_id(id(1));
     write_manifest(&layout.material(&fallback.material), &manifest).unwrap();
     let blobs = tests::blobs(dir.path(), 8);
     assert_eq!(blobs.totals().0, 2);
@@ -310,14 +310,21 @@ fn uncached_reads_do_not_fill_the_page_cache() {
         fadvise(&file, 0, None, advice).unwrap();
     }
     let mut memory = AlignedBuffer::default();
+    let start = bytes_read_from_disk();
     UncachedReader::open(blob).read(&mut memory, LEN, 0).unwrap();
     assert!(memory.filled(LEN) == data(1));
-    // Probing a page starts reading it. A fast disk may deliver some pages in time, but not all.
-    let is_cached = |page: usize| {
-        let mut byte = [0];
-        preadv2(&file, &mut [io::IoSliceMut::new(&mut byte)], page as u64 * 4096, ReadWriteFlags::NOWAIT).is_ok()
-    };
-    assert!(!(0..LEN / 4096).all(is_cached));
+    let uncached_end = bytes_read_from_disk();
+    file.read_exact_at(&mut vec![0; LEN], 0).unwrap();
+    // Nothing is counted without a block device, as on tmpfs.
+    if uncached_end - start >= LEN {
+        assert!(bytes_read_from_disk() - uncached_end >= LEN, "the second read came from the page cache");
+    }
+}
+
+/// The kernel's count for this thread, or 0 if it keeps none.
+fn bytes_read_from_disk() -> usize {
+    let counters = fs::read_to_string("/proc/thread-self/io").unwrap_or_default();
+    counters.lines().find_map(|line| line.strip_prefix("read_bytes: ")?.parse().ok()).unwrap_or(0)
 }
 
 /// One thread corrupts and restores pages with direct I/O, while others mix small, large, blocking and non-blocking

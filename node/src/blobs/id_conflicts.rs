@@ -8,9 +8,14 @@ use microtome_proto::{MaterialId, Timestamp};
 use std::{io, sync::Arc};
 
 impl Manifest {
+    pub(super) fn with_id(mut self, id: MaterialId) -> Self {
+        self.replica.material = id;
+        self
+    }
+
     /// The id to use if the replica's id belongs to another material.
     pub(super) fn fallback_id(&self) -> MaterialId {
-        let hash = blake3::hash(format!("{} {}", self.material, self.blake3).as_bytes());
+        let hash = blake3::hash(format!("{} {}", self.replica.material, self.blake3).as_bytes());
         let bits = hash.as_bytes().iter().take(10).fold(0, |bits: u128, byte| bits << 8 | u128::from(*byte));
         MaterialId::from_random(Timestamp::from_millis(0), bits)
     }
@@ -45,16 +50,16 @@ impl Blobs {
                 // `scan` handles a crash between the rename and the manifest update.
                 disk::rename(blob.folder(), &to)?;
             }
-            let manifest = Manifest { material: new_id.clone(), ..blob.full_manifest() };
+            let manifest = blob.full_manifest().with_id(new_id.clone());
             write_manifest(&to, &manifest)?;
             self.insert(manifest, &to)?;
             if let Some(damaged) = duplicate {
                 damaged.close();
             }
         }
-        self.replicas.write().remove(&blob.manifest().material);
+        self.replicas.write().remove(&blob.manifest().replica.material);
         blob.close();
-        tracing::warn!(material = %blob.manifest().material, kept_as = %new_id, "renamed replica whose id belongs to another material");
+        tracing::warn!(material = %blob.manifest().replica.material, kept_as = %new_id, "renamed replica whose id belongs to another material");
         Ok(new_id)
     }
 }

@@ -1,7 +1,7 @@
 //! Metadata stored with each complete replica.
 
-use super::hash_tree::Leaf;
-use microtome_proto::{Generation, MaterialId, Timestamp, material::Owner, recovery::MaterialDescription, tus};
+use super::{hash_tree::Leaf, replica_spec::ReplicaSpec};
+use microtome_proto::Timestamp;
 use serde::{Deserialize, Serialize};
 
 /// File format version.
@@ -12,32 +12,14 @@ pub(crate) const MANIFEST_VERSION: u32 = 1;
 pub(crate) struct Manifest {
     /// Always [`MANIFEST_VERSION`].
     pub(crate) version: u32,
-    pub(crate) material: MaterialId,
-    /// Generation of the replica's assignment.
-    pub(crate) generation: Generation,
+    #[serde(flatten)]
+    pub(crate) replica: ReplicaSpec,
     /// Size in bytes.
     pub(crate) size: u64,
     /// BLAKE3 hash as 64 hexadecimal digits.
     pub(crate) blake3: String,
-    /// The material's name when the replica was created.
-    pub(crate) name: String,
-    pub(crate) media_type: String,
-    /// The `Upload-Concat` header of the creation request.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) concat: Option<String>,
-    /// The uploader, unless that was an administrator.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) owner: Option<Owner>,
-    /// The `Upload-Metadata` header of the creation request, if this node received the upload and the header is not too
-    /// long.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) metadata: Option<String>,
     /// Creation time of the replica.
     pub(crate) created_at: Timestamp,
-    /// Allows recovering the material from the replica alone. `None` if an older version created the replica and no
-    /// coordinator has sent a description since.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) description: Option<MaterialDescription>,
 }
 
 impl Manifest {
@@ -52,16 +34,6 @@ impl Manifest {
         }
         manifest.root().ok_or_else(|| format!("'{}' is not a BLAKE3 hash", manifest.blake3))?;
         Ok(manifest)
-    }
-
-    /// Whether this is an upload part. Parts are hidden from users.
-    pub(crate) fn is_partial(&self) -> bool {
-        self.concat.as_deref() == Some(tus::PARTIAL)
-    }
-
-    /// Whether the file was concatenated from parts.
-    pub(crate) fn is_final(&self) -> bool {
-        self.concat.as_deref().is_some_and(tus::is_final)
     }
 
     /// The hash as bytes.
@@ -83,6 +55,7 @@ pub(crate) fn format_hash(hash: &Leaf) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use microtome_proto::Generation;
 
     /// Written by version 0.1.0. Must stay readable.
     const WRITTEN_BY_0_1: &str = r#"{"version":1,"material":"m-0123456789","generation":7,"size":3,
@@ -92,7 +65,7 @@ mod tests {
     #[test]
     fn a_manifest_from_version_0_1_is_readable() {
         let manifest = Manifest::read(WRITTEN_BY_0_1.as_bytes()).unwrap();
-        assert_eq!(manifest.generation, Generation(7));
+        assert_eq!(manifest.replica.generation, Generation(7));
         assert_eq!(manifest.root().as_ref(), Some(blake3::hash(b"abc").as_bytes()));
     }
 

@@ -25,7 +25,7 @@ impl Blob {
     /// The material's last known name.
     pub(crate) fn name(&self) -> String {
         let described = self.described.read();
-        described.as_ref().map_or(&self.manifest.name, |described| &described.description.name).clone()
+        described.as_ref().map_or(&self.manifest.replica.name, |described| &described.description.name).clone()
     }
 
     /// Creation time of the material, or of the replica if there is no description.
@@ -41,8 +41,8 @@ impl Blob {
 
     pub(crate) fn inventory_entry(&self) -> InventoryEntry {
         InventoryEntry {
-            material: self.manifest.material.clone(),
-            generation: self.manifest.generation,
+            material: self.manifest.replica.material.clone(),
+            generation: self.manifest.replica.generation,
             size: self.manifest.size,
             blake3: self.manifest.blake3.clone(),
             description: self.described.read().as_ref().map(|described| described.fingerprint.clone()),
@@ -51,7 +51,7 @@ impl Blob {
 
     /// Returns the replica's entry in the recovery listing.
     pub(crate) fn recovery_entry(&self) -> UnknownCopy {
-        let Manifest { name, media_type, created_at, owner, .. } = &self.manifest;
+        let Manifest { replica: super::ReplicaSpec { name, media_type, owner, .. }, created_at, .. } = &self.manifest;
         let from_manifest = || MaterialDescription {
             name: name.clone(),
             media_type: media_type.clone(),
@@ -65,13 +65,15 @@ impl Blob {
         UnknownCopy {
             held: self.inventory_entry(),
             description: self.description().unwrap_or_else(from_manifest),
-            is_part: self.manifest.is_partial(),
+            is_part: self.manifest.replica.is_partial(),
         }
     }
 
     /// The manifest including the description, as stored on disk.
     pub(super) fn full_manifest(&self) -> Manifest {
-        Manifest { description: self.description(), ..self.manifest.clone() }
+        let mut manifest = self.manifest.clone();
+        manifest.replica.description = self.description();
+        manifest
     }
 
     pub(super) fn set_description(&self, description: MaterialDescription) {

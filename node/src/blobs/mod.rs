@@ -23,6 +23,7 @@ mod page_checksums;
 mod read_tracking;
 mod received_ranges;
 mod repair;
+mod replica_spec;
 mod small_read_cache;
 mod startup_scan;
 mod uncached_reader;
@@ -36,6 +37,7 @@ pub(crate) use manifest::{format_hash, parse_hash};
 pub(crate) use read_tracking::ReadTracker;
 pub(crate) use received_ranges::ReceivedRanges;
 pub(crate) use repair::{RepairContext, RepairPiece, RepairSource};
+pub(crate) use replica_spec::ReplicaSpec;
 pub(crate) use uncached_reader::UncachedReader;
 
 use crate::disk::{self, DataLayout};
@@ -123,9 +125,9 @@ impl Blobs {
     /// Turns the folder `from` into a replica. Its file, leaves and spine must be complete and durable. Blocks.
     pub(crate) fn publish(&self, from: &Path, manifest: &Manifest) -> io::Result<Arc<Blob>> {
         let _moving = self.moving.lock();
-        let to = self.layout.material(&manifest.material);
+        let to = self.layout.material(&manifest.replica.material);
         write_manifest(from, manifest)?;
-        if let Some(old) = self.get(&manifest.material) {
+        if let Some(old) = self.get(&manifest.replica.material) {
             if old.manifest().blake3 != manifest.blake3 {
                 self.move_misnamed(&old)?;
             }
@@ -155,10 +157,11 @@ impl Blobs {
     pub(crate) fn adopt(&self, id: &MaterialId, generation: Generation) -> io::Result<Arc<Blob>> {
         let _moving = self.moving.lock();
         let blob = self.get(id).ok_or(io::ErrorKind::NotFound)?;
-        if blob.manifest().generation >= generation {
+        if blob.manifest().replica.generation >= generation {
             return Ok(blob);
         }
-        let manifest = Manifest { generation, ..blob.full_manifest() };
+        let mut manifest = blob.full_manifest();
+        manifest.replica.generation = generation;
         write_manifest(blob.folder(), &manifest)?;
         // The new `Blob` loads the damage list from disk.
         blob.flush_damage_list();
@@ -170,10 +173,10 @@ impl Blobs {
     pub(crate) fn set_description(&self, id: &MaterialId, description: MaterialDescription) -> io::Result<()> {
         let _moving = self.moving.lock();
         let Some(blob) = self.get(id) else { return Ok(()) };
-        let manifest = blob.full_manifest();
-        if manifest.description.as_ref() != Some(&description) {
-            let described = Manifest { description: Some(description.clone()), ..manifest };
-            write_manifest(blob.folder(), &described)?;
+        let mut manifest = blob.full_manifest();
+        if manifest.replica.description.as_ref() != Some(&description) {
+            manifest.replica.description = Some(description.clone());
+            write_manifest(blob.folder(), &manifest)?;
             blob.set_description(description);
         }
         Ok(())
@@ -186,7 +189,7 @@ impl Blobs {
 
     /// Lists upload parts.
     pub(crate) fn parts(&self) -> Vec<Arc<Blob>> {
-        self.replicas.read().values().filter(|blob| blob.manifest().is_partial()).cloned().collect()
+        self.replicas.read().values().filter(|blob| blob.manifest().replica.is_partial()).cloned().collect()
     }
 
     /// Moves a replica to the trash if its generation is at most `generation`. If `blake3` is given and differs, moves
@@ -199,7 +202,7 @@ impl Blobs {
     ) -> io::Result<RemoveOutcome> {
         let _moving = self.moving.lock();
         let Some(blob) = self.get(id) else { return Ok(RemoveOutcome::Absent) };
-        if blob.manifest().generation > generation {
+        if blob.manifest().replica.generation > generation {
             return Ok(RemoveOutcome::Newer);
         }
         if blake3.is_some_and(|blake3| *blake3 != blob.manifest().blake3) {
@@ -218,7 +221,7 @@ impl Blobs {
 
     /// Whether `blob` is still the current replica of its material.
     pub(crate) fn holds(&self, blob: &Arc<Blob>) -> bool {
-        self.get(&blob.manifest().material).is_some_and(|current| Arc::ptr_eq(&current, blob))
+        self.get(&blob.manifest().replica.material).is_some_and(|current| Arc::ptr_eq(&current, blob))
     }
 
     /// Quarantines an unrepairable replica. Returns `false` if it is no longer current. Blocks.
@@ -231,7 +234,7 @@ impl Blobs {
             Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
             _ => {}
         }
-        self.replicas.write().remove(&blob.manifest().material);
+        self.replicas.write().remove(&blob.manifest().replica.material);
         blob.close();
         Ok(true)
     }
@@ -257,7 +260,7 @@ impl Blobs {
     }
 
     fn insert(&self, manifest: Manifest, folder: &Path) -> io::Result<Arc<Blob>> {
-        let id = manifest.material.clone();
+        let id = manifest.replica.material.clone();
         let blob = Arc::new(self.blob(manifest, folder).map_err(io::Error::other)?);
         self.replicas.write().insert(id, Arc::clone(&blob));
         if blob.is_damaged() {

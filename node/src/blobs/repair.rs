@@ -290,7 +290,7 @@ impl Blob {
     /// Records everything after the first `len` bytes as damaged.
     pub(super) fn record_truncation(&self, len: u64) {
         if len < self.len() {
-            tracing::error!(material = %self.manifest.material, len, size = self.len(), "replica is truncated");
+            tracing::error!(material = %self.manifest.replica.material, len, size = self.len(), "replica is truncated");
             self.record_damage(len / GROUP_LEN..self.group_count());
         }
     }
@@ -367,13 +367,13 @@ impl Blob {
             let Range { start, end } = range;
             bytes = self
                 .repair_context
-                .fetch(&self.manifest.material, RepairPiece::Bytes(range), &is_valid)
+                .fetch(&self.manifest.replica.material, RepairPiece::Bytes(range), &is_valid)
                 .map_err(|reason| damaged(format!("bytes {start} to {end} are damaged, and {reason}")))?;
         }
         file.write_all_at(&bytes, index * GROUP_LEN)?;
         file.sync_data()?;
         self.repair_context.0.repaired_groups.inc();
-        tracing::warn!(material = %self.manifest.material, group = index, "repaired a damaged group of a replica");
+        tracing::warn!(material = %self.manifest.replica.material, group = index, "repaired a damaged group of a replica");
         Ok(())
     }
 
@@ -400,7 +400,8 @@ impl Blob {
         };
         let count = hash_tree::group_count(self.len());
         let piece = RepairPiece::Leaves(count * LEAF_LEN);
-        let fetched = self.repair_context.fetch(&self.manifest.material, piece, &|leaves| spine(leaves).is_some());
+        let fetched =
+            self.repair_context.fetch(&self.manifest.replica.material, piece, &|leaves| spine(leaves).is_some());
         let leaves = match fetched {
             Ok(leaves) => leaves,
             Err(_) => self.recompute_leaves()?,
@@ -412,7 +413,7 @@ impl Blob {
         }
         self.close();
         self.repair_context.0.repaired_groups.inc();
-        tracing::warn!(material = %self.manifest.material, "repaired the damaged hash tree of a replica");
+        tracing::warn!(material = %self.manifest.replica.material, "repaired the damaged hash tree of a replica");
         Ok(())
     }
 

@@ -19,10 +19,10 @@ pub(super) fn inspect_replica(id: &MaterialId, folder: &Path) -> io::Result<Resu
         bytes => bytes?,
     };
     let manifest = match Manifest::read(&bytes) {
-        Ok(manifest) if manifest.material == *id => manifest,
+        Ok(manifest) if manifest.replica.material == *id => manifest,
         // The move to the fallback id was interrupted.
-        Ok(manifest) if manifest.fallback_id() == *id => Manifest { material: id.clone(), ..manifest },
-        Ok(manifest) => return Ok(Err(format!("its manifest belongs to {}", manifest.material))),
+        Ok(manifest) if manifest.fallback_id() == *id => manifest.with_id(id.clone()),
+        Ok(manifest) => return Ok(Err(format!("its manifest belongs to {}", manifest.replica.material))),
         Err(reason) => return Ok(Err(format!("its manifest cannot be read: {reason}"))),
     };
     let len = match fs::metadata(folder.join(FILE)) {

@@ -52,7 +52,7 @@ pub(super) async fn proof(
             Err(FetchLeavesError::InvalidData) => {
                 cloning.sources.sent_invalid_data(&source);
                 last_error = format!("{source}: the hash tree does not match the material's hash");
-                tracing::warn!(material = %cloning.spec().material, %source, "a source sent a wrong hash tree");
+                tracing::warn!(material = %cloning.spec().replica.material, %source, "a source sent a wrong hash tree");
             }
             Err(FetchLeavesError::Disk(error)) => return Err(error.into()),
         }
@@ -78,7 +78,7 @@ async fn fetch(
     source: &str,
     root: Leaf,
 ) -> Result<(), FetchLeavesError> {
-    let (id, size) = (&cloning.spec().material, cloning.spec().size);
+    let (id, size) = (&cloning.spec().replica.material, cloning.spec().size);
     let expected = hash_tree::group_count(size) * LEAF_LEN;
     let network = |error: SourceError| FetchLeavesError::Network(error.to_string());
     let mut stream = source_stream::leaves(store, source, id).await.map_err(network)?;

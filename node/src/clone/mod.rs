@@ -102,8 +102,8 @@ impl Clones {
     /// Progress of each clone, for the heartbeat.
     pub(crate) fn progress(&self) -> Vec<internal::Incoming> {
         let progress = |cloning: &Arc<CloneTask>| internal::Incoming {
-            material: cloning.spec().material.clone(),
-            generation: cloning.spec().generation,
+            material: cloning.spec().replica.material.clone(),
+            generation: cloning.spec().replica.generation,
             offset: cloning.written.load(Ordering::Relaxed),
             check: None,
         };
@@ -127,23 +127,23 @@ impl Clones {
     /// Executes a clone order. Returns when the replica is complete or cannot make progress. If the clone is already
     /// running, only updates its sources.
     pub(crate) async fn execute(store: &Arc<ReplicaStore>, spec: TransferSpec, sources: &[String]) {
-        if let Some(blob) = store.blobs.get(&spec.material) {
+        if let Some(blob) = store.blobs.get(&spec.replica.material) {
             if Some(&blob.manifest().blake3) == spec.blake3.as_ref() {
                 return adopt_existing(store, &blob, &spec).await;
             }
-            let (owner, id) = (Arc::clone(store), spec.material.clone());
+            let (owner, id) = (Arc::clone(store), spec.replica.material.clone());
             let other = blob.manifest().blake3.clone();
             if let Err(error) = blocking(move || owner.blobs.rename_misnamed(&id, &other)).await {
-                return tracing::warn!(material = %spec.material, %error, "cannot move a replica of another material that has the same id");
+                return tracing::warn!(material = %spec.replica.material, %error, "cannot move a replica of another material that has the same id");
             }
             store.inventory_outdated.store(true, Ordering::Relaxed);
         }
-        if store.has_unreported_failure(&spec.material) {
+        if store.has_unreported_failure(&spec.replica.material) {
             // The pending failure report could cancel the new clone.
             return;
         }
-        let id = spec.material.clone();
-        let generation = spec.generation;
+        let id = spec.replica.material.clone();
+        let generation = spec.replica.generation;
         let cloning = match Self::admit(store, spec).await {
             Ok(Some(cloning)) => cloning,
             Ok(None) => return,
@@ -186,7 +186,8 @@ impl Clones {
     /// Aborts a clone if its generation is at most `generation`, and moves its data to the trash.
     pub(crate) async fn abort(store: &Arc<ReplicaStore>, id: &MaterialId, generation: Generation) -> io::Result<()> {
         let _changing = store.clones.changing.lock().await;
-        let Some(cloning) = store.clones.get(id).filter(|cloning| cloning.spec().generation <= generation) else {
+        let Some(cloning) = store.clones.get(id).filter(|cloning| cloning.spec().replica.generation <= generation)
+        else {
             return Ok(());
         };
         cloning.abort().await;
@@ -198,10 +199,10 @@ impl Clones {
     /// Returns `None` if the order is stale.
     async fn admit(store: &Arc<ReplicaStore>, spec: TransferSpec) -> Result<Option<Arc<CloneTask>>, CloneError> {
         let _changing = store.clones.changing.lock().await;
-        if let Some(existing) = store.clones.get(&spec.material) {
+        if let Some(existing) = store.clones.get(&spec.replica.material) {
             let existing_spec = existing.spec();
-            if existing_spec.generation >= spec.generation {
-                return Ok((existing_spec.generation == spec.generation).then_some(existing));
+            if existing_spec.replica.generation >= spec.replica.generation {
+                return Ok((existing_spec.replica.generation == spec.replica.generation).then_some(existing));
             }
             existing.abort().await;
             store.clones.remove(&existing);
@@ -217,11 +218,11 @@ impl Clones {
             }
             blocking(move || existing.incoming.discard()).await?;
         }
-        if store.uploads.is_newer(&spec.material, spec.generation) {
+        if store.uploads.is_newer(&spec.replica.material, spec.replica.generation) {
             return Ok(None);
         }
-        if Uploads::abort(store, &spec.material, spec.generation).await? {
-            tracing::info!(material = %spec.material, "replacing an upload with a clone");
+        if Uploads::abort(store, &spec.replica.material, spec.replica.generation).await? {
+            tracing::info!(material = %spec.replica.material, "replacing an upload with a clone");
         }
         let reservation = store.space.try_reserve(spec.size)?;
         let layout = store.layout.clone();
@@ -250,14 +251,14 @@ impl Clones {
 
     fn insert(&self, cloning: CloneTask) -> Arc<CloneTask> {
         let cloning = Arc::new(cloning);
-        self.clones.lock().insert(cloning.spec().material.clone(), Arc::clone(&cloning));
+        self.clones.lock().insert(cloning.spec().replica.material.clone(), Arc::clone(&cloning));
         cloning
     }
 
     fn remove(&self, cloning: &Arc<CloneTask>) {
         let mut clones = self.clones.lock();
-        if clones.get(&cloning.spec().material).is_some_and(|other| Arc::ptr_eq(other, cloning)) {
-            clones.remove(&cloning.spec().material);
+        if clones.get(&cloning.spec().replica.material).is_some_and(|other| Arc::ptr_eq(other, cloning)) {
+            clones.remove(&cloning.spec().replica.material);
         }
         cloning.reservation.set_left(0);
         if let Some(blob) = &cloning.readable {
@@ -331,16 +332,17 @@ impl CloneTask {
 /// Handles an order for a replica that already exists, from an earlier assignment or because its report was lost.
 async fn adopt_existing(store: &Arc<ReplicaStore>, blob: &Arc<Blob>, spec: &TransferSpec) {
     let entry = blob.inventory_entry();
-    if entry.generation > spec.generation {
+    if entry.generation > spec.replica.generation {
         return;
     }
-    if entry.generation < spec.generation {
-        let (owner, id, generation) = (Arc::clone(store), entry.material.clone(), spec.generation);
+    if entry.generation < spec.replica.generation {
+        let (owner, id, generation) = (Arc::clone(store), entry.material.clone(), spec.replica.generation);
         if let Err(error) = blocking(move || owner.blobs.adopt(&id, generation)).await {
-            return report_failure(store.failure_guard(&entry.material), spec.generation, &error.into());
+            return report_failure(store.failure_guard(&entry.material), spec.replica.generation, &error.into());
         }
     }
-    let report = ReplicaReport::Verified { generation: spec.generation, size: entry.size, blake3: entry.blake3 };
+    let report =
+        ReplicaReport::Verified { generation: spec.replica.generation, size: entry.size, blake3: entry.blake3 };
     drop(store.report(entry.material, report));
 }
 

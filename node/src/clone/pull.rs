@@ -133,7 +133,7 @@ impl Pull {
         let mut last_error = "no usable source is left".to_owned();
         loop {
             let Some(source) = sources.take() else { return Err(CloneError::Sources(last_error)) };
-            let id = &self.cloning.spec().material;
+            let id = &self.cloning.spec().replica.material;
             let fetched = tokio::time::timeout(RANGE_TIMEOUT, self.fetch(&source, index)).await;
             let timed_out =
                 || FetchRangeError::Network(format!("range request timed out after {} s", RANGE_TIMEOUT.as_secs()));
@@ -165,7 +165,8 @@ impl Pull {
     async fn fetch(&self, source: &str, index: u64) -> Result<(), FetchRangeError> {
         let network = |error: SourceError| FetchRangeError::Network(error.to_string());
         let range = durable_ranges::range(self.cloning.spec().size, index);
-        let stream = source_stream::data(&self.store, source, &self.cloning.spec().material, range.clone()).await;
+        let stream =
+            source_stream::data(&self.store, source, &self.cloning.spec().replica.material, range.clone()).await;
         let mut stream = stream.map_err(network)?;
         let mut at = range.start;
         let mut received = Bytes::new();

@@ -161,14 +161,14 @@ fn add_file_headers(response: &mut Response, blob: &Blob, query: &str) {
     let manifest = blob.manifest();
     let headers = response.headers_mut();
     let is_download = query.split('&').any(|pair| matches!(pair, "download" | "download=true" | "download=1"));
-    let policy = inline_policy(&manifest.media_type).filter(|_| !is_download);
+    let policy = inline_policy(&manifest.replica.media_type).filter(|_| !is_download);
     if let Some(policy) = policy {
         headers.insert(header::CONTENT_SECURITY_POLICY, HeaderValue::from_static(policy));
     }
     if let Ok(date) = HeaderValue::try_from(blob.material_created_at().to_http_date()) {
         headers.insert(header::LAST_MODIFIED, date);
     }
-    let media_type = HeaderValue::try_from(&manifest.media_type);
+    let media_type = HeaderValue::try_from(&manifest.replica.media_type);
     let media_type = media_type.unwrap_or(HeaderValue::from_static("application/octet-stream"));
     headers.insert(header::CONTENT_TYPE, media_type);
     headers.insert(NOSNIFF.0, NOSNIFF.1);

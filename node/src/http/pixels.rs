@@ -98,7 +98,7 @@ fn require_replica(pixels: &PixelService, id: &str) -> Result<Arc<Blob>, ImageRe
 /// Classifies the error of a replica read.
 fn check_read<T>(blob: &Blob, result: Result<T, Problem>) -> Result<T, ImageRequestError> {
     result.map_err(|problem| match problem.code {
-        Code::Unavailable => ImageRequestError::Damaged(blob.manifest().material.clone(), Box::new(problem)),
+        Code::Unavailable => ImageRequestError::Damaged(blob.manifest().replica.material.clone(), Box::new(problem)),
         _ => ImageRequestError::Problem(problem),
     })
 }

@@ -115,8 +115,8 @@ fn method(request: &Request) -> Method {
 fn check_owner(store: &ReplicaStore, id: &MaterialId, method: &Method, request: &Request) -> Result<(), Problem> {
     let caller = Caller::of(request.extensions())?;
     let (owner, is_complete) = match (store.uploads.get(id), store.blobs.get(id)) {
-        (Some(upload), _) => (upload.spec().owner.clone(), false),
-        (None, Some(blob)) => (blob.manifest().owner.clone(), true),
+        (Some(upload), _) => (upload.spec().replica.owner.clone(), false),
+        (None, Some(blob)) => (blob.manifest().replica.owner.clone(), true),
         (None, None) => match store.checks.as_ref().and_then(|checks| checks.rejections().get(id)) {
             Some((owner, _)) => (owner, false),
             None => return Ok(()),
@@ -157,7 +157,8 @@ async fn head(store: &Arc<ReplicaStore>, id: &MaterialId, uri: &Uri) -> Result<R
     let in_progress = match store.uploads.get(id) {
         Some(upload) => {
             let expected = upload.spec();
-            let metadata = metadata(expected.metadata.as_deref(), &expected.name, &expected.media_type);
+            let metadata =
+                metadata(expected.replica.metadata.as_deref(), &expected.replica.name, &expected.replica.media_type);
             let size = (!upload.is_size_deferred()).then(|| upload.size());
             let owner = Arc::clone(store);
             let expires_at = upload.expires_at(store);
@@ -167,11 +168,11 @@ async fn head(store: &Arc<ReplicaStore>, id: &MaterialId, uri: &Uri) -> Result<R
                     offset: None,
                     size,
                     metadata,
-                    concat: expected.concat.clone(),
+                    concat: expected.replica.concat.clone(),
                     expires_at,
                 }));
             }
-            let concat = expected.concat.clone();
+            let concat = expected.replica.concat.clone();
             match in_task(&store.tasks, async move { upload.offset(&owner).await }).await {
                 // The upload has just completed.
                 Err(problem) if problem.code == Code::Gone => None,
@@ -186,8 +187,12 @@ async fn head(store: &Arc<ReplicaStore>, id: &MaterialId, uri: &Uri) -> Result<R
         Some(UploadHead {
             offset: Some(manifest.size),
             size: Some(manifest.size),
-            metadata: metadata(manifest.metadata.as_deref(), &manifest.name, &manifest.media_type),
-            concat: manifest.concat.clone(),
+            metadata: metadata(
+                manifest.replica.metadata.as_deref(),
+                &manifest.replica.name,
+                &manifest.replica.media_type,
+            ),
+            concat: manifest.replica.concat.clone(),
             expires_at: None,
         })
     };
@@ -242,7 +247,7 @@ async fn get(
     uri: &Uri,
     headers: &HeaderMap,
 ) -> Result<Response, Problem> {
-    match store.blobs.get(id).filter(|blob| !blob.manifest().is_partial()) {
+    match store.blobs.get(id).filter(|blob| !blob.manifest().replica.is_partial()) {
         Some(blob) => {
             if let Some(bearer) = caller.bearer().filter(|_| caller.owner().is_some()) {
                 store.locator.authorise_read(id, bearer).await?;
@@ -258,7 +263,7 @@ async fn get(
 }
 
 async fn patch(store: &Arc<ReplicaStore>, id: &MaterialId, request: Request) -> Result<Response, Problem> {
-    let is_concatenated = || store.blobs.get(id).is_some_and(|blob| blob.manifest().is_final());
+    let is_concatenated = || store.blobs.get(id).is_some_and(|blob| blob.manifest().replica.is_final());
     if store.uploads.get(id).map_or_else(is_concatenated, |upload| upload.is_final()) {
         return Err(Problem::new(Code::FinalUpload, format!("{id} is concatenated from parts and cannot be patched")));
     }

@@ -52,7 +52,7 @@ pub(crate) struct IncomingReplica {
 impl IncomingReplica {
     /// Creates the folder durably. Blocks.
     pub(crate) fn create(layout: &DataLayout, spec: TransferSpec) -> io::Result<Self> {
-        let folder = layout.incoming_of(&spec.material);
+        let folder = layout.incoming_of(&spec.replica.material);
         disk::create_folder(&folder)?;
         let incoming = Self { layout: layout.clone(), folder, spec, declared_size: OnceLock::new() };
         incoming.write_spec(&incoming.spec)?;
@@ -62,8 +62,8 @@ impl IncomingReplica {
     /// Loads a folder from before a restart.
     fn load(layout: &DataLayout, id: &MaterialId, folder: PathBuf, json: &[u8]) -> Result<Self, String> {
         let spec = TransferSpec::read(json).map_err(|reason| format!("cannot read incoming.json: {reason}"))?;
-        if spec.material != *id {
-            return Err(format!("incoming.json belongs to {}", spec.material));
+        if spec.replica.material != *id {
+            return Err(format!("incoming.json belongs to {}", spec.replica.material));
         }
         Ok(Self { layout: layout.clone(), folder, spec, declared_size: OnceLock::new() })
     }
@@ -136,27 +136,19 @@ impl IncomingReplica {
         let blob = blobs.publish(&self.folder, &self.manifest(blobs::format_hash(&hash_tree::root(spine))))?;
         for name in [SPEC, TAIL, RANGES, LINKED, LINK_PENDING] {
             // Best effort: leftovers are harmless.
-            let _ = std::fs::remove_file(self.layout.material(&self.spec.material).join(name));
+            let _ = std::fs::remove_file(self.layout.material(&self.spec.replica.material).join(name));
         }
         Ok(blob)
     }
 
     /// Builds the manifest of the finished replica.
     pub(crate) fn manifest(&self, blake3: String) -> Manifest {
-        let spec = &self.spec;
         Manifest {
             version: MANIFEST_VERSION,
-            material: spec.material.clone(),
-            generation: spec.generation,
+            replica: self.spec.replica.clone(),
             size: self.size(),
             blake3,
-            name: spec.name.clone(),
-            media_type: spec.media_type.clone(),
-            concat: spec.concat.clone(),
-            owner: spec.owner.clone(),
-            metadata: spec.metadata.clone(),
             created_at: Timestamp::now(),
-            description: spec.description.clone(),
         }
     }
 

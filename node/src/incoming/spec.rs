@@ -1,13 +1,10 @@
 //! The specification of an upload or clone, stored as `incoming.json`.
 
-use crate::blobs::parse_hash;
+use crate::blobs::{ReplicaSpec, parse_hash};
 use microtome_proto::{
-    Generation, MaterialId, Timestamp,
+    Timestamp,
     internal::{Reserve, SIZE_DEFERRED, UploadContext},
     limits::MATERIAL_SIZE_MAX,
-    material::Owner,
-    recovery::MaterialDescription,
-    tus,
 };
 use serde::{Deserialize, Serialize};
 use std::ops::Not;
@@ -33,36 +30,20 @@ pub(crate) struct TransferSpec {
     version: u32,
     #[serde(rename = "way")]
     pub(crate) kind: TransferKind,
-    pub(crate) material: MaterialId,
-    /// The assignment's generation.
-    pub(crate) generation: Generation,
+    #[serde(flatten)]
+    pub(crate) replica: ReplicaSpec,
     /// Size in bytes, or the maximum material size if it is deferred.
     pub(crate) size: u64,
     /// Whether the client declares the size later.
     #[serde(default, skip_serializing_if = "Not::not")]
     pub(crate) size_deferred: bool,
-    /// The material's name.
-    pub(crate) name: String,
-    pub(crate) media_type: String,
     /// Expected hash. Always set for a clone.
     #[serde(default)]
     pub(crate) blake3: Option<String>,
-    /// See [`Reserve::concat`].
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) concat: Option<String>,
-    /// See [`Reserve::owner`].
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) owner: Option<Owner>,
-    /// See [`Reserve::metadata`].
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) metadata: Option<String>,
     /// See [`Reserve::belonging`].
     #[serde(default, skip_serializing_if = "UploadContext::is_none")]
     #[serde(rename = "belonging")]
     pub(crate) context: UploadContext,
-    /// See [`Reserve::description`].
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) description: Option<MaterialDescription>,
     pub(crate) created_at: Timestamp,
 }
 
@@ -71,21 +52,15 @@ impl TransferSpec {
     pub(crate) fn upload(reserve: Reserve) -> Self {
         let size_deferred = reserve.size == SIZE_DEFERRED;
         let has_concat_or_owner = reserve.concat.is_some() || reserve.owner.is_some();
+        let Reserve { material, generation, name, media_type, concat, owner, metadata, description, .. } = reserve;
         Self {
             version: version(size_deferred, has_concat_or_owner),
             kind: TransferKind::Upload,
-            material: reserve.material,
-            generation: reserve.generation,
+            replica: ReplicaSpec { material, generation, name, media_type, concat, owner, metadata, description },
             size: if size_deferred { MATERIAL_SIZE_MAX } else { reserve.size },
             size_deferred,
-            name: reserve.name,
-            media_type: reserve.media_type,
             blake3: reserve.blake3,
-            concat: reserve.concat,
-            owner: reserve.owner,
-            metadata: reserve.metadata,
             context: reserve.belonging,
-            description: reserve.description,
             created_at: Timestamp::now(),
         }
     }
@@ -97,13 +72,8 @@ impl TransferSpec {
 
     /// Returns a copy with the deferred size set.
     pub(super) fn with_size(&self, size: u64) -> Self {
-        let has_concat_or_owner = self.concat.is_some() || self.owner.is_some();
+        let has_concat_or_owner = self.replica.concat.is_some() || self.replica.owner.is_some();
         Self { version: version(false, has_concat_or_owner), size, size_deferred: false, ..self.clone() }
-    }
-
-    /// Whether this is a concatenation of parts.
-    pub(crate) fn is_final(&self) -> bool {
-        self.concat.as_deref().is_some_and(tus::is_final)
     }
 
     pub(super) fn read(bytes: &[u8]) -> Result<Self, String> {
@@ -130,6 +100,7 @@ fn version(size_deferred: bool, has_concat_or_owner: bool) -> u32 {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use microtome_proto::Generation;
 
     /// Written by version 0.1.0. Must stay readable.
     const WRITTEN_BY_0_1: &str = r#"{"version":1,"way":"upload","material":"m-0123456789","generation":7,"size":3,
@@ -138,17 +109,19 @@ mod tests {
     #[test]
     fn a_spec_from_version_0_1_is_readable() {
         let spec = TransferSpec::read(WRITTEN_BY_0_1.as_bytes()).unwrap();
-        assert_eq!((spec.kind, spec.generation, spec.size), (TransferKind::Upload, Generation(7), 3));
+        assert_eq!((spec.kind, spec.replica.generation, spec.size), (TransferKind::Upload, Generation(7), 3));
     }
 
     #[test]
     fn parts_and_concatenations_use_a_newer_format_version() {
         let plain = TransferSpec::read(WRITTEN_BY_0_1.as_bytes()).unwrap();
-        assert!(!plain.is_final());
+        assert!(!plain.replica.is_final());
         for (concat, is_final) in [("partial", false), ("final;/v1/uploads/m-a", true)] {
-            let spec = TransferSpec { concat: Some(concat.to_owned()), ..plain.clone() }.with_size(3);
+            let mut spec = plain.clone();
+            spec.replica.concat = Some(concat.to_owned());
+            let spec = spec.with_size(3);
             let read = TransferSpec::read(&serde_json::to_vec(&spec).unwrap()).unwrap();
-            assert_eq!((read.version, read.is_final()), (VERSION_OF_PARTS, is_final));
+            assert_eq!((read.version, read.replica.is_final()), (VERSION_OF_PARTS, is_final));
         }
     }
 

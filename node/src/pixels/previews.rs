@@ -12,7 +12,7 @@ use std::{io, sync::Arc};
 impl PixelEngine {
     /// Returns the JPEG previews that the file allows: none if it is not a readable slide.
     pub(crate) async fn previews(&self, blob: Arc<Blob>) -> Result<Vec<(Preview, Vec<u8>)>, Problem> {
-        let id = blob.manifest().material.clone();
+        let id = blob.manifest().replica.material.clone();
         let render_all = move || {
             let Some(slide) = skip_if_unreadable(Slide::open(Arc::new(BlockingReader(blob))))? else {
                 return Ok(Vec::new());

@@ -16,7 +16,7 @@ impl PixelEngine {
     /// # Errors
     /// Fails if this replica cannot be read now, which says nothing about the file.
     pub(crate) async fn inspect(&self, blob: Arc<Blob>) -> Result<Content, Problem> {
-        let (id, name) = (blob.manifest().material.clone(), blob.name());
+        let (id, name) = (blob.manifest().replica.material.clone(), blob.name());
         let read = self.processors.run(move || sample(&Slide::open(Arc::new(BlockingReader(blob)))?)).await?;
         read.or_else(|error| explain(&name, &error).ok_or_else(|| error::problem(&id, &error)))
     }

@@ -56,7 +56,7 @@ impl OpenedSlide {
     }
 
     pub(crate) fn material(&self) -> &MaterialId {
-        &self.blob().manifest().material
+        &self.blob().manifest().replica.material
     }
 
     /// The file's hash, used in cache keys.
@@ -91,7 +91,7 @@ impl SlideCacheEntry {
         match OpenedSlide::open(&blob) {
             Ok(opened) => Ok(Self::Slide(Arc::new(opened))),
             Err(error) => {
-                let problem = error::problem(&blob.manifest().material, &error);
+                let problem = error::problem(&blob.manifest().replica.material, &error);
                 match error {
                     SlideError::Io(error) if error.kind() != io::ErrorKind::UnexpectedEof => Err(problem),
                     _ => Ok(Self::NoSlide(blob, Arc::new(problem))),
@@ -138,13 +138,13 @@ impl SlideCache {
 
     /// Returns the slide in `blob` if it is already open.
     pub(crate) fn get_if_open(&self, blob: &Arc<Blob>) -> Option<Arc<OpenedSlide>> {
-        let entry = self.0.get(&blob.manifest().material).now_or_never()??;
+        let entry = self.0.get(&blob.manifest().replica.material).now_or_never()??;
         Arc::ptr_eq(entry.blob(), blob).then(|| entry.opened().ok()).flatten()
     }
 
     /// Returns the slide in `blob`, opening it if necessary.
     pub(crate) async fn get(&self, blob: &Arc<Blob>, disk: &BlockingPool) -> Result<Arc<OpenedSlide>, Problem> {
-        let material = &blob.manifest().material;
+        let material = &blob.manifest().replica.material;
         if let Some(entry) = self.0.get(material).await {
             if Arc::ptr_eq(entry.blob(), blob) {
                 return entry.opened();

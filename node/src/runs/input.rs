@@ -53,7 +53,7 @@ impl LocalInput {
                 id: id.clone(),
                 name: blob.name(),
                 size: manifest.size,
-                media_type: manifest.media_type.clone(),
+                media_type: manifest.replica.media_type.clone(),
                 storage_options: blob.storage_options(),
                 location: InputLocation::Replica { path, blob },
             });

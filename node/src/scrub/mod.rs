@@ -160,7 +160,7 @@ async fn walk(node: &Arc<Node>, blob: &Arc<Blob>, from: u64, throttle: &mut Scru
             let mut progress = node.scrub.progress.lock();
             progress.read += bytes;
             progress.damaged += damaged;
-            (progress.material, progress.group) = (Some(blob.manifest().material.clone()), Some(groups.end));
+            (progress.material, progress.group) = (Some(blob.manifest().replica.material.clone()), Some(groups.end));
         }
         throttle.wait(&node.scrub, bytes, started).await;
         start = groups.end;

@@ -45,7 +45,7 @@ impl Upload {
             return Err(self.mismatch(offset, self.durable()));
         }
         if !self.wait_for_check().await {
-            let detail = format!("{} was received completely and is being checked", self.spec().material);
+            let detail = format!("{} was received completely and is being checked", self.spec().replica.material);
             return Err(Problem::new(Code::Locked, detail));
         }
         self.idle.touch();

@@ -68,7 +68,8 @@ impl Upload {
         let (upload, owner) = (Arc::clone(self), Arc::clone(store));
         let published = blocking(move || upload.incoming.publish(&owner.blobs, &spine)).await;
         published.map_err(|error| disk::problem(&error))?;
-        let (id, generation, size) = (self.spec().material.clone(), self.spec().generation, self.size());
+        let (id, generation, size) =
+            (self.spec().replica.material.clone(), self.spec().replica.generation, self.size());
         *state = WriterState::Ended;
         self.unregister(store);
         tracing::info!(material = %id, size, %blake3, "upload completed");
@@ -95,7 +96,7 @@ impl Upload {
         blake3: String,
     ) -> Problem {
         let spec = self.spec();
-        let (id, generation, size) = (spec.material.clone(), spec.generation, self.size());
+        let (id, generation, size) = (spec.replica.material.clone(), spec.replica.generation, self.size());
         let expected_hash = spec.blake3.clone().unwrap_or_default();
         let reason = format!("the received data has the BLAKE3 hash {blake3}, but {expected_hash} was expected");
         tracing::warn!(material = %id, reason, "rejected an upload");

@@ -55,7 +55,7 @@ impl Uploads {
             }
             Err(problem) => return tracing::debug!(material = %id, %problem, "cannot start concatenation yet"),
         }
-        if let Some(upload) = store.uploads.get(&id).filter(|upload| upload.spec().generation == generation) {
+        if let Some(upload) = store.uploads.get(&id).filter(|upload| upload.spec().replica.generation == generation) {
             upload.concatenate(store, parts, guard).await;
         }
     }
@@ -66,7 +66,7 @@ impl Uploads {
 async fn adopt_existing(store: &Arc<ReplicaStore>, id: MaterialId, generation: Generation) {
     let (owner, adopted) = (Arc::clone(store), id.clone());
     match blocking(move || owner.blobs.adopt(&adopted, generation)).await {
-        Ok(blob) if blob.manifest().generation == generation => {
+        Ok(blob) if blob.manifest().replica.generation == generation => {
             let entry = blob.inventory_entry();
             drop(store.report(id, ReplicaReport::Verified { generation, size: entry.size, blake3: entry.blake3 }));
         }
@@ -78,7 +78,7 @@ async fn adopt_existing(store: &Arc<ReplicaStore>, id: MaterialId, generation: G
 impl Upload {
     /// Whether this is a concatenation of parts.
     pub(crate) fn is_final(&self) -> bool {
-        self.spec().is_final()
+        self.spec().replica.is_final()
     }
 
     async fn concatenate(
@@ -115,7 +115,7 @@ impl Upload {
             }
             (Err(problem), _) => Err(ConcatError::Disk(io::Error::other(problem.to_string()))),
         };
-        let id = &self.spec().material;
+        let id = &self.spec().replica.material;
         let result = match result {
             Ok(()) => {
                 // The check can be slow and must not delay other concatenations.
@@ -141,14 +141,14 @@ impl Upload {
                 if let Err(error) = self.discard(store, &mut state).await {
                     tracing::warn!(material = %id, %error, "cannot delete the data of a failed concatenation");
                 }
-                failing.report_failed(self.spec().generation, error.to_string());
+                failing.report_failed(self.spec().replica.generation, error.to_string());
             }
         }
     }
 
     async fn complete_concatenation(self: &Arc<Self>, store: &Arc<ReplicaStore>, state: &mut WriterState) {
         if let Err(problem) = self.complete(store, state).await {
-            tracing::warn!(material = %self.spec().material, %problem, "cannot publish a concatenated file");
+            tracing::warn!(material = %self.spec().replica.material, %problem, "cannot publish a concatenated file");
             *self.concat_failed_at.lock() = Some(Instant::now());
         }
     }

@@ -35,7 +35,7 @@ pub(super) async fn run(store: &Arc<ReplicaStore>) {
                 continue;
             }
             if let Err(problem) = upload.expire(store, after).await {
-                tracing::warn!(material = %upload.spec().material, %problem, "cannot expire an idle upload");
+                tracing::warn!(material = %upload.spec().replica.material, %problem, "cannot expire an idle upload");
             }
         }
         if let Some(after) = after.filter(|after| started.elapsed() >= *after / GRACE_DIVISOR) {
@@ -56,12 +56,12 @@ async fn expire_parts(store: &Arc<ReplicaStore>, after: Duration) {
         if Timestamp::now().millis_since(manifest.created_at) < after_ms {
             continue;
         }
-        match store.client.with_deadline(REQUEST_TIMEOUT).delete_material(&manifest.material).await {
-            Ok(()) => tracing::info!(material = %manifest.material, "unused upload part expired"),
+        match store.client.with_deadline(REQUEST_TIMEOUT).delete_material(&manifest.replica.material).await {
+            Ok(()) => tracing::info!(material = %manifest.replica.material, "unused upload part expired"),
             Err(error) if matches!(error.code(), Some(Code::Conflict | Code::NotFound | Code::Gone)) => {}
             Err(error) => {
                 // The coordinators are unavailable. Retry all parts in the next round.
-                tracing::debug!(material = %manifest.material, %error, "cannot delete an expired upload part");
+                tracing::debug!(material = %manifest.replica.material, %error, "cannot delete an expired upload part");
                 return;
             }
         }
@@ -115,13 +115,13 @@ impl Upload {
             return Ok(());
         }
         let offset = writer.offset();
-        let guard = store.failure_guard(&self.spec().material);
+        let guard = store.failure_guard(&self.spec().replica.material);
         self.discard(store, &mut state).await.map_err(|error| disk::problem(&error))?;
         let spec = self.spec();
         let of = if self.is_size_deferred() { String::new() } else { format!("of {} ", self.size()) };
         let reason = format!("no data received for {} s, after {offset} {of}bytes", after.as_secs());
-        tracing::info!(material = %spec.material, reason, "upload expired");
-        guard.report_failed(spec.generation, reason);
+        tracing::info!(material = %spec.replica.material, reason, "upload expired");
+        guard.report_failed(spec.replica.generation, reason);
         Ok(())
     }
 }

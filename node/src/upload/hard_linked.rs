@@ -78,7 +78,7 @@ mod tests {
         let identity = r#"{"version":1,"instance":"a","node":"n-1"}"#;
         fs::write(fixture.dir.path().join("node.json"), identity).unwrap();
         let folder = DataFolder::open(fixture.dir.path()).unwrap();
-        folder.link(&fixture.incoming.spec().material, &source, &|_| ()).unwrap();
+        folder.link(&fixture.incoming.spec().replica.material, &source, &|_| ()).unwrap();
         (fixture, source)
     }
 

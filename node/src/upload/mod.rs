@@ -76,7 +76,7 @@ impl Uploads {
 
     /// Whether the material has an upload with a newer generation.
     pub(crate) fn is_newer(&self, id: &MaterialId, generation: Generation) -> bool {
-        self.get(id).is_some_and(|upload| upload.spec().generation > generation)
+        self.get(id).is_some_and(|upload| upload.spec().replica.generation > generation)
     }
 
     fn all(&self) -> Vec<Arc<Upload>> {
@@ -87,8 +87,8 @@ impl Uploads {
     pub(crate) fn progress(&self) -> Vec<internal::Incoming> {
         let mut checks = 0;
         let progress = |upload: &Arc<Upload>| internal::Incoming {
-            material: upload.spec().material.clone(),
-            generation: upload.spec().generation,
+            material: upload.spec().replica.material.clone(),
+            generation: upload.spec().replica.generation,
             offset: upload.durable(),
             check: upload.check_status().filter(|_| {
                 checks += 1;
@@ -121,23 +121,26 @@ impl Uploads {
             let spec = upload.spec();
             // A deferred size may have been declared since.
             let same_size = spec.size == reserve.size || reserve.size == SIZE_DEFERRED;
-            if reserve.gives_back && spec.generation == reserve.generation {
+            if reserve.gives_back && spec.replica.generation == reserve.generation {
                 return upload.release_if_empty(store).await;
             }
-            if spec.generation == reserve.generation && same_size {
+            if spec.replica.generation == reserve.generation && same_size {
                 return Ok(());
             }
-            if spec.generation >= reserve.generation {
+            if spec.replica.generation >= reserve.generation {
                 return Err(Problem::new(
                     Code::StaleGeneration,
-                    format!("the upload of {} is assigned under generation {}", reserve.material, spec.generation),
+                    format!(
+                        "the upload of {} is assigned under generation {}",
+                        reserve.material, spec.replica.generation
+                    ),
                 ));
             }
         }
         // Check replicas after uploads: a completing upload is added to the replicas before it is removed from the
         // uploads.
         if let Some(blob) = store.blobs.get(&reserve.material) {
-            return match blob.manifest().generation == reserve.generation {
+            return match blob.manifest().replica.generation == reserve.generation {
                 true => Ok(()),
                 false => Err(Problem::new(
                     Code::NotReady,
@@ -185,7 +188,7 @@ impl Uploads {
     pub(crate) fn restore(store: &Arc<ReplicaStore>, interrupted: Vec<IncomingReplica>) {
         for incoming in interrupted {
             let reservation = store.space.restore_reservation(incoming.space_needed());
-            let id = incoming.spec().material.clone();
+            let id = incoming.spec().replica.material.clone();
             let idle = incoming.idle_time();
             store.uploads.uploads.write().insert(id, Arc::new(Upload::new(incoming, reservation, idle)));
         }
@@ -199,7 +202,7 @@ impl Uploads {
                 let (restored, owner) = (Arc::clone(&upload), Arc::clone(&store));
                 let restoring = store.tasks.spawn(async move {
                     if let Err(problem) = restored.offset(&owner).await {
-                        tracing::warn!(material = %restored.spec().material, %problem, "cannot restore an interrupted upload");
+                        tracing::warn!(material = %restored.spec().replica.material, %problem, "cannot restore an interrupted upload");
                     }
                 });
                 // A check can be slow, so do not let it delay the other uploads.
@@ -215,7 +218,7 @@ impl Uploads {
     /// Aborts an upload if its generation is at most `generation`, and moves its data to the trash. Returns whether it
     /// did.
     pub(crate) async fn abort(store: &Arc<ReplicaStore>, id: &MaterialId, generation: Generation) -> io::Result<bool> {
-        let Some(upload) = store.uploads.get(id).filter(|upload| upload.spec().generation <= generation) else {
+        let Some(upload) = store.uploads.get(id).filter(|upload| upload.spec().replica.generation <= generation) else {
             return Ok(false);
         };
         let mut state = loop {

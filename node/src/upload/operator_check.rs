@@ -80,7 +80,7 @@ impl Upload {
         blake3: &str,
     ) -> Result<CheckVerdict, Problem> {
         let spec = self.spec();
-        let is_part = spec.concat.as_deref() == Some(tus::PARTIAL);
+        let is_part = spec.replica.concat.as_deref() == Some(tus::PARTIAL);
         let is_exempt = is_part || spec.context.is_output || self.size() == 0;
         let Some(checks) = store.checks.as_ref().filter(|_| !is_exempt) else { return Ok(CheckVerdict::Accepted) };
         let failed = self.check_state.failed.lock().clone();
@@ -108,7 +108,7 @@ impl Upload {
                 Ok(verdict)
             }
             Err(CheckUnavailable(reason)) => {
-                tracing::warn!(material = %spec.material, reason, "cannot check upload; will retry");
+                tracing::warn!(material = %spec.replica.material, reason, "cannot check upload; will retry");
                 self.check_state.fail(reason.clone());
                 Err(not_checked(self, &reason))
             }
@@ -117,7 +117,7 @@ impl Upload {
 
     /// Reports the check result if the coordinators' protocol supports it.
     fn report_check(&self, store: &Arc<ReplicaStore>, result: CheckResult) {
-        let (id, generation) = (self.spec().material.clone(), self.spec().generation);
+        let (id, generation) = (self.spec().replica.material.clone(), self.spec().replica.generation);
         if let Some(reason) = &result.not_scanned {
             tracing::warn!(material = %id, reason, "accepted an upload without a scan");
         }
@@ -133,10 +133,10 @@ impl Upload {
         state: &mut WriterState,
         reason: String,
     ) -> Problem {
-        let (id, generation) = (self.spec().material.clone(), self.spec().generation);
+        let (id, generation) = (self.spec().replica.material.clone(), self.spec().replica.generation);
         tracing::warn!(material = %id, reason, "the check rejected an upload");
         if let Some(checks) = &store.checks {
-            checks.rejections().remember(&id, self.spec().owner.clone(), reason.clone());
+            checks.rejections().remember(&id, self.spec().replica.owner.clone(), reason.clone());
         }
         let guard = store.failure_guard(&id);
         if let Err(error) = self.discard(store, state).await {
@@ -148,16 +148,16 @@ impl Upload {
 
     fn subject(&self, store: &ReplicaStore, checks: &UploadChecker, blake3: &str, secret: &str) -> CheckSubject {
         let spec = self.spec();
-        let id = &spec.material;
+        let id = &spec.replica.material;
         let mut url = format!("{}/v1/materials/{id}/file?check={secret}", store.url);
         if let Some(token) = store.auth.token_for_check(id, checks.total_timeout().as_secs() + TOKEN_MARGIN_S) {
             url = format!("{url}&token={token}");
         }
         CheckSubject {
             id: id.clone(),
-            name: spec.name.clone(),
+            name: spec.replica.name.clone(),
             size: self.size(),
-            media_type: spec.media_type.clone(),
+            media_type: spec.replica.media_type.clone(),
             blake3: blake3.to_owned(),
             space: spec.context.space.clone(),
             case: spec.context.case.as_ref().map(ToString::to_string),
@@ -173,6 +173,6 @@ impl Upload {
 }
 
 fn not_checked(upload: &Upload, reason: &str) -> Problem {
-    let id = &upload.spec().material;
+    let id = &upload.spec().replica.material;
     Problem::new(Code::NotChecked, format!("{id} was received completely but could not be checked yet: {reason}"))
 }

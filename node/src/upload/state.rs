@@ -148,7 +148,7 @@ impl Upload {
         }
         match state {
             WriterState::Open(writer) => Ok(writer.as_mut()),
-            _ => Err(Problem::new(Code::Gone, format!("the upload of {} has ended", self.spec().material))),
+            _ => Err(Problem::new(Code::Gone, format!("the upload of {} has ended", self.spec().replica.material))),
         }
     }
 
@@ -171,13 +171,13 @@ impl Upload {
     pub(super) fn unregister(self: &Arc<Self>, store: &ReplicaStore) {
         self.reservation.set_left(0);
         let mut uploads = store.uploads.uploads.write();
-        if uploads.get(&self.spec().material).is_some_and(|other| Arc::ptr_eq(other, self)) {
-            uploads.remove(&self.spec().material);
+        if uploads.get(&self.spec().replica.material).is_some_and(|other| Arc::ptr_eq(other, self)) {
+            uploads.remove(&self.spec().replica.material);
         }
     }
 
     pub(crate) fn mismatch(&self, requested: u64, current: u64) -> Problem {
-        let id = &self.spec().material;
+        let id = &self.spec().replica.material;
         Problem::new(Code::OffsetMismatch, format!("the upload of {id} is at offset {current}, not {requested}"))
     }
 }

@@ -33,7 +33,7 @@ pub(super) async fn slide(
 async fn describe(pixels: &PixelService, id: &str) -> Result<Response, ImageRequestError> {
     let blob = require_replica(pixels, id)?;
     let slide = open_slide(pixels, &blob).await?;
-    let mut info = slide_info(&slide.slide, &blob.manifest().material, &blob.name());
+    let mut info = slide_info(&slide.slide, &blob.manifest().replica.material, &blob.name());
     // A damaged profile must not hide the slide. The profile's route reports the error.
     let profile = match pixels.engine.icc_profile(&slide).await {
         Err(problem) if problem.code == Code::DamagedSlide => None,
