@@ -1,6 +1,6 @@
 //! API methods for logins, users, teams and cases.
 
-use crate::{Client, ClientError, transport::Call};
+use crate::{Client, ClientError, operations};
 use microtome_proto::{
     CaseId, InvitationId, SessionId, TeamId, UserId,
     account::{
@@ -11,9 +11,7 @@ use microtome_proto::{
     },
     material::Material,
     page::{Page, PageQuery},
-    text::percent_encoded,
 };
-use reqwest::Method;
 
 impl Client {
     /// `POST /v1/login`. Not retried, because failed attempts are rate-limited.
@@ -22,7 +20,7 @@ impl Client {
     /// Error codes include `wrong_login` and `too_many_requests`.
     pub async fn log_in(&self, name: &str, password: &str) -> Result<LoggedIn, ClientError> {
         let login = Login { name: name.to_owned(), password: Confidential(password.to_owned()) };
-        self.send_json(&Call::post("/v1/login", &login)?.once()).await
+        self.send_json(&operations::login(&login)?.once()).await
     }
 
     /// `POST /v1/login/refresh`.
@@ -30,7 +28,7 @@ impl Client {
     /// # Errors
     /// `unauthorized` or `token_revoked` if the user must log in again.
     pub async fn refresh_login(&self, refresh_token: &Confidential) -> Result<LoggedIn, ClientError> {
-        self.send_json(&Call::post("/v1/login/refresh", &Refresh { refresh_token: refresh_token.clone() })?).await
+        self.send_json(&operations::refresh_login(&Refresh { refresh_token: refresh_token.clone() })?).await
     }
 
     /// `POST /v1/logout`.
@@ -38,7 +36,7 @@ impl Client {
     /// # Errors
     /// `conflict` if the token does not belong to a session.
     pub async fn log_out(&self) -> Result<(), ClientError> {
-        self.send(&Call::new(Method::POST, "/v1/logout")).await.map(|_| ())
+        self.send(&operations::logout()).await.map(|_| ())
     }
 
     /// `GET /v1/me`.
@@ -46,7 +44,7 @@ impl Client {
     /// # Errors
     /// Fails if no server is reachable.
     pub async fn me(&self) -> Result<Me, ClientError> {
-        self.send_json(&Call::get("/v1/me")).await
+        self.send_json(&operations::show_me()).await
     }
 
     /// `PUT /v1/me/password`. Not retried, because failed attempts are rate-limited.
@@ -55,7 +53,7 @@ impl Client {
     /// Error codes include `wrong_login`.
     pub async fn change_password(&self, old: &str, new: &str) -> Result<(), ClientError> {
         let change = ChangePassword { old: Confidential(old.to_owned()), new: Confidential(new.to_owned()) };
-        self.send(&Call::new(Method::PUT, "/v1/me/password").json(&change)?.once()).await.map(|_| ())
+        self.send(&operations::change_password(&change)?.once()).await.map(|_| ())
     }
 
     /// `POST /v1/register`: creates an account for the caller. Not retried, because requests are rate-limited.
@@ -63,7 +61,7 @@ impl Client {
     /// # Errors
     /// `forbidden` if an invitation is required, `conflict` if the name is taken.
     pub async fn register_account(&self, request: &Register) -> Result<(), ClientError> {
-        self.send(&Call::post("/v1/register", request)?.once()).await.map(|_| ())
+        self.send(&operations::register(request)?.once()).await.map(|_| ())
     }
 
     /// `POST /v1/register/mail`: requests a registration link by e-mail.
@@ -72,7 +70,7 @@ impl Client {
     /// `forbidden` if the address may not register.
     pub async fn register_by_mail(&self, email: &str) -> Result<(), ClientError> {
         let request = RegisterByMail { email: email.to_owned() };
-        self.send(&Call::post("/v1/register/mail", &request)?.once()).await.map(|_| ())
+        self.send(&operations::register_by_mail(&request)?.once()).await.map(|_| ())
     }
 
     /// `POST /v1/login/forgotten`: sends a password reset link if the user exists.
@@ -81,7 +79,7 @@ impl Client {
     /// `conflict` if no e-mail can be sent.
     pub async fn forgot_password(&self, user: &str) -> Result<(), ClientError> {
         let request = ForgottenPassword { user: user.to_owned() };
-        self.send(&Call::post("/v1/login/forgotten", &request)?.once()).await.map(|_| ())
+        self.send(&operations::forgotten_password(&request)?.once()).await.map(|_| ())
     }
 
     /// `POST /v1/login/reset`: sets a new password using the token from a reset link.
@@ -91,7 +89,7 @@ impl Client {
     pub async fn reset_password(&self, token: &str, password: &str) -> Result<(), ClientError> {
         let request =
             ResetPassword { token: Confidential(token.to_owned()), password: Confidential(password.to_owned()) };
-        self.send(&Call::post("/v1/login/reset", &request)?.once()).await.map(|_| ())
+        self.send(&operations::reset_password(&request)?.once()).await.map(|_| ())
     }
 
     /// `PATCH /v1/me`.
@@ -99,7 +97,7 @@ impl Client {
     /// # Errors
     /// Error codes include `wrong_login`.
     pub async fn patch_me(&self, patch: &PatchMe) -> Result<User, ClientError> {
-        self.send_json(&Call::new(Method::PATCH, "/v1/me").json(patch)?.once()).await
+        self.send_json(&operations::update_me(patch)?.once()).await
     }
 
     /// `GET /v1/people`: searches for users by a part of their name.
@@ -107,7 +105,7 @@ impl Client {
     /// # Errors
     /// `forbidden` if the caller does not administer a team.
     pub async fn find_people(&self, text: &str) -> Result<Page<FoundUser>, ClientError> {
-        self.send_json(&Call::get("/v1/people").query("q", Some(text))).await
+        self.send_json(&operations::find_people().query("q", Some(text))).await
     }
 
     /// Fetches a page of `GET /v1/invitations`, for one team or all teams that the caller administers.
@@ -115,8 +113,8 @@ impl Client {
     /// # Errors
     /// Fails if no server is reachable.
     pub async fn invitations(&self, team: Option<&TeamId>, query: &PageQuery) -> Result<Page<Invitation>, ClientError> {
-        let call = Call::get("/v1/invitations").query("team", team).query("limit", query.limit);
-        self.send_json(&call.query("cursor", query.cursor.as_deref())).await
+        let call = operations::list_invitations().query("team", team);
+        self.page(call, query).await
     }
 
     /// `POST /v1/invitations`. Not retried, because each request creates an invitation.
@@ -124,7 +122,7 @@ impl Client {
     /// # Errors
     /// Error codes include `forbidden` and `conflict`.
     pub async fn invite(&self, request: &CreateInvitation) -> Result<CreatedInvitation, ClientError> {
-        self.send_json(&Call::post("/v1/invitations", request)?.once()).await
+        self.send_json(&operations::create_invitation(request)?.once()).await
     }
 
     /// `DELETE /v1/invitations/{id}`.
@@ -132,7 +130,7 @@ impl Client {
     /// # Errors
     /// Error codes include `not_found`.
     pub async fn revoke_invitation(&self, id: &InvitationId) -> Result<(), ClientError> {
-        self.send_delete(&Call::new(Method::DELETE, format!("/v1/invitations/{id}"))).await
+        self.send_delete(&operations::delete_invitation(id)).await
     }
 
     /// `POST /v1/invitations/accept`.
@@ -141,7 +139,7 @@ impl Client {
     /// `not_found` if the invitation is no longer valid.
     pub async fn accept_invitation(&self, token: &str) -> Result<Team, ClientError> {
         let request = AcceptInvitation { token: Confidential(token.to_owned()) };
-        self.send_json(&Call::post("/v1/invitations/accept", &request)?.once()).await
+        self.send_json(&operations::accept_invitation(&request)?.once()).await
     }
 
     /// Fetches a page of the users who have been inactive for `unused_for_s` seconds.
@@ -149,8 +147,8 @@ impl Client {
     /// # Errors
     /// Fails if no server is reachable.
     pub async fn unused_users(&self, unused_for_s: u64, query: &PageQuery) -> Result<Page<User>, ClientError> {
-        let call = Call::get("/v1/users").query("unused_for_s", Some(unused_for_s)).query("limit", query.limit);
-        self.send_json(&call.query("cursor", query.cursor.as_deref())).await
+        let call = operations::list_users().query("unused_for_s", Some(unused_for_s));
+        self.page(call, query).await
     }
 
     /// `DELETE /v1/users/{id}?materials=true`: disables the user, deletes their files, then deletes the user.
@@ -158,7 +156,7 @@ impl Client {
     /// # Errors
     /// Error codes include `not_found` and `conflict`.
     pub async fn delete_user_with_materials(&self, id: &UserId) -> Result<(), ClientError> {
-        self.send_delete(&Call::new(Method::DELETE, format!("/v1/users/{id}")).query("materials", Some(true))).await
+        self.send_delete(&operations::delete_user(id).query("materials", Some(true))).await
     }
 
     /// Fetches a page of `GET /v1/users`.
@@ -166,7 +164,7 @@ impl Client {
     /// # Errors
     /// Fails if no server is reachable.
     pub async fn users(&self, query: &PageQuery) -> Result<Page<User>, ClientError> {
-        self.page("/v1/users", query).await
+        self.page(operations::list_users(), query).await
     }
 
     /// `POST /v1/users`.
@@ -174,7 +172,7 @@ impl Client {
     /// # Errors
     /// `conflict` if the name is taken.
     pub async fn create_user(&self, request: &CreateUser) -> Result<User, ClientError> {
-        self.send_json(&Call::post("/v1/users", request)?.idempotent()).await
+        self.send_json(&operations::create_user(request)?.idempotent()).await
     }
 
     /// `PATCH /v1/users/{id}`.
@@ -182,7 +180,7 @@ impl Client {
     /// # Errors
     /// Error codes include `not_found` and `conflict`.
     pub async fn patch_user(&self, id: &UserId, patch: &PatchUser) -> Result<User, ClientError> {
-        self.send_json(&Call::new(Method::PATCH, format!("/v1/users/{id}")).json(patch)?).await
+        self.send_json(&operations::update_user(id, patch)?).await
     }
 
     /// `DELETE /v1/users/{id}`.
@@ -190,7 +188,7 @@ impl Client {
     /// # Errors
     /// Error codes include `not_found` and `conflict`.
     pub async fn delete_user(&self, id: &UserId) -> Result<(), ClientError> {
-        self.send_delete(&Call::new(Method::DELETE, format!("/v1/users/{id}"))).await
+        self.send_delete(&operations::delete_user(id)).await
     }
 
     /// `POST /v1/users/{id}/tokens`: creates a token for a service account. The token cannot be retrieved later.
@@ -202,7 +200,7 @@ impl Client {
         id: &UserId,
         request: &CreateAccessToken,
     ) -> Result<CreatedAccessToken, ClientError> {
-        self.send_json(&Call::post(format!("/v1/users/{id}/tokens"), request)?).await
+        self.send_json(&operations::create_user_token(id, request)?).await
     }
 
     /// Fetches a page of `GET /v1/users/{id}/sessions`.
@@ -210,7 +208,7 @@ impl Client {
     /// # Errors
     /// Error codes include `not_found`.
     pub async fn sessions(&self, id: &UserId, query: &PageQuery) -> Result<Page<Session>, ClientError> {
-        self.page(&format!("/v1/users/{id}/sessions"), query).await
+        self.page(operations::list_sessions(id), query).await
     }
 
     /// `DELETE /v1/users/{id}/sessions/{session}`.
@@ -218,7 +216,7 @@ impl Client {
     /// # Errors
     /// Error codes include `not_found`.
     pub async fn end_session(&self, id: &UserId, session: &SessionId) -> Result<(), ClientError> {
-        self.send_delete(&Call::new(Method::DELETE, format!("/v1/users/{id}/sessions/{session}"))).await
+        self.send_delete(&operations::end_session(id, session)).await
     }
 
     /// `POST /v1/tokens/revoke`.
@@ -226,9 +224,7 @@ impl Client {
     /// # Errors
     /// `bad_request` if the cluster did not issue the token, `forbidden` if it belongs to another user.
     pub async fn revoke_token(&self, token: &str) -> Result<(), ClientError> {
-        self.send(&Call::post("/v1/tokens/revoke", &Revoke { token: Confidential(token.to_owned()) })?)
-            .await
-            .map(|_| ())
+        self.send(&operations::revoke_token(&Revoke { token: Confidential(token.to_owned()) })?).await.map(|_| ())
     }
 
     /// Fetches a page of `GET /v1/teams`.
@@ -236,7 +232,7 @@ impl Client {
     /// # Errors
     /// Fails if no server is reachable.
     pub async fn teams(&self, query: &PageQuery) -> Result<Page<Team>, ClientError> {
-        self.page("/v1/teams", query).await
+        self.page(operations::list_teams(), query).await
     }
 
     /// `GET /v1/teams/{id}`.
@@ -244,7 +240,7 @@ impl Client {
     /// # Errors
     /// Error codes include `not_found`.
     pub async fn team(&self, id: &TeamId) -> Result<Team, ClientError> {
-        self.send_json(&Call::get(format!("/v1/teams/{id}"))).await
+        self.send_json(&operations::show_team(id)).await
     }
 
     /// `POST /v1/teams`.
@@ -252,7 +248,7 @@ impl Client {
     /// # Errors
     /// Error codes include `bad_request`.
     pub async fn create_team(&self, request: &CreateTeam) -> Result<Team, ClientError> {
-        self.send_json(&Call::post("/v1/teams", request)?.idempotent()).await
+        self.send_json(&operations::create_team(request)?.idempotent()).await
     }
 
     /// `PATCH /v1/teams/{id}`.
@@ -260,7 +256,7 @@ impl Client {
     /// # Errors
     /// Error codes include `not_found` and `forbidden`.
     pub async fn patch_team(&self, id: &TeamId, patch: &PatchTeam) -> Result<Team, ClientError> {
-        self.send_json(&Call::new(Method::PATCH, format!("/v1/teams/{id}")).json(patch)?).await
+        self.send_json(&operations::update_team(id, patch)?).await
     }
 
     /// `DELETE /v1/teams/{id}`.
@@ -268,7 +264,7 @@ impl Client {
     /// # Errors
     /// `conflict` if it has cases.
     pub async fn delete_team(&self, id: &TeamId) -> Result<(), ClientError> {
-        self.send_delete(&Call::new(Method::DELETE, format!("/v1/teams/{id}"))).await
+        self.send_delete(&operations::delete_team(id)).await
     }
 
     /// `PUT /v1/teams/{id}/members/{user}`. `user` is an ID or a name.
@@ -276,7 +272,7 @@ impl Client {
     /// # Errors
     /// `conflict` if the team would have no administrator.
     pub async fn put_member(&self, team: &TeamId, user: &str, role: TeamRole) -> Result<Team, ClientError> {
-        self.send_json(&Call::new(Method::PUT, member_path(team, user)).json(&PutMember { role })?).await
+        self.send_json(&operations::set_member(team, user, &PutMember { role })?).await
     }
 
     /// `DELETE /v1/teams/{id}/members/{user}`. `user` is an ID or a name.
@@ -284,7 +280,7 @@ impl Client {
     /// # Errors
     /// `conflict` if the team would have no administrator.
     pub async fn remove_member(&self, team: &TeamId, user: &str) -> Result<(), ClientError> {
-        self.send_delete(&Call::new(Method::DELETE, member_path(team, user))).await
+        self.send_delete(&operations::remove_member(team, user)).await
     }
 
     /// Fetches a page of `GET /v1/cases`, for one team or all of the caller's teams.
@@ -292,8 +288,8 @@ impl Client {
     /// # Errors
     /// `not_found` if the caller is not a member of the team.
     pub async fn cases(&self, team: Option<&TeamId>, query: &PageQuery) -> Result<Page<Case>, ClientError> {
-        let call = Call::get("/v1/cases").query("team", team).query("limit", query.limit);
-        self.send_json(&call.query("cursor", query.cursor.as_deref())).await
+        let call = operations::list_cases().query("team", team);
+        self.page(call, query).await
     }
 
     /// `GET /v1/cases/{id}`.
@@ -301,7 +297,7 @@ impl Client {
     /// # Errors
     /// Error codes include `not_found`.
     pub async fn case(&self, id: &CaseId) -> Result<Case, ClientError> {
-        self.send_json(&Call::get(format!("/v1/cases/{id}"))).await
+        self.send_json(&operations::show_case(id)).await
     }
 
     /// `POST /v1/cases`.
@@ -309,7 +305,7 @@ impl Client {
     /// # Errors
     /// `not_found` if the caller is not a member of the team.
     pub async fn create_case(&self, request: &CreateCase) -> Result<Case, ClientError> {
-        self.send_json(&Call::post("/v1/cases", request)?.idempotent()).await
+        self.send_json(&operations::create_case(request)?.idempotent()).await
     }
 
     /// `PATCH /v1/cases/{id}`.
@@ -317,7 +313,7 @@ impl Client {
     /// # Errors
     /// Error codes include `forbidden`.
     pub async fn patch_case(&self, id: &CaseId, patch: &PatchCase) -> Result<Case, ClientError> {
-        self.send_json(&Call::new(Method::PATCH, format!("/v1/cases/{id}")).json(patch)?).await
+        self.send_json(&operations::update_case(id, patch)?).await
     }
 
     /// `PATCH /v1/cases/{id}/status`.
@@ -325,7 +321,7 @@ impl Client {
     /// # Errors
     /// Error codes include `not_found`.
     pub async fn set_case_status(&self, id: &CaseId, patch: &PatchCaseStatus) -> Result<(), ClientError> {
-        self.send(&Call::new(Method::PATCH, format!("/v1/cases/{id}/status")).json(patch)?).await.map(drop)
+        self.send(&operations::set_case_status(id, patch)?).await.map(drop)
     }
 
     /// `DELETE /v1/cases/{id}`, with all its materials.
@@ -333,7 +329,7 @@ impl Client {
     /// # Errors
     /// Error codes include `forbidden`.
     pub async fn delete_case(&self, id: &CaseId) -> Result<(), ClientError> {
-        self.send_delete(&Call::new(Method::DELETE, format!("/v1/cases/{id}"))).await
+        self.send_delete(&operations::delete_case(id)).await
     }
 
     /// Fetches a page of `GET /v1/cases/{id}/materials`.
@@ -341,7 +337,7 @@ impl Client {
     /// # Errors
     /// Error codes include `not_found`.
     pub async fn materials_of_case(&self, id: &CaseId, query: &PageQuery) -> Result<Page<Material>, ClientError> {
-        self.page(&format!("/v1/cases/{id}/materials"), query).await
+        self.page(operations::list_materials_of_case(id), query).await
     }
 
     /// Fetches a page of `GET /v1/audit`.
@@ -349,10 +345,6 @@ impl Client {
     /// # Errors
     /// Error codes include `forbidden`.
     pub async fn audit(&self, query: &PageQuery) -> Result<Page<AuditEntry>, ClientError> {
-        self.page("/v1/audit", query).await
+        self.page(operations::list_audit(), query).await
     }
-}
-
-fn member_path(team: &TeamId, user: &str) -> String {
-    format!("/v1/teams/{team}/members/{}", percent_encoded(user))
 }

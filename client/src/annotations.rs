@@ -1,6 +1,6 @@
 //! API methods for the annotations of a slide.
 
-use crate::{Client, ClientError, transport::Call};
+use crate::{Client, ClientError, operations};
 use microtome_proto::{
     MaterialId,
     annotation::{AnnotationPage, AnnotationQuery, ChangeAnnotations, ChangedAnnotations},
@@ -12,7 +12,7 @@ impl Client {
     /// # Errors
     /// Error codes include `not_found`.
     pub async fn annotations(&self, id: &MaterialId, query: AnnotationQuery) -> Result<AnnotationPage, ClientError> {
-        let call = Call::get(format!("/v1/materials/{id}/annotations"));
+        let call = operations::list_annotations(id);
         self.send_json(&call.query("since", query.since).query("history", query.history)).await
     }
 
@@ -25,6 +25,6 @@ impl Client {
         id: &MaterialId,
         changes: &ChangeAnnotations,
     ) -> Result<ChangedAnnotations, ClientError> {
-        self.send_json(&Call::post(format!("/v1/materials/{id}/annotations"), changes)?).await
+        self.send_json(&operations::change_annotations(id, changes)?).await
     }
 }

@@ -7,18 +7,21 @@
 #![cfg_attr(test, allow(clippy::unwrap_used, clippy::expect_used, clippy::panic))]
 
 mod accounts;
-mod alerts_and_audit;
 mod annotations;
-mod archives_and_holds;
+mod archives;
+mod audit;
 mod backoff;
-mod backup;
 mod client;
+mod cluster_administration;
 mod credentials;
 mod download;
 mod error;
 mod events;
 mod internal_api;
-mod materials_and_nodes;
+mod materials;
+mod slides;
+#[rustfmt::skip]
+mod operations;
 mod partial_download;
 mod proxy_errors;
 mod recovery;
@@ -38,9 +41,9 @@ pub use credentials::{Credential, Credentials};
 pub use download::Downloaded;
 pub use error::ClientError;
 pub use events::Events;
-pub use materials_and_nodes::Tile;
 pub use response_body::ByteStream;
 pub use servers::check_address;
+pub use slides::Tile;
 pub use tls::TlsConfig;
 pub use upload::{Progress, Upload};
 pub use upload_journal::{FileKey, Journal, state_folder};

@@ -1,6 +1,6 @@
 //! API methods for pipelines, runs, batches and schedules.
 
-use crate::{ByteStream, Client, ClientError, transport::Call};
+use crate::{ByteStream, Client, ClientError, operations};
 use microtome_proto::{
     BatchId, MaterialId, RunId, ScheduleId,
     batch::{Batch, CreateBatch, CreateSchedule, PatchSchedule, Schedule},
@@ -8,7 +8,6 @@ use microtome_proto::{
     pipeline::{InstallPipeline, Pipeline},
     run::{CreateRun, LogStream, Run},
 };
-use reqwest::Method;
 
 impl Client {
     /// `GET /v1/pipelines`.
@@ -16,7 +15,7 @@ impl Client {
     /// # Errors
     /// Fails if no server is reachable.
     pub async fn pipelines(&self) -> Result<Page<Pipeline>, ClientError> {
-        self.send_json(&Call::get("/v1/pipelines")).await
+        self.send_json(&operations::list_pipelines()).await
     }
 
     /// `GET /v1/pipelines/{id}`. Accepts an ID, `NAME@VERSION`, or `NAME` for the latest version.
@@ -24,7 +23,7 @@ impl Client {
     /// # Errors
     /// Error codes include `not_found`.
     pub async fn pipeline(&self, name: &str) -> Result<Pipeline, ClientError> {
-        self.send_json(&Call::get(format!("/v1/pipelines/{name}"))).await
+        self.send_json(&operations::show_pipeline(name)).await
     }
 
     /// `POST /v1/pipelines`: installs a previously uploaded package.
@@ -32,7 +31,7 @@ impl Client {
     /// # Errors
     /// `conflict` if the package already belongs to another pipeline.
     pub async fn install_pipeline(&self, package: &MaterialId) -> Result<Pipeline, ClientError> {
-        self.send_json(&Call::post("/v1/pipelines", &InstallPipeline { package: package.clone() })?.idempotent()).await
+        self.send_json(&operations::install_pipeline(&InstallPipeline { package: package.clone() })?.idempotent()).await
     }
 
     /// `DELETE /v1/pipelines/{id}`.
@@ -40,7 +39,7 @@ impl Client {
     /// # Errors
     /// `conflict` if the pipeline has unfinished runs.
     pub async fn remove_pipeline(&self, name: &str) -> Result<(), ClientError> {
-        self.send_delete(&Call::new(Method::DELETE, format!("/v1/pipelines/{name}"))).await
+        self.send_delete(&operations::remove_pipeline(name)).await
     }
 
     /// `POST /v1/runs`.
@@ -48,7 +47,7 @@ impl Client {
     /// # Errors
     /// Error codes include `bad_run`.
     pub async fn create_run(&self, request: &CreateRun) -> Result<Run, ClientError> {
-        self.send_json(&Call::post("/v1/runs", request)?.idempotent()).await
+        self.send_json(&operations::create_run(request)?.idempotent()).await
     }
 
     /// `GET /v1/runs/{id}`.
@@ -56,7 +55,7 @@ impl Client {
     /// # Errors
     /// Error codes include `not_found`.
     pub async fn run(&self, id: &RunId) -> Result<Run, ClientError> {
-        self.send_json(&Call::get(format!("/v1/runs/{id}"))).await
+        self.send_json(&operations::show_run(id)).await
     }
 
     /// Fetches a page of `GET /v1/runs`.
@@ -64,7 +63,7 @@ impl Client {
     /// # Errors
     /// Fails if no server is reachable.
     pub async fn runs(&self, query: &PageQuery) -> Result<Page<Run>, ClientError> {
-        self.page("/v1/runs", query).await
+        self.page(operations::list_runs(), query).await
     }
 
     /// `POST /v1/runs/{id}/pause`.
@@ -72,7 +71,7 @@ impl Client {
     /// # Errors
     /// `conflict` if its program has ended.
     pub async fn pause_run(&self, id: &RunId) -> Result<Run, ClientError> {
-        self.send_json(&Call::new(Method::POST, format!("/v1/runs/{id}/pause"))).await
+        self.send_json(&operations::pause_run(id)).await
     }
 
     /// `POST /v1/runs/{id}/resume`.
@@ -80,7 +79,7 @@ impl Client {
     /// # Errors
     /// `conflict` if the run is not paused.
     pub async fn resume_run(&self, id: &RunId) -> Result<Run, ClientError> {
-        self.send_json(&Call::new(Method::POST, format!("/v1/runs/{id}/resume"))).await
+        self.send_json(&operations::resume_run(id)).await
     }
 
     /// `POST /v1/runs/{id}/cancel`.
@@ -88,7 +87,7 @@ impl Client {
     /// # Errors
     /// `conflict` if it has already finished.
     pub async fn cancel_run(&self, id: &RunId) -> Result<Run, ClientError> {
-        self.send_json(&Call::new(Method::POST, format!("/v1/runs/{id}/cancel"))).await
+        self.send_json(&operations::cancel_run(id)).await
     }
 
     /// `GET /v1/runs/{id}/logs/{stream}`: streams a log from `offset`, with `follow` until the run finishes.
@@ -102,7 +101,7 @@ impl Client {
         offset: u64,
         follow: bool,
     ) -> Result<ByteStream, ClientError> {
-        let call = Call::get(format!("/v1/runs/{id}/logs/{stream}"));
+        let call = operations::get_log(id, stream);
         self.stream(call.query("offset", Some(offset)).query("follow", follow.then_some(true))).await
     }
 
@@ -111,7 +110,7 @@ impl Client {
     /// # Errors
     /// Error codes include `bad_run`.
     pub async fn create_batch(&self, request: &CreateBatch) -> Result<Batch, ClientError> {
-        self.send_json(&Call::post("/v1/batches", request)?.idempotent()).await
+        self.send_json(&operations::create_batch(request)?.idempotent()).await
     }
 
     /// `GET /v1/batches/{id}`.
@@ -119,7 +118,7 @@ impl Client {
     /// # Errors
     /// Error codes include `not_found`.
     pub async fn batch(&self, id: &BatchId) -> Result<Batch, ClientError> {
-        self.send_json(&Call::get(format!("/v1/batches/{id}"))).await
+        self.send_json(&operations::show_batch(id)).await
     }
 
     /// Fetches a page of `GET /v1/batches`.
@@ -127,7 +126,7 @@ impl Client {
     /// # Errors
     /// Fails if no server is reachable.
     pub async fn batches(&self, query: &PageQuery) -> Result<Page<Batch>, ClientError> {
-        self.page("/v1/batches", query).await
+        self.page(operations::list_batches(), query).await
     }
 
     /// Fetches a page of `GET /v1/batches/{id}/runs`.
@@ -135,7 +134,7 @@ impl Client {
     /// # Errors
     /// Error codes include `not_found`.
     pub async fn batch_runs(&self, id: &BatchId, query: &PageQuery) -> Result<Page<Run>, ClientError> {
-        self.page(&format!("/v1/batches/{id}/runs"), query).await
+        self.page(operations::list_batch_runs(id), query).await
     }
 
     /// `POST /v1/batches/{id}/cancel`.
@@ -143,7 +142,7 @@ impl Client {
     /// # Errors
     /// `conflict` if it has already finished.
     pub async fn cancel_batch(&self, id: &BatchId) -> Result<Batch, ClientError> {
-        self.send_json(&Call::new(Method::POST, format!("/v1/batches/{id}/cancel"))).await
+        self.send_json(&operations::cancel_batch(id)).await
     }
 
     /// `POST /v1/schedules`.
@@ -151,7 +150,7 @@ impl Client {
     /// # Errors
     /// `bad_request` if the cron expression is invalid.
     pub async fn create_schedule(&self, request: &CreateSchedule) -> Result<Schedule, ClientError> {
-        self.send_json(&Call::post("/v1/schedules", request)?.idempotent()).await
+        self.send_json(&operations::create_schedule(request)?.idempotent()).await
     }
 
     /// `GET /v1/schedules`.
@@ -159,7 +158,7 @@ impl Client {
     /// # Errors
     /// Fails if no server is reachable.
     pub async fn schedules(&self) -> Result<Page<Schedule>, ClientError> {
-        self.send_json(&Call::get("/v1/schedules")).await
+        self.send_json(&operations::list_schedules()).await
     }
 
     /// `PATCH /v1/schedules/{id}`.
@@ -167,7 +166,7 @@ impl Client {
     /// # Errors
     /// Error codes include `not_found`.
     pub async fn patch_schedule(&self, id: &ScheduleId, patch: &PatchSchedule) -> Result<Schedule, ClientError> {
-        self.send_json(&Call::new(Method::PATCH, format!("/v1/schedules/{id}")).json(patch)?).await
+        self.send_json(&operations::update_schedule(id, patch)?).await
     }
 
     /// `POST /v1/schedules/{id}/run`: starts the schedule's batch now. Not retried, because each request starts one.
@@ -175,7 +174,7 @@ impl Client {
     /// # Errors
     /// `conflict` if the previous batch is still in progress.
     pub async fn run_schedule(&self, id: &ScheduleId) -> Result<Schedule, ClientError> {
-        self.send_json(&Call::new(Method::POST, format!("/v1/schedules/{id}/run")).once()).await
+        self.send_json(&operations::run_schedule(id).once()).await
     }
 
     /// `DELETE /v1/schedules/{id}`.
@@ -183,6 +182,6 @@ impl Client {
     /// # Errors
     /// Error codes include `not_found`.
     pub async fn delete_schedule(&self, id: &ScheduleId) -> Result<(), ClientError> {
-        self.send_delete(&Call::new(Method::DELETE, format!("/v1/schedules/{id}"))).await
+        self.send_delete(&operations::delete_schedule(id)).await
     }
 }

@@ -1,14 +1,12 @@
 //! API methods for spaces and their files.
 
-use crate::{Client, ClientError, transport::Call};
+use crate::{Client, ClientError, operations};
 use microtome_proto::{
     limits::PAGE_ITEMS_MAX,
     material::Material,
     page::{Page, PageQuery},
     space::{ArrivalNotice, FilesQuery, PatchSpace, Space, SpaceFile, SpaceFiles},
-    text::percent_encoded,
 };
-use reqwest::Method;
 use unicode_normalization::UnicodeNormalization as _;
 
 impl Client {
@@ -17,7 +15,7 @@ impl Client {
     /// # Errors
     /// Fails if no server is reachable.
     pub async fn spaces(&self, query: &PageQuery) -> Result<Page<Space>, ClientError> {
-        self.page("/v1/spaces", query).await
+        self.page(operations::list_spaces(), query).await
     }
 
     /// `GET /v1/spaces/{space}`.
@@ -25,7 +23,7 @@ impl Client {
     /// # Errors
     /// Error codes include `not_found`.
     pub async fn space(&self, name: &str) -> Result<Space, ClientError> {
-        self.send_json(&Call::get(path_of(name))).await
+        self.send_json(&operations::show_space(name)).await
     }
 
     #[doc(hidden)]
@@ -45,7 +43,7 @@ impl Client {
     /// # Errors
     /// Error codes include `forbidden`.
     pub async fn put_space(&self, name: &str, description: &PatchSpace) -> Result<Space, ClientError> {
-        self.send_json(&Call::new(Method::PUT, path_of(name)).json(description)?).await
+        self.send_json(&operations::describe_space(name, description)?).await
     }
 
     /// `PATCH /v1/spaces/{space}`.
@@ -53,7 +51,7 @@ impl Client {
     /// # Errors
     /// Error codes include `not_found`.
     pub async fn patch_space(&self, name: &str, patch: &PatchSpace) -> Result<Space, ClientError> {
-        self.send_json(&Call::new(Method::PATCH, path_of(name)).json(patch)?).await
+        self.send_json(&operations::update_space(name, patch)?).await
     }
 
     /// `POST /v1/spaces/{space}/arrivals`: sends one notification that files have arrived.
@@ -61,8 +59,7 @@ impl Client {
     /// # Errors
     /// `bad_request` if a recipient is not allowed.
     pub async fn notify_arrival(&self, space: &str, notice: &ArrivalNotice) -> Result<(), ClientError> {
-        let call = Call::new(Method::POST, format!("{}/arrivals", path_of(space)));
-        self.send(&call.json(notice)?).await.map(drop)
+        self.send(&operations::tell_arrival(space, notice)?).await.map(drop)
     }
 
     /// `DELETE /v1/spaces/{space}`.
@@ -70,7 +67,7 @@ impl Client {
     /// # Errors
     /// `conflict` if the space is not empty.
     pub async fn delete_space(&self, name: &str) -> Result<(), ClientError> {
-        self.send_delete(&Call::new(Method::DELETE, path_of(name))).await
+        self.send_delete(&operations::delete_space(name)).await
     }
 
     /// Fetches a page of the materials in a space.
@@ -78,8 +75,8 @@ impl Client {
     /// # Errors
     /// Error codes include `forbidden`.
     pub async fn materials_in(&self, space: &str, query: &PageQuery) -> Result<Page<Material>, ClientError> {
-        let call = Call::get("/v1/materials").query("space", Some(space));
-        self.send_json(&call.query("limit", query.limit).query("cursor", query.cursor.as_deref())).await
+        let call = operations::list_materials().query("space", Some(space));
+        self.page(call, query).await
     }
 
     /// Fetches a page of `GET /v1/spaces/{space}/files`.
@@ -88,7 +85,7 @@ impl Client {
     /// Error codes include `forbidden`.
     pub async fn files(&self, space: &str, query: &FilesQuery) -> Result<SpaceFiles, ClientError> {
         let FilesQuery { prefix, delimiter, limit, cursor } = query;
-        let call = Call::get(format!("{}/files", path_of(space))).query("prefix", prefix.as_deref());
+        let call = operations::list_files_of_space(space).query("prefix", prefix.as_deref());
         let call = call.query("delimiter", delimiter.as_deref()).query("limit", *limit);
         self.send_json(&call.query("cursor", cursor.as_deref())).await
     }
@@ -114,22 +111,5 @@ impl Client {
             }
             query.cursor = page.next_cursor;
         }
-    }
-}
-
-/// Percent-encodes the name, which may contain any character, including slashes.
-fn path_of(space: &str) -> String {
-    format!("/v1/spaces/{}", percent_encoded(space))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_space_name_is_encoded_as_one_path_segment() {
-        assert_eq!(path_of("lab-7_b~"), "/v1/spaces/lab-7_b~");
-        assert_eq!(path_of("partners/bob"), "/v1/spaces/partners%2Fbob");
-        assert_eq!(path_of(".. ä?"), "/v1/spaces/%2E%2E%20%C3%A4%3F");
     }
 }

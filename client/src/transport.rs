@@ -3,13 +3,17 @@
 //! Retried requests are safe to repeat: they are read-only, idempotent, or carry an idempotency key.
 
 use crate::{
-    Client, ClientError,
+    ByteStream, Client, ClientError,
     backoff::Backoff,
     error::{cause, innermost, tls_error},
     proxy_errors,
 };
 use bytes::Bytes;
-use microtome_proto::{Code, Problem};
+use microtome_proto::{
+    Code, Problem,
+    page::{Page, PageQuery},
+    text::percent_encoded,
+};
 use rand::Rng as _;
 use reqwest::{
     Method, Response, StatusCode, Url,
@@ -17,6 +21,7 @@ use reqwest::{
 };
 use serde::{Serialize, de::DeserializeOwned};
 use std::{
+    fmt::Display,
     io,
     time::{Duration, Instant},
 };
@@ -142,6 +147,11 @@ impl Call {
     }
 }
 
+/// Percent-encodes a path parameter, which may contain any character, including slashes.
+pub(crate) fn segment(value: impl Display) -> String {
+    percent_encoded(&value.to_string())
+}
+
 impl Client {
     /// Sends `call` until it succeeds, fails permanently or reaches the deadline.
     pub(crate) async fn send(&self, call: &Call) -> Result<CallResponse, ClientError> {
@@ -203,6 +213,18 @@ impl Client {
         let response = self.send(call).await?;
         serde_json::from_slice(&response.body)
             .map_err(|error| ClientError::protocol(&response.server, format!("invalid JSON: {error}")))
+    }
+
+    pub(crate) async fn stream(&self, call: Call) -> Result<ByteStream, ClientError> {
+        Ok(ByteStream::new(self.send(&call.streamed()).await?))
+    }
+
+    pub(crate) async fn page<T: DeserializeOwned>(
+        &self,
+        call: Call,
+        query: &PageQuery,
+    ) -> Result<Page<T>, ClientError> {
+        self.send_json(&call.query("limit", query.limit).query("cursor", query.cursor.as_deref())).await
     }
 
     /// Sends a delete request. "Not found" on a retry counts as success if an earlier attempt may have been executed.
@@ -395,5 +417,17 @@ impl FailedAttempt {
     fn timed_out(server: &str) -> Self {
         let error = ClientError::Unreachable { servers: server.to_owned(), cause: "the request timed out".to_owned() };
         Self { retryable: true, ..Self::permanent(error) }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::operations;
+
+    #[test]
+    fn a_path_parameter_is_encoded_as_one_segment() {
+        assert_eq!(operations::show_space("lab-7_b~").path, "/v1/spaces/lab-7_b~");
+        assert_eq!(operations::show_space("partners/bob").path, "/v1/spaces/partners%2Fbob");
+        assert_eq!(operations::show_space(".. ä?").path, "/v1/spaces/%2E%2E%20%C3%A4%3F");
     }
 }

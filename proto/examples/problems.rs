@@ -12,7 +12,7 @@ pub fn markdown() -> String {
     let mut text = String::from(
         "# Problems\n\nEach error is `application/problem+json` (RFC 9457). Its `code` never changes its meaning; \
          `detail` says what happened, to what, and why. Servers show the same list at `/docs/problems`, which a \
-         problem's `type` links to. `cargo xtask docs` generates this file from `proto/src/problem.rs`.\n\n| code | \
+         problem's `type` links to. `cargo xtask generate` generates this file from `proto/src/problem.rs`.\n\n| code | \
          status | title | cause | remedy |\n|---|---|---|---|---|\n",
     );
     for code in Code::ALL {

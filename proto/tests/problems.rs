@@ -9,5 +9,8 @@ fn the_documentation_matches_the_codes() {
     let written = include_str!("../../docs/problems.md");
     let expected = problems::markdown();
     let differs = written.lines().zip(expected.lines()).find(|(written, expected)| written != expected);
-    assert!(written == expected, "docs/problems.md is out of date: run 'cargo xtask docs'; it differs at {differs:?}");
+    assert!(
+        written == expected,
+        "docs/problems.md is out of date: run 'cargo xtask generate'; it differs at {differs:?}"
+    );
 }

@@ -83,32 +83,6 @@ async fn every_route_is_described() {
     }
 }
 
-/// The client shares its types with the handlers, but names the paths itself.
-#[tokio::test]
-async fn the_client_calls_only_described_paths() {
-    let cluster = Cluster::start(1, 0).await;
-    let url = format!("{}/openapi.json", cluster.coordinators[0].url);
-    let description: Value = serde_json::from_slice(&cluster.get(&url).await).unwrap();
-    let matches = |described: &String, called: &str| {
-        let is_same = |(described, called): (&str, &str)| described == called || called.starts_with('{');
-        described.split('/').count() == called.split('/').count()
-            && described.split('/').zip(called.split('/')).all(is_same)
-    };
-    let mut calls = 0;
-    for entry in fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("client/src")).unwrap() {
-        let source = fs::read_to_string(entry.unwrap().path()).unwrap();
-        for rest in source.split("#[cfg(test)]").next().unwrap().split("\"/v1/").skip(1) {
-            let path = format!("/v1/{}", rest.split('"').next().unwrap().trim_end_matches("{query}"));
-            assert!(
-                description["paths"].as_object().unwrap().keys().any(|described| matches(described, &path)),
-                "{path}"
-            );
-            calls += 1;
-        }
-    }
-    assert!(calls > 70, "found only {calls} calls");
-}
-
 /// Extracts the route patterns from the sources under `folder`.
 fn routes(folder: &Path) -> Vec<String> {
     let mut found = Vec::new();

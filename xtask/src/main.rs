@@ -20,18 +20,18 @@ use std::{
 };
 
 const USAGE: &str = "\
-cargo xtask test    all checks: format, lints, Rust tests, external validators and clients, the web page in a browser
-cargo xtask soak    the long forms: chaos with more seeds, 10,000 idle connections, thousands of generated API calls
-cargo xtask iiif    only the IIIF validators
-cargo xtask tus     only the tus clients
-cargo xtask openapi only the generated API calls, in the long form; options: --examples N, --seed N
-cargo xtask page    only the web page
-cargo xtask agree   compares the slide reader with OpenSlide; options: --only KIND, --regions N, --seed N
-cargo xtask package builds the Debian package, archives and container image; option: --program FILE
-cargo xtask files   only the checks of the package, its units, the compose file and the Kubernetes manifests
-cargo xtask debian  installs, operates, upgrades and removes the package in Debian with systemd; option: --program FILE
-cargo xtask docs    regenerates docs/problems.md
-cargo xtask fix     formats the code and applies clippy's fixes";
+cargo xtask test     all checks: format, lints, Rust tests, external validators and clients, the web page in a browser
+cargo xtask soak     the long forms: chaos with more seeds, 10,000 idle connections, thousands of generated API calls
+cargo xtask iiif     only the IIIF validators
+cargo xtask tus      only the tus clients
+cargo xtask openapi  only the generated API calls, in the long form; options: --examples N, --seed N
+cargo xtask page     only the web page
+cargo xtask agree    compares the slide reader with OpenSlide; options: --only KIND, --regions N, --seed N
+cargo xtask package  builds the Debian package, archives and container image; option: --program FILE
+cargo xtask files    only the checks of the package, its units, the compose file and the Kubernetes manifests
+cargo xtask debian   installs, operates, upgrades and removes the package in Debian with systemd; option: --program FILE
+cargo xtask generate regenerates docs/problems.md, the client's operations and the page's API types
+cargo xtask fix      formats the code and applies clippy's fixes";
 
 fn main() -> ExitCode {
     let task = env::args().nth(1).unwrap_or_default();
@@ -46,7 +46,7 @@ fn main() -> ExitCode {
         "package" => package::all(&env::args().skip(2).collect::<Vec<_>>()),
         "files" => program().and_then(|()| package::check::check()),
         "debian" => package::in_debian::check(&env::args().skip(2).collect::<Vec<_>>()),
-        "docs" => docs(),
+        "generate" => generate(),
         "fix" => fix(),
         _ => {
             eprintln!("{USAGE}");
@@ -188,8 +188,16 @@ fn fix() -> Outcome {
     step("format", cargo().args(["fmt", "--all"]))
 }
 
-/// Regenerates the list of problem codes. A test fails if it is out of date.
-fn docs() -> Outcome {
+/// Regenerates the files that are derived from the source. Tests fail if one is out of date.
+fn generate() -> Outcome {
+    // The client may not compile until its operations exist, and the coordinator does not depend on it.
+    let test = ["test", "--locked", "-p", "microtome-coordinator", "--lib", "generated_client"];
+    step("the client's operations", cargo().args(test).env("MICROTOME_GENERATE", "1"))?;
+    packages().and_then(|()| program())?;
+    step(
+        "the page's API types",
+        npm().args(["run", "api-types"]).env("MICROTOME_BIN", target().join("debug/microtome")),
+    )?;
     let output = servers::succeed(
         cargo()
             .args(["run", "--quiet", "--locked", "-p", "microtome-proto", "--example", "problems"])

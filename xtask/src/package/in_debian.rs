@@ -6,7 +6,7 @@ use crate::{Outcome, cargo, has, step, target};
 use std::process::Command;
 
 const SUITE: &str = "bookworm";
-/// What a minimal server has, and the package's recommendations. The machines cannot reach a mirror.
+/// The packages of a minimal server, and those that ours recommends. The machines cannot reach a mirror.
 const PACKAGES: &str = "systemd,systemd-sysv,dbus,sudo,curl,openssl,ca-certificates,bubblewrap";
 /// Runs in the new root's folder. debootstrap cannot resolve podman's dependencies.
 const ADD_PODMAN: &str = "cp /etc/hosts etc/; mount -t proc proc proc; chroot . apt-get update; \

@@ -15,6 +15,8 @@ pub(super) mod server_routes;
 pub(super) mod tags;
 
 #[cfg(test)]
+mod client_generation_tests;
+#[cfg(test)]
 mod tests;
 
 use axum::{

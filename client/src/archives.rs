@@ -1,14 +1,11 @@
-//! API methods that archive materials and protect them against deletion.
+//! API methods that move materials to and from archives.
 
-use crate::{Client, ClientError, transport::Call};
+use crate::{Client, ClientError, operations};
 use microtome_proto::{
     MaterialId,
     archive::{ArchiveListing, ArchiveRecovery, RecoverFromArchive},
-    hold::PatchHold,
     material::Material,
-    text::percent_encoded,
 };
-use reqwest::Method;
 
 impl Client {
     /// `POST /v1/materials/{id}/archive`: starts archiving.
@@ -16,7 +13,7 @@ impl Client {
     /// # Errors
     /// `conflict` if no archive is configured for the material, or a run uses it.
     pub async fn archive_material(&self, id: &MaterialId) -> Result<Material, ClientError> {
-        self.send_json(&Call::new(Method::POST, format!("/v1/materials/{id}/archive"))).await
+        self.send_json(&operations::archive_material(id)).await
     }
 
     /// `POST /v1/materials/{id}/unarchive`: starts restoring.
@@ -24,15 +21,7 @@ impl Client {
     /// # Errors
     /// Error codes include `not_found`.
     pub async fn unarchive_material(&self, id: &MaterialId) -> Result<Material, ClientError> {
-        self.send_json(&Call::new(Method::POST, format!("/v1/materials/{id}/unarchive"))).await
-    }
-
-    /// `PATCH /v1/materials/{id}/hold`.
-    ///
-    /// # Errors
-    /// `forbidden` if the caller is not an administrator.
-    pub async fn patch_hold(&self, id: &MaterialId, patch: &PatchHold) -> Result<Material, ClientError> {
-        self.send_json(&Call::new(Method::PATCH, format!("/v1/materials/{id}/hold")).json(patch)?).await
+        self.send_json(&operations::unarchive_material(id)).await
     }
 
     /// `GET /v1/recovery/archives/{name}`: lists a page of the materials in an archive that the cluster does not know there.
@@ -44,8 +33,7 @@ impl Client {
         name: &str,
         after: Option<&MaterialId>,
     ) -> Result<ArchiveListing, ClientError> {
-        self.send_json(&Call::get(format!("/v1/recovery/archives/{}", percent_encoded(name))).query("after", after))
-            .await
+        self.send_json(&operations::list_unknown_in_archive(name).query("after", after)).await
     }
 
     /// `POST /v1/recovery/archives/{name}`.
@@ -57,6 +45,6 @@ impl Client {
         name: &str,
         request: &RecoverFromArchive,
     ) -> Result<Vec<ArchiveRecovery>, ClientError> {
-        self.send_json(&Call::post(format!("/v1/recovery/archives/{}", percent_encoded(name)), request)?).await
+        self.send_json(&operations::recover_from_archive(name, request)?).await
     }
 }

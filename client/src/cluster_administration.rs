@@ -1,0 +1,154 @@
+//! API methods for nodes, coordinators, rebalancing, alerts and backups.
+
+use crate::{ByteStream, Client, ClientError, operations, transport::Call};
+use microtome_proto::{
+    CoordinatorId, NodeId,
+    alert::Alerts,
+    cluster::{AddCoordinator, Cluster as ClusterInfo, Coordinator},
+    node::{Candidate, Node},
+    operation::{
+        BeginMaintenance, MaintenanceResult, NodeOperationResult, Operation, OperationOptions, RebalanceResult,
+    },
+    page::{Page, PageQuery},
+};
+
+impl Client {
+    /// Fetches a page of `GET /v1/nodes`.
+    ///
+    /// # Errors
+    /// Fails if no server is reachable.
+    pub async fn nodes(&self, query: &PageQuery) -> Result<Page<Node>, ClientError> {
+        self.page(operations::list_nodes(), query).await
+    }
+
+    /// `GET /v1/nodes/{id}`.
+    ///
+    /// # Errors
+    /// Error codes include `not_found`.
+    pub async fn node(&self, id: &NodeId) -> Result<Node, ClientError> {
+        self.send_json(&operations::show_node(id)).await
+    }
+
+    /// `POST /v1/nodes/{id}/{cordon|uncordon|drain|remove}`. Idempotent.
+    ///
+    /// # Errors
+    /// `conflict` if bytes would be lost, `gone` if the node was removed.
+    pub async fn operate(
+        &self,
+        id: &NodeId,
+        operation: Operation,
+        options: OperationOptions,
+    ) -> Result<NodeOperationResult, ClientError> {
+        let call = match operation {
+            Operation::Cordon => operations::cordon_node(id),
+            Operation::Uncordon => operations::uncordon_node(id),
+            Operation::Drain => operations::drain_node(id),
+            Operation::Remove => operations::remove_node(id),
+        };
+        self.send_json(&call.options(options)).await
+    }
+
+    /// `POST /v1/nodes/{id}/maintenance`: for `for_s` seconds, downtime of the node does not trigger repair.
+    ///
+    /// # Errors
+    /// `gone` if the node was removed.
+    pub async fn begin_maintenance(
+        &self,
+        id: &NodeId,
+        for_s: u64,
+        options: OperationOptions,
+    ) -> Result<MaintenanceResult, ClientError> {
+        self.send_json(&operations::begin_maintenance(id, &BeginMaintenance { for_s })?.options(options)).await
+    }
+
+    /// `DELETE /v1/nodes/{id}/maintenance`: ends the maintenance window.
+    ///
+    /// # Errors
+    /// `gone` if the node was removed.
+    pub async fn end_maintenance(
+        &self,
+        id: &NodeId,
+        options: OperationOptions,
+    ) -> Result<MaintenanceResult, ClientError> {
+        self.send_json(&operations::end_maintenance(id).options(options)).await
+    }
+
+    /// `POST /v1/cluster/rebalance`: moves replicas until disk usage is even.
+    ///
+    /// # Errors
+    /// Fails if no server is reachable.
+    pub async fn rebalance(&self, options: OperationOptions) -> Result<RebalanceResult, ClientError> {
+        self.send_json(&operations::rebalance().options(options)).await
+    }
+
+    /// `DELETE /v1/cluster/rebalance`: stops rebalancing.
+    ///
+    /// # Errors
+    /// Fails if no server is reachable.
+    pub async fn stop_rebalance(&self) -> Result<(), ClientError> {
+        self.send(&operations::leave_as_it_is()).await.map(|_| ())
+    }
+
+    /// Returns the candidate nodes for an upload of `size` bytes, best first.
+    ///
+    /// # Errors
+    /// Fails if no server is reachable.
+    pub async fn candidates(&self, size: u64) -> Result<Page<Candidate>, ClientError> {
+        self.send_json(&operations::list_candidates().query("size", Some(size))).await
+    }
+
+    /// `GET /v1/cluster`.
+    ///
+    /// # Errors
+    /// Fails if no server is reachable.
+    pub async fn cluster(&self) -> Result<ClusterInfo, ClientError> {
+        self.send_json(&operations::show_cluster()).await
+    }
+
+    /// `POST /v1/coordinators`: adds a coordinator and returns all members. Repeating the call resumes it.
+    ///
+    /// # Errors
+    /// `conflict` if the ID or URL is taken, or no coordinator with an empty data folder runs at the URL.
+    pub async fn add_coordinator(
+        &self,
+        new: &AddCoordinator,
+        options: OperationOptions,
+    ) -> Result<Vec<Coordinator>, ClientError> {
+        self.send_json(&operations::add_coordinator(new)?.options(options)).await
+    }
+
+    /// `DELETE /v1/coordinators/{id}`: removes a coordinator and returns the remaining members.
+    ///
+    /// # Errors
+    /// `conflict` if the cluster could not continue without it.
+    pub async fn remove_coordinator(
+        &self,
+        id: CoordinatorId,
+        options: OperationOptions,
+    ) -> Result<Vec<Coordinator>, ClientError> {
+        self.send_json(&operations::remove_coordinator(id).options(options)).await
+    }
+
+    /// `GET /v1/alerts`.
+    ///
+    /// # Errors
+    /// `forbidden` if the caller is not an administrator.
+    pub async fn alerts(&self) -> Result<Alerts, ClientError> {
+        self.send_json(&operations::list_alerts()).await
+    }
+
+    /// `GET /v1/cluster/backup`: streams a backup file, which ends with a hash of its contents.
+    ///
+    /// # Errors
+    /// `forbidden` if the caller is not an administrator.
+    pub async fn backup(&self) -> Result<ByteStream, ClientError> {
+        self.stream(operations::back_up_cluster()).await
+    }
+}
+
+impl Call {
+    /// Adds the `dry_run` and `force` parameters.
+    fn options(self, options: OperationOptions) -> Self {
+        self.query("dry_run", options.dry_run.then_some(true)).query("force", options.force.then_some(true))
+    }
+}

@@ -1,0 +1,134 @@
+//! API methods for materials and their files.
+
+use crate::{ByteStream, Client, ClientError, operations, transport::Call};
+use microtome_proto::{
+    MaterialId,
+    hold::PatchHold,
+    material::{CreateMaterial, Material, MoveMaterial, PatchMaterial},
+    page::{Page, PageQuery},
+};
+use reqwest::header::HeaderValue;
+use std::ops::Range;
+
+impl Client {
+    /// `POST /v1/materials`: reserves space and returns the upload URL, unless the content is already stored.
+    ///
+    /// # Errors
+    /// Error codes include `no_space`.
+    pub async fn create_material(&self, request: &CreateMaterial) -> Result<Material, ClientError> {
+        self.send_json(&operations::create_material(request)?.idempotent()).await
+    }
+
+    /// Like [`Self::create_material`], with an explicit idempotency key. All calls with the same `key` return the same
+    /// material, even from different processes.
+    ///
+    /// # Errors
+    /// Error codes include `no_space`.
+    pub async fn create_material_once(&self, request: &CreateMaterial, key: &str) -> Result<Material, ClientError> {
+        self.send_json(&operations::create_material(request)?.idempotency_key(key)).await
+    }
+
+    /// `GET /v1/materials/{id}`.
+    ///
+    /// # Errors
+    /// Error codes include `not_found`.
+    pub async fn material(&self, id: &MaterialId) -> Result<Material, ClientError> {
+        self.send_json(&operations::show_material(id)).await
+    }
+
+    /// `PUT /v1/materials/{id}/case`.
+    ///
+    /// # Errors
+    /// Error codes include `forbidden` and `not_found`.
+    pub async fn move_material(&self, id: &MaterialId, to: &MoveMaterial) -> Result<Material, ClientError> {
+        self.send_json(&operations::move_material(id, to)?).await
+    }
+
+    /// `POST /v1/materials/{id}/trash`.
+    ///
+    /// # Errors
+    /// Error codes include `forbidden` and `conflict`.
+    pub async fn trash_material(&self, id: &MaterialId) -> Result<Material, ClientError> {
+        self.send_json(&operations::trash_material(id)).await
+    }
+
+    /// `POST /v1/materials/{id}/restore`.
+    ///
+    /// # Errors
+    /// Error codes include `forbidden` and `conflict`.
+    pub async fn restore_material(&self, id: &MaterialId) -> Result<Material, ClientError> {
+        self.send_json(&operations::restore_material(id)).await
+    }
+
+    /// Fetches a page of `GET /v1/materials`.
+    ///
+    /// # Errors
+    /// Fails if no server is reachable.
+    pub async fn materials(&self, query: &PageQuery) -> Result<Page<Material>, ClientError> {
+        self.page(operations::list_materials(), query).await
+    }
+
+    /// Fetches a page of the materials with the given metadata, optionally limited to one space.
+    ///
+    /// # Errors
+    /// Fails if no server is reachable.
+    pub async fn materials_with(
+        &self,
+        metadata: &[(String, String)],
+        space: Option<&str>,
+        query: &PageQuery,
+    ) -> Result<Page<Material>, ClientError> {
+        let call = operations::list_materials().query("space", space);
+        let call = metadata.iter().fold(call, |call, (key, value)| call.query("where", Some(format!("{key}={value}"))));
+        self.page(call, query).await
+    }
+
+    /// `PATCH /v1/materials/{id}`.
+    ///
+    /// # Errors
+    /// Error codes include `not_found`.
+    pub async fn patch_material(&self, id: &MaterialId, patch: &PatchMaterial) -> Result<Material, ClientError> {
+        self.send_json(&operations::update_material(id, patch)?).await
+    }
+
+    /// `DELETE /v1/materials/{id}`.
+    ///
+    /// # Errors
+    /// Error codes include `not_found`.
+    pub async fn delete_material(&self, id: &MaterialId) -> Result<(), ClientError> {
+        self.send_delete(&operations::delete_material(id)).await
+    }
+
+    /// Streams the original file, or a range of it, from any replica.
+    ///
+    /// # Errors
+    /// Error codes include `not_found` and `range_not_satisfiable`.
+    pub async fn file(&self, id: &MaterialId, range: Option<Range<u64>>) -> Result<ByteStream, ClientError> {
+        self.stream(with_range(operations::get_file(id), range)).await
+    }
+
+    /// Requests the first byte of a file without waiting for a retry. This starts the restore of an archived material.
+    ///
+    /// # Errors
+    /// A problem with the status 503 while the file cannot be read.
+    pub async fn probe_file(&self, id: &MaterialId) -> Result<(), ClientError> {
+        self.send(&with_range(operations::get_file(id), Some(0..1)).once()).await.map(drop)
+    }
+
+    /// `PATCH /v1/materials/{id}/hold`.
+    ///
+    /// # Errors
+    /// `forbidden` if the caller is not an administrator.
+    pub async fn patch_hold(&self, id: &MaterialId, patch: &PatchHold) -> Result<Material, ClientError> {
+        self.send_json(&operations::hold_material(id, patch)?).await
+    }
+}
+
+/// Adds a `Range` header for the half-open `range`.
+pub(crate) fn with_range(call: Call, range: Option<Range<u64>>) -> Call {
+    let Some(range) = range.filter(|range| !range.is_empty()) else { return call };
+    match HeaderValue::from_str(&format!("bytes={}-{}", range.start, range.end - 1)) {
+        Ok(value) => call.header(reqwest::header::RANGE, value),
+        Err(_) => call,
+    }
+}

@@ -1,0 +1,324 @@
+//! The requests of the public API. Generated from the OpenAPI description by `cargo xtask generate`. Do not edit.
+
+use crate::{ClientError, transport::{Call, segment}};
+use reqwest::Method;
+use serde::Serialize;
+use std::fmt::Display;
+
+/// Returns a tile of the file's native grid.
+pub(crate) fn get_tile(id: impl Display, level: impl Display, column: impl Display, row: impl Display) -> Call { Call::new(Method::GET, format!("/tiles/{id}/{level}/{column}_{row}.jpg", id = segment(id), level = segment(level), column = segment(column), row = segment(row))) }
+
+/// Lists the problems that need an administrator.
+pub(crate) fn list_alerts() -> Call { Call::new(Method::GET, "/v1/alerts") }
+
+/// Lists the audit log, newest first.
+pub(crate) fn list_audit() -> Call { Call::new(Method::GET, "/v1/audit") }
+
+/// Returns all matching entries as one file.
+pub(crate) fn export_audit(format: impl Display) -> Call { Call::new(Method::GET, format!("/v1/audit/exports/{format}", format = segment(format))) }
+
+/// Lists the caller's batches, a page at a time.
+pub(crate) fn list_batches() -> Call { Call::new(Method::GET, "/v1/batches") }
+
+/// Submits a batch.
+pub(crate) fn create_batch(body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::POST, "/v1/batches").json(body) }
+
+/// Shows a batch and its failures.
+pub(crate) fn show_batch(id: impl Display) -> Call { Call::new(Method::GET, format!("/v1/batches/{id}", id = segment(id))) }
+
+/// Cancels a batch and its runs.
+pub(crate) fn cancel_batch(id: impl Display) -> Call { Call::new(Method::POST, format!("/v1/batches/{id}/cancel", id = segment(id))) }
+
+/// Lists a batch's runs, a page at a time.
+pub(crate) fn list_batch_runs(id: impl Display) -> Call { Call::new(Method::GET, format!("/v1/batches/{id}/runs", id = segment(id))) }
+
+/// Lists the cases of the caller's teams, a page at a time.
+pub(crate) fn list_cases() -> Call { Call::new(Method::GET, "/v1/cases") }
+
+/// Creates a case.
+pub(crate) fn create_case(body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::POST, "/v1/cases").json(body) }
+
+/// Deletes a case with all its materials.
+pub(crate) fn delete_case(id: impl Display) -> Call { Call::new(Method::DELETE, format!("/v1/cases/{id}", id = segment(id))) }
+
+/// Shows a case.
+pub(crate) fn show_case(id: impl Display) -> Call { Call::new(Method::GET, format!("/v1/cases/{id}", id = segment(id))) }
+
+/// Changes a case.
+pub(crate) fn update_case(id: impl Display, body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::PATCH, format!("/v1/cases/{id}", id = segment(id))).json(body) }
+
+/// Lists the materials of a case.
+pub(crate) fn list_materials_of_case(id: impl Display) -> Call { Call::new(Method::GET, format!("/v1/cases/{id}/materials", id = segment(id))) }
+
+/// Sets a case's state, or marks it as read.
+pub(crate) fn set_case_status(id: impl Display, body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::PATCH, format!("/v1/cases/{id}/status", id = segment(id))).json(body) }
+
+/// Shows the cluster and its repair status.
+pub(crate) fn show_cluster() -> Call { Call::new(Method::GET, "/v1/cluster") }
+
+/// Returns a backup of the cluster state.
+pub(crate) fn back_up_cluster() -> Call { Call::new(Method::GET, "/v1/cluster/backup") }
+
+/// Cancels rebalancing.
+pub(crate) fn leave_as_it_is() -> Call { Call::new(Method::DELETE, "/v1/cluster/rebalance") }
+
+/// Moves replicas until nodes are equally full.
+pub(crate) fn rebalance() -> Call { Call::new(Method::POST, "/v1/cluster/rebalance") }
+
+/// Adds a running coordinator that has an empty data folder.
+pub(crate) fn add_coordinator(body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::POST, "/v1/coordinators").json(body) }
+
+/// Removes a coordinator from the cluster.
+pub(crate) fn remove_coordinator(id: impl Display) -> Call { Call::new(Method::DELETE, format!("/v1/coordinators/{id}", id = segment(id))) }
+
+/// Streams changes.
+pub(crate) fn listen() -> Call { Call::new(Method::GET, "/v1/events") }
+
+/// Lists the invitations to teams that the caller administers.
+pub(crate) fn list_invitations() -> Call { Call::new(Method::GET, "/v1/invitations") }
+
+/// Invites a person to a team.
+pub(crate) fn create_invitation(body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::POST, "/v1/invitations").json(body) }
+
+/// Joins the team that the caller is invited to.
+pub(crate) fn accept_invitation(body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::POST, "/v1/invitations/accept").json(body) }
+
+/// Revokes an invitation.
+pub(crate) fn delete_invitation(id: impl Display) -> Call { Call::new(Method::DELETE, format!("/v1/invitations/{id}", id = segment(id))) }
+
+/// Exchanges a name and password for tokens.
+pub(crate) fn login(body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::POST, "/v1/login").json(body) }
+
+/// Sends a link to set a new password.
+pub(crate) fn forgotten_password(body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::POST, "/v1/login/forgotten").json(body) }
+
+/// Exchanges a refresh token for new tokens.
+pub(crate) fn refresh_login(body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::POST, "/v1/login/refresh").json(body) }
+
+/// Sets a new password using a reset token.
+pub(crate) fn reset_password(body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::POST, "/v1/login/reset").json(body) }
+
+/// Ends the current session.
+pub(crate) fn logout() -> Call { Call::new(Method::POST, "/v1/logout") }
+
+/// Lists materials, a page at a time.
+pub(crate) fn list_materials() -> Call { Call::new(Method::GET, "/v1/materials") }
+
+/// Creates a material for upload.
+pub(crate) fn create_material(body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::POST, "/v1/materials").json(body) }
+
+/// Deletes a material.
+pub(crate) fn delete_material(id: impl Display) -> Call { Call::new(Method::DELETE, format!("/v1/materials/{id}", id = segment(id))) }
+
+/// Shows a material and its replicas.
+pub(crate) fn show_material(id: impl Display) -> Call { Call::new(Method::GET, format!("/v1/materials/{id}", id = segment(id))) }
+
+/// Changes a material's name, replica count or expiry.
+pub(crate) fn update_material(id: impl Display, body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::PATCH, format!("/v1/materials/{id}", id = segment(id))).json(body) }
+
+/// Lists annotations, or their changes since a version.
+pub(crate) fn list_annotations(id: impl Display) -> Call { Call::new(Method::GET, format!("/v1/materials/{id}/annotations", id = segment(id))) }
+
+/// Creates, replaces and deletes annotations.
+pub(crate) fn change_annotations(id: impl Display, body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::POST, format!("/v1/materials/{id}/annotations", id = segment(id))).json(body) }
+
+/// Starts to archive a material now.
+pub(crate) fn archive_material(id: impl Display) -> Call { Call::new(Method::POST, format!("/v1/materials/{id}/archive", id = segment(id))) }
+
+/// Moves a material to another case.
+pub(crate) fn move_material(id: impl Display, body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::PUT, format!("/v1/materials/{id}/case", id = segment(id))).json(body) }
+
+/// Downloads the original file or a range of it.
+pub(crate) fn get_file(id: impl Display) -> Call { Call::new(Method::GET, format!("/v1/materials/{id}/file", id = segment(id))) }
+
+/// Protects a material against deletion, or releases it.
+pub(crate) fn hold_material(id: impl Display, body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::PATCH, format!("/v1/materials/{id}/hold", id = segment(id))).json(body) }
+
+/// Takes a material out of the trash.
+pub(crate) fn restore_material(id: impl Display) -> Call { Call::new(Method::POST, format!("/v1/materials/{id}/restore", id = segment(id))) }
+
+/// Describes the slide in a material.
+pub(crate) fn get_slide(id: impl Display) -> Call { Call::new(Method::GET, format!("/v1/materials/{id}/slide", id = segment(id))) }
+
+/// Moves a material to the trash.
+pub(crate) fn trash_material(id: impl Display) -> Call { Call::new(Method::POST, format!("/v1/materials/{id}/trash", id = segment(id))) }
+
+/// Starts to restore an archived material.
+pub(crate) fn unarchive_material(id: impl Display) -> Call { Call::new(Method::POST, format!("/v1/materials/{id}/unarchive", id = segment(id))) }
+
+/// Shows the caller and their permissions.
+pub(crate) fn show_me() -> Call { Call::new(Method::GET, "/v1/me") }
+
+/// Changes the caller's display name or e-mail address.
+pub(crate) fn update_me(body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::PATCH, "/v1/me").json(body) }
+
+/// Changes the caller's password.
+pub(crate) fn change_password(body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::PUT, "/v1/me/password").json(body) }
+
+/// Lists nodes with their reports, a page at a time.
+pub(crate) fn list_nodes() -> Call { Call::new(Method::GET, "/v1/nodes") }
+
+/// Lists candidate nodes for an upload, best first.
+pub(crate) fn list_candidates() -> Call { Call::new(Method::GET, "/v1/nodes/candidates") }
+
+/// Shows a node.
+pub(crate) fn show_node(id: impl Display) -> Call { Call::new(Method::GET, format!("/v1/nodes/{id}", id = segment(id))) }
+
+/// Stops placing new work on a node.
+pub(crate) fn cordon_node(id: impl Display) -> Call { Call::new(Method::POST, format!("/v1/nodes/{id}/cordon", id = segment(id))) }
+
+/// Moves all data off a node.
+pub(crate) fn drain_node(id: impl Display) -> Call { Call::new(Method::POST, format!("/v1/nodes/{id}/drain", id = segment(id))) }
+
+/// Ends a node's maintenance.
+pub(crate) fn end_maintenance(id: impl Display) -> Call { Call::new(Method::DELETE, format!("/v1/nodes/{id}/maintenance", id = segment(id))) }
+
+/// Starts a node's maintenance.
+pub(crate) fn begin_maintenance(id: impl Display, body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::POST, format!("/v1/nodes/{id}/maintenance", id = segment(id))).json(body) }
+
+/// Permanently removes a node from the cluster.
+pub(crate) fn remove_node(id: impl Display) -> Call { Call::new(Method::POST, format!("/v1/nodes/{id}/remove", id = segment(id))) }
+
+/// Resumes placing work on a node and cancels any drain.
+pub(crate) fn uncordon_node(id: impl Display) -> Call { Call::new(Method::POST, format!("/v1/nodes/{id}/uncordon", id = segment(id))) }
+
+/// Finds people by a part of their name.
+pub(crate) fn find_people() -> Call { Call::new(Method::GET, "/v1/people") }
+
+/// Lists pipelines, including those being installed.
+pub(crate) fn list_pipelines() -> Call { Call::new(Method::GET, "/v1/pipelines") }
+
+/// Installs a package.
+pub(crate) fn install_pipeline(body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::POST, "/v1/pipelines").json(body) }
+
+/// Removes an installed pipeline.
+pub(crate) fn remove_pipeline(id: impl Display) -> Call { Call::new(Method::DELETE, format!("/v1/pipelines/{id}", id = segment(id))) }
+
+/// Shows a pipeline.
+pub(crate) fn show_pipeline(id: impl Display) -> Call { Call::new(Method::GET, format!("/v1/pipelines/{id}", id = segment(id))) }
+
+/// Lists files that the cluster does not know, a page at a time.
+pub(crate) fn list_unknown() -> Call { Call::new(Method::GET, "/v1/recovery") }
+
+/// Recovers a page of unknown files, or deletes selected ones.
+pub(crate) fn recover(body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::POST, "/v1/recovery").json(body) }
+
+/// Lists the copies in an archive that the cluster does not know.
+pub(crate) fn list_unknown_in_archive(name: impl Display) -> Call { Call::new(Method::GET, format!("/v1/recovery/archives/{name}", name = segment(name))) }
+
+/// Recovers materials from an archive.
+pub(crate) fn recover_from_archive(name: impl Display, body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::POST, format!("/v1/recovery/archives/{name}", name = segment(name))).json(body) }
+
+/// Creates the caller's own account.
+pub(crate) fn register(body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::POST, "/v1/register").json(body) }
+
+/// Sends a link to register with an e-mail address.
+pub(crate) fn register_by_mail(body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::POST, "/v1/register/mail").json(body) }
+
+/// Lists runs, a page at a time.
+pub(crate) fn list_runs() -> Call { Call::new(Method::GET, "/v1/runs") }
+
+/// Submits a run.
+pub(crate) fn create_run(body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::POST, "/v1/runs").json(body) }
+
+/// Shows a run.
+pub(crate) fn show_run(id: impl Display) -> Call { Call::new(Method::GET, format!("/v1/runs/{id}", id = segment(id))) }
+
+/// Cancels a run.
+pub(crate) fn cancel_run(id: impl Display) -> Call { Call::new(Method::POST, format!("/v1/runs/{id}/cancel", id = segment(id))) }
+
+/// Returns a run's log.
+pub(crate) fn get_log(id: impl Display, stream: impl Display) -> Call { Call::new(Method::GET, format!("/v1/runs/{id}/logs/{stream}", id = segment(id), stream = segment(stream))) }
+
+/// Pauses a run.
+pub(crate) fn pause_run(id: impl Display) -> Call { Call::new(Method::POST, format!("/v1/runs/{id}/pause", id = segment(id))) }
+
+/// Resumes a paused run.
+pub(crate) fn resume_run(id: impl Display) -> Call { Call::new(Method::POST, format!("/v1/runs/{id}/resume", id = segment(id))) }
+
+/// Lists the caller's schedules.
+pub(crate) fn list_schedules() -> Call { Call::new(Method::GET, "/v1/schedules") }
+
+/// Creates a schedule.
+pub(crate) fn create_schedule(body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::POST, "/v1/schedules").json(body) }
+
+/// Deletes a schedule.
+pub(crate) fn delete_schedule(id: impl Display) -> Call { Call::new(Method::DELETE, format!("/v1/schedules/{id}", id = segment(id))) }
+
+/// Enables or disables a schedule.
+pub(crate) fn update_schedule(id: impl Display, body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::PATCH, format!("/v1/schedules/{id}", id = segment(id))).json(body) }
+
+/// Starts a schedule's batch now.
+pub(crate) fn run_schedule(id: impl Display) -> Call { Call::new(Method::POST, format!("/v1/schedules/{id}/run", id = segment(id))) }
+
+/// Searches cases, the latest activity first.
+pub(crate) fn search_cases() -> Call { Call::new(Method::GET, "/v1/search/cases") }
+
+/// Searches materials.
+pub(crate) fn search_materials() -> Call { Call::new(Method::GET, "/v1/search/materials") }
+
+/// Lists the spaces that the caller has access to, by name.
+pub(crate) fn list_spaces() -> Call { Call::new(Method::GET, "/v1/spaces") }
+
+/// Deletes an empty space.
+pub(crate) fn delete_space(space: impl Display) -> Call { Call::new(Method::DELETE, format!("/v1/spaces/{space}", space = segment(space))) }
+
+/// Shows a space.
+pub(crate) fn show_space(space: impl Display) -> Call { Call::new(Method::GET, format!("/v1/spaces/{space}", space = segment(space))) }
+
+/// Changes a space.
+pub(crate) fn update_space(space: impl Display, body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::PATCH, format!("/v1/spaces/{space}", space = segment(space))).json(body) }
+
+/// Creates a space or replaces its settings.
+pub(crate) fn describe_space(space: impl Display, body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::PUT, format!("/v1/spaces/{space}", space = segment(space))).json(body) }
+
+/// Notifies people that files have arrived.
+pub(crate) fn tell_arrival(space: impl Display, body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::POST, format!("/v1/spaces/{space}/arrivals", space = segment(space))).json(body) }
+
+/// Lists the files of a space by their keys.
+pub(crate) fn list_files_of_space(space: impl Display) -> Call { Call::new(Method::GET, format!("/v1/spaces/{space}/files", space = segment(space))) }
+
+/// Lists the caller's teams, a page at a time.
+pub(crate) fn list_teams() -> Call { Call::new(Method::GET, "/v1/teams") }
+
+/// Creates a team.
+pub(crate) fn create_team(body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::POST, "/v1/teams").json(body) }
+
+/// Deletes a team that has no cases.
+pub(crate) fn delete_team(id: impl Display) -> Call { Call::new(Method::DELETE, format!("/v1/teams/{id}", id = segment(id))) }
+
+/// Shows a team and its members.
+pub(crate) fn show_team(id: impl Display) -> Call { Call::new(Method::GET, format!("/v1/teams/{id}", id = segment(id))) }
+
+/// Changes a team's name.
+pub(crate) fn update_team(id: impl Display, body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::PATCH, format!("/v1/teams/{id}", id = segment(id))).json(body) }
+
+/// Removes a member from a team.
+pub(crate) fn remove_member(id: impl Display, user: impl Display) -> Call { Call::new(Method::DELETE, format!("/v1/teams/{id}/members/{user}", id = segment(id), user = segment(user))) }
+
+/// Adds a member or changes their role.
+pub(crate) fn set_member(id: impl Display, user: impl Display, body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::PUT, format!("/v1/teams/{id}/members/{user}", id = segment(id), user = segment(user))).json(body) }
+
+/// Revokes a token.
+pub(crate) fn revoke_token(body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::POST, "/v1/tokens/revoke").json(body) }
+
+/// Lists users, a page at a time.
+pub(crate) fn list_users() -> Call { Call::new(Method::GET, "/v1/users") }
+
+/// Creates a user, or a service account.
+pub(crate) fn create_user(body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::POST, "/v1/users").json(body) }
+
+/// Deletes a user.
+pub(crate) fn delete_user(id: impl Display) -> Call { Call::new(Method::DELETE, format!("/v1/users/{id}", id = segment(id))) }
+
+/// Changes or disables a user.
+pub(crate) fn update_user(id: impl Display, body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::PATCH, format!("/v1/users/{id}", id = segment(id))).json(body) }
+
+/// Lists the logins and tokens of a user.
+pub(crate) fn list_sessions(id: impl Display) -> Call { Call::new(Method::GET, format!("/v1/users/{id}/sessions", id = segment(id))) }
+
+/// Ends a login, or a service account's token.
+pub(crate) fn end_session(id: impl Display, session: impl Display) -> Call { Call::new(Method::DELETE, format!("/v1/users/{id}/sessions/{session}", id = segment(id), session = segment(session))) }
+
+/// Creates a token for a service account.
+pub(crate) fn create_user_token(id: impl Display, body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::POST, format!("/v1/users/{id}/tokens", id = segment(id))).json(body) }
