@@ -7,7 +7,10 @@ use microtome_coordinator::core::{
     apply::apply,
     cluster::records::Meta,
     command::{Command, Proposal},
-    materials::records::{MaterialRecord, Materials, MaterialsByAge},
+    materials::{
+        records::{MaterialRecord, Materials, MaterialsByAge},
+        spec::MaterialSpec,
+    },
     nodes::{
         commands::NodeRegistration,
         records::{NodeTotals, TotalsRecord},
@@ -186,20 +189,23 @@ impl StateBuilder {
         }
         self.put::<MaterialsByAge>(&sequence, &id)?;
         self.put::<MaterialsByHash>(&(String::new(), blake3(sequence), id.clone()), &())?;
-        let record = MaterialRecord {
-            sequence,
+        let spec = MaterialSpec {
             name: name(sequence),
-            size,
-            size_deferred: false,
             media_type: MEDIA_TYPE.to_owned(),
-            expected_blake3: None,
-            blake3: Some(blake3(sequence)),
             population: replicas.len() as u32,
-            origin: None,
-            concat: None,
             owner: None,
             terms: StorageOptions::default(),
             notify: None,
+        };
+        let record = MaterialRecord {
+            sequence,
+            spec,
+            size,
+            size_deferred: false,
+            expected_blake3: None,
+            blake3: Some(blake3(sequence)),
+            origin: None,
+            concat: None,
             package_of: None,
             used_at: None,
             content: Some(CONTENT),
@@ -241,7 +247,7 @@ fn blake3(sequence: u64) -> String {
 mod tests {
     #![allow(clippy::unwrap_used, clippy::panic)]
     use super::*;
-    use microtome_coordinator::core::materials::{commands::NewUpload, spec::MaterialSpec};
+    use microtome_coordinator::core::materials::commands::NewUpload;
     use microtome_coordinator::core::state::reader::StateReader as _;
     use rand::SeedableRng as _;
 
@@ -251,24 +257,17 @@ mod tests {
         let (mut view, _) = generate(ClusterSize { nodes, materials: 0 }, &mut rng).unwrap();
         for entry in state.scan_records::<MaterialsByAge>(&[], None).collect::<Vec<_>>().into_iter().rev() {
             let record = state.get_record::<Materials>(&entry.unwrap().1).unwrap().unwrap();
-            let MaterialRecord { sequence, name, size, media_type, population, replicas, .. } = record;
-            let mut to_create = Some((name, media_type));
+            let MaterialRecord { sequence, spec, size, replicas, .. } = record;
+            let mut to_create = Some(spec);
             for ReplicaRecord { node, .. } in replicas {
                 let material = MaterialId::from_counter(&ClusterId::from_random(7), sequence);
                 let assign = match to_create.take() {
                     None => Command::AddReplica { material: material.clone(), node: node.clone() },
-                    Some((name, media_type)) => Command::CreateMaterial(NewUpload {
+                    Some(spec) => Command::CreateMaterial(NewUpload {
                         id: None,
                         request: None,
-                        spec: MaterialSpec {
-                            name,
-                            media_type,
-                            blake3: None,
-                            population,
-                            owner: None,
-                            terms: StorageOptions::default(),
-                            notify: None,
-                        },
+                        expected_blake3: None,
+                        spec,
                         size,
                         size_deferred: false,
                         origin: None,

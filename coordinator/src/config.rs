@@ -1,6 +1,8 @@
 //! Coordinator configuration and its validation.
 
-use crate::{AlertSettings, ArchivePolicy, CoordinatorError, backup::SavedConfiguration, login::AccountSettings};
+use crate::{
+    AlertSettings, ArchivePolicy, CoordinatorError, RaftSettings, backup::SavedConfiguration, login::AccountSettings,
+};
 use microtome_proto::{
     CoordinatorId,
     limits::{COORDINATORS_MAX, NAME_LEN_MAX, PASSWORD_LEN_MAX, PASSWORD_LEN_MIN, POPULATION_MAX},
@@ -47,9 +49,8 @@ pub struct Config {
     /// Mount that the data folder requires. By default, an empty folder is rejected if the machine is configured to
     /// mount a disk there and has not done so.
     pub require_mount: Option<RequireMount>,
-    /// Raft election timeout in milliseconds, the same on every coordinator. By default it is derived from disk
-    /// latency.
-    pub election_timeout_ms: Option<u64>,
+    /// The same on every coordinator.
+    pub raft: RaftSettings,
     /// The configuration to include in backups.
     pub configuration: SavedConfiguration,
     /// Interval between node heartbeats, in milliseconds.
@@ -120,7 +121,7 @@ impl Default for Config {
             traces: None,
             first_password: None,
             require_mount: None,
-            election_timeout_ms: None,
+            raft: RaftSettings::default(),
             configuration: SavedConfiguration::default(),
             heartbeat_ms: 1_000,
             unreachable_after_ms: 3_000,
@@ -215,9 +216,8 @@ impl Config {
                 "first_password_file: the password must be {PASSWORD_LEN_MIN} to {PASSWORD_LEN_MAX} bytes long"
             ));
         }
-        if let Some(timeout) = self.election_timeout_ms
-            && !(ELECTION_TIMEOUT_MS_MIN..=ELECTION_TIMEOUT_MS_MAX).contains(&timeout)
-        {
+        let timeout = self.raft.election_ms_max;
+        if !(ELECTION_TIMEOUT_MS_MIN..=ELECTION_TIMEOUT_MS_MAX).contains(&timeout) {
             return reject(format!(
                 "election_timeout_ms is {timeout}: it must be {ELECTION_TIMEOUT_MS_MIN} to {ELECTION_TIMEOUT_MS_MAX}"
             ));

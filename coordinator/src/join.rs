@@ -69,7 +69,7 @@ pub struct JoinRequest {
     pub token: String,
 }
 
-/// What a new server needs to join.
+/// The settings and secrets with which a new server joins.
 #[derive(Serialize, Deserialize)]
 pub struct JoinGrant {
     /// The cluster's secret.

@@ -33,9 +33,6 @@ pub use config::{Config, NotificationSettings, Smtp};
 pub use error::CoordinatorError;
 pub use login::{AccountSettings, UnusedAccountPolicy};
 pub use microtome_server::{Tls, private_folders::set_private_umask, tls::authority_pem, traces::TraceSettings};
-#[doc(hidden)]
-pub use raft::{Tuning, seed};
+pub use raft::RaftSettings;
 pub use startup::run;
-#[doc(hidden)]
-pub use startup::run_tuned;
 pub use store::StoreError;

@@ -1,7 +1,7 @@
 //! Startup and shutdown.
 
 use crate::{
-    Config, CoordinatorError, Tuning,
+    Config, CoordinatorError,
     control::{
         Control, accounts, alerts::AlertMonitor, archives, inspections, notifications, protocol_upgrade, schedules,
     },
@@ -30,21 +30,6 @@ pub async fn run(
     stop: CancellationToken,
     ready: oneshot::Sender<SocketAddr>,
 ) -> Result<(), CoordinatorError> {
-    let tuning = Tuning::from_timeout(config.election_timeout_ms);
-    run_tuned(config, tuning, console, stop, ready).await
-}
-
-/// Like [`run`], with custom raft timeouts and sizes.
-///
-/// # Errors
-/// See [`run`].
-pub async fn run_tuned(
-    config: Config,
-    tuning: Tuning,
-    console: Router,
-    stop: CancellationToken,
-    ready: oneshot::Sender<SocketAddr>,
-) -> Result<(), CoordinatorError> {
     config.check()?;
     let auth = Auth::new(&config.auth).map_err(|error| CoordinatorError::Config(error.to_string()))?;
     let auth = auth.allow_anonymous_reads();
@@ -65,9 +50,9 @@ pub async fn run_tuned(
     let opened = opened.await;
     let (folder, _lock) = opened.map_err(|error| CoordinatorError::Stopped(error.to_string()))??;
     let folder = Arc::new(folder);
-    let peers = Peers::new(id, members, folder.cluster(), tuning.protocol, (auth.clone(), tls.clone()));
+    let peers = Peers::new(id, members, folder.cluster(), config.raft.protocol, (auth.clone(), tls.clone()));
     let peers = Arc::new(peers.map_err(CoordinatorError::Stopped)?);
-    let group = Arc::new(raft::open(Arc::clone(&folder), peers, tuning).await?);
+    let group = Arc::new(raft::open(Arc::clone(&folder), peers, config.raft).await?);
     group.check_protocol()?;
     let control = Arc::new(Control::new(Arc::clone(&group), Arc::clone(&folder), &config));
     let passwords = Arc::new(Passwords::new());

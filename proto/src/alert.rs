@@ -4,7 +4,7 @@ use crate::Timestamp;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// What is wrong. The most urgent kind comes first.
+/// The kind of fault. The most urgent comes first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum AlertKind {
@@ -51,13 +51,13 @@ pub enum AlertState {
 /// A problem and its remedy.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Alert {
-    /// What is wrong.
+    /// The kind of fault.
     pub kind: AlertKind,
     /// The affected server, archive or identity provider. Empty for the whole cluster.
     pub subject: String,
     /// The problem, in one sentence.
     pub summary: String,
-    /// What to do.
+    /// The recommended action.
     pub remedy: String,
     /// When it was first noticed.
     pub since: Timestamp,

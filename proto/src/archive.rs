@@ -84,6 +84,6 @@ pub struct ArchiveRecovery {
     pub material: MaterialId,
     /// Whether the cluster now knows its archived copy.
     pub recovered: bool,
-    /// What was adjusted, or why it was not recovered.
+    /// The adjustments made, or the reason why it was not recovered.
     pub notes: Vec<String>,
 }

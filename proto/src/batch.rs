@@ -160,7 +160,7 @@ pub struct Batch {
     pub ended_at: Option<Timestamp>,
 }
 
-/// What a schedule does if its previous batch is still running.
+/// A schedule's policy if its previous batch is still running.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Overlap {
@@ -173,7 +173,7 @@ pub enum Overlap {
     Replace,
 }
 
-/// What a schedule does about occurrences missed while there was no leader.
+/// A schedule's policy for occurrences missed while there was no leader.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Missed {
@@ -204,10 +204,10 @@ pub struct CreateSchedule {
     pub after: Option<ScheduleId>,
     /// The batch to start.
     pub batch: CreateBatch,
-    /// What to do if the previous batch is still running.
+    /// The policy if the previous batch is still running.
     #[serde(default)]
     pub overlap: Overlap,
-    /// What to do about occurrences missed while there was no leader.
+    /// The policy for occurrences missed while there was no leader.
     #[serde(default)]
     pub missed: Missed,
 }
@@ -238,9 +238,9 @@ pub struct Schedule {
     pub after: Option<ScheduleId>,
     /// The batch to start.
     pub batch: CreateBatch,
-    /// What to do if the previous batch is still running.
+    /// The policy if the previous batch is still running.
     pub overlap: Overlap,
-    /// What to do about occurrences missed while there was no leader.
+    /// The policy for occurrences missed while there was no leader.
     pub missed: Missed,
     /// Whether the schedule starts batches automatically.
     pub enabled: bool,

@@ -50,7 +50,7 @@ pub struct Manifest {
     /// A semantic version, such as `1.4.0`.
     #[schemars(with = "String")]
     pub version: Version,
-    /// What it does, in a sentence.
+    /// A description in one sentence.
     pub description: String,
     /// How it is run.
     pub kind: Kind,
@@ -350,7 +350,7 @@ pub struct Pipeline {
     pub name: String,
     /// Its version.
     pub version: String,
-    /// What it does, in a sentence.
+    /// A description in one sentence.
     pub description: String,
     /// Whether it is built into Microtome.
     pub built_in: bool,

@@ -31,7 +31,7 @@ macro_rules! codes {
                 match self { $(Self::$name => $status),* }
             }
 
-            /// What went wrong, in a few words.
+            /// A short title.
             pub const fn title(self) -> &'static str {
                 match self { $(Self::$name => $title),* }
             }
@@ -41,7 +41,7 @@ macro_rules! codes {
                 match self { $(Self::$name => concat!($($cause),+).trim_ascii()),* }
             }
 
-            /// What to do about it.
+            /// The recommended action.
             pub const fn way_out(self) -> &'static str {
                 match self { $(Self::$name => $way_out),* }
             }
@@ -224,15 +224,15 @@ pub struct Problem {
     /// A URI of the problem's kind, relative to the server.
     #[serde(rename = "type")]
     pub kind: String,
-    /// What went wrong, in a few words; the same for each problem of the code.
+    /// A short title; the same for each problem of the code.
     pub title: String,
     /// The HTTP status.
     pub status: u16,
     /// The stable code.
     pub code: Code,
-    /// What happened, to what, and why.
+    /// The event, the affected item and the cause.
     pub detail: String,
-    /// What to do.
+    /// The recommended action.
     pub way_out: String,
     /// Seconds to wait before retrying.
     #[serde(default, skip_serializing_if = "Option::is_none")]

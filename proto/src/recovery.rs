@@ -123,7 +123,7 @@ pub struct UnknownMaterial {
     pub nodes: Vec<NodeId>,
     /// Whether it can be recovered, or was.
     pub recoverable: bool,
-    /// What cannot be restored exactly, and what is done instead.
+    /// The properties that cannot be restored exactly, and their replacements.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub notes: Vec<String>,
 }

@@ -29,7 +29,7 @@ pub enum Visibility {
     Anonymous,
 }
 
-/// What a member may do in a space.
+/// A member's role in a space.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum SpaceRole {

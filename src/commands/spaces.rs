@@ -49,7 +49,7 @@ enum VisibilityArg {
 pub(crate) struct SetSpaceArgs {
     /// Space name
     name: String,
-    /// Who can read the space's files
+    /// Read access to the space's files
     #[arg(long, value_enum)]
     visibility: Option<VisibilityArg>,
     /// Set a member's role (dropper, reader, writer or manager), such as user:u-7=writer or team:t-2=reader

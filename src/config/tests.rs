@@ -2,6 +2,7 @@
 
 use super::*;
 use microtome_node::RequireMount;
+use std::time::Duration;
 use std::time::Instant;
 
 fn error_message(text: &str, variables: &[(&str, &str)]) -> String {

@@ -27,7 +27,7 @@ fn ids(list: &Value) -> BTreeSet<MaterialId> {
     list.as_array().unwrap().iter().map(|item| item["material"].as_str().unwrap().parse().unwrap()).collect()
 }
 
-/// What `recover --dry-run` lists once all nodes have reported what they hold.
+/// The output of `recover --dry-run` once all nodes have reported their inventories.
 async fn unknown_files(cluster: &Cluster, count: usize) -> Value {
     eventually(&format!("{count} unknown files"), || async {
         let report = cluster.command_json(&["recover", "--dry-run"]);

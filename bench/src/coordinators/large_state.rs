@@ -129,7 +129,7 @@ pub(super) async fn measure(program: &Path, folder: &Path, size: ClusterSize) ->
 /// Fills the data folder. Returns the nodes and a sample of materials to update.
 pub(super) fn seed(data_dir: PathBuf, size: ClusterSize) -> anyhow::Result<(Vec<NodeId>, Vec<MaterialId>)> {
     let (state, nodes) = large_state::generate(size, &mut StdRng::seed_from_u64(SEED))?;
-    microtome_coordinator::seed(&Config { data_dir, ..Config::default() }, &state)?;
+    microtome_coordinator::backup::restore_state(&Config { data_dir, ..Config::default() }.into(), &state)?;
     // Spread the sample evenly.
     let step = (size.materials as usize / KEYS).max(1);
     let all = state.scan_records::<MaterialsByAge>(&[], None).step_by(step).take(KEYS);

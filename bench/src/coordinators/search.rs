@@ -56,7 +56,7 @@ pub(super) async fn measure(
     let seeding = tokio::task::spawn_blocking(move || {
         let (mut state, nodes) = large_state::generate(size, &mut StdRng::seed_from_u64(0))?;
         fs::write(names, large_state::group_into_cases(&mut state, SLIDES_PER_CASE)?.join("\n"))?;
-        microtome_coordinator::seed(&Config { data_dir, ..Config::default() }, &state)?;
+        microtome_coordinator::backup::restore_state(&Config { data_dir, ..Config::default() }.into(), &state)?;
         anyhow::Ok(nodes)
     });
     let nodes = seeding.await??;

@@ -7,7 +7,7 @@ mod restore;
 pub use crate::store::folder::is_unused;
 pub(crate) use file::write;
 pub use file::{Backup, BackupHeader, BackupSummary};
-pub use restore::{RestoreTarget, keep_only, restore, restore_from_nodes};
+pub use restore::{RestoreTarget, keep_only, restore, restore_from_nodes, restore_state};
 
 /// A coordinator's configuration as stored in backups.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

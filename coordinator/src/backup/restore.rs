@@ -2,7 +2,7 @@
 
 use super::{Backup, file::is_kept};
 use crate::{
-    CoordinatorError,
+    Config, CoordinatorError,
     core::{
         cluster::{
             origin::{FoundingRecord, FoundingSource, found_from},
@@ -30,6 +30,12 @@ pub struct RestoreTarget {
     pub cluster_name: String,
 }
 
+impl From<Config> for RestoreTarget {
+    fn from(config: Config) -> Self {
+        Self { path: config.data_dir, id: config.id, cluster_name: config.cluster_name }
+    }
+}
+
 /// Restores a backup into an empty folder. Blocks.
 ///
 /// # Errors
@@ -54,7 +60,15 @@ pub fn restore_from_nodes(folder: &RestoreTarget, cluster: &ClusterId) -> Result
     let cluster = (cluster, folder.cluster_name.as_str());
     let changes =
         found_from(&MemoryState::new(), cluster, founding(FoundingSource::Nodes)).map_err(|error| unusable(&error))?;
-    write_records(folder, changes.len() as u64, new_records(changes).map(Ok))
+    restore_state(folder, &new_records(changes).collect())
+}
+
+/// Initialises an empty folder with exactly these records. Blocks.
+///
+/// # Errors
+/// [`CoordinatorError`] if the folder is not empty or cannot be written.
+pub fn restore_state(folder: &RestoreTarget, state: &MemoryState) -> Result<(), CoordinatorError> {
+    write_records(folder, state.len() as u64, state.iter().map(|(key, record)| Ok((key.clone(), record.clone()))))
 }
 
 /// Turns a stopped coordinator into the sole coordinator of its cluster, keeping everything in its log. Returns the

@@ -24,6 +24,7 @@ pub(crate) struct ConcatenationRequest {
     pub(crate) by: Option<Actor>,
     pub(crate) request: Option<String>,
     pub(crate) spec: MaterialSpec,
+    pub(crate) expected_blake3: Option<String>,
     pub(crate) parts: Vec<MaterialId>,
     /// The `Upload-Concat` header as received.
     pub(crate) upload_concat_header: String,
@@ -35,8 +36,16 @@ pub(crate) struct ConcatenationRequest {
 
 impl ConcatenationRequest {
     fn command(&self, id: Option<MaterialId>, node: NodeId) -> Command {
-        let Self { request, spec, parts, upload_concat_header, .. } = self.clone();
-        Command::ConcatenateParts(NewConcatenation { id, request, spec, parts, upload_concat_header, node })
+        let Self { request, spec, expected_blake3, parts, upload_concat_header, .. } = self.clone();
+        Command::ConcatenateParts(NewConcatenation {
+            id,
+            request,
+            spec,
+            expected_blake3,
+            parts,
+            upload_concat_header,
+            node,
+        })
     }
 }
 

@@ -272,13 +272,15 @@ impl Principal {
         id: &MaterialId,
         record: &MaterialRecord,
     ) -> Result<Rights, StateError> {
-        let rights = match (self, &record.terms.case) {
+        let rights = match (self, &record.spec.terms.case) {
             (Self::Viewer(own), _) => Rights { read: own == id, ..Rights::default() },
             _ if self.is_administrator(view)? => Rights::ALL,
             (_, Some(case)) => {
-                self.rights_in_case(self.role_in_case(view, case)?.map(|(role, _)| role), record.owner.as_ref())
+                self.rights_in_case(self.role_in_case(view, case)?.map(|(role, _)| role), record.spec.owner.as_ref())
             }
-            (_, None) => self.rights_outside_cases(view, record.terms.space.as_deref(), record.owner.as_ref())?,
+            (_, None) => {
+                self.rights_outside_cases(view, record.spec.terms.space.as_deref(), record.spec.owner.as_ref())?
+            }
         };
         Ok(if record.trashed_until.is_none() || rights.delete { rights } else { Rights::default() })
     }
@@ -315,7 +317,7 @@ impl Principal {
         record: &MaterialRecord,
     ) -> Result<bool, StateError> {
         let rights = self.rights_on(view, id, record)?;
-        let is_colleague = match (&record.terms.case, &record.terms.space) {
+        let is_colleague = match (&record.spec.terms.case, &record.spec.terms.space) {
             (Some(case), _) => self.role_in_case(view, case)?.is_some(),
             (None, Some(space)) => self.rights_in(view, space)?.write,
             (None, None) => false,

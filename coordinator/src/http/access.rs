@@ -30,7 +30,7 @@ use microtome_proto::{
 use microtome_server::auth::Caller;
 use std::sync::Arc;
 
-/// Who may call an operation.
+/// The permission that an operation requires.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Permission {
     /// Anyone, without a token.

@@ -10,7 +10,7 @@ const UNUSED_AFTER_MIN: Duration = Duration::from_secs(86_400);
 /// Account settings, the same on all coordinators.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct AccountSettings {
-    /// Who may register.
+    /// The registration policy.
     pub registration: RegistrationMode,
     /// The domains of e-mail addresses that may register.
     pub mail_domains: Vec<String>,
@@ -18,11 +18,11 @@ pub struct AccountSettings {
     pub url: Option<String>,
     /// Inactivity after which an account counts as unused. `None` disables the check.
     pub unused_after: Option<Duration>,
-    /// What happens to unused accounts.
+    /// The policy for unused accounts.
     pub unused: UnusedAccountPolicy,
 }
 
-/// What happens to unused accounts.
+/// The policy for unused accounts.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum UnusedAccountPolicy {
     /// Report each account to the administrators once.

@@ -166,7 +166,7 @@ mod tests {
     use super::*;
     use crate::{
         raft::{
-            Tuning,
+            RaftSettings,
             network::Peers,
             open,
             types::{TypeConfig, Vote},
@@ -219,7 +219,7 @@ mod tests {
         let root = tempfile::tempdir().unwrap();
         let (folder, _lock) = DataFolder::open(root.path(), 1, "lab").unwrap();
         let peers = Peers::new(1, members.clone(), None, protocol::PROTOCOL, Default::default()).unwrap();
-        let group = open(Arc::new(folder), Arc::new(peers), Tuning::default()).await.unwrap();
+        let group = open(Arc::new(folder), Arc::new(peers), RaftSettings::default()).await.unwrap();
         let nodes: BTreeMap<_, _> = members.into_iter().map(|(id, url)| (id, BasicNode { addr: url })).collect();
         group.raft().initialize(nodes).await.unwrap();
         until(&group, |metrics| metrics.state.is_leader()).await;

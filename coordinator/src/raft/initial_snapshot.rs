@@ -2,8 +2,7 @@
 
 use super::types::{AppliedPosition, LogId, StoredMembership};
 use crate::{
-    Config, CoordinatorError,
-    core::state::reader::MemoryState,
+    CoordinatorError,
     store::{
         StoreError, consistent_scan::Record, folder::DataFolder, snapshot_folder::Snapshots,
         snapshot_format::SnapshotHeader,
@@ -16,23 +15,6 @@ use std::{
     io,
     path::Path,
 };
-
-/// Records written in one go.
-const CHUNK_LEN: usize = 512;
-
-/// Initialises a single coordinator's data folder with `state`. Blocks.
-///
-/// # Errors
-/// [`CoordinatorError`] if the folder belongs to another coordinator or cannot be written.
-pub fn seed(config: &Config, state: &MemoryState) -> Result<(), CoordinatorError> {
-    let mut records = state.iter();
-    let next = || {
-        let chunk: Vec<_> =
-            records.by_ref().take(CHUNK_LEN).map(|(key, record)| (key.clone(), record.clone())).collect();
-        Ok((!chunk.is_empty()).then_some(chunk))
-    };
-    init_folder((&config.data_dir, config.id, &config.cluster_name), state.len() as u64, next)
-}
 
 /// Initialises an empty folder for a sole coordinator with the `count` records that `next` yields. Blocks.
 pub(crate) fn init_folder(

@@ -20,7 +20,6 @@ mod version_negotiation;
 
 pub(crate) use group::RaftGroup;
 pub(crate) use initial_snapshot::init_folder;
-pub use initial_snapshot::seed;
 pub(crate) use leader::Leader;
 pub(crate) use open::open;
 pub(crate) use quorum_recovery::keep_only;
@@ -29,8 +28,8 @@ use microtome_proto::protocol::PROTOCOL;
 use std::time::Duration;
 
 /// Raft's timing and sizes.
-#[derive(Debug, Clone, Copy)]
-pub struct Tuning {
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct RaftSettings {
     /// Interval between leader heartbeats, in milliseconds.
     pub heartbeat_ms: u64,
     /// Minimum election timeout, in milliseconds.
@@ -53,7 +52,7 @@ const WRITES_PER_ELECTION: u64 = 4;
 /// Upper limit for an election timeout derived from disk latency, in milliseconds.
 const ELECTION_MS_MAX: u64 = 20_000;
 
-impl Tuning {
+impl RaftSettings {
     /// Derives the timing from `election_timeout_ms`, which all coordinators share. Without it, disk latency decides.
     pub fn from_timeout(election_timeout_ms: Option<u64>) -> Self {
         let default = Self::default();
@@ -61,7 +60,7 @@ impl Tuning {
         // About three heartbeats fit into the minimum timeout, so some may be lost.
         Self {
             heartbeat_ms: (max / 4).max(1),
-            election_ms_min: (max * 7 / 10).max(2),
+            election_ms_min: (max.saturating_mul(7) / 10).max(2),
             election_ms_max: max,
             adapts_to_disk: false,
             ..default
@@ -86,7 +85,7 @@ impl Tuning {
     }
 }
 
-impl Default for Tuning {
+impl Default for RaftSettings {
     /// A failed leader is replaced in about two seconds, twice the maximum timeout. That is short enough for requests
     /// to wait, and long enough not to mistake a busy machine for a failed one.
     fn default() -> Self {
@@ -108,14 +107,15 @@ mod tests {
 
     #[test]
     fn only_a_slow_disk_lengthens_the_election_timeout() {
-        let times = |tuning: Tuning| (tuning.heartbeat_ms, tuning.election_ms_min, tuning.election_ms_max);
-        let fast = Tuning::default().for_disk(Duration::from_millis(20));
+        let times =
+            |settings: RaftSettings| (settings.heartbeat_ms, settings.election_ms_min, settings.election_ms_max);
+        let fast = RaftSettings::default().for_disk(Duration::from_millis(20));
         assert_eq!(times(fast), (250, 700, 1000));
-        let slow = Tuning::default().for_disk(Duration::from_millis(600));
+        let slow = RaftSettings::default().for_disk(Duration::from_millis(600));
         assert_eq!(times(slow), (250, 2400, 3428));
-        let stuck = Tuning::default().for_disk(Duration::from_secs(3600));
+        let stuck = RaftSettings::default().for_disk(Duration::from_secs(3600));
         assert_eq!(stuck.election_ms_max, ELECTION_MS_MAX);
-        let set = Tuning::from_timeout(Some(4000)).for_disk(Duration::from_secs(5));
+        let set = RaftSettings::from_timeout(Some(4000)).for_disk(Duration::from_secs(5));
         assert_eq!(times(set), (1000, 2800, 4000), "an explicit setting wins");
     }
 }

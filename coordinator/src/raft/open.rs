@@ -4,7 +4,7 @@
 //! cleared, and openraft rebuilds it from the newest snapshot and the log.
 
 use super::{
-    RaftGroup, Tuning,
+    RaftGroup, RaftSettings,
     leader::log_changes,
     log::RaftLog,
     network::{Network, Peers},
@@ -80,15 +80,15 @@ impl OpenStore {
 pub(crate) async fn open(
     folder: Arc<DataFolder>,
     peers: Arc<Peers>,
-    tuning: Tuning,
+    settings: RaftSettings,
 ) -> Result<RaftGroup, CoordinatorError> {
     let opened = tokio::task::spawn_blocking(move || OpenStore::open(&folder)).await;
     let store = opened.map_err(|error| CoordinatorError::Stopped(error.to_string()))??;
-    let tuning = tuning.for_disk(store.log.measure_write().await?);
+    let settings = settings.for_disk(store.log.measure_write().await?);
     let (applied, watched) = watch::channel(0);
     let machine = StateMachine::new(Arc::clone(&store.state), Arc::clone(&store.snapshots), store.position, applied);
     let (touched, changes) = (machine.touched(), machine.broadcast());
-    let config = config(tuning).map_err(|error| CoordinatorError::Stopped(error.to_string()))?;
+    let config = config(settings).map_err(|error| CoordinatorError::Stopped(error.to_string()))?;
     let network = Network(Arc::clone(&peers));
     let raft = Raft::<TypeConfig, _>::new(peers.id, Arc::new(config), network, store.raft_log, machine);
     let raft = raft.await.map_err(|error| match store.log.take_fault() {
@@ -96,7 +96,7 @@ pub(crate) async fn open(
         None => CoordinatorError::Unrecoverable(error.to_string()),
     })?;
     tokio::spawn(log_changes(peers.id, raft.metrics()));
-    let contact_timeout = Duration::from_millis(2 * tuning.election_ms_max);
+    let contact_timeout = Duration::from_millis(2 * settings.election_ms_max);
     let group = RaftGroup::new(
         raft,
         store.log,
@@ -111,18 +111,18 @@ pub(crate) async fn open(
     Ok(group)
 }
 
-fn config(tuning: Tuning) -> Result<openraft::Config, openraft::ConfigError> {
+fn config(settings: RaftSettings) -> Result<openraft::Config, openraft::ConfigError> {
     let config = openraft::Config {
         cluster_name: "microtome".to_owned(),
-        heartbeat_interval: tuning.heartbeat_ms,
-        election_timeout_min: tuning.election_ms_min,
-        election_timeout_max: tuning.election_ms_max,
+        heartbeat_interval: settings.heartbeat_ms,
+        election_timeout_min: settings.election_ms_min,
+        election_timeout_max: settings.election_ms_max,
         install_snapshot_timeout: SNAPSHOT_TIMEOUT_MS,
         max_payload_entries: MESSAGE_ENTRIES_MAX,
-        replication_lag_threshold: tuning.kept_entries,
-        snapshot_policy: SnapshotPolicy::LogsSinceLast(tuning.snapshot_every),
-        max_in_snapshot_log_to_keep: tuning.kept_entries,
-        purge_batch_size: tuning.snapshot_every / 8 + 1,
+        replication_lag_threshold: settings.kept_entries,
+        snapshot_policy: SnapshotPolicy::LogsSinceLast(settings.snapshot_every),
+        max_in_snapshot_log_to_keep: settings.kept_entries,
+        purge_batch_size: settings.snapshot_every / 8 + 1,
         // A partitioned or slow coordinator must not unseat a healthy leader.
         enable_pre_vote: Some(true),
         // The commit index is persisted lazily and may be stale after a restart, so require a new election.

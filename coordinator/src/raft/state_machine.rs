@@ -28,7 +28,7 @@ const INLINE_LEN: usize = 4;
 /// A snapshot is due after one new log entry per this many records.
 const RECORDS_PER_ENTRY: u64 = 64;
 /// Number of entries after which a snapshot is always taken. The retained log must reach back to the previous snapshot
-/// ([`Tuning::kept_entries`](super::Tuning::kept_entries)).
+/// ([`RaftSettings::kept_entries`](super::RaftSettings::kept_entries)).
 const UNSAVED_ENTRIES_MAX: u64 = 50_000;
 
 /// Whether the log has grown enough for a snapshot. A snapshot writes all records, so a larger state amortises it over
@@ -213,7 +213,7 @@ mod tests {
         assert!(is_worth_a_snapshot(20_000, 1_000_000));
         assert!(!is_worth_a_snapshot(45_000, 1_000_000_000));
         assert!(is_worth_a_snapshot(50_000, 1_000_000_000));
-        let tuning = super::super::Tuning::default();
-        assert!(tuning.kept_entries > 2 * (UNSAVED_ENTRIES_MAX + tuning.snapshot_every));
+        let settings = super::super::RaftSettings::default();
+        assert!(settings.kept_entries > 2 * (UNSAVED_ENTRIES_MAX + settings.snapshot_every));
     }
 }

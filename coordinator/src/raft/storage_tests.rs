@@ -236,7 +236,7 @@ async fn a_seeded_folder_has_the_state_and_accepts_writes() {
     let records =
         store.state.read(|view| view.scan(b"", Some(b"\0about")).collect::<Result<MemoryState, _>>()).unwrap();
     let config = Config { data_dir: here.clone(), cluster_name: "lab".to_owned(), ..Config::default() };
-    super::seed(&config, &records).unwrap();
+    crate::backup::restore_state(&config.into(), &records).unwrap();
     let mut store = Store::recover(&here).await.unwrap();
     assert_eq!(store.nodes(), 1999);
     assert_eq!(store.machine.applied_state().await.unwrap().1.membership().voter_ids().collect::<Vec<_>>(), [1]);

@@ -1,7 +1,7 @@
 //! API tests for users, teams, cases and tokens.
 
 use crate::common::{Cluster, FakeNode, Server, alone, code, eventually, http, read, send, small};
-use microtome_coordinator::{Config, Tuning};
+use microtome_coordinator::Config;
 use microtome_proto::{
     account::{Case, CreatedAccessToken, LoggedIn, Me, Team, User},
     material::Material,
@@ -20,7 +20,7 @@ const PASSWORD: &str = "correct horse battery";
 async fn start_with_auth() -> (Server, tempfile::TempDir) {
     let root = tempfile::tempdir().unwrap();
     let config = with_auth(alone(root.path().join("one")));
-    let server = Server::start(config, Tuning::default()).await.unwrap();
+    let server = Server::start(config).await.unwrap();
     server.ready().await;
     first_user(&server).await;
     (server, root)
@@ -474,7 +474,7 @@ async fn a_saved_first_password_is_reused_after_a_crash() {
     let config = Config { auth: Settings::of_secret(SECRET), ..alone(root.path().join("one")) };
     fs::create_dir_all(&config.data_dir).unwrap();
     fs::write(config.data_dir.join("first-password"), "written before the end\n").unwrap();
-    let mut server = Server::start(config, Tuning::default()).await.unwrap();
+    let mut server = Server::start(config).await.unwrap();
     server.ready().await;
     first_user(&server).await;
     assert!(login(&server, "admin", "written before the end").await.is_ok());

@@ -5,7 +5,7 @@ use crate::common::{
     small,
 };
 use axum::{Router, routing::get};
-use microtome_coordinator::{CoordinatorError, Tuning};
+use microtome_coordinator::{Config, CoordinatorError, RaftSettings};
 use microtome_proto::{
     cluster::{Cluster as Info, Coordinator},
     material::Material,
@@ -23,7 +23,7 @@ use tokio::{
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_write_through_any_coordinator_is_visible_on_all() {
-    let mut cluster = Cluster::start(3, Tuning::default(), |_| ()).await;
+    let mut cluster = Cluster::start(3, RaftSettings::default(), |_| ()).await;
     // A follower can be ready shortly before the leader sees it as live.
     let info = eventually("all are live", || async {
         let info: Info = cluster.servers[0].get("/v1/cluster").await;
@@ -51,7 +51,7 @@ async fn a_write_through_any_coordinator_is_visible_on_all() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_lost_leader_is_replaced_and_catches_up_when_it_returns() {
-    let mut cluster = Cluster::start(3, Tuning::default(), |_| ()).await;
+    let mut cluster = Cluster::start(3, RaftSettings::default(), |_| ()).await;
     let lost = cluster.leader().await;
     let node = FakeNode::join(&cluster.servers[lost], "node a").await;
     let before: Material = created_on(&node, &cluster.servers[lost], "before", "k1").await;
@@ -125,7 +125,7 @@ async fn rename(cluster: &Cluster, material: &Material, times: usize) {
 /// A tus client may send gigabytes to a coordinator's URL. Every coordinator must redirect without reading the body.
 #[tokio::test(flavor = "multi_thread")]
 async fn every_coordinator_redirects_upload_data() {
-    let mut cluster = Cluster::start(3, Tuning::default(), |_| ()).await;
+    let mut cluster = Cluster::start(3, RaftSettings::default(), |_| ()).await;
     let leader = cluster.leader().await;
     let node = FakeNode::join(&cluster.servers[leader], "node a").await;
     let material: Material = created_on(&node, &cluster.servers[leader], "slide", "k").await;
@@ -152,7 +152,7 @@ async fn every_coordinator_redirects_upload_data() {
 async fn a_minority_reports_that_it_is_unavailable() {
     let root = tempfile::tempdir().unwrap();
     let config = configs(root.path(), 3, |_| ()).remove(0);
-    let mut server = Server::start(config, Tuning::default()).await.unwrap();
+    let mut server = Server::start(config).await.unwrap();
     let response = http().get(format!("{}/readyz", server.url)).send().await.unwrap();
     assert_eq!(response.status(), StatusCode::SERVICE_UNAVAILABLE);
     assert_eq!(code(response).await, "not_ready");
@@ -168,7 +168,7 @@ async fn a_minority_reports_that_it_is_unavailable() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_coordinator_that_lost_its_folder_cannot_rejoin() {
     // The leader must not change, because a new one would not know what the wiped coordinator had acknowledged.
-    let calm = Tuning { election_ms_min: 5_000, election_ms_max: 8_000, ..Tuning::default() };
+    let calm = RaftSettings { election_ms_min: 5_000, election_ms_max: 8_000, ..RaftSettings::default() };
     let mut cluster = Cluster::start(3, calm, |_| ()).await;
     let wiped = (cluster.leader().await + 1) % 3;
     cluster.servers[wiped].stop().await;
@@ -184,7 +184,7 @@ async fn a_coordinator_that_lost_its_folder_cannot_rejoin() {
 /// not be removed and blocked upgrades.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_stuck_learner_can_be_removed() {
-    let mut cluster = Cluster::start(1, Tuning::default(), |_| ()).await;
+    let mut cluster = Cluster::start(1, RaftSettings::default(), |_| ()).await;
     let server = &cluster.servers[0];
     // This server reports its status but accepts no entries.
     let status = json!({ "id": 4, "is_member": false, "has_history": false, "leads": false, "knows_asker": false,
@@ -230,7 +230,7 @@ async fn coordinators_are_added_and_removed_online() {
     (config.id, config.listen) = (4, format!("127.0.0.1:{port}"));
     config.coordinators.clone_from(&cluster.servers[0].config.coordinators);
     config.coordinators.insert(4, url.clone());
-    let mut fourth = Server::start(config, small()).await.unwrap();
+    let mut fourth = Server::start(Config { raft: small(), ..config }).await.unwrap();
     assert_eq!(code(add(5, "").await.unwrap()).await, "conflict", "it has another number");
     assert_eq!(code(add(0, "").await.unwrap()).await, "bad_request");
     let preview: Vec<Coordinator> = read(add(4, "?dry_run=true").await.unwrap(), StatusCode::OK).await;

@@ -111,7 +111,7 @@ async fn a_new_node_is_warned_of_an_unreachable_node_with_its_name() {
         zone: None,
         labels: Default::default(),
         version: "0.1.0".to_owned(),
-        protocol: server.tuning.protocol,
+        protocol: server.config.raft.protocol,
         start: None,
         report: report(),
     };

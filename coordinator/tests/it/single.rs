@@ -1,7 +1,7 @@
 //! A single coordinator: startup, restart and startup errors.
 
 use crate::common::{FakeNode, Server, alone, code, created_on, eventually, http, small};
-use microtome_coordinator::{CoordinatorError, StoreError, Tuning};
+use microtome_coordinator::{Config, CoordinatorError, StoreError};
 use microtome_proto::{
     cluster::Cluster,
     material::Material,
@@ -14,7 +14,7 @@ use std::fs;
 #[tokio::test(flavor = "multi_thread")]
 async fn acknowledged_writes_survive_a_restart() {
     let root = tempfile::tempdir().unwrap();
-    let mut server = Server::start(alone(root.path().join("one")), small()).await.unwrap();
+    let mut server = Server::start(Config { raft: small(), ..alone(root.path().join("one")) }).await.unwrap();
     server.ready().await;
     let before: Cluster = server.get("/v1/cluster").await;
     let node = FakeNode::join(&server, "node a").await;
@@ -42,11 +42,11 @@ async fn acknowledged_writes_survive_a_restart() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_folder_and_a_port_have_one_owner() {
     let root = tempfile::tempdir().unwrap();
-    let mut server = Server::start(alone(root.path().join("one")), Tuning::default()).await.unwrap();
-    let start_with = |change: &dyn Fn(&mut microtome_coordinator::Config)| {
+    let mut server = Server::start(alone(root.path().join("one"))).await.unwrap();
+    let start_with = |change: &dyn Fn(&mut Config)| {
         let mut config = alone(root.path().join("one"));
         change(&mut config);
-        Server::start(config, Tuning::default())
+        Server::start(config)
     };
     let error = start_with(&|_| ()).await.err().unwrap();
     assert!(matches!(error, CoordinatorError::Store(StoreError::Locked(_))), "{error}");
@@ -77,7 +77,7 @@ async fn a_secret_enables_authentication() {
     let mut config = alone(root.path().join("one"));
     config.auth = Settings::of_secret("a secret of some length");
     let signer = config.auth.signer().unwrap().unwrap();
-    let mut server = Server::start(config, Tuning::default()).await.unwrap();
+    let mut server = Server::start(config).await.unwrap();
     server.ready().await;
     let person = signer.sign(&Claims::new("somebody", Role::Administrator, now_s(), 60)).unwrap();
     let get = |path: &str, token: Option<&str>| {

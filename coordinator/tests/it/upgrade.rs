@@ -3,7 +3,7 @@
 use crate::common::{
     Cluster, FakeNode, alone, code, created_on, eventually, free_port, http, post_as_server, report, send,
 };
-use microtome_coordinator::{CoordinatorError, Tuning};
+use microtome_coordinator::{Config, CoordinatorError, RaftSettings};
 use microtome_proto::{
     MaterialId,
     cluster::Cluster as Info,
@@ -15,8 +15,8 @@ use reqwest::StatusCode;
 use serde_json::{Value, json};
 
 /// Simulates a version with this protocol.
-fn with_protocol(protocol: u32) -> Tuning {
-    Tuning { protocol, ..Tuning::default() }
+fn with_protocol(protocol: u32) -> RaftSettings {
+    RaftSettings { protocol, ..RaftSettings::default() }
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -41,7 +41,7 @@ async fn new_features_wait_until_all_coordinators_are_upgraded() {
         .await;
         assert_eq!(rejected["status"], 503, "{rejected}");
         cluster.servers[upgraded].stop().await;
-        cluster.servers[upgraded].tuning = with_protocol(RECOVERY);
+        cluster.servers[upgraded].config.raft = with_protocol(RECOVERY);
         cluster.servers[upgraded].restart().await.unwrap();
         cluster.servers[upgraded].ready().await;
         let material: Material =
@@ -58,7 +58,7 @@ async fn new_features_wait_until_all_coordinators_are_upgraded() {
     assert_eq!(send(schedule).await.status(), StatusCode::CREATED);
     // Downgrading is not possible.
     cluster.servers[2].stop().await;
-    cluster.servers[2].tuning = with_protocol(BEFORE);
+    cluster.servers[2].config.raft = with_protocol(BEFORE);
     // It fails at startup or after replaying its log.
     let rejected = match cluster.servers[2].restart().await {
         Err(rejected) => rejected,
@@ -86,7 +86,7 @@ async fn nodes_report_once_more_when_all_coordinators_are_upgraded() {
     assert_eq!(settled, InventoryResponse::default());
     assert!(!node.beat(&cluster.servers[0]).await.inventory_wanted);
     cluster.servers[0].stop().await;
-    cluster.servers[0].tuning = with_protocol(RECOVERY);
+    cluster.servers[0].config.raft = with_protocol(RECOVERY);
     cluster.servers[0].restart().await.unwrap();
     let unknown = eventually("an inventory request after the upgrade", || async {
         if !node.beat(&cluster.servers[0]).await.inventory_wanted {
@@ -103,7 +103,7 @@ async fn nodes_report_once_more_when_all_coordinators_are_upgraded() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn incompatible_protocol_versions_are_rejected() {
-    let mut cluster = Cluster::start(1, Tuning::default(), |_| ()).await;
+    let mut cluster = Cluster::start(1, RaftSettings::default(), |_| ()).await;
     let server = &cluster.servers[0];
     let register = |protocol: u32| {
         let node = json!({
@@ -131,7 +131,7 @@ async fn incompatible_protocol_versions_are_rejected() {
     let mut old = alone(root.path().to_owned());
     (old.id, old.listen) = (2, url.trim_start_matches("http://").to_owned());
     old.coordinators = [(1, server.url.clone()), (2, url.clone())].into();
-    let mut old = crate::common::Server::start(old, with_protocol(PROTOCOL - 1)).await.unwrap();
+    let mut old = crate::common::Server::start(Config { raft: with_protocol(PROTOCOL - 1), ..old }).await.unwrap();
     let join = http().post(format!("{}/v1/coordinators", server.url)).json(&json!({ "id": 2, "url": url }));
     assert_eq!(code(send(join).await).await, "version_gap");
     old.stop().await;

@@ -11,7 +11,7 @@ use std::{fmt, ops::Not, str::FromStr};
 /// Longest token of a link or an invitation, in bytes.
 pub const LINK_TOKEN_LEN_MAX: usize = 2048;
 
-/// Who may register.
+/// The registration policy.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum RegistrationMode {
@@ -58,7 +58,7 @@ impl FromStr for RegistrationMode {
 /// `GET /v1/register`: how people get an account here.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Registration {
-    /// Who may register.
+    /// The registration policy.
     pub mode: RegistrationMode,
     /// The domains of e-mail addresses that may register, if `mode` is `domain`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]

@@ -141,7 +141,7 @@ pub struct Session {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct CreateAccessToken {
-    /// What it is for: 1 to 255 bytes of UTF-8 without control characters.
+    /// Its purpose: 1 to 255 bytes of UTF-8 without control characters.
     #[schemars(length(min = 1, max = NAME_LEN_MAX), regex(pattern = NAME_PATTERN))]
     pub label: String,
     /// Lifetime in seconds, at most ten years.

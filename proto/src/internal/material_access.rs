@@ -12,7 +12,7 @@ pub const ACCESS_WINDOW_MS: u64 = 30 * 60_000;
 /// Maximum number of accesses in one report.
 pub const ACCESSES_PER_REPORT_MAX: usize = 200;
 
-/// What was read.
+/// The kind of access.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum AccessKind {
@@ -37,7 +37,7 @@ impl AccessKind {
 pub struct MaterialAccess {
     /// The material.
     pub material: MaterialId,
-    /// What was read.
+    /// The kind of access.
     pub kind: AccessKind,
     /// The token's subject.
     pub by: String,

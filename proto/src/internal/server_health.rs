@@ -1,4 +1,4 @@
-//! What the leader asks each server for its alerts.
+//! The health data that the leader fetches from each server for its alerts.
 
 use crate::{MaterialId, Timestamp};
 use serde::{Deserialize, Serialize};

@@ -3,7 +3,7 @@
 
 use serde::{Deserialize, Serialize};
 
-/// What a link is for.
+/// The purpose of a link.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Purpose {
     /// To register with the address that the link was sent to.
@@ -17,7 +17,7 @@ pub enum Purpose {
 /// The claims of a link token.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Link {
-    /// What it is for.
+    /// Its purpose.
     #[serde(rename = "aud")]
     pub purpose: Purpose,
     /// The address that registers, or the user whose password is reset.

@@ -10,7 +10,7 @@ use std::time::{Duration, Instant, SystemTime};
 /// Other methods are text from the caller, and are recorded as `_OTHER`.
 const METHODS: [&str; 7] = ["GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "OPTIONS"];
 
-/// What a span measures.
+/// The kind of work that a span measures.
 pub(super) enum Operation {
     /// A request, until its response headers are ready. It has no status if the caller disconnected first.
     Request { method: &'static str, route: Option<String>, status: Option<StatusCode> },

@@ -32,7 +32,7 @@ pub(super) enum CopyOutcome {
 /// The source is restoring a file from its archive.
 pub(super) struct PendingRestore {
     pub(super) retry_after: Duration,
-    /// What the source has responded.
+    /// The source's response.
     pub(super) reason: String,
 }
 

@@ -338,10 +338,12 @@ async fn unused_accounts_are_reported_and_optionally_removed() {
     let folder = tempfile::tempdir().unwrap();
     let data_dir = folder.path().join("coordinator");
     let config = Config { data_dir: data_dir.clone(), cluster_name: "test".to_owned(), ..Config::default() };
-    tokio::task::spawn_blocking(move || microtome_coordinator::seed(&config, &inactive_state()))
-        .await
-        .unwrap()
-        .unwrap();
+    tokio::task::spawn_blocking(move || {
+        microtome_coordinator::backup::restore_state(&config.into(), &inactive_state())
+    })
+    .await
+    .unwrap()
+    .unwrap();
     let mut specs = loopback(1);
     specs[0].data_dir = Some(data_dir);
     let more = format!(

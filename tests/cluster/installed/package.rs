@@ -1,4 +1,4 @@
-//! What only a real Debian with systemd can show. `cargo xtask debian` runs these tests.
+//! Tests that need a real Debian with systemd. `cargo xtask debian` runs them.
 
 use super::{
     debian,

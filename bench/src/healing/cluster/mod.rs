@@ -114,7 +114,7 @@ impl SimulatedCluster {
         for material in materials {
             if let Some(record) = self.view.get_record::<Materials>(&material)? {
                 let left = self.reachable_replicas(&record);
-                let lost = (record.population as usize).saturating_sub(left);
+                let lost = (record.spec.population as usize).saturating_sub(left);
                 self.tally.lost(material, record.size, lost, left);
             }
         }
@@ -264,7 +264,7 @@ impl SimulatedCluster {
                 let state = record.replica(node).map(|replica| replica.state);
                 let is_verified = state == Some(ReplicaState::Verified);
                 let left = self.reachable_replicas(&record) - usize::from(is_verified);
-                let holds = !is_verified || left >= record.population as usize;
+                let holds = !is_verified || left >= record.spec.population as usize;
                 self.tally.check_invariant(holds, || format!("a required replica was deleted: {record:?}"));
                 self.tally.in_vain += 1;
                 self.mark_needs_orders(node);

@@ -33,7 +33,7 @@ pub(crate) struct AlertMonitor {
     state: Mutex<MonitorState>,
 }
 
-/// What the leader has seen in one term.
+/// The leader's observations in one term.
 #[derive(Default)]
 struct MonitorState {
     term: Option<u64>,

@@ -30,7 +30,7 @@ use std::{
 const DISK_MARGIN_PERCENT: u64 = 2;
 const FREE_SPACE: &str = "Delete or archive materials, or add a node and run 'microtome rebalance'.";
 
-/// What the leader knows about the cluster's health.
+/// The leader's observations of the cluster's health.
 pub(crate) struct AlertInputs<'a> {
     pub(crate) snapshot: &'a ClusterSnapshot<'a>,
     pub(crate) settings: &'a AlertSettings,
@@ -149,7 +149,7 @@ impl AlertInputs<'_> {
         }
         let Healing { materials, copies, waiting, .. } = *self.healing;
         let has_lost_node = statuses.iter().any(|(id, status)| self.is_down(id, status));
-        // A queue of new uploads or restores needs nobody while it moves, and neither does a planned maintenance.
+        // A queue of new uploads or restores is no fault while it moves, and neither is a planned maintenance.
         let is_stuck = materials > copies + waiting && (copies == 0 || self.is_active(AlertKind::MissingReplicas, ""));
         let summary = format!("Materials with fewer replicas than wanted: {materials}");
         let remedy =

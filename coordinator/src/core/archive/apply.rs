@@ -62,7 +62,7 @@ fn mark_verified(
         append_automatic(
             txn,
             at,
-            AuditEvent::new("archive_material", id).with(format!("{}, to {archive}", before.name)),
+            AuditEvent::new("archive_material", id).with(format!("{}, to {archive}", before.spec.name)),
         )?;
     }
     store_material(txn, at, id, Some(&before), after)

@@ -26,7 +26,13 @@ pub struct ArchivePolicy {
 
 pub(crate) fn policy_for<'a>(policies: &'a [ArchivePolicy], record: &MaterialRecord) -> Option<&'a ArchivePolicy> {
     let of_space = |space| policies.iter().find(|policy| policy.spaces.contains(space));
-    record.terms.space.as_ref().and_then(of_space).or_else(|| policies.iter().find(|policy| policy.spaces.is_empty()))
+    record
+        .spec
+        .terms
+        .space
+        .as_ref()
+        .and_then(of_space)
+        .or_else(|| policies.iter().find(|policy| policy.spaces.is_empty()))
 }
 
 /// Returns the commands for the unused materials behind `cursor`, and where to continue if there are more.

@@ -18,7 +18,7 @@ pub(crate) fn record(txn: &mut StateTransaction<'_>, at: Timestamp, accesses: &[
         let accessed_at = access.at.min(at);
         let mut event = AuditEvent::new(access.kind.action(), &access.material);
         if let Some(before) = txn.get_record::<Materials>(&access.material)? {
-            event = event.with(&before.name);
+            event = event.with(&before.spec.name);
             let mut after = before.clone();
             after.accessed_at = after.accessed_at.max(Some(accessed_at));
             if let Some(copy) = &mut after.archive

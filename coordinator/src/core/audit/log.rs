@@ -40,7 +40,7 @@ table!(
 
 /// The length of the log in version 0.6.0, which applies until all coordinators are upgraded.
 const FORMER_AUDIT_MAX: u64 = 100_000;
-/// The actor of entries that nobody has requested.
+/// The actor of automatic actions.
 const AUTOMATIC: &str = "(automatic)";
 
 /// Appends an entry and removes the oldest one if the log is full.
@@ -63,7 +63,7 @@ pub(crate) fn append(
     Ok(())
 }
 
-/// Appends an entry for something that the cluster has done by itself. Version 0.6.0 has no such entries.
+/// Appends an entry for an automatic action. Version 0.6.0 has no such entries.
 pub(crate) fn append_automatic(
     txn: &mut StateTransaction<'_>,
     at: Timestamp,

@@ -54,7 +54,7 @@ pub(crate) fn start(
     }
     let mut names = Vec::new();
     for input in &new.inputs {
-        names.push(materials::store::require_material(txn, input)?.name);
+        names.push(materials::store::require_material(txn, input)?.spec.name);
     }
     // The inputs and the name of each run.
     let runs: Vec<(&[MaterialId], String)> = match new.together && count != 1 {

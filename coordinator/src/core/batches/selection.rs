@@ -106,7 +106,7 @@ impl FileScan {
         match self {
             Self::UnderKeys { .. } => true,
             Self::WithoutKey { .. } => {
-                record.terms.key.is_none() && is_upload && !record.is_deleted() && record.trashed_until.is_none()
+                record.spec.terms.key.is_none() && is_upload && !record.is_deleted() && record.trashed_until.is_none()
             }
         }
     }

@@ -47,7 +47,7 @@ impl ClusterSnapshot<'_> {
                 reason = record.reason;
                 continue;
             };
-            let name = self.view.get_record::<Materials>(&input)?.map(|input| input.name).unwrap_or_default();
+            let name = self.view.get_record::<Materials>(&input)?.map(|input| input.spec.name).unwrap_or_default();
             failures.push(BatchFailure { run, input, name, reason: record.reason.unwrap_or_default() });
             if failures.len() >= BATCH_FAILURES_LISTED_MAX {
                 break;

@@ -30,7 +30,7 @@ pub(crate) fn concatenate(txn: &mut StateTransaction<'_>, at: Timestamp, params:
         let RequestRecord::Material(id) = earlier else { return key_reused() };
         let record = require_material(txn, &id)?;
         let is_same = matches!(&record.concat, Some(ConcatRole::Final { upload_concat_header, .. }) if *upload_concat_header == params.upload_concat_header)
-            && params.spec.matches(&record);
+            && record.matches(&params.spec, params.expected_blake3.as_deref());
         return if is_same { Ok(existing_outcome(id, &record)) } else { key_reused() };
     }
     cases::check_case_exists(txn, params.spec.terms.case.as_ref())?;
@@ -44,7 +44,7 @@ pub(crate) fn concatenate(txn: &mut StateTransaction<'_>, at: Timestamp, params:
     for id in &params.parts {
         let record = require_part(txn, id)?;
         // An administrator may concatenate other users' parts.
-        if params.spec.owner.is_some() && record.owner.as_ref() != params.spec.owner.as_ref() {
+        if params.spec.owner.is_some() && record.spec.owner.as_ref() != params.spec.owner.as_ref() {
             return reject(Code::NotFound, format!("there is no part {id}"));
         }
         if let Some(taker) = record.taken_by() {
@@ -81,7 +81,13 @@ pub(crate) fn concatenate(txn: &mut StateTransaction<'_>, at: Timestamp, params:
             upload_concat_header: params.upload_concat_header.clone(),
         }),
         request: params.request.clone(),
-        ..params.spec.to_record(sequence, at, ReplicaRecord::new(node, ReplicaState::Receiving, generation))
+        expected_blake3: params.expected_blake3.clone(),
+        ..MaterialRecord::new(
+            params.spec.clone(),
+            sequence,
+            at,
+            ReplicaRecord::new(node, ReplicaState::Receiving, generation),
+        )
     };
     store_material(txn, at, &id, None, record)?;
     Ok(Outcome::Material { material: id, generation, existed: false })

@@ -52,8 +52,8 @@ pub(crate) fn index_material(
 
 /// Returns the fields that determine the scopes of a material and its runs.
 fn scope_fields(record: &MaterialRecord) -> (bool, bool, Option<&CaseId>, Option<&Owner>, Option<&str>) {
-    let terms = &record.terms;
-    (record.is_partial(), record.is_deleted(), terms.case.as_ref(), record.owner.as_ref(), terms.space.as_deref())
+    let terms = &record.spec.terms;
+    (record.is_partial(), record.is_deleted(), terms.case.as_ref(), record.spec.owner.as_ref(), terms.space.as_deref())
 }
 
 /// Returns a material's index entries. A material in a case is listed for the team and not the owner (see
@@ -63,12 +63,12 @@ fn entries_of_material(txn: &StateTransaction<'_>, record: &MaterialRecord) -> R
     if record.is_partial() {
         return Ok(Vec::new());
     }
-    let scope = match (&record.terms.case, &record.owner) {
+    let scope = match (&record.spec.terms.case, &record.spec.owner) {
         (Some(_), _) if record.is_deleted() => None,
         (Some(case), _) => team_of(txn, case)?.map(|team| ListScope::MaterialsOfTeam(&team).text()),
         (None, owner) => owner.as_ref().map(|owner| ListScope::MaterialsOf(owner).text()),
     };
-    let metadata = record.terms.metadata.iter().filter(|_| !record.is_deleted());
+    let metadata = record.spec.terms.metadata.iter().filter(|_| !record.is_deleted());
     let scopes = scope.into_iter().chain(metadata.map(|(key, value)| ListScope::MaterialsWith(key, value).text()));
     Ok(scopes.map(|scope| (scope, key_encoding::newest_first(record.sequence))).collect())
 }
@@ -102,11 +102,11 @@ fn add_run(txn: &mut StateTransaction<'_>, id: &RunId, record: &RunRecord) -> Re
 /// Returns the scopes in which other users find the runs on an input. Empty if the input is deleted.
 fn scopes_of_runs_on(txn: &StateTransaction<'_>, input: Option<&MaterialRecord>) -> Result<Vec<String>, StateError> {
     let Some(input) = input else { return Ok(Vec::new()) };
-    if let Some(case) = &input.terms.case {
+    if let Some(case) = &input.spec.terms.case {
         return Ok(team_of(txn, case)?.iter().map(|team| ListScope::RunsOfTeam(team).text()).collect());
     }
-    let of_owner = input.owner.iter().map(|owner| ListScope::RunsOnMaterialsOf(owner).text());
-    Ok(of_owner.chain(input.terms.space.iter().map(|space| ListScope::RunsInSpace(space).text())).collect())
+    let of_owner = input.spec.owner.iter().map(|owner| ListScope::RunsOnMaterialsOf(owner).text());
+    Ok(of_owner.chain(input.spec.terms.space.iter().map(|space| ListScope::RunsInSpace(space).text())).collect())
 }
 
 /// Reindexes the runs on an input that was deleted, recovered or moved.

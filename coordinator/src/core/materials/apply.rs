@@ -1,5 +1,6 @@
 //! Creates, updates and deletes materials.
 
+use super::spec::MaterialSpec;
 use super::{
     commands::NewUpload,
     records::{ConcatRole, MaterialRecord, Materials},
@@ -53,14 +54,16 @@ pub(crate) fn create(txn: &mut StateTransaction<'_>, at: Timestamp, params: &New
         runs::apply::track_material(txn, origin, &id)?;
     }
     let generation = next_generation(txn)?;
+    let population = if params.partial { 1 } else { params.spec.population };
+    let spec = MaterialSpec { population, ..params.spec.clone() };
     let record = MaterialRecord {
         size: if params.size_deferred { 0 } else { params.size },
         size_deferred: params.size_deferred,
-        population: if params.partial { 1 } else { params.spec.population },
+        expected_blake3: params.expected_blake3.clone(),
         origin: params.origin.clone(),
         concat: params.partial.then_some(ConcatRole::Partial { taken_by: None }),
         request: params.request.clone(),
-        ..params.spec.to_record(sequence, at, ReplicaRecord::new(node, ReplicaState::Receiving, generation))
+        ..MaterialRecord::new(spec, sequence, at, ReplicaRecord::new(node, ReplicaState::Receiving, generation))
     };
     store_material(txn, at, &id, None, record)?;
     Ok(Outcome::Material { material: id, generation, existed: false })
@@ -73,7 +76,7 @@ fn repeated_outcome(txn: &StateTransaction<'_>, earlier: &RequestRecord, params:
     if record.size_deferred != params.size_deferred
         || (!params.size_deferred && record.size != params.size)
         || record.origin != params.origin
-        || !params.spec.matches(&record)
+        || !record.matches(&params.spec, params.expected_blake3.as_deref())
         || record.concat.is_some() != params.partial
         || record.is_partial() != params.partial
     {
@@ -122,11 +125,11 @@ pub(crate) fn update(
     let mut after = before.clone();
     if let Some(name) = name {
         check_name(name)?;
-        name.clone_into(&mut after.name);
+        name.clone_into(&mut after.spec.name);
     }
     if let Some(population) = population {
         check_population(population)?;
-        after.population = population;
+        after.spec.population = population;
     }
     store_material(txn, at, material, Some(&before), after)?;
     Ok(Outcome::Done)

@@ -14,6 +14,9 @@ pub struct NewUpload {
     pub request: Option<String>,
     #[serde(flatten)]
     pub spec: MaterialSpec,
+    /// The hash declared by the uploader.
+    #[serde(rename = "blake3")]
+    pub expected_blake3: Option<String>,
     /// Size in bytes.
     pub size: u64,
     /// Whether the size is unknown until the first replica is verified.
@@ -37,6 +40,9 @@ pub struct NewConcatenation {
     pub request: Option<String>,
     #[serde(flatten)]
     pub spec: MaterialSpec,
+    /// The hash declared by the uploader.
+    #[serde(rename = "blake3")]
+    pub expected_blake3: Option<String>,
     /// The parts in order. All must be complete and unclaimed.
     pub parts: Vec<MaterialId>,
     /// The `Upload-Concat` header as received.

@@ -57,7 +57,7 @@ fn satisfies(
     record: &MaterialRecord,
     query: &DedupQuery<'_>,
 ) -> Result<bool, StateError> {
-    let (actual, requested) = (&record.terms, query.terms);
+    let (actual, requested) = (&record.spec.terms, query.terms);
     let outlives = |actual: Option<Timestamp>, requested: Option<Timestamp>| {
         actual.is_none_or(|actual| requested.is_some_and(|requested| actual >= requested))
     };
@@ -65,7 +65,7 @@ fn satisfies(
         actual.idle_s.is_none_or(|actual| requested.idle_s.is_some_and(|requested| actual >= requested));
     if record.size != query.size
         || record.trashed_until.is_some()
-        || record.population < query.population
+        || record.spec.population < query.population
         || record.verified().next().is_none()
         || (&actual.key, &actual.case) != (&requested.key, &requested.case)
         || !outlives(actual.expires_at, requested.expires_at)
@@ -88,6 +88,6 @@ fn is_accessible(
     id: &MaterialId,
     record: &MaterialRecord,
 ) -> Result<bool, StateError> {
-    let is_own = record.owner.is_some() && record.owner == caller.owner();
+    let is_own = record.spec.owner.is_some() && record.spec.owner == caller.owner();
     Ok(is_own || caller.rights_on(view, id, record)?.read)
 }

@@ -4,6 +4,7 @@
 
 use super::{
     records::{MaterialRecord, Materials},
+    spec::MaterialSpec,
     store::{release_key, require_complete, store_material},
 };
 use crate::core::{
@@ -28,14 +29,20 @@ pub(crate) fn move_to_case(
 ) -> ApplyResult {
     let record = require_complete(txn, id)?;
     check_case_exists(txn, case)?;
-    if record.terms.case.as_ref() == case {
+    if record.spec.terms.case.as_ref() == case {
         return Ok(Outcome::Done);
     }
-    for (id, before) in outputs_beside(txn, id, &record.terms)?.into_iter().chain([(id.clone(), record)]) {
+    for (id, before) in outputs_beside(txn, id, &record.spec.terms)?.into_iter().chain([(id.clone(), record)]) {
         release_key(txn, &id, &before)?;
-        let terms =
-            StorageOptions { case: case.cloned(), space: None, key: None, condition: None, ..before.terms.clone() };
-        store_material(txn, at, &id, Some(&before), MaterialRecord { terms, request: None, ..before.clone() })?;
+        let terms = StorageOptions {
+            case: case.cloned(),
+            space: None,
+            key: None,
+            condition: None,
+            ..before.spec.terms.clone()
+        };
+        let spec = MaterialSpec { terms, ..before.spec.clone() };
+        store_material(txn, at, &id, Some(&before), MaterialRecord { spec, request: None, ..before.clone() })?;
     }
     Ok(Outcome::Done)
 }
@@ -46,7 +53,7 @@ fn outputs_beside(
     location: &StorageOptions,
 ) -> Result<BTreeMap<MaterialId, MaterialRecord>, ApplyError> {
     let is_beside = |output: &MaterialRecord| {
-        !output.is_deleted() && (&output.terms.case, &output.terms.space) == (&location.case, &location.space)
+        !output.is_deleted() && (&output.spec.terms.case, &output.spec.terms.space) == (&location.case, &location.space)
     };
     let mut outputs = BTreeMap::new();
     for entry in txn.scan_records::<InScope>(&key_encoding::text(&ListScope::RunsOn(input).text()), None) {
@@ -74,7 +81,8 @@ pub(crate) fn trash(txn: &mut StateTransaction<'_>, at: Timestamp, id: &Material
 
 pub(crate) fn restore(txn: &mut StateTransaction<'_>, at: Timestamp, id: &MaterialId) -> ApplyResult {
     let before = require_complete(txn, id)?;
-    if let (Some(_), Some(space), Some(key)) = (before.trashed_until, &before.terms.space, &before.terms.key) {
+    if let (Some(_), Some(space), Some(key)) = (before.trashed_until, &before.spec.terms.space, &before.spec.terms.key)
+    {
         let location = (space.clone(), key.clone());
         if txn.get_record::<FilesByKey>(&location)?.is_some() {
             let detail = format!("another file is now stored under '{key}' in the space '{space}': delete it first");

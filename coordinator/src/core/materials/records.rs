@@ -1,5 +1,6 @@
 //! The material record and its tables.
 
+use super::spec::MaterialSpec;
 use crate::core::{
     replicas::records::ReplicaRecord,
     state::{
@@ -12,7 +13,7 @@ use microtome_proto::{
     hold::Hold,
     internal::UploadContext,
     limits::MATERIAL_SIZE_MAX,
-    material::{CheckResult, Content, Origin, Owner, ReplicaState, StorageOptions},
+    material::{CheckResult, Content, Origin, ReplicaState, StorageOptions},
     recovery::MaterialDescription,
     tus,
 };
@@ -66,13 +67,13 @@ pub enum ArchiveStage {
 pub struct MaterialRecord {
     /// Orders materials by age.
     pub sequence: u64,
-    pub name: String,
+    #[serde(flatten)]
+    pub spec: MaterialSpec,
     /// Bytes; 0 while [`lacks_size`](Self::lacks_size).
     pub size: u64,
     /// Whether the upload was created without a size.
     #[serde(default, skip_serializing_if = "Not::not")]
     pub size_deferred: bool,
-    pub media_type: String,
     /// The hash declared by the uploader.
     #[serde(default)]
     #[serde(rename = "announced")]
@@ -80,23 +81,12 @@ pub struct MaterialRecord {
     /// Set when the first replica is verified.
     #[serde(default)]
     pub blake3: Option<String>,
-    /// Target number of replicas.
-    pub population: u32,
     /// The run attempt that created it.
     #[serde(default)]
     pub origin: Option<Origin>,
     /// Set for partial uploads and concatenated materials.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub concat: Option<ConcatRole>,
-    /// The uploader. `None` for an administrator.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub owner: Option<Owner>,
-    /// Location and expiry.
-    #[serde(default, skip_serializing_if = "is_default")]
-    pub terms: StorageOptions,
-    /// Address to notify when the upload completes or is rejected.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub notify: Option<String>,
     /// The pipeline whose package this is. A package is only deleted with its pipeline.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub package_of: Option<PipelineId>,
@@ -133,6 +123,41 @@ pub struct MaterialRecord {
 }
 
 impl MaterialRecord {
+    /// Returns the record of an empty upload to `replica`. The caller adds the size and what else its command has.
+    pub(crate) fn new(spec: MaterialSpec, sequence: u64, created_at: Timestamp, replica: ReplicaRecord) -> Self {
+        Self {
+            sequence,
+            spec,
+            size: 0,
+            size_deferred: false,
+            expected_blake3: None,
+            blake3: None,
+            origin: None,
+            concat: None,
+            package_of: None,
+            used_at: None,
+            accessed_at: None,
+            archive: None,
+            hold: Hold::default(),
+            content: None,
+            trashed_until: None,
+            check: None,
+            request: None,
+            created_at,
+            deleted_at: None,
+            replicas: vec![replica],
+        }
+    }
+
+    /// Whether a request with a reused idempotency key describes this record. Expiry is computed anew for each request,
+    /// so it is not compared.
+    pub(crate) fn matches(&self, spec: &MaterialSpec, expected_blake3: Option<&str>) -> bool {
+        let (asked, stored) = (&spec.terms, &self.spec.terms);
+        self.expected_blake3.as_deref() == expected_blake3
+            && self.spec.owner == spec.owner
+            && (&asked.space, &asked.key, &asked.case) == (&stored.space, &stored.key, &stored.case)
+    }
+
     /// Returns whether the size is still unknown. The first verified replica sets it.
     pub fn lacks_size(&self) -> bool {
         self.size_deferred && self.blake3.is_none()
@@ -193,8 +218,8 @@ impl MaterialRecord {
     /// Explains why the material must not be deleted at this time, if so.
     pub fn hold_reason(&self, at: Timestamp) -> Option<String> {
         match (&self.hold.legal_hold, self.hold.keep_until) {
-            (Some(reason), _) => Some(format!("'{}' is under a legal hold ({reason})", self.name)),
-            (None, Some(until)) if at < until => Some(format!("'{}' must be kept until {until}", self.name)),
+            (Some(reason), _) => Some(format!("'{}' is under a legal hold ({reason})", self.spec.name)),
+            (None, Some(until)) if at < until => Some(format!("'{}' must be kept until {until}", self.spec.name)),
             _ => None,
         }
     }
@@ -229,12 +254,12 @@ impl MaterialRecord {
     /// Returns the metadata that is stored with each replica.
     pub fn description(&self) -> MaterialDescription {
         MaterialDescription {
-            name: self.name.clone(),
-            media_type: self.media_type.clone(),
+            name: self.spec.name.clone(),
+            media_type: self.spec.media_type.clone(),
             created_at: self.created_at,
-            population: self.population,
-            owner: self.owner.clone(),
-            terms: StorageOptions { condition: None, ..self.terms.clone() },
+            population: self.spec.population,
+            owner: self.spec.owner.clone(),
+            terms: StorageOptions { condition: None, ..self.spec.terms.clone() },
             origin: self.origin.clone(),
             package_of: self.package_of.clone(),
         }
@@ -242,7 +267,7 @@ impl MaterialRecord {
 
     /// Returns the context that the receiving node passes to the upload check.
     pub fn upload_context(&self) -> UploadContext {
-        let StorageOptions { space, case, .. } = self.terms.clone();
+        let StorageOptions { space, case, .. } = self.spec.terms.clone();
         UploadContext { space, case, is_output: self.origin.is_some() }
     }
 
@@ -258,7 +283,7 @@ impl MaterialRecord {
     /// Returns whether the material has exactly the target number of replicas, all verified.
     pub fn is_fully_replicated(&self) -> bool {
         !self.is_deleted()
-            && self.replicas.len() == if self.is_archived() { 0 } else { self.population as usize }
+            && self.replicas.len() == if self.is_archived() { 0 } else { self.spec.population as usize }
             && self.verified().count() == self.replicas.len()
     }
 }

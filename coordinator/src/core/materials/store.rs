@@ -107,7 +107,7 @@ pub(crate) fn store_material(
         annotations::cleanup::schedule(txn, id)?;
     }
     spaces::quotas::update_totals(txn, before, after.as_ref())?;
-    if let Some(case) = before.and_then(|record| record.terms.case.as_ref()) {
+    if let Some(case) = before.and_then(|record| record.spec.terms.case.as_ref()) {
         cases::remove_case_if_empty(txn, case)?;
     }
     delete_parts(txn, at, id, ended.unwrap_or_default())
@@ -115,12 +115,12 @@ pub(crate) fn store_material(
 
 /// Returns the case of a complete upload.
 fn arrived_in(record: &MaterialRecord) -> Option<&CaseId> {
-    record.terms.case.as_ref().filter(|_| record.is_complete_upload())
+    record.spec.terms.case.as_ref().filter(|_| record.is_complete_upload())
 }
 
 /// Restarts the idle timer when the upload completes or the idle timeout changes.
 fn update_idle_timer(at: Timestamp, before: Option<&MaterialRecord>, after: &mut MaterialRecord) {
-    let counts = |record: &MaterialRecord| record.terms.idle_s.filter(|_| record.blake3.is_some());
+    let counts = |record: &MaterialRecord| record.spec.terms.idle_s.filter(|_| record.blake3.is_some());
     match counts(after) {
         None => after.used_at = None,
         idle_s if before.and_then(counts) != idle_s => after.used_at = after.used_at.max(Some(at)),
@@ -137,14 +137,14 @@ fn material_index(
     let Some(record) = record else { return Ok(index) };
     if !record.is_partial() {
         index.add::<MaterialsByAge>(&record.sequence, id)?;
-        if let Some(space) = &record.terms.space {
+        if let Some(space) = &record.spec.terms.space {
             index.add::<MaterialsBySpace>(&(space.clone(), record.sequence), id)?;
         }
     }
     if let Some(key) = hash_index_key(id, record).filter(|_| has_hash_index) {
         index.add::<MaterialsByHash>(&key, &())?;
     }
-    if let Some(case) = record.terms.case.as_ref().filter(|_| !record.is_deleted()) {
+    if let Some(case) = record.spec.terms.case.as_ref().filter(|_| !record.is_deleted()) {
         index.add::<MaterialsByCase>(&(case.clone(), record.sequence), id)?;
     }
     if record.pending_parts().is_some() {
@@ -280,7 +280,7 @@ pub(crate) fn release_key(
     id: &MaterialId,
     before: &MaterialRecord,
 ) -> Result<(), StateError> {
-    let (Some(space), Some(key)) = (&before.terms.space, &before.terms.key) else { return Ok(()) };
+    let (Some(space), Some(key)) = (&before.spec.terms.space, &before.spec.terms.key) else { return Ok(()) };
     let location = (space.clone(), key.clone());
     if txn.get_record::<FilesByKey>(&location)?.as_ref() == Some(id) {
         txn.remove::<FilesByKey>(&location);
@@ -291,5 +291,5 @@ pub(crate) fn release_key(
 /// Returns the hash index key of a complete material.
 pub(crate) fn hash_index_key(id: &MaterialId, record: &MaterialRecord) -> Option<<MaterialsByHash as Table>::Key> {
     let hash = record.blake3.clone().filter(|_| !record.is_deleted() && !record.is_partial())?;
-    Some((record.terms.space.clone().unwrap_or_default(), hash, id.clone()))
+    Some((record.spec.terms.space.clone().unwrap_or_default(), hash, id.clone()))
 }

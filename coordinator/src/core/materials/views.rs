@@ -44,7 +44,7 @@ impl ClusterSnapshot<'_> {
     pub fn material(&self, id: &MaterialId) -> Result<Option<Material>, StateError> {
         let Some(record) = self.view.get_record::<Materials>(id)? else { return Ok(None) };
         let statuses = self.holder_statuses([&record])?;
-        let owner = owner_name(self.view, record.owner.as_ref())?;
+        let owner = owner_name(self.view, record.spec.owner.as_ref())?;
         Ok(Some(present(id.clone(), record, owner, &statuses, self.observations)))
     }
 
@@ -106,7 +106,7 @@ impl ClusterSnapshot<'_> {
             }
             let Ok(id) = id.parse() else { return Ok(false) };
             match self.view.get_record::<Materials>(&id)? {
-                Some(record) if space.is_none() || record.terms.space.as_deref() == space => {
+                Some(record) if space.is_none() || record.spec.terms.space.as_deref() == space => {
                     Ok(caller.rights_on(self.view, &id, &record)?.read)
                 }
                 _ => Ok(false),
@@ -145,7 +145,7 @@ impl ClusterSnapshot<'_> {
         let statuses = self.holder_statuses(records.iter().map(|(_, record)| record))?;
         let mut materials = Vec::with_capacity(records.len());
         for (id, record) in records {
-            let owner = owner_name(self.view, record.owner.as_ref())?;
+            let owner = owner_name(self.view, record.spec.owner.as_ref())?;
             materials.push(present(id, record, owner, &statuses, self.observations));
         }
         Ok(materials)
@@ -231,7 +231,7 @@ fn present(
         MaterialState::Receiving
     } else if record.is_only_in_archive() {
         MaterialState::Archived
-    } else if live >= record.population as usize {
+    } else if live >= record.spec.population as usize {
         MaterialState::Ready
     } else if live > 0 || record.readable().any(|replica| is_up(&replica.node)) {
         MaterialState::Degraded
@@ -263,16 +263,16 @@ fn present(
         view: format!("/view/{id}"),
         id,
         size_unknown: record.lacks_size(),
-        name: record.name,
+        name: record.spec.name,
         size: record.size,
-        media_type: record.media_type,
+        media_type: record.spec.media_type,
         blake3: record.blake3,
         state,
-        population: record.population,
+        population: record.spec.population,
         population_live,
         replicas,
         created_at: record.created_at,
-        terms: record.terms,
+        terms: record.spec.terms,
         owner,
         used_at: record.used_at.or(record.accessed_at),
         hold: record.hold,

@@ -10,6 +10,7 @@ use crate::core::{
     concatenation::node_choice::UploadParts,
     materials::{
         records::{MaterialRecord, Materials},
+        spec::MaterialSpec,
         tombstones::DeletedMaterials,
     },
     pipelines::records::Pipelines,
@@ -175,9 +176,11 @@ fn clone_order(
     {
         sources.push(format!("{ARCHIVE_SOURCE_PREFIX}{archive}"));
     }
-    let (concat, owner) = (record.concat_header(), record.owner.clone());
+    let (concat, owner) = (record.concat_header(), record.spec.owner.clone());
     let description = Some(record.description());
-    let MaterialRecord { size, name, media_type, blake3: Some(blake3), .. } = record else { return Ok(None) };
+    let MaterialRecord { size, spec: MaterialSpec { name, media_type, .. }, blake3: Some(blake3), .. } = record else {
+        return Ok(None);
+    };
     let order =
         Order::Copy { material, generation, size, blake3, name, media_type, sources, concat, owner, description };
     Ok(matches!(&order, Order::Copy { sources, .. } if !sources.is_empty()).then_some(order))
@@ -197,7 +200,8 @@ fn concat_order(
     }
     let (parts, concat, belonging) = (ids.to_vec(), record.concat_header(), record.upload_context());
     let description = Some(record.description());
-    let MaterialRecord { size, name, media_type, expected_blake3: blake3, owner, .. } = record;
+    let MaterialRecord { size, spec: MaterialSpec { name, media_type, owner, .. }, expected_blake3: blake3, .. } =
+        record;
     let wanted = Reserve {
         material,
         generation,

@@ -112,7 +112,7 @@ impl RemovalScan<'_> {
         }
         let summary = ReplicaSummary::of(record, self.statuses);
         let is_in_progress = !summary.cloning.is_empty() || !summary.repairing.is_empty();
-        if summary.counted >= record.population as usize || (summary.shortage(record) == 0 && !is_in_progress) {
+        if summary.counted >= record.spec.population as usize || (summary.shortage(record) == 0 && !is_in_progress) {
             return;
         }
         match self.place(material, record, &summary) {

@@ -46,7 +46,7 @@ pub(crate) fn install(
     if let Some(pipeline) = &before.package_of {
         return reject(Code::Conflict, format!("{package} is already the package of {pipeline}"));
     }
-    if let Some(case) = &before.terms.case {
+    if let Some(case) = &before.spec.terms.case {
         return reject(
             Code::Conflict,
             format!("{package} belongs to {case} and would be deleted with it: upload the package outside a case"),
@@ -56,7 +56,7 @@ pub(crate) fn install(
         return reject(Code::Conflict, format!("{PIPELINES_MAX} pipelines are installed: remove one first"));
     }
     let pipeline = PipelineId::from_counter(next_counter(txn, |meta| &mut meta.pipeline_last)?);
-    let run = RunRecord::new(INSTALL, &before.name, std::slice::from_ref(package), &empty_object(), at);
+    let run = RunRecord::new(INSTALL, &before.spec.name, std::slice::from_ref(package), &empty_object(), at);
     let run = runs::store::submit(txn, &run)?;
     let after = MaterialRecord { package_of: Some(pipeline.clone()), ..before.clone() };
     store_material(txn, at, package, Some(&before), after)?;

@@ -12,6 +12,7 @@ use crate::core::{
     },
     materials::{
         records::{ArchiveRecord, ArchiveStage, MaterialRecord, Materials},
+        spec::MaterialSpec,
         store::store_material,
         tombstones::{self, DeletedMaterials, DeletedRecord},
     },
@@ -138,20 +139,23 @@ fn adopt(
         return not_adopted("none of its nodes has reported its inventory to this leader yet: try again".to_owned());
     }
     let description = found.description.clone();
-    let record = MaterialRecord {
-        sequence: next_counter(txn, |meta| &mut meta.material_last)?,
+    let spec = MaterialSpec {
         name: description.name,
-        size: found.size,
-        size_deferred: false,
         media_type: description.media_type,
-        expected_blake3: None,
-        blake3: Some(found.blake3.clone()),
         population: description.population.clamp(1, POPULATION_MAX),
-        origin: description.origin,
-        concat: None,
         owner: description.owner,
         terms: description.terms,
         notify: None,
+    };
+    let record = MaterialRecord {
+        sequence: next_counter(txn, |meta| &mut meta.material_last)?,
+        spec,
+        size: found.size,
+        size_deferred: false,
+        expected_blake3: None,
+        blake3: Some(found.blake3.clone()),
+        origin: description.origin,
+        concat: None,
         // It may have become a package after the description on its replicas was written.
         package_of: packages.get(id).cloned(),
         used_at: None,
@@ -170,7 +174,7 @@ fn adopt(
     if let (Some(pipeline), None) = (description.package_of, &record.package_of) {
         notes.push(format!("it was the package of {pipeline}, which is not installed: recovered as an ordinary file"));
     }
-    let location = record.terms.space.clone().zip(record.terms.key.clone());
+    let location = record.spec.terms.space.clone().zip(record.spec.terms.key.clone());
     // The restored state may have recorded the upload as lost.
     tombstones::remove(txn, id)?;
     store_material(txn, at, id, None, record)?;
@@ -188,19 +192,19 @@ fn resolve_references(
 ) -> Result<(MaterialRecord, Vec<String>), ApplyError> {
     let mut notes = Vec::new();
     let created_at = record.created_at;
-    record.terms.condition = None;
-    if let Some(case) = record.terms.case.take() {
+    record.spec.terms.condition = None;
+    if let Some(case) = record.spec.terms.case.take() {
         // A case newer than the file is a different case with a reused id.
         match txn.get_record::<Cases>(&case)? {
             Some(existing) if existing.deleted_at.is_none() && existing.created_at <= created_at => {
-                record.terms.case = Some(case);
+                record.spec.terms.case = Some(case);
             }
             _ => notes.push(format!("{case} no longer exists: the file was recovered without a case")),
         }
     }
-    if let Some(owner) = record.owner.take() {
+    if let Some(owner) = record.spec.owner.take() {
         match is_original_owner(txn, &owner, created_at)? {
-            true => record.owner = Some(owner),
+            true => record.spec.owner = Some(owner),
             false => {
                 notes.push(format!("its owner {} is unknown: the file now belongs to the administrators", owner.name));
             }
@@ -214,9 +218,9 @@ fn resolve_references(
             notes.push(format!("{}, which created it, is unknown", origin.run));
         }
     }
-    if let Some(ended_at) = record.terms.expires_at.filter(|expires_at| *expires_at <= at) {
+    if let Some(ended_at) = record.spec.terms.expires_at.filter(|expires_at| *expires_at <= at) {
         let expires_at = at.plus_millis(GRACE_MS);
-        record.terms.expires_at = Some(expires_at);
+        record.spec.terms.expires_at = Some(expires_at);
         notes.push(format!("it expired at {ended_at}: deletion is postponed until {expires_at}"));
     }
     notes.extend(resolve_key_conflict(txn, at, &mut record)?);
@@ -235,18 +239,18 @@ fn resolve_key_conflict(
     at: Timestamp,
     record: &mut MaterialRecord,
 ) -> Result<Option<String>, ApplyError> {
-    let Some(location) = record.terms.space.clone().zip(record.terms.key.clone()) else { return Ok(None) };
+    let Some(location) = record.spec.terms.space.clone().zip(record.spec.terms.key.clone()) else { return Ok(None) };
     let Some(present) = txn.get_record::<FilesByKey>(&location)? else { return Ok(None) };
     let Some(other) = txn.get_record::<Materials>(&present)? else { return Ok(None) };
     let key = &location.1;
     if other.created_at > record.created_at {
-        record.terms.key = None;
+        record.spec.terms.key = None;
         return Ok(Some(format!(
             "the newer file {present} has the key '{key}': this file stays in the space without a key"
         )));
     }
     let mut older = other.clone();
-    older.terms.key = None;
+    older.spec.terms.key = None;
     store_material(txn, at, &present, Some(&other), older)?;
     Ok(Some(format!("it takes the key '{key}' from the older file {present}, which stays in the space without a key")))
 }

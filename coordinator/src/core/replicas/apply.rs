@@ -144,10 +144,10 @@ pub(crate) fn mark_for_deletion(
 ) -> ApplyResult {
     let Some(before) = txn.get_record::<Materials>(material)? else { return Ok(Outcome::Done) };
     let state = require_assignment(&before, material, node, generation)?.state;
-    if state == ReplicaState::Verified && verified_on_members(txn, &before)? <= before.population as usize {
+    if state == ReplicaState::Verified && verified_on_members(txn, &before)? <= before.spec.population as usize {
         return reject(
             Code::Conflict,
-            format!("{material} has no verified replicas beyond its population of {}", before.population),
+            format!("{material} has no verified replicas beyond its population of {}", before.spec.population),
         );
     }
     if state == ReplicaState::Damaged && verified_on_members(txn, &before)? == 0 {

@@ -94,14 +94,14 @@ impl<'m> ReplicaSummary<'m> {
     /// Returns the number of replicas needed outside the nodes being waited for. Down nodes reduce it to no less than
     /// [`IMMEDIATE_REPLICAS`], maintenance to no less than one.
     fn wanted_now(&self, record: &MaterialRecord) -> usize {
-        let wanted = (record.population as usize).saturating_sub(self.in_maintenance);
+        let wanted = (record.spec.population as usize).saturating_sub(self.in_maintenance);
         wanted.saturating_sub(self.awaited).max(wanted.min(IMMEDIATE_REPLICAS)).max(1)
     }
 
     /// Returns whether repair is delayed because nodes are expected back.
     pub(crate) fn is_repair_delayed(&self, record: &MaterialRecord) -> bool {
         self.awaited + self.in_maintenance > 0
-            && self.counted < record.population as usize
+            && self.counted < record.spec.population as usize
             && self.kept >= self.wanted_now(record)
     }
 }

@@ -145,7 +145,7 @@ impl MaterialExaminer<'_> {
         if record.taken_by().is_some() {
             return Ok(());
         }
-        let population = record.population as usize;
+        let population = record.spec.population as usize;
         let mut copying = summary.cloning.clone();
         copying.sort_by_key(|replica| (self.offset(replica), Reverse(replica.generation)));
         let moving = if self.ctx.is_rebalancing { summary.moving } else { 0 };

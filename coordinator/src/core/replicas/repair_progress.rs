@@ -30,7 +30,7 @@ impl RepairProgress {
         if record.is_deleted() || record.is_archived() || record.blake3.is_none() {
             return None;
         }
-        let lacking = (record.population as usize).checked_sub(summary.counted).filter(|lacking| *lacking > 0)?;
+        let lacking = (record.spec.population as usize).checked_sub(summary.counted).filter(|lacking| *lacking > 0)?;
         let bytes_left = summary.shortage(record) as u64 * record.size;
         let (is_single, is_delayed) = (summary.counted == 1, summary.is_repair_delayed(record));
         let mut progress = Self { copies: 0, bytes_left, bytes_per_s: 0.0, is_single, is_delayed };

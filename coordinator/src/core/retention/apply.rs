@@ -8,6 +8,7 @@ use crate::core::{
     materials::{
         apply::update,
         records::{MaterialRecord, Materials},
+        spec::MaterialSpec,
         store::{discard, require_material, store_material},
     },
     notifications::{self, NotificationSubject},
@@ -25,8 +26,8 @@ pub(crate) fn apply(txn: &mut StateTransaction<'_>, at: Timestamp, command: &Ret
             update(txn, at, material, name.as_deref(), *population)?;
             let before = require_material(txn, material)?;
             let mut after = before.clone();
-            after.terms.expires_at = expires_at.unwrap_or(before.terms.expires_at);
-            after.terms.idle_s = idle_s.unwrap_or(before.terms.idle_s);
+            after.spec.terms.expires_at = expires_at.unwrap_or(before.spec.terms.expires_at);
+            after.spec.terms.idle_s = idle_s.unwrap_or(before.spec.terms.idle_s);
             store_material(txn, at, material, Some(&before), after)?;
             Ok(Outcome::Done)
         }
@@ -54,7 +55,7 @@ fn expire(txn: &mut StateTransaction<'_>, at: Timestamp, due: &[(MaterialId, Tim
         let record = txn.get_record::<Materials>(material)?;
         if let Some(record) = record.filter(|record| record.expiry() == Some(*deadline) && *deadline <= at) {
             discard(txn, at, material)?;
-            let MaterialRecord { name, size, created_at, .. } = record;
+            let MaterialRecord { spec: MaterialSpec { name, .. }, size, created_at, .. } = record;
             let detail = format!("{name}, {size} bytes, created {created_at}");
             append_automatic(txn, at, AuditEvent::new("expire_material", material).with(detail))?;
         }
@@ -92,9 +93,12 @@ fn reject_upload(
     }
     let mut after = MaterialRecord { deleted_at: Some(at), ..before.clone() };
     after.replicas.retain(|replica| replica.node != *node);
-    if let (Some(to), Some(reason)) = (after.notify.take(), reason) {
-        let subject =
-            NotificationSubject::File { name: after.name.clone(), size: after.size, refused: Some(reason.to_owned()) };
+    if let (Some(to), Some(reason)) = (after.spec.notify.take(), reason) {
+        let subject = NotificationSubject::File {
+            name: after.spec.name.clone(),
+            size: after.size,
+            refused: Some(reason.to_owned()),
+        };
         notifications::enqueue(txn, at, &[to], &subject)?;
     }
     store_material(txn, at, material, Some(&before), after)?;

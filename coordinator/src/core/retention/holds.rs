@@ -12,7 +12,7 @@ use microtome_proto::{Code, MaterialId, Timestamp, hold::PatchHold};
 
 pub(crate) fn set(txn: &mut StateTransaction<'_>, at: Timestamp, id: &MaterialId, patch: &PatchHold) -> ApplyResult {
     let before = require_complete(txn, id)?;
-    check_case_exists(txn, before.terms.case.as_ref())?;
+    check_case_exists(txn, before.spec.terms.case.as_ref())?;
     // A split run cannot end without deleting the outputs of its shards.
     if before.origin.is_some() && used_by_runs(txn)?.contains(id) {
         return reject(Code::Conflict, format!("a run uses {id}: wait until it has ended"));

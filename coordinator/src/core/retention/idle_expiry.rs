@@ -146,7 +146,7 @@ impl ExpiryCheck<'_> {
     }
 
     fn is_past_expiry_date(&self) -> bool {
-        [self.record.terms.expires_at, self.record.trashed_until].into_iter().flatten().any(|date| date <= self.at)
+        [self.record.spec.terms.expires_at, self.record.trashed_until].into_iter().flatten().any(|date| date <= self.at)
     }
 
     fn is_idle_for(&self, ms: u64) -> bool {

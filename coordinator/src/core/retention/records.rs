@@ -14,7 +14,7 @@ impl MaterialRecord {
     /// Returns when to check the material for expiry, or `None` for never. An upload in progress expires only by date,
     /// because its node aborts it if it stalls. A pipeline package never expires.
     pub fn expiry(&self) -> Option<Timestamp> {
-        let deadlines = [self.terms.expires_at, self.trashed_until, self.idle_expiry()];
+        let deadlines = [self.spec.terms.expires_at, self.trashed_until, self.idle_expiry()];
         let deadline = Some(deadlines.into_iter().flatten().min()?).max(self.hold.keep_until);
         deadline.filter(|_| !self.is_deleted() && self.package_of.is_none() && self.hold.legal_hold.is_none())
     }
@@ -38,7 +38,7 @@ impl MaterialRecord {
 
     /// Returns the idle timeout in milliseconds.
     pub fn idle_ms(&self) -> Option<u64> {
-        self.terms.idle_s.map(|seconds| seconds.saturating_mul(1_000))
+        self.spec.terms.idle_s.map(|seconds| seconds.saturating_mul(1_000))
     }
 
     fn resolution_ms(&self) -> Option<u64> {

@@ -199,7 +199,7 @@ fn publish_outputs(
 ) -> Result<Result<(), String>, ApplyError> {
     let mut placed = BTreeMap::new();
     for output in outputs {
-        let terms = materials::store::require_material(txn, &output.material)?.terms;
+        let terms = materials::store::require_material(txn, &output.material)?.spec.terms;
         let Some(key) = &terms.key else { continue };
         if let Some((other, _)) = placed.insert(key.clone(), (&output.name, (&output.material, terms.clone()))) {
             let name = &output.name;

@@ -97,11 +97,12 @@ impl SearchIndex {
 
     fn insert_material(&mut self, id: MaterialId, record: MaterialRecord) {
         let text = match &record.content {
-            Some(Content::Slide { barcode: Some(barcode) }) => fold(&format!("{}\n{barcode}", record.name)),
-            _ => fold(&record.name),
+            Some(Content::Slide { barcode: Some(barcode) }) => fold(&format!("{}\n{barcode}", record.spec.name)),
+            _ => fold(&record.spec.name),
         };
         let (kind, last_use, next_group) = (kind_of(&record), record.last_use(), self.groups.len());
-        let group = AccessGroup { case: record.terms.case, space: record.terms.space, owner: record.owner };
+        let group =
+            AccessGroup { case: record.spec.terms.case, space: record.spec.terms.space, owner: record.spec.owner };
         let material = IndexedMaterial {
             text: text.into(),
             group: *self.groups.entry(group).or_insert(next_group),
@@ -147,8 +148,9 @@ impl SearchIndex {
 }
 
 fn kind_of(record: &MaterialRecord) -> MaterialKind {
-    let is_image =
-        || [&record.media_type, media_type::of_name(&record.name)].iter().any(|kind| kind.starts_with("image/"));
+    let is_image = || {
+        [&record.spec.media_type, media_type::of_name(&record.spec.name)].iter().any(|kind| kind.starts_with("image/"))
+    };
     match &record.content {
         _ if record.origin.is_some() => MaterialKind::Output,
         Some(Content::Slide { .. } | Content::Unreadable { .. }) => MaterialKind::Slide,

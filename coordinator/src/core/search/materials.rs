@@ -72,7 +72,7 @@ pub(crate) fn present(
         if rights.read
             && let Some(material) = snapshot.material(id)?
         {
-            let case = record.terms.case.map_or(Ok(None), |case| snapshot.view.get_record::<Cases>(&case))?;
+            let case = record.spec.terms.case.map_or(Ok(None), |case| snapshot.view.get_record::<Cases>(&case))?;
             found.push(FoundMaterial { material, case_name: case.map(|case| case.name), may_change: rights.change });
         }
     }

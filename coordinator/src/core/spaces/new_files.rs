@@ -64,23 +64,23 @@ pub(crate) fn complete_upload(
         return Ok(None);
     }
     let fits = match before.lacks_size() {
-        true => check_quota(txn, &after.terms, after.owner.as_ref(), after.size),
+        true => check_quota(txn, &after.spec.terms, after.spec.owner.as_ref(), after.size),
         false => Ok(()),
     };
-    match fits.and_then(|()| check_precondition(txn, &after.terms)) {
+    match fits.and_then(|()| check_precondition(txn, &after.spec.terms)) {
         Err(ApplyError::Rejected(code, detail)) => {
             after.deleted_at = Some(at);
             return Ok(Some((code, detail)));
         }
         other => other?,
     }
-    if let Some(to) = after.notify.take() {
-        let subject = NotificationSubject::File { name: after.name.clone(), size: after.size, refused: None };
+    if let Some(to) = after.spec.notify.take() {
+        let subject = NotificationSubject::File { name: after.spec.name.clone(), size: after.size, refused: None };
         notifications::enqueue(txn, at, &[to], &subject)?;
     }
     // Run outputs are published when the run finishes.
     if after.origin.is_none() {
-        publish(txn, at, id, &after.terms)?;
+        publish(txn, at, id, &after.spec.terms)?;
     }
     Ok(None)
 }
@@ -101,8 +101,8 @@ pub(crate) fn publish(
     {
         let deadline = at.plus_millis(OVERWRITE_GRACE_MS);
         let mut overwritten = record.clone();
-        overwritten.terms.expires_at =
-            Some(overwritten.terms.expires_at.map_or(deadline, |earlier| earlier.min(deadline)));
+        overwritten.spec.terms.expires_at =
+            Some(overwritten.spec.terms.expires_at.map_or(deadline, |earlier| earlier.min(deadline)));
         store_material(txn, at, &old, Some(&record), overwritten)?;
     }
     Ok(txn.put::<FilesByKey>(&location, id)?)

@@ -52,8 +52,8 @@ pub(crate) fn update_totals(
 ) -> Result<(), StateError> {
     let counted = |record: Option<&MaterialRecord>| {
         let record = record.filter(|record| !record.is_deleted() && !record.is_partial())?;
-        let space = record.terms.space.clone()?;
-        Some((space, record.owner.as_ref().map(owner_text), record.size))
+        let space = record.spec.terms.space.clone()?;
+        Some((space, record.spec.owner.as_ref().map(owner_text), record.size))
     };
     let (old, new) = (counted(before), counted(after));
     if old == new {

@@ -4,7 +4,10 @@ use super::records::{FilesByKey, SpaceTotals, Spaces};
 use crate::core::{
     access::{self, Principal, SpaceRights},
     listing::pagination::{self, PresentError},
-    materials::records::{MaterialRecord, Materials},
+    materials::{
+        records::{MaterialRecord, Materials},
+        spec::MaterialSpec,
+    },
     state::{
         key_encoding,
         reader::{StateError, Table, TableReader as _},
@@ -135,7 +138,7 @@ impl ClusterSnapshot<'_> {
             }
             end = Some(key_encoding::text(&key));
             if let Some((material, record)) = self.under_key(space, &key)? {
-                let MaterialRecord { size, blake3, media_type, created_at, .. } = record;
+                let MaterialRecord { size, blake3, spec: MaterialSpec { media_type, .. }, created_at, .. } = record;
                 let etag = blake3.unwrap_or_default();
                 files.items.push(SpaceFile { key, material, size, etag, media_type, created_at });
             }

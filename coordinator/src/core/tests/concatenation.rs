@@ -4,7 +4,7 @@ use super::support::*;
 use crate::core::{
     command::Command,
     concatenation::node_choice,
-    materials::{commands::NewConcatenation, records::PendingConcatenations, spec::MaterialSpec},
+    materials::{commands::NewConcatenation, records::PendingConcatenations},
     outcome::Outcome,
     placement,
     replicas::inventory::reconcile_inventory,
@@ -141,9 +141,7 @@ fn a_hash_mismatch_deletes_the_concatenation_and_its_parts() {
     let n = world.nodes(1);
     let parts = [world.part(5, &n[0])];
     let mut command = concatenate(&parts, &n[0]);
-    let Command::ConcatenateParts(NewConcatenation { spec: MaterialSpec { blake3, .. }, .. }) = &mut command else {
-        panic!()
-    };
+    let Command::ConcatenateParts(NewConcatenation { expected_blake3: blake3, .. }) = &mut command else { panic!() };
     *blake3 = Some("another".to_owned());
     let Outcome::Material { material, generation, .. } = world.accept(command) else { panic!() };
     assert_eq!(world.rejected(verified(&material, &n[0], generation, 5)), Code::HashMismatch);
@@ -307,7 +305,7 @@ fn other_users_parts_and_idempotency_keys_cannot_be_used() {
     let request = with_key("key", concatenate(&[part], &n[0]));
     assert_eq!(world.rejected(owned(&other, request.clone())), Code::NotFound);
     let Outcome::Material { material, .. } = world.accept(owned(&lab(), request.clone())) else { panic!() };
-    assert_eq!(world.material(&material).owner, Some(lab()));
+    assert_eq!(world.material(&material).spec.owner, Some(lab()));
     assert_eq!(world.rejected(owned(&other, request)), Code::Conflict, "the key is another's");
 
     let created = with_key("another", create(7, 1, &n[0]));

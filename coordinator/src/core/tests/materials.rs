@@ -2,12 +2,8 @@
 
 use super::support::*;
 use crate::core::{
-    cluster::records::Meta,
-    command::Command,
-    materials::{commands::NewUpload, spec::MaterialSpec},
-    nodes::records::Instances,
-    outcome::Outcome,
-    state::reader::TableReader,
+    cluster::records::Meta, command::Command, materials::commands::NewUpload, nodes::records::Instances,
+    outcome::Outcome, state::reader::TableReader,
 };
 use microtome_proto::{Code, Generation, MaterialId, NodeId, material::ReplicaState::*, node::Scheduling};
 
@@ -65,7 +61,7 @@ fn an_upload_with_the_wrong_hash_is_rejected_and_removed() {
     let mut world = TestCluster::new();
     let n = world.nodes(1);
     let mut command = create(5, 1, &n[0]);
-    let Command::CreateMaterial(NewUpload { spec: MaterialSpec { blake3, .. }, .. }) = &mut command else { panic!() };
+    let Command::CreateMaterial(NewUpload { expected_blake3: blake3, .. }) = &mut command else { panic!() };
     *blake3 = Some("announced".to_owned());
     let Outcome::Material { material, generation, .. } = world.accept(command) else { panic!() };
     assert_eq!(world.rejected(verified(&material, &n[0], generation, 5)), Code::HashMismatch);

@@ -7,7 +7,6 @@ use crate::core::{
     command::Command,
     materials::{
         commands::NewUpload,
-        spec::MaterialSpec,
         tombstones::{DELETED_KEPT_MS, DeletedByAge, DeletedMaterials},
     },
     nodes::observations::Observations,
@@ -109,7 +108,7 @@ fn a_file_is_kept_although_the_restored_state_considers_its_upload_lost() {
     let n = world.nodes(2);
     let id = MaterialId::from_random(world.at(), 7);
     let mut command = create(5, 1, &n[0]);
-    if let Command::CreateMaterial(NewUpload { id: proposed, spec: MaterialSpec { blake3, .. }, .. }) = &mut command {
+    if let Command::CreateMaterial(NewUpload { id: proposed, expected_blake3: blake3, .. }) = &mut command {
         (*proposed, *blake3) = (Some(id.clone()), Some(hash(&id)));
     }
     let Outcome::Material { generation: first, .. } = world.accept(command) else { panic!() };
@@ -185,7 +184,7 @@ fn an_unknown_file_is_recovered_with_its_id_name_and_key() {
     let id = found.material.clone();
     assert_eq!(adopt(&mut world, &found), Adoption { material: id.clone(), adopted: true, notes: vec![] });
     let record = world.material(&id);
-    assert_eq!((record.name.as_str(), record.description()), ("a.svs", found.description.clone()));
+    assert_eq!((record.spec.name.as_str(), record.description()), ("a.svs", found.description.clone()));
     assert_eq!(world.view.get_record::<FilesByKey>(&("lab".to_owned(), "a".to_owned())).unwrap(), Some(id.clone()));
     assert!(!adopt(&mut world, &found).adopted, "once");
     invariants::check(&world.view);
@@ -216,7 +215,7 @@ fn the_newest_file_gets_the_key() {
     let older = at(&mut world, "older", 5);
     let key = ("lab".to_owned(), "a".to_owned());
     assert_eq!(world.view.get_record::<FilesByKey>(&key).unwrap(), Some(newer));
-    assert_eq!([first, older].map(|id| world.material(&id).terms.key), [None, None]);
+    assert_eq!([first, older].map(|id| world.material(&id).spec.terms.key), [None, None]);
 }
 
 /// User and case ids may have been reissued, and a file must not go to the wrong owner.
@@ -237,13 +236,13 @@ fn dangling_references_are_removed_and_reported() {
     let adoption = adopt(&mut world, &found);
     assert_eq!((adoption.adopted, adoption.notes.len()), (true, 4), "{adoption:?}");
     let record = world.material(&found.material);
-    assert_eq!((record.owner, record.terms.case, record.origin), (None, None, None));
-    assert!(record.terms.expires_at > Some(world.at()), "it gets a grace period");
+    assert_eq!((record.spec.owner, record.spec.terms.case, record.origin), (None, None, None));
+    assert!(record.spec.terms.expires_at > Some(world.at()), "it gets a grace period");
     // An owner named by a token is not a reissued id.
     let mut of_token = unknown(&world, "b.svs", &n[0]);
     of_token.description.owner = Some(lab());
     assert_eq!(adopt(&mut world, &of_token).notes, Vec::<String>::new());
-    assert_eq!(world.material(&of_token.material).owner, Some(lab()));
+    assert_eq!(world.material(&of_token.material).spec.owner, Some(lab()));
     invariants::check(&world.view);
 }
 

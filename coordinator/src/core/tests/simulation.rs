@@ -149,7 +149,7 @@ impl Simulation {
             |node: &NodeId| record.replica(node).is_some_and(|replica| replica.state == ReplicaState::Verified);
         let is_sound = |node: &VirtualNode| counts(&node.id) && node.intact().any(|it| *it == material);
         let mut holders: Vec<_> = self.nodes.iter_mut().filter(|node| is_sound(node)).collect();
-        if holders.len() >= 2 && record.population >= 2 {
+        if holders.len() >= 2 && record.spec.population >= 2 {
             let nth = nth / 7 % holders.len();
             holders[nth].corrupt(&material);
         }
@@ -271,8 +271,8 @@ impl Simulation {
         for (material, _) in due {
             let record = self.world.view.get_record::<Materials>(material).unwrap();
             let Some(record) = record.filter(|record| !record.is_deleted()) else { continue };
-            let is_old = record.terms.expires_at.is_some_and(|expires_at| expires_at <= self.world.at());
-            let idle_ms = record.terms.idle_s.unwrap_or(0) * 1_000;
+            let is_old = record.spec.terms.expires_at.is_some_and(|expires_at| expires_at <= self.world.at());
+            let idle_ms = record.spec.terms.idle_s.unwrap_or(0) * 1_000;
             let is_unread = |(read_at, _): &(Timestamp, NodeId)| self.world.at().millis_since(*read_at) >= idle_ms;
             assert!(is_old || self.reads.get(material).is_none_or(is_unread), "{material} was read: {record:?}");
             self.acknowledged.remove(material);
@@ -334,7 +334,7 @@ impl Simulation {
         let (world, record) = (&self.world, self.world.material(material));
         let statuses = NodeStatuses::all(&world.view, &world.observations, world.now_ms, &world.timing).unwrap();
         let summary = ReplicaSummary::of(&record, &statuses);
-        assert!(summary.counted_up >= record.population as usize, "too few of {record:?}");
+        assert!(summary.counted_up >= record.spec.population as usize, "too few of {record:?}");
     }
 
     /// Sets a node's scheduling state.
@@ -475,7 +475,7 @@ impl Simulation {
                     return Some(format!("{id} on {} differs from the state: {record:?}", replica.node));
                 }
             }
-            if record.replicas.len() != members.min(record.population as usize) {
+            if record.replicas.len() != members.min(record.spec.population as usize) {
                 return Some(format!("{id} has the wrong number of replicas: {record:?}"));
             }
         }

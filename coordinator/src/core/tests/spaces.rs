@@ -70,12 +70,12 @@ fn a_key_switches_with_the_first_replica_and_the_old_file_stays_for_a_minute() {
     world.verify(&new, &n[1], generation);
     assert_eq!(world.material_at("a"), Some(new.clone()));
     let record = world.material(&old);
-    let ends = record.terms.expires_at.unwrap();
+    let ends = record.spec.terms.expires_at.unwrap();
     assert!(!record.is_deleted() && ends.millis_since(record.created_at) >= 60_000, "{record:?}");
     // Neither a second replica nor deleting the old file changes the key.
     world.add_replica(&new, &n[0]);
     world.accept(delete(&old));
-    assert_eq!((world.material_at("a"), world.material(&new).terms.expires_at), (Some(new.clone()), None));
+    assert_eq!((world.material_at("a"), world.material(&new).spec.terms.expires_at), (Some(new.clone()), None));
     world.accept(delete(&new));
     assert_eq!(world.material_at("a"), None);
 }
@@ -100,7 +100,7 @@ fn an_upload_completed_by_an_inventory_gets_its_key() {
     let (newest, generation_newest) = world.start_upload(under(SPACE, "a", None, create(5, 1, &n[0])));
     report_replica(&mut world, &newest, generation_newest);
     assert_eq!(world.material_at("a"), Some(newest));
-    assert!(world.material(&new).terms.expires_at.is_some());
+    assert!(world.material(&new).spec.terms.expires_at.is_some());
 }
 
 #[test]
@@ -315,7 +315,7 @@ fn a_duplicate_is_found_by_hash_in_the_same_location() {
     let mut world = TestCluster::new();
     let n = world.nodes(1);
     let file = world.file("a", &n[0]);
-    let (hashed, lab_terms) = (hash(&file), world.material(&file).terms);
+    let (hashed, lab_terms) = (hash(&file), world.material(&file).spec.terms);
     let find = |world: &TestCluster, principal: &Principal, terms: &StorageOptions, size, blake3: &str| {
         find_duplicate(&world.view, principal, &DedupQuery { terms, size, blake3, population: 1 }).unwrap()
     };

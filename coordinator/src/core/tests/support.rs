@@ -70,10 +70,10 @@ pub(super) fn create(size: u64, population: u32, node: &NodeId) -> Command {
     Command::CreateMaterial(NewUpload {
         id: None,
         request: None,
+        expected_blake3: None,
         spec: MaterialSpec {
             name: "slide.svs".to_owned(),
             media_type: "image/tiff".to_owned(),
-            blake3: None,
             population,
             owner: None,
             terms: StorageOptions::default(),
@@ -102,10 +102,10 @@ pub(super) fn concatenate(parts: &[MaterialId], node: &NodeId) -> Command {
     Command::ConcatenateParts(NewConcatenation {
         id: None,
         request: None,
+        expected_blake3: None,
         spec: MaterialSpec {
             name: "slide.svs".to_owned(),
             media_type: "image/tiff".to_owned(),
-            blake3: None,
             population: 1,
             owner: None,
             terms: StorageOptions::default(),
@@ -157,10 +157,10 @@ pub(super) fn create_output(run: &RunId, attempt: Generation, node: &NodeId) -> 
     Command::CreateMaterial(NewUpload {
         id: None,
         request: None,
+        expected_blake3: None,
         spec: MaterialSpec {
             name: "mask.png".to_owned(),
             media_type: "image/png".to_owned(),
-            blake3: None,
             population: 1,
             owner: None,
             terms: StorageOptions::default(),

@@ -217,6 +217,7 @@ impl App {
         details: UploadDetails,
     ) -> Result<(Material, CreatedMaterial), Problem> {
         let spec = self.material_spec(&params, &details)?;
+        let expected_blake3 = params.blake3.as_deref().map(validate::blake3).transpose()?;
         let request = validate::idempotency_key(headers)?;
         validate::size(params.size)?;
         let preference = NodePreference::from_request(&params).map_err(validate::bad_request)?;
@@ -224,6 +225,7 @@ impl App {
             by: details.by,
             request,
             spec,
+            expected_blake3,
             size: params.size,
             size_deferred: details.size_deferred,
             origin: params.origin,
@@ -246,10 +248,20 @@ impl App {
         details: UploadDetails,
     ) -> Result<Material, Problem> {
         let spec = self.material_spec(&params, &details)?;
+        let expected_blake3 = params.blake3.as_deref().map(validate::blake3).transpose()?;
         let request = validate::idempotency_key(headers)?;
         let UploadDetails { metadata, by, .. } = details;
         let preference = NodePreference::from_request(&params).map_err(validate::bad_request)?;
-        let new = ConcatenationRequest { by, request, spec, parts, upload_concat_header, preference, metadata };
+        let new = ConcatenationRequest {
+            by,
+            request,
+            spec,
+            expected_blake3,
+            parts,
+            upload_concat_header,
+            preference,
+            metadata,
+        };
         let _lock = self.lock_key(new.request.as_deref()).await;
         self.group.linearize().await?;
         let id = self.control.concatenate(new).await?;
@@ -274,7 +286,6 @@ impl App {
         Ok(MaterialSpec {
             name: params.name.clone(),
             media_type,
-            blake3: params.blake3.as_deref().map(validate::blake3).transpose()?,
             population,
             owner: details.owner.clone(),
             terms: details.terms.clone(),

@@ -31,7 +31,7 @@ pub(super) async fn move_to_case(
         app.role_in_case(&caller, case).await?;
     } else {
         let principal = app.principal(&caller)?;
-        let owner = app.read_state(|view| view.get_record::<Materials>(&id))?.and_then(|record| record.owner);
+        let owner = app.read_state(|view| view.get_record::<Materials>(&id))?.and_then(|record| record.spec.owner);
         if !app.read_state(|view| principal.rights_outside_cases(view, None, owner.as_ref()))?.read {
             return Err(forbidden("outside a case, only its uploader would see the file: move it to another case"));
         }

@@ -100,13 +100,13 @@ impl App {
         self.read_state(|view| {
             let Some(id) = run.inputs.into_iter().next() else { return Ok((run.owner, StorageOptions::default())) };
             let Some(input) = view.get_record::<Materials>(&id)? else { return Ok(Default::default()) };
-            let mut storage_options = StorageOptions { condition: None, metadata: BTreeMap::new(), ..input.terms };
+            let mut storage_options = StorageOptions { condition: None, metadata: BTreeMap::new(), ..input.spec.terms };
             if let (Some(space), Some(key)) = (storage_options.space.clone(), storage_options.key.take())
                 && view.get_record::<FilesByKey>(&(space.clone(), key))?.as_ref() != Some(&id)
             {
                 storage_options.expires_at = access::space(view, &space)?.settings.expires_in_s.map(ends_at);
             }
-            Ok((input.owner, storage_options))
+            Ok((input.spec.owner, storage_options))
         })
     }
 

@@ -86,8 +86,9 @@ impl App {
             Some(input) => self.read_state(|view| view.get_record::<Materials>(input))?,
             None => None,
         };
-        let name = input.as_ref().map_or(&run.name, |input| &input.name);
-        let key_of_input = |input: MaterialRecord| input.terms.key.unwrap_or_else(|| input.name.replace('/', "_"));
+        let name = input.as_ref().map_or(&run.name, |input| &input.spec.name);
+        let key_of_input =
+            |input: MaterialRecord| input.spec.terms.key.unwrap_or_else(|| input.spec.name.replace('/', "_"));
         let values = [
             input.clone().map_or_else(|| run.name.clone(), key_of_input),
             stem(name),

@@ -9,7 +9,7 @@ pub use node::{FakeNode, report};
 pub use seed_state::SeedState;
 
 use axum::Router;
-use microtome_coordinator::{Config, CoordinatorError, Tuning, run_tuned};
+use microtome_coordinator::{Config, CoordinatorError, RaftSettings, run};
 use microtome_proto::{
     material::Material,
     token::{Claims, Role, now_s},
@@ -63,15 +63,14 @@ pub fn free_port() -> u16 {
 }
 
 /// Small, so that snapshots and purges happen after few writes.
-pub fn small() -> Tuning {
-    Tuning { snapshot_every: 40, kept_entries: 100, ..Tuning::default() }
+pub fn small() -> RaftSettings {
+    RaftSettings { snapshot_every: 40, kept_entries: 100, ..RaftSettings::default() }
 }
 
 /// A coordinator in this process.
 pub struct Server {
     pub config: Config,
     pub url: String,
-    pub tuning: Tuning,
     /// The temporary folder, if this server owns one.
     root: Option<tempfile::TempDir>,
     running: Option<(CancellationToken, JoinHandle<Result<(), CoordinatorError>>)>,
@@ -85,14 +84,14 @@ impl Server {
     }
 
     async fn start_in(config: Config, root: tempfile::TempDir) -> Self {
-        let mut server = Self::start(config, Tuning::default()).await.unwrap();
+        let mut server = Self::start(config).await.unwrap();
         server.root = Some(root);
         server.ready().await;
         server
     }
 
-    pub async fn start(config: Config, tuning: Tuning) -> Result<Self, CoordinatorError> {
-        let mut server = Self { config, url: String::new(), tuning, root: None, running: None };
+    pub async fn start(config: Config) -> Result<Self, CoordinatorError> {
+        let mut server = Self { config, url: String::new(), root: None, running: None };
         server.restart().await?;
         Ok(server)
     }
@@ -100,8 +99,7 @@ impl Server {
     pub async fn restart(&mut self) -> Result<(), CoordinatorError> {
         let stop = CancellationToken::new();
         let (ready, listening) = oneshot::channel::<SocketAddr>();
-        let run = run_tuned(self.config.clone(), self.tuning, Router::new(), stop.clone(), ready);
-        let task = tokio::spawn(run);
+        let task = tokio::spawn(run(self.config.clone(), Router::new(), stop.clone(), ready));
         match listening.await {
             Ok(bound) => {
                 self.url = format!("http://{bound}");
@@ -190,12 +188,12 @@ pub struct Cluster {
 }
 
 impl Cluster {
-    pub async fn start(count: u64, tuning: Tuning, change: impl Fn(&mut Config)) -> Self {
+    pub async fn start(count: u64, raft: RaftSettings, change: impl Fn(&mut Config)) -> Self {
         let root = tempfile::tempdir().unwrap();
         let configs = configs(root.path(), count, change);
         let mut servers = Vec::new();
         for config in configs {
-            servers.push(Server::start(config, tuning).await.unwrap());
+            servers.push(Server::start(Config { raft, ..config }).await.unwrap());
         }
         let cluster = Self { servers, _root: root };
         for server in &cluster.servers {

@@ -86,7 +86,7 @@ impl FakeNode {
             zone: None,
             labels: BTreeMap::new(),
             version: "0.1.0".to_owned(),
-            protocol: coordinator.tuning.protocol,
+            protocol: coordinator.config.raft.protocol,
             start: None,
             report: report(),
         };

@@ -2,6 +2,7 @@
 
 use super::{Server, alone};
 use microtome_coordinator::{
+    backup::restore_state,
     core::{
         apply::apply,
         command::{Command, Proposal},
@@ -10,7 +11,6 @@ use microtome_coordinator::{
         outcome::Outcome,
         state::reader::MemoryState,
     },
-    seed,
 };
 use microtome_proto::{ClusterId, Generation, MaterialId, NodeId, Timestamp, material::StorageOptions};
 
@@ -52,10 +52,10 @@ impl SeedState {
         let outcome = self.write(Command::CreateMaterial(NewUpload {
             id: None,
             request: None,
+            expected_blake3: None,
             spec: MaterialSpec {
                 name: "slide".to_owned(),
                 media_type: "image/tiff".to_owned(),
-                blake3: None,
                 population: 1,
                 owner: None,
                 terms: StorageOptions::default(),
@@ -75,7 +75,7 @@ impl SeedState {
     pub async fn serve(&self) -> Server {
         let root = tempfile::tempdir().unwrap();
         let config = alone(root.path().join("one"));
-        seed(&config, &self.view).unwrap();
+        restore_state(&config.clone().into(), &self.view).unwrap();
         Server::start_in(config, root).await
     }
 }

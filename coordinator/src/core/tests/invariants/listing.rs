@@ -26,12 +26,12 @@ pub(super) fn check(view: &MemoryState) {
     for entry in view.scan_records::<Materials>(&[], None) {
         let (id, record) = entry.unwrap();
         if !record.is_partial() && !record.is_deleted() {
-            for (key, value) in &record.terms.metadata {
+            for (key, value) in &record.spec.terms.metadata {
                 let scope = ListScope::MaterialsWith(key, value).text();
                 expected.insert((scope, key_encoding::newest_first(record.sequence)), id.to_string());
             }
         }
-        let scope = match (&record.terms.case, &record.owner) {
+        let scope = match (&record.spec.terms.case, &record.spec.owner) {
             _ if record.is_partial() => continue,
             (Some(_), _) if record.is_deleted() => continue,
             (Some(case), _) => {

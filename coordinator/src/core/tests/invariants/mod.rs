@@ -57,11 +57,11 @@ pub(super) fn check(view: &MemoryState) {
         let (id, material) = entry.unwrap();
         assert!(material.sequence <= meta.material_last, "{id} is not from the counter");
         if material.is_partial() {
-            assert_eq!(material.population, 1, "{id}");
+            assert_eq!(material.spec.population, 1, "{id}");
         } else {
             expected.add::<MaterialsByAge>(&material.sequence, &id);
         }
-        if let Some(case) = material.terms.case.as_ref().filter(|_| !material.is_deleted()) {
+        if let Some(case) = material.spec.terms.case.as_ref().filter(|_| !material.is_deleted()) {
             assert!(view.get_record::<Cases>(case).unwrap().is_some(), "{id} is in {case}, which is not there");
             expected.add::<MaterialsByCase>(&(case.clone(), material.sequence), &id);
         }
@@ -72,7 +72,7 @@ pub(super) fn check(view: &MemoryState) {
         if view.get_record::<PendingInspections>(&id).unwrap().is_some() {
             assert!(material.is_complete_upload() && material.content.is_none(), "{id}");
         }
-        let counts = material.blake3.is_some() && material.terms.idle_s.is_some();
+        let counts = material.blake3.is_some() && material.spec.terms.idle_s.is_some();
         assert_eq!(material.used_at.is_some(), counts, "{id}: {material:?}");
         if let Some(at) = expected_expiry(&material) {
             expected.add::<MaterialsByExpiry>(&(at, id.clone()), &());
@@ -87,10 +87,10 @@ pub(super) fn check(view: &MemoryState) {
             materials += 1;
             bytes += material.size;
         }
-        if let Some(space) = &material.terms.space {
+        if let Some(space) = &material.spec.terms.space {
             expected.add::<MaterialsBySpace>(&(space.clone(), material.sequence), &id);
             if !deleted {
-                let owner = material.owner.as_ref().map(|owner| (space.clone(), owner_text(owner)));
+                let owner = material.spec.owner.as_ref().map(|owner| (space.clone(), owner_text(owner)));
                 let sums = owner.map(|owner| owners.entry(owner).or_default());
                 for sum in sums.into_iter().chain([spaces.entry(space.clone()).or_default()]) {
                     sum.replicas += 1;
@@ -99,7 +99,10 @@ pub(super) fn check(view: &MemoryState) {
             }
         }
         if let Some(hash) = material.blake3.clone().filter(|_| !deleted && !material.is_partial()) {
-            expected.add::<MaterialsByHash>(&(material.terms.space.clone().unwrap_or_default(), hash, id.clone()), &());
+            expected.add::<MaterialsByHash>(
+                &(material.spec.terms.space.clone().unwrap_or_default(), hash, id.clone()),
+                &(),
+            );
         }
         let count = |state| material.replicas.iter().filter(|replica| replica.state == state).count();
         let receiving = count(ReplicaState::Receiving);
@@ -108,7 +111,7 @@ pub(super) fn check(view: &MemoryState) {
         assert!(!deleted || count(ReplicaState::Dropping) == material.replicas.len(), "{id}: {material:?}");
         let waits = receiving == 1 || material.pending_parts().is_some();
         assert!(deleted || material.blake3.is_some() || waits, "{id} waits for nothing: {material:?}");
-        let population = if material.is_archived() { 0 } else { material.population as usize };
+        let population = if material.is_archived() { 0 } else { material.spec.population as usize };
         assert!(!material.is_archived() || material.verified_archive().is_some(), "{id}: {material:?}");
         if deleted || verified != population || material.replicas.len() != population {
             expected.add::<NotFullyReplicated>(&id, &());
@@ -224,17 +227,23 @@ fn check_keys(view: &MemoryState) {
     for entry in view.scan_records::<FilesByKey>(&[], None) {
         let ((space, key), id) = entry.unwrap();
         let material = view.get_record::<Materials>(&id).unwrap().unwrap_or_else(|| panic!("{key} leads to no {id}"));
-        assert_eq!((material.terms.space.as_ref(), material.terms.key.as_ref()), (Some(&space), Some(&key)), "{id}");
+        assert_eq!(
+            (material.spec.terms.space.as_ref(), material.spec.terms.key.as_ref()),
+            (Some(&space), Some(&key)),
+            "{id}"
+        );
         assert!(material.blake3.is_some() && !material.is_deleted(), "{key}: {material:?}");
     }
     for entry in view.scan_records::<Materials>(&[], None) {
         let (id, material) = entry.unwrap();
-        let (Some(space), Some(key)) = (material.terms.space.clone(), material.terms.key.clone()) else { continue };
+        let (Some(space), Some(key)) = (material.spec.terms.space.clone(), material.spec.terms.key.clone()) else {
+            continue;
+        };
         // A run output gets its key when the run finishes.
         let is_output = material.origin.is_some();
         if material.blake3.is_some()
             && !material.is_deleted()
-            && material.terms.expires_at.or(material.trashed_until).is_none()
+            && material.spec.terms.expires_at.or(material.trashed_until).is_none()
             && !is_output
         {
             assert_eq!(view.get_record::<FilesByKey>(&(space, key)).unwrap(), Some(id.clone()), "{id}: {material:?}");
@@ -298,11 +307,11 @@ fn check_accounts(view: &MemoryState, expected: &mut Expected) {
 /// Recomputes the time of the expiry check: the expiry date, or the idle deadline including the read resolution.
 /// Packages never expire.
 fn expected_expiry(material: &MaterialRecord) -> Option<Timestamp> {
-    let idle = material.terms.idle_s.zip(material.used_at).map(|(idle_s, used_at)| {
+    let idle = material.spec.terms.idle_s.zip(material.used_at).map(|(idle_s, used_at)| {
         let tenth_ms = (idle_s * 100).clamp(1_000, 3_600_000);
         used_at.plus_millis(idle_s * 1_000 + tenth_ms)
     });
-    let ends = [material.terms.expires_at, material.trashed_until, idle].into_iter().flatten();
+    let ends = [material.spec.terms.expires_at, material.trashed_until, idle].into_iter().flatten();
     let end = ends.min().map(|end| material.hold.keep_until.map_or(end, |until| end.max(until)));
     end.filter(|_| material.hold.legal_hold.is_none() && material.deleted_at.is_none() && material.package_of.is_none())
 }

@@ -84,10 +84,10 @@ impl Model {
             0..=3 => Command::CreateMaterial(NewUpload {
                 id: None,
                 request,
+                expected_blake3: (c % 5 == 0).then(|| "announced".to_owned()),
                 spec: MaterialSpec {
                     name: "x".to_owned(),
                     media_type: "a/b".to_owned(),
-                    blake3: (c % 5 == 0).then(|| "announced".to_owned()),
                     population: u32::from(c % 4),
                     owner: (c % 5 == 0).then(lab),
                     terms: self.terms(b, c),
@@ -165,10 +165,10 @@ impl Model {
             42..=43 => Command::CreateMaterial(NewUpload {
                 id: None,
                 request,
+                expected_blake3: None,
                 spec: MaterialSpec {
                     name: "part".to_owned(),
                     media_type: "a/b".to_owned(),
-                    blake3: None,
                     population: 1,
                     owner: (c % 4 == 0).then(lab),
                     terms: StorageOptions::default(),
@@ -184,10 +184,10 @@ impl Model {
             44..=45 => Command::ConcatenateParts(NewConcatenation {
                 id: None,
                 request,
+                expected_blake3: (c % 5 == 0).then(|| "announced".to_owned()),
                 spec: MaterialSpec {
                     name: "joined".to_owned(),
                     media_type: "a/b".to_owned(),
-                    blake3: (c % 5 == 0).then(|| "announced".to_owned()),
                     population: u32::from(c % 4),
                     owner: (c % 8 == 0).then(lab),
                     terms: self.terms(b, c),
@@ -236,13 +236,13 @@ impl Model {
 
     /// Deletes a file by key, sometimes one that was already overwritten.
     fn file_removed(&self, c: u8) -> Option<Command> {
-        let (material, record) = self.one_of(c, |record| record.terms.key.is_some())?;
-        let (space, key) = (record.terms.space?, record.terms.key?);
+        let (material, record) = self.one_of(c, |record| record.spec.terms.key.is_some())?;
+        let (space, key) = (record.spec.terms.space?, record.spec.terms.key?);
         Some(Command::Space(SpaceCommand::RemoveFile { space, key, material }))
     }
 
     fn complete_keyed_upload(&self, c: u8) -> Option<Command> {
-        let is_selected = |record: &MaterialRecord| record.terms.key.is_some() && record.receiving().is_some();
+        let is_selected = |record: &MaterialRecord| record.spec.terms.key.is_some() && record.receiving().is_some();
         let (material, record) = self.one_of(c, is_selected)?;
         let target = record.receiving()?;
         Some(verified(&material, &target.node, target.generation, record.size))

@@ -233,10 +233,13 @@ impl Model {
             let verified = after.iter().flat_map(|after| after.verified()).count();
             if before.verified().count() > verified && matches!(command, Command::DropReplica { .. }) {
                 let on_members = after.iter().flat_map(|after| after.verified()).filter(|it| self.is_member(&it.node));
-                assert!(on_members.count() >= before.population as usize, "{command:?} took {before:?} to {after:?}");
+                assert!(
+                    on_members.count() >= before.spec.population as usize,
+                    "{command:?} took {before:?} to {after:?}"
+                );
             }
             if before.verified().count() > verified && !is_disk_report && !is_deleted {
-                assert!(verified >= before.population as usize, "{command:?} took {before:?} to {after:?}");
+                assert!(verified >= before.spec.population as usize, "{command:?} took {before:?} to {after:?}");
                 assert!(verified >= 1);
             }
             if before.readable().next().is_some() && !is_loss && !is_deleted {
