@@ -7,11 +7,11 @@
 
 use crate::{
     Analysis, AnalysisError, AnalysisOutput, PartialResult, Region, SlideShard,
-    cell_grid::{CellCounts, CellGrid, table_regions},
-    driver::{self, BlockCounter, Survey, mm2},
+    counter_grid::{CellCounts, CellGrid, table_regions},
     output::{ClassOpacity, LegendClass, RenderedOutputs, overlay, rounded, table},
     partial_result::size,
     scaled_slide::{ScaledSlide, TileBlock},
+    tissue_tile_scan::{self, BlockCounter, Survey, mm2},
 };
 use fearless_simd::{Level, dispatch};
 use microtome_slide::{Slide, SlideError};
@@ -47,7 +47,9 @@ pub(crate) fn measure(
     shard: SlideShard,
     step: &mut dyn FnMut(f64) -> ControlFlow<()>,
 ) -> Result<PartialResult, AnalysisError> {
-    driver::measure(Analysis::Focus, slide, ScaledSlide::new(slide, PIXEL_UM), region, shard, step, |_| FocusCounter)
+    tissue_tile_scan::measure(Analysis::Focus, slide, ScaledSlide::new(slide, PIXEL_UM), region, shard, step, |_| {
+        FocusCounter
+    })
 }
 
 struct FocusCounter;
@@ -111,7 +113,7 @@ fn median(mut values: Vec<f64>) -> Option<f64> {
 /// See [`Analysis::merge`].
 pub(crate) fn merge(slide: &Slide, parts: Vec<PartialResult>, folder: &Path) -> Result<AnalysisOutput, AnalysisError> {
     let view = ScaledSlide::new(slide, PIXEL_UM);
-    let counts = driver::merge_counts::<COUNTS>(Analysis::Focus, slide, &view, parts)?;
+    let counts = tissue_tile_scan::merge_counts::<COUNTS>(Analysis::Focus, slide, &view, parts)?;
     let grid = CellGrid::new(slide);
     let pixels = (grid.side / view.scale).pow(2);
     let single: Vec<Option<f64>> = counts.cells().iter().map(|cell| sharpness(cell, pixels)).collect();

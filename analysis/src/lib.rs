@@ -11,22 +11,22 @@
 //! [`merge`]: Analysis::merge
 #![cfg_attr(test, allow(clippy::unwrap_used, clippy::expect_used, clippy::panic))]
 
-mod cell_grid;
 mod colour_deconvolution;
+mod counter_grid;
 mod drawn_region;
-mod driver;
 mod focus;
 mod nuclei;
 mod output;
 mod partial_result;
 mod scaled_slide;
 mod sharding;
-mod stain;
+mod stain_amounts;
 #[cfg(test)]
 mod test_slides;
 #[cfg(test)]
 mod tests;
 mod tissue;
+mod tissue_tile_scan;
 mod varint;
 
 pub use drawn_region::Region;
@@ -110,7 +110,7 @@ impl Analysis {
     ) -> Result<PartialResult, AnalysisError> {
         match self {
             Self::Tissue => tissue::measure(slide, shard, step),
-            Self::Stain => stain::measure(slide, region, shard, step),
+            Self::Stain => stain_amounts::measure(slide, region, shard, step),
             Self::Focus => focus::measure(slide, region, shard, step),
             Self::Nuclei => nuclei::measure(slide, region, shard, step),
         }
@@ -130,7 +130,7 @@ impl Analysis {
     ) -> Result<AnalysisOutput, AnalysisError> {
         match self {
             Self::Tissue => tissue::merge(slide, region, parts, folder),
-            Self::Stain => stain::merge(slide, parts, folder),
+            Self::Stain => stain_amounts::merge(slide, parts, folder),
             Self::Focus => focus::merge(slide, parts, folder),
             Self::Nuclei => nuclei::merge(slide, parts, folder),
         }

@@ -2,22 +2,22 @@
 //! matters. Everything runs on loopback, has a time limit and is cleaned up afterwards.
 
 mod coordinators;
-#[path = "../../proto/src/token/tests/forge.rs"]
-mod forge;
-mod healing;
-mod large_state;
+mod large_state_generator;
 mod load_generator;
 mod local_cluster;
 mod logins;
 mod mixed_load;
-mod opening;
+#[path = "../../proto/src/token/tests/mock_identity_provider.rs"]
+mod mock_identity_provider;
 mod prefault;
 mod process;
+mod repair_simulation;
 mod report;
 mod response;
 mod runs;
 mod servers;
 mod serving;
+mod slide_opening;
 mod slides;
 mod stats;
 mod tokens;
@@ -44,7 +44,7 @@ enum Command {
     #[command(alias = "roads")]
     Serving(serving::ServingArgs),
     /// Time to first tile and cost of an open slide, compared with openslide-python
-    Opening(opening::Opening),
+    Opening(slide_opening::Opening),
     /// Many concurrent viewers, with and without slow readers
     Crowd(mixed_load::Crowd),
     /// Uploads and clones, compared with a file copy plus fsync
@@ -54,7 +54,7 @@ enum Command {
     /// Run overhead, analysis speed and the cost of a long queue, compared with Python
     Runs(runs::Runs),
     /// Simulated repair planning in a large cluster, without servers or data
-    Healing(healing::Healing),
+    Healing(repair_simulation::Healing),
     /// Logins and authenticated requests, compared with a bare password hash
     Logins(logins::Logins),
     /// Token verification, uncached and cached, compared with jsonwebtoken
@@ -132,12 +132,12 @@ async fn run(program: BenchCli) -> anyhow::Result<()> {
     let benchmark = async {
         match program.command {
             Command::Serving(options) => Box::pin(serving::run(&options)).await,
-            Command::Opening(options) => Box::pin(opening::run(&options)).await,
+            Command::Opening(options) => Box::pin(slide_opening::run(&options)).await,
             Command::Crowd(options) => Box::pin(mixed_load::run(&options)).await,
             Command::Upload(options) => Box::pin(upload::run(&options)).await,
             Command::Coordinators(options) => Box::pin(coordinators::run(&options)).await,
             Command::Runs(options) => Box::pin(runs::run(&options)).await,
-            Command::Healing(options) => tokio::task::spawn_blocking(move || healing::run(&options)).await?,
+            Command::Healing(options) => tokio::task::spawn_blocking(move || repair_simulation::run(&options)).await?,
             Command::Logins(options) => Box::pin(logins::run(&options)).await,
             Command::Tokens(options) => tokio::task::spawn_blocking(move || tokens::run(&options)).await?,
         }

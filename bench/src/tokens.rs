@@ -2,7 +2,7 @@
 //! every request.
 
 use crate::{
-    forge::{Forge, Kind, sign_with_secret},
+    mock_identity_provider::{Forge, Kind, sign_with_secret},
     report,
 };
 use clap::Args;

@@ -2,7 +2,7 @@
 
 use crate::{
     ClientError, TlsConfig,
-    servers::{self, ServerList},
+    server_addresses::{self, ServerList},
     tls,
 };
 use microtome_proto::proxy;
@@ -104,7 +104,7 @@ impl Client {
 
     /// Parses `url`, upgrading it to HTTPS if TLS is required.
     pub(crate) fn address(&self, url: &str) -> Result<Url, ClientError> {
-        servers::parse(&tls::address(url, self.shared.requires_tls))
+        server_addresses::parse(&tls::address(url, self.shared.requires_tls))
     }
 
     pub(crate) fn http(&self) -> Result<&reqwest::Client, ClientError> {

@@ -6,7 +6,7 @@ use microtome_proto::{
     alert::Alerts,
     cluster::{AddCoordinator, Cluster as ClusterInfo, Coordinator},
     node::{Candidate, Node},
-    operation::{
+    node_operation::{
         BeginMaintenance, MaintenanceResult, NodeOperationResult, Operation, OperationOptions, RebalanceResult,
     },
     page::{Page, PageQuery},

@@ -1,6 +1,6 @@
 //! Client errors. Each message names the server or file and suggests a remedy.
 
-use crate::{servers::port_hint, upload_source::WrongHash};
+use crate::{server_addresses::port_hint, upload_source::WrongHash};
 use microtome_proto::{Code, Problem};
 use std::{io, path::Path};
 

@@ -8,7 +8,7 @@ use microtome_proto::{
     limits::{COORDINATORS_MAX, NAME_LEN_MAX, PASSWORD_LEN_MAX, PASSWORD_LEN_MIN, POPULATION_MAX},
     proxy, tls, token,
 };
-use microtome_server::{Auth, Tls, mounts::RequireMount, traces::TraceSettings};
+use microtome_server::{Auth, Tls, mount_check::RequireMount, traces::TraceSettings};
 use std::{
     collections::BTreeMap,
     net::{SocketAddr, ToSocketAddrs as _},

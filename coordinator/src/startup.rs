@@ -3,7 +3,8 @@
 use crate::{
     Config, CoordinatorError,
     control::{
-        Control, accounts, alerts::AlertMonitor, archives, inspections, notifications, protocol_upgrade, schedules,
+        Control, account_maintenance, alerts::AlertMonitor, archives, notifications, protocol_upgrade, schedules,
+        upload_inspections,
     },
     http::{self, App},
     login::Passwords,
@@ -13,7 +14,7 @@ use crate::{
 use axum::Router;
 use microtome_server::{
     Auth, Metrics, Proxies, Tls,
-    mounts::{RequireMount, missing_mount},
+    mount_check::{RequireMount, missing_mount},
     traces::Tracer,
 };
 use std::{net::SocketAddr, path::Path, sync::Arc};
@@ -60,7 +61,7 @@ pub async fn run(
     let proxies = Proxies::new(&config.proxy);
     let alerts = AlertMonitor::new(Arc::clone(&control), config.clone());
 
-    let cleanup_settings = accounts::AccountCleanup::new(&config);
+    let cleanup_settings = account_maintenance::AccountCleanup::new(&config);
     let metrics = Metrics::default();
     let tracer = Tracer::new(config.traces.as_ref(), "coordinator", &format!("coordinator {id}"), &metrics);
     let app = App::new(
@@ -81,8 +82,8 @@ pub async fn run(
     let archiving = tokio::spawn(archives::run(Arc::clone(&control), config.archives.clone(), leading.clone()));
     let notifier = tokio::spawn(notifications::send(Arc::clone(&control), Arc::clone(&group), config, leading.clone()));
     let scheduling = tokio::spawn(schedules::run(Arc::clone(&group), leading.clone()));
-    let inspecting = tokio::spawn(inspections::run(Arc::clone(&control), leading.clone()));
-    let first = accounts::ensure_first_user(
+    let inspecting = tokio::spawn(upload_inspections::run(Arc::clone(&control), leading.clone()));
+    let first = account_maintenance::ensure_first_user(
         Arc::clone(&group),
         folder,
         first_password,
@@ -91,9 +92,13 @@ pub async fn run(
         leading.clone(),
     );
     let first = tokio::spawn(first);
-    let cleanup =
-        tokio::spawn(accounts::clean_up(Arc::clone(&control), Arc::clone(&group), cleanup_settings, leading.clone()));
-    let revoked = tokio::spawn(accounts::follow_revoked(Arc::clone(&group), auth.clone(), serving.clone()));
+    let cleanup = tokio::spawn(account_maintenance::clean_up(
+        Arc::clone(&control),
+        Arc::clone(&group),
+        cleanup_settings,
+        leading.clone(),
+    ));
+    let revoked = tokio::spawn(account_maintenance::follow_revoked(Arc::clone(&group), auth.clone(), serving.clone()));
     let keys = tokio::spawn(auth.refresh_keys(serving.clone()));
     let certificates = tokio::spawn(tls.watch_files(serving.clone()));
     let upgrader = tokio::spawn(protocol_upgrade::raise(Arc::clone(&group), leading.clone()));

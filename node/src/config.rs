@@ -6,7 +6,7 @@ use microtome_proto::{
     node::MACHINE_LABEL,
     proxy, tls, token,
 };
-use microtome_server::{Auth, Tls, mounts::RequireMount, traces::TraceSettings};
+use microtome_server::{Auth, Tls, mount_check::RequireMount, traces::TraceSettings};
 use std::{
     collections::BTreeMap,
     fmt,

@@ -4,7 +4,7 @@
 //! surplus. Replicas that the state does not know are kept, because the state may have been restored from an older
 //! backup.
 
-use crate::{ReplicaStore, blobs::RemoveOutcome, clone::Clones, tasks::blocking, upload::Uploads};
+use crate::{ReplicaStore, blobs::RemoveOutcome, clone::Clones, spawn_helpers::blocking, upload::Uploads};
 use microtome_proto::{Generation, MaterialId};
 use std::{
     io,

@@ -1,7 +1,7 @@
 //! Fatal node errors.
 
 use microtome_proto::Problem;
-use microtome_server::{ListenError, mounts::MissingMount};
+use microtome_server::{ListenError, mount_check::MissingMount};
 use std::{io, path::PathBuf};
 
 /// An error that prevents the node from starting or forces it to stop.

@@ -1,8 +1,8 @@
 //! The components of a running node. Request handlers get only the ones that they use.
 
 use crate::{
-    ReplicaStore, pixel_service::PixelService, read_activity::ReadActivity, recovery::Recovery, runs::RunExecutor,
-    scrub::Scrub,
+    ReplicaStore, pixel_route_state::PixelService, read_activity::ReadActivity, runs::RunExecutor, scrub::Scrub,
+    unknown_replicas::Recovery,
 };
 use microtome_client::Client;
 use microtome_server::{Metrics, Tls};

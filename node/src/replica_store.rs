@@ -4,12 +4,12 @@ use crate::{
     access_log::AccessLog,
     archive::Archives,
     blobs::{Blob, Blobs},
-    check::UploadChecker,
     clone::Clones,
     disk::{self, DataLayout, DiskSpace},
     identity::Identity,
-    locator::Locator,
+    material_locator::Locator,
     upload::Uploads,
+    upload_check::UploadChecker,
 };
 use microtome_client::Client;
 use microtome_proto::{MaterialId, NodeId};

@@ -5,28 +5,28 @@ use crate::{
     access_log::{self, AccessLog},
     agent::{Agent, RegistrationInfo},
     archive::Archives,
+    background_repair::{self, RemoteReplicas},
     blobs::{Blobs, RepairContext},
-    check::UploadChecker,
     clone::Clones,
     disk::{DataLayout, DiskSpace, FolderLock},
     http,
     identity::Identity,
     incoming::IncomingReplica,
-    locator::Locator,
-    pixel_service::PixelService,
+    material_locator::Locator,
+    pixel_route_state::PixelService,
     pixels::{PixelEngine, PixelLimits},
     read_activity::ReadActivity,
-    repair::{self, RemoteReplicas},
     runs::RunExecutor,
     scrub::{self, Scrub},
-    tasks,
+    spawn_helpers,
     upload::Uploads,
+    upload_check::UploadChecker,
 };
 use microtome_client::{Client, TlsConfig};
 use microtome_proto::protocol::PROTOCOL;
 use microtome_server::{
     Auth, Metrics, Proxies, Tls, listen,
-    mounts::missing_mount,
+    mount_check::missing_mount,
     raise_open_files_max, serve,
     traces::{Tracer, trace_parent},
 };
@@ -77,7 +77,7 @@ pub async fn run(config: Config, stop: CancellationToken, ready: oneshot::Sender
     let scrub_settings = scrub::ScrubSettings { bytes_per_s: config.scrub_bytes_per_s, interval: config.scrub_every };
     node.tasks.spawn(node.store.auth.clone().refresh_keys(stop.clone()));
     node.tasks.spawn(node.tls.clone().watch_files(stop.clone()));
-    node.tasks.spawn(repair::run(Arc::clone(&node.store)));
+    node.tasks.spawn(background_repair::run(Arc::clone(&node.store)));
     node.tasks.spawn(access_log::report(Arc::clone(&node.store)));
     node.tasks.spawn(scrub::run(Arc::clone(&node), scrub_settings));
     node.tasks.spawn(scrub::expire_checksums(Arc::clone(&node)));
@@ -113,7 +113,8 @@ pub async fn run(config: Config, stop: CancellationToken, ready: oneshot::Sender
     }
     // The server has stopped, so no further reads can occur.
     let saved =
-        tasks::blocking(move || node.read_activity.lock().save(node.store.blobs.reads(), &node.store.layout)).await;
+        spawn_helpers::blocking(move || node.read_activity.lock().save(node.store.blobs.reads(), &node.store.layout))
+            .await;
     if let Err(error) = saved {
         tracing::warn!(%error, "cannot save read activity; idle materials on this node will expire later");
     }

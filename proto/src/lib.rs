@@ -21,7 +21,7 @@ pub mod limits;
 pub mod material;
 pub mod media_type;
 pub mod node;
-pub mod operation;
+pub mod node_operation;
 pub mod page;
 pub mod pipeline;
 pub mod problem;
@@ -44,3 +44,9 @@ pub use ids::{
 };
 pub use problem::{Code, Problem};
 pub use time::Timestamp;
+
+#[doc(hidden)]
+#[deprecated(note = "renamed to `node_operation`")]
+pub mod operation {
+    pub use crate::node_operation::*;
+}

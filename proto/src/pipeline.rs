@@ -3,10 +3,10 @@
 //! A package is a `.zip`, `.tar.gz`, `.tar.xz` or `.tar.zst` with a `pipeline.toml` (the [`Manifest`]), the program, a
 //! `form.json` (the parameter schema) and optional documents and an icon.
 
-mod endpoint;
+mod network_endpoint;
 mod sandbox_paths;
 
-pub use endpoint::Endpoint;
+pub use network_endpoint::Endpoint;
 pub use sandbox_paths::{PACKAGE, Paths};
 
 use crate::{

@@ -6,10 +6,10 @@
 #![cfg_attr(test, allow(clippy::unwrap_used, clippy::expect_used, clippy::panic))]
 
 pub mod auth;
-mod client_addresses;
+mod client_facing_urls;
 mod connection_threads;
 pub mod cors;
-pub mod durable;
+pub mod durable_fs;
 pub mod external_requests;
 pub mod extract;
 pub mod forwarded_headers;
@@ -19,7 +19,7 @@ mod health;
 mod linger;
 pub mod listen;
 pub mod metrics;
-pub mod mounts;
+pub mod mount_check;
 mod open_file_limit;
 pub mod private_folders;
 mod problem_rewriter;
@@ -29,7 +29,7 @@ pub mod tls;
 pub mod traces;
 
 pub use auth::Auth;
-pub use client_addresses::ClientAddresses;
+pub use client_facing_urls::ClientAddresses;
 pub use forwarded_headers::{Proxied, Proxies};
 pub use gauges::Gauges;
 pub use health::health;

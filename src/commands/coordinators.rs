@@ -7,7 +7,7 @@ use microtome_client::check_address;
 use microtome_proto::{
     CoordinatorId,
     cluster::{AddCoordinator, Coordinator},
-    operation::OperationOptions,
+    node_operation::OperationOptions,
 };
 
 /// Adds or removes coordinators in a running cluster. List them with 'microtome cluster'.

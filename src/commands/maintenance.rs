@@ -7,7 +7,7 @@ use super::{
 };
 use crate::{config::parse_duration, terminal};
 use clap::Args;
-use microtome_proto::operation::{MaintenanceResult, OperationOptions};
+use microtome_proto::node_operation::{MaintenanceResult, OperationOptions};
 use std::time::Duration;
 
 /// Starts or ends a node's maintenance window.
@@ -72,7 +72,7 @@ fn describe(maintained: &MaintenanceResult) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use microtome_proto::{Timestamp, operation::Amount};
+    use microtome_proto::{Timestamp, node_operation::Amount};
 
     #[test]
     fn sole_replicas_are_reported_before_shutdown() {

@@ -7,10 +7,11 @@ mod backup;
 mod batches;
 mod ca;
 mod check_config;
-mod cluster;
+mod completions_and_man;
 mod coordinators;
 mod dates;
 mod demo;
+mod event_subscription;
 mod export;
 mod find;
 pub(crate) mod help;
@@ -18,11 +19,11 @@ mod holds;
 mod ignore_rules;
 mod import;
 mod maintenance;
-mod material_events;
 mod materials;
 mod move_and_trash;
 mod node_operation_summary;
 mod node_operations;
+mod nodes_and_cluster_status;
 mod password_input;
 mod pipelines;
 mod put;
@@ -37,9 +38,8 @@ mod runs;
 mod schedules;
 mod serve;
 mod setup;
-mod shell_files;
 mod slide;
-mod space_contents;
+mod space_file_listing;
 mod spaces;
 mod status;
 mod token;
@@ -53,7 +53,7 @@ use crate::{
 use clap::{Args, Parser, Subcommand};
 use microtome_client::{Client, ClientError, Credentials, TlsConfig, check_address};
 use microtome_proto::{
-    operation::Operation,
+    node_operation::Operation,
     page::{Page, PageQuery},
 };
 use std::{
@@ -237,9 +237,9 @@ enum Command {
     /// Print the cluster's CA certificate, for --ca and for browsers
     Ca(ca::CaArgs),
     /// Print a shell completion script
-    Completions(shell_files::CompletionsArgs),
+    Completions(completions_and_man::CompletionsArgs),
     /// Write the man pages to a folder
-    Man(shell_files::ManArgs),
+    Man(completions_and_man::ManArgs),
 }
 
 impl Command {
@@ -331,8 +331,8 @@ pub(crate) async fn run(program: Cli) -> anyhow::Result<()> {
     match program.command {
         Command::Demo(demo) => Box::pin(demo::run(terminal, demo)).await,
         Command::Setup(options) => Box::pin(setup::run(terminal, options)).await,
-        Command::Completions(options) => shell_files::completions(terminal, &options),
-        Command::Man(options) => shell_files::man(&options),
+        Command::Completions(options) => completions_and_man::completions(terminal, &options),
+        Command::Man(options) => completions_and_man::man(&options),
         Command::Coordinator(options) => Box::pin(serve::coordinator(terminal, options)).await,
         Command::Node(options) => Box::pin(serve::node(terminal, options)).await,
         Command::Put(put) => Box::pin(put::run(&context, put)).await,
@@ -354,7 +354,7 @@ pub(crate) async fn run(program: Cli) -> anyhow::Result<()> {
         Command::Annotations(command) => annotations::run(&context, command).await,
         Command::Rm(rm) => materials::remove(&context, rm).await,
         Command::Spaces(command) => spaces::run(&context, command).await,
-        Command::Nodes => cluster::nodes(&context).await,
+        Command::Nodes => nodes_and_cluster_status::nodes(&context).await,
         Command::Cordon(action) => node_operations::act(&context, Operation::Cordon, action).await,
         Command::Uncordon(action) => node_operations::act(&context, Operation::Uncordon, action).await,
         Command::Maintenance(options) => maintenance::maintain(&context, options).await,
@@ -365,7 +365,7 @@ pub(crate) async fn run(program: Cli) -> anyhow::Result<()> {
         Command::Backup(options) => backup::run(&context, &options).await,
         Command::Restore(options) => restore_coordinator::run(terminal, options),
         Command::Status => status::run(&context).await,
-        Command::Cluster => cluster::cluster(&context).await,
+        Command::Cluster => nodes_and_cluster_status::cluster(&context).await,
         Command::Recover(options) => recover::run(&context, options).await,
         Command::Run(run) => runs::run(&context, run).await,
         Command::Runs => runs::list(&context).await,

@@ -1,7 +1,7 @@
 //! Describes the result or the dry run of a node operation or a rebalance.
 
 use crate::terminal::size;
-use microtome_proto::operation::{Amount, NodeOperationResult, Operation, RebalanceResult, RemovalImpact};
+use microtome_proto::node_operation::{Amount, NodeOperationResult, Operation, RebalanceResult, RemovalImpact};
 use std::time::Duration;
 
 /// Formats a replica count and its total size.
@@ -142,7 +142,7 @@ mod tests {
     use super::*;
     use microtome_proto::{
         node::{Lifecycle, Scheduling},
-        operation::{Unplaced, UnplacedReason},
+        node_operation::{Unplaced, UnplacedReason},
     };
 
     fn operation_result(operation: Operation, dry_run: bool) -> NodeOperationResult {

@@ -16,7 +16,7 @@ use microtome_proto::{
     MaterialId, NodeId,
     cluster::Healing,
     node::{Availability, Drain, Lifecycle, Node},
-    operation::{NodeOperationResult, Operation, OperationOptions},
+    node_operation::{NodeOperationResult, Operation, OperationOptions},
 };
 use std::{
     collections::BTreeSet,

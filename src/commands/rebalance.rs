@@ -10,7 +10,7 @@ use crate::{
 };
 use clap::Args;
 use microtome_client::Client;
-use microtome_proto::{cluster::Rebalance as RebalanceProgress, operation::OperationOptions};
+use microtome_proto::{cluster::Rebalance as RebalanceProgress, node_operation::OperationOptions};
 use std::time::Duration;
 use tokio::signal::unix::{SignalKind, signal};
 

@@ -1,6 +1,6 @@
 //! `[archives.NAME]`. Coordinators use the policy, and nodes the location.
 
-use super::{ConfigError, ConfigLayers, credentials, file::ConfigValue, sizes_and_durations::ConfigDuration};
+use super::{ConfigError, ConfigLayers, file::ConfigValue, sizes_and_durations::ConfigDuration, systemd_credentials};
 use microtome_coordinator::ArchivePolicy;
 use microtome_node::{ArchiveLocation, S3Bucket};
 use serde::Deserialize;
@@ -86,7 +86,7 @@ impl ConfigLayers {
             endpoint: section.endpoint.as_ref().map(|url| url.get_ref().trim_end_matches('/').to_owned()),
             region: section.region.clone().unwrap_or_else(|| "us-east-1".to_owned()),
             access_key_id: access_key_id.trim().to_owned(),
-            secret_key_file: credentials::resolve(secret_key_file.get_ref()),
+            secret_key_file: systemd_credentials::resolve(secret_key_file.get_ref()),
         }))
     }
 }

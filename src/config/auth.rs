@@ -1,8 +1,9 @@
 //! `[auth]` and `[accounts]`. Keys and files are validated here, so that errors can name the configuration line.
 
 use super::{
-    ConfigError, ConfigLayers, Setting, credentials,
+    ConfigError, ConfigLayers, Setting,
     file::{ConfigValue, OneOrMore, ProviderSection},
+    systemd_credentials,
 };
 use microtome_coordinator::{AccountSettings, backup::is_unused};
 use microtome_proto::{
@@ -87,7 +88,7 @@ impl ConfigLayers {
             return Ok(None);
         };
         let has_state = || !is_unused(data_dir).unwrap_or(true);
-        if !credentials::resolve(&file.value).exists() && has_state() {
+        if !systemd_credentials::resolve(&file.value).exists() && has_state() {
             return Ok(None);
         }
         let password = read(&file)?.trim_end_matches(['\r', '\n']).to_owned();
@@ -238,7 +239,7 @@ fn decode(file: &Setting<String>, bytes: Vec<u8>) -> Result<String, ConfigError>
 
 fn read_bytes(file: &Setting<String>) -> Result<Vec<u8>, ConfigError> {
     let failed = |error: std::io::Error| file.invalid(format!("cannot read {}: {error}", file.value));
-    let path = credentials::resolve(&file.value);
+    let path = systemd_credentials::resolve(&file.value);
     if fs::metadata(&path).map_err(failed)?.len() > FILE_LEN_MAX {
         return Err(file.invalid(format!("{} is longer than {FILE_LEN_MAX} bytes", file.value)));
     }

@@ -4,8 +4,8 @@ use super::{
     ConfigError, SettingOrigin,
     alerts::AlertsSection,
     archives::ArchiveSection,
-    mount::MountSetting,
-    programs_and_messages::GrantSection,
+    pipeline_programs_and_notifications::GrantSection,
+    require_mount::MountSetting,
     sizes_and_durations::{ConfigDuration, Size},
 };
 use microtome_proto::text;

@@ -1,7 +1,7 @@
 //! Background uploads, reads and deletes, with a ledger of acknowledged operations.
 
 use crate::{
-    chaos::{invariants, parts::PartUploader},
+    chaos::{invariants, multipart_uploads::PartUploader},
     support::harness::{Bytes, Cluster, noise, token},
 };
 use microtome_client::Client;

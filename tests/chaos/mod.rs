@@ -9,22 +9,22 @@
 //! A seed fixes the faults and their order. Their exact timing depends on the machine.
 
 mod faults;
+mod final_checks;
 mod invariants;
+mod linearizability;
 mod load;
+mod multipart_uploads;
 mod network;
-mod parts;
-mod registers;
 mod runs;
-mod verdict;
 
 use crate::support::{
     clocks::Clocks,
     harness::{Cluster, ServerSpec, loopback},
 };
 use faults::Faults;
+use linearizability::Registers;
 use load::Load;
 use network::Network;
-use registers::Registers;
 use runs::Runs;
 use std::{env, time::Duration};
 
@@ -59,7 +59,7 @@ async fn run_scenario(seed: u64, mut specs: Vec<ServerSpec>, network: Option<&Ne
     eprintln!("seed {seed}: {calls} control API calls ({unanswered} without a response) are linearizable");
     let runs = runs.verify(seed).await;
     eprintln!("seed {seed}: {runs} runs submitted, each done once, with the same result");
-    verdict::verify(&cluster, SECRET, seed, &history, &faults).await;
+    final_checks::verify(&cluster, SECRET, seed, &history, &faults).await;
 }
 
 /// Killed and frozen processes, disk corruption, and clocks that are off by an hour.

@@ -2,9 +2,9 @@
 
 mod audit_and_holds;
 mod case_events;
-mod case_work;
-mod people;
-mod providers;
+mod identity_provider_users;
+mod registration_and_invitations;
+mod search_move_annotate;
 
 use crate::support::{
     harness::{Cluster, Server, ServerSpec, TEST_TIMEOUT, eventually, loopback, noise, token},

@@ -1,11 +1,11 @@
 //! Malformed, absurd and hostile input gets a clear error.
 
 mod connections;
-mod heads;
+mod headers_and_bodies;
 mod names;
 mod numbers;
-mod slow;
-mod wire;
+mod raw_http_client;
+mod slow_clients;
 
 use crate::support::{
     harness::{Cluster, eventually, noise},

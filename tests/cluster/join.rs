@@ -1,7 +1,7 @@
 //! Joining with a token: the cluster's secret reaches only the holder of a valid token, and the token only the cluster.
 
 use crate::{
-    cluster::recorder::Recorder,
+    cluster::recording_proxy::Recorder,
     support::harness::{Cluster, loopback},
 };
 use microtome_coordinator::join::{JOIN_PATH, JoinToken, authorities};

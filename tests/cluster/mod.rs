@@ -4,18 +4,19 @@
 //! conditions, never for a fixed time. [`harness::Cluster`] kills its processes on drop and prints the tails of their
 //! logs if the test failed.
 
-#[path = "../../proto/src/token/tests/forge.rs"]
+#[path = "../../proto/src/token/tests/mock_identity_provider.rs"]
 mod forge;
-mod provider;
+mod mock_identity_provider;
 // Shares its Python environments with `cargo xtask`.
 #[allow(dead_code)]
 #[path = "../../xtask/src/python.rs"]
 mod python;
-mod recorder;
+mod recording_proxy;
 #[path = "../../node/tests/it/support/small_disk.rs"]
 mod small_disk;
 
 mod accounts;
+mod adding_and_removing_nodes;
 mod alerts;
 mod analysis;
 mod archive;
@@ -24,26 +25,25 @@ mod bad_input;
 mod bootstrap;
 mod command_line;
 mod concat;
-mod damage;
+mod cross_cluster_replication;
+mod disk_corruption;
+mod expiry_and_upload_checks;
 mod failover;
-mod folders;
+mod file_recovery;
+mod folder_upload;
 mod import;
 mod installed;
 mod join;
-mod lifecycle;
 mod monitoring;
 mod openapi;
-mod operation;
+mod outages_and_clock_skew;
 mod pixels;
-mod population;
 mod proxies;
-mod recovery;
 mod redirects;
-mod replicate;
+mod replaced_systems;
+mod replica_count;
 mod runs;
-mod scaling;
 mod spaces;
-mod systems;
 mod tls;
 mod tokens;
 mod traces;

@@ -1,7 +1,7 @@
 //! TLS: confidentiality on the wire and certificate trust.
 
 use crate::{
-    cluster::recorder::Recorder,
+    cluster::recording_proxy::Recorder,
     support::{
         harness::{Cluster, ServerSpec, TEST_TIMEOUT, blake3, eventually, loopback, noise, token},
         slides,

@@ -3,7 +3,7 @@
 use crate::{
     cluster::{
         forge::{Forge, Kind},
-        provider::Provider,
+        mock_identity_provider::Provider,
     },
     support::{
         harness::{Cluster, ServerSpec, TEST_TIMEOUT, blake3, configuration, eventually, loopback, noise, token},

@@ -1,7 +1,7 @@
 //! Every change that a coordinator acknowledged survives a power failure.
 
 use crate::{
-    crash::recorder::{AckLog, Recorder, faults, seed},
+    crash::disk_io_recorder::{AckLog, Recorder, faults, seed},
     support::harness::Cluster,
 };
 use microtome_proto::{

@@ -12,5 +12,5 @@
 
 mod coordinators;
 mod disk;
+mod disk_io_recorder;
 mod nodes;
-mod recorder;

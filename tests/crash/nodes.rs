@@ -1,7 +1,7 @@
 //! Upload offsets and replicas that a node acknowledged survive a power failure.
 
 use crate::{
-    crash::recorder::{AckLog, Crash, Recorder, faults, seed},
+    crash::disk_io_recorder::{AckLog, Crash, Recorder, faults, seed},
     support::harness::{Cluster, Server, eventually, noise},
 };
 use microtome_client::Client;

@@ -6,11 +6,11 @@
 mod harness;
 
 mod containers;
-mod control;
 mod escapes;
 mod limits;
-mod loopback;
-#[cfg(feature = "wasm")]
-mod modules;
-mod skeleton;
+mod network_and_mounts;
+mod pipeline_template;
+mod termination;
 mod unconfined;
+#[cfg(feature = "wasm")]
+mod wasm_modules;

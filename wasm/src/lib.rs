@@ -10,14 +10,14 @@
 #[cfg(feature = "engine")]
 mod engine;
 mod pause_and_stop;
-mod pixels;
+mod slide_pixel_api;
 #[cfg(not(feature = "engine"))]
 mod stub;
 
 #[cfg(feature = "engine")]
 pub use engine::Engine;
 pub use pause_and_stop::{DesiredState, ProgramControl};
-pub use pixels::{Pixels, PixelsError, Region};
+pub use slide_pixel_api::{Pixels, PixelsError, Region};
 #[cfg(not(feature = "engine"))]
 pub use stub::Engine;
 

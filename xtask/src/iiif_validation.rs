@@ -2,8 +2,9 @@
 //! image stored as a slide.
 
 use crate::{
-    Outcome, python, root,
-    servers::{READY_TIMEOUT, Server, TempFolder, field, microtome, succeed},
+    Outcome,
+    local_cluster::{READY_TIMEOUT, Server, TempFolder, field, microtome, succeed},
+    python, root,
 };
 use std::{
     path::Path,
@@ -35,7 +36,7 @@ pub fn check() -> Outcome {
     let folder = TempFolder::new("iiif")?;
     let image = folder.path().join("validator-picture.svs");
     let script = |name: &str| root().join("xtask/src").join(name);
-    succeed(Command::new(&validator).arg(script("iiif_picture.py")).arg(&image), "generating the image")?;
+    succeed(Command::new(&validator).arg(script("iiif_test_slide.py")).arg(&image), "generating the image")?;
     let coordinator = Server::start(folder.path(), "coordinator", &["coordinator"])?;
     let node = Server::start(folder.path(), "node", &["node", "--coordinator", &coordinator.url])?;
     let id = put(&coordinator.url, folder.path(), &image)?;
@@ -54,7 +55,7 @@ pub fn check() -> Outcome {
             return Err(format!("iiif-validator, version {version}: '{expected}' is not in its output:\n{output}"));
         }
         let mut command = Command::new(&ng);
-        command.arg(script("iiif_ng.py")).args([&format!("{}/{prefix}", node.url), &id, version]);
+        command.arg(script("run_iiif_validator_ng.py")).args([&format!("{}/{prefix}", node.url), &id, version]);
         let output_ng = succeed(&mut command, &format!("iiif-validator-ng, version {version}"))?;
         eprintln!("version {version}: iiif-validator {checks} of {checks}; iiif-validator-ng {}", output_ng.trim());
     }

@@ -1,20 +1,21 @@
 //! Development tasks; see [`USAGE`]. Checks never change the source. Each step prints its duration, or the tool that it lacks.
 
 mod iiif_validation;
+mod local_cluster;
 mod openapi_conformance;
 mod openslide_comparison;
 mod package;
 mod python;
 mod server_downloads;
-mod servers;
 mod tus_client_tests;
 
 use std::{
     env,
     ffi::OsStr,
-    fs,
+    fs, iter,
     path::{Path, PathBuf},
     process::{Command, ExitCode, Stdio},
+    sync::atomic::{AtomicUsize, Ordering},
     thread,
     time::Instant,
 };
@@ -33,6 +34,9 @@ cargo xtask debian   installs, operates, upgrades and removes the package in Deb
 cargo xtask generate regenerates docs/problems.md, the client's operations and the page's API types
 cargo xtask fix      formats the code and applies clippy's fixes";
 
+/// The modules of `tests/main.rs`, whose tests start clusters.
+const PROCESS_TESTS: [&str; 3] = ["chaos::", "cluster::", "crash::"];
+
 fn main() -> ExitCode {
     let task = env::args().nth(1).unwrap_or_default();
     let result = match task.as_str() {
@@ -45,7 +49,7 @@ fn main() -> ExitCode {
         "agree" => openslide_comparison::all(&env::args().skip(2).collect::<Vec<_>>()),
         "package" => package::all(&env::args().skip(2).collect::<Vec<_>>()),
         "files" => program().and_then(|()| package::check::check()),
-        "debian" => package::in_debian::check(&env::args().skip(2).collect::<Vec<_>>()),
+        "debian" => package::debian_install_tests::check(&env::args().skip(2).collect::<Vec<_>>()),
         "generate" => generate(),
         "fix" => fix(),
         _ => {
@@ -91,29 +95,34 @@ fn system_tools() {
 
 /// Runs all checks. A failure does not stop later checks, unless the build fails.
 fn test() -> Outcome {
-    packages()?;
-    system_tools();
-    server_downloads::fetch();
     let format = || step("format", cargo().args(["fmt", "--all", "--check"]));
-    let rust_tests = || step("tests", tests().arg("--no-fail-fast"));
-    if let Err(reason) = step("build with lints", tests().arg("--no-run")) {
-        return run_all(&[&format, &|| Err(reason.clone())]);
-    }
-    // The other checks use one processor at most, and many Rust tests wait for timeouts, so they run side by side.
-    let others = thread::spawn(|| {
-        run_all(&[
-            &licences,
-            &package::check::check,
-            &openslide_comparison::short,
-            &iiif_validation::check,
-            &tus_client_tests::check,
-            &openapi_conformance::short,
+    let build = || step("build with lints", tests().arg("--no-run"));
+    let tools = || {
+        system_tools();
+        server_downloads::fetch();
+        packages()
+    };
+    run_all(2, &[&build, &tools])?;
+    let filtered =
+        |name, filters: &[String]| step(name, tests().args(["--tests", "--no-fail-fast", "--"]).args(filters));
+    let process_tests = || filtered("tests with real processes", &PROCESS_TESTS.map(str::to_owned));
+    let other_tests = || filtered("other tests", &PROCESS_TESTS.map(|module| format!("--skip={module}")));
+    // Each check often waits for servers, so three run at a time. The longest start first.
+    run_all(
+        3,
+        &[
+            &process_tests,
             &page,
-        ])
-    });
-    let own = run_all(&[&format, &rust_tests]);
-    let others = others.join().unwrap_or_else(|_| Err("a check panicked".to_owned()));
-    run_all(&[&|| own.clone(), &|| others.clone()])
+            &other_tests,
+            &openapi_conformance::short,
+            &openslide_comparison::short,
+            &tus_client_tests::check,
+            &iiif_validation::check,
+            &package::check::check,
+            &format,
+            &licences,
+        ],
+    )
 }
 
 fn soak() -> Outcome {
@@ -126,15 +135,24 @@ fn soak() -> Outcome {
         )
     };
     let connections = || step("idle connections", tests().arg("thousands_of_idle").env("MICROTOME_TEST_SOAK", "1"));
-    run_all(&[&chaos, &connections, &|| openapi_conformance::check(&[])])
+    run_all(1, &[&chaos, &connections, &|| openapi_conformance::check(&[])])
 }
 
-type Check<'a> = &'a dyn Fn() -> Outcome;
+type Check<'a> = &'a (dyn Fn() -> Outcome + Sync);
 
-/// Runs every check and names those that failed.
-fn run_all(checks: &[Check<'_>]) -> Outcome {
-    let failed: Vec<String> =
-        checks.iter().filter_map(|check| check().inspect_err(|reason| eprintln!("\n== {reason}")).err()).collect();
+/// Runs every check, `at_once` at a time, and names those that failed.
+fn run_all(at_once: usize, checks: &[Check<'_>]) -> Outcome {
+    let next = AtomicUsize::new(0);
+    let work = || -> Vec<String> {
+        iter::from_fn(|| checks.get(next.fetch_add(1, Ordering::Relaxed)))
+            .filter_map(|check| check().inspect_err(|reason| eprintln!("\n== {reason}")).err())
+            .collect()
+    };
+    let mut failed: Vec<String> = thread::scope(|scope| {
+        let workers: Vec<_> = (0..at_once).map(|_| scope.spawn(work)).collect();
+        workers.into_iter().flat_map(|worker| worker.join().unwrap_or(vec!["a check panicked".to_owned()])).collect()
+    });
+    failed.sort();
     if failed.is_empty() { Ok(()) } else { Err(failed.join("\n      ")) }
 }
 
@@ -160,7 +178,7 @@ fn tests() -> Command {
         let cores = thread::available_parallelism().map_or(1, usize::from);
         command.env("RUST_TEST_THREADS", (cores + 2).to_string());
     }
-    command.args(["test", "--workspace", "--all-targets", "--locked"]).env("PATH", server_downloads::path());
+    command.args(["test", "--workspace", "--locked"]).env("PATH", server_downloads::path());
     command
 }
 
@@ -198,9 +216,9 @@ fn generate() -> Outcome {
         "the page's API types",
         npm().args(["run", "api-types"]).env("MICROTOME_BIN", target().join("debug/microtome")),
     )?;
-    let output = servers::succeed(
+    let output = local_cluster::succeed(
         cargo()
-            .args(["run", "--quiet", "--locked", "-p", "microtome-proto", "--example", "problems"])
+            .args(["run", "--quiet", "--locked", "-p", "microtome-proto", "--example", "print_problem_docs"])
             .stderr(Stdio::inherit()),
         "listing the problems",
     )?;
@@ -248,20 +266,19 @@ fn has(tool: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use std::cell::Cell;
 
     #[test]
     fn a_check_that_fails_does_not_keep_later_ones_from_running() {
-        let ran = Cell::new(0);
+        let ran = AtomicUsize::new(0);
         let check = |outcome: Outcome| {
-            ran.set(ran.get() + 1);
+            ran.fetch_add(1, Ordering::Relaxed);
             outcome
         };
         let fails = || check(Err("first failed".to_owned()));
         let passes = || check(Ok(()));
         let fails_again = || check(Err("third failed".to_owned()));
-        assert_eq!(run_all(&[&fails, &passes, &fails_again]), Err("first failed\n      third failed".to_owned()));
-        assert_eq!(ran.get(), 3);
-        assert_eq!(run_all(&[&passes]), Ok(()));
+        assert_eq!(run_all(2, &[&fails, &passes, &fails_again]), Err("first failed\n      third failed".to_owned()));
+        assert_eq!(ran.load(Ordering::Relaxed), 3);
+        assert_eq!(run_all(1, &[&passes]), Ok(()));
     }
 }

@@ -6,8 +6,9 @@
 //! exceptions to the checks.
 
 use crate::{
-    Outcome, python, root,
-    servers::{READY_TIMEOUT, Server, TempFolder, field, microtome, succeed},
+    Outcome,
+    local_cluster::{READY_TIMEOUT, Server, TempFolder, field, microtome, succeed},
+    python, root,
 };
 use std::{
     fs,

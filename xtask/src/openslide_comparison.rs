@@ -1,4 +1,4 @@
-//! Compares the slide reader with OpenSlide by running `tests/agreement/agree.py` on generated slides.
+//! Compares the slide reader with OpenSlide by running `tests/openslide_comparison/compare_with_openslide.py` on generated slides.
 
 use crate::{Outcome, linted, python, root, step, target};
 use std::{fs, path::PathBuf, process::Command};
@@ -17,8 +17,10 @@ const PACKAGES: &[&str] = &[
 pub fn all(arguments: &[String]) -> Outcome {
     let generated = target().join("agreement");
     fs::create_dir_all(&generated).map_err(|error| format!("cannot create {}: {error}", generated.display()))?;
-    let files = ["test", "--package", "microtome-slide", "--test", "it", "--locked", "agreement"];
+    let files = ["test", "--package", "microtome-slide", "--test", "it", "--locked", "export_generated_files"];
     step("files of other vendors", linted().args(files).env("MICROTOME_MADE_FILES", &generated))?;
+    let example = ["build", "--package", "microtome-slide", "--example", "stdin_region_server", "--locked"];
+    step("slide reader example", linted().args(example))?;
     let mut arguments = arguments.to_vec();
     for folder in [generated, data()].into_iter().filter(|folder| folder.is_dir()) {
         arguments.extend(["--also".to_owned(), folder.display().to_string()]);
@@ -26,7 +28,7 @@ pub fn all(arguments: &[String]) -> Outcome {
     compare(&arguments)
 }
 
-/// Runs a quick subset. Skipped with a message if Python is missing.
+/// Runs a quick subset, with the example that `cargo test` has built. Skipped with a message if Python is missing.
 pub fn short() -> Outcome {
     if !python::is_available() {
         eprintln!("\n== agreement with OpenSlide: skipped; it needs python3 with its venv module");
@@ -36,12 +38,12 @@ pub fn short() -> Outcome {
 }
 
 fn compare(arguments: &[String]) -> Outcome {
-    // With the whole workspace selected, the libraries that the tests have built are reused.
-    let example = ["build", "--workspace", "--example", "regions", "--locked"];
-    step("slide reader example", linted().args(example))?;
     let python = python::venv(PACKAGES)?;
     let mut script = Command::new(python);
-    script.current_dir(root()).arg("tests/agreement/agree.py").arg(target().join("debug/examples/regions"));
+    script
+        .current_dir(root())
+        .arg("tests/openslide_comparison/compare_with_openslide.py")
+        .arg(target().join("debug/examples/stdin_region_server"));
     if let Some(tool) = tool() {
         script.arg("--tool").arg(tool);
     }

@@ -3,8 +3,9 @@
 //! way, and the node is also killed during concatenation.
 
 use crate::{
-    Outcome, python, root,
-    servers::{READY_TIMEOUT, Server, TempFolder, microtome, succeed},
+    Outcome,
+    local_cluster::{READY_TIMEOUT, Server, TempFolder, microtome, succeed},
+    python, root,
 };
 use std::{
     fs,

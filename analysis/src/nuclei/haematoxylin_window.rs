@@ -11,9 +11,9 @@ use super::{
     watershed::BlobDetector,
 };
 use crate::{
-    cell_grid::CellCounts,
-    driver::{BlockCounter, Survey},
+    counter_grid::CellCounts,
     scaled_slide::{ScaledSlide, TileBlock},
+    tissue_tile_scan::{BlockCounter, Survey},
 };
 use microtome_slide::{Rgb, SlideError};
 use std::ops::Range;

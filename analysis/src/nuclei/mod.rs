@@ -16,11 +16,11 @@ mod watershed;
 
 use crate::{
     Analysis, AnalysisError, AnalysisOutput, PartialResult, Region, SlideShard,
-    cell_grid::{CellCounts, CellGrid, table_regions},
-    driver::{self, mm2},
+    counter_grid::{CellCounts, CellGrid, table_regions},
     output::{ClassOpacity, LegendClass, RenderedOutputs, overlay, rounded, table},
     partial_result::size,
     scaled_slide::{ScaledSlide, pixel_um},
+    tissue_tile_scan::{self, mm2},
 };
 use haematoxylin_window::Band;
 use microtome_slide::Slide;
@@ -46,13 +46,21 @@ pub(crate) fn measure(
     shard: SlideShard,
     step: &mut dyn FnMut(f64) -> ControlFlow<()>,
 ) -> Result<PartialResult, AnalysisError> {
-    driver::measure(Analysis::Nuclei, slide, ScaledSlide::from_finer(slide, PIXEL_UM), region, shard, step, Band::new)
+    tissue_tile_scan::measure(
+        Analysis::Nuclei,
+        slide,
+        ScaledSlide::from_finer(slide, PIXEL_UM),
+        region,
+        shard,
+        step,
+        Band::new,
+    )
 }
 
 /// See [`Analysis::merge`].
 pub(crate) fn merge(slide: &Slide, parts: Vec<PartialResult>, folder: &Path) -> Result<AnalysisOutput, AnalysisError> {
     let view = ScaledSlide::from_finer(slide, PIXEL_UM);
-    let counts = driver::merge_counts::<COUNTS>(Analysis::Nuclei, slide, &view, parts)?;
+    let counts = tissue_tile_scan::merge_counts::<COUNTS>(Analysis::Nuclei, slide, &view, parts)?;
     let grid = CellGrid::new(slide);
     // As elsewhere, an unknown pixel size defaults to 0.5 µm.
     let pixel_mm2 = (view.scale as f64 * pixel_um(slide) / 1e3).powi(2);

@@ -4,7 +4,7 @@ mod overlay;
 
 pub(crate) use overlay::{ClassOpacity, LegendClass, overlay};
 
-use crate::{Analysis, cell_grid::TableRegion};
+use crate::{Analysis, counter_grid::TableRegion};
 use serde::Serialize;
 use serde_json::Value;
 use std::{

@@ -1,7 +1,7 @@
 //! Overlay images. Each grid cell has the colour of its class or is transparent.
 
 use super::OverlayShape;
-use crate::cell_grid::CellGrid;
+use crate::counter_grid::CellGrid;
 use image::{
     ExtendedColorType, ImageEncoder,
     codecs::png::{CompressionType, FilterType, PngEncoder},

@@ -1,10 +1,10 @@
 //! Black-box tests of the analyses: sharded and unsharded, against ground truth, and with corrupt input.
 
-mod hostile;
+mod corrupt_partial_results;
+mod ground_truth;
 pub(crate) mod real;
 mod regions;
 mod shards;
-mod truth;
 
 use crate::{Analysis, AnalysisError, PartialResult, SlideShard};
 use microtome_slide::{

@@ -11,7 +11,7 @@ mod tests;
 
 use crate::{
     Analysis, AnalysisError, PartialResult, Region, SlideShard,
-    cell_grid::table_regions,
+    counter_grid::table_regions,
     output::{AnalysisOutput, OverlayShape, RenderedOutputs},
     partial_result::{PartialResults, size},
     sharding,

@@ -1,8 +1,8 @@
 //! Failover time: from killing the leader to the first write that a survivor acknowledges.
 
 use super::{
-    group::{Group, GroupKind},
-    write_load::Writes,
+    consensus_group::{Group, GroupKind},
+    write_client::Writes,
 };
 use crate::load_generator;
 use serde::Serialize;

@@ -13,7 +13,7 @@ use microtome_proto::internal::Heartbeat;
 use microtome_proto::node::NodeReport;
 use serde::Serialize;
 
-use crate::large_state::instance;
+use crate::large_state_generator::instance;
 use crate::load_generator::{self, Connection};
 use crate::stats::percentile;
 

@@ -7,7 +7,7 @@ use super::{
     write_values::KEYS,
 };
 use crate::{
-    large_state::{self, ClusterSize},
+    large_state_generator::{self, ClusterSize},
     load_generator::{self, LoadSamples, LoadStats},
     local_cluster::{self, EPHEMERAL_ADDRESS, Server},
     process::Usage,
@@ -128,7 +128,7 @@ pub(super) async fn measure(program: &Path, folder: &Path, size: ClusterSize) ->
 
 /// Fills the data folder. Returns the nodes and a sample of materials to update.
 pub(super) fn seed(data_dir: PathBuf, size: ClusterSize) -> anyhow::Result<(Vec<NodeId>, Vec<MaterialId>)> {
-    let (state, nodes) = large_state::generate(size, &mut StdRng::seed_from_u64(SEED))?;
+    let (state, nodes) = large_state_generator::generate(size, &mut StdRng::seed_from_u64(SEED))?;
     microtome_coordinator::backup::restore_state(&Config { data_dir, ..Config::default() }.into(), &state)?;
     // Spread the sample evenly.
     let step = (size.materials as usize / KEYS).max(1);

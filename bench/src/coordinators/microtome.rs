@@ -2,7 +2,7 @@
 
 use super::{
     member_address::MemberAddress,
-    write_load::Writes,
+    write_client::Writes,
     write_values::{KEYS, VALUES, value},
 };
 use crate::{load_generator, local_cluster, process::Process};

@@ -1,19 +1,19 @@
 //! Coordinator benchmarks: write cost and failover time of a group of three, compared with etcd, and the cost of a
 //! million materials and a thousand nodes.
 
+mod consensus_group;
 mod etcd;
 mod failover;
-mod group;
 mod heartbeats;
 mod large_state;
-mod lists;
+mod material_listing;
 mod member_address;
 mod microtome;
 mod output;
 mod search;
-mod write_load;
+mod write_client;
+mod write_throughput;
 mod write_values;
-mod writes;
 
 use std::path::PathBuf;
 
@@ -21,13 +21,13 @@ use clap::{Args, ValueEnum};
 use serde::Serialize;
 
 use crate::CommonArgs;
-use crate::large_state::ClusterSize;
+use crate::large_state_generator::ClusterSize;
 use crate::report::note;
+use consensus_group::Group;
 use failover::FailoverMeasurement;
-use group::Group;
 use large_state::LargeStateReport;
-use lists::ListMeasurement;
-use writes::WriteMeasurement;
+use material_listing::ListMeasurement;
+use write_throughput::WriteMeasurement;
 
 #[derive(Debug, Args)]
 pub(crate) struct Coordinators {
@@ -90,7 +90,7 @@ pub(crate) async fn run(options: &Coordinators) -> anyhow::Result<()> {
             group.wait_until_healthy().await?;
         }
         if is_selected(CoordinatorBenchmark::Writes) {
-            report.writes = writes::measure(&groups, options).await?;
+            report.writes = write_throughput::measure(&groups, options).await?;
         }
         if is_selected(CoordinatorBenchmark::Leader) {
             for round in 0..options.common.rounds {
@@ -108,7 +108,7 @@ pub(crate) async fn run(options: &Coordinators) -> anyhow::Result<()> {
     if is_selected(CoordinatorBenchmark::Lists) {
         let size = ClusterSize { nodes: options.nodes, materials: options.materials };
         let folder = temporary.path().join("lists");
-        report.lists = lists::measure(&program, &folder, size, options.common.rounds).await?;
+        report.lists = material_listing::measure(&program, &folder, size, options.common.rounds).await?;
     }
     if is_selected(CoordinatorBenchmark::Search) {
         let size = ClusterSize { nodes: options.nodes, materials: options.materials };

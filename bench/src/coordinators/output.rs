@@ -1,11 +1,11 @@
 //! Prints the results as tables or JSON.
 
 use super::Report;
+use super::consensus_group::GroupKind;
 use super::failover::FailoverMeasurement;
-use super::group::GroupKind;
 use super::large_state::{LargeStateReport, StartupStats};
-use super::lists::ListMeasurement;
-use super::writes::WriteMeasurement;
+use super::material_listing::ListMeasurement;
+use super::write_throughput::WriteMeasurement;
 use crate::load_generator::LoadStats;
 use crate::report;
 use crate::stats::Spread;

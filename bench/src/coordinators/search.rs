@@ -5,7 +5,7 @@ use super::{
     large_state::{GRACE_PERIOD, NAME, start},
 };
 use crate::{
-    large_state::{self, ClusterSize},
+    large_state_generator::{self, ClusterSize},
     report::{self, note},
     stats::Spread,
 };
@@ -54,8 +54,8 @@ pub(super) async fn measure(
     fs::create_dir_all(folder)?;
     let (data_dir, names) = (folder.join(NAME), folder.join("names.txt"));
     let seeding = tokio::task::spawn_blocking(move || {
-        let (mut state, nodes) = large_state::generate(size, &mut StdRng::seed_from_u64(0))?;
-        fs::write(names, large_state::group_into_cases(&mut state, SLIDES_PER_CASE)?.join("\n"))?;
+        let (mut state, nodes) = large_state_generator::generate(size, &mut StdRng::seed_from_u64(0))?;
+        fs::write(names, large_state_generator::group_into_cases(&mut state, SLIDES_PER_CASE)?.join("\n"))?;
         microtome_coordinator::backup::restore_state(&Config { data_dir, ..Config::default() }.into(), &state)?;
         anyhow::Ok(nodes)
     });

@@ -8,8 +8,8 @@ use microtome_proto::MaterialId;
 use microtome_proto::run::CreateRun;
 use serde::{Deserialize, Serialize};
 
-use super::python::{Python, Script};
-use super::servers::{RunCluster, RunClusterSize, evict};
+use super::cluster_setup::{RunCluster, RunClusterSize, evict};
+use super::python_baselines::{Python, Script};
 use super::{Runs, check_free_space, over_rounds, ratio};
 use crate::report::{self, note};
 use crate::slides::InputSlide;

@@ -2,10 +2,10 @@
 //! task queue and typical analysis scripts in Python.
 
 mod analyses;
+mod cluster_setup;
 mod overhead;
-mod python;
+mod python_baselines;
 mod queue;
-mod servers;
 mod split;
 
 use std::path::{Path, PathBuf};
@@ -19,7 +19,7 @@ use crate::CommonArgs;
 use crate::report::{self, note};
 use crate::slides::{InputSlide, SlideKind};
 use crate::stats::Spread;
-use python::Python;
+use python_baselines::Python;
 
 /// Sample slide used to estimate bytes per pixel.
 const SAMPLE: synthetic::Options = synthetic::Options { width: 8_000, height: 6_000, seed: 1 };

@@ -12,8 +12,8 @@ use microtome_proto::run::{CreateRun, Run};
 use microtome_slide::synthetic;
 use serde::{Deserialize, Serialize};
 
-use super::python::{Python, Script};
-use super::servers::{RunCluster, RunClusterSize, has_sandbox};
+use super::cluster_setup::{RunCluster, RunClusterSize, has_sandbox};
+use super::python_baselines::{Python, Script};
 use super::{Runs, over_rounds, ratio};
 use crate::report::{self, note};
 use crate::stats::percentile;

@@ -15,7 +15,7 @@ use microtome_proto::run::{CreateRun, RunState};
 use microtome_proto::{MaterialId, NodeId};
 use serde::Serialize;
 
-use super::servers::{RunCluster, RunClusterSize, has_sandbox};
+use super::cluster_setup::{RunCluster, RunClusterSize, has_sandbox};
 use super::{Runs, over_rounds, ratio};
 use crate::report::{self, note};
 use crate::stats::percentile;

@@ -8,7 +8,7 @@ use anyhow::ensure;
 use microtome_proto::run::CreateRun;
 use serde::Serialize;
 
-use super::servers::{RunCluster, RunClusterSize, evict};
+use super::cluster_setup::{RunCluster, RunClusterSize, evict};
 use super::{check_free_space, over_rounds, ratio};
 use crate::report::{self, note};
 use crate::slides::InputSlide;

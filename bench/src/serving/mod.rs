@@ -5,8 +5,8 @@
 //! - *First* is the first pass over a reused list, in which the node verifies hashes and nginx opens its files.
 
 mod output;
+mod prepared_requests;
 mod scenarios;
-mod target;
 pub(crate) mod workload;
 
 use std::ops::Range;
@@ -23,8 +23,8 @@ use crate::process::Usage;
 use crate::report::note;
 use crate::servers::{ImageServer, MicrotomeServer, PeerArgs, ServerKind};
 use crate::slides::{InputSlide, SlideKind, SlidePaths};
+use prepared_requests::Load;
 use scenarios::ServingScenario;
-use target::Load;
 use workload::ImageWorkload;
 
 /// Size of the hot set.
@@ -170,7 +170,7 @@ async fn measure(
     if images.len() < 2 * HOT {
         bail!("the slide yields only {} distinct requests", images.len());
     }
-    let targets = target::targets(scenario, &images, servers).await?;
+    let targets = prepared_requests::targets(scenario, &images, servers).await?;
     let modes: &[CacheMode] = if scenario.hot { &[CacheMode::Cold, CacheMode::Hot] } else { &[CacheMode::Cold] };
     let (rounds, counts) = (options.common.rounds as usize, &options.connections);
     let duration = Duration::from_secs(options.seconds);

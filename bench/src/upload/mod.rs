@@ -2,9 +2,9 @@
 //! file and disk, with fsync.
 
 mod direct_io_copy;
-mod file_operations;
+mod output;
 mod send;
-mod table;
+mod test_file;
 
 use std::fs::{self, File};
 use std::net::SocketAddr;
@@ -25,9 +25,9 @@ use crate::prefault;
 use crate::process::Usage;
 use crate::report::note;
 use crate::servers::{Dav, TusServer};
-use file_operations::{evict, stamp, through_cache, write_random};
+use output::{CLONE, COLD_COPY, COPY, DIRECT_COPY, Measurement, PUT, RUSTUS, Report, TUS_NODE, UPLOAD};
 use send::{FileBody, send};
-use table::{CLONE, COLD_COPY, COPY, DIRECT_COPY, Measurement, PUT, RUSTUS, Report, TUS_NODE, UPLOAD};
+use test_file::{evict, stamp, through_cache, write_random};
 
 /// Time limit of a clone or deletion.
 const TIMEOUT: Duration = Duration::from_secs(600);

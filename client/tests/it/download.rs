@@ -1,6 +1,6 @@
 //! Downloads: verification, resumption and failover.
 
-use crate::fake::{FakeRequest, FakeServer, id, noise, ready, receiving, unused_address};
+use crate::fake_server::{FakeRequest, FakeServer, id, noise, ready, receiving, unused_address};
 use microtome_client::{Client, ClientError};
 use microtome_proto::{Code, material::Material};
 use std::{

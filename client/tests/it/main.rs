@@ -2,7 +2,7 @@
 
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
 
-mod calls;
 mod download;
-mod fake;
+mod fake_server;
+mod redirects_and_retries;
 mod upload;

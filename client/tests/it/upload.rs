@@ -1,6 +1,6 @@
 //! tus uploads under various interruptions.
 
-use crate::fake::{FakeRequest, FakeServer, id, noise, ready, receiving};
+use crate::fake_server::{FakeRequest, FakeServer, id, noise, ready, receiving};
 use bytes::Bytes;
 use microtome_client::{Client, ClientError, FileSource, Source, Upload};
 use microtome_proto::{Code, material::Material};

@@ -7,7 +7,7 @@ use crate::{
     CoordinatorError,
     core::{
         accounts::records::{Sessions, SessionsByExpiry, SessionsOfUser, Users},
-        cluster::{origin::Founding, records::Meta},
+        cluster::{create_or_restore::Founding, records::Meta},
         nodes::records::Nodes,
         state::reader::{MemoryState, Table, TableReader as _},
     },

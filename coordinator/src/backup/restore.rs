@@ -5,7 +5,7 @@ use crate::{
     Config, CoordinatorError,
     core::{
         cluster::{
-            origin::{FoundingRecord, FoundingSource, found_from},
+            create_or_restore::{FoundingRecord, FoundingSource, found_from},
             records::Meta,
         },
         state::reader::{MemoryState, StateChange, StateError, StateReader, TableReader as _},

@@ -3,7 +3,7 @@
 use crate::core::{
     nodes::records::Nodes,
     state::reader::{StateError, TableReader as _},
-    views::ClusterSnapshot,
+    view_context::ClusterSnapshot,
 };
 use microtome_proto::{
     NodeId,

@@ -4,14 +4,13 @@
 //! nodes of new orders, sends notifications and fires schedules. Decisions are made in the core, and a proposal only
 //! takes effect once the log has committed it.
 
-pub(crate) mod accounts;
+pub(crate) mod account_maintenance;
 pub(crate) mod alerts;
 pub(crate) mod archives;
 mod availability_log;
 mod clock_skew;
 mod cluster_init;
 mod concatenation;
-pub(crate) mod inspections;
 mod leader_timer;
 mod node_calls;
 pub(crate) mod notifications;
@@ -20,6 +19,7 @@ mod placement;
 pub(crate) mod protocol_upgrade;
 pub(crate) mod schedules;
 pub(crate) mod unknown_replicas;
+pub(crate) mod upload_inspections;
 
 pub(crate) use concatenation::ConcatenationRequest;
 pub(crate) use placement::{CreatedMaterial, NewMaterial};
@@ -37,7 +37,7 @@ use crate::{
         replicas::planner_cache::PlannerCache,
         retention::commands::RetentionCommand,
         state::reader::{StateError, StateReader, TableReader as _},
-        views::ClusterSnapshot,
+        view_context::ClusterSnapshot,
     },
     raft::RaftGroup,
     store::folder::DataFolder,

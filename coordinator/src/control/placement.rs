@@ -21,7 +21,7 @@ use crate::core::{
         key_encoding,
         reader::{StateError, TableReader as _},
     },
-    views::ClusterSnapshot,
+    view_context::ClusterSnapshot,
 };
 use axum::http::HeaderValue;
 use microtome_proto::{

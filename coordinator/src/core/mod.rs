@@ -45,7 +45,7 @@ pub mod schedules;
 pub(crate) mod search;
 pub mod spaces;
 pub mod state;
-pub mod views;
+pub mod view_context;
 
 #[cfg(test)]
 mod tests;

@@ -5,7 +5,7 @@ use super::App;
 use crate::core::{
     cluster::statistics::{NodeStatistics, PendingWork, pending_work},
     state::reader::StateError,
-    views::ClusterSnapshot,
+    view_context::ClusterSnapshot,
 };
 use microtome_proto::{Problem, cluster::Healing};
 use microtome_server::{Gauges, Metrics};

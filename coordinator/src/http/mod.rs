@@ -41,7 +41,7 @@ use crate::{
     control::{Control, alerts::AlertMonitor, unreadable},
     core::{
         listing::pagination::PresentError, search::index::SearchIndex, state::reader::StateError,
-        views::ClusterSnapshot,
+        view_context::ClusterSnapshot,
     },
     login::{AttemptLimiter, Passwords},
     raft::RaftGroup,
@@ -52,7 +52,7 @@ use microtome_proto::{Problem, internal::RecentAccesses};
 use microtome_server::{Auth, Tls};
 use parking_lot::Mutex;
 use std::sync::Arc;
-use users::activity_recording;
+use users::activity_and_provider_accounts;
 
 /// State shared by all handlers.
 pub(crate) struct App {
@@ -65,7 +65,7 @@ pub(crate) struct App {
     passwords: Arc<Passwords>,
     attempts: Mutex<AttemptLimiter>,
     registrations: registration::Registrations,
-    activity_writes: activity_recording::ActivityWrites,
+    activity_writes: activity_and_provider_accounts::ActivityWrites,
     public_urls: public_urls::PublicUrls,
     alerts: Arc<AlertMonitor>,
     /// Several nodes report the same viewing. Locked while a report is committed.
@@ -97,7 +97,7 @@ impl App {
             passwords,
             attempts: Mutex::default(),
             registrations,
-            activity_writes: activity_recording::ActivityWrites::default(),
+            activity_writes: activity_and_provider_accounts::ActivityWrites::default(),
             public_urls: public_urls::PublicUrls::default(),
             alerts,
             recent_accesses: tokio::sync::Mutex::default(),

@@ -10,7 +10,7 @@ use crate::{
     change_broadcast::ChangeBroadcast,
     core::{
         audit::{command_events::describe, events::AuditEvent},
-        cluster::{origin::founding, records::Meta},
+        cluster::{create_or_restore::founding, records::Meta},
         command::{Actor, Command, Proposal},
         outcome::Outcome,
         replicas::planner_cache::ChangedMaterials,

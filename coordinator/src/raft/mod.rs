@@ -5,12 +5,12 @@
 
 pub(crate) mod bootstrap;
 mod group;
+mod group_startup;
 pub(crate) mod initial_snapshot;
 mod leader;
 mod log;
 mod members;
 pub(crate) mod network;
-mod open;
 mod quorum_recovery;
 pub(crate) mod state_machine;
 #[cfg(test)]
@@ -19,9 +19,9 @@ pub(crate) mod types;
 mod version_negotiation;
 
 pub(crate) use group::RaftGroup;
+pub(crate) use group_startup::open;
 pub(crate) use initial_snapshot::init_folder;
 pub(crate) use leader::Leader;
-pub(crate) use open::open;
 pub(crate) use quorum_recovery::keep_only;
 
 use microtome_proto::protocol::PROTOCOL;

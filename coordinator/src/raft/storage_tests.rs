@@ -2,8 +2,8 @@
 //! writes or report an error.
 
 use super::{
+    group_startup::OpenStore,
     log::RaftLog,
-    open::OpenStore,
     state_machine::StateMachine,
     types::{Entry, LogId, TypeConfig},
 };

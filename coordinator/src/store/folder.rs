@@ -12,7 +12,7 @@
 
 use super::StoreError;
 use microtome_proto::{ClusterId, CoordinatorId};
-use microtome_server::{durable, private_folders};
+use microtome_server::{durable_fs, private_folders};
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use std::{
@@ -104,11 +104,11 @@ impl DataFolder {
         let prepared = self.path.join(PREPARED);
         match fs::remove_dir_all(&prepared) {
             Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(io(error)),
-            _ => durable::create_folder(&prepared).map_err(io)?,
+            _ => durable_fs::create_folder(&prepared).map_err(io)?,
         }
         fill(&prepared.join(SNAPSHOTS))?;
         write_identity(&prepared, &FolderIdentity { cluster: None, ..self.identity.lock().clone() })?;
-        durable::rename(&prepared, &self.path.join(format!("{REPLACEMENT}{since_epoch}"))).map_err(io)?;
+        durable_fs::rename(&prepared, &self.path.join(format!("{REPLACEMENT}{since_epoch}"))).map_err(io)?;
         finish_replacement(&self.path).map_err(io)?;
         Ok(self.path.join(format!("{REPLACED}{since_epoch}")))
     }
@@ -195,25 +195,25 @@ fn finish_replacement(path: &Path) -> io::Result<()> {
         let name = entry.file_name();
         let Some(timestamp) = name.to_str().and_then(|name| name.strip_prefix(REPLACEMENT)) else { continue };
         let (new, old) = (entry.path(), path.join(format!("{REPLACED}{timestamp}")));
-        durable::create_folder(&old)?;
+        durable_fs::create_folder(&old)?;
         let exists = |path: &Path| fs::exists(path);
         // Move the log first, since it must not be used without its snapshots. Files that have a replacement go last.
         if exists(&new.join(SNAPSHOTS))? {
             for name in [LOG, STATE, SNAPSHOTS] {
                 if exists(&path.join(name))? {
-                    durable::rename(&path.join(name), &old.join(name))?;
+                    durable_fs::rename(&path.join(name), &old.join(name))?;
                 }
             }
-            durable::rename(&new.join(SNAPSHOTS), &path.join(SNAPSHOTS))?;
+            durable_fs::rename(&new.join(SNAPSHOTS), &path.join(SNAPSHOTS))?;
         }
         if exists(&new.join(IDENTITY))? {
             if exists(&path.join(IDENTITY))? && !exists(&old.join(IDENTITY))? {
                 fs::copy(path.join(IDENTITY), old.join(IDENTITY))?;
             }
-            durable::rename(&new.join(IDENTITY), &path.join(IDENTITY))?;
+            durable_fs::rename(&new.join(IDENTITY), &path.join(IDENTITY))?;
         }
         fs::remove_dir(&new)?;
-        durable::sync_folder(path)?;
+        durable_fs::sync_folder(path)?;
     }
     Ok(())
 }
@@ -260,7 +260,7 @@ fn read_identity(path: &Path) -> Result<Option<FolderIdentity>, StoreError> {
 fn write_identity(folder: &Path, identity: &FolderIdentity) -> Result<(), StoreError> {
     let path = folder.join(IDENTITY);
     let bytes = serde_json::to_vec_pretty(identity).map_err(|error| StoreError::io(&path, error.into()))?;
-    durable::write(&path, &bytes).map_err(|error| StoreError::io(&path, error))
+    durable_fs::write(&path, &bytes).map_err(|error| StoreError::io(&path, error))
 }
 
 #[cfg(test)]

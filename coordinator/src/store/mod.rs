@@ -22,6 +22,6 @@ mod log_database;
 pub(crate) mod snapshot_folder;
 pub(crate) mod snapshot_format;
 pub(crate) mod state;
-mod verify_state;
+mod verify_on_open;
 
 pub use error::StoreError;

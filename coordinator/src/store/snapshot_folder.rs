@@ -5,7 +5,7 @@ use super::{
     consistent_scan::Record,
     snapshot_format::{Snapshot, SnapshotHeader, VERSION},
 };
-use microtome_server::durable;
+use microtome_server::durable_fs;
 use parking_lot::Mutex;
 use std::{
     fs::{self, File},
@@ -30,10 +30,10 @@ impl Snapshots {
     /// Opens the folder and verifies the newest snapshot. If it is damaged, renames it and uses the previous one.
     pub(crate) fn open(folder: &Path) -> Result<Self, StoreError> {
         let wrap = |error| StoreError::io(folder, error);
-        durable::create_folder(folder).map_err(wrap)?;
+        durable_fs::create_folder(folder).map_err(wrap)?;
         // A previous process may have crashed before syncing a rename. The snapshot must be durable before the log is
         // purged.
-        durable::sync_folder(folder).map_err(wrap)?;
+        durable_fs::sync_folder(folder).map_err(wrap)?;
         remove_unfinished(folder).map_err(wrap)?;
         let mut newest = None;
         for path in files(folder).map_err(wrap)? {
@@ -81,7 +81,7 @@ impl Snapshots {
         let mut snapshot = if is_here { snapshot } else { self.copy(&snapshot)? };
         if let Some(received) = snapshot.received.take() {
             let path = received.keep().map_err(|error| error.error)?;
-            durable::rename(&path, &self.folder.join(format!("{:020}.{EXTENSION}", snapshot.header().index)))?;
+            durable_fs::rename(&path, &self.folder.join(format!("{:020}.{EXTENSION}", snapshot.header().index)))?;
             let mut newest = self.newest.lock();
             if newest.as_ref().is_none_or(|newest| newest.header().index <= snapshot.header().index) {
                 *newest = Some(snapshot.share());

@@ -8,7 +8,7 @@ use super::{
     change_tracker::ChangeTracker,
     consistent_scan::{ConsistentScan, Record},
     digest::StateDigest,
-    verify_state::{METADATA_KEY, damage_marker, encode_metadata, io_error, open_verified, recreate},
+    verify_on_open::{METADATA_KEY, damage_marker, encode_metadata, io_error, open_verified, recreate},
 };
 use crate::core::state::reader::{ScanEntry, StateChange, StateError, StateReader};
 use parking_lot::{Mutex, RwLock};

@@ -5,15 +5,15 @@
 mod common;
 
 mod accounts;
-mod api;
 mod concat;
-mod group;
 mod inventory;
 mod limits;
+mod node_operations_and_rebalancing;
 mod placement;
+mod raft_group;
 mod recovery;
+mod replicas_uploads_and_redirects;
 mod runs;
-mod scaling;
-mod single;
+mod single_coordinator_startup;
 mod unicode;
 mod upgrade;

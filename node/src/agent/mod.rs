@@ -12,7 +12,7 @@ mod gauges;
 mod heartbeat_stats;
 mod orders;
 
-use crate::{Node, NodeError, recovery::Recovery, tasks::blocking};
+use crate::{Node, NodeError, spawn_helpers::blocking, unknown_replicas::Recovery};
 use heartbeat_stats::StatsReporter;
 use microtome_client::ClientError;
 use microtome_proto::{

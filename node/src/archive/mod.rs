@@ -3,11 +3,11 @@
 //! An archive has one folder per material: the plain `file`, its `leaves`, previews as `NAME.jpg`, and `manifest.json`.
 //! The manifest is written last, after the file and the leaves have been read back and verified.
 
+mod active_writes;
 mod config;
 mod store;
-mod transfers;
 mod write;
 
+pub(crate) use active_writes::ArchiveWrites;
 pub use config::{ArchiveLocation, S3Bucket};
 pub(crate) use store::{ArchiveError, Archives};
-pub(crate) use transfers::ArchiveWrites;

@@ -1,7 +1,7 @@
 //! Access to the objects of an archive.
 
 use super::config::{ArchiveLocation, S3Bucket};
-use crate::tasks::blocking;
+use crate::spawn_helpers::blocking;
 use bytes::Bytes;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream::BoxStream};
 use microtome_proto::{
@@ -10,7 +10,7 @@ use microtome_proto::{
     internal::ArchiveManifest,
     text,
 };
-use microtome_server::mounts::missing_mount;
+use microtome_server::mount_check::missing_mount;
 use object_store::{
     ClientOptions, GetResult, GetResultPayload, ObjectStore, ObjectStoreExt as _, RetryConfig, aws::AmazonS3Builder,
     local::LocalFileSystem, path::Path, prefix::PrefixStore,

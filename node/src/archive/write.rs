@@ -7,7 +7,7 @@ use crate::{
         hash_tree::{self, LEAF_LEN},
     },
     pixels::PixelEngine,
-    tasks::blocking,
+    spawn_helpers::blocking,
 };
 use bytes::Bytes;
 use futures_util::{StreamExt as _, stream};

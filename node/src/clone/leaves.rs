@@ -12,7 +12,7 @@ use crate::{
     },
     disk,
     incoming::UNVERIFIED_LEAVES,
-    tasks::blocking,
+    spawn_helpers::blocking,
 };
 use futures_util::TryStreamExt as _;
 use std::{io, os::unix::fs::FileExt as _, sync::Arc};

@@ -17,7 +17,7 @@ use crate::{
     disk::{NoSpace, SpaceReservation},
     incoming::{IncomingReplica, TransferSpec},
     replica_reports::FailureGuard,
-    tasks::blocking,
+    spawn_helpers::blocking,
     upload::Uploads,
 };
 use durable_ranges::DurableRanges;

@@ -13,7 +13,7 @@ use crate::{
         BulkWriter,
         aligned_buffer::{AlignedBuffer, PIECE_BYTES},
     },
-    tasks::blocking,
+    spawn_helpers::blocking,
 };
 use bytes::Bytes;
 use futures_util::{TryStreamExt as _, future::join_all};

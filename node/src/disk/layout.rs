@@ -2,7 +2,7 @@
 
 use microtome_proto::MaterialId;
 use microtome_server::{
-    durable::{create_folder, sync_folder},
+    durable_fs::{create_folder, sync_folder},
     private_folders::private_folder,
 };
 use std::{

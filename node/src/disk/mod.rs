@@ -19,4 +19,4 @@ pub(crate) use lock::FolderLock;
 pub(crate) use quarantine_and_trash::{empty_trash, entries, quarantine, to_trash};
 pub(crate) use space::{DiskSpace, NoSpace, SpaceReservation};
 
-pub(crate) use microtome_server::durable::{create_folder, rename, sync_folder, write};
+pub(crate) use microtome_server::durable_fs::{create_folder, rename, sync_folder, write};

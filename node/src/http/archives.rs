@@ -1,6 +1,6 @@
 //! Internal routes through which the leader uses the archives.
 
-use crate::{archive::ArchiveWrites, pixel_service::PixelService};
+use crate::{archive::ArchiveWrites, pixel_route_state::PixelService};
 use axum::{
     Router,
     extract::State,

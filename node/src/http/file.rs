@@ -5,7 +5,7 @@ use super::{
     range,
     range::RangeRequest,
     redirect_to_replica,
-    stream::{self, ReaderKind},
+    replica_body::{self, ReaderKind},
 };
 use crate::{
     ReplicaStore,
@@ -134,7 +134,7 @@ pub(super) async fn range_response(
         response_headers.insert(header::CONTENT_RANGE, HeaderValue::try_from(text).map_err(io::Error::other)?);
     }
     if method == Method::GET {
-        *response.body_mut() = stream::body(Arc::clone(blob), range, reader).await?;
+        *response.body_mut() = replica_body::body(Arc::clone(blob), range, reader).await?;
     }
     Ok(response)
 }

@@ -8,9 +8,9 @@ mod preconditions;
 mod range;
 mod recovery;
 mod redirect;
+mod replica_body;
 mod reservations_and_replicas;
 mod run_logs;
-mod stream;
 mod uploads;
 
 pub(crate) use pixels::fast_path;

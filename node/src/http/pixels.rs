@@ -13,7 +13,7 @@ pub(crate) use fast_path::fast_path;
 
 use crate::{
     blobs::Blob,
-    pixel_service::PixelService,
+    pixel_route_state::PixelService,
     pixels::{OpenedSlide, request_params::Icc},
 };
 use axum::{

@@ -1,6 +1,6 @@
 //! Lets coordinators list the local replicas that the cluster state does not know.
 
-use crate::{ReplicaStore, recovery::Recovery};
+use crate::{ReplicaStore, unknown_replicas::Recovery};
 use axum::extract::State;
 use microtome_proto::recovery::{PageAfter, UnknownCopies};
 use microtome_server::extract::Query;

@@ -1,12 +1,12 @@
 //! Internal routes for reserving uploads and reading replicas.
 
-use super::{file, stream::ReaderKind, uploads::set_expires};
+use super::{file, replica_body::ReaderKind, uploads::set_expires};
 use crate::{
     ReplicaStore,
     blobs::{Blob, hash_tree},
     disk,
-    pixel_service::PixelService,
-    tasks::{blocking, in_task},
+    pixel_route_state::PixelService,
+    spawn_helpers::{blocking, in_task},
     upload::Uploads,
 };
 use axum::{

@@ -9,7 +9,7 @@ use crate::{
     ReplicaStore,
     delete::{delete_incomplete, delete_replica},
     disk,
-    tasks::in_task,
+    spawn_helpers::in_task,
     upload::{self, AppendParams, DeclaredChecksum},
 };
 use axum::{

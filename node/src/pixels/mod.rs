@@ -18,17 +18,17 @@ mod native_tile_cache;
 mod per_thread_slide_cache;
 mod previews;
 mod readability_check;
+mod replica_reader;
 pub(crate) mod request_params;
 mod slide_cache;
 pub(crate) mod slide_info;
-mod source;
 mod uncached_rendering;
 mod worker_pool;
 
 pub(crate) use error::problem;
 pub(crate) use image_cache::{ImageEncoding, ImageSpec};
+pub(crate) use replica_reader::BlockingReader;
 pub(crate) use slide_cache::OpenedSlide;
-pub(crate) use source::BlockingReader;
 pub(crate) use uncached_rendering::RegionSpec;
 
 use crate::blobs::Blob;

@@ -1,6 +1,6 @@
 //! Renders the images by which people recognise an archived slide.
 
-use super::{ImageEncoding, PixelEngine, error, source::BlockingReader};
+use super::{ImageEncoding, PixelEngine, error, replica_reader::BlockingReader};
 use crate::blobs::Blob;
 use microtome_proto::{Problem, archive::Preview};
 use microtome_slide::{

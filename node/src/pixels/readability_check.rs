@@ -1,6 +1,6 @@
 //! Finds out whether a file is a slide that can be shown.
 
-use super::{PixelEngine, error, source::BlockingReader};
+use super::{PixelEngine, error, replica_reader::BlockingReader};
 use crate::blobs::Blob;
 use microtome_proto::{Problem, limits::NAME_LEN_MAX, material::Content};
 use microtome_slide::{Slide, SlideError};

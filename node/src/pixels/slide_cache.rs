@@ -1,6 +1,6 @@
 //! Cache of open slides. A slide is opened on first use, and concurrent requests are coalesced.
 
-use super::{error, source::BlockingReader, worker_pool::BlockingPool};
+use super::{error, replica_reader::BlockingReader, worker_pool::BlockingPool};
 use crate::blobs::Blob;
 use futures_util::FutureExt as _;
 use microtome_proto::{MaterialId, Problem};

@@ -24,7 +24,7 @@ pub(super) async fn execute(node: &Node, job: &RunJob, handle: &AttemptHandle) -
     let folder = node.runs.folder_of(job);
     let failure = attempt(node, &node_id, job, handle, &folder).await.err();
     let path = folder.clone();
-    if let Err(error) = crate::tasks::blocking(move || microtome_pipeline::remove_tree(&path)).await {
+    if let Err(error) = crate::spawn_helpers::blocking(move || microtome_pipeline::remove_tree(&path)).await {
         tracing::warn!(folder = %folder.display(), %error, "cannot remove the working folder of a run");
     }
     let attempt = job.attempt;
@@ -65,7 +65,7 @@ async fn attempt(
     handle.set_label("starting");
     // Remove leftovers from a crash of the node.
     let path = folder.to_owned();
-    let cleared = crate::tasks::blocking(move || microtome_pipeline::remove_tree(&path)).await;
+    let cleared = crate::spawn_helpers::blocking(move || microtome_pipeline::remove_tree(&path)).await;
     cleared.map_err(|error| AttemptError::Rejected(format!("cannot empty the working folder: {error}")))?;
     let program = RunProgram::resolve(node, job, folder, handle).await?;
     let inputs = LocalInput::all(&node.store, job, folder, handle).await?;

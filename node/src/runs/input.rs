@@ -5,7 +5,7 @@ use super::{
     attempt_state::AttemptHandle,
     error::{AttemptError, is_transient},
 };
-use crate::{ReplicaStore, blobs::Blob, disk::SpaceReservation, pixels, tasks::blocking};
+use crate::{ReplicaStore, blobs::Blob, disk::SpaceReservation, pixels, spawn_helpers::blocking};
 use microtome_client::ClientError;
 use microtome_proto::{Code, MaterialId, Problem, material::StorageOptions};
 use microtome_slide::{FileSource, ReadAt, Slide, SlideError};

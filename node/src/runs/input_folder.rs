@@ -1,7 +1,7 @@
 //! Builds the input folder of a run: the files under a key prefix, as a tree of hard links.
 
 use super::{attempt_state::AttemptHandle, error::AttemptError, input::LocalInput};
-use crate::{Node, tasks::blocking};
+use crate::{Node, spawn_helpers::blocking};
 use futures_util::{FutureExt as _, StreamExt as _, TryStreamExt as _, stream};
 use microtome_pipeline::{Mount, mount_paths};
 use microtome_proto::{

@@ -1,7 +1,7 @@
 //! Output of run programs. Logs stay on the node for a limited time and can be followed while they grow. The cluster
 //! state has only their last lines.
 
-use crate::tasks::blocking;
+use crate::spawn_helpers::blocking;
 use bytes::Bytes;
 use futures_util::{Stream, stream};
 use microtome_pipeline::Log;

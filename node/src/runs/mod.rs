@@ -8,9 +8,9 @@
 //! Progress is reported in heartbeats, and outputs are published as new materials. A paused attempt keeps its state but
 //! releases its slot.
 
-mod analysis;
 mod attempt;
 mod attempt_state;
+mod built_in_analysis;
 mod error;
 mod granted_hosts_and_secrets;
 mod input;
@@ -25,7 +25,7 @@ mod progress_parsing;
 mod publish;
 mod sandboxed;
 
-use crate::{Node, disk::DataLayout, tasks::blocking};
+use crate::{Node, disk::DataLayout, spawn_helpers::blocking};
 use attempt_state::AttemptHandle;
 use bytes::Bytes;
 use futures_util::Stream;

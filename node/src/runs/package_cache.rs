@@ -5,7 +5,7 @@
 use super::{
     RunExecutor, attempt_state::AttemptHandle, error::AttemptError, input::LocalInput, outputs::AttemptOutputs,
 };
-use crate::{ReplicaStore, tasks::blocking};
+use crate::{ReplicaStore, spawn_helpers::blocking};
 use microtome_client::Client;
 use microtome_pipeline::{PackageError, UnpackLimits, remove_tree, unpack};
 use microtome_proto::{Code, PipelineId, internal, pipeline::Installed, run::Tails};

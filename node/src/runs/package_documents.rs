@@ -1,7 +1,7 @@
 //! Serves the icons and documents of packages to coordinators.
 
 use super::{RunExecutor, attempt_state::AttemptHandle, error::AttemptError};
-use crate::{ReplicaStore, tasks::blocking};
+use crate::{ReplicaStore, spawn_helpers::blocking};
 use axum::{body::Body, extract::State};
 use microtome_pipeline::remove_tree;
 use microtome_proto::{Code, MaterialId, PipelineId, Problem, internal};

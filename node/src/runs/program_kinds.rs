@@ -1,8 +1,8 @@
 //! The kinds of work a run can execute: a built-in analysis, a package program, or the inspection of a package.
 
 use super::{
-    RunJob, analysis, attempt_state::AttemptHandle, error::AttemptError, granted_hosts_and_secrets, input::LocalInput,
-    outputs::AttemptOutputs, package_cache, sandboxed,
+    RunJob, attempt_state::AttemptHandle, built_in_analysis, error::AttemptError, granted_hosts_and_secrets,
+    input::LocalInput, outputs::AttemptOutputs, package_cache, sandboxed,
 };
 use crate::Node;
 use microtome_analysis::Analysis;
@@ -63,7 +63,7 @@ impl RunProgram {
         handle: &AttemptHandle,
     ) -> Result<AttemptOutputs, AttemptError> {
         match self {
-            Self::Analysis(analysis) => analysis::execute(node, job, analysis, inputs, folder, handle).await,
+            Self::Analysis(analysis) => built_in_analysis::execute(node, job, analysis, inputs, folder, handle).await,
             Self::Package(package) => sandboxed::execute(node, job, &package, inputs, folder, handle).await,
             Self::Install => package_cache::inspect(inputs, folder).await,
         }

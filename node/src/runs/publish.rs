@@ -6,7 +6,7 @@ use super::{
     error::{AttemptError, is_transient},
     outputs::PendingOutput,
 };
-use crate::{Node, tasks::blocking};
+use crate::{Node, spawn_helpers::blocking};
 use microtome_client::{ClientError, FileSource};
 use microtome_proto::{
     Code, MaterialId,

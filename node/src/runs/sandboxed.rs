@@ -13,7 +13,7 @@ use super::{
     outputs::{AttemptOutputs, PendingOutput, output_name},
     program_api::{RunApi, bind},
 };
-use crate::{Node, tasks::blocking};
+use crate::{Node, spawn_helpers::blocking};
 use microtome_pipeline::{
     API_PORT, Log, Mount, PROXY_PORT, Package, ProgramExit, Proxy, SandboxError, SandboxTask, WrittenFile,
     list_written_files, mount_names,

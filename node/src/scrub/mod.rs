@@ -6,10 +6,9 @@
 mod progress;
 
 use crate::{
-    Node,
+    Node, background_repair,
     blobs::{Blob, DiskVerifier},
-    repair,
-    tasks::blocking,
+    spawn_helpers::blocking,
 };
 use microtome_proto::{Timestamp, node::ScrubReport};
 use parking_lot::Mutex;
@@ -128,7 +127,7 @@ async fn round(node: &Arc<Node>, throttle: &mut ScrubThrottle) {
     for (id, from) in rest {
         let Some(blob) = node.store.blobs.get(&id) else { continue };
         if let Err(error) = walk(node, &blob, from, throttle).await {
-            repair::handle_failed_repair(&node.store, Arc::clone(&blob), &error).await;
+            background_repair::handle_failed_repair(&node.store, Arc::clone(&blob), &error).await;
         }
         let mut progress = node.scrub.progress.lock();
         (progress.material, progress.group) = (Some(id), None);

@@ -3,13 +3,14 @@
 use super::{
     body::BodyBuffers,
     checksum::DeclaredChecksum,
-    no_space, receive,
+    no_space,
     state::{Upload, WriterState, taken_over},
+    write_pipeline,
 };
 use crate::{
     ReplicaStore,
     disk::{self},
-    tasks::blocking,
+    spawn_helpers::blocking,
 };
 use microtome_proto::{Code, Problem, limits::MATERIAL_SIZE_MAX};
 use std::sync::Arc;
@@ -65,7 +66,8 @@ impl Upload {
         let WriterState::Open(writer) = std::mem::replace(&mut *state, WriterState::Unopened) else {
             return Err(Problem::new(Code::Internal, "the upload is not open"));
         };
-        let (writer, ended) = receive::receive(self, &lease, &store.stop, writer, &params.checksum, buffers).await;
+        let (writer, ended) =
+            write_pipeline::receive(self, &lease, &store.stop, writer, &params.checksum, buffers).await;
         self.idle.touch();
         if self.is_size_deferred() {
             self.reservation.set_left(0);

@@ -6,10 +6,10 @@ use super::state::{Upload, WriterState};
 use crate::{
     ReplicaStore,
     blobs::{self, hash_tree},
-    check::CheckVerdict,
     disk,
     replica_reports::ReportOutcome,
-    tasks::blocking,
+    spawn_helpers::blocking,
+    upload_check::CheckVerdict,
 };
 use microtome_proto::{Code, Problem, internal::ReplicaReport};
 use std::{io, sync::Arc, time::Duration};

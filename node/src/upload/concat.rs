@@ -13,7 +13,7 @@ use crate::{
     ReplicaStore,
     blobs::{Blob, UncachedReader, hash_tree::GROUP_LEN},
     disk::aligned_buffer::{AlignedBuffer, PIECE_BYTES},
-    tasks::blocking,
+    spawn_helpers::blocking,
 };
 use microtome_proto::{
     Code, Generation, MaterialId,

@@ -22,9 +22,9 @@ mod idle_timer;
 mod incomplete_last_group;
 mod lease;
 mod operator_check;
-mod receive;
 mod resume;
 mod state;
+mod write_pipeline;
 mod writer;
 
 pub(crate) use append::AppendParams;
@@ -36,7 +36,7 @@ use crate::{
     ReplicaStore,
     disk::{self, NoSpace},
     incoming::{IncomingReplica, TransferSpec},
-    tasks::blocking,
+    spawn_helpers::blocking,
 };
 use microtome_proto::{
     Code, Generation, MaterialId, Problem,

@@ -12,8 +12,8 @@ use super::{
 use crate::{
     ReplicaStore,
     blobs::FILE,
-    check::{self, CheckSubject, CheckUnavailable, CheckVerdict, UploadChecker},
     disk,
+    upload_check::{self, CheckSubject, CheckUnavailable, CheckVerdict, UploadChecker},
 };
 use microtome_proto::{
     Code, Problem, internal::ReplicaReport, limits::CHECK_STATUS_LEN_MAX, material::CheckResult, protocol::RECOVERY,
@@ -143,7 +143,7 @@ impl Upload {
             return disk::problem(&error);
         }
         guard.report(ReplicaReport::Refused { generation, reason: reason.clone() });
-        check::problem(&reason)
+        upload_check::problem(&reason)
     }
 
     fn subject(&self, store: &ReplicaStore, checks: &UploadChecker, blake3: &str, secret: &str) -> CheckSubject {

@@ -5,7 +5,7 @@ use crate::{
     ReplicaStore,
     disk::{self, SpaceReservation},
     incoming::{IncomingReplica, TransferSpec},
-    tasks::blocking,
+    spawn_helpers::blocking,
 };
 use microtome_proto::{Code, Problem};
 use parking_lot::Mutex;

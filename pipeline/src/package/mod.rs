@@ -4,7 +4,7 @@
 //! readers for each format pass their entries to it.
 
 mod compressed;
-mod documents;
+mod icon_and_documents;
 mod limits;
 mod pack;
 mod parameter_schema_conversion;
@@ -139,7 +139,7 @@ impl Package {
             return Err(PackageError::entry(FORM, "it must be a JSON Schema object"));
         }
         let form = parameter_schema_conversion::convert(form).map_err(|reason| PackageError::entry(FORM, reason))?;
-        documents::complete(folder, &mut manifest).map_err(|reason| PackageError::entry(MANIFEST, reason))?;
+        icon_and_documents::complete(folder, &mut manifest).map_err(|reason| PackageError::entry(MANIFEST, reason))?;
         let package = Self { folder: folder.to_owned(), manifest, form };
         package.check_programs().map_err(|reason| PackageError::entry(MANIFEST, reason))?;
         Ok(package)

@@ -20,7 +20,7 @@ mod layout;
 mod log_capture;
 pub(crate) mod port_forwarding;
 mod process;
-mod processes;
+mod process_tree;
 pub(crate) mod safe_file_names;
 mod wasm;
 mod watchdog;

@@ -4,7 +4,7 @@ use super::{
     ExceededLimit, ProgramControl, ProgramExit, SandboxError, SandboxTask,
     layout::{BindMount, SandboxLayout},
     log_capture::check_final_disk_usage,
-    processes::UnlinkedFile,
+    process_tree::UnlinkedFile,
     watchdog::{POLL_INTERVAL, POLL_INTERVAL_MAX, exceeded_disk_limit, run_blocking},
 };
 use crate::Log;

@@ -5,7 +5,7 @@
 
 use super::{
     exit::{ExceededLimit, ProgramExit},
-    processes::{ProcessTree, UnlinkedFile, pause, resume},
+    process_tree::{ProcessTree, UnlinkedFile, pause, resume},
 };
 use crate::working_folders::{DEPTH_MAX, TreeUsage};
 use microtome_proto::pipeline::Resources;

@@ -28,20 +28,20 @@
 //! | node `GET /internal/v1/blobs/{id}/data` with `Range` | – | bytes of the file |
 
 mod access_and_location;
+mod access_reports;
 mod archive;
 mod heartbeat;
-mod material_access;
 mod orders;
 mod registration_and_inventory;
 mod server_health;
 mod upload_reservation;
 
 pub use access_and_location::{ASKED_BY, Located, Reader};
-pub use archive::{ARCHIVE_LEASE_MS, ARCHIVE_SOURCE_PREFIX, ArchiveManifest, ArchiveProgress};
-pub use heartbeat::{Heartbeat, HeartbeatResponse, Incoming, Read, ReadsReport, RevokedTokens, RunBeat};
-pub use material_access::{
+pub use access_reports::{
     ACCESS_WINDOW_MS, ACCESSES_PER_REPORT_MAX, AccessKind, AccessReport, MaterialAccess, RecentAccesses,
 };
+pub use archive::{ARCHIVE_LEASE_MS, ARCHIVE_SOURCE_PREFIX, ArchiveManifest, ArchiveProgress};
+pub use heartbeat::{Heartbeat, HeartbeatResponse, Incoming, Read, ReadsReport, RevokedTokens, RunBeat};
 pub use orders::{DatabaseFile, InputFolder, Order, Package, ReplicaReport, RunDetails, RunReport};
 pub use registration_and_inventory::{
     Inventory, InventoryEntry, InventoryResponse, InventoryTicket, NodeIdentity, Register, Registered,

@@ -9,33 +9,33 @@
 //!
 //! A cluster without a secret or key checks no tokens and listens only on loopback.
 
-mod bearer;
 mod email_link;
 mod error;
 mod jwks;
-mod key_ring;
 mod provider_accounts;
-mod rights;
 mod role_mapping;
+mod route_permissions;
 mod settings;
 mod signer;
 #[cfg(test)]
 mod tests;
 mod verification_cache;
 mod verification_key;
+mod verified_identity;
+mod verifier;
 
-pub use bearer::{Bearer, Role, Validity};
 pub use email_link::{Link, Purpose};
 pub use error::TokenError;
 pub use jwks::Jwks;
-pub use key_ring::KeyRing;
 pub use provider_accounts::Person;
-pub use rights::{Allowed, Denied, admits_wrong_clocks, material_read, may_be_anonymous};
 pub use role_mapping::Policy;
+pub use route_permissions::{Allowed, Denied, admits_wrong_clocks, material_read, may_be_anonymous};
 pub use settings::{KeysAt, Provider, Secret, Settings};
 pub use signer::{Claims, Signer};
 pub use verification_cache::Checker;
 pub use verification_key::{InvalidKey, Key};
+pub use verified_identity::{Bearer, Role, Validity};
+pub use verifier::KeyRing;
 
 use crate::Timestamp;
 use schemars::JsonSchema;

@@ -11,12 +11,12 @@
 //! Nodes have no cluster state, and clients drop their `Authorization` header on a redirect. A redirect to a node
 //! therefore carries a short-lived token for the material ([`Auth::add_redirect_token`]).
 
-mod keys;
 mod middleware;
 mod request_token;
 mod revoked;
 #[cfg(test)]
 mod tests;
+mod verifying_keys;
 
 pub use middleware::{Caller, administrators, server, user};
 pub use revoked::token_hash;
@@ -25,7 +25,6 @@ use axum::{
     http::{HeaderMap, HeaderValue, Method, Uri, header},
     response::Response,
 };
-use keys::{RefreshIntervals, VerifyingKeys};
 use microtome_proto::{
     Code, MaterialId, Problem, SessionId, Timestamp, UserId,
     token::{
@@ -39,6 +38,7 @@ use std::{
     sync::{Arc, Mutex, PoisonError},
 };
 use tokio_util::sync::CancellationToken;
+use verifying_keys::{RefreshIntervals, VerifyingKeys};
 
 /// Lifetime of a server's own token, in seconds.
 const SERVER_TOKEN_S: u64 = 300;

@@ -9,14 +9,14 @@ pub(crate) mod jpeg2000;
 mod lzw;
 mod old_jpeg;
 mod packbits;
+mod pixel_formats;
 mod predictor;
-mod samples;
 mod webp;
 mod ycbcr;
 mod zstd;
 
 pub(crate) use old_jpeg::{ComponentTables, OldJpeg};
-pub(crate) use samples::{Alpha, ColorModel, PixelFormat};
+pub(crate) use pixel_formats::{Alpha, ColorModel, PixelFormat};
 pub(crate) use ycbcr::YCbCr;
 
 use crate::{Compression, SlideError, error::Result};
@@ -150,7 +150,7 @@ fn with_count(samples: Vec<u8>, have: usize, count: usize) -> Result<Vec<u8>, St
     match (have, count) {
         (have, count) if have == count => Ok(samples),
         (3, 4) => Ok(samples.as_chunks::<3>().0.iter().flat_map(|&[a, b, c]| [a, b, c, 255]).collect()),
-        (have, count) if have > count => Ok(samples::drop_extra_samples(&samples, have, count)),
+        (have, count) if have > count => Ok(pixel_formats::drop_extra_samples(&samples, have, count)),
         _ => Err(format!("it has {have} samples per pixel, but the tags declare {count}")),
     }
 }

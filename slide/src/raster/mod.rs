@@ -8,22 +8,22 @@ mod blended_channels;
 mod clipped;
 mod color_tags;
 mod downscaled_levels;
-mod format;
-mod jpeg_prefix;
 mod jpeg_restart_markers;
 mod mosaic;
 mod old_jpeg_header;
 mod orientation;
 mod planes;
 mod retiled;
+mod shared_jpeg_header;
 mod standalone;
 mod tiff_tiles;
+mod tile_format;
 
 pub(crate) use downscaled_levels::{Halved, JpegPieces};
-pub(crate) use jpeg_prefix::JpegPrefix;
 pub(crate) use jpeg_restart_markers::RestartIndex;
 pub(crate) use mosaic::MosaicArea;
 pub(crate) use retiled::PieceSource;
+pub(crate) use shared_jpeg_header::JpegPrefix;
 pub(crate) use standalone::{StandaloneFormat, StandaloneImage};
 
 use crate::{

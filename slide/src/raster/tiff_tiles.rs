@@ -1,6 +1,6 @@
 //! Locates and decodes the tiles listed in a TIFF directory. Strips are treated as tiles as wide as the image.
 
-use super::{Raster, TileSource, color_tags::unsupported, format::TileFormat};
+use super::{Raster, TileSource, color_tags::unsupported, tile_format::TileFormat};
 use crate::{
     Compression, ReadAt, Rgb, SlideError,
     error::Result,

@@ -6,7 +6,7 @@
 //! rendered independently, which limits memory use for any slide size.
 
 mod canvas;
-mod cells;
+mod cell_and_gland_placement;
 mod jpeg;
 mod label;
 mod noise;
@@ -22,7 +22,7 @@ mod tests;
 mod tissue;
 
 use canvas::TILE;
-use cells::{Cells, LATTICE_MARGIN};
+use cell_and_gland_placement::{Cells, LATTICE_MARGIN};
 use jpeg::TileEncoder;
 use paint::Painter;
 use planar_rgb::{Planes, ThumbnailBuilder};

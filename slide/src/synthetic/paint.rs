@@ -4,7 +4,7 @@
 
 use super::{
     canvas::{Canvas, SIDE, TILE},
-    cells::{Cells, Nucleus, NucleusKind, Structure, StructureKind},
+    cell_and_gland_placement::{Cells, Nucleus, NucleusKind, Structure, StructureKind},
     noise::{SeededRng, Texture, hash},
     planar_rgb::Planes,
     stain::Transmittance,

@@ -4,9 +4,9 @@
 use crate::common::{
     DEFLATE, FILES, JPEG, LZW, NONE, PACKBITS, TiffImage, TileLayout, Value, WEBP, ZSTD, compress, field_at, image,
     jpeg2000,
-    memory::{Cost, cost},
+    memory_and_cpu_usage::{Cost, cost},
     pixels::{downscaled, picture, webp},
-    shared,
+    real_slide_files,
 };
 use microtome_slide::{
     Rgb, Slide, SlideError,
@@ -415,7 +415,7 @@ fn a_flattened_image_of_large_tiles_is_rejected() {
 /// Malformed files from fuzzers and from real use.
 #[test]
 fn files_known_for_crashing_readers_do_not_crash_this_one() {
-    let Some(folder) = shared::folder() else { return };
+    let Some(folder) = real_slide_files::folder() else { return };
     let mut count = 0;
     let names = |dir: &str| std::fs::read_dir(folder.join(dir)).unwrap().map(|entry| entry.unwrap().path());
     for path in names("fuzz").chain(names(".")).filter(|path| path.is_file()) {
@@ -426,7 +426,7 @@ fn files_known_for_crashing_readers_do_not_crash_this_one() {
     assert!(count > 70, "{count}");
     for entry in names("truth").filter(|path| path.extension().is_some_and(|extension| extension == "json")) {
         let name = entry.file_stem().unwrap().to_string_lossy().into_owned();
-        if shared::truth(&folder, &name)["expect"] == "error" {
+        if real_slide_files::truth(&folder, &name)["expect"] == "error" {
             let error = read_everything(&std::fs::read(folder.join(&name)).unwrap()).unwrap_err();
             eprintln!("{name}: {error}");
         }

@@ -4,11 +4,9 @@
 
 mod common;
 
-mod agreement;
 mod aperio;
-mod bif;
 mod deep_zoom;
-mod formats;
+mod export_generated_files;
 mod generic;
 mod hostile;
 mod hostile_vendors;
@@ -18,9 +16,11 @@ mod ndpi;
 mod ome;
 mod open_cost;
 mod philips;
+mod pixel_formats;
 mod qptiff;
+mod real_slide_comparison;
 mod scn;
 mod standalone;
 mod standalone_profiles;
 mod subpixel;
-mod truth;
+mod ventana_and_trestle;

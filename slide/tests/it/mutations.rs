@@ -1,6 +1,6 @@
 //! Randomly mutated vendor files must yield pixels or an error, without panicking or hanging.
 
-use crate::{bif, common::pixels, ndpi, philips, qptiff, scn};
+use crate::{common::pixels, ndpi, philips, qptiff, scn, ventana_and_trestle};
 use jpeg_encoder::SamplingFactor;
 use microtome_slide::Slide;
 use std::{sync::Arc, time::Instant};
@@ -38,8 +38,8 @@ fn overwritten_bytes_give_errors_or_pixels() {
         ("ndpi", ndpi::fixture(SamplingFactor::F_1_1)),
         ("philips", philips::file().0),
         ("leica", scn::file().0),
-        ("ventana", bif::file()),
-        ("trestle", bif::trestle()),
+        ("ventana", ventana_and_trestle::file()),
+        ("trestle", ventana_and_trestle::trestle()),
         ("qptiff", qptiff::file()),
         ("jpeg", pixels::jpeg(&pixels::picture(100, 80), true)),
     ];

@@ -1,6 +1,9 @@
 //! Opening a slide of any size reads kilobytes, and fetching a tile reads little more than the tile.
 
-use crate::common::{FILES, JPEG, LZW, TiffImage, TiffKind, TileLayout, Value, image, memory::cost, pixels, shared};
+use crate::common::{
+    FILES, JPEG, LZW, TiffImage, TiffKind, TileLayout, Value, image, memory_and_cpu_usage::cost, pixels,
+    real_slide_files,
+};
 use microtome_slide::{FileSource, ReadAt, Slide};
 use std::{
     collections::BTreeMap,
@@ -134,7 +137,7 @@ fn a_slide_of_24_gb_opens_with_a_few_small_reads() {
 
 #[test]
 fn a_real_slide_opens_with_kilobytes() {
-    let Some(folder) = shared::folder() else { return };
+    let Some(folder) = real_slide_files::folder() else { return };
     let source = CountingSource::new(FileSource::open(folder.join("CMU-1-Small-Region.svs")).unwrap());
     let slide = Slide::open(source.clone()).unwrap();
     let (bytes, reads) = source.take();
@@ -194,8 +197,9 @@ fn ten_thousand_slides_stay_open_in_less_than_150_mb() {
     let (_slide, huge) = cost(|| Slide::open(source.clone()).unwrap());
     eprintln!("the 24 GB slide holds {} bytes", huge.retained);
     assert!(huge.retained < EACH_MAX, "{} bytes", huge.retained);
-    let Some(folder) = shared::folder() else { return };
-    let (_slide, real) = cost(|| Slide::open(shared::source(&folder.join("CMU-1-Small-Region.svs"))).unwrap());
+    let Some(folder) = real_slide_files::folder() else { return };
+    let (_slide, real) =
+        cost(|| Slide::open(real_slide_files::source(&folder.join("CMU-1-Small-Region.svs"))).unwrap());
     eprintln!("a real slide holds {} bytes", real.retained);
     assert!(real.retained < EACH_MAX, "{} bytes", real.retained);
 }

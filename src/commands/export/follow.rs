@@ -5,7 +5,7 @@
 
 use super::{ExportArgs, space::SpaceTree};
 use crate::{
-    commands::{Context, material_events::MaterialEvents},
+    commands::{Context, event_subscription::MaterialEvents},
     failure::{ExitStatus, Interrupted, report},
     terminal::note,
 };

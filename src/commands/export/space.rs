@@ -7,7 +7,7 @@ use super::{
     writer::{ExportOutcome, ExportWriter},
 };
 use crate::{
-    commands::{Context, space_contents::list_space},
+    commands::{Context, space_file_listing::list_space},
     failure::{NotFound, Refused},
     progress::TotalProgress,
 };

@@ -2,7 +2,7 @@
 
 use super::{Replication, plan::normalised};
 use crate::{
-    commands::material_events::MaterialEvents,
+    commands::event_subscription::MaterialEvents,
     failure::{ExitStatus, report},
 };
 use microtome_proto::{MaterialId, event::Event};

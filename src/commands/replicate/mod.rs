@@ -5,11 +5,11 @@
 
 mod copy;
 mod follow;
-mod marker;
 mod plan;
 mod remote_source;
-mod round;
+mod replicated_from_marker;
 mod status;
+mod sync_round;
 
 use super::{Context, GlobalArgs};
 use crate::{
@@ -19,9 +19,9 @@ use crate::{
 };
 use anyhow::{Context as _, bail};
 use clap::Args;
-use marker::Marker;
 use microtome_client::check_address;
 use microtome_proto::{MaterialId, limits::POPULATION_MAX};
+use replicated_from_marker::Marker;
 use std::{cell::RefCell, collections::BTreeSet, path::PathBuf, time::Duration};
 use tokio::{
     signal::unix::{SignalKind, signal},

@@ -3,8 +3,8 @@
 //! A file with a key corresponds to the target's file with that key. A file without one corresponds to its marked copy,
 //! or else to any equal file, so that a target that was filled in another way is not filled again.
 
-use super::marker::{Marker, user_metadata};
-use crate::commands::space_contents::SpaceContents;
+use super::replicated_from_marker::{Marker, user_metadata};
+use crate::commands::space_file_listing::SpaceContents;
 use microtome_proto::{MaterialId, material::Material};
 use std::collections::{BTreeMap, BTreeSet};
 use unicode_normalization::UnicodeNormalization as _;

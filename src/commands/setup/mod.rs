@@ -7,7 +7,7 @@ mod answers;
 mod configuration;
 mod files;
 mod join;
-mod start;
+mod readiness_checks;
 mod systemd;
 
 use crate::{
@@ -135,11 +135,11 @@ pub(crate) async fn run(terminal: Terminal, options: SetupArgs) -> anyhow::Resul
     files::write_authorities(&path, &machine.authorities()?)?;
     let is_started = match &services {
         Some(services) => services.start(&path, &machine)?,
-        None if start::is_responding(&machine).await? => false,
+        None if readiness_checks::is_responding(&machine).await? => false,
         None => return print_manual_start(terminal, &path, &machine, is_written),
     };
     let logs = if services.is_some() { "\"journalctl --unit 'microtome-*'\"" } else { "the servers' logs" };
-    let (coordinators, is_added) = start::complete(&machine)
+    let (coordinators, is_added) = readiness_checks::complete(&machine)
         .await
         .inspect_err(|_| note(&format!("setup is not complete: see {logs}, then run 'microtome setup' again")))?;
     if machine.coordinator.is_some() && !layers.is_initialised() {
@@ -177,7 +177,7 @@ async fn configure(
     }
     configuration.set_node(host, options.node_port, &answers.data_dir.join("node"));
     configuration.set_coordinators(&coordinators, id.map(|id| (id, host, options.port, folder.as_path())))?;
-    start::check_ports(host, id.map(|_| options.port).into_iter().chain([options.node_port]))?;
+    readiness_checks::check_ports(host, id.map(|_| options.port).into_iter().chain([options.node_port]))?;
     let secret_file = files::write_secret(path, &secret)?;
     configuration.set_secret_file(&secret_file);
     let written = write(path, &configuration);
@@ -276,7 +276,7 @@ fn print_summary(
     changed: bool,
 ) -> anyhow::Result<()> {
     let (url, invitation) = (to_https(machine.coordinator_url()), machine.invite()?);
-    let password_file = machine.coordinator.as_ref().map(|own| own.data_dir.join(start::FIRST_PASSWORD));
+    let password_file = machine.coordinator.as_ref().map(|own| own.data_dir.join(readiness_checks::FIRST_PASSWORD));
     let password_file = password_file.filter(|file| file.exists());
     let ca_file = Some(path.with_file_name(files::AUTHORITIES)).filter(|file| file.exists());
     if terminal.json {

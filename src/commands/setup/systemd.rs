@@ -1,6 +1,6 @@
 //! Prepares and starts the units in `packaging/systemd`.
 
-use super::{Machine, files, start::local_url};
+use super::{Machine, files, readiness_checks::local_url};
 use crate::failure::WrongUsage;
 use anyhow::Context as _;
 use std::{

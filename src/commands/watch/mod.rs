@@ -2,9 +2,9 @@
 //!
 //! The folder is polled, because file system notifications are dropped under load and do not work on network disks.
 
-mod complete;
+mod file_completeness;
 mod folder_scan;
-mod records;
+mod processed_files_log;
 mod subfolder_upload;
 mod tiff_length;
 
@@ -20,11 +20,11 @@ use crate::{
 };
 use anyhow::Context as _;
 use clap::Args;
-use complete::Completeness;
+use file_completeness::Completeness;
 use folder_scan::{FileVersion, find_files, fingerprint};
 use microtome_client::ClientError;
 use microtome_proto::{CaseId, Code, MaterialId, run::CreateRun};
-use records::{WatchLog, WatchRecord};
+use processed_files_log::{WatchLog, WatchRecord};
 use std::{
     collections::{BTreeMap, HashMap, HashSet},
     fs,

@@ -1,6 +1,6 @@
 //! Batches and their notifications.
 
-use super::{sinks::Sink, wait_for_end};
+use super::{mock_mail_and_webhook::Sink, wait_for_end};
 use crate::support::{
     harness::{Cluster, eventually, loopback},
     slides,

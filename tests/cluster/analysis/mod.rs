@@ -2,14 +2,14 @@
 
 mod batches;
 mod input_folder;
+pub mod mock_mail_and_webhook;
 mod package_upload;
 mod packages;
-mod programs;
+mod program_execution;
 mod schedules;
-pub mod sinks;
-mod watching;
+mod watch_folder_uploads;
 
-pub use sinks::Sink;
+pub use mock_mail_and_webhook::Sink;
 
 use crate::support::harness::{Cluster, eventually};
 use microtome_proto::{

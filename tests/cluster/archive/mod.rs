@@ -1,8 +1,8 @@
 //! Archives in a folder and on an S3 server.
 
 mod folder;
-mod garage;
 mod s3;
+mod s3_test_server;
 
 use crate::support::harness::{Cluster, eventually};
 use microtome_proto::{MaterialId, archive::ArchiveState, material::Material};

@@ -2,7 +2,7 @@
 
 use super::{
     download,
-    garage::{BUCKET, Garage, KEY_ID, SECRET_KEY},
+    s3_test_server::{BUCKET, Garage, KEY_ID, SECRET_KEY},
     wait_for_failure, wait_until_freed,
 };
 use crate::support::harness::{Cluster, eventually, loopback, noise};

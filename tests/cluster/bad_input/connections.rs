@@ -1,6 +1,6 @@
 //! Very large numbers of connections.
 
-use super::wire::address;
+use super::raw_http_client::address;
 use crate::support::{
     harness::{Cluster, loopback, noise},
     slides,

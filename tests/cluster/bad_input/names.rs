@@ -1,6 +1,6 @@
 //! Untrusted names and keys are never used as paths or otherwise interpreted.
 
-use super::wire::{request, send_raw};
+use super::raw_http_client::{request, send_raw};
 use crate::support::harness::{Cluster, Server};
 use microtome_proto::material::ReplicaState;
 use serde_json::json;

@@ -1,6 +1,6 @@
 //! Untrusted numbers: sizes, offsets, ranges, pixels, pages.
 
-use super::wire::{request, send_raw};
+use super::raw_http_client::{request, send_raw};
 use crate::support::{harness::Cluster, slides};
 use microtome_proto::page::PageQuery;
 use serde_json::{Value, json};

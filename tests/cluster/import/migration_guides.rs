@@ -1,6 +1,6 @@
 //! Runs the commands of the migration guides in docs/moving verbatim, on data in the other systems' layouts.
 
-use super::{stores::swift_container, tusd_upload};
+use super::{object_stores::swift_container, tusd_upload};
 use crate::support::harness::{Cluster, loopback, token};
 use serde_json::json;
 use std::{fs, path::Path, process::Command};

@@ -1,7 +1,7 @@
 //! Importing files from other systems.
 
 mod migration_guides;
-mod stores;
+mod object_stores;
 mod web;
 
 use crate::support::harness::{Cluster, noise};

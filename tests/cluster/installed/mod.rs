@@ -3,10 +3,10 @@
 //! The servers are normally processes on loopback, with [stand-ins](loopback) for systemd and apt. `cargo xtask debian`
 //! runs the same tests, and those in [`package`], on [machines](debian) with the real ones.
 
-mod debian;
-mod events;
-mod loopback;
-mod package;
-mod page;
+mod debian_machine;
+mod debian_package;
+mod loopback_machine;
+mod manual_commands;
+mod runbooks;
 mod setup;
-mod site;
+mod test_servers;

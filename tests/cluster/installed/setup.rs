@@ -1,11 +1,11 @@
 //! `microtome setup`, as docs/install.md describes it.
 
-use super::{page::Page, site::Site};
+use super::{manual_commands::Page, test_servers::Site};
 use crate::support::slides;
 use std::{fs, thread, time::Instant};
 
 /// Fetches a tile of the only material through the coordinator.
-pub fn assert_serves_tile(server: &super::site::Server) {
+pub fn assert_serves_tile(server: &super::test_servers::Server) {
     let id = server.json("microtome ls")[0]["id"].as_str().unwrap().to_owned();
     let token = "$(sudo microtome token --config /etc/microtome/cluster.toml)";
     let url = format!("https://{}/tiles/{id}/0/0_0.jpg", server.address());

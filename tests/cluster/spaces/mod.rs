@@ -2,7 +2,7 @@
 
 mod concurrent_overwrite;
 mod export;
-mod keys;
+mod files_by_key;
 mod permissions;
 mod quotas;
 mod unicode;

@@ -3,8 +3,8 @@
 
 mod harness;
 
-mod control;
 mod escapes;
 mod limits;
+mod pause_and_stop;
 mod pixels;
-mod start;
+mod start_errors;

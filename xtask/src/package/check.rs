@@ -1,11 +1,11 @@
 //! Checks the Debian package of the debug program, its units, the compose file and the Kubernetes manifests, each with
 //! its own tool. Installs nothing; [`in_debian`](super::in_debian) does.
 
-use super::{debian, failed, kubernetes, packaging, read, shell, tree, write};
+use super::{debian, failed, installed_files, kubernetes_check, packaging, read, shell, write};
 use crate::{
-    Outcome, has, run_all,
-    servers::{TempFolder, succeed},
-    step, target,
+    Outcome, has,
+    local_cluster::{TempFolder, succeed},
+    run_all, step, target,
 };
 use std::{
     fs,
@@ -22,10 +22,10 @@ pub(crate) fn check() -> Outcome {
     let folder = TempFolder::new("package")?;
     let work = folder.path();
     let with_tools = || match tools() {
-        Ok(tools) => run_all(&[&|| compose(&tools), &|| kubernetes::check(&tools, work)]),
+        Ok(tools) => run_all(1, &[&|| compose(&tools), &|| kubernetes_check::check(&tools, work)]),
         Err(reason) => skip("compose file and Kubernetes manifests", &reason),
     };
-    run_all(&[&|| package(work), &with_tools])
+    run_all(1, &[&|| package(work), &with_tools])
 }
 
 fn skip(what: &str, reason: &str) -> Outcome {
@@ -37,7 +37,7 @@ fn package(work: &Path) -> Outcome {
     if !has("dpkg-deb") {
         return skip("Debian package", "it needs dpkg-deb");
     }
-    tree::build(&target().join("debug/microtome"), &work.join("prefix"))?;
+    installed_files::build(&target().join("debug/microtome"), &work.join("prefix"))?;
     let (package, root) = (debian::build(&work.join("prefix"), work, work, 1, "none")?, work.join("root"));
     let listing = succeed(Command::new("dpkg-deb").arg("--contents").arg(&package), "listing the package")?;
     for line in listing.lines() {
@@ -68,7 +68,7 @@ fn units(root: &Path) -> Outcome {
         return skip("systemd units", "they need systemd-analyze");
     }
     let folder = root.join("usr/lib/systemd/system");
-    for service in tree::SERVICES {
+    for service in installed_files::SERVICES {
         // The program is not installed.
         let (path, program) = (folder.join(service), root.join("usr/bin/microtome"));
         write(&path, &read(&path)?.replace("ExecStart=microtome", &format!("ExecStart={}", program.display())))?;
@@ -76,13 +76,15 @@ fn units(root: &Path) -> Outcome {
         fs::remove_file(&link).map_err(failed(&link))?;
     }
     let mut verify = Command::new("systemd-analyze");
-    verify.args(["verify", "--man=no"]).args(tree::SERVICES.iter().chain([&tree::TIMER]).map(|unit| folder.join(unit)));
+    verify
+        .args(["verify", "--man=no"])
+        .args(installed_files::SERVICES.iter().chain([&installed_files::TIMER]).map(|unit| folder.join(unit)));
     // Unknown keys and invalid values are only warnings.
     let printed = succeed(&mut verify, "systemd-analyze verify")?;
     if printed.contains("microtome") {
         return Err(format!("systemd-analyze verify has warnings:\n{printed}"));
     }
-    for service in tree::SERVICES {
+    for service in installed_files::SERVICES {
         let mut rate = Command::new("systemd-analyze");
         rate.args(["security", "--offline=true", &format!("--threshold={EXPOSURE_MAX}")]).arg(folder.join(service));
         eprintln!("{}", succeed(&mut rate, service)?.trim_end().lines().last().unwrap_or_default());

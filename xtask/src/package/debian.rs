@@ -1,7 +1,7 @@
 //! The Debian package.
 
-use super::{VERSION, fresh_folder, install, packaging, read, shell, tree, write};
-use crate::{root, servers::succeed, step};
+use super::{VERSION, fresh_folder, install, installed_files, packaging, read, shell, write};
+use crate::{local_cluster::succeed, root, step};
 use std::{
     path::{Path, PathBuf},
     process::Command,
@@ -32,7 +32,7 @@ pub(super) fn build(
         .replace("@VERSION@", &version)
         .replace("@ARCHITECTURE@", &architecture)
         .replace("@SIZE@", shell("du -sk usr | cut -f1", &folder)?.trim())
-        .replace("@GLIBC@", &tree::glibc_needed(&prefix.join("bin/microtome"))?);
+        .replace("@GLIBC@", &installed_files::glibc_needed(&prefix.join("bin/microtome"))?);
     write(&folder.join("DEBIAN/control"), &control)?;
     let maintainer = control.lines().find_map(|line| line.strip_prefix("Maintainer: ")).unwrap_or_default();
     let date = shell("date -R", &folder)?;

@@ -1,7 +1,7 @@
 //! The container image. It has no base image, so building it needs no registry.
 
 use super::{VERSION, fresh_folder, install, packaging, shell, write};
-use crate::{Outcome, root, servers::succeed, step};
+use crate::{Outcome, local_cluster::succeed, root, step};
 use std::{path::Path, process::Command};
 
 const CERTIFICATES: &str = "/etc/ssl/certs/ca-certificates.crt";

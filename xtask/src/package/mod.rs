@@ -2,12 +2,12 @@
 
 pub(crate) mod check;
 mod debian;
+pub(crate) mod debian_install_tests;
 mod image;
-pub(crate) mod in_debian;
-mod kubernetes;
-mod tree;
+mod installed_files;
+mod kubernetes_check;
 
-use crate::{Outcome, cargo, has, root, servers::succeed, step, target};
+use crate::{Outcome, cargo, has, local_cluster::succeed, root, step, target};
 use std::{
     env, fs, io,
     path::{Path, PathBuf},
@@ -22,7 +22,7 @@ pub(crate) fn all(arguments: &[String]) -> Outcome {
     let name = format!("microtome-{VERSION}-{}-linux", env::consts::ARCH);
     let work = fresh_folder(&out.join("work"))?;
     let prefix = work.join(&name);
-    tree::build(&program, &prefix)?;
+    installed_files::build(&program, &prefix)?;
     let mut tar = Command::new("tar");
     tar.args(["--owner=0", "--group=0", "--sort=name", "-czf"]).arg(out.join(format!("{name}.tar.gz")));
     step("archive", tar.arg("-C").arg(&work).arg(&name))?;
@@ -37,7 +37,7 @@ pub(crate) fn all(arguments: &[String]) -> Outcome {
     } else {
         eprintln!("\n== container image: skipped; it needs podman");
     }
-    let glibc = tree::glibc_needed(&prefix.join("bin/microtome"))?;
+    let glibc = installed_files::glibc_needed(&prefix.join("bin/microtome"))?;
     fs::remove_dir_all(&work).map_err(failed(&work))?;
     let sums = shell("sha256sum microtome* > SHA256SUMS && du -h microtome*", &out)?;
     eprintln!("\n== in {}, for glibc {glibc} and newer:\n{sums}", out.display());

@@ -8,8 +8,8 @@ use super::{
 use crate::core::{
     apply_error::{ApplyError, ApplyResult, reject},
     cluster::{
+        create_or_restore::had_users,
         id_allocation::{meta, next_counter},
-        origin::had_users,
         records::Meta,
     },
     idempotency::{RequestRecord, Requests, key_reused, previous_request},

@@ -11,7 +11,7 @@ use crate::core::{
     materials::records::Materials,
     nodes::status::{NodeStatus, NodeStatuses},
     state::reader::{StateError, TableReader as _},
-    views::ClusterSnapshot,
+    view_context::ClusterSnapshot,
 };
 use microtome_proto::{
     NodeId, Timestamp,

@@ -4,7 +4,7 @@ use super::{commands::AlertCommand, records::DiskHistory};
 use crate::core::{
     nodes::status::{NodeStatus, NodeStatuses},
     state::reader::{StateError, StateReader, TableReader as _},
-    views::ClusterSnapshot,
+    view_context::ClusterSnapshot,
 };
 use microtome_proto::{NodeId, Timestamp};
 use std::time::Duration;

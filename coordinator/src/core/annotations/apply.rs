@@ -8,7 +8,7 @@ use super::{
 };
 use crate::core::{
     apply_error::{ApplyResult, reject},
-    materials::store::require_material,
+    materials::write_record::require_material,
     outcome::Outcome,
     state::{
         key_encoding,

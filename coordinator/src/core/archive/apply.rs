@@ -7,7 +7,7 @@ use crate::core::{
     cluster::id_allocation::meta,
     materials::{
         records::{ArchiveRecord, ArchiveStage, MaterialRecord, Materials},
-        store::{require_complete, require_material, store_material},
+        write_record::{require_complete, require_material, store_material},
     },
     outcome::Outcome,
     retention::idle_expiry::used_by_runs,

@@ -6,7 +6,7 @@ use crate::core::{
     command::Actor,
     materials::{
         records::{ArchiveStage, Materials},
-        store::store_material,
+        write_record::store_material,
     },
     outcome::Outcome,
     state::{reader::TableReader as _, transaction::StateTransaction},

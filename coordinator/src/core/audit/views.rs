@@ -4,7 +4,7 @@ use super::log::{Audit, AuditRecord};
 use crate::core::{
     access::subject_name,
     listing::pagination::{PresentError, filtered_page_scanning},
-    views::ClusterSnapshot,
+    view_context::ClusterSnapshot,
 };
 use microtome_proto::{
     account::AuditEntry,

@@ -54,7 +54,7 @@ pub(crate) fn start(
     }
     let mut names = Vec::new();
     for input in &new.inputs {
-        names.push(materials::store::require_material(txn, input)?.spec.name);
+        names.push(materials::write_record::require_material(txn, input)?.spec.name);
     }
     // The inputs and the name of each run.
     let runs: Vec<(&[MaterialId], String)> = match new.together && count != 1 {
@@ -83,7 +83,7 @@ pub(crate) fn start(
                     options,
                     ..RunRecord::new(&new.pipeline, &name, inputs, &new.parameters, at)
                 };
-                let run = runs::store::submit(txn, &record)?;
+                let run = runs::write_record::submit(txn, &record)?;
                 txn.put::<RunsByDedupKey>(&key, &run)?;
                 run
             }

@@ -8,7 +8,7 @@ use crate::core::{
     replicas::records::{DamagedReplicas, IncomingReplicas, ReplicasToDelete},
     runs::records::{RunsOnNode, WaitingRuns},
     state::reader::{StateError, StateReader, Table, TableReader as _},
-    views::ClusterSnapshot,
+    view_context::ClusterSnapshot,
 };
 use microtome_proto::NodeId;
 use std::time::Duration;

@@ -4,7 +4,7 @@ use super::records::Meta;
 use crate::core::{
     nodes::status::NodeStatuses,
     state::reader::{StateError, TableReader as _},
-    views::ClusterSnapshot,
+    view_context::ClusterSnapshot,
 };
 use microtome_proto::ClusterId;
 

@@ -9,7 +9,7 @@ use crate::core::{
         apply::{check_name, check_population, next_material},
         commands::NewConcatenation,
         records::{ConcatRole, MaterialRecord, Materials},
-        store::{require_material, store_material},
+        write_record::{require_material, store_material},
     },
     nodes,
     outcome::Outcome,
@@ -67,7 +67,7 @@ pub(crate) fn concatenate(txn: &mut StateTransaction<'_>, at: Timestamp, params:
             format!("the parts total {size} bytes: the maximum size of a material is {MATERIAL_SIZE_MAX}"),
         );
     }
-    spaces::new_files::check_admission(txn, &params.spec.terms, params.spec.owner.as_ref(), size)?;
+    spaces::admit_and_publish::check_admission(txn, &params.spec.terms, params.spec.owner.as_ref(), size)?;
     nodes::apply::require_member(txn, node)?;
     let (sequence, id) = next_material(txn, params.id.as_ref())?;
     for (part, before) in params.parts.iter().zip(parts) {

@@ -17,7 +17,7 @@ use crate::core::{
         key_encoding,
         reader::{StateError, Table, TableReader as _},
     },
-    views::ClusterSnapshot,
+    view_context::ClusterSnapshot,
 };
 use microtome_proto::{
     BatchId, CaseId, MaterialId, RunId, TeamId,

@@ -4,8 +4,8 @@ use super::spec::MaterialSpec;
 use super::{
     commands::NewUpload,
     records::{ConcatRole, MaterialRecord, Materials},
-    store::{discard, require_material, store_material},
     tombstones::DeletedMaterials,
+    write_record::{discard, require_material, store_material},
 };
 use crate::core::{
     accounts::cases,
@@ -42,7 +42,7 @@ pub(crate) fn create(txn: &mut StateTransaction<'_>, at: Timestamp, params: &New
         );
     }
     cases::check_case_exists(txn, params.spec.terms.case.as_ref())?;
-    spaces::new_files::check_admission(
+    spaces::admit_and_publish::check_admission(
         txn,
         &params.spec.terms,
         params.spec.owner.as_ref(),

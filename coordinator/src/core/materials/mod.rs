@@ -7,6 +7,6 @@ pub(crate) mod move_and_trash;
 pub(crate) mod pending_inspections;
 pub mod records;
 pub mod spec;
-pub mod store;
 pub mod tombstones;
 pub mod views;
+pub mod write_record;

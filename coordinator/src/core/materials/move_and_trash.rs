@@ -5,7 +5,7 @@
 use super::{
     records::{MaterialRecord, Materials},
     spec::MaterialSpec,
-    store::{release_key, require_complete, store_material},
+    write_record::{release_key, require_complete, store_material},
 };
 use crate::core::{
     accounts::cases::check_case_exists,

@@ -7,12 +7,12 @@ use super::{
 use crate::core::{
     command::Command,
     state::reader::{StateError, TableReader as _},
-    views::ClusterSnapshot,
+    view_context::ClusterSnapshot,
 };
 use microtome_proto::{
     Code, NodeId, Problem,
     node::{Lifecycle, Scheduling},
-    operation::{NodeOperationResult, Operation, OperationOptions, RemovalImpact},
+    node_operation::{NodeOperationResult, Operation, OperationOptions, RemovalImpact},
 };
 
 /// Returns the command for an operation.

@@ -23,7 +23,7 @@ use crate::core::{
         key_encoding,
         reader::{StateError, StateReader, TableReader as _},
     },
-    views::ClusterSnapshot,
+    view_context::ClusterSnapshot,
 };
 use microtome_proto::{
     Generation, MaterialId, NodeId, RunId, Timestamp,

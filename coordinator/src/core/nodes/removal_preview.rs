@@ -11,14 +11,14 @@ use crate::core::{
         key_encoding,
         reader::{StateError, TableReader as _},
     },
-    views::ClusterSnapshot,
+    view_context::ClusterSnapshot,
 };
 use microtome_proto::{
     MaterialId, NodeId,
     limits::MATERIALS_LISTED_MAX,
     material::ReplicaState,
     node::{Lifecycle, Scheduling},
-    operation::{Amount, RemovalImpact, Unplaced, UnplacedReason},
+    node_operation::{Amount, RemovalImpact, Unplaced, UnplacedReason},
 };
 use std::collections::BTreeMap;
 

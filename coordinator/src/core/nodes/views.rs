@@ -13,7 +13,7 @@ use crate::core::{
         key_encoding,
         reader::{StateError, TableReader as _},
     },
-    views::ClusterSnapshot,
+    view_context::ClusterSnapshot,
 };
 use microtome_proto::{
     NodeId,

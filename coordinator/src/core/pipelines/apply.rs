@@ -8,7 +8,7 @@ use crate::core::{
     materials::{
         self,
         records::{MaterialRecord, Materials},
-        store::store_material,
+        write_record::store_material,
     },
     outcome::Outcome,
     retention::idle_expiry::unfinished_runs,
@@ -39,7 +39,7 @@ pub(crate) fn install(
         let is_same = txn.get_record::<Pipelines>(&pipeline)?.is_some_and(|record| record.package == *package);
         return if is_same { Ok(Outcome::Pipeline { pipeline }) } else { key_reused() };
     }
-    let before = materials::store::require_material(txn, package)?;
+    let before = materials::write_record::require_material(txn, package)?;
     if before.is_partial() {
         return reject(Code::NotFound, format!("there is no material {package}"));
     }
@@ -57,7 +57,7 @@ pub(crate) fn install(
     }
     let pipeline = PipelineId::from_counter(next_counter(txn, |meta| &mut meta.pipeline_last)?);
     let run = RunRecord::new(INSTALL, &before.spec.name, std::slice::from_ref(package), &empty_object(), at);
-    let run = runs::store::submit(txn, &run)?;
+    let run = runs::write_record::submit(txn, &run)?;
     let after = MaterialRecord { package_of: Some(pipeline.clone()), ..before.clone() };
     store_material(txn, at, package, Some(&before), after)?;
     let request = request.map(str::to_owned);

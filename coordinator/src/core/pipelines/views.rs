@@ -7,7 +7,7 @@ use super::{
 use crate::core::{
     runs::records::Runs,
     state::reader::{StateError, TableReader as _},
-    views::ClusterSnapshot,
+    view_context::ClusterSnapshot,
 };
 use microtome_proto::{
     PipelineId,

@@ -9,12 +9,12 @@ use crate::core::{
     nodes::status::NodeStatuses,
     replicas::clone_throughput::{self, CloneRate},
     state::reader::{StateError, TableReader as _},
-    views::ClusterSnapshot,
+    view_context::ClusterSnapshot,
 };
 use microtome_proto::{
     NodeId,
     cluster::Rebalance,
-    operation::{Amount, NodeLevel, RebalanceResult},
+    node_operation::{Amount, NodeLevel, RebalanceResult},
 };
 use std::collections::BTreeMap;
 

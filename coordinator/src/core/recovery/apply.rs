@@ -6,15 +6,15 @@ use crate::core::{
     apply_error::{ApplyError, ApplyResult, reject},
     archive::tasks::ArchiveTasks,
     cluster::{
+        create_or_restore::{CounterMargins, Founding, founding, skip_numbers},
         id_allocation::{meta, next_counter},
-        origin::{CounterMargins, Founding, founding, skip_numbers},
         records::Meta,
     },
     materials::{
         records::{ArchiveRecord, ArchiveStage, MaterialRecord, Materials},
         spec::MaterialSpec,
-        store::store_material,
         tombstones::{self, DeletedMaterials, DeletedRecord},
+        write_record::store_material,
     },
     nodes,
     outcome::Outcome,

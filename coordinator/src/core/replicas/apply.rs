@@ -6,7 +6,7 @@ use crate::core::{
     cluster::id_allocation::{meta, next_generation},
     materials::{
         records::{MaterialRecord, Materials},
-        store::{require_material, store_material},
+        write_record::{require_material, store_material},
     },
     nodes,
     outcome::Outcome,
@@ -97,7 +97,9 @@ pub(crate) fn mark_verified(
         after.blake3 = Some(blake3.to_owned());
         after.size = size;
         set_state(&mut after, node, ReplicaState::Verified);
-        if let Some((code, detail)) = spaces::new_files::complete_upload(txn, at, material, &before, &mut after)? {
+        if let Some((code, detail)) =
+            spaces::admit_and_publish::complete_upload(txn, at, material, &before, &mut after)?
+        {
             store_material(txn, at, material, Some(&before), after)?;
             return Ok(Outcome::Rejected { code, detail });
         }
@@ -200,7 +202,7 @@ pub(crate) fn reconcile_inventory(
         let Some(before) = txn.get_record::<Materials>(&held.material)? else { continue };
         if let Some(mut after) = with_inventory_entry(&before, node, held, protocol) {
             // A rejection deletes the material silently: an inventory has no uploader to respond to.
-            spaces::new_files::complete_upload(txn, at, &held.material, &before, &mut after)?;
+            spaces::admit_and_publish::complete_upload(txn, at, &held.material, &before, &mut after)?;
             store_material(txn, at, &held.material, Some(&before), after)?;
         }
     }

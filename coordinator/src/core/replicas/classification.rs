@@ -8,7 +8,7 @@ use crate::core::{
         key_encoding,
         reader::{StateError, StateReader, TableReader as _},
     },
-    views::ClusterSnapshot,
+    view_context::ClusterSnapshot,
 };
 use microtome_proto::{MaterialId, NodeId, material::ReplicaState};
 use std::collections::BTreeSet;

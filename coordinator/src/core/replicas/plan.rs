@@ -1,7 +1,7 @@
 //! Keeps each material at exactly its target number of replicas.
 
 use super::{
-    examine::{MaterialActions, RevisitReason, examine},
+    plan_material::{MaterialActions, RevisitReason, examine},
     planner_cache::PlannerCache,
 };
 use crate::core::{

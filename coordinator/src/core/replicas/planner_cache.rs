@@ -8,7 +8,7 @@
 
 use super::{
     classification::materials_needing_attention,
-    examine::{RevisitReason, examine},
+    plan_material::{RevisitReason, examine},
     records::ReplicasByNode,
 };
 use crate::core::{

@@ -9,7 +9,7 @@ use crate::core::{
         apply::update,
         records::{MaterialRecord, Materials},
         spec::MaterialSpec,
-        store::{discard, require_material, store_material},
+        write_record::{discard, require_material, store_material},
     },
     notifications::{self, NotificationSubject},
     outcome::Outcome,

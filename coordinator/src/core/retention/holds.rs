@@ -4,7 +4,7 @@ use super::idle_expiry::used_by_runs;
 use crate::core::{
     accounts::cases::check_case_exists,
     apply_error::{ApplyResult, reject},
-    materials::store::{require_complete, store_material},
+    materials::write_record::{require_complete, store_material},
     outcome::Outcome,
     state::transaction::StateTransaction,
 };

@@ -8,7 +8,7 @@ use super::{
     commands::NewRun,
     ending::{discard_unpublished, end, fail, finish},
     records::{ATTEMPTS_MAX, NO_ATTEMPT, RunRecord},
-    store::{require_attempt, require_run, store_run, submit},
+    write_record::{require_attempt, require_run, store_run, submit},
 };
 use crate::core::{
     apply_error::{ApplyError, ApplyResult, reject},
@@ -55,7 +55,7 @@ pub(crate) fn create(txn: &mut StateTransaction<'_>, at: Timestamp, params: &New
         );
     }
     for input in &params.inputs {
-        if materials::store::require_material(txn, input)?.is_partial() {
+        if materials::write_record::require_material(txn, input)?.is_partial() {
             return reject(Code::NotFound, format!("there is no material {input}"));
         }
     }
@@ -199,7 +199,7 @@ fn publish_outputs(
 ) -> Result<Result<(), String>, ApplyError> {
     let mut placed = BTreeMap::new();
     for output in outputs {
-        let terms = materials::store::require_material(txn, &output.material)?.spec.terms;
+        let terms = materials::write_record::require_material(txn, &output.material)?.spec.terms;
         let Some(key) = &terms.key else { continue };
         if let Some((other, _)) = placed.insert(key.clone(), (&output.name, (&output.material, terms.clone()))) {
             let name = &output.name;
@@ -207,7 +207,7 @@ fn publish_outputs(
         }
     }
     for (_, (id, terms)) in placed.into_values() {
-        spaces::new_files::publish(txn, at, id, &terms)?;
+        spaces::admit_and_publish::publish(txn, at, id, &terms)?;
     }
     Ok(Ok(()))
 }

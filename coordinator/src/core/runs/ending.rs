@@ -2,12 +2,12 @@
 
 use super::{
     records::{RunRecord, RunSplit, Runs},
-    store::{require_run, store_run},
+    write_record::{require_run, store_run},
 };
 use crate::core::{
     apply_error::{ApplyError, ApplyResult, reject},
     batches,
-    materials::store::discard,
+    materials::write_record::discard,
     notifications::{self, NotificationSubject},
     outcome::Outcome,
     state::{reader::TableReader as _, transaction::StateTransaction},

@@ -8,5 +8,5 @@ pub mod plan;
 pub mod records;
 pub mod shards;
 pub mod slots;
-pub mod store;
 pub mod views;
+pub mod write_record;

@@ -4,7 +4,7 @@
 use super::{
     ending,
     records::{RunRecord, RunsOnNode},
-    store::{require_run, store_run},
+    write_record::{require_run, store_run},
 };
 use crate::core::{
     apply_error::{ApplyResult, reject},

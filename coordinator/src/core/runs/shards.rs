@@ -3,7 +3,7 @@
 
 use super::{
     records::{RunOptions, RunRecord, RunSplit},
-    store::{require_run, store_run, submit},
+    write_record::{require_run, store_run, submit},
 };
 use crate::core::{
     apply_error::{ApplyResult, reject},

@@ -6,7 +6,7 @@ use crate::core::{
     listing::pagination::{PresentError, filtered_page},
     materials::records::Materials,
     state::reader::{StateError, TableReader as _},
-    views::ClusterSnapshot,
+    view_context::ClusterSnapshot,
 };
 use microtome_proto::{
     RunId,

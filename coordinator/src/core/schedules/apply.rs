@@ -5,7 +5,7 @@
 
 use super::{
     records::{ScheduleRecord, Schedules, Trigger, TriggeredSchedules},
-    store::{require_schedule, store},
+    write_record::{require_schedule, store},
 };
 use crate::core::{
     access::user_of,

@@ -4,6 +4,6 @@ pub mod apply;
 pub mod cron;
 pub mod due;
 pub mod records;
-pub mod store;
 pub mod triggers;
 pub mod views;
+pub mod write_record;

@@ -2,7 +2,7 @@
 
 use super::{
     records::{ScheduleRecord, Schedules, Trigger, TriggeredSchedules},
-    store::{require_schedule, store},
+    write_record::{require_schedule, store},
 };
 use crate::core::{
     apply_error::ApplyError,

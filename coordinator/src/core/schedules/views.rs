@@ -4,7 +4,7 @@ use super::records::{ScheduleRecord, Schedules};
 use crate::core::{
     access::Principal,
     state::reader::{StateError, TableReader as _},
-    views::ClusterSnapshot,
+    view_context::ClusterSnapshot,
 };
 use microtome_proto::{ScheduleId, batch::Schedule};
 

@@ -11,7 +11,7 @@ use crate::core::{
     accounts::records::CaseReaders,
     listing::pagination::{PresentError, limit},
     state::reader::{StateError, StateReader, TableReader as _},
-    views::ClusterSnapshot,
+    view_context::ClusterSnapshot,
 };
 use microtome_proto::{
     CaseId, MaterialId, Timestamp,

@@ -11,7 +11,7 @@ use crate::core::{
     listing::pagination::{PresentError, limit},
     materials::records::Materials,
     state::reader::{StateError, TableReader as _},
-    views::ClusterSnapshot,
+    view_context::ClusterSnapshot,
 };
 use microtome_proto::{
     MaterialId,

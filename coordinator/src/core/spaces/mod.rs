@@ -3,9 +3,9 @@
 //! A key changes in the log entry that records the first verified replica of the new material. That entry also checks
 //! `If-Match` and the quota, and deletes the material if either fails. Outputs get their keys when their run succeeds.
 
+pub mod admit_and_publish;
 pub mod apply;
 pub mod commands;
-pub mod new_files;
 pub mod quotas;
 pub mod records;
 pub mod views;

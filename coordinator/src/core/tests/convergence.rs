@@ -1,6 +1,6 @@
 //! A simulated cluster converges after faults and loses no data.
 
-use super::{invariants, simulation::Simulation, support::histories, virtual_node::VirtualNode};
+use super::{invariants, simulated_cluster::Simulation, support::histories, virtual_node::VirtualNode};
 use crate::core::command::Command;
 use microtome_proto::{material::ReplicaState, node::Scheduling};
 use proptest::prelude::*;

@@ -12,7 +12,7 @@ use microtome_proto::{
     Code, NodeId,
     material::{MaterialState, ReplicaState::*},
     node::{Drain, Scheduling},
-    operation::{Amount, Operation, OperationOptions, RemovalImpact, Unplaced, UnplacedReason},
+    node_operation::{Amount, Operation, OperationOptions, RemovalImpact, Unplaced, UnplacedReason},
 };
 
 fn removal_impact(world: &TestCluster, node: &NodeId, mode: RemovalMode) -> RemovalImpact {

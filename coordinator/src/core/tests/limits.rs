@@ -2,7 +2,7 @@
 
 use super::{
     accounts::{create_case, create_team, set, team, user},
-    pipelines::{batch_over, every_minute, pipeline_command},
+    runs_batches_and_schedules::{batch_over, every_minute, pipeline_command},
     spaces::configure,
     support::*,
 };

@@ -9,7 +9,7 @@ use super::{
 use crate::core::{
     access::Principal,
     cluster::{
-        origin::{FoundingRecord, found_from},
+        create_or_restore::{FoundingRecord, found_from},
         records::Meta,
     },
     command::Command,

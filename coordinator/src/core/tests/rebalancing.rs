@@ -1,6 +1,6 @@
 //! Rebalancing.
 
-use super::{simulation::Simulation, support::*, virtual_node::DISK};
+use super::{simulated_cluster::Simulation, support::*, virtual_node::DISK};
 use crate::core::{
     cluster::records::Meta, command::Command, nodes::records::NodeTotals, rebalancing::TOLERANCE,
     state::reader::TableReader,

@@ -1,9 +1,9 @@
 //! Recovery when the cluster state was restored or lost and nodes hold unknown data.
 
-use super::{invariants, simulation::Simulation, support::*};
+use super::{invariants, simulated_cluster::Simulation, support::*};
 use crate::core::{
     accounts::{commands::AccountCommand, records::StoredPasswordHash},
-    cluster::{origin::had_users, records::Meta},
+    cluster::{create_or_restore::had_users, records::Meta},
     command::Command,
     materials::{
         commands::NewUpload,

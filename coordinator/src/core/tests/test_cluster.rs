@@ -25,7 +25,7 @@ use crate::core::{
     retention::idle_expiry::pending_reads,
     runs::records::{RunRecord, Runs},
     state::reader::{MemoryState, StateChange, StateReader, Table, TableReader, stored_key, stored_record},
-    views::ClusterSnapshot,
+    view_context::ClusterSnapshot,
 };
 use microtome_proto::{
     ClusterId, Code, Generation, MaterialId, NodeId, RunId, Timestamp,

@@ -1,7 +1,7 @@
 //! Creation of material tokens, and token revocation.
 
 use crate::{
-    control::accounts::sync_revoked,
+    control::account_maintenance::sync_revoked,
     core::{access, accounts::commands::AccountCommand, command::Command},
     http::{
         Shared,

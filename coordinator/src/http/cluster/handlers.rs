@@ -13,7 +13,7 @@ use microtome_proto::{
     Code, CoordinatorId, Problem,
     alert::Alerts,
     cluster::{AddCoordinator, AuthMode, Cluster, Coordinator},
-    operation::{OperationOptions, RebalanceResult},
+    node_operation::{OperationOptions, RebalanceResult},
 };
 use microtome_server::{
     ClientAddresses,

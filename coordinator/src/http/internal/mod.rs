@@ -7,7 +7,7 @@ pub(super) mod registration_checks;
 use super::{App, Shared, runs::handlers::check_sized, validate};
 use crate::{
     change_broadcast::ChangedObject,
-    control::{accounts::revoked_since, cluster, unreadable},
+    control::{account_maintenance::revoked_since, cluster, unreadable},
     core::{
         cluster::records::Meta,
         command::Command,

@@ -8,7 +8,7 @@ use axum::extract::State;
 use microtome_proto::{
     Code, NodeId, Problem,
     node::{Candidate, Node},
-    operation::{NodeOperationResult, Operation, OperationOptions},
+    node_operation::{NodeOperationResult, Operation, OperationOptions},
     page::{Page, PageQuery},
 };
 use microtome_server::{

@@ -16,7 +16,7 @@ use microtome_proto::{
     Code, NodeId, Problem, Timestamp,
     limits::MAINTENANCE_S_MAX,
     node::Lifecycle,
-    operation::{BeginMaintenance, MaintenanceResult, OperationOptions},
+    node_operation::{BeginMaintenance, MaintenanceResult, OperationOptions},
 };
 use microtome_server::extract::{Json, Path, Query};
 

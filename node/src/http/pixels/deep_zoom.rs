@@ -8,7 +8,7 @@ use super::{
     srgb_transform, tile_name,
 };
 use crate::{
-    pixel_service::PixelService,
+    pixel_route_state::PixelService,
     pixels::{ImageEncoding, ImageSpec, request_params::Icc},
 };
 use axum::{

@@ -9,7 +9,7 @@ use super::{
     response, tiles,
 };
 use crate::{
-    pixel_service::PixelService,
+    pixel_route_state::PixelService,
     pixels::{ImageEncoding, OpenedSlide},
 };
 use axum::http::{HeaderValue, Method, Request, Response, header};

@@ -10,7 +10,7 @@ use super::{
 };
 use crate::{
     blobs::Blob,
-    pixel_service::PixelService,
+    pixel_route_state::PixelService,
     pixels::{ImageSpec, request_params::Icc},
 };
 use axum::{

@@ -4,7 +4,7 @@ use super::{
     ImageRequestError, check_read, open_slide, reply, require_replica, response::ImageResponder, srgb_transform,
 };
 use crate::{
-    pixel_service::PixelService,
+    pixel_route_state::PixelService,
     pixels::{ImageEncoding, ImageSpec, request_params::Icc, slide_info::slide_info},
 };
 use axum::{

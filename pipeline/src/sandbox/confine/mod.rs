@@ -14,7 +14,7 @@ pub(super) use syscalls::profile;
 use super::{
     launcher_protocol::{LaunchRequest, LauncherEvent},
     port_forwarding,
-    processes::{ProcessTree, send},
+    process_tree::{ProcessTree, send},
 };
 use close_fds::set_fds_cloexec;
 use rustix::{

@@ -6,7 +6,7 @@
 //! spawning thread, and runtime threads come and go.
 
 mod cgroup;
-mod visibility;
+mod visible_host_files;
 
 use super::{
     ExceededLimit, ProgramControl, ProgramExit, SandboxError, SandboxSettings, SandboxTask,
@@ -15,7 +15,7 @@ use super::{
     launcher_protocol::{CONFINE, LaunchRequest, LauncherEvent},
     layout::SandboxLayout,
     log_capture::{OutputCapture, check_final_disk_usage},
-    processes::ProcessTree,
+    process_tree::ProcessTree,
     watchdog::{RootProcess, Watchdog},
 };
 use crate::Log;
@@ -142,7 +142,7 @@ impl Launcher {
         let mut launch = match &self.bwrap {
             Some(bwrap) => {
                 let mut bwrap = Command::new(bwrap);
-                bwrap.args(visibility::bwrap_args(&self.program, &self.read, invocation.layout)?);
+                bwrap.args(visible_host_files::bwrap_args(&self.program, &self.read, invocation.layout)?);
                 bwrap
             }
             None => Command::new(&self.program),
@@ -192,8 +192,8 @@ impl Launcher {
             Err(error) => Some(error),
         };
         let request = match &self.bwrap {
-            Some(_) => visibility::namespaced_request(invocation),
-            None => visibility::unconfined_request(invocation, &self.read)?,
+            Some(_) => visible_host_files::namespaced_request(invocation),
+            None => visible_host_files::unconfined_request(invocation, &self.read)?,
         };
         let mut line = serde_json::to_vec(&request).map_err(io::Error::from)?;
         line.push(b'\n');

@@ -1,6 +1,6 @@
 //! Known attacks on JSON Web Tokens.
 
-use super::{forge::*, *};
+use super::{mock_identity_provider::*, *};
 
 /// Returns the error from a ring with two providers and a secret.
 fn rejection(token: &str) -> TokenError {

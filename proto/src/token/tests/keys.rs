@@ -1,6 +1,6 @@
 //! Key validation and rotation.
 
-use super::{forge::*, *};
+use super::{mock_identity_provider::*, *};
 
 fn read(keys: &[Value]) -> Jwks {
     Jwks::read(json!({ "keys": keys }).to_string().as_bytes()).unwrap()

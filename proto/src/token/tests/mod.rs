@@ -2,12 +2,12 @@
 
 mod attacks;
 mod clocks;
-pub(crate) mod forge;
 mod keys;
-mod policies;
+pub(crate) mod mock_identity_provider;
+mod role_mapping;
 
 use super::*;
-use forge::{Forge, Kind};
+use mock_identity_provider::{Forge, Kind};
 use serde_json::{Value, json};
 
 const NOW: u64 = 4_000_000_000;

@@ -1,6 +1,6 @@
 //! A mock identity provider.
 
-use super::forge::Forge;
+use super::mock_identity_provider::Forge;
 use axum::{
     Router,
     body::Body,

@@ -1,7 +1,7 @@
 //! Tests request authentication.
 
-#[path = "../../../../proto/src/token/tests/forge.rs"]
-mod forge;
+#[path = "../../../../proto/src/token/tests/mock_identity_provider.rs"]
+mod mock_identity_provider;
 mod mock_provider;
 mod providers;
 

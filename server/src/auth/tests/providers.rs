@@ -1,7 +1,7 @@
 //! Tests fetching, caching and rotation of provider keys.
 
 use super::{
-    forge::{Forge, Kind},
+    mock_identity_provider::{Forge, Kind},
     mock_provider::{MockProvider, ProviderBehaviour},
     *,
 };

@@ -2,9 +2,9 @@
 #![allow(dead_code, unreachable_pub, clippy::unwrap_used, clippy::expect_used, clippy::panic, clippy::print_stderr)]
 
 pub mod jpeg2000;
-pub mod memory;
+pub mod memory_and_cpu_usage;
 pub mod pixels;
-pub mod shared;
+pub mod real_slide_files;
 
 use flate2::{Compression, write::ZlibEncoder};
 use microtome_slide::Rgb;

@@ -1,0 +1,156 @@
+//! A three-member consensus group on loopback, with one interface for Microtome and etcd.
+
+use super::{
+    etcd,
+    member_address::MemberAddress,
+    microtome::{self, WriteFixture},
+    write_client::Writes,
+};
+use crate::process::{Process, Usage};
+use anyhow::{Context as _, bail};
+use serde::Serialize;
+use std::{
+    fmt, io,
+    net::{Ipv4Addr, SocketAddr, TcpListener},
+    path::{Path, PathBuf},
+    time::{Duration, Instant},
+};
+
+pub(super) const MEMBERS: usize = 3;
+/// Time allowed for a group to form or recover.
+const HEALTHY_TIMEOUT: Duration = Duration::from_secs(60);
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
+/// Time for a restarted member to catch up.
+const CATCH_UP: Duration = Duration::from_secs(2);
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub(super) enum GroupKind {
+    Microtome,
+    Etcd,
+}
+
+impl fmt::Display for GroupKind {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.pad(match self {
+            GroupKind::Microtome => "microtome",
+            GroupKind::Etcd => "etcd",
+        })
+    }
+}
+
+/// A running group, stopped on drop.
+pub(super) struct Group {
+    pub(super) kind: GroupKind,
+    program: PathBuf,
+    folder: PathBuf,
+    addresses: Vec<MemberAddress>,
+    members: Vec<Process>,
+    pub(super) writes: Writes,
+    /// The storage node of a Microtome group. Not included in resource usage.
+    _node: Option<Process>,
+}
+
+impl Group {
+    /// Starts three coordinators, and a node to hold the materials that the writes update.
+    pub(super) async fn microtome(program: &Path, folder: &Path) -> anyhow::Result<Self> {
+        std::fs::create_dir_all(folder)?;
+        let addresses = free_addresses()?;
+        let members =
+            (0..MEMBERS).map(|index| microtome::start(program, folder, &addresses, index)).collect::<Result<_, _>>()?;
+        let WriteFixture { node, writes } = microtome::prepare(program, folder, &addresses).await?;
+        Ok(Group {
+            kind: GroupKind::Microtome,
+            program: program.to_owned(),
+            folder: folder.to_owned(),
+            addresses,
+            members,
+            writes,
+            _node: Some(node),
+        })
+    }
+
+    /// Starts three etcd members. Returns `None` if etcd is not installed.
+    pub(super) fn etcd(program: &Path, folder: &Path) -> anyhow::Result<Option<Self>> {
+        let Some(program) = etcd::find(program) else { return Ok(None) };
+        std::fs::create_dir_all(folder)?;
+        let addresses = free_addresses()?;
+        let members =
+            (0..MEMBERS).map(|index| etcd::start(&program, folder, &addresses, index)).collect::<Result<_, _>>()?;
+        let writes = Writes::Put(etcd::puts());
+        Ok(Some(Group {
+            kind: GroupKind::Etcd,
+            program,
+            folder: folder.to_owned(),
+            addresses,
+            members,
+            writes,
+            _node: None,
+        }))
+    }
+
+    /// Returns the leader's index and address.
+    pub(super) async fn leader(&self) -> anyhow::Result<(usize, SocketAddr)> {
+        let (kind, addresses) = (self.kind, self.addresses.clone());
+        let found = tokio::task::spawn_blocking(move || match kind {
+            GroupKind::Microtome => microtome::leader(&addresses),
+            GroupKind::Etcd => etcd::leader(&addresses),
+        });
+        let index = found.await??.with_context(|| format!("{kind} has no leader"))?;
+        let member = self.addresses.get(index).context("the leader is not a member of the group")?;
+        Ok((index, member.clients))
+    }
+
+    /// Waits until a write succeeds through every member.
+    pub(super) async fn wait_until_healthy(&self) -> anyhow::Result<()> {
+        let started = Instant::now();
+        for member in &self.addresses {
+            loop {
+                let (writes, address) = (self.writes.clone(), member.clients);
+                let Err(error) = tokio::task::spawn_blocking(move || writes.once(address)).await? else { break };
+                if started.elapsed() > HEALTHY_TIMEOUT {
+                    bail!("{} at {address} accepts no writes: {error}", self.kind);
+                }
+                tokio::time::sleep(POLL_INTERVAL).await;
+            }
+        }
+        tokio::time::sleep(CATCH_UP).await;
+        Ok(())
+    }
+
+    /// Client addresses of all other members.
+    pub(super) fn all_but(&self, index: usize) -> Vec<SocketAddr> {
+        self.addresses.iter().enumerate().filter(|(at, _)| *at != index).map(|(_, member)| member.clients).collect()
+    }
+
+    /// Kills a member and returns the time just before the kill.
+    pub(super) fn kill(&mut self, index: usize) -> io::Result<Instant> {
+        let killed = Instant::now();
+        self.members[index].child.kill()?;
+        self.members[index].child.wait()?;
+        Ok(killed)
+    }
+
+    /// Restarts a killed member with its existing data.
+    pub(super) fn restart(&mut self, index: usize) -> anyhow::Result<()> {
+        self.members[index] = match self.kind {
+            GroupKind::Microtome => microtome::start(&self.program, &self.folder, &self.addresses, index)?,
+            GroupKind::Etcd => etcd::start(&self.program, &self.folder, &self.addresses, index)?,
+        };
+        Ok(())
+    }
+
+    /// Total resource usage of the members so far.
+    pub(super) fn usage(&self) -> anyhow::Result<Usage> {
+        self.members.iter().try_fold(Usage::default(), |sum, member| Ok(sum + member.usage()?))
+    }
+}
+
+/// Finds free ports.
+fn free_addresses() -> io::Result<Vec<MemberAddress>> {
+    // Keep all listeners open until the end, so that no port is returned twice.
+    let bind = |_| TcpListener::bind((Ipv4Addr::LOCALHOST, 0));
+    let listeners = (0..2 * MEMBERS).map(bind).collect::<io::Result<Vec<_>>>()?;
+    let addresses = listeners.iter().map(TcpListener::local_addr).collect::<io::Result<Vec<_>>>()?;
+    Ok(addresses.chunks_exact(2).map(|pair| MemberAddress { clients: pair[0], members: pair[1] }).collect())
+}

@@ -1,0 +1,259 @@
+//! Background tasks for accounts: creating the first user, purging expired records, and passing revoked tokens to the
+//! authentication middleware.
+//!
+//! The first password is durable in the leader's folder before it is proposed, so the leader may fail at any time. The
+//! file is removed if another leader created the user first.
+
+mod removal;
+mod unused_account_reports;
+
+use super::{Control, notifications::AccountMailer};
+use crate::{
+    Config,
+    control::leader_timer::LeaderTimer,
+    core::{
+        accounts::{
+            commands::AccountCommand,
+            records::{Invitations, Revoked, SessionsByExpiry, Users},
+        },
+        cluster::{
+            create_or_restore::{founding, had_users},
+            records::Meta,
+        },
+        command::Command,
+        outcome::Outcome,
+        state::reader::{StateError, StateReader, TableReader as _},
+    },
+    login::{AccountSettings, Passwords},
+    raft::RaftGroup,
+    store::folder::DataFolder,
+};
+use microtome_proto::{Timestamp, UserId, limits::PASSWORD_LEN_MIN, protocol, token::Secret};
+use microtome_server::{Auth, durable_fs};
+use std::{fs, io, path::Path, sync::Arc, time::Duration};
+use tokio::time::{MissedTickBehavior, interval, sleep};
+use tokio_util::sync::CancellationToken;
+
+/// Polling interval for the first user and for revoked tokens.
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
+/// Interval between checks for expired records.
+const CLEANUP_INTERVAL: Duration = Duration::from_secs(30);
+/// The first user's name.
+const FIRST_USER_NAME: &str = "admin";
+/// Letters and digits that are hard to confuse.
+const PASSWORD_ALPHABET: &[u8] = b"23456789abcdefghjkmnpqrstuvwxyz";
+/// 24 characters from an alphabet of 31 give 118 bits.
+const PASSWORD_LEN: usize = 24;
+
+/// Creates the first administrator if authentication is on and the cluster never had a user. The current leader retries
+/// until it succeeds, and saves the password in its data folder before proposing it.
+pub(crate) async fn ensure_first_user(
+    group: Arc<RaftGroup>,
+    folder: Arc<DataFolder>,
+    configured: Option<Secret>,
+    auth: Auth,
+    passwords: Arc<Passwords>,
+    stop: CancellationToken,
+) {
+    if !auth.is_on() {
+        return;
+    }
+    let path = folder.first_password();
+    let mut tick = interval(POLL_INTERVAL);
+    tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    loop {
+        tokio::select! {
+            () = stop.cancelled() => return,
+            _ = tick.tick() => {}
+        }
+        match group.read(had_users) {
+            Ok(true) => break,
+            Ok(false) if group.leads_in_term().is_some() && group.protocol() >= protocol::OLDEST_SUPPORTED => {
+                if let Err(error) = create_first_user(&group, &path, configured.as_ref(), &passwords).await {
+                    tracing::warn!(error, "cannot create the first user yet");
+                    sleep(POLL_INTERVAL).await;
+                }
+            }
+            Ok(false) => {}
+            Err(error) => tracing::error!(%error, "cannot read the state"),
+        }
+    }
+    if configured.is_none() {
+        remove_stale_password_file(&group, &path, &passwords).await;
+    }
+}
+
+async fn create_first_user(
+    group: &RaftGroup,
+    path: &Path,
+    configured: Option<&Secret>,
+    passwords: &Passwords,
+) -> Result<(), String> {
+    // Ensures that a user created by the previous leader has been applied here.
+    group.linearize().await.map_err(|error| error.to_string())?;
+    if group.read(had_users).map_err(|error| error.to_string())? {
+        return Ok(());
+    }
+    let password = match configured {
+        Some(configured) => configured.as_str().to_owned(),
+        None => {
+            let path = path.to_owned();
+            let saved = tokio::task::spawn_blocking(move || load_or_generate_password(&path)).await;
+            saved.map_err(|error| error.to_string())?.map_err(|error| error.to_string())?
+        }
+    };
+    let password = passwords.hash(&password).await.map_err(|problem| problem.to_string())?;
+    let command = Command::Account(AccountCommand::FirstUser { name: FIRST_USER_NAME.to_owned(), password });
+    match group.propose(command).await.map_err(|error| error.to_string())? {
+        Outcome::Rejected { detail, .. } => Err(detail),
+        _ if configured.is_some() => {
+            tracing::info!(user = FIRST_USER_NAME, "created the first user with the password in 'first_password_file'");
+            Ok(())
+        }
+        _ => {
+            tracing::info!(user = FIRST_USER_NAME, password_in = %path.display(), "created the first user");
+            Ok(())
+        }
+    }
+}
+
+/// Reads the password file, or creates it with a random password.
+fn load_or_generate_password(path: &Path) -> io::Result<String> {
+    if let Some(saved) = read_password(path)? {
+        return Ok(saved);
+    }
+    let letter = |_| char::from(PASSWORD_ALPHABET[rand::random_range(0..PASSWORD_ALPHABET.len())]);
+    let password: String = (0..PASSWORD_LEN).map(letter).collect();
+    durable_fs::write_private(path, format!("{password}\n").as_bytes())?;
+    Ok(password)
+}
+
+fn read_password(path: &Path) -> io::Result<Option<String>> {
+    match fs::read_to_string(path) {
+        Ok(text) => Ok(Some(text.trim().to_owned()).filter(|text| text.len() >= PASSWORD_LEN_MIN)),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+        Err(error) => Err(error),
+    }
+}
+
+/// Removes a password file that is stale because another leader created the user or the password has changed.
+async fn remove_stale_password_file(group: &RaftGroup, path: &Path, passwords: &Passwords) {
+    let saved = match read_password(path) {
+        Ok(Some(saved)) => saved,
+        Ok(None) => return,
+        Err(error) => return tracing::warn!(%error, path = %path.display(), "the first password cannot be read"),
+    };
+    let first = group.read(|view| {
+        let first = UserId::from_counter(founding(view)?.users_skipped + 1);
+        view.get_record::<Users>(&first)
+    });
+    let Ok(hash) = first.map(|first| first.and_then(|first| first.password)) else { return };
+    if passwords.check(&saved, hash.as_ref()).await.is_ok_and(|verdict| !verdict.is_correct) {
+        match durable_fs::remove(path) {
+            Ok(()) => {
+                tracing::info!(path = %path.display(), "removed a password file that does not match the first user's password");
+            }
+            Err(error) => tracing::warn!(%error, "cannot remove the stale password file"),
+        }
+    }
+}
+
+/// Settings for the removal of unused accounts, and the mail that reports them.
+pub(crate) struct AccountCleanup {
+    accounts: AccountSettings,
+    mailer: AccountMailer,
+}
+
+impl AccountCleanup {
+    pub(crate) fn new(config: &Config) -> Self {
+        Self { accounts: config.accounts.clone(), mailer: AccountMailer::new(&config.messages) }
+    }
+}
+
+/// Purges expired records, deletes users together with their files, and reports unused accounts.
+pub(crate) async fn clean_up(
+    control: Arc<Control>,
+    group: Arc<RaftGroup>,
+    cleanup: AccountCleanup,
+    stop: CancellationToken,
+) {
+    tokio::join!(
+        purge_expired(&control, &group, &stop),
+        removal::remove(&group, &stop),
+        unused_account_reports::report(&control, &group, &cleanup, &stop)
+    );
+}
+
+/// Purges expired sessions and tokens. Pauses while the clocks disagree, because a revoked token could become valid
+/// again.
+async fn purge_expired(control: &Control, group: &RaftGroup, stop: &CancellationToken) {
+    let mut timer = LeaderTimer::every(CLEANUP_INTERVAL);
+    while timer.tick(group, stop).await {
+        let can_expire = control.expiry_paused().is_none();
+        if !can_expire || !group.read(has_expired_records).unwrap_or(false) {
+            continue;
+        }
+        if let Err(error) = group.propose(Command::Account(AccountCommand::PruneExpired)).await {
+            tracing::debug!(%error, "cannot purge expired records; will retry");
+        }
+    }
+}
+
+fn has_expired_records(view: &dyn StateReader) -> Result<bool, StateError> {
+    let now = Timestamp::now();
+    if let Some(first) = view.scan_keys::<SessionsByExpiry>(&[], None).next().transpose()?
+        && first.0 <= now
+    {
+        return Ok(true);
+    }
+    for entry in view.scan_records::<Invitations>(&[], None) {
+        if entry?.1.ends_at <= now {
+            return Ok(true);
+        }
+    }
+    for entry in view.scan_records::<Revoked>(&[], None) {
+        if entry?.1 <= now {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
+/// Keeps the authentication middleware's revoked tokens in sync with the cluster state.
+pub(crate) async fn follow_revoked(group: Arc<RaftGroup>, auth: Auth, stop: CancellationToken) {
+    if !auth.is_on() {
+        return;
+    }
+    let mut applied = group.applied();
+    loop {
+        sync_revoked(&group, &auth);
+        tokio::select! {
+            () = stop.cancelled() => return,
+            changed = applied.changed() => if changed.is_err() { return },
+        }
+        tokio::select! {
+            () = stop.cancelled() => return,
+            () = sleep(POLL_INTERVAL) => {}
+        }
+    }
+}
+
+/// Passes the current revoked tokens to the authentication middleware.
+pub(crate) fn sync_revoked(group: &RaftGroup, auth: &Auth) {
+    let known = auth.revoked_version();
+    match group.read(|view| revoked_since(view, known)) {
+        Ok(Some((version, tokens))) => auth.revoke(version, tokens),
+        Ok(None) => {}
+        Err(error) => tracing::error!(%error, "cannot read the state"),
+    }
+}
+
+/// Returns the version and contents of the revocation list, unless its version is `known`.
+pub(crate) fn revoked_since(view: &dyn StateReader, known: u64) -> Result<Option<(u64, Vec<String>)>, StateError> {
+    let version = view.get_record::<Meta>(&())?.map_or(0, |meta| meta.revoked_version);
+    if version == known {
+        return Ok(None);
+    }
+    let tokens = view.scan_keys::<Revoked>(&[], None).collect::<Result<_, _>>()?;
+    Ok(Some((version, tokens)))
+}

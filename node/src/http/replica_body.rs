@@ -1,0 +1,199 @@
+//! Streams a replica as a response body. Pieces are read on the blocking pool, two ahead of the network.
+
+use crate::{
+    blobs::{Blob, ReadGuard, UncachedReader},
+    disk::aligned_buffer::{AlignedBuffer, PIECE_BYTES},
+    spawn_helpers::blocking,
+};
+use axum::body::Body;
+use bytes::Bytes;
+use futures_util::{StreamExt as _, stream};
+use std::{
+    io,
+    ops::Range,
+    sync::{Arc, LazyLock},
+    time::Duration,
+};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+
+/// Pieces read ahead.
+const READAHEAD: usize = 2;
+
+/// Bytes per permit of the memory budget. Each body holds permits for its readahead.
+const BYTES_PER_PERMIT: u64 = 64 << 10;
+/// Permits per budget (512 MiB). Users and other nodes have separate budgets.
+const BUDGET_PERMITS: usize = (512 << 20) / BYTES_PER_PERMIT as usize;
+/// How long a body may wait for permits.
+const BUDGET_TIMEOUT: Duration = Duration::from_secs(20);
+
+static USER_BUDGET: LazyLock<Arc<Semaphore>> = LazyLock::new(|| Arc::new(Semaphore::new(BUDGET_PERMITS)));
+static NODE_BUDGET: LazyLock<Arc<Semaphore>> = LazyLock::new(|| Arc::new(Semaphore::new(BUDGET_PERMITS)));
+
+/// The kind of client that reads a replica.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum ReaderKind {
+    /// A user. Reads use the page cache, since the data is likely to be read again, and repair damage first.
+    User,
+    /// Another node that clones or repairs. Never waits for a repair, which could in turn be waiting for that node.
+    Node,
+}
+
+struct BodySource {
+    method: ReadMethod,
+    /// Prevents the material from expiring during a user's download.
+    _reading: Option<ReadGuard>,
+    _budget: OwnedSemaphorePermit,
+}
+
+enum ReadMethod {
+    Blob(Arc<Blob>),
+    Uncached(UncachedReader),
+}
+
+/// Streams `range`. The first piece is read before returning, so that an early failure can still become an error or a
+/// redirect. A later failure aborts the connection, so that the client notices the truncation.
+pub(super) async fn body(blob: Arc<Blob>, range: Range<u64>, reader: ReaderKind) -> io::Result<Body> {
+    let budget = reader.budget(range.end - range.start).await?;
+    let mut pieces = pieces(range);
+    let Some(first) = pieces.next() else { return Ok(Body::empty()) };
+    let (source, first) = blocking(move || {
+        let source = Arc::new(BodySource::open(blob, reader, budget));
+        let first = source.read(&first)?;
+        Ok((source, first))
+    })
+    .await?;
+    let Some(second) = pieces.next() else { return Ok(Body::from(first)) };
+    let rest = std::iter::once(second).chain(pieces).map(move |piece| {
+        let source = Arc::clone(&source);
+        blocking(move || source.read(&piece))
+    });
+    Ok(Body::from_stream(stream::iter([Ok(first)]).chain(stream::iter(rest).buffered(READAHEAD))))
+}
+
+impl ReaderKind {
+    /// Acquires the memory budget for streaming `len` bytes.
+    async fn budget(self, len: u64) -> io::Result<OwnedSemaphorePermit> {
+        let budget = match self {
+            Self::User => &*USER_BUDGET,
+            Self::Node => &*NODE_BUDGET,
+        };
+        let units = len.min((READAHEAD as u64 + 1) * PIECE_BYTES).div_ceil(BYTES_PER_PERMIT) as u32;
+        let wait = tokio::time::timeout(BUDGET_TIMEOUT, Arc::clone(budget).acquire_many_owned(units));
+        match wait.await {
+            Ok(budget) => budget.map_err(io::Error::other),
+            Err(_) => {
+                Err(io::Error::new(io::ErrorKind::ResourceBusy, "too many downloads are in progress on this node"))
+            }
+        }
+    }
+}
+
+impl BodySource {
+    fn open(blob: Arc<Blob>, reader: ReaderKind, budget: OwnedSemaphorePermit) -> Self {
+        let (method, reading) = match reader {
+            ReaderKind::User => {
+                let reading = blob.read_guard();
+                (ReadMethod::Blob(blob), Some(reading))
+            }
+            ReaderKind::Node => (ReadMethod::Uncached(UncachedReader::open(blob)), None),
+        };
+        Self { method, _reading: reading, _budget: budget }
+    }
+
+    fn read(self: &Arc<Self>, piece: &Range<u64>) -> io::Result<Bytes> {
+        let mut memory = AlignedBuffer::default();
+        let len = (piece.end - piece.start) as usize;
+        match &self.method {
+            ReadMethod::Blob(blob) => blob.read_exact_at(memory.prefix_mut(len), piece.start),
+            ReadMethod::Uncached(uncached) => uncached.read(&mut memory, len, piece.start),
+        }?;
+        Ok(Bytes::from_owner(BodyPiece { memory, len, _source: Arc::clone(self) }))
+    }
+}
+
+/// A buffer that returns to the pool after it has been sent.
+struct BodyPiece {
+    memory: AlignedBuffer,
+    len: usize,
+    /// Holds the memory budget until the bytes are sent.
+    _source: Arc<BodySource>,
+}
+
+impl AsRef<[u8]> for BodyPiece {
+    fn as_ref(&self) -> &[u8] {
+        self.memory.filled(self.len)
+    }
+}
+
+/// Splits the range at multiples of the piece size, so that whole groups can be verified in place.
+fn pieces(range: Range<u64>) -> impl Iterator<Item = Range<u64>> + Send {
+    let mut start = range.start;
+    std::iter::from_fn(move || {
+        let end = (start / PIECE_BYTES + 1).saturating_mul(PIECE_BYTES).min(range.end);
+        let piece = start..end;
+        start = end;
+        (!piece.is_empty()).then_some(piece)
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::blobs::tests::{blobs, incoming};
+    use http_body_util::BodyExt as _;
+
+    #[test]
+    fn pieces_are_contiguous_and_aligned() {
+        let found: Vec<_> = pieces(5..(2 * PIECE_BYTES + 7)).collect();
+        assert_eq!(found, [5..PIECE_BYTES, PIECE_BYTES..2 * PIECE_BYTES, 2 * PIECE_BYTES..2 * PIECE_BYTES + 7]);
+        assert_eq!(pieces(PIECE_BYTES..2 * PIECE_BYTES).count(), 1);
+        assert_eq!(pieces(3..3).count(), 0);
+    }
+
+    const LEN: usize = 4 * PIECE_BYTES as usize + 5;
+    const UNITS: usize = (READAHEAD + 1) * (PIECE_BYTES / BYTES_PER_PERMIT) as usize;
+
+    /// Twelve readers compete for a budget of three. Each keeps its permits until its last byte is sent.
+    #[tokio::test]
+    async fn slow_readers_stay_within_the_memory_budget_and_all_finish() {
+        let dir = tempfile::tempdir().unwrap();
+        let data: Vec<u8> = (0..LEN as u32).map(|i| i.wrapping_mul(0x9e37_79b9).to_be_bytes()[0]).collect();
+        let blobs = blobs(dir.path(), 8);
+        let (folder, manifest) = incoming(&blobs, 1, &data);
+        let blob = blobs.publish(&folder, &manifest).unwrap();
+        let budget = &*USER_BUDGET;
+        let _others = budget.acquire_many((BUDGET_PERMITS - 3 * UNITS) as u32).await.unwrap();
+
+        let (started, mut bodies) = tokio::sync::mpsc::unbounded_channel();
+        for _ in 0..12 {
+            let (blob, started) = (Arc::clone(&blob), started.clone());
+            tokio::spawn(async move {
+                let _ = started.send(body(blob, 0..LEN as u64, ReaderKind::User).await.unwrap());
+            });
+        }
+        let mut slow = Vec::new();
+        for _ in 0..3 {
+            slow.push(bodies.recv().await.unwrap());
+        }
+        assert!(budget.available_permits() < UNITS, "no other body has started");
+        for left in (0..12).rev() {
+            let mut body = slow.remove(0);
+            let (mut all, mut last) = (Vec::new(), Bytes::new());
+            while let Some(frame) = body.frame().await {
+                last = frame.unwrap().into_data().unwrap();
+                all.extend_from_slice(&last);
+            }
+            assert!(all == data);
+            drop(body);
+            tokio::task::yield_now().await;
+            let free = 2_usize.saturating_sub(left) * UNITS;
+            assert!(bodies.try_recv().is_err(), "its last bytes are not sent yet");
+            assert_eq!(budget.available_permits(), free, "its last bytes are not sent yet");
+            drop(last);
+            if left >= 3 {
+                slow.push(bodies.recv().await.unwrap());
+            }
+        }
+        assert_eq!(budget.available_permits(), 3 * UNITS, "all permits are released");
+    }
+}

@@ -1,0 +1,131 @@
+//! Tracks replicas that the cluster state does not know, and replicas with outdated material descriptions.
+//!
+//! The coordinators list both in their responses to inventories and heartbeats. Unknown replicas are kept, because the
+//! state may have been restored from an older backup. `microtome recover` recreates their materials from the
+//! description stored with each replica. Outdated descriptions are refreshed in the background.
+
+use crate::{Node, blobs::Blobs, spawn_helpers::blocking};
+use microtome_proto::{
+    MaterialId,
+    recovery::{DESCRIPTIONS_MAX, RECOVERY_PAGE_MAX, UnknownCopies},
+};
+use parking_lot::Mutex;
+use std::{
+    collections::BTreeSet,
+    ops::Bound,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+};
+
+/// Local replicas that the coordinators reported as unknown or outdated.
+#[derive(Debug, Default)]
+pub(crate) struct Recovery {
+    unknown: Mutex<BTreeSet<MaterialId>>,
+    outdated_descriptions: Mutex<BTreeSet<MaterialId>>,
+    is_refreshing: AtomicBool,
+}
+
+impl Recovery {
+    /// Sets the replicas that were unknown in the last complete inventory.
+    pub(crate) fn set_unknown(&self, unknown: BTreeSet<MaterialId>) {
+        let mut current = self.unknown.lock();
+        if !unknown.is_empty() && *current != unknown {
+            tracing::warn!(
+                copies = unknown.len(),
+                "keeping replicas of materials that the cluster does not know; list them with 'microtome recover \
+                 --dry-run'"
+            );
+        }
+        *current = unknown;
+    }
+
+    pub(crate) fn unknown_count(&self) -> u64 {
+        self.unknown.lock().len() as u64
+    }
+
+    /// Queues these materials for a description refresh.
+    pub(crate) fn add_outdated_descriptions(&self, materials: Vec<MaterialId>) {
+        self.outdated_descriptions.lock().extend(materials);
+    }
+
+    /// Dequeues one batch. A description that changes during the request is queued again.
+    fn take_outdated_descriptions(&self) -> Vec<MaterialId> {
+        let mut outdated = self.outdated_descriptions.lock();
+        (0..DESCRIPTIONS_MAX).map_while(|_| outdated.pop_first()).collect()
+    }
+
+    /// Returns the page of unknown replicas that follows `after`.
+    pub(crate) fn page(&self, blobs: &Blobs, after: Option<&MaterialId>) -> UnknownCopies {
+        let unknown = self.unknown.lock();
+        let start = after.map_or(Bound::Unbounded, Bound::Excluded);
+        let rest = unknown.range::<MaterialId, _>((start, Bound::Unbounded));
+        let mut rest = rest.filter_map(|id| blobs.get(id)).map(|blob| blob.recovery_entry());
+        let copies = rest.by_ref().take(RECOVERY_PAGE_MAX).collect();
+        UnknownCopies { copies, last: rest.next().is_none() }
+    }
+
+    /// Starts refreshing outdated descriptions in the background, unless that is already in progress.
+    pub(crate) fn refresh_descriptions(node: &Arc<Node>) {
+        let recovery = &node.recovery;
+        if recovery.outdated_descriptions.lock().is_empty() || recovery.is_refreshing.swap(true, Ordering::Relaxed) {
+            return;
+        }
+        let owner = Arc::clone(node);
+        node.tasks.spawn(async move {
+            let stop = owner.stop.clone();
+            tokio::select! {
+                () = stop.cancelled() => {}
+                () = refresh_all(&owner) => {}
+            }
+            owner.recovery.is_refreshing.store(false, Ordering::Relaxed);
+        });
+    }
+}
+
+/// Drains the queue. Stops at the first error, and the next heartbeat restarts it.
+async fn refresh_all(node: &Arc<Node>) {
+    let Some(id) = node.store.id() else { return };
+    loop {
+        let batch = node.recovery.take_outdated_descriptions();
+        if batch.is_empty() {
+            return;
+        }
+        let descriptions = match node.client.descriptions(&id, &batch).await {
+            Ok(descriptions) => descriptions,
+            Err(error) => {
+                tracing::debug!(%error, "cannot fetch material descriptions; will retry");
+                node.recovery.add_outdated_descriptions(batch);
+                return;
+            }
+        };
+        let owner = Arc::clone(node);
+        let written = blocking(move || {
+            descriptions
+                .into_iter()
+                .try_for_each(|(material, description)| owner.store.blobs.set_description(&material, description))
+        });
+        if let Err(error) = written.await {
+            tracing::warn!(%error, "cannot write material description; will retry");
+            node.recovery.add_outdated_descriptions(batch);
+            return;
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_description_that_changes_during_the_request_is_fetched_again() {
+        let recovery = Recovery::default();
+        let id = |nth: usize| format!("m-{nth:04}").parse::<MaterialId>().unwrap();
+        recovery.add_outdated_descriptions((0..=DESCRIPTIONS_MAX).map(id).collect());
+        assert_eq!(recovery.take_outdated_descriptions().len(), DESCRIPTIONS_MAX);
+        recovery.add_outdated_descriptions(vec![id(0)]);
+        assert_eq!(recovery.take_outdated_descriptions(), [id(0), id(DESCRIPTIONS_MAX)]);
+        assert!(recovery.take_outdated_descriptions().is_empty());
+    }
+}
