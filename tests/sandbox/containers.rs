@@ -136,6 +136,27 @@ async fn containers_have_the_same_layout_and_limits() {
     tidy(&harness).await;
 }
 
+/// Podman was killed while it created the container, which left `conmon` and `runc init` running.
+#[tokio::test]
+async fn a_container_that_is_stopped_while_it_is_created_leaves_no_process() {
+    let Some(harness) = harness().await else { return };
+    let start = std::time::Instant::now();
+    harness.script("true", LOW_LIMITS).await;
+    let loaded = start.elapsed();
+    harness.script("true", LOW_LIMITS).await;
+    let whole_run = start.elapsed() - loaded;
+    for sixths in 1..6 {
+        let control = ProgramControl::default();
+        let stop = async {
+            tokio::time::sleep(whole_run * sixths / 6).await;
+            control.stop();
+        };
+        let (outcome, ()) = tokio::join!(harness.execute(&["sh", "-c", "sleep 1000"], &control, |_| {}), stop);
+        assert_eq!(outcome.unwrap().ended, ProgramExit::Stopped);
+    }
+    tidy(&harness).await;
+}
+
 #[tokio::test]
 async fn containers_can_be_paused_stopped_and_dropped() {
     let Some(harness) = harness().await else { return };

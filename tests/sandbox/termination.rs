@@ -87,7 +87,7 @@ async fn nothing_outlives_its_node() {
     let Some(harness) = SandboxHarness::new().await else { return };
     let started = harness.dir.path().join("begun");
     let mut node = Command::new(env::current_exe().unwrap())
-        .args(["--exact", "control::a_node_that_is_killed", "--ignored"])
+        .args(["--exact", "termination::a_node_that_is_killed", "--ignored"])
         .env("BENCH_BEGUN", &started)
         .env("TMPDIR", harness.dir.path())
         .spawn()

@@ -22,11 +22,11 @@ use std::{
     ffi::OsString,
     fs, io,
     ops::RangeInclusive,
-    path::PathBuf,
+    path::{Path, PathBuf},
     process::Stdio,
     sync::atomic::{AtomicU64, Ordering},
     thread,
-    time::Duration,
+    time::{Duration, Instant},
 };
 use tokio::{process::Child, time::timeout};
 
@@ -37,6 +37,8 @@ const PROCESSES_MAX: u64 = 32_768;
 
 /// Time for podman to remove a killed container before podman is killed too.
 const REMOVAL_TIMEOUT: Duration = Duration::from_secs(60);
+/// Interval between attempts to kill a container that podman is still creating.
+const START_POLL: Duration = Duration::from_millis(50);
 
 /// Counter for unique container names.
 static STARTED: AtomicU64 = AtomicU64::new(0);
@@ -195,10 +197,13 @@ struct RunningContainer {
 impl RunningContainer {
     /// Kills the program and waits until the container is removed.
     async fn terminate(mut self) -> io::Result<()> {
-        if self.kill() && timeout(REMOVAL_TIMEOUT, self.run.wait()).await.is_ok() {
-            self.has_ended = true;
+        let deadline = Instant::now() + REMOVAL_TIMEOUT;
+        // If podman is killed while it creates a container, the container's processes stay for ever.
+        while !self.has_ended && Instant::now() < deadline {
+            let wait = if self.kill() { deadline.saturating_duration_since(Instant::now()) } else { START_POLL };
+            self.has_ended = timeout(wait, self.run.wait()).await.is_ok();
         }
-        // Podman was still starting the container, or is stuck.
+        // Podman is stuck.
         if !self.has_ended {
             self.run.kill().await?;
             let removed = self.podman.invoke(&["rm", "--force", "--ignore", "--time", "0", &self.name]).await?;
@@ -220,10 +225,16 @@ impl RunningContainer {
 impl Drop for RunningContainer {
     fn drop(&mut self) {
         if !self.has_ended && !self.kill() {
-            // It may have exited already.
-            let _ = self.run.start_kill();
-            let (podman, name) = (self.podman.clone(), self.name.clone());
-            thread::spawn(move || podman.remove_now(&name));
+            let (podman, name, run) = (self.podman.clone(), self.name.clone(), self.run.id());
+            let is_running = move || run.is_some_and(|pid| Path::new(&format!("/proc/{pid}")).exists());
+            // The pid file is deleted with the task's folder. Removal has no effect until the container is created.
+            thread::spawn(move || {
+                let deadline = Instant::now() + REMOVAL_TIMEOUT;
+                while is_running() && Instant::now() < deadline {
+                    podman.remove_now(&name);
+                    thread::sleep(START_POLL);
+                }
+            });
         }
     }
 }
