@@ -115,7 +115,9 @@ async fn operator_mistakes_get_clear_errors() {
     let cluster = Cluster::start(1, 1).await;
     let dir = cluster.dir.path();
     let fails = |arguments: &[&str], code: i32| {
-        let output = Command::new(env!("CARGO_BIN_EXE_microtome")).args(arguments).current_dir(dir).output().unwrap();
+        let mut program = Command::new(env!("CARGO_BIN_EXE_microtome"));
+        // The program would warn that the tests' variable has no effect.
+        let output = program.args(arguments).env_remove("MICROTOME_TEST_DATA").current_dir(dir).output().unwrap();
         let text = String::from_utf8(output.stderr).unwrap();
         assert_eq!(output.status.code(), Some(code), "{arguments:?}: {text}");
         assert!(!text.contains("panicked"), "{text}");

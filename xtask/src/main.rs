@@ -31,7 +31,7 @@ cargo xtask agree    compares the slide reader with OpenSlide; options: --only K
 cargo xtask package  builds the Debian package, archives and container image; option: --program FILE
 cargo xtask files    only the checks of the package, its units, the compose file and the Kubernetes manifests
 cargo xtask debian   installs, operates, upgrades and removes the package in Debian with systemd; option: --program FILE
-cargo xtask generate regenerates docs/problems.md, the client's operations and the page's API types
+cargo xtask generate regenerates docs/problems.md, the client's requests and the page's API types
 cargo xtask fix      formats the code and applies clippy's fixes";
 
 /// The modules of `tests/main.rs`, whose tests start clusters.
@@ -165,7 +165,7 @@ fn licences() -> Outcome {
     }
 }
 
-/// `cargo test` with clippy as the compiler, so that one pass both lints and builds.
+/// `cargo test` with clippy as the compiler.
 ///
 /// Property tests use a fixed seed unless `PROPTEST_RNG_SEED` or `PROPTEST_CASES` is set.
 fn tests() -> Command {
@@ -185,7 +185,9 @@ fn tests() -> Command {
 /// Cargo with clippy as the compiler. `CLIPPY_ARGS` has the format in which `cargo clippy -- -D warnings` passes them.
 fn linted() -> Command {
     let mut command = cargo();
-    command.env("RUSTC_WORKSPACE_WRAPPER", "clippy-driver").env("CLIPPY_ARGS", "-Dwarnings__CLIPPY_HACKERY__");
+    command
+        .env("RUSTC_WORKSPACE_WRAPPER", root().join("xtask/rustc-wrapper.sh"))
+        .env("CLIPPY_ARGS", "-Dwarnings__CLIPPY_HACKERY__");
     command
 }
 
@@ -208,9 +210,9 @@ fn fix() -> Outcome {
 
 /// Regenerates the files that are derived from the source. Tests fail if one is out of date.
 fn generate() -> Outcome {
-    // The client may not compile until its operations exist, and the coordinator does not depend on it.
+    // The client may not compile until its requests exist, and the coordinator does not depend on it.
     let test = ["test", "--locked", "-p", "microtome-coordinator", "--lib", "generated_client"];
-    step("the client's operations", cargo().args(test).env("MICROTOME_GENERATE", "1"))?;
+    step("the client's requests", cargo().args(test).env("MICROTOME_GENERATE", "1"))?;
     packages().and_then(|()| program())?;
     step(
         "the page's API types",
