@@ -1,6 +1,6 @@
 //! API methods for logins, users, teams and cases.
 
-use crate::{Client, ClientError, operations};
+use crate::{Client, ClientError, generated_requests};
 use microtome_proto::{
     CaseId, InvitationId, SessionId, TeamId, UserId,
     account::{
@@ -20,7 +20,7 @@ impl Client {
     /// Error codes include `wrong_login` and `too_many_requests`.
     pub async fn log_in(&self, name: &str, password: &str) -> Result<LoggedIn, ClientError> {
         let login = Login { name: name.to_owned(), password: Confidential(password.to_owned()) };
-        self.send_json(&operations::login(&login)?.once()).await
+        self.send_json(&generated_requests::login(&login)?.once()).await
     }
 
     /// `POST /v1/login/refresh`.
@@ -28,7 +28,7 @@ impl Client {
     /// # Errors
     /// `unauthorized` or `token_revoked` if the user must log in again.
     pub async fn refresh_login(&self, refresh_token: &Confidential) -> Result<LoggedIn, ClientError> {
-        self.send_json(&operations::refresh_login(&Refresh { refresh_token: refresh_token.clone() })?).await
+        self.send_json(&generated_requests::refresh_login(&Refresh { refresh_token: refresh_token.clone() })?).await
     }
 
     /// `POST /v1/logout`.
@@ -36,7 +36,7 @@ impl Client {
     /// # Errors
     /// `conflict` if the token does not belong to a session.
     pub async fn log_out(&self) -> Result<(), ClientError> {
-        self.send(&operations::logout()).await.map(|_| ())
+        self.send(&generated_requests::logout()).await.map(|_| ())
     }
 
     /// `GET /v1/me`.
@@ -44,7 +44,7 @@ impl Client {
     /// # Errors
     /// Fails if no server is reachable.
     pub async fn me(&self) -> Result<Me, ClientError> {
-        self.send_json(&operations::show_me()).await
+        self.send_json(&generated_requests::show_me()).await
     }
 
     /// `PUT /v1/me/password`. Not retried, because failed attempts are rate-limited.
@@ -53,7 +53,7 @@ impl Client {
     /// Error codes include `wrong_login`.
     pub async fn change_password(&self, old: &str, new: &str) -> Result<(), ClientError> {
         let change = ChangePassword { old: Confidential(old.to_owned()), new: Confidential(new.to_owned()) };
-        self.send(&operations::change_password(&change)?.once()).await.map(|_| ())
+        self.send(&generated_requests::change_password(&change)?.once()).await.map(|_| ())
     }
 
     /// `POST /v1/register`: creates an account for the caller. Not retried, because requests are rate-limited.
@@ -61,7 +61,7 @@ impl Client {
     /// # Errors
     /// `forbidden` if an invitation is required, `conflict` if the name is taken.
     pub async fn register_account(&self, request: &Register) -> Result<(), ClientError> {
-        self.send(&operations::register(request)?.once()).await.map(|_| ())
+        self.send(&generated_requests::register(request)?.once()).await.map(|_| ())
     }
 
     /// `POST /v1/register/mail`: requests a registration link by e-mail.
@@ -70,7 +70,7 @@ impl Client {
     /// `forbidden` if the address may not register.
     pub async fn register_by_mail(&self, email: &str) -> Result<(), ClientError> {
         let request = RegisterByMail { email: email.to_owned() };
-        self.send(&operations::register_by_mail(&request)?.once()).await.map(|_| ())
+        self.send(&generated_requests::register_by_mail(&request)?.once()).await.map(|_| ())
     }
 
     /// `POST /v1/login/forgotten`: sends a password reset link if the user exists.
@@ -79,7 +79,7 @@ impl Client {
     /// `conflict` if no e-mail can be sent.
     pub async fn forgot_password(&self, user: &str) -> Result<(), ClientError> {
         let request = ForgottenPassword { user: user.to_owned() };
-        self.send(&operations::forgotten_password(&request)?.once()).await.map(|_| ())
+        self.send(&generated_requests::forgotten_password(&request)?.once()).await.map(|_| ())
     }
 
     /// `POST /v1/login/reset`: sets a new password using the token from a reset link.
@@ -89,7 +89,7 @@ impl Client {
     pub async fn reset_password(&self, token: &str, password: &str) -> Result<(), ClientError> {
         let request =
             ResetPassword { token: Confidential(token.to_owned()), password: Confidential(password.to_owned()) };
-        self.send(&operations::reset_password(&request)?.once()).await.map(|_| ())
+        self.send(&generated_requests::reset_password(&request)?.once()).await.map(|_| ())
     }
 
     /// `PATCH /v1/me`.
@@ -97,7 +97,7 @@ impl Client {
     /// # Errors
     /// Error codes include `wrong_login`.
     pub async fn patch_me(&self, patch: &PatchMe) -> Result<User, ClientError> {
-        self.send_json(&operations::update_me(patch)?.once()).await
+        self.send_json(&generated_requests::update_me(patch)?.once()).await
     }
 
     /// `GET /v1/people`: searches for users by a part of their name.
@@ -105,7 +105,7 @@ impl Client {
     /// # Errors
     /// `forbidden` if the caller does not administer a team.
     pub async fn find_people(&self, text: &str) -> Result<Page<FoundUser>, ClientError> {
-        self.send_json(&operations::find_people().query("q", Some(text))).await
+        self.send_json(&generated_requests::find_people().query("q", Some(text))).await
     }
 
     /// Fetches a page of `GET /v1/invitations`, for one team or all teams that the caller administers.
@@ -113,7 +113,7 @@ impl Client {
     /// # Errors
     /// Fails if no server is reachable.
     pub async fn invitations(&self, team: Option<&TeamId>, query: &PageQuery) -> Result<Page<Invitation>, ClientError> {
-        let call = operations::list_invitations().query("team", team);
+        let call = generated_requests::list_invitations().query("team", team);
         self.page(call, query).await
     }
 
@@ -122,7 +122,7 @@ impl Client {
     /// # Errors
     /// Error codes include `forbidden` and `conflict`.
     pub async fn invite(&self, request: &CreateInvitation) -> Result<CreatedInvitation, ClientError> {
-        self.send_json(&operations::create_invitation(request)?.once()).await
+        self.send_json(&generated_requests::create_invitation(request)?.once()).await
     }
 
     /// `DELETE /v1/invitations/{id}`.
@@ -130,7 +130,7 @@ impl Client {
     /// # Errors
     /// Error codes include `not_found`.
     pub async fn revoke_invitation(&self, id: &InvitationId) -> Result<(), ClientError> {
-        self.send_delete(&operations::delete_invitation(id)).await
+        self.send_delete(&generated_requests::delete_invitation(id)).await
     }
 
     /// `POST /v1/invitations/accept`.
@@ -139,7 +139,7 @@ impl Client {
     /// `not_found` if the invitation is no longer valid.
     pub async fn accept_invitation(&self, token: &str) -> Result<Team, ClientError> {
         let request = AcceptInvitation { token: Confidential(token.to_owned()) };
-        self.send_json(&operations::accept_invitation(&request)?.once()).await
+        self.send_json(&generated_requests::accept_invitation(&request)?.once()).await
     }
 
     /// Fetches a page of the users who have been inactive for `unused_for_s` seconds.
@@ -147,7 +147,7 @@ impl Client {
     /// # Errors
     /// Fails if no server is reachable.
     pub async fn unused_users(&self, unused_for_s: u64, query: &PageQuery) -> Result<Page<User>, ClientError> {
-        let call = operations::list_users().query("unused_for_s", Some(unused_for_s));
+        let call = generated_requests::list_users().query("unused_for_s", Some(unused_for_s));
         self.page(call, query).await
     }
 
@@ -156,7 +156,7 @@ impl Client {
     /// # Errors
     /// Error codes include `not_found` and `conflict`.
     pub async fn delete_user_with_materials(&self, id: &UserId) -> Result<(), ClientError> {
-        self.send_delete(&operations::delete_user(id).query("materials", Some(true))).await
+        self.send_delete(&generated_requests::delete_user(id).query("materials", Some(true))).await
     }
 
     /// Fetches a page of `GET /v1/users`.
@@ -164,7 +164,7 @@ impl Client {
     /// # Errors
     /// Fails if no server is reachable.
     pub async fn users(&self, query: &PageQuery) -> Result<Page<User>, ClientError> {
-        self.page(operations::list_users(), query).await
+        self.page(generated_requests::list_users(), query).await
     }
 
     /// `POST /v1/users`.
@@ -172,7 +172,7 @@ impl Client {
     /// # Errors
     /// `conflict` if the name is taken.
     pub async fn create_user(&self, request: &CreateUser) -> Result<User, ClientError> {
-        self.send_json(&operations::create_user(request)?.idempotent()).await
+        self.send_json(&generated_requests::create_user(request)?.idempotent()).await
     }
 
     /// `PATCH /v1/users/{id}`.
@@ -180,7 +180,7 @@ impl Client {
     /// # Errors
     /// Error codes include `not_found` and `conflict`.
     pub async fn patch_user(&self, id: &UserId, patch: &PatchUser) -> Result<User, ClientError> {
-        self.send_json(&operations::update_user(id, patch)?).await
+        self.send_json(&generated_requests::update_user(id, patch)?).await
     }
 
     /// `DELETE /v1/users/{id}`.
@@ -188,7 +188,7 @@ impl Client {
     /// # Errors
     /// Error codes include `not_found` and `conflict`.
     pub async fn delete_user(&self, id: &UserId) -> Result<(), ClientError> {
-        self.send_delete(&operations::delete_user(id)).await
+        self.send_delete(&generated_requests::delete_user(id)).await
     }
 
     /// `POST /v1/users/{id}/tokens`: creates a token for a service account. The token cannot be retrieved later.
@@ -200,7 +200,7 @@ impl Client {
         id: &UserId,
         request: &CreateAccessToken,
     ) -> Result<CreatedAccessToken, ClientError> {
-        self.send_json(&operations::create_user_token(id, request)?).await
+        self.send_json(&generated_requests::create_user_token(id, request)?).await
     }
 
     /// Fetches a page of `GET /v1/users/{id}/sessions`.
@@ -208,7 +208,7 @@ impl Client {
     /// # Errors
     /// Error codes include `not_found`.
     pub async fn sessions(&self, id: &UserId, query: &PageQuery) -> Result<Page<Session>, ClientError> {
-        self.page(operations::list_sessions(id), query).await
+        self.page(generated_requests::list_sessions(id), query).await
     }
 
     /// `DELETE /v1/users/{id}/sessions/{session}`.
@@ -216,7 +216,7 @@ impl Client {
     /// # Errors
     /// Error codes include `not_found`.
     pub async fn end_session(&self, id: &UserId, session: &SessionId) -> Result<(), ClientError> {
-        self.send_delete(&operations::end_session(id, session)).await
+        self.send_delete(&generated_requests::end_session(id, session)).await
     }
 
     /// `POST /v1/tokens/revoke`.
@@ -224,7 +224,9 @@ impl Client {
     /// # Errors
     /// `bad_request` if the cluster did not issue the token, `forbidden` if it belongs to another user.
     pub async fn revoke_token(&self, token: &str) -> Result<(), ClientError> {
-        self.send(&operations::revoke_token(&Revoke { token: Confidential(token.to_owned()) })?).await.map(|_| ())
+        self.send(&generated_requests::revoke_token(&Revoke { token: Confidential(token.to_owned()) })?)
+            .await
+            .map(|_| ())
     }
 
     /// Fetches a page of `GET /v1/teams`.
@@ -232,7 +234,7 @@ impl Client {
     /// # Errors
     /// Fails if no server is reachable.
     pub async fn teams(&self, query: &PageQuery) -> Result<Page<Team>, ClientError> {
-        self.page(operations::list_teams(), query).await
+        self.page(generated_requests::list_teams(), query).await
     }
 
     /// `GET /v1/teams/{id}`.
@@ -240,7 +242,7 @@ impl Client {
     /// # Errors
     /// Error codes include `not_found`.
     pub async fn team(&self, id: &TeamId) -> Result<Team, ClientError> {
-        self.send_json(&operations::show_team(id)).await
+        self.send_json(&generated_requests::show_team(id)).await
     }
 
     /// `POST /v1/teams`.
@@ -248,7 +250,7 @@ impl Client {
     /// # Errors
     /// Error codes include `bad_request`.
     pub async fn create_team(&self, request: &CreateTeam) -> Result<Team, ClientError> {
-        self.send_json(&operations::create_team(request)?.idempotent()).await
+        self.send_json(&generated_requests::create_team(request)?.idempotent()).await
     }
 
     /// `PATCH /v1/teams/{id}`.
@@ -256,7 +258,7 @@ impl Client {
     /// # Errors
     /// Error codes include `not_found` and `forbidden`.
     pub async fn patch_team(&self, id: &TeamId, patch: &PatchTeam) -> Result<Team, ClientError> {
-        self.send_json(&operations::update_team(id, patch)?).await
+        self.send_json(&generated_requests::update_team(id, patch)?).await
     }
 
     /// `DELETE /v1/teams/{id}`.
@@ -264,7 +266,7 @@ impl Client {
     /// # Errors
     /// `conflict` if it has cases.
     pub async fn delete_team(&self, id: &TeamId) -> Result<(), ClientError> {
-        self.send_delete(&operations::delete_team(id)).await
+        self.send_delete(&generated_requests::delete_team(id)).await
     }
 
     /// `PUT /v1/teams/{id}/members/{user}`. `user` is an ID or a name.
@@ -272,7 +274,7 @@ impl Client {
     /// # Errors
     /// `conflict` if the team would have no administrator.
     pub async fn put_member(&self, team: &TeamId, user: &str, role: TeamRole) -> Result<Team, ClientError> {
-        self.send_json(&operations::set_member(team, user, &PutMember { role })?).await
+        self.send_json(&generated_requests::set_member(team, user, &PutMember { role })?).await
     }
 
     /// `DELETE /v1/teams/{id}/members/{user}`. `user` is an ID or a name.
@@ -280,7 +282,7 @@ impl Client {
     /// # Errors
     /// `conflict` if the team would have no administrator.
     pub async fn remove_member(&self, team: &TeamId, user: &str) -> Result<(), ClientError> {
-        self.send_delete(&operations::remove_member(team, user)).await
+        self.send_delete(&generated_requests::remove_member(team, user)).await
     }
 
     /// Fetches a page of `GET /v1/cases`, for one team or all of the caller's teams.
@@ -288,7 +290,7 @@ impl Client {
     /// # Errors
     /// `not_found` if the caller is not a member of the team.
     pub async fn cases(&self, team: Option<&TeamId>, query: &PageQuery) -> Result<Page<Case>, ClientError> {
-        let call = operations::list_cases().query("team", team);
+        let call = generated_requests::list_cases().query("team", team);
         self.page(call, query).await
     }
 
@@ -297,7 +299,7 @@ impl Client {
     /// # Errors
     /// Error codes include `not_found`.
     pub async fn case(&self, id: &CaseId) -> Result<Case, ClientError> {
-        self.send_json(&operations::show_case(id)).await
+        self.send_json(&generated_requests::show_case(id)).await
     }
 
     /// `POST /v1/cases`.
@@ -305,7 +307,7 @@ impl Client {
     /// # Errors
     /// `not_found` if the caller is not a member of the team.
     pub async fn create_case(&self, request: &CreateCase) -> Result<Case, ClientError> {
-        self.send_json(&operations::create_case(request)?.idempotent()).await
+        self.send_json(&generated_requests::create_case(request)?.idempotent()).await
     }
 
     /// `PATCH /v1/cases/{id}`.
@@ -313,7 +315,7 @@ impl Client {
     /// # Errors
     /// Error codes include `forbidden`.
     pub async fn patch_case(&self, id: &CaseId, patch: &PatchCase) -> Result<Case, ClientError> {
-        self.send_json(&operations::update_case(id, patch)?).await
+        self.send_json(&generated_requests::update_case(id, patch)?).await
     }
 
     /// `PATCH /v1/cases/{id}/status`.
@@ -321,7 +323,7 @@ impl Client {
     /// # Errors
     /// Error codes include `not_found`.
     pub async fn set_case_status(&self, id: &CaseId, patch: &PatchCaseStatus) -> Result<(), ClientError> {
-        self.send(&operations::set_case_status(id, patch)?).await.map(drop)
+        self.send(&generated_requests::set_case_status(id, patch)?).await.map(drop)
     }
 
     /// `DELETE /v1/cases/{id}`, with all its materials.
@@ -329,7 +331,7 @@ impl Client {
     /// # Errors
     /// Error codes include `forbidden`.
     pub async fn delete_case(&self, id: &CaseId) -> Result<(), ClientError> {
-        self.send_delete(&operations::delete_case(id)).await
+        self.send_delete(&generated_requests::delete_case(id)).await
     }
 
     /// Fetches a page of `GET /v1/cases/{id}/materials`.
@@ -337,7 +339,7 @@ impl Client {
     /// # Errors
     /// Error codes include `not_found`.
     pub async fn materials_of_case(&self, id: &CaseId, query: &PageQuery) -> Result<Page<Material>, ClientError> {
-        self.page(operations::list_materials_of_case(id), query).await
+        self.page(generated_requests::list_materials_of_case(id), query).await
     }
 
     /// Fetches a page of `GET /v1/audit`.
@@ -345,6 +347,6 @@ impl Client {
     /// # Errors
     /// Error codes include `forbidden`.
     pub async fn audit(&self, query: &PageQuery) -> Result<Page<AuditEntry>, ClientError> {
-        self.page(operations::list_audit(), query).await
+        self.page(generated_requests::list_audit(), query).await
     }
 }

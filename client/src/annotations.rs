@@ -1,6 +1,6 @@
 //! API methods for the annotations of a slide.
 
-use crate::{Client, ClientError, operations};
+use crate::{Client, ClientError, generated_requests};
 use microtome_proto::{
     MaterialId,
     annotation::{AnnotationPage, AnnotationQuery, ChangeAnnotations, ChangedAnnotations},
@@ -12,7 +12,7 @@ impl Client {
     /// # Errors
     /// Error codes include `not_found`.
     pub async fn annotations(&self, id: &MaterialId, query: AnnotationQuery) -> Result<AnnotationPage, ClientError> {
-        let call = operations::list_annotations(id);
+        let call = generated_requests::list_annotations(id);
         self.send_json(&call.query("since", query.since).query("history", query.history)).await
     }
 
@@ -25,6 +25,6 @@ impl Client {
         id: &MaterialId,
         changes: &ChangeAnnotations,
     ) -> Result<ChangedAnnotations, ClientError> {
-        self.send_json(&operations::change_annotations(id, changes)?).await
+        self.send_json(&generated_requests::change_annotations(id, changes)?).await
     }
 }

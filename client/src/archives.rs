@@ -1,6 +1,6 @@
 //! API methods that move materials to and from archives.
 
-use crate::{Client, ClientError, operations};
+use crate::{Client, ClientError, generated_requests};
 use microtome_proto::{
     MaterialId,
     archive::{ArchiveListing, ArchiveRecovery, RecoverFromArchive},
@@ -13,7 +13,7 @@ impl Client {
     /// # Errors
     /// `conflict` if no archive is configured for the material, or a run uses it.
     pub async fn archive_material(&self, id: &MaterialId) -> Result<Material, ClientError> {
-        self.send_json(&operations::archive_material(id)).await
+        self.send_json(&generated_requests::archive_material(id)).await
     }
 
     /// `POST /v1/materials/{id}/unarchive`: starts restoring.
@@ -21,7 +21,7 @@ impl Client {
     /// # Errors
     /// Error codes include `not_found`.
     pub async fn unarchive_material(&self, id: &MaterialId) -> Result<Material, ClientError> {
-        self.send_json(&operations::unarchive_material(id)).await
+        self.send_json(&generated_requests::unarchive_material(id)).await
     }
 
     /// `GET /v1/recovery/archives/{name}`: lists a page of the materials in an archive that the cluster does not know there.
@@ -33,7 +33,7 @@ impl Client {
         name: &str,
         after: Option<&MaterialId>,
     ) -> Result<ArchiveListing, ClientError> {
-        self.send_json(&operations::list_unknown_in_archive(name).query("after", after)).await
+        self.send_json(&generated_requests::list_unknown_in_archive(name).query("after", after)).await
     }
 
     /// `POST /v1/recovery/archives/{name}`.
@@ -45,6 +45,6 @@ impl Client {
         name: &str,
         request: &RecoverFromArchive,
     ) -> Result<Vec<ArchiveRecovery>, ClientError> {
-        self.send_json(&operations::recover_from_archive(name, request)?).await
+        self.send_json(&generated_requests::recover_from_archive(name, request)?).await
     }
 }

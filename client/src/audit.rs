@@ -1,6 +1,6 @@
 //! API methods for filtering and exporting the audit log.
 
-use crate::{ByteStream, Client, ClientError, operations, search::with_fields};
+use crate::{ByteStream, Client, ClientError, generated_requests, search::with_fields};
 use microtome_proto::{
     account::AuditEntry,
     audit::{AuditFilter, AuditFormat},
@@ -17,7 +17,7 @@ impl Client {
         filter: &AuditFilter,
         query: &PageQuery,
     ) -> Result<Page<AuditEntry>, ClientError> {
-        self.send_json(&with_fields(with_fields(operations::list_audit(), filter), query)).await
+        self.send_json(&with_fields(with_fields(generated_requests::list_audit(), filter), query)).await
     }
 
     /// `GET /v1/audit/exports/{format}`: streams all matching entries.
@@ -26,6 +26,6 @@ impl Client {
     /// `forbidden` if the caller is not an administrator.
     pub async fn export_audit(&self, filter: &AuditFilter, format: AuditFormat) -> Result<ByteStream, ClientError> {
         let format = format.as_str();
-        self.stream(with_fields(operations::export_audit(format), filter)).await
+        self.stream(with_fields(generated_requests::export_audit(format), filter)).await
     }
 }

@@ -1,6 +1,6 @@
 //! API methods for nodes, coordinators, rebalancing, alerts and backups.
 
-use crate::{ByteStream, Client, ClientError, operations, transport::Call};
+use crate::{ByteStream, Client, ClientError, generated_requests, transport::Call};
 use microtome_proto::{
     CoordinatorId, NodeId,
     alert::Alerts,
@@ -18,7 +18,7 @@ impl Client {
     /// # Errors
     /// Fails if no server is reachable.
     pub async fn nodes(&self, query: &PageQuery) -> Result<Page<Node>, ClientError> {
-        self.page(operations::list_nodes(), query).await
+        self.page(generated_requests::list_nodes(), query).await
     }
 
     /// `GET /v1/nodes/{id}`.
@@ -26,7 +26,7 @@ impl Client {
     /// # Errors
     /// Error codes include `not_found`.
     pub async fn node(&self, id: &NodeId) -> Result<Node, ClientError> {
-        self.send_json(&operations::show_node(id)).await
+        self.send_json(&generated_requests::show_node(id)).await
     }
 
     /// `POST /v1/nodes/{id}/{cordon|uncordon|drain|remove}`. Idempotent.
@@ -40,10 +40,10 @@ impl Client {
         options: OperationOptions,
     ) -> Result<NodeOperationResult, ClientError> {
         let call = match operation {
-            Operation::Cordon => operations::cordon_node(id),
-            Operation::Uncordon => operations::uncordon_node(id),
-            Operation::Drain => operations::drain_node(id),
-            Operation::Remove => operations::remove_node(id),
+            Operation::Cordon => generated_requests::cordon_node(id),
+            Operation::Uncordon => generated_requests::uncordon_node(id),
+            Operation::Drain => generated_requests::drain_node(id),
+            Operation::Remove => generated_requests::remove_node(id),
         };
         self.send_json(&call.options(options)).await
     }
@@ -58,7 +58,7 @@ impl Client {
         for_s: u64,
         options: OperationOptions,
     ) -> Result<MaintenanceResult, ClientError> {
-        self.send_json(&operations::begin_maintenance(id, &BeginMaintenance { for_s })?.options(options)).await
+        self.send_json(&generated_requests::begin_maintenance(id, &BeginMaintenance { for_s })?.options(options)).await
     }
 
     /// `DELETE /v1/nodes/{id}/maintenance`: ends the maintenance window.
@@ -70,7 +70,7 @@ impl Client {
         id: &NodeId,
         options: OperationOptions,
     ) -> Result<MaintenanceResult, ClientError> {
-        self.send_json(&operations::end_maintenance(id).options(options)).await
+        self.send_json(&generated_requests::end_maintenance(id).options(options)).await
     }
 
     /// `POST /v1/cluster/rebalance`: moves replicas until disk usage is even.
@@ -78,7 +78,7 @@ impl Client {
     /// # Errors
     /// Fails if no server is reachable.
     pub async fn rebalance(&self, options: OperationOptions) -> Result<RebalanceResult, ClientError> {
-        self.send_json(&operations::rebalance().options(options)).await
+        self.send_json(&generated_requests::rebalance().options(options)).await
     }
 
     /// `DELETE /v1/cluster/rebalance`: stops rebalancing.
@@ -86,7 +86,7 @@ impl Client {
     /// # Errors
     /// Fails if no server is reachable.
     pub async fn stop_rebalance(&self) -> Result<(), ClientError> {
-        self.send(&operations::leave_as_it_is()).await.map(|_| ())
+        self.send(&generated_requests::leave_as_it_is()).await.map(|_| ())
     }
 
     /// Returns the candidate nodes for an upload of `size` bytes, best first.
@@ -94,7 +94,7 @@ impl Client {
     /// # Errors
     /// Fails if no server is reachable.
     pub async fn candidates(&self, size: u64) -> Result<Page<Candidate>, ClientError> {
-        self.send_json(&operations::list_candidates().query("size", Some(size))).await
+        self.send_json(&generated_requests::list_candidates().query("size", Some(size))).await
     }
 
     /// `GET /v1/cluster`.
@@ -102,7 +102,7 @@ impl Client {
     /// # Errors
     /// Fails if no server is reachable.
     pub async fn cluster(&self) -> Result<ClusterInfo, ClientError> {
-        self.send_json(&operations::show_cluster()).await
+        self.send_json(&generated_requests::show_cluster()).await
     }
 
     /// `POST /v1/coordinators`: adds a coordinator and returns all members. Repeating the call resumes it.
@@ -114,7 +114,7 @@ impl Client {
         new: &AddCoordinator,
         options: OperationOptions,
     ) -> Result<Vec<Coordinator>, ClientError> {
-        self.send_json(&operations::add_coordinator(new)?.options(options)).await
+        self.send_json(&generated_requests::add_coordinator(new)?.options(options)).await
     }
 
     /// `DELETE /v1/coordinators/{id}`: removes a coordinator and returns the remaining members.
@@ -126,7 +126,7 @@ impl Client {
         id: CoordinatorId,
         options: OperationOptions,
     ) -> Result<Vec<Coordinator>, ClientError> {
-        self.send_json(&operations::remove_coordinator(id).options(options)).await
+        self.send_json(&generated_requests::remove_coordinator(id).options(options)).await
     }
 
     /// `GET /v1/alerts`.
@@ -134,7 +134,7 @@ impl Client {
     /// # Errors
     /// `forbidden` if the caller is not an administrator.
     pub async fn alerts(&self) -> Result<Alerts, ClientError> {
-        self.send_json(&operations::list_alerts()).await
+        self.send_json(&generated_requests::list_alerts()).await
     }
 
     /// `GET /v1/cluster/backup`: streams a backup file, which ends with a hash of its contents.
@@ -142,7 +142,7 @@ impl Client {
     /// # Errors
     /// `forbidden` if the caller is not an administrator.
     pub async fn backup(&self) -> Result<ByteStream, ClientError> {
-        self.stream(operations::back_up_cluster()).await
+        self.stream(generated_requests::back_up_cluster()).await
     }
 }
 

@@ -1,7 +1,7 @@
 //! Resumable downloads with failover between replicas, verified against the material's hash.
 
 use crate::{
-    ByteStream, Client, ClientError, backoff::Backoff, materials::with_range, operations,
+    ByteStream, Client, ClientError, backoff::Backoff, generated_requests, materials::with_range,
     partial_download::PartialDownload,
 };
 use bytes::Bytes;
@@ -249,7 +249,7 @@ impl<'a> ReplicaReader<'a> {
     }
 
     async fn open(&mut self) -> Result<ByteStream, ClientError> {
-        let call = operations::get_file(&self.material.id);
+        let call = generated_requests::get_file(&self.material.id);
         let call = with_range(call, Some(self.range.clone())).once();
         let call = match self.replicas.get(self.source_index % (self.replicas.len() + 1)) {
             Some(base) => call.at(base),

@@ -1,6 +1,6 @@
 //! The stream of a cluster's changes.
 
-use crate::{ByteStream, Client, ClientError, operations};
+use crate::{ByteStream, Client, ClientError, generated_requests};
 use microtome_proto::event::Event;
 
 /// Maximum size of an event, in bytes.
@@ -20,7 +20,7 @@ impl Client {
     /// # Errors
     /// Error codes include `forbidden`.
     pub async fn events(&self) -> Result<Events, ClientError> {
-        Ok(Events { stream: self.stream(operations::listen()).await?, buffer: Vec::new() })
+        Ok(Events { stream: self.stream(generated_requests::listen()).await?, buffer: Vec::new() })
     }
 }
 

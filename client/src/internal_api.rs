@@ -1,6 +1,6 @@
 //! The internal API between nodes and coordinators. Requires a server token.
 
-use crate::{ByteStream, Client, ClientError, materials::with_range, operations, transport::Call};
+use crate::{ByteStream, Client, ClientError, generated_requests, materials::with_range, transport::Call};
 use microtome_proto::{
     MaterialId, NodeId, RunId,
     internal::{
@@ -95,7 +95,7 @@ impl Client {
     /// # Errors
     /// See [`Self::delete_material`].
     pub async fn delete_material_for(&self, material: &MaterialId, name: &str) -> Result<(), ClientError> {
-        let call = operations::delete_material(material);
+        let call = generated_requests::delete_material(material);
         // Omit a name that is not a valid header value.
         let call = match HeaderValue::try_from(name) {
             Ok(name) => call.header(HeaderName::from_static(ASKED_BY), name),

@@ -21,7 +21,7 @@ mod internal_api;
 mod materials;
 mod slides;
 #[rustfmt::skip]
-mod operations;
+mod generated_requests;
 mod partial_download;
 mod proxy_errors;
 mod recovery;

@@ -1,6 +1,6 @@
 //! API methods for materials and their files.
 
-use crate::{ByteStream, Client, ClientError, operations, transport::Call};
+use crate::{ByteStream, Client, ClientError, generated_requests, transport::Call};
 use microtome_proto::{
     MaterialId,
     hold::PatchHold,
@@ -16,7 +16,7 @@ impl Client {
     /// # Errors
     /// Error codes include `no_space`.
     pub async fn create_material(&self, request: &CreateMaterial) -> Result<Material, ClientError> {
-        self.send_json(&operations::create_material(request)?.idempotent()).await
+        self.send_json(&generated_requests::create_material(request)?.idempotent()).await
     }
 
     /// Like [`Self::create_material`], with an explicit idempotency key. All calls with the same `key` return the same
@@ -25,7 +25,7 @@ impl Client {
     /// # Errors
     /// Error codes include `no_space`.
     pub async fn create_material_once(&self, request: &CreateMaterial, key: &str) -> Result<Material, ClientError> {
-        self.send_json(&operations::create_material(request)?.idempotency_key(key)).await
+        self.send_json(&generated_requests::create_material(request)?.idempotency_key(key)).await
     }
 
     /// `GET /v1/materials/{id}`.
@@ -33,7 +33,7 @@ impl Client {
     /// # Errors
     /// Error codes include `not_found`.
     pub async fn material(&self, id: &MaterialId) -> Result<Material, ClientError> {
-        self.send_json(&operations::show_material(id)).await
+        self.send_json(&generated_requests::show_material(id)).await
     }
 
     /// `PUT /v1/materials/{id}/case`.
@@ -41,7 +41,7 @@ impl Client {
     /// # Errors
     /// Error codes include `forbidden` and `not_found`.
     pub async fn move_material(&self, id: &MaterialId, to: &MoveMaterial) -> Result<Material, ClientError> {
-        self.send_json(&operations::move_material(id, to)?).await
+        self.send_json(&generated_requests::move_material(id, to)?).await
     }
 
     /// `POST /v1/materials/{id}/trash`.
@@ -49,7 +49,7 @@ impl Client {
     /// # Errors
     /// Error codes include `forbidden` and `conflict`.
     pub async fn trash_material(&self, id: &MaterialId) -> Result<Material, ClientError> {
-        self.send_json(&operations::trash_material(id)).await
+        self.send_json(&generated_requests::trash_material(id)).await
     }
 
     /// `POST /v1/materials/{id}/restore`.
@@ -57,7 +57,7 @@ impl Client {
     /// # Errors
     /// Error codes include `forbidden` and `conflict`.
     pub async fn restore_material(&self, id: &MaterialId) -> Result<Material, ClientError> {
-        self.send_json(&operations::restore_material(id)).await
+        self.send_json(&generated_requests::restore_material(id)).await
     }
 
     /// Fetches a page of `GET /v1/materials`.
@@ -65,7 +65,7 @@ impl Client {
     /// # Errors
     /// Fails if no server is reachable.
     pub async fn materials(&self, query: &PageQuery) -> Result<Page<Material>, ClientError> {
-        self.page(operations::list_materials(), query).await
+        self.page(generated_requests::list_materials(), query).await
     }
 
     /// Fetches a page of the materials with the given metadata, optionally limited to one space.
@@ -78,7 +78,7 @@ impl Client {
         space: Option<&str>,
         query: &PageQuery,
     ) -> Result<Page<Material>, ClientError> {
-        let call = operations::list_materials().query("space", space);
+        let call = generated_requests::list_materials().query("space", space);
         let call = metadata.iter().fold(call, |call, (key, value)| call.query("where", Some(format!("{key}={value}"))));
         self.page(call, query).await
     }
@@ -88,7 +88,7 @@ impl Client {
     /// # Errors
     /// Error codes include `not_found`.
     pub async fn patch_material(&self, id: &MaterialId, patch: &PatchMaterial) -> Result<Material, ClientError> {
-        self.send_json(&operations::update_material(id, patch)?).await
+        self.send_json(&generated_requests::update_material(id, patch)?).await
     }
 
     /// `DELETE /v1/materials/{id}`.
@@ -96,7 +96,7 @@ impl Client {
     /// # Errors
     /// Error codes include `not_found`.
     pub async fn delete_material(&self, id: &MaterialId) -> Result<(), ClientError> {
-        self.send_delete(&operations::delete_material(id)).await
+        self.send_delete(&generated_requests::delete_material(id)).await
     }
 
     /// Streams the original file, or a range of it, from any replica.
@@ -104,7 +104,7 @@ impl Client {
     /// # Errors
     /// Error codes include `not_found` and `range_not_satisfiable`.
     pub async fn file(&self, id: &MaterialId, range: Option<Range<u64>>) -> Result<ByteStream, ClientError> {
-        self.stream(with_range(operations::get_file(id), range)).await
+        self.stream(with_range(generated_requests::get_file(id), range)).await
     }
 
     /// Requests the first byte of a file without waiting for a retry. This starts the restore of an archived material.
@@ -112,7 +112,7 @@ impl Client {
     /// # Errors
     /// A problem with the status 503 while the file cannot be read.
     pub async fn probe_file(&self, id: &MaterialId) -> Result<(), ClientError> {
-        self.send(&with_range(operations::get_file(id), Some(0..1)).once()).await.map(drop)
+        self.send(&with_range(generated_requests::get_file(id), Some(0..1)).once()).await.map(drop)
     }
 
     /// `PATCH /v1/materials/{id}/hold`.
@@ -120,7 +120,7 @@ impl Client {
     /// # Errors
     /// `forbidden` if the caller is not an administrator.
     pub async fn patch_hold(&self, id: &MaterialId, patch: &PatchHold) -> Result<Material, ClientError> {
-        self.send_json(&operations::hold_material(id, patch)?).await
+        self.send_json(&generated_requests::hold_material(id, patch)?).await
     }
 }
 

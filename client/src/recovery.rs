@@ -1,6 +1,6 @@
 //! API methods for files that exist on nodes but are missing from the cluster state.
 
-use crate::{Client, ClientError, operations, transport::Call};
+use crate::{Client, ClientError, generated_requests, transport::Call};
 use microtome_proto::{
     MaterialId, NodeId,
     recovery::{DescriptionsRequest, MaterialDescription, Recover, RecoveryPage},
@@ -12,7 +12,7 @@ impl Client {
     /// # Errors
     /// `forbidden` if the caller is not an administrator.
     pub async fn unknown_files(&self, after: Option<&MaterialId>) -> Result<RecoveryPage, ClientError> {
-        self.send_json(&operations::list_unknown().query("after", after)).await
+        self.send_json(&generated_requests::list_unknown().query("after", after)).await
     }
 
     /// `POST /v1/recovery`.
@@ -20,7 +20,7 @@ impl Client {
     /// # Errors
     /// `not_found` if a file to be deleted is not among the unknown ones.
     pub async fn recover(&self, request: &Recover) -> Result<RecoveryPage, ClientError> {
-        self.send_json(&operations::recover(request)?).await
+        self.send_json(&generated_requests::recover(request)?).await
     }
 
     /// Fetches the material descriptions that a node stores next to its replicas.

@@ -1,6 +1,6 @@
 //! API methods for pipelines, runs, batches and schedules.
 
-use crate::{ByteStream, Client, ClientError, operations};
+use crate::{ByteStream, Client, ClientError, generated_requests};
 use microtome_proto::{
     BatchId, MaterialId, RunId, ScheduleId,
     batch::{Batch, CreateBatch, CreateSchedule, PatchSchedule, Schedule},
@@ -15,7 +15,7 @@ impl Client {
     /// # Errors
     /// Fails if no server is reachable.
     pub async fn pipelines(&self) -> Result<Page<Pipeline>, ClientError> {
-        self.send_json(&operations::list_pipelines()).await
+        self.send_json(&generated_requests::list_pipelines()).await
     }
 
     /// `GET /v1/pipelines/{id}`. Accepts an ID, `NAME@VERSION`, or `NAME` for the latest version.
@@ -23,7 +23,7 @@ impl Client {
     /// # Errors
     /// Error codes include `not_found`.
     pub async fn pipeline(&self, name: &str) -> Result<Pipeline, ClientError> {
-        self.send_json(&operations::show_pipeline(name)).await
+        self.send_json(&generated_requests::show_pipeline(name)).await
     }
 
     /// `POST /v1/pipelines`: installs a previously uploaded package.
@@ -31,7 +31,10 @@ impl Client {
     /// # Errors
     /// `conflict` if the package already belongs to another pipeline.
     pub async fn install_pipeline(&self, package: &MaterialId) -> Result<Pipeline, ClientError> {
-        self.send_json(&operations::install_pipeline(&InstallPipeline { package: package.clone() })?.idempotent()).await
+        self.send_json(
+            &generated_requests::install_pipeline(&InstallPipeline { package: package.clone() })?.idempotent(),
+        )
+        .await
     }
 
     /// `DELETE /v1/pipelines/{id}`.
@@ -39,7 +42,7 @@ impl Client {
     /// # Errors
     /// `conflict` if the pipeline has unfinished runs.
     pub async fn remove_pipeline(&self, name: &str) -> Result<(), ClientError> {
-        self.send_delete(&operations::remove_pipeline(name)).await
+        self.send_delete(&generated_requests::remove_pipeline(name)).await
     }
 
     /// `POST /v1/runs`.
@@ -47,7 +50,7 @@ impl Client {
     /// # Errors
     /// Error codes include `bad_run`.
     pub async fn create_run(&self, request: &CreateRun) -> Result<Run, ClientError> {
-        self.send_json(&operations::create_run(request)?.idempotent()).await
+        self.send_json(&generated_requests::create_run(request)?.idempotent()).await
     }
 
     /// `GET /v1/runs/{id}`.
@@ -55,7 +58,7 @@ impl Client {
     /// # Errors
     /// Error codes include `not_found`.
     pub async fn run(&self, id: &RunId) -> Result<Run, ClientError> {
-        self.send_json(&operations::show_run(id)).await
+        self.send_json(&generated_requests::show_run(id)).await
     }
 
     /// Fetches a page of `GET /v1/runs`.
@@ -63,7 +66,7 @@ impl Client {
     /// # Errors
     /// Fails if no server is reachable.
     pub async fn runs(&self, query: &PageQuery) -> Result<Page<Run>, ClientError> {
-        self.page(operations::list_runs(), query).await
+        self.page(generated_requests::list_runs(), query).await
     }
 
     /// `POST /v1/runs/{id}/pause`.
@@ -71,7 +74,7 @@ impl Client {
     /// # Errors
     /// `conflict` if its program has ended.
     pub async fn pause_run(&self, id: &RunId) -> Result<Run, ClientError> {
-        self.send_json(&operations::pause_run(id)).await
+        self.send_json(&generated_requests::pause_run(id)).await
     }
 
     /// `POST /v1/runs/{id}/resume`.
@@ -79,7 +82,7 @@ impl Client {
     /// # Errors
     /// `conflict` if the run is not paused.
     pub async fn resume_run(&self, id: &RunId) -> Result<Run, ClientError> {
-        self.send_json(&operations::resume_run(id)).await
+        self.send_json(&generated_requests::resume_run(id)).await
     }
 
     /// `POST /v1/runs/{id}/cancel`.
@@ -87,7 +90,7 @@ impl Client {
     /// # Errors
     /// `conflict` if it has already finished.
     pub async fn cancel_run(&self, id: &RunId) -> Result<Run, ClientError> {
-        self.send_json(&operations::cancel_run(id)).await
+        self.send_json(&generated_requests::cancel_run(id)).await
     }
 
     /// `GET /v1/runs/{id}/logs/{stream}`: streams a log from `offset`, with `follow` until the run finishes.
@@ -101,7 +104,7 @@ impl Client {
         offset: u64,
         follow: bool,
     ) -> Result<ByteStream, ClientError> {
-        let call = operations::get_log(id, stream);
+        let call = generated_requests::get_log(id, stream);
         self.stream(call.query("offset", Some(offset)).query("follow", follow.then_some(true))).await
     }
 
@@ -110,7 +113,7 @@ impl Client {
     /// # Errors
     /// Error codes include `bad_run`.
     pub async fn create_batch(&self, request: &CreateBatch) -> Result<Batch, ClientError> {
-        self.send_json(&operations::create_batch(request)?.idempotent()).await
+        self.send_json(&generated_requests::create_batch(request)?.idempotent()).await
     }
 
     /// `GET /v1/batches/{id}`.
@@ -118,7 +121,7 @@ impl Client {
     /// # Errors
     /// Error codes include `not_found`.
     pub async fn batch(&self, id: &BatchId) -> Result<Batch, ClientError> {
-        self.send_json(&operations::show_batch(id)).await
+        self.send_json(&generated_requests::show_batch(id)).await
     }
 
     /// Fetches a page of `GET /v1/batches`.
@@ -126,7 +129,7 @@ impl Client {
     /// # Errors
     /// Fails if no server is reachable.
     pub async fn batches(&self, query: &PageQuery) -> Result<Page<Batch>, ClientError> {
-        self.page(operations::list_batches(), query).await
+        self.page(generated_requests::list_batches(), query).await
     }
 
     /// Fetches a page of `GET /v1/batches/{id}/runs`.
@@ -134,7 +137,7 @@ impl Client {
     /// # Errors
     /// Error codes include `not_found`.
     pub async fn batch_runs(&self, id: &BatchId, query: &PageQuery) -> Result<Page<Run>, ClientError> {
-        self.page(operations::list_batch_runs(id), query).await
+        self.page(generated_requests::list_batch_runs(id), query).await
     }
 
     /// `POST /v1/batches/{id}/cancel`.
@@ -142,7 +145,7 @@ impl Client {
     /// # Errors
     /// `conflict` if it has already finished.
     pub async fn cancel_batch(&self, id: &BatchId) -> Result<Batch, ClientError> {
-        self.send_json(&operations::cancel_batch(id)).await
+        self.send_json(&generated_requests::cancel_batch(id)).await
     }
 
     /// `POST /v1/schedules`.
@@ -150,7 +153,7 @@ impl Client {
     /// # Errors
     /// `bad_request` if the cron expression is invalid.
     pub async fn create_schedule(&self, request: &CreateSchedule) -> Result<Schedule, ClientError> {
-        self.send_json(&operations::create_schedule(request)?.idempotent()).await
+        self.send_json(&generated_requests::create_schedule(request)?.idempotent()).await
     }
 
     /// `GET /v1/schedules`.
@@ -158,7 +161,7 @@ impl Client {
     /// # Errors
     /// Fails if no server is reachable.
     pub async fn schedules(&self) -> Result<Page<Schedule>, ClientError> {
-        self.send_json(&operations::list_schedules()).await
+        self.send_json(&generated_requests::list_schedules()).await
     }
 
     /// `PATCH /v1/schedules/{id}`.
@@ -166,7 +169,7 @@ impl Client {
     /// # Errors
     /// Error codes include `not_found`.
     pub async fn patch_schedule(&self, id: &ScheduleId, patch: &PatchSchedule) -> Result<Schedule, ClientError> {
-        self.send_json(&operations::update_schedule(id, patch)?).await
+        self.send_json(&generated_requests::update_schedule(id, patch)?).await
     }
 
     /// `POST /v1/schedules/{id}/run`: starts the schedule's batch now. Not retried, because each request starts one.
@@ -174,7 +177,7 @@ impl Client {
     /// # Errors
     /// `conflict` if the previous batch is still in progress.
     pub async fn run_schedule(&self, id: &ScheduleId) -> Result<Schedule, ClientError> {
-        self.send_json(&operations::run_schedule(id).once()).await
+        self.send_json(&generated_requests::run_schedule(id).once()).await
     }
 
     /// `DELETE /v1/schedules/{id}`.
@@ -182,6 +185,6 @@ impl Client {
     /// # Errors
     /// Error codes include `not_found`.
     pub async fn delete_schedule(&self, id: &ScheduleId) -> Result<(), ClientError> {
-        self.send_delete(&operations::delete_schedule(id)).await
+        self.send_delete(&generated_requests::delete_schedule(id)).await
     }
 }

@@ -1,6 +1,6 @@
 //! API methods that search materials and cases.
 
-use crate::{Client, ClientError, operations, transport::Call};
+use crate::{Client, ClientError, generated_requests, transport::Call};
 use microtome_proto::search::{CaseSearch, FoundCase, FoundMaterial, MaterialSearch, SearchPage};
 use serde::Serialize;
 use serde_json::Value;
@@ -11,7 +11,7 @@ impl Client {
     /// # Errors
     /// Error codes include `bad_request`.
     pub async fn search_materials(&self, search: &MaterialSearch) -> Result<SearchPage<FoundMaterial>, ClientError> {
-        self.send_json(&with_fields(operations::search_materials(), search)).await
+        self.send_json(&with_fields(generated_requests::search_materials(), search)).await
     }
 
     /// `GET /v1/search/cases`.
@@ -19,7 +19,7 @@ impl Client {
     /// # Errors
     /// Error codes include `bad_request`.
     pub async fn search_cases(&self, search: &CaseSearch) -> Result<SearchPage<FoundCase>, ClientError> {
-        self.send_json(&with_fields(operations::search_cases(), search)).await
+        self.send_json(&with_fields(generated_requests::search_cases(), search)).await
     }
 }
 

@@ -1,6 +1,6 @@
 //! API methods for the properties and tiles of slides.
 
-use crate::{Client, ClientError, operations};
+use crate::{Client, ClientError, generated_requests};
 use bytes::Bytes;
 use microtome_proto::{MaterialId, slide::SlideInfo};
 
@@ -21,7 +21,7 @@ impl Client {
     /// # Errors
     /// Error codes include `not_a_slide` and `unsupported_slide`.
     pub async fn slide_info(&self, id: &MaterialId) -> Result<SlideInfo, ClientError> {
-        self.send_json(&operations::get_slide(id)).await
+        self.send_json(&generated_requests::get_slide(id)).await
     }
 
     /// Fetches a tile of the slide's native grid from the node at `from`, or from any replica.
@@ -36,7 +36,7 @@ impl Client {
         column: u32,
         row: u32,
     ) -> Result<Tile, ClientError> {
-        let call = operations::get_tile(id, level, column, row);
+        let call = generated_requests::get_tile(id, level, column, row);
         let response = self.send(&if let Some(base) = from { call.at(base) } else { call }).await?;
         let native = response.headers.get("microtome-tile").is_some_and(|kind| kind == "native");
         Ok(Tile { jpeg: response.body, native, server: response.server })

@@ -1,6 +1,6 @@
 //! API methods for spaces and their files.
 
-use crate::{Client, ClientError, operations};
+use crate::{Client, ClientError, generated_requests};
 use microtome_proto::{
     limits::PAGE_ITEMS_MAX,
     material::Material,
@@ -15,7 +15,7 @@ impl Client {
     /// # Errors
     /// Fails if no server is reachable.
     pub async fn spaces(&self, query: &PageQuery) -> Result<Page<Space>, ClientError> {
-        self.page(operations::list_spaces(), query).await
+        self.page(generated_requests::list_spaces(), query).await
     }
 
     /// `GET /v1/spaces/{space}`.
@@ -23,7 +23,7 @@ impl Client {
     /// # Errors
     /// Error codes include `not_found`.
     pub async fn space(&self, name: &str) -> Result<Space, ClientError> {
-        self.send_json(&operations::show_space(name)).await
+        self.send_json(&generated_requests::show_space(name)).await
     }
 
     #[doc(hidden)]
@@ -43,7 +43,7 @@ impl Client {
     /// # Errors
     /// Error codes include `forbidden`.
     pub async fn put_space(&self, name: &str, description: &PatchSpace) -> Result<Space, ClientError> {
-        self.send_json(&operations::describe_space(name, description)?).await
+        self.send_json(&generated_requests::describe_space(name, description)?).await
     }
 
     /// `PATCH /v1/spaces/{space}`.
@@ -51,7 +51,7 @@ impl Client {
     /// # Errors
     /// Error codes include `not_found`.
     pub async fn patch_space(&self, name: &str, patch: &PatchSpace) -> Result<Space, ClientError> {
-        self.send_json(&operations::update_space(name, patch)?).await
+        self.send_json(&generated_requests::update_space(name, patch)?).await
     }
 
     /// `POST /v1/spaces/{space}/arrivals`: sends one notification that files have arrived.
@@ -59,7 +59,7 @@ impl Client {
     /// # Errors
     /// `bad_request` if a recipient is not allowed.
     pub async fn notify_arrival(&self, space: &str, notice: &ArrivalNotice) -> Result<(), ClientError> {
-        self.send(&operations::tell_arrival(space, notice)?).await.map(drop)
+        self.send(&generated_requests::tell_arrival(space, notice)?).await.map(drop)
     }
 
     /// `DELETE /v1/spaces/{space}`.
@@ -67,7 +67,7 @@ impl Client {
     /// # Errors
     /// `conflict` if the space is not empty.
     pub async fn delete_space(&self, name: &str) -> Result<(), ClientError> {
-        self.send_delete(&operations::delete_space(name)).await
+        self.send_delete(&generated_requests::delete_space(name)).await
     }
 
     /// Fetches a page of the materials in a space.
@@ -75,7 +75,7 @@ impl Client {
     /// # Errors
     /// Error codes include `forbidden`.
     pub async fn materials_in(&self, space: &str, query: &PageQuery) -> Result<Page<Material>, ClientError> {
-        let call = operations::list_materials().query("space", Some(space));
+        let call = generated_requests::list_materials().query("space", Some(space));
         self.page(call, query).await
     }
 
@@ -85,7 +85,7 @@ impl Client {
     /// Error codes include `forbidden`.
     pub async fn files(&self, space: &str, query: &FilesQuery) -> Result<SpaceFiles, ClientError> {
         let FilesQuery { prefix, delimiter, limit, cursor } = query;
-        let call = operations::list_files_of_space(space).query("prefix", prefix.as_deref());
+        let call = generated_requests::list_files_of_space(space).query("prefix", prefix.as_deref());
         let call = call.query("delimiter", delimiter.as_deref()).query("limit", *limit);
         self.send_json(&call.query("cursor", cursor.as_deref())).await
     }

@@ -422,12 +422,12 @@ impl FailedAttempt {
 
 #[cfg(test)]
 mod tests {
-    use crate::operations;
+    use crate::generated_requests;
 
     #[test]
     fn a_path_parameter_is_encoded_as_one_segment() {
-        assert_eq!(operations::show_space("lab-7_b~").path, "/v1/spaces/lab-7_b~");
-        assert_eq!(operations::show_space("partners/bob").path, "/v1/spaces/partners%2Fbob");
-        assert_eq!(operations::show_space(".. ä?").path, "/v1/spaces/%2E%2E%20%C3%A4%3F");
+        assert_eq!(generated_requests::show_space("lab-7_b~").path, "/v1/spaces/lab-7_b~");
+        assert_eq!(generated_requests::show_space("partners/bob").path, "/v1/spaces/partners%2Fbob");
+        assert_eq!(generated_requests::show_space(".. ä?").path, "/v1/spaces/%2E%2E%20%C3%A4%3F");
     }
 }

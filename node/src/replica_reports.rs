@@ -65,7 +65,7 @@ impl ReplicaStore {
             let stop = store.stop.clone();
             tokio::select! {
                 () = stop.cancelled() => ReportOutcome::NotSent,
-                heard = send_report(&store, &material, &report) => heard,
+                outcome = send_report(&store, &material, &report) => outcome,
             }
         }))
     }

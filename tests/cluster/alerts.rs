@@ -22,7 +22,7 @@ fn count(webhook: &Sink, kind: &str, is_end: bool) -> usize {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_outage_is_told_once_at_its_beginning_and_end_also_by_another_leader() {
+async fn an_outage_is_reported_once_at_its_beginning_and_end_also_by_another_leader() {
     let (mail, webhook, slack, teams) =
         (Sink::smtp().await, Sink::webhook().await, Sink::webhook().await, Sink::webhook().await);
     let config = format!(

@@ -12,7 +12,7 @@
 //! | `commands` | log entries | [`command`] |
 //! | `apply` | changes the state for a log entry | [`apply`] |
 //! | `plan` | the commands that the leader proposes automatically | [`plan`] |
-//! | `views` | API responses | [`views`] |
+//! | `views` | API responses | [`view_context`] |
 
 pub mod access;
 pub mod accounts;

@@ -7,7 +7,7 @@ use super::{
     internal::{self, raft},
     leader_forwarding::{self, Forwarding},
     metrics,
-    openapi::{self, builder::Operation, tags},
+    openapi::{self, route_declaration::Operation, tags},
     pipelines, recovery,
     spaces::{migrated_url_redirects, put_file},
     swift, uploads,

@@ -4,13 +4,13 @@
 //! that it was made for, so `apply` rejects it after a password change. Failed attempts are counted in the leader's
 //! memory.
 
-mod account_settings;
+mod accounts_config;
 mod invitation_token;
 mod passwords;
 mod rate_limit;
 mod refresh_token;
 
-pub use account_settings::{AccountSettings, UnusedAccountPolicy};
+pub use accounts_config::{AccountSettings, UnusedAccountPolicy};
 pub(crate) use invitation_token::InvitationToken;
 pub(crate) use passwords::{Passwords, password_digest};
 pub(crate) use rate_limit::AttemptLimiter;

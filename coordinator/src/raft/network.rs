@@ -52,7 +52,7 @@ pub(crate) struct Peers {
     /// Configured URLs. They take precedence over those in the log.
     urls: BTreeMap<CoordinatorId, String>,
     cluster: Mutex<Option<ClusterId>>,
-    /// See [`FoundingRecord::lineage`](crate::core::cluster::origin::FoundingRecord::lineage); none while it is not known.
+    /// See [`FoundingRecord::lineage`](crate::core::cluster::create_or_restore::FoundingRecord::lineage); none while it is not known.
     lineage: OnceLock<Option<String>>,
     /// This coordinator's protocol version.
     pub(crate) protocol: u32,

@@ -1,7 +1,7 @@
 //! The scrub: a rate-limited pass over all stored data that finds and repairs damage before a reader meets it.
 //!
 //! It bypasses the page cache and resumes where it stopped after a restart. Damage that cannot be repaired immediately
-//! is recorded and retried by [`repair`](crate::repair).
+//! is recorded and retried by [`repair`](crate::background_repair).
 
 mod progress;
 

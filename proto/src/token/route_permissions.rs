@@ -72,9 +72,20 @@ pub enum Denied {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Allowed {
     /// Allowed without a look at the cluster state.
-    Whatever,
+    Always,
     /// Depends on the permissions in the cluster state, so a coordinator has to decide.
-    ByBooks,
+    DependsOnState,
+}
+
+#[allow(non_upper_case_globals)]
+impl Allowed {
+    #[doc(hidden)]
+    #[deprecated(note = "renamed to `Always`")]
+    pub const Whatever: Self = Self::Always;
+
+    #[doc(hidden)]
+    #[deprecated(note = "renamed to `DependsOnState`")]
+    pub const ByBooks: Self = Self::DependsOnState;
 }
 
 impl From<Denied> for Problem {
@@ -92,30 +103,30 @@ impl Bearer {
     pub fn may(&self, method: &Method, path: &str) -> Result<Allowed, Denied> {
         let reads = matches!(*method, Method::GET | Method::HEAD);
         match (self.role, PathKind::of(path)) {
-            (Role::Server, _) => Ok(Allowed::Whatever),
+            (Role::Server, _) => Ok(Allowed::Always),
             (_, PathKind::Internal) => Err(Denied::ServersOnly),
-            (Role::Administrator, _) => Ok(Allowed::Whatever),
+            (Role::Administrator, _) => Ok(Allowed::Always),
             // The node that has the upload checks its owner.
-            (Role::User | Role::Member, PathKind::Upload) => Ok(Allowed::Whatever),
-            (Role::User | Role::Member, _) => Ok(Allowed::ByBooks),
-            (Role::Uploader, PathKind::UploadCreation) if *method == Method::POST => Ok(Allowed::Whatever),
+            (Role::User | Role::Member, PathKind::Upload) => Ok(Allowed::Always),
+            (Role::User | Role::Member, _) => Ok(Allowed::DependsOnState),
+            (Role::Uploader, PathKind::UploadCreation) if *method == Method::POST => Ok(Allowed::Always),
             // The node checks the owner. POST may carry a method override.
             (Role::Uploader, PathKind::Upload)
                 if matches!(*method, Method::HEAD | Method::PATCH | Method::DELETE | Method::POST) =>
             {
-                Ok(Allowed::Whatever)
+                Ok(Allowed::Always)
             }
             // The cluster state decides whether it may upload to this space.
-            (Role::Uploader, PathKind::Space) if *method == Method::PUT => Ok(Allowed::ByBooks),
-            (Role::Uploader, PathKind::Candidates) if reads => Ok(Allowed::Whatever),
+            (Role::Uploader, PathKind::Space) if *method == Method::PUT => Ok(Allowed::DependsOnState),
+            (Role::Uploader, PathKind::Candidates) if reads => Ok(Allowed::Always),
             (Role::Uploader, _) => Err(Denied::UploadsOnly),
             (Role::Viewer, PathKind::Material(_)) if !reads => Err(Denied::ReadsOnly),
             (Role::Viewer, PathKind::Material(id)) => match &self.material {
-                Some(own) if own.as_str() == id => Ok(Allowed::Whatever),
+                Some(own) if own.as_str() == id => Ok(Allowed::Always),
                 _ => Err(Denied::OtherMaterial),
             },
             (Role::Viewer, _) => Err(Denied::ReadsOnly),
-            (Role::Metrics, _) if reads && path == "/metrics" => Ok(Allowed::Whatever),
+            (Role::Metrics, _) if reads && path == "/metrics" => Ok(Allowed::Always),
             (Role::Metrics, _) => Err(Denied::MetricsOnly),
         }
     }
@@ -169,7 +180,7 @@ mod tests {
     fn may(role: Role, request: &str) -> Result<(), Denied> {
         let (method, path) = request.split_once(' ').unwrap();
         let allowed = bearer(role).may(&method.parse().unwrap(), path)?;
-        assert_eq!(allowed, Allowed::Whatever, "{request}");
+        assert_eq!(allowed, Allowed::Always, "{request}");
         Ok(())
     }
 
@@ -263,7 +274,7 @@ mod tests {
             let (method, path) = request.split_once(' ').unwrap();
             bearer(Role::Uploader).may(&method.parse().unwrap(), path)
         };
-        assert_eq!(may("PUT /v1/spaces/lab/files/a/b.pdf"), Ok(Allowed::ByBooks));
+        assert_eq!(may("PUT /v1/spaces/lab/files/a/b.pdf"), Ok(Allowed::DependsOnState));
         for request in [
             "GET /v1/spaces/lab/files/a/b.pdf",
             "HEAD /v1/spaces/lab/files/a/b.pdf",
@@ -311,9 +322,9 @@ mod tests {
             for request in
                 PIXELS.into_iter().chain(["DELETE /v1/materials/m-1", "POST /v1/materials", "GET /v1/cluster"])
             {
-                assert_eq!(may(request), Ok(Allowed::ByBooks), "{request}");
+                assert_eq!(may(request), Ok(Allowed::DependsOnState), "{request}");
             }
-            assert_eq!(may("PATCH /v1/uploads/m-1"), Ok(Allowed::Whatever));
+            assert_eq!(may("PATCH /v1/uploads/m-1"), Ok(Allowed::Always));
             assert_eq!(may("GET /internal/v1/materials/m-1"), Err(Denied::ServersOnly));
         }
     }

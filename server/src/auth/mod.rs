@@ -4,7 +4,7 @@
 //! description, login and `OPTIONS`, which browsers send without one. A cluster with neither checks nothing and may
 //! listen only on loopback ([`Auth::check_address`]).
 //!
-//! Each server verifies tokens locally ([`keys`]), so a tile request involves no other server. The fast path accepts
+//! Each server verifies tokens locally ([`verifying_keys`]), so a tile request involves no other server. The fast path accepts
 //! only cached tokens and leaves signature checks to the router. Permissions by role are in
 //! [`Bearer::may`](microtome_proto::token::Bearer::may).
 //!
@@ -133,7 +133,7 @@ impl Auth {
             return check_origin(Role::Administrator, method, headers).ok().map(|()| Caller::unrestricted());
         };
         let bearer = state.keys.cached(token(method, uri, headers)?, now_s())?;
-        let is_allowed = bearer.may(method, uri.path()) == Ok(Allowed::Whatever);
+        let is_allowed = bearer.may(method, uri.path()) == Ok(Allowed::Always);
         is_allowed.then_some(Caller { bearer: Some(bearer), needs_permission_check: false })
     }
 
@@ -187,7 +187,7 @@ impl Auth {
             // The overriding method is the one that takes effect.
             allowed = bearer.may(&overridden, uri.path())?;
         }
-        Ok(Caller { bearer: Some(bearer), needs_permission_check: allowed == Allowed::ByBooks })
+        Ok(Caller { bearer: Some(bearer), needs_permission_check: allowed == Allowed::DependsOnState })
     }
 
     /// Returns a token for requests to other servers, if tokens are checked.

@@ -7,7 +7,7 @@
 mod blended_channels;
 mod clipped;
 mod color_tags;
-mod downscaled_levels;
+mod downscaled_jpeg_levels;
 mod jpeg_restart_markers;
 mod mosaic;
 mod old_jpeg_header;
@@ -19,7 +19,7 @@ mod standalone;
 mod tiff_tiles;
 mod tile_format;
 
-pub(crate) use downscaled_levels::{Halved, JpegPieces};
+pub(crate) use downscaled_jpeg_levels::{Halved, JpegPieces};
 pub(crate) use jpeg_restart_markers::RestartIndex;
 pub(crate) use mosaic::MosaicArea;
 pub(crate) use retiled::PieceSource;

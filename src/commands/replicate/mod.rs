@@ -1,6 +1,6 @@
 //! `replicate`: copies a space to another cluster.
 //!
-//! The command keeps no state of its own. Each [`round`] lists both spaces and copies what the target lacks, so it can
+//! The command keeps no state of its own. Each [`sync_round`] lists both spaces and copies what the target lacks, so it can
 //! be killed at any time and repeated on any machine.
 
 mod copy;

@@ -12,7 +12,7 @@ async fn read_until_event(stream: &mut Response, case: &Value) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn only_its_team_is_told_that_a_case_has_changed() {
+async fn only_its_team_is_notified_that_a_case_has_changed() {
     let cluster = start_with_auth(1, 0).await;
     let (ada, eve) = (new_user(&cluster, "ada").await, new_user(&cluster, "eve").await);
     let events = cluster.http.get(format!("{}/v1/events", cluster.coordinators[0].url));

@@ -7,8 +7,8 @@ use microtome_coordinator::{
     core::{
         accounts::{
             commands::AccountCommand,
-            lifecycle_commands::{NewUser, UserLifecycleCommand},
             records::StoredPasswordHash,
+            registration_and_removal_commands::{NewUser, UserLifecycleCommand},
         },
         apply::apply,
         command::{Command, Proposal},

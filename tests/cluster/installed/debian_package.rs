@@ -4,7 +4,7 @@ use super::{
     debian_machine,
     manual_commands::Page,
     setup::assert_serves_tile,
-    test_servers::{Server, Site, until},
+    test_servers::{Server, TestServers, until},
 };
 use crate::support::slides;
 use std::{
@@ -34,7 +34,7 @@ fn output_of_probe(server: &Server) -> String {
 #[test]
 #[ignore = "needs 'cargo xtask debian'"]
 fn the_package_is_installed_upgraded_and_removed_without_losing_data() {
-    let (site, page) = (Site::new(1), Page::read("install.md"));
+    let (site, page) = (TestServers::new(1), Page::read("install.md"));
     let server = &site.servers[0];
     write_slide(server);
     let start = Instant::now();
@@ -69,7 +69,7 @@ fn the_package_is_installed_upgraded_and_removed_without_losing_data() {
 #[test]
 #[ignore = "needs 'cargo xtask debian'"]
 fn the_archive_provides_the_same_services() {
-    let (site, page) = (Site::new(1), Page::read("install.md"));
+    let (site, page) = (TestServers::new(1), Page::read("install.md"));
     let server = &site.servers[0];
     debian_machine::download(&server.home, ".tar.gz");
     page.run(8, server);
@@ -82,7 +82,7 @@ fn the_archive_provides_the_same_services() {
 #[test]
 #[ignore = "needs 'cargo xtask debian'"]
 fn the_services_are_confined_and_pipelines_run_in_their_sandbox() {
-    let site = Site::with_cluster(1, 1);
+    let site = TestServers::with_cluster(1, 1);
     let server = &site.servers[0];
     let node = server.run("systemctl show --value --property MainPID microtome-node");
     let status = server.run(&format!("cat /proc/{}/status", node.trim()));
@@ -110,7 +110,7 @@ fn the_services_are_confined_and_pipelines_run_in_their_sandbox() {
 #[test]
 #[ignore = "needs 'cargo xtask debian'"]
 fn container_pipelines_run_once_the_unit_allows_it() {
-    let (site, page) = (Site::with_cluster(1, 1), Page::read("install.md"));
+    let (site, page) = (TestServers::with_cluster(1, 1), Page::read("install.md"));
     let server = &site.servers[0];
     page.run(6, server);
     server.run(
@@ -128,7 +128,7 @@ fn container_pipelines_run_once_the_unit_allows_it() {
 #[test]
 #[ignore = "needs 'cargo xtask debian'"]
 fn the_services_wait_for_the_disk_of_their_data_folder() {
-    let site = Site::installed(1);
+    let site = TestServers::installed(1);
     let server = &site.servers[0];
     assert!(server.fail("microtome setup --first --data-dir /home/data").contains("cannot write below /home"));
     server.run(

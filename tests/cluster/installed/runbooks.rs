@@ -2,7 +2,7 @@
 
 use super::{
     manual_commands::Page,
-    test_servers::{Server, Site, until},
+    test_servers::{Server, TestServers, until},
 };
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair, date_time_ymd};
 use std::fs;
@@ -11,7 +11,7 @@ const LEN: usize = 100_000;
 
 #[test]
 fn a_disk_is_full() {
-    let (mut site, page) = (Site::installed(3), Page::read("events/disk-full.md"));
+    let (mut site, page) = (TestServers::installed(3), Page::read("events/disk-full.md"));
     // The reserve takes 64 MiB.
     if !site.servers.iter_mut().all(|server| server.mount_small_disk(78 << 20)) {
         return;
@@ -37,7 +37,7 @@ fn a_disk_is_full() {
 
 #[test]
 fn a_server_is_dead() {
-    let (mut site, page) = (Site::with_cluster(3, 3), Page::read("events/server-dead.md"));
+    let (mut site, page) = (TestServers::with_cluster(3, 3), Page::read("events/server-dead.md"));
     let file = site.servers[0].put(1, LEN);
     site.servers[1].run("systemctl stop microtome-node microtome-coordinator");
     until("the node is missed", || {
@@ -72,7 +72,7 @@ fn a_server_is_dead() {
 
 #[test]
 fn the_majority_is_lost() {
-    let (mut site, page) = (Site::with_cluster(3, 3), Page::read("events/majority-lost.md"));
+    let (mut site, page) = (TestServers::with_cluster(3, 3), Page::read("events/majority-lost.md"));
     site.servers[2].log_in();
     let file = site.servers[2].put(1, LEN);
     until("all coordinators have the whole log", || {
@@ -102,7 +102,7 @@ fn the_majority_is_lost() {
 
 #[test]
 fn a_backup_is_restored() {
-    let (site, page) = (Site::with_cluster(2, 2), Page::read("events/restore.md"));
+    let (site, page) = (TestServers::with_cluster(2, 2), Page::read("events/restore.md"));
     let [first, second] = &site.servers[..] else { panic!() };
     let before = first.put(1, LEN);
     second.run("systemctl start microtome-backup");
@@ -123,7 +123,7 @@ fn a_backup_is_restored() {
 
 #[test]
 fn servers_are_upgraded_one_at_a_time() {
-    let (site, page) = (Site::with_cluster(3, 3), Page::read("events/upgrade.md"));
+    let (site, page) = (TestServers::with_cluster(3, 3), Page::read("events/upgrade.md"));
     let first = &site.servers[0];
     let file = first.put(1, LEN);
     page.run(0, first);
@@ -150,7 +150,7 @@ fn issue(issuer: &CertifiedIssuer<'_, KeyPair>, server: &Server, year: i32) {
 
 #[test]
 fn certificates_are_installed_and_renewed() {
-    let (site, page) = (Site::with_cluster(3, 2), Page::read("events/certificate.md"));
+    let (site, page) = (TestServers::with_cluster(3, 2), Page::read("events/certificate.md"));
     let [first, second, new] = &site.servers[..] else { panic!() };
     let mut authority = CertificateParams::default();
     authority.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
@@ -187,7 +187,7 @@ fn certificates_are_installed_and_renewed() {
 
 #[test]
 fn servers_move_to_other_hardware() {
-    let (mut site, page) = (Site::with_cluster(3, 2), Page::read("events/new-hardware.md"));
+    let (mut site, page) = (TestServers::with_cluster(3, 2), Page::read("events/new-hardware.md"));
     let [first, old, new] = &site.servers[..] else { panic!() };
     let file = first.put(1, LEN);
     page.set_join(&page.run(0, first));

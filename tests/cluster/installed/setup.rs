@@ -1,6 +1,6 @@
 //! `microtome setup`, as docs/install.md describes it.
 
-use super::{manual_commands::Page, test_servers::Site};
+use super::{manual_commands::Page, test_servers::TestServers};
 use crate::support::slides;
 use std::{fs, thread, time::Instant};
 
@@ -15,7 +15,7 @@ pub fn assert_serves_tile(server: &super::test_servers::Server) {
 
 #[test]
 fn three_servers_take_five_commands() {
-    let (site, page) = (Site::new(3), Page::read("install.md"));
+    let (site, page) = (TestServers::new(3), Page::read("install.md"));
     let first = &site.servers[0];
     fs::write(first.home.join("slide.svs"), slides::generate(&first.home, 700, 500).1).unwrap();
     let start = Instant::now();
@@ -42,7 +42,7 @@ fn three_servers_take_five_commands() {
 /// As with Ansible.
 #[test]
 fn servers_join_at_the_same_time_and_repeating_setup_changes_nothing() {
-    let (site, page) = (Site::installed(4), Page::read("install.md"));
+    let (site, page) = (TestServers::installed(4), Page::read("install.md"));
     let [first, second, third, fourth] = &site.servers[..] else { panic!() };
     assert!(first.fail("sudo microtome setup").contains("pass --first"));
     let created: serde_json::Value = serde_json::from_str(&page.run(4, first)).unwrap();

@@ -15,7 +15,7 @@ use std::{
 };
 
 /// Servers named `slides-1`, `slides-2` and so on.
-pub struct Site {
+pub struct TestServers {
     pub servers: Vec<Server>,
     network: Option<debian_machine::Network>,
     dir: tempfile::TempDir,
@@ -23,7 +23,7 @@ pub struct Site {
 
 pub struct Server {
     pub name: String,
-    /// The administrator's home folder, in which commands run. It survives [`Site::replace`].
+    /// The administrator's home folder, in which commands run. It survives [`TestServers::replace`].
     pub home: PathBuf,
     machine: Machine,
     disk: Option<SmallDisk>,
@@ -35,7 +35,7 @@ enum Machine {
     Destroyed,
 }
 
-impl Site {
+impl TestServers {
     /// Provides machines with the package in the home folder.
     pub fn new(count: usize) -> Self {
         let mut site =
@@ -98,7 +98,7 @@ impl Site {
     }
 }
 
-impl Drop for Site {
+impl Drop for TestServers {
     fn drop(&mut self) {
         for server in self.servers.iter().filter(|server| !matches!(server.machine, Machine::Destroyed)) {
             let log = server.try_run("journalctl --unit 'microtome-*' --lines 50").stdout;

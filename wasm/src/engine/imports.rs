@@ -1,4 +1,4 @@
-//! The module `microtome`: see [`pixels`](crate::pixels).
+//! The module `microtome`: see [`pixels`](crate::slide_pixel_api).
 
 use super::HostState;
 use crate::Region;

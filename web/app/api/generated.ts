@@ -1,4 +1,4 @@
-// Generated from the server's /openapi.json by `npm run api-types`. Do not edit.
+// Generated from the server's /openapi.json by `cargo xtask generate`. Do not edit.
 
 export type AnySchema =
   | AcceptInvitation

@@ -33,7 +33,7 @@ export async function generate(): Promise<string> {
   }
   const root = { anyOf: USED.map((name) => ({ $ref: `#/definitions/${name}` })), definitions: schemas };
   const source = await compile(root, "AnySchema", {
-    bannerComment: "// Generated from the server's /openapi.json by `npm run api-types`. Do not edit.",
+    bannerComment: "// Generated from the server's /openapi.json by `cargo xtask generate`. Do not edit.",
     additionalProperties: false,
     $refOptions: { resolve: { external: false } },
   });

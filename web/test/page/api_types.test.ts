@@ -9,6 +9,6 @@ import { binary } from "./demo.ts";
 test("the generated API types match the server's OpenAPI description", async () => {
   assert.ok(
     readFileSync(GENERATED_FILE, "utf8") === (await generate()),
-    `web/${GENERATED_FILE} is out of date for ${binary()}. Run 'npm run api-types' in web/ and commit the result.`,
+    `web/${GENERATED_FILE} is out of date for ${binary()}. Run 'cargo xtask generate' and commit the result.`,
   );
 });

@@ -1,5 +1,5 @@
 //! Checks the Debian package of the debug program, its units, the compose file and the Kubernetes manifests, each with
-//! its own tool. Installs nothing; [`in_debian`](super::in_debian) does.
+//! its own tool. Installs nothing; [`debian_install_tests`](super::debian_install_tests) does.
 
 use super::{debian, failed, installed_files, kubernetes_check, packaging, read, shell, write};
 use crate::{

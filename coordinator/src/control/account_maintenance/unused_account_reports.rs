@@ -9,7 +9,7 @@ use crate::{
     core::{
         accounts::{
             commands::AccountCommand,
-            lifecycle_commands::UserLifecycleCommand,
+            registration_and_removal_commands::UserLifecycleCommand,
             user_queries::{UnusedAccounts, administrator_addresses},
         },
         cluster::records::Meta,

@@ -2,8 +2,8 @@
 
 use super::{
     commands::{CaseChanges, NewCase},
+    preconditions::{self, check_text},
     records::{CaseReaders, CaseRecord, Cases, CasesOfTeam, DeletedCases, MaterialsByCase},
-    validate::{self, check_text},
 };
 use crate::core::{
     apply_error::{ApplyError, ApplyResult, reject},
@@ -31,7 +31,7 @@ pub(crate) fn create(txn: &mut StateTransaction<'_>, at: Timestamp, params: &New
             (&record.team, &record.name, &record.created_by) == (&params.team, &params.name, &params.created_by);
         return if is_same { Ok(Outcome::Case { case }) } else { key_reused() };
     }
-    validate::require_team(txn, &params.team)?;
+    preconditions::require_team(txn, &params.team)?;
     check_text("name", &params.name)?;
     check_description(&params.description)?;
     check_lifetime(params.expires_in_s)?;

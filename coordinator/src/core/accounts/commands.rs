@@ -2,7 +2,7 @@
 //!
 //! They contain only hashes of passwords and tokens, so access to the log does not allow logging in.
 
-use super::{lifecycle_commands::UserLifecycleCommand, records::StoredPasswordHash};
+use super::{records::StoredPasswordHash, registration_and_removal_commands::UserLifecycleCommand};
 use microtome_proto::{CaseId, SessionId, TeamId, Timestamp, UserId, account::TeamRole};
 use serde::{Deserialize, Serialize};
 use std::ops::Not;

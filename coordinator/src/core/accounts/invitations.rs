@@ -1,9 +1,10 @@
 //! Creates, revokes, accepts and expires single-use invitations.
 
 use super::{
-    lifecycle_commands::{InvitationPass, UserLifecycleCommand},
+    preconditions,
     records::{InvitationRecord, Invitations, PRUNED_MAX},
-    teams, validate,
+    registration_and_removal_commands::{InvitationPass, UserLifecycleCommand},
+    teams,
 };
 use crate::core::{
     access::Principal,
@@ -27,7 +28,7 @@ pub(crate) fn invite(txn: &mut StateTransaction<'_>, at: Timestamp, command: &Us
         return reject(Code::Internal, "expected an invite command");
     };
     if let Some(team) = team {
-        validate::require_team(txn, team)?;
+        preconditions::require_team(txn, team)?;
     }
     if email.as_ref().is_some_and(|email| !is_email(email)) {
         return reject(Code::BadRequest, "the e-mail address is not of the form ada@lab.example");
@@ -78,7 +79,7 @@ pub(crate) fn accept(
     pass: &InvitationPass,
     user: &UserId,
 ) -> ApplyResult {
-    validate::require_enabled_user(txn, user)?;
+    preconditions::require_enabled_user(txn, user)?;
     if let Some(record) = txn.get_record::<Invitations>(&pass.invitation)?
         && record.token == pass.token
         && record.team.is_none()
@@ -105,7 +106,7 @@ pub(crate) fn redeem(
     }
     txn.remove::<Invitations>(&pass.invitation);
     let Some(id) = &record.team else { return Ok(()) };
-    let team = validate::require_team(txn, id)?;
+    let team = preconditions::require_team(txn, id)?;
     // Never demote an existing member.
     let role = team.members.get(user).copied().unwrap_or(TeamRole::Member).max(record.role);
     teams::add_member(txn, id, team, user, role)

@@ -1,12 +1,11 @@
 //! Registration, identity provider accounts, password resets, and removal of accounts with their files.
 
 use super::{
-    invitations,
-    lifecycle_commands::{NewUser, ProviderUser, UserLifecycleCommand},
+    invitations, preconditions,
     records::{ProviderIdentity, StoredPasswordHash, UserRecord, Users, UsersByEmail, UsersByName, UsersByOwner},
+    registration_and_removal_commands::{NewUser, ProviderUser, UserLifecycleCommand},
     sessions, teams,
     users::{self, unindex_email},
-    validate,
 };
 use crate::core::{
     apply_error::{ApplyError, ApplyResult, reject},
@@ -32,13 +31,13 @@ pub(crate) fn apply(txn: &mut StateTransaction<'_>, at: Timestamp, command: &Use
     match command {
         UserLifecycleCommand::Add(new_user) => add(txn, at, new_user),
         UserLifecycleCommand::UpdateProfile { user, display_name, email } => {
-            let before = validate::require_user(txn, user)?;
+            let before = preconditions::require_user(txn, user)?;
             update_profile(txn, user, before, (display_name.as_deref(), email.as_deref()))?;
             Ok(Outcome::User { user: user.clone() })
         }
         UserLifecycleCommand::SyncProviderUser(person) => sync_provider_user(txn, at, person),
         UserLifecycleCommand::Active { user } => {
-            let record = validate::require_user(txn, user)?;
+            let record = preconditions::require_user(txn, user)?;
             txn.put::<Users>(user, &UserRecord { last_active_at: Some(at), ..record })?;
             Ok(Outcome::Done)
         }
@@ -82,7 +81,7 @@ fn add(txn: &mut StateTransaction<'_>, at: Timestamp, new_user: &NewUser) -> App
     };
     let outcome = users::create(txn, at, &params)?;
     let Outcome::User { user } = &outcome else { return Ok(outcome) };
-    let record = validate::require_user(txn, user)?;
+    let record = preconditions::require_user(txn, user)?;
     update_profile(txn, user, record, (new_user.display_name.as_deref(), new_user.email.as_deref()))?;
     if let Some(pass) = &new_user.invitation {
         invitations::redeem(txn, at, pass, user)?;
@@ -184,8 +183,8 @@ fn reset_password(
     expected_password_digest: &StoredPasswordHash,
     password: &StoredPasswordHash,
 ) -> ApplyResult {
-    let before = validate::require_enabled_user(txn, user)?;
-    validate::check_password_unchanged(&before, expected_password_digest)?;
+    let before = preconditions::require_enabled_user(txn, user)?;
+    preconditions::check_password_unchanged(&before, expected_password_digest)?;
     txn.put::<Users>(user, &UserRecord { password: Some(password.clone()), ..before })?;
     // Revoke tokens on nodes too, since the old password may have been compromised.
     sessions::revoke_all_sessions(txn, at, user)?;
@@ -193,7 +192,7 @@ fn reset_password(
 }
 
 fn remove_with_materials(txn: &mut StateTransaction<'_>, at: Timestamp, user: &UserId) -> ApplyResult {
-    let record = validate::require_user(txn, user)?;
+    let record = preconditions::require_user(txn, user)?;
     if record.removing_since.is_some() {
         return Ok(Outcome::Done);
     }

@@ -1,9 +1,9 @@
 //! Sessions: logins and service account tokens. An access token is valid while its session exists.
 
 use super::{
+    preconditions::{self, check_text},
     records::{PRUNED_MAX, SessionRecord, Sessions, SessionsByExpiry, SessionsOfUser, StoredPasswordHash, Users},
     revoked_tokens,
-    validate::{self, check_text},
 };
 use crate::core::{
     apply_error::{ApplyError, ApplyResult, reject},
@@ -40,8 +40,8 @@ pub(crate) fn start(
     login: &LoginParams<'_>,
 ) -> ApplyResult {
     check_unused_id(txn, session)?;
-    let owner = validate::require_enabled_user(txn, user)?;
-    validate::check_password_unchanged(&owner, login.expected_password_digest)?;
+    let owner = preconditions::require_enabled_user(txn, user)?;
+    preconditions::check_password_unchanged(&owner, login.expected_password_digest)?;
     // Older coordinators do not record the login time, so write it only once all are upgraded.
     let tracks_activity = meta(txn)?.protocol() >= protocol::RECOVERY;
     if tracks_activity || login.rehashed.is_some() {
@@ -78,7 +78,7 @@ pub(crate) fn start_token(
 ) -> ApplyResult {
     check_unused_id(txn, session)?;
     check_text("label", label)?;
-    if !validate::require_enabled_user(txn, user)?.service {
+    if !preconditions::require_enabled_user(txn, user)?.service {
         let detail = format!("{user} is not a service account: tokens can only be created for service accounts");
         return reject(Code::Conflict, detail);
     }

@@ -1,8 +1,8 @@
 //! Teams and their members. A team always has at least one administrator.
 
 use super::{
+    preconditions::{self, check_text, require_team},
     records::{CasesOfTeam, TeamRecord, Teams, TeamsOfUser},
-    validate::{self, check_text, require_team},
 };
 use crate::core::{
     apply_error::{ApplyError, ApplyResult, reject},
@@ -131,7 +131,7 @@ pub(crate) fn add_member(
     user: &UserId,
     role: TeamRole,
 ) -> Result<(), ApplyError> {
-    validate::require_user(txn, user)?;
+    preconditions::require_user(txn, user)?;
     if record.members.insert(user.clone(), role).is_none() {
         if record.members.len() > TEAM_MEMBERS_MAX {
             return reject(Code::Conflict, format!("{team} already has the maximum of {TEAM_MEMBERS_MAX} members"));

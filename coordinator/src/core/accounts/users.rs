@@ -1,9 +1,9 @@
 //! Creates, updates, disables and deletes users. After the first user, there is always an administrator who can log in.
 
 use super::{
+    preconditions::{check_password_unchanged, require_enabled_user, require_user},
     records::{StoredPasswordHash, UserRecord, Users, UsersByEmail, UsersByName, UsersByOwner},
     sessions, teams,
-    validate::{check_password_unchanged, require_enabled_user, require_user},
 };
 use crate::core::{
     apply_error::{ApplyError, ApplyResult, reject},

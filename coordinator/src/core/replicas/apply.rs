@@ -231,7 +231,7 @@ pub(crate) fn with_inventory_entry(
     let is_match = match &before.blake3 {
         Some(blake3) => *blake3 == held.blake3,
         None => {
-            before.expected_blake3.as_ref().is_none_or(|announced| *announced == held.blake3)
+            before.expected_blake3.as_ref().is_none_or(|expected| *expected == held.blake3)
                 && (replica.is_some_and(|replica| replica.generation == held.generation) || is_newer())
         }
     };

@@ -2,7 +2,7 @@
 
 use super::{invariants, support::*};
 use crate::core::{
-    accounts::{commands::AccountCommand, lifecycle_commands::UserLifecycleCommand},
+    accounts::{commands::AccountCommand, registration_and_removal_commands::UserLifecycleCommand},
     archive::{
         commands::ArchiveCommand,
         policy::{ArchivePolicy, find_unused},

@@ -3,7 +3,7 @@
 use crate::{
     core::{
         access::Principal,
-        accounts::{commands::AccountCommand, lifecycle_commands::UserLifecycleCommand, records::Users},
+        accounts::{commands::AccountCommand, records::Users, registration_and_removal_commands::UserLifecycleCommand},
         command::Command,
         state::reader::TableReader as _,
     },

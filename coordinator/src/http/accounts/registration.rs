@@ -8,8 +8,8 @@ use crate::{
     core::{
         accounts::{
             commands::AccountCommand,
-            lifecycle_commands::{NewUser, UserLifecycleCommand},
             records::{StoredPasswordHash, UserRecord, Users},
+            registration_and_removal_commands::{NewUser, UserLifecycleCommand},
         },
         command::{Actor, Command},
         outcome::Outcome,

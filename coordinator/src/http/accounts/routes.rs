@@ -4,8 +4,8 @@ use super::{login, me, registration, tokens};
 use crate::http::{
     access::Permission,
     openapi::{
-        builder::{ApiTag, Operation},
         common::location,
+        route_declaration::{ApiTag, Operation},
     },
 };
 use microtome_proto::{Code, account::User};

@@ -5,9 +5,9 @@ use crate::http::{
     access::Permission,
     leader_forwarding::Forwarding,
     openapi::{
-        builder::{ApiTag, Operation, Parameter},
         common::{material, text},
         handler_types::SchemaRef,
+        route_declaration::{ApiTag, Operation, Parameter},
     },
 };
 use microtome_proto::{Code, archive::Preview};

@@ -4,9 +4,9 @@ use super::{handlers, schedules};
 use crate::http::{
     access::Permission,
     openapi::{
-        builder::{ApiTag, Operation, Parameter},
         common::{idempotency_key, link, location, next, page},
         handler_types::SchemaRef,
+        route_declaration::{ApiTag, Operation, Parameter},
     },
 };
 use microtome_proto::{BatchId, Code, ScheduleId};

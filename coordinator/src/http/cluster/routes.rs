@@ -5,8 +5,8 @@ use crate::http::{
     access::Permission,
     leader_forwarding::Forwarding,
     openapi::{
-        builder::{ApiTag, Operation},
         common::{coordinator, dry_run},
+        route_declaration::{ApiTag, Operation},
     },
 };
 use microtome_proto::Code;

@@ -4,9 +4,9 @@ use super::{image_routes::SLIDE_ERRORS, redirects};
 use crate::http::{
     access::Permission,
     openapi::{
-        builder::{ApiTag, Operation, Parameter},
         common::{count, material, text},
         handler_types::SchemaRef,
+        route_declaration::{ApiTag, Operation, Parameter},
     },
 };
 use microtome_proto::{Code, slide::SlideInfo};

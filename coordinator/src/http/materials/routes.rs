@@ -5,9 +5,9 @@ use crate::http::{
     access::Permission,
     accounts::tokens,
     openapi::{
-        builder::{ApiTag, Link, Operation, Parameter},
         common::{conditions, idempotency_key, location, material, next, page},
         handler_types::SchemaRef,
+        route_declaration::{ApiTag, Link, Operation, Parameter},
     },
 };
 use microtome_proto::{Code, material::Material, token::IssuedToken};

@@ -4,9 +4,9 @@ use super::{handlers, maintenance};
 use crate::http::{
     access::Permission,
     openapi::{
-        builder::{ApiTag, Operation, Parameter},
         common::{dry_run, next, node, page},
         handler_types::SchemaRef,
+        route_declaration::{ApiTag, Operation, Parameter},
     },
 };
 use microtome_proto::{Code, limits::MATERIAL_SIZE_MAX};

@@ -1,4 +1,4 @@
-//! Generates the Rust client's `operations.rs` from the OpenAPI description, and checks that the file is up to date.
+//! Generates the Rust client's `generated_requests.rs` from the OpenAPI description, and checks that the file is up to date.
 
 use super::{document::document, tags};
 use serde_json::Value;
@@ -14,9 +14,9 @@ use std::fmt::Display;
 ";
 
 #[test]
-fn the_generated_client_operations_are_up_to_date() {
+fn the_generated_client_requests_are_up_to_date() {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../client/src");
-    let (file, used) = (folder.join("operations.rs"), used_functions(&folder));
+    let (file, used) = (folder.join("generated_requests.rs"), used_functions(&folder));
     let mut expected = HEADER.to_owned();
     for (path, methods) in document(&tags::all(), true)["paths"].as_object().unwrap() {
         for (method, operation) in methods.as_object().unwrap() {
@@ -29,14 +29,17 @@ fn the_generated_client_operations_are_up_to_date() {
     if env::var_os("MICROTOME_GENERATE").is_some() {
         fs::write(&file, &expected).unwrap();
     }
-    assert!(fs::read_to_string(file).unwrap() == expected, "client/src/operations.rs: run 'cargo xtask generate'");
+    assert!(
+        fs::read_to_string(file).unwrap() == expected,
+        "client/src/generated_requests.rs: run 'cargo xtask generate'"
+    );
 }
 
-/// The names that follow `operations::` in the client's source.
+/// The names that follow `generated_requests::` in the client's source.
 fn used_functions(folder: &Path) -> BTreeSet<String> {
     let sources: String =
         fs::read_dir(folder).unwrap().map(|entry| fs::read_to_string(entry.unwrap().path()).unwrap()).collect();
-    sources.split("operations::").skip(1).filter_map(|rest| Some(rest.split_once('(')?.0.to_owned())).collect()
+    sources.split("generated_requests::").skip(1).filter_map(|rest| Some(rest.split_once('(')?.0.to_owned())).collect()
 }
 
 fn function(name: &str, method: &str, path: &str, operation: &Value) -> String {

@@ -1,8 +1,8 @@
 //! Parameters and responses shared by many operations.
 
 use super::{
-    builder::{Link, Operation, Parameter},
     handler_types::SchemaRef,
+    route_declaration::{Link, Operation, Parameter},
 };
 use microtome_proto::{
     Code, CoordinatorId, MaterialId, NodeId, RunId, UserId,

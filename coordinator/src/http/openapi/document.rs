@@ -1,8 +1,8 @@
 //! Builds the OpenAPI 3.1 document.
 
 use super::{
-    builder::{ApiTag, BodySpec, Operation, Parameter, ResponseSpec},
     handler_types::SchemaRef,
+    route_declaration::{ApiTag, BodySpec, Operation, Parameter, ResponseSpec},
 };
 use microtome_proto::{Code, Problem, token::may_be_anonymous};
 use schemars::{

@@ -1,8 +1,8 @@
 //! Renders the API description as self-contained HTML pages.
 
 use super::{
-    builder::{ApiTag, Operation, ParameterLocation},
     document::{by_status, document},
+    route_declaration::{ApiTag, Operation, ParameterLocation},
     schema_html::{self, escaped, inline_html, kind, plain},
 };
 use microtome_proto::Code;

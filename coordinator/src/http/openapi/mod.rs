@@ -5,11 +5,11 @@
 //! No library does this: `utoipa-axum` needs a second schema derive on every type, and `aide` 0.15 an older `schemars` than
 //! that of `proto`. Neither declares a route's permission and its forwarding to the leader.
 
-pub(super) mod builder;
 pub(super) mod common;
 pub(super) mod document;
 pub(super) mod handler_types;
 pub(super) mod html_pages;
+pub(super) mod route_declaration;
 pub(super) mod schema_html;
 pub(super) mod server_routes;
 pub(super) mod tags;

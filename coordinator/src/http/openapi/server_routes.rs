@@ -1,8 +1,8 @@
 //! Health checks, metrics and API documentation.
 
 use super::{
-    builder::{ApiTag, Operation},
     handler_types::SchemaRef,
+    route_declaration::{ApiTag, Operation},
 };
 use microtome_proto::Code;
 use serde_json::json;

@@ -1,6 +1,6 @@
 //! The API operations, grouped by OpenAPI tag.
 
-use super::{builder::ApiTag, server_routes};
+use super::{route_declaration::ApiTag, server_routes};
 use crate::http::{
     accounts, annotations, archives, audit, batches, cluster,
     downloads::{file_routes, image_routes},

@@ -6,9 +6,9 @@ use crate::http::{
     events,
     leader_forwarding::Forwarding,
     openapi::{
-        builder::{ApiTag, Operation, Parameter},
         common::{count, idempotency_key, link, location, next, page, run},
         handler_types::SchemaRef,
+        route_declaration::{ApiTag, Operation, Parameter},
     },
 };
 use microtome_proto::{Code, run::LogStream};

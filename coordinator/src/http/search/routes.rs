@@ -3,7 +3,7 @@
 use super::handlers;
 use crate::http::{
     access::Permission,
-    openapi::builder::{ApiTag, Operation, Parameter},
+    openapi::route_declaration::{ApiTag, Operation, Parameter},
 };
 use microtome_proto::search::{CaseSearch, MaterialSearch};
 

@@ -9,7 +9,7 @@ use crate::http::{
     access::{RequestActor, forbidden},
     leader_forwarding::was_forwarded,
     materials::handlers::UploadDetails,
-    openapi::{builder::Parameter, handler_types::SchemaRef},
+    openapi::{handler_types::SchemaRef, route_declaration::Parameter},
     uploads::{handlers::upload_url, proxy::ProxiedUpload},
     validate::{bad_request, digits},
 };

@@ -8,9 +8,9 @@ use crate::http::{
     access::Permission,
     leader_forwarding::Forwarding,
     openapi::{
-        builder::{ApiTag, Link, Operation, Parameter},
         common::{conditions, next, page, population, text},
         handler_types::SchemaRef,
+        route_declaration::{ApiTag, Link, Operation, Parameter},
     },
 };
 use microtome_proto::{

@@ -1,7 +1,7 @@
 //! `/v1/invitations` and `/v1/people`: lets team administrators find and invite people.
 
 use crate::{
-    core::{access::Principal, accounts::lifecycle_commands::UserLifecycleCommand},
+    core::{access::Principal, accounts::registration_and_removal_commands::UserLifecycleCommand},
     http::{
         App, Shared,
         access::{RequestActor, forbidden},

@@ -4,9 +4,9 @@ use super::{cases, handlers, invitations};
 use crate::http::{
     access::Permission,
     openapi::{
-        builder::{ApiTag, Link, Operation, Parameter},
         common::{idempotency_key, link, location, next, page},
         handler_types::SchemaRef,
+        route_declaration::{ApiTag, Link, Operation, Parameter},
     },
 };
 use microtome_proto::{

@@ -6,9 +6,9 @@ use crate::http::{
     downloads::redirects,
     leader_forwarding::Forwarding,
     openapi::{
-        builder::{ApiTag, Operation, Parameter},
         common::{conditions, count, idempotency_key, location, material, text},
         handler_types::SchemaRef,
+        route_declaration::{ApiTag, Operation, Parameter},
     },
 };
 use microtome_proto::{Code, tus};

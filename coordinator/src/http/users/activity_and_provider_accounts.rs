@@ -5,8 +5,8 @@ use crate::{
     core::{
         accounts::{
             commands::AccountCommand,
-            lifecycle_commands::{ProviderUser, UserLifecycleCommand},
             records::{UserRecord, Users},
+            registration_and_removal_commands::{ProviderUser, UserLifecycleCommand},
         },
         command::Command,
         state::reader::TableReader as _,

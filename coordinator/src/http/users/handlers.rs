@@ -4,7 +4,7 @@ use crate::{
     core::{
         accounts::{
             commands::AccountCommand,
-            lifecycle_commands::{NewUser, UserLifecycleCommand},
+            registration_and_removal_commands::{NewUser, UserLifecycleCommand},
         },
         command::Command,
         outcome::Outcome,

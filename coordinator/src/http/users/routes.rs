@@ -4,9 +4,9 @@ use super::handlers;
 use crate::http::{
     access::Permission,
     openapi::{
-        builder::{ApiTag, Link, Operation, Parameter},
         common::{idempotency_key, location, next, page, user},
         handler_types::SchemaRef,
+        route_declaration::{ApiTag, Link, Operation, Parameter},
     },
 };
 use microtome_proto::{Code, SessionId, account::CreatedAccessToken, limits::LIFE_S_MAX};

@@ -3,8 +3,8 @@
 use super::*;
 use crate::core::{
     accounts::{
-        lifecycle_commands::{InvitationPass, NewUser, ProviderUser, UserLifecycleCommand},
         records::{Invitations, UsersByEmail, UsersByOwner},
+        registration_and_removal_commands::{InvitationPass, NewUser, ProviderUser, UserLifecycleCommand},
     },
     materials::{commands::NewUpload, spec::MaterialSpec},
     spaces::records::owner_text,
