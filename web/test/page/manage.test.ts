@@ -73,9 +73,12 @@ test("a user is created, edited, disabled and enabled", async () => {
   ada = await visit(browser, `${cluster.server}/manage`, "ada");
 });
 
-test("users change their own name and password", async () => {
+test("users change their own name, address and password", async () => {
   await act(ada, "Change display name", { "Display name (optional)": LONG_NAME });
   await ada.locator(".user-name", { hasText: LONG_NAME }).waitFor();
+  await act(ada, "Change e-mail address", { "E-mail address (optional)": "adelheid@lab.example", "Current password": PASSWORD });
+  assert.equal((await list<User>("/v1/users")).find(({ name }) => name === "ada")?.email, "adelheid@lab.example");
+  await act(ada, "Change e-mail address", { "E-mail address (optional)": "ada@lab.example", "Current password": PASSWORD });
   const password = "another horse battery";
   await act(ada, "Change password", { "Current password": "not this one", "New password": password, "New password again": password }, "wrong");
   await submit(ada, { "Current password": PASSWORD });
@@ -144,6 +147,30 @@ test("a space gets quotas and members, and a new space does not replace it", asy
   const space = await cluster.call<Space>("GET", "/v1/spaces/lab%2Fskin");
   assert.deepEqual([space.quota_bytes, space.quota_bytes_per_owner], [1.5e9, undefined]);
   assert.deepEqual(space.members, { "user:u-2": "manager", "team:t-1": "reader" });
+});
+
+test("members get other roles and are removed, and empty teams and spaces are deleted", async () => {
+  const team = await cluster.call<Team>("POST", "/v1/teams", { name: "Cytology", administrator: "u-1" });
+  await cluster.call("PUT", `/v1/teams/${team.id}/members/u-2`, { role: "member" });
+  await cluster.call("PUT", "/v1/spaces/smears", { members: { [`team:${team.id}`]: "reader" } });
+  const spaceMembers = async (): Promise<unknown> => (await cluster.call<Space>("GET", "/v1/spaces/smears")).members ?? {};
+  await admin.goto(`${cluster.server}/manage/spaces/smears`);
+  await act(admin, "Change role: Cytology", { Role: "Can manage files and members" });
+  assert.deepEqual(await spaceMembers(), { [`team:${team.id}`]: "manager" });
+  await act(admin, "Remove: Cytology");
+  assert.deepEqual(await spaceMembers(), {});
+  await act(admin, "Delete");
+  assert.deepEqual((await list<Space>("/v1/spaces")).map(({ name }) => name), ["lab/skin"]);
+
+  const roles = async (): Promise<string[]> => (await cluster.call<Team>("GET", `/v1/teams/${team.id}`)).members.map(({ role }) => role);
+  await open(admin, "Teams");
+  await follow(admin, "Cytology");
+  await act(admin, "Change role: ada", { Role: "Team administrator" });
+  assert.deepEqual(await roles(), ["administrator", "administrator"]);
+  await act(admin, "Remove: ada");
+  assert.deepEqual(await roles(), ["administrator"]);
+  await act(admin, "Delete");
+  assert.deepEqual((await list<Team>("/v1/teams")).map(({ name }) => name), ["Dermatology"]);
 });
 
 test("a CSV file is uploaded to a space, opens as a table, and is deleted", async () => {
@@ -263,6 +290,15 @@ test("a node is cordoned, maintained, drained after a preview, and removed", asy
   await act(admin, "Remove: storage-1");
   const { replicas } = await cluster.call<Material>("GET", `/v1/materials/${cluster.material}`);
   assert.deepEqual(replicas.map(({ url }) => url), [other]);
+});
+
+test("a node with the only replica of a file is removed after its name is typed", async () => {
+  const url = await cluster.startNode("storage-3");
+  const id = await cluster.put("only.txt", "one replica", "--node", "storage-3!");
+  await act(admin, "Remove: storage-3", { "Name of the node": "storage-3" });
+  assert.equal((await cluster.call<{ lifecycle: string }>("GET", "/v1/nodes/n-3")).lifecycle, "removed");
+  await cluster.kill(url);
+  await cluster.call("DELETE", `/v1/materials/${id}`);
 });
 
 test("a rebalance is previewed, started and stopped", async () => {
