@@ -24,21 +24,21 @@ pub struct InvalidId {
     text: String,
 }
 
-fn validate(kind: &'static str, prefix: &str, text: &str) -> Result<String, InvalidId> {
+fn validate(kind: &'static str, prefix: &str, text: &str) -> Result<(), InvalidId> {
     let body = text.strip_prefix(prefix).unwrap_or_default();
     let plain = body.bytes().all(|b| b.is_ascii_lowercase() || b.is_ascii_digit());
     if body.is_empty() || text.len() > ID_LEN_MAX || !plain {
         let printable: String = text.chars().take(ID_LEN_MAX).filter(|c| !c.is_control()).collect();
         return Err(InvalidId { kind, text: printable });
     }
-    Ok(text.to_owned())
+    Ok(())
 }
 
 macro_rules! id {
     ($(#[doc = $doc:literal])* $name:ident, $kind:literal, $prefix:literal) => {
         $(#[doc = $doc])*
         #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-        #[serde(try_from = "String", into = "String")]
+        #[serde(try_from = "String")]
         pub struct $name(String);
 
         impl $name {
@@ -51,14 +51,14 @@ macro_rules! id {
         impl FromStr for $name {
             type Err = InvalidId;
             fn from_str(text: &str) -> Result<Self, InvalidId> {
-                validate($kind, $prefix, text).map(Self)
+                validate($kind, $prefix, text).map(|()| Self(text.to_owned()))
             }
         }
 
         impl TryFrom<String> for $name {
             type Error = InvalidId;
             fn try_from(text: String) -> Result<Self, InvalidId> {
-                text.parse()
+                validate($kind, $prefix, &text).map(|()| Self(text))
             }
         }
 

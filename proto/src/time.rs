@@ -1,7 +1,7 @@
 //! Timestamps: Unix milliseconds in memory, RFC 3339 in UTC when serialised.
 
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
-use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error as _};
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use std::{
     borrow::Cow,
     fmt,
@@ -117,9 +117,7 @@ impl JsonSchema for Timestamp {
 
 impl<'de> Deserialize<'de> for Timestamp {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let text = String::deserialize(deserializer)?;
-        let time: jiff::Timestamp = text.parse().map_err(D::Error::custom)?;
-        Ok(Self(time.as_millisecond()))
+        jiff::Timestamp::deserialize(deserializer).map(|time| Self(time.as_millisecond()))
     }
 }
 

@@ -3,7 +3,7 @@
 use super::file::check_secret;
 use crate::ReplicaStore;
 use axum::{
-    extract::{Request, State},
+    extract::Request,
     http::{Method, StatusCode, Uri},
     middleware::Next,
     response::Response,
@@ -15,15 +15,19 @@ use microtome_proto::{
 };
 use microtome_server::{ClientIp, auth::Caller};
 use percent_encoding::percent_decode_str;
-use std::sync::Arc;
 
 /// The Deep Zoom level of at most 256 pixels, which lists use as a thumbnail.
 const THUMBNAIL_LEVEL: u32 = 8;
 
-pub(super) async fn record(State(store): State<Arc<ReplicaStore>>, request: Request, next: Next) -> Response {
+pub(super) async fn record(store: &ReplicaStore, request: Request, next: Next) -> Response {
     let caller = Caller::of(request.extensions()).ok();
     let caller = caller.filter(|caller| caller.bearer().is_none_or(|bearer| bearer.role != Role::Server));
-    let access = classify(request.method(), request.uri()).zip(caller).map(|((material, kind), caller)| {
+    let access = classify(request.method(), request.uri()).zip(caller);
+    // Most requests continue a viewing, so spare them the copies.
+    let access = access.filter(|((material, kind), caller)| {
+        *kind != AccessKind::View || !store.accesses.has_viewing(material.as_str(), caller.name())
+    });
+    let access = access.map(|((material, kind), caller)| {
         let address = request.extensions().get().map(|ClientIp(ip)| ip.to_string()).unwrap_or_default();
         MaterialAccess { material, kind, by: caller.name().to_owned(), address, at: Timestamp::now() }
     });

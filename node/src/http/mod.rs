@@ -1,6 +1,7 @@
 //! The node's HTTP API. Each submodule handles one group of routes and leaves decisions to other modules.
 
 mod access_recording;
+mod active_requests;
 mod archives;
 mod file;
 mod pixels;
@@ -17,17 +18,15 @@ pub(crate) use pixels::fast_path;
 pub(crate) use redirect::redirect_to_replica;
 
 use crate::{Node, ReplicaStore, runs::package_documents};
+use active_requests::ActiveRequest;
 use axum::{
     Router,
-    body::{Body, HttpBody},
     extract::{Request, State},
     http::{StatusCode, header},
     middleware::{self, Next},
     response::Response,
     routing::{any, get, post},
 };
-use bytes::Bytes;
-use hyper::body::{Frame, SizeHint};
 use microtome_proto::{
     internal::{NodeIdentity, ServerHealth},
     proxy,
@@ -36,14 +35,7 @@ use microtome_server::{
     ClientAddresses, Scheme, Tls,
     routes::{Ready, assemble, not_found},
 };
-use std::{
-    pin::Pin,
-    sync::{
-        Arc,
-        atomic::{AtomicU32, Ordering},
-    },
-    task::{Context, Poll},
-};
+use std::sync::{Arc, atomic::AtomicU32};
 use tokio::sync::Notify;
 
 /// Builds the router with all routes of the node.
@@ -55,10 +47,7 @@ pub(crate) fn router(node: &Arc<Node>) -> Router {
         .route("/v1/materials/{id}/file", get(file::download))
         .route("/v1/{*rest}", any(redirect::to_coordinator))
         .merge(pixels::routes().with_state(Arc::clone(&node.pixels)))
-        .layer(middleware::from_fn_with_state(store(), access_recording::record))
-        .layer(middleware::from_fn_with_state(store(), redirect::authorise_with_coordinator))
-        .layer(middleware::from_fn_with_state(Arc::clone(&node.requests_active), count_active))
-        .layer(middleware::from_fn_with_state(store(), rewrite_redirects))
+        .layer(middleware::from_fn_with_state((store(), Arc::clone(&node.requests_active)), user_middleware))
         .with_state(store());
     let servers = Router::new()
         .route("/internal/v1/uploads", post(reservations_and_replicas::reserve))
@@ -118,66 +107,45 @@ async fn orders_due(State(orders_due): State<Arc<Notify>>) -> StatusCode {
     StatusCode::NO_CONTENT
 }
 
-/// Rewrites redirects to addresses that the client can reach. Requests from servers keep the internal addresses.
+/// Counts, authorises and records a public request. These steps share a layer, because axum clones all inner layers for
+/// each request in each layer.
+async fn user_middleware(
+    State((store, count)): State<(Arc<ReplicaStore>, Arc<AtomicU32>)>,
+    scheme: Scheme,
+    request: Request,
+    next: Next,
+) -> Response {
+    let (active, rewrite) = (ActiveRequest::new(count), redirect_rewriter(&store, scheme, &request));
+    let record = |request| access_recording::record(&store, request, next);
+    active.until_sent(rewrite(redirect::authorise_with_coordinator(&store, request, record).await))
+}
+
 async fn rewrite_redirects(
     State(store): State<Arc<ReplicaStore>>,
     scheme: Scheme,
     request: Request,
     next: Next,
 ) -> Response {
-    if request.headers().get(proxy::ADDRESSES).is_some_and(|value| value == proxy::INTERNAL) {
-        return next.run(request).await;
-    }
-    let response = next.run(request).await;
-    if !response.headers().contains_key(header::LOCATION) {
-        return response;
-    }
-    ClientAddresses { scheme, public: store.locator.public_urls(), contacted: None }.rewrite_location(response)
+    let rewrite = redirect_rewriter(&store, scheme, &request);
+    rewrite(next.run(request).await)
 }
 
-/// Counts requests in progress. The coordinators send readers to less busy nodes.
+/// Rewrites a redirect to an address that the client can reach. Requests from servers keep the internal addresses.
+fn redirect_rewriter<'a>(
+    store: &'a ReplicaStore,
+    scheme: Scheme,
+    request: &Request,
+) -> impl FnOnce(Response) -> Response + use<'a> {
+    let is_internal = request.headers().get(proxy::ADDRESSES).is_some_and(|value| value == proxy::INTERNAL);
+    move |response| {
+        if is_internal || !response.headers().contains_key(header::LOCATION) {
+            return response;
+        }
+        ClientAddresses { scheme, public: store.locator.public_urls(), contacted: None }.rewrite_location(response)
+    }
+}
+
 async fn count_active(State(count): State<Arc<AtomicU32>>, request: Request, next: Next) -> Response {
     let active = ActiveRequest::new(count);
-    next.run(request).await.map(|body| Body::new(CountedBody { body, _active: active }))
-}
-
-struct ActiveRequest(Arc<AtomicU32>);
-
-impl ActiveRequest {
-    fn new(count: Arc<AtomicU32>) -> Self {
-        count.fetch_add(1, Ordering::Relaxed);
-        Self(count)
-    }
-}
-
-impl Drop for ActiveRequest {
-    fn drop(&mut self) {
-        self.0.fetch_sub(1, Ordering::Relaxed);
-    }
-}
-
-/// A body that keeps its request counted until it has been sent.
-struct CountedBody {
-    body: Body,
-    _active: ActiveRequest,
-}
-
-impl HttpBody for CountedBody {
-    type Data = Bytes;
-    type Error = axum::Error;
-
-    fn poll_frame(
-        mut self: Pin<&mut Self>,
-        context: &mut Context<'_>,
-    ) -> Poll<Option<Result<Frame<Bytes>, Self::Error>>> {
-        Pin::new(&mut self.body).poll_frame(context)
-    }
-
-    fn is_end_stream(&self) -> bool {
-        self.body.is_end_stream()
-    }
-
-    fn size_hint(&self) -> SizeHint {
-        self.body.size_hint()
-    }
+    active.until_sent(next.run(request).await)
 }

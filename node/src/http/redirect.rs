@@ -6,7 +6,6 @@ use crate::ReplicaStore;
 use axum::{
     extract::{Request, State},
     http::{HeaderValue, StatusCode, Uri, header},
-    middleware::Next,
     response::{IntoResponse as _, Response},
 };
 use microtome_proto::{Code, MaterialId, Problem, token::material_read};
@@ -67,12 +66,12 @@ fn redirect_to_coordinator(store: &ReplicaStore, uri: &Uri) -> Response {
     }
 }
 
-/// Middleware for requests whose authorisation needs the cluster state. Material reads are authorised by querying a
-/// coordinator. Other requests are redirected to one.
-pub(super) async fn authorise_with_coordinator(
-    State(store): State<Arc<ReplicaStore>>,
+/// Calls `serve` if the request is authorised. Where that depends on the cluster state, material reads are authorised by
+/// querying a coordinator, and other requests are redirected to one.
+pub(super) async fn authorise_with_coordinator<F: Future<Output = Response>>(
+    store: &ReplicaStore,
     mut request: Request,
-    next: Next,
+    serve: impl FnOnce(Request) -> F,
 ) -> Response {
     let caller = match Caller::of(request.extensions()) {
         Ok(caller) if caller.needs_permission_check() => caller.clone(),
@@ -80,7 +79,7 @@ pub(super) async fn authorise_with_coordinator(
             let caller = caller.clone();
             let read = (request.method(), request.uri(), request.headers());
             let read = store.auth.material_needing_token(&caller, read);
-            let mut response = next.run(request).await;
+            let mut response = serve(request).await;
             if let Some(id) = read
                 && response.status() == StatusCode::TEMPORARY_REDIRECT
                 && let Err(problem) = store.auth.add_redirect_token(&caller, &id, &mut response)
@@ -89,17 +88,17 @@ pub(super) async fn authorise_with_coordinator(
             }
             return response;
         }
-        Err(_) => return next.run(request).await,
+        Err(_) => return serve(request).await,
     };
     let id = material_read(request.method(), request.uri().path()).and_then(|id| id.parse::<MaterialId>().ok());
     let (Some(id), Some(bearer)) = (id, caller.bearer()) else {
-        return to_coordinator(State(store), request.uri().clone()).await;
+        return redirect_to_coordinator(store, request.uri());
     };
     if let Err(problem) = store.locator.authorise_read(&id, bearer).await {
         return problem.into_response();
     }
     request.extensions_mut().insert(caller.allowed());
-    let mut response = next.run(request).await;
+    let mut response = serve(request).await;
     if response.status().is_redirection()
         && let Err(problem) = store.auth.add_redirect_token(&caller, &id, &mut response)
     {

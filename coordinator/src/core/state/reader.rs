@@ -112,7 +112,9 @@ pub fn stored_record<T: Table>(key: &[u8], record: &T::Record) -> Result<Vec<u8>
 pub fn decode_record<T: Table>(key: &[u8], bytes: &[u8]) -> Result<T::Record, StateError> {
     match bytes.split_first() {
         Some((&version, json)) if version == T::VERSION => {
-            serde_json::from_slice(json).map_err(|error| StateError::record(key, &error))
+            // Checking the whole text is faster than serde_json's check of each string.
+            let json = str::from_utf8(json).map_err(|error| StateError::record(key, &error))?;
+            serde_json::from_str(json).map_err(|error| StateError::record(key, &error))
         }
         Some((version, _)) => Err(StateError::record(
             key,
