@@ -7,7 +7,7 @@ import { createRequire } from "node:module";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 
-const USAGE = `usage: node bench/page/panning.mjs SERVER MATERIAL [--home] [--rounds 3] [--at X,Y]
+const USAGE = `usage: node bench/page/panning.mjs SERVER MATERIAL [--rounds 3] [--at X,Y]
 Run 'npm ci && npm run check' in web/ first. MICROTOME_TOKEN is used if it is set.`;
 const WEB = new URL("../../web/", import.meta.url);
 const BUILT = new URL("node_modules/.cache/microtome/", WEB);
@@ -20,7 +20,7 @@ const STROKE_MS = 600;
 const QUIET_MS = 1_000;
 const TIMEOUT_MS = 120_000;
 
-const options = { home: { type: "boolean" }, rounds: { type: "string", default: "3" }, at: { type: "string" } };
+const options = { rounds: { type: "string", default: "3" }, at: { type: "string" } };
 const { values, positionals } = parseArgs({ options, allowPositionals: true });
 const [server, id] = positionals;
 if (!URL.canParse(server) || !id || !(values.rounds >= 1) || !/^\d+,\d+$/.test(values.at ?? "0,0")) {
@@ -127,19 +127,6 @@ function showBare({ x, y, zoom, dzi }) {
   });
 }
 
-/** From the start of the navigation, with an empty cache, to the first frame with a slide in the main area. */
-async function timeHome(browser) {
-  const page = await (await browser.newContext({ viewport: WINDOW })).newPage();
-  await page.addInitScript(function check() {
-    if ([...document.querySelectorAll("main a[href^='/view/']")].some((link) => link.checkVisibility())) window.shownAt = performance.now();
-    else requestAnimationFrame(check);
-  });
-  await page.goto(address("/"));
-  const ms = await (await page.waitForFunction(() => window.shownAt)).jsonValue();
-  await page.context().close();
-  return Math.round(ms);
-}
-
 const view = await findSlide();
 const library = readFileSync(createRequire(WEB).resolve("openseadragon"));
 const BARE_PAGE = '<!doctype html><body style="margin:0"><div class="canvas" style="height:100vh"></div><script src="/library.js"></script>';
@@ -149,7 +136,6 @@ const browser = await launchBrowser(); // It has no WebGL.
 try {
   const table = {};
   for (let round = 1; round <= values.rounds; round += 1) {
-    if (values.home) console.log(`home page, first screen: ${await timeHome(browser)} ms`);
     const own = await measure(browser, WINDOW, (page) => page.goto(address(`/view/${id}#x=${view.x}&y=${view.y}&zoom=${view.zoom}`)));
     const bare = await measure(browser, own.size, async (page) => {
       await page.goto(`http://127.0.0.1:${bareServer.address().port}/`);

@@ -72,7 +72,9 @@ pub async fn run(
         Arc::clone(&passwords),
         Arc::clone(&alerts),
     );
-    let router = tracer.instrument(http::router(&Arc::new(app), &metrics, console));
+    let app = Arc::new(app);
+    let router = tracer.instrument(http::router(&app, &metrics, console));
+    http::prepare_search_index(app);
     let (serving, leading) = (CancellationToken::new(), CancellationToken::new());
     let serve = microtome_server::serve(listener, (tls.acceptor(), proxies), None, router, serving.clone());
     let server = tokio::spawn(serve);

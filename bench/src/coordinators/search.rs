@@ -12,12 +12,13 @@ use crate::{
 use anyhow::ensure;
 use microtome_coordinator::Config;
 use rand::{SeedableRng as _, rngs::StdRng};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::{fs, path::Path, process::Command, time::Instant};
 
 const SLIDES_PER_CASE: usize = 100;
 const SQLITE: &str = include_str!("../../peers/sqlite_search.py");
+const HOME_PAGE_SCRIPT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/page/home_page.mjs");
 /// The list, the search word and the sort order.
 const SEARCHES: [(&str, &str, &str); 5] = [
     ("cases", "", ""),
@@ -29,10 +30,20 @@ const SEARCHES: [(&str, &str, &str); 5] = [
 
 #[derive(Debug, Serialize)]
 pub(super) struct SearchReport {
-    /// Time and memory of the first search, which builds the index.
+    /// Time from when the coordinator listens until it has built its index and answered a search.
     first_s: f64,
-    index_mb: f64,
+    /// The coordinator's memory by then.
+    memory_mb: f64,
     searches: Vec<SearchMeasurement>,
+    /// `None` if the page's tests are not installed.
+    page: Option<PageTimes>,
+}
+
+/// Times in a browser, one for each round.
+#[derive(Debug, Serialize, Deserialize)]
+struct PageTimes {
+    first_screen_ms: Vec<f64>,
+    search_ms: Vec<f64>,
 }
 
 /// Medians of the rounds.
@@ -63,7 +74,6 @@ pub(super) async fn measure(
     let (server, _) = start(program, folder, size).await?;
     let address = server.address()?;
     let _heartbeats = HeartbeatLoad::start(address, &nodes, size.disk_total())?;
-    tokio::time::sleep(GRACE_PERIOD).await;
     let http = reqwest::Client::new();
     let search = async |query: &str| {
         let started = Instant::now();
@@ -76,9 +86,9 @@ pub(super) async fn measure(
             .await?;
         anyhow::Ok((page["total"].as_u64().unwrap_or(0), started.elapsed().as_secs_f64() * 1e3))
     };
-    let memory_before = server.process.usage()?.resident_bytes;
     let first_s = search("cases?").await?.1 / 1e3;
-    let index_mb = server.process.usage()?.resident_bytes.saturating_sub(memory_before) as f64 / 1e6;
+    let memory_mb = server.process.usage()?.resident_bytes as f64 / 1e6;
+    tokio::time::sleep(GRACE_PERIOD).await;
     note(&format!("searching at http://{address}"));
     let mut searches = Vec::new();
     for (list, word, order) in SEARCHES {
@@ -98,7 +108,16 @@ pub(super) async fn measure(
             [own, peer].map(|times| Spread::of(times).map_or(f64::NAN, |spread| spread.median));
         searches.push(SearchMeasurement { query, total, microtome_ms, sqlite_ms });
     }
-    Ok(SearchReport { first_s, index_mb, searches })
+    let page = time_page(&format!("http://{address}"), rounds).await;
+    let page = page.inspect_err(|error| note(&format!("the page is skipped: {error}"))).ok();
+    Ok(SearchReport { first_s, memory_mb, searches, page })
+}
+
+async fn time_page(server: &str, rounds: u32) -> anyhow::Result<PageTimes> {
+    let arguments = [HOME_PAGE_SCRIPT, server, "00007", &rounds.to_string()];
+    let output = tokio::process::Command::new("node").args(arguments).output().await?;
+    ensure!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    Ok(serde_json::from_slice(&output.stdout)?)
 }
 
 pub(super) fn show(found: &SearchReport) -> anyhow::Result<()> {
@@ -109,5 +128,8 @@ pub(super) fn show(found: &SearchReport) -> anyhow::Result<()> {
         &["search", "results", "Microtome ms", "SQLite ms", "ratio"],
         found.searches.iter().map(row).collect(),
     )?;
-    report::line(&format!("first search: {:.1} s and {:.0} MB", found.first_s, found.index_mb))
+    if let Some(PageTimes { first_screen_ms, search_ms }) = &found.page {
+        report::line(&format!("the page: first screen {first_screen_ms:.0?} ms, search {search_ms:.0?} ms"))?;
+    }
+    report::line(&format!("first search: {:.1} s after the start, with {:.0} MB", found.first_s, found.memory_mb))
 }

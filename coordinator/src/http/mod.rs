@@ -35,6 +35,7 @@ mod users;
 mod validate;
 
 pub(crate) use router::router;
+pub(crate) use search::prepare_search_index;
 
 use crate::{
     Config,
@@ -70,7 +71,7 @@ pub(crate) struct App {
     alerts: Arc<AlertMonitor>,
     /// Several nodes report the same viewing. Locked while a report is committed.
     recent_accesses: tokio::sync::Mutex<RecentAccesses>,
-    /// Built by the first search.
+    /// Built at the start or by the first search.
     search_index: Arc<tokio::sync::Mutex<Option<SearchIndex>>>,
 }
 

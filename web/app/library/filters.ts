@@ -3,7 +3,7 @@
 import type { MaterialOrder } from "../api/search.ts";
 import { h } from "../dom.ts";
 
-const TYPING_PAUSE_MS = 200;
+const TYPING_PAUSE_MS = 100;
 /** The server's limit. */
 const TEXT_LEN_MAX = 255;
 

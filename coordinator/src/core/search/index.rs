@@ -7,6 +7,7 @@ use crate::core::{
     materials::records::{MaterialRecord, Materials},
     state::reader::{StateError, StateReader, Table as _, decode_record},
 };
+use indexmap::IndexMap;
 use microtome_proto::{
     CaseId, MaterialId, TeamId, Timestamp,
     account::TeamRole,
@@ -21,7 +22,8 @@ pub(crate) const SOURCE_TABLES: [u8; 2] = [Cases::TAG, Materials::TAG];
 
 #[derive(Default)]
 pub(crate) struct SearchIndex {
-    pub(super) materials: BTreeMap<MaterialId, IndexedMaterial>,
+    /// In one array, which is scanned several times faster than a tree.
+    materials: IndexMap<MaterialId, IndexedMaterial>,
     /// Names and descriptions are folded.
     cases: BTreeMap<CaseId, CaseRecord>,
     /// Numbers the groups from 0. A search checks permissions once for each group.
@@ -49,7 +51,7 @@ pub(super) struct IndexedMaterial {
 
 /// The part of the index that one caller may read. Searching it needs no access to the cluster state.
 pub(crate) struct VisibleIndex<'a> {
-    pub(super) materials: &'a BTreeMap<MaterialId, IndexedMaterial>,
+    pub(super) materials: &'a IndexMap<MaterialId, IndexedMaterial>,
     /// In the order of their ids.
     pub(super) cases: Vec<VisibleCase<'a>>,
     /// By group number. `None` if the caller may not read the group.
@@ -80,7 +82,7 @@ impl SearchIndex {
             let record = record.map(|bytes| decode_record::<Materials>(key, bytes)).transpose()?;
             match record.filter(|record| !record.is_deleted() && !record.is_partial() && record.package_of.is_none()) {
                 Some(record) => self.insert_material(id, record),
-                None => drop(self.materials.remove(&id)),
+                None => drop(self.materials.swap_remove(&id)),
             }
         } else if let Some(id) = key.strip_prefix(&[Cases::TAG]).and_then(Cases::decode) {
             let record = record.map(|bytes| decode_record::<Cases>(key, bytes)).transpose()?;

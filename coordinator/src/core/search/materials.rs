@@ -36,7 +36,7 @@ pub(crate) fn find<'a>(
     };
     let groups: Vec<_> = index.groups.iter().map(|group| group.as_ref().and_then(match_group)).collect();
     let mut ranking = Ranking::new(limit(search.limit)?, search.cursor.as_deref())?;
-    // Ids grow with time, so the default order finds its page at once.
+    // The newest are mostly last, so the default order finds its page at once.
     for (id, material) in index.materials.iter().rev() {
         if let Some((case_name, sender, missing)) = groups[material.group]
             && material.is_trashed == in_trash

@@ -1,15 +1,31 @@
-//! Brings the search index up to date before each search. A coordinator that nobody searches never builds it.
+//! Builds the search index, and brings it up to date before each search.
 
 use crate::{
     core::{
+        accounts::records::Cases,
         search::index::{SOURCE_TABLES, SearchIndex},
-        state::reader::StateError,
+        state::reader::{StateError, TableReader as _},
     },
+    http::App,
     store::state::State,
 };
+use std::sync::Arc;
 
 /// Records read at a time. Writes wait only for one such read.
 const CHUNK_LEN: usize = 1_000;
+
+/// Builds the index in the background if the cluster has cases, because the list of cases is a search. Other clusters
+/// may never need the index, so they leave it to the first search.
+pub(crate) fn prepare_search_index(app: Arc<App>) {
+    // Unlike a task on the blocking pool, a thread does not delay the process's exit.
+    std::thread::spawn(move || {
+        if app.group.read(|view| view.scan_keys::<Cases>(&[], None).next().is_some()) {
+            let mut slot = app.search_index.blocking_lock();
+            // After an error, the first search tries again and reports it.
+            *slot = refresh(slot.take(), app.group.state()).ok();
+        }
+    });
+}
 
 /// Updates `index`, or builds a new one. Blocks.
 pub(super) fn refresh(index: Option<SearchIndex>, state: &State) -> Result<SearchIndex, StateError> {

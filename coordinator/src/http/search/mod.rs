@@ -3,3 +3,5 @@
 mod handlers;
 mod index_updates;
 pub(super) mod routes;
+
+pub(crate) use index_updates::prepare_search_index;
