@@ -1,6 +1,8 @@
-// The viewer's levels: the file's native levels, plus smaller ones rendered by a node if the smallest native level has
-// many tiles. OpenSeadragon keeps the whole smallest level in memory, which is 38,000 tiles for a flat file of 50,000 ×
-// 50,000 pixels.
+// The viewer's levels: the file's native levels, plus levels that a node renders.
+//
+// - Between levels that are a factor of four apart. Otherwise a scan at 20× would show its level of 5× at 10×.
+// - Below the smallest native level, if that has many tiles. OpenSeadragon keeps the whole smallest level in memory, which
+//   is 38,000 tiles for a flat file of 50,000 × 50,000 pixels.
 
 import { Problem } from "../api/problem.ts";
 import type { SlideInfo } from "../api/types.ts";
@@ -12,10 +14,12 @@ const SMALLEST_TILES_MAX = 256;
 const OPENED_TILES_MAX = 4_096;
 /** In pixels. At the largest downsample a tile covers 4096 × 4096 source pixels, which a node renders quickly. */
 const RENDERED_TILE_SIZE = 256;
-/** Halvings between rendered levels: a factor of four, as scanners use. */
-const STEP = 2;
-/** Maximum halvings below the smallest native level (a downsample of 16). Nodes reject much larger source regions. */
+/** Native tile sizes that rendered levels keep, so that four whole tiles make one. */
+const KEPT_TILE_SIZES = { min: 200, max: 512 };
+/** Maximum halvings below a native level (a downsample of 16). Nodes reject much larger source regions. */
 const HALVINGS_MAX = 4;
+/** A rendered level is left out if a native one has at least this share of its width. */
+const CLOSE_SHARE = 0.7;
 
 /** Error code for a slide with no level small enough to display whole. */
 export const NO_SMALL_LEVELS = "no_small_levels";
@@ -24,21 +28,23 @@ export interface PyramidLevel extends GridLevel {
   /** The path of a tile, with `{col}` and `{row}`. */
   tiles: string;
   /** Whether a node renders each tile from many native tiles, which is slow. */
-  drawn: boolean;
+  isSlow: boolean;
 }
 
 /** Returns the native and rendered levels, largest first. */
 export function pyramid(slide: SlideInfo): PyramidLevel[] {
-  const levels = slide.levels.map((level, index): PyramidLevel => {
-    return { ...level, tiles: slide.tiles.replace("{level}", String(index)), drawn: false };
-  });
-  const smallest = slide.levels.at(-1);
-  if (!smallest) return levels;
-  // A downsample can be slightly below its nominal power of two.
-  const halved = Math.floor(Math.log2(smallest.downsample) + 0.01);
-  for (let below = STEP; below <= HALVINGS_MAX; below += STEP) {
-    if (smallestTiles(levels) <= SMALLEST_TILES_MAX) break;
-    levels.push(renderedLevel(slide, halved + below));
+  const levels: PyramidLevel[] = [];
+  for (const [index, native] of slide.levels.entries()) {
+    levels.push({ ...native, tiles: slide.tiles.replace("{level}", String(index)), isSlow: false });
+    const next = slide.levels[index + 1];
+    // A downsample can be slightly below its nominal power of two.
+    const halved = Math.floor(Math.log2(native.downsample) + 0.01);
+    for (let below = 1; below <= HALVINGS_MAX; below += 1) {
+      const keepsSize = below === 1 && native.tile_width >= KEPT_TILE_SIZES.min && native.tile_width <= KEPT_TILE_SIZES.max;
+      const level = renderedLevel(slide, halved + below, keepsSize ? native.tile_width : RENDERED_TILE_SIZE);
+      if (next ? next.width >= CLOSE_SHARE * level.width : smallestTiles(levels) <= SMALLEST_TILES_MAX) break;
+      levels.push({ ...level, isSlow: below > 1 });
+    }
   }
   return levels;
 }
@@ -62,7 +68,7 @@ function smallestTiles(levels: readonly GridLevel[]): number {
 }
 
 /** A Deep Zoom level, `halvings` below the slide's level 0. */
-function renderedLevel({ id, width, height }: SlideInfo, halvings: number): PyramidLevel {
+function renderedLevel({ id, width, height }: SlideInfo, halvings: number, tileSize: number): Omit<PyramidLevel, "isSlow"> {
   // Deep Zoom counts from a single pixel up: as many levels as it takes to halve the longer side down to 1.
   const top = Math.ceil(Math.log2(Math.max(width, height)));
   // Rounding up once gives the same result as rounding up after each halving.
@@ -70,11 +76,10 @@ function renderedLevel({ id, width, height }: SlideInfo, halvings: number): Pyra
   return {
     width: side(width),
     height: side(height),
-    tile_width: RENDERED_TILE_SIZE,
-    tile_height: RENDERED_TILE_SIZE,
-    columns: Math.ceil(side(width) / RENDERED_TILE_SIZE),
-    rows: Math.ceil(side(height) / RENDERED_TILE_SIZE),
-    tiles: `/dzi/${id}_files/${top - halvings}/{col}_{row}.jpg?tile_size=${RENDERED_TILE_SIZE}&overlap=0`,
-    drawn: true,
+    tile_width: tileSize,
+    tile_height: tileSize,
+    columns: Math.ceil(side(width) / tileSize),
+    rows: Math.ceil(side(height) / tileSize),
+    tiles: `/dzi/${id}_files/${top - halvings}/{col}_{row}.jpg?tile_size=${tileSize}&overlap=0`,
   };
 }

@@ -78,8 +78,8 @@ export class SlideTileSource extends OpenSeadragon.TileSource {
   override downloadTileStart(job: OpenSeadragon.ImageJob): void {
     const abort = new AbortController();
     job.userData.abort = abort;
-    const drawn = this.pyramid[this.apiLevel(job.tile.level)]?.drawn;
-    this.source.image(job.src, abort.signal, drawn ? RENDER_TIMEOUTS : DEFAULT_TIMEOUTS).then(
+    const isSlow = this.pyramid[this.apiLevel(job.tile.level)]?.isSlow;
+    this.source.image(job.src, abort.signal, isSlow ? RENDER_TIMEOUTS : DEFAULT_TIMEOUTS).then(
       (image) => job.finish(image, null, "image"),
       (thrown: unknown) => {
         if (abort.signal.aborted) return;

@@ -10,8 +10,13 @@ import type { Position } from "./position_encoding.ts";
 import { SlideColours } from "./slide_colours.ts";
 import { TileRetry } from "./tile_retry.ts";
 
-/** Number of decoded tiles cached. A large screen needs about 700 between two levels a factor of four apart. */
+/** Number of decoded tiles cached. A large screen shows up to 500. */
 const TILES_CACHED_MAX = 1_200;
+/**
+ * Smallest size of a level's pixel on the screen. With the default of 0.5, a power of two could load four times as many
+ * tiles as the screen can show.
+ */
+const PIXEL_RATIO_MIN = 0.55;
 /** Concurrent requests. Browsers allow six per node. */
 const TILES_LOADING_MAX = 18;
 /** Longer than trying three replicas, so that the page's own timeouts fire first. */
@@ -62,6 +67,7 @@ export class SlideViewer {
       imageLoaderLimit: TILES_LOADING_MAX,
       maxImageCacheCount: TILES_CACHED_MAX,
       maxTilesPerFrame: 8,
+      minPixelRatio: PIXEL_RATIO_MIN,
       timeout: TILE_TIMEOUT_MS,
       animationTime: matchMedia("(prefers-reduced-motion: reduce)").matches ? 0 : 0.6,
       springStiffness: 9,

@@ -16,64 +16,47 @@ function slide(width: number, height: number, downsamples: number[], side = 256)
   return { id: "m-1", name: "a", vendor: "generic-tiff", width, height, levels, tiles, ...unused };
 }
 
-test("a slide with small levels needs no rendered levels", () => {
-  const levels = pyramid(slide(46_000, 32_914, [1, 4, 16]));
-  assert.deepEqual(levels.map((level) => level.drawn), [false, false, false]);
-  assert.equal(levels[2]?.tiles, "/tiles/m-1/2/{col}_{row}.jpg");
+const widths = (whole: SlideInfo): number[] => pyramid(whole).map(({ width }) => width);
+
+test("levels a factor of two apart need no rendered levels", () => {
+  const paths = pyramid(slide(8_001, 6_001, [1, 2, 4])).map(({ tiles }) => tiles);
+  assert.deepEqual(paths, [0, 1, 2].map((level) => `/tiles/m-1/${level}/{col}_{row}.jpg`));
+});
+
+// Regression: at 10×, a scan at 20× was shown from its level of 5×.
+test("gaps between native levels are filled", () => {
+  const aperio = slide(46_000, 32_914, [1, 4, 16], 240);
+  assert.deepEqual(widths(aperio), [46_000, 23_000, 11_500, 5_750, 2_875]);
+  assert.deepEqual(pyramid(aperio)[1], {
+    width: 23_000,
+    height: 16_457,
+    tile_width: 240,
+    tile_height: 240,
+    columns: 96,
+    rows: 69,
+    // Level 16 is the whole slide: 2 ** 16 is the first power of two that is no less than 46,000.
+    tiles: "/dzi/m-1_files/15/{col}_{row}.jpg?tile_size=240&overlap=0",
+    isSlow: false,
+  });
+  assert.deepEqual(widths(slide(9_000, 9_000, [1, 3, 9])), [9_000, 4_500, 3_000, 2_250, 1_000]);
 });
 
 // Regression: a flat file of 50,000 × 50,000 pixels made the browser load and keep 38,000 tiles.
-test("a flat slide gets rendered levels a factor of four apart", () => {
+test("a flat slide gets rendered levels down to one with few tiles", () => {
   const flat = slide(50_000, 50_000, [1]);
-  const [native, ...drawn] = pyramid(flat);
-  assert.equal((native?.columns ?? 0) * (native?.rows ?? 0), 38_416);
-  assert.deepEqual(drawn, [
-    {
-      width: 12_500,
-      height: 12_500,
-      tile_width: 256,
-      tile_height: 256,
-      columns: 49,
-      rows: 49,
-      // Level 16 is the whole slide: 2 ** 16 is the first power of two that is no less than 50,000.
-      tiles: "/dzi/m-1_files/14/{col}_{row}.jpg?tile_size=256&overlap=0",
-      drawn: true,
-    },
-    {
-      width: 3_125,
-      height: 3_125,
-      tile_width: 256,
-      tile_height: 256,
-      columns: 13,
-      rows: 13,
-      tiles: "/dzi/m-1_files/12/{col}_{row}.jpg?tile_size=256&overlap=0",
-      drawn: true,
-    },
-  ]);
+  assert.deepEqual(pyramid(flat).map(({ columns, isSlow }) => [columns, isSlow]), [[196, false], [98, false], [49, true], [25, true], [13, true]]);
   assert.equal(checkPyramid(flat), undefined);
 });
 
-test("only the necessary levels are added", () => {
-  assert.equal(pyramid(slide(16 * 256, 16 * 256, [1])).length, 1);
-  const [, drawn, ...rest] = pyramid(slide(16 * 256 + 1, 16 * 256, [1]));
-  // Deep Zoom rounds up, and counts from one pixel (level 0) to 4097 (level 13).
-  assert.deepEqual([drawn?.width, drawn?.height, drawn?.columns, drawn?.rows], [1_025, 1_024, 5, 4]);
-  assert.match(drawn?.tiles ?? "", /_files\/11\//);
-  assert.equal(rest.length, 0);
+test("only the necessary small levels are added", () => {
+  assert.deepEqual(widths(slide(16 * 256, 16 * 256, [1])), [4_096]);
+  // Deep Zoom rounds up.
+  assert.deepEqual(widths(slide(16 * 256 + 1, 16 * 256, [1])), [4_097, 2_049]);
 });
 
-test("rendered levels are at most 16 times smaller than the smallest native level", () => {
-  for (const downsamples of [[1, 4], [1, 2], [1, 3]]) {
-    const whole = slide(200_001, 150_001, downsamples);
-    const levels = pyramid(whole);
-    const smallest = whole.levels.at(-1)!;
-    const drawn = levels.filter((level) => level.drawn);
-    assert.ok(drawn.length > 0);
-    for (const level of drawn) {
-      const ratio = smallest.width / level.width;
-      assert.ok(ratio > 2 && ratio < 16.01, `${ratio} below a downsample of ${smallest.downsample}`);
-    }
-  }
+test("rendered levels are at most 16 times smaller than a native level", () => {
+  assert.deepEqual(widths(slide(204_800, 204_800, [1, 2])), [204_800, 102_400, 51_200, 25_600, 12_800, 6_400]);
+  assert.deepEqual(widths(slide(204_800, 204_800, [1, 128])), [204_800, 102_400, 51_200, 25_600, 12_800, 1_600]);
 });
 
 test("a slide that is still too large is rejected", () => {
