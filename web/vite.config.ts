@@ -20,7 +20,16 @@ function compressed(): Plugin {
 }
 
 export default defineConfig({
-  build: { target: "es2022", modulePreload: { polyfill: false }, chunkSizeWarningLimit: 1000 },
+  build: {
+    target: "es2022",
+    modulePreload: { polyfill: false },
+    chunkSizeWarningLimit: 1000,
+    rolldownOptions: {
+      input: { index: "index.html", service_worker: "app/service_worker.ts" },
+      // A service worker's URL must not change, and only covers its own folder.
+      output: { entryFileNames: ({ name }) => (name === "service_worker" ? "[name].js" : "assets/[name]-[hash].js") },
+    },
+  },
   plugins: [compressed()],
   // `npm run dev` serves the working tree and proxies the API to a running cluster.
   server: { proxy: { "/v1": process.env["MICROTOME_SERVER"] ?? "http://127.0.0.1:7400" } },

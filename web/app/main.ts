@@ -39,6 +39,7 @@ import { OpenMaterial } from "./live/open_material.ts";
 import { Pipelines } from "./live/pipelines.ts";
 import { Runs } from "./live/runs.ts";
 import { Searches } from "./live/live_search_registry.ts";
+import { registerServiceWorker } from "./live/service_worker_registration.ts";
 import { EMPTY, Store } from "./live/store.ts";
 import { followLinks } from "./panels/account_dialog.ts";
 import { createAlertsLink } from "./panels/alerts_link.ts";
@@ -192,7 +193,7 @@ store.watch(["route"], ({ route }) =>
   (route.board === undefined ? frame.stage : boards.element).append(notices.element),
 );
 
-connectViewer({ store, api, health, open, layout, notices });
+connectViewer({ store, api, health, open, layout, notices, overlays });
 const shortcuts = createShortcuts({
   store,
   layout,
@@ -217,5 +218,6 @@ document.body.append(
 listenForShortcuts(shortcuts);
 
 startFeeds(api, store, runs, batches, open, searches);
+registerServiceWorker(store);
 show(parseRoute(location.pathname) ?? {});
 followLinks(link);

@@ -16,6 +16,7 @@ interface CallOptions {
   /** Idempotency key, shared by all retries of a write. */
   key?: string;
   signal?: AbortSignal;
+  bearer?: string;
 }
 
 const asText = (response: Response): Promise<string> => response.text();
@@ -48,9 +49,9 @@ export class Api {
     for (const url of this.lastResponse.keys()) if (!this.servers.includes(url)) this.lastResponse.delete(url);
   }
 
-  /** Returns the same object as the previous call if the response is unchanged. */
-  async get<T>(path: string): Promise<T> {
-    const text = await this.read(path);
+  /** Returns the same object as the previous call if the response is unchanged. `bearer` replaces the page's token. */
+  async get<T>(path: string, bearer?: string): Promise<T> {
+    const text = await (bearer === undefined ? this.read(path) : this.call("GET", path, asText, { bearer }));
     const cached = this.cache.get(path);
     if (cached?.text === text) return cached.value as T;
     const value = JSON.parse(text) as T;
@@ -103,8 +104,8 @@ export class Api {
   }
 
   private async call<T>(method: string, path: string, readBody: (response: Response) => Promise<T>, options: CallOptions = {}): Promise<T> {
-    const { body, key, signal } = options;
-    const headers: Record<string, string> = { Accept: "application/json, */*;q=0.5", ...authorization() };
+    const { body, key, signal, bearer } = options;
+    const headers: Record<string, string> = { Accept: "application/json, */*;q=0.5", ...authorization(bearer) };
     if (body !== undefined) headers["Content-Type"] = "application/json";
     if (key !== undefined) headers["Idempotency-Key"] = key;
     let lastProblem = new Problem(0, "unreachable", "No server available", "no coordinator is known", "Reload the page.");

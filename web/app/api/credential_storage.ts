@@ -6,6 +6,9 @@ const LINK_TOKEN_KEY = "microtome.token";
 /** Id of the login that the link's token must not outlive. */
 const LINK_LOGIN_KEY = "microtome.token-login";
 const LINK_PATH_KEY = "microtome.token-path";
+const LINK_RESULTS_KEY = "microtome.token-results";
+/** The part of a guest link's fragment that describes its overlays, with a token for each. */
+export const RESULTS_PARAMETER = "results";
 
 /** Stored as one value, so that no tab reads half of an update. */
 export interface Login {
@@ -44,6 +47,13 @@ export function takeTokenFromUrl(): void {
   sessionStorage.setItem(LINK_TOKEN_KEY, given);
   sessionStorage.setItem(LINK_PATH_KEY, address.pathname);
   address.searchParams.delete("token");
+  const fragment = new URLSearchParams(address.hash.slice(1));
+  const results = fragment.get(RESULTS_PARAMETER);
+  if (results !== null) {
+    sessionStorage.setItem(LINK_RESULTS_KEY, results);
+    fragment.delete(RESULTS_PARAMETER);
+    address.hash = String(fragment);
+  }
   history.replaceState(history.state, "", address);
 }
 
@@ -56,10 +66,13 @@ export function linkPath(): string | undefined {
   return sessionStorage.getItem(LINK_PATH_KEY) ?? undefined;
 }
 
+/** The overlays that came with the link's token, as JSON. */
+export function linkResults(): string | undefined {
+  return sessionStorage.getItem(LINK_RESULTS_KEY) ?? undefined;
+}
+
 export function clearLinkToken(): void {
-  sessionStorage.removeItem(LINK_TOKEN_KEY);
-  sessionStorage.removeItem(LINK_LOGIN_KEY);
-  sessionStorage.removeItem(LINK_PATH_KEY);
+  for (const key of [LINK_TOKEN_KEY, LINK_LOGIN_KEY, LINK_PATH_KEY, LINK_RESULTS_KEY]) sessionStorage.removeItem(key);
 }
 
 /** Ties the link's token to the browser's login, and drops it if that login has ended, even while the tab was closed. */
@@ -81,7 +94,6 @@ export function withToken(url: string, given: string | undefined): string {
   return `${url}${url.includes("?") ? "&" : "?"}token=${encodeURIComponent(given)}`;
 }
 
-export function authorization(): Record<string, string> {
-  const stored = token();
-  return stored === undefined ? {} : { Authorization: `Bearer ${stored}` };
+export function authorization(bearer = token()): Record<string, string> {
+  return bearer === undefined ? {} : { Authorization: `Bearer ${bearer}` };
 }

@@ -31,6 +31,10 @@ export interface TokenProvider {
 /** For clusters without authentication. */
 export const NO_AUTH: TokenProvider = { credentials: () => Promise.resolve({ headers: {} }), token: () => undefined };
 
+export function fixedToken(given: string): TokenProvider {
+  return { credentials: () => Promise.resolve({ token: given, headers: {} }), token: () => given };
+}
+
 interface Entry {
   token: string | undefined;
   renewAtMs: number;

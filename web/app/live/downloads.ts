@@ -4,7 +4,7 @@
 import type { Api } from "../api/api.ts";
 import { startRestore } from "../api/archive.ts";
 import { Problem } from "../api/problem.ts";
-import type { MaterialTokens } from "../api/material_tokens.ts";
+import { type MaterialTokens, fixedToken } from "../api/material_tokens.ts";
 import type { Material } from "../api/types.ts";
 import { h } from "../dom.ts";
 import type { NodeHealth } from "../pixels/replicas.ts";
@@ -32,19 +32,19 @@ export class Downloads {
     saveBlob(blob, material.name);
   }
 
-  /** Returns the contents, or undefined if they exceed `lenMax` bytes. */
-  async read(id: string, lenMax: number): Promise<Blob | undefined> {
-    const { material, source } = await this.find(id);
+  /** Returns the contents, or undefined if they exceed `lenMax` bytes. `token` replaces the page's credentials. */
+  async read(id: string, lenMax: number, token?: string): Promise<Blob | undefined> {
+    const { material, source } = await this.find(id, token);
     return this.blob(material, source, lenMax);
   }
 
-  private async find(id: string): Promise<{ material: Material; source: MaterialSource }> {
-    const material = await this.api.get<Material>(`/v1/materials/${id}`);
+  private async find(id: string, token?: string): Promise<{ material: Material; source: MaterialSource }> {
+    const material = await this.api.get<Material>(`/v1/materials/${id}`, token);
     if (material.state === "archived") {
       await startRestore(this.api, id);
       throw new Problem(503, "restoring", "The file is being restored from the archive", material.name, "Try again in a moment.");
     }
-    const source = new MaterialSource(this.health, this.tokens.of(id));
+    const source = new MaterialSource(this.health, token === undefined ? this.tokens.of(id) : fixedToken(token));
     source.update(material.replicas);
     return { material, source };
   }

@@ -1,13 +1,13 @@
 // The legend of one overlay: results, colours and opacity.
 
-import type { Output, Run } from "../api/analysis_types.ts";
 import { h } from "../dom.ts";
 import { count, plural } from "../format.ts";
 import { icon } from "../icons.ts";
 import { toHex } from "../pixels/adjustment.ts";
 import { countByClass } from "../viewer/annotations/classes.ts";
 import { DEFAULT_COLOUR, type Annotation } from "../viewer/annotations/annotation.ts";
-import { type LegendClass, findings, legendOf, resultTitle } from "./run_result_format.ts";
+import type { OverlaySource } from "./overlay_source.ts";
+import type { LegendClass } from "./run_result_format.ts";
 
 /** Mask colours that contrast with pink and violet. */
 const COLOURS: [string, string][] = [
@@ -38,14 +38,13 @@ export class LegendCard {
   readonly element: HTMLElement;
   private readonly classes = h("ul");
 
-  constructor(run: Run, output: Output, style: OverlayStyle, handlers: LegendHandlers) {
-    const title = resultTitle(run);
+  constructor({ title, name, findings, classes }: OverlaySource, style: OverlayStyle, handlers: LegendHandlers) {
     const opacity = h("input", {
       type: "range",
       min: 5,
       max: 100,
       value: Math.round(style.opacity * 100),
-      "aria-label": `Opacity: ${title} ${output.name}`,
+      "aria-label": `Opacity: ${title} ${name}`,
       oninput: () => handlers.setOpacity(Number(opacity.value) / 100),
     });
     const label = `Hide ${title}`;
@@ -54,12 +53,12 @@ export class LegendCard {
       { type: "button", class: "tool", title: label, "aria-label": label, onclick: handlers.hide },
       icon("close"),
     );
-    const found = findings(run.result).flatMap(({ label: term, value }) => [h("dt", {}, term), h("dd", {}, value)]);
-    this.classes.append(...legendOf(run.result).map(classRow));
+    const found = findings.flatMap(({ label: term, value }) => [h("dt", {}, term), h("dd", {}, value)]);
+    this.classes.append(...classes.map(classRow));
     const isOpen = !window.matchMedia(NARROW).matches;
     this.element = h(
       "article",
-      { class: "laid", "data-laid": `${run.pipeline} ${output.name}`, "aria-busy": "true" },
+      { class: "laid", "aria-busy": "true" },
       hide,
       h(
         "details",

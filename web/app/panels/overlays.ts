@@ -2,23 +2,24 @@
 
 import { Problem, asProblem } from "../api/problem.ts";
 import type { Output, Run } from "../api/analysis_types.ts";
+import { linkResults } from "../api/credential_storage.ts";
 import { h, setVisible } from "../dom.ts";
 import type { Downloads } from "../live/downloads.ts";
 import type { State, Store } from "../live/store.ts";
-import { downsampleOf, drawOverlay, isMask } from "../pixels/overlay_resampling.ts";
+import { downsampleOf, drawOverlay } from "../pixels/overlay_resampling.ts";
 import { onAddress, readAddress, writeAddress } from "../viewer/url_fragment.ts";
 import { addShapeOverlay } from "../viewer/annotations/shape_overlay.ts";
 import type { OverlayHandle, SlideViewer } from "../viewer/slide_viewer.ts";
 import { LegendCard, type OverlayStyle } from "./legend_card.ts";
 import type { Notices } from "./notices.ts";
-import { hasShapes, loadShapes, overlaysOf } from "./shape_outputs.ts";
+import { type OverlaySource, overlayKey, overlaySource, parseOverlaySources } from "./overlay_source.ts";
+import { loadShapes, overlaysOf } from "./shape_outputs.ts";
 
 const IMAGE_BYTES_MAX = 100e6;
 const OPACITY = { mask: 0.4, overlay: 0.8 };
 
 interface ActiveOverlay {
-  run: Run;
-  output: Output;
+  source: OverlaySource;
   card: LegendCard;
   opacity: number;
   colour: string | undefined;
@@ -41,7 +42,7 @@ export class Overlays {
   readonly element = h("section", { class: "legend glass", "aria-label": "Overlays", hidden: true });
   private readonly active = new Map<string, ActiveOverlay>();
   /** The most recently hidden overlays, which `toggle` restores. */
-  private last: { run: Run; output: Output }[] = [];
+  private last: OverlaySource[] = [];
   private pendingRun: Run | undefined;
   /** Overlays named in the address, until the runs and pipelines are loaded. */
   private linked: string[] = [];
@@ -72,7 +73,11 @@ export class Overlays {
   }
 
   isShown(run: Run, output: Output): boolean {
-    return this.active.has(keyOf(run, output));
+    return this.active.has(overlayKey(run, output));
+  }
+
+  get shown(): OverlaySource[] {
+    return [...this.active.values()].map(({ source }) => source);
   }
 
   /** Shows a run's overlays and hides all others. */
@@ -80,7 +85,7 @@ export class Overlays {
     const outputs = this.outputsOf(run);
     if (outputs.length === 0) return;
     this.hideAll();
-    for (const output of outputs) void this.show(run, output);
+    for (const output of outputs) this.show(run, output);
   }
 
   /** Like `showOnly`, but waits until the run's slide is open. */
@@ -88,73 +93,87 @@ export class Overlays {
     this.pendingRun = run;
   }
 
-  async show(run: Run, output: Output, style?: OverlayStyle): Promise<void> {
-    const key = keyOf(run, output);
-    const { slide, pipelines } = this.deps.store.state;
-    if (this.active.has(key) || !slide) return;
-    const isShapes = hasShapes(run, output, pipelines);
-    const colour = !isShapes && isMask(output) ? (style?.colour ?? LegendCard.colours[0]) : undefined;
-    const opacity = style?.opacity ?? (colour === undefined ? OPACITY.overlay : OPACITY.mask);
-    const card = new LegendCard(
-      run,
-      output,
-      { opacity, colour },
-      {
-        setOpacity: (to) => this.setOpacity(key, to),
-        setColour: (to) => this.setColour(key, to),
-        hide: () => this.hide(run, output),
-      },
-    );
-    const overlay: ActiveOverlay = { run, output, card, opacity, colour, generation: 0 };
-    this.active.set(key, overlay);
-    this.element.append(card.element);
-    this.notify();
-    try {
-      if (isShapes) return await this.showShapes(overlay);
-      const image = await this.load(output.material);
-      if (this.active.get(key) !== overlay) return;
-      overlay.image = image;
-      await this.draw(overlay);
-    } catch (thrown) {
-      if (this.active.get(key) !== overlay) return;
-      this.hide(run, output);
-      const problem = asProblem(thrown, "the node");
-      this.deps.notices.show(`The overlay cannot be shown: ${problem.detail}. ${problem.retryable ? "Try again." : problem.remedy}`, "warn");
-    }
+  show(run: Run, output: Output): void {
+    void this.add(overlaySource(run, output, this.deps.store.state.pipelines));
   }
 
   hide(run: Run, output: Output): void {
-    const key = keyOf(run, output);
-    const overlay = this.active.get(key);
-    if (!overlay) return;
-    this.active.delete(key);
-    overlay.card.element.remove();
-    this.last = [{ run, output }];
-    removeImage(overlay);
-    this.notify();
+    this.remove(overlayKey(run, output));
   }
 
   /** Hides all overlays. If none is visible, restores the last ones or shows those of the newest run. */
   toggle(runs: readonly Run[]): void {
     if (this.active.size > 0) return this.hideAll();
     const newest = runs.find((run) => this.outputsOf(run).length > 0);
-    if (this.last.length > 0) for (const { run, output } of this.last) void this.show(run, output);
+    if (this.last.length > 0) for (const source of this.last) void this.add(source);
     else if (newest) this.showOnly(newest);
     else this.deps.notices.show("No results to show yet. Start an analysis first.");
   }
 
+  private async add(source: OverlaySource, style?: OverlayStyle): Promise<void> {
+    const { key, kind } = source;
+    if (this.active.has(key) || !this.deps.store.state.slide) return;
+    const colour = kind === "mask" ? (style?.colour ?? LegendCard.colours[0]) : undefined;
+    const opacity = style?.opacity ?? (colour === undefined ? OPACITY.overlay : OPACITY.mask);
+    const card = new LegendCard(
+      source,
+      { opacity, colour },
+      {
+        setOpacity: (to) => this.setOpacity(key, to),
+        setColour: (to) => this.setColour(key, to),
+        hide: () => this.remove(key),
+      },
+    );
+    const overlay: ActiveOverlay = { source, card, opacity, colour, generation: 0 };
+    this.active.set(key, overlay);
+    this.element.append(card.element);
+    this.notify();
+    try {
+      if (kind === "shapes") return await this.showShapes(overlay);
+      const image = await this.load(source);
+      if (this.active.get(key) !== overlay) return;
+      overlay.image = image;
+      await this.draw(overlay);
+    } catch (thrown) {
+      if (this.active.get(key) !== overlay) return;
+      this.remove(key);
+      const problem = asProblem(thrown, "the node");
+      this.deps.notices.show(`The overlay cannot be shown: ${problem.detail}. ${problem.retryable ? "Try again." : problem.remedy}`, "warn");
+    }
+  }
+
+  private remove(key: string): void {
+    const overlay = this.active.get(key);
+    if (!overlay) return;
+    this.active.delete(key);
+    overlay.card.element.remove();
+    this.last = [overlay.source];
+    removeImage(overlay);
+    this.notify();
+  }
+
   private showLinked(): void {
-    const { runs, slide, pipelines } = this.deps.store.state;
-    if (!runs || !slide || !pipelines) return;
+    const sources = this.linkableSources();
+    if (!sources) return;
     for (const entry of this.linked.splice(0)) {
       const [key, percent, hex] = entry.split(",");
-      const run = runs.find(({ id, inputs }) => key?.startsWith(`${id}/`) && inputs.includes(slide.id));
-      const output = run && this.outputsOf(run).find((candidate) => keyOf(run, candidate) === key);
+      const source = sources.find((candidate) => candidate.key === key);
       const opacity = Math.min(1, Math.max(0.05, Number(percent) / 100 || OPACITY.mask));
-      if (run && output) void this.show(run, output, { opacity, colour: LegendCard.colours.find((colour) => colour === `#${hex}`) });
+      if (source) void this.add(source, { opacity, colour: LegendCard.colours.find((colour) => colour === `#${hex}`) });
+      else if (linkResults() !== undefined) this.deps.notices.show("The analysis result is not shown, because the link is incomplete.", "warn");
       else this.deps.notices.show("The link's analysis result is not shown, because it is not among your recent analyses.", "warn");
     }
     this.updateAddress();
+  }
+
+  /** The overlays that the address can name, or `undefined` while they are loading. */
+  private linkableSources(): OverlaySource[] | undefined {
+    const { runs, slide, pipelines } = this.deps.store.state;
+    const guestResults = linkResults();
+    if (!slide) return undefined;
+    if (guestResults !== undefined) return parseOverlaySources(guestResults);
+    const runsOnSlide = pipelines && runs?.filter(({ inputs }) => inputs.includes(slide.id));
+    return runsOnSlide?.flatMap((run) => this.outputsOf(run).map((output) => overlaySource(run, output, pipelines)));
   }
 
   private updateAddress(): void {
@@ -166,20 +185,21 @@ export class Overlays {
   }
 
   private hideAll(): void {
-    const all = [...this.active.values()];
-    for (const { run, output } of all) this.hide(run, output);
+    const all = this.shown;
+    for (const { key } of all) this.remove(key);
     if (all.length > 0) this.last = all;
   }
 
   private async showShapes(overlay: ActiveOverlay): Promise<void> {
-    const shapes = await loadShapes(this.deps.downloads, overlay.output);
-    if (this.active.get(keyOf(overlay.run, overlay.output)) !== overlay) return;
+    const { key, material, token } = overlay.source;
+    const shapes = await loadShapes(this.deps.downloads, material, token);
+    if (this.active.get(key) !== overlay) return;
     overlay.handle = addShapeOverlay(this.deps.viewer, shapes, overlay.opacity);
     overlay.card.showShapes(shapes);
   }
 
-  private async load(id: string): Promise<ImageBitmap> {
-    const file = await this.deps.downloads.read(id, IMAGE_BYTES_MAX);
+  private async load({ material, token }: OverlaySource): Promise<ImageBitmap> {
+    const file = await this.deps.downloads.read(material, IMAGE_BYTES_MAX, token);
     if (file) return createImageBitmap(file);
     throw new Problem(
       413,
@@ -191,12 +211,12 @@ export class Overlays {
   }
 
   private async draw(overlay: ActiveOverlay): Promise<void> {
-    const { run, output, card, image, colour } = overlay;
+    const { source, card, image, colour } = overlay;
     const { slide } = this.deps.store.state;
     if (!image || !slide) return;
     const generation = (overlay.generation += 1);
-    const blob = await drawOverlay(slide, image, downsampleOf(run.result, output, image), colour);
-    if (generation !== overlay.generation || this.active.get(keyOf(run, output)) !== overlay) return;
+    const blob = await drawOverlay(slide, image, downsampleOf(source.geometry, image), colour);
+    if (generation !== overlay.generation || this.active.get(source.key) !== overlay) return;
     removeImage(overlay);
     overlay.url = URL.createObjectURL(blob);
     overlay.handle = this.deps.viewer.addOverlay(overlay.url, overlay.opacity, () => card.element.removeAttribute("aria-busy"));
@@ -223,10 +243,6 @@ export class Overlays {
     this.updateAddress();
     for (const listener of this.listeners) listener();
   }
-}
-
-function keyOf(run: Run, output: Output): string {
-  return `${run.id}/${output.name}`;
 }
 
 function removeImage(overlay: ActiveOverlay): void {

@@ -175,7 +175,7 @@ class RunRow {
   private overlay(output: Output, shown: boolean): HTMLElement {
     const { overlays } = this.deps;
     const name = output.name.charAt(0).toUpperCase() + output.name.slice(1);
-    const toggle = (): void => (shown ? overlays.hide(this.run, output) : void overlays.show(this.run, output));
+    const toggle = (): void => (shown ? overlays.hide(this.run, output) : overlays.show(this.run, output));
     const props = {
       type: "button",
       class: "button",

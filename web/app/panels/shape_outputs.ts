@@ -19,8 +19,8 @@ export function overlaysOf(run: Run, pipelines: Pipeline[] | undefined): Output[
   return run.outputs.filter((output) => (hasShapes(run, output, pipelines) ? run.inputs.length === 1 : isOverlay(output)));
 }
 
-export async function loadShapes(downloads: Downloads, { material }: Output): Promise<Annotation[]> {
-  const file = await downloads.read(material, FILE_BYTES_MAX);
+export async function loadShapes(downloads: Downloads, material: string, token?: string): Promise<Annotation[]> {
+  const file = await downloads.read(material, FILE_BYTES_MAX, token);
   try {
     if (!file) throw new Error(`it is larger than ${bytes(FILE_BYTES_MAX)}`);
     return readGeoJson(new Uint8Array(await file.arrayBuffer()));

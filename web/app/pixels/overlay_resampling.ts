@@ -1,7 +1,6 @@
 // Redraws overlay images to cover the slide exactly, without blending class colours when they are enlarged.
 
 import type { SlideInfo } from "../api/types.ts";
-import type { Values } from "../api/analysis_types.ts";
 
 /** In pixels. */
 export interface Size {
@@ -46,9 +45,9 @@ export function planOverlay(slide: Size, image: Size, downsample: number | undef
   return { width, height, drawn };
 }
 
-/** Returns the level-0 pixels per image pixel, if the result specifies it for an image of this size. */
-export function downsampleOf(result: Values | undefined, output: { name: string }, image: Size): number | undefined {
-  const shape = (result?.[output.name] ?? {}) as Partial<Size & { downsample: number }>;
+/** Returns the level-0 pixels per image pixel, if `geometry` from a run's result specifies it for an image of this size. */
+export function downsampleOf(geometry: unknown, image: Size): number | undefined {
+  const shape = (geometry ?? {}) as Partial<Size & { downsample: number }>;
   const sizeMatches = shape.width === image.width && shape.height === image.height;
   return sizeMatches && typeof shape.downsample === "number" && shape.downsample > 0 ? shape.downsample : undefined;
 }

@@ -4,6 +4,7 @@ import type { Api } from "../api/api.ts";
 import type { OpenMaterial } from "../live/open_material.ts";
 import type { State, Store } from "../live/store.ts";
 import type { Notices } from "../panels/notices.ts";
+import type { Overlays } from "../panels/overlays.ts";
 import type { NodeHealth } from "../pixels/replicas.ts";
 import type { ViewerLayout } from "./viewer_layout.ts";
 
@@ -14,4 +15,5 @@ export interface ViewerDeps {
   open: OpenMaterial;
   layout: ViewerLayout;
   notices: Notices;
+  overlays: Overlays;
 }

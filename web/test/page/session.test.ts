@@ -152,6 +152,7 @@ test("a dead coordinator behind a link is reported, with a link that works", asy
   await page.locator(".cluster-name:not(:empty)").waitFor();
   const shared = await newTab(page, (await sharedLink()).replace(cluster.server, failing));
   await waitForTissue(shared, CANVAS, 0.02);
+  await page.evaluate(() => navigator.serviceWorker.ready.then(() => {}));
   await cluster.kill(failing);
   await shared.getByText("is not responding. You can keep viewing this slide.").waitFor();
   const link = page.getByRole("link", { name: "Open this view on another server" });
@@ -159,6 +160,17 @@ test("a dead coordinator behind a link is reported, with a link that works", asy
   await screenshot(page, "43-coordinator-down");
   await link.click();
   await page.waitForURL((url) => url.origin !== failing && url.pathname === pathname);
+
+  // The link is opened only after the coordinator has died.
+  const guestLink = new URL(`${await sharedLink()}#x=10&y=20&zoom=1`.replace(cluster.server, failing));
+  const late = await newTab(page, guestLink.href);
+  await late.getByRole("heading", { name: `The server at ${guestLink.host} is not responding` }).waitFor();
+  await assertAccessible(late);
+  await screenshot(late, "44-link-to-dead-coordinator");
+  const offered = new URL((await late.getByRole("link").getAttribute("href")) ?? "");
+  assert.deepEqual([offered.search, offered.hash], [guestLink.search, guestLink.hash]);
+  await late.getByRole("link").press("Enter");
+  await waitForTissue(late, CANVAS, 0.02);
 });
 
 test("no script errors occurred", () => {

@@ -2,8 +2,9 @@
 
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
-import type { Browser, Page } from "playwright-core";
+import type { Browser, Locator, Page } from "playwright-core";
 import type { SlideInfo } from "../../app/api/types.ts";
+import { parseOverlaySources } from "../../app/panels/overlay_source.ts";
 import { launchBrowser } from "./browser.ts";
 import { Demo } from "./demo.ts";
 import { AuthCluster, PASSWORD } from "./auth_cluster.ts";
@@ -270,7 +271,10 @@ test("the page's token never appears in node URLs", async () => {
 
 /** Checks that a guest link shows the slide without a login, for the chosen time or until it is ended. */
 async function sharesWithGuest(owner: ViewerPage, cluster: AuthCluster): Promise<void> {
-  await owner.press("s");
+  await owner.page.locator("[data-run=tissue]").click();
+  const legend = (on: Page): Locator => on.locator(".legend .laid:not([aria-busy])");
+  await legend(owner.page).getByLabel("Blue mask").click();
+  await owner.page.keyboard.press("s");
   await owner.page.getByLabel("Valid for").selectOption("5 min");
   const [request] = await Promise.all([owner.page.waitForRequest(/\/tokens$/), owner.button("Create a guest link").click()]);
   assert.deepEqual(request.postDataJSON(), { expires_in_s: 300 });
@@ -281,13 +285,23 @@ async function sharesWithGuest(owner: ViewerPage, cluster: AuthCluster): Promise
   await guest.goto(link.href, { timeout: TIMEOUT_MS });
   await waitForTissue(guest, CANVAS, 0.02);
   assert.equal(await guest.locator(".login").count(), 0);
+  assert.equal(await legend(guest).innerText(), await legend(owner.page).innerText());
+  assert.equal(await legend(guest).getByLabel("Blue mask").getAttribute("aria-pressed"), "true");
+  assert.doesNotMatch(guest.url(), /token/);
+  await guest.reload();
+  await legend(guest).waitFor();
   await screenshot(guest, "guest");
   await guest.close();
-  const headers = { Authorization: `Bearer ${link.searchParams.get("token")}` };
-  const mayRead = async (path: string): Promise<boolean> => (await fetch(`${cluster.server}/v1/${path}`, { headers })).ok;
-  assert.deepEqual([await mayRead(`materials/${cluster.material}`), await mayRead("users")], [true, false]);
+  const [mask] = parseOverlaySources(new URLSearchParams(link.hash.slice(1)).get("results") ?? "");
+  const mayRead = async (path: string, token?: string | null): Promise<boolean> =>
+    (await fetch(`${cluster.server}/v1/${path}`, { headers: { Authorization: `Bearer ${token}` } })).ok;
+  const access = (): Promise<boolean[]> => {
+    const token = link.searchParams.get("token");
+    return Promise.all([mayRead(`materials/${cluster.material}`, token), mayRead(`materials/${mask?.material}`, mask?.token), mayRead("runs", token)]);
+  };
+  assert.deepEqual(await access(), [true, true, false]);
   await owner.button("End now").click();
-  await eventually(async () => assert.equal(await mayRead(`materials/${cluster.material}`), false));
+  await eventually(async () => assert.deepEqual(await access(), [false, false, false]));
 }
 
 /** Checks that a visitor must log in, stays logged in after a reload, and can log out. */

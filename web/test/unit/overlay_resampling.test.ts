@@ -34,11 +34,11 @@ test("an oversized overlay is scaled down", () => {
 });
 
 test("a result's downsample applies only to the matching image", () => {
-  const result = { overlay: { width: 188, height: 141, downsample: 64 } };
-  assert.equal(downsampleOf(result, { name: "overlay" }, { width: 188, height: 141 }), 64);
-  assert.equal(downsampleOf(result, { name: "overlay" }, { width: 100, height: 141 }), undefined);
-  assert.equal(downsampleOf(result, { name: "mask" }, { width: 188, height: 141 }), undefined);
-  assert.equal(downsampleOf(undefined, { name: "mask" }, { width: 188, height: 141 }), undefined);
+  const geometry = { width: 188, height: 141, downsample: 64 };
+  assert.equal(downsampleOf(geometry, { width: 188, height: 141 }), 64);
+  assert.equal(downsampleOf(geometry, { width: 100, height: 141 }), undefined);
+  assert.equal(downsampleOf({}, { width: 188, height: 141 }), undefined);
+  assert.equal(downsampleOf(undefined, { width: 188, height: 141 }), undefined);
 });
 
 test("overlays are recognised by name", () => {

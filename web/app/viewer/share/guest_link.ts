@@ -2,7 +2,7 @@
 
 import type { CreateToken, MadeToken } from "../../api/generated.ts";
 import { Problem } from "../../api/problem.ts";
-import { token } from "../../api/credential_storage.ts";
+import { RESULTS_PARAMETER, token } from "../../api/credential_storage.ts";
 import { h, setText, setVisible } from "../../dom.ts";
 import { duration } from "../../format.ts";
 import type { ViewerDeps } from "../deps.ts";
@@ -14,7 +14,7 @@ import { formatPosition } from "../position_encoding.ts";
 const LIFETIMES_S = [900, 300, 60];
 
 export function createGuestLink(deps: ViewerDeps): HTMLElement {
-  const { api, layout, notices } = deps;
+  const { api, layout, notices, overlays } = deps;
   const { viewer } = layout;
   const lifetime = h("select", {}, ...LIFETIMES_S.map((value) => h("option", { value }, duration(value))));
   const links = h("div", { class: "control-group" });
@@ -22,12 +22,18 @@ export function createGuestLink(deps: ViewerDeps): HTMLElement {
     const { slide, position } = viewer;
     if (!slide || !position) return;
     const body: CreateToken = { expires_in_s: Number(lifetime.value) };
-    const made = await api.post<MadeToken>(`/v1/materials/${slide.id}/tokens`, body);
+    const createToken = (material: string): Promise<MadeToken> => api.post(`/v1/materials/${material}/tokens`, body);
+    const sources = overlays.shown;
+    const fragment = new URLSearchParams(formatPosition(position).slice(1));
+    for (const key of ["annotation", "overlay"]) for (const value of readAddress(key)) fragment.append(key, value);
+    // A token covers one file, so each overlay needs its own.
+    const tokens = await Promise.all([createToken(slide.id), ...sources.map(({ material }) => createToken(material))]);
     if (viewer.slide !== slide) return;
-    // The token covers neither analysis results nor other slides, so the link leaves them out.
-    const fragment = [formatPosition(position), ...readAddress("annotation").map((id) => `annotation=${encodeURIComponent(id)}`)].join("&");
+    const [forSlide, ...forOverlays] = tokens;
+    const results = sources.map((source, index) => ({ ...source, token: forOverlays[index]?.token }));
+    if (results.length > 0) fragment.append(RESULTS_PARAMETER, JSON.stringify(results));
     const server = deps.store.state.originDown ? api.server : location.origin;
-    links.prepend(linkRow(`${server}/view/${slide.id}?token=${encodeURIComponent(made.token)}${fragment}`, made, deps));
+    links.prepend(linkRow(`${server}/view/${slide.id}?token=${encodeURIComponent(forSlide.token)}#${fragment}`, tokens, deps));
     links.querySelector("input")?.focus();
   };
   const report = (thrown: unknown): void => {
@@ -40,13 +46,13 @@ export function createGuestLink(deps: ViewerDeps): HTMLElement {
   viewer.onSlide(() => {
     links.replaceChildren();
     setVisible(form, token() !== undefined);
-    const scope = "Anyone with a guest link can see this slide with its name, label and annotations, and download its file.";
+    const scope = "Anyone with a guest link can see this slide with its name, label, annotations and the results that are shown now, and download their files.";
     setText(note, form.hidden ? "This slide needs no login, so the link above works for everyone who can reach this page." : scope);
   });
   return h("div", { class: "control-group" }, h("h3", {}, "For someone without an account"), note, form);
 }
 
-function linkRow(address: string, made: MadeToken, { api, notices }: ViewerDeps): HTMLElement {
+function linkRow(address: string, tokens: [MadeToken, ...MadeToken[]], { api, notices }: ViewerDeps): HTMLElement {
   const field: HTMLInputElement = h("input", { readonly: true, value: address, onfocus: () => field.select() });
   const copy = async (): Promise<void> => {
     try {
@@ -58,11 +64,11 @@ function linkRow(address: string, made: MadeToken, { api, notices }: ViewerDeps)
     }
   };
   const end = async (): Promise<void> => {
-    await api.post("/v1/tokens/revoke", { token: made.token });
+    await Promise.all(tokens.map((made) => api.post("/v1/tokens/revoke", { token: made.token })));
     row.remove();
     notices.show("The guest link no longer works.");
   };
-  const until = new Date(made.expires_at).toLocaleTimeString(undefined, { timeStyle: "short" });
+  const until = new Date(tokens[0].expires_at).toLocaleTimeString(undefined, { timeStyle: "short" });
   const actions = controlRow(textButton("Copy", () => void copy()), textButton("End now", () => void end().catch((thrown) => notices.showError(thrown))));
   const row = h("div", { class: "control-group" }, labelled(`Guest link, until ${until}`, field), actions);
   return row;
