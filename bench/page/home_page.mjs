@@ -23,8 +23,6 @@ try {
   const times = { first_screen_ms: [], search_ms: [] };
   for (let round = 1; round <= rounds; round += 1) {
     const page = await (await browser.newContext({ viewport: { width: 1920, height: 1080 } })).newPage();
-    // The nodes of a generated cluster do not exist.
-    await page.route(/^http:\/\/node-\d+:/, (route) => route.abort());
     await page.addInitScript(record, word);
     await page.goto(server);
     times.first_screen_ms.push(await (await page.waitForFunction(() => window.shownAt)).jsonValue());

@@ -26,7 +26,7 @@ use microtome_proto::{
     protocol::PROTOCOL,
 };
 use rand::{Rng as _, rngs::StdRng, seq::IndexedRandom as _};
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, net::Ipv4Addr};
 
 /// Node `n` is in zone `n mod ZONES`.
 pub(crate) const ZONES: usize = 10;
@@ -52,8 +52,9 @@ pub(crate) fn zone(nth: usize) -> String {
     format!("zone-{}", nth % ZONES)
 }
 
+/// A closed port on loopback, because the coordinator polls its nodes.
 pub(crate) fn url(nth: usize) -> String {
-    format!("http://node-{nth}:7500")
+    format!("http://{}:1", Ipv4Addr::from_bits(Ipv4Addr::LOCALHOST.to_bits() + nth as u32))
 }
 
 /// Instance id of a node's data folder.

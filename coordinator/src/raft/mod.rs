@@ -8,6 +8,7 @@ mod group;
 mod group_startup;
 pub(crate) mod initial_snapshot;
 mod leader;
+mod limited_resolver;
 mod log;
 mod members;
 pub(crate) mod network;

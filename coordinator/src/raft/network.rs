@@ -1,6 +1,7 @@
 //! RPCs to other coordinators: JSON over HTTP/1.1, with TLS if a secret is configured. Each request in flight has a
 //! separate connection, so a snapshot or a large batch never delays a heartbeat.
 
+use super::limited_resolver::LimitedResolver;
 use super::types::{TypeConfig, Vote};
 use crate::store::snapshot_format::Snapshot;
 use bytes::Bytes;
@@ -59,6 +60,8 @@ pub(crate) struct Peers {
     auth: Auth,
     tls: Tls,
     http: reqwest::Client,
+    /// Apart from `http`, so that raft messages never wait for the lookups of nodes.
+    polling_http: reqwest::Client,
 }
 
 impl Peers {
@@ -70,16 +73,29 @@ impl Peers {
         (auth, tls): (Auth, Tls),
     ) -> Result<Self, String> {
         let tls_config = tls.client_config().map_err(|error| error.to_string())?;
-        let http = reqwest::Client::builder()
-            .tls_backend_preconfigured(tls_config)
-            .http1_only()
-            .no_proxy()
-            .redirect(reqwest::redirect::Policy::none())
-            .connect_timeout(CONNECT_TIMEOUT)
-            .tcp_nodelay(true)
-            .build()
-            .map_err(|error| error.to_string())?;
-        Ok(Self { id, urls, cluster: Mutex::new(cluster), lineage: OnceLock::new(), protocol, auth, tls, http })
+        let builder = || {
+            reqwest::Client::builder()
+                .tls_backend_preconfigured(tls_config.clone())
+                .http1_only()
+                .no_proxy()
+                .redirect(reqwest::redirect::Policy::none())
+                .connect_timeout(CONNECT_TIMEOUT)
+                .tcp_nodelay(true)
+        };
+        let http = builder().build().map_err(|error| error.to_string())?;
+        let polling_http =
+            builder().dns_resolver(LimitedResolver::default()).build().map_err(|error| error.to_string())?;
+        Ok(Self {
+            id,
+            urls,
+            cluster: Mutex::new(cluster),
+            lineage: OnceLock::new(),
+            protocol,
+            auth,
+            tls,
+            http,
+            polling_http,
+        })
     }
 
     /// Returns the configured coordinators, including this one.
@@ -121,11 +137,19 @@ impl Peers {
 
     /// Builds a request with this server's token, if authentication is on.
     pub(crate) fn call(&self, method: reqwest::Method, url: &str) -> reqwest::RequestBuilder {
-        let request = self.proxy_request(method, url);
+        self.with_token(self.proxy_request(method, url))
+    }
+
+    fn with_token(&self, request: reqwest::RequestBuilder) -> reqwest::RequestBuilder {
         match self.auth.server_token(&format!("coordinator {}", self.id)) {
             Some(token) => request.bearer_auth(token),
             None => request,
         }
+    }
+
+    /// Like [`call`](Self::call), for a GET that is sent to all servers.
+    pub(crate) fn poll(&self, url: &str) -> reqwest::RequestBuilder {
+        self.with_token(self.polling_http.get(&*self.tls.request_url(url)))
     }
 
     /// Builds a request to another coordinator, with the raft headers.

@@ -92,7 +92,7 @@ impl AlertMonitor {
         let coordinators = coordinators.map(|one| (format!("coordinator {}", one.id), one.url));
         let nodes = self.control.nodes_up()?.into_iter().map(|(id, url)| (format!("node {id}"), url));
         let ask = |(server, url): (String, String)| async move {
-            let request = group.peers().call(reqwest::Method::GET, &format!("{url}/internal/v1/health"));
+            let request = group.peers().poll(&format!("{url}/internal/v1/health"));
             (server, fetch_json::<ServerHealth>(request.timeout(HEALTH_TIMEOUT)).await.ok())
         };
         let responses: Vec<_> =
