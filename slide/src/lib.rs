@@ -1,6 +1,7 @@
 //! Reads tiles and regions from whole-slide image files.
 //!
-//! [`Slide`] is the entry point. [`deep_zoom`] and [`iiif`](mod@iiif) re-tile a slide for viewers, [`icc`] converts
+//! [`Slide`] is the entry point, and a [`Selection`] chooses among a file's images, focal planes and channels.
+//! [`deep_zoom`] and [`iiif`](mod@iiif) re-tile a slide for viewers, [`icc`] converts
 //! colours to sRGB, and [`encode`] writes JPEG and PNG.
 //!
 //! Internally, a [`ReadAt`] supplies bytes, `tiff` parses the directories, `vendor` decides which images are levels and
@@ -15,6 +16,7 @@
 #![warn(missing_docs)]
 #![cfg_attr(test, allow(clippy::unwrap_used, clippy::expect_used, clippy::panic))]
 
+mod channels;
 mod codec;
 mod decoded_piece_cache;
 pub mod deep_zoom;
@@ -25,12 +27,15 @@ mod grid;
 pub mod icc;
 pub mod iiif;
 mod jpeg;
+mod level;
 mod limits;
 mod missing_tiles;
 mod raster;
 mod region;
 mod resample;
 mod rgb;
+mod sample_region;
+mod selection;
 mod slide;
 mod source;
 mod subpixel;
@@ -38,7 +43,11 @@ pub mod synthetic;
 mod tiff;
 mod vendor;
 
+pub use channels::Channel;
 pub use error::SlideError;
+pub use level::{Associated, Compression, Level};
 pub use rgb::Rgb;
-pub use slide::{Associated, Compression, Level, Slide};
+pub use sample_region::Samples;
+pub use selection::{Axis, ChannelList, Image, Selection};
+pub use slide::Slide;
 pub use source::{FileSource, ReadAt};

@@ -28,8 +28,16 @@ pub(crate) const TILE_COST_PIXELS: u64 = 1024;
 pub(crate) const NATIVE_LEN_MAX: usize = 4 << 20;
 /// Maximum pixels in a tile or strip, for example 4096 × 4096.
 pub(crate) const TILE_PIXELS_MAX: u64 = 16 << 20;
-/// Maximum number of TIFF directories in a file.
-pub(crate) const DIRECTORIES_MAX: usize = 1000;
+/// Maximum number of TIFF directories in a file. Each focal plane of each channel has one.
+pub(crate) const DIRECTORIES_MAX: usize = 50_000;
+/// Maximum number of fields in all directories of a file, which may overlap.
+pub(crate) const FILE_FIELDS_MAX: usize = 1_500_000;
+/// Maximum number of bytes of field values read while a file is opened. Many fields may point to the same long value.
+pub(crate) const FIELD_BYTES_MAX: u64 = 192 << 20;
+/// Maximum number of directories that an open slide keeps: its levels, for each channel or scanned area.
+pub(crate) const RASTERS_MAX: usize = 1000;
+/// Maximum number of images that a file lists for selection.
+pub(crate) const IMAGES_MAX: usize = 10_000;
 /// Maximum number of fields in a TIFF directory.
 pub(crate) const FIELDS_MAX: u64 = 1000;
 /// Length in bytes at which text fields such as ImageDescription are truncated.
@@ -72,8 +80,12 @@ pub(crate) const XML_NODES_MAX: u32 = 500_000;
 pub(crate) const XML_ATTRIBUTES_MAX: usize = 500;
 /// Maximum number of namespace declarations in an XML document.
 pub(crate) const XML_NAMESPACES_MAX: usize = 1000;
-/// Maximum number of blended channels.
+/// Maximum number of channels in an image.
 pub(crate) const CHANNELS_MAX: usize = 100;
+/// Maximum pixels decoded to find the value ranges of all channels.
+pub(crate) const RANGE_PIXELS_MAX: u64 = 16 << 20;
+/// Maximum number of samples in a region of stored samples.
+pub(crate) const REGION_SAMPLES_MAX: u64 = 64 << 20;
 /// Maximum pixels decoded for one tile of a mosaic of overlapping areas.
 pub(crate) const MOSAIC_PIXELS_MAX: u64 = 64 << 20;
 /// Maximum number of reduced levels in a file or its XML. Each level is smaller than the previous one.

@@ -230,7 +230,7 @@ fn tiles_in(
 }
 
 /// Clips `start..start + len` to `0..side`.
-fn overlap(start: i64, len: u32, side: u32) -> Range<u32> {
+pub(crate) fn overlap(start: i64, len: u32, side: u32) -> Range<u32> {
     let inside = |at: i64| at.clamp(0, i64::from(side)) as u32;
     inside(start)..inside(start + i64::from(len))
 }

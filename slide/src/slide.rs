@@ -4,7 +4,8 @@
 //! the output image. This lets a decoder skip the work for pixels that are not needed.
 
 use crate::{
-    ReadAt, Rgb, SlideError,
+    Associated, Axis, Channel, Image, Level, ReadAt, Rgb, Selection, SlideError,
+    channels::Channels,
     error::Result,
     grid::{TilePart, Window},
     limits::{FILL_RATIO_MAX, FILLS_MAX, PROPERTIES_LEN_MAX},
@@ -13,103 +14,10 @@ use crate::{
     region,
     vendor::{self, ProfileLocation},
 };
-use std::{collections::BTreeMap, fmt, sync::Arc};
+use std::{collections::BTreeMap, fmt, ops::RangeInclusive, sync::Arc};
 
-/// How the tiles of a level are compressed.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
-pub enum Compression {
-    /// Uncompressed.
-    None,
-    /// LZW as in TIFF 6.0.
-    Lzw,
-    /// zlib.
-    Deflate,
-    /// PackBits run-length encoding.
-    PackBits,
-    /// Zstandard.
-    Zstd,
-    /// JPEG, with tables in the tile or shared by all.
-    Jpeg,
-    /// Old-style JPEG from TIFF 6.0, with its parameters in tags.
-    OldJpeg,
-    /// JPEG 2000.
-    Jpeg2000,
-    /// WebP, lossy or lossless.
-    WebP,
-    /// A standalone PNG image.
-    Png,
-}
-
-impl fmt::Display for Compression {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::None => "none",
-            Self::Lzw => "lzw",
-            Self::Deflate => "deflate",
-            Self::PackBits => "packbits",
-            Self::Zstd => "zstd",
-            Self::Jpeg => "jpeg",
-            Self::OldJpeg => "old-jpeg",
-            Self::Jpeg2000 => "jpeg2000",
-            Self::WebP => "webp",
-            Self::Png => "png",
-        })
-    }
-}
-
-/// One level of the pyramid; level 0 is the largest.
-#[derive(Debug, Clone, PartialEq)]
-pub struct Level {
-    /// Width in pixels of this level.
-    pub width: u64,
-    /// Height in pixels of this level.
-    pub height: u64,
-    /// Downsample factor relative to level 0, computed from the sizes as in OpenSlide. It is 1 for level 0 and rarely
-    /// an integer otherwise.
-    pub downsample: f64,
-    /// Tile width in pixels.
-    pub tile_width: u32,
-    /// Tile height in pixels.
-    pub tile_height: u32,
-    /// Number of tile columns.
-    pub columns: u32,
-    /// Number of tile rows.
-    pub rows: u32,
-    /// Compression of the tiles.
-    pub compression: Compression,
-    /// Whether tiles can be served as JPEG without decoding. Individual tiles may still need rendering.
-    pub native: bool,
-}
-
-impl Level {
-    fn new(raster: &Raster, top: &Raster) -> Self {
-        let ratio = |top: u32, this: u32| f64::from(top) / f64::from(this);
-        let (grid, top) = (&raster.grid, &top.grid);
-        Self {
-            width: grid.width.into(),
-            height: grid.height.into(),
-            downsample: (ratio(top.width, grid.width) + ratio(top.height, grid.height)) / 2.0,
-            tile_width: grid.tile_width,
-            tile_height: grid.tile_height,
-            columns: grid.columns,
-            rows: grid.rows,
-            compression: raster.compression(),
-            native: raster.is_native(),
-        }
-    }
-}
-
-/// An associated image: one that is not part of the pyramid.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Associated {
-    /// `label`, `macro`, `thumbnail`, …
-    pub name: String,
-    /// Width in pixels.
-    pub width: u64,
-    /// Height in pixels.
-    pub height: u64,
-}
+/// Plausible micrometres per pixel. Programs that do not know the size write 1 to 300 pixels per inch or centimetre.
+const MPP_RANGE: RangeInclusive<f64> = 1e-5..=50.0;
 
 /// An open slide. Uses kilobytes of memory regardless of file size, because data is read from the source on demand.
 pub struct Slide {
@@ -125,6 +33,11 @@ pub struct Slide {
     objective_power: Option<f64>,
     properties: BTreeMap<String, String>,
     profile: ProfileLocation,
+    images: Vec<Image>,
+    image: usize,
+    focal_planes: Axis,
+    time_points: Axis,
+    channels: Channels,
 }
 
 impl fmt::Debug for Slide {
@@ -134,16 +47,35 @@ impl fmt::Debug for Slide {
 }
 
 impl Slide {
-    /// Opens a slide. Reads only the tags, which take kilobytes regardless of file size.
+    /// Opens a slide with the default [`Selection`]. Reads only the tags, which take kilobytes regardless of file size,
+    /// and a few tiles of each channel that has more than 8 bits.
     ///
     /// # Errors
     /// `NotASlide`, `Unsupported` or `Damaged` if the file cannot be used. `Io` if reading fails.
     pub fn open(source: Arc<dyn ReadAt>) -> Result<Self> {
-        let contents = vendor::open(source.as_ref())?;
+        Self::open_selection(source, &Selection::default())
+    }
+
+    /// Opens one image, focal plane and time point of a file, with the chosen channels.
+    ///
+    /// # Errors
+    /// `Outside` if the file lacks what is selected. Otherwise like [`open`](Self::open).
+    pub fn open_selection(source: Arc<dyn ReadAt>, selection: &Selection) -> Result<Self> {
+        let mut contents = vendor::open(source.as_ref(), selection)?;
+        // Readers of formats without such choices ignore the selection.
+        let image = Axis::images(contents.images.len().max(1), selection)?.index;
+        let focal_planes =
+            Axis::focal_planes(contents.focal_planes.count, selection, Some(contents.focal_planes.index))?;
+        let time_points = Axis::time_points(contents.time_points, selection)?;
+        let channels = Channels::new(source.as_ref(), contents.channels, selection)?;
+        contents.levels.extend(channels.blended_levels()?);
         let top = contents.levels.first().ok_or_else(|| SlideError::NotASlide("the file has no level".into()))?;
         let mut levels: Vec<Level> = contents.levels.iter().map(|raster| Level::new(raster, top)).collect();
         for (level, downsample) in levels.iter_mut().zip(&contents.downsamples) {
             level.downsample = *downsample;
+        }
+        if contents.images.is_empty() {
+            contents.images.push(Image { name: String::new(), width: levels[0].width, height: levels[0].height });
         }
         let (names, associated_rasters): (Vec<_>, Vec<_>) = contents.associated.into_iter().unzip();
         let associated: Vec<Associated> = names
@@ -167,6 +99,11 @@ impl Slide {
             objective_power: contents.objective_power,
             properties: truncate_properties(contents.properties),
             profile: contents.profile,
+            images: contents.images,
+            image,
+            focal_planes,
+            time_points,
+            channels,
         };
         slide.add_derived_properties();
         Ok(slide)
@@ -207,9 +144,53 @@ impl Slide {
         &self.levels
     }
 
-    /// Returns the horizontal and vertical micrometres per pixel at level 0.
+    /// Returns the horizontal and vertical micrometres per pixel at level 0, unless they are implausible.
     pub fn mpp(&self) -> Option<(f64, f64)> {
-        self.mpp
+        self.mpp.filter(|(x, y)| MPP_RANGE.contains(x) && MPP_RANGE.contains(y))
+    }
+
+    /// Returns sentences about values in the file that are ignored.
+    pub fn warnings(&self) -> Vec<String> {
+        let ignored = self.mpp.filter(|_| self.mpp().is_none());
+        let sentence = |(x, y): (f64, f64)| {
+            format!(
+                "The file states pixels of {x:.1} × {y:.1} µm. No microscope has these, so the size is treated as unknown."
+            )
+        };
+        ignored.map(sentence).into_iter().collect()
+    }
+
+    /// Returns all images of the file. There is at least one.
+    pub fn images(&self) -> &[Image] {
+        &self.images
+    }
+
+    /// Returns the index of this image in [`images`](Self::images).
+    pub fn image(&self) -> usize {
+        self.image
+    }
+
+    /// Returns the image's focal planes, from the lowest offset.
+    pub fn focal_planes(&self) -> Axis {
+        self.focal_planes
+    }
+
+    /// Returns the image's time points.
+    pub fn time_points(&self) -> Axis {
+        self.time_points
+    }
+
+    /// Returns the image's channels. A brightfield image has none.
+    pub fn channels(&self) -> &[Channel] {
+        &self.channels.settings
+    }
+
+    pub(crate) fn channel_rasters(&self) -> &Channels {
+        &self.channels
+    }
+
+    pub(crate) fn source(&self) -> &dyn ReadAt {
+        self.source.as_ref()
     }
 
     /// The objective's magnification.

@@ -7,7 +7,7 @@ mod tile;
 pub use bounds::{bounded, start};
 pub use tile::{HEAD_LEN, Head, tiff};
 
-use microtome_slide::{ReadAt, Slide, deep_zoom::DeepZoom};
+use microtome_slide::{ReadAt, Selection, Slide, deep_zoom::DeepZoom};
 use std::sync::Arc;
 
 /// Number of levels and associated images to read. A file may have a thousand, which would take too long.
@@ -18,6 +18,15 @@ const LOOKED_AT: usize = 4;
 pub fn read(bytes: Vec<u8>) {
     let source: Arc<Vec<u8>> = Arc::new(bytes);
     let Ok(slide) = bounded("open", || Slide::open(source.clone())) else { return };
+    let last = Selection {
+        image: Some(slide.images().len() - 1),
+        z: Some(slide.focal_planes().count - 1),
+        t: Some(slide.time_points().count - 1),
+        channels: None,
+    };
+    if let Ok(other) = bounded("selection", || Slide::open_selection(source.clone(), &last)) {
+        tile(&other, source.as_ref(), 0, 0, 0);
+    }
     for (index, level) in slide.levels().iter().enumerate().take(LOOKED_AT) {
         let last = (level.columns - 1, level.rows - 1);
         tile(&slide, source.as_ref(), index, 0, 0);
@@ -29,6 +38,7 @@ pub fn read(bytes: Vec<u8>) {
         let scaled = |pixels: u64| (pixels as f64 * level.downsample) as i64;
         for (x, y) in [(u64::from(inner.0), u64::from(inner.1)), outer] {
             let _ = bounded("region", || slide.region(scaled(x) - 9, scaled(y) - 9, index, 33, 17));
+            let _ = bounded("samples", || slide.samples(scaled(x) - 9, scaled(y) - 9, index, 33, 17));
         }
     }
     let pyramid = DeepZoom::new(&slide, None, 0);

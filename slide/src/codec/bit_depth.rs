@@ -1,4 +1,4 @@
-//! Converts samples of any bit depth to 8 bits, matching libtiff for the depths that it supports.
+//! Converts samples of any bit depth to 8 bits, matching libtiff for the depths that it supports, or unpacks them.
 
 use super::{ColorModel, PixelFormat, TileSize};
 use crate::tiff::ByteOrder;
@@ -13,15 +13,28 @@ impl PixelFormat {
                 let (max, scaled) = ((1u32 << bits) - 1, !matches!(self.color, ColorModel::Palette(_)));
                 // Exact for up to 4 bits, because 255 is a multiple of the maximum value.
                 let scale = |sample: u32| if scaled { (sample * 255 + max / 2) / max } else { sample } as u8;
+                self.unpacked(&raw, size, count).into_iter().map(|sample| scale(sample.into())).collect()
+            }
+        }
+    }
+
+    /// Returns the values of stored samples (`count` per pixel).
+    pub(super) fn unpacked(&self, raw: &[u8], size: TileSize, count: usize) -> Vec<u16> {
+        let pairs = raw.as_chunks::<2>().0.iter();
+        match (self.bits, self.order) {
+            (8, _) => raw.iter().map(|&sample| sample.into()).collect(),
+            (16, ByteOrder::Little) => pairs.map(|&pair| u16::from_le_bytes(pair)).collect(),
+            (16, ByteOrder::Big) => pairs.map(|&pair| u16::from_be_bytes(pair)).collect(),
+            (bits, _) => {
                 let (row_len, row_samples) = (self.raw_len(TileSize { height: 1, ..size }, count), size.width * count);
-                let mut narrowed = Vec::with_capacity(row_samples * size.height);
+                let mut values = Vec::with_capacity(row_samples * size.height);
                 for row in raw.chunks_exact(row_len) {
                     match bits {
-                        12 => narrowed.extend(unpack_12_bit(row).map(scale).take(row_samples)),
-                        bits => narrowed.extend(unpack_sub_byte(row, bits).map(scale).take(row_samples)),
+                        12 => values.extend(unpack_12_bit(row).map(|value| value as u16).take(row_samples)),
+                        bits => values.extend(unpack_sub_byte(row, bits).map(|value| value as u16).take(row_samples)),
                     }
                 }
-                narrowed
+                values
             }
         }
     }

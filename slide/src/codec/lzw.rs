@@ -1,4 +1,5 @@
-//! LZW as in TIFF 6.0: most significant bit first, with the code size increased one code early.
+//! LZW as in TIFF 6.0: most significant bit first, with the code size increased one code early. Early versions of
+//! libtiff wrote the least significant bit first and increased it on time.
 
 use weezl::{BitOrder, decode::Configuration};
 
@@ -7,7 +8,12 @@ pub(super) const EXPANSION_MAX: usize = 4096;
 
 /// Decompresses until `raw` is full. Ignores the rest, because some writers omit the end code.
 pub(super) fn decode(compressed: &[u8], raw: &mut [u8]) -> Result<(), String> {
-    let mut decoder = Configuration::with_tiff_size_switch(BitOrder::Msb, 8).with_yield_on_full_buffer(true).build();
+    // Both forms begin with the 9-bit code 256, which shows the bit order.
+    let configuration = match compressed {
+        [0, second, ..] if second & 1 == 1 => Configuration::new(BitOrder::Lsb, 8),
+        _ => Configuration::with_tiff_size_switch(BitOrder::Msb, 8),
+    };
+    let mut decoder = configuration.with_yield_on_full_buffer(true).build();
     let (mut read, mut written) = (0, 0);
     while written < raw.len() {
         let step = decoder.decode_bytes(&compressed[read..], &mut raw[written..]);
@@ -37,6 +43,9 @@ mod tests {
         let mut decoded = vec![0; raw.len()];
         decode(&compressed, &mut decoded).unwrap();
         assert_eq!(raw, decoded);
+        let mut from_old = vec![0; raw.len()];
+        decode(&Encoder::new(BitOrder::Lsb, 8).encode(&raw).unwrap(), &mut from_old).unwrap();
+        assert_eq!(raw, from_old);
         decode(&compressed, &mut decoded[..100]).unwrap();
         assert!(decode(&compressed[..compressed.len() / 2], &mut decoded).is_err());
         assert!(decode(&compressed, &mut vec![0; raw.len() + 1]).is_err());

@@ -43,13 +43,15 @@ pub(crate) struct TileEncoding {
     pub(crate) predicted: bool,
     /// Whether the lowest bit of each byte comes first (FillOrder 2).
     pub(crate) lsb_first: bool,
+    /// Bits per sample in the file. `samples` says 8 for codecs that scale their output.
+    pub(crate) stored_bits: u32,
     pub(crate) samples: PixelFormat,
 }
 
 impl TileEncoding {
     /// Creates a layout for uncompressed samples.
     pub(crate) fn uncompressed(samples: PixelFormat) -> Self {
-        Self { compression: Compression::None, predicted: false, lsb_first: false, samples }
+        Self { compression: Compression::None, predicted: false, lsb_first: false, stored_bits: samples.bits, samples }
     }
 
     /// Returns the uncompressed length in bytes of `rows` rows of `width` pixels.
@@ -76,21 +78,38 @@ impl TileEncoding {
         Ok(self.samples.narrowed(raw, size, 1))
     }
 
+    /// Decodes `count` samples per pixel to their stored values.
+    pub(crate) fn unscaled(&self, compressed: Vec<u8>, width: usize, rows: usize, count: usize) -> Result<Vec<u16>> {
+        let size = TileSize { width, height: rows };
+        if self.compression == Compression::Jpeg2000 && self.stored_bits != 8 {
+            let decode = || jpeg2000::decode_unscaled(&compressed, size, count).map_err(|why| self.damaged(&why));
+            return self.catch_panic(decode);
+        }
+        Ok(self.samples.unpacked(&self.raw(compressed, size, count)?, size, count))
+    }
+
+    fn damaged(&self, why: &str) -> SlideError {
+        SlideError::Damaged(format!("a tile's {} data: {why}", self.compression))
+    }
+
+    /// Crafted data can make the decoders index out of bounds. Reports such a panic as a damaged tile.
+    fn catch_panic<T>(&self, decode: impl FnOnce() -> Result<T>) -> Result<T> {
+        catch_unwind(AssertUnwindSafe(decode)).unwrap_or_else(|_| Err(self.damaged("it is inconsistent")))
+    }
+
     /// Decompresses `count` samples per pixel, keeping their stored format.
     fn raw(&self, mut compressed: Vec<u8>, size: TileSize, count: usize) -> Result<Vec<u8>> {
         if self.lsb_first {
             compressed.iter_mut().for_each(|byte| *byte = byte.reverse_bits());
         }
         let (compression, samples) = (self.compression, &self.samples);
-        let damaged = |why| SlideError::Damaged(format!("a tile's {compression} data: {why}"));
+        let damaged = |why: String| self.damaged(&why);
         let decompress = || match compression {
             Compression::WebP => webp::decode(&compressed, size, count).map_err(damaged),
             Compression::Jpeg2000 => jpeg2000::decode(&compressed, size, count).map_err(damaged),
             _ => decompress(compressed, compression, samples.raw_len(size, count)),
         };
-        // Crafted data can make the decoders index out of bounds. Report such a panic as a damaged tile.
-        let mut raw = catch_unwind(AssertUnwindSafe(decompress))
-            .unwrap_or_else(|_| Err(SlideError::Damaged(format!("a tile's {compression} data is inconsistent"))))?;
+        let mut raw = self.catch_panic(decompress)?;
         if self.predicted {
             let row_len = samples.raw_len(TileSize { height: 1, ..size }, count);
             predictor::undo(&mut raw, row_len, samples, count);

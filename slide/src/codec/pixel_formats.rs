@@ -135,10 +135,11 @@ fn map<const COUNT: usize>(samples: &[u8], rgb: impl Fn([u8; COUNT]) -> [u8; 3])
 
 impl Alpha {
     /// Returns the colour that OpenSlide's callers get after dividing its premultiplied output by alpha. Reproduces the
-    /// 8-bit rounding loss so that pixels match. Fully transparent pixels are black.
+    /// 8-bit rounding loss so that pixels match. Fully transparent pixels are white, like the area around the slide.
     fn straight_color(self, color: [u8; 3], alpha: u8) -> [u8; 3] {
         match (self, alpha) {
             (_, 255) | (Self::Ignored, _) => color,
+            (_, 0) => [255; 3],
             (Self::Associated, alpha) => color.map(|sample| unpremultiply(sample, alpha)),
             (Self::Unassociated, alpha) => color.map(|sample| unpremultiply(premultiply(sample, alpha), alpha)),
         }
@@ -172,7 +173,7 @@ mod tests {
             (3, 8, ColorModel::Rgb, Alpha::Ignored, &[1, 2, 3], &[1, 2, 3]),
             (3, 16, ColorModel::Rgb, Alpha::Ignored, &[0xff, 0xff, 0, 129, 0, 128], &[255, 1, 0]),
             (4, 8, ColorModel::Rgb, Alpha::Unassociated, &[200, 100, 3, 128], &[199, 99, 3]),
-            (4, 8, ColorModel::Rgb, Alpha::Unassociated, &[200, 100, 3, 0], &[0, 0, 0]),
+            (4, 8, ColorModel::Rgb, Alpha::Unassociated, &[200, 100, 3, 0], &[255; 3]),
             (4, 8, ColorModel::Rgb, Alpha::Associated, &[100, 50, 200, 128], &[199, 99, 255]),
             (4, 8, ColorModel::Rgb, Alpha::Associated, &[100, 50, 200, 255], &[100, 50, 200]),
             (4, 8, ColorModel::Rgb, Alpha::Ignored, &[200, 100, 3, 0], &[200, 100, 3]),

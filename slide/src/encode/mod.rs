@@ -1,8 +1,11 @@
-//! JPEG and PNG encoding.
+//! JPEG, PNG and TIFF encoding.
 
 mod jpeg;
+mod tiff;
 
-use crate::{Rgb, SlideError, error::Result};
+pub use tiff::tiff_samples;
+
+use crate::{Rgb, Samples, SlideError, error::Result};
 use image::{
     ExtendedColorType, ImageEncoder,
     codecs::png::{CompressionType, FilterType, PngEncoder},
@@ -43,9 +46,23 @@ pub fn png_gray(width: u32, height: u32, gray: &[u8]) -> Result<Vec<u8>> {
     write_png(width, height, gray, ExtendedColorType::L8)
 }
 
+/// Encodes one or three samples per pixel as a 16-bit PNG.
+///
+/// # Errors
+/// `Unsupported` for another number of samples, or if the image is empty.
+pub fn png_samples(image: &Samples) -> Result<Vec<u8>> {
+    let color = match image.count {
+        1 => ExtendedColorType::L16,
+        3 => ExtendedColorType::Rgb16,
+        count => return Err(SlideError::Unsupported(format!("a PNG of {count} channels; select one or three"))),
+    };
+    let bytes: Vec<u8> = image.data.iter().flat_map(|sample| sample.to_ne_bytes()).collect();
+    write_png(image.width, image.height, &bytes, color)
+}
+
 fn write_png(width: u32, height: u32, data: &[u8], color: ExtendedColorType) -> Result<Vec<u8>> {
     let unsupported = |why: &str| SlideError::Unsupported(format!("a PNG of {width} × {height} pixels: {why}"));
-    if u64::from(width) * u64::from(height) * u64::from(color.channel_count()) != data.len() as u64 {
+    if u64::from(width) * u64::from(height) * u64::from(color.bits_per_pixel() / 8) != data.len() as u64 {
         return Err(unsupported(&format!("the buffer has {} bytes", data.len())));
     }
     let mut out = Vec::with_capacity(data.len() / 2 + 1024);

@@ -7,19 +7,71 @@ use crate::{
     tiff::{Directory, Tiff, tags},
 };
 
-pub(super) fn color(tiff: &Tiff<'_>, directory: &Directory, photometric: u64, bits: u64) -> Result<ColorModel> {
-    Ok(match photometric {
-        0 => ColorModel::GreyInverted,
-        1 => ColorModel::Grey,
-        2 => ColorModel::Rgb,
-        3 => ColorModel::Palette(palette(tiff, directory, bits)?),
-        5 => match tiff.uint(directory, tags::INK_SET)? {
+const JPEG: u64 = 7;
+const APERIO_YCBCR: u64 = 33003;
+const APERIO_RGB: u64 = 33005;
+
+/// What the samples of a pixel mean.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum StoredColor {
+    Grey,
+    GreyInverted,
+    Rgb,
+    Palette,
+    Cmyk,
+    /// Subsampled as the tags say.
+    YCbCr,
+    /// The decoder has upsampled all components.
+    UpsampledYCbCr,
+}
+
+impl StoredColor {
+    /// Decides from the compression and the photometric tag, which writers do not use alike. The first matching rule
+    /// applies. A JPEG's own markers can still overrule RGB (see `jpeg::assemble`).
+    pub(super) fn of(compression: u64, photometric: u64, is_planar: bool, is_aperio: bool) -> Result<Self> {
+        Ok(match (compression, photometric) {
+            // Aperio states the colours by the compression number, and tags both as RGB.
+            (APERIO_YCBCR, _) if is_aperio => Self::UpsampledYCbCr,
+            (APERIO_RGB, _) if is_aperio => Self::Rgb,
+            (APERIO_RGB, 6) => Self::Rgb,
+            // Other writers use 33003 for any JPEG 2000.
+            (33003 | 33004 | 34712, 6) => Self::UpsampledYCbCr,
+            // Bio-Formats tags all colour JPEGs as YCbCr, also if it compresses red, green and blue separately.
+            (JPEG, 6) if is_planar => Self::Rgb,
+            (_, 0) => Self::GreyInverted,
+            (_, 1) => Self::Grey,
+            (_, 2) => Self::Rgb,
+            (_, 3) => Self::Palette,
+            (_, 5) => Self::Cmyk,
+            (_, 6) => Self::YCbCr,
+            (_, other) => return Err(unsupported(&photometric_name(other))),
+        })
+    }
+}
+
+/// Reads the tags that the conversion to RGB needs.
+pub(super) fn color_model(tiff: &Tiff<'_>, directory: &Directory, color: StoredColor, bits: u64) -> Result<ColorModel> {
+    Ok(match color {
+        StoredColor::Grey => ColorModel::Grey,
+        StoredColor::GreyInverted => ColorModel::GreyInverted,
+        StoredColor::Rgb => ColorModel::Rgb,
+        StoredColor::Palette => ColorModel::Palette(palette(tiff, directory, bits)?),
+        StoredColor::Cmyk => match tiff.uint(directory, tags::INK_SET)? {
             None | Some(1) => ColorModel::Cmyk,
             Some(other) => return Err(unsupported(&format!("inks other than CMYK (InkSet {other})"))),
         },
-        6 => ColorModel::YCbCr(Box::new(ycbcr(tiff, directory)?)),
-        other => return Err(unsupported(&photometric_name(other))),
+        StoredColor::YCbCr => ColorModel::YCbCr(Box::new(ycbcr(tiff, directory)?)),
+        StoredColor::UpsampledYCbCr => ColorModel::YCbCr(Box::new(YCbCr::full())),
     })
+}
+
+/// Returns the brightest colour of the image's palette, if it has one. Palettes of channels run from black to it.
+pub(crate) fn palette_color(tiff: &Tiff<'_>, directory: &Directory) -> Result<Option<[u8; 3]>> {
+    if tiff.uint(directory, tags::PHOTOMETRIC)? != Some(3) {
+        return Ok(None);
+    }
+    let colors = palette(tiff, directory, tiff.uint(directory, tags::BITS_PER_SAMPLE)?.unwrap_or(1))?;
+    Ok(colors.iter().copied().max_by_key(|color| color.map(u32::from).iter().sum::<u32>()))
 }
 
 /// Reads the palette (tag 320): all reds, all greens, then all blues, as 16-bit values. Some writers use only 8 bits.

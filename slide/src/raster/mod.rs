@@ -9,6 +9,7 @@ mod clipped;
 mod color_tags;
 mod downscaled_jpeg_levels;
 mod jpeg_restart_markers;
+mod large_strips;
 mod mosaic;
 mod old_jpeg_header;
 mod orientation;
@@ -19,6 +20,8 @@ mod standalone;
 mod tiff_tiles;
 mod tile_format;
 
+pub(crate) use blended_channels::ChannelRaster;
+pub(crate) use color_tags::palette_color;
 pub(crate) use downscaled_jpeg_levels::{Halved, JpegPieces};
 pub(crate) use jpeg_restart_markers::RestartIndex;
 pub(crate) use mosaic::MosaicArea;
@@ -30,13 +33,21 @@ use crate::{
     Compression, ReadAt, Rgb, SlideError,
     error::Result,
     grid::{Grid, TilePart},
-    limits::REGION_PIXELS_MAX,
+    limits::{REGION_PIXELS_MAX, TILE_PIXELS_MAX},
     resample::BoxMean,
     tiff::{Directory, Tiff, tags},
 };
+use large_strips::LargeStrips;
 use orientation::FlippedTiles;
 use std::{fmt, ops::Range};
 use tiff_tiles::StoredTiles;
+
+/// The samples of a pixel, as [`TileSource::samples`] returns them.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct SampleFormat {
+    pub(crate) count: usize,
+    pub(crate) bits: u32,
+}
 
 /// Supplies the tiles of an image. Callers guarantee that columns and rows are inside the grid.
 pub(crate) trait TileSource: fmt::Debug + Send + Sync {
@@ -63,6 +74,17 @@ pub(crate) trait TileSource: fmt::Debug + Send + Sync {
     /// Decodes a tile at full size, padding a short last strip with white. Returns `None` if the tile is missing.
     fn pixels(&self, grid: &Grid, source: &dyn ReadAt, column: u32, row: u32) -> Result<Option<Rgb>>;
 
+    /// Returns the format of the stored samples, or `None` if only RGB pixels are available.
+    fn sample_format(&self) -> Option<SampleFormat> {
+        None
+    }
+
+    /// Decodes a tile's stored samples. Only called if there is a [`sample_format`](Self::sample_format).
+    fn samples(&self, grid: &Grid, source: &dyn ReadAt, column: u32, row: u32) -> Result<Option<Vec<u16>>> {
+        let _ = (grid, source, column, row);
+        Ok(None)
+    }
+
     /// Draws part of a tile into the output image at `at`. Returns `false` without drawing if the tile is missing.
     /// Rounding of downscaled pixels may differ between implementations.
     fn draw(
@@ -86,12 +108,14 @@ pub(crate) struct Raster {
     pub(crate) grid: Grid,
     /// Tile size in the file. Differs from the grid's if the image is re-tiled.
     pub(crate) tile: (u32, u32),
+    /// Whether the file has more than 8 bits per sample, but [`samples`](Self::samples) only provides 8.
+    pub(crate) loses_bits: bool,
     tiles: Box<dyn TileSource>,
 }
 
 impl Raster {
     pub(crate) fn new(grid: Grid, tiles: impl TileSource + 'static) -> Self {
-        Self { grid, tile: (grid.tile_width, grid.tile_height), tiles: Box::new(tiles) }
+        Self { grid, tile: (grid.tile_width, grid.tile_height), loses_bits: false, tiles: Box::new(tiles) }
     }
 
     /// Returns true if the image has tiles rather than strips.
@@ -101,11 +125,16 @@ impl Raster {
 
     /// Reads the image's tags, but not its tile tables or pixels.
     pub(crate) fn read(tiff: &Tiff<'_>, directory: &Directory) -> Result<Self> {
+        tiff.count_raster()?;
         let (grid, stored) = StoredTiles::read(tiff, directory)?;
-        Ok(match stored.format.flip(tiff, directory, !Self::is_tiled(directory))? {
+        let is_large = u64::from(grid.tile_width) * u64::from(grid.tile_height) > TILE_PIXELS_MAX;
+        let raster = match stored.format.flip(tiff, directory, !Self::is_tiled(directory))? {
+            None if is_large => Self::retiled(LargeStrips::new(grid, stored)?),
             None => Self::new(grid, stored),
             Some(flip) => Self::new(grid, FlippedTiles { stored, flip }),
-        })
+        };
+        let bits = tiff.uint(directory, tags::BITS_PER_SAMPLE)?.unwrap_or(1);
+        Ok(Self { loses_bits: bits > raster.sample_format().bits.into(), ..raster })
     }
 
     pub(crate) fn compression(&self) -> Compression {
@@ -132,6 +161,20 @@ impl Raster {
     pub(crate) fn pixels(&self, source: &dyn ReadAt, column: u32, row: u32) -> Result<Option<Rgb>> {
         self.grid.check(column, row)?;
         self.tiles.pixels(&self.grid, source, column, row)
+    }
+
+    pub(crate) fn sample_format(&self) -> SampleFormat {
+        self.tiles.sample_format().unwrap_or(SampleFormat { count: 3, bits: 8 })
+    }
+
+    /// Decodes a tile to unscaled samples in the [`sample_format`](Self::sample_format), at the full tile size. Returns
+    /// `None` if the tile is missing.
+    pub(crate) fn samples(&self, source: &dyn ReadAt, column: u32, row: u32) -> Result<Option<Vec<u16>>> {
+        self.grid.check(column, row)?;
+        match self.tiles.sample_format() {
+            Some(_) => self.tiles.samples(&self.grid, source, column, row),
+            None => Ok(self.pixels(source, column, row)?.map(|tile| tile.data.into_iter().map(u16::from).collect())),
+        }
     }
 
     /// See [`TileSource::draw`]. Padding beyond the image edge does not contribute to downscaled pixels.

@@ -104,7 +104,8 @@ impl StandaloneImage {
     }
 
     fn jpeg_2000(&self, source: &dyn ReadAt) -> Result<Rgb> {
-        let bytes = self.read(source)?;
+        let mut bytes = self.read(source)?;
+        jpeg2000::add_end_marker(&mut bytes);
         let invalid = |why: &str| damaged("JPEG 2000", why);
         let decode = || -> Result<Rgb> {
             // Strict mode, so that missing data is not rendered as something that looks like tissue.

@@ -1,6 +1,6 @@
 //! Locates and decodes the tiles listed in a TIFF directory. Strips are treated as tiles as wide as the image.
 
-use super::{Raster, TileSource, color_tags::unsupported, tile_format::TileFormat};
+use super::{Raster, SampleFormat, TileSource, color_tags::unsupported, tile_format::TileFormat};
 use crate::{
     Compression, ReadAt, Rgb, SlideError,
     error::Result,
@@ -13,6 +13,8 @@ use std::{cell::Cell, ops::Range};
 
 /// Maximum size in bytes of the JPEG buffer that a thread keeps for reuse.
 const JPEG_KEPT_LEN_MAX: usize = 1 << 20;
+/// Size in pixels of the parts in which a large uncompressed strip is read.
+const STRIP_PART_PIXELS: u32 = 1 << 20;
 
 thread_local! {
     /// Buffer for the JPEG being decoded.
@@ -23,6 +25,8 @@ thread_local! {
 #[derive(Debug)]
 pub(super) struct StoredTiles {
     striped: bool,
+    /// Rows of the grid for each entry of the tables. More than 1 if uncompressed strips are read in parts.
+    parts: u32,
     offsets: TagTable,
     /// Some old writers omit this table for uncompressed data.
     lengths: Option<TagTable>,
@@ -52,7 +56,8 @@ impl StoredTiles {
             true => (width, side(tags::ROWS_PER_STRIP, Some(height))?.min(height)),
             false => (side(tags::TILE_WIDTH, None)?, side(tags::TILE_LENGTH, None)?),
         };
-        if u64::from(tile_width) * u64::from(tile_height) > TILE_PIXELS_MAX {
+        let is_large = u64::from(tile_width) * u64::from(tile_height) > TILE_PIXELS_MAX;
+        if (is_large && !striped) || u64::from(tile_width) > TILE_PIXELS_MAX {
             return Err(unsupported(&format!(
                 "{} of {tile_width} × {tile_height} pixels; the limit is {TILE_PIXELS_MAX}",
                 if striped { "strips" } else { "tiles" }
@@ -78,7 +83,21 @@ impl StoredTiles {
             return Err(SlideError::Damaged("an image's tiles have no lengths".into()));
         }
         let (offsets, lengths) = (enough(offsets)?, lengths.map(enough).transpose()?);
-        Ok((grid, Self { striped, offsets, lengths, format }))
+        let has_parts = is_large && format.has_plain_rows();
+        if has_parts && format.raw_len(width, tile_height) > tiff.file_len() {
+            return Err(SlideError::Damaged(format!(
+                "strips of {width} × {tile_height} pixels are larger than the file"
+            )));
+        }
+        let part_height = match has_parts {
+            // Parts must not span two strips.
+            true => {
+                (1..=STRIP_PART_PIXELS / width).rfind(|rows| grid.rows == 1 || tile_height % rows == 0).unwrap_or(1)
+            }
+            false => tile_height,
+        };
+        let parts = tile_height.div_ceil(part_height);
+        Ok((Grid::new(width, height, tile_width, part_height), Self { striped, parts, offsets, lengths, format }))
     }
 
     fn assembled(&self, source: &dyn ReadAt, extent: Extent, out: &mut Vec<u8>) -> Result<jpeg::FrameHeader> {
@@ -133,16 +152,27 @@ impl StoredTiles {
         (column, row): (u32, u32),
         plane: usize,
     ) -> Result<Option<Extent>> {
-        let index = plane as u64 * u64::from(grid.columns) * u64::from(grid.rows) + grid.index(column, row);
+        let tiles_per_plane = u64::from(grid.columns) * u64::from(grid.rows.div_ceil(self.parts));
+        let index = plane as u64 * tiles_per_plane + grid.index(column, row / self.parts);
         let offset = self.offsets.get(source, index)?;
         let raw_len = self.format.raw_len(grid.tile_width, self.height_of(grid, row));
         let len = self.lengths.map_or(Ok(raw_len), |lengths| lengths.get(source, index))?;
         if offset == 0 || len == 0 {
             return Ok(None);
         }
+        let whole_len = self.format.raw_len(grid.tile_width, grid.tile_height);
+        let (offset, len) = match self.parts {
+            1 => (offset, len),
+            parts => {
+                let skipped = u64::from(row % parts) * whole_len;
+                (
+                    offset.saturating_add(skipped),
+                    self.lengths.map_or(raw_len, |_| len.saturating_sub(skipped).min(raw_len)),
+                )
+            }
+        };
         // Compression can expand data, but only so far: LZW uses at most 12 bits per byte. The last strip may be padded
         // to full height.
-        let whole_len = self.format.raw_len(grid.tile_width, grid.tile_height);
         if len > whole_len * 2 + self.format.overhead_max() {
             return Err(SlideError::Damaged(format!(
                 "tile {column}, {row} declares {len} bytes, but has only {whole_len} bytes of samples"
@@ -200,6 +230,34 @@ impl TileSource for StoredTiles {
             out.truncate(start);
         }
         native
+    }
+
+    fn sample_format(&self) -> Option<SampleFormat> {
+        let encoding = self.format.unscaled_encoding()?;
+        Some(SampleFormat { count: encoding.samples.color.count(), bits: encoding.stored_bits })
+    }
+
+    fn samples(&self, grid: &Grid, source: &dyn ReadAt, column: u32, row: u32) -> Result<Option<Vec<u16>>> {
+        let Some(encoding) = self.format.unscaled_encoding() else { return Ok(None) };
+        let (width, rows) = (grid.tile_width as usize, self.height_of(grid, row) as usize);
+        let count = encoding.samples.color.count();
+        // Planes and samples beyond the colours are alpha or unspecified.
+        let (planes, stored, used) = match self.format {
+            TileFormat::Planes { .. } => (count, 1, 1),
+            _ => (1, encoding.samples.count, count),
+        };
+        let mut tile = Vec::new();
+        for plane in 0..planes {
+            let Some(extent) = self.extent_in(grid, source, (column, row), plane)? else { return Ok(None) };
+            let mut compressed = vec![0; extent.len];
+            source.read_exact_at(&mut compressed, extent.offset)?;
+            let samples = encoding.unscaled(compressed, width, rows, stored)?;
+            tile.resize(width * grid.tile_height as usize * count, 0);
+            for (to, from) in tile.chunks_exact_mut(count).zip(samples.chunks_exact(stored)) {
+                to[plane..plane + used].copy_from_slice(&from[..used]);
+            }
+        }
+        Ok(Some(tile))
     }
 
     fn any_missing(&self, source: &dyn ReadAt, tiles: Range<u64>) -> Result<bool> {

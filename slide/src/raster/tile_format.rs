@@ -1,13 +1,13 @@
 //! Determines an image's tile format from its tags. Rejects unsupported formats with an error that names them.
 
 use super::{
-    color_tags::{color, photometric_name, unsupported},
+    color_tags::{StoredColor, color_model, photometric_name, unsupported},
     old_jpeg_header,
     orientation::Flip,
 };
 use crate::{
     Compression,
-    codec::{Alpha, ColorModel, OldJpeg, PixelFormat, TileEncoding, YCbCr},
+    codec::{Alpha, ColorModel, OldJpeg, PixelFormat, TileEncoding},
     error::Result,
     jpeg::{JpegTables, TaggedColor},
     limits::JPEG_TABLES_LEN_MAX,
@@ -16,9 +16,6 @@ use crate::{
 
 /// Maximum samples per pixel in interleaved data.
 const SAMPLES_MAX: u64 = 8;
-/// Aperio's JPEG 2000 with YCbCr components, regardless of the photometric tag. Source: OpenSlide's reader.
-const APERIO_YCBCR: u64 = 33003;
-const APERIO_RGB: u64 = 33005;
 
 #[derive(Debug)]
 pub(super) enum TileFormat {
@@ -75,6 +72,20 @@ impl TileFormat {
         }
     }
 
+    /// Returns true if each row has a fixed position in the file.
+    pub(super) fn has_plain_rows(&self) -> bool {
+        let (Self::Samples(layout) | Self::Planes { layout, .. }) = self else { return false };
+        layout.compression == Compression::None
+            && !matches!(&layout.samples.color, ColorModel::YCbCr(ycbcr) if ycbcr.is_subsampled())
+    }
+
+    /// Returns the encoding, if the stored samples are intensities that can be decoded without scaling.
+    pub(super) fn unscaled_encoding(&self) -> Option<&TileEncoding> {
+        let (Self::Samples(layout) | Self::Planes { layout, .. }) = self else { return None };
+        let is_intensity = matches!(layout.samples.color, ColorModel::Grey | ColorModel::Rgb | ColorModel::Palette(_));
+        (is_intensity && layout.compression != Compression::Jpeg).then_some(layout)
+    }
+
     pub(super) fn read(tiff: &Tiff<'_>, directory: &Directory, tile_width: u32) -> Result<Self> {
         let tag = |tag, default| tiff.uint(directory, tag).map(|value| value.unwrap_or(default));
         let method = tag(tags::COMPRESSION, 1)?;
@@ -89,20 +100,28 @@ impl TileFormat {
         if compression == Compression::OldJpeg {
             return old_jpeg_header::read(tiff, directory, photometric, count, bits, tile_width).map(Self::Old);
         }
+        let stored_color = StoredColor::of(method, photometric, planar, tiff.is_aperio()?)?;
         if compression == Compression::Jpeg {
             if bits != 8 {
                 return Err(unsupported(&format!("JPEG of {bits} bits")));
             }
             if !planar {
-                return Self::jpeg(tiff, directory, photometric, count);
+                let tagged = match (stored_color, count) {
+                    (StoredColor::Grey | StoredColor::GreyInverted, 1) => TaggedColor::Grey,
+                    (StoredColor::Rgb, 3) => TaggedColor::Rgb,
+                    (StoredColor::YCbCr, 3) => TaggedColor::YCbCr,
+                    _ => {
+                        return Err(unsupported(&format!(
+                            "JPEG of {count} samples of {}",
+                            photometric_name(photometric)
+                        )));
+                    }
+                };
+                let inverted = stored_color == StoredColor::GreyInverted;
+                return Ok(Self::Jpeg { tables: tables(tiff, directory)?, tagged, inverted });
             }
         }
-        let color = match (method, compression, photometric) {
-            (APERIO_RGB, ..) => ColorModel::Rgb,
-            // The decoder upsamples all components, so the subsampling tag does not apply.
-            (APERIO_YCBCR, ..) | (_, Compression::Jpeg2000, 6) => ColorModel::YCbCr(Box::new(YCbCr::full())),
-            _ => color(tiff, directory, photometric, bits)?,
-        };
+        let color = color_model(tiff, directory, stored_color, bits)?;
         let decodes_to_8_bits = matches!(compression, Compression::Jpeg2000 | Compression::WebP);
         check(&color, compression, count, bits, planar)?;
         let color_count = color.count() as u64;
@@ -130,21 +149,11 @@ impl TileFormat {
         };
         // FillOrder applies only to byte-stream codecs.
         let lsb_first = tag(tags::FILL_ORDER, 1)? == 2 && !decodes_to_8_bits && compression != Compression::Jpeg;
-        let layout = TileEncoding { compression, predicted, lsb_first, samples };
+        let layout = TileEncoding { compression, predicted, lsb_first, stored_bits: bits as u32, samples };
         match planar {
             true => Ok(Self::Planes { layout, tables: tables(tiff, directory)? }),
             false => Ok(Self::Samples(layout)),
         }
-    }
-
-    fn jpeg(tiff: &Tiff<'_>, directory: &Directory, photometric: u64, count: u64) -> Result<Self> {
-        let tagged = match (photometric, count) {
-            (0 | 1, 1) => TaggedColor::Grey,
-            (2, 3) => TaggedColor::Rgb,
-            (6, 3) => TaggedColor::YCbCr,
-            _ => return Err(unsupported(&format!("JPEG of {count} samples of {}", photometric_name(photometric)))),
-        };
-        Ok(Self::Jpeg { tables: tables(tiff, directory)?, tagged, inverted: photometric == 0 })
     }
 
     /// Returns the [`Flip`] to apply to each decoded tile.

@@ -6,7 +6,11 @@ use crate::{ReadAt, SlideError, error::Result, limits::FIELDS_MAX};
 
 const ASCII: u16 = 2;
 const LONG: u16 = 4;
+pub(super) const RATIONAL: u16 = 5;
 const SLONG: u16 = 9;
+pub(super) const SRATIONAL: u16 = 10;
+pub(super) const FLOAT: u16 = 11;
+pub(super) const DOUBLE: u16 = 12;
 const LONG8: u16 = 16;
 const SLONG8: u16 = 17;
 
@@ -40,6 +44,11 @@ impl Field {
     pub(crate) fn is_uint(&self) -> bool {
         matches!(self.kind, 1 | 3 | 4 | 13 | 16 | 18)
     }
+
+    /// Returns true for SBYTE, SSHORT, SLONG and SLONG8.
+    pub(crate) fn is_signed_int(&self) -> bool {
+        matches!(self.kind, 6 | 8 | SLONG | SLONG8)
+    }
 }
 
 /// The fields of one image, sorted by tag.
@@ -51,6 +60,10 @@ pub(crate) struct Directory {
 impl Directory {
     pub(crate) fn field(&self, tag: u16) -> Option<&Field> {
         self.fields.binary_search_by_key(&tag, |field| field.tag).ok().map(|index| &self.fields[index])
+    }
+
+    pub(crate) fn field_count(&self) -> usize {
+        self.fields.len()
     }
 
     pub(crate) fn has(&self, tag: u16) -> bool {

@@ -19,6 +19,12 @@ impl ByteOrder {
             Self::Big => bytes.iter().fold(0, add),
         }
     }
+
+    /// Decodes a signed integer of one to eight bytes.
+    pub(crate) fn int(self, bytes: &[u8]) -> i64 {
+        let unused_bits = 64 - 8 * bytes.len();
+        (self.uint(bytes) << unused_bits) as i64 >> unused_bits
+    }
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -91,6 +97,7 @@ fn not_a_tiff(head: &[u8]) -> SlideError {
         (b"\xff\xd8\xff", "a JPEG image"),
         (b"\0\0\0\x0cjP  ", "a JPEG 2000 image"),
         (b"PK\x03\x04", "a ZIP archive"),
+        (b"SQLite format 3", "an SQLite database, such as a Sakura SVSLIDE"),
         (b"%PDF", "a PDF document"),
     ];
     let detected = SIGNATURES.iter().find(|(signature, _)| head.starts_with(signature));

@@ -13,11 +13,11 @@ pub(crate) use tile_offsets::TagTable;
 use crate::{
     ReadAt, SlideError,
     error::Result,
-    limits::{DIRECTORIES_MAX, LEVELS_MAX, TEXT_LEN_MAX},
+    limits::{DIRECTORIES_MAX, FIELD_BYTES_MAX, FILE_FIELDS_MAX, LEVELS_MAX, RASTERS_MAX, TEXT_LEN_MAX},
 };
-use directory::Field;
+use directory::{DOUBLE, FLOAT, Field, RATIONAL, SRATIONAL};
 use header::{OffsetWidth, TiffLayout};
-use std::collections::HashSet;
+use std::{cell::Cell, collections::HashSet};
 
 /// A parsed TIFF, used while a slide is opened.
 pub(crate) struct Tiff<'a> {
@@ -25,6 +25,8 @@ pub(crate) struct Tiff<'a> {
     layout: TiffLayout,
     /// The images of the main chain, in the file's order; there is at least one.
     pub(crate) directories: Vec<Directory>,
+    value_bytes_read: Cell<u64>,
+    rasters_read: Cell<usize>,
 }
 
 impl<'a> Tiff<'a> {
@@ -32,7 +34,7 @@ impl<'a> Tiff<'a> {
     pub(crate) fn open(source: &'a dyn ReadAt) -> Result<Self> {
         let (layout, offset) = header::read(source)?;
         let (layout, mut offset) = detect_ndpi(source, layout)?.unwrap_or((layout, offset));
-        let (mut directories, mut visited) = (Vec::new(), HashSet::new());
+        let (mut directories, mut visited, mut fields) = (Vec::new(), HashSet::new(), 0);
         while offset != 0 {
             if !visited.insert(offset) {
                 return Err(SlideError::Damaged(format!("the TIFF directories form a loop at byte {offset}")));
@@ -41,13 +43,43 @@ impl<'a> Tiff<'a> {
                 return Err(SlideError::Unsupported(format!("a TIFF with more than {DIRECTORIES_MAX} images")));
             }
             let (directory, next) = Directory::read(source, layout, offset)?;
+            fields += directory.field_count();
+            if fields > FILE_FIELDS_MAX {
+                return Err(SlideError::Unsupported(format!("a TIFF with more than {FILE_FIELDS_MAX} tags")));
+            }
             directories.push(directory);
             offset = next;
         }
         if directories.is_empty() {
             return Err(SlideError::NotASlide("the TIFF holds no image".into()));
         }
-        Ok(Self { source, layout, directories })
+        Ok(Self { source, layout, directories, value_bytes_read: Cell::new(0), rasters_read: Cell::new(0) })
+    }
+
+    /// Counts a directory that the slide may keep, and fails if there are too many.
+    pub(crate) fn count_raster(&self) -> Result<()> {
+        self.rasters_read.update(|count| count + 1);
+        match self.rasters_read.get() <= RASTERS_MAX {
+            true => Ok(()),
+            false => {
+                Err(SlideError::Unsupported(format!("a slide with more than {RASTERS_MAX} levels in all channels")))
+            }
+        }
+    }
+
+    /// Returns the tagged width and height, or 0 where a tag is missing.
+    pub(crate) fn image_size(&self, directory: &Directory) -> Result<(u64, u64)> {
+        let side = |tag| self.uint(directory, tag).map(Option::unwrap_or_default);
+        Ok((side(tags::IMAGE_WIDTH)?, side(tags::IMAGE_LENGTH)?))
+    }
+
+    /// Returns true if Aperio's software has written the file.
+    pub(crate) fn is_aperio(&self) -> Result<bool> {
+        const START: &[u8] = b"Aperio";
+        let description = self.directories.first().and_then(|first| first.field(tags::IMAGE_DESCRIPTION));
+        description
+            .filter(|field| is_text(field))
+            .map_or(Ok(false), |field| Ok(self.bytes_of(field, START.len() as u64)? == START))
     }
 
     /// Reads up to [`LEVELS_MAX`] SubIFDs of `directory`. Does not follow their chains or children.
@@ -58,6 +90,10 @@ impl<'a> Tiff<'a> {
         offsets.filter(|offset| !matches!(offset, Ok(0))).map(read).collect()
     }
 
+    pub(crate) fn file_len(&self) -> u64 {
+        self.source.len()
+    }
+
     /// Returns the file's byte order, which also applies to 16-bit samples.
     pub(crate) fn byte_order(&self) -> ByteOrder {
         self.layout.order
@@ -66,33 +102,35 @@ impl<'a> Tiff<'a> {
     /// Reads the first value of a field as an unsigned integer.
     pub(crate) fn uint(&self, directory: &Directory, tag: u16) -> Result<Option<u64>> {
         let Some(field) = directory.field(tag).filter(|field| field.count > 0) else { return Ok(None) };
-        let len = field.value_len().filter(|_| field.is_uint()).ok_or_else(|| invalid_field(field))?;
-        let bytes = self.bytes_of(field, len)?;
-        Ok(Some(self.layout.order.uint(&bytes)))
+        let len = field.value_len().ok_or_else(|| invalid_field(field))?;
+        let value = self.decode_uint(field, &self.bytes_of(field, len)?);
+        value.map(Some).ok_or_else(|| invalid_field(field))
+    }
+
+    /// Like libtiff, also accepts signed types if the value is not negative.
+    fn decode_uint(&self, field: &Field, value: &[u8]) -> Option<u64> {
+        match field.is_signed_int() {
+            true => self.layout.order.int(value).try_into().ok(),
+            false => field.is_uint().then(|| self.layout.order.uint(value)),
+        }
     }
 
     /// Reads the first value of a field as a signed integer.
     pub(crate) fn int(&self, directory: &Directory, tag: u16) -> Result<Option<i64>> {
         let Some(field) = directory.field(tag).filter(|field| field.count > 0) else { return Ok(None) };
-        let bits = match field.kind {
-            6 => 8,
-            8 => 16,
-            9 => 32,
-            17 => 64,
-            _ => return Ok(self.uint(directory, tag)?.and_then(|number| i64::try_from(number).ok())),
-        };
-        let number = self.layout.order.uint(&self.bytes_of(field, bits / 8)?);
-        // Sign-extend.
-        Ok(Some((number << (64 - bits)) as i64 >> (64 - bits)))
+        match field.value_len().filter(|_| field.is_signed_int()) {
+            Some(len) => Ok(Some(self.layout.order.int(&self.bytes_of(field, len)?))),
+            None => Ok(self.uint(directory, tag)?.and_then(|number| i64::try_from(number).ok())),
+        }
     }
 
     /// Reads all values of a field, failing if there are more than `count_max`. A missing field has none.
     pub(crate) fn uints(&self, directory: &Directory, tag: u16, count_max: u64) -> Result<Vec<u64>> {
         let Some(field) = directory.field(tag) else { return Ok(Vec::new()) };
-        let usable = field.is_uint() && field.count <= count_max;
-        let len = field.value_len().filter(|_| usable).ok_or_else(|| invalid_field(field))?;
+        let len = field.value_len().filter(|_| field.count <= count_max).ok_or_else(|| invalid_field(field))?;
         let bytes = self.bytes_of(field, len * count_max)?;
-        Ok(bytes.chunks_exact(len as usize).map(|value| self.layout.order.uint(value)).collect())
+        let values = bytes.chunks_exact(len as usize).map(|value| self.decode_uint(field, value));
+        values.collect::<Option<_>>().ok_or_else(|| invalid_field(field))
     }
 
     /// Reads a text field, truncated at the first NUL or at [`TEXT_LEN_MAX`] bytes.
@@ -133,32 +171,33 @@ impl<'a> Tiff<'a> {
 
     /// Reads the first value of an integer, rational or floating-point field.
     pub(crate) fn number(&self, directory: &Directory, tag: u16) -> Result<Option<f64>> {
-        let Some(field) = directory.field(tag) else { return Ok(None) };
-        let bytes = self.bytes_of(field, 8)?;
-        let order = self.layout.order;
-        Ok(match (field.kind, bytes.len()) {
-            (5, 8) => Some(order.uint(&bytes[..4]) as f64 / order.uint(&bytes[4..]) as f64),
-            (11, 4..) => Some(f64::from(f32::from_bits(order.uint(&bytes[..4]) as u32))),
-            (12, 8) => Some(f64::from_bits(order.uint(&bytes))),
-            _ => self.uint(directory, tag)?.map(|number| number as f64),
-        }
-        .filter(|number| number.is_finite()))
+        let Some(field) = directory.field(tag).filter(|field| field.count > 0) else { return Ok(None) };
+        let len = field.value_len().ok_or_else(|| invalid_field(field))?;
+        Ok(self.decode_number(field, &self.bytes_of(field, len)?))
     }
 
-    /// Reads exactly `COUNT` integers or rationals. Returns `None` for another count or a zero denominator.
+    /// Reads exactly `COUNT` numbers. Returns `None` for another count or a zero denominator.
     pub(crate) fn numbers<const COUNT: usize>(&self, directory: &Directory, tag: u16) -> Result<Option<[f32; COUNT]>> {
-        let Some(field) = directory.field(tag).filter(|field| field.kind == 5 || field.is_uint()) else {
-            return Ok(None);
-        };
+        let Some(field) = directory.field(tag) else { return Ok(None) };
         let Some(len) = field.value_len().filter(|_| field.count == COUNT as u64) else { return Ok(None) };
         let bytes = self.bytes_of(field, len * COUNT as u64)?;
+        let numbers = bytes.chunks_exact(len as usize).filter_map(|value| self.decode_number(field, value));
+        Ok(numbers.map(|number| number as f32).collect::<Vec<f32>>().try_into().ok())
+    }
+
+    /// Decodes one value of any numeric type.
+    fn decode_number(&self, field: &Field, value: &[u8]) -> Option<f64> {
         let order = self.layout.order;
-        let number = |value: &[u8]| match field.kind {
-            5 => (order.uint(&value[..4]) as f64 / order.uint(&value[4..]) as f64) as f32,
-            _ => order.uint(value) as f32,
+        let number = match field.kind {
+            _ if field.is_uint() => order.uint(value) as f64,
+            _ if field.is_signed_int() => order.int(value) as f64,
+            RATIONAL => order.uint(&value[..4]) as f64 / order.uint(&value[4..]) as f64,
+            SRATIONAL => order.int(&value[..4]) as f64 / order.int(&value[4..]) as f64,
+            FLOAT => f32::from_bits(order.uint(value) as u32).into(),
+            DOUBLE => f64::from_bits(order.uint(value)),
+            _ => return None,
         };
-        let numbers = bytes.chunks_exact(len as usize).map(number).filter(|number| number.is_finite());
-        Ok(numbers.collect::<Vec<f32>>().try_into().ok())
+        number.is_finite().then_some(number)
     }
 
     /// Returns a handle for reading a field's values on demand.
@@ -180,6 +219,10 @@ impl<'a> Tiff<'a> {
         let len = self.check_inside(field)?.min(len_max) as usize;
         if let Some(inline) = field.inline {
             return Ok(inline[..len.min(8)].to_vec());
+        }
+        self.value_bytes_read.update(|read| read + len as u64);
+        if self.value_bytes_read.get() > FIELD_BYTES_MAX {
+            return Err(SlideError::Unsupported(format!("a TIFF with more than {FIELD_BYTES_MAX} bytes of tags")));
         }
         let mut bytes = vec![0; len];
         self.source.read_exact_at(&mut bytes, field.at)?;

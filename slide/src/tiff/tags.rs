@@ -48,6 +48,8 @@ pub(crate) const XMP: u16 = 700;
 pub(crate) const IMAGE_DEPTH: u16 = 32997;
 pub(crate) const COPYRIGHT: u16 = 33432;
 pub(crate) const ICC_PROFILE: u16 = 34675;
+/// XML with the scan's metadata.
+pub(crate) const ARGOS_METADATA: u16 = 65000;
 /// Present in every directory of an NDPI file. The NDPI tags are taken from OpenSlide's reader.
 pub(crate) const NDPI_FORMAT: u16 = 65420;
 /// The objective's magnification, scaled like the level; -1 marks the macro image, -2 a map of the scanned area.

@@ -156,7 +156,7 @@ fn directory_loops_are_rejected() {
 #[test]
 fn too_many_directories_or_fields_are_rejected() {
     let one = TiffImage::default().with(256, Value::Long(vec![1]));
-    assert_rejected(&FILE.write(&vec![one; 1001]), "more than 1000 images");
+    assert_rejected(&FILE.write(&vec![one; 50_001]), "more than 50000 images");
     let fields = (1..=1001).fold(TiffImage::default(), |image, tag| image.with(tag, Value::Long(vec![1])));
     assert_rejected(&FILE.write(&[fields]), "declares 1001 fields");
 }

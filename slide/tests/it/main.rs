@@ -5,6 +5,8 @@
 mod common;
 
 mod aperio;
+mod argos_and_huron;
+mod channels;
 mod deep_zoom;
 mod export_generated_files;
 mod generic;
@@ -13,12 +15,14 @@ mod hostile_vendors;
 mod iiif;
 mod mutations;
 mod ndpi;
+mod odd_values;
 mod ome;
 mod open_cost;
 mod philips;
 mod pixel_formats;
 mod qptiff;
 mod real_slide_comparison;
+mod reported_files;
 mod scn;
 mod standalone;
 mod standalone_profiles;

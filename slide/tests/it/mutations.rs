@@ -1,8 +1,8 @@
 //! Randomly mutated vendor files must yield pixels or an error, without panicking or hanging.
 
-use crate::{common::pixels, ndpi, philips, qptiff, scn, ventana_and_trestle};
+use crate::{argos_and_huron, channels, common::pixels, ndpi, philips, qptiff, scn, ventana_and_trestle};
 use jpeg_encoder::SamplingFactor;
-use microtome_slide::Slide;
+use microtome_slide::{Selection, Slide};
 use std::{sync::Arc, time::Instant};
 
 /// A deterministic pseudo-random generator.
@@ -17,13 +17,21 @@ impl MutationRng {
 
 /// Opens the file and reads a sample of its regions, tiles and associated images.
 fn exercise(bytes: Vec<u8>) {
-    let Ok(slide) = Slide::open(Arc::new(bytes)) else { return };
+    let bytes = Arc::new(bytes);
+    let Ok(first) = Slide::open(bytes.clone()) else { return };
+    let last = Selection {
+        image: Some(first.images().len() - 1),
+        z: Some(first.focal_planes().count - 1),
+        ..Selection::default()
+    };
+    let slide = Slide::open_selection(bytes, &last).unwrap_or(first);
     for level in 0..slide.levels().len().min(8) {
         let (width, height) = (slide.levels()[level].width as i64, slide.levels()[level].height as i64);
         let downsample = slide.levels()[level].downsample;
         for (x, y) in [(0, 0), (width - 20, height - 20)] {
             let position = |at: i64| (at as f64 * downsample) as i64;
             let _pixels_or_an_error = slide.region(position(x), position(y), level, 40, 40);
+            let _samples_or_an_error = slide.samples(position(x), position(y), level, 40, 40);
         }
         let _pixels_or_an_error = slide.tile(level, 0, 0);
     }
@@ -41,6 +49,9 @@ fn overwritten_bytes_give_errors_or_pixels() {
         ("ventana", ventana_and_trestle::file()),
         ("trestle", ventana_and_trestle::trestle()),
         ("qptiff", qptiff::file()),
+        ("argos", argos_and_huron::argos()),
+        ("huron", argos_and_huron::huron()),
+        ("ome", channels::stack()),
         ("jpeg", pixels::jpeg(&pixels::picture(100, 80), true)),
     ];
     let mut rng = MutationRng(7);

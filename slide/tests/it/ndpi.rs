@@ -5,7 +5,7 @@ use crate::common::{
     pixels::{difference, downscaled, jpeg, picture, read_jpeg},
 };
 use jpeg_encoder::{ColorType, Encoder, SamplingFactor};
-use microtome_slide::{Rgb, Slide, SlideError};
+use microtome_slide::{Axis, Rgb, Selection, Slide, SlideError};
 use std::sync::Arc;
 
 /// Encodes a JPEG with restart intervals of `interval` 8 × 8 MCUs. Also returns the interval offsets.
@@ -127,6 +127,19 @@ pub(crate) fn fixture(chroma: SamplingFactor) -> Vec<u8> {
     };
     let top = picture(640, 320);
     file(&[level(&top, 320, 20.0), level(&downscaled(&top, 4), 160, 5.0)]).0
+}
+
+#[test]
+fn focal_planes_are_ordered_by_their_offsets() {
+    let pictures = [0, 30, 60].map(|shift| picture(700, 328).crop(shift, 0, 640, 328));
+    let planes = [(0, 1), (-500, 0), (500, 2)]
+        .map(|(plane, index)| NdpiImage { plane, ..NdpiImage::level(&pictures[index], 40, 20.0) });
+    let bytes = Arc::new(file(&planes).0);
+    for (z, index) in [(None, 1), (Some(0), 0), (Some(2), 2)] {
+        let slide = Slide::open_selection(bytes.clone(), &Selection { z, ..Selection::default() }).unwrap();
+        assert_eq!(slide.focal_planes(), Axis { count: 3, index });
+        assert!(difference(&slide.region(0, 0, 0, 640, 328).unwrap(), &pictures[index]) < 2.0);
+    }
 }
 
 #[test]

@@ -45,7 +45,7 @@ fn tiled(picture: &Rgb) -> TiffImage {
     image(FILE, picture, TileLayout::tiles(NONE, 64))
 }
 
-fn ome(images: &str) -> String {
+pub(crate) fn ome(images: &str) -> String {
     format!(
         "<?xml version=\"1.0\"?><!-- a comment --><OME xmlns=\"http://www.openmicroscopy.org/Schemas/OME/2016-06\" \
          UUID=\"urn:uuid:1\"><Instrument ID=\"I:0\"><Objective ID=\"O:0\" NominalMagnification=\"40\"/>\
@@ -101,20 +101,20 @@ fn channels_of_the_first_z_plane_are_blended_in_their_colours() {
     assert_eq!(slide.levels().len(), 2);
     // White is ignored, so the third channel gets the third default colour.
     let colors = [[0, 0x40, 0xff], [0xff, 0, 0], [0, 0, 0xff]];
-    let sum = |level: usize, x: u32, y: u32| {
-        let mut sum = [0u32; 3];
+    let blend = |level: usize, x: u32, y: u32| {
+        let mut brightest = [0u32; 3];
         for (plane, color) in [0, 2, 4].into_iter().zip(colors) {
             let light = if level == 0 { pictures[plane].clone() } else { downscaled(&pictures[plane], 2) };
-            for (sum, color) in sum.iter_mut().zip(color) {
-                *sum += (u32::from(at(&light, x, y)[0]) * color + 127) / 255;
+            for (brightest, color) in brightest.iter_mut().zip(color) {
+                *brightest = ((u32::from(at(&light, x, y)[0]) * color + 127) / 255).max(*brightest);
             }
         }
-        sum.map(|sum| sum.min(255) as u8)
+        brightest.map(|sample| sample as u8)
     };
     for (level, x, y) in [(0, 0, 0), (0, 149, 99), (0, 77, 64), (1, 3, 49), (1, 74, 0)] {
         let (width, height) = (slide.levels()[level].width as u32, slide.levels()[level].height as u32);
         let whole = slide.region(0, 0, level, width, height).unwrap();
-        assert_eq!(at(&whole, x, y), sum(level, x, y), "{level} {x} {y}");
+        assert_eq!(at(&whole, x, y), blend(level, x, y), "{level} {x} {y}");
     }
     assert!(!slide.levels()[0].native);
     assert_eq!(slide.properties().get("ome.Channel[0].Name").map(String::as_str), Some("DAPI"));

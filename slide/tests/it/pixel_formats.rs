@@ -256,8 +256,9 @@ fn the_jpeg_2000_compression_code_determines_the_colour_space() {
     assert_eq!(whole(&tile(jpeg2000::PLAIN, 33005, 2, 3)).data, rgb);
     let grey: Vec<u8> = rgb.iter().step_by(3).flat_map(|&level| [level; 3]).collect();
     assert_eq!(whole(&tile(jpeg2000::GREY, 33004, 1, 1)).data, grey);
+    assert_eq!(whole(&tile(jpeg2000::PLAIN, 33003, 2, 3)).data, rgb, "33003 means YCbCr only in Aperio's files");
     // The same components as YCbCr, by the equations of ITU-R BT.601.
-    for (compression, photometric) in [(33003, 2), (33004, 6)] {
+    for (compression, photometric) in [(33003, 6), (33004, 6)] {
         let slide = tile(jpeg2000::PLAIN, compression, photometric, 3);
         for (have, from) in whole(&slide).data.chunks_exact(3).zip(rgb.chunks_exact(3)) {
             let [y, cb, cr] = [f64::from(from[0]), f64::from(from[1]) - 128.0, f64::from(from[2]) - 128.0];

@@ -62,7 +62,7 @@ fn channels_levels_and_associated_images_are_identified_by_their_xml() {
     let whole = slide.region(0, 0, 0, 200, 130).unwrap();
     for (x, y) in [(0, 0), (199, 129), (64, 63)] {
         let (one, two) = (u32::from(at(&picture(200, 130), x, y)[0]), u32::from(at(&picture(210, 130), x + 10, y)[0]));
-        let want = [0, two, ((two * 100 + 127) / 255 + one).min(255)].map(|sample| sample as u8);
+        let want = [0, two, ((two * 100 + 127) / 255).max(one)].map(|sample| sample as u8);
         assert_eq!(at(&whole, x, y), want);
     }
     assert_eq!(slide.properties().get("qptiff.Channel[1].Name").map(String::as_str), Some("Opal 520"));

@@ -59,7 +59,7 @@ fn every_kind_of_png_becomes_the_same_rgb_as_a_tiff_of_its_samples() {
     let wide = |samples: &[u16]| samples.iter().flat_map(|sample| sample.to_ne_bytes()).collect::<Vec<u8>>();
     let cases = [
         (png(&[7, 9], 2, 1, ExtendedColorType::L8), vec![7, 7, 7, 9, 9, 9]),
-        (png(&[7, 255, 9, 0], 2, 1, ExtendedColorType::La8), vec![7, 7, 7, 0, 0, 0]),
+        (png(&[7, 255, 9, 0], 2, 1, ExtendedColorType::La8), vec![7, 7, 7, 255, 255, 255]),
         (png(&wide(&[0x12ff, 0xff00]), 2, 1, ExtendedColorType::L16), vec![0x12, 0x12, 0x12, 0xff, 0xff, 0xff]),
         (png(&wide(&[0xffff, 129, 128]), 1, 1, ExtendedColorType::Rgb16), vec![255, 1, 0]),
         (png(&[200, 100, 3, 128], 1, 1, ExtendedColorType::Rgba8), vec![199, 99, 3]),

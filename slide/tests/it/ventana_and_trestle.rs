@@ -138,3 +138,15 @@ fn trestle_overlaps_are_read_per_level() {
     assert_eq!(slide.region(0, 0, 1, 92, 61).unwrap(), downscaled(&stitched(), 2));
     assert_eq!(slide.properties().get("trestle.OverlapsXY").map(String::as_str), Some("4 6 0 0"));
 }
+
+#[test]
+fn joints_of_a_bif_may_point_in_any_direction() {
+    let pixels = |joints: &str| {
+        let slide = Slide::open(Arc::new(FILE.write(&images(&stitching(joints))))).unwrap();
+        slide.region(0, 0, 0, 200, 130).unwrap()
+    };
+    let reversed = joints().replace("RIGHT", "LEFT").replace("UP", "DOWN");
+    assert_eq!(pixels(&reversed), pixels(&joints()));
+    let swapped = reversed.replace("Tile1", "Other").replace("Tile2", "Tile1").replace("Other", "Tile2");
+    assert_eq!(pixels(&swapped), pixels(&joints()));
+}

@@ -11,7 +11,7 @@ mod wavelet_correction;
 
 use super::{TileSize, check_expansion, with_count};
 use codestream::CodestreamHeader;
-use hayro_jpeg2000::{ComponentData, DecodeSettings, DecoderContext, Image};
+use hayro_jpeg2000::{ComponentData, DecodeSettings, DecodedImage, DecoderContext, Image};
 use wavelet_correction::WaveletCorrection;
 
 /// JP2 boxes that declare the codestream as sRGB. Without them the decoder treats subsampled components as YCbCr and
@@ -19,6 +19,7 @@ use wavelet_correction::WaveletCorrection;
 const BOXES: &[u8] = b"\0\0\0\x0cjP  \r\n\x87\n\0\0\0\x14ftypjp2 \0\0\0\0jp2 \
     \0\0\0\x17jp2h\0\0\0\x0fcolr\x01\0\0\0\0\0\x10\0\0\0\0jp2c";
 const EOC: [u8; 2] = [0xff, 0xd9];
+const WRONG_SIZE: &str = "a component's size does not match the header";
 
 /// Rejects an image whose headers would make the decoder allocate far more memory than its pixels need.
 pub(crate) fn check_headers(compressed: &[u8], width: u32, height: u32) -> Result<(), String> {
@@ -26,19 +27,65 @@ pub(crate) fn check_headers(compressed: &[u8], width: u32, height: u32) -> Resul
     CodestreamHeader::read(codestream::find(compressed)?, size).map(drop)
 }
 
+/// Appends the end marker to an image if its codestream lacks it. Some writers omit it, and strict decoding needs it.
+pub(crate) fn add_end_marker(file: &mut Vec<u8>) {
+    let Some(codestream) = codestream::find(file).ok().filter(|codestream| !codestream.ends_with(&EOC)) else { return };
+    let start = codestream.as_ptr().addr() - file.as_ptr().addr();
+    file.truncate(start + codestream.len());
+    file.extend(EOC);
+    if let Some(box_start) = start.checked_sub(8) {
+        // A box of length 0 extends to the end of the file.
+        file[box_start..][..4].fill(0);
+    }
+}
+
 /// Decodes a tile to `count` 8-bit samples per pixel. Subsampled components are upsampled by repetition, as in other
 /// readers.
 pub(super) fn decode(compressed: &[u8], size: TileSize, count: usize) -> Result<Vec<u8>, String> {
+    with_decoded(compressed, size, |decoded, header| {
+        let count_decoded = decoded.components().len();
+        let mut samples = vec![0; size.count() * count_decoded];
+        let Some(levels) = header.wavelet else {
+            decoded.store_u8_into(&mut samples);
+            return with_count(samples, count_decoded, count);
+        };
+        let mut excess = WaveletCorrection::default();
+        for (index, (component, &steps)) in decoded.components().iter().zip(&header.components).enumerate() {
+            let out = samples.iter_mut().skip(index).step_by(count_decoded);
+            store(component, size, steps, (levels, &mut excess), out).ok_or(WRONG_SIZE)?;
+        }
+        with_count(samples, count_decoded, count)
+    })
+}
+
+/// Decodes a tile to `count` samples per pixel at their stored depth.
+pub(super) fn decode_unscaled(compressed: &[u8], size: TileSize, count: usize) -> Result<Vec<u16>, String> {
+    with_decoded(compressed, size, |decoded, _| {
+        let components = decoded.components().get(..count).ok_or("it has fewer samples than the tags declare")?;
+        let mut samples = vec![0; size.count() * count];
+        for (index, component) in components.iter().enumerate() {
+            if component.samples().len() != size.count() {
+                return Err(WRONG_SIZE.into());
+            }
+            let full = ((1u64 << component.bit_depth()) - 1) as f32;
+            for (to, from) in samples.iter_mut().skip(index).step_by(count).zip(component.samples()) {
+                *to = (from.min(full) + 0.5) as u16;
+            }
+        }
+        Ok(samples)
+    })
+}
+
+fn with_decoded<T>(
+    compressed: &[u8],
+    size: TileSize,
+    take: impl FnOnce(&DecodedImage<'_>, &CodestreamHeader) -> Result<T, String>,
+) -> Result<T, String> {
     let codestream = codestream::find(compressed)?;
     let header = CodestreamHeader::read(codestream, size)?;
     check_expansion(codestream.len(), size)?;
-    let mut file = Vec::with_capacity(BOXES.len() + codestream.len() + EOC.len());
-    file.extend(BOXES);
-    file.extend(codestream);
-    // Some writers omit the EOC marker, which the decoder requires in strict mode.
-    if !codestream.ends_with(&EOC) {
-        file.extend(EOC);
-    }
+    let mut file = [BOXES, codestream].concat();
+    add_end_marker(&mut file);
     let settings = DecodeSettings { resolve_palette_indices: false, strict: true, target_resolution: None };
     let image = Image::new(&file, &settings).map_err(|error| error.to_string())?;
     if (image.width() as usize, image.height() as usize) != (size.width, size.height) {
@@ -46,22 +93,10 @@ pub(super) fn decode(compressed: &[u8], size: TileSize, count: usize) -> Result<
     }
     let mut context = DecoderContext::default();
     let decoded = image.decode(&mut context).map_err(|error| error.to_string())?;
-    let count_decoded = decoded.components().len();
-    if count_decoded != header.components.len() {
+    if decoded.components().len() != header.components.len() {
         return Err("the number of components does not match the header".into());
     }
-    let mut samples = vec![0; size.count() * count_decoded];
-    let Some(levels) = header.wavelet else {
-        decoded.store_u8_into(&mut samples);
-        return with_count(samples, count_decoded, count);
-    };
-    let mut excess = WaveletCorrection::default();
-    for (index, (component, &steps)) in decoded.components().iter().zip(&header.components).enumerate() {
-        let out = samples.iter_mut().skip(index).step_by(count_decoded);
-        store(component, size, steps, (levels, &mut excess), out)
-            .ok_or("a component's size does not match the header")?;
-    }
-    with_count(samples, count_decoded, count)
+    take(&decoded, &header)
 }
 
 /// Writes a component as 8-bit samples that match OpenJPEG's. `steps` holds the subsampling factors: the correction is

@@ -77,7 +77,13 @@ fn a_wrong_size_and_truncation_are_errors() {
 fn changed_bytes_neither_panic_nor_hang() {
     let samples =
         PixelFormat { count: 3, bits: 8, order: ByteOrder::Big, color: ColorModel::Rgb, alpha: Alpha::Ignored };
-    let layout = TileEncoding { compression: Compression::Jpeg2000, predicted: false, lsb_first: false, samples };
+    let layout = TileEncoding {
+        compression: Compression::Jpeg2000,
+        predicted: false,
+        lsb_first: false,
+        stored_bits: 8,
+        samples,
+    };
     let mut changed_pixels = 0;
     for stream in [RGB, PLAIN, SUBSAMPLED].map(bytes) {
         for at in 0..stream.len() {

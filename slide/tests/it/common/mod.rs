@@ -30,6 +30,8 @@ pub enum Value {
     Text(String),
     Bytes(Vec<u8>),
     Ratio(u32, u32),
+    SignedRatio(i32, i32),
+    SignedLong(i32),
 }
 
 /// Byte order, and classic TIFF or BigTIFF.
@@ -94,6 +96,8 @@ impl TiffKind {
             Value::Offset(v) => (4, v.len() as u64, numbers(v.clone(), 4)),
             Value::Text(text) => (2, text.len() as u64 + 1, [text.as_bytes(), &[0]].concat()),
             Value::Bytes(bytes) => (7, bytes.len() as u64, bytes.clone()),
+            Value::SignedLong(v) => (9, 1, self.number(v.cast_unsigned().into(), 4)),
+            Value::SignedRatio(a, b) => (10, 1, numbers([a, b].map(|v| v.cast_unsigned().into()).into(), 4)),
             Value::Ratio(a, b) => (5, 1, [self.number((*a).into(), 4), self.number((*b).into(), 4)].concat()),
         }
     }
