@@ -92,3 +92,67 @@ pub struct SlideInfo {
     /// Further metadata from the scanner.
     pub properties: BTreeMap<String, String>,
 }
+
+/// A slide, and what can be selected in its file. The query parameters `image`, `z`, `t` and `channels` select it.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "SlideInfo")]
+pub struct SlideDescription {
+    /// The selected image.
+    #[serde(flatten)]
+    pub slide: SlideInfo,
+    /// All images of the file, if it has several.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub images: Vec<SlideImage>,
+    /// The index of this image in `images`, if there are several.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub image: Option<usize>,
+    /// The focal planes, if there are several.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub z: Option<SlideAxis>,
+    /// The time points, if there are several.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub t: Option<SlideAxis>,
+    /// The channels of a fluorescence image.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub channels: Vec<SlideChannel>,
+    /// Sentences about values in the file that are ignored.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<String>,
+}
+
+/// One of several images in a file, such as a scanned region.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct SlideImage {
+    /// The name in the file, which may be empty.
+    pub name: String,
+    /// Width in pixels.
+    pub width: u64,
+    /// Height in pixels.
+    pub height: u64,
+}
+
+/// The focal planes or time points of an image.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct SlideAxis {
+    /// How many there are.
+    pub count: usize,
+    /// The selected one, from 0.
+    pub index: usize,
+}
+
+/// A channel, and how it is shown.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct SlideChannel {
+    /// The name in the file, which may be empty.
+    pub name: String,
+    /// Significant bits of its values.
+    pub bits: u32,
+    /// Whether it is part of the tiles and regions.
+    pub shown: bool,
+    /// The colour of its brightest values, as `rrggbb`.
+    pub color: String,
+    /// The value that is black.
+    pub min: u16,
+    /// The value that has the full colour.
+    pub max: u16,
+}

@@ -11,9 +11,9 @@ use axum::{
 };
 
 const EXPOSED: HeaderValue = HeaderValue::from_static(
-    "content-digest, content-range, accept-ranges, etag, link, location, microtome-tile, microtome-width, microtome-height, \
-     retry-after, tus-resumable, \
-     tus-version, tus-extension, tus-max-size, tus-checksum-algorithm, upload-offset, upload-length, upload-defer-length, upload-metadata, upload-expires, \
+    "content-digest, content-range, accept-ranges, etag, link, location, microtome-tile, microtome-width, \
+     microtome-height, microtome-samples, retry-after, tus-resumable, tus-version, tus-extension, tus-max-size, \
+     tus-checksum-algorithm, upload-offset, upload-length, upload-defer-length, upload-metadata, upload-expires, \
      upload-concat",
 );
 /// Present only in tile responses.

@@ -7,7 +7,7 @@ use crate::{
 use anyhow::Context as _;
 use clap::{Args, Subcommand, ValueEnum};
 use comfy_table::Cell;
-use microtome_slide::{FileSource, ReadAt, Rgb, Slide, encode};
+use microtome_slide::{ChannelList, FileSource, ReadAt, Selection, Slide, encode};
 use serde_json::json;
 use std::{
     fs,
@@ -30,18 +30,37 @@ pub(crate) enum SlideCommand {
     Region(RegionArgs),
 }
 
+/// A file, and what is selected in it.
+#[derive(Debug, Args)]
+struct InputArgs {
+    /// Slide file
+    file: PathBuf,
+    /// Image in a file that has several, from 0
+    #[arg(long, value_name = "INDEX")]
+    image: Option<usize>,
+    /// Focal plane, from 0; defaults to the middle one
+    #[arg(long, value_name = "INDEX")]
+    z: Option<usize>,
+    /// Time point, from 0
+    #[arg(long, value_name = "INDEX")]
+    t: Option<usize>,
+    /// Channels, each as INDEX[:RRGGBB][:MIN-MAX], such as 0,2:ff00ff:100-3000
+    #[arg(long, value_name = "LIST")]
+    channels: Option<ChannelList>,
+}
+
 /// Shows a slide's properties.
 #[derive(Debug, Args)]
 pub(crate) struct InfoArgs {
-    /// Slide file
-    file: PathBuf,
+    #[command(flatten)]
+    input: InputArgs,
 }
 
 /// Extracts a tile.
 #[derive(Debug, Args)]
 pub(crate) struct TileArgs {
-    /// Slide file
-    file: PathBuf,
+    #[command(flatten)]
+    input: InputArgs,
     /// Pyramid level; 0 is the full resolution
     level: usize,
     /// Tile column
@@ -56,8 +75,8 @@ pub(crate) struct TileArgs {
 /// Extracts a region.
 #[derive(Debug, Args)]
 pub(crate) struct RegionArgs {
-    /// Slide file
-    file: PathBuf,
+    #[command(flatten)]
+    input: InputArgs,
     /// Left edge in pixels of level 0
     #[arg(allow_negative_numbers = true)]
     x: i64,
@@ -73,6 +92,9 @@ pub(crate) struct RegionArgs {
     /// Output format; by default inferred from the file extension
     #[arg(long, value_enum)]
     format: Option<FormatArg>,
+    /// Bits per sample; 16 gives the stored values of the channels instead of colours
+    #[arg(long, value_enum)]
+    bits: Option<BitsArg>,
     /// Output file, or '-' for standard output
     #[arg(short, long, value_name = "FILE")]
     output: PathBuf,
@@ -82,8 +104,18 @@ pub(crate) struct RegionArgs {
 enum FormatArg {
     Png,
     Jpg,
-    /// 8-bit RGB in row-major order
+    /// Samples in row-major order, little-endian
     Raw,
+    /// Always with 16 bits
+    Tiff,
+}
+
+#[derive(Debug, Clone, Copy, ValueEnum)]
+enum BitsArg {
+    #[value(name = "8")]
+    Eight,
+    #[value(name = "16")]
+    Sixteen,
 }
 
 pub(crate) fn run(terminal: Terminal, command: SlideCommand) -> anyhow::Result<()> {
@@ -94,14 +126,15 @@ pub(crate) fn run(terminal: Terminal, command: SlideCommand) -> anyhow::Result<(
     }
 }
 
-fn open(path: &Path) -> anyhow::Result<(Slide, Arc<dyn ReadAt>)> {
-    let display_path = || path.display().to_string();
-    let source: Arc<dyn ReadAt> = Arc::new(FileSource::open(path).with_context(display_path)?);
-    Ok((Slide::open(Arc::clone(&source)).with_context(display_path)?, source))
+fn open(InputArgs { file, image, z, t, channels }: &InputArgs) -> anyhow::Result<(Slide, Arc<dyn ReadAt>)> {
+    let display_path = || file.display().to_string();
+    let source: Arc<dyn ReadAt> = Arc::new(FileSource::open(file).with_context(display_path)?);
+    let selection = Selection { image: *image, z: *z, t: *t, channels: channels.clone() };
+    Ok((Slide::open_selection(Arc::clone(&source), &selection).with_context(display_path)?, source))
 }
 
 fn info(terminal: Terminal, options: &InfoArgs) -> anyhow::Result<()> {
-    let (slide, _) = open(&options.file)?;
+    let (slide, _) = open(&options.input)?;
     let first = slide.levels().first().context("the slide has no level")?;
     if terminal.json {
         let level = |level: &microtome_slide::Level| {
@@ -113,7 +146,18 @@ fn info(terminal: Terminal, options: &InfoArgs) -> anyhow::Result<()> {
             })
         };
         let image = |image: &microtome_slide::Associated| json!({ "name": image.name, "width": image.width, "height": image.height });
+        let listed = |image: &microtome_slide::Image| json!({ "name": image.name, "width": image.width, "height": image.height });
+        let axis = |axis: microtome_slide::Axis| json!({ "count": axis.count, "index": axis.index });
+        let channel = |channel: &microtome_slide::Channel| {
+            json!({
+                "name": channel.name, "bits": channel.bits, "shown": channel.shown,
+                "color": hex::encode(channel.color), "min": channel.min, "max": channel.max,
+            })
+        };
         return terminal.document(&json!({
+            "images": slide.images().iter().map(listed).collect::<Vec<_>>(), "image": slide.image(),
+            "z": axis(slide.focal_planes()), "t": axis(slide.time_points()),
+            "channels": slide.channels().iter().map(channel).collect::<Vec<_>>(), "warnings": slide.warnings(),
             "vendor": slide.vendor(), "width": first.width, "height": first.height,
             "mpp_x": slide.mpp().map(|mpp| mpp.0), "mpp_y": slide.mpp().map(|mpp| mpp.1),
             "objective_power": slide.objective_power(),
@@ -129,6 +173,19 @@ fn info(terminal: Terminal, options: &InfoArgs) -> anyhow::Result<()> {
     for image in slide.associated() {
         pairs.push(("associated", format!("{}, {} × {}", image.name, image.width, image.height)));
     }
+    for (index, image) in slide.images().iter().enumerate().filter(|_| slide.images().len() > 1) {
+        pairs.push(("image", format!("{index}: {} × {} {}", image.width, image.height, image.name.escape_debug())));
+    }
+    for (name, axis) in [("focal planes", slide.focal_planes()), ("time points", slide.time_points())] {
+        pairs.extend((axis.count > 1).then(|| (name, format!("0 to {}, {} is selected", axis.count - 1, axis.index))));
+    }
+    for (index, microtome_slide::Channel { name, bits, color, min, max, .. }) in slide.channels().iter().enumerate() {
+        pairs.push((
+            "channel",
+            format!("{index}:{}:{min}-{max}, {bits} bits {}", hex::encode(color), name.escape_debug()),
+        ));
+    }
+    pairs.extend(slide.warnings().into_iter().map(|warning| ("warning", warning)));
     terminal.pairs(&pairs)?;
     terminal.line("")?;
     let row = |(index, level): (usize, &microtome_slide::Level)| {
@@ -147,7 +204,7 @@ fn info(terminal: Terminal, options: &InfoArgs) -> anyhow::Result<()> {
 }
 
 fn tile(terminal: Terminal, options: &TileArgs) -> anyhow::Result<()> {
-    let (slide, source) = open(&options.file)?;
+    let (slide, source) = open(&options.input)?;
     let decoded = extension(&options.output) == "png";
     let mut bytes = Vec::new();
     let native = !decoded && slide.native_tile(&*source, options.level, options.column, options.row, &mut bytes)?;
@@ -165,16 +222,24 @@ fn region(terminal: Terminal, options: &RegionArgs) -> anyhow::Result<()> {
         (None, "png") => FormatArg::Png,
         (None, "jpg" | "jpeg") => FormatArg::Jpg,
         (None, "raw" | "rgb") => FormatArg::Raw,
+        (None, "tif" | "tiff") => FormatArg::Tiff,
         (None, _) => {
-            return Err(WrongUsage("cannot infer the output format: pass --format png, jpg or raw".to_owned()).into());
+            return Err(
+                WrongUsage("cannot infer the output format: pass --format png, jpg, raw or tiff".to_owned()).into()
+            );
         }
     };
-    let (slide, _) = open(&options.file)?;
-    let pixels: Rgb = slide.region(options.x, options.y, options.level, options.width, options.height)?;
-    let bytes = match format {
-        FormatArg::Png => encode::png(&pixels)?,
-        FormatArg::Jpg => encode::jpeg(&pixels, QUALITY)?,
-        FormatArg::Raw => pixels.data,
+    let (slide, _) = open(&options.input)?;
+    let RegionArgs { x, y, level, width, height, .. } = *options;
+    let (pixels, samples) = (|| slide.region(x, y, level, width, height), || slide.samples(x, y, level, width, height));
+    let bytes = match (format, options.bits) {
+        (FormatArg::Png, None | Some(BitsArg::Eight)) => encode::png(&pixels()?)?,
+        (FormatArg::Jpg, None | Some(BitsArg::Eight)) => encode::jpeg(&pixels()?, QUALITY)?,
+        (FormatArg::Raw, None | Some(BitsArg::Eight)) => pixels()?.data,
+        (FormatArg::Png, Some(BitsArg::Sixteen)) => encode::png_samples(&samples()?)?,
+        (FormatArg::Raw, Some(BitsArg::Sixteen)) => samples()?.to_le_bytes(),
+        (FormatArg::Tiff, None | Some(BitsArg::Sixteen)) => encode::tiff_samples(&samples()?)?,
+        _ => return Err(WrongUsage("jpg has only 8 bits and tiff only 16: pass --format png or raw".to_owned()).into()),
     };
     write(&options.output, &bytes)?;
     print_result(terminal, &options.output, &json!({ "path": options.output, "bytes": bytes.len() }))

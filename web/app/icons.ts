@@ -36,6 +36,7 @@ const SHAPES = {
   pencil: "M4 20l1-5L16 4l4 4L9 19zM14 6l4 4",
   undo: "M8 5L4 9l4 4M4 9h11a5 5 0 0 1 0 10h-4",
   redo: "M16 5l4 4-4 4M20 9H9a5 5 0 0 0 0 10h4",
+  layers: "M12 4l9 4.5-9 4.5-9-4.5zM3 12.5l9 4.5 9-4.5M3 16.5l9 4.5 9-4.5",
   sliders: "M4 7h16M4 17h16M9 4v6M15 14v6",
   compare: "M3 5h7v14H3zM14 5h7v14h-7z",
   camera: "M3 8h4l2-3h6l2 3h4v11H3zM9 13a3 3 0 1 0 6 0 3 3 0 1 0-6 0z",

@@ -61,6 +61,7 @@ import { createChooser, createDropZone } from "./upload/file_selection.ts";
 import { UploadSummary } from "./upload/summary.ts";
 import { Uploads } from "./upload/upload_queue.ts";
 import { listenForShortcuts } from "./viewer/shortcut_listener.ts";
+import { imageInAddress } from "./viewer/url_fragment.ts";
 import { ViewerLayout } from "./viewer/viewer_layout.ts";
 import { connectViewer } from "./viewer_controller.ts";
 
@@ -88,7 +89,7 @@ const show = (route: Route): void => {
   store.patch({ route });
   if (route.material === store.state.openId) return; // Only the position changed.
   if (route.material === undefined) open.close();
-  else open.open(route.material);
+  else open.open(route.material, imageInAddress());
 };
 const { navigate } = startRouter(show);
 

@@ -3,9 +3,11 @@
 
 import { isAdministrator } from "./live/identity.ts";
 import type { State } from "./live/store.ts";
+import { parseSelection } from "./pixels/plane_selection.ts";
 import { writePosition } from "./viewer/url_fragment.ts";
 import { connectComparison } from "./viewer/compare/panel.ts";
 import { connectImagePanel } from "./viewer/image_panel.ts";
+import { connectPlanePanel } from "./viewer/plane_panel.ts";
 import { connectAnnotations } from "./viewer/annotations/controller.ts";
 import { parsePosition } from "./viewer/position_encoding.ts";
 import { connectSharing } from "./viewer/share/panel.ts";
@@ -17,6 +19,7 @@ export function connectViewer(deps: ViewerDeps): void {
   reportFailover(deps);
   connectAnnotations(deps);
   connectImagePanel(deps);
+  connectPlanePanel(deps);
   const comparison = connectComparison(deps);
   connectSharing(deps, comparison);
 }
@@ -26,7 +29,7 @@ function openSlides({ store, open, layout }: ViewerDeps): void {
   store.watch(["slide"], ({ slide }) => {
     if (slide === current) return;
     current = slide;
-    if (slide) layout.viewer.show(slide, open.source, parsePosition(location.hash));
+    if (slide) layout.viewer.show(slide, open.source, parsePosition(location.hash), parseSelection(slide, new URLSearchParams(location.hash.slice(1))));
     else layout.viewer.close();
   });
   store.watch(["material", "openId", "route"], ({ material, openId, route }) => {

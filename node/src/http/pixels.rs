@@ -7,6 +7,7 @@ mod iiif;
 mod info;
 mod regions;
 mod response;
+mod selection;
 mod tiles;
 
 pub(crate) use fast_path::fast_path;
@@ -23,7 +24,7 @@ use axum::{
     routing::get,
 };
 use microtome_proto::{Code, MaterialId, Problem};
-use microtome_slide::icc::ToSrgb;
+use microtome_slide::{Selection, icc::ToSrgb};
 use serde::Deserialize;
 use std::sync::Arc;
 
@@ -103,8 +104,12 @@ fn check_read<T>(blob: &Blob, result: Result<T, Problem>) -> Result<T, ImageRequ
     })
 }
 
-async fn open_slide(pixels: &PixelService, blob: &Arc<Blob>) -> Result<Arc<OpenedSlide>, ImageRequestError> {
-    check_read(blob, pixels.engine.slide(blob).await)
+async fn open_slide(
+    pixels: &PixelService,
+    blob: &Arc<Blob>,
+    selection: &Selection,
+) -> Result<Arc<OpenedSlide>, ImageRequestError> {
+    check_read(blob, pixels.engine.slide(blob, selection).await)
 }
 
 fn bad_request(detail: impl Into<String>) -> Problem {

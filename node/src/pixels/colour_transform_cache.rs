@@ -9,7 +9,7 @@ use std::sync::Arc;
 /// Number of cached transforms. Each takes up to a few megabytes.
 const TRANSFORMS_MAX: u64 = 64;
 
-/// Transforms by file hash.
+/// Transforms by [`OpenedSlide::cache_key`].
 pub(crate) struct TransformCache(Cache<Arc<str>, Option<ToSrgb>>);
 
 impl Default for TransformCache {
@@ -30,7 +30,7 @@ impl TransformCache {
             };
             disk.run(create).await?
         };
-        let transform = self.0.try_get_with_by_ref(&opened.content_hash(), create).await;
+        let transform = self.0.try_get_with_by_ref(&opened.cache_key(), create).await;
         transform.map_err(|problem| Problem::clone(&problem))
     }
 }

@@ -2,7 +2,7 @@
 //!
 //! The key contains the file's hash, so adding or deleting a replica needs no invalidation.
 
-use super::{JPEG_QUALITY, OpenedSlide, uncached_rendering::RegionSpec, worker_pool::BlockingPool};
+use super::{JPEG_QUALITY, OpenedSlide, region::RegionSpec, worker_pool::BlockingPool};
 use bytes::Bytes;
 use microtome_proto::Problem;
 use microtome_slide::{Rgb, SlideError, encode, icc::ToSrgb, iiif::Plan};
@@ -84,25 +84,13 @@ impl ImageSpec {
                 format.encode(coloured(pyramid.tile(slide, *level, *column, *row)?)?)
             }
             Self::Iiif(plan) => plan.encode(coloured(plan.draw(slide)?)?, JPEG_QUALITY),
-            Self::Region(RegionSpec { x, y, level, width, height, format }) => {
-                let region = coloured(slide.region(*x, *y, *level, *width, *height)?)?;
-                match format {
-                    Some(format) => format.encode(region),
-                    None => Ok(shrink(region.data)),
-                }
-            }
+            Self::Region(region) => region.render(slide, to_srgb),
             Self::Associated { name, format } => format.encode(coloured(slide.associated_image(name)?)?),
         }
     }
 }
 
-/// Releases excess capacity. The buffer may have been reused from a larger image.
-fn shrink(mut bytes: Vec<u8>) -> Vec<u8> {
-    bytes.shrink_to_fit();
-    bytes
-}
-
-/// File hash, image, and whether it is converted to sRGB.
+/// The slide's key, the image, and whether it is converted to sRGB.
 type ImageCacheKey = (Arc<str>, ImageSpec, bool);
 
 pub(crate) struct ImageCache {
@@ -126,7 +114,7 @@ impl ImageCache {
         to_srgb: Option<ToSrgb>,
         pool: &BlockingPool,
     ) -> Result<Bytes, Problem> {
-        let key = (opened.content_hash(), image, to_srgb.is_some());
+        let key = (opened.cache_key(), image, to_srgb.is_some());
         let render = async {
             let (opened, image, rendered) = (Arc::clone(opened), key.1.clone(), self.rendered.clone());
             let render = move || match image.render(&opened, to_srgb.as_ref()) {

@@ -18,6 +18,7 @@ mod native_tile_cache;
 mod per_thread_slide_cache;
 mod previews;
 mod readability_check;
+mod region;
 mod replica_reader;
 pub(crate) mod request_params;
 mod slide_cache;
@@ -27,9 +28,9 @@ mod worker_pool;
 
 pub(crate) use error::problem;
 pub(crate) use image_cache::{ImageEncoding, ImageSpec};
+pub(crate) use region::RegionSpec;
 pub(crate) use replica_reader::BlockingReader;
 pub(crate) use slide_cache::OpenedSlide;
-pub(crate) use uncached_rendering::RegionSpec;
 
 use crate::blobs::Blob;
 use bytes::Bytes;
@@ -37,7 +38,7 @@ use colour_transform_cache::TransformCache;
 use image_cache::ImageCache;
 use microtome_proto::Problem;
 use microtome_server::Metrics;
-use microtome_slide::{SlideError, icc::ToSrgb};
+use microtome_slide::{Selection, SlideError, icc::ToSrgb};
 use prometheus_client::metrics::counter::Counter;
 use slide_cache::SlideCache;
 use std::{
@@ -147,9 +148,9 @@ impl PixelEngine {
     /// Returns the slide in `blob`, opening it if necessary.
     ///
     /// # Errors
-    /// `not_a_slide`, `unsupported_slide`, `damaged_slide`, `too_many_requests`.
-    pub(crate) async fn slide(&self, blob: &Arc<Blob>) -> Result<Arc<OpenedSlide>, Problem> {
-        self.slides.get(blob, &self.disk).await
+    /// `not_a_slide`, `unsupported_slide`, `damaged_slide`, `outside_slide`, `too_many_requests`.
+    pub(crate) async fn slide(&self, blob: &Arc<Blob>, selection: &Selection) -> Result<Arc<OpenedSlide>, Problem> {
+        self.slides.get(blob, selection, &self.disk).await
     }
 
     /// Returns a native tile, or `None` if the tile has to be rendered.
@@ -230,7 +231,7 @@ impl PixelEngine {
         image: ImageSpec,
         to_srgb: Option<ToSrgb>,
     ) -> Result<Bytes, Problem> {
-        let Some(bytes) = uncached_rendering::uncached_memory(&image) else {
+        let Some(bytes) = uncached_rendering::uncached_memory(opened, &image) else {
             return self.image_cache.get(opened, image, to_srgb, &self.processors).await;
         };
         let rendered =

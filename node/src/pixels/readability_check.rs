@@ -18,6 +18,14 @@ impl PixelEngine {
     pub(crate) async fn inspect(&self, blob: Arc<Blob>) -> Result<Content, Problem> {
         let (id, name) = (blob.manifest().replica.material.clone(), blob.name());
         let read = self.processors.run(move || sample(&Slide::open(Arc::new(BlockingReader(blob)))?)).await?;
+        // The file itself is a JPEG preview, which opens.
+        if matches!(read, Ok(Content::Slide { .. })) && extension(&name) == "mrxs" {
+            let reason = "This is only the preview of a MIRAX slide, whose folder cannot be shown. Export it as SVS or tiled TIFF.";
+            return Ok(Content::Unreadable {
+                reason: reason.to_owned(),
+                detail: "a 3DHISTECH MRXS without its folder".to_owned(),
+            });
+        }
         read.or_else(|error| explain(&name, &error).ok_or_else(|| error::problem(&id, &error)))
     }
 }
@@ -40,10 +48,11 @@ fn sample(slide: &Slide) -> Result<Content, SlideError> {
 
 /// Returns `None` if the error is not caused by the file's content.
 fn explain(name: &str, error: &SlideError) -> Option<Content> {
-    let extension = name.rsplit_once('.').map(|(_, extension)| extension.to_ascii_lowercase()).unwrap_or_default();
     let reason = match error {
         SlideError::Io(error) if error.kind() != io::ErrorKind::UnexpectedEof => return None,
-        SlideError::NotASlide(_) if !SLIDE_EXTENSIONS.contains(&extension.as_str()) => return Some(Content::Other),
+        SlideError::NotASlide(_) if !SLIDE_EXTENSIONS.contains(&extension(name).as_str()) => {
+            return Some(Content::Other);
+        }
         SlideError::NotASlide(_) => "This is not a slide file, or its format is not supported.",
         SlideError::Unsupported(_) | SlideError::TooLarge(_) => {
             "This file uses a format or compression that cannot be shown. Export it as SVS or tiled TIFF."
@@ -51,6 +60,10 @@ fn explain(name: &str, error: &SlideError) -> Option<Content> {
         _ => "The file is damaged or cut short. Copy it from the scanner again.",
     };
     Some(Content::Unreadable { reason: reason.to_owned(), detail: printable(&error.to_string()) })
+}
+
+fn extension(name: &str) -> String {
+    name.rsplit_once('.').map(|(_, extension)| extension.to_ascii_lowercase()).unwrap_or_default()
 }
 
 /// Limits a text that comes from the file.

@@ -1,6 +1,6 @@
 //! Parameters of region requests, from viewers and from the programs of runs.
 
-use super::{ImageEncoding, RegionSpec};
+use super::{ImageEncoding, RegionSpec, region::RegionFormat};
 use microtome_proto::{Code, Problem, limits::REGION_PIXELS_MAX};
 use serde::Deserialize;
 
@@ -32,6 +32,8 @@ enum RegionEncoding {
     Jpg,
     Png,
     Raw,
+    #[serde(alias = "tif")]
+    Tiff,
 }
 
 /// Query parameters of a region request.
@@ -47,17 +49,25 @@ pub(crate) struct RegionParams {
     h: u32,
     #[serde(default)]
     format: RegionEncoding,
+    bits: Option<u8>,
     pub(crate) icc: Option<Icc>,
 }
 
 impl RegionParams {
     /// Returns the region if it is non-empty and within the limits.
     pub(crate) fn validated(self) -> Result<RegionSpec, Problem> {
-        let Self { level, x, y, w: width, h: height, format, .. } = self;
-        let format = match format {
-            RegionEncoding::Jpg => Some(ImageEncoding::Jpeg),
-            RegionEncoding::Png => Some(ImageEncoding::Png),
-            RegionEncoding::Raw => None,
+        let Self { level, x, y, w: width, h: height, format, bits, icc } = self;
+        let format = match (format, bits, icc) {
+            (RegionEncoding::Jpg, None | Some(8), _) => RegionFormat::Image(ImageEncoding::Jpeg),
+            (RegionEncoding::Png, None | Some(8), _) => RegionFormat::Image(ImageEncoding::Png),
+            (RegionEncoding::Raw, None | Some(8), _) => RegionFormat::Raw,
+            (RegionEncoding::Png, Some(16), None) => RegionFormat::SamplesPng,
+            (RegionEncoding::Raw, Some(16), None) => RegionFormat::SamplesRaw,
+            (RegionEncoding::Tiff, None | Some(16), None) => RegionFormat::SamplesTiff,
+            _ => {
+                let detail = "bits must be 8 with format jpg, png or raw, or 16 with png, raw or tiff and without icc";
+                return Err(Problem::new(Code::BadRequest, detail));
+            }
         };
         if width == 0 || height == 0 {
             return Err(Problem::new(Code::BadRequest, format!("a region of {width} × {height} pixels is empty")));
@@ -71,7 +81,7 @@ impl RegionParams {
         if u64::from(width) * u64::from(height) > REGION_PIXELS_MAX {
             return Err(too_large(format!("{REGION_PIXELS_MAX} pixels in total")));
         }
-        if format == Some(ImageEncoding::Jpeg) && width.max(height) > JPEG_SIDE_MAX {
+        if format == RegionFormat::Image(ImageEncoding::Jpeg) && width.max(height) > JPEG_SIDE_MAX {
             return Err(too_large(format!("{JPEG_SIDE_MAX} pixels per side for JPEG; request png or raw instead")));
         }
         Ok(RegionSpec { x, y, level, width, height, format })

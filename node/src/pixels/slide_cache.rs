@@ -4,7 +4,7 @@ use super::{error, replica_reader::BlockingReader, worker_pool::BlockingPool};
 use crate::blobs::Blob;
 use futures_util::FutureExt as _;
 use microtome_proto::{MaterialId, Problem};
-use microtome_slide::{ReadAt, Slide, SlideError, deep_zoom::DeepZoom};
+use microtome_slide::{ReadAt, Selection, Slide, SlideError, deep_zoom::DeepZoom};
 use moka::{Expiry, future::Cache};
 use prometheus_client::{
     collector::Collector,
@@ -35,15 +35,18 @@ pub(crate) struct OpenedSlide {
     pub(crate) zoom: DeepZoom,
     source: Arc<BlockingReader>,
     content_hash: Arc<str>,
+    cache_key: Arc<str>,
 }
 
 impl OpenedSlide {
-    fn open(blob: &Arc<Blob>) -> Result<Self, SlideError> {
+    fn open(blob: &Arc<Blob>, selection: &Selection) -> Result<Self, SlideError> {
         let source = Arc::new(BlockingReader(Arc::clone(blob)));
-        let slide = Slide::open(Arc::clone(&source) as Arc<dyn ReadAt>)?;
+        let slide = Slide::open_selection(Arc::clone(&source) as Arc<dyn ReadAt>, selection)?;
         let zoom = DeepZoom::new(&slide, None, 0);
         let number = NEXT_NUMBER.fetch_add(1, Ordering::Relaxed);
-        Ok(Self { number, slide, zoom, source, content_hash: blob.manifest().blake3.as_str().into() })
+        let hash = blob.manifest().blake3.as_str();
+        let (content_hash, cache_key) = (hash.into(), format!("{hash}{selection}").into());
+        Ok(Self { number, slide, zoom, source, content_hash, cache_key })
     }
 
     pub(crate) fn blob(&self) -> &Arc<Blob> {
@@ -59,7 +62,12 @@ impl OpenedSlide {
         &self.blob().manifest().replica.material
     }
 
-    /// The file's hash, used in cache keys.
+    /// Identifies the pixels: the file's hash and the selection.
+    pub(crate) fn cache_key(&self) -> Arc<str> {
+        Arc::clone(&self.cache_key)
+    }
+
+    /// The file's hash.
     pub(crate) fn content_hash(&self) -> Arc<str> {
         Arc::clone(&self.content_hash)
     }
@@ -78,6 +86,8 @@ impl OpenedSlide {
     }
 }
 
+type SlideKey = (MaterialId, Selection);
+
 /// The cached result of opening a replica as a slide.
 #[derive(Clone)]
 enum SlideCacheEntry {
@@ -87,8 +97,8 @@ enum SlideCacheEntry {
 
 impl SlideCacheEntry {
     /// Disk errors are returned as `Err`, so that they are not cached.
-    fn load(blob: Arc<Blob>) -> Result<Self, Problem> {
-        match OpenedSlide::open(&blob) {
+    fn load(blob: Arc<Blob>, selection: &Selection) -> Result<Self, Problem> {
+        match OpenedSlide::open(&blob, selection) {
             Ok(opened) => Ok(Self::Slide(Arc::new(opened))),
             Err(error) => {
                 let problem = error::problem(&blob.manifest().replica.material, &error);
@@ -118,13 +128,13 @@ impl SlideCacheEntry {
 /// Expires cached failures. Slides are only evicted when the cache is full.
 struct FailureExpiry;
 
-impl Expiry<MaterialId, SlideCacheEntry> for FailureExpiry {
-    fn expire_after_create(&self, _: &MaterialId, entry: &SlideCacheEntry, _: Instant) -> Option<Duration> {
+impl Expiry<SlideKey, SlideCacheEntry> for FailureExpiry {
+    fn expire_after_create(&self, _: &SlideKey, entry: &SlideCacheEntry, _: Instant) -> Option<Duration> {
         matches!(entry, SlideCacheEntry::NoSlide(..)).then_some(FAILURE_TTL)
     }
 }
 
-pub(crate) struct SlideCache(Cache<MaterialId, SlideCacheEntry>);
+pub(crate) struct SlideCache(Cache<SlideKey, SlideCacheEntry>);
 
 impl SlideCache {
     pub(crate) fn new(slides_max: u64) -> Self {
@@ -136,33 +146,38 @@ impl SlideCache {
         OpenCount(self.0.clone())
     }
 
-    /// Returns the slide in `blob` if it is already open.
+    /// Returns the slide in `blob` if it is already open with the default selection.
     pub(crate) fn get_if_open(&self, blob: &Arc<Blob>) -> Option<Arc<OpenedSlide>> {
-        let entry = self.0.get(&blob.manifest().replica.material).now_or_never()??;
+        let entry = self.0.get(&(blob.manifest().replica.material.clone(), Selection::default())).now_or_never()??;
         Arc::ptr_eq(entry.blob(), blob).then(|| entry.opened().ok()).flatten()
     }
 
     /// Returns the slide in `blob`, opening it if necessary.
-    pub(crate) async fn get(&self, blob: &Arc<Blob>, disk: &BlockingPool) -> Result<Arc<OpenedSlide>, Problem> {
-        let material = &blob.manifest().replica.material;
-        if let Some(entry) = self.0.get(material).await {
+    pub(crate) async fn get(
+        &self,
+        blob: &Arc<Blob>,
+        selection: &Selection,
+        disk: &BlockingPool,
+    ) -> Result<Arc<OpenedSlide>, Problem> {
+        let key = &(blob.manifest().replica.material.clone(), selection.clone());
+        if let Some(entry) = self.0.get(key).await {
             if Arc::ptr_eq(entry.blob(), blob) {
                 return entry.opened();
             }
             // The replica has been deleted and recreated since.
-            self.0.invalidate(material).await;
+            self.0.invalidate(key).await;
         }
         let open = async {
-            let blob = Arc::clone(blob);
-            disk.run(move || SlideCacheEntry::load(blob)).await?
+            let (blob, selection) = (Arc::clone(blob), selection.clone());
+            disk.run(move || SlideCacheEntry::load(blob, &selection)).await?
         };
-        let entry = self.0.try_get_with_by_ref(material, open).await;
+        let entry = self.0.try_get_with_by_ref(key, open).await;
         entry.map_err(|problem| Problem::clone(&problem))?.opened()
     }
 }
 
 /// Counts the open slides on each metrics scrape.
-pub(crate) struct OpenCount(Cache<MaterialId, SlideCacheEntry>);
+pub(crate) struct OpenCount(Cache<SlideKey, SlideCacheEntry>);
 
 impl fmt::Debug for OpenCount {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {

@@ -2,16 +2,42 @@
 
 use microtome_proto::{
     MaterialId,
-    slide::{Associated, Level, SlideInfo},
+    slide::{Associated, Level, SlideAxis, SlideChannel, SlideDescription, SlideImage, SlideInfo},
 };
-use microtome_slide::Slide;
+use microtome_slide::{Axis, Selection, Slide};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
 /// Percent-encoding set for a path segment.
 const PATH_SEGMENT: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.');
 
-/// Returns the slide's metadata without its ICC profile.
-pub(crate) fn slide_info(slide: &Slide, id: &MaterialId, name: &str) -> SlideInfo {
+/// Returns the metadata of a slide that was opened with `selection`, without its ICC profile.
+pub(crate) fn describe(slide: &Slide, selection: &Selection, id: &MaterialId, name: &str) -> SlideDescription {
+    let has_images = slide.images().len() > 1;
+    let images = slide.images().iter().filter(|_| has_images);
+    let axis = |Axis { count, index }| (count > 1).then_some(SlideAxis { count, index });
+    let channels = slide.channels().iter().map(|channel| SlideChannel {
+        name: channel.name.clone(),
+        bits: channel.bits,
+        shown: channel.shown,
+        color: channel.color.map(|sample| format!("{sample:02x}")).concat(),
+        min: channel.min,
+        max: channel.max,
+    });
+    SlideDescription {
+        slide: slide_info(slide, selection, id, name),
+        images: images
+            .map(|image| SlideImage { name: image.name.clone(), width: image.width, height: image.height })
+            .collect(),
+        image: has_images.then_some(slide.image()),
+        z: axis(slide.focal_planes()),
+        t: axis(slide.time_points()),
+        channels: channels.collect(),
+        warnings: slide.warnings(),
+    }
+}
+
+fn slide_info(slide: &Slide, selection: &Selection, id: &MaterialId, name: &str) -> SlideInfo {
+    let query = if *selection == Selection::default() { String::new() } else { format!("?{selection}") };
     let levels: Vec<_> = slide
         .levels()
         .iter()
@@ -44,8 +70,8 @@ pub(crate) fn slide_info(slide: &Slide, id: &MaterialId, name: &str) -> SlideInf
         objective_power: slide.objective_power(),
         levels,
         associated: associated.collect(),
-        tiles: format!("/tiles/{id}/{{level}}/{{col}}_{{row}}.jpg"),
-        deep_zoom: format!("/dzi/{id}.dzi"),
+        tiles: format!("/tiles/{id}/{{level}}/{{col}}_{{row}}.jpg{query}"),
+        deep_zoom: format!("/dzi/{id}.dzi{query}"),
         iiif: format!("/iiif/3/{id}"),
         icc: None,
         properties: slide.properties().clone(),

@@ -1,7 +1,7 @@
 //! Renders large and raw images. They are rarely requested twice, so they are not cached. A memory budget covers them
 //! until they are sent.
 
-use super::{ImageEncoding, ImageSpec, OpenedSlide, worker_pool::BlockingPool};
+use super::{ImageSpec, OpenedSlide, region::RegionFormat, worker_pool::BlockingPool};
 use bytes::Bytes;
 use microtome_proto::{Code, Problem, limits::REGION_PIXELS_MAX};
 use microtome_slide::icc::ToSrgb;
@@ -14,33 +14,25 @@ const CACHED_PIXELS_MAX: u64 = 1 << 20;
 const BYTES_PER_PERMIT: u64 = 4 << 10;
 /// RGB pixels, plus the same amount for the encoded image.
 const BYTES_PER_PIXEL: u64 = 6;
+/// A 16-bit sample, its bytes for the encoder, and the encoded image.
+const BYTES_PER_SAMPLE: u64 = 6;
 /// Additional memory for a rotation, which also holds the unrotated image.
 const ROTATION_BYTES_PER_PIXEL: u64 = 3;
 /// How long a request may wait for the memory budget.
 const BUDGET_TIMEOUT: Duration = Duration::from_secs(20);
 
-/// A region of a slide: `x` and `y` in level-0 pixels, `width` and `height` in pixels of `level`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub(crate) struct RegionSpec {
-    pub(crate) x: i64,
-    pub(crate) y: i64,
-    pub(crate) level: usize,
-    pub(crate) width: u32,
-    pub(crate) height: u32,
-    /// `None` means raw 8-bit RGB.
-    pub(crate) format: Option<ImageEncoding>,
-}
-
-impl RegionSpec {
-    fn pixels(&self) -> u64 {
-        u64::from(self.width) * u64::from(self.height)
-    }
-}
-
 /// Returns the memory needed to render a large or raw image, or `None` if the image should be cached.
-pub(super) fn uncached_memory(image: &ImageSpec) -> Option<u64> {
+pub(super) fn uncached_memory(opened: &OpenedSlide, image: &ImageSpec) -> Option<u64> {
     let (pixels, pixel_bytes, is_cacheable) = match image {
-        ImageSpec::Region(region) => (region.pixels(), BYTES_PER_PIXEL, region.format.is_some()),
+        ImageSpec::Region(region) => {
+            let pixels = u64::from(region.width) * u64::from(region.height);
+            if region.format.has_samples() {
+                // The reader refuses more samples than this before it allocates them.
+                let samples = (pixels * region.sample_count(&opened.slide) as u64).min(REGION_PIXELS_MAX);
+                return Some(samples * BYTES_PER_SAMPLE);
+            }
+            (pixels, BYTES_PER_PIXEL, region.format != RegionFormat::Raw)
+        }
         ImageSpec::Iiif(plan) => {
             let (width, height) = plan.size();
             (u64::from(width) * u64::from(height), BYTES_PER_PIXEL + ROTATION_BYTES_PER_PIXEL, true)

@@ -6,7 +6,7 @@ use super::{
     input::LocalInput,
     progress_parsing::ProgressNotice,
 };
-use crate::pixels::{ImageEncoding, JPEG_QUALITY, request_params::RegionParams, slide_info::slide_info};
+use crate::pixels::{request_params::RegionParams, slide_info::describe};
 use axum::{
     Router,
     extract::{RawQuery, Request, State},
@@ -18,9 +18,9 @@ use axum::{
 };
 use bytes::Bytes;
 use microtome_pipeline::{Pixels, PixelsError, Region};
-use microtome_proto::{Code, Problem, slide::SlideInfo};
+use microtome_proto::{Code, Problem, slide::SlideDescription};
 use microtome_server::extract::{Json, Path, Query};
-use microtome_slide::{Slide, SlideError, encode};
+use microtome_slide::{Selection, Slide, SlideError};
 use parking_lot::Mutex;
 use serde::Deserialize;
 use std::{
@@ -233,7 +233,8 @@ impl Pixels for RunApiState {
     fn slide(&self, input: usize) -> Result<Vec<u8>, PixelsError> {
         let input = self.inputs.get(input).ok_or(PixelsError::NoInput)?;
         let slide = self.slide(input).map_err(|_| PixelsError::NoSlide)?;
-        serde_json::to_vec(&slide_info(&slide, &input.id, &input.name)).map_err(|_| PixelsError::NoSlide)
+        serde_json::to_vec(&describe(&slide, &Selection::default(), &input.id, &input.name))
+            .map_err(|_| PixelsError::NoSlide)
     }
 
     fn region(&self, input: usize, region: Region) -> Result<Vec<u8>, PixelsError> {
@@ -256,12 +257,12 @@ impl Pixels for RunApiState {
     }
 }
 
-async fn slide(State(shared): ApiState, Path(id): Path<String>) -> Result<axum::Json<SlideInfo>, Problem> {
+async fn slide(State(shared): ApiState, Path(id): Path<String>) -> Result<axum::Json<SlideDescription>, Problem> {
     let index = shared.input(&id)?;
     let _permit = shared.permit().await?;
     run_blocking(move || {
         let input = &shared.inputs[index];
-        Ok(axum::Json(slide_info(&*shared.slide(input)?, &input.id, &input.name)))
+        Ok(axum::Json(describe(&*shared.slide(input)?, &Selection::default(), &input.id, &input.name)))
     })
     .await
 }
@@ -280,17 +281,9 @@ async fn region(
             let detail = format!("{} has {} levels, not {}", input.id, slide.levels().len(), region.level);
             return Err(Problem::new(Code::OutsideSlide, detail));
         }
-        let cut =
-            slide.region(region.x, region.y, region.level, region.width, region.height).and_then(|pixels| match region
-                .format
-            {
-                Some(ImageEncoding::Jpeg) => encode::jpeg(&pixels, JPEG_QUALITY),
-                Some(ImageEncoding::Png) => encode::png(&pixels),
-                None => Ok(pixels.data),
-            });
-        cut.map_err(|error| input.problem(&error))
+        region.render(&slide, None).map_err(|error| input.problem(&error))
     });
-    let media_type = region.format.map_or("application/octet-stream", ImageEncoding::media_type);
+    let media_type = region.format.media_type();
     // Hold the permit until the image has been sent.
     let sent = ImageWithPermit { bytes: bytes.await?, _permit: permit };
     Ok(([(header::CONTENT_TYPE, media_type)], Bytes::from_owner(sent)).into_response())

@@ -20,6 +20,7 @@ mod pixels;
 mod read_activity;
 mod repair;
 mod runs;
+mod selection;
 mod startup;
 mod upload_checks;
 mod uploads;

@@ -561,11 +561,14 @@ export interface Schedule {
 }
 export interface SlideInfo {
   associated: Associated[];
+  channels?: SlideChannel[];
   deep_zoom: string;
   height: number;
   icc?: IccProfile;
   id: MaterialId;
   iiif: string;
+  image?: number;
+  images?: SlideImage[];
   levels: Level[];
   mpp_x?: number;
   mpp_y?: number;
@@ -574,9 +577,12 @@ export interface SlideInfo {
   properties: {
     [k: string]: string;
   };
+  t?: SlideAxis;
   tiles: string;
   vendor: string;
+  warnings?: string[];
   width: number;
+  z?: SlideAxis;
 }
 export interface Associated {
   height: number;
@@ -584,10 +590,23 @@ export interface Associated {
   url: string;
   width: number;
 }
+export interface SlideChannel {
+  bits: number;
+  color: string;
+  max: number;
+  min: number;
+  name: string;
+  shown: boolean;
+}
 export interface IccProfile {
   description?: string;
   size: number;
   url: string;
+}
+export interface SlideImage {
+  height: number;
+  name: string;
+  width: number;
 }
 export interface Level {
   columns: number;
@@ -599,6 +618,10 @@ export interface Level {
   tile_height: number;
   tile_width: number;
   width: number;
+}
+export interface SlideAxis {
+  count: number;
+  index: number;
 }
 export interface Space {
   bytes: number;

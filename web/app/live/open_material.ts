@@ -30,6 +30,8 @@ export class OpenMaterial {
   private poll: Poll | undefined;
   private abort = new AbortController();
   private wasOnNodes = false;
+  /** Index among the images of the file. */
+  private image = 0;
 
   constructor(
     private readonly api: Api,
@@ -40,8 +42,9 @@ export class OpenMaterial {
     this.source = new MaterialSource(health);
   }
 
-  open(id: string): void {
+  open(id: string, image = 0): void {
     this.close();
+    this.image = image;
     this.wasOnNodes = false;
     const { abort } = this;
     const known = this.store.state.materials?.find((material) => material.id === id);
@@ -57,6 +60,13 @@ export class OpenMaterial {
     this.abort.abort();
     this.abort = new AbortController();
     this.store.patch({ openId: undefined, material: undefined, slide: undefined, problem: undefined });
+  }
+
+  showImage(image: number): void {
+    if (image === this.image) return;
+    this.image = image;
+    this.store.patch({ slide: undefined, problem: undefined });
+    this.refreshNow();
   }
 
   /** Refreshes the replicas immediately, after one has failed. */
@@ -108,12 +118,14 @@ export class OpenMaterial {
   }
 
   private async load(id: string, signal: AbortSignal): Promise<void> {
+    const { image } = this;
+    const isWanted = (): boolean => !signal.aborted && image === this.image;
     try {
-      const slide = await this.source.json<SlideInfo>(`/v1/materials/${id}/slide`, signal);
+      const slide = await this.source.json<SlideInfo>(`/v1/materials/${id}/slide${image ? `?image=${image}` : ""}`, signal);
       const problem = checkPyramid(slide);
-      if (!signal.aborted) this.store.patch(problem ? { problem } : { slide, problem: undefined });
+      if (isWanted()) this.store.patch(problem ? { problem } : { slide, problem: undefined });
     } catch (thrown) {
-      if (!signal.aborted) this.store.patch({ problem: asProblem(thrown, "the node") });
+      if (isWanted()) this.store.patch({ problem: asProblem(thrown, "the node") });
     }
   }
 }

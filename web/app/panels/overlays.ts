@@ -112,7 +112,9 @@ export class Overlays {
 
   private async add(source: OverlaySource, style?: OverlayStyle): Promise<void> {
     const { key, kind } = source;
-    if (this.active.has(key) || !this.deps.store.state.slide) return;
+    const { slide } = this.deps.store.state;
+    if (this.active.has(key) || !slide) return;
+    if (slide.image) return this.deps.notices.show("Analysis results belong to the file's first image.");
     const colour = kind === "mask" ? (style?.colour ?? LegendCard.colours[0]) : undefined;
     const opacity = style?.opacity ?? (colour === undefined ? OPACITY.overlay : OPACITY.mask);
     const card = new LegendCard(

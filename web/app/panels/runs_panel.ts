@@ -86,7 +86,8 @@ export function createRunsPanel(deps: RunsPanelDeps): HTMLElement {
   overlays.onChange(show);
   const ended = new Map<string, boolean>();
   store.watch(["runs", "slide", "nodes", "openId", "pipelines"], (state) => {
-    setVisible(element, state.slide !== undefined);
+    // Analyses read the first image of a file.
+    setVisible(element, state.slide !== undefined && !state.slide.image);
     show();
     for (const run of runsOnOpenMaterial(state)) {
       // Announce only runs that were seen in progress.

@@ -19,20 +19,23 @@ const RETRY_DELAY_MS = 3_000;
 export function createSlidePanel(store: Store<State>, open: OpenMaterial): HTMLElement {
   const images = h("div", { class: "pictures" });
   const facts = h("dl", { class: "facts" });
+  const warnings = h("div");
   const technical = h("dl", { class: "facts" });
   const details = h("details", { class: "slide-technical" }, h("summary", {}, "Technical details"), technical);
   const download = h("a", { class: "button", target: "_blank", rel: "noopener" }, icon("download"), "Original file");
-  const element = h("section", { class: "panel", "aria-label": "Slide" }, h("h2", {}, "Slide"), images, facts, details, download);
+  const element = h("section", { class: "panel", "aria-label": "Slide" }, h("h2", {}, "Slide"), images, facts, warnings, details, download);
   let current: SlideInfo | undefined;
 
   store.watch(["slide", "material"], ({ slide, material }) => {
     setVisible(element, slide !== undefined);
-    if (!slide) for (const part of [images, facts, technical]) part.replaceChildren();
+    if (!slide) for (const part of [images, facts, warnings, technical]) part.replaceChildren();
     if (!slide || !material) return;
     bindHref(download, () => open.source.url(`/v1/materials/${material.id}/file?download=true`));
     if (slide === current) return;
     current = slide;
     facts.replaceChildren(...factRows(slideFacts(slide, material)));
+    warnings.replaceChildren(...(slide.warnings ?? []).map((warning) => h("p", { class: "muted" }, warning)));
+    setVisible(warnings, slide.warnings !== undefined);
     technical.replaceChildren(...factRows(technicalFacts(slide, material)));
     images.replaceChildren();
     for (const [name, title] of Object.entries(IMAGES)) {
@@ -84,8 +87,10 @@ export function factRows(facts: [string, string][]): HTMLElement[] {
 /** Display names of the slide reader's formats. */
 const FORMATS: Record<string, string> = {
   aperio: "Aperio SVS",
+  argos: "ARGOS AVS",
   "generic-tiff": "TIFF",
   hamamatsu: "Hamamatsu NDPI",
+  huron: "Huron TIFF",
   jpeg: "JPEG image",
   jpeg2000: "JPEG 2000 image",
   leica: "Leica SCN",

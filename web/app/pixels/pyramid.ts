@@ -68,7 +68,7 @@ function smallestTiles(levels: readonly GridLevel[]): number {
 }
 
 /** A Deep Zoom level, `halvings` below the slide's level 0. */
-function renderedLevel({ id, width, height }: SlideInfo, halvings: number, tileSize: number): Omit<PyramidLevel, "isSlow"> {
+function renderedLevel({ id, width, height, image }: SlideInfo, halvings: number, tileSize: number): Omit<PyramidLevel, "isSlow"> {
   // Deep Zoom counts from a single pixel up: as many levels as it takes to halve the longer side down to 1.
   const top = Math.ceil(Math.log2(Math.max(width, height)));
   // Rounding up once gives the same result as rounding up after each halving.
@@ -80,6 +80,6 @@ function renderedLevel({ id, width, height }: SlideInfo, halvings: number, tileS
     tile_height: tileSize,
     columns: Math.ceil(side(width) / tileSize),
     rows: Math.ceil(side(height) / tileSize),
-    tiles: `/dzi/${id}_files/${top - halvings}/{col}_{row}.jpg?tile_size=${tileSize}&overlap=0`,
+    tiles: `/dzi/${id}_files/${top - halvings}/{col}_{row}.jpg?tile_size=${tileSize}&overlap=0${image ? `&image=${image}` : ""}`,
   };
 }

@@ -15,11 +15,15 @@ export class SlideTileSource extends OpenSeadragon.TileSource {
   private readonly pyramid: readonly PyramidLevel[];
   private readonly grid: Grid;
 
-  /** @param profile if given, nodes convert the tiles with the scanner's colour profile */
+  /**
+   * @param query selects the plane and the colours
+   * @param onUnusableProfile called if nodes cannot apply the scanner's colour profile
+   */
   constructor(
     slide: SlideInfo,
     private readonly source: MaterialSource,
-    private readonly profile?: { onUnusable: () => void },
+    private readonly query: URLSearchParams,
+    private readonly onUnusableProfile: () => void,
   ) {
     const levels = pyramid(slide);
     const grid = new Grid(levels);
@@ -72,7 +76,7 @@ export class SlideTileSource extends OpenSeadragon.TileSource {
   /** Returns only a path. The node is chosen at load time, so the tile's cache key does not depend on it. */
   override getTileUrl(level: number, x: number, y: number): string {
     const path = (this.pyramid[this.apiLevel(level)]?.tiles ?? "").replace("{col}", String(x)).replace("{row}", String(y));
-    return this.profile ? `${path}${path.includes("?") ? "&" : "?"}icc=srgb` : path;
+    return String(this.query) ? `${path}${path.includes("?") ? "&" : "?"}${this.query}` : path;
   }
 
   override downloadTileStart(job: OpenSeadragon.ImageJob): void {
@@ -85,7 +89,7 @@ export class SlideTileSource extends OpenSeadragon.TileSource {
         if (abort.signal.aborted) return;
         const final = thrown instanceof Problem && !thrown.retryable;
         job.fail(`${final ? FINAL : "later"}: ${String(thrown)}`, null);
-        if (final && thrown.code === "bad_icc_profile") this.profile?.onUnusable();
+        if (final && thrown.code === "bad_icc_profile") this.onUnusableProfile();
       },
     );
   }

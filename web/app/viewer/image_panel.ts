@@ -1,6 +1,6 @@
 // Controls for the active slide's brightness, contrast, gamma, channels, colour profile and rotation.
 
-import { h, setText } from "../dom.ts";
+import { h, setText, setVisible } from "../dom.ts";
 import { type Adjustment, NEUTRAL, isNeutral } from "../pixels/adjustment.ts";
 import type { ViewerDeps } from "./deps.ts";
 import { checkbox, controlRow, slider, textButton } from "./panel_widgets.ts";
@@ -27,6 +27,7 @@ export function connectImagePanel({ layout }: ViewerDeps): void {
     shown: checkbox(name, changeChannels),
     colour: h("input", { type: "color", "aria-label": `${name} is shown as`, oninput: changeChannels }),
   }));
+  const rgb = h("div", { class: "control-group" }, h("h3", {}, "Channels"), ...channels.map(({ shown, colour }) => controlRow(shown.element, colour)));
   const profile = checkbox("Scanner's colour profile", (on) => layout.active.colours.setProfile(on ? "on" : "off"));
   const note = h("p", { class: "muted" });
   const rotation = slider("Rotation in degrees", { min: 0, max: 359.9, step: 1 }, (to) => layout.active.rotateTo(to));
@@ -36,8 +37,7 @@ export function connectImagePanel({ layout }: ViewerDeps): void {
     key: "J",
     content: [
       ...factors.map(({ element }) => element),
-      h("h3", {}, "Channels"),
-      ...channels.map(({ shown, colour }) => controlRow(shown.element, colour)),
+      rgb,
       textButton("Reset colours", () => change(NEUTRAL)),
       profile.element,
       note,
@@ -49,6 +49,7 @@ export function connectImagePanel({ layout }: ViewerDeps): void {
   function show(): void {
     const { adjustment, profile: state } = layout.active.colours;
     rotation.set(normalRotation(layout.active.position?.rotation ?? 0));
+    setVisible(rgb, !layout.active.slide?.channels); // Those have their own panel.
     profile.input.checked = state === "on";
     profile.input.disabled = state === "absent" || state === "unusable";
     setText(note, PROFILE_NOTES[state]);

@@ -1,22 +1,26 @@
-// A viewer's colour profile and adjustments. Tiles are adjusted once each, so panning costs no more, and overlays keep
-// the colours of their legend.
+// A viewer's plane, channels, colour profile and adjustments. Nodes apply the first three. Adjustments are applied once to
+// each tile, so panning costs no more, and overlays keep the colours of their legend.
 
 import type OpenSeadragon from "openseadragon";
 import type { SlideInfo } from "../api/types.ts";
 import { type Adjustment, NEUTRAL, adjust, isNeutral } from "../pixels/adjustment.ts";
 import type { MaterialSource } from "../pixels/material_reader.ts";
+import { type PlaneSelection, defaultSelection, selectionQuery } from "../pixels/plane_selection.ts";
 import { SlideTileSource } from "../pixels/tile_source.ts";
 
 /** Limits the work while a slider is dragged. */
 const REDRAW_DELAY_MS = 60;
+const RELOAD_DELAY_MS = 200;
 
 export type ProfileState = "on" | "off" | "absent" | "unusable";
 
 export class SlideColours {
   adjustment = NEUTRAL;
   profile: ProfileState = "absent";
+  selection: PlaneSelection = { z: 0, t: 0, channels: [] };
   private current: { slide: SlideInfo; source: MaterialSource } | undefined;
   private timer: ReturnType<typeof setTimeout> | undefined;
+  private reloadTimer: ReturnType<typeof setTimeout> | undefined;
 
   constructor(private readonly osd: OpenSeadragon.Viewer) {
     osd.addHandler("tile-invalidated", async (event) => {
@@ -31,8 +35,9 @@ export class SlideColours {
   }
 
   /** Each slide starts unadjusted, so that nobody judges a stain with the settings of another. */
-  open(slide: SlideInfo, source: MaterialSource): SlideTileSource {
+  open(slide: SlideInfo, source: MaterialSource, selection = defaultSelection(slide)): SlideTileSource {
     this.current = { slide, source };
+    this.selection = selection;
     this.adjustment = NEUTRAL;
     this.profile = slide.icc ? "on" : "absent";
     return this.tileSource(slide, source);
@@ -40,7 +45,8 @@ export class SlideColours {
 
   close(): void {
     clearTimeout(this.timer);
-    this.current = this.timer = undefined;
+    clearTimeout(this.reloadTimer);
+    this.current = this.timer = this.reloadTimer = undefined;
   }
 
   setAdjustment(adjustment: Adjustment): void {
@@ -51,17 +57,29 @@ export class SlideColours {
     }, REDRAW_DELAY_MS);
   }
 
+  setSelection(selection: PlaneSelection): void {
+    this.selection = selection;
+    this.reloadTimer ??= setTimeout(() => {
+      this.reloadTimer = undefined;
+      this.reload();
+    }, RELOAD_DELAY_MS);
+  }
+
   setProfile(state: ProfileState): void {
     if (!this.current || state === this.profile) return;
     this.profile = state;
+    this.reload();
+  }
+
+  private reload(): void {
+    if (!this.current) return;
     const tileSource = this.tileSource(this.current.slide, this.current.source);
     this.osd.addTiledImage({ tileSource, index: 0, replace: true });
   }
 
   private tileSource(slide: SlideInfo, source: MaterialSource): SlideTileSource {
-    const onUnusable = (): void => {
-      if (this.current?.slide === slide) this.setProfile("unusable");
-    };
-    return new SlideTileSource(slide, source, this.profile === "on" ? { onUnusable } : undefined);
+    const query = selectionQuery(slide, this.selection);
+    if (this.profile === "on") query.set("icc", "srgb");
+    return new SlideTileSource(slide, source, query, () => this.current?.slide === slide && this.setProfile("unusable"));
   }
 }

@@ -4,6 +4,7 @@ import OpenSeadragon from "openseadragon";
 import type { SlideInfo } from "../api/types.ts";
 import { type Step, magnificationSteps, nativeMagnification } from "../pixels/scale.ts";
 import type { MaterialSource } from "../pixels/material_reader.ts";
+import type { PlaneSelection } from "../pixels/plane_selection.ts";
 import { chooseDrawer } from "./canvas_or_webgl.ts";
 import { Gestures } from "./gestures.ts";
 import type { Position } from "./position_encoding.ts";
@@ -121,10 +122,10 @@ export class SlideViewer {
     this.osd.addHandler("animation-finish", listener);
   }
 
-  show(slide: SlideInfo, source: MaterialSource, position: Position | undefined): void {
+  show(slide: SlideInfo, source: MaterialSource, position: Position | undefined, selection?: PlaneSelection): void {
     if (this.slide) this.close();
     this.opening = { slide, position };
-    this.osd.open(this.colours.open(slide, source) as never);
+    this.osd.open(this.colours.open(slide, source, selection) as never);
   }
 
   close(): void {

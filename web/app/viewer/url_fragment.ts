@@ -9,6 +9,11 @@ export function readAddress(key: string): string[] {
   return new URLSearchParams(location.hash.slice(1)).getAll(key);
 }
 
+/** Which of the file's images the address names. */
+export function imageInAddress(): number {
+  return Math.max(0, Number.parseInt(readAddress("image")[0] ?? "") || 0);
+}
+
 /** Calls `listener` when a slide opens or closes, and when the user changes the fragment. */
 export function onAddress(viewer: SlideViewer, listener: () => void): void {
   viewer.onSlide(listener);
@@ -22,7 +27,7 @@ export function writeAddress(viewer: SlideViewer, changes: Record<string, string
   for (const [key, values] of Object.entries(changes)) for (const value of values) entries.push([key, value]);
   entries.sort(([a], [b]) => Number(POSITION_KEYS.includes(b)) - Number(POSITION_KEYS.includes(a)));
   const address = new URL(location.href);
-  address.hash = String(new URLSearchParams(entries)).replace(/%2[CF]/g, decodeURIComponent);
+  address.hash = String(new URLSearchParams(entries)).replace(/%(2[CF]|3A)/g, (escaped) => decodeURIComponent(escaped));
   if (address.href === location.href) return;
   try {
     history.replaceState(history.state, "", address);

@@ -1,6 +1,9 @@
 //! Original files and slide metadata.
 
-use super::{image_routes::SLIDE_ERRORS, redirects};
+use super::{
+    image_routes::{SLIDE_ERRORS, selection},
+    redirects,
+};
 use crate::http::{
     access::Permission,
     openapi::{
@@ -9,7 +12,7 @@ use crate::http::{
         route_declaration::{ApiTag, Operation, Parameter},
     },
 };
-use microtome_proto::{Code, slide::SlideInfo};
+use microtome_proto::{Code, slide::SlideDescription};
 use serde_json::json;
 
 pub(crate) fn api_tag() -> ApiTag {
@@ -82,7 +85,11 @@ fn slide(path: &'static str, id: &'static str, summary: &'static str) -> Operati
     Operation::get(path, id, summary)
         .handler(Permission::ReadMaterial, redirects::material)
         .with([material()])
-        .returns_json::<SlideInfo>(200, "Size, levels, tiles, resolution, associated images, ICC profile.")
+        .with(selection())
+        .returns_json::<SlideDescription>(
+            200,
+            "Size, levels, tiles, resolution, channels, associated images, ICC profile.",
+        )
         .on_nodes()
         .errors(SLIDE_ERRORS)
 }
@@ -91,6 +98,7 @@ fn icc_profile() -> Operation {
     Operation::get("/v1/materials/{id}/icc", "getIccProfile", "Returns the slide's ICC profile")
         .handler(Permission::ReadMaterial, redirects::material)
         .with([material()])
+        .with(selection())
         .returns_bytes(200, "The profile as stored in the file.", &["application/vnd.iccprofile"])
         .with_etag()
         .on_nodes()

@@ -26,6 +26,20 @@ pub(crate) fn colours() -> Parameter {
     Parameter::query("icc", "`srgb` converts the pixels using the slide's ICC profile.", schema)
 }
 
+/// The parameters that choose among a file's images, focal planes, time points and channels.
+pub(crate) fn selection() -> [Parameter; 4] {
+    let index =
+        |name, text| Parameter::query(name, text, SchemaRef::Inline(json!({ "type": "integer", "minimum": 0 })));
+    let channels = "The channels to show, with commas between them, or `none`. Each is `INDEX[:RRGGBB][:MIN-MAX]`: its \
+                    index from 0, its colour, and the values that are black and fully coloured. Defaults to the first six.";
+    [
+        index("image", "The index of an image in the file. Defaults to 0."),
+        index("z", "The focal plane, from 0. Defaults to the middle or focused one."),
+        index("t", "The time point. Defaults to 0."),
+        Parameter::query("channels", channels, SchemaRef::Inline(text())),
+    ]
+}
+
 fn index(name: &'static str, text: &'static str) -> Parameter {
     Parameter::path(name, text, SchemaRef::Inline(json!({ "type": "integer", "minimum": 0 })), 0)
 }
@@ -52,6 +66,7 @@ fn tile() -> Operation {
             index("row", "The tile's row."),
             colours(),
         ])
+        .with(selection())
         .returns_bytes(200, "The tile.", &["image/jpeg"])
         .required_headers([tile_source_header()])
         .with_etag()
@@ -83,6 +98,7 @@ fn descriptor() -> Operation {
         .router_path("/dzi/{name}")
         .with([material()])
         .with(grid())
+        .with(selection())
         .returns_bytes(200, "The descriptor.", &["application/xml"])
         .with_etag()
         .on_nodes()
@@ -102,6 +118,7 @@ fn deep_zoom() -> Operation {
             choice("format", "The image format.", &["jpg", "jpeg", "png"]),
         ])
         .with(grid())
+        .with(selection())
         .returns_bytes(200, "The tile.", &["image/jpeg", "image/png"])
         .required_headers([tile_source_header()])
         .with_etag()
@@ -127,6 +144,7 @@ fn info() -> Operation {
         .handler(Permission::ReadMaterial, redirects::iiif_rest)
         .router_path("/iiif/{version}/{id}/{*rest}")
         .with([version(), material()])
+        .with(selection())
         .response(
             200,
             "The image information; `Accept` chooses between JSON and JSON-LD.",
@@ -176,6 +194,7 @@ fn iiif_image() -> Operation {
             choice("format", "The image format.", &["jpg", "png"]),
             colours(),
         ])
+        .with(selection())
         .returns_bytes(200, "The image.", &["image/jpeg", "image/png"])
         .required_headers([tile_source_header(), ("Link", "The canonical address and the profile.", text())])
         .with_etag()
@@ -190,7 +209,9 @@ fn region() -> Operation {
         Parameter::query(name, text, SchemaRef::Inline(schema))
     };
     let side = i64::from(u32::MAX);
-    let format = json!({ "type": "string", "enum": ["jpg", "jpeg", "png", "raw"], "default": "jpg" });
+    let format = json!({ "type": "string", "enum": ["jpg", "jpeg", "png", "raw", "tiff", "tif"], "default": "jpg" });
+    let bits = "16 gives the stored values of each selected channel, by default all, as `raw`, `png` or `tiff`. \
+                Areas outside the slide are then 0. `tiff` always has 16.";
     Operation::get("/regions/{id}", "getRegion", "Returns a region of a level")
         .handler(Permission::ReadMaterial, redirects::material)
         .text(
@@ -204,13 +225,16 @@ fn region() -> Operation {
             number("level", "The level; 0 is the largest.", 0, side),
             number("x", "Left edge in pixels of level 0.", i64::MIN, i64::MAX),
             number("y", "Upper edge in pixels of level 0.", i64::MIN, i64::MAX),
-            Parameter::query("format", "`raw` is 8-bit RGB without a header.", SchemaRef::Inline(format)),
+            Parameter::query("format", "`raw` has no header, and is little-endian.", SchemaRef::Inline(format)),
+            Parameter::query("bits", bits, SchemaRef::Inline(json!({ "type": "integer", "enum": [8, 16] }))),
             colours(),
         ])
-        .returns_bytes(200, "The pixels.", &["image/jpeg", "image/png", "application/octet-stream"])
+        .with(selection())
+        .returns_bytes(200, "The pixels.", &["image/jpeg", "image/png", "image/tiff", "application/octet-stream"])
         .required_headers([
             ("Microtome-Width", "Width in pixels.", json!({ "type": "integer" })),
             ("Microtome-Height", "Height in pixels.", json!({ "type": "integer" })),
+            ("Microtome-Samples", "Samples per pixel.", json!({ "type": "integer" })),
         ])
         .with_etag()
         .on_nodes()

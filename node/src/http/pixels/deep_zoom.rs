@@ -5,6 +5,7 @@
 use super::{
     ImageRequestError, bad_request, check_read, number, open_slide, reply, require_replica,
     response::{ImageResponder, NATIVE, RENDERED},
+    selection::{Selected, with_selection},
     srgb_transform, tile_name,
 };
 use crate::{
@@ -19,6 +20,7 @@ use axum::{
 use bytes::Bytes;
 use microtome_proto::{Code, Problem};
 use microtome_server::extract::{Path, Query};
+use microtome_slide::Selection;
 use serde::Deserialize;
 use std::{
     fmt,
@@ -93,16 +95,18 @@ pub(super) async fn descriptor(
     State(pixels): State<Arc<PixelService>>,
     Path(name): Path<String>,
     Query(grid): Query<DeepZoomParams>,
+    Selected(selection): Selected,
     OriginalUri(uri): OriginalUri,
     headers: HeaderMap,
 ) -> Response {
-    reply(&pixels, &uri, describe(&pixels, &name, grid, &headers).await).await
+    reply(&pixels, &uri, describe(&pixels, &name, grid, &selection, &headers).await).await
 }
 
 async fn describe(
     pixels: &PixelService,
     name: &str,
     grid: DeepZoomParams,
+    selection: &Selection,
     headers: &HeaderMap,
 ) -> Result<Response, ImageRequestError> {
     let id =
@@ -111,13 +115,13 @@ async fn describe(
     let blob = require_replica(pixels, id)?;
     let tagged = ImageResponder::new(
         &blob.manifest().blake3,
-        format_args!("dzi-{}-{overlap}", tile_size.unwrap_or(0)),
+        with_selection(format_args!("dzi-{}-{overlap}", tile_size.unwrap_or(0)), selection),
         headers,
     )?;
     if let Some(unchanged) = tagged.unchanged() {
         return Ok(unchanged);
     }
-    let slide = open_slide(pixels, &blob).await?;
+    let slide = open_slide(pixels, &blob, selection).await?;
     let xml = slide.deep_zoom(tile_size, overlap).descriptor("jpg");
     Ok(tagged.image("application/xml", Bytes::from(xml)))
 }
@@ -126,16 +130,18 @@ pub(super) async fn tile(
     State(pixels): State<Arc<PixelService>>,
     Path((name, level, tile)): Path<(String, String, String)>,
     Query(grid): Query<DeepZoomParams>,
+    Selected(selection): Selected,
     OriginalUri(uri): OriginalUri,
     headers: HeaderMap,
 ) -> Response {
-    reply(&pixels, &uri, serve_tile(&pixels, [&name, &level, &tile], grid, &headers).await).await
+    reply(&pixels, &uri, serve_tile(&pixels, [&name, &level, &tile], grid, &selection, &headers).await).await
 }
 
 async fn serve_tile(
     pixels: &PixelService,
     parts: [&str; 3],
     grid: DeepZoomParams,
+    selection: &Selection,
     headers: &HeaderMap,
 ) -> Result<Response, ImageRequestError> {
     let malformed =
@@ -143,11 +149,11 @@ async fn serve_tile(
     let address = DeepZoomAddress::from_segments(parts).ok_or_else(malformed)?;
     let grid = grid.validated()?;
     let blob = require_replica(pixels, address.id)?;
-    let tagged = ImageResponder::new(&blob.manifest().blake3, address.name(grid), headers)?;
+    let tagged = ImageResponder::new(&blob.manifest().blake3, with_selection(address.name(grid), selection), headers)?;
     if let Some(unchanged) = tagged.unchanged() {
         return Ok(unchanged);
     }
-    let slide = open_slide(pixels, &blob).await?;
+    let slide = open_slide(pixels, &blob, selection).await?;
     pixels.tiles_served.fetch_add(1, Ordering::Relaxed);
     let to_srgb = srgb_transform(pixels, &blob, &slide, grid.icc).await?;
     let (DeepZoomParams { tile_size, overlap, .. }, DeepZoomAddress { level, column, row, format, .. }) =

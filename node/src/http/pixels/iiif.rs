@@ -6,6 +6,7 @@
 use super::{
     ColourParams, ImageRequestError, base_url, check_read, open_slide, reply, require_replica,
     response::{ImageResponder, NATIVE, RENDERED},
+    selection::{Selected, with_selection},
     srgb_transform,
 };
 use crate::{
@@ -25,7 +26,10 @@ use microtome_server::{
     Scheme,
     extract::{Path, Query},
 };
-use microtome_slide::iiif::{Format, Plan, Refused, Request, Version, info as info_json};
+use microtome_slide::{
+    Selection,
+    iiif::{Format, Plan, Refused, Request, Version, info as info_json},
+};
 use std::sync::{Arc, atomic::Ordering};
 
 const JSON: &str = "application/json";
@@ -86,13 +90,14 @@ fn to_info(service: &IiifService, request_uri: &Uri) -> Result<Response, ImageRe
 pub(super) async fn info(
     State(pixels): State<Arc<PixelService>>,
     Path((version, id)): Path<(String, String)>,
+    Selected(selection): Selected,
     OriginalUri(uri): OriginalUri,
     scheme: Scheme,
     headers: HeaderMap,
 ) -> Response {
     let service = IiifService::find(&pixels, (&version, &id), scheme, &headers);
     let result = match service {
-        Ok(service) => describe(&pixels, service, &headers).await,
+        Ok(service) => describe(&pixels, service, &selection, &headers).await,
         Err(error) => Err(error),
     };
     reply(&pixels, &uri, result).await
@@ -101,15 +106,20 @@ pub(super) async fn info(
 async fn describe(
     pixels: &PixelService,
     IiifService { version, blob, uri }: IiifService,
+    selection: &Selection,
     headers: &HeaderMap,
 ) -> Result<Response, ImageRequestError> {
     let media_type = media_type(version, headers);
     let form = if media_type == JSON { "json" } else { "ld" };
-    let tagged = ImageResponder::new(&blob.manifest().blake3, format_args!("iiif-{uri}-{form}"), headers)?;
+    let tagged = ImageResponder::new(
+        &blob.manifest().blake3,
+        with_selection(format_args!("iiif-{uri}-{form}"), selection),
+        headers,
+    )?;
     if let Some(unchanged) = tagged.unchanged() {
         return Ok(unchanged);
     }
-    let slide = open_slide(pixels, &blob).await?;
+    let slide = open_slide(pixels, &blob, selection).await?;
     let mut response = tagged.image(media_type, Bytes::from(info_json(version, &slide.slide, &uri)));
     let headers = response.headers_mut();
     headers.insert(header::VARY, HeaderValue::from_static("accept, host, x-forwarded-proto"));
@@ -146,13 +156,14 @@ pub(super) async fn image(
     State(pixels): State<Arc<PixelService>>,
     Path((version, id, region, size, rotation, last)): Path<(String, String, String, String, String, String)>,
     Query(colours): Query<ColourParams>,
+    Selected(selection): Selected,
     OriginalUri(uri): OriginalUri,
     scheme: Scheme,
     headers: HeaderMap,
 ) -> Response {
     let parts = [&region, &size, &rotation, &last].map(String::as_str);
     let result = match IiifService::find(&pixels, (&version, &id), scheme, &headers) {
-        Ok(service) => serve_image(&pixels, &service, parts, colours.icc, &headers).await,
+        Ok(service) => serve_image(&pixels, &service, parts, colours.icc, &selection, &headers).await,
         Err(error) => Err(error),
     };
     reply(&pixels, &uri, result).await
@@ -163,17 +174,22 @@ async fn serve_image(
     service: &IiifService,
     [region, size, rotation, last]: [&str; 4],
     icc: Option<Icc>,
+    selection: &Selection,
     headers: &HeaderMap,
 ) -> Result<Response, ImageRequestError> {
     let IiifService { version, blob, uri } = service;
     let request = Request::parse(*version, region, size, rotation, last).map_err(rejected)?;
-    let slide = open_slide(pixels, blob).await?;
+    let slide = open_slide(pixels, blob, selection).await?;
     let plan = Plan::new(&slide.slide, &request).map_err(rejected)?;
     let canonical = plan.canonical(&slide.slide, *version);
-    let (suffix, query) = (Icc::tag(icc), if icc.is_some() { "?icc=srgb" } else { "" });
+    let suffix = Icc::tag(icc);
     // Commas separate ETags in a list.
     let tag = canonical.replace(',', ".");
-    let tagged = ImageResponder::new(&blob.manifest().blake3, format_args!("iiif-{tag}{suffix}"), headers)?;
+    let tagged = ImageResponder::new(
+        &blob.manifest().blake3,
+        with_selection(format_args!("iiif-{tag}{suffix}"), selection),
+        headers,
+    )?;
     if let Some(unchanged) = tagged.unchanged() {
         return Ok(unchanged);
     }
@@ -197,6 +213,9 @@ async fn serve_image(
             RENDERED,
         ),
     };
+    let pairs = [selection.to_string(), icc.map(|Icc::Srgb| "icc=srgb".to_owned()).unwrap_or_default()];
+    let query = pairs.into_iter().filter(|pair| !pair.is_empty()).collect::<Vec<_>>().join("&");
+    let query = if query.is_empty() { query } else { format!("?{query}") };
     let links = format!("<{uri}/{canonical}{query}>;rel=\"canonical\", <{}>;rel=\"profile\"", version.profile());
     response.headers_mut().insert(header::LINK, header_value(links)?);
     Ok(response)

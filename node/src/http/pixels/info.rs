@@ -1,11 +1,14 @@
 //! The slide's description, its ICC profile, and its associated images.
 
 use super::{
-    ImageRequestError, check_read, open_slide, reply, require_replica, response::ImageResponder, srgb_transform,
+    ImageRequestError, check_read, open_slide, reply, require_replica,
+    response::ImageResponder,
+    selection::{Selected, with_selection},
+    srgb_transform,
 };
 use crate::{
     pixel_route_state::PixelService,
-    pixels::{ImageEncoding, ImageSpec, request_params::Icc, slide_info::slide_info},
+    pixels::{ImageEncoding, ImageSpec, request_params::Icc, slide_info},
 };
 use axum::{
     extract::{OriginalUri, State},
@@ -15,7 +18,7 @@ use axum::{
 use bytes::Bytes;
 use microtome_proto::{Code, Problem, slide::IccProfile};
 use microtome_server::extract::{Path, Query};
-use microtome_slide::icc;
+use microtome_slide::{Selection, icc};
 use serde::Deserialize;
 use std::sync::Arc;
 
@@ -25,24 +28,29 @@ const PROFILED_IMAGE: &str = "thumbnail";
 pub(super) async fn slide(
     State(pixels): State<Arc<PixelService>>,
     Path(id): Path<String>,
+    Selected(selection): Selected,
     OriginalUri(uri): OriginalUri,
 ) -> Response {
-    reply(&pixels, &uri, describe(&pixels, &id).await).await
+    reply(&pixels, &uri, describe(&pixels, &id, &selection).await).await
 }
 
-async fn describe(pixels: &PixelService, id: &str) -> Result<Response, ImageRequestError> {
+async fn describe(pixels: &PixelService, id: &str, selection: &Selection) -> Result<Response, ImageRequestError> {
     let blob = require_replica(pixels, id)?;
-    let slide = open_slide(pixels, &blob).await?;
-    let mut info = slide_info(&slide.slide, &blob.manifest().replica.material, &blob.name());
+    let slide = open_slide(pixels, &blob, selection).await?;
+    let mut info = slide_info::describe(&slide.slide, selection, &blob.manifest().replica.material, &blob.name());
     // A damaged profile must not hide the slide. The profile's route reports the error.
     let profile = match pixels.engine.icc_profile(&slide).await {
         Err(problem) if problem.code == Code::DamagedSlide => None,
         profile => check_read(&blob, profile)?,
     };
-    info.icc = profile.map(|profile| IccProfile {
+    info.slide.icc = profile.map(|profile| IccProfile {
         size: profile.len() as u64,
         description: icc::description(&profile).unwrap_or_default(),
-        url: format!("/v1/materials/{}/icc", info.id),
+        url: format!(
+            "/v1/materials/{}/icc{}",
+            info.slide.id,
+            selection.image.map(|image| format!("?image={image}")).unwrap_or_default()
+        ),
     });
     // The response contains the material's name, which can change.
     Ok(([(header::CACHE_CONTROL, "no-cache")], axum::Json(info)).into_response())
@@ -51,19 +59,25 @@ async fn describe(pixels: &PixelService, id: &str) -> Result<Response, ImageRequ
 pub(super) async fn icc_profile(
     State(pixels): State<Arc<PixelService>>,
     Path(id): Path<String>,
+    Selected(selection): Selected,
     OriginalUri(uri): OriginalUri,
     headers: HeaderMap,
 ) -> Response {
-    reply(&pixels, &uri, profile(&pixels, &id, &headers).await).await
+    reply(&pixels, &uri, profile(&pixels, &id, &selection, &headers).await).await
 }
 
-async fn profile(pixels: &PixelService, id: &str, headers: &HeaderMap) -> Result<Response, ImageRequestError> {
+async fn profile(
+    pixels: &PixelService,
+    id: &str,
+    selection: &Selection,
+    headers: &HeaderMap,
+) -> Result<Response, ImageRequestError> {
     let blob = require_replica(pixels, id)?;
-    let tagged = ImageResponder::new(&blob.manifest().blake3, format_args!("icc"), headers)?;
+    let tagged = ImageResponder::new(&blob.manifest().blake3, with_selection("icc", selection), headers)?;
     if let Some(unchanged) = tagged.unchanged() {
         return Ok(unchanged);
     }
-    let slide = open_slide(pixels, &blob).await?;
+    let slide = open_slide(pixels, &blob, selection).await?;
     match check_read(&blob, pixels.engine.icc_profile(&slide).await)? {
         Some(profile) => Ok(tagged.image("application/vnd.iccprofile", Bytes::from(profile))),
         None => Err(Problem::new(Code::NoIccProfile, format!("{id} has no ICC profile")).into()),
@@ -94,7 +108,7 @@ async fn image(
     headers: &HeaderMap,
 ) -> Result<Response, ImageRequestError> {
     let blob = require_replica(pixels, id)?;
-    let slide = open_slide(pixels, &blob).await?;
+    let slide = open_slide(pixels, &blob, &Selection::default()).await?;
     let by_suffix =
         || name.rsplit_once('.').and_then(|(stem, suffix)| Some((stem, ImageEncoding::from_extension(suffix)?)));
     let index_of = |name: &str| slide.slide.associated().iter().position(|image| image.name == name);

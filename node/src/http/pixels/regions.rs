@@ -1,12 +1,15 @@
-//! `/regions/{id}?level=&x=&y=&w=&h=&format=jpg|png|raw&icc=srgb`.
+//! `/regions/{id}?level=&x=&y=&w=&h=&format=jpg|png|raw|tiff&bits=8|16&icc=srgb`.
 
 use super::{
-    ImageRequestError, check_read, open_slide, reply, require_replica, response::ImageResponder, srgb_transform,
+    ImageRequestError, check_read, open_slide, reply, require_replica,
+    response::ImageResponder,
+    selection::{Selected, with_selection},
+    srgb_transform,
 };
 use crate::{
     pixel_route_state::PixelService,
     pixels::{
-        ImageEncoding, ImageSpec, RegionSpec,
+        ImageSpec, RegionSpec,
         request_params::{Icc, RegionParams},
     },
 };
@@ -17,42 +20,46 @@ use axum::{
 };
 use microtome_proto::{Code, Problem};
 use microtome_server::extract::{Path, Query};
+use microtome_slide::Selection;
 use std::sync::Arc;
 
 /// Dimensions of the image. Raw pixels have no file header that would contain them.
 const WIDTH: HeaderName = HeaderName::from_static("microtome-width");
 const HEIGHT: HeaderName = HeaderName::from_static("microtome-height");
+const SAMPLES: HeaderName = HeaderName::from_static("microtome-samples");
 
 pub(super) async fn region(
     State(pixels): State<Arc<PixelService>>,
     Path(id): Path<String>,
     Query(params): Query<RegionParams>,
+    Selected(selection): Selected,
     OriginalUri(uri): OriginalUri,
     headers: HeaderMap,
 ) -> Response {
-    reply(&pixels, &uri, serve_region(&pixels, &id, params, &headers).await).await
+    reply(&pixels, &uri, serve_region(&pixels, &id, params, &selection, &headers).await).await
 }
 
 async fn serve_region(
     pixels: &PixelService,
     id: &str,
     params: RegionParams,
+    selection: &Selection,
     headers: &HeaderMap,
 ) -> Result<Response, ImageRequestError> {
     let region = params.validated()?;
     let blob = require_replica(pixels, id)?;
     let RegionSpec { x, y, level, width, height, format } = region;
-    let suffix = format.map_or("raw", ImageEncoding::suffix);
+    let suffix = format.tag();
     let colours = Icc::tag(params.icc);
     let tagged = ImageResponder::new(
         &blob.manifest().blake3,
-        format_args!("r-{level}-{x}-{y}-{width}-{height}-{suffix}{colours}"),
+        with_selection(format_args!("r-{level}-{x}-{y}-{width}-{height}-{suffix}{colours}"), selection),
         headers,
     )?;
     if let Some(unchanged) = tagged.unchanged() {
         return Ok(unchanged);
     }
-    let slide = open_slide(pixels, &blob).await?;
+    let slide = open_slide(pixels, &blob, selection).await?;
     let levels = slide.slide.levels().len();
     if level >= levels {
         let detail = format!("{id} has levels 0 to {}, not {level}", levels.saturating_sub(1));
@@ -60,8 +67,9 @@ async fn serve_region(
     }
     let to_srgb = srgb_transform(pixels, &blob, &slide, params.icc).await?;
     let bytes = check_read(&blob, pixels.engine.image(&slide, ImageSpec::Region(region), to_srgb).await)?;
-    let mut response = tagged.image(format.map_or("application/octet-stream", ImageEncoding::media_type), bytes);
+    let mut response = tagged.image(format.media_type(), bytes);
     response.headers_mut().insert(WIDTH, HeaderValue::from(width));
     response.headers_mut().insert(HEIGHT, HeaderValue::from(height));
+    response.headers_mut().insert(SAMPLES, HeaderValue::from(region.sample_count(&slide.slide)));
     Ok(response)
 }

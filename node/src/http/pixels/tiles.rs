@@ -4,6 +4,7 @@
 use super::{
     ColourParams, ImageRequestError, bad_request, check_read, number, open_slide, reply, require_replica,
     response::{ImageResponder, NATIVE, RENDERED},
+    selection::{Selected, with_selection},
     srgb_transform, tile_name,
 };
 use crate::{
@@ -16,6 +17,7 @@ use axum::{
     response::Response,
 };
 use microtome_server::extract::Query;
+use microtome_slide::Selection;
 use std::{
     fmt,
     sync::{Arc, atomic::Ordering},
@@ -51,26 +53,28 @@ impl<'a> NativeTileAddress<'a> {
 pub(super) async fn tile(
     State(pixels): State<Arc<PixelService>>,
     Query(colours): Query<ColourParams>,
+    Selected(selection): Selected,
     OriginalUri(uri): OriginalUri,
     headers: HeaderMap,
 ) -> Response {
-    reply(&pixels, &uri, serve_tile(&pixels, uri.path(), colours.icc, &headers).await).await
+    reply(&pixels, &uri, serve_tile(&pixels, uri.path(), colours.icc, &selection, &headers).await).await
 }
 
 async fn serve_tile(
     pixels: &PixelService,
     path: &str,
     icc: Option<Icc>,
+    selection: &Selection,
     headers: &HeaderMap,
 ) -> Result<Response, ImageRequestError> {
     let malformed = || bad_request(format!("'{path}' is not /tiles/ID/LEVEL/COLUMN_ROW.jpg"));
     let address = NativeTileAddress::parse(path).ok_or_else(malformed)?;
     let blob = require_replica(pixels, address.id)?;
-    let tagged = ImageResponder::new(&blob.manifest().blake3, address.name(icc), headers)?;
+    let tagged = ImageResponder::new(&blob.manifest().blake3, with_selection(address.name(icc), selection), headers)?;
     if let Some(unchanged) = tagged.unchanged() {
         return Ok(unchanged);
     }
-    let slide = open_slide(pixels, &blob).await?;
+    let slide = open_slide(pixels, &blob, selection).await?;
     pixels.tiles_served.fetch_add(1, Ordering::Relaxed);
     let to_srgb = srgb_transform(pixels, &blob, &slide, icc).await?;
     let NativeTileAddress { level, column, row, .. } = address;

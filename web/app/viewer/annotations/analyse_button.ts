@@ -18,7 +18,7 @@ export function createAnalyseButton(editor: AnnotationEditor, { store, notices }
     if (JSON.stringify(parameters).length <= PARAMETERS_BYTES_MAX) requestAnalysis({ inputs: [model.slideId], parameters });
     else notices.show("This outline cannot be analysed: it exceeds 64 KiB, about 3 000 corners. Draw a simpler one.", "warn");
   });
-  const update = (): void => setVisible(button, store.state.access === "full" && editor.selected !== undefined && isArea(editor.selected.geometry));
+  const update = (): void => setVisible(button, store.state.access === "full" && editor.model.slideId !== undefined && editor.selected !== undefined && isArea(editor.selected.geometry));
   editor.onChange(update);
   store.watch(["access"], update);
   return button;

@@ -31,7 +31,8 @@ export function connectAnnotations(deps: ViewerDeps): void {
   new AnnotationLayer(editor, index, viewer);
   viewer.gestures.add(editor);
   viewer.onSlide(() => {
-    model.open(viewer.slide?.id);
+    // Stored annotations belong to the first image of a file.
+    model.open(viewer.slide?.image ? undefined : viewer.slide?.id);
     editor.setTool("select");
   });
   linkSelection(editor, storage, deps);

@@ -72,7 +72,7 @@ export class AnnotationModel {
 
   /** Forgets the previous slide's annotations. This is not a local change. */
   open(slideId: string | undefined): void {
-    if (slideId === this.slideId) return;
+    if (slideId !== undefined && slideId === this.slideId) return;
     this.finishInput();
     this.slideId = slideId;
     this.undoSteps = [];

@@ -16,7 +16,12 @@ export function createSaveStatus(storage: AnnotationStorage, model: AnnotationMo
   let edited = false;
   const update = (): void => {
     const { current: sync, unsavedElsewhere } = storage;
-    if (!sync) return;
+    if (!sync) {
+      for (const element of [status, badge]) setText(element, "Annotations are saved only on the file's first image. What you measure here is not saved.");
+      setVisible(badge, edited);
+      setVisible(actions, false);
+      return;
+    }
     const sentences = [
       storage.needsLogin ? "Annotations are only shown with a login. What you measure is not saved." : describe(sync),
       sync.unreadable.size > 0 && `${plural(sync.unreadable.size, "stored shape")} cannot be drawn.`,

@@ -31,7 +31,7 @@ export async function alignAutomatically(pane: Pane, comparison: Comparison, { l
 
 async function loadThumbnail(slide: SlideInfo, source: MaterialSource): Promise<Thumbnail> {
   const wanted = Math.ceil(slide.width * Math.min(1, THUMBNAIL_SIDE / Math.max(slide.width, slide.height)));
-  const path = `/iiif/3/${slide.id}/full/${wanted},/0/default.png`;
+  const path = `/iiif/3/${slide.id}/full/${wanted},/0/default.png?image=${slide.image ?? 0}`;
   const image = await source.image(path, AbortSignal.timeout(THUMBNAIL_TIMEOUT_MS), RENDER_TIMEOUTS);
   const { naturalWidth: width, naturalHeight: height } = image;
   const context = createContext(width, height);

@@ -5,6 +5,7 @@ import { Problem } from "../../api/problem.ts";
 import { RESULTS_PARAMETER, token } from "../../api/credential_storage.ts";
 import { h, setText, setVisible } from "../../dom.ts";
 import { duration } from "../../format.ts";
+import { SELECTION_KEYS } from "../../pixels/plane_selection.ts";
 import type { ViewerDeps } from "../deps.ts";
 import { readAddress } from "../url_fragment.ts";
 import { controlRow, labelled, textButton } from "../panel_widgets.ts";
@@ -25,7 +26,7 @@ export function createGuestLink(deps: ViewerDeps): HTMLElement {
     const createToken = (material: string): Promise<MadeToken> => api.post(`/v1/materials/${material}/tokens`, body);
     const sources = overlays.shown;
     const fragment = new URLSearchParams(formatPosition(position).slice(1));
-    for (const key of ["annotation", "overlay"]) for (const value of readAddress(key)) fragment.append(key, value);
+    for (const key of ["annotation", "overlay", "image", ...SELECTION_KEYS]) for (const value of readAddress(key)) fragment.append(key, value);
     // A token covers one file, so each overlay needs its own.
     const tokens = await Promise.all([createToken(slide.id), ...sources.map(({ material }) => createToken(material))]);
     if (viewer.slide !== slide) return;
