@@ -1,6 +1,8 @@
 //! `import`: copies files from other systems. Repeating the command resumes it and skips files already stored.
 
+mod checksum;
 mod remote;
+mod remote_file;
 mod s3;
 mod swift;
 pub(in crate::commands) mod tusd;
@@ -18,7 +20,8 @@ use crate::{failure::WrongUsage, terminal::note};
 use anyhow::Context as _;
 use clap::{Args, ValueEnum};
 use futures_util::{Stream, StreamExt as _, TryStreamExt as _, stream};
-use remote::{RemoteFile, RemoteServer};
+use remote::RemoteServer;
+use remote_file::RemoteFile;
 use reqwest::Url;
 use std::{
     path::{Path, PathBuf},

@@ -1,9 +1,6 @@
 //! Imports single URLs and lists of URLs.
 
-use super::{
-    ImportArgs, read_text,
-    remote::{RemoteFile, WebServer},
-};
+use super::{ImportArgs, read_text, remote::WebServer, remote_file::RemoteFile};
 use crate::{
     commands::{
         Context,

@@ -3,6 +3,7 @@
 use super::{
     FolderOptions, StorageArgs,
     existing_files::{SpaceListing, parse_hash},
+    hashed_source::HashedSource,
     keys_from_file_names::{name_of, printable},
     local_node::{Linkable, LocalNode},
     upload::{FileUpload, hash},
@@ -322,7 +323,7 @@ impl<'a> Transfer<'a> {
             progress.skip();
             return Ok(TransferOutcome::AlreadyStored(size));
         }
-        let source = Arc::new(HashedSource { inner: source, hashed: Mutex::new((blake3::Hasher::new(), 0)) });
+        let source = Arc::new(HashedSource::new(source));
         let new = CreateMaterial {
             name: name.clone(),
             media_type: attributes.media_type.or(media_type),
@@ -466,49 +467,5 @@ impl TransferTarget<'_> {
         });
         let hash = hashing.await?.with_context(|| format!("cannot read {}", source.name()))?;
         Ok(Some(hash).filter(|hash| candidates.contains(hash)))
-    }
-}
-
-/// A source whose content is hashed while it is sent.
-struct HashedSource {
-    inner: Arc<dyn Source>,
-    /// The hasher and the number of bytes hashed.
-    hashed: Mutex<(blake3::Hasher, u64)>,
-}
-
-impl HashedSource {
-    /// Returns `None` unless the whole source was read.
-    fn hash(&self) -> Option<blake3::Hash> {
-        let hashed = self.hashed.lock().unwrap_or_else(PoisonError::into_inner);
-        (hashed.1 == self.inner.size()).then(|| hashed.0.finalize())
-    }
-}
-
-impl Source for HashedSource {
-    fn name(&self) -> String {
-        self.inner.name()
-    }
-
-    fn size(&self) -> u64 {
-        self.inner.size()
-    }
-
-    fn read_at(&self, buf: &mut [u8], offset: u64) -> io::Result<usize> {
-        let read = self.inner.read_at(buf, offset)?;
-        let mut hashed = self.hashed.lock().unwrap_or_else(PoisonError::into_inner);
-        // Skip retransmitted bytes, which are already hashed.
-        if let Some(known) = hashed.1.checked_sub(offset).filter(|known| *known < read as u64) {
-            hashed.0.update(&buf[known as usize..read]);
-            hashed.1 = offset + read as u64;
-        }
-        Ok(read)
-    }
-
-    fn is_unchanged(&self) -> io::Result<bool> {
-        self.inner.is_unchanged()
-    }
-
-    fn has_grown(&self) -> bool {
-        self.inner.has_grown()
     }
 }

@@ -3,6 +3,7 @@
 pub(in crate::commands) mod concurrent_uploads;
 mod existing_files;
 mod folder;
+mod hashed_source;
 mod keys_from_file_names;
 mod local_node;
 mod storage_options;

@@ -1,0 +1,106 @@
+//! Records a node's heartbeat, and responds with its orders.
+
+use super::registration_checks::identity_taken;
+use crate::{
+    change_broadcast::ChangedObject,
+    control::{account_maintenance::revoked_since, unreadable},
+    core::{
+        cluster::records::Meta,
+        command::Command,
+        nodes::orders::{NodeOrders, lacks_assigned_upload, orders},
+        recovery::commands::RecoveryCommand,
+        retention::idle_expiry,
+        state::reader::TableReader as _,
+    },
+    http::{App, Shared},
+};
+use axum::extract::State;
+use microtome_proto::{
+    Code, Generation, NodeId, Problem, Timestamp,
+    internal::{Heartbeat, HeartbeatResponse, RevokedTokens},
+    limits::ORDERS_MAX,
+    protocol,
+};
+use microtome_server::extract::{Json, Path};
+
+/// Maximum number of incoming materials per heartbeat for which progress events are sent.
+const INCOMING_EVENTS_MAX: usize = 100;
+
+/// `POST /internal/v1/nodes/{id}/heartbeat`.
+pub(in crate::http) async fn heartbeat(
+    State(app): Shared,
+    Path(id): Path<NodeId>,
+    Json(beat): Json<Heartbeat>,
+) -> Result<axum::Json<HeartbeatResponse>, Problem> {
+    app.group.linearize_by_lease().await?;
+    if app.group.peers().cluster().is_none() {
+        app.control.await_registration();
+    }
+    let record = app.require_member(&id)?;
+    if record.instance != beat.instance {
+        return Err(Problem::new(Code::WrongCluster, format!("{id} is another node's id")));
+    }
+    if !app.control.observe(|observed| observed.admit_process(&id, beat.start.as_deref())) {
+        return Err(identity_taken(&record.url));
+    }
+    app.detect_rollback(&id, beat.applied).await?;
+    let now_ms = app.control.now_ms();
+    let timing = *app.control.timing();
+    let at = Timestamp::now();
+    let due = app.read_state(|view| idle_expiry::pending_reads(view, at, &beat.uses))?;
+    app.log_unknown(&id, &beat.report);
+    let reads_due = due.keys().cloned().collect();
+    app.control.observe(|observed| {
+        observed.heartbeat(&id, now_ms, at, &beat, &timing);
+        observed.set_pending_reads(&id, due);
+    });
+    let runs = beat.runs.iter().map(|run| ChangedObject::Run(run.run.clone()));
+    let arriving =
+        beat.incoming.iter().take(INCOMING_EVENTS_MAX).map(|one| ChangedObject::Material(one.material.clone()));
+    app.group.changes().publish(runs.chain(arriving).chain([ChangedObject::Node(id.clone())]));
+    let (orders, is_reconciled) = app.read_local(|snapshot| {
+        let NodeOrders { orders, holds_last_replica: keeps_last } = orders(&snapshot, &id)?;
+        let is_reconciled = snapshot.observations.observation(&id).is_none_or(|seen| seen.inventory_reported);
+        let differs = keeps_last || lacks_assigned_upload(snapshot.view, &id, snapshot.observations, Timestamp::now())?;
+        Ok::<_, crate::core::state::reader::StateError>((orders, is_reconciled && !differs))
+    })?;
+    let revoked = match app.auth.is_on() {
+        true => app.read_state(|view| revoked_since(view, beat.revoked_version))?,
+        false => None,
+    };
+    let revoked = revoked.map(|(version, tokens)| RevokedTokens { version, tokens });
+    debug_assert!(orders.len() <= ORDERS_MAX);
+    let coordinators = app.group.urls();
+    Ok(axum::Json(HeartbeatResponse {
+        public: app.public_urls_of(&coordinators),
+        coordinators,
+        leader: app.group.id(),
+        at: Some(Timestamp::now()),
+        inventory_wanted: !is_reconciled,
+        reads_due,
+        orders,
+        revoked,
+        applied: *app.group.applied().borrow(),
+        outdated_descriptions: app.control.outdated_descriptions(&id),
+    }))
+}
+
+impl App {
+    /// Detects that the state was rolled back, because a node has seen a higher log index than exists. Expiry must
+    /// pause and no id may be reissued until the node's inventory shows how much is missing.
+    async fn detect_rollback(&self, node: &NodeId, node_applied: u64) -> Result<(), Problem> {
+        if node_applied <= *self.group.applied().borrow() || self.group.protocol() < protocol::RECOVERY {
+            return Ok(());
+        }
+        let meta = self.read_state(|view| view.get_record::<Meta>(&()))?.unwrap_or_default();
+        if meta.was_restored_recently(Timestamp::now()) {
+            return Ok(());
+        }
+        tracing::warn!(%node, "a node has seen a newer cluster state: this one was restored from an older copy");
+        let generation = Generation(meta.generation_last + 1);
+        let command = Command::Recovery(RecoveryCommand::RaiseCounters { generation });
+        self.group.propose(command).await?.into_result()?;
+        // Nodes that kept running during the restore hold files that this state does not know.
+        self.control.request_all_inventories().map_err(|error| unreadable(&error))
+    }
+}

@@ -1,0 +1,69 @@
+//! Turns what a node reports about a replica into a command.
+
+use super::truncate_reason;
+use crate::{
+    core::{
+        command::Command,
+        retention::{commands::RetentionCommand, idle_expiry},
+    },
+    http::{Shared, validate},
+};
+use axum::{extract::State, http::StatusCode};
+use microtome_proto::{
+    MaterialId, NodeId, Problem, Timestamp, internal::ReplicaReport, material::CheckResult, protocol,
+};
+use microtome_server::extract::{Json, Path};
+
+/// Maximum number of checker names per file: one program and one service.
+const CHECKED_BY_MAX: usize = 2;
+
+/// `POST /internal/v1/nodes/{id}/replicas/{material}`.
+pub(in crate::http) async fn replica(
+    State(app): Shared,
+    Path((node, material)): Path<(NodeId, MaterialId)>,
+    Json(report): Json<ReplicaReport>,
+) -> Result<StatusCode, Problem> {
+    if matches!(report, ReplicaReport::Checked { .. }) && app.group.protocol() < protocol::RECOVERY {
+        // Not all coordinators support this command yet. After an error the node would retry, and every report restarts
+        // its inventory.
+        return Ok(StatusCode::NO_CONTENT);
+    }
+    app.control.invalidate_inventory(&node).await;
+    let command = match report {
+        ReplicaReport::Verified { generation, size, blake3 } => {
+            let blake3 = validate::blake3(&blake3)?;
+            Command::ReplicaVerified { material, node, generation, size, blake3 }
+        }
+        ReplicaReport::Dropped { generation } => {
+            if let Some(read) =
+                app.read_state(|view| idle_expiry::touch_before_removal(view, Timestamp::now(), [&material]))?
+            {
+                app.group.propose(read).await?.into_result()?;
+            }
+            Command::ReplicaGone { material, node, generation }
+        }
+        ReplicaReport::Failed { generation, reason } => {
+            let reason = truncate_reason(reason);
+            tracing::warn!(%material, %node, reason, "a node cannot store a replica");
+            let now_ms = app.control.now_ms();
+            app.control.observe(|observed| observed.replica_failed(&material, &node, now_ms));
+            Command::ReplicaGone { material, node, generation }
+        }
+        ReplicaReport::Refused { generation, reason } => {
+            let reason = truncate_reason(reason);
+            tracing::info!(%material, %node, reason, "a node's check rejected an upload");
+            // Coordinators of the previous version do not send this notification.
+            let reason = Some(reason).filter(|_| app.group.protocol() >= protocol::RECOVERY);
+            Command::Retention(RetentionCommand::RejectUpload { material, node, generation, reason })
+        }
+        ReplicaReport::Checked { generation, result } => {
+            let result = CheckResult {
+                by: result.by.into_iter().take(CHECKED_BY_MAX).map(truncate_reason).collect(),
+                not_scanned: result.not_scanned.map(truncate_reason),
+            };
+            Command::Retention(RetentionCommand::Check { material, node, generation, result })
+        }
+    };
+    app.group.propose(command).await?.into_result()?;
+    Ok(StatusCode::NO_CONTENT)
+}
