@@ -6,7 +6,7 @@ use reqwest::{
     Client, Request, Response, StatusCode, Url,
     header::{ACCEPT_ENCODING, HeaderMap, HeaderValue, RANGE, RETRY_AFTER},
 };
-use std::{io, time::Duration};
+use std::time::Duration;
 
 /// Maximum number of attempts per request.
 pub(super) const ATTEMPTS_MAX: u32 = 6;

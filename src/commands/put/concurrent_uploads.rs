@@ -24,7 +24,6 @@ use serde::Serialize;
 use std::{
     collections::{BTreeMap, HashMap, HashSet},
     hash::{DefaultHasher, Hash as _, Hasher as _},
-    io,
     path::PathBuf,
     pin::pin,
     sync::{Arc, Mutex, PoisonError},
