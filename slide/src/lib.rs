@@ -16,6 +16,7 @@
 #![warn(missing_docs)]
 #![cfg_attr(test, allow(clippy::unwrap_used, clippy::expect_used, clippy::panic))]
 
+mod archive;
 mod channels;
 mod codec;
 mod decoded_piece_cache;
@@ -43,6 +44,7 @@ pub mod synthetic;
 mod tiff;
 mod vendor;
 
+pub use archive::ZipOfFiles;
 pub use channels::Channel;
 pub use error::SlideError;
 pub use level::{Associated, Compression, Level};

@@ -96,3 +96,15 @@ pub(crate) const AREAS_MAX: usize = 1000;
 pub(crate) const ENCODED_IMAGE_LEN_MAX: usize = 8 << 20;
 /// Maximum total bytes of property names and values. Further properties are dropped.
 pub(crate) const PROPERTIES_LEN_MAX: usize = 512 << 10;
+/// Maximum number of files in an archive that holds a slide.
+pub(crate) const ARCHIVE_FILES_MAX: usize = 10_000;
+/// Maximum number of bytes read to list the files of an archive.
+pub(crate) const ARCHIVE_LISTING_LEN_MAX: u64 = 16 << 20;
+/// Maximum number of tiles in the index that an open slide keeps in memory, at 16 bytes each.
+pub(crate) const INDEXED_TILES_MAX: usize = 8 << 20;
+/// Maximum length of an INI file in bytes.
+pub(crate) const INI_LEN_MAX: u64 = 1 << 20;
+/// Maximum number of camera positions of a MIRAX slide.
+pub(crate) const PHOTOS_MAX: u64 = 4 << 20;
+/// Maximum number of data elements in all files of a DICOM slide.
+pub(crate) const DICOM_ELEMENTS_MAX: u64 = 50_000_000;

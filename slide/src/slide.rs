@@ -19,7 +19,7 @@ use std::{collections::BTreeMap, fmt, ops::RangeInclusive, sync::Arc};
 /// Plausible micrometres per pixel. Programs that do not know the size write 1 to 300 pixels per inch or centimetre.
 const MPP_RANGE: RangeInclusive<f64> = 1e-5..=50.0;
 
-/// An open slide. Uses kilobytes of memory regardless of file size, because data is read from the source on demand.
+/// An open slide. Uses kilobytes of memory besides its [index](Self::index_len), because data is read on demand.
 pub struct Slide {
     source: Arc<dyn ReadAt>,
     vendor: &'static str,
@@ -38,6 +38,7 @@ pub struct Slide {
     focal_planes: Axis,
     time_points: Axis,
     channels: Channels,
+    index_len: usize,
 }
 
 impl fmt::Debug for Slide {
@@ -48,7 +49,7 @@ impl fmt::Debug for Slide {
 
 impl Slide {
     /// Opens a slide with the default [`Selection`]. Reads only the tags, which take kilobytes regardless of file size,
-    /// and a few tiles of each channel that has more than 8 bits.
+    /// a few tiles of each channel that has more than 8 bits, and the index of a MIRAX or DICOM slide.
     ///
     /// # Errors
     /// `NotASlide`, `Unsupported` or `Damaged` if the file cannot be used. `Io` if reading fails.
@@ -104,6 +105,7 @@ impl Slide {
             focal_planes,
             time_points,
             channels,
+            index_len: contents.index_len,
         };
         slide.add_derived_properties();
         Ok(slide)
@@ -183,6 +185,11 @@ impl Slide {
     /// Returns the image's channels. A brightfield image has none.
     pub fn channels(&self) -> &[Channel] {
         &self.channels.settings
+    }
+
+    /// Returns the bytes of memory that the index of a MIRAX or DICOM slide takes. Other formats keep none.
+    pub fn index_len(&self) -> usize {
+        self.index_len
     }
 
     pub(crate) fn channel_rasters(&self) -> &Channels {

@@ -39,6 +39,7 @@ mod schedules;
 mod serve;
 mod setup;
 mod slide;
+mod slide_files;
 mod space_file_listing;
 mod spaces;
 mod status;

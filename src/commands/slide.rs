@@ -1,5 +1,6 @@
 //! `slide`: reads local slide files without a cluster.
 
+use super::slide_files::SlideFiles;
 use crate::{
     failure::WrongUsage,
     terminal::{Terminal, output_failed},
@@ -33,7 +34,7 @@ pub(crate) enum SlideCommand {
 /// A file, and what is selected in it.
 #[derive(Debug, Args)]
 struct InputArgs {
-    /// Slide file
+    /// Slide file, or the folder of a DICOM slide
     file: PathBuf,
     /// Image in a file that has several, from 0
     #[arg(long, value_name = "INDEX")]
@@ -128,7 +129,10 @@ pub(crate) fn run(terminal: Terminal, command: SlideCommand) -> anyhow::Result<(
 
 fn open(InputArgs { file, image, z, t, channels }: &InputArgs) -> anyhow::Result<(Slide, Arc<dyn ReadAt>)> {
     let display_path = || file.display().to_string();
-    let source: Arc<dyn ReadAt> = Arc::new(FileSource::open(file).with_context(display_path)?);
+    let source = match SlideFiles::find(file)? {
+        Some(slide) => slide.for_reading(),
+        None => Arc::new(FileSource::open(file).with_context(display_path)?),
+    };
     let selection = Selection { image: *image, z: *z, t: *t, channels: channels.clone() };
     Ok((Slide::open_selection(Arc::clone(&source), &selection).with_context(display_path)?, source))
 }

@@ -13,6 +13,7 @@ levels, properties, associated images and Deep Zoom geometry must match.
 """
 
 import argparse
+import glob
 import json
 import os
 import random
@@ -20,6 +21,7 @@ import subprocess
 import sys
 import tempfile
 import time
+import zipfile
 import zlib
 
 import numpy as np
@@ -33,7 +35,7 @@ BY_TWO_MAX = 0.00001
 #: A hash of the file that only OpenSlide has.
 OPENSLIDE_ONLY = {"openslide.quickhash-1"}
 #: Vendors whose slides are retiled by one or both readers, so tile sizes are not comparable.
-RETILED = {"hamamatsu", "leica", "trestle", "ventana"}
+RETILED = {"hamamatsu", "leica", "mirax", "trestle", "ventana"}
 
 
 class Ours:
@@ -221,9 +223,19 @@ def compare_zoom(ours, theirs, rng):
 
 
 # ------------------------------------------------------------------ running
+def for_openslide(path: str) -> str:
+    """Returns the file that OpenSlide opens. The ZIP archive of a MIRAX or DICOM slide is unpacked beside itself."""
+    if not path.endswith(".zip"):
+        return path
+    folder = path.removesuffix(".zip")
+    with zipfile.ZipFile(path) as archive:
+        archive.extractall(folder)
+    return max(glob.glob(f"{folder}/*.mrxs") or glob.glob(f"{folder}/*/*.dcm"))
+
+
 def compare(name, path, program, lossless, count, seed):
     """Compares one slide. Returns the summary line and the failures."""
-    ours, theirs = Ours(program, path), openslide.OpenSlide(path)
+    ours, theirs = Ours(program, path), openslide.OpenSlide(for_openslide(path))
     rng = random.Random(zlib.crc32(name.encode()) + seed)
     failures, figures = [], ""
     pixels = []
@@ -271,7 +283,7 @@ def others(folder):
     for name in sorted(os.listdir(folder)):
         path = os.path.join(folder, name)
         try:
-            openslide.OpenSlide(path).close()
+            openslide.OpenSlide(for_openslide(path)).close()
         except openslide.OpenSlideError:
             continue
         yield name, path, False

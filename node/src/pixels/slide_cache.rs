@@ -24,6 +24,9 @@ use std::{
 /// How long a failure to parse a file is cached.
 const FAILURE_TTL: Duration = Duration::from_secs(60);
 
+/// MIRAX and DICOM slides keep their tile index in memory. This many bytes of it count as another open slide.
+const INDEX_LEN_PER_SLIDE: usize = 64 << 10;
+
 static NEXT_NUMBER: AtomicU64 = AtomicU64::new(1);
 
 /// An opened slide.
@@ -138,7 +141,11 @@ pub(crate) struct SlideCache(Cache<SlideKey, SlideCacheEntry>);
 
 impl SlideCache {
     pub(crate) fn new(slides_max: u64) -> Self {
-        Self(Cache::builder().max_capacity(slides_max).expire_after(FailureExpiry).build())
+        let weigh = |_: &SlideKey, entry: &SlideCacheEntry| match entry {
+            SlideCacheEntry::Slide(opened) => 1 + (opened.slide.index_len() / INDEX_LEN_PER_SLIDE) as u32,
+            SlideCacheEntry::NoSlide(..) => 1,
+        };
+        Self(Cache::builder().max_capacity(slides_max).weigher(weigh).expire_after(FailureExpiry).build())
     }
 
     /// Returns the metrics collector for the number of open slides.

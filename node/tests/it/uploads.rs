@@ -86,7 +86,10 @@ async fn an_upload_resumes_after_a_shutdown_and_after_a_crash() {
     let promised = node.coordinator.seen().last_heartbeat.as_ref().unwrap().report.disk_promised;
     // The node subtracts the file's blocks, which include those of the file system's index if it is fragmented.
     let index_max = 64 << 10;
-    assert!(promised + index_max >= data.len() as u64 - acknowledged, "space for the rest is reserved again: {promised}");
+    assert!(
+        promised + index_max >= data.len() as u64 - acknowledged,
+        "space for the rest is reserved again: {promised}"
+    );
     node.patch(&id, acknowledged, data[acknowledged as usize..].to_vec()).send().await.unwrap();
     assert_eq!(node.file(&id).await.bytes().await.unwrap(), data);
 }

@@ -1,6 +1,12 @@
 //! Randomly mutated vendor files must yield pixels or an error, without panicking or hanging.
 
-use crate::{argos_and_huron, channels, common::pixels, ndpi, philips, qptiff, scn, ventana_and_trestle};
+use crate::{
+    argos_and_huron, channels,
+    common::{archives::zip, pixels},
+    dicom,
+    mirax::{self, Positions},
+    ndpi, philips, qptiff, scn, ventana_and_trestle,
+};
 use jpeg_encoder::SamplingFactor;
 use microtome_slide::{Selection, Slide};
 use std::{sync::Arc, time::Instant};
@@ -52,6 +58,8 @@ fn overwritten_bytes_give_errors_or_pixels() {
         ("argos", argos_and_huron::argos()),
         ("huron", argos_and_huron::huron()),
         ("ome", channels::stack()),
+        ("mirax", zip(&mirax::files(Positions::Compressed, "JPEG"))),
+        ("dicom", zip(&dicom::series())),
         ("jpeg", pixels::jpeg(&pixels::picture(100, 80), true)),
     ];
     let mut rng = MutationRng(7);

@@ -112,14 +112,12 @@ fn a_jpeg_2000_image_may_lack_its_end_marker_but_not_its_data() {
 fn unsupported_slide_formats_are_named() {
     let mut olympus = FILE.write(&[small()]);
     olympus[8..12].copy_from_slice(b"\x18\0IS");
-    let dicom = [&[0; 128], b"DICM\x02\0\x02\0UI\x1e\x001.2.840.10008.5.1.4.1.1.77.1.6".as_slice()].concat();
     for (head, name) in [
         (b"ZISRAWFILE\0\0\0\0\0\0".as_slice(), "Zeiss CZI"),
         (&olympus, "Olympus VSI"),
         (b"\xef\xbb\xbf[Virtual Microscope Specimen]\r\n", "Hamamatsu VMS"),
         (b"<DataObject ObjectType=\"DPUfsImport\">", "Philips iSyntax"),
         (b"SQLite format 3\0", "Sakura SVSLIDE"),
-        (&dicom, "DICOM"),
     ] {
         let error = Slide::open(Arc::new(head.to_vec())).unwrap_err().to_string();
         assert!(error.contains(name), "{error}");

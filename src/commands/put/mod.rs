@@ -14,7 +14,7 @@ pub(in crate::commands) use folder::{FolderOptions, FolderUpload, store_folder};
 pub(in crate::commands) use keys_from_file_names::{clean_key, sanitise_name};
 pub(in crate::commands) use storage_options::StorageArgs;
 
-use super::{Context, replication_wait};
+use super::{Context, replication_wait, slide_files::SlideFiles};
 use crate::{
     failure::{Interrupted, OutcomeCounter, WrongUsage},
     progress::Progress,
@@ -23,7 +23,7 @@ use crate::{
 use anyhow::Context as _;
 use clap::Args;
 use local_node::{Linkable, LocalNode};
-use microtome_client::{FileKey, FileSource, Journal, Source as _};
+use microtome_client::{FileKey, FileSource, Journal, Source};
 use microtome_proto::{
     CaseId,
     material::{CreateMaterial, Material},
@@ -38,7 +38,8 @@ use upload::FileUpload;
 /// Uploads files.
 #[derive(Debug, Default, Args)]
 pub(crate) struct PutArgs {
-    /// Files or folders to upload; folders are uploaded recursively and require --space or --case
+    /// Files or folders to upload; folders are uploaded recursively and require --space or --case. An .mrxs file with
+    /// its folder, or the folder of a DICOM slide, is stored as one ZIP file
     #[arg(required = true, value_name = "FILE")]
     files: Vec<PathBuf>,
     /// Media type of the files; by default inferred from their names
@@ -91,10 +92,11 @@ pub(crate) async fn run(context: &Context, options: PutArgs) -> anyhow::Result<(
 
 /// Uploads one file or folder and prints the result.
 async fn store(context: &Context, options: &PutArgs, path: &Path, interrupt: &mut Signal) -> anyhow::Result<()> {
-    if path.is_dir() {
+    let slide = SlideFiles::find(path)?;
+    if slide.is_none() && path.is_dir() {
         return Box::pin(folder::run(context, options, path, interrupt)).await;
     }
-    let mut material = put_or_interrupt(context, options, path, interrupt).await?;
+    let mut material = put_or_interrupt(context, options, path, slide, interrupt).await?;
     if options.wait {
         material = tokio::select! {
             whole = replication_wait::wait_for_replicas(&context.client, &material, || Ok(())) => whole?,
@@ -124,18 +126,19 @@ pub(super) async fn upload_file_into(
     case: Option<&CaseId>,
 ) -> anyhow::Result<Material> {
     let options = PutArgs { space: space.map(str::to_owned), store: StorageArgs::of_case(case), ..PutArgs::default() };
-    put_or_interrupt(context, &options, path, &mut signal(SignalKind::interrupt())?).await
+    put_or_interrupt(context, &options, path, None, &mut signal(SignalKind::interrupt())?).await
 }
 
+/// Uploads `slide` if `path` belongs to one of several files, and otherwise the file itself.
 async fn put_or_interrupt(
     context: &Context,
     options: &PutArgs,
     path: &Path,
+    slide: Option<SlideFiles>,
     interrupt: &mut Signal,
 ) -> anyhow::Result<Material> {
-    let source = Arc::new(FileSource::open(path)?);
-    let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
-    let progress = Progress::of_bytes(&name, source.size());
+    let file_name = || path.file_name().unwrap_or_default().to_string_lossy().into_owned();
+    let (name, is_one_file) = (slide.as_ref().map_or_else(file_name, SlideFiles::file_name), slide.is_none());
     let key = options.key.clone().map(|key| if key.ends_with('/') { format!("{key}{name}") } else { key });
     // An upload is only resumed for the same destination.
     let destination = [&options.space, &key].map(|part| part.as_deref().unwrap_or_default());
@@ -143,7 +146,14 @@ async fn put_or_interrupt(
         if destination.concat().is_empty() { String::new() } else { format!(" {}", destination.join("/")) };
     let private = if options.private { " private" } else { "" };
     let case = options.store.case.as_ref().map(|case| format!(" {case}")).unwrap_or_default();
-    let file = FileKey::of(&source, &format!("{}{destination}{case}{private}", context.named_servers))?;
+    let destination = format!("{}{destination}{case}{private}", context.named_servers);
+    let (file, source): (_, Arc<dyn Source>) = if let Some(slide) = slide {
+        (slide.journal_key(&destination), Arc::new(slide))
+    } else {
+        let source = FileSource::open(path)?;
+        (FileKey::of(&source, &destination)?, Arc::new(source))
+    };
+    let progress = Progress::of_bytes(&name, source.size());
     let new = options.store.apply(CreateMaterial {
         name: name.clone(),
         media_type: options.media_type.clone(),
@@ -162,7 +172,7 @@ async fn put_or_interrupt(
         once: options.once,
         source,
         unfinished: Journal::of_user().map(|journal| (journal, file)),
-        linkable: local_node.as_ref().map(|node| Linkable { node, path }),
+        linkable: local_node.as_ref().filter(|_| is_one_file).map(|node| Linkable { node, path }),
         progress: &|sent| progress.set(sent),
     };
     tokio::select! {

@@ -1,6 +1,7 @@
 //! A TIFF writer for tests, based on the specification and independent of the reader.
 #![allow(dead_code, unreachable_pub, clippy::unwrap_used, clippy::expect_used, clippy::panic, clippy::print_stderr)]
 
+pub mod archives;
 pub mod jpeg2000;
 pub mod memory_and_cpu_usage;
 pub mod pixels;

@@ -1,0 +1,127 @@
+//! MIRAX and DICOM slides on the command line. The tests of the crate `slide` cover the formats' variants.
+
+use crate::support::harness::{Cluster, noise};
+use microtome_slide::{Rgb, encode};
+use std::{fs, path::Path, process::Command};
+
+const SIDE: u16 = 32;
+
+fn pixels() -> Vec<u8> {
+    noise(usize::from(SIDE).pow(2) * 3, 1)
+}
+
+/// Writes `a.mrxs` and its folder, with one level of one image.
+fn write_mirax(folder: &Path) {
+    let image = encode::png(&Rgb { width: SIDE.into(), height: SIDE.into(), data: pixels() }).unwrap();
+    let settings = format!(
+        "[GENERAL]\nSLIDE_ID=one\nIMAGENUMBER_X=1\nIMAGENUMBER_Y=1\n[DATAFILE]\nFILE_COUNT=1\nFILE_0=Data0000.dat\n\
+         [HIERARCHICAL]\nINDEXFILE=Index.dat\nHIER_COUNT=1\nHIER_0_NAME=Slide zoom level\nHIER_0_COUNT=1\n\
+         HIER_0_VAL_0_SECTION=LEVEL\nNONHIER_COUNT=0\n[LEVEL]\nIMAGE_CONCAT_FACTOR=0\nOVERLAP_X=0\nOVERLAP_Y=0\n\
+         IMAGE_FILL_COLOR_BGR=0\nDIGITIZER_WIDTH={SIDE}\nDIGITIZER_HEIGHT={SIDE}\nIMAGE_FORMAT=PNG\n"
+    );
+    // Offsets of the tables, the level's empty first page, and a page with the image.
+    let words = [16, 0, 20, 0, 28, 1, 0, 0, 0, image.len() as u32, 0];
+    let index: Vec<u8> = b"01.02one".iter().copied().chain(words.into_iter().flat_map(u32::to_le_bytes)).collect();
+    fs::create_dir(folder.join("a")).unwrap();
+    fs::write(folder.join("a.mrxs"), &image).unwrap();
+    fs::write(folder.join("a/Data0000.dat"), &image).unwrap();
+    fs::write(folder.join("a/Index.dat"), index).unwrap();
+    fs::write(folder.join("a/Slidedat.ini"), settings).unwrap();
+    fs::write(folder.join("a/Thumbs.db"), "not a part of the slide").unwrap();
+}
+
+/// A DICOM file with one uncompressed frame.
+fn dicom(class: &str, kind: &str) -> Vec<u8> {
+    let (side, matrix) = (SIDE.to_le_bytes(), u32::from(SIDE).to_le_bytes());
+    let (image_type, instance) = (format!("ORIGINAL\\PRIMARY\\{kind}\\NONE"), format!("1.2.{}", kind.len()));
+    let elements: [(u16, u16, &str, &[u8]); 15] = [
+        (2, 2, "UI", class.as_bytes()),
+        (2, 0x10, "UI", b"1.2.840.10008.1.2.1"),
+        (8, 8, "CS", image_type.as_bytes()),
+        (8, 0x16, "UI", class.as_bytes()),
+        (8, 0x18, "UI", instance.as_bytes()),
+        (0x20, 0x9311, "CS", b"TILED_FULL"),
+        (0x28, 2, "US", &[3, 0]),
+        (0x28, 4, "CS", b"RGB"),
+        (0x28, 8, "IS", b"1"),
+        (0x28, 0x10, "US", &side),
+        (0x28, 0x11, "US", &side),
+        (0x28, 0x100, "US", &[8, 0]),
+        (0x48, 6, "UL", &matrix),
+        (0x48, 7, "UL", &matrix),
+        (0x7fe0, 0x10, "OB", &pixels()),
+    ];
+    let mut file = [&[0; 128][..], b"DICM"].concat();
+    for (group, element, form, value) in elements {
+        let len = value.len().next_multiple_of(2);
+        file.extend([&group.to_le_bytes(), &element.to_le_bytes(), form.as_bytes()].concat());
+        match form {
+            "OB" => file.extend([0, 0].into_iter().chain((len as u32).to_le_bytes())),
+            _ => file.extend((len as u16).to_le_bytes()),
+        }
+        file.extend(value.iter().chain(&[0]).take(len));
+    }
+    file
+}
+
+fn write_dicom(folder: &Path, class: &str) {
+    fs::create_dir(folder).unwrap();
+    fs::write(folder.join("label"), dicom(class, "LABEL")).unwrap();
+    fs::write(folder.join("level.dcm"), dicom(class, "VOLUME")).unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_slide_is_stored_as_one_archive_and_read_in_place() {
+    let cluster = Cluster::start(1, 1).await;
+    let (folder, server) = (cluster.dir.path(), &cluster.coordinators[0].url);
+    write_mirax(folder);
+    write_dicom(&folder.join("series"), "1.2.840.10008.5.1.4.1.1.77.1.6");
+    let mirax = ["a.mrxs", "a/Data0000.dat", "a/Index.dat", "a/Slidedat.ini"];
+    for (path, name, files) in
+        [("a.mrxs", "a.mrxs.zip", &mirax[..]), ("series/", "series.zip", &["series/label", "series/level.dcm"])]
+    {
+        let stored = cluster.command_json(&["put", path]);
+        assert_eq!(stored["name"], name);
+        assert_eq!(cluster.command_json(&["put", path, "--once"])["id"], stored["id"]);
+        let id = stored["id"].as_str().unwrap();
+        let region = format!("{server}/regions/{id}?level=0&x=0&y=0&w={SIDE}&h={SIDE}&format=raw");
+        assert_eq!(cluster.get(&region).await, pixels(), "{path}");
+        let local = cluster.command(&["slide", "region", path, "0", "0", "0", "32", "32", "--format=raw", "-o-"]);
+        assert_eq!(local.stdout, pixels(), "{local:?}");
+
+        assert!(cluster.command(&["get", id]).status.success());
+        let unpack = Command::new("python3").args(["-m", "zipfile", "-e", name, "out"]).current_dir(folder).status();
+        assert!(unpack.unwrap().success());
+        for file in files {
+            assert_eq!(fs::read(folder.join("out").join(file)).unwrap(), fs::read(folder.join(file)).unwrap());
+        }
+    }
+    assert!(!folder.join("out/a/Thumbs.db").exists());
+
+    // Computed tomography is not a slide.
+    write_dicom(&folder.join("ct"), "1.2.840.10008.5.1.4.1.1.2");
+    assert_eq!(cluster.command_json(&["put", "ct", "--space", "lab"])["stored"], 2);
+
+    fs::remove_file(folder.join("a/Data0000.dat")).unwrap();
+    let incomplete = cluster.command(&["put", "a.mrxs"]);
+    assert_eq!(incomplete.status.code(), Some(1));
+    assert!(String::from_utf8_lossy(&incomplete.stderr).contains("lacks Data0000.dat"), "{incomplete:?}");
+
+    fs::remove_dir_all(folder.join("a")).unwrap();
+    let preview = cluster.command(&["put", "a.mrxs"]);
+    assert!(preview.status.success());
+    assert!(String::from_utf8_lossy(&preview.stderr).contains("its folder a is missing"), "{preview:?}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_slide_command_selects_and_returns_stored_values() {
+    let cluster = Cluster::start(1, 0).await;
+    write_mirax(cluster.dir.path());
+    let region = |flags: &[&str]| {
+        cluster.command(&[&["slide", "region", "a.mrxs", "0", "0", "0", "32", "32", "-o-"], flags].concat())
+    };
+    let values: Vec<u8> = pixels().into_iter().flat_map(|value| [value, 0]).collect();
+    assert_eq!(region(&["--format=raw", "--bits=16", "--z=0"]).stdout, values);
+    let missing = region(&["--format=raw", "--z=1"]);
+    assert!(String::from_utf8_lossy(&missing.stderr).contains("focal plane"), "{missing:?}");
+}
