@@ -1,7 +1,7 @@
 //! Searches cases by their own fields and those of their slides.
 
 use super::{
-    index::{IndexedMaterial, VisibleCase, VisibleIndex, is_in_period},
+    index::{VisibleCase, VisibleIndex, is_in_period},
     materials,
     ranking::Ranking,
     word_matching::{MissingWords, SearchWords, begins_with_case, fold_parameter},
@@ -16,7 +16,7 @@ use crate::core::{
 use microtome_proto::{
     CaseId, MaterialId, Timestamp,
     limits::CASE_PREVIEW_SLIDES_MAX,
-    search::{CaseSearch, FoundCase, MaterialKind, SearchPage},
+    search::{CaseSearch, FoundCase, SearchPage},
 };
 
 pub(crate) struct MatchingCase<'a> {
@@ -57,8 +57,9 @@ pub(crate) fn find<'a>(
         place_on_page[*position] = Some(previews.len());
         previews.push(Ranking::new(CASE_PREVIEW_SLIDES_MAX, None)?);
     }
-    for (case, id, slide) in slides_in_cases(index) {
-        if let Some(place) = place_on_page[case] {
+    for group in &index.groups {
+        let Some(place) = group.case.and_then(|case| place_on_page[case]) else { continue };
+        for (id, slide) in group.members.slides() {
             previews[place].add((&slide.text, slide.sequence.into()), id);
         }
     }
@@ -87,25 +88,18 @@ fn candidates(index: &VisibleIndex<'_>, search: &CaseSearch) -> Result<Vec<Optio
         })
     };
     let mut candidates: Vec<_> = index.cases.iter().map(candidate).collect();
-    let by_person: Vec<_> =
-        index.groups.iter().map(|group| group.as_ref().is_some_and(|group| group.sender.contains(&person))).collect();
-    for (case, _, slide) in slides_in_cases(index) {
-        if let Some(candidate) = &mut candidates[case] {
-            candidate.missing = words.missing_in(&slide.text, candidate.missing);
-            candidate.has_person |= by_person[slide.group];
-            candidate.is_in_period |= is_in_period(slide.created_at, search.from, search.before);
-            candidate.active_at = candidate.active_at.max(slide.created_at);
+    for group in &index.groups {
+        if let Some(candidate) = group.case.and_then(|case| candidates[case].as_mut())
+            && let Some(slides) = group.members.summary()
+        {
+            candidate.missing = words.missing_in(&slides.texts, candidate.missing);
+            candidate.has_person |= group.sender.contains(&person);
+            candidate.is_in_period = candidate.is_in_period
+                || group.members.slides().any(|(_, slide)| is_in_period(slide.created_at, search.from, search.before));
+            candidate.active_at = candidate.active_at.max(slides.newest);
         }
     }
     Ok(candidates)
-}
-
-/// Yields each visible slide that is in a case, with the position of that case.
-fn slides_in_cases<'a>(
-    index: &'a VisibleIndex<'_>,
-) -> impl Iterator<Item = (usize, &'a MaterialId, &'a IndexedMaterial)> {
-    let slides = index.materials.iter().filter(|(_, slide)| slide.kind == MaterialKind::Slide && !slide.is_trashed);
-    slides.filter_map(|(id, slide)| Some((index.groups[slide.group].as_ref()?.case?, id, slide)))
 }
 
 pub(crate) fn is_read(view: &dyn StateReader, case: &CaseId, reader: &str) -> Result<bool, StateError> {

@@ -1,13 +1,15 @@
 //! The searchable fields of all materials and cases.
 
-use super::word_matching::fold;
+use super::{
+    material_group::{IndexedMaterial, MaterialGroup},
+    word_matching::fold,
+};
 use crate::core::{
     access::{Principal, Rights, owner_name, subject_name},
     accounts::records::{CaseRecord, Cases},
     materials::records::{MaterialRecord, Materials},
     state::reader::{StateError, StateReader, Table as _, decode_record},
 };
-use indexmap::IndexMap;
 use microtome_proto::{
     CaseId, MaterialId, TeamId, Timestamp,
     account::TeamRole,
@@ -15,19 +17,19 @@ use microtome_proto::{
     media_type,
     search::MaterialKind,
 };
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 
 /// The tables that the index is derived from.
 pub(crate) const SOURCE_TABLES: [u8; 2] = [Cases::TAG, Materials::TAG];
 
 #[derive(Default)]
 pub(crate) struct SearchIndex {
-    /// In one array, which is scanned several times faster than a tree.
-    materials: IndexMap<MaterialId, IndexedMaterial>,
+    groups: Vec<MaterialGroup>,
+    /// Positions in `groups`. A search checks permissions once for each group.
+    by_access: BTreeMap<AccessGroup, usize>,
+    by_material: HashMap<MaterialId, usize>,
     /// Names and descriptions are folded.
     cases: BTreeMap<CaseId, CaseRecord>,
-    /// Numbers the groups from 0. A search checks permissions once for each group.
-    groups: BTreeMap<AccessGroup, usize>,
 }
 
 /// The fields of a material that decide who may read it.
@@ -38,24 +40,12 @@ struct AccessGroup {
     owner: Option<Owner>,
 }
 
-pub(super) struct IndexedMaterial {
-    /// Folded name and barcode.
-    pub(super) text: Box<str>,
-    pub(super) group: usize,
-    pub(super) sequence: u64,
-    pub(super) created_at: Timestamp,
-    pub(super) last_use: Timestamp,
-    pub(super) kind: MaterialKind,
-    pub(super) is_trashed: bool,
-}
-
 /// The part of the index that one caller may read. Searching it needs no access to the cluster state.
 pub(crate) struct VisibleIndex<'a> {
-    pub(super) materials: &'a IndexMap<MaterialId, IndexedMaterial>,
     /// In the order of their ids.
     pub(super) cases: Vec<VisibleCase<'a>>,
-    /// By group number. `None` if the caller may not read the group.
-    pub(super) groups: Vec<Option<VisibleGroup>>,
+    /// In the order of their cases.
+    pub(super) groups: Vec<VisibleGroup<'a>>,
 }
 
 pub(super) struct VisibleCase<'a> {
@@ -66,8 +56,8 @@ pub(super) struct VisibleCase<'a> {
     role: TeamRole,
 }
 
-#[derive(Clone)]
-pub(super) struct VisibleGroup {
+pub(super) struct VisibleGroup<'a> {
+    pub(super) members: &'a MaterialGroup,
     /// Position in [`VisibleIndex::cases`].
     pub(super) case: Option<usize>,
     /// Folded name of the owner.
@@ -80,9 +70,13 @@ impl SearchIndex {
     pub(crate) fn update(&mut self, key: &[u8], record: Option<&[u8]>) -> Result<(), StateError> {
         if let Some(id) = key.strip_prefix(&[Materials::TAG]).and_then(Materials::decode) {
             let record = record.map(|bytes| decode_record::<Materials>(key, bytes)).transpose()?;
-            match record.filter(|record| !record.is_deleted() && !record.is_partial() && record.package_of.is_none()) {
-                Some(record) => self.insert_material(id, record),
-                None => drop(self.materials.swap_remove(&id)),
+            if let Some(group) = self.by_material.remove(&id) {
+                self.groups[group].remove(&id);
+            }
+            let is_listed =
+                |record: &MaterialRecord| !record.is_deleted() && !record.is_partial() && record.package_of.is_none();
+            if let Some(record) = record.filter(is_listed) {
+                self.insert_material(id, record);
             }
         } else if let Some(id) = key.strip_prefix(&[Cases::TAG]).and_then(Cases::decode) {
             let record = record.map(|bytes| decode_record::<Cases>(key, bytes)).transpose()?;
@@ -102,19 +96,23 @@ impl SearchIndex {
             Some(Content::Slide { barcode: Some(barcode) }) => fold(&format!("{}\n{barcode}", record.spec.name)),
             _ => fold(&record.spec.name),
         };
-        let (kind, last_use, next_group) = (kind_of(&record), record.last_use(), self.groups.len());
-        let group =
+        let (kind, last_use) = (kind_of(&record), record.last_use());
+        let access =
             AccessGroup { case: record.spec.terms.case, space: record.spec.terms.space, owner: record.spec.owner };
         let material = IndexedMaterial {
             text: text.into(),
-            group: *self.groups.entry(group).or_insert(next_group),
             sequence: record.sequence,
             created_at: record.created_at,
             last_use,
             kind,
             is_trashed: record.trashed_until.is_some(),
         };
-        self.materials.insert(id, material);
+        let group = *self.by_access.entry(access).or_insert_with(|| {
+            self.groups.push(MaterialGroup::default());
+            self.groups.len() - 1
+        });
+        self.by_material.insert(id.clone(), group);
+        self.groups[group].insert(id, material);
     }
 
     /// Looks up the caller's current permissions and the current names of people.
@@ -132,8 +130,8 @@ impl SearchIndex {
                 cases.push(VisibleCase { id, folded, creator, role });
             }
         }
-        let mut groups = vec![None; self.groups.len()];
-        for (group, number) in &self.groups {
+        let mut groups = Vec::new();
+        for (group, number) in &self.by_access {
             let owner = group.owner.as_ref();
             let case = group.case.as_ref().and_then(|id| cases.binary_search_by_key(&id, |case| case.id).ok());
             let rights = match group.case {
@@ -142,10 +140,10 @@ impl SearchIndex {
             };
             if rights.read {
                 let sender = cached(&mut senders, owner, || Ok(fold(&owner_name(view, owner)?.unwrap_or_default())))?;
-                groups[*number] = Some(VisibleGroup { case, sender, rights });
+                groups.push(VisibleGroup { members: &self.groups[*number], case, sender, rights });
             }
         }
-        Ok(VisibleIndex { materials: &self.materials, cases, groups })
+        Ok(VisibleIndex { cases, groups })
     }
 }
 

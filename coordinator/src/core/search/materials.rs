@@ -24,7 +24,7 @@ pub(crate) fn find<'a>(
 ) -> Result<SearchPage<&'a MaterialId>, PresentError> {
     let (words, sender) = (SearchWords::parse(search.q.as_deref())?, fold_parameter(search.sender.as_deref())?);
     let in_trash = search.trashed.unwrap_or(false);
-    let match_group = |group: &'a VisibleGroup| {
+    let match_group = |group: &'a VisibleGroup<'_>| {
         let case = group.case.map(|case| &index.cases[case]);
         let case_name = case.map_or("", |case| &case.folded.name);
         let is_match = (!in_trash || group.rights.delete)
@@ -32,28 +32,28 @@ pub(crate) fn find<'a>(
             && search.in_case.is_none_or(|in_case| in_case == case.is_some())
             && group.sender.contains(&sender);
         let missing = words.missing_in(case_name, words.missing_in(&group.sender, words.all()));
-        is_match.then_some((case_name, group.sender.as_str(), missing))
+        is_match.then_some((group.members, case_name, group.sender.as_str(), missing))
     };
-    let groups: Vec<_> = index.groups.iter().map(|group| group.as_ref().and_then(match_group)).collect();
     let mut ranking = Ranking::new(limit(search.limit)?, search.cursor.as_deref())?;
     // The newest are mostly last, so the default order finds its page at once.
-    for (id, material) in index.materials.iter().rev() {
-        if let Some((case_name, sender, missing)) = groups[material.group]
-            && material.is_trashed == in_trash
-            && search.kind.is_none_or(|kind| kind == material.kind)
-            && is_in_period(material.created_at, search.from, search.before)
-            && search.unused_since.is_none_or(|since| material.last_use < since)
-            && words.missing_in(&material.text, missing) == 0
-        {
-            let newest_first = (!material.sequence).into();
-            let key = match search.sort.unwrap_or_default() {
-                MaterialOrder::Newest => ("", newest_first),
-                MaterialOrder::Oldest => ("", material.sequence.into()),
-                MaterialOrder::Name => (&*material.text, newest_first),
-                MaterialOrder::Case => (case_name, newest_first),
-                MaterialOrder::Sender => (sender, newest_first),
-            };
-            ranking.add(key, id);
+    for (members, case_name, sender, missing) in index.groups.iter().rev().filter_map(match_group) {
+        for (id, material) in members.materials().rev() {
+            if material.is_trashed == in_trash
+                && search.kind.is_none_or(|kind| kind == material.kind)
+                && is_in_period(material.created_at, search.from, search.before)
+                && search.unused_since.is_none_or(|since| material.last_use < since)
+                && words.missing_in(&material.text, missing) == 0
+            {
+                let newest_first = (!material.sequence).into();
+                let key = match search.sort.unwrap_or_default() {
+                    MaterialOrder::Newest => ("", newest_first),
+                    MaterialOrder::Oldest => ("", material.sequence.into()),
+                    MaterialOrder::Name => (&*material.text, newest_first),
+                    MaterialOrder::Case => (case_name, newest_first),
+                    MaterialOrder::Sender => (sender, newest_first),
+                };
+                ranking.add(key, id);
+            }
         }
     }
     Ok(ranking.into_page())

@@ -5,6 +5,7 @@
 
 pub(crate) mod cases;
 pub(crate) mod index;
+mod material_group;
 pub(crate) mod materials;
 mod ranking;
 mod word_matching;
