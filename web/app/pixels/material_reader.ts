@@ -52,6 +52,12 @@ export class MaterialSource {
     return this.read(path, async (response) => decode(await response.blob()), signal, timeouts);
   }
 
+  /** Like `image`, but decodes outside the page's thread, which keeps panning smooth. */
+  async bitmap(path: string, signal: AbortSignal, timeouts = DEFAULT_TIMEOUTS): Promise<ImageBitmap> {
+    const readBody = async (response: Response): Promise<ImageBitmap> => createImageBitmap(await response.blob()).catch(() => Promise.reject(undecodable()));
+    return this.read(path, readBody, signal, timeouts);
+  }
+
   private async read<T>(
     path: string,
     readBody: (response: Response) => Promise<T>,
@@ -108,9 +114,13 @@ function decode(blob: Blob): Promise<HTMLImageElement> {
     };
     image.onerror = () => {
       URL.revokeObjectURL(url);
-      const remedy = "Trying another replica. If all fail, this part of the slide is damaged.";
-      reject(new Problem(502, "undecodable", "The image is damaged", "the data cannot be decoded", remedy));
+      reject(undecodable());
     };
     image.src = url;
   });
+}
+
+function undecodable(): Problem {
+  const remedy = "Trying another replica. If all fail, this part of the slide is damaged.";
+  return new Problem(502, "undecodable", "The image is damaged", "the data cannot be decoded", remedy);
 }

@@ -83,8 +83,8 @@ export class SlideTileSource extends OpenSeadragon.TileSource {
     const abort = new AbortController();
     job.userData.abort = abort;
     const isSlow = this.pyramid[this.apiLevel(job.tile.level)]?.isSlow;
-    this.source.image(job.src, abort.signal, isSlow ? RENDER_TIMEOUTS : DEFAULT_TIMEOUTS).then(
-      (image) => job.finish(image, null, "image"),
+    this.source.bitmap(job.src, abort.signal, isSlow ? RENDER_TIMEOUTS : DEFAULT_TIMEOUTS).then(
+      (image) => job.finish(image, null, "imageBitmap"),
       (thrown: unknown) => {
         if (abort.signal.aborted) return;
         const final = thrown instanceof Problem && !thrown.retryable;

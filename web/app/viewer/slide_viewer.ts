@@ -67,7 +67,7 @@ export class SlideViewer {
       showNavigationControl: false,
       imageLoaderLimit: TILES_LOADING_MAX,
       maxImageCacheCount: TILES_CACHED_MAX,
-      maxTilesPerFrame: 8,
+      maxTilesPerFrame: 4, // More arrive together, and make single frames long.
       minPixelRatio: PIXEL_RATIO_MIN,
       timeout: TILE_TIMEOUT_MS,
       animationTime: matchMedia("(prefers-reduced-motion: reduce)").matches ? 0 : 0.6,
@@ -90,6 +90,10 @@ export class SlideViewer {
     this.osd.addHandler("open", () => this.opened());
     for (const event of ["update-viewport", "animation-finish"] as const) this.osd.addHandler(event, () => this.notify());
     this.osd.addHandler("viewport-change", () => this.limitZoom());
+    // Without a graphics card, interpolation takes most of a frame. It is not missed while the slide moves.
+    const interpolate = (isOn: boolean): void => void (this.osd.drawer.getType() === "canvas" && this.osd.drawer.setImageSmoothingEnabled(isOn));
+    this.osd.addHandler("animation-start", () => interpolate(false));
+    this.osd.addHandler("animation-finish", () => interpolate(true));
     this.retry = new TileRetry(this.osd);
     this.colours = new SlideColours(this.osd);
     this.gestures = new Gestures(this.osd, () => this.slide?.width ?? 1);

@@ -186,7 +186,7 @@ test("tiles that fail to load or draw are retried while the view is idle", async
     const { drawImage } = CanvasRenderingContext2D.prototype as { drawImage: (...args: unknown[]) => void };
     window.injectedFailures = 0;
     CanvasRenderingContext2D.prototype.drawImage = function spoil(...args: unknown[]): void {
-      if (window.injectedFailures < 6 && args[0] instanceof HTMLImageElement && !this.canvas.isConnected) {
+      if (window.injectedFailures < 6 && args[0] instanceof ImageBitmap && !this.canvas.isConnected) {
         window.injectedFailures += 1;
         throw new DOMException("no memory for a picture", "InvalidStateError");
       }
