@@ -20,7 +20,7 @@ impl PixelEngine {
         let read = self.processors.run(move || sample(&Slide::open(Arc::new(BlockingReader(blob)))?)).await?;
         // The file itself is a JPEG preview, which opens.
         if matches!(read, Ok(Content::Slide { .. })) && extension(&name) == "mrxs" {
-            let reason = "This is only the preview of a MIRAX slide. Upload it with its folder, as an uncompressed ZIP file or with 'microtome put'.";
+            let reason = "This is only the preview of a MIRAX slide. Drop it onto the page together with its folder, or use 'microtome put'.";
             return Ok(Content::Unreadable {
                 reason: reason.to_owned(),
                 detail: "a 3DHISTECH MRXS without its folder".to_owned(),

@@ -38,5 +38,5 @@ export function stainOf({ name, metadata = {} }: Pick<Material, "name" | "metada
 
 /** Without the file's extension. */
 function words(name: string): string[] {
-  return name.replace(/\.[a-z]+$/i, "").match(/[\p{L}\p{M}\p{N}]+/gu) ?? [];
+  return name.replace(/(\.mrxs)?\.[a-z]+$/i, "").match(/[\p{L}\p{M}\p{N}]+/gu) ?? [];
 }

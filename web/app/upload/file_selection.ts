@@ -2,6 +2,7 @@
 
 import { h, setVisible, setText } from "../dom.ts";
 import { icon } from "../icons.ts";
+import { packSlides } from "./slide_folders.ts";
 
 /**
  * Accepts files dropped anywhere on the page, and reports the case under the pointer. Returns the overlay shown during a
@@ -42,10 +43,10 @@ export function createDropZone(onFiles: (files: File[], caseId?: string) => void
     highlight();
     setVisible(overlay, false);
     const items = [...(event.dataTransfer?.items ?? [])];
-    const folders = items.filter((item) => item.webkitGetAsEntry()?.isDirectory).length;
+    const folders = items.map((item) => item.webkitGetAsEntry()).filter((entry): entry is FileSystemDirectoryEntry => entry?.isDirectory === true);
     const files = items.flatMap((item) => (item.webkitGetAsEntry()?.isDirectory ? [] : (item.getAsFile() ?? [])));
-    if (folders > 0) warn("Folders cannot be uploaded here. Drop the files inside instead.");
-    if (files.length > 0) onFiles(files, caseUnder(event)?.dataset["case"]);
+    const caseId = caseUnder(event)?.dataset["case"];
+    void packSlides(files, folders, warn).then((packed) => packed.length > 0 && onFiles(packed, caseId));
   });
   return overlay;
 }

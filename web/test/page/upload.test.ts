@@ -1,9 +1,9 @@
 // Browser tests of uploads: dropping, pausing, and resuming after a reload.
 
 import assert from "node:assert/strict";
-import type { ChildProcess } from "node:child_process";
+import { type ChildProcess, execFileSync } from "node:child_process";
 import { createCipheriv } from "node:crypto";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
@@ -12,6 +12,7 @@ import type { Material } from "../../app/api/types.ts";
 import { launchBrowser } from "./browser.ts";
 import { Demo } from "./demo.ts";
 import { TIMEOUT_MS, screenshot, waitForTissue } from "./canvas_and_tile_checks.ts";
+import { writeMirax } from "./mirax_generator.ts";
 import { UppyPage } from "./uppy_server.ts";
 
 const CANVAS = ".canvas .openseadragon-canvas canvas";
@@ -219,6 +220,32 @@ test("Uppy resumes automatically after a node restart", async () => {
     uppy.stop();
     restarted?.kill("SIGTERM");
   }
+});
+
+test("a MIRAX slide is dropped with its folder, and other folders are refused", async () => {
+  const bytes = async (path: string): Promise<Buffer> => Buffer.from(await (await fetch(`${demo.server}${path}`)).arrayBuffer());
+  const region = (id: string, format: string): Promise<Buffer> => bytes(`/regions/${id}?level=0&x=0&y=0&w=512&h=512&format=${format}`);
+  const name = `Präparat ${"x".repeat(100)}`;
+  const [slide, other] = [join(folder, name), join(folder, "Holidays")];
+  writeMirax(slide, await region(demo.material.id, "png"), 512);
+  mkdirSync(other);
+  await throttleUpload(-1);
+  await page.goto(demo.server);
+  const dropPaths = async (...files: string[]): Promise<void> => {
+    const data = { items: [], files, dragOperationsMask: 1 };
+    for (const type of ["dragEnter", "dragOver", "drop"] as const) await network.send("Input.dispatchDragEvent", { type, x: 700, y: 800, data });
+  };
+  await page.locator("a[href^='/view/']").first().waitFor();
+  await dropPaths(other);
+  await page.getByText("Holidays is not the folder of a MIRAX or DICOM slide").waitFor();
+  await dropPaths(`${slide}.mrxs`, slide);
+  await page.waitForURL(/\/view\//);
+  await page.getByText("MIRAX", { exact: true }).waitFor({ state: "attached" });
+  const id = new URL(page.url()).pathname.split("/").at(-1) ?? "";
+  assert.equal((await material(id))?.name, `${name}.mrxs.tar`);
+  assert.ok((await region(id, "raw")).equals(await region(demo.material.id, "raw")));
+  execFileSync("tar", ["-xf", "-", "-C", other], { input: await bytes(`/v1/materials/${id}/file`) });
+  for (const path of [`${name}.mrxs`, `${name}/Index.dat`]) assert.deepEqual(readFileSync(join(other, path)), readFileSync(join(folder, path)));
 });
 
 test("no script errors occurred", () => {
