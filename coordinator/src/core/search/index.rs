@@ -10,6 +10,7 @@ use crate::core::{
     materials::records::{MaterialRecord, Materials},
     state::reader::{StateError, StateReader, Table as _, decode_record},
 };
+use indexmap::IndexMap;
 use microtome_proto::{
     CaseId, MaterialId, TeamId, Timestamp,
     account::TeamRole,
@@ -17,7 +18,7 @@ use microtome_proto::{
     media_type,
     search::MaterialKind,
 };
-use std::collections::{BTreeMap, HashMap};
+use std::collections::BTreeMap;
 
 /// The tables that the index is derived from.
 pub(crate) const SOURCE_TABLES: [u8; 2] = [Cases::TAG, Materials::TAG];
@@ -27,7 +28,7 @@ pub(crate) struct SearchIndex {
     groups: Vec<MaterialGroup>,
     /// Positions in `groups`. A search checks permissions once for each group.
     by_access: BTreeMap<AccessGroup, usize>,
-    by_material: HashMap<MaterialId, usize>,
+    by_material: IndexMap<MaterialId, usize>,
     /// Names and descriptions are folded.
     cases: BTreeMap<CaseId, CaseRecord>,
 }
@@ -70,7 +71,7 @@ impl SearchIndex {
     pub(crate) fn update(&mut self, key: &[u8], record: Option<&[u8]>) -> Result<(), StateError> {
         if let Some(id) = key.strip_prefix(&[Materials::TAG]).and_then(Materials::decode) {
             let record = record.map(|bytes| decode_record::<Materials>(key, bytes)).transpose()?;
-            if let Some(group) = self.by_material.remove(&id) {
+            if let Some(group) = self.by_material.swap_remove(&id) {
                 self.groups[group].remove(&id);
             }
             let is_listed =
