@@ -1,8 +1,11 @@
-//! Exposes the reader to other programs: `regions FILE` serves one request per line of standard input.
+//! Exposes the reader to other programs: `stdin_region_server FILE` serves one request per line of standard input.
 //!
 //! ```text
 //! info                                        slide metadata as JSON
 //! region X Y LEVEL WIDTH HEIGHT               as Slide::region, raw RGB
+//! samples X Y LEVEL WIDTH HEIGHT              as Slide::samples, little-endian
+//! select IMAGE Z T                            opens another image or plane of the file
+//! time_zoom TILE OVERLAP LEVEL COLUMNS ROWS   CPU seconds to draw these Deep Zoom tiles and encode them as JPEG
 //! image NAME                                  an associated image, raw RGB
 //! zoom TILE OVERLAP                           Deep Zoom levels as JSON; TILE 0 is the slide's own size
 //! zoom TILE OVERLAP LEVEL COLUMN ROW          a Deep Zoom tile, raw RGB
@@ -10,7 +13,8 @@
 //!
 //! Each response is a line: `ok WIDTH HEIGHT LENGTH` followed by LENGTH bytes, or `error REASON`.
 
-use microtome_slide::{FileSource, Rgb, Slide, SlideError, deep_zoom::DeepZoom};
+use microtome_slide::{FileSource, Rgb, Selection, Slide, SlideError, deep_zoom::DeepZoom, encode};
+use rustix::time::{ClockId, clock_gettime};
 use serde_json::{Value, json};
 use std::{
     error::Error,
@@ -19,13 +23,15 @@ use std::{
     sync::Arc,
 };
 
+const JPEG_QUALITY: u8 = 85;
+
 fn main() -> Result<(), Box<dyn Error>> {
-    let path = std::env::args().nth(1).ok_or("usage: regions FILE")?;
-    let slide = FileSource::open(&path).map_err(SlideError::from).and_then(|source| Slide::open(Arc::new(source)));
+    let path = std::env::args().nth(1).ok_or("usage: stdin_region_server FILE")?;
+    let mut slide = open(&path, &Selection::default());
     let mut out = io::BufWriter::new(io::stdout().lock());
     for line in io::stdin().lock().lines() {
-        let response = match &slide {
-            Ok(slide) => respond(slide, &line?).map_err(|error| error.to_string()),
+        let response = match &mut slide {
+            Ok(slide) => respond(slide, &path, &line?).map_err(|error| error.to_string()),
             Err(error) => Err(error.to_string()),
         };
         match response {
@@ -40,15 +46,41 @@ fn main() -> Result<(), Box<dyn Error>> {
     Ok(())
 }
 
+fn open(path: &str, selection: &Selection) -> Result<Slide, SlideError> {
+    Slide::open_selection(Arc::new(FileSource::open(path)?), selection)
+}
+
 /// Width, height and payload. The dimensions are 0 for text.
 type RegionResponse = (u32, u32, Vec<u8>);
 
-fn respond(slide: &Slide, line: &str) -> Result<RegionResponse, Box<dyn Error>> {
+fn respond(slide: &mut Slide, path: &str, line: &str) -> Result<RegionResponse, Box<dyn Error>> {
     let words: Vec<&str> = line.split_whitespace().collect();
     Ok(match words.as_slice() {
         ["info"] => text(&info(slide)),
         ["region", x, y, level, width, height] => {
             pixels(slide.region(x.parse()?, y.parse()?, level.parse()?, width.parse()?, height.parse()?)?)
+        }
+        ["samples", x, y, level, width, height] => {
+            let samples = slide.samples(x.parse()?, y.parse()?, level.parse()?, width.parse()?, height.parse()?)?;
+            (samples.width, samples.height, samples.to_le_bytes())
+        }
+        ["select", image, z, t] => {
+            *slide = open(
+                path,
+                &Selection { image: Some(image.parse()?), z: Some(z.parse()?), t: Some(t.parse()?), channels: None },
+            )?;
+            text(&info(slide))
+        }
+        ["time_zoom", side, overlap, level, columns, rows] => {
+            let (zoom, start) = (zoom(slide, side, overlap)?, cpu_seconds());
+            for row in 0..rows.parse()? {
+                for column in 0..columns.parse()? {
+                    let tile = zoom.tile(slide, level.parse()?, column, row)?;
+                    encode::jpeg(&tile, JPEG_QUALITY)?;
+                    tile.done();
+                }
+            }
+            text(&json!(cpu_seconds() - start))
         }
         ["image", name] => pixels(slide.associated_image(name)?),
         ["zoom", side, overlap] => text(&levels(&zoom(slide, side, overlap)?)?),
@@ -94,4 +126,9 @@ fn levels(zoom: &DeepZoom) -> Result<Value, SlideError> {
     let level = |level| Ok(json!({ "size": zoom.dimensions(level)?, "tiles": zoom.grid(level)? }));
     let levels: Result<Vec<Value>, SlideError> = (0..zoom.levels()).map(level).collect();
     Ok(json!({ "tile_size": zoom.tile_size(), "levels": levels? }))
+}
+
+fn cpu_seconds() -> f64 {
+    let time = clock_gettime(ClockId::ProcessCPUTime);
+    time.tv_sec as f64 + time.tv_nsec as f64 / 1e9
 }

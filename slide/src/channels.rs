@@ -9,7 +9,7 @@ use crate::{
 };
 use std::sync::Arc;
 
-/// Default colours, used cyclically.
+/// Default colours, used cyclically. The first three are red, green and blue.
 const COLORS: [[u8; 3]; 6] = [[255, 0, 0], [0, 255, 0], [0, 0, 255], [255, 0, 255], [0, 255, 255], [255, 255, 0]];
 const WHITE: [u8; 3] = [255; 3];
 /// More channels than this cannot be told apart by their colours.
@@ -112,6 +112,27 @@ fn by_level(channels: Vec<StoredChannel>) -> Vec<Arc<[ChannelRaster]>> {
 }
 
 impl StoredChannel {
+    /// Returns true if the image can be shown as it is stored, provided that it has no other channel.
+    pub(crate) fn is_plain(&self, is_rgb: bool) -> bool {
+        let stored = self.levels.first().map_or(8, |level| level.sample_format().bits);
+        match is_rgb {
+            // Unscaled, an RGB image that uses 12 of 16 bits would be nearly black.
+            true => stored <= 8 || self.bits() == stored,
+            false => stored <= 8 && self.color.is_none_or(|color| color == WHITE),
+        }
+    }
+
+    /// Makes a channel of each colour of an RGB image.
+    pub(crate) fn split_colors(&self) -> impl Iterator<Item = Self> {
+        ["Red", "Green", "Blue"].into_iter().enumerate().map(|(sample, color)| Self {
+            name: format!("{} {color}", self.name).trim_start().to_owned(),
+            color: Some(COLORS[sample]),
+            significant_bits: self.significant_bits,
+            rgb_sample: Some(sample),
+            levels: self.levels.clone(),
+        })
+    }
+
     fn bits(&self) -> u32 {
         let stored = self.levels.first().map_or(8, |level| level.sample_format().bits);
         self.significant_bits.filter(|bits| (1..stored).contains(bits)).unwrap_or(stored)

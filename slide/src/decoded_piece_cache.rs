@@ -10,6 +10,7 @@ use crate::{
     limits::{CACHE_LEN_MAX, CONCURRENT_DECODE_PIXELS_MAX},
 };
 use std::{
+    any::Any,
     collections::HashMap,
     sync::{
         Arc, Mutex, MutexGuard, OnceLock, PoisonError,
@@ -23,8 +24,19 @@ pub(crate) struct CacheHandle {
     id: u64,
 }
 
-/// A decoded piece or its decoding error.
-type Piece = Result<Arc<Rgb>>;
+/// Decoded pixels that the cache can hold.
+pub(crate) trait DecodedPiece: Any + Send + Sync {
+    fn byte_len(&self) -> usize;
+}
+
+impl DecodedPiece for Rgb {
+    fn byte_len(&self) -> usize {
+        self.data.len()
+    }
+}
+
+/// A decoded piece with its size in bytes, or its decoding error.
+type Piece = Result<(Arc<dyn Any + Send + Sync>, usize)>;
 
 #[derive(Debug)]
 struct PieceEntry {
@@ -63,20 +75,29 @@ impl CacheHandle {
 
     /// Returns piece `number`, calling `decode` on a miss. `pixels` is its approximate size. Errors other than I/O
     /// errors are cached too.
-    pub(crate) fn get(&self, number: u64, pixels: u64, decode: impl FnOnce() -> Result<Rgb>) -> Piece {
+    pub(crate) fn get<T: DecodedPiece>(
+        &self,
+        number: u64,
+        pixels: u64,
+        decode: impl FnOnce() -> Result<T>,
+    ) -> Result<Arc<T>> {
         let key = (self.id, number);
         let piece = cache().entry(key);
         let mut decoded = false;
         let found = piece.get_or_init(|| {
             decoded = true;
             let _guard = (pixels > CONCURRENT_DECODE_PIXELS_MAX).then(|| lock(&LARGE_DECODE_LOCK));
-            decode().map(Arc::new)
+            let piece = decode()?;
+            let len = piece.byte_len();
+            Ok((Arc::new(piece), len))
         });
         if decoded {
             cache().record_and_evict(key, &piece);
         }
         match found {
-            Ok(piece) => Ok(piece.clone()),
+            Ok((piece, _)) => Arc::clone(piece)
+                .downcast()
+                .map_err(|_| std::io::Error::other("a cached piece has another type").into()),
             Err(error) => Err(clone_error(error)),
         }
     }
@@ -113,7 +134,7 @@ impl PieceCache {
         match self.entries.get_mut(&key) {
             Some(entry) if Arc::ptr_eq(&entry.piece, piece) && keep => {
                 // The minimum size also limits the number of entries.
-                let len = piece.get().and_then(|piece| piece.as_ref().ok()).map_or(0, |piece| piece.data.len());
+                let len = piece.get().and_then(|piece| piece.as_ref().ok()).map_or(0, |(_, len)| *len);
                 entry.len = len.max(64 << 10);
                 self.len += entry.len;
             }
@@ -185,7 +206,7 @@ mod tests {
         for number in 0..pieces {
             handle.get(number, 1, || Ok(Rgb::white(side, side))).unwrap();
             // Repeated use keeps the first piece cached.
-            handle.get(0, 1, || panic!("the piece was evicted")).unwrap();
+            handle.get::<Rgb>(0, 1, || panic!("the piece was evicted")).unwrap();
         }
         assert!(usage(&handle).1 <= CACHE_LEN_MAX && cache().len <= CACHE_LEN_MAX);
         let id = handle.id;
@@ -197,10 +218,10 @@ mod tests {
     fn decoding_errors_are_cached_and_io_errors_are_retried() {
         let handle = CacheHandle::new();
         let damaged = || Err(SlideError::Damaged("torn".into()));
-        assert!(handle.get(0, 1, damaged).unwrap_err().to_string().contains("torn"));
-        assert!(handle.get(0, 1, || panic!("tried again")).unwrap_err().to_string().contains("torn"));
+        assert!(handle.get::<Rgb>(0, 1, damaged).unwrap_err().to_string().contains("torn"));
+        assert!(handle.get::<Rgb>(0, 1, || panic!("tried again")).unwrap_err().to_string().contains("torn"));
         let read = || Err(SlideError::Io(std::io::ErrorKind::TimedOut.into()));
-        assert!(matches!(handle.get(1, 1, read), Err(SlideError::Io(_))));
+        assert!(matches!(handle.get::<Rgb>(1, 1, read), Err(SlideError::Io(_))));
         assert!(handle.get(1, 1, || Ok(Rgb::white(1, 1))).is_ok());
     }
 }

@@ -27,6 +27,10 @@ pub enum Compression {
     WebP,
     /// A standalone PNG image.
     Png,
+    /// JPEG XR.
+    JpegXr,
+    /// JPEG-LS.
+    JpegLs,
 }
 
 impl fmt::Display for Compression {
@@ -42,6 +46,8 @@ impl fmt::Display for Compression {
             Self::Jpeg2000 => "jpeg2000",
             Self::WebP => "webp",
             Self::Png => "png",
+            Self::JpegXr => "jpeg-xr",
+            Self::JpegLs => "jpeg-ls",
         })
     }
 }

@@ -108,3 +108,17 @@ pub(crate) const INI_LEN_MAX: u64 = 1 << 20;
 pub(crate) const PHOTOS_MAX: u64 = 4 << 20;
 /// Maximum number of data elements in all files of a DICOM slide.
 pub(crate) const DICOM_ELEMENTS_MAX: u64 = 50_000_000;
+/// Maximum number of focal planes in all channels and levels of a DICOM slide.
+pub(crate) const DICOM_PLANES_MAX: usize = 50_000;
+/// Maximum number of freely placed pieces of a slide, such as the subblocks of a CZI.
+pub(crate) const PIECES_MAX: usize = 1 << 20;
+/// Maximum number of records read from the metadata of a VSI.
+pub(crate) const VSI_RECORDS_MAX: u32 = 500_000;
+/// Maximum length in bytes of a row in an SQLite database.
+pub(crate) const SQLITE_ROW_LEN_MAX: u64 = 64 << 20;
+/// Maximum number of bytes read while listing one table or index of an SQLite database.
+pub(crate) const SQLITE_SCAN_LEN_MAX: u64 = 512 << 20;
+/// Maximum number of characters in the name of an image or channel.
+pub(crate) const NAME_LEN_MAX: usize = 200;
+/// Maximum length in bytes of a decoded CZI subblock.
+pub(crate) const SUBBLOCK_LEN_MAX: u64 = 192 << 20;

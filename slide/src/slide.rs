@@ -39,6 +39,7 @@ pub struct Slide {
     time_points: Axis,
     channels: Channels,
     index_len: usize,
+    warnings: Vec<String>,
 }
 
 impl fmt::Debug for Slide {
@@ -49,7 +50,7 @@ impl fmt::Debug for Slide {
 
 impl Slide {
     /// Opens a slide with the default [`Selection`]. Reads only the tags, which take kilobytes regardless of file size,
-    /// a few tiles of each channel that has more than 8 bits, and the index of a MIRAX or DICOM slide.
+    /// a few tiles of each channel that has more than 8 bits, and the tile index of a format that is no TIFF.
     ///
     /// # Errors
     /// `NotASlide`, `Unsupported` or `Damaged` if the file cannot be used. `Io` if reading fails.
@@ -106,6 +107,7 @@ impl Slide {
             time_points,
             channels,
             index_len: contents.index_len,
+            warnings: contents.warnings,
         };
         slide.add_derived_properties();
         Ok(slide)
@@ -159,7 +161,7 @@ impl Slide {
                 "The file states pixels of {x:.1} × {y:.1} µm. No microscope has these, so the size is treated as unknown."
             )
         };
-        ignored.map(sentence).into_iter().collect()
+        self.warnings.iter().cloned().chain(ignored.map(sentence)).collect()
     }
 
     /// Returns all images of the file. There is at least one.
@@ -187,7 +189,7 @@ impl Slide {
         &self.channels.settings
     }
 
-    /// Returns the bytes of memory that the index of a MIRAX or DICOM slide takes. Other formats keep none.
+    /// Returns the bytes of memory that the tile index takes. Formats based on TIFF keep none.
     pub fn index_len(&self) -> usize {
         self.index_len
     }

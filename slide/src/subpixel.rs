@@ -5,7 +5,7 @@
 //! integral when rounded to 1/256. Otherwise it passes the offset to pixman in units of 1/65536, ties to even. Pixman
 //! (`bilinear_interpolation_float`, `float_to_unorm`) interpolates in 32-bit floats and quantises to 256 equal steps.
 //!
-//! Tile boundaries are handled in [`seams`](crate::edge_interpolation).
+//! Tile boundaries are handled in [`edge_interpolation`](crate::edge_interpolation).
 
 use crate::Rgb;
 use fearless_simd::{Level, dispatch};
@@ -30,15 +30,17 @@ impl SubpixelPoint {
     /// Maps the level 0 pixel `x`, `y` to a level that is `downsample` times smaller. Negative coordinates are
     /// truncated, as in OpenSlide.
     pub(crate) fn new(x: i64, y: i64, downsample: f64) -> Self {
-        let split = |value: i64| {
+        let in_level = |value: i64| {
             // Anything beyond 2^40 is outside the slide. Clamping prevents overflow in later sums.
             let point = (value as f64 / downsample).clamp(-(2f64.powi(40)), 2f64.powi(40));
-            match value < 0 {
-                true => (point.trunc(), 0.0),
-                false => (point.floor(), point - point.floor()),
-            }
+            if value < 0 { point.trunc() } else { point }
         };
-        let ((x, across), (y, down)) = (split(x), split(y));
+        Self::at([in_level(x), in_level(y)])
+    }
+
+    /// Rounds a position like cairo.
+    pub(crate) fn at(position: [f64; 2]) -> Self {
+        let [(x, across), (y, down)] = position.map(|at| (at.floor(), at - at.floor()));
         let is_whole = |fraction: f64| (fraction * 256.0).round_ties_even() % 256.0 == 0.0;
         if is_whole(across) && is_whole(down) {
             return Self::integral((x + across.round()) as i64, (y + down.round()) as i64);
@@ -87,6 +89,19 @@ pub(crate) fn quantise(value: f32) -> u8 {
     (value * 256.0) as u8
 }
 
+/// Interpolates between two rows. A sample's right neighbour is `beside` further on.
+pub(crate) fn interpolate_row(out: &mut [u8], rows: [&[u8]; 2], beside: usize, weights: [f32; 4]) {
+    dispatch!(Level::new(), _ => interpolate_samples(out, rows, beside, weights));
+}
+
+#[inline(always)]
+fn interpolate_samples(out: &mut [u8], [upper, lower]: [&[u8]; 2], beside: usize, weights: [f32; 4]) {
+    let four = upper.iter().zip(&upper[beside..]).zip(lower.iter().zip(&lower[beside..]));
+    for (out, ((&a, &b), (&c, &d))) in out.iter_mut().zip(four) {
+        *out = quantise(weighted_mean([a, b, c, d], weights));
+    }
+}
+
 /// Computes each output sample from its 2 × 2 neighbourhood.
 #[inline(always)]
 fn interpolate_rows(pixels: &Rgb, point: SubpixelPoint, output: &mut Rgb) {
@@ -95,12 +110,7 @@ fn interpolate_rows(pixels: &Rgb, point: SubpixelPoint, output: &mut Rgb) {
     let (row_len, len) = (pixels.width as usize * 3, output.width as usize * 3);
     let row_at = |row: usize| &pixels.data[row * row_len..][..row_len];
     for (index, out) in output.data.chunks_exact_mut(len).enumerate() {
-        let (upper, lower) = (row_at(index), row_at(index + below as usize));
-        let beside = right as usize * 3;
-        let four = upper.iter().zip(&upper[beside..]).zip(lower.iter().zip(&lower[beside..]));
-        for (out, ((&a, &b), (&c, &d))) in out.iter_mut().zip(four) {
-            *out = quantise(weighted_mean([a, b, c, d], weights));
-        }
+        interpolate_samples(out, [row_at(index), row_at(index + below as usize)], right as usize * 3, weights);
     }
 }
 

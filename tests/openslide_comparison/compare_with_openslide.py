@@ -4,6 +4,8 @@
     cargo xtask agree            all kinds, hundreds of regions each
     cargo xtask agree --short    what `cargo xtask test` runs
 
+Files in the --vendors folder, which the reader's tests generate, are compared by whole levels.
+
 Files in --also folders are compared too. Their differences are reported but do not fail the run, because OpenSlide
 may be wrong: it cannot read all real files, renders synthesised NDPI levels with half the chroma available in 4:2:2,
 and blurs slide areas at subpixel offsets, as in Leica and Ventana files.
@@ -36,6 +38,11 @@ BY_TWO_MAX = 0.00001
 OPENSLIDE_ONLY = {"openslide.quickhash-1"}
 #: Vendors whose slides are retiled by one or both readers, so tile sizes are not comparable.
 RETILED = {"hamamatsu", "leica", "mirax", "trestle", "ventana"}
+#: Generated files of other vendors, with the largest difference that is allowed in any sample of any level.
+VENDOR_FILES = {
+    "argos.avs": 1, "huron.tif": 1, "dicom.zip": 1, "sakura.svslide": 1, "vms.zip": 2, "vmu.zip": 0, "zeiss-plain.czi": 0,
+    "zeiss-zstd.czi": 0, "mirax-png.zip": 1, "mirax-bmp.zip": 1, "mirax-jpeg.zip": 2, "mirax-grid.zip": 2,
+}
 
 
 class Ours:
@@ -224,13 +231,36 @@ def compare_zoom(ours, theirs, rng):
 
 # ------------------------------------------------------------------ running
 def for_openslide(path: str) -> str:
-    """Returns the file that OpenSlide opens. The ZIP archive of a MIRAX or DICOM slide is unpacked beside itself."""
+    """Returns the file that OpenSlide opens. The ZIP archive of a slide of several files is unpacked beside itself."""
     if not path.endswith(".zip"):
         return path
     folder = path.removesuffix(".zip")
     with zipfile.ZipFile(path) as archive:
         archive.extractall(folder)
-    return max(glob.glob(f"{folder}/*.mrxs") or glob.glob(f"{folder}/*/*.dcm"))
+    return max(glob.glob(f"{folder}/*.mrxs") or glob.glob(f"{folder}/*.vm[su]") or glob.glob(f"{folder}/*/*.dcm") or [path])
+
+
+def compare_levels(path: str, program: str, allowed: int) -> list[str]:
+    """Compares whole levels, the scale and the associated images. Returns the failures."""
+    ours, theirs = Ours(program, path), openslide.OpenSlide(for_openslide(path))
+    try:
+        info = ours.json("info")
+        same("vendor", info["vendor"], theirs.properties["openslide.vendor"])
+        same("level dimensions", [tuple(level["size"]) for level in info["levels"]], list(theirs.level_dimensions))
+        for key in ("openslide.mpp-x", "openslide.mpp-y", "openslide.objective-power"):
+            same(key, key not in theirs.properties or same_number(info["properties"].get(key, ""), theirs.properties[key]), True)
+        compare_images(ours, theirs, False)
+        differences = Differences()
+        for level, (width, height) in enumerate(theirs.level_dimensions):
+            what = f"region 0 0 {level} {width} {height}"
+            differences.add(what, ours.pixels(what), on_white(theirs.read_region((0, 0), level, (width, height))))
+        print(f"{os.path.basename(path):42} by levels {differences}", flush=True)
+        return [f"samples {differences.most} apart: {differences.worst}"] if differences.most > allowed else []
+    except Disagreement as disagreement:
+        return [str(disagreement)]
+    finally:
+        ours.close()
+        theirs.close()
 
 
 def compare(name, path, program, lossless, count, seed):
@@ -301,6 +331,7 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__.split("\n")[0])
     parser.add_argument("program", help="the built example 'stdin_region_server' of the slide reader")
     parser.add_argument("--tool", help="make_big_svs.py of the collection of real slides")
+    parser.add_argument("--vendors", help="the folder of other vendors' files that the reader's tests generate")
     parser.add_argument("--also", action="append", default=[], help="a folder of other files: their differences are reported")
     parser.add_argument("--short", action="store_true", help="few regions, and no slides by the tool")
     parser.add_argument("--regions", type=int, help="regions of each level")
@@ -326,6 +357,11 @@ def main():
             for failure in failures:
                 print(f"    {failure}", flush=True)
             disagreeing += [name] if failures and is_generated else []
+    for name in filter(wanted, VENDOR_FILES if options.vendors else []):
+        total += 1
+        for failure in compare_levels(os.path.join(options.vendors, name), options.program, VENDOR_FILES[name]):
+            print(f"{name:42} disagrees: {failure}", flush=True)
+            disagreeing.append(name)
     print(f"{total - len(disagreeing)} of {total} slides agree with OpenSlide {openslide.__library_version__}")
     return 1 if disagreeing or not (total or options.also) else 0
 

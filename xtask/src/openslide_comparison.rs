@@ -15,15 +15,11 @@ const PACKAGES: &[&str] = &[
 /// Compares hundreds of regions of every kind of generated slide, of any available real slides, and of the other
 /// vendors' files that the reader's tests generate.
 pub fn all(arguments: &[String]) -> Outcome {
-    let generated = target().join("agreement");
-    fs::create_dir_all(&generated).map_err(|error| format!("cannot create {}: {error}", generated.display()))?;
-    let files = ["test", "--package", "microtome-slide", "--test", "it", "--locked", "export_generated_files"];
-    step("files of other vendors", linted().args(files).env("MICROTOME_MADE_FILES", &generated))?;
     let example = ["build", "--package", "microtome-slide", "--example", "stdin_region_server", "--locked"];
     step("slide reader example", linted().args(example))?;
     let mut arguments = arguments.to_vec();
-    for folder in [generated, data()].into_iter().filter(|folder| folder.is_dir()) {
-        arguments.extend(["--also".to_owned(), folder.display().to_string()]);
+    if data().is_dir() {
+        arguments.extend(["--also".to_owned(), data().display().to_string()]);
     }
     compare(&arguments)
 }
@@ -39,11 +35,17 @@ pub fn short() -> Outcome {
 
 fn compare(arguments: &[String]) -> Outcome {
     let python = python::venv(PACKAGES)?;
+    let generated = target().join("agreement");
+    fs::create_dir_all(&generated).map_err(|error| format!("cannot create {}: {error}", generated.display()))?;
+    let files = ["test", "--workspace", "--test", "it", "--locked", "export_generated_files"];
+    step("files of other vendors", linted().args(files).env("MICROTOME_MADE_FILES", &generated))?;
     let mut script = Command::new(python);
     script
         .current_dir(root())
         .arg("tests/openslide_comparison/compare_with_openslide.py")
-        .arg(target().join("debug/examples/stdin_region_server"));
+        .arg(target().join("debug/examples/stdin_region_server"))
+        .arg("--vendors")
+        .arg(generated);
     if let Some(tool) = tool() {
         script.arg("--tool").arg(tool);
     }

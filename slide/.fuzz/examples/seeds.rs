@@ -1,12 +1,13 @@
-//! Seeds the corpus from a folder of real files: `seeds FOLDER CORPUS`. Small files are copied to the `open` target.
-//! Tiles of classic little-endian TIFFs go to the target for their codec.
+//! Seeds the corpus from a folder of real files: `seeds FOLDER CORPUS`. Small files are copied to the `open` target,
+//! and the content of archives to `files`. Tiles of classic little-endian TIFFs go to the target for their codec.
 
 use jpeg_encoder::{ColorType, Encoder, SamplingFactor};
-use microtome_slide_fuzz::Head;
+use microtome_slide::SlideArchive;
+use microtome_slide_fuzz::{FILE_MARKER, Head};
 use std::{collections::HashMap, env, error::Error, fs, io, path::Path};
 
 /// Maximum seed length. The fuzzer finds new paths faster with small inputs.
-const LEN_MAX: usize = 24 << 10;
+const LEN_MAX: usize = 128 << 10;
 /// Maximum number of tiles taken from one image.
 const TILES_MAX: usize = 3;
 
@@ -28,6 +29,12 @@ fn main() -> Result<(), Box<dyn Error>> {
             let bytes = fs::read(&path)?;
             if bytes.len() <= LEN_MAX {
                 count += put(corpus, "open", &name, &bytes)?;
+            }
+            if let Ok(archive) = SlideArchive::open(&bytes) {
+                let files = archive.files().iter().flat_map(|(path, at)| {
+                    [FILE_MARKER, path.as_bytes(), b"\n", &bytes[at.start as usize..at.end as usize]].concat()
+                });
+                count += put(corpus, "files", &name, &files.collect::<Vec<_>>())?;
             }
             for (index, (target, seed)) in tiles(&bytes).unwrap_or_default().into_iter().enumerate() {
                 count += put(corpus, target, &format!("{name}-{index}"), &seed)?;

@@ -7,16 +7,38 @@ mod tile;
 pub use bounds::{bounded, start};
 pub use tile::{HEAD_LEN, Head, tiff};
 
-use microtome_slide::{ReadAt, Selection, Slide, deep_zoom::DeepZoom};
+use microtome_slide::{ReadAt, Selection, Slide, SlideArchive, ZipOfFiles, companion_paths, deep_zoom::DeepZoom};
 use std::sync::Arc;
 
 /// Number of levels and associated images to read. A file may have a thousand, which would take too long.
 const LOOKED_AT: usize = 4;
 
+/// Comes before each file in the input of [`read_files`]. A line with the file's path follows.
+pub const FILE_MARKER: &[u8] = b"\n--FILE--";
+const FILES_MAX: usize = 50;
+
+/// Packs files into an archive and reads it. Mutations of a finished archive would mostly break its directory.
+pub fn read_files(input: &[u8]) {
+    let starts: Vec<usize> = (0..input.len()).filter(|at| input[*at] == b'\n' && input[*at..].starts_with(FILE_MARKER)).collect();
+    let ends = starts.iter().skip(1).copied().chain([input.len()]);
+    let files = starts.iter().zip(ends).take(FILES_MAX).filter_map(|(start, end)| {
+        let file = &input[start + FILE_MARKER.len()..end];
+        let (path, bytes) = file.split_at(file.iter().take(200).position(|byte| *byte == b'\n')?);
+        let (path, bytes) = (String::from_utf8_lossy(path).into_owned(), bytes[1..].to_vec());
+        let _ = bounded("companions", || companion_paths(&path, &bytes));
+        Some((path, Arc::new(bytes) as _))
+    });
+    let zip = ZipOfFiles::new(files.collect()).without_checksums();
+    let mut bytes = vec![0; zip.len() as usize];
+    zip.read_exact_at(&mut bytes, 0).unwrap();
+    read(bytes);
+}
+
 /// Opens `bytes` and reads the first and last tile of each level (native and decoded), regions at several scales,
 /// associated images and the ICC profile. Every call must stay within the resource limits.
 pub fn read(bytes: Vec<u8>) {
     let source: Arc<Vec<u8>> = Arc::new(bytes);
+    let _ = bounded("archive", || SlideArchive::open(source.as_ref()).map(|archive| archive.main_file()));
     let Ok(slide) = bounded("open", || Slide::open(source.clone())) else { return };
     let last = Selection {
         image: Some(slide.images().len() - 1),

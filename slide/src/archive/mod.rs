@@ -3,8 +3,12 @@
 //! Each file is then a byte range, so tiles are read in place. Separate files on a node's disk would spare programs the
 //! unpacking, but uploads, hash lists, clones, repairs and archives would all have to handle sets of files.
 
+mod slide_archive;
+mod slide_folder;
 mod zip_of_files;
 
+pub use slide_archive::SlideArchive;
+pub(crate) use slide_folder::{SlideFolder, compressed, missing};
 pub use zip_of_files::ZipOfFiles;
 
 use crate::{
@@ -27,6 +31,13 @@ pub(crate) struct ArchivedFile {
     pub(crate) path: String,
     /// Its bytes in the archive. `None` if it is compressed or encrypted.
     pub(crate) bytes: Option<Range<u64>>,
+}
+
+impl ArchivedFile {
+    /// Returns the path without its folders.
+    pub(crate) fn name(&self) -> &str {
+        self.path.rsplit('/').next().unwrap_or_default()
+    }
 }
 
 /// Lists the files of a ZIP or tar archive. Returns `None` for other formats.
@@ -54,6 +65,8 @@ pub(crate) fn list(source: &dyn ReadAt) -> Result<Option<Vec<ArchivedFile>>> {
             return Err(SlideError::NotASlide(format!("it is an archive that ends inside {}", file.path)));
         }
     }
+    // macOS adds a file `._NAME` with the attributes of each file.
+    files.retain(|file| !matches!(file.name().as_bytes(), [] | [b'.', b'_', ..]));
     Ok(Some(files))
 }
 
@@ -71,11 +84,13 @@ fn list_zip(reader: &mut LimitedReader<'_>) -> Result<Vec<ArchivedFile>, ZipErro
 
 fn list_tar(reader: &mut LimitedReader<'_>) -> io::Result<Vec<ArchivedFile>> {
     let mut files = Vec::new();
-    for entry in tar::Archive::new(reader).entries_with_seek()?.take(ARCHIVE_FILES_MAX + 1) {
+    for entry in tar::Archive::new(reader).entries_with_seek()? {
         let entry = entry?;
         let start = entry.raw_file_position();
-        let bytes = entry.header().entry_type().is_file().then(|| start..start.saturating_add(entry.size()));
-        files.push(ArchivedFile { path: String::from_utf8_lossy(&entry.path_bytes()).into_owned(), bytes });
+        if entry.header().entry_type().is_file() {
+            let bytes = Some(start..start.saturating_add(entry.size()));
+            files.push(ArchivedFile { path: String::from_utf8_lossy(&entry.path_bytes()).into_owned(), bytes });
+        }
     }
     Ok(files)
 }

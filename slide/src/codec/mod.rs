@@ -6,6 +6,8 @@
 mod bit_depth;
 mod deflate;
 pub(crate) mod jpeg2000;
+mod jpeg_ls;
+pub(crate) mod jpeg_xr;
 mod lzw;
 mod old_jpeg;
 mod packbits;
@@ -19,7 +21,7 @@ pub(crate) use old_jpeg::{ComponentTables, OldJpeg};
 pub(crate) use pixel_formats::{Alpha, ColorModel, PixelFormat};
 pub(crate) use ycbcr::YCbCr;
 
-use crate::{Compression, SlideError, error::Result};
+use crate::{Compression, SlideError, error::Result, tiff::ByteOrder};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 /// A size in pixels.
@@ -52,6 +54,14 @@ impl TileEncoding {
     /// Creates a layout for uncompressed samples.
     pub(crate) fn uncompressed(samples: PixelFormat) -> Self {
         Self { compression: Compression::None, predicted: false, lsb_first: false, stored_bits: samples.bits, samples }
+    }
+
+    /// Creates a layout for little-endian samples of 8 or 16 bits, without alpha.
+    pub(crate) fn little_endian(compression: Compression, color: ColorModel, stored_bits: u32) -> Self {
+        let bits = if compression == Compression::Jpeg2000 { 8 } else { stored_bits };
+        let samples =
+            PixelFormat { count: color.count(), bits, order: ByteOrder::Little, color, alpha: Alpha::Ignored };
+        Self { compression, stored_bits, ..Self::uncompressed(samples) }
     }
 
     /// Returns the uncompressed length in bytes of `rows` rows of `width` pixels.
@@ -107,6 +117,7 @@ impl TileEncoding {
         let decompress = || match compression {
             Compression::WebP => webp::decode(&compressed, size, count).map_err(damaged),
             Compression::Jpeg2000 => jpeg2000::decode(&compressed, size, count).map_err(damaged),
+            Compression::JpegLs => jpeg_ls::decode(&compressed, size, count, samples.bits).map_err(damaged),
             _ => decompress(compressed, compression, samples.raw_len(size, count)),
         };
         let mut raw = self.catch_panic(decompress)?;
@@ -121,7 +132,8 @@ impl TileEncoding {
 /// Decompresses until the output is full, or returns an error message.
 type Decode = fn(&[u8], &mut [u8]) -> Result<(), String>;
 
-fn decompress(mut compressed: Vec<u8>, compression: Compression, len: usize) -> Result<Vec<u8>> {
+/// Decompresses `len` bytes with a byte-stream codec.
+pub(crate) fn decompress(mut compressed: Vec<u8>, compression: Compression, len: usize) -> Result<Vec<u8>> {
     // Check before allocating that the codec can expand the input to the declared size.
     let (expansion_max, decode): (usize, Decode) = match compression {
         Compression::None => {
@@ -171,5 +183,13 @@ fn with_count(samples: Vec<u8>, have: usize, count: usize) -> Result<Vec<u8>, St
         (3, 4) => Ok(samples.as_chunks::<3>().0.iter().flat_map(|&[a, b, c]| [a, b, c, 255]).collect()),
         (have, count) if have > count => Ok(pixel_formats::drop_extra_samples(&samples, have, count)),
         _ => Err(format!("it has {have} samples per pixel, but the tags declare {count}")),
+    }
+}
+
+/// Turns pixels of blue, green, red into red, green, blue, for samples of 8 or 16 bits.
+pub(crate) fn swap_red_and_blue(pixels: &mut [u8], bits: u32) {
+    match bits {
+        8 => pixels.as_chunks_mut::<3>().0.iter_mut().for_each(|pixel| pixel.swap(0, 2)),
+        _ => pixels.as_chunks_mut::<2>().0.as_chunks_mut::<3>().0.iter_mut().for_each(|pixel| pixel.swap(0, 2)),
     }
 }

@@ -1,9 +1,9 @@
 //! Tiles that are located through an index in memory, for formats whose own index cannot be searched in place.
 
-use super::{PieceSource as _, Raster, StandaloneFormat, StandaloneImage, TileSource};
+use super::{PieceSource as _, Raster, SampleFormat, StandaloneFormat, StandaloneImage, TileSource};
 use crate::{
     Compression, ReadAt, Rgb, SlideError,
-    codec::TileEncoding,
+    codec::{ColorModel, TileEncoding, swap_red_and_blue},
     error::Result,
     grid::{Grid, TilePart},
     jpeg,
@@ -30,6 +30,8 @@ pub(crate) enum TileCodec {
     /// Uncompressed, with 24 bits per pixel.
     Bmp,
     Samples(TileEncoding),
+    /// Uncompressed, with blue first.
+    Bgr(TileEncoding),
 }
 
 #[derive(Debug)]
@@ -76,15 +78,42 @@ impl IndexedTiles {
         }
     }
 
+    fn bytes(&self, source: &dyn ReadAt, fragments: &[IndexedTile]) -> Result<Vec<u8>> {
+        let mut bytes = vec![0; total_len(fragments)];
+        read(source, fragments, &mut bytes)?;
+        if let TileCodec::Bgr(encoding) = &self.codec {
+            swap_red_and_blue(&mut bytes, encoding.stored_bits);
+        }
+        Ok(bytes)
+    }
+
+    /// Like [`decode`](Self::decode), but only for a part of the tile, which is faster for a JPEG.
+    pub(super) fn decode_part(
+        &self,
+        grid: &Grid,
+        source: &dyn ReadAt,
+        tile: (u32, u32),
+        part: TilePart,
+    ) -> Result<Option<Rgb>> {
+        if self.fragments(grid, tile.0, tile.1)?.is_empty() {
+            return Ok(None);
+        }
+        let mut image = Rgb::white(part.width, part.height);
+        Ok(self.draw(grid, source, tile, part, &mut image, (0, 0))?.then_some(image))
+    }
+
+    /// Returns the encoding, if its samples are intensities.
+    fn unscaled_encoding(&self) -> Option<&TileEncoding> {
+        let (TileCodec::Samples(encoding) | TileCodec::Bgr(encoding)) = &self.codec else { return None };
+        matches!(encoding.samples.color, ColorModel::Grey | ColorModel::Rgb).then_some(encoding)
+    }
+
     /// Decodes a tile, or returns `None` if nothing was scanned there.
     pub(super) fn decode(&self, grid: &Grid, source: &dyn ReadAt, column: u32, row: u32) -> Result<Option<Rgb>> {
         let fragments = self.fragments(grid, column, row)?;
         let Some(first) = fragments.first() else { return Ok(None) };
         let (width, height) = (grid.tile_width, grid.tile_height);
-        let bytes = || {
-            let mut bytes = vec![0; total_len(fragments)];
-            read(source, fragments, &mut bytes).map(|()| bytes)
-        };
+        let bytes = || self.bytes(source, fragments);
         let data = match &self.codec {
             TileCodec::Jpeg(color) => {
                 let mut whole = Vec::new();
@@ -98,7 +127,9 @@ impl IndexedTiles {
             }
             TileCodec::Bmp => decode_bmp(&bytes()?, width, height)
                 .ok_or_else(|| SlideError::Damaged(format!("a tile is no 24-bit BMP of {width} × {height} pixels")))?,
-            TileCodec::Samples(encoding) => encoding.rgb(bytes()?, width as usize, height as usize)?,
+            TileCodec::Samples(encoding) | TileCodec::Bgr(encoding) => {
+                encoding.rgb(bytes()?, width as usize, height as usize)?
+            }
         };
         Ok(Some(Rgb { width, height, data }))
     }
@@ -110,7 +141,7 @@ impl TileSource for IndexedTiles {
             TileCodec::Jpeg(_) => Compression::Jpeg,
             TileCodec::Png => Compression::Png,
             TileCodec::Bmp => Compression::None,
-            TileCodec::Samples(encoding) => encoding.compression,
+            TileCodec::Samples(encoding) | TileCodec::Bgr(encoding) => encoding.compression,
         }
     }
 
@@ -141,6 +172,20 @@ impl TileSource for IndexedTiles {
         let (width, height) = (grid.tile_width, grid.tile_height);
         let background = || Rgb { width, height, data: self.background.repeat(width as usize * height as usize) };
         Ok(Some(self.decode(grid, source, column, row)?.unwrap_or_else(background)))
+    }
+
+    fn sample_format(&self) -> Option<SampleFormat> {
+        self.unscaled_encoding()
+            .map(|encoding| SampleFormat { count: encoding.samples.count, bits: encoding.stored_bits })
+    }
+
+    fn samples(&self, grid: &Grid, source: &dyn ReadAt, column: u32, row: u32) -> Result<Option<Vec<u16>>> {
+        let (Some(encoding), fragments @ [_, ..]) = (self.unscaled_encoding(), self.fragments(grid, column, row)?)
+        else {
+            return Ok(None);
+        };
+        let (width, height) = (grid.tile_width as usize, grid.tile_height as usize);
+        encoding.unscaled(self.bytes(source, fragments)?, width, height, encoding.samples.count).map(Some)
     }
 
     fn draw(

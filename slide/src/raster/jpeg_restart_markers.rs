@@ -9,6 +9,7 @@ use super::{JpegPieces, JpegPrefix, retiled::PieceSource};
 use crate::{
     Compression, ReadAt, Rgb, SlideError,
     error::Result,
+    file_part::LittleEndian as _,
     grid::Grid,
     jpeg,
     limits::{RESTART_SCAN_LEN_MAX, TILE_PIXELS_MAX},
@@ -16,7 +17,7 @@ use crate::{
 };
 use std::{
     ops::Range,
-    sync::{Arc, Mutex, PoisonError},
+    sync::{Arc, Mutex, OnceLock, PoisonError},
 };
 
 /// Preferred piece height, equal to the size of the tiles cut from it.
@@ -25,6 +26,20 @@ const PIECE_HEIGHT: u32 = 512;
 const PIECE_PIXELS: u32 = 2 << 20;
 /// A marker scan records the offset of every n-th interval.
 const CHECKPOINT_STEP: u64 = 256;
+
+/// Length in bytes of an entry of [`IntervalStarts::Rows`].
+pub(crate) const ROW_RECORD_LEN: u64 = 40;
+
+/// The offsets of intervals from the start of the JPEG, as a file states them.
+#[derive(Debug)]
+pub(crate) enum IntervalStarts {
+    Unknown,
+    /// The low and the high 32 bits for each interval.
+    Tags(TagTable, Option<TagTable>),
+    /// These bytes have a record for each row, which begins with the offset of its first interval. The last rows may be
+    /// missing.
+    Rows(Range<u64>),
+}
 
 #[derive(Debug)]
 pub(crate) struct RestartIndex {
@@ -37,8 +52,9 @@ pub(crate) struct RestartIndex {
     down: u32,
     /// Byte range of the JPEG in the file.
     bytes: Range<u64>,
-    /// Interval offsets from the start of the JPEG: the low and the high 32 bits.
-    starts: Option<(TagTable, Option<TagTable>)>,
+    starts: IntervalStarts,
+    /// Whether the second of the [rows](IntervalStarts::Rows) begins where it is said to.
+    rows_are_aligned: OnceLock<bool>,
     /// File offset of every [`CHECKPOINT_STEP`]th interval, once the JPEG has been scanned.
     checkpoints: Mutex<Option<Arc<[u64]>>>,
 }
@@ -50,7 +66,7 @@ impl RestartIndex {
         prefix: JpegPrefix,
         (width, height): (u32, u32),
         bytes: Range<u64>,
-        starts: Option<(TagTable, Option<TagTable>)>,
+        starts: IntervalStarts,
     ) -> Option<Self> {
         let mcus = width.div_ceil(prefix.mcu.0);
         let fits = prefix.single_scan && prefix.interval > 0 && mcus.checked_rem(prefix.interval) == Some(0);
@@ -65,8 +81,23 @@ impl RestartIndex {
         let (across, down) = (grid.columns, height.div_ceil(interval_height));
         let count = u64::from(across) * u64::from(down);
         let usable = |table: &TagTable| table.count == count;
-        let starts = starts.filter(|(low, high)| usable(low) && high.as_ref().is_none_or(usable));
-        Some(Self { prefix, grid, intervals_per_piece, across, down, bytes, starts, checkpoints: Mutex::default() })
+        let starts = match starts {
+            IntervalStarts::Tags(low, high) if !usable(&low) || !high.as_ref().is_none_or(usable) => {
+                IntervalStarts::Unknown
+            }
+            starts => starts,
+        };
+        Some(Self {
+            prefix,
+            grid,
+            intervals_per_piece,
+            across,
+            down,
+            bytes,
+            starts,
+            rows_are_aligned: OnceLock::new(),
+            checkpoints: Mutex::default(),
+        })
     }
 
     /// Returns an interval's entropy-coded data without the trailing marker.
@@ -83,7 +114,11 @@ impl RestartIndex {
 
     /// Locates an interval through the offset table. Returns `None` if the entry is out of range.
     fn locate_in_table(&self, source: &dyn ReadAt, index: u64) -> Result<Option<Range<u64>>> {
-        let Some((low, high)) = &self.starts else { return Ok(None) };
+        let (low, high) = match &self.starts {
+            IntervalStarts::Unknown => return Ok(None),
+            IntervalStarts::Tags(low, high) => (low, high),
+            IntervalStarts::Rows(records) => return self.locate_in_row(source, records, index),
+        };
         let first = self.bytes.start + self.prefix.len();
         let start = |index: u64| -> Result<Option<u64>> {
             let upper = high.as_ref().map_or(Ok(0), |high| high.get(source, index))?;
@@ -99,15 +134,46 @@ impl RestartIndex {
         Ok(start.zip(end).map(|(start, end)| start..end).filter(|range| range.end <= self.bytes.end))
     }
 
+    /// Locates an interval by scanning from the start of its row, or of the row above if that is the last one listed.
+    fn locate_in_row(&self, source: &dyn ReadAt, records: &Range<u64>, index: u64) -> Result<Option<Range<u64>>> {
+        let (own_row, listed) = (index / u64::from(self.across), (records.end - records.start) / ROW_RECORD_LEN);
+        let Some(row) = listed.checked_sub(1).filter(|_| own_row <= listed).map(|last| last.min(own_row)) else {
+            return Ok(None);
+        };
+        let (first, across) = (self.bytes.start + self.prefix.len(), u64::from(self.across));
+        let start_of = |row: u64| {
+            let mut offset = [0; 8];
+            source.read_exact_at(&mut offset, records.start + row * ROW_RECORD_LEN)?;
+            Ok::<_, SlideError>(if row == 0 { first } else { self.bytes.start.saturating_add(offset.u64_at(0)) })
+        };
+        let scan = |start: u64, skipped: u64, index: u64| match self.scan(source, start, skipped, index) {
+            Err(SlideError::Damaged(_)) => Ok(None),
+            found => found.map(Some),
+        };
+        // Markers repeat after eight intervals, so they would not reveal records that are off by whole rows.
+        if listed > 1 && self.rows_are_aligned.get().is_none() {
+            let is_aligned = scan(first, across, across)?.map(|second| second.start) == Some(start_of(1)?);
+            self.rows_are_aligned.get_or_init(|| is_aligned);
+        }
+        match start_of(row)? {
+            start if (first..self.bytes.end).contains(&start) && self.rows_are_aligned.get() != Some(&false) => {
+                scan(start, index - row * across, index)
+            }
+            _ => Ok(None),
+        }
+    }
+
     /// Locates an interval by scanning from the preceding checkpoint.
     fn locate_by_scan(&self, source: &dyn ReadAt, index: u64) -> Result<Range<u64>> {
-        let missing = || damaged(&format!("restart interval {index} is not in the file"));
-        let checkpoints = self.checkpoints(source)?;
-        let checkpoint = *checkpoints.get((index / CHECKPOINT_STEP) as usize).ok_or_else(missing)?;
-        let mut markers = MarkerScanner::new(source, checkpoint..self.bytes.end);
-        let (mut start, mut left) = (checkpoint, index % CHECKPOINT_STEP);
+        let checkpoint = self.checkpoints(source)?.get((index / CHECKPOINT_STEP) as usize).copied();
+        self.scan(source, checkpoint.ok_or_else(|| missing(index))?, index % CHECKPOINT_STEP, index)
+    }
+
+    /// Locates interval `index`, given the `start` of the interval that is `left` before it.
+    fn scan(&self, source: &dyn ReadAt, mut start: u64, mut left: u64, index: u64) -> Result<Range<u64>> {
+        let mut markers = MarkerScanner::new(source, start..self.bytes.end);
         while left > 0 {
-            let (marker, after) = markers.next()?.ok_or_else(missing)?;
+            let (marker, after) = markers.next()?.ok_or_else(|| missing(index))?;
             if marker != restart_marker(index - left) {
                 return Err(damaged("its restart markers are out of order"));
             }
@@ -248,7 +314,11 @@ impl<'a> MarkerScanner<'a> {
     /// Returns the next marker and the offset after it.
     fn next(&mut self) -> Result<Option<(u8, u64)>> {
         let mut after_ff = false;
-        while let Some(byte) = self.byte()? {
+        loop {
+            if !after_ff {
+                self.at += self.read[self.at..].iter().take_while(|byte| **byte != 0xff).count();
+            }
+            let Some(byte) = self.byte()? else { return Ok(None) };
             match (after_ff, byte) {
                 (_, 0xff) => after_ff = true,
                 (true, 0) | (false, _) => after_ff = false,
@@ -257,8 +327,11 @@ impl<'a> MarkerScanner<'a> {
                 }
             }
         }
-        Ok(None)
     }
+}
+
+fn missing(index: u64) -> SlideError {
+    damaged(&format!("restart interval {index} is not in the file"))
 }
 
 fn damaged(why: &str) -> SlideError {

@@ -1,13 +1,16 @@
 //! One image as a grid of tiles, independent of how it is stored.
 //!
 //! A [`Raster`] is a grid plus a [`TileSource`]. This one trait hides the storage from the rest of the crate. Tiles may
-//! be read through a TIFF's tables (`stored`), mirrored (`flipped`), merged from `planes`, cut from a standalone image
-//! or from restart intervals (`retiled`), `blended` from channels, or assembled from scanned areas (`mosaic`).
+//! be read through a TIFF's tables (`tiff_tiles`) or an index, cut from a standalone image or from restart intervals
+//! (`retiled`), blended from channels, or assembled from areas, photos or pieces that have their own positions.
 
+mod assembled_tiles;
 mod blended_channels;
+mod canvas;
 mod clipped;
 mod color_tags;
 mod downscaled_jpeg_levels;
+mod in_archive;
 mod indexed_tiles;
 mod jpeg_restart_markers;
 mod large_strips;
@@ -15,6 +18,7 @@ mod mosaic;
 mod old_jpeg_header;
 mod orientation;
 mod photo_mosaic;
+mod placed_pieces;
 mod planes;
 mod retiled;
 mod shared_jpeg_header;
@@ -26,9 +30,10 @@ pub(crate) use blended_channels::ChannelRaster;
 pub(crate) use color_tags::palette_color;
 pub(crate) use downscaled_jpeg_levels::{Halved, JpegPieces};
 pub(crate) use indexed_tiles::{IndexedTile, IndexedTiles, TileCodec};
-pub(crate) use jpeg_restart_markers::RestartIndex;
+pub(crate) use jpeg_restart_markers::{IntervalStarts, ROW_RECORD_LEN, RestartIndex};
 pub(crate) use mosaic::MosaicArea;
 pub(crate) use photo_mosaic::{PhotoLayout, PhotoLevel};
+pub(crate) use placed_pieces::{Bitmap, PieceDecoder, PieceMask, PlacedPiece};
 pub(crate) use retiled::PieceSource;
 pub(crate) use shared_jpeg_header::JpegPrefix;
 pub(crate) use standalone::{StandaloneFormat, StandaloneImage};
@@ -43,14 +48,21 @@ use crate::{
 };
 use large_strips::LargeStrips;
 use orientation::FlippedTiles;
-use std::{fmt, ops::Range};
+use std::{fmt, ops::Range, sync::Arc};
 use tiff_tiles::StoredTiles;
 
-/// The samples of a pixel, as [`TileSource::samples`] returns them.
+/// The number and depth of a pixel's samples, as [`TileSource::samples`] returns them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct SampleFormat {
     pub(crate) count: usize,
     pub(crate) bits: u32,
+}
+
+impl SampleFormat {
+    /// Returns the bytes of a pixel whose samples each take one or two.
+    pub(crate) fn pixel_len(self) -> usize {
+        self.count * self.bits.div_ceil(8) as usize
+    }
 }
 
 /// Supplies the tiles of an image. Callers guarantee that columns and rows are inside the grid.
@@ -107,19 +119,32 @@ pub(crate) trait TileSource: fmt::Debug + Send + Sync {
 }
 
 /// A tile grid and the source of its tiles.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(crate) struct Raster {
     pub(crate) grid: Grid,
     /// Tile size in the file. Differs from the grid's if the image is re-tiled.
     pub(crate) tile: (u32, u32),
     /// Whether the file has more than 8 bits per sample, but [`samples`](Self::samples) only provides 8.
     pub(crate) loses_bits: bool,
-    tiles: Box<dyn TileSource>,
+    tiles: Arc<dyn TileSource>,
 }
 
 impl Raster {
     pub(crate) fn new(grid: Grid, tiles: impl TileSource + 'static) -> Self {
-        Self { grid, tile: (grid.tile_width, grid.tile_height), loses_bits: false, tiles: Box::new(tiles) }
+        Self { grid, tile: (grid.tile_width, grid.tile_height), loses_bits: false, tiles: Arc::new(tiles) }
+    }
+
+    /// Reads the size of a JPEG that is decoded whole, such as a label.
+    pub(crate) fn jpeg_image(source: &dyn ReadAt, bytes: &Range<u64>) -> Result<Self> {
+        let len = bytes.end - bytes.start;
+        let size = JpegPrefix::read(source, bytes.start, len)?.size;
+        Ok(Self::retiled(StandaloneImage::new(StandaloneFormat::Jpeg, size, bytes.start, len)?))
+    }
+
+    /// Decodes a JPEG that is in memory.
+    pub(crate) fn decode_jpeg(bytes: &Vec<u8>) -> Result<Rgb> {
+        let len = ReadAt::len(bytes);
+        StandaloneImage::new(StandaloneFormat::Jpeg, JpegPrefix::read(bytes, 0, len)?.size, 0, len)?.decode(bytes, 0, 0)
     }
 
     /// Returns true if the image has tiles rather than strips.

@@ -3,18 +3,13 @@
 //! Gaps are white. As in OpenSlide, pieces further right and down are on top, and earlier areas cover later ones.
 //! Positions are rounded to whole pixels, whereas OpenSlide interpolates.
 
-use super::{Raster, TileSource};
-use crate::{
-    Compression, ReadAt, Rgb, SlideError,
-    error::Result,
-    grid::{Grid, TilePart},
-    limits::{MOSAIC_PIXELS_MAX, TILE_PIXELS_MAX},
-    resample::BoxMean,
+use super::{
+    Raster,
+    assembled_tiles::{Assembly, DecodingBudget},
 };
+use crate::{Compression, ReadAt, Rgb, error::Result, grid::TilePart, limits::TILE_PIXELS_MAX};
 use std::{collections::HashMap, ops::Range};
 
-/// Tile size in pixels.
-const SIDE: u32 = 512;
 /// Minimum cost of a piece in decoded pixels, even if it is not visible.
 const PIECE_COST: u64 = 1 << 10;
 
@@ -43,15 +38,19 @@ struct Mosaic {
 impl Raster {
     /// Creates a mosaic. The dimensions must be non-zero and `images` must not be empty.
     pub(crate) fn mosaic(width: u32, height: u32, images: Vec<Self>, areas: Vec<MosaicArea>) -> Self {
-        let grid = Grid::new(width, height, SIDE.min(width), SIDE.min(height));
-        Self::new(grid, Mosaic { images, areas })
+        Self::assembled(width, height, Mosaic { images, areas })
     }
 }
 
-impl Mosaic {
-    /// Renders the area `across` × `down` into an image of that size.
-    fn paint(&self, source: &dyn ReadAt, across: &Range<u32>, down: &Range<u32>, output: &mut Rgb) -> Result<()> {
-        let mut decoder = MosaicDecoder { source, budget: MOSAIC_PIXELS_MAX, cache: HashMap::new(), cached_pixels: 0 };
+impl Assembly for Mosaic {
+    fn compression(&self) -> Compression {
+        self.images.first().map_or(Compression::None, Raster::compression)
+    }
+
+    fn paint(&self, source: &dyn ReadAt, across: &Range<u32>, down: &Range<u32>) -> Result<Rgb> {
+        let mut output = Rgb::white(across.len() as u32, down.len() as u32);
+        let mut decoder =
+            MosaicDecoder { source, budget: DecodingBudget::new(), cache: HashMap::new(), cached_pixels: 0 };
         for area in self.areas.iter().rev() {
             let Some(image) = self.images.get(area.image) else { continue };
             let near = |pixels: &Range<u32>, pieces: &Range<u32>, at: f64, advance: f64, piece: f64| {
@@ -64,13 +63,13 @@ impl Mosaic {
                 let (y, rows) = placed(row, area.at.1, area.advance.1, area.piece.1, image.grid.height);
                 for column in columns.clone() {
                     let (x, columns) = placed(column, area.at.0, area.advance.0, area.piece.0, image.grid.width);
-                    decoder.spend(PIECE_COST)?;
+                    decoder.budget.spend(PIECE_COST)?;
                     let image = (area.image, image);
-                    decoder.copy(image, area.piece, (&columns, &rows), (x, y), (across, down), output)?;
+                    decoder.copy(image, area.piece, (&columns, &rows), (x, y), (across, down), &mut output)?;
                 }
             }
         }
-        Ok(())
+        Ok(output)
     }
 }
 
@@ -80,26 +79,16 @@ fn placed(index: u32, at: f64, advance: f64, piece: f64, side: u32) -> (i64, Ran
     ((at + f64::from(index) * advance).round() as i64, pixel(index)..pixel(index + 1))
 }
 
-/// Decodes source tiles for one output image within a budget. A crafted file can stack a thousand pieces.
+/// Decodes source tiles for one output image.
 struct MosaicDecoder<'s> {
     source: &'s dyn ReadAt,
-    /// Pixels that may still be decoded.
-    budget: u64,
+    budget: DecodingBudget,
     /// Cache of tiles that contain several small pieces, by image, column and row. `None` marks a missing tile.
     cache: HashMap<(usize, u32, u32), Option<Rgb>>,
     cached_pixels: u64,
 }
 
 impl MosaicDecoder<'_> {
-    fn spend(&mut self, pixels: u64) -> Result<()> {
-        self.budget = self.budget.checked_sub(pixels).ok_or_else(|| {
-            SlideError::TooLarge(format!(
-                "overlapping areas need more than {MOSAIC_PIXELS_MAX} decoded pixels for one tile"
-            ))
-        })?;
-        Ok(())
-    }
-
     /// Copies the source pixels `from`, positioned at `at` in the mosaic, into an output that shows the `visible` area.
     fn copy(
         &mut self,
@@ -139,7 +128,7 @@ impl MosaicDecoder<'_> {
                 let into = ((i64::from(x.start) + right) as u32, (i64::from(y.start) + below) as u32);
                 // Missing tiles stay white.
                 if !small {
-                    self.spend(u64::from(grid.tile_width) * u64::from(grid.tile_height))?;
+                    self.budget.spend(u64::from(grid.tile_width) * u64::from(grid.tile_height))?;
                     image.draw(self.source, (column, row), part, output, into)?;
                 } else if let Some(tile) = self.cached_tile((index, image), column, row)? {
                     part.draw(tile, output, into);
@@ -154,7 +143,7 @@ impl MosaicDecoder<'_> {
         let key = (index, column, row);
         if !self.cache.contains_key(&key) {
             let pixels = u64::from(image.grid.tile_width) * u64::from(image.grid.tile_height);
-            self.spend(pixels)?;
+            self.budget.spend(pixels)?;
             self.cached_pixels += pixels;
             if self.cached_pixels > TILE_PIXELS_MAX {
                 self.cache.clear();
@@ -163,37 +152,5 @@ impl MosaicDecoder<'_> {
             self.cache.insert(key, image.pixels(self.source, column, row)?);
         }
         Ok(self.cache.get(&key).and_then(Option::as_ref))
-    }
-}
-
-impl TileSource for Mosaic {
-    fn compression(&self) -> Compression {
-        self.images.first().map_or(Compression::None, Raster::compression)
-    }
-
-    fn pixels(&self, grid: &Grid, source: &dyn ReadAt, column: u32, row: u32) -> Result<Option<Rgb>> {
-        let mut tile = Rgb::white(grid.tile_width, grid.tile_height);
-        Ok(self.draw(grid, source, (column, row), TilePart::whole(grid), &mut tile, (0, 0))?.then_some(tile))
-    }
-
-    fn draw(
-        &self,
-        grid: &Grid,
-        source: &dyn ReadAt,
-        tile: (u32, u32),
-        part: TilePart,
-        output: &mut Rgb,
-        at: (u32, u32),
-    ) -> Result<bool> {
-        let (across, down) = grid.covered(tile, part);
-        let mut visible = Rgb::white(across.len() as u32, down.len() as u32);
-        self.paint(source, &across, &down, &mut visible)?;
-        if part.shrink > 0 {
-            let mut mean = BoxMean::new(across.clone(), down.clone(), 1 << part.shrink);
-            mean.add(&visible, across.start, down.start, &across, &down);
-            visible = mean.finish();
-        }
-        output.paste(at, &visible, (0, 0), (part.width, part.height));
-        Ok(true)
     }
 }

@@ -96,7 +96,7 @@ fn not_a_tiff(head: &[u8]) -> SlideError {
         (b"\x89PNG", "a PNG image"),
         (b"\xff\xd8\xff", "a JPEG image"),
         (b"\0\0\0\x0cjP  ", "a JPEG 2000 image"),
-        (b"SQLite format 3", "an SQLite database, such as a Sakura SVSLIDE"),
+        (b"SQLite format 3", "an SQLite database"),
         (b"%PDF", "a PDF document"),
     ];
     let detected = SIGNATURES.iter().find(|(signature, _)| head.starts_with(signature));

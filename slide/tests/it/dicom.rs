@@ -1,9 +1,9 @@
 //! DICOM slides, on generated files.
 
 use crate::common::{
-    archives::{Files, zip},
+    archives::{Files, error, zip},
     jpeg2000,
-    pixels::{difference, downscaled, jpeg, picture},
+    pixels::{all_samples, difference, downscaled, jpeg, little_endian, pattern, picture, whole_level},
 };
 use microtome_slide::{Axis, Rgb, Selection, Slide};
 use std::{collections::BTreeMap, sync::Arc};
@@ -11,6 +11,7 @@ use std::{collections::BTreeMap, sync::Arc};
 const SLIDE_CLASS: &str = "1.2.840.10008.5.1.4.1.1.77.1.6";
 const PLAIN: &str = "1.2.840.10008.1.2.1";
 const JPEG: &str = "1.2.840.10008.1.2.4.50";
+const JPEG_LS: &str = "1.2.840.10008.1.2.4.80";
 const TILE: u32 = 64;
 const ITEM: u32 = 0xfffe_e000;
 const PIXEL_DATA: u32 = 0x7fe0_0010;
@@ -111,6 +112,18 @@ impl DicomFile {
         self.with(0x0020_9311, "CS", "TILED_SPARSE")
     }
 
+    /// Makes it a file of 16-bit grey with these optical paths.
+    fn fluorescent(mut self, paths: &[(&str, &str)]) -> Self {
+        let items =
+            paths.iter().map(|(id, name)| [element(0x0048_0106, "SH", id), element(0x0048_0107, "ST", name)].concat());
+        self.elements.insert(0x0048_0105, sequence(0x0048_0105, &items.collect::<Vec<_>>()));
+        self.with(0x0028_0002, "US", [1, 0])
+            .with(0x0028_0004, "CS", "MONOCHROME2")
+            .with(0x0028_0100, "US", [16, 0])
+            .with(0x0028_0101, "US", [16, 0])
+            .with(0x0048_0302, "UL", (paths.len() as u32).to_le_bytes())
+    }
+
     fn bytes(&self) -> Vec<u8> {
         let meta = [
             element(0x0002_0001, "OB", [0, 1]),
@@ -156,23 +169,15 @@ fn open(bytes: Vec<u8>, z: Option<usize>) -> Slide {
     Slide::open_selection(Arc::new(bytes), &Selection { z, ..Selection::default() }).unwrap()
 }
 
-fn whole(slide: &Slide, level: usize) -> Rgb {
-    slide.region(0, 0, level, slide.levels()[level].width as u32, slide.levels()[level].height as u32).unwrap()
-}
-
-fn error(files: &Files) -> String {
-    Slide::open(Arc::new(zip(files))).unwrap_err().to_string()
-}
-
 #[test]
 fn a_series_has_its_levels_label_and_profile() {
     let bytes = zip(&series());
     let slide = open(bytes.clone(), None);
     assert_eq!((slide.vendor(), slide.mpp(), slide.objective_power()), ("dicom", Some((0.25, 0.5)), Some(40.0)));
-    assert!(difference(&whole(&slide, 0), &tissue()) < 4.0);
+    assert!(difference(&whole_level(&slide, 0), &tissue()) < 4.0);
     let mut half = downscaled(&tissue(), 2);
     half.paste((TILE, 0), &Rgb::white(TILE, TILE), (0, 0), (TILE, TILE));
-    assert_eq!(whole(&slide, 1), half);
+    assert_eq!(whole_level(&slide, 1), half);
     assert_eq!(slide.associated_image("label").unwrap(), picture(40, 24));
     assert_eq!(slide.icc_profile().unwrap().unwrap(), b"profile!");
     assert_eq!(slide.properties()["openslide.barcode"], "B-17");
@@ -187,7 +192,7 @@ fn icons_and_private_sequences_are_skipped() {
     let icon = [element(0x0028_0010, "US", [9, 0]), open_ended(PIXEL_DATA, "OB", &[Vec::new(), b"icon".to_vec()])];
     file.elements.insert(0x0088_0200, open_ended(0x0088_0200, "SQ", &[icon.concat()]));
     file.elements.insert(0x0009_1001, open_ended(0x0009_1001, "UN", &[element(0x0028_0011, "", [9, 0])]));
-    assert_eq!(whole(&open(file.bytes(), None), 0), tissue());
+    assert_eq!(whole_level(&open(file.bytes(), None), 0), tissue());
 }
 
 #[test]
@@ -200,7 +205,10 @@ fn focal_planes_are_found_in_full_and_sparse_files() {
     for file in [full, sparse] {
         for (z, index) in [(None, 1), (Some(0), 0), (Some(2), 2)] {
             let slide = open(file.bytes(), z);
-            assert_eq!((slide.focal_planes(), whole(&slide, 0)), (Axis { count: 3, index }, planes[index].clone()));
+            assert_eq!(
+                (slide.focal_planes(), whole_level(&slide, 0)),
+                (Axis { count: 3, index }, planes[index].clone())
+            );
         }
     }
 }
@@ -208,18 +216,18 @@ fn focal_planes_are_found_in_full_and_sparse_files() {
 #[test]
 fn frames_may_be_split_into_fragments_and_over_files() {
     let (level, all) = (DicomFile::level(&tissue(), JPEG), frames(&tissue(), JPEG));
-    let expected = whole(&open(level.bytes(), None), 0);
+    let expected = whole_level(&open(level.bytes(), None), 0);
     let halves: Vec<Vec<u8>> = all.iter().flat_map(|frame| [frame[..100].to_vec(), frame[100..].to_vec()]).collect();
     let table = (0..all.len()).flat_map(|frame| (items(&halves[..2 * frame]).len() as u32).to_le_bytes()).collect();
     let mut fragmented = level.clone();
     fragmented.elements.insert(PIXEL_DATA, open_ended(PIXEL_DATA, "OB", &[vec![table], halves].concat()));
-    assert_eq!(whole(&open(fragmented.bytes(), None), 0), expected);
+    assert_eq!(whole_level(&open(fragmented.bytes(), None), 0), expected);
 
     let parts = [(5, &all[5..]), (0, &all[..5])].map(|(before, frames): (u32, _)| {
         let part = level.clone().with_frames(frames).with(0x0008_0018, "UI", format!("1.2.{before}"));
         part.with(0x0020_9161, "UI", "1.2.4").with(0x0020_9228, "UL", before.to_le_bytes())
     });
-    assert_eq!(whole(&open(zip(&named(&parts)), None), 0), expected);
+    assert_eq!(whole_level(&open(zip(&named(&parts)), None), 0), expected);
     assert!(error(&named(&parts[1..])).contains("has 5 of 8 frames"));
 }
 
@@ -227,7 +235,7 @@ fn frames_may_be_split_into_fragments_and_over_files() {
 fn jpeg_2000_frames_are_converted_once() {
     let size = (jpeg2000::WIDTH, jpeg2000::HEIGHT);
     let file = DicomFile::new("VOLUME", size, size, "1.2.840.10008.1.2.4.90", &[jpeg2000::bytes(jpeg2000::RGB)]);
-    assert_eq!(whole(&open(file.with(0x0028_0004, "CS", "YBR_RCT").bytes(), None), 0).data, jpeg2000::picture());
+    assert_eq!(whole_level(&open(file.with(0x0028_0004, "CS", "YBR_RCT").bytes(), None), 0).data, jpeg2000::picture());
 }
 
 #[test]
@@ -239,10 +247,53 @@ fn what_cannot_be_shown_whole_is_named() {
     for (files, reason) in [
         (cut, "series/2.dcm: it is cut short"),
         (series()[..1].to_vec(), "the files of its levels are missing"),
-        (named(&[level.clone(), other.clone().with(0x0020_000e, "UI", "1.8")]), "several DICOM series"),
-        (named(&[level.clone(), other]), "several channels"),
-        (named(&[DicomFile { syntax: "1.2.840.10008.1.2.4.80", ..level }]), "JPEG-LS"),
+        (named(&[level.clone(), other.with(0x0020_000e, "UI", "1.8")]), "several DICOM series"),
+        (named(&[DicomFile { syntax: "1.2.840.10008.1.2.4.110", ..level }]), "JPEG XL"),
     ] {
         assert!(error(&files).contains(reason), "{}", error(&files));
+    }
+}
+
+fn small(syntax: &'static str, frames: &[Vec<u8>]) -> DicomFile {
+    DicomFile::new("VOLUME", (40, 24), (40, 24), syntax, frames)
+}
+
+pub(crate) fn jpeg_ls() -> Vec<u8> {
+    small(JPEG_LS, &[include_bytes!("../files/rgb.jls").into()]).bytes()
+}
+
+#[test]
+fn jpeg_ls_frames_are_decoded() {
+    assert_eq!(all_samples(&open(jpeg_ls(), None)), pattern(40, 24, 3, 8));
+    let grey = small(JPEG_LS, &[include_bytes!("../files/grey.jls").into()]).fluorescent(&[("1", "")]);
+    assert_eq!(all_samples(&open(grey.bytes(), None)), pattern(40, 24, 1, 16));
+    let near = all_samples(&open(small(JPEG_LS, &[include_bytes!("../files/rgb-near-2.jls").into()]).bytes(), None));
+    assert_eq!(near.iter().zip(pattern(40, 24, 3, 8)).map(|(a, b)| a.abs_diff(b)).max(), Some(2));
+    let cut = open(small(JPEG_LS, &[include_bytes!("../files/rgb.jls")[..200].into()]).bytes(), None);
+    assert!(cut.tile(0, 0, 0).unwrap_err().to_string().contains("cut short"));
+}
+
+/// Each frame is filled with 1000 times its channel from 1, plus its focal plane.
+fn filled(channel: u16, z: u16) -> Vec<u8> {
+    little_endian(&[1000 * channel + z; 40 * 24])
+}
+
+pub(crate) fn two_channels() -> Vec<u8> {
+    let file = small(PLAIN, &[filled(1, 0), filled(1, 1), filled(2, 0), filled(2, 1)]);
+    file.fluorescent(&[("2", "DAPI"), ("10", "FITC")]).with(0x0048_0303, "UL", 2u32.to_le_bytes()).bytes()
+}
+
+#[test]
+fn channels_and_focal_planes_may_share_a_file_or_have_their_own() {
+    let own_files = [(2, 1), (1, 1), (2, 0), (1, 0)].map(|(channel, z)| {
+        let mut file =
+            small(PLAIN, &[filled(channel, z)]).fluorescent(&[[("2", "DAPI"), ("10", "FITC")][channel as usize - 1]]);
+        file.elements.insert(0x0048_0008, sequence(0x0048_0008, &[element(0x0040_074a, "DS", z.to_string())]));
+        file.with(0x0008_0018, "UI", format!("1.{}.{channel}", 5 - z))
+    });
+    for bytes in [two_channels(), zip(&named(&own_files))] {
+        let slide = open(bytes, Some(1));
+        assert_eq!(slide.channels().iter().map(|channel| &*channel.name).collect::<Vec<_>>(), ["DAPI", "FITC"]);
+        assert_eq!((slide.focal_planes().count, &all_samples(&slide)[..2]), (2, &[1001, 2001][..]));
     }
 }

@@ -3,10 +3,10 @@
 
 use crate::{
     argos_and_huron,
-    common::archives::zip,
-    dicom,
+    common::{archives::zip, pixels::picture},
+    czi, dicom,
     mirax::{self, Positions},
-    ndpi, philips, scn, ventana_and_trestle,
+    ndpi, ome_sets, philips, sakura, scn, ventana_and_trestle, vms, vsi,
 };
 use jpeg_encoder::SamplingFactor;
 
@@ -24,6 +24,21 @@ fn made_files_are_there_for_openslide() {
         ("mirax-bmp.zip", zip(&mirax::files(Positions::Compressed, "BMP24"))),
         ("mirax-jpeg.zip", zip(&mirax::files(Positions::Nominal, "JPEG"))),
         ("mirax-grid.zip", zip(&mirax::files(Positions::Grid, "JPEG"))),
+        ("vms.zip", zip(&vms::vms())),
+        ("vmu.zip", zip(&vms::vmu(&picture(48, 200)))),
+        ("sakura.svslide", sakura::FILE.into()),
+        ("zeiss-plain.czi", czi::mosaic(0)),
+        ("zeiss-zstd.czi", czi::mosaic(6)),
+        // OpenSlide does not read the next ones. They are seeds for fuzzing, and for comparisons with Bio-Formats.
+        ("zeiss-jpeg-xr.czi", czi::jpeg_xr()),
+        ("zeiss-fluorescent.czi", czi::fluorescent()),
+        ("zeiss-masked.czi", czi::masked()),
+        ("jpeg-ls.dcm", dicom::jpeg_ls()),
+        ("two-channels.dcm", dicom::two_channels()),
+        ("olympus.zip", zip(&vsi::brightfield())),
+        ("olympus-fluorescent.zip", zip(&vsi::fluorescent())),
+        ("ome-set.zip", zip(&ome_sets::set(false))),
+        ("ome-companion.zip", zip(&ome_sets::set(true))),
         ("leica.scn", scn::file().0),
         ("ventana.bif", ventana_and_trestle::file()),
         ("trestle.tif", ventana_and_trestle::trestle()),

@@ -2,7 +2,7 @@
 
 use crate::common::{
     DEFLATE,
-    archives::{Files, zip},
+    archives::{Files, error, zip},
     compress,
     pixels::{at, difference, downscaled, jpeg, picture},
 };
@@ -173,10 +173,6 @@ fn open(bytes: Vec<u8>) -> Slide {
     Slide::open(Arc::new(bytes)).unwrap()
 }
 
-fn error(files: &Files) -> String {
-    Slide::open(Arc::new(zip(files))).unwrap_err().to_string()
-}
-
 #[test]
 fn photos_are_stitched_at_their_positions() {
     let kinds = [
@@ -263,4 +259,28 @@ fn pages_of_the_index_cannot_form_a_loop() {
     let first_page = 9 + 4 * (2 + LEVELS as usize + 2);
     files[3].1[first_page + 4..][..4].copy_from_slice(&(first_page as u32).to_le_bytes());
     assert!(error(&files).contains("loop"));
+}
+
+/// `stored` has each filter's place in the images.
+pub(crate) fn fluorescent(stored: &[u32]) -> Files {
+    let mut text = settings(Positions::Plain, "PNG").replace("HIER_COUNT = 1", "HIER_COUNT = 2");
+    text += &format!(
+        "[GENERAL]\nSLIDE_TYPE = SLIDE_TYPE_FLUORESCENCE\n[HIERARCHICAL]\nHIER_1_NAME = Slide filter level\nHIER_1_COUNT = {}\n",
+        stored.len()
+    );
+    text.extend(stored.iter().enumerate().map(|(nth, stored)| {
+        format!("[HIERARCHICAL]\nHIER_1_VAL_{nth}_SECTION = F{nth}\n[F{nth}]\nFILTER_NAME = Dye {nth}\nCOLOR_B = 255\nSTORING_CHANNEL_NUMBER = {stored}\n")
+    }));
+    let mut files = files(Positions::Plain, "PNG");
+    files[4].1 = text.into();
+    files
+}
+
+#[test]
+fn the_filters_of_a_fluorescence_scan_are_channels() {
+    let slide = open(zip(&fluorescent(&[2, 0])));
+    assert_eq!((&*slide.channels()[1].name, slide.channels()[1].color), ("Dye 1", [0, 0, 255]));
+    let [red, _, blue] = at(&tissue(), 20, 30);
+    assert_eq!(slide.samples(20, 30, 0, 1, 1).unwrap().data, [red.into(), blue.into()] as [u16; 2]);
+    assert!(error(&fluorescent(&[0, 1, 2, 0])).contains("more than three filters"));
 }

@@ -3,9 +3,9 @@
 use crate::{
     argos_and_huron, channels,
     common::{archives::zip, pixels},
-    dicom,
+    czi, dicom,
     mirax::{self, Positions},
-    ndpi, philips, qptiff, scn, ventana_and_trestle,
+    ndpi, ome_sets, philips, qptiff, sakura, scn, ventana_and_trestle, vms, vsi,
 };
 use jpeg_encoder::SamplingFactor;
 use microtome_slide::{Selection, Slide};
@@ -60,6 +60,14 @@ fn overwritten_bytes_give_errors_or_pixels() {
         ("ome", channels::stack()),
         ("mirax", zip(&mirax::files(Positions::Compressed, "JPEG"))),
         ("dicom", zip(&dicom::series())),
+        ("jpeg-ls", dicom::jpeg_ls()),
+        ("czi", czi::mosaic(6)),
+        ("jpeg-xr", czi::jpeg_xr()),
+        ("vms", zip(&vms::vms())),
+        ("vmu", zip(&vms::vmu(&pixels::picture(16, 16)))),
+        ("vsi", zip(&vsi::brightfield().into_iter().rev().collect())),
+        ("svslide", sakura::FILE.into()),
+        ("ome set", zip(&ome_sets::set(true))),
         ("jpeg", pixels::jpeg(&pixels::picture(100, 80), true)),
     ];
     let mut rng = MutationRng(7);

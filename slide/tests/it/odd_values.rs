@@ -113,11 +113,11 @@ fn unsupported_slide_formats_are_named() {
     let mut olympus = FILE.write(&[small()]);
     olympus[8..12].copy_from_slice(b"\x18\0IS");
     for (head, name) in [
-        (b"ZISRAWFILE\0\0\0\0\0\0".as_slice(), "Zeiss CZI"),
-        (&olympus, "Olympus VSI"),
+        (b"\xda\xce\xbe\x0a".as_slice(), "Nikon ND2"),
+        (&olympus, "Olympus VSI without its folder"),
         (b"\xef\xbb\xbf[Virtual Microscope Specimen]\r\n", "Hamamatsu VMS"),
         (b"<DataObject ObjectType=\"DPUfsImport\">", "Philips iSyntax"),
-        (b"SQLite format 3\0", "Sakura SVSLIDE"),
+        (b"SQLite format 3\0", "SQLite database"),
     ] {
         let error = Slide::open(Arc::new(head.to_vec())).unwrap_err().to_string();
         assert!(error.contains(name), "{error}");

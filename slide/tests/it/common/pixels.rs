@@ -125,3 +125,26 @@ pub fn decode_png(bytes: &[u8]) -> Rgb {
     let image = image::load_from_memory(bytes).unwrap().to_rgb8();
     Rgb { width: image.width(), height: image.height(), data: image.into_raw() }
 }
+
+/// The samples of the images in `files/`, which have 40 × 24 pixels.
+pub fn pattern(width: u32, height: u32, count: u32, bits: u32) -> Vec<u16> {
+    let value = |x: u32, y: u32, sample: u32| match (x / 8 + y / 4) % 3 {
+        0 => 40 * sample,
+        _ => x * 3 + y * y + sample * 50 + x * y * 7919 % 23 * (y % 3).pow(5),
+    };
+    let samples = (0..width * height * count).map(|nth| value(nth / count % width, nth / count / width, nth % count));
+    samples.map(|value| (value * if bits == 8 { 1 } else { 13 } % (1 << bits)) as u16).collect()
+}
+
+pub fn whole_level(slide: &Slide, level: usize) -> Rgb {
+    slide.region(0, 0, level, slide.levels()[level].width as u32, slide.levels()[level].height as u32).unwrap()
+}
+
+/// Returns the stored values of level 0.
+pub fn all_samples(slide: &Slide) -> Vec<u16> {
+    slide.samples(0, 0, 0, slide.levels()[0].width as u32, slide.levels()[0].height as u32).unwrap().data
+}
+
+pub fn little_endian(samples: &[u16]) -> Vec<u8> {
+    samples.iter().flat_map(|sample| sample.to_le_bytes()).collect()
+}
