@@ -9,6 +9,7 @@ use microtome_proto::{
     search::{FoundCase, FoundMaterial, SearchPage},
 };
 use microtome_server::ClientAddresses;
+use std::borrow::Cow;
 
 /// A response that contains server URLs.
 pub(super) trait HasAddresses {
@@ -24,7 +25,9 @@ pub(super) fn json_for<T: HasAddresses>(client: &ClientAddresses, mut value: T) 
 /// Replaces server URLs with those that the client can use.
 pub(super) fn rewrite<T: HasAddresses>(client: &ClientAddresses, value: &mut T) {
     for address in value.addresses() {
-        *address = client.address(address).into_owned();
+        if let Cow::Owned(translated) = client.address(address) {
+            *address = translated;
+        }
     }
 }
 

@@ -10,10 +10,13 @@ use super::{
     digest::StateDigest,
     verify_on_open::{METADATA_KEY, damage_marker, encode_metadata, io_error, open_verified, recreate},
 };
-use crate::core::state::reader::{ScanEntry, StateChange, StateError, StateReader};
+use crate::core::{
+    nodes::records::Nodes,
+    state::reader::{ScanEntry, StateChange, StateError, StateReader, Table as _},
+};
 use parking_lot::{Mutex, RwLock};
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::{BTreeMap, BTreeSet, HashMap},
     fs, io,
     ops::Bound::{Excluded, Included, Unbounded},
     path::{Path, PathBuf},
@@ -46,12 +49,16 @@ pub(crate) struct State {
 #[derive(Debug, Default)]
 struct StateInner {
     changed_keys: Mutex<ChangeTracker>,
+    node_records: NodeRecordCache,
     digest: StateDigest,
     position: Vec<u8>,
     /// Snapshots and backups that are being taken, by number.
     scans: BTreeMap<u64, ConsistentScan>,
     last_scan: u64,
 }
+
+/// Node records by key. A page of materials reads hundreds of them, which in sled is most of its cost.
+type NodeRecordCache = RwLock<HashMap<Vec<u8>, Vec<u8>>>;
 
 impl State {
     /// Opens or creates the state.
@@ -71,8 +78,8 @@ impl State {
 
     /// Reads a consistent view of the state.
     pub(crate) fn read<T>(&self, read: impl FnOnce(&dyn StateReader) -> T) -> T {
-        let _guard = self.inner.read();
-        read(&SledReader(&self.db))
+        let inner = self.inner.read();
+        read(&SledReader { db: &self.db, node_records: &inner.node_records })
     }
 
     /// Returns the keys of `tables` that have changed since the last call. `None` if they are not known: at the first
@@ -98,7 +105,7 @@ impl State {
         decide: impl FnOnce(&dyn StateReader) -> Result<(Vec<StateChange>, T), StateError>,
     ) -> Result<T, StateError> {
         let mut inner = self.inner.write();
-        let (changes, result) = decide(&SledReader(&self.db))?;
+        let (changes, result) = decide(&SledReader { db: &self.db, node_records: &inner.node_records })?;
         let mut digest = inner.digest;
         let mut batch = sled::Batch::default();
         let mut pending: BTreeMap<&[u8], Option<&[u8]>> = BTreeMap::new();
@@ -111,6 +118,7 @@ impl State {
                 digest.remove(key, old);
             }
             inner.changed_keys.get_mut().record(key);
+            inner.node_records.get_mut().remove(key);
             inner.scans.values_mut().for_each(|scan| scan.before_change(key, old.as_deref()));
             match record {
                 Some(record) => {
@@ -253,11 +261,22 @@ impl Drop for FrozenState {
 }
 
 /// Adapts sled to the core's read interface.
-struct SledReader<'a>(&'a sled::Db);
+struct SledReader<'a> {
+    db: &'a sled::Db,
+    node_records: &'a NodeRecordCache,
+}
 
 impl StateReader for SledReader<'_> {
     fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, StateError> {
-        Ok(self.0.get(key).map_err(failed)?.map(|record| record.to_vec()))
+        let is_node = key.first() == Some(&Nodes::TAG);
+        if is_node && let Some(record) = self.node_records.read().get(key) {
+            return Ok(Some(record.clone()));
+        }
+        let record = self.db.get(key).map_err(failed)?.map(|record| record.to_vec());
+        if is_node && let Some(record) = &record {
+            self.node_records.write().insert(key.to_vec(), record.clone());
+        }
+        Ok(record)
     }
 
     fn scan<'a>(&'a self, prefix: &[u8], after: Option<&[u8]>) -> Box<dyn Iterator<Item = ScanEntry> + 'a> {
@@ -266,7 +285,7 @@ impl StateReader for SledReader<'_> {
             Some(after) if after >= prefix.as_slice() => Excluded(after.to_vec()),
             _ => Included(prefix.clone()),
         };
-        let entries = self.0.range::<Vec<u8>, _>((from, Unbounded));
+        let entries = self.db.range::<Vec<u8>, _>((from, Unbounded));
         Box::new(
             entries
                 .take_while(move |entry| entry.as_ref().map_or(true, |(key, _)| key.starts_with(&prefix)))

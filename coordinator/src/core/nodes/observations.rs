@@ -386,28 +386,26 @@ impl Observations {
     /// Returns a node's availability. A node that this leader has never seen gets a full `down_after_ms` before it is
     /// down.
     pub fn availability(&self, node: &NodeId, now_ms: u64, timing: &HeartbeatTimeouts) -> Availability {
-        let observation = self.nodes.get(node);
-        let silence_ms = self.silence_ms(node, now_ms, timing);
+        self.availability_and_repair_delay(self.nodes.get(node), now_ms, timing).0
+    }
+
+    /// Also returns the remaining repair delay, which is `None` if the node is not down or the delay has passed. Takes
+    /// the node's observation, so that a list looks each node up once.
+    pub(super) fn availability_and_repair_delay(
+        &self,
+        observation: Option<&NodeObservation>,
+        now_ms: u64,
+        timing: &HeartbeatTimeouts,
+    ) -> (Availability, Option<u64>) {
+        let received_ms = observation.map_or(0, |observation| observation.received_ms);
+        let silence_ms = self.listening.at(now_ms, timing).saturating_sub(received_ms);
         if silence_ms >= observation.map_or(timing.down_after_ms, |observation| observation.down_after_ms(timing)) {
-            Availability::Down
+            (Availability::Down, timing.repair_after_ms.checked_sub(silence_ms).filter(|left_ms| *left_ms > 0))
         } else if observation.is_none() || silence_ms >= timing.unreachable_after_ms {
-            Availability::Unreachable
+            (Availability::Unreachable, None)
         } else {
-            Availability::Up
+            (Availability::Up, None)
         }
-    }
-
-    /// Returns the remaining repair delay. `None` if the node is not down or the delay has passed.
-    pub fn repair_in_ms(&self, node: &NodeId, now_ms: u64, timing: &HeartbeatTimeouts) -> Option<u64> {
-        let is_down = self.availability(node, now_ms, timing) == Availability::Down;
-        let left_ms = timing.repair_after_ms.saturating_sub(self.silence_ms(node, now_ms, timing));
-        (is_down && left_ms > 0).then_some(left_ms)
-    }
-
-    /// Returns the node's silence on the listening clock.
-    fn silence_ms(&self, node: &NodeId, now_ms: u64, timing: &HeartbeatTimeouts) -> u64 {
-        let received_ms = self.nodes.get(node).map_or(0, |observation| observation.received_ms);
-        self.listening.at(now_ms, timing).saturating_sub(received_ms)
     }
 }
 

@@ -154,9 +154,8 @@ impl<'a> NodeStatuses<'a> {
         now_ms: u64,
         timing: &HeartbeatTimeouts,
     ) {
-        let availability = observations.availability(&id, now_ms, timing);
-        let repair_in_ms = observations.repair_in_ms(&id, now_ms, timing);
         let observation = observations.observation(&id);
+        let (availability, repair_in_ms) = observations.availability_and_repair_delay(observation, now_ms, timing);
         self.by_id.insert(id, NodeStatus { record, availability, repair_in_ms, observation });
     }
 

@@ -22,7 +22,7 @@ pub(super) struct MaterialGroup {
     summary: OnceLock<Option<SlideSummary>>,
 }
 
-/// What a search for cases needs to know of a group's slides.
+/// A summary of a group's slides, for searches of cases.
 pub(super) struct SlideSummary {
     /// Their texts, one on each line.
     pub(super) texts: String,
