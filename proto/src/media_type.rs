@@ -1,7 +1,26 @@
-//! Guesses media types from file names.
+//! Media types: guessed from file names, or our own for slides of several files.
 
 /// Fallback media type.
 pub const UNKNOWN: &str = "application/octet-stream";
+
+/// An uncompressed ZIP with a slide of several files. Runs and exports get its files instead of it.
+pub const SLIDE_ZIP: &str = "application/vnd.microtome.slide+zip";
+/// Like [`SLIDE_ZIP`], as a tar file.
+pub const SLIDE_TAR: &str = "application/vnd.microtome.slide+tar";
+
+/// Returns true for [`SLIDE_ZIP`] and [`SLIDE_TAR`].
+pub fn is_slide_archive(media_type: &str) -> bool {
+    [SLIDE_ZIP, SLIDE_TAR].iter().any(|own| own.eq_ignore_ascii_case(media_type))
+}
+
+/// Returns the name of the folder for the files of a slide archive: `a-mrxs` for `a.mrxs.zip`. It has no extension,
+/// so that it is not taken for the slide's main file.
+pub fn unpacked_name(name: &str) -> String {
+    let stem = name.rsplit_once('.').filter(|(_, extension)| ["zip", "tar"].contains(&&*extension.to_lowercase()));
+    let stem = stem.map_or(name, |(stem, _)| stem);
+    let (folder, name) = stem.split_at(stem.rfind('/').map_or(0, |at| at + 1));
+    if name.is_empty() { format!("{folder}slide") } else { format!("{folder}{}", name.replace('.', "-")) }
+}
 
 /// Extensions that the general list lacks, or that mean something else in a laboratory.
 const OVERRIDES: [(&str, &[&str]); 5] = [

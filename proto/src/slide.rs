@@ -5,6 +5,22 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
+/// The files of a slide that is stored as an archive.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct SlideFileList {
+    /// Sorted by path.
+    pub files: Vec<SlideFile>,
+}
+
+/// One of a slide's files.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct SlideFile {
+    /// Its path in the archive, with `/` between folders.
+    pub path: String,
+    /// Bytes.
+    pub size: u64,
+}
+
 /// One level of the pyramid; level 0 is the largest.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Level {

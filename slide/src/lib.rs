@@ -4,7 +4,7 @@
 //! [`deep_zoom`] and [`iiif`](mod@iiif) re-tile a slide for viewers, [`icc`] converts
 //! colours to sRGB, and [`encode`] writes JPEG and PNG.
 //!
-//! Internally, a [`ReadAt`] supplies bytes, `tiff` parses the directories, `vendor` decides which images are levels and
+//! Internally, a [`ReadAt`] supplies bytes, `tiff` parses directories, `archive` lists a slide's files, `vendor` decides which images are levels and
 //! which are associated images, `raster` locates a tile, and `jpeg` or `codec` decodes it.
 //!
 //! The crate uses no network, async runtime, clock or other Microtome crate, and reading starts no threads. Threads

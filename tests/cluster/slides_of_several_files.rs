@@ -1,7 +1,8 @@
-//! MIRAX and DICOM slides on the command line. The tests of the crate `slide` cover the formats' variants.
+//! Slides of several files: uploads, downloads, runs and exports. The tests of the crate `slide` cover the formats' variants.
 
 use crate::support::harness::{Cluster, noise};
 use microtome_slide::{Rgb, encode};
+use serde_json::{Value, json};
 use std::{fs, path::Path, process::Command};
 
 const SIDE: u16 = 32;
@@ -11,7 +12,7 @@ fn pixels() -> Vec<u8> {
 }
 
 /// Writes `a.mrxs` and its folder, with one level of one image.
-fn write_mirax(folder: &Path) {
+pub(super) fn write_mirax(folder: &Path) {
     let image = encode::png(&Rgb { width: SIDE.into(), height: SIDE.into(), data: pixels() }).unwrap();
     let settings = format!(
         "[GENERAL]\nSLIDE_ID=one\nIMAGENUMBER_X=1\nIMAGENUMBER_Y=1\n[DATAFILE]\nFILE_COUNT=1\nFILE_0=Data0000.dat\n\
@@ -110,7 +111,113 @@ async fn a_slide_is_stored_as_one_archive_and_read_in_place() {
     fs::remove_dir_all(folder.join("a")).unwrap();
     let preview = cluster.command(&["put", "a.mrxs"]);
     assert!(preview.status.success());
-    assert!(String::from_utf8_lossy(&preview.stderr).contains("its folder a is missing"), "{preview:?}");
+    assert!(String::from_utf8_lossy(&preview.stderr).contains("it needs a beside it"), "{preview:?}");
+}
+
+/// Writes a VMU whose two images are equal, and whose settings spell one of them in another letter case.
+fn write_vmu(folder: &Path) {
+    let header = [0x4e47, SIDE.into(), SIDE.into(), SIDE.into(), 0, 0, 28].into_iter().flat_map(u32::to_le_bytes);
+    let image: Vec<u8> =
+        header.chain(pixels().into_iter().flat_map(|value| (u16::from(value) << 4).to_le_bytes())).collect();
+    let settings = "[Uncompressed Virtual Microscope Specimen]\nImageFile=B.NGR\nMapFile=b_map.ngr\nBitsPerPixel=36\nPixelOrder=RGB\n";
+    for (name, bytes) in [("b.ngr", &image[..]), ("b_map.ngr", &image), ("b.vmu", settings.as_bytes())] {
+        fs::write(folder.join(name), bytes).unwrap();
+    }
+}
+
+async fn names(cluster: &Cluster) -> Vec<String> {
+    let page: Value =
+        serde_json::from_slice(&cluster.get(&format!("{}/v1/materials", cluster.coordinators[0].url)).await).unwrap();
+    let mut names: Vec<_> =
+        page["items"].as_array().unwrap().iter().map(|item| item["name"].as_str().unwrap().to_owned()).collect();
+    names.sort();
+    names
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn files_that_are_named_with_their_slide_are_sent_once() {
+    let cluster = Cluster::start(1, 1).await;
+    write_mirax(cluster.dir.path());
+    write_vmu(cluster.dir.path());
+    let stored = cluster.command(&["put", "a", "a.mrxs", "b.ngr", "b.vmu", "b_map.ngr"]);
+    assert!(stored.status.success(), "{stored:?}");
+    assert!(cluster.command(&["put", "b.vmu", "--media-type", "text/plain"]).status.success());
+    assert_eq!(names(&cluster).await, ["a.mrxs.zip", "b.vmu", "b.vmu.zip"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn watch_waits_for_all_files_of_a_slide() {
+    let cluster = Cluster::start(1, 1).await;
+    let (outside, scans) = (cluster.dir.path(), cluster.dir.path().join("scans"));
+    fs::create_dir(&scans).unwrap();
+    write_mirax(&scans);
+    write_vmu(&scans);
+    write_dicom(&scans.join("series"), "1.2.840.10008.5.1.4.1.1.77.1.6");
+    write_dicom(&scans.join("ct"), "1.2.840.10008.5.1.4.1.1.2");
+    let late = ["a.mrxs", "b_map.ngr", "series/level.dcm"];
+    for (nth, path) in late.iter().enumerate() {
+        fs::rename(scans.join(path), outside.join(nth.to_string())).unwrap();
+    }
+    let watch = || cluster.command(&["watch", "scans", "--once", "--settled", "1s"]);
+    let said = String::from_utf8(watch().stderr).unwrap();
+    for reason in ["a.mrxs is not ready yet", "lacks b_map.ngr", "the files of its levels are missing"] {
+        assert!(said.contains(reason), "{said}");
+    }
+    assert_eq!(names(&cluster).await, ["label", "level.dcm"], "computed tomography is not a slide");
+
+    std::os::unix::fs::symlink(outside.join("1"), scans.join("b_map.ngr")).unwrap();
+    assert!(String::from_utf8(watch().stderr).unwrap().contains("b_map.ngr is behind a symbolic link"));
+    for (nth, path) in late.iter().enumerate() {
+        fs::rename(outside.join(nth.to_string()), scans.join(path)).unwrap();
+    }
+    for _ in 0..2 {
+        assert!(watch().status.success());
+        assert_eq!(names(&cluster).await, ["a.mrxs.zip", "b.vmu.zip", "label", "level.dcm", "series.zip"]);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn downloads_and_exports_give_the_files() {
+    let cluster = Cluster::start(1, 1).await;
+    let folder = cluster.dir.path();
+    write_mirax(folder);
+    let put = || {
+        cluster.command_json(&["put", "a.mrxs", "--space", "lab", "--key", "scans/"])["id"].as_str().unwrap().to_owned()
+    };
+    let files = format!("{}/v1/materials/{}/files", cluster.coordinators[0].url, put());
+    let index = fs::read(folder.join("a/Index.dat")).unwrap();
+    let listed: Value = serde_json::from_slice(&cluster.get(&files).await).unwrap();
+    assert_eq!(listed["files"][2], json!({ "path": "a/Index.dat", "size": index.len() }));
+    assert_eq!(cluster.get(&format!("{files}/a/Index.dat")).await, index);
+    let range =
+        cluster.send(&Cluster::fresh_http().get(format!("{files}/a/Index.dat")).header("Range", "bytes=5-")).await;
+    assert_eq!((range.status().as_u16(), &range.bytes().await.unwrap()[..]), (206, &index[5..]));
+    assert_eq!(cluster.get_problem(&format!("{files}/a/Other.dat")).await.0, 404);
+    assert_eq!(cluster.get(&format!("{files}.zip")).await, cluster.get(files.trim_end_matches('s')).await);
+
+    let export = || cluster.command_json(&["export", "lab", "out", "--delete", "--force"]);
+    let exported = folder.join("out/scans/a-mrxs");
+    assert_eq!((&export()["copied"], &export()["unchanged"]), (&json!(1), &json!(1)));
+    let region = cluster.command(&[
+        "slide",
+        "region",
+        "out/scans/a-mrxs/a.mrxs",
+        "0",
+        "0",
+        "0",
+        "32",
+        "32",
+        "--format=raw",
+        "-o-",
+    ]);
+    assert_eq!(region.stdout, pixels(), "{region:?}");
+    fs::write(folder.join("a/Notes.txt"), "added").unwrap();
+    let second = put();
+    assert_eq!(export()["copied"], 1);
+    assert_eq!(fs::read(exported.join("a/Notes.txt")).unwrap(), b"added");
+    cluster.client.delete_material(&second.parse().unwrap()).await.unwrap();
+    assert_eq!(export()["removed"], 1);
+    assert!(!exported.exists());
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -45,6 +45,7 @@ fn classify(method: &Method, uri: &Uri) -> Option<(MaterialId, AccessKind)> {
     let material = material_read(method, &path).filter(|_| method == Method::GET)?.parse().ok()?;
     let kind = match path.split('/').skip(1).collect::<Vec<_>>()[..] {
         ["v1", "materials", _, "file"] if check_secret(uri.query()).is_none() => AccessKind::Download,
+        ["v1", "materials", _, "files.zip"] | ["v1", "materials", _, "files", _, ..] => AccessKind::Download,
         ["dzi", _, level, _] if level.parse().is_ok_and(|level: u32| level <= THUMBNAIL_LEVEL) => return None,
         ["dzi" | "tiles", _, _, _] | ["regions", _] | ["iiif", _, _, _, _, _, _] => AccessKind::View,
         _ => return None,
@@ -68,7 +69,9 @@ mod tests {
         ] {
             assert_eq!(kind(uri), Some(AccessKind::View), "{uri}");
         }
-        assert_eq!(kind("/v1/materials/m-1/file"), Some(AccessKind::Download));
+        for path in ["file", "files.zip", "files/a/Index.dat"] {
+            assert_eq!(kind(&format!("/v1/materials/m-1/{path}")), Some(AccessKind::Download));
+        }
         for uri in [
             "/tiles/m-1/tiles.json",
             "/dzi/m-1_files/8/0_0.jpg",

@@ -21,14 +21,15 @@ use axum::{
 use microtome_proto::{Code, MaterialId, Problem};
 use microtome_server::extract::Path;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
-use std::{io, sync::Arc};
+use std::{io, ops::Range, sync::Arc};
 use tokio::io::AsyncReadExt as _;
 use tokio_util::io::ReaderStream;
 
 /// Chunk size of downloads by a check service.
 const CHECK_PIECE_LEN: usize = 256 << 10;
 
-const NOSNIFF: (HeaderName, HeaderValue) = (header::X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
+pub(super) const NOSNIFF: (HeaderName, HeaderValue) =
+    (header::X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
 
 pub(super) async fn download(
     State(store): State<Arc<ReplicaStore>>,
@@ -99,8 +100,22 @@ pub(super) async fn range_response(
     headers: &HeaderMap,
     reader: ReaderKind,
 ) -> io::Result<Response> {
-    let len = blob.len();
     let etag = format!("\"{}\"", blob.manifest().blake3);
+    let has = |range: &Range<u64>| blob.has(range);
+    respond_with_range((blob.len(), etag), method, headers, has, |range| {
+        replica_body::body(Arc::clone(blob), range, reader)
+    })
+    .await
+}
+
+/// Like [`range_response`], for any content with this length and ETag. `has` tells whether a range has arrived.
+pub(super) async fn respond_with_range<F: Future<Output = io::Result<Body>>>(
+    (len, etag): (u64, String),
+    method: &Method,
+    headers: &HeaderMap,
+    has: impl FnOnce(&Range<u64>) -> bool,
+    body: impl FnOnce(Range<u64>) -> F,
+) -> io::Result<Response> {
     match preconditions::evaluate(headers, etag.as_bytes()) {
         PreconditionOutcome::Proceed => {}
         PreconditionOutcome::NotModified => {
@@ -120,7 +135,7 @@ pub(super) async fn range_response(
             return Ok(([(header::CONTENT_RANGE, format!("bytes */{len}"))], problem).into_response());
         }
     };
-    if !blob.has(&range) {
+    if !has(&range) {
         return Err(not_arrived(&range));
     }
     let mut response = Response::new(Body::empty());
@@ -134,7 +149,7 @@ pub(super) async fn range_response(
         response_headers.insert(header::CONTENT_RANGE, HeaderValue::try_from(text).map_err(io::Error::other)?);
     }
     if method == Method::GET {
-        *response.body_mut() = replica_body::body(Arc::clone(blob), range, reader).await?;
+        *response.body_mut() = body(range).await?;
     }
     Ok(response)
 }
@@ -181,7 +196,7 @@ fn add_file_headers(response: &mut Response, blob: &Blob, query: &str) {
 }
 
 /// Formats the header per RFC 6266, with an ASCII fallback name and the RFC 5987 form.
-fn disposition(kind: &str, name: &str) -> String {
+pub(super) fn disposition(kind: &str, name: &str) -> String {
     let plain: String = name
         .chars()
         .map(|c| if c.is_ascii_graphic() && !matches!(c, '"' | '\\' | '/' | '%') || c == ' ' { c } else { '_' })

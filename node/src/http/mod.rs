@@ -12,6 +12,7 @@ mod redirect;
 mod replica_body;
 mod reservations_and_replicas;
 mod run_logs;
+mod slide_files;
 mod uploads;
 
 pub(crate) use pixels::fast_path;
@@ -45,6 +46,9 @@ pub(crate) fn router(node: &Arc<Node>) -> Router {
     let users = Router::new()
         .route("/v1/uploads/{id}", any(uploads::serve))
         .route("/v1/materials/{id}/file", get(file::download))
+        .route("/v1/materials/{id}/files", get(slide_files::list))
+        .route("/v1/materials/{id}/files.zip", get(slide_files::download_zip))
+        .route("/v1/materials/{id}/files/{*path}", get(slide_files::download))
         .route("/v1/{*rest}", any(redirect::to_coordinator))
         .merge(pixels::routes().with_state(Arc::clone(&node.pixels)))
         .layer(middleware::from_fn_with_state((store(), Arc::clone(&node.requests_active)), user_middleware))

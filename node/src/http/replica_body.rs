@@ -8,6 +8,7 @@ use crate::{
 use axum::body::Body;
 use bytes::Bytes;
 use futures_util::{StreamExt as _, stream};
+use microtome_slide::{ReadAt as _, ZipOfFiles};
 use std::{
     io,
     ops::Range,
@@ -48,16 +49,31 @@ struct BodySource {
 enum ReadMethod {
     Blob(Arc<Blob>),
     Uncached(UncachedReader),
+    Zip(ZipOfFiles),
 }
 
 /// Streams `range`. The first piece is read before returning, so that an early failure can still become an error or a
 /// redirect. A later failure aborts the connection, so that the client notices the truncation.
 pub(super) async fn body(blob: Arc<Blob>, range: Range<u64>, reader: ReaderKind) -> io::Result<Body> {
     let budget = reader.budget(range.end - range.start).await?;
+    stream_from(range, move || BodySource::open(blob, reader, budget)).await
+}
+
+/// Like [`body`], for a ZIP that is made from the files in the replica.
+pub(super) async fn zip_body(blob: Arc<Blob>, zip: ZipOfFiles, range: Range<u64>) -> io::Result<Body> {
+    let budget = ReaderKind::User.budget(range.end - range.start).await?;
+    stream_from(range, move || BodySource {
+        method: ReadMethod::Zip(zip),
+        ..BodySource::open(blob, ReaderKind::User, budget)
+    })
+    .await
+}
+
+async fn stream_from(range: Range<u64>, open: impl FnOnce() -> BodySource + Send + 'static) -> io::Result<Body> {
     let mut pieces = pieces(range);
     let Some(first) = pieces.next() else { return Ok(Body::empty()) };
     let (source, first) = blocking(move || {
-        let source = Arc::new(BodySource::open(blob, reader, budget));
+        let source = Arc::new(open());
         let first = source.read(&first)?;
         Ok((source, first))
     })
@@ -105,6 +121,7 @@ impl BodySource {
         let len = (piece.end - piece.start) as usize;
         match &self.method {
             ReadMethod::Blob(blob) => blob.read_exact_at(memory.prefix_mut(len), piece.start),
+            ReadMethod::Zip(zip) => zip.read_exact_at(memory.prefix_mut(len), piece.start),
             ReadMethod::Uncached(uncached) => uncached.read(&mut memory, len, piece.start),
         }?;
         Ok(Bytes::from_owner(BodyPiece { memory, len, _source: Arc::clone(self) }))

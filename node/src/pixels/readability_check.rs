@@ -7,8 +7,13 @@ use microtome_slide::{Slide, SlideError};
 use std::{io, sync::Arc};
 
 /// Files with these extensions are expected to be slides.
-const SLIDE_EXTENSIONS: [&str; 14] =
-    ["avs", "bif", "btf", "czi", "isyntax", "mrxs", "ndpi", "qptiff", "scn", "svs", "svslide", "tif", "tiff", "vsi"];
+const SLIDE_EXTENSIONS: [&str; 16] = [
+    "avs", "bif", "btf", "czi", "isyntax", "mrxs", "ndpi", "qptiff", "scn", "svs", "svslide", "tif", "tiff", "vms",
+    "vmu", "vsi",
+];
+
+/// Files that may be a part of a slide.
+const PART_EXTENSIONS: [&str; 6] = [".ets", ".ome.tif", ".ome.tiff", ".vms", ".vmu", ".vsi"];
 
 impl PixelEngine {
     /// Bypasses the slide cache, and does not count as a read for idle expiry.
@@ -54,6 +59,11 @@ fn explain(name: &str, error: &SlideError) -> Option<Content> {
             return Some(Content::Other);
         }
         SlideError::NotASlide(_) => "This is not a slide file, or its format is not supported.",
+        SlideError::Unsupported(what)
+            if what.contains(" without ") && PART_EXTENSIONS.iter().any(|end| name.to_lowercase().ends_with(end)) =>
+        {
+            "This is one file of a slide that has several. Drop them onto the page together, or use 'microtome put'."
+        }
         SlideError::Unsupported(_) | SlideError::TooLarge(_) => {
             "This file uses a format or compression that cannot be shown. Export it as SVS or tiled TIFF."
         }

@@ -24,7 +24,7 @@ use std::{
 /// How long a failure to parse a file is cached.
 const FAILURE_TTL: Duration = Duration::from_secs(60);
 
-/// MIRAX and DICOM slides keep their tile index in memory. This many bytes of it count as another open slide.
+/// Slides that are no TIFF keep their tile index in memory. This many bytes of it count as another open slide.
 const INDEX_LEN_PER_SLIDE: usize = 64 << 10;
 
 static NEXT_NUMBER: AtomicU64 = AtomicU64::new(1);

@@ -4,6 +4,7 @@ use super::{
     RunJob,
     attempt_state::AttemptHandle,
     error::{AttemptError, is_transient},
+    unpacked_slide::UnpackedSlide,
 };
 use crate::{ReplicaStore, blobs::Blob, disk::SpaceReservation, pixels, spawn_helpers::blocking};
 use microtome_client::ClientError;
@@ -27,6 +28,8 @@ pub(super) struct LocalInput {
     pub(super) size: u64,
     pub(super) media_type: String,
     pub(super) storage_options: StorageOptions,
+    /// Set for programs, if it is a slide of several files.
+    pub(super) unpacked: Option<UnpackedSlide>,
     location: InputLocation,
 }
 
@@ -55,6 +58,7 @@ impl LocalInput {
                 size: manifest.size,
                 media_type: manifest.replica.media_type.clone(),
                 storage_options: blob.storage_options(),
+                unpacked: None,
                 location: InputLocation::Replica { path, blob },
             });
         }
@@ -99,6 +103,7 @@ impl LocalInput {
             size: material.size,
             media_type: material.media_type,
             storage_options: material.terms,
+            unpacked: None,
             location: InputLocation::Fetched { path, _reservation: reservation },
         })
     }
@@ -148,11 +153,14 @@ impl LocalInput {
 
     /// Opens the input as a slide. Blocks.
     pub(super) fn slide(&self) -> Result<Slide, SlideError> {
-        let source: Arc<dyn ReadAt> = match &self.location {
+        Slide::open(self.source()?)
+    }
+
+    pub(super) fn source(&self) -> std::io::Result<Arc<dyn ReadAt>> {
+        Ok(match &self.location {
             InputLocation::Replica { blob, .. } => Arc::new(pixels::BlockingReader(Arc::clone(blob))),
             InputLocation::Fetched { path, .. } => Arc::new(FileSource::open(path)?),
-        };
-        Slide::open(source)
+        })
     }
 
     /// Classifies a slide error. A defect of the file fails the run. After a fault of this node or replica, another

@@ -1,6 +1,6 @@
 //! Builds the input folder of a run: the files under a key prefix, as a tree of hard links.
 
-use super::{attempt_state::AttemptHandle, error::AttemptError, input::LocalInput};
+use super::{attempt_state::AttemptHandle, error::AttemptError, input::LocalInput, unpacked_slide::UnpackedSlide};
 use crate::{Node, spawn_helpers::blocking};
 use futures_util::{FutureExt as _, StreamExt as _, TryStreamExt as _, stream};
 use microtome_pipeline::{Mount, mount_paths};
@@ -8,6 +8,7 @@ use microtome_proto::{
     MaterialId,
     internal::InputFolder,
     limits::{INPUT_FOLDER_FILES_MAX, PAGE_ITEMS_MAX},
+    media_type,
     space::FilesQuery,
 };
 use std::{
@@ -37,6 +38,9 @@ pub(super) async fn build(
         async move {
             let input = LocalInput::get(&node.store, &id, attempt_folder, handle).await?;
             handle.set_label(&format!("preparing file {} of {total}", index + 1));
+            if media_type::is_slide_archive(&input.media_type) {
+                return UnpackedSlide::write(&node.store, &input, target, handle).await.map(drop);
+            }
             blocking(move || link(input.path(), &target)).await.map_err(|error| match error.kind() {
                 ErrorKind::AlreadyExists | ErrorKind::NotADirectory => AttemptError::failed(format!(
                     "a file and a folder have the same name in '{key}': delete one of them"
@@ -50,7 +54,8 @@ pub(super) async fn build(
     Ok(Mount { from: root, name: FOLDER_NAME.to_owned() })
 }
 
-/// Returns the key and the material of every file that the folder has now.
+/// Returns the key and the material of every file that the folder has now. A slide of several files gets the key
+/// of a folder.
 async fn list(node: &Node, folder: &InputFolder) -> Result<Vec<(String, MaterialId)>, AttemptError> {
     let InputFolder { space, prefix, files: submitted, .. } = folder;
     let mut query = FilesQuery { prefix: Some(prefix.clone()), limit: Some(PAGE_ITEMS_MAX), ..FilesQuery::default() };
@@ -59,7 +64,10 @@ async fn list(node: &Node, folder: &InputFolder) -> Result<Vec<(String, Material
         let page = node.client.files(space, &query).await;
         let page =
             page.map_err(|error| AttemptError::Rejected(format!("cannot list '{prefix}' in '{space}': {error}")))?;
-        files.extend(page.items.into_iter().map(|file| (file.key, file.material)));
+        files.extend(page.items.into_iter().map(|file| match media_type::is_slide_archive(&file.media_type) {
+            true => (media_type::unpacked_name(&file.key), file.material),
+            false => (file.key, file.material),
+        }));
         if files.len() > INPUT_FOLDER_FILES_MAX {
             return Err(AttemptError::failed(format!("'{prefix}' has grown to over {INPUT_FOLDER_FILES_MAX} files")));
         }

@@ -24,6 +24,7 @@ mod program_kinds;
 mod progress_parsing;
 mod publish;
 mod sandboxed;
+mod unpacked_slide;
 
 use crate::{Node, disk::DataLayout, spawn_helpers::blocking};
 use attempt_state::AttemptHandle;

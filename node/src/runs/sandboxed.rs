@@ -12,6 +12,7 @@ use super::{
     input_folder::{self, FOLDER_NAME},
     outputs::{AttemptOutputs, PendingOutput, output_name},
     program_api::{RunApi, bind},
+    unpacked_slide::UnpackedSlide,
 };
 use crate::{Node, spawn_helpers::blocking};
 use microtome_pipeline::{
@@ -84,10 +85,16 @@ pub(super) async fn execute(
         databases.push((file.key.clone(), LocalInput::get(&node.store, &file.material, folder, handle).await?));
     }
 
-    let (inputs, tree) = match &job.details.input_folder {
+    let (mut inputs, tree) = match &job.details.input_folder {
         Some(source) => (Vec::new(), Some(input_folder::build(node, source, folder, handle).await?)),
         None => (inputs, None),
     };
+    for (index, input) in
+        inputs.iter_mut().enumerate().filter(|(_, input)| media_type::is_slide_archive(&input.media_type))
+    {
+        let target = folder.join("unpacked").join(index.to_string());
+        input.unpacked = Some(UnpackedSlide::write(&node.store, input, target, handle).await?);
+    }
     let inputs = Arc::new(inputs);
     let api = RunApi::serve(Arc::clone(&inputs), folder, handle).map_err(node_error)?;
     let proxy = match manifest.network.is_empty() {
@@ -166,7 +173,15 @@ async fn wait_for_full_disk(node: &Node) {
 type ShardOutputs = Vec<Vec<(String, LocalInput)>>;
 
 fn mount(name: &str, file: &LocalInput) -> Mount {
-    Mount { from: file.path().to_owned(), name: name.to_owned() }
+    match &file.unpacked {
+        Some(unpacked) => Mount { from: unpacked.folder.clone(), name: media_type::unpacked_name(name) },
+        None => Mount { from: file.path().to_owned(), name: name.to_owned() },
+    }
+}
+
+/// Returns the file that a program opens, given where the input is mounted.
+fn main_file(input: &LocalInput, mounted_at: &str) -> String {
+    input.unpacked.as_ref().map_or_else(|| mounted_at.to_owned(), |slide| format!("{mounted_at}/{}", slide.main_file))
 }
 
 /// The inputs, followed by the outputs of the shards.
@@ -205,12 +220,13 @@ fn environment(job: &RunJob, manifest: &Manifest, token: &str, notify_url: Optio
 
 /// Builds `config.json` for programs written for Pirus. Input ids in the parameters are replaced by file names.
 fn pirus_config(job: &RunJob, parameters: &Value, inputs: &[LocalInput], notify_url: Option<&str>) -> Vec<u8> {
-    let names = mount_names(inputs.iter().map(|input| &*input.name));
+    let mounts = mounts(inputs, &Vec::new());
+    let names = mount_names(mounts.iter().map(|mount| mount.name.as_str()));
     let mut parameters = parameters.clone();
     for value in parameters.as_object_mut().into_iter().flat_map(|object| object.values_mut()) {
         let of_input = inputs.iter().zip(&names).find(|(input, _)| value.as_str() == Some(input.id.as_str()));
-        if let Some((_, name)) = of_input {
-            *value = json!(name);
+        if let Some((input, name)) = of_input {
+            *value = json!(main_file(input, name));
         }
     }
     let config = json!({ "run": parameters, "pirus": { "notify_url": notify_url, "run_id": job.run } });
@@ -238,7 +254,7 @@ fn run_json(job: &RunJob, parameters: &Value, at: &Paths, inputs: &[LocalInput],
         .zip(&mut paths)
         .map(|(input, path)| {
             let LocalInput { id, name, size, media_type, storage_options: terms, .. } = input;
-            let (key, metadata) = (&terms.key, &terms.metadata);
+            let (key, metadata, path) = (&terms.key, &terms.metadata, main_file(input, &path));
             json!({
                 "id": id, "name": name, "path": path, "size": size, "media_type": media_type, "key": key, "metadata": metadata
             })

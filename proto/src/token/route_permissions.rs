@@ -151,7 +151,10 @@ impl<'a> PathKind<'a> {
             ("files", "") => Self::UploadCreation,
             ("v1", "materials") => match (next(), next()) {
                 ("", _) => Self::UploadCreation,
-                (id, "" | "file" | "slide" | "icc" | "associated" | "annotations" | "previews") => Self::material(id),
+                (
+                    id,
+                    "" | "file" | "files" | "files.zip" | "slide" | "icc" | "associated" | "annotations" | "previews",
+                ) => Self::material(id),
                 _ => Self::Other,
             },
             ("v1", "spaces") if !next().is_empty() => Self::Space,

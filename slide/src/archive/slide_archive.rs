@@ -1,13 +1,14 @@
 //! Gives out the files of an archive, for downloads and for programs that need ordinary files.
 
-use super::{compressed, list};
-use crate::{ReadAt, SlideError, error::Result, vendor};
+use super::{ZipOfFiles, compressed, list};
+use crate::{ReadAt, SlideError, error::Result, file_part::FilePart, vendor};
 use std::{
     collections::BTreeMap,
     fs::{self, File},
     io::{self, Write as _},
     ops::Range,
     path::Path,
+    sync::Arc,
 };
 
 const CHUNK_LEN: u64 = 1 << 20;
@@ -56,6 +57,12 @@ impl SlideArchive {
         vendor::main_file(&self.files)
     }
 
+    /// Presents the same files as a ZIP. `source` is the archive.
+    pub fn to_zip(&self, source: &Arc<dyn ReadAt>) -> ZipOfFiles {
+        let file = |bytes: &Range<u64>| Arc::new(SharedPart(Arc::clone(source), bytes.clone())) as _;
+        ZipOfFiles::new(self.files.iter().map(|(path, bytes)| (path.clone(), file(bytes))).collect())
+    }
+
     /// Writes the files into an empty folder. `progress` receives the number of bytes written, and may fail to stop.
     ///
     /// # Errors
@@ -82,5 +89,18 @@ impl SlideArchive {
             }
         }
         Ok(())
+    }
+}
+
+/// Like [`FilePart`], but keeps its source.
+struct SharedPart(Arc<dyn ReadAt>, Range<u64>);
+
+impl ReadAt for SharedPart {
+    fn len(&self) -> u64 {
+        self.1.end - self.1.start
+    }
+
+    fn read_exact_at(&self, buf: &mut [u8], offset: u64) -> io::Result<()> {
+        FilePart::new(self.0.as_ref(), self.1.clone(), "").read_exact_at(buf, offset)
     }
 }

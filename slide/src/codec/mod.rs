@@ -22,6 +22,7 @@ pub(crate) use pixel_formats::{Alpha, ColorModel, PixelFormat};
 pub(crate) use ycbcr::YCbCr;
 
 use crate::{Compression, SlideError, error::Result, tiff::ByteOrder};
+use fearless_simd::{Level, dispatch};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 /// A size in pixels.
@@ -189,7 +190,14 @@ fn with_count(samples: Vec<u8>, have: usize, count: usize) -> Result<Vec<u8>, St
 /// Turns pixels of blue, green, red into red, green, blue, for samples of 8 or 16 bits.
 pub(crate) fn swap_red_and_blue(pixels: &mut [u8], bits: u32) {
     match bits {
-        8 => pixels.as_chunks_mut::<3>().0.iter_mut().for_each(|pixel| pixel.swap(0, 2)),
-        _ => pixels.as_chunks_mut::<2>().0.as_chunks_mut::<3>().0.iter_mut().for_each(|pixel| pixel.swap(0, 2)),
+        8 => dispatch!(Level::new(), _ => reverse_triples(pixels)),
+        _ => dispatch!(Level::new(), _ => reverse_triples(pixels.as_chunks_mut::<2>().0)),
+    }
+}
+
+#[inline(always)]
+fn reverse_triples<T: Copy>(samples: &mut [T]) {
+    for pixel in samples.as_chunks_mut::<3>().0 {
+        *pixel = [pixel[2], pixel[1], pixel[0]];
     }
 }

@@ -103,8 +103,8 @@ impl Canvas {
         let mut found: Option<[Range<usize>; 2]> = None;
         for y in rows.filter(|_| !columns.is_empty()) {
             let row = &self.coverage[y * self.size[0]..][columns.clone()];
-            if !is_all(row, 255) {
-                let start = columns.start + row.iter().position(|coverage| *coverage < 255)?;
+            let start = columns.start + run_len(row, 255);
+            if start < columns.end {
                 let end = columns.start + row.iter().rposition(|coverage| *coverage < 255)? + 1;
                 let [across, down] = found.unwrap_or([start..end, y..y]);
                 found = Some([across.start.min(start)..across.end.max(end), down.start..y + 1]);
@@ -128,8 +128,7 @@ impl Canvas {
             let lines = [nth, nth + below].map(|line| line * piece.size[0]);
             let mut x = 0;
             while x < coverage.len() {
-                let free =
-                    x..coverage[x..].iter().position(|coverage| *coverage > 0).map_or(coverage.len(), |len| x + len);
+                let free = x..x + run_len(&coverage[x..], 0);
                 for (to, from, count) in [(&mut *colors, &piece.colors, 3), (&mut *coverage, &piece.coverage, 1)] {
                     let (to, from) =
                         (&mut to[count * free.start..count * free.end], lines.map(|line| &from[count * (line + x)..]));
@@ -151,7 +150,7 @@ impl Canvas {
                         add(color, weighted_mean(four.map(|at| piece.colors[3 * at + index]), weights));
                     }
                 }
-                x += 1 + coverage.iter().skip(x + 1).take_while(|coverage| **coverage == 255).count();
+                x += 1 + run_len(coverage.get(x + 1..).unwrap_or_default(), 255);
             }
         }
     }
@@ -179,6 +178,12 @@ impl Canvas {
 /// Unlike `all`, this compiles to vector instructions.
 fn is_all(values: &[u8], value: u8) -> bool {
     values.iter().fold(0, |differing, other| differing | (other ^ value)) == 0
+}
+
+/// Returns how many of the first values equal `value`.
+fn run_len(values: &[u8], value: u8) -> usize {
+    let whole = 16 * values.as_chunks::<16>().0.iter().take_while(|chunk| **chunk == [value; 16]).count();
+    whole + values[whole..].iter().take_while(|other| **other == value).count()
 }
 
 /// Returns the weight of the pixel that follows a position.

@@ -282,5 +282,5 @@ fn the_filters_of_a_fluorescence_scan_are_channels() {
     assert_eq!((&*slide.channels()[1].name, slide.channels()[1].color), ("Dye 1", [0, 0, 255]));
     let [red, _, blue] = at(&tissue(), 20, 30);
     assert_eq!(slide.samples(20, 30, 0, 1, 1).unwrap().data, [red.into(), blue.into()] as [u16; 2]);
-    assert!(error(&fluorescent(&[0, 1, 2, 0])).contains("more than three filters"));
+    assert!(open(zip(&fluorescent(&[0, 1, 2, 0]))).warnings()[0].ends_with("The scan has 1 more."));
 }

@@ -3,6 +3,7 @@
 
 mod follow;
 mod paths;
+mod slide_folder;
 mod space;
 mod tusd;
 mod unix_users;

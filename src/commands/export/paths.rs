@@ -1,7 +1,7 @@
 //! Assigns paths to exported files. Names are untrusted, so paths are made unique, kept inside the export folder and
 //! shortened to fit the file system.
 
-use microtome_proto::{MaterialId, Timestamp};
+use microtome_proto::{MaterialId, Timestamp, media_type::unpacked_name};
 use std::{
     collections::{BTreeMap, BTreeSet, HashSet},
     path::PathBuf,
@@ -19,6 +19,8 @@ pub(super) struct ExportEntry<'a> {
     pub(super) key: Option<&'a str>,
     pub(super) name: &'a str,
     pub(super) created_at: Timestamp,
+    /// Whether it is a slide of several files.
+    pub(super) is_folder: bool,
 }
 
 /// Assigns each file its key as the path, or its name if it has no key. On a collision, the later file gets its ID
@@ -68,10 +70,9 @@ fn info_path(path: &[String]) -> Vec<String> {
 }
 
 fn parts(entry: &ExportEntry<'_>) -> Vec<String> {
-    match entry.key {
-        Some(key) => key.split('/').map(|part| sanitise(part, entry.id)).collect(),
-        None => vec![sanitise(entry.name, entry.id)],
-    }
+    let mut parts: Vec<&str> = entry.key.map_or_else(|| vec![entry.name], |key| key.split('/').collect());
+    let folder = parts.pop_if(|_| entry.is_folder).map(unpacked_name);
+    parts.into_iter().chain(folder.as_deref()).map(|part| sanitise(part, entry.id)).collect()
 }
 
 /// Turns a name into a single safe path component.
@@ -109,6 +110,7 @@ mod tests {
             key: *key,
             name,
             created_at: Timestamp::from_millis(i64::try_from(nth).unwrap()),
+            is_folder: name.ends_with(".mrxs.zip"),
         });
         let tree = tree(all);
         ids.iter().map(|id| tree[id].to_str().unwrap().to_owned()).collect()
@@ -117,6 +119,16 @@ mod tests {
     #[test]
     fn paths_come_from_keys_or_else_from_names() {
         assert_eq!(placed(&[("m-1", Some("P/6/a.pdf"), "x"), ("m-2", None, "slide.svs")]), ["P/6/a.pdf", "slide.svs"]);
+    }
+
+    #[test]
+    fn a_slide_of_several_files_gets_a_folder_of_its_own() {
+        let entries = [
+            ("m-1", Some("P.1/a.mrxs.zip"), "a.mrxs.zip"),
+            ("m-2", None, "b.mrxs.zip"),
+            ("m-3", Some("b-mrxs/c"), "c"),
+        ];
+        assert_eq!(placed(&entries), ["P.1/a-mrxs", "b-mrxs~m-2", "b-mrxs/c"]);
     }
 
     #[test]

@@ -15,6 +15,7 @@ use anyhow::Context as _;
 use microtome_proto::{
     MaterialId, Timestamp,
     material::{Material, MaterialState},
+    media_type,
 };
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -28,6 +29,7 @@ struct PathInputs {
     key: Option<String>,
     name: String,
     created_at: Timestamp,
+    is_folder: bool,
 }
 
 /// The exported folder of a space.
@@ -163,6 +165,7 @@ impl<'a> SpaceTree<'a> {
                 key: file.key.as_deref(),
                 name: &file.name,
                 created_at: file.created_at,
+                is_folder: file.is_folder,
             })),
             ExportLayout::Tusd => {
                 let named =
@@ -195,7 +198,13 @@ impl<'a> SpaceTree<'a> {
 }
 
 fn path_inputs(material: &Material) -> PathInputs {
-    PathInputs { key: material.terms.key.clone(), name: material.name.clone(), created_at: material.created_at }
+    let is_folder = media_type::is_slide_archive(&material.media_type);
+    PathInputs {
+        key: material.terms.key.clone(),
+        name: material.name.clone(),
+        created_at: material.created_at,
+        is_folder,
+    }
 }
 
 fn info(space: &str, key: Option<String>, material: &Material) -> InfoFile {

@@ -4,11 +4,11 @@
 use super::{
     ExportLayout, InfoFile,
     paths::{INFO_SUFFIX, STAGING_DIR},
-    tusd,
+    slide_folder, tusd,
 };
 use crate::commands::Context;
 use anyhow::{Context as _, bail};
-use microtome_proto::material::Material;
+use microtome_proto::{material::Material, media_type};
 use serde::Deserialize;
 use std::{
     collections::HashSet,
@@ -87,7 +87,11 @@ impl ExportWriter {
         progress: &(dyn Fn(u64) + Send + Sync),
     ) -> anyhow::Result<ExportOutcome> {
         let (to, info_file) = (self.dir.join(path), self.dir.join(self.info_of(path)));
-        let linkable = self.linkable(material);
+        let (linkable, is_folder) = (self.linkable(material), self.is_folder(info));
+        if is_folder && to.is_dir() && read(&info_file).as_ref() == Some(info) {
+            self.create_parents(path)?;
+            return self.set_slide_ownership(&to).map(|()| ExportOutcome::Unchanged);
+        }
         if let Ok(existing) = fs::symlink_metadata(&to)
             && existing.is_file()
             && existing.len() == material.size
@@ -112,7 +116,17 @@ impl ExportWriter {
                 ExportOutcome::Copied
             }
         };
-        self.set_ownership(&new, self.mode_of(outcome == ExportOutcome::Linked))?;
+        if is_folder {
+            let archive = new.clone();
+            tokio::task::spawn_blocking(move || slide_folder::unpack_in_place(&archive)).await??;
+            self.set_slide_ownership(&new)?;
+            if read(&info_file).is_some_and(|old| self.is_folder(&old) && self.is_unmodified(path, &old, &info_file)) {
+                self.remove(path)?;
+                self.create_parents(path)?;
+            }
+        } else {
+            self.set_ownership(&new, self.mode_of(outcome == ExportOutcome::Linked))?;
+        }
         let new_info_file = staging.join(format!("{}{INFO_SUFFIX}", material.id));
         let content = match self.layout {
             ExportLayout::Names => serde_json::to_vec_pretty(info)?,
@@ -126,7 +140,27 @@ impl ExportWriter {
         let _ = fs::remove_file(&new);
         fs::rename(&new_info_file, &info_file)?;
         let _ = fs::remove_dir(&staging);
-        Ok(outcome)
+        Ok(if is_folder { ExportOutcome::Copied } else { outcome })
+    }
+
+    /// Whether the material is exported as a folder of its files.
+    fn is_folder(&self, info: &InfoFile) -> bool {
+        matches!(self.layout, ExportLayout::Names) && media_type::is_slide_archive(&info.media_type)
+    }
+
+    fn set_slide_ownership(&self, folder: &Path) -> anyhow::Result<()> {
+        slide_folder::contents(folder)?.into_iter().try_for_each(|(path, metadata)| match metadata.is_dir() {
+            true => self.set_ownership(&path, self.ownership.folder_mode),
+            // Ownership is set through links, and somebody may have added one.
+            false if metadata.is_file() => self.set_ownership(&path, self.mode_of(false)),
+            false => Ok(()),
+        })
+    }
+
+    /// Whether `path` is the folder of an exported slide.
+    fn is_slide_folder(&self, path: &Path) -> bool {
+        let info_file = self.dir.join(info_of(path));
+        read(&info_file).is_some_and(|info| self.is_folder(&info)) && read(&info_of(&info_file)).is_none()
     }
 
     /// Returns the node's file if it is intact and safe to hard-link.
@@ -213,7 +247,7 @@ impl ExportWriter {
                 let path = folder.join(entry.file_name());
                 let kind = entry.file_type()?;
                 if kind.is_dir() {
-                    folders.push(path);
+                    folders.extend((!self.is_slide_folder(&path)).then_some(path));
                     continue;
                 }
                 let Some(name) = path.to_str().and_then(|name| name.strip_suffix(INFO_SUFFIX)) else { continue };
@@ -238,6 +272,10 @@ impl ExportWriter {
         match (fs::symlink_metadata(&path), fs::symlink_metadata(info_file)) {
             (Ok(metadata), Ok(info_file)) => {
                 let time = |of: &fs::Metadata| (of.mtime(), of.mtime_nsec());
+                if self.is_folder(info) && metadata.is_dir() {
+                    let contents = slide_folder::contents(&path);
+                    return contents.is_ok_and(|all| all.iter().all(|(_, inner)| time(inner) <= time(&info_file)));
+                }
                 let is_newer = time(&metadata) > time(&info_file);
                 metadata.is_file() && metadata.len() == info.size && (!is_newer || has_hash(&path, &info.blake3))
             }
@@ -246,10 +284,12 @@ impl ExportWriter {
         }
     }
 
-    /// Removes a file, its `.info` file and any parent folders that become empty.
+    /// Removes a file or the folder of a slide, its `.info` file and any parent folders that become empty.
     pub(super) fn remove(&self, path: &Path) -> anyhow::Result<()> {
-        for path in [path.to_owned(), self.info_of(path)] {
-            match fs::remove_file(self.dir.join(&path)) {
+        let is_folder = self.is_slide_folder(path);
+        for (path, is_folder) in [(path.to_owned(), is_folder), (self.info_of(path), false)] {
+            let full = self.dir.join(&path);
+            match if is_folder { fs::remove_dir_all(full) } else { fs::remove_file(full) } {
                 Err(error) if error.kind() != io::ErrorKind::NotFound => {
                     return Err(error).with_context(|| format!("cannot remove {}", path.display()));
                 }

@@ -14,7 +14,10 @@ pub(in crate::commands) use folder::{FolderOptions, FolderUpload, store_folder};
 pub(in crate::commands) use keys_from_file_names::{clean_key, sanitise_name};
 pub(in crate::commands) use storage_options::StorageArgs;
 
-use super::{Context, replication_wait, slide_files::SlideFiles};
+use super::{
+    Context, replication_wait,
+    slide_files::{self, SlideFiles},
+};
 use crate::{
     failure::{Interrupted, OutcomeCounter, WrongUsage},
     progress::Progress,
@@ -27,6 +30,7 @@ use microtome_client::{FileKey, FileSource, Journal, Source};
 use microtome_proto::{
     CaseId,
     material::{CreateMaterial, Material},
+    media_type,
 };
 use std::{
     path::{Path, PathBuf},
@@ -38,11 +42,11 @@ use upload::FileUpload;
 /// Uploads files.
 #[derive(Debug, Default, Args)]
 pub(crate) struct PutArgs {
-    /// Files or folders to upload; folders are uploaded recursively and require --space or --case. An .mrxs file with
-    /// its folder, or the folder of a DICOM slide, is stored as one ZIP file
+    /// Files or folders to upload; folders are uploaded recursively and require --space or --case. An MRXS, VSI, VMS,
+    /// VMU or OME-TIFF with its other files, or the folder of a DICOM slide, is stored as one ZIP file
     #[arg(required = true, value_name = "FILE")]
     files: Vec<PathBuf>,
-    /// Media type of the files; by default inferred from their names
+    /// Media type of the files; by default inferred from their names. With it, each file is stored by itself
     #[arg(long, value_name = "TYPE")]
     media_type: Option<String>,
     /// Space to upload to
@@ -69,30 +73,34 @@ pub(crate) struct PutArgs {
 
 /// Uploads the files, one after the other.
 pub(crate) async fn run(context: &Context, options: PutArgs) -> anyhow::Result<()> {
+    let files = match options.media_type {
+        Some(_) => options.files.iter().collect(),
+        None => slide_files::without_members(&options.files),
+    };
     let is_one_key = options.key.as_ref().is_some_and(|key| !key.ends_with('/'));
-    if is_one_key && options.files.len() > 1 {
+    if is_one_key && files.len() > 1 {
         let message = "a key identifies a single file: end it with a slash to use it as a prefix for several files";
         return Err(WrongUsage(message.to_owned()).into());
     }
     // From here on SIGINT does not terminate the process, so long operations must listen for it.
     let mut interrupt = signal(SignalKind::interrupt())?;
-    let [path] = options.files.as_slice() else {
+    let [path] = files.as_slice() else {
         let mut tally = OutcomeCounter::default();
-        for path in &options.files {
+        for path in &files {
             let stored = store(context, &options, path, &mut interrupt).await;
             tally.count(&path.display().to_string(), stored)?;
             if tally.is_cluster_unreachable() {
                 break;
             }
         }
-        return tally.finish(options.files.len(), "stored");
+        return tally.finish(files.len(), "stored");
     };
     store(context, &options, path, &mut interrupt).await
 }
 
 /// Uploads one file or folder and prints the result.
 async fn store(context: &Context, options: &PutArgs, path: &Path, interrupt: &mut Signal) -> anyhow::Result<()> {
-    let slide = SlideFiles::find(path)?;
+    let slide = if options.media_type.is_none() { SlideFiles::find(path)? } else { None };
     if slide.is_none() && path.is_dir() {
         return Box::pin(folder::run(context, options, path, interrupt)).await;
     }
@@ -115,18 +123,19 @@ async fn store(context: &Context, options: &PutArgs, path: &Path, interrupt: &mu
 
 /// Uploads a file on behalf of another command.
 pub(super) async fn upload_file(context: &Context, path: &Path) -> anyhow::Result<Material> {
-    upload_file_into(context, path, None, None).await
+    upload_file_into(context, path, None, None, None).await
 }
 
-/// Like [`upload_file`], but into a space or a case.
+/// Like [`upload_file`], but into a space or a case. Uploads `slide` instead of the file, if there is one.
 pub(super) async fn upload_file_into(
     context: &Context,
     path: &Path,
+    slide: Option<SlideFiles>,
     space: Option<&str>,
     case: Option<&CaseId>,
 ) -> anyhow::Result<Material> {
     let options = PutArgs { space: space.map(str::to_owned), store: StorageArgs::of_case(case), ..PutArgs::default() };
-    put_or_interrupt(context, &options, path, None, &mut signal(SignalKind::interrupt())?).await
+    put_or_interrupt(context, &options, path, slide, &mut signal(SignalKind::interrupt())?).await
 }
 
 /// Uploads `slide` if `path` belongs to one of several files, and otherwise the file itself.
@@ -156,7 +165,7 @@ async fn put_or_interrupt(
     let progress = Progress::of_bytes(&name, source.size());
     let new = options.store.apply(CreateMaterial {
         name: name.clone(),
-        media_type: options.media_type.clone(),
+        media_type: if is_one_file { options.media_type.clone() } else { Some(media_type::SLIDE_ZIP.to_owned()) },
         space: options.space.clone(),
         key,
         private: options.private.then_some(true),

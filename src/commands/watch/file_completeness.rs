@@ -1,6 +1,8 @@
 //! Heuristics for whether a file has been written completely.
 
-use super::{folder_scan::FileVersion, tiff_length};
+use super::{folder_scan::FileVersion, slide_groups::WatchItem, tiff_length};
+use crate::commands::slide_files::{FoundSlide, SlideFiles};
+use microtome_slide::SlideError;
 use std::{fs, io, os::unix::fs::MetadataExt as _, path::Path};
 
 /// Verdict on a file that has settled.
@@ -27,6 +29,31 @@ impl Completeness {
             }
         })
     }
+}
+
+/// Opens a slide of several files that has settled. Returns `None` if its files are ordinary ones, and fails with the
+/// reason if it is incomplete.
+pub(super) fn open_slide(root: &Path, item: &WatchItem) -> Result<Option<SlideFiles>, String> {
+    if let Some((path, writer)) =
+        item.parts.iter().find_map(|(path, version)| Some((path, find_writer(&root.join(path), version)?)))
+    {
+        return Err(format!("{writer} has {} open for writing", path.display()));
+    }
+    let main = root.join(&item.path);
+    if !main.exists() {
+        return Err("its folder is there, but the file itself is not".to_owned());
+    }
+    let slide = match SlideFiles::examine(&main).map_err(|error| format!("{error:#}"))? {
+        FoundSlide::Whole(slide) => *slide,
+        FoundSlide::Unusable(SlideError::Damaged(reason)) => return Err(reason),
+        FoundSlide::None | FoundSlide::Unusable(_) => return Ok(None),
+    };
+    // Whoever writes into the folder must not get other files uploaded through a link.
+    let folder = item.path.parent().unwrap_or(Path::new(""));
+    let is_link =
+        |path: &&str| folder.join(path).ancestors().any(|part| part != Path::new("") && root.join(part).is_symlink());
+    let link = slide.paths().find(is_link).map(str::to_owned);
+    link.map_or(Ok(Some(slide)), |path| Err(format!("{path} is behind a symbolic link")))
 }
 
 /// Returns a local process that has the file open for writing, among those that the user may inspect.

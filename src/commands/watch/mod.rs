@@ -5,6 +5,7 @@
 mod file_completeness;
 mod folder_scan;
 mod processed_files_log;
+mod slide_groups;
 mod subfolder_upload;
 mod tiff_length;
 
@@ -12,6 +13,7 @@ use super::{
     Context,
     ignore_rules::{IgnoreList, IgnoreRule},
     put,
+    slide_files::SlideFiles,
 };
 use crate::{
     config::parse_duration,
@@ -25,6 +27,7 @@ use folder_scan::{FileVersion, find_files, fingerprint};
 use microtome_client::ClientError;
 use microtome_proto::{CaseId, Code, MaterialId, run::CreateRun};
 use processed_files_log::{WatchLog, WatchRecord};
+use slide_groups::{SlideGroups, WatchItem};
 use std::{
     collections::{BTreeMap, HashMap, HashSet},
     fs,
@@ -115,6 +118,8 @@ enum WatchOutcome {
     /// Uploaded. The pipeline starts if the file stays unchanged for another settling period.
     Uploaded,
     Incomplete(String),
+    /// The files that were grouped as a slide are to be uploaded one by one.
+    NotASlide,
 }
 
 impl FolderWatcher<'_> {
@@ -130,30 +135,36 @@ impl FolderWatcher<'_> {
         let mut failed = HashMap::<PathBuf, Instant>::new();
         let mut incomplete = BTreeMap::<PathBuf, String>::new();
         let mut tally = OutcomeCounter::default();
+        let mut groups = SlideGroups::default();
         loop {
             if !self.options.once {
                 // No summary is printed, so keep the list of failures from growing.
                 tally = OutcomeCounter::default();
             }
             let (task_path, ignored) = (folder.clone(), Arc::clone(&self.ignored));
-            let mut found = tokio::task::spawn_blocking(move || find_files(&task_path, &ignored)).await?;
-            found.retain(|(_, version)| !self.is_done(version));
-            let mut pending: HashSet<_> = found.iter().map(|(path, _)| path.clone()).collect();
+            let mut found;
+            (found, groups) = tokio::task::spawn_blocking(move || {
+                (groups.group(&task_path, find_files(&task_path, &ignored)), groups)
+            })
+            .await?;
+            found.retain(|item| !self.is_done(item));
+            let mut pending: HashSet<_> = found.iter().map(|item| item.path.clone()).collect();
             changing.retain(|path, _| pending.contains(path));
             incomplete.retain(|path, _| pending.contains(path));
             failed.retain(|path, at| pending.contains(path) && (self.options.once || at.elapsed() < RETRY_DELAY));
-            found.retain(|(path, _)| !failed.contains_key(path));
+            found.retain(|item| !failed.contains_key(&item.path));
             let mut is_waiting = false;
-            for (path, version) in found {
+            for item in found {
+                let (path, version) = (item.path.clone(), &item.version);
                 let (last, since) = changing.entry(path.clone()).or_insert_with(|| (version.clone(), Instant::now()));
-                if *last != version {
+                if last != version {
                     (*last, *since) = (version.clone(), Instant::now());
                 }
                 if since.elapsed() < self.options.settled {
                     is_waiting = true;
                     continue;
                 }
-                match self.process(&path, version).await {
+                match self.process(&item).await {
                     Ok(WatchOutcome::Done) => {
                         pending.remove(&path);
                         incomplete.remove(&path);
@@ -161,6 +172,10 @@ impl FolderWatcher<'_> {
                     }
                     Ok(WatchOutcome::Uploaded) => {
                         *since = Instant::now();
+                        is_waiting = true;
+                    }
+                    Ok(WatchOutcome::NotASlide) => {
+                        groups.mark_ordinary(&item);
                         is_waiting = true;
                     }
                     Ok(WatchOutcome::Incomplete(reason)) => {
@@ -202,24 +217,35 @@ impl FolderWatcher<'_> {
         }
     }
 
-    fn is_done(&self, version: &FileVersion) -> bool {
+    fn is_done(&self, item: &WatchItem) -> bool {
         let is_done =
             |record: &WatchRecord| record.replaces.is_none() && (record.run.is_some() || self.options.run.is_none());
-        self.records.get(version).is_some_and(is_done)
+        let is_done = |version| self.records.get(version).is_some_and(is_done);
+        // Version 0.6.0 uploaded a slide's files one by one.
+        is_done(&item.version) || (!item.parts.is_empty() && item.parts.iter().all(|(_, version)| is_done(version)))
     }
 
     /// Performs the remaining steps for a file.
-    async fn process(&mut self, path: &Path, version: FileVersion) -> anyhow::Result<WatchOutcome> {
-        let full_path = self.options.folder.join(path);
-        let (task_path, task_version) = (full_path.clone(), version.clone());
-        let task = tokio::task::spawn_blocking(move || Completeness::of(&task_path, &task_version));
-        let completeness = task.await?.with_context(|| full_path.display().to_string())?;
+    async fn process(&mut self, item: &WatchItem) -> anyhow::Result<WatchOutcome> {
+        let (path, full_path) = (&item.path, self.options.folder.join(&item.path));
+        let (root, task_item) = (self.options.folder.clone(), item.clone());
+        let (completeness, slide) = if item.parts.is_empty() {
+            let task =
+                tokio::task::spawn_blocking(move || Completeness::of(&root.join(task_item.path), &task_item.version));
+            (task.await?.with_context(|| full_path.display().to_string())?, None)
+        } else {
+            match tokio::task::spawn_blocking(move || file_completeness::open_slide(&root, &task_item)).await? {
+                Ok(None) => return Ok(WatchOutcome::NotASlide),
+                Ok(slide) => (Completeness::Complete, slide),
+                Err(reason) => (Completeness::Incomplete(reason), None),
+            }
+        };
         if let Completeness::Incomplete(reason) = completeness {
             return Ok(WatchOutcome::Incomplete(reason));
         }
-        let (mut record, is_new) = match self.records.get(&version) {
+        let (mut record, is_new) = match self.records.get(&item.version) {
             Some(record) => (record.clone(), false),
-            None => (self.upload(path, &full_path, version).await?, true),
+            None => (self.upload(item, slide).await?, true),
         };
         if let Some(part) = record.replaces.take() {
             self.delete_incomplete(&part)
@@ -253,14 +279,21 @@ impl FolderWatcher<'_> {
         Ok(WatchOutcome::Done)
     }
 
-    async fn upload(&mut self, path: &Path, full_path: &Path, version: FileVersion) -> anyhow::Result<WatchRecord> {
-        let path = path.display().to_string();
-        let part = self.records.find_incomplete(full_path, &path, &version)?.map(|part| part.material.clone());
-        let WatchArgs { space, case, .. } = &self.options;
-        let material = put::upload_file_into(self.context, full_path, space.as_deref(), case.as_ref()).await?.id;
-        let fingerprint = fingerprint(full_path, version.size).unwrap_or_default();
+    async fn upload(&mut self, item: &WatchItem, slide: Option<SlideFiles>) -> anyhow::Result<WatchRecord> {
+        let (path, version) = (item.path.display().to_string(), item.version.clone());
+        let (full_path, is_single) = (&self.options.folder.join(&item.path), slide.is_none());
+        let part = if is_single { self.records.find_incomplete(full_path, &path, &version)? } else { None };
+        let part = part.map(|part| part.material.clone());
+        let WatchArgs { space, case, folder, .. } = &self.options;
+        let material = put::upload_file_into(self.context, full_path, slide, space.as_deref(), case.as_ref()).await?.id;
+        let fingerprint = if is_single { fingerprint(full_path, version.size).unwrap_or_default() } else { None };
         // `put` only detects changes after it opens the file, so check for earlier ones too.
-        if fs::metadata(full_path).ok().as_ref().map(FileVersion::of).as_ref() != Some(&version) {
+        let differs = |path: &Path, version| {
+            fs::metadata(folder.join(path)).ok().as_ref().map(FileVersion::of).as_ref() != Some(version)
+        };
+        if (is_single && differs(&item.path, &item.version))
+            || item.parts.iter().any(|(path, version)| differs(path, version))
+        {
             // This fails with an upload-only token.
             let _ = self.context.client.delete_material(&material).await;
             return Err(

@@ -255,3 +255,33 @@ fn zstd_frame(bytes: &[u8]) -> Vec<u8> {
     }
     frame
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_program_gets_the_files_of_a_slide_archive() {
+    if !has_sandbox() {
+        return;
+    }
+    let cluster = Cluster::start(1, 1).await;
+    crate::cluster::slides_of_several_files::write_mirax(cluster.dir.path());
+    let slide = cluster.command_json(&["put", "a.mrxs", "--space", "lab", "--key", "scans/"]);
+    let zip = cluster
+        .get(&format!("{}/v1/materials/{}/file", cluster.coordinators[0].url, slide["id"].as_str().unwrap()))
+        .await;
+    let ordinary = cluster.put("own.zip", &zip, 1).await;
+    let script = "grep '\"path\"' /inputs/run.json; find /inputs -type f";
+    install(&cluster, "list", script, "");
+    install(&cluster, "tree", script, "input_folder = true");
+    let printed = async |arguments: &[&str]| {
+        assert!(cluster.command(&[&["run", "--follow"], arguments].concat()).status.success());
+        log(&cluster, &cluster.client.runs(&Default::default()).await.unwrap().items[0].id, true).await
+    };
+    let unpacked = printed(&["list", slide["id"].as_str().unwrap()]).await;
+    assert!(
+        unpacked.contains(r#""path": "/inputs/a-mrxs/a.mrxs""#) && unpacked.contains("/inputs/a-mrxs/a/Index.dat"),
+        "{unpacked}"
+    );
+    let unchanged = printed(&["list", ordinary.id.as_str()]).await;
+    assert!(unchanged.contains(r#""path": "/inputs/own.zip""#), "as in version 0.6.0: {unchanged}");
+    let in_folder = printed(&["tree", "--space", "lab", "--prefix", "scans/", "--together"]).await;
+    assert!(in_folder.contains("/inputs/folder/a-mrxs/a/Index.dat"), "{in_folder}");
+}

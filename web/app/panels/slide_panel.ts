@@ -8,6 +8,7 @@ import { icon } from "../icons.ts";
 import type { OpenMaterial } from "../live/open_material.ts";
 import type { State, Store } from "../live/store.ts";
 import { turnableLabel } from "../viewer/label_rotation.ts";
+import { SLIDE_TAR } from "../upload/slide_folders.ts";
 
 /** Associated images to display, with their captions. */
 const IMAGES: Record<string, string> = { label: "Label", macro: "Overview" };
@@ -30,7 +31,7 @@ export function createSlidePanel(store: Store<State>, open: OpenMaterial): HTMLE
     setVisible(element, slide !== undefined);
     if (!slide) for (const part of [images, facts, warnings, technical]) part.replaceChildren();
     if (!slide || !material) return;
-    bindHref(download, () => open.source.url(`/v1/materials/${material.id}/file?download=true`));
+    bindHref(download, () => open.source.url(`/v1/materials/${material.id}/${material.media_type === SLIDE_TAR ? "files.zip" : "file?download=true"}`));
     if (slide === current) return;
     current = slide;
     facts.replaceChildren(...factRows(slideFacts(slide, material)));
@@ -90,18 +91,21 @@ const FORMATS: Record<string, string> = {
   argos: "ARGOS AVS",
   dicom: "DICOM",
   "generic-tiff": "TIFF",
-  hamamatsu: "Hamamatsu NDPI",
+  hamamatsu: "Hamamatsu",
   huron: "Huron TIFF",
   jpeg: "JPEG image",
   jpeg2000: "JPEG 2000 image",
   leica: "Leica SCN",
   mirax: "MIRAX",
+  olympus: "Olympus VSI",
   "ome-tiff": "OME-TIFF",
   philips: "Philips TIFF",
   png: "PNG image",
   qptiff: "QPTIFF",
+  sakura: "Sakura SVSLIDE",
   trestle: "Trestle TIFF",
   ventana: "Ventana BIF",
+  zeiss: "Zeiss CZI",
 };
 
 function slideFacts(slide: SlideInfo, material: Material): [string, string][] {

@@ -61,7 +61,7 @@ export function createChooser(onFiles: (files: File[]) => void): HTMLInputElemen
   input.addEventListener("change", () => {
     const files = [...(input.files ?? [])];
     input.value = ""; // The same file may be chosen again.
-    onFiles(files);
+    void packSlides(files, [], () => undefined).then(onFiles);
   });
   return input;
 }

@@ -1,34 +1,73 @@
-// Turns the dropped folder of a MIRAX or DICOM slide into one archive, which is how nodes store it.
+// Turns the dropped files and folders of a slide into one archive, which is how nodes store it.
 
 import { tar } from "./tar.ts";
 
+export const SLIDE_TAR = "application/vnd.microtome.slide+tar";
 /** A node's limit for the files in an archive. */
 const FILES_MAX = 10_000;
+/** A VSI in a folder has its tiles two more folders down. */
+const DEPTH_MAX = 3;
 const DICOM_MAGIC_AT = 128;
 const IGNORED = /^(\..*|thumbs\.db|desktop\.ini)$/i;
+const MAIN_FILE = /\.(mrxs|vsi|vms|vmu)$/i;
+const OME_FILE = /\.(ome\.(tiff?|btf)|companion\.ome)$/i;
+/** The names of a slide's other files are looked for in this many bytes at each end of a file. */
+const TEXT_LEN_MAX = 4 << 20;
+
+type Part = [path: string, file: File];
 
 /** Returns the files to upload, and warns about folders that are not slides. */
 export async function packSlides(dropped: File[], folders: FileSystemDirectoryEntry[], warn: (text: string) => void): Promise<File[]> {
   const files = new Set(dropped);
   for (const folder of folders) {
     try {
-      const parts = await filesIn(folder);
-      const paths = parts.map((file): [string, File] => [`${folder.name}/${file.name}`, file]);
-      if (parts.some(({ name }) => name.toLowerCase() === "slidedat.ini")) {
-        const preview = dropped.find(({ name }) => name.toLowerCase() === `${folder.name}.mrxs`.toLowerCase());
-        if (preview && files.delete(preview)) paths.unshift([preview.name, preview]);
-        files.add(archive(`${folder.name}.mrxs`, paths));
-      } else if (await areDicom(parts)) files.add(archive(folder.name, paths));
-      else warn(`${folder.name} is not the folder of a MIRAX or DICOM slide. Drop the files inside instead.`);
+      const parts = await filesIn(folder, folder.name, DEPTH_MAX);
+      const beside = [`${folder.name}.mrxs`, folder.name.replace(/^_(.*)_$/, "$1.vsi")].map((name) => name.toLowerCase());
+      const main = dropped.find(({ name }) => MAIN_FILE.test(name) && beside.includes(name.toLowerCase()));
+      const name = main?.name ?? (await slideName(folder.name, parts));
+      if (main && files.delete(main)) parts.unshift([main.name, main]);
+      if (name) files.add(archive(name, parts));
+      else if (parts.some(([path]) => path.endsWith(".ets"))) warn(`Drop ${folder.name} together with its .vsi file.`);
+      else warn(`${folder.name} is not the folder of one slide. Drop the files inside instead.`);
     } catch {
       warn(`The folder ${folder.name} cannot be read. Check that it still exists and that you may open its files.`);
     }
   }
+  // A companion file comes first, because the others of its set do not name each other.
+  const mains = dropped.filter(({ name }) => /\.vm[su]$/i.test(name) || OME_FILE.test(name));
+  for (const main of mains.sort((first, second) => Number(/\.ome$/i.test(second.name)) - Number(/\.ome$/i.test(first.name)))) {
+    const members = files.has(main) && files.size > 1 ? await namedBy(main, [...files]).catch(() => []) : [];
+    if (members.length === 0) continue;
+    for (const member of [main, ...members]) files.delete(member);
+    files.add(archive(main.name, [main, ...members].map((file) => [file.name, file])));
+  }
   return [...files];
 }
 
-/** Returns the files in order, without those of subfolders. Returns none if there are too many for a slide. */
-async function filesIn(folder: FileSystemDirectoryEntry): Promise<File[]> {
+/** Returns the name of the slide that a folder holds, if it is exactly one. */
+async function slideName(folder: string, parts: Part[]): Promise<string | undefined> {
+  const direct = parts.filter(([path]) => path.split("/").length === 2).map(([, file]) => file);
+  if (direct.some(({ name }) => name.toLowerCase() === "slidedat.ini")) return `${folder}.mrxs`;
+  const [main, ...more] = direct.filter(({ name }) => MAIN_FILE.test(name));
+  if (main) return more.length === 0 ? main.name : undefined;
+  const set = direct.filter(({ name }) => OME_FILE.test(name));
+  const first = set.find(({ name }) => /\.ome$/i.test(name)) ?? set[0];
+  if (first) return set.length > 1 && (await namedBy(first, set)).length === set.length - 1 ? first.name : undefined;
+  return direct.length === parts.length && (await areDicom(direct)) ? folder : undefined;
+}
+
+/** Returns the other files that a VMS, VMU or OME-XML names. */
+async function namedBy(main: File, files: File[]): Promise<File[]> {
+  const text = await new Blob([main.slice(0, TEXT_LEN_MAX), main.slice(-TEXT_LEN_MAX)]).text();
+  const matches = text.matchAll(OME_FILE.test(main.name) ? /FileName="([^"]{1,255})"/g : /^(?:ImageFile[^=\n]*|MapFile|MacroImage|OptimisationFile) *=(.*)$/gm);
+  const names = new Set([...matches].map(([, name]) => name?.replaceAll("&amp;", "&").trim().toLowerCase()));
+  // A renamed single file names only its former self, which may be another file by now.
+  if (names.size === 1 && !/\.ome$/i.test(main.name)) return [];
+  return files.filter((file) => file !== main && names.has(file.name.toLowerCase()));
+}
+
+/** Returns the files in order. Returns none if there are too many for a slide. */
+async function filesIn(folder: FileSystemDirectoryEntry, path: string, depth: number): Promise<Part[]> {
   const reader = folder.createReader();
   const entries: FileSystemEntry[] = [];
   for (;;) {
@@ -36,9 +75,14 @@ async function filesIn(folder: FileSystemDirectoryEntry): Promise<File[]> {
     if (batch.length === 0) break;
     if (entries.push(...batch) > FILES_MAX) return [];
   }
-  const kept = entries.filter((entry): entry is FileSystemFileEntry => entry.isFile && !IGNORED.test(entry.name));
-  kept.sort((first, second) => (first.name < second.name ? -1 : 1));
-  return Promise.all(kept.map((entry) => new Promise<File>((resolve, reject) => entry.file(resolve, reject))));
+  const parts: Part[] = [];
+  for (const entry of entries.filter(({ name }) => !IGNORED.test(name)).sort((first, second) => (first.name < second.name ? -1 : 1))) {
+    const inner = `${path}/${entry.name}`;
+    if (entry.isFile) parts.push([inner, await new Promise<File>((resolve, reject) => (entry as FileSystemFileEntry).file(resolve, reject))]);
+    else if (depth > 1) parts.push(...(await filesIn(entry as FileSystemDirectoryEntry, inner, depth - 1)));
+    if (parts.length > FILES_MAX) return [];
+  }
+  return parts;
 }
 
 async function areDicom(files: File[]): Promise<boolean> {
@@ -47,7 +91,7 @@ async function areDicom(files: File[]): Promise<boolean> {
 }
 
 /** The time lets an interrupted upload recognise the same files. */
-function archive(name: string, paths: [string, File][]): File {
-  const lastModified = Math.max(...paths.map(([, file]) => file.lastModified));
-  return new File([tar(paths)], `${name}.tar`, { type: "application/x-tar", lastModified });
+function archive(name: string, parts: Part[]): File {
+  const lastModified = Math.max(...parts.map(([, file]) => file.lastModified));
+  return new File([tar(parts)], `${name}.tar`, { type: SLIDE_TAR, lastModified });
 }

@@ -222,6 +222,11 @@ test("Uppy resumes automatically after a node restart", async () => {
   }
 });
 
+async function dropPaths(...files: string[]): Promise<void> {
+  const data = { items: [], files, dragOperationsMask: 1 };
+  for (const type of ["dragEnter", "dragOver", "drop"] as const) await network.send("Input.dispatchDragEvent", { type, x: 700, y: 800, data });
+}
+
 test("a MIRAX slide is dropped with its folder, and other folders are refused", async () => {
   const bytes = async (path: string): Promise<Buffer> => Buffer.from(await (await fetch(`${demo.server}${path}`)).arrayBuffer());
   const region = (id: string, format: string): Promise<Buffer> => bytes(`/regions/${id}?level=0&x=0&y=0&w=512&h=512&format=${format}`);
@@ -231,21 +236,37 @@ test("a MIRAX slide is dropped with its folder, and other folders are refused", 
   mkdirSync(other);
   await throttleUpload(-1);
   await page.goto(demo.server);
-  const dropPaths = async (...files: string[]): Promise<void> => {
-    const data = { items: [], files, dragOperationsMask: 1 };
-    for (const type of ["dragEnter", "dragOver", "drop"] as const) await network.send("Input.dispatchDragEvent", { type, x: 700, y: 800, data });
-  };
   await page.locator("a[href^='/view/']").first().waitFor();
   await dropPaths(other);
-  await page.getByText("Holidays is not the folder of a MIRAX or DICOM slide").waitFor();
+  await page.getByText("Holidays is not the folder of one slide").waitFor();
   await dropPaths(`${slide}.mrxs`, slide);
   await page.waitForURL(/\/view\//);
   await page.getByText("MIRAX", { exact: true }).waitFor({ state: "attached" });
   const id = new URL(page.url()).pathname.split("/").at(-1) ?? "";
   assert.equal((await material(id))?.name, `${name}.mrxs.tar`);
   assert.ok((await region(id, "raw")).equals(await region(demo.material.id, "raw")));
-  execFileSync("tar", ["-xf", "-", "-C", other], { input: await bytes(`/v1/materials/${id}/file`) });
+  const link = await page.locator("a", { hasText: "Original file" }).getAttribute("href");
+  writeFileSync(join(folder, "download.zip"), Buffer.from(await (await fetch(new URL(link ?? "", demo.server))).arrayBuffer()));
+  execFileSync("python3", ["-m", "zipfile", "-e", join(folder, "download.zip"), other]);
   for (const path of [`${name}.mrxs`, `${name}/Index.dat`]) assert.deepEqual(readFileSync(join(other, path)), readFileSync(join(folder, path)));
+});
+
+test("the files of a VMS are dropped together, or in a folder", async () => {
+  const slide = join(folder, "Hamamatsu");
+  mkdirSync(slide);
+  const jpeg = async (side: number): Promise<Buffer> =>
+    Buffer.from(await (await fetch(`${demo.server}/regions/${demo.material.id}?level=0&x=0&y=0&w=${side}&h=${side}`)).arrayBuffer());
+  const settings = "[Virtual Microscope Specimen]\r\nNoJpegColumns=1\r\nNoJpegRows=1\r\nImageFile=A.jpg\r\nMapFile=a_map.jpg\r\n";
+  const files = { "a.jpg": await jpeg(512), "a_map.jpg": await jpeg(64), "a.vms": settings };
+  for (const [name, content] of Object.entries(files)) writeFileSync(join(slide, name), content);
+  for (const paths of [Object.keys(files).map((name) => join(slide, name)), [slide]]) {
+    await page.goto(demo.server);
+    await page.locator("a[href^='/view/']").first().waitFor();
+    await dropPaths(...paths);
+    await page.waitForURL(/\/view\//);
+    await page.getByText("Hamamatsu", { exact: true }).waitFor({ state: "attached" });
+    assert.equal((await material(new URL(page.url()).pathname.split("/").at(-1) ?? ""))?.name, "a.vms.tar");
+  }
 });
 
 test("no script errors occurred", () => {

@@ -12,7 +12,10 @@ use crate::http::{
         route_declaration::{ApiTag, Operation, Parameter},
     },
 };
-use microtome_proto::{Code, slide::SlideDescription};
+use microtome_proto::{
+    Code,
+    slide::{SlideDescription, SlideFileList},
+};
 use serde_json::json;
 
 pub(crate) fn api_tag() -> ApiTag {
@@ -22,6 +25,9 @@ pub(crate) fn api_tag() -> ApiTag {
         operations: vec![
             file(),
             head(),
+            slide_files(),
+            slide_file(),
+            slide_zip(),
             slide("/v1/materials/{id}/slide", "getSlide", "Describes the slide in a material"),
             slide("/tiles/{id}/tiles.json", "getTilesDescription", "Returns the same description under the tile path")
                 .handler(Permission::ReadMaterial, redirects::tile)
@@ -81,6 +87,37 @@ fn head() -> Operation {
     with_ranges(operation)
 }
 
+fn slide_files() -> Operation {
+    Operation::get("/v1/materials/{id}/files", "listSlideFiles", "Lists the files of a slide that has several")
+        .handler(Permission::ReadMaterial, redirects::material)
+        .with([material()])
+        .returns_json::<SlideFileList>(200, "The files in the material's uncompressed ZIP or tar archive.")
+        .on_nodes()
+        .errors(SLIDE_ERRORS)
+}
+
+fn slide_file() -> Operation {
+    let path = SchemaRef::Inline(json!({ "type": "string", "minLength": 1 }));
+    let operation =
+        Operation::get("/v1/materials/{id}/files/{path}", "getSlideFile", "Downloads one of a slide's files")
+            .handler(Permission::ReadMaterial, redirects::material_part)
+            .router_path("/v1/materials/{id}/files/{*path}")
+            .with([material(), Parameter::path("path", "As listed. Its slashes need no escaping.", path, "a.mrxs")])
+            .returns_bytes(206, "The requested range.", &["application/octet-stream"])
+            .returns_bytes(200, "The entire file.", &["application/octet-stream"]);
+    with_ranges(operation).errors(SLIDE_ERRORS)
+}
+
+fn slide_zip() -> Operation {
+    let operation = Operation::get("/v1/materials/{id}/files.zip", "getSlideZip", "Downloads a slide's files as a ZIP")
+        .handler(Permission::ReadMaterial, redirects::material)
+        .text("For slides that were uploaded as a tar file, as the web page does.")
+        .with([material()])
+        .returns_bytes(206, "The requested range.", &["application/zip"])
+        .returns_bytes(200, "The entire ZIP.", &["application/zip"]);
+    with_ranges(operation).errors(SLIDE_ERRORS)
+}
+
 fn slide(path: &'static str, id: &'static str, summary: &'static str) -> Operation {
     Operation::get(path, id, summary)
         .handler(Permission::ReadMaterial, redirects::material)
@@ -110,7 +147,7 @@ fn associated() -> Operation {
     let name = json!({ "type": "string", "minLength": 1 });
     let text = "A suffix (`label.png`) or `Accept` chooses between JPEG and PNG.";
     Operation::get("/v1/materials/{id}/associated/{name}", "getAssociated", "Returns an associated image")
-        .handler(Permission::ReadMaterial, redirects::associated)
+        .handler(Permission::ReadMaterial, redirects::material_part)
         .text(text)
         .with([
             material(),

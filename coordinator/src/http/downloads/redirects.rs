@@ -18,8 +18,8 @@ pub(crate) async fn material(
     app.redirect_to_replica(&id, &uri).await
 }
 
-/// `/v1/materials/{id}/associated/{name}`.
-pub(crate) async fn associated(
+/// `/v1/materials/{id}/associated/{name}`, `/v1/materials/{id}/files/…`.
+pub(crate) async fn material_part(
     State(app): Shared,
     OriginalUri(uri): OriginalUri,
     Path((id, _)): Path<(MaterialId, String)>,
