@@ -4,7 +4,7 @@ use crate::common::{
     DEFLATE,
     archives::{Files, error, zip},
     compress,
-    pixels::{at, difference, downscaled, jpeg, picture},
+    pixels::{at, bmp, difference, downscaled, jpeg, picture},
 };
 use microtome_slide::{Rgb, Slide, encode};
 use std::{
@@ -47,27 +47,6 @@ impl Positions {
 
 fn tissue() -> Rgb {
     picture(IMAGES.0 * IMAGE.0, IMAGES.1 * IMAGE.1)
-}
-
-fn bmp(image: &Rgb) -> Vec<u8> {
-    let fields = [
-        54 + image.data.len() as u32,
-        0,
-        54,
-        40,
-        image.width,
-        image.height,
-        24 << 16 | 1,
-        0,
-        image.data.len() as u32,
-        0,
-        0,
-        0,
-        0,
-    ];
-    let rows = image.data.chunks(3 * image.width as usize).rev();
-    let pixels = rows.flat_map(|row| row.chunks(3).flat_map(|pixel| [pixel[2], pixel[1], pixel[0]]));
-    b"BM".iter().copied().chain(fields.into_iter().flat_map(u32::to_le_bytes)).chain(pixels).collect()
 }
 
 fn settings(positions: Positions, format: &str) -> String {

@@ -3,13 +3,18 @@
 use crate::common::{
     FILES, Value,
     archives::{Files, error, open, without, words, zip},
-    pixels::{all_samples, at, difference, downscaled, jpeg, little_endian, picture, whole_level},
+    jpeg2000,
+    pixels::{all_samples, at, bmp, difference, downscaled, jpeg, little_endian, picture, whole_level},
 };
-use microtome_slide::{Rgb, Selection};
+use microtome_slide::{Rgb, Selection, encode};
 
 const TILE: u32 = 32;
+const TILE_SIZE_AT: usize = 92;
 const RAW: u32 = 0;
 const JPEG: u32 = 2;
+const JPEG_2000: u32 = 3;
+const PNG: u32 = 8;
+const BMP: u32 = 9;
 const INTEGERS: u32 = 5;
 
 /// A type, a tag, an optional index and the data.
@@ -168,6 +173,19 @@ fn scans_are_images_and_the_label_is_associated() {
     let mut tile = Vec::new();
     assert!(slide.native_tile(&zip(&brightfield()), 0, 2, 1, &mut tile).unwrap());
     assert_eq!(tile, jpeg(&tissue().crop(2 * TILE, TILE, TILE, TILE), true));
+}
+
+#[test]
+fn tiles_may_be_jpeg_2000_png_or_bmp() {
+    let size = (jpeg2000::WIDTH, jpeg2000::HEIGHT);
+    let image = Rgb { width: size.0, height: size.1, data: jpeg2000::picture() };
+    let tiles = [(JPEG_2000, jpeg2000::bytes(jpeg2000::RGB)), (PNG, encode::png(&image).unwrap()), (BMP, bmp(&image))];
+    for (compression, tile) in tiles {
+        let (format, tiles) = ([2, 3, compression], vec![(vec![0; 4], tile)]);
+        let mut files = vsi(&[Stack { name: "40x", size, origin: (0, 0), format, dimensions: Vec::new(), tiles }]);
+        files[1].1[TILE_SIZE_AT..][..8].copy_from_slice(&words(&[size.0, size.1]));
+        assert_eq!(whole_level(&open(&files, &Selection::default()), 0), image, "compression {compression}");
+    }
 }
 
 #[test]

@@ -5,7 +5,7 @@ import { type ChildProcess, execFileSync } from "node:child_process";
 import { createCipheriv } from "node:crypto";
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { after, before, test } from "node:test";
 import type { Browser, CDPSession, Page, Request } from "playwright-core";
 import type { Material } from "../../app/api/types.ts";
@@ -266,6 +266,30 @@ test("the files of a VMS are dropped together, or in a folder", async () => {
     await page.waitForURL(/\/view\//);
     await page.getByText("Hamamatsu", { exact: true }).waitFor({ state: "attached" });
     assert.equal((await material(new URL(page.url()).pathname.split("/").at(-1) ?? ""))?.name, "a.vms.tar");
+  }
+});
+
+test("the files of a DICOM series, a VSI and a set of OME-TIFFs each arrive as one material", async () => {
+  const dicom = `${"\0".repeat(128)}DICM`;
+  const ome = '<UUID FileName="z0.ome.tif"/><UUID FileName="z1.ome.tif"/>';
+  const slides: Record<string, Record<string, string>> = {
+    "Series.tar": { "Series/0.dcm": dicom, "Series/1": dicom },
+    "scan.vsi.tar": { "_scan_/stack1/frame_t.ets": "tiles", "scan.vsi": "records" },
+    "z0.ome.tif.tar": { "z0.ome.tif": ome, "z1.ome.tif": ome },
+  };
+  for (const [name, files] of Object.entries(slides)) {
+    for (const [path, content] of Object.entries(files)) {
+      mkdirSync(dirname(join(folder, path)), { recursive: true });
+      writeFileSync(join(folder, path), content);
+    }
+    await page.goto(demo.server);
+    await page.locator("a[href^='/view/']").first().waitFor();
+    await dropPaths(...new Set(Object.keys(files).map((path) => join(folder, path.split("/")[0] ?? ""))));
+    await page.waitForURL(/\/view\//);
+    const id = new URL(page.url()).pathname.split("/").at(-1) ?? "";
+    assert.equal((await material(id))?.name, name);
+    const listed = (await (await fetch(`${demo.server}/v1/materials/${id}/files`)).json()) as { files: { path: string }[] };
+    assert.deepEqual(listed.files.map(({ path }) => path), Object.keys(files));
   }
 });
 

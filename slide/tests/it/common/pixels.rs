@@ -148,3 +148,25 @@ pub fn all_samples(slide: &Slide) -> Vec<u16> {
 pub fn little_endian(samples: &[u16]) -> Vec<u8> {
     samples.iter().flat_map(|sample| sample.to_le_bytes()).collect()
 }
+
+/// Encodes an image whose width is a multiple of 4, so that rows need no padding.
+pub fn bmp(image: &Rgb) -> Vec<u8> {
+    let fields = [
+        54 + image.data.len() as u32,
+        0,
+        54,
+        40,
+        image.width,
+        image.height,
+        24 << 16 | 1,
+        0,
+        image.data.len() as u32,
+        0,
+        0,
+        0,
+        0,
+    ];
+    let rows = image.data.chunks(3 * image.width as usize).rev();
+    let pixels = rows.flat_map(|row| row.chunks(3).flat_map(|pixel| [pixel[2], pixel[1], pixel[0]]));
+    b"BM".iter().copied().chain(fields.into_iter().flat_map(u32::to_le_bytes)).chain(pixels).collect()
+}
