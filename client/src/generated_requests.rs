@@ -257,6 +257,15 @@ pub(crate) fn search_cases() -> Call { Call::new(Method::GET, "/v1/search/cases"
 /// Searches materials.
 pub(crate) fn search_materials() -> Call { Call::new(Method::GET, "/v1/search/materials") }
 
+/// Lists shares, the newest first.
+pub(crate) fn list_shares() -> Call { Call::new(Method::GET, "/v1/shares") }
+
+/// Creates a share.
+pub(crate) fn create_share(body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::POST, "/v1/shares").json(body) }
+
+/// Revokes a share.
+pub(crate) fn revoke_share(id: impl Display) -> Call { Call::new(Method::DELETE, format!("/v1/shares/{id}", id = segment(id))) }
+
 /// Lists the spaces that the caller has access to, by name.
 pub(crate) fn list_spaces() -> Call { Call::new(Method::GET, "/v1/spaces") }
 

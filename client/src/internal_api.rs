@@ -5,7 +5,7 @@ use microtome_proto::{
     MaterialId, NodeId, RunId,
     internal::{
         ASKED_BY, AccessReport, Heartbeat, HeartbeatResponse, Inventory, InventoryResponse, InventoryTicket, Located,
-        Reader, Register, Registered, ReplicaReport, RunReport,
+        Reader, Register, Registered, ReplicaReport, RunReport, SharedMaterial, SharedPath,
     },
 };
 use reqwest::header::{HeaderName, HeaderValue};
@@ -80,6 +80,14 @@ impl Client {
     /// Error codes include `forbidden`, `token_revoked` and `not_found`.
     pub async fn may_read(&self, material: &MaterialId, reader: &Reader) -> Result<(), ClientError> {
         self.send(&Call::post(format!("/internal/v1/materials/{material}/reader"), reader)?).await.map(|_| ())
+    }
+
+    /// Checks a share link, and returns the material that its path leads to, if any.
+    ///
+    /// # Errors
+    /// Error codes include `token_revoked`.
+    pub async fn resolve_share(&self, link: &SharedPath) -> Result<Option<SharedMaterial>, ClientError> {
+        self.send_json(&Call::post("/internal/v1/shares/resolve", link)?).await
     }
 
     /// Reports viewings and downloads for the audit log.

@@ -29,6 +29,7 @@ mod response_body;
 mod runs;
 mod search;
 mod server_addresses;
+mod shares;
 mod spaces;
 mod tls;
 mod transport;

@@ -30,6 +30,7 @@ pub mod proxy;
 pub mod recovery;
 pub mod run;
 pub mod search;
+pub mod share;
 pub mod slide;
 pub mod space;
 pub mod text;
@@ -40,7 +41,7 @@ pub mod tus;
 
 pub use ids::{
     BatchId, CaseId, ClusterId, CoordinatorId, Generation, InvitationId, MaterialId, NodeId, PipelineId, RunId,
-    ScheduleId, SessionId, TeamId, UserId,
+    ScheduleId, SessionId, ShareId, TeamId, UserId,
 };
 pub use problem::{Code, Problem};
 pub use time::Timestamp;

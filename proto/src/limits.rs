@@ -16,6 +16,14 @@ pub const FORMER_ADDRESS_LEN_MAX: usize = 255;
 pub const FORMER_ADDRESS_PATTERN: &str = r##"^(/[!"$-.0->@-~]+)+/?$"##;
 /// Maximum ETags in the precondition for overwriting a key.
 pub const CONDITION_TAGS_MAX: usize = 16;
+/// Maximum number of unexpired shares.
+pub const SHARES_MAX: usize = 10_000;
+/// Maximum number of unexpired shares that one user has created.
+pub const SHARES_PER_USER_MAX: usize = 1_000;
+/// Maximum number of entries in the index page of a shared folder.
+pub const SHARED_FOLDER_ENTRIES_MAX: usize = 100_000;
+/// A share lists materials without a key if they are among this many of the newest in their case or space.
+pub const SHARED_BY_NAME_MAX: usize = 10_000;
 /// Maximum time until expiry, in seconds: a hundred years.
 pub const LIFE_S_MAX: u64 = 100 * 365 * 86_400;
 /// JSON Schema pattern for a name. JSON Schema cannot express its length limit in bytes.

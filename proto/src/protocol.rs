@@ -15,7 +15,7 @@ pub const PIPELINES: u32 = 5;
 /// Gives consecutive materials ids that sort together.
 pub const CLUSTERED_IDS: u32 = 6;
 /// Adds random material ids, records of deleted materials, recovery of unknown replicas, node maintenance,
-/// archives, holds and alerts.
+/// archives, holds, alerts and shares.
 pub const RECOVERY: u32 = 7;
 /// The protocol of version 0.6.0, the oldest from which a cluster can be upgraded.
 pub const OLDEST_SUPPORTED: u32 = CLUSTERED_IDS;

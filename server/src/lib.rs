@@ -12,6 +12,7 @@ pub mod cors;
 pub mod durable_fs;
 pub mod external_requests;
 pub mod extract;
+pub mod folder_index;
 pub mod forwarded_headers;
 mod gauges;
 mod header_timer;

@@ -38,6 +38,7 @@ mod runs;
 mod schedules;
 mod serve;
 mod setup;
+mod shares;
 mod slide;
 mod slide_files;
 mod space_file_listing;
@@ -139,6 +140,12 @@ enum Command {
     Archive(archive::ArchiveArgs),
     /// Restore materials from their archive
     Unarchive(archive::ArchiveArgs),
+    /// Create a link that lets programs read a space, case or material without a login
+    Share(shares::ShareArgs),
+    /// List share links, with their last use
+    Shares,
+    /// Revoke a share link
+    Unshare(shares::UnshareArgs),
     /// Protect materials against deletion, until a date or by a legal hold
     Hold(holds::HoldArgs),
     /// End a legal hold
@@ -350,6 +357,9 @@ pub(crate) async fn run(program: Cli) -> anyhow::Result<()> {
         Command::Untrash(ids) => move_and_trash::untrash(&context, ids).await,
         Command::Archive(options) => archive::archive(&context, options).await,
         Command::Unarchive(options) => archive::unarchive(&context, options).await,
+        Command::Share(options) => shares::create(&context, options).await,
+        Command::Shares => shares::list(&context).await,
+        Command::Unshare(options) => shares::revoke(&context, options).await,
         Command::Hold(options) => holds::hold(&context, options).await,
         Command::Release(options) => holds::release(&context, options).await,
         Command::Annotations(command) => annotations::run(&context, command).await,

@@ -5,6 +5,7 @@ mod case_events;
 mod identity_provider_users;
 mod registration_and_invitations;
 mod search_move_annotate;
+mod share_links;
 
 use crate::support::{
     harness::{Cluster, Server, ServerSpec, TEST_TIMEOUT, eventually, loopback, noise, token},

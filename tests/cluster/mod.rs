@@ -43,6 +43,7 @@ mod redirects;
 mod replaced_systems;
 mod replica_count;
 mod runs;
+mod share_clients;
 mod slides_of_several_files;
 mod spaces;
 mod tls;

@@ -15,10 +15,12 @@ fn pixels() -> Vec<u8> {
 pub(super) fn write_mirax(folder: &Path) {
     let image = encode::png(&Rgb { width: SIDE.into(), height: SIDE.into(), data: pixels() }).unwrap();
     let settings = format!(
-        "[GENERAL]\nSLIDE_ID=one\nIMAGENUMBER_X=1\nIMAGENUMBER_Y=1\n[DATAFILE]\nFILE_COUNT=1\nFILE_0=Data0000.dat\n\
+        "[GENERAL]\nSLIDE_ID=one\nSLIDE_VERSION=01.03\nOBJECTIVE_MAGNIFICATION=20\nIMAGENUMBER_X=1\nIMAGENUMBER_Y=1\n\
+         [DATAFILE]\nFILE_COUNT=1\nFILE_0=Data0000.dat\n\
          [HIERARCHICAL]\nINDEXFILE=Index.dat\nHIER_COUNT=1\nHIER_0_NAME=Slide zoom level\nHIER_0_COUNT=1\n\
          HIER_0_VAL_0_SECTION=LEVEL\nNONHIER_COUNT=0\n[LEVEL]\nIMAGE_CONCAT_FACTOR=0\nOVERLAP_X=0\nOVERLAP_Y=0\n\
-         IMAGE_FILL_COLOR_BGR=0\nDIGITIZER_WIDTH={SIDE}\nDIGITIZER_HEIGHT={SIDE}\nIMAGE_FORMAT=PNG\n"
+         IMAGE_FILL_COLOR_BGR=0\nDIGITIZER_WIDTH={SIDE}\nDIGITIZER_HEIGHT={SIDE}\nIMAGE_FORMAT=PNG\n\
+         MICROMETER_PER_PIXEL_X=1\nMICROMETER_PER_PIXEL_Y=1\n"
     );
     // Offsets of the tables, the level's empty first page, and a page with the image.
     let words = [16, 0, 20, 0, 28, 1, 0, 0, 0, image.len() as u32, 0];

@@ -26,7 +26,7 @@ self.addEventListener("install", (event: InstallEvent) => {
 self.addEventListener("fetch", (event) => {
   const { request } = event as FetchEvent;
   const url = new URL(request.url);
-  if (request.mode !== "navigate" || request.method !== "GET" || url.pathname.startsWith("/v1/")) return;
+  if (request.mode !== "navigate" || request.method !== "GET" || /^\/(v1|t)\//.test(url.pathname)) return;
   const own = fetch(request);
   const trouble = new Promise((resolve) => {
     const timer = setTimeout(resolve, PATIENCE_MS);

@@ -50,6 +50,7 @@ const PAGES: &[(&str, &str)] = pages![
     "retention.md",
     "scaling.md",
     "security.md",
+    "shares.md",
     "spaces.md",
     "swift.md",
     "unknown-files.md",

@@ -1,4 +1,4 @@
-//! Servers that the tests run: nginx, Caddy and Prometheus from Debian's packages, Traefik and Garage from
+//! Programs that the tests run: nginx, Caddy and Prometheus from Debian's packages, Traefik, Garage and rclone from
 //! conda-forge. Nothing is installed outside the target folder, and no service starts.
 
 use crate::{has, step, target};
@@ -8,11 +8,12 @@ use std::{env, ffi::OsString, fs, path::PathBuf, process::Command};
 type Fetch = fn(&str) -> Result<(), String>;
 
 /// Name, subfolder and download function of each program.
-const PROGRAMS: [(&str, &str, Fetch); 5] = [
+const PROGRAMS: [(&str, &str, Fetch); 6] = [
     ("nginx", "usr/sbin", from_debian),
     ("caddy", "usr/bin", from_debian),
     ("prometheus", "usr/bin", from_debian),
     ("traefik", "traefik/bin", from_conda_forge),
+    ("rclone", "rclone/bin", from_conda_forge),
     ("garage", "garage/bin", from_conda_forge),
 ];
 

@@ -17,6 +17,7 @@ use super::{
     recovery::commands::RecoveryCommand,
     retention::commands::RetentionCommand,
     runs::commands::NewRun,
+    shares::commands::ShareCommand,
     spaces::commands::SpaceCommand,
     state::tables::is_default,
 };
@@ -294,6 +295,7 @@ pub enum Command {
     },
     Archive(ArchiveCommand),
     Alert(AlertCommand),
+    Share(ShareCommand),
 }
 
 impl Command {
@@ -317,6 +319,7 @@ impl Command {
             | Self::RecordAccesses { .. }
             | Self::Archive(_)
             | Self::Alert(_)
+            | Self::Share(_)
             | Self::Account(AccountCommand::Lifecycle(_))
             | Self::Retention(
                 RetentionCommand::Check { .. } | RetentionCommand::RejectUpload { reason: Some(_), .. },

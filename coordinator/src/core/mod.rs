@@ -43,6 +43,7 @@ pub mod retention;
 pub mod runs;
 pub mod schedules;
 pub(crate) mod search;
+pub mod shares;
 pub mod spaces;
 pub mod state;
 pub mod view_context;

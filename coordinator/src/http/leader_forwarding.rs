@@ -5,7 +5,7 @@ use crate::raft::Leader;
 use axum::{
     body::Body,
     extract::{Request, State},
-    http::{HeaderMap, HeaderName, HeaderValue, header, request::Parts},
+    http::{HeaderMap, HeaderName, HeaderValue, Method, header, request::Parts},
     middleware::Next,
     response::{IntoResponse as _, Response},
 };
@@ -160,8 +160,11 @@ async fn forward(app: &super::App, leader: &str, parts: &Parts, body: Bytes) -> 
     let request = leader_request(app, leader, parts).await;
     // The error is logged, and the URL may contain a token.
     let sent = request.body(body).timeout(RESPONSE_TIMEOUT).send().await;
-    let mut upstream = sent.map_err(reqwest::Error::without_url)?;
-    let (status, headers) = (upstream.status(), end_to_end(&std::mem::take(upstream.headers_mut())));
+    let upstream = sent.map_err(reqwest::Error::without_url)?;
+    let (status, mut headers) = (upstream.status(), end_to_end(upstream.headers()));
+    if parts.method == Method::HEAD {
+        headers.extend(upstream.headers().get(header::CONTENT_LENGTH).map(|len| (header::CONTENT_LENGTH, len.clone())));
+    }
     let mut response = Response::new(Body::from(upstream.bytes().await.map_err(reqwest::Error::without_url)?));
     *response.status_mut() = status;
     *response.headers_mut() = headers;

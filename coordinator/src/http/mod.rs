@@ -27,6 +27,7 @@ mod response_url_rewriting;
 mod router;
 mod runs;
 mod search;
+mod shares;
 mod spaces;
 mod swift;
 mod teams;

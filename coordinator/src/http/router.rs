@@ -8,7 +8,7 @@ use super::{
     leader_forwarding::{self, Forwarding},
     metrics,
     openapi::{self, route_declaration::Operation, tags},
-    pipelines, recovery,
+    pipelines, recovery, shares,
     spaces::{migrated_url_redirects, put_file},
     swift, uploads,
 };
@@ -20,6 +20,7 @@ use axum::{
     response::Response,
     routing::{MethodRouter, get, post},
 };
+use microtome_proto::internal::SHARE_ROUTE;
 use microtome_server::{Metrics, routes::assemble};
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -40,6 +41,7 @@ pub(crate) fn router(app: &Arc<App>, metrics: &Metrics, console: Router) -> Rout
             _ => users = users.route(router_path, route),
         }
     }
+    let open = open.route(SHARE_ROUTE, with_forwarding(app, get(shares::links::serve), Forwarding::Buffered));
     let [users, open] = [users, open].map(|routes| routes.layer(from_fn(no_store)).with_state(Arc::clone(app)));
     let open = open.merge(console).merge(openapi::routes(app.auth.is_on()));
     metrics::register(metrics, app);
@@ -91,6 +93,7 @@ fn internal_routes(app: &Arc<App>) -> Router {
         .route("/internal/v1/nodes/{id}/runs/{run}", post(internal::run_reports::run))
         .route("/internal/v1/materials/{id}", get(internal::material_lookups::locate))
         .route("/internal/v1/materials/{id}/reader", post(internal::material_lookups::reader))
+        .route("/internal/v1/shares/resolve", post(shares::links::resolve))
         .route("/internal/v1/accesses", post(audit::handlers::record_accesses))
         .route_layer(from_fn_with_state(Arc::clone(app), leader_forwarding::forward_to_leader))
         .route("/internal/v1/health", get(internal::health))

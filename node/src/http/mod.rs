@@ -12,6 +12,7 @@ mod redirect;
 mod replica_body;
 mod reservations_and_replicas;
 mod run_logs;
+mod share_links;
 mod slide_files;
 mod uploads;
 
@@ -29,7 +30,7 @@ use axum::{
     routing::{any, get, post},
 };
 use microtome_proto::{
-    internal::{NodeIdentity, ServerHealth},
+    internal::{NodeIdentity, SHARE_ROUTE, ServerHealth},
     proxy,
 };
 use microtome_server::{
@@ -72,7 +73,11 @@ pub(crate) fn router(node: &Arc<Node>) -> Router {
         .merge(archives::routes(&node.pixels))
         .layer(middleware::from_fn_with_state(Arc::clone(&node.requests_active), count_active))
         .with_state(store());
+    let share_links = get(share_links::serve).with_state(Arc::clone(&node.pixels));
+    let share_links =
+        share_links.layer(middleware::from_fn_with_state(Arc::clone(&node.requests_active), count_active));
     let open = Router::new()
+        .route(SHARE_ROUTE, share_links)
         .route("/", get(redirect::to_coordinator))
         .route("/view/{id}", get(redirect::to_coordinator))
         .route("/v1/login", post(redirect::to_coordinator))

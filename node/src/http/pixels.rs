@@ -5,6 +5,7 @@ mod deep_zoom;
 mod fast_path;
 mod iiif;
 mod info;
+pub(super) mod references;
 mod regions;
 mod response;
 mod selection;

@@ -59,7 +59,7 @@ pub(super) async fn to_coordinator(State(store): State<Arc<ReplicaStore>>, uri: 
     redirect_to_coordinator(&store, &uri)
 }
 
-fn redirect_to_coordinator(store: &ReplicaStore, uri: &Uri) -> Response {
+pub(super) fn redirect_to_coordinator(store: &ReplicaStore, uri: &Uri) -> Response {
     match store.client.servers().first() {
         Some(coordinator) => redirect(coordinator, uri),
         None => Problem::new(Code::NoLeader, "this node has no coordinator address").into_response(),

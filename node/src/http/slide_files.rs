@@ -45,13 +45,25 @@ pub(super) async fn download(
     let Some((blob, archive)) = open(&store, &id).await? else {
         return Ok(redirect_to_replica(&store, &id, &uri).await);
     };
+    serve((blob, &archive), &path, &method, &headers).await
+}
+
+/// Serves one file of the archive.
+pub(super) async fn serve(
+    (blob, archive): (Arc<Blob>, &SlideArchive),
+    path: &str,
+    method: &Method,
+    headers: &HeaderMap,
+) -> Result<Response, Problem> {
+    let (id, modified) = (&blob.manifest().replica.material, blob.material_created_at().to_http_date());
     let missing =
         || Problem::new(Code::NotFound, format!("{id} has no file '{path:.200}': /v1/materials/{id}/files lists them"));
-    let &Range { start, end } = archive.files().get(&path).ok_or_else(missing)?;
+    let &Range { start, end } = archive.files().get(path).ok_or_else(missing)?;
     let etag = format!("\"{}-{start}\"", blob.manifest().blake3);
     let body = |range: Range<u64>| replica_body::body(blob, start + range.start..start + range.end, ReaderKind::User);
-    let response = respond_with_range((end - start, etag), &method, &headers, |_| true, body).await;
-    as_attachment(response, path.rsplit('/').next().unwrap_or_default(), media_type::UNKNOWN)
+    let response = respond_with_range((end - start, etag), method, headers, |_| true, body).await;
+    let response = as_attachment(response, path.rsplit('/').next().unwrap_or_default(), media_type::UNKNOWN)?;
+    Ok(([(header::LAST_MODIFIED, modified)], response).into_response())
 }
 
 pub(super) async fn download_zip(
@@ -76,7 +88,7 @@ pub(super) async fn download_zip(
 }
 
 /// Returns `None` unless this node has the whole material.
-async fn open(store: &ReplicaStore, id: &MaterialId) -> Result<Option<(Arc<Blob>, SlideArchive)>, Problem> {
+pub(super) async fn open(store: &ReplicaStore, id: &MaterialId) -> Result<Option<(Arc<Blob>, SlideArchive)>, Problem> {
     let Some(blob) = store.blobs.get(id) else { return Ok(None) };
     let source = BlockingReader(Arc::clone(&blob));
     let listed = blocking(move || Ok(SlideArchive::open(&source))).await.map_err(|error| disk::problem(&error))?;

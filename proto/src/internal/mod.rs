@@ -16,6 +16,7 @@
 //! | coordinator `GET /internal/v1/materials/{id}` | – | [`Located`] |
 //! | coordinator `POST /internal/v1/materials/{id}/reader` | [`Reader`] | 204, or an error |
 //! | coordinator `POST /internal/v1/accesses` | [`AccessReport`] | 204 |
+//! | coordinator `POST /internal/v1/shares/resolve` | [`SharedPath`] | [`SharedMaterial`] or null |
 //! | both `GET /internal/v1/health` | – | [`ServerHealth`] |
 //! | node `GET /internal/v1/archives/{name}` | – | [`ArchiveListing`](crate::archive::ArchiveListing) |
 //! | node `PUT /internal/v1/archives/{name}/{id}`, repeated | [`ArchiveManifest`] | [`ArchiveProgress`] |
@@ -34,6 +35,7 @@ mod heartbeat;
 mod orders;
 mod registration_and_inventory;
 mod server_health;
+mod share_links;
 mod upload_reservation;
 
 pub use access_and_location::{ASKED_BY, Located, Reader};
@@ -47,6 +49,7 @@ pub use registration_and_inventory::{
     Inventory, InventoryEntry, InventoryResponse, InventoryTicket, NodeIdentity, Register, Registered,
 };
 pub use server_health::ServerHealth;
+pub use share_links::{SHARE_ROUTE, SharedMaterial, SharedPath};
 pub use upload_reservation::{Reserve, SIZE_DEFERRED, UploadContext};
 
 #[doc(hidden)]

@@ -36,6 +36,10 @@ impl JpegTables {
             _ => Err(damaged("the tables in tag 347 are invalid")),
         }
     }
+
+    pub(crate) fn to_bytes(&self) -> Vec<u8> {
+        [&[0xff, 0xd8][..], &self.segments, &[0xff, 0xd9]].concat()
+    }
 }
 
 /// The colour space according to the TIFF tags.
@@ -74,6 +78,11 @@ pub(crate) fn assemble(
         out.drain(start + 2..start + 2 + marker_len);
     }
     Ok(frame)
+}
+
+/// Returns true if [`assemble`] has marked this JPEG as RGB.
+pub(crate) fn has_rgb_marker(jpeg: &[u8]) -> bool {
+    jpeg.get(2..).is_some_and(|rest| rest.starts_with(APP14_RGB))
 }
 
 /// Returns true if a tile tagged as RGB needs an Adobe marker. The JPEG data takes precedence over the tags: a JFIF

@@ -39,7 +39,7 @@ pub(crate) use shared_jpeg_header::JpegPrefix;
 pub(crate) use standalone::{StandaloneFormat, StandaloneImage};
 
 use crate::{
-    Compression, ReadAt, Rgb, SlideError,
+    Compression, ReadAt, Rgb, SlideError, StoredEncoding,
     error::Result,
     grid::{Grid, TilePart},
     limits::{REGION_PIXELS_MAX, TILE_PIXELS_MAX},
@@ -79,6 +79,18 @@ pub(crate) trait TileSource: fmt::Debug + Send + Sync {
     fn native(&self, grid: &Grid, source: &dyn ReadAt, column: u32, row: u32, out: &mut Vec<u8>) -> Result<bool> {
         let _ = (grid, source, column, row, out);
         Ok(false)
+    }
+
+    /// See [`Slide::stored_encoding`](crate::Slide::stored_encoding).
+    fn stored_encoding(&self, grid: &Grid, source: &dyn ReadAt) -> Result<Option<StoredEncoding>> {
+        let _ = (grid, source);
+        Ok(None)
+    }
+
+    /// See [`Slide::stored_range`](crate::Slide::stored_range).
+    fn stored_range(&self, grid: &Grid, source: &dyn ReadAt, column: u32, row: u32) -> Result<Option<Range<u64>>> {
+        let _ = (grid, source, column, row);
+        Ok(None)
     }
 
     /// Returns true if any tile in the index range is missing. Sources without a tile table have no missing tiles.
@@ -179,6 +191,15 @@ impl Raster {
     pub(crate) fn native(&self, source: &dyn ReadAt, column: u32, row: u32, out: &mut Vec<u8>) -> Result<bool> {
         self.grid.check(column, row)?;
         self.tiles.native(&self.grid, source, column, row, out)
+    }
+
+    pub(crate) fn stored_encoding(&self, source: &dyn ReadAt) -> Result<Option<StoredEncoding>> {
+        self.tiles.stored_encoding(&self.grid, source)
+    }
+
+    pub(crate) fn stored_range(&self, source: &dyn ReadAt, column: u32, row: u32) -> Result<Option<Range<u64>>> {
+        self.grid.check(column, row)?;
+        self.tiles.stored_range(&self.grid, source, column, row)
     }
 
     /// See [`TileSource::any_missing`].

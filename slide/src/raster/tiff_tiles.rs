@@ -2,7 +2,8 @@
 
 use super::{Raster, SampleFormat, TileSource, color_tags::unsupported, tile_format::TileFormat};
 use crate::{
-    Compression, ReadAt, Rgb, SlideError,
+    Compression, ReadAt, Rgb, SlideError, StoredEncoding,
+    codec::ColorModel,
     error::Result,
     grid::{Grid, TilePart},
     jpeg,
@@ -230,6 +231,31 @@ impl TileSource for StoredTiles {
             out.truncate(start);
         }
         native
+    }
+
+    fn stored_encoding(&self, grid: &Grid, source: &dyn ReadAt) -> Result<Option<StoredEncoding>> {
+        let compression = self.compression();
+        let plain = StoredEncoding { compression, is_predicted: false, jpeg_tables: None, is_unmarked_rgb: false };
+        Ok(match &self.format {
+            _ if self.striped => None,
+            TileFormat::Jpeg { tables, tagged, .. } if *tagged != jpeg::TaggedColor::Grey => {
+                let mut places = (0..grid.rows).flat_map(|row| (0..grid.columns).map(move |column| (column, row)));
+                let first = places.find_map(|(column, row)| self.extent(grid, source, column, row).transpose());
+                let mut tile = Vec::new();
+                first.transpose()?.map(|extent| self.assembled(source, extent, &mut tile)).transpose()?;
+                let jpeg_tables = tables.as_ref().map(jpeg::JpegTables::to_bytes);
+                Some(StoredEncoding { jpeg_tables, is_unmarked_rgb: jpeg::has_rgb_marker(&tile), ..plain })
+            }
+            TileFormat::Samples(layout) if !layout.lsb_first && matches!(layout.samples.color, ColorModel::Rgb) => {
+                let is_rgb8 = (layout.samples.count, layout.stored_bits) == (3, 8);
+                is_rgb8.then_some(StoredEncoding { is_predicted: layout.predicted, ..plain })
+            }
+            _ => None,
+        })
+    }
+
+    fn stored_range(&self, grid: &Grid, source: &dyn ReadAt, column: u32, row: u32) -> Result<Option<Range<u64>>> {
+        Ok(self.extent(grid, source, column, row)?.map(|Extent { offset, len }| offset..offset + len as u64))
     }
 
     fn sample_format(&self) -> Option<SampleFormat> {

@@ -67,7 +67,10 @@ export type AnySchema =
   | FoundCasePage
   | FoundMaterialPage
   | Alerts
-  | PatchHold;
+  | PatchHold
+  | CreateShare
+  | CreatedShare
+  | Share;
 export type Timestamp = string;
 export type MaterialId = string;
 export type RunId = string;
@@ -136,6 +139,17 @@ export type AlertKind =
   | "clock_skew"
   | "backup_too_old";
 export type AlertState = "pending" | "active" | "ending";
+export type ShareTarget =
+  | {
+      space: string;
+    }
+  | {
+      case: CaseId;
+    }
+  | {
+      material: MaterialId;
+    };
+export type ShareId = string;
 
 export interface AcceptInvitation {
   token: string;
@@ -951,4 +965,28 @@ export interface Alert {
 export interface PatchHold {
   keep_until?: Timestamp | null;
   legal_hold?: string | null;
+}
+export interface CreateShare {
+  expires_in_s: number;
+  label?: string;
+  target: ShareTarget;
+}
+export interface CreatedShare {
+  created_at: Timestamp;
+  created_by: string;
+  expires_at: Timestamp;
+  id: ShareId;
+  label?: string;
+  path: string;
+  target: ShareTarget;
+  used_at?: Timestamp;
+}
+export interface Share {
+  created_at: Timestamp;
+  created_by: string;
+  expires_at: Timestamp;
+  id: ShareId;
+  label?: string;
+  target: ShareTarget;
+  used_at?: Timestamp;
 }

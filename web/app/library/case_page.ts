@@ -2,6 +2,7 @@
 
 import { problemText } from "../api/problem.ts";
 import { h, setText, setVisible } from "../dom.ts";
+import { SHARE_ACTION, shareFiles } from "../forms/share_dialog.ts";
 import { actionButton } from "../tables/action.ts";
 import { deleteCase, editCase, mayDelete, mayEdit } from "./case_actions.ts";
 import { CaseHeader, setDropTarget } from "./case_header.ts";
@@ -15,8 +16,9 @@ export function createCasePage(deps: LibraryDeps): HTMLElement {
   const { store, openCase } = deps;
   const files = deps.searches.create("materials");
   const edit = actionButton(["Edit", () => openCase.found && editCase(deps, openCase.found.case)]);
+  const share = actionButton([SHARE_ACTION, () => openCase.found && shareFiles(deps.api, { case: openCase.found.case.id }, openCase.found.case.name)]);
   const remove = actionButton(["Delete case", () => openCase.found && deleteCase(deps, openCase.found)]);
-  const header = new CaseHeader(deps, "h1", actionButton(["Add files", () => deps.choose(openCase.id)]), edit, remove);
+  const header = new CaseHeader(deps, "h1", actionButton(["Add files", () => deps.choose(openCase.id)]), share, edit, remove);
   const options = { layout: "grid", withinCase: true } as const;
   const slides = createResults(deps, openCase.slides, options, () => "No slides yet. Drop files here to add them.");
   const others = h("div", {}, h("h2", {}, "Other files"), createResults(deps, files, options, () => ""));
@@ -35,7 +37,7 @@ export function createCasePage(deps: LibraryDeps): HTMLElement {
     header.update(found);
     files.set(found && { case: found.case.id, kind: "other", sort: "name", limit: FILES_PER_PAGE });
     if (!found) return;
-    setVisible(edit, mayEdit(me, found.case));
+    for (const button of [share, edit]) setVisible(button, mayEdit(me, found.case));
     setVisible(remove, mayDelete(me, found.case));
   };
   files.watch(() => setVisible(others, files.materials.length > 0));

@@ -9,6 +9,7 @@ import type { Child } from "../dom.ts";
 import { bytes, count, duration } from "../format.ts";
 import { confirm, openForm } from "../forms/form_dialog.ts";
 import { DAY_S, choice, fixed, limit, text } from "../forms/dialog_fields.ts";
+import { SHARE_ACTION, shareFiles } from "../forms/share_dialog.ts";
 import type { Actions } from "../tables/action.ts";
 import type { TableOptions } from "../tables/table.ts";
 import { type Context, itemLink, itemPath, properties, section, tableSection } from "./layout.ts";
@@ -47,8 +48,11 @@ export async function spaceDetails(context: Context, name: string): Promise<Chil
   const { api, me, navigate } = context;
   const space = await api.get<Space>(apiPath(name));
   const remove = () => api.delete(apiPath(name)).then(() => navigate("/manage/spaces"));
+  // The server lists the members only for those who may change them.
+  const manages = me.administrator || space.members !== undefined;
   const actions: Actions = [
     ["Open the files", () => navigate(folderPath(name))],
+    manages && [SHARE_ACTION, () => shareFiles(api, { space: name }, name)],
     me.administrator && ["Edit", () => editSpace(context, space)],
     me.administrator && ["Delete", () => confirm(`Delete ${name}?`, "Only an empty space can be deleted.", "Delete", remove)],
   ];
@@ -62,8 +66,6 @@ export async function spaceDetails(context: Context, name: string): Promise<Chil
     "New files are deleted if unread for": ifSet(space.idle_expires_in_s, duration),
     "Former addresses": space.former_addresses?.join(" "),
   });
-  // The server lists the members only for those who may change them.
-  const manages = me.administrator || space.members !== undefined;
   return [section(space.name, actions, context.reload, facts), manages && membersSection(context, space)];
 }
 

@@ -13,6 +13,7 @@ import { launchBrowser } from "./browser.ts";
 import { Demo } from "./demo.ts";
 import { TIMEOUT_MS, screenshot, waitForTissue } from "./canvas_and_tile_checks.ts";
 import { writeMirax } from "./mirax_generator.ts";
+import { until } from "./shared_steps.ts";
 import { UppyPage } from "./uppy_server.ts";
 
 const CANVAS = ".canvas .openseadragon-canvas canvas";
@@ -288,6 +289,7 @@ test("the files of a DICOM series, a VSI and a set of OME-TIFFs each arrive as o
     await page.waitForURL(/\/view\//);
     const id = new URL(page.url()).pathname.split("/").at(-1) ?? "";
     assert.equal((await material(id))?.name, name);
+    await until(async () => (await material(id))?.blake3 !== undefined);
     const listed = (await (await fetch(`${demo.server}/v1/materials/${id}/files`)).json()) as { files: { path: string }[] };
     assert.deepEqual(listed.files.map(({ path }) => path), Object.keys(files));
   }

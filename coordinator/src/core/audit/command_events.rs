@@ -15,6 +15,7 @@ use crate::core::{
     recovery::commands::RecoveryCommand,
     retention::commands::RetentionCommand,
     runs::commands::NewRun,
+    shares::commands::ShareCommand,
     spaces::commands::SpaceCommand,
 };
 use microtome_proto::{MaterialId, hold::PatchHold, node::Scheduling};
@@ -55,6 +56,10 @@ pub fn describe(command: &Command, outcome: &Outcome) -> Option<AuditEvent> {
         Command::Recovery(RecoveryCommand::AdoptArchived { archive, manifests }) => {
             AuditEvent::new("recover_materials", archive).with(list(manifests.iter().map(|found| &found.material)))
         }
+        Command::Share(ShareCommand::Create { share, record }) => {
+            AuditEvent::new("create_share", share).with(format!("{} until {}", record.target, record.expires_at))
+        }
+        Command::Share(ShareCommand::Revoke { share }) => AuditEvent::new("revoke_share", share),
         Command::CancelRun { run } => AuditEvent::new("cancel_run", run),
         Command::ScheduleNode { node, scheduling } => {
             let action = match scheduling {

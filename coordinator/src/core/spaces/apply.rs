@@ -10,6 +10,7 @@ use crate::core::{
     listing::scope_index::index_space,
     materials::apply::delete,
     outcome::Outcome,
+    shares,
     state::{reader::TableReader as _, transaction::StateTransaction},
 };
 use microtome_proto::{Code, MaterialId, Timestamp, limits::SPACE_MEMBERS_MAX, space::PatchSpace};
@@ -70,6 +71,7 @@ fn delete_space(txn: &mut StateTransaction<'_>, name: &String) -> ApplyResult {
         txn.remove::<FormerAddresses>(address);
     }
     txn.remove::<Spaces>(name);
+    shares::apply::revoke_space(txn, name)?;
     index_space(txn, name, Some(&record), None)?;
     Ok(Outcome::Done)
 }

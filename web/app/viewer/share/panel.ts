@@ -2,6 +2,7 @@
 
 import "../../style/viewer_print.css";
 import { h } from "../../dom.ts";
+import { SHARE_ACTION, shareFiles } from "../../forms/share_dialog.ts";
 import type { ViewerDeps } from "../deps.ts";
 import type { Comparison } from "../compare/comparison.ts";
 import { textButton } from "../panel_widgets.ts";
@@ -30,6 +31,10 @@ export function connectSharing(deps: ViewerDeps, comparison: Comparison): void {
       notices.show(`The picture was not copied: ${reason}.`, "warn", "picture", { label: "Save it instead", run: () => void save() });
     }
   };
+  const share = (): void => {
+    const { slide } = layout.viewer;
+    if (slide) void shareFiles(deps.api, { material: slide.id }, slide.name);
+  };
   layout.addPanel({
     title: "Picture and link",
     icon: "camera",
@@ -39,6 +44,7 @@ export function connectSharing(deps: ViewerDeps, comparison: Comparison): void {
       textButton("Copy a picture", () => void copy()),
       textButton("Print", () => window.print()),
       textButton("Copy the link", layout.copyLink),
+      textButton(SHARE_ACTION, share),
       createGuestLink(deps),
     ],
   });

@@ -1,0 +1,7 @@
+//! Shares: links that give read access to files. A link works only while its creator may still share its target.
+
+pub(crate) mod apply;
+pub mod commands;
+pub(crate) mod file_tree;
+pub mod records;
+pub(crate) mod views;

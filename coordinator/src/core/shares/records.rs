@@ -1,0 +1,28 @@
+//! The table of shares.
+
+use crate::core::state::tables::table;
+use microtome_proto::{ShareId, Timestamp, UserId, material::Owner, share::ShareTarget};
+use serde::{Deserialize, Serialize};
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ShareRecord {
+    /// BLAKE3 of the token, in hexadecimal.
+    pub token_hash: String,
+    pub target: ShareTarget,
+    pub label: Option<String>,
+    /// Whose rights the link uses. `None` for an administrator.
+    pub owner: Option<Owner>,
+    /// The creator's account, which an administrator from an identity provider has too.
+    pub account: Option<UserId>,
+    /// The creator's account id, or else their token's subject.
+    pub created_by: String,
+    pub created_at: Timestamp,
+    pub expires_at: Timestamp,
+    pub used_at: Option<Timestamp>,
+}
+
+table!(
+    /// Shares by id. Expired ones stay until the next one is created.
+    Shares, b'$', ShareId => ShareRecord,
+    |id| id.as_str().as_bytes().to_vec(), |bytes| str::from_utf8(bytes).ok()?.parse().ok()
+);

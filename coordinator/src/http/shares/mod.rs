@@ -1,0 +1,5 @@
+//! `/v1/shares`, and the links under `/t/`.
+
+mod handlers;
+pub(super) mod links;
+pub(super) mod routes;

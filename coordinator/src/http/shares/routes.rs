@@ -1,0 +1,36 @@
+//! `/v1/shares`.
+
+use super::handlers;
+use crate::http::{
+    access::Permission,
+    openapi::{
+        handler_types::SchemaRef,
+        route_declaration::{ApiTag, Operation, Parameter},
+    },
+};
+use microtome_proto::{Code, ShareId};
+use serde_json::json;
+
+pub(crate) fn api_tag() -> ApiTag {
+    ApiTag {
+        name: "Shares",
+        text: "Links that let programs read the files of a space, a case or a material without a login.",
+        operations: vec![
+            Operation::get("/v1/shares", "listShares", "Lists shares, the newest first")
+                .handler(Permission::Authenticated, handlers::list)
+                .text("Callers see their own shares, and those of everything that they may share.")
+                .returns(200, "The shares."),
+            Operation::post("/v1/shares", "createShare", "Creates a share")
+                .handler(Permission::Authenticated, handlers::create)
+                .text("Takes the right to manage the space, to edit the case or to change the material.")
+                .example(json!({ "target": { "space": "lab" }, "expires_in_s": 2_592_000, "label": "QuPath" }))
+                .returns(201, "The share and its link.")
+                .errors(&[Code::NotFound, Code::Conflict, Code::Upgrading]),
+            Operation::delete("/v1/shares/{id}", "revokeShare", "Revokes a share")
+                .handler(Permission::Authenticated, handlers::revoke)
+                .with([Parameter::path("id", "The share.", SchemaRef::of::<ShareId>(), "share-0123456789abc")])
+                .returns_empty(204, "The link no longer works.")
+                .errors(&[Code::NotFound]),
+        ],
+    }
+}

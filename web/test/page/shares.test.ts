@@ -1,0 +1,60 @@
+// Browser tests of share links.
+
+import assert from "node:assert/strict";
+import { after, before, test } from "node:test";
+import type { Browser, Page } from "playwright-core";
+import type { Case, Material, Team } from "../../app/api/generated.ts";
+import { AuthCluster } from "./auth_cluster.ts";
+import { launchBrowser } from "./browser.ts";
+import { screenshot } from "./canvas_and_tile_checks.ts";
+import { assertAccessible, press, scriptErrors, submit, visit } from "./shared_steps.ts";
+import { smallSlide } from "./single_tile_slide.ts";
+
+const cluster = new AuthCluster();
+let browser: Browser;
+let page: Page;
+
+before(async () => {
+  browser = await launchBrowser();
+  await cluster.start(smallSlide());
+  page = await visit(browser, `${cluster.server}/manage/shares`, "admin");
+});
+
+after(async () => {
+  await browser?.close();
+  await cluster?.stop();
+});
+
+async function share(purpose: string): Promise<string> {
+  await press(page, "Share the files");
+  await submit(page, { "Purpose (optional)": purpose });
+  return page.locator("dialog input[readonly]").inputValue();
+}
+
+test("a slide, a case and a space are shared, and a link is revoked", async () => {
+  const [slide] = (await cluster.call<{ items: Material[] }>("GET", "/v1/materials")).items;
+  await page.goto(`${cluster.server}/view/${slide?.id}`);
+  await press(page, "Picture and link");
+  const link = await share("QuPath");
+  await page.goto(link);
+  const file = await page.getByRole("link", { name: slide?.name ?? "" }).getAttribute("href");
+  assert.equal((await (await fetch(link + file)).arrayBuffer()).byteLength, slide?.size);
+
+  const team = await cluster.call<Team>("POST", "/v1/teams", { name: "Pathology", administrator: "admin" });
+  const created = await cluster.call<Case>("POST", "/v1/cases", { team: team.id, name: "S26-12" });
+  await cluster.call("PUT", "/v1/spaces/lab", {});
+  for (const path of [`/cases/${created.id}`, "/manage/spaces/lab"]) {
+    await page.goto(cluster.server + path);
+    assert.equal((await fetch(await share(path))).status, 200);
+  }
+
+  await page.goto(`${cluster.server}/manage/shares`);
+  await page.getByRole("row", { name: /QuPath/ }).waitFor();
+  assert.equal(await page.getByRole("cell", { name: "Never" }).count(), 0);
+  await assertAccessible(page);
+  await screenshot(page, "59-shares");
+  await press(page, "Revoke: QuPath");
+  await submit(page, {});
+  assert.equal((await fetch(link)).status, 403);
+  assert.deepEqual(scriptErrors, []);
+});
