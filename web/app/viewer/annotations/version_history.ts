@@ -30,7 +30,7 @@ export function createHistory(editor: AnnotationEditor, storage: AnnotationStora
     const id = editor.selectedId ?? "";
     const [stored, mayChange] = [storage.current?.storedVersion(id), storage.current?.mayChange === true];
     const creator = stored?.created_by === stored?.author ? "" : ` · created by ${stored?.created_by}`;
-    setText(author, stored?.author === undefined ? "Not saved" : `${stored.author}, ${localTime(stored.at)}${creator}`);
+    setText(author, stored?.author === undefined ? "Not saved" : byline(stored.author, stored.at) + creator);
     setVisible(group, mayChange && model.isLocked(id));
     setVisible(earlier, mayChange && !model.isLocked(id));
     setVisible(deleted, mayChange);
@@ -81,8 +81,13 @@ function createRow(version: AnnotationVersion, editor: AnnotationEditor, { layou
   return h(
     "div",
     { class: "version" },
-    h("p", { class: "muted" }, `${version.author}, ${localTime(version.at)}`),
+    h("p", { class: "muted" }, byline(version.author, version.at)),
     h("p", {}, [titleOf(annotation), measureText(annotation, pixelSize(viewer.slide)), commentOf(annotation)].filter(Boolean).join(" · ")),
     parts.length === 0 && textButton("Restore", restore),
   );
+}
+
+/** Authors have no name in a cluster without logins. */
+function byline(author: string, at: string | undefined): string {
+  return [author, localTime(at)].filter(Boolean).join(", ");
 }
