@@ -5,7 +5,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
-/// What a share gives access to.
+/// The space, case or material of a share.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum ShareTarget {
@@ -31,12 +31,12 @@ impl fmt::Display for ShareTarget {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct CreateShare {
-    /// What to share.
+    /// The space, case or material.
     pub target: ShareTarget,
     /// Lifetime in seconds.
     #[schemars(range(min = 1, max = crate::limits::LIFE_S_MAX))]
     pub expires_in_s: u64,
-    /// Who or what the link is for.
+    /// The purpose or recipient of the link.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = crate::limits::NAME_LEN_MAX))]
     pub label: Option<String>,
@@ -47,9 +47,9 @@ pub struct CreateShare {
 pub struct Share {
     /// Also the name under which the audit log shows its downloads.
     pub id: ShareId,
-    /// What is shared.
+    /// The space, case or material.
     pub target: ShareTarget,
-    /// Who or what the link is for.
+    /// The purpose or recipient of the link.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub label: Option<String>,
     /// The creator's name. Empty if tokens are not checked.

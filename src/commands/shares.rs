@@ -21,7 +21,7 @@ pub(crate) struct ShareArgs {
     /// How long the link works, such as 12h or 30d
     #[arg(long = "for", value_name = "DURATION", default_value = "7d", value_parser = parse_duration)]
     lifetime: Duration,
-    /// Who or what the link is for; shown by 'microtome shares'
+    /// Purpose or recipient of the link; shown by 'microtome shares'
     #[arg(long)]
     label: Option<String>,
 }

@@ -31,7 +31,7 @@ pub(super) struct SlideFiles {
     zip: ZipOfFiles,
 }
 
-/// What a path turns out to be.
+/// The result of looking for a slide at a path.
 pub(super) enum FoundSlide {
     /// An ordinary file or folder.
     None,

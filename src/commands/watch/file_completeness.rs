@@ -48,7 +48,7 @@ pub(super) fn open_slide(root: &Path, item: &WatchItem) -> Result<Option<SlideFi
         FoundSlide::Unusable(SlideError::Damaged(reason)) => return Err(reason),
         FoundSlide::None | FoundSlide::Unusable(_) => return Ok(None),
     };
-    // Whoever writes into the folder must not get other files uploaded through a link.
+    // A symbolic link must not cause files outside the folder to be uploaded.
     let folder = item.path.parent().unwrap_or(Path::new(""));
     let is_link =
         |path: &&str| folder.join(path).ancestors().any(|part| part != Path::new("") && root.join(part).is_symlink());

@@ -20,7 +20,7 @@ pub(super) struct WatchItem {
     pub(super) parts: Vec<(PathBuf, FileVersion)>,
 }
 
-/// What has been learned by reading a file.
+/// The result of inspecting a file.
 #[derive(Debug, Clone)]
 struct FileFacts {
     members: Option<Members>,

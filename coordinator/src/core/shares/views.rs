@@ -1,4 +1,4 @@
-//! Who may share what, and which links are valid.
+//! Permissions for shares, validity of their links, and their API representation.
 
 use super::records::{ShareRecord, Shares};
 use crate::core::{
