@@ -6,6 +6,7 @@
 //! The wait doubles, up to eight times, for a node that was down and came back within the hour. A flapping node
 //! therefore does not cause replicas to be created and deleted repeatedly.
 
+use super::foreign_usage::ForeignUsage;
 use crate::core::{archive::progress::ArchiveTransfers, retention::reported_reads::ReportedReads};
 use microtome_proto::{
     Generation, MaterialId, NodeId, RunId, Timestamp,
@@ -92,6 +93,7 @@ pub struct NodeObservation {
     /// to a factor of eight, so that a flapping node does not cause constant cloning and deleting.
     pub flaps: u32,
     pub report: NodeReport,
+    pub foreign_usage: ForeignUsage,
     /// Clones and uploads in progress.
     pub incoming: BTreeMap<MaterialId, TransferProgress>,
     /// Damaged replicas. `None` before the first heartbeat.
@@ -175,6 +177,7 @@ impl Observations {
                 up_since_ms: now_ms,
                 flaps,
                 report: report.clone(),
+                foreign_usage: ForeignUsage::default().after(report, 0, now_ms),
                 incoming: BTreeMap::new(),
                 damaged: None,
                 runs: BTreeMap::new(),
@@ -244,6 +247,8 @@ impl Observations {
                 (incoming.material.clone(), arrival)
             })
             .collect();
+        let arrived = heartbeat.incoming.iter().map(|incoming| incoming.offset).fold(0, u64::saturating_add);
+        let foreign_usage = before.as_ref().map(|observation| observation.foreign_usage).unwrap_or_default();
         let observation = NodeObservation {
             beat_ms: now_ms,
             received_ms,
@@ -251,6 +256,7 @@ impl Observations {
             up_since_ms,
             flaps,
             report: heartbeat.report.clone(),
+            foreign_usage: foreign_usage.after(&heartbeat.report, arrived, now_ms),
             incoming,
             damaged: Some(heartbeat.damaged.iter().cloned().collect()),
             runs: heartbeat.runs.iter().map(|run| (run.run.clone(), run.clone())).collect(),

@@ -155,14 +155,10 @@ fn level(
         return Ok(None);
     };
     let totals = view.get_record::<NodeTotals>(node)?.unwrap_or_default();
-    let report = &observation.report;
-    let arrived: u64 = observation.incoming.values().map(|arrival| arrival.offset).sum();
-    let occupied = report.disk_total.saturating_sub(report.disk_free);
-    let foreign = occupied.saturating_sub(report.stored).saturating_sub(arrived);
     Ok(Some(FillLevel {
         domain: capacity.domain.clone(),
         total: capacity.disk_total as f64,
-        used: (foreign + totals.bytes + capacity.arriving_bytes) as f64,
+        used: (observation.foreign_usage.bytes + totals.bytes + capacity.arriving_bytes) as f64,
         free_space: capacity.free_space,
         moves_in: 0,
         moves_out: 0,
