@@ -18,7 +18,10 @@ pub(super) fn set(resources: &Resources, is_init: bool) -> Result<Option<String>
     lower(Resource::Core, 0)?;
     lower(Resource::Nofile, resources.files.into())?;
     lower(Resource::Fsize, resources.disk_mb.saturating_add(SPARE_DISK_MB).saturating_mul(1 << 20))?;
-    lower(Resource::Cpu, resources.cpu_s.saturating_add(1))?;
+    lower(Resource::Cpu, resources.cpu_s.saturating_add(2))?;
+    // Only a lower soft limit sends SIGXCPU, which tells the reason. The hard limit sends SIGKILL.
+    let cpu = getrlimit(Resource::Cpu);
+    setrlimit(Resource::Cpu, Rlimit { current: cpu.maximum.map(|seconds| seconds.saturating_sub(1)), ..cpu })?;
     // Otherwise the limit would count all processes of the node's user.
     if is_init && counts_by_namespace(&uname().release().to_string_lossy()) {
         lower(Resource::Nproc, u64::from(resources.processes) + SPARE_PROCESSES)?;
