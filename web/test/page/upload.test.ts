@@ -193,36 +193,6 @@ test("Uppy resumes an interrupted cross-origin upload", async () => {
   }
 });
 
-test("Uppy resumes automatically after a node restart", async () => {
-  const uppy = await UppyPage.start();
-  const other = await page.context().newPage();
-  const slow = await page.context().newCDPSession(other);
-  const limits = { offline: false, latency: 0, downloadThroughput: -1, uploadThroughput: LONG_BYTES_PER_S };
-  const long = join(folder, "long.bin");
-  writeFileSync(long, createCipheriv("aes-256-ctr", Buffer.alloc(32), Buffer.alloc(16)).update(Buffer.alloc(LONG_LEN)));
-  let restarted: ChildProcess | undefined;
-  try {
-    await other.goto(uppy.address(`${demo.server}/v1/uploads`));
-    await slow.send("Network.emulateNetworkConditions", limits);
-    const sent = patches(other);
-    await other.setInputFiles("input", long);
-    await other.waitForFunction(() => Number(document.body.dataset["percent"]) >= 60);
-    const node = new URL(sent[0]?.url() ?? "").origin;
-    restarted = demo.kill(node)();
-    await slow.send("Network.emulateNetworkConditions", { ...limits, uploadThroughput: -1 });
-    const end = await other.waitForFunction(() => document.body.dataset["end"]);
-    const outcome = (await end.jsonValue()) ?? "";
-    assert.match(outcome, /^done /);
-    assert.ok(sent.length > 1 && Number(sent.at(-1)?.headers()["upload-offset"]) > 0, "the upload resumed");
-    const arrived = await material(new URL(outcome.slice(5)).pathname.split("/").at(-1) ?? "");
-    assert.equal(arrived?.blake3, LONG_BLAKE3);
-  } finally {
-    await other.close();
-    uppy.stop();
-    restarted?.kill("SIGTERM");
-  }
-});
-
 async function dropPaths(...files: string[]): Promise<void> {
   const data = { items: [], files, dragOperationsMask: 1 };
   for (const type of ["dragEnter", "dragOver", "drop"] as const) await network.send("Input.dispatchDragEvent", { type, x: 700, y: 800, data });
@@ -292,6 +262,37 @@ test("the files of a DICOM series, a VSI and a set of OME-TIFFs each arrive as o
     await until(async () => (await material(id))?.blake3 !== undefined);
     const listed = (await (await fetch(`${demo.server}/v1/materials/${id}/files`)).json()) as { files: { path: string }[] };
     assert.deepEqual(listed.files.map(({ path }) => path), Object.keys(files));
+  }
+});
+
+// Last, because it leaves a node stopped, to which coordinators still redirect for a few seconds.
+test("Uppy resumes automatically after a node restart", async () => {
+  const uppy = await UppyPage.start();
+  const other = await page.context().newPage();
+  const slow = await page.context().newCDPSession(other);
+  const limits = { offline: false, latency: 0, downloadThroughput: -1, uploadThroughput: LONG_BYTES_PER_S };
+  const long = join(folder, "long.bin");
+  writeFileSync(long, createCipheriv("aes-256-ctr", Buffer.alloc(32), Buffer.alloc(16)).update(Buffer.alloc(LONG_LEN)));
+  let restarted: ChildProcess | undefined;
+  try {
+    await other.goto(uppy.address(`${demo.server}/v1/uploads`));
+    await slow.send("Network.emulateNetworkConditions", limits);
+    const sent = patches(other);
+    await other.setInputFiles("input", long);
+    await other.waitForFunction(() => Number(document.body.dataset["percent"]) >= 60);
+    const node = new URL(sent[0]?.url() ?? "").origin;
+    restarted = demo.kill(node)();
+    await slow.send("Network.emulateNetworkConditions", { ...limits, uploadThroughput: -1 });
+    const end = await other.waitForFunction(() => document.body.dataset["end"]);
+    const outcome = (await end.jsonValue()) ?? "";
+    assert.match(outcome, /^done /);
+    assert.ok(sent.length > 1 && Number(sent.at(-1)?.headers()["upload-offset"]) > 0, "the upload resumed");
+    const arrived = await material(new URL(outcome.slice(5)).pathname.split("/").at(-1) ?? "");
+    assert.equal(arrived?.blake3, LONG_BLAKE3);
+  } finally {
+    await other.close();
+    uppy.stop();
+    restarted?.kill("SIGTERM");
   }
 });
 
