@@ -24,6 +24,6 @@ export function createEmptyState(notices: Notices, choose: () => void): HTMLElem
       h("code", {}, command),
       h("button", { type: "button", class: "tool", title: "Copy", "aria-label": "Copy the command", onclick: copy }, icon("copy")),
     ),
-    h("p", { class: "muted" }, "View SVS, NDPI, SCN, BIF, AVS, Philips, OME-TIFF and other tiled TIFF slides. Any file can be stored."),
+    h("p", { class: "muted" }, "View SVS, NDPI, MRXS, CZI, VSI, DICOM, SCN, BIF, Philips, OME-TIFF and other tiled TIFF slides. Any file can be stored."),
   );
 }

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import type { Browser, Page } from "playwright-core";
 import type { Case, Material, Team } from "../../app/api/generated.ts";
-import { AuthCluster } from "./auth_cluster.ts";
+import { AuthCluster, PASSWORD } from "./auth_cluster.ts";
 import { launchBrowser } from "./browser.ts";
 import { screenshot } from "./canvas_and_tile_checks.ts";
 import { assertAccessible, press, scriptErrors, submit, visit } from "./shared_steps.ts";
@@ -57,4 +57,23 @@ test("a slide, a case and a space are shared, and a link is revoked", async () =
   await submit(page, {});
   assert.equal((await fetch(link)).status, 403);
   assert.deepEqual(scriptErrors, []);
+});
+
+test("only those who may change a slide see the button", async () => {
+  await cluster.call("POST", "/v1/users", { name: "ada", password: PASSWORD });
+  await cluster.call("PUT", "/v1/spaces/open", { visibility: "public" });
+  const slide = await cluster.put("open.tif", smallSlide(), "--space", "open");
+  const ada = await visit(browser, `${cluster.server}/view/${slide}`, "ada");
+  const openPanel = async (): Promise<void> => {
+    await ada.getByText("Technical details").waitFor();
+    const rights = ada.waitForResponse(/search\/materials.*before=/);
+    await press(ada, "Picture and link");
+    await (await rights).finished();
+  };
+  await openPanel();
+  assert.equal(await ada.getByRole("button", { name: "Share the files" }).count(), 0);
+  await cluster.call("PATCH", "/v1/spaces/open", { members: { "user:u-2": "manager" } });
+  await ada.reload();
+  await openPanel();
+  await ada.getByRole("button", { name: "Share the files" }).waitFor();
 });

@@ -2,13 +2,13 @@
 
 import "../../style/viewer_print.css";
 import { h } from "../../dom.ts";
-import { SHARE_ACTION, shareFiles } from "../../forms/share_dialog.ts";
 import type { ViewerDeps } from "../deps.ts";
 import type { Comparison } from "../compare/comparison.ts";
 import { textButton } from "../panel_widgets.ts";
 import { saveFile } from "../save_file.ts";
 import { createGuestLink } from "./guest_link.ts";
 import { drawPicture } from "./picture.ts";
+import { createShareButton } from "./share_button.ts";
 
 export function connectSharing(deps: ViewerDeps, comparison: Comparison): void {
   const { layout, notices } = deps;
@@ -31,10 +31,6 @@ export function connectSharing(deps: ViewerDeps, comparison: Comparison): void {
       notices.show(`The picture was not copied: ${reason}.`, "warn", "picture", { label: "Save it instead", run: () => void save() });
     }
   };
-  const share = (): void => {
-    const { slide } = layout.viewer;
-    if (slide) void shareFiles(deps.api, { material: slide.id }, slide.name);
-  };
   layout.addPanel({
     title: "Picture and link",
     icon: "camera",
@@ -44,7 +40,7 @@ export function connectSharing(deps: ViewerDeps, comparison: Comparison): void {
       textButton("Copy a picture", () => void copy()),
       textButton("Print", () => window.print()),
       textButton("Copy the link", layout.copyLink),
-      textButton(SHARE_ACTION, share),
+      createShareButton(deps),
       createGuestLink(deps),
     ],
   });
