@@ -1,0 +1,28 @@
+"""Client for Microtome clusters, with the interface of OpenSlide for their slides."""
+
+from ._client import Client
+from ._dataset import TileDataset
+from ._errors import ApiError, MicrotomeError, RunFailedError, UnreachableError, UnsupportedError
+from ._install import install
+from ._records import Material, Run, Share, SpaceFile
+from ._slide import Slide
+from ._tile_cache import set_cache_size
+
+__version__ = "0.6.0"
+
+__all__ = [
+    "ApiError",
+    "Client",
+    "Material",
+    "MicrotomeError",
+    "Run",
+    "RunFailedError",
+    "Share",
+    "Slide",
+    "SpaceFile",
+    "TileDataset",
+    "UnreachableError",
+    "UnsupportedError",
+    "install",
+    "set_cache_size",
+]

@@ -1,0 +1,61 @@
+"""Server addresses, and the rules for following one server's pointer to another."""
+
+import os
+import re
+from collections.abc import Iterable
+from urllib.parse import quote, urljoin
+
+from ._errors import MicrotomeError, without_tokens
+
+DEFAULT_SERVER = "http://127.0.0.1:7400"
+_BASE_URL = re.compile(r"https?://(?:[\w.-]+|\[[0-9A-Fa-f:.]+\])(?::(\d{1,5}))?(?:/[\w.~%-]+)*", re.ASCII)
+
+
+def base_url(text: str) -> str:
+    """Normalises `HOST:PORT` or a URL as the command line does, because saved logins are found by the result."""
+    url = text.strip().rstrip("/")
+    url = url if "://" in url else f"http://{url}"
+    match = _BASE_URL.fullmatch(url)
+    if not match or int(match[1] or 0) > 65535:
+        shown = without_tokens(re.sub(r"[^/]*@", "***@", text))
+        raise ValueError(f"{shown!r} is not a server address. Use the form https://HOST:PORT.")
+    return url
+
+
+def server_list(servers: str | Iterable[str] | None) -> list[str]:
+    """Accepts a list, or addresses separated by commas. The default is MICROTOME_SERVER."""
+    if servers is None:
+        servers = os.environ.get("MICROTOME_SERVER") or DEFAULT_SERVER
+    urls = list(dict.fromkeys(map(base_url, servers.split(",") if isinstance(servers, str) else servers)))
+    if not urls:
+        raise ValueError("The list of servers is empty. Give at least one address.")
+    return urls
+
+
+def segment(text: str) -> str:
+    """Percent-encodes one segment of a path."""
+    return quote(text, safe="") if text.strip(".") else "%2E" * len(text)
+
+
+def named_server(source: str, url: str) -> str:
+    """Checks the address of a server that the server `source` has named."""
+    if source.startswith("https:") and not url.startswith("https:"):
+        remedy = "Set 'public_url' of that server to an https URL."
+        raise MicrotomeError(f"{source} refers to {url}, which would expose the token unencrypted. {remedy}")
+    try:
+        return base_url(url)
+    except ValueError:
+        raise MicrotomeError(f"{source} refers to an invalid address. Check the servers' 'public_url'.") from None
+
+
+def redirect_target(source: str, path: str, location: str) -> str:
+    """Returns the server that a redirect leads to.
+
+    Servers of a cluster redirect to the same path. Any other target, such as a proxy's login page, gets no request.
+    """
+    path = path.partition("?")[0]
+    target = urljoin(source + path, location).partition("?")[0]
+    if not target.endswith(path):
+        remedy = "Use an address that leads to a Microtome server."
+        raise MicrotomeError(f"{source} redirects to {target}, which is not part of the cluster. {remedy}")
+    return named_server(source, target.removesuffix(path))

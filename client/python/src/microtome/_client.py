@@ -1,0 +1,270 @@
+"""`Client`: materials, runs and shares."""
+
+import io
+import os
+import secrets
+import time
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from contextlib import contextmanager
+from datetime import timedelta
+from pathlib import Path
+from typing import Any, Literal
+
+from . import _download, _upload
+from ._addresses import segment, server_list
+from ._credentials import FixedToken, SavedLogin, default_credentials
+from ._errors import ApiError, RunFailedError, UnsupportedError
+from ._files import distinct_names, safe_name
+from ._records import Material, MaterialRef, Run, Share, SpaceFile, id_of
+from ._slide import Slide
+from ._slide_address import SlideAddress, write_pointer
+from ._transport import DEFAULT_TIMEOUT_S, Request, Transport, default_ca
+from ._upload import Progress
+
+_POLL_S_MAX = 2.0
+
+
+class Client:
+    """A connection to a cluster. Threads can share it, and it can be pickled and used after a fork.
+
+    The defaults are those of the command line: MICROTOME_SERVER, MICROTOME_CA, and MICROTOME_TOKEN or else the login
+    that 'microtome login' has saved. If a server fails, requests go to the next one in `servers`. They are repeated
+    for `timeout` seconds.
+    """
+
+    def __init__(
+        self,
+        servers: str | Iterable[str] | None = None,
+        *,
+        token: str | None = None,
+        ca: str | os.PathLike[str] | None = None,
+        timeout: float = DEFAULT_TIMEOUT_S,
+    ) -> None:
+        urls = server_list(servers)
+        credentials = default_credentials(urls) if token is None else FixedToken(token)
+        self._transport = Transport(urls, credentials, os.path.abspath(ca) if ca else default_ca(), timeout)
+
+    def __repr__(self) -> str:
+        return f"Client({','.join(self._transport.servers)!r})"
+
+    def login(self, name: str, password: str) -> None:
+        """Logs in, and saves the login where the command line and other processes find it."""
+        login = SavedLogin(self._transport.servers)
+        login.save(self._transport.anonymous().post("/v1/login", {"name": name, "password": password}))
+        self._transport.credentials = login
+
+    def material(self, material: MaterialRef) -> Material:
+        """Returns the current state of a material."""
+        return Material.from_json(self._transport.get(_material_path(material)))
+
+    def materials(self, *, space: str | None = None, where: Mapping[str, str] | None = None) -> Iterator[Material]:
+        """Yields the materials that the caller may read, the newest first. `where` is metadata that they must have."""
+        pairs = (where or {}).items()
+        items = self._transport.items("/v1/materials", space=space, where=[f"{key}={value}" for key, value in pairs])
+        # Servers of 0.6.0 ignore the filter.
+        return (material for material in map(Material.from_json, items) if pairs <= material.metadata.items())
+
+    def files(self, space: str, prefix: str | None = None) -> Iterator[SpaceFile]:
+        """Yields the files of a space in the order of their keys."""
+        return map(SpaceFile.from_json, self._transport.items(f"/v1/spaces/{segment(space)}/files", prefix=prefix))
+
+    def search(
+        self,
+        words: str = "",
+        *,
+        kind: Literal["slide", "output", "other"] | None = None,
+        case: str | None = None,
+        sort: Literal["newest", "oldest", "name", "case", "sender"] | None = None,
+    ) -> Iterator[Material]:
+        """Yields the materials that have all `words` in their name, barcode, case's name or uploader's name."""
+        with self._needs_route("/v1/search/materials", "search"):
+            for item in self._transport.items("/v1/search/materials", q=words or None, kind=kind, case=case, sort=sort):
+                yield Material.from_json(item["material"])
+
+    def upload(
+        self,
+        path: str | os.PathLike[str],
+        *,
+        name: str | None = None,
+        space: str | None = None,
+        key: str | None = None,
+        case: str | None = None,
+        metadata: Mapping[str, str] | None = None,
+        media_type: str | None = None,
+        population: int | None = None,
+        expires_in: timedelta | None = None,
+        progress: Progress | None = None,
+    ) -> Material:
+        """Uploads a file, and returns once it is durable on a node. After an interruption, the same call resumes.
+
+        `progress` is called with the bytes sent and the file's size. If the token only allows uploads, the result is
+        the material as it was before the first byte.
+        """
+        fields = {
+            "name": name or Path(path).name,
+            "space": space,
+            "key": key,
+            "case": case,
+            "metadata": dict(metadata) if metadata else None,
+            "media_type": media_type,
+            "population": population,
+            "expires_in_s": None if expires_in is None else round(expires_in.total_seconds()),
+        }
+        return _upload.upload(self._transport, Path(path), fields, progress)
+
+    def download(
+        self,
+        material: MaterialRef,
+        to: str | os.PathLike[str] = ".",
+        *,
+        overwrite: bool = False,
+        progress: Progress | None = None,
+    ) -> Path:
+        """Downloads to the file `to`, or into it if it is a folder. After an interruption, the same call resumes.
+
+        An existing file with other content raises `FileExistsError`, unless `overwrite` is set.
+        """
+        found = self.material(material)
+        path = Path(to, safe_name(found.name)) if os.path.isdir(to) else Path(to)
+        _download.download(self._transport, found, path, overwrite, progress)
+        return path
+
+    def read(self, material: MaterialRef) -> bytes:
+        """Returns the content of a material that fits in memory, such as an output of a run."""
+        content = io.BytesIO()
+        _download.copy_to(self._transport, self.material(material), content, None)
+        return content.getvalue()
+
+    def delete(self, material: MaterialRef) -> None:
+        """Deletes a material permanently."""
+        self._transport.send(Request("DELETE", _material_path(material)))
+
+    def slide(self, material: MaterialRef, *, decode: Literal["client", "node"] = "client") -> Slide:
+        """Opens a material as a `Slide`."""
+        return Slide(id_of(material), client=self, decode=decode)
+
+    def write_pointers(self, materials: Iterable[Material], folder: str | os.PathLike[str]) -> list[Path]:
+        """Writes a pointer file for each slide, for libraries that only open existing paths. See `install`.
+
+        The files contain no token. All end in `.svs`, because libraries choose OpenSlide by that extension.
+        """
+        named = [(f"{os.path.splitext(material.name)[0]}.svs", material.id) for material in materials]
+        paths = [Path(folder, name) for name in distinct_names(named)]
+        for path, (_, material) in zip(paths, named, strict=True):
+            write_pointer(path, SlideAddress(tuple(self._transport.servers), material))
+        return paths
+
+    def start_run(
+        self,
+        pipeline: str,
+        *inputs: MaterialRef,
+        parameters: Mapping[str, Any] | None = None,
+        name: str | None = None,
+    ) -> Run:
+        """Submits a run of a built-in analysis or an installed pipeline."""
+        fields = {
+            "pipeline": pipeline,
+            "inputs": [id_of(material) for material in inputs],
+            "parameters": dict(parameters or {}),
+            "name": name,
+        }
+        return Run.from_json(self._transport.post("/v1/runs", fields, secrets.token_hex(16)))
+
+    def run(self, run: str | Run) -> Run:
+        """Returns the current state of a run."""
+        return Run.from_json(self._transport.get(_run_path(run)))
+
+    def runs(self) -> Iterator[Run]:
+        """Yields the runs that the caller may see."""
+        return map(Run.from_json, self._transport.items("/v1/runs"))
+
+    def wait(
+        self, run: str | Run, *, timeout: float | None = None, progress: Callable[[Run], object] | None = None
+    ) -> Run:
+        """Returns the run once it is done. Raises `RunFailedError`, or `TimeoutError` after `timeout` seconds."""
+        start, delay = time.monotonic(), 0.05
+        while True:
+            run = self.run(run)
+            if progress:
+                progress(run)
+            if run.state == "done":
+                return run
+            if run.has_ended:
+                outcome = "was cancelled" if run.state == "canceled" else f"failed: {run.reason}"
+                raise RunFailedError(f"The run {run.id} of {run.pipeline} {outcome}. `Client.log` returns its output.")
+            if timeout is not None and time.monotonic() - start >= timeout:
+                raise TimeoutError(
+                    f"The run {run.id} is still {run.state} after {timeout} s. Wait again, or cancel it."
+                )
+            time.sleep(delay)
+            delay = min(1.5 * delay, _POLL_S_MAX)
+
+    def cancel(self, run: str | Run) -> Run:
+        """Cancels a run."""
+        return Run.from_json(self._transport.post(f"{_run_path(run)}/cancel", {}))
+
+    def log(self, run: str | Run, stream: Literal["stdout", "stderr"] = "stdout") -> str:
+        """Returns what the run's program has written so far."""
+        path = f"{_run_path(run)}/logs/{segment(stream)}"
+        return self._transport.send(Request("GET", path)).body.decode(errors="replace")
+
+    def download_results(
+        self, run: str | Run, folder: str | os.PathLike[str], *, overwrite: bool = False
+    ) -> dict[str, Path]:
+        """Waits for a run, and downloads its outputs. Returns their paths by the pipeline's names for them."""
+        outputs = {name: self.material(material) for name, material in self.wait(run).outputs.items()}
+        names = distinct_names((material.name, material.id) for material in outputs.values())
+        paths = {output: Path(folder, name) for output, name in zip(outputs, names, strict=True)}
+        os.makedirs(folder, exist_ok=True)
+        for output, material in outputs.items():
+            _download.download(self._transport, material, paths[output], overwrite, None)
+        return paths
+
+    def share(
+        self,
+        material: MaterialRef | None = None,
+        *,
+        space: str | None = None,
+        case: str | None = None,
+        expires_in: timedelta,
+        label: str | None = None,
+        hide: Literal["nothing", "label", "identifiers"] | None = None,
+    ) -> Share:
+        """Creates a link to a material, a space or a case. The link is the result's `url`."""
+        given = {"material": None if material is None else id_of(material), "space": space, "case": case}
+        target = {kind: value for kind, value in given.items() if value is not None}
+        if len(target) != 1:
+            raise ValueError("A share has one target. Give either a material, `space` or `case`.")
+        fields = {"target": target, "expires_in_s": round(expires_in.total_seconds()), "label": label, "hide": hide}
+        with self._needs_route("/v1/shares", "share links"):
+            created = self._transport.post("/v1/shares", fields)
+        return Share.from_json(created, self._transport.preferred_server + created.pop("path"))
+
+    def shares(self) -> Iterator[Share]:
+        """Yields the shares that the caller may revoke, without their links."""
+        with self._needs_route("/v1/shares", "share links"):
+            yield from map(Share.from_json, self._transport.items("/v1/shares"))
+
+    def unshare(self, share: str | Share) -> None:
+        """Revokes a share."""
+        with self._needs_route("/v1/shares", "share links"):
+            self._transport.send(Request("DELETE", f"/v1/shares/{segment(id_of(share))}"))
+
+    @contextmanager
+    def _needs_route(self, route: str, feature: str) -> Iterator[None]:
+        """Tells a route that an older server lacks from an object that does not exist."""
+        try:
+            yield
+        except ApiError as error:
+            if error.status in (404, 405) and route not in self._transport.get("/openapi.json")["paths"]:
+                server = self._transport.preferred_server
+                raise UnsupportedError(f"The version of {server} has no {feature}. Upgrade the cluster.") from None
+            raise
+
+
+def _material_path(material: MaterialRef) -> str:
+    return f"/v1/materials/{segment(id_of(material))}"
+
+
+def _run_path(run: str | Run) -> str:
+    return f"/v1/runs/{segment(id_of(run))}"

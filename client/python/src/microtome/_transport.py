@@ -1,0 +1,185 @@
+"""Sends single requests to a cluster, with redirects, failover and retries."""
+
+import json
+import os
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from typing import Any, NamedTuple, Protocol
+from urllib.parse import urlencode
+
+from ._addresses import redirect_target
+from ._connection import READ_TIMEOUT_S, Connection, Head, StaleConnectionError, connect
+from ._errors import ApiError, MicrotomeError, UnreachableError, error_of_response
+from ._retries import Retries, is_temporary
+
+REDIRECTS = (307, 308)
+REDIRECTS_MAX = 5
+DEFAULT_TIMEOUT_S = 30.0
+_PAGE_LEN = 500
+
+Json = dict[str, Any]
+
+
+class Credentials(Protocol):
+    def token(self, transport: "Transport") -> str | None:
+        """Returns the token for the next request."""
+
+    def renew(self, transport: "Transport", expired: str) -> bool:
+        """Replaces a token that has expired. Returns whether there is another one to try."""
+
+
+@dataclass(frozen=True)
+class Request:
+    """A request that is safe to repeat."""
+
+    method: str
+    path: str = field(repr=False)
+    headers: Mapping[str, str] = field(default_factory=dict, repr=False)
+    # Called for each attempt. `headers` must contain the length.
+    body: Callable[[], Iterable[bytes]] | None = None
+    # Takes the body of a successful response piece by piece.
+    sink: Callable[[Head, Iterator[bytes]], None] | None = None
+    response_timeout: float = READ_TIMEOUT_S
+
+
+class Response(NamedTuple):
+    server: str
+    head: Head
+    body: bytes
+
+    def json(self) -> Json:
+        try:
+            document: Json = json.loads(self.body)
+        except ValueError:
+            raise MicrotomeError(f"{self.server} did not return JSON. Check that it is a Microtome server.") from None
+        return document
+
+
+def authorization(token: str | None) -> dict[str, str]:
+    return {"Authorization": f"Bearer {token}"} if token else {}
+
+
+def default_ca() -> str | None:
+    return os.environ.get("MICROTOME_CA") or None
+
+
+def with_query(path: str, query: Mapping[str, Any]) -> str:
+    """Leaves out the parameters that are None, and repeats those that are lists."""
+    text = urlencode({name: value for name, value in query.items() if value is not None}, doseq=True)
+    return f"{path}?{text}" if text else path
+
+
+@dataclass
+class Transport:
+    """A cluster's addresses and the caller's credentials. It holds no connections, so it can be pickled."""
+
+    servers: Sequence[str]
+    credentials: Credentials | None
+    ca: str | None
+    timeout: float
+    _preferred: str = ""
+
+    @property
+    def preferred_server(self) -> str:
+        """The server that responded last."""
+        return self._preferred or self.servers[0]
+
+    def token(self) -> str | None:
+        return self.credentials.token(self) if self.credentials else None
+
+    def anonymous(self) -> "Transport":
+        return replace(self, credentials=None)
+
+    def get(self, path: str, **query: Any) -> Json:
+        return self.send(Request("GET", with_query(path, query))).json()
+
+    def post(self, path: str, fields: Mapping[str, Any], idempotency_key: str | None = None) -> Json:
+        """Leaves out the fields that are None, because older servers reject fields that they do not know."""
+        body = json.dumps({name: value for name, value in fields.items() if value is not None}).encode()
+        headers = {"Content-Type": "application/json", "Content-Length": str(len(body))}
+        if idempotency_key:
+            headers["Idempotency-Key"] = idempotency_key
+        return self.send(Request("POST", path, headers, lambda: [body])).json()
+
+    def items(self, path: str, **query: Any) -> Iterator[Json]:
+        """Yields the entries of all pages of a list."""
+        cursor = None
+        while True:
+            page = self.get(path, **query, limit=_PAGE_LEN, cursor=cursor)
+            yield from page["items"]
+            if not (cursor := page.get("next_cursor")):
+                return
+
+    def send(self, request: Request) -> Response:
+        """Tries all servers, beginning with the last one that responded, until the timeout."""
+        retries = Retries(self.timeout)
+        while True:
+            errors = []
+            for server in sorted(self.servers, key=lambda server: server != self._preferred):
+                try:
+                    response = self.send_to(server, request)
+                except MicrotomeError as error:
+                    if not is_temporary(error):
+                        raise
+                    errors.append(error)
+                else:
+                    self._preferred = server
+                    return response
+            # A server's own reason says more than a failed connection to another.
+            retries.wait(next((error for error in errors if isinstance(error, ApiError)), errors[0]))
+
+    def send_to(self, server: str, request: Request) -> Response:
+        """Makes one attempt at one server, and follows its redirects."""
+        token = self.token()
+        try:
+            return self._follow(server, request, token)
+        except ApiError as error:
+            if not (error.status == 401 and token and self.credentials and self.credentials.renew(self, token)):
+                raise
+        return self._follow(server, request, self.token())
+
+    def _follow(self, server: str, request: Request, token: str | None) -> Response:
+        for _ in range(REDIRECTS_MAX + 1):
+            response = self._exchange(server, request, token)
+            if response.head.status < 300:
+                return response
+            if response.head.status not in REDIRECTS:
+                raise error_of_response(server, response.head.status, response.body)
+            server = redirect_target(server, request.path, response.head.header(b"location"))
+        raise too_many_redirects(server)
+
+    def _exchange(self, server: str, request: Request, token: str | None) -> Response:
+        while True:
+            connection = connect(server, self.ca)
+            try:
+                response = _exchange_on(connection, request, token)
+            except BaseException as error:
+                connection.close()
+                if not isinstance(error, StaleConnectionError):
+                    raise
+            else:
+                connection.release()
+                return response
+
+
+def too_many_redirects(server: str) -> UnreachableError:
+    return UnreachableError(f"{server} and other servers redirect to each other. Check 'microtome status'.")
+
+
+def _exchange_on(connection: Connection, request: Request, token: str | None) -> Response:
+    connection.send(
+        connection.format_request(request.method, request.path, {**request.headers, **authorization(token)})
+    )
+    try:
+        for piece in request.body() if request.body else ():
+            connection.send(piece)
+    except UnreachableError:
+        # A server may reject a request, and close the connection, before it has read the body.
+        connection.set_timeout(1)
+    else:
+        connection.set_timeout(request.response_timeout)
+    head = connection.read_head()
+    if request.sink and head.status < 300:
+        request.sink(head, connection.body_pieces(head))
+        return Response(connection.server, head, b"")
+    return Response(connection.server, head, b"" if request.method == "HEAD" else connection.read_body(head))

@@ -1,0 +1,194 @@
+"""Resumable uploads with tus."""
+
+import hashlib
+import json
+import os
+import secrets
+from collections.abc import Callable, Iterator
+from contextlib import suppress
+from functools import partial
+from pathlib import Path
+from typing import BinaryIO
+
+from blake3 import blake3
+
+from ._addresses import named_server, segment
+from ._errors import ApiError, MicrotomeError, UnreachableError
+from ._files import user_folder, write_private
+from ._records import Material
+from ._retries import Retries
+from ._transport import Json, Request, Response, Transport
+
+Progress = Callable[[int, int], object]
+
+# The node syncs after each request, so this is the most that has to be sent again.
+REQUEST_LEN = 128 << 20
+_PIECE_LEN = 1 << 20
+# The response to the last request waits for the operator's upload check.
+_FINISH_TIMEOUT_S = 900.0
+_TUS = {"Tus-Resumable": "1.0.0"}
+
+
+def upload(transport: Transport, path: Path, fields: Json, progress: Progress | None) -> Material:
+    """Uploads a file, or continues an earlier upload of it with the same fields."""
+    with open(path, "rb") as file:
+        size, modified = _version(file)
+        identity = json.dumps([sorted(transport.servers), str(path.resolve()), size, modified, fields], sort_keys=True)
+        journal = user_folder("XDG_STATE_HOME", ".local/state") / "python-uploads"
+        journal /= hashlib.sha256(identity.encode()).hexdigest()
+        material = _earlier_material(transport, journal)
+        if material is None:
+            created = transport.post("/v1/materials", {**fields, "size": size}, secrets.token_hex(16))
+            material = Material.from_json(created)
+            # Without a writable home folder, only this call can resume.
+            with suppress(OSError):
+                write_private(journal, json.dumps(created))
+        try:
+            material = _Upload(transport, file, material, progress).finish()
+        except _FileChangedError:
+            with suppress(MicrotomeError):
+                transport.send(Request("DELETE", _upload_path(material), _TUS))
+            _forget(journal)
+            raise MicrotomeError(f"{path} changed during its upload. Upload it again when it is complete.") from None
+    _forget(journal)
+    return material
+
+
+def _version(file: BinaryIO) -> tuple[int, int]:
+    status = os.fstat(file.fileno())
+    return status.st_size, status.st_mtime_ns
+
+
+def _forget(journal: Path) -> None:
+    with suppress(OSError):
+        journal.unlink()
+
+
+def _earlier_material(transport: Transport, journal: Path) -> Material | None:
+    try:
+        created = Material.from_json(json.loads(journal.read_bytes()))
+    except (OSError, ValueError, KeyError):
+        return None
+    try:
+        material = _current(transport, created) or created
+        if material.json.get("upload_url"):
+            transport.send(Request("HEAD", _upload_path(material), _TUS))
+    except ApiError as error:
+        if error.status in (403, 404, 410):
+            return None
+        raise
+    return None if material.state == "deleting" else material
+
+
+def _current(transport: Transport, material: Material) -> Material | None:
+    """Returns None if the token only allows uploads."""
+    try:
+        return Material.from_json(transport.get(f"/v1/materials/{segment(material.id)}"))
+    except ApiError as error:
+        if error.code == "forbidden":
+            return None
+        raise
+
+
+def _upload_path(material: Material) -> str:
+    return f"/v1/uploads/{segment(material.id)}"
+
+
+class _FileChangedError(Exception):
+    pass
+
+
+class _Upload:
+    def __init__(self, transport: Transport, file: BinaryIO, material: Material, progress: Progress | None) -> None:
+        self._transport, self._file, self._material = transport, file, material
+        self._progress = progress or (lambda done, total: None)
+        self._version = _version(file)
+        self._hash, self._hashed_len = blake3(), 0
+        self._acknowledged = 0
+        self._retries = Retries(transport.timeout)
+
+    def finish(self) -> Material:
+        while url := self._material.json.get("upload_url"):
+            try:
+                self._send_rest(url)
+                break
+            except MicrotomeError as error:
+                self._retries.wait(_as_temporary(error))
+                # The upload may be complete, or its node may have another address.
+                self._refresh()
+        self._hash_until(self._material.size)
+        # The coordinators can learn of the replica after the node has responded.
+        while self._refresh() and self._material.blake3 is None:
+            self._retries.wait(UnreachableError(f"The node has not reported {self._material.id}. Repeat the call."))
+        if self._material.blake3 not in (None, self._hash.hexdigest()):
+            raise _FileChangedError
+        self._progress(self._material.size, self._material.size)
+        return self._material
+
+    def _refresh(self) -> bool:
+        """Returns whether the caller may read the material."""
+        current = _current(self._transport, self._material)
+        self._material = current or self._material
+        if self._material.state == "deleting":
+            raise MicrotomeError(f"{self._material.id} was deleted during its upload. Upload the file again.")
+        return current is not None
+
+    def _send_rest(self, url: str) -> None:
+        path = _upload_path(self._material)
+        node = named_server(self._transport.servers[0], url.removesuffix(path))
+        offset = self._offset_in(self._transport.send_to(node, Request("HEAD", path, _TUS)))
+        # Only a PATCH confirms that the file is stored, so one is sent even if no bytes are left.
+        while True:
+            start, end = offset, min(offset + REQUEST_LEN, self._material.size)
+            self._hash_until(start)
+            headers = {
+                **_TUS,
+                "Upload-Offset": str(start),
+                "Content-Type": "application/offset+octet-stream",
+                "Content-Length": str(end - start),
+            }
+            body = partial(self._pieces_to_send, start, end)
+            request = Request("PATCH", path, headers, body, response_timeout=_FINISH_TIMEOUT_S)
+            offset = self._offset_in(self._transport.send_to(node, request))
+            if offset == self._material.size:
+                return
+            if offset <= start:
+                raise UnreachableError(f"{node} accepts no data for {self._material.id}. Check the node's log.")
+
+    def _offset_in(self, response: Response) -> int:
+        text = response.head.header(b"upload-offset")
+        if not text.isdecimal() or int(text) > self._material.size:
+            raise MicrotomeError(f"{response.server} sent no valid Upload-Offset. Check that no proxy removes it.")
+        if int(text) > self._acknowledged:
+            self._acknowledged = int(text)
+            self._retries.reset()
+        return int(text)
+
+    def _pieces_to_send(self, start: int, end: int) -> Iterator[bytes]:
+        for piece in self._pieces(start, end):
+            self._progress(start, self._material.size)
+            yield piece
+            start += len(piece)
+
+    def _hash_until(self, end: int) -> None:
+        for _ in self._pieces(self._hashed_len, end):
+            pass
+
+    def _pieces(self, start: int, end: int) -> Iterator[bytes]:
+        """Reads a range, and hashes the bytes that are read for the first time."""
+        self._file.seek(start)
+        while start < end:
+            piece = self._file.read(min(_PIECE_LEN, end - start))
+            if not piece or _version(self._file) != self._version:
+                raise _FileChangedError
+            self._hash.update(piece[self._hashed_len - start :])
+            start += len(piece)
+            self._hashed_len = max(self._hashed_len, start)
+            yield piece
+
+
+def _as_temporary(error: MicrotomeError) -> MicrotomeError:
+    """These errors are resolved by asking for the material and the offset again."""
+    if isinstance(error, ApiError) and (error.code == "offset_mismatch" or error.status in (404, 410)):
+        return UnreachableError(str(error))
+    return error

@@ -1,0 +1,122 @@
+"""Runs a cluster of the program in MICROTOME_BIN on loopback."""
+
+import os
+import re
+import socket
+import subprocess
+import time
+import urllib.request
+from pathlib import Path
+
+import microtome
+
+PROGRAM = Path(os.environ.get("MICROTOME_BIN", "")).absolute()
+SECRET = "0123456789abcdef" * 4
+# Generous, because the machine may be busy with other tests.
+TIMEOUT = 120
+
+
+def eventually(condition):
+    """Returns the first true result."""
+    deadline = time.monotonic() + TIMEOUT
+    while not (result := condition()):
+        assert time.monotonic() < deadline, "the condition did not become true"
+        time.sleep(0.1)
+    return result
+
+
+def bound_socket():
+    """Reserves a port. Connections are refused unless a server is told to listen on it too."""
+    bound = socket.socket()
+    bound.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+    bound.bind(("127.0.0.1", 0))
+    return bound
+
+
+class Server:
+    def __init__(self, cluster, name, arguments):
+        self._cluster, self.name, self._arguments = cluster, name, arguments
+        self._reserved = bound_socket()
+        self._port = self._reserved.getsockname()[1]
+        self.url = f"http://127.0.0.1:{self._port}"
+        self._process = None
+
+    def start(self):
+        folder = self._cluster.folder
+        command = [PROGRAM, *self._arguments, "--config", folder / "cluster.toml", "--data-dir", folder / self.name]
+        command += ["--listen", f"127.0.0.1:{self._port}", "--exit-with-parent", str(os.getpid())]
+        with open(folder / f"{self.name}.log", "a") as log:
+            self._process = subprocess.Popen(
+                command, stdin=subprocess.DEVNULL, stdout=log, stderr=log, env=self._cluster.environment
+            )
+
+    def kill(self):
+        if self._process:
+            self._process.kill()
+            self._process.wait()
+
+    def remove(self):
+        self.kill()
+        self._reserved.close()
+
+
+class Cluster:
+    def __init__(self, folder: Path, coordinators=1, nodes=2, secret=SECRET):
+        self.folder, self._secret = folder, secret
+        self.environment = {"HOME": str(folder), "PATH": os.environ["PATH"]}
+        if secret:
+            self.environment["MICROTOME_AUTH_SECRET"] = secret
+        numbers = range(1, coordinators + 1)
+        self.coordinators = [Server(self, f"coordinator-{n}", ["coordinator", "--id", str(n)]) for n in numbers]
+        self.nodes = [Server(self, f"node-{n}", ["node", "--name", f"node-{n}"]) for n in range(1, nodes + 1)]
+        self.urls = [server.url for server in self.coordinators]
+        self.url = self.urls[0]
+
+    def __enter__(self):
+        assert PROGRAM.is_file(), "set MICROTOME_BIN to the microtome program"
+        # Nodes are never declared down, so clients must notice a failure themselves.
+        config = f"[cluster]\npopulation = {len(self.nodes)}\nheartbeat_ms = 250\n"
+        config += "unreachable_after_ms = 600000\ndown_after_ms = 1200000\n"
+        config += "".join(f'[[coordinators]]\nid = {n}\nurl = "{url}"\n' for n, url in enumerate(self.urls, 1))
+        (self.folder / "cluster.toml").write_text(config)
+        try:
+            for server in self.coordinators + self.nodes:
+                server.start()
+            self.token = self.command("token").strip() if self._secret else None
+            self.client = microtome.Client(self.urls, token=self.token, timeout=TIMEOUT)
+            eventually(lambda: self.client._transport.get("/v1/cluster")["nodes_up"] == len(self.nodes))
+        except BaseException:
+            self.__exit__()
+            raise
+        return self
+
+    def __exit__(self, *_):
+        for server in self.nodes + self.coordinators:
+            server.remove()
+
+    def command(self, *arguments, **environment):
+        """Runs the command line, and returns its output."""
+        environment = {**self.environment, "MICROTOME_SERVER": ",".join(self.urls), **environment}
+        command = [PROGRAM, *map(str, arguments)]
+        done = subprocess.run(command, cwd=self.folder, env=environment, capture_output=True, text=True)
+        assert done.returncode == 0, done.stderr
+        return done.stdout
+
+    def store(self, path, **options):
+        """Uploads a file, and waits for all its replicas."""
+        material = self.client.upload(path, **options)
+        eventually(lambda: len(self.client.material(material).nodes) == material.json["population"])
+        return self.client.material(material)
+
+    def has_route(self, route):
+        return route in self.client._transport.get("/openapi.json")["paths"]
+
+    def tiles_served(self):
+        """Returns the number of tile responses of each node."""
+        counts = []
+        for node in self.nodes:
+            request = urllib.request.Request(f"{node.url}/metrics", headers={"Authorization": f"Bearer {self.token}"})
+            with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request) as response:
+                lines = re.findall(r'http_requests_total\{route="/tiles/.*"200"\} (\d+)', response.read().decode())
+            counts.append(sum(map(int, lines)))
+        return counts

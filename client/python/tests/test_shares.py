@@ -1,0 +1,71 @@
+"""Share links, and slides behind them."""
+
+import pickle
+from datetime import timedelta
+
+import numpy as np
+import openslide
+import pytest
+from generated_slides import PROFILE
+from local_cluster import eventually
+
+import microtome
+
+pytestmark = pytest.mark.usefixtures("current_release")
+DAY = timedelta(days=1)
+
+
+def test_a_share_is_listed_and_revoked(client, stored):
+    material = stored("rgb.svs")[1]
+    share = client.share(material, expires_in=DAY, label="QuPath")
+    [listed] = [other for other in client.shares() if other.id == share.id]
+    assert (listed.target, listed.label, listed.url) == ({"material": material.id}, "QuPath", None)
+    assert share.url.endswith("/files/") and share.url.split("/")[-3] not in repr([share, share.json])
+    client.unshare(share)
+    assert share.id not in [other.id for other in client.shares()]
+    with pytest.raises(ValueError, match="one target"):
+        client.share(material, space="lab", expires_in=DAY)
+
+
+def test_a_slide_behind_a_link_needs_no_login(cluster, client, stored):
+    path, _ = stored("ycbcr.svs")
+    cluster.store(path, space="linked", key="2026/a b ä.svs", population=1)
+    link = client.share(space="linked", expires_in=DAY).url
+    local = openslide.OpenSlide(path)
+    # One of the nodes lacks the slide.
+    for server in [cluster.url, *(node.url for node in cluster.nodes)]:
+        url = link.replace(cluster.url, server) + "2026/a b ä.svs"
+        slide = pickle.loads(pickle.dumps(microtome.Slide(url)))
+        assert slide.level_dimensions == local.level_dimensions
+        for arguments in [((100, 50), 0, (600, 500)), ((101, 53), 1, (200, 100))]:
+            assert np.array_equal(slide.read_region(*arguments), local.read_region(*arguments))
+        assert np.array_equal(slide.associated_images["label"], local.associated_images["label"])
+        assert slide.get_thumbnail((9, 9)).info["icc_profile"] == PROFILE
+    assert microtome.Slide(link + "2026/a%20b%20%C3%A4.svs").dimensions == local.dimensions
+
+
+def test_a_link_can_hide_the_label(client, stored):
+    material = stored("rgb.svs")[1]
+    names = {
+        hide: set(microtome.Slide(client.share(material, expires_in=DAY, hide=hide).url + "rgb.svs").associated_images)
+        for hide in ("nothing", "label")
+    }
+    assert names == {"nothing": {"thumbnail", "label", "macro"}, "label": {"thumbnail"}}
+
+
+def test_a_revoked_link_fails_without_showing_its_token(client, stored):
+    share = client.share(stored("deflate.svs")[1], expires_in=DAY)
+    slide = microtome.Slide(share.url + "deflate.svs")
+    with pytest.raises(microtome.ApiError) as missing:
+        microtome.Slide(share.url + "other.svs")
+    client.unshare(share)
+
+    def rejection():
+        try:
+            slide.read_array((0, 0), 4)
+        except microtome.ApiError as error:
+            return error
+
+    error = eventually(rejection)
+    assert (missing.value.status, error.status) == (404, 403)
+    assert share.url.split("/")[-3] not in repr([slide, slide._filename, error, missing.value])
