@@ -6,6 +6,7 @@ mod openapi_conformance;
 mod openslide_comparison;
 mod package;
 mod python;
+mod python_client;
 mod server_downloads;
 mod tus_client_tests;
 
@@ -27,12 +28,13 @@ cargo xtask iiif     only the IIIF validators
 cargo xtask tus      only the tus clients
 cargo xtask openapi  only the generated API calls, in the long form; options: --examples N, --seed N
 cargo xtask page     only the web page
+cargo xtask python   only the Python client; with the path of an interpreter: its tests with the libraries installed there
 cargo xtask agree    compares the slide reader with OpenSlide; options: --only KIND, --regions N, --seed N
-cargo xtask package  builds the Debian package, archives and container image; option: --program FILE
+cargo xtask package  builds the Debian package, archives, Python wheel and container image; option: --program FILE
 cargo xtask files    only the checks of the package, its units, the compose file and the Kubernetes manifests
 cargo xtask debian   installs, operates, upgrades and removes the package in Debian with systemd; option: --program FILE
 cargo xtask generate regenerates docs/problems.md, the client's requests and the page's API types
-cargo xtask fix      formats the code and applies clippy's fixes";
+cargo xtask fix      formats the code and applies the linters' fixes";
 
 /// The modules of `tests/main.rs`, whose tests start clusters.
 const PROCESS_TESTS: [&str; 3] = ["chaos::", "cluster::", "crash::"];
@@ -46,6 +48,9 @@ fn main() -> ExitCode {
         "tus" => packages().and_then(|()| program()).and_then(|()| tus_client_tests::check()),
         "openapi" => program().and_then(|()| openapi_conformance::check(&env::args().skip(2).collect::<Vec<_>>())),
         "page" => packages().and_then(|()| program()).and_then(|()| page()),
+        "python" => program().and_then(|()| {
+            env::args().nth(2).map_or_else(python_client::check, |python| python_client::check_libraries(&python))
+        }),
         "agree" => openslide_comparison::all(&env::args().skip(2).collect::<Vec<_>>()),
         "package" => package::all(&env::args().skip(2).collect::<Vec<_>>()),
         "files" => program().and_then(|()| package::check::check()),
@@ -116,6 +121,7 @@ fn test() -> Outcome {
             &other_tests,
             &openapi_conformance::short,
             &openslide_comparison::short,
+            &python_client::check,
             &tus_client_tests::check,
             &iiif_validation::check,
             &package::check::check,
@@ -205,7 +211,8 @@ fn page() -> Outcome {
 
 fn fix() -> Outcome {
     step("clippy's fixes", cargo().args(["clippy", "--workspace", "--all-targets", "--fix", "--allow-dirty"]))?;
-    step("format", cargo().args(["fmt", "--all"]))
+    step("format", cargo().args(["fmt", "--all"]))?;
+    python_client::fix()
 }
 
 /// Regenerates the files that are derived from the source. Tests fail if one is out of date.

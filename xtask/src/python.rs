@@ -38,7 +38,8 @@ pub fn venv(packages: &[&str]) -> Result<PathBuf, String> {
         fs::remove_dir_all(&folder).map_err(|error| format!("cannot clear {}: {error}", folder.display()))?;
     }
     run(Path::new("python3"), &["-m", "venv", &folder.to_string_lossy()])?;
-    let install = ["-m", "pip", "install", "--quiet", "--disable-pip-version-check"];
+    // Most modules are never imported, so compiling them in advance costs more than it saves.
+    let install = ["-m", "pip", "install", "--quiet", "--no-compile", "--disable-pip-version-check"];
     run(&python, &[&install[..], packages].concat())?;
     fs::write(&finished, packages.join("\n"))
         .map_err(|error| format!("cannot write {}: {error}", finished.display()))?;

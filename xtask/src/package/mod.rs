@@ -1,4 +1,5 @@
-//! `cargo xtask package`: builds the Debian package, the archives and the container image from `packaging/`.
+//! `cargo xtask package`: builds the Debian package, the archives and the container image from `packaging/`, and the
+//! Python wheel.
 
 pub(crate) mod check;
 mod debian;
@@ -7,7 +8,7 @@ mod image;
 mod installed_files;
 mod kubernetes_check;
 
-use crate::{Outcome, cargo, has, local_cluster::succeed, root, step, target};
+use crate::{Outcome, cargo, has, local_cluster::succeed, python_client, root, step, target};
 use std::{
     env, fs, io,
     path::{Path, PathBuf},
@@ -27,6 +28,7 @@ pub(crate) fn all(arguments: &[String]) -> Outcome {
     tar.args(["--owner=0", "--group=0", "--sort=name", "-czf"]).arg(out.join(format!("{name}.tar.gz")));
     step("archive", tar.arg("-C").arg(&work).arg(&name))?;
     source_archive(&out)?;
+    python_client::package(&out)?;
     if has("dpkg-deb") {
         debian::build(&prefix, &work, &out, 1, "xz")?;
     } else {

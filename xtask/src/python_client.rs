@@ -1,0 +1,96 @@
+//! Builds and checks the Python package in `client/python`.
+
+use crate::{Outcome, local_cluster::TempFolder, python, root, step, target};
+use std::{fs, path::Path, process::Command};
+
+const BUILD_BACKEND: &str = "flit-core==4.2.0";
+/// The package's dependencies, OpenSlide, the libraries that write test slides, and the tools.
+const PACKAGES: &[&str] = &[
+    BUILD_BACKEND,
+    "blake3==1.0.12",
+    "numpy==2.4.6",
+    "pillow==13.0.0",
+    "simplejpeg==1.9.0",
+    "openslide-python==1.4.7",
+    "openslide-bin==4.0.1.2",
+    "imagecodecs==2026.3.6",
+    "tifffile==2026.3.3",
+    "mypy==2.5.0",
+    "pytest==9.2.0",
+    "ruff==0.17.8",
+];
+
+/// Checks format, lints and types, and tests the wheel against the built program. Skipped if Python is missing.
+pub fn check() -> Outcome {
+    if !python::is_available() {
+        eprintln!("\n== Python client: skipped; it needs python3 with its venv module");
+        return Ok(());
+    }
+    let python = python::venv(PACKAGES)?;
+    step("Python client: format", module(&python, "ruff").args(["format", "--diff"]))?;
+    step("Python client: lints", module(&python, "ruff").arg("check"))?;
+    step("Python client: types", module(&python, "mypy").arg("--strict"))?;
+    test(&python, &python, &[])
+}
+
+/// Runs the tests with PyTorch and the pathology libraries that `interpreter` has.
+pub fn check_libraries(interpreter: &str) -> Outcome {
+    // Not canonicalised: a virtual environment's interpreter is a symbolic link.
+    let interpreter = std::path::absolute(interpreter).map_err(|error| format!("{interpreter}: {error}"))?;
+    test(&python::venv(&[BUILD_BACKEND])?, &interpreter, &["-m", "libraries", "-rs"])
+}
+
+/// Formats the package and applies ruff's fixes.
+pub fn fix() -> Outcome {
+    if !python::is_available() {
+        return Ok(());
+    }
+    let python = python::venv(PACKAGES)?;
+    step("ruff's fixes", module(&python, "ruff").args(["check", "--fix-only"]))?;
+    step("Python format", module(&python, "ruff").arg("format"))
+}
+
+/// Builds the wheel into `out`. Skipped if Python is missing.
+pub fn package(out: &Path) -> Outcome {
+    if !python::is_available() {
+        eprintln!("\n== Python wheel: skipped; it needs python3 with its venv module");
+        return Ok(());
+    }
+    build_wheel(&python::venv(&[BUILD_BACKEND])?, out)
+}
+
+fn build_wheel(python: &Path, out: &Path) -> Outcome {
+    step("Python wheel", pip(python, "wheel").args(["--no-build-isolation", "--wheel-dir"]).arg(out).arg("."))
+}
+
+/// Installs the wheel outside the environments, which are cached, and runs pytest with `interpreter`.
+fn test(builder: &Path, interpreter: &Path, options: &[&str]) -> Outcome {
+    let folder = TempFolder::new("python")?;
+    let (wheels, installed) = (folder.path().join("wheels"), folder.path().join("installed"));
+    build_wheel(builder, &wheels)?;
+    let wheel = fs::read_dir(&wheels).ok().and_then(|mut files| files.next()?.ok()).ok_or("pip wrote no wheel")?;
+    step("Python client: install", pip(builder, "install").arg("--target").arg(&installed).arg(wheel.path()))?;
+
+    let inherited = std::env::var_os("PYTHONPATH").unwrap_or_default();
+    let others = std::env::split_paths(&inherited).filter(|path| path != Path::new(""));
+    let path = std::env::join_paths([installed].into_iter().chain(others)).map_err(|error| error.to_string())?;
+    let mut pytest = module(interpreter, "pytest");
+    pytest.args(["--quiet", "-p", "no:cacheprovider", "--basetemp"]).arg(folder.path().join("tests")).args(options);
+    step("Python client: tests", pytest.env("PYTHONPATH", path).env("MICROTOME_BIN", target().join("debug/microtome")))
+}
+
+fn pip(python: &Path, action: &str) -> Command {
+    let mut command = module(python, "pip");
+    command.args([action, "--quiet", "--no-index", "--no-deps", "--disable-pip-version-check"]);
+    command.env("PIP_ROOT_USER_ACTION", "ignore");
+    command
+}
+
+/// Runs a module in the package's folder, with the tools' caches in cargo's target folder.
+fn module(python: &Path, name: &str) -> Command {
+    let cache = |tool: &str| target().join("python/cache").join(tool);
+    let mut command = Command::new(python);
+    command.args(["-m", name]).current_dir(root().join("client/python"));
+    command.env("RUFF_CACHE_DIR", cache("ruff")).env("MYPY_CACHE_DIR", cache("mypy"));
+    command
+}
