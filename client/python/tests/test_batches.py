@@ -17,7 +17,7 @@ CORNERS = [(x, y) for x in range(0, 1200, 152) for y in range(0, 800, 204)]
 
 def local_regions(path, corners, level, size):
     with openslide.OpenSlide(path) as slide:
-        return [slide.read_region(corner, level, size).convert("RGB") for corner in corners]
+        return [np.asarray(slide.read_region(corner, level, size).convert("RGB")) for corner in corners]
 
 
 @pytest.fixture
@@ -68,7 +68,8 @@ def test_more_tiles_than_the_connections_take_at_once(stored, client):
 def test_a_resolution_is_read_from_the_next_finer_level(options, level, side, stored, client):
     path, material = stored("rgb.svs")
     scaling = Image.Resampling.BOX if side % 64 == 0 else Image.Resampling.BILINEAR
-    expected = [image.resize((64, 64), scaling) for image in local_regions(path, CORNERS, level, (side, side))]
+    unscaled = local_regions(path, CORNERS, level, (side, side))
+    expected = [np.asarray(Image.fromarray(pixels).resize((64, 64), scaling)) for pixels in unscaled]
     regions = client.slide(material).read_regions(CORNERS, 64, **options)
     # Pillow's box filter rounds after each axis.
     assert np.abs(regions - np.array(expected, int)).max() <= (side == 128)

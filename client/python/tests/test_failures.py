@@ -76,6 +76,16 @@ def test_temporary_errors_and_cut_responses_are_retried():
     assert responses == []
 
 
+def test_a_cut_download_continues_at_its_offset(cluster, tmp_path):
+    (tmp_path / "digits").write_text("0123456789")
+    material = {**cluster.client.upload(tmp_path / "digits").json, "replicas": []}
+    responses = [response(200, json.dumps(material).encode()), response(206, b"0123456789")[:-6]]
+    responses.append(response(206, b"456789"))
+    with mock_server(lambda path: responses.pop(0)) as (url, requests):
+        assert microtome.Client(url).read(material["id"]) == b"0123456789"
+    assert [headers["Range"] for _, headers in requests] == [None, "bytes=0-", "bytes=4-"]
+
+
 def test_a_connection_that_was_closed_while_idle_is_no_failure():
     with mock_server(lambda path: response(200, EMPTY_PAGE)) as (url, requests):
         client = microtome.Client(url, timeout=0)

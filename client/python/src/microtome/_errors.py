@@ -13,7 +13,8 @@ else:
     except (ImportError, OSError):
         _Base = Exception
 
-_TOKEN = re.compile(r"(/t/|\btoken=)[^/&\s'\"]+")
+# The minimum length leaves most local paths with a folder "t" unchanged.
+_TOKEN = re.compile(r"(/t/|\btoken=)[^/&\s'\"]{16,}")
 
 
 def without_tokens(text: str) -> str:

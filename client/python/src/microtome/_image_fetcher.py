@@ -56,15 +56,13 @@ class ImageFetcher:
                 retries.reset()
                 redirects, is_renewed = 0, False
 
-            error = None
             for node, error in attempt.errors.items():
-                if isinstance(error, ApiError) and error.status in (401, 403) and access.token and not is_renewed:
-                    continue
-                if not is_temporary(error):
-                    raise error
-                failed.add(node)
-                _avoided_until[node] = time.monotonic() + _AVOID_S
-            if not all(map(is_temporary, attempt.errors.values())):
+                if is_temporary(error):
+                    failed.add(node)
+                    _avoided_until[node] = time.monotonic() + _AVOID_S
+            if rejections := [error for error in attempt.errors.values() if not is_temporary(error)]:
+                if is_renewed or not access.token or not _concerns_token(rejections[0]):
+                    raise rejections[0]
                 self._access, is_renewed = None, True
             elif attempt.redirects:
                 nodes = [node for node in access.nodes if node not in attempt.redirects] + attempt.targets
@@ -72,10 +70,14 @@ class ImageFetcher:
                 redirects += 1
                 if redirects > REDIRECTS_MAX:
                     retries.wait(too_many_redirects(nodes[0]))
-            elif error and failed.issuperset(access.nodes):
+            elif attempt.errors and failed.issuperset(access.nodes):
                 self._access = None
                 failed.clear()
-                retries.wait(error)
+                retries.wait(attempt.errors.popitem()[1])
+
+
+def _concerns_token(error: MicrotomeError) -> bool:
+    return isinstance(error, ApiError) and error.status in (401, 403)
 
 
 def _usable(nodes: Sequence[str], failed: set[str]) -> list[str]:

@@ -1,5 +1,6 @@
 """`install`: makes openslide-python, and the libraries that use it, open slides in a cluster."""
 
+from abc import ABCMeta
 from typing import TYPE_CHECKING, Any
 
 from ._errors import MicrotomeError
@@ -36,4 +37,6 @@ def install(client: "Client | None" = None) -> None:
 
     local.__new__ = staticmethod(new)
     local.detect_format = classmethod(detect_format)
-    local.register(Slide)
+    # For `isinstance`. Older versions of openslide-python have no abstract base class.
+    if isinstance(local, ABCMeta):
+        local.register(Slide)

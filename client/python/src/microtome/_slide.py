@@ -11,7 +11,7 @@ import numpy as np
 from PIL import Image
 
 from ._addresses import segment
-from ._errors import ApiError, MicrotomeError, without_tokens
+from ._errors import ApiError, MicrotomeError
 from ._geometry import Level
 from ._image_fetcher import ImageFetcher
 from ._records import Material, SpaceFile
@@ -54,7 +54,7 @@ class Slide:
         if decode not in ("client", "node"):
             raise ValueError(f"decode is {decode!r}. Use 'client' or 'node'.")
         # Libraries read this attribute of OpenSlide, and store it with their results.
-        self._filename = without_tokens(os.fsdecode(name))
+        self._filename = str(address) if address.link_path else os.fsdecode(name).partition("?")[0]
         paths = paths_of(address)
         self._fetcher = ImageFetcher(transport_for(address, client._transport if client else None), address)
         self._metadata_path = paths.metadata
