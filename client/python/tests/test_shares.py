@@ -1,6 +1,7 @@
 """Share links, and slides behind them."""
 
 import pickle
+import re
 from datetime import timedelta
 
 import numpy as np
@@ -10,6 +11,7 @@ from generated_slides import PROFILE
 from local_cluster import eventually
 
 import microtome
+from microtome._transport import Request
 
 pytestmark = pytest.mark.usefixtures("current_release")
 DAY = timedelta(days=1)
@@ -44,13 +46,17 @@ def test_a_slide_behind_a_link_needs_no_login(cluster, client, stored):
     assert microtome.Slide(link + "2026/a%20b%20%C3%A4.svs").dimensions == local.dimensions
 
 
-def test_a_link_can_hide_the_label(client, stored):
-    material = stored("rgb.svs")[1]
-    names = {
-        hide: set(microtome.Slide(client.share(material, expires_in=DAY, hide=hide).url + "rgb.svs").associated_images)
-        for hide in ("nothing", "label")
-    }
-    assert names == {"nothing": {"thumbnail", "label", "macro"}, "label": {"thumbnail"}}
+@pytest.mark.parametrize("hide", ["nothing", "label", "identifiers"])
+def test_a_link_hides_the_label_and_keeps_the_pixels(hide, cluster, client, stored):
+    path, material = stored("rgb.svs")
+    link = client.share(material, expires_in=DAY, hide=hide).url
+    # A link that hides identifiers changes the file's name too.
+    index = client._transport.anonymous().send(Request("GET", link.removeprefix(cluster.url))).body.decode()
+    slide = microtome.Slide(link + re.search(r'href="(?:\./)?([^"]+\.svs)"', index)[1])
+    assert ("label" in slide.associated_images) == (hide == "nothing")
+    assert slide.mpp == (0.5, 0.5)
+    arguments = ((100, 50), 0, (600, 500))
+    assert np.array_equal(slide.read_region(*arguments), openslide.OpenSlide(path).read_region(*arguments))
 
 
 def test_a_revoked_link_fails_without_showing_its_token(client, stored):

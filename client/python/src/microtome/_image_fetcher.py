@@ -38,19 +38,19 @@ class ImageFetcher:
     def __reduce__(self) -> tuple[type["ImageFetcher"], tuple[Transport, SlideAddress]]:
         return ImageFetcher, (self._transport, self._address)
 
-    def get(self, path: str, accept: str | None = None) -> bytes:
+    def get(self, path: str) -> bytes:
         bodies = []
-        self.fetch([path], lambda index, head, body: bodies.append(body), accept)
+        self.fetch([path], lambda index, head, body: bodies.append(body))
         return bodies[0]
 
-    def fetch(self, paths: Sequence[str], receive: Receiver, accept: str | None = None) -> None:
+    def fetch(self, paths: Sequence[str], receive: Receiver) -> None:
         """Calls `receive` once for each path, in any order."""
         pending = list(reversed(range(len(paths))))
         retries, failed, redirects, is_renewed = Retries(self._transport.timeout), set[str](), 0, False
         while pending:
             access = self._access = self._access or locate(self._transport, self._address)
             before = len(pending)
-            attempt = _Round(paths, receive, {**authorization(access.token), **({"Accept": accept} if accept else {})})
+            attempt = _Round(paths, receive, authorization(access.token))
             attempt.run(pending, _usable(access.nodes, failed), self._transport.ca)
             if len(pending) < before:
                 retries.reset()

@@ -246,7 +246,7 @@ class Slide:
 
     def _read_associated(self, name: str) -> Image.Image:
         self._check_open()
-        png = self._fetcher.get(f"{self._metadata_path}/associated/{segment(name)}", accept="image/png")
+        png = self._fetcher.get(f"{self._metadata_path}/associated/{segment(name)}.png")
         image = Image.open(io.BytesIO(png)).convert("RGBA")
         # The other images come from a separate camera.
         return self._with_profile(image) if name == "thumbnail" else image
