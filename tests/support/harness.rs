@@ -239,7 +239,8 @@ impl Cluster {
             let health = format!("{}/healthz", node.url);
             eventually(&format!("{} responds", node.name), || async {
                 node.assert_running();
-                self.http.get(&health).send().await.ok()
+                // A request on a pooled connection to the killed process may never get a response.
+                Self::fresh_http().get(&health).timeout(Duration::from_secs(5)).send().await.ok()
             })
             .await;
         }

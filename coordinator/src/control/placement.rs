@@ -142,8 +142,11 @@ impl Control {
                 return Err(rejection);
             }
             tracing::warn!(%material, node = %assigned.node, %rejection, "a node did not accept an upload");
-            let now_ms = self.now_ms();
-            self.observe(|observed| observed.replica_failed(&material, &assigned.node, now_ms));
+            // A node that has just started can take a replica a moment later.
+            if rejection.code != Code::NotReady {
+                let now_ms = self.now_ms();
+                self.observe(|observed| observed.replica_failed(&material, &assigned.node, now_ms));
+            }
             refusals.push(rejection);
             match others.next().filter(|_| refusals.len() < TRIES_MAX) {
                 Some(next) => self.move_upload(&material, assigned.generation, next.node).await?,
