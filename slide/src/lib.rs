@@ -2,7 +2,7 @@
 //!
 //! [`Slide`] is the entry point, and a [`Selection`] chooses among a file's images, focal planes and channels.
 //! [`deep_zoom`] and [`iiif`](mod@iiif) re-tile a slide for viewers, [`icc`] converts
-//! colours to sRGB, and [`encode`] writes JPEG and PNG.
+//! colours to sRGB, [`encode`] writes JPEG and PNG, and [`redaction`] hides what identifies a patient.
 //!
 //! Internally, a [`ReadAt`] supplies bytes, `tiff` parses directories, `archive` lists a slide's files, `vendor` decides which images are levels and
 //! which are associated images, `raster` locates a tile, and `jpeg` or `codec` decodes it.
@@ -33,6 +33,7 @@ mod level;
 mod limits;
 mod missing_tiles;
 mod raster;
+pub mod redaction;
 mod region;
 mod resample;
 mod rgb;
@@ -49,6 +50,7 @@ mod vendor;
 pub use archive::{SlideArchive, ZipOfFiles};
 pub use channels::Channel;
 pub use error::SlideError;
+pub use jpeg::JpegColor;
 pub use level::{Associated, Compression, Level};
 pub use rgb::Rgb;
 pub use sample_region::Samples;

@@ -122,3 +122,7 @@ pub(crate) const SQLITE_SCAN_LEN_MAX: u64 = 512 << 20;
 pub(crate) const NAME_LEN_MAX: usize = 200;
 /// Maximum length in bytes of a decoded CZI subblock.
 pub(crate) const SUBBLOCK_LEN_MAX: u64 = 192 << 20;
+/// Maximum number of tiles in one image of a file that is redacted.
+pub(crate) const REDACTED_TILES_MAX: u64 = 8 << 20;
+/// Maximum number of tiles in a file whose JPEG comments are erased. Each has to be read.
+pub(crate) const COMMENTED_TILES_MAX: usize = 10_000;

@@ -47,6 +47,16 @@ impl Slide {
     /// `Outside` if the level does not exist. `TooLarge` if the region exceeds 64 Mi samples. `Damaged` or
     /// `Unsupported` if a tile cannot be decoded.
     pub fn samples(&self, x: i64, y: i64, level: usize, width: u32, height: u32) -> Result<Samples> {
+        self.raster(level)?;
+        let at_level = |at: i64| (at as f64 / self.levels()[level].downsample).round() as i64;
+        self.level_samples(at_level(x), at_level(y), level, width, height)
+    }
+
+    /// Like [`samples`](Self::samples), with the corner in pixels of `level`.
+    ///
+    /// # Errors
+    /// See [`samples`](Self::samples).
+    pub fn level_samples(&self, x: i64, y: i64, level: usize, width: u32, height: u32) -> Result<Samples> {
         let (sources, count, grid) = (self.sample_sources(level)?, self.sample_count(level)?, self.raster(level)?.grid);
         let len = (u64::from(width) * u64::from(height)).saturating_mul(count as u64);
         let too_large = |why| SlideError::TooLarge(format!("a region of {width} × {height} × {count} samples {why}"));
@@ -58,8 +68,7 @@ impl Slide {
                 "stored values of an image that is mirrored, inverted, or compressed in strips of over 16 Mi pixels";
             return Err(SlideError::Unsupported(what.into()));
         }
-        let at_level = |at: i64| (at as f64 / self.levels()[level].downsample).round().clamp(-1e12, 1e12) as i64;
-        let (x, y) = (at_level(x), at_level(y));
+        let [x, y] = [x, y].map(|at| at.clamp(-(1 << 40), 1 << 40));
         let (across, down) = (overlap(x, width, grid.width), overlap(y, height, grid.height));
         let touched = |pixels: &Range<u32>, side: u32| match pixels.is_empty() {
             true => 0..0,

@@ -1,6 +1,7 @@
 //! Parses JPEG headers: dimensions, coding process and colour space.
 
 use crate::{SlideError, error::Result};
+use std::ops::Range;
 
 const SOI: u8 = 0xd8;
 const EOI: u8 = 0xd9;
@@ -76,6 +77,27 @@ impl JpegHeader {
         }
         Ok(())
     }
+}
+
+/// Returns the contents of the comments and application segments that decoders do not need.
+pub(crate) fn comment_ranges(jpeg: &[u8]) -> Vec<Range<usize>> {
+    const JFIF_WITHOUT_THUMBNAIL_LEN: usize = 14;
+    let (mut ranges, mut rest) = (Vec::new(), jpeg.strip_prefix(&[0xff, SOI]).unwrap_or_default());
+    while let Some((marker, after)) = next_marker(rest).ok().filter(|(marker, _)| !matches!(*marker, SOS | EOI)) {
+        let len = after.first_chunk().map_or(0, |len| usize::from(u16::from_be_bytes(*len)));
+        let Some(segment) = after.get(2..len) else { break };
+        let needed_len = match marker {
+            0xe0 if segment.starts_with(b"JFIF\0") => JFIF_WITHOUT_THUMBNAIL_LEN,
+            0xe2 if segment.starts_with(b"ICC_PROFILE\0") => len,
+            0xee if segment.starts_with(b"Adobe") => len,
+            0xe0..=0xef | 0xfe => 0,
+            _ => len,
+        };
+        let at = jpeg.len() - after.len();
+        ranges.extend((needed_len < segment.len()).then_some(at + 2 + needed_len..at + len));
+        rest = &after[len..];
+    }
+    ranges
 }
 
 /// Returns the marker at the start of `bytes` and the remaining bytes. Skips any 0xff fill bytes.

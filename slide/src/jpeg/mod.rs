@@ -8,7 +8,7 @@ mod decode;
 mod header;
 
 pub(crate) use decode::{SCANS_MAX, check, decode, decode_downscaled, draw};
-pub(crate) use header::FrameHeader;
+pub(crate) use header::{FrameHeader, comment_ranges};
 
 use crate::{SlideError, error::Result};
 pub(crate) use baseline::{ZIGZAG, check_complete};
@@ -48,6 +48,31 @@ pub(crate) enum TaggedColor {
     Grey,
     Rgb,
     YCbCr,
+}
+
+/// The colour space that a complete JPEG declares.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum JpegColor {
+    /// One component.
+    Grey,
+    /// Red, green and blue.
+    Rgb,
+    /// Brightness and two colour differences.
+    YCbCr,
+}
+
+impl JpegColor {
+    /// Returns `None` if the header is invalid.
+    pub fn of(jpeg: &[u8]) -> Option<Self> {
+        let header = JpegHeader::parse(jpeg).ok()?;
+        let frame = header.frame?;
+        let is_rgb = !header.jfif && header.adobe.map_or(frame.ids == *b"RGB", |transform| transform == 0);
+        Some(match (frame.components, is_rgb) {
+            (1, _) => Self::Grey,
+            (_, true) => Self::Rgb,
+            (_, false) => Self::YCbCr,
+        })
+    }
 }
 
 /// Appends a complete JPEG to `out`: SOI, an Adobe RGB marker if needed, the shared tables, and the tile without its

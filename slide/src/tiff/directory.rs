@@ -4,7 +4,7 @@
 use super::header::{ByteOrder, OffsetWidth, TiffLayout};
 use crate::{ReadAt, SlideError, error::Result, limits::FIELDS_MAX};
 
-const ASCII: u16 = 2;
+pub(crate) const ASCII: u16 = 2;
 const LONG: u16 = 4;
 pub(super) const RATIONAL: u16 = 5;
 const SLONG: u16 = 9;
@@ -20,6 +20,8 @@ pub(crate) struct Field {
     pub(crate) tag: u16,
     /// The type number of TIFF 6.0.
     pub(crate) kind: u16,
+    /// Position in the stored directory, which may be unsorted.
+    pub(super) position: u16,
     /// Number of values, not yet validated.
     pub(crate) count: u64,
     /// File offset of the values.
@@ -54,12 +56,18 @@ impl Field {
 /// The fields of one image, sorted by tag.
 #[derive(Debug)]
 pub(crate) struct Directory {
+    /// File offset.
+    pub(crate) at: u64,
     fields: Vec<Field>,
 }
 
 impl Directory {
     pub(crate) fn field(&self, tag: u16) -> Option<&Field> {
         self.fields.binary_search_by_key(&tag, |field| field.tag).ok().map(|index| &self.fields[index])
+    }
+
+    pub(crate) fn fields(&self) -> &[Field] {
+        &self.fields
     }
 
     pub(crate) fn field_count(&self) -> usize {
@@ -97,13 +105,14 @@ impl Directory {
             .enumerate()
             .map(|(index, bytes)| {
                 let upper = upper.get(index * layout.upper_len()..(index + 1) * layout.upper_len());
-                field(layout, bytes, start + (index * layout.field_len()) as u64, upper.unwrap_or_default())
+                let at = start + (index * layout.field_len()) as u64;
+                Field { position: index as u16, ..field(layout, bytes, at, upper.unwrap_or_default()) }
             })
             .collect();
         // Some writers do not sort the fields as required. For duplicate tags the first wins, as in libtiff.
         fields.sort_by_key(|field| field.tag);
         fields.dedup_by_key(|field| field.tag);
-        Ok((Self { fields }, layout.order.uint(next)))
+        Ok((Self { at: offset, fields }, layout.order.uint(next)))
     }
 }
 
@@ -113,6 +122,7 @@ fn field(layout: TiffLayout, bytes: &[u8], at: u64, upper: &[u8]) -> Field {
     let mut field = Field {
         tag: layout.order.uint(&head[..2]) as u16,
         kind: layout.order.uint(&head[2..4]) as u16,
+        position: 0,
         count: layout.order.uint(&head[4..]),
         at: at + head.len() as u64,
         inline: None,

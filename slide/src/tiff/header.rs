@@ -20,6 +20,14 @@ impl ByteOrder {
         }
     }
 
+    /// Encodes an unsigned integer in `len` bytes, at most eight.
+    pub(crate) fn encode(self, number: u64, len: usize) -> Vec<u8> {
+        match self {
+            Self::Little => number.to_le_bytes()[..len].to_vec(),
+            Self::Big => number.to_be_bytes()[8 - len..].to_vec(),
+        }
+    }
+
     /// Decodes a signed integer of one to eight bytes.
     pub(crate) fn int(self, bytes: &[u8]) -> i64 {
         let unused_bits = 64 - 8 * bytes.len();

@@ -3,11 +3,13 @@
 
 mod directory;
 mod header;
+mod rewrite;
 pub(crate) mod tags;
 mod tile_offsets;
 
-pub(crate) use directory::Directory;
+pub(crate) use directory::{ASCII, Directory, Field};
 pub(crate) use header::ByteOrder;
+pub(crate) use rewrite::Patch;
 pub(crate) use tile_offsets::TagTable;
 
 use crate::{
@@ -15,7 +17,7 @@ use crate::{
     error::Result,
     limits::{DIRECTORIES_MAX, FIELD_BYTES_MAX, FILE_FIELDS_MAX, LEVELS_MAX, RASTERS_MAX, TEXT_LEN_MAX},
 };
-use directory::{DOUBLE, FLOAT, Field, RATIONAL, SRATIONAL};
+use directory::{DOUBLE, FLOAT, RATIONAL, SRATIONAL};
 use header::{OffsetWidth, TiffLayout};
 use std::{cell::Cell, collections::HashSet};
 
@@ -230,7 +232,7 @@ impl<'a> Tiff<'a> {
     }
 
     /// Checks that a field's values are inside the file and returns their length in bytes.
-    fn check_inside(&self, field: &Field) -> Result<u64> {
+    pub(crate) fn check_inside(&self, field: &Field) -> Result<u64> {
         let len = field.value_len().ok_or_else(|| invalid_field(field))?.checked_mul(field.count);
         let fits = |len: u64| field.at.checked_add(len).is_some_and(|end| end <= self.source.len());
         len.filter(|&len| fits(len)).ok_or_else(|| {

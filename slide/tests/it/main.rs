@@ -26,6 +26,7 @@ mod philips;
 mod pixel_formats;
 mod qptiff;
 mod real_slide_comparison;
+mod redaction;
 mod reported_files;
 mod sakura;
 mod scn;

@@ -8,7 +8,7 @@ use crate::{
     ndpi, ome_sets, philips, qptiff, sakura, scn, ventana_and_trestle, vms, vsi,
 };
 use jpeg_encoder::SamplingFactor;
-use microtome_slide::{Selection, Slide};
+use microtome_slide::{Selection, Slide, redaction};
 use std::{sync::Arc, time::Instant};
 
 /// A deterministic pseudo-random generator.
@@ -25,6 +25,7 @@ impl MutationRng {
 fn exercise(bytes: Vec<u8>) {
     let bytes = Arc::new(bytes);
     let Ok(first) = Slide::open(bytes.clone()) else { return };
+    let _identifiers_or_an_error = redaction::identifiers(&(bytes.clone() as _));
     let last = Selection {
         image: Some(first.images().len() - 1),
         z: Some(first.focal_planes().count - 1),
