@@ -210,6 +210,7 @@ impl StateBuilder {
             package_of: None,
             used_at: None,
             content: Some(CONTENT),
+            s3_checksums: None,
             trashed_until: None,
             accessed_at: None,
             archive: None,

@@ -3,6 +3,7 @@
 
 mod coordinators;
 mod large_state_generator;
+mod link_clients;
 mod load_generator;
 mod local_cluster;
 mod logins;

@@ -14,6 +14,7 @@ use clap::Args;
 use serde::Serialize;
 
 use crate::CommonArgs;
+use crate::link_clients::{Link, MISSING_KEYS_PER_S, RANGE_CLIENTS};
 use crate::load_generator::{self, GetRequest, LoadStats};
 use crate::report::{self, note};
 use crate::servers::{ImageServer as _, MicrotomeServer};
@@ -59,9 +60,10 @@ enum LoadMix {
     NativeAlone,
     Both,
     BothAndSlow,
+    NativeAndLink,
 }
 
-const MIXES: [LoadMix; 3] = [LoadMix::NativeAlone, LoadMix::Both, LoadMix::BothAndSlow];
+const MIXES: [LoadMix; 4] = [LoadMix::NativeAlone, LoadMix::Both, LoadMix::BothAndSlow, LoadMix::NativeAndLink];
 
 impl LoadMix {
     fn describe(self, options: &Crowd) -> String {
@@ -70,6 +72,9 @@ impl LoadMix {
             LoadMix::NativeAlone => format!("{native} native"),
             LoadMix::Both => format!("{native} native, {drawn} rendered"),
             LoadMix::BothAndSlow => format!("{native} native, {drawn} rendered, {slow} slow readers"),
+            LoadMix::NativeAndLink => {
+                format!("{native} native, {RANGE_CLIENTS} dropped ranges, {MISSING_KEYS_PER_S} missing keys/s")
+            }
         }
     }
 }
@@ -90,7 +95,7 @@ pub(crate) async fn run(options: &Crowd) -> anyhow::Result<()> {
     let folder = temporary.path();
     let slide = SlidePaths::only(options.slide.clone()).aperio(folder)?;
     let ours = MicrotomeServer::start(&program, folder, std::slice::from_ref(&slide)).await?;
-    let crowd = Requests::of(&ours, &slide)?;
+    let crowd = Requests::of(&ours, &slide).await?;
     crowd.warm().await?;
     let rounds = options.common.rounds;
     let mut measurements = Vec::new();
@@ -112,10 +117,11 @@ struct Requests {
     native: Arc<Vec<Vec<u8>>>,
     drawn: Arc<Vec<Vec<u8>>>,
     slow: Vec<Vec<u8>>,
+    link: Link,
 }
 
 impl Requests {
-    fn of(ours: &MicrotomeServer, slide: &InputSlide) -> anyhow::Result<Self> {
+    async fn of(ours: &MicrotomeServer, slide: &InputSlide) -> anyhow::Result<Self> {
         let address = ours.address();
         let requests = |workload: ImageWorkload| {
             let list = workload.list(slide, REQUESTS_MAX);
@@ -129,6 +135,7 @@ impl Requests {
         let regions = requests(ImageWorkload::Region { level: 0, side: SLOW_SIDE, encoding: RegionEncoding::Raw })?;
         Ok(Requests {
             address,
+            link: Link::create(&ours.fleet.cluster, address, id).await?,
             native: Arc::new(requests(ImageWorkload::Native)?),
             drawn: Arc::new(requests(ImageWorkload::DeepZoom { tile_size: None, overlap: 0, below: 1 })?),
             slow: regions.into_iter().take(256).flat_map(|region| [region, file.clone()]).collect(),
@@ -157,6 +164,7 @@ impl Requests {
             LoadMix::BothAndSlow => Some(SlowReaders::start(self.address, &self.slow, options.slow.into())?),
             _ => None,
         };
+        let link_clients = if mix == LoadMix::NativeAndLink { Some(self.link.start_clients().await) } else { None };
         let (address, duration) = (self.address, Duration::from_secs(options.seconds));
         let load = |requests: &Arc<Vec<Vec<u8>>>, numbers, connections: u16| {
             let requests = Arc::clone(requests);
@@ -164,12 +172,16 @@ impl Requests {
                 load_generator::run(address, &requests, numbers, connections.into(), duration)
             })
         };
-        let rendering = (mix != LoadMix::NativeAlone).then(|| load(&self.drawn, drawn, options.drawn));
+        let rendering =
+            matches!(mix, LoadMix::Both | LoadMix::BothAndSlow).then(|| load(&self.drawn, drawn, options.drawn));
         let native = load(&self.native, 0..usize::MAX, options.native).await??;
         let drawn = match rendering {
             Some(rendering) => Some(rendering.await??),
             None => None,
         };
+        if let Some(ended) = link_clients.and_then(|mut clients| clients.try_join_next()) {
+            ended??;
+        }
         if let Some(slow) = slow {
             slow.stop()?;
         }

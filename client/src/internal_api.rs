@@ -5,10 +5,12 @@ use microtome_proto::{
     MaterialId, NodeId, RunId,
     internal::{
         ASKED_BY, AccessReport, Heartbeat, HeartbeatResponse, Inventory, InventoryResponse, InventoryTicket, Located,
-        Reader, Register, Registered, ReplicaReport, RunReport, SharedMaterial, SharedPath,
+        Reader, Register, Registered, ReplicaReport, RunReport, S3Call, S3Refusal, SharedMaterial, SharedPath,
     },
+    redaction::Redaction,
 };
 use reqwest::header::{HeaderName, HeaderValue};
+use serde::de::DeserializeOwned;
 use std::ops::Range;
 
 impl Client {
@@ -90,6 +92,14 @@ impl Client {
         self.send_json(&Call::post("/internal/v1/shares/resolve", link)?).await
     }
 
+    /// Executes an S3 operation on the leader.
+    ///
+    /// # Errors
+    /// Error codes include `forbidden`.
+    pub async fn s3<T: DeserializeOwned>(&self, call: &S3Call) -> Result<Result<T, S3Refusal>, ClientError> {
+        self.send_json(&Call::post("/internal/v1/s3", call)?).await
+    }
+
     /// Reports viewings and downloads for the audit log.
     ///
     /// # Errors
@@ -118,6 +128,20 @@ impl Client {
     /// `not_found` if the node has no replica.
     pub async fn leaves(&self, node: &str, material: &MaterialId) -> Result<ByteStream, ClientError> {
         self.stream(Call::get(format!("/internal/v1/blobs/{material}/leaves")).at(node)).await
+    }
+
+    /// Like [`Self::data`], for a user from whom this much is hidden.
+    ///
+    /// # Errors
+    /// `not_found` if the node has no replica, `forbidden` if the file cannot be redacted.
+    pub async fn shared_data(
+        &self,
+        node: &str,
+        (material, hide): (&MaterialId, Redaction),
+        range: Range<u64>,
+    ) -> Result<ByteStream, ClientError> {
+        let call = Call::get(format!("/internal/v1/blobs/{material}/shared/{hide}")).at(node).once();
+        self.stream(with_range(call, Some(range))).await
     }
 
     /// Streams a range of a material's bytes, from the node with the base URL `node`.

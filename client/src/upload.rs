@@ -87,6 +87,31 @@ impl From<ClientError> for UploadInterruption {
 }
 
 impl Client {
+    /// Sends all `len` bytes of a new upload in one request, without resuming.
+    ///
+    /// # Errors
+    /// Fails if the body ends early, or the node does not store it.
+    pub async fn upload_once(&self, url: &str, len: u64, body: reqwest::Body) -> Result<(), ClientError> {
+        let broken = |error| ClientError::Unreachable { servers: url.to_owned(), cause: cause(&error) };
+        let response = self.patch_request(url, 0, len)?.body(body).send().await.map_err(broken)?;
+        let (status, headers) = (response.status(), response.headers().clone());
+        if status.is_success() {
+            return Ok(());
+        }
+        let problem = parse_problem(status, &headers, &response.bytes().await.map_err(broken)?, url);
+        Err(problem.map_or_else(|| ClientError::protocol(url, format!("the status {status}")), ClientError::Problem))
+    }
+
+    fn patch_request(&self, url: &str, offset: u64, len: u64) -> Result<reqwest::RequestBuilder, ClientError> {
+        let request =
+            self.http()?.patch(self.address(url)?).header(tus::RESUMABLE, VERSION).header(tus::OFFSET, offset);
+        let request = request.header(CONTENT_TYPE, tus::PATCH_TYPE).header(CONTENT_LENGTH, len);
+        Ok(match (self.shared.token)() {
+            Some(token) => request.bearer_auth(token),
+            None => request,
+        })
+    }
+
     /// Uploads the content of a new material. Returns once it is durable and verified on a node. Resumes
     /// after a lost connection and after a restart of the node.
     ///
@@ -251,18 +276,7 @@ impl<'a> Upload<'a> {
         let url = self.client.address(&self.url)?;
         let left = self.size - self.durable;
         let (reader, body) = SourceReader::start(&self.source, self.durable);
-        let mut request = self
-            .client
-            .http()?
-            .patch(url.clone())
-            .header(tus::RESUMABLE, VERSION)
-            .header(tus::OFFSET, self.durable)
-            .header(CONTENT_TYPE, tus::PATCH_TYPE)
-            .header(CONTENT_LENGTH, left)
-            .body(body);
-        if let Some(token) = (self.client.shared.token)() {
-            request = request.bearer_auth(token);
-        }
+        let request = self.client.patch_request(&self.url, self.durable, left)?.body(body);
         let response = self.watch(request.send(), &reader, left).await;
         if let Some(error) = reader.failure() {
             return Err(UploadInterruption::Fatal(error));

@@ -20,6 +20,7 @@ mod hard_link_import;
 mod http;
 mod identity;
 mod incoming;
+mod link_cache;
 mod material_locator;
 mod node;
 mod pixel_route_state;

@@ -30,10 +30,11 @@ pub(crate) struct Locator {
 }
 
 impl Locator {
-    pub(crate) fn new(client: &Client, proxy: &proxy::Settings) -> Self {
+    pub(crate) fn new(client: &Client, own_url: &str, proxy: &proxy::Settings) -> Self {
         let locations = Cache::builder().max_capacity(CACHE_CAPACITY).time_to_live(CACHE_TTL).build();
         let permissions = Cache::builder().max_capacity(CACHE_CAPACITY).time_to_live(CACHE_TTL).build();
-        let public = Mutex::new(Arc::new(proxy.coordinators.clone()));
+        let own = proxy.public_url.as_ref().map(|url| (own_url.to_owned(), url.trim_end_matches('/').to_owned()));
+        let public = Mutex::new(Arc::new(proxy.coordinators.clone().into_iter().chain(own).collect()));
         Self { client: client.with_deadline(REQUEST_TIMEOUT), locations, permissions, public }
     }
 

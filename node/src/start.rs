@@ -12,6 +12,7 @@ use crate::{
     http,
     identity::Identity,
     incoming::IncomingReplica,
+    link_cache::LinkCache,
     material_locator::Locator,
     pixel_route_state::PixelService,
     pixels::{PixelEngine, PixelLimits},
@@ -174,7 +175,7 @@ pub(crate) fn open(
     let tls_config = TlsConfig::of_server(tls_config, tls.encrypts());
     let tokens = Arc::new(move || tokens.server_token(&name));
     let client = Client::encrypted(config.coordinators.clone(), tokens, tls_config).with_trace_parent(trace_parent);
-    let tasks = TaskTracker::new();
+    let (tasks, locator) = (TaskTracker::new(), Locator::new(&client, &url, &config.proxy));
     let store = Arc::new(ReplicaStore {
         identity,
         url,
@@ -190,14 +191,19 @@ pub(crate) fn open(
         clones: Clones::default(),
         archives: Archives::new(config.archives.clone()),
         accesses: AccessLog::default(),
-        locator: Locator::new(&client, &config.proxy),
+        locator,
         client: client.clone(),
         auth,
         stop: stop.clone(),
         tasks: tasks.clone(),
     });
     let node = Arc::new(Node {
-        pixels: Arc::new(PixelService { store: Arc::clone(&store), engine: pixels, tiles_served: AtomicU64::new(0) }),
+        pixels: Arc::new(PixelService {
+            store: Arc::clone(&store),
+            engine: pixels,
+            links: LinkCache::default(),
+            tiles_served: AtomicU64::new(0),
+        }),
         store,
         orders_due: Arc::default(),
         read_activity: Mutex::new(readers),

@@ -28,6 +28,7 @@ pub mod problem;
 pub mod protocol;
 pub mod proxy;
 pub mod recovery;
+pub mod redaction;
 pub mod run;
 pub mod search;
 pub mod share;

@@ -22,6 +22,12 @@ pub const SHARES_MAX: usize = 10_000;
 pub const SHARES_PER_USER_MAX: usize = 1_000;
 /// Maximum number of entries in the index page of a shared folder.
 pub const SHARED_FOLDER_ENTRIES_MAX: usize = 100_000;
+/// Maximum number of slides whose nodes one DICOMweb request queries.
+pub const DICOM_SERIES_PER_REQUEST_MAX: usize = 500;
+/// Maximum number of parts of an S3 multipart upload.
+pub const S3_PARTS_MAX: usize = 10_000;
+/// Maximum number of unfinished S3 multipart uploads.
+pub const S3_MULTIPART_UPLOADS_MAX: usize = 10_000;
 /// A share lists materials without a key if they are among this many of the newest in their case or space.
 pub const SHARED_BY_NAME_MAX: usize = 10_000;
 /// Maximum time until expiry, in seconds: a hundred years.

@@ -1,6 +1,6 @@
-//! Shares: links that give programs read access to the files of a space, a case or a material.
+//! Shares: links and S3 key pairs, which give programs access to files without a login.
 
-use crate::{CaseId, MaterialId, ShareId, Timestamp, account::Confidential};
+use crate::{CaseId, MaterialId, ShareId, Timestamp, account::Confidential, redaction::Redaction};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::fmt;
@@ -15,6 +15,18 @@ pub enum ShareTarget {
     Case(CaseId),
     /// One material.
     Material(MaterialId),
+    /// Every space that the creator may read. Only for S3 key pairs.
+    AllSpaces,
+}
+
+/// What an S3 key pair allows, as far as its creator may do it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum S3Access {
+    /// Listing and reading.
+    Read,
+    /// Also writing and deleting.
+    Write,
 }
 
 impl fmt::Display for ShareTarget {
@@ -23,6 +35,7 @@ impl fmt::Display for ShareTarget {
             Self::Space(name) => write!(f, "space {name}"),
             Self::Case(id) => id.fmt(f),
             Self::Material(id) => id.fmt(f),
+            Self::AllSpaces => f.write_str("all spaces"),
         }
     }
 }
@@ -40,9 +53,15 @@ pub struct CreateShare {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = crate::limits::NAME_LEN_MAX))]
     pub label: Option<String>,
+    /// What to hide. The space's policy applies if it is stricter.
+    #[serde(default, skip_serializing_if = "Redaction::is_nothing")]
+    pub hide: Redaction,
+    /// Creates an S3 key pair instead of a link. The target must be a space, or all spaces.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub s3: Option<S3Access>,
 }
 
-/// A share, without its link.
+/// A share, without its secret.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Share {
     /// Also the name under which the audit log shows its downloads.
@@ -52,6 +71,11 @@ pub struct Share {
     /// The purpose or recipient of the link.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub label: Option<String>,
+    /// What is hidden now, including by the space's policy.
+    pub hide: Redaction,
+    /// Set for an S3 key pair, whose access key is the id.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub s3: Option<S3Access>,
     /// The creator's name. Empty if tokens are not checked.
     pub created_by: String,
     /// When it was created.
@@ -63,12 +87,27 @@ pub struct Share {
     pub used_at: Option<Timestamp>,
 }
 
-/// A new share with its link.
+/// A new share with its secret, which is returned only once.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct CreatedShare {
     /// The share.
     #[serde(flatten)]
     pub share: Share,
-    /// The path of the link, valid on every server. It contains the token and is returned only once.
-    pub path: Confidential,
+    /// The path of a link, valid on every server. It contains the token.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub path: Option<Confidential>,
+    /// The secret key of an S3 key pair.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub secret_key: Option<Confidential>,
+}
+
+/// Returns the bucket under which a key pair for one space has it. S3 clients accept only few characters.
+pub fn bucket_name(space: &str) -> String {
+    let plain = |letter: char| if letter.is_ascii_alphanumeric() { letter.to_ascii_lowercase() } else { '-' };
+    let name: String = space.chars().map(plain).take(63).collect();
+    match name.trim_matches('-') {
+        "" => "space".to_owned(),
+        short if short.len() < 3 => format!("space-{short}"),
+        name => name.to_owned(),
+    }
 }

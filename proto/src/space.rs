@@ -8,6 +8,7 @@ use crate::{
         SPACE_MEMBERS_MAX,
     },
     material::{Condition, deserialize_present},
+    redaction::Redaction,
 };
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Serialize};
@@ -147,6 +148,12 @@ pub struct SpaceSettings {
     /// Path prefixes under which another system served its files. Requests for them are mapped to this space.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub former_addresses: Vec<String>,
+    /// What is hidden in links to the space's files, and from those who may only read them.
+    #[serde(skip_serializing_if = "Redaction::is_nothing")]
+    pub hide: Redaction,
+    /// What is hidden from these users and teams, unless they manage the space. Shown like `members`.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub hide_from: BTreeMap<Member, Redaction>,
 }
 
 /// `PATCH /v1/spaces/{space}`: omitted fields are unchanged, and `null` clears a field. With `PUT`, omitted fields are
@@ -183,12 +190,19 @@ pub struct PatchSpace {
         inner(length(max = FORMER_ADDRESS_LEN_MAX), regex(pattern = FORMER_ADDRESS_PATTERN))
     )]
     pub former_addresses: Option<Vec<String>>,
+    /// What is hidden in links to the space's files, and from those who may only read them.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub hide: Option<Redaction>,
+    /// Users and teams, and what is hidden from them from now on.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    #[schemars(extend("maxProperties" = SPACE_MEMBERS_MAX))]
+    pub hide_from: BTreeMap<Member, Redaction>,
 }
 
 impl PatchSpace {
     /// Whether the patch changes only members, which managers may do. Other changes need an administrator.
     pub fn is_of_members(&self) -> bool {
-        *self == Self { members: self.members.clone(), ..Self::default() }
+        *self == Self { members: self.members.clone(), hide_from: self.hide_from.clone(), ..Self::default() }
     }
 
     /// Returns the settings with this patch applied.
@@ -209,6 +223,9 @@ impl PatchSpace {
         if let Some(addresses) = &self.former_addresses {
             description.former_addresses.clone_from(addresses);
         }
+        description.hide = self.hide.unwrap_or(description.hide);
+        description.hide_from.extend(self.hide_from.clone());
+        description.hide_from.retain(|_, hide| !hide.is_nothing());
         description
     }
 }

@@ -21,7 +21,7 @@ const TILE: HeaderName = HeaderName::from_static("microtome-tile");
 /// A shorter list for tile responses, which are by far the most frequent.
 const EXPOSED_FOR_TILES: HeaderValue = HeaderValue::from_static("etag, microtome-tile");
 const METHODS: HeaderValue = HeaderValue::from_static("GET, HEAD, POST, PUT, PATCH, DELETE, OPTIONS");
-const MAX_AGE_S: HeaderValue = HeaderValue::from_static("3600");
+const MAX_AGE_S: HeaderValue = HeaderValue::from_static("86400");
 const ANY: HeaderValue = HeaderValue::from_static("*");
 
 /// Middleware that handles preflight requests and adds the CORS headers.

@@ -26,7 +26,16 @@ const GROUPS: &[(&str, &[&str])] = &[
             "spaces set lab --quota 500GiB",
         ],
     ),
-    ("Share with other programs", &["share lab --for 30d", "shares", "unshare share-0123456789abc"]),
+    (
+        "Share with other programs",
+        &[
+            "share lab --for 30d",
+            "share lab --hide identifiers",
+            "s3-key lab --write",
+            "shares",
+            "unshare share-0123456789abc",
+        ],
+    ),
     (
         "Archive and retain",
         &["archive m-0123456789", "unarchive m-0123456789", "hold --case case-1 --until 10y", "release m-0123456789"],

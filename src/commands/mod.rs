@@ -142,9 +142,12 @@ enum Command {
     Unarchive(archive::ArchiveArgs),
     /// Create a link that lets programs read a space, case or material without a login
     Share(shares::ShareArgs),
-    /// List share links, with their last use
+    /// Create a key pair with which S3 clients use a space as a bucket
+    #[command(name = "s3-key")]
+    S3Key(shares::S3KeyArgs),
+    /// List share links and S3 key pairs, with their last use
     Shares,
-    /// Revoke a share link
+    /// Revoke a share link or an S3 key pair
     Unshare(shares::UnshareArgs),
     /// Protect materials against deletion, until a date or by a legal hold
     Hold(holds::HoldArgs),
@@ -358,6 +361,7 @@ pub(crate) async fn run(program: Cli) -> anyhow::Result<()> {
         Command::Archive(options) => archive::archive(&context, options).await,
         Command::Unarchive(options) => archive::unarchive(&context, options).await,
         Command::Share(options) => shares::create(&context, options).await,
+        Command::S3Key(options) => shares::create_s3_key(&context, options).await,
         Command::Shares => shares::list(&context).await,
         Command::Unshare(options) => shares::revoke(&context, options).await,
         Command::Hold(options) => holds::hold(&context, options).await,

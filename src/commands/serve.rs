@@ -202,7 +202,7 @@ fn log_to_stderr(format: LogFormat) -> Result<(), ConfigError> {
         Ok(text) if !text.is_empty() => EnvFilter::try_new(&text).map_err(|error| {
             ConfigError::at("MICROTOME_LOG", format!("'{text}' is not a valid log filter: {error}"))
         })?,
-        _ => EnvFilter::new("info,openraft=error"),
+        _ => EnvFilter::new("info,openraft=error,s3s=off"),
     };
     let log = tracing_subscriber::fmt().with_env_filter(filter).with_writer(io::stderr);
     match format {

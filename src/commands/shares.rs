@@ -1,4 +1,4 @@
-//! `share`, `shares` and `unshare`.
+//! `share`, `s3-key`, `shares` and `unshare`.
 
 use super::Context;
 use crate::{
@@ -9,7 +9,8 @@ use clap::Args;
 use comfy_table::Cell;
 use microtome_proto::{
     Code, ShareId,
-    share::{CreateShare, Share, ShareTarget},
+    redaction::Redaction,
+    share::{CreateShare, CreatedShare, S3Access, Share, ShareTarget, bucket_name},
 };
 use std::time::Duration;
 
@@ -24,6 +25,27 @@ pub(crate) struct ShareArgs {
     /// Purpose or recipient of the link; shown by 'microtome shares'
     #[arg(long)]
     label: Option<String>,
+    /// What to hide: nothing, label (with the macro), or identifiers (also names, barcodes, dates and serial numbers)
+    #[arg(long, value_name = "WHAT", default_value_t)]
+    hide: Redaction,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct S3KeyArgs {
+    /// Name of the space; by default, all spaces that you may read
+    space: Option<String>,
+    /// Also allow writing and deleting, where you may
+    #[arg(long, conflicts_with = "hide")]
+    write: bool,
+    /// How long the key pair works, such as 12h or 30d
+    #[arg(long = "for", value_name = "DURATION", default_value = "90d", value_parser = parse_duration)]
+    lifetime: Duration,
+    /// Purpose of the key pair; shown by 'microtome shares'
+    #[arg(long)]
+    label: Option<String>,
+    /// What to hide: nothing, label or identifiers
+    #[arg(long, value_name = "WHAT", default_value_t)]
+    hide: Redaction,
 }
 
 #[derive(Debug, Args)]
@@ -32,10 +54,13 @@ pub(crate) struct UnshareArgs {
     id: ShareId,
 }
 
-pub(super) async fn create(context: &Context, ShareArgs { target, lifetime, label }: ShareArgs) -> anyhow::Result<()> {
+pub(super) async fn create(
+    context: &Context,
+    ShareArgs { target, lifetime, label, hide }: ShareArgs,
+) -> anyhow::Result<()> {
     let by_id = target.parse().map(ShareTarget::Material).or_else(|_| target.parse().map(ShareTarget::Case)).ok();
     let create = async |target| {
-        let request = CreateShare { target, expires_in_s: lifetime.as_secs(), label: label.clone() };
+        let request = CreateShare { target, expires_in_s: lifetime.as_secs(), label: label.clone(), hide, s3: None };
         context.client.create_share(&request).await
     };
     let space = ShareTarget::Space(target.clone());
@@ -49,18 +74,52 @@ pub(super) async fn create(context: &Context, ShareArgs { target, lifetime, labe
             created => created?,
         },
     };
-    let url = context.page_url(&created.path.0);
+    let url = context.page_url(created.path.as_ref().map_or("", |path| &path.0));
     if context.terminal.json {
         let mut document = serde_json::to_value(&created)?;
         document["url"] = url.into();
         return context.terminal.document(&document);
     }
-    let Share { id, target, expires_at, .. } = &created.share;
+    let Share { id, target, expires_at, hide, .. } = &created.share;
     context.terminal.line(&url)?;
+    let files = match hide {
+        Redaction::Nothing => format!("the original files of {target}"),
+        Redaction::Label => format!("the slides of {target}, without their labels,"),
+        Redaction::Identifiers => format!("the de-identified slides of {target}"),
+    };
     note(&format!(
-        "anyone with this link can read the original files of {target} until {}; it is shown only once, and \
+        "anyone with this link can read {files} until {}; it is shown only once, and \
          'microtome unshare {id}' revokes it",
         time(*expires_at)
+    ));
+    Ok(())
+}
+
+pub(super) async fn create_s3_key(
+    context: &Context,
+    S3KeyArgs { space, write, lifetime, label, hide }: S3KeyArgs,
+) -> anyhow::Result<()> {
+    let target = space.map_or(ShareTarget::AllSpaces, ShareTarget::Space);
+    let s3 = Some(if write { S3Access::Write } else { S3Access::Read });
+    let created =
+        context.client.create_share(&CreateShare { target, expires_in_s: lifetime.as_secs(), label, hide, s3 }).await?;
+    let (CreatedShare { share, secret_key, .. }, endpoint) = (&created, context.page_url(""));
+    let bucket = if let ShareTarget::Space(space) = &share.target { Some(bucket_name(space)) } else { None };
+    if context.terminal.json {
+        let mut document = serde_json::to_value(&created)?;
+        (document["endpoint"], document["bucket"]) = (endpoint.into(), bucket.into());
+        return context.terminal.document(&document);
+    }
+    let secret_key = secret_key.as_ref().map_or("", |key| &key.0);
+    context.terminal.line(&format!(
+        "export AWS_ENDPOINT_URL='{endpoint}' AWS_REGION=us-east-1\nexport AWS_ACCESS_KEY_ID={} AWS_SECRET_ACCESS_KEY={secret_key}",
+        share.id
+    ))?;
+    note(&format!(
+        "try 'aws s3 ls s3://{}'; the key pair works until {}, is shown only once, and 'microtome unshare {}' revokes it",
+        bucket.unwrap_or_default(),
+        time(share.expires_at),
+        share.id
     ));
     Ok(())
 }
@@ -77,14 +136,20 @@ pub(super) async fn list(context: &Context) -> anyhow::Result<()> {
     let row = |share: &Share| {
         vec![
             Cell::new(&share.id),
+            Cell::new(match share.s3 {
+                None => "link",
+                Some(S3Access::Read) => "S3 read",
+                Some(S3Access::Write) => "S3 write",
+            }),
             Cell::new(&share.target),
+            Cell::new(share.hide),
             Cell::new(share.label.as_deref().unwrap_or_default()),
             Cell::new(&share.created_by),
             Cell::new(time(share.expires_at)),
             Cell::new(share.used_at.map_or("never".to_owned(), time)),
         ]
     };
-    let header = ["ID", "SHARES", "LABEL", "BY", "EXPIRES", "LAST USED"];
+    let header = ["ID", "KIND", "SHARES", "HIDES", "LABEL", "BY", "EXPIRES", "LAST USED"];
     context.terminal.table(&header, shares.iter().map(row).collect(), &[])
 }
 

@@ -3,12 +3,15 @@
 use super::slide_files::SlideFiles;
 use crate::{
     failure::WrongUsage,
-    terminal::{Terminal, output_failed},
+    terminal::{Terminal, note, output_failed},
 };
 use anyhow::Context as _;
 use clap::{Args, Subcommand, ValueEnum};
 use comfy_table::Cell;
-use microtome_slide::{ChannelList, FileSource, ReadAt, Selection, Slide, encode};
+use microtome_slide::{
+    ChannelList, FileSource, ReadAt, Selection, Slide, encode,
+    redaction::{self, Identifiers},
+};
 use serde_json::json;
 use std::{
     fs,
@@ -25,6 +28,8 @@ const QUALITY: u8 = 90;
 pub(crate) enum SlideCommand {
     /// Show the vendor, levels, tile sizes and associated images
     Info(InfoArgs),
+    /// List the images and texts that may identify a patient
+    Identifiers(IdentifiersArgs),
     /// Extract a tile, as the stored JPEG bytes where possible, or as PNG
     Tile(TileArgs),
     /// Extract a region, like OpenSlide's read_region
@@ -55,6 +60,13 @@ struct InputArgs {
 pub(crate) struct InfoArgs {
     #[command(flatten)]
     input: InputArgs,
+}
+
+/// Lists what a file reveals.
+#[derive(Debug, Args)]
+pub(crate) struct IdentifiersArgs {
+    /// Slide file, or the folder of a DICOM slide
+    file: PathBuf,
 }
 
 /// Extracts a tile.
@@ -122,19 +134,45 @@ enum BitsArg {
 pub(crate) fn run(terminal: Terminal, command: SlideCommand) -> anyhow::Result<()> {
     match command {
         SlideCommand::Info(options) => info(terminal, &options),
+        SlideCommand::Identifiers(options) => identifiers(terminal, &options.file),
         SlideCommand::Tile(options) => tile(terminal, &options),
         SlideCommand::Region(options) => region(terminal, &options),
     }
 }
 
 fn open(InputArgs { file, image, z, t, channels }: &InputArgs) -> anyhow::Result<(Slide, Arc<dyn ReadAt>)> {
-    let display_path = || file.display().to_string();
-    let source = match SlideFiles::find(file)? {
-        Some(slide) => slide.for_reading(),
-        None => Arc::new(FileSource::open(file).with_context(display_path)?),
-    };
+    let source = source(file)?;
     let selection = Selection { image: *image, z: *z, t: *t, channels: channels.clone() };
-    Ok((Slide::open_selection(Arc::clone(&source), &selection).with_context(display_path)?, source))
+    Ok((Slide::open_selection(Arc::clone(&source), &selection).with_context(|| file.display().to_string())?, source))
+}
+
+fn source(file: &Path) -> anyhow::Result<Arc<dyn ReadAt>> {
+    Ok(match SlideFiles::find(file)? {
+        Some(slide) => slide.for_reading(),
+        None => Arc::new(FileSource::open(file).with_context(|| file.display().to_string())?),
+    })
+}
+
+fn identifiers(terminal: Terminal, file: &Path) -> anyhow::Result<()> {
+    const SHOWN_CHARS_MAX: usize = 100;
+    let Identifiers { found, no_overlay } =
+        redaction::identifiers(&source(file)?).with_context(|| file.display().to_string())?;
+    if terminal.json {
+        let found: Vec<_> = found.iter().map(|found| json!({ "name": found.name, "value": found.value })).collect();
+        return terminal.document(&json!({ "identifiers": found, "tiles_only": no_overlay }));
+    }
+    let shown =
+        |text: &str| Cell::new(text.chars().take(SHOWN_CHARS_MAX).collect::<String>().replace(char::is_control, " "));
+    terminal.table(
+        &["NAME", "VALUE"],
+        found.iter().map(|found| vec![shown(&found.name), shown(&found.value)]).collect(),
+        &[],
+    )?;
+    note(&no_overlay.map_or_else(
+        || "'microtome share --hide identifiers' gives this file out without these, and without its name".to_owned(),
+        |why| format!("the file may reveal more. A share that hides anything gives out only its tiles, because {why}"),
+    ));
+    Ok(())
 }
 
 fn info(terminal: Terminal, options: &InfoArgs) -> anyhow::Result<()> {

@@ -10,6 +10,7 @@ use clap::{Args, Subcommand, ValueEnum};
 use comfy_table::Cell;
 use microtome_proto::{
     Code,
+    redaction::Redaction,
     space::{Member, PatchSpace, Space, SpaceRole, Visibility},
 };
 use std::time::Duration;
@@ -58,6 +59,12 @@ pub(crate) struct SetSpaceArgs {
     /// Remove a member
     #[arg(long = "no-member", value_name = "MEMBER")]
     no_members: Vec<Member>,
+    /// What to hide in links, and from those who may only read: nothing, label or identifiers
+    #[arg(long, value_name = "WHAT")]
+    hide: Option<Redaction>,
+    /// What to hide from one user or team, such as user:u-7=identifiers or team:t-2=nothing
+    #[arg(long, value_name = "MEMBER=WHAT", value_parser = parse_hidden)]
+    hide_from: Vec<(Member, Redaction)>,
     /// Maximum total size, such as 500GiB, or 'none'
     #[arg(long, value_name = "SIZE", value_parser = or_none::<Size>)]
     quota: Option<OptionalLimit<Size>>,
@@ -95,6 +102,11 @@ fn parse_member(text: &str) -> Result<(Member, SpaceRole), String> {
     Ok((member.parse().map_err(|error: microtome_proto::space::InvalidMember| error.to_string())?, role))
 }
 
+fn parse_hidden(text: &str) -> Result<(Member, Redaction), String> {
+    let (member, hide) = text.split_once('=').ok_or("expected MEMBER=WHAT, such as user:u-7=identifiers")?;
+    Ok((member.parse::<Member>().map_err(|error| error.to_string())?, hide.parse()?))
+}
+
 pub(crate) async fn run(context: &Context, command: SpacesCommand) -> anyhow::Result<()> {
     match command {
         SpacesCommand::List => list(context).await,
@@ -128,6 +140,8 @@ impl SetSpaceArgs {
         let patch = PatchSpace {
             visibility,
             members: members.collect(),
+            hide: self.hide,
+            hide_from: self.hide_from.iter().cloned().collect(),
             quota_bytes: bytes(self.quota),
             quota_bytes_per_owner: bytes(self.quota_per_owner),
             expires_in_s: seconds(self.expires_in),
@@ -180,6 +194,8 @@ fn print_space(context: &Context, space: &Space) -> anyhow::Result<()> {
     pairs.extend(settings.expires_in_s.map(|seconds| ("expires in", format!("{seconds} s"))));
     pairs.extend(settings.idle_expires_in_s.map(|seconds| ("idle expiry", format!("{seconds} s"))));
     pairs.extend(settings.former_addresses.iter().map(|address| ("former address", address.clone())));
+    pairs.extend((!settings.hide.is_nothing()).then(|| ("hides", settings.hide.to_string())));
+    pairs.extend(settings.hide_from.iter().map(|(member, hide)| ("hides from", format!("{member}  {hide}"))));
     pairs.extend(space.created_at.map(|at| ("described", time(at))));
     pairs.extend(settings.members.iter().map(|(member, role)| ("member", format!("{member}  {}", name_of(role)))));
     context.terminal.pairs(&pairs)

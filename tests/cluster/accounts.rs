@@ -3,7 +3,9 @@
 mod audit_and_holds;
 mod case_events;
 mod identity_provider_users;
+mod redaction;
 mod registration_and_invitations;
+mod s3_clients;
 mod search_move_annotate;
 mod share_links;
 

@@ -1,4 +1,4 @@
-//! Share links with real clients: rclone, OpenSlide on a mount, fsspec, tifffile and Zarr.
+//! Share links with real clients: rclone, OpenSlide on a mount, fsspec, tifffile, Zarr, wsidicom and dicomweb-client.
 
 use super::{python, slides_of_several_files::write_mirax};
 use crate::support::{
@@ -7,19 +7,27 @@ use crate::support::{
 };
 use std::{fs, path::Path, process::Command};
 
-const PACKAGES: [&str; 7] = [
+const PACKAGES: [&str; 11] = [
     "aiohttp==3.14.5",
+    "boto3==1.45.8",
+    "dicomweb-client==0.61.2",
     "fsspec==2026.9.0",
     "imagecodecs==2026.3.6",
+    "ome-zarr-models==1.7",
     "openslide-bin==4.0.1.2",
     "openslide-python==1.4.7",
     "tifffile==2026.3.3",
+    "wsidicom==0.36.1",
     "zarr==3.1.6",
 ];
 
 fn run_python(cluster: &Cluster, arguments: &[&str]) {
+    run_script(cluster, include_str!("share_clients.py"), arguments);
+}
+
+pub(super) fn run_script(cluster: &Cluster, script: &str, arguments: &[&str]) {
     let mut command = Command::new(python::venv(&PACKAGES).unwrap());
-    command.args(["-c", include_str!("share_clients.py")]).args(arguments);
+    command.args(["-c", script]).args(arguments);
     let output = command.current_dir(cluster.dir.path()).output().unwrap();
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
 }
@@ -48,6 +56,20 @@ async fn python_reads_files_and_references() {
     let tiffs = ["none.tif", "zlib.tif", "lzw.tif", "zstd.tif", "jpeg.tif", "jpeg2000.tif"];
     let link = share(&cluster, &[&["slide.svs", "a.mrxs"], &tiffs[..]].concat());
     run_python(&cluster, &["read_link", &link]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn dicomweb_and_zarr_clients_get_the_pixels_of_the_files() {
+    if !python::is_available() {
+        return eprintln!("skipped: needs python3 with its venv module");
+    }
+    let cluster = Cluster::start(1, 2).await;
+    write_slides(&cluster);
+    let run = |arguments: &[&str]| run_script(&cluster, include_str!("share_image_clients.py"), arguments);
+    run(&["write_images"]);
+    let link = share(&cluster, &["slide.svs", "a.mrxs", "strips.tif", "stack.ome.tif", "--population", "1"]);
+    let de_identified = cluster.command_json(&["share", "lab", "--hide", "identifiers"]);
+    run(&["read", &link, de_identified["url"].as_str().unwrap()]);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -21,6 +21,7 @@ const PAGES: &[(&str, &str)] = pages![
     "command-line.md",
     "configuration.md",
     "console.md",
+    "dicomweb.md",
     "events/certificate.md",
     "events/disk-full.md",
     "events/majority-lost.md",
@@ -45,9 +46,12 @@ const PAGES: &[(&str, &str)] = pages![
     "pipelines.md",
     "problems.md",
     "proxies.md",
+    "python.md",
     "recovery.md",
+    "redaction.md",
     "replication.md",
     "retention.md",
+    "s3.md",
     "scaling.md",
     "security.md",
     "shares.md",
@@ -56,6 +60,7 @@ const PAGES: &[(&str, &str)] = pages![
     "unknown-files.md",
     "uploads.md",
     "viewer.md",
+    "zarr.md",
 ];
 
 pub(super) fn routes() -> Router {

@@ -4,6 +4,7 @@
 //! - A material in a case belongs to the case's team. Members may read it. Team administrators and the member who
 //!   uploaded it may delete it.
 //! - A material in a space may be read by anyone with read access to the space.
+//! - Those from whom a space hides something may not read in it, except through [shares](super::shares).
 //! - Owners may read and delete their uploads, unless their token is upload-only or the material is in a case of a team
 //!   that they have left.
 //! - A material in the trash is visible only to those who may delete it.
@@ -21,6 +22,7 @@ use microtome_proto::{
     account::TeamRole,
     limits::REVOKED_MAX,
     material::Owner,
+    redaction::Redaction,
     space::{Member, PUBLIC, SpaceRole, SpaceSettings, Visibility},
 };
 
@@ -66,23 +68,30 @@ pub struct SpaceRights {
     pub write: bool,
     /// Delete files and manage permissions.
     pub manage: bool,
+    /// Read only through shares that hide this much. Excludes `read`.
+    pub redacted: Option<Redaction>,
 }
 
 impl SpaceRights {
-    const ALL: Self = Self { read: true, write: true, manage: true };
-    const READ: Self = Self { read: true, write: false, manage: false };
+    pub(crate) const ALL: Self = Self { read: true, write: true, manage: true, redacted: None };
+    const READ: Self = Self { read: true, write: false, manage: false, redacted: None };
 
     const fn of(role: SpaceRole) -> Self {
         match role {
-            SpaceRole::Dropper => Self { read: false, write: true, manage: false },
+            SpaceRole::Dropper => Self { read: false, write: true, ..Self::READ },
             SpaceRole::Reader => Self::READ,
-            SpaceRole::Writer => Self { read: true, write: true, manage: false },
+            SpaceRole::Writer => Self { write: true, ..Self::READ },
             SpaceRole::Manager => Self::ALL,
         }
     }
 
     const fn union(self, other: Self) -> Self {
-        Self { read: self.read || other.read, write: self.write || other.write, manage: self.manage || other.manage }
+        Self {
+            read: self.read || other.read,
+            write: self.write || other.write,
+            manage: self.manage || other.manage,
+            ..self
+        }
     }
 }
 
@@ -192,16 +201,27 @@ impl Principal {
             && enabled_user(view, id)?.is_some()
         {
             for (member, role) in &space.settings.members {
-                let applies = match member {
-                    Member::User(other) => other == id,
-                    Member::Team(team) => self.role_in(view, team)?.is_some(),
-                };
-                if applies {
+                if self.is_member(view, member)? {
                     granted = granted.union(SpaceRights::of(*role));
                 }
             }
         }
-        Ok(visible.union(granted))
+        let rights = visible.union(granted);
+        let mut hide = if rights.write { Redaction::Nothing } else { space.settings.hide };
+        for (member, hidden) in &space.settings.hide_from {
+            if self.is_member(view, member)? {
+                hide = hide.max(*hidden);
+            }
+        }
+        let is_redacted = rights.read && !rights.manage && !hide.is_nothing();
+        Ok(if is_redacted { SpaceRights { read: false, redacted: Some(hide), ..rights } } else { rights })
+    }
+
+    fn is_member(&self, view: &dyn StateReader, member: &Member) -> Result<bool, StateError> {
+        match member {
+            Member::User(id) => Ok(self.user() == Some(id)),
+            Member::Team(team) => Ok(self.role_in(view, team)?.is_some()),
+        }
     }
 
     /// Returns the principal's role in a team. A cluster administrator is an administrator of every team.

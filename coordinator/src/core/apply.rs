@@ -21,7 +21,7 @@ use super::{
     pipelines::{self, commands::PipelineCommand},
     recovery, replicas, retention,
     runs::{self, pausing, shards},
-    schedules, shares, spaces,
+    s3, schedules, shares, spaces,
     state::{
         reader::{StateChange, StateError, StateReader},
         transaction::StateTransaction,
@@ -115,6 +115,7 @@ fn dispatch(txn: &mut StateTransaction<'_>, proposal: &Proposal) -> ApplyResult 
         Command::RecordAccesses { accesses } => audit::accesses::record(txn, at, accesses),
         Command::Archive(command) => archive::apply::apply(txn, at, command),
         Command::Alert(command) => alerts::apply::apply(txn, at, command),
+        Command::S3(command) => s3::apply::apply(txn, at, command),
         Command::Share(command) => shares::apply::apply(txn, at, command),
         Command::Recovery(command) => recovery::apply::apply(txn, at, command),
     }

@@ -17,6 +17,7 @@ use super::{
     recovery::commands::RecoveryCommand,
     retention::commands::RetentionCommand,
     runs::commands::NewRun,
+    s3::commands::S3Command,
     shares::commands::ShareCommand,
     spaces::commands::SpaceCommand,
     state::tables::is_default,
@@ -296,6 +297,7 @@ pub enum Command {
     Archive(ArchiveCommand),
     Alert(AlertCommand),
     Share(ShareCommand),
+    S3(S3Command),
 }
 
 impl Command {
@@ -320,6 +322,7 @@ impl Command {
             | Self::Archive(_)
             | Self::Alert(_)
             | Self::Share(_)
+            | Self::S3(_)
             | Self::Account(AccountCommand::Lifecycle(_))
             | Self::Retention(
                 RetentionCommand::Check { .. } | RetentionCommand::RejectUpload { reason: Some(_), .. },
@@ -329,7 +332,9 @@ impl Command {
             Self::CreateRun(new) => new.options.to.is_some() || new.inputs.is_empty(),
             Self::RunDone { result, .. } => has_new_keys(result),
             Self::Pipeline(command) => command.needs_recovery_protocol(),
-            Self::Space(SpaceCommand::Configure { patch, .. }) => patch.former_addresses.is_some(),
+            Self::Space(SpaceCommand::Configure { patch, .. }) => {
+                patch.former_addresses.is_some() || patch.hide.is_some() || !patch.hide_from.is_empty()
+            }
             _ => false,
         };
         if is_new { protocol::RECOVERY } else { protocol::FIRST }

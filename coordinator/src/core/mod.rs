@@ -41,6 +41,7 @@ pub mod recovery;
 pub mod replicas;
 pub mod retention;
 pub mod runs;
+pub mod s3;
 pub mod schedules;
 pub(crate) mod search;
 pub mod shares;

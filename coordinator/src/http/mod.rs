@@ -26,6 +26,7 @@ mod recovery;
 mod response_url_rewriting;
 mod router;
 mod runs;
+mod s3;
 mod search;
 mod shares;
 mod spaces;
@@ -70,6 +71,7 @@ pub(crate) struct App {
     activity_writes: activity_and_provider_accounts::ActivityWrites,
     public_urls: public_urls::PublicUrls,
     alerts: Arc<AlertMonitor>,
+    s3_node: s3::proxy::ReadyNode,
     /// Several nodes report the same viewing. Locked while a report is committed.
     recent_accesses: tokio::sync::Mutex<RecentAccesses>,
     /// Built at the start or by the first search.
@@ -102,6 +104,7 @@ impl App {
             activity_writes: activity_and_provider_accounts::ActivityWrites::default(),
             public_urls: public_urls::PublicUrls::default(),
             alerts,
+            s3_node: s3::proxy::ReadyNode::default(),
             recent_accesses: tokio::sync::Mutex::default(),
             search_index: Arc::default(),
         }

@@ -8,7 +8,7 @@ use super::{
     leader_forwarding::{self, Forwarding},
     metrics,
     openapi::{self, route_declaration::Operation, tags},
-    pipelines, recovery, shares,
+    pipelines, recovery, s3, shares,
     spaces::{migrated_url_redirects, put_file},
     swift, uploads,
 };
@@ -50,7 +50,8 @@ pub(crate) fn router(app: &Arc<App>, metrics: &Metrics, console: Router) -> Rout
     let fallback =
         move |method: Method, uri: Uri| migrated_url_redirects::redirect(Arc::clone(&fallback_app), method, uri);
     let api = assemble((&app.auth, &app.tls), metrics, ready, users, internal_routes(app), open, fallback);
-    swift::routes(api.clone(), Arc::clone(&app.group)).route_layer(from_fn(no_store)).merge(api)
+    let all = swift::routes(api.clone(), Arc::clone(&app.group)).route_layer(from_fn(no_store)).merge(api);
+    all.layer(from_fn_with_state(Arc::clone(app), s3::proxy::to_node))
 }
 
 type Route = MethodRouter<Arc<App>>;
@@ -93,6 +94,7 @@ fn internal_routes(app: &Arc<App>) -> Router {
         .route("/internal/v1/nodes/{id}/runs/{run}", post(internal::run_reports::run))
         .route("/internal/v1/materials/{id}", get(internal::material_lookups::locate))
         .route("/internal/v1/materials/{id}/reader", post(internal::material_lookups::reader))
+        .route("/internal/v1/s3", post(s3::execute))
         .route("/internal/v1/shares/resolve", post(shares::links::resolve))
         .route("/internal/v1/accesses", post(audit::handlers::record_accesses))
         .route_layer(from_fn_with_state(Arc::clone(app), leader_forwarding::forward_to_leader))

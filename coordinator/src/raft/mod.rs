@@ -19,7 +19,7 @@ mod storage_tests;
 pub(crate) mod types;
 mod version_negotiation;
 
-pub(crate) use group::RaftGroup;
+pub(crate) use group::{RaftGroup, RaftUnavailable};
 pub(crate) use group_startup::open;
 pub(crate) use initial_snapshot::init_folder;
 pub(crate) use leader::Leader;

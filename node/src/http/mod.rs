@@ -12,7 +12,9 @@ mod redirect;
 mod replica_body;
 mod reservations_and_replicas;
 mod run_logs;
+mod s3;
 mod share_links;
+mod shared_bytes;
 mod slide_files;
 mod uploads;
 
@@ -69,6 +71,10 @@ pub(crate) fn router(node: &Arc<Node>) -> Router {
             get(reservations_and_replicas::content).with_state(Arc::clone(&node.pixels)),
         )
         .route("/internal/v1/blobs/{id}/data", get(reservations_and_replicas::data))
+        .route(
+            "/internal/v1/blobs/{id}/shared/{hide}",
+            get(shared_bytes::for_node).with_state(Arc::clone(&node.pixels)),
+        )
         .route("/internal/v1/health", get(health).with_state((store(), node.tls.clone())))
         .merge(archives::routes(&node.pixels))
         .layer(middleware::from_fn_with_state(Arc::clone(&node.requests_active), count_active))
@@ -94,7 +100,8 @@ pub(crate) fn router(node: &Arc<Node>) -> Router {
         None => Err("the node has not reached a coordinator yet".to_owned()),
         Some(_) => Ok(()),
     });
-    assemble((&node.store.auth, &node.tls), &node.metrics, ready, users, servers, open, not_found)
+    let api = assemble((&node.store.auth, &node.tls), &node.metrics, ready, users, servers, open, not_found);
+    api.layer(middleware::from_fn_with_state(s3::Frontend::new(node), s3::serve))
 }
 
 /// Lets a coordinator verify that the registered address reaches this process.

@@ -5,7 +5,7 @@ mod deep_zoom;
 mod fast_path;
 mod iiif;
 mod info;
-pub(super) mod references;
+pub(super) mod links;
 mod regions;
 mod response;
 mod selection;

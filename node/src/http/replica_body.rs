@@ -8,7 +8,7 @@ use crate::{
 use axum::body::Body;
 use bytes::Bytes;
 use futures_util::{StreamExt as _, stream};
-use microtome_slide::{ReadAt as _, ZipOfFiles};
+use microtome_slide::{ReadAt as _, ZipOfFiles, redaction::Overlay};
 use std::{
     io,
     ops::Range,
@@ -41,6 +41,7 @@ pub(super) enum ReaderKind {
 
 struct BodySource {
     method: ReadMethod,
+    overlay: Option<Overlay>,
     /// Prevents the material from expiring during a user's download.
     _reading: Option<ReadGuard>,
     _budget: OwnedSemaphorePermit,
@@ -57,6 +58,12 @@ enum ReadMethod {
 pub(super) async fn body(blob: Arc<Blob>, range: Range<u64>, reader: ReaderKind) -> io::Result<Body> {
     let budget = reader.budget(range.end - range.start).await?;
     stream_from(range, move || BodySource::open(blob, reader, budget)).await
+}
+
+/// Like [`body`], for the user of a share.
+pub(super) async fn shared_body(blob: Arc<Blob>, overlay: Option<Overlay>, range: Range<u64>) -> io::Result<Body> {
+    let budget = ReaderKind::User.budget(range.end - range.start).await?;
+    stream_from(range, move || BodySource { overlay, ..BodySource::open(blob, ReaderKind::User, budget) }).await
 }
 
 /// Like [`body`], for a ZIP that is made from the files in the replica.
@@ -113,7 +120,7 @@ impl BodySource {
             }
             ReaderKind::Node => (ReadMethod::Uncached(UncachedReader::open(blob)), None),
         };
-        Self { method, _reading: reading, _budget: budget }
+        Self { method, overlay: None, _reading: reading, _budget: budget }
     }
 
     fn read(self: &Arc<Self>, piece: &Range<u64>) -> io::Result<Bytes> {
@@ -124,6 +131,9 @@ impl BodySource {
             ReadMethod::Zip(zip) => zip.read_exact_at(memory.prefix_mut(len), piece.start),
             ReadMethod::Uncached(uncached) => uncached.read(&mut memory, len, piece.start),
         }?;
+        if let Some(overlay) = &self.overlay {
+            overlay.apply(memory.prefix_mut(len), piece.start);
+        }
         Ok(Bytes::from_owner(BodyPiece { memory, len, _source: Arc::clone(self) }))
     }
 }

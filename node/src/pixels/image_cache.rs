@@ -2,7 +2,7 @@
 //!
 //! The key contains the file's hash, so adding or deleting a replica needs no invalidation.
 
-use super::{JPEG_QUALITY, OpenedSlide, region::RegionSpec, worker_pool::BlockingPool};
+use super::{JPEG_QUALITY, OpenedSlide, Square, region::RegionSpec, worker_pool::BlockingPool};
 use bytes::Bytes;
 use microtome_proto::Problem;
 use microtome_slide::{Rgb, SlideError, encode, icc::ToSrgb, iiif::Plan};
@@ -64,6 +64,8 @@ pub(crate) enum ImageSpec {
     Iiif(Plan),
     /// A region.
     Region(RegionSpec),
+    /// A square of a fixed grid.
+    Square(Square),
     /// An associated image.
     Associated { name: String, format: ImageEncoding },
 }
@@ -85,6 +87,7 @@ impl ImageSpec {
             }
             Self::Iiif(plan) => plan.encode(coloured(plan.draw(slide)?)?, JPEG_QUALITY),
             Self::Region(region) => region.render(slide, to_srgb),
+            Self::Square(square) => square.render(slide),
             Self::Associated { name, format } => format.encode(coloured(slide.associated_image(name)?)?),
         }
     }

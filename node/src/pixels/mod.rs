@@ -15,6 +15,7 @@ mod error;
 mod image_cache;
 mod native_tile_buffers;
 mod native_tile_cache;
+mod overlay_cache;
 mod per_thread_slide_cache;
 mod previews;
 mod readability_check;
@@ -23,14 +24,17 @@ mod replica_reader;
 pub(crate) mod request_params;
 mod slide_cache;
 pub(crate) mod slide_info;
+mod square;
 mod uncached_rendering;
 mod worker_pool;
 
 pub(crate) use error::problem;
 pub(crate) use image_cache::{ImageEncoding, ImageSpec};
-pub(crate) use region::RegionSpec;
+pub(crate) use overlay_cache::hidden;
+pub(crate) use region::{RegionFormat, RegionSpec};
 pub(crate) use replica_reader::BlockingReader;
 pub(crate) use slide_cache::OpenedSlide;
+pub(crate) use square::{SQUARE_SIDE, Square, SquareFormat};
 
 use crate::blobs::Blob;
 use bytes::Bytes;
@@ -39,6 +43,7 @@ use image_cache::ImageCache;
 use microtome_proto::Problem;
 use microtome_server::Metrics;
 use microtome_slide::{Selection, SlideError, icc::ToSrgb};
+use overlay_cache::OverlayCache;
 use prometheus_client::metrics::counter::Counter;
 use slide_cache::SlideCache;
 use std::{
@@ -94,6 +99,7 @@ pub(crate) struct PixelEngine {
     slides: SlideCache,
     image_cache: ImageCache,
     colours: TransformCache,
+    overlays: OverlayCache,
     processors: BlockingPool,
     disk: BlockingPool,
     region_budget: Arc<Semaphore>,
@@ -122,6 +128,7 @@ impl PixelEngine {
             slides: SlideCache::new(limits.slides_max),
             image_cache: ImageCache::new(limits.image_cache_bytes_max, counts.rendered.clone()),
             colours: TransformCache::default(),
+            overlays: OverlayCache::default(),
             processors: BlockingPool::new("a processor", workers, workers * WAITING_PER_PROCESSOR_MAX),
             disk: BlockingPool::new("the disk", DISK_READS_MAX, DISK_READS_WAITING_MAX),
             region_budget: uncached_rendering::budget(limits.region_bytes_max),

@@ -8,7 +8,7 @@ use microtome_slide::{Axis, Selection, Slide};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
 /// Percent-encoding set for a path segment.
-const PATH_SEGMENT: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.');
+pub(crate) const PATH_SEGMENT: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.');
 
 /// Returns the metadata of a slide that was opened with `selection`, without its ICC profile.
 pub(crate) fn describe(slide: &Slide, selection: &Selection, id: &MaterialId, name: &str) -> SlideDescription {

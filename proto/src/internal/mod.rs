@@ -16,6 +16,7 @@
 //! | coordinator `GET /internal/v1/materials/{id}` | – | [`Located`] |
 //! | coordinator `POST /internal/v1/materials/{id}/reader` | [`Reader`] | 204, or an error |
 //! | coordinator `POST /internal/v1/accesses` | [`AccessReport`] | 204 |
+//! | coordinator `POST /internal/v1/s3` | [`S3Call`] | see [`S3Operation`] |
 //! | coordinator `POST /internal/v1/shares/resolve` | [`SharedPath`] | [`SharedMaterial`] or null |
 //! | both `GET /internal/v1/health` | – | [`ServerHealth`] |
 //! | node `GET /internal/v1/archives/{name}` | – | [`ArchiveListing`](crate::archive::ArchiveListing) |
@@ -34,6 +35,7 @@ mod archive;
 mod heartbeat;
 mod orders;
 mod registration_and_inventory;
+mod s3;
 mod server_health;
 mod share_links;
 mod upload_reservation;
@@ -48,8 +50,12 @@ pub use orders::{DatabaseFile, InputFolder, Order, Package, ReplicaReport, RunDe
 pub use registration_and_inventory::{
     Inventory, InventoryEntry, InventoryResponse, InventoryTicket, NodeIdentity, Register, Registered,
 };
+pub use s3::{
+    S3Bucket, S3Call, S3Checksums, S3Condition, S3File, S3Listing, S3MultipartUpload, S3Object, S3Operation, S3Part,
+    S3Refusal, S3Upload,
+};
 pub use server_health::ServerHealth;
-pub use share_links::{SHARE_ROUTE, SharedMaterial, SharedPath};
+pub use share_links::{Alias, Representation, SHARE_ROUTE, SharedCase, SharedMaterial, SharedPath, ZarrVersion};
 pub use upload_reservation::{Reserve, SIZE_DEFERRED, UploadContext};
 
 #[doc(hidden)]

@@ -7,34 +7,34 @@ use serde_json::{Value, json};
 use std::{fs, time::Duration};
 
 /// Runs a command as an administrator, unless it has `--token`.
-fn run(cluster: &Cluster, arguments: &[&str]) -> Value {
+pub(super) fn run(cluster: &Cluster, arguments: &[&str]) -> Value {
     let admin = token(SECRET);
     let default: &[&str] = if arguments.contains(&"--token") { &[] } else { &["--token", &admin] };
     cluster.command_json(&[arguments, default].concat())
 }
 
-fn put(cluster: &Cluster, name: &str, bytes: &[u8], arguments: &[&str]) -> String {
+pub(super) fn put(cluster: &Cluster, name: &str, bytes: &[u8], arguments: &[&str]) -> String {
     fs::write(cluster.dir.path().join(name), bytes).unwrap();
     run(cluster, &[&["put", name], arguments].concat())["id"].as_str().unwrap().to_owned()
 }
 
-fn share(cluster: &Cluster, arguments: &[&str]) -> (String, String) {
+pub(super) fn share(cluster: &Cluster, arguments: &[&str]) -> (String, String) {
     let created = run(cluster, &[&["share"], arguments].concat());
     let text = |field: &str| created[field].as_str().unwrap().to_owned();
     (text("id"), text("url"))
 }
 
 /// Sends a request without a token, and follows redirects.
-async fn fetch(url: &str, headers: &[(&str, &str)]) -> Response {
+pub(super) async fn fetch(url: &str, headers: &[(&str, &str)]) -> Response {
     let request = reqwest::Client::new().get(url);
     headers.iter().fold(request, |request, (name, value)| request.header(*name, *value)).send().await.unwrap()
 }
 
-async fn status(url: &str) -> u16 {
+pub(super) async fn status(url: &str) -> u16 {
     fetch(url, &[]).await.status().as_u16()
 }
 
-async fn links(url: &str) -> Vec<String> {
+pub(super) async fn links(url: &str) -> Vec<String> {
     let page = fetch(url, &[]).await.error_for_status().unwrap().text().await.unwrap();
     page.split("href=\"").skip(1).map(|rest| rest.split('"').next().unwrap().to_owned()).collect()
 }

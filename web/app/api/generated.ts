@@ -117,6 +117,7 @@ export type Split = "tiles";
 export type PipelineState = "initializing" | "installing" | "ready" | "error";
 export type RegistrationMode = "closed" | "invitation" | "domain" | "open";
 export type RunState = "waiting" | "initializing" | "running" | "finalizing" | "paused" | "done" | "error" | "canceled";
+export type Redaction = "nothing" | "label" | "identifiers";
 export type SpaceRole = "dropper" | "reader" | "writer" | "manager";
 export type Visibility = "private" | "public" | "anonymous";
 export type SessionId = string;
@@ -139,6 +140,7 @@ export type AlertKind =
   | "clock_skew"
   | "backup_too_old";
 export type AlertState = "pending" | "active" | "ending";
+export type S3Access = "read" | "write";
 export type ShareTarget =
   | {
       space: string;
@@ -148,7 +150,8 @@ export type ShareTarget =
     }
   | {
       material: MaterialId;
-    };
+    }
+  | "all_spaces";
 export type ShareId = string;
 
 export interface AcceptInvitation {
@@ -642,6 +645,10 @@ export interface Space {
   created_at?: Timestamp;
   expires_in_s?: number;
   former_addresses?: string[];
+  hide?: Redaction;
+  hide_from?: {
+    [k: string]: Redaction;
+  };
   idle_expires_in_s?: number;
   materials: number;
   members?: {
@@ -802,6 +809,10 @@ export interface PatchMe {
 export interface PatchSpace {
   expires_in_s?: number | null;
   former_addresses?: string[] | null;
+  hide?: Redaction | null;
+  hide_from?: {
+    [k: string]: Redaction;
+  };
   idle_expires_in_s?: number | null;
   members?: {
     [k: string]: SpaceRole | null;
@@ -968,16 +979,21 @@ export interface PatchHold {
 }
 export interface CreateShare {
   expires_in_s: number;
+  hide?: Redaction;
   label?: string;
+  s3?: S3Access;
   target: ShareTarget;
 }
 export interface CreatedShare {
   created_at: Timestamp;
   created_by: string;
   expires_at: Timestamp;
+  hide: Redaction;
   id: ShareId;
   label?: string;
-  path: string;
+  path?: string;
+  s3?: S3Access;
+  secret_key?: string;
   target: ShareTarget;
   used_at?: Timestamp;
 }
@@ -985,8 +1001,10 @@ export interface Share {
   created_at: Timestamp;
   created_by: string;
   expires_at: Timestamp;
+  hide: Redaction;
   id: ShareId;
   label?: string;
+  s3?: S3Access;
   target: ShareTarget;
   used_at?: Timestamp;
 }

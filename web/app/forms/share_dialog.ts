@@ -1,22 +1,52 @@
-// Creates a share link, with which other programs read the original files.
+// Creates share links and S3 key pairs, with which other programs use files.
 
 import type { Api } from "../api/api.ts";
-import type { CreateShare, CreatedShare, ShareTarget } from "../api/generated.ts";
-import { DAY_S, amount, text } from "./dialog_fields.ts";
+import type { CreateShare, CreatedShare, Redaction, S3Access, ShareTarget } from "../api/generated.ts";
+import { DAY_S, amount, choice, text } from "./dialog_fields.ts";
 import { openForm, showSecret } from "./form_dialog.ts";
 
 export const SHARE_ACTION = "Share the files";
+export const HIDDEN: Record<Redaction, string> = {
+  nothing: "Nothing",
+  label: "Label and macro image",
+  identifiers: "Label, names, barcodes and dates",
+};
+export const S3_ACCESS: Record<S3Access, string> = { read: "Read", write: "Read, write and delete" };
 
-export async function shareFiles(api: Api, target: ShareTarget, name: string): Promise<void> {
+const REVOKING = "You can revoke it under Manage, Shares.";
+
+function create(api: Api, { label, ...body }: CreateShare): Promise<CreatedShare> {
+  return api.post<CreatedShare>("/v1/shares", { ...body, ...(label ? { label } : {}) });
+}
+
+export async function shareFiles(api: Api, target: ShareTarget, name: string, hidden?: Redaction): Promise<void> {
   const created = await openForm({
     title: `Share ${name}`,
-    text: [
-      "The link lets programs such as rclone and Python read the original files without a login, including names and labels.",
-      "You can revoke it under Manage, Shares.",
-    ],
-    fields: { label: text("Purpose", { optional: true }), expires_in_s: amount("Valid for (days)", DAY_S, 7, 3_650) },
+    text: ["The link lets other programs read the files without a login. If it hides anything, it has only the slides.", REVOKING],
+    fields: {
+      label: text("Purpose", { optional: true }),
+      hide: choice("Hide", HIDDEN, hidden),
+      expires_in_s: amount("Valid for (days)", DAY_S, 7, 3_650),
+    },
     action: "Create the link",
-    send: ({ label, expires_in_s }) => api.post<CreatedShare>("/v1/shares", { target, expires_in_s, ...(label ? { label } : {}) } satisfies CreateShare),
+    send: (values) => create(api, { target, ...values }),
   });
-  if (created) await showSecret("Share link", new URL(created.path, api.server || location.origin).href);
+  if (created?.path) await showSecret("Share link", new URL(created.path, api.server || location.origin).href);
+}
+
+export async function createS3Key(api: Api, space: string): Promise<void> {
+  const created = await openForm({
+    title: `S3 key pair for ${space}`,
+    text: ["With it, S3 programs use this space as a bucket, with at most your own rights.", REVOKING],
+    fields: {
+      label: text("Purpose", { optional: true }),
+      s3: choice("Allow", S3_ACCESS),
+      expires_in_s: amount("Valid for (days)", DAY_S, 90, 3_650),
+    },
+    action: "Create the key pair",
+    send: (values) => create(api, { target: { space }, ...values }),
+  });
+  if (!created) return;
+  const endpoint = new URL(api.server || location.origin).origin;
+  await showSecret("S3 key pair", `export AWS_ENDPOINT_URL='${endpoint}' AWS_ACCESS_KEY_ID=${created.id} AWS_SECRET_ACCESS_KEY=${created.secret_key}`);
 }

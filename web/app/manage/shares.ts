@@ -1,15 +1,15 @@
-// The share links that the user may revoke.
+// The share links and S3 key pairs that the user may revoke.
 
 import type { Share, ShareTarget } from "../api/generated.ts";
 import { serverPages } from "../api/paging.ts";
 import { type Child, h } from "../dom.ts";
 import { localTime } from "../format.ts";
 import { confirm } from "../forms/form_dialog.ts";
-import { SHARE_ACTION } from "../forms/share_dialog.ts";
+import { HIDDEN, S3_ACCESS, SHARE_ACTION } from "../forms/share_dialog.ts";
 import { type Context, itemLink, tableSection } from "./layout.ts";
 
 export function sharesPart({ api }: Context): Child[] {
-  const revoke = ({ id, label = id }: Share) => confirm(`Revoke ${label}?`, "The link stops working.", "Revoke", () => api.delete(`/v1/shares/${id}`));
+  const revoke = ({ id, label = id }: Share) => confirm(`Revoke ${label}?`, "It stops working at once.", "Revoke", () => api.delete(`/v1/shares/${id}`));
   return [
     tableSection<Share>({
       label: "Shares",
@@ -18,6 +18,8 @@ export function sharesPart({ api }: Context): Child[] {
       columns: [
         ["Purpose", ({ label, id }) => label ?? id],
         ["Files of", ({ target }) => targetLink(target)],
+        ["Kind", ({ s3 }) => (s3 ? `S3: ${S3_ACCESS[s3].toLowerCase()}` : "Link")],
+        ["Hides", ({ hide }) => HIDDEN[hide]],
         ["Created by", (share) => share.created_by],
         ["Expires", (share) => localTime(share.expires_at)],
         ["Last used", (share) => (share.used_at ? localTime(share.used_at) : "Never")],
@@ -28,7 +30,8 @@ export function sharesPart({ api }: Context): Child[] {
   ];
 }
 
-function targetLink(target: ShareTarget): HTMLElement {
+function targetLink(target: ShareTarget): Child {
+  if (target === "all_spaces") return "All spaces";
   if ("space" in target) return itemLink("spaces", target.space, target.space);
   return "case" in target ? h("a", { href: `/cases/${target.case}` }, target.case) : h("a", { href: `/view/${target.material}` }, target.material);
 }

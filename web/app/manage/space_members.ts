@@ -4,6 +4,7 @@ import type { PatchSpace, Space, SpaceRole, Team } from "../api/generated.ts";
 import { fetchAll, localPages } from "../api/paging.ts";
 import { confirm, openForm, showMessage } from "../forms/form_dialog.ts";
 import { type Input, choice, fixed } from "../forms/dialog_fields.ts";
+import { HIDDEN } from "../forms/share_dialog.ts";
 import { type Context, tableSection } from "./layout.ts";
 import { namesOf, personInput, userId } from "./user_and_team_lookup.ts";
 
@@ -27,14 +28,24 @@ export function membersSection(context: Context, space: Space): HTMLElement {
     const [kind = "", id = ""] = key.split(":");
     return { kind, id, name: id, role };
   });
+  const path = `/v1/spaces/${encodeURIComponent(space.name)}`;
   const save = (kind: string, id: string, role: SpaceRole | null) =>
-    api.patch(`/v1/spaces/${encodeURIComponent(space.name)}`, { members: { [`${kind}:${id}`]: role } } satisfies PatchSpace);
+    api.patch(path, { members: { [`${kind}:${id}`]: role } } satisfies PatchSpace);
   const setRole = (title: string, kind: string, member: Input<string>, current?: SpaceRole) =>
     openForm({
       title,
       fields: { member, role: choice("Role", ROLES, current) },
       action: "Save",
       send: async ({ member, role }) => save(kind, kind === "user" ? await userId(context, member) : member, role),
+    });
+  const hiddenFrom = ({ kind, id }: Member) => space.hide_from?.[`${kind}:${id}`] ?? "nothing";
+  const setHidden = (member: Member) =>
+    openForm({
+      title: `Hide from ${member.name}`,
+      text: ["They can then read the slides only through a link that hides this much."],
+      fields: { hide: choice("Hide", HIDDEN, hiddenFrom(member)) },
+      action: "Save",
+      send: ({ hide }) => api.patch(path, { hide_from: { [`${member.kind}:${member.id}`]: hide } } satisfies PatchSpace),
     });
   const addTeam = async (): Promise<unknown> => {
     const teams = await fetchAll<Team>(api, "/v1/teams");
@@ -54,10 +65,12 @@ export function membersSection(context: Context, space: Space): HTMLElement {
         ["Name", ({ name }) => name],
         ["Kind", ({ kind }) => (kind === "team" ? "Team" : "User")],
         ["Role", ({ role }) => ROLES[role]],
+        ["Hidden from them", (member) => HIDDEN[member.role === "manager" ? "nothing" : hiddenFrom(member)]],
       ],
       empty: "No members.",
       actions: ({ kind, id, name, role }) => [
         ["Change role", () => setRole(`Role of ${name}`, kind, fixed(id), role)],
+        role !== "manager" && ["Hide", () => setHidden({ kind, id, name, role })],
         ["Remove", () => confirm(`Remove ${name}?`, `Their files stay in ${space.name}.`, "Remove", () => save(kind, id, null))],
       ],
       onChange: context.reload,

@@ -9,7 +9,7 @@ import type { Child } from "../dom.ts";
 import { bytes, count, duration } from "../format.ts";
 import { confirm, openForm } from "../forms/form_dialog.ts";
 import { DAY_S, choice, fixed, limit, text } from "../forms/dialog_fields.ts";
-import { SHARE_ACTION, shareFiles } from "../forms/share_dialog.ts";
+import { HIDDEN, SHARE_ACTION, createS3Key, shareFiles } from "../forms/share_dialog.ts";
 import type { Actions } from "../tables/action.ts";
 import type { TableOptions } from "../tables/table.ts";
 import { type Context, itemLink, itemPath, properties, section, tableSection } from "./layout.ts";
@@ -50,15 +50,19 @@ export async function spaceDetails(context: Context, name: string): Promise<Chil
   const remove = () => api.delete(apiPath(name)).then(() => navigate("/manage/spaces"));
   // The server lists the members only for those who may change them.
   const manages = me.administrator || space.members !== undefined;
+  // Those from whom the space hides something read it only through links.
+  const needsLink = space.hide !== undefined && (await api.get(`${apiPath(name)}/files?limit=1`).then(() => false, () => true));
   const actions: Actions = [
-    ["Open the files", () => navigate(folderPath(name))],
-    manages && [SHARE_ACTION, () => shareFiles(api, { space: name }, name)],
+    !needsLink && ["Open the files", () => navigate(folderPath(name))],
+    (manages || needsLink) && [SHARE_ACTION, () => shareFiles(api, { space: name }, name, space.hide)],
+    ["S3 key pair", () => createS3Key(api, name)],
     me.administrator && ["Edit", () => editSpace(context, space)],
     me.administrator && ["Delete", () => confirm(`Delete ${name}?`, "Only an empty space can be deleted.", "Delete", remove)],
   ];
   const ifSet = (value: number | undefined, format: (value: number) => string) => (value === undefined ? undefined : format(value));
   const facts = properties({
     "Who can read": READERS[space.visibility],
+    "Hidden from readers and in links": space.hide && HIDDEN[space.hide],
     Files: count(space.materials),
     Used: usage(space),
     "Quota per person": ifSet(space.quota_bytes_per_owner, bytes),
@@ -75,6 +79,7 @@ async function editSpace({ api, navigate }: Context, space?: Space): Promise<voi
     fields: {
       name: space ? fixed(space.name) : text("Name"),
       visibility: choice("Who can read", READERS, space?.visibility),
+      hide: choice("Hide from readers and in links", HIDDEN, space?.hide),
       quota_bytes: limit("Quota (GB)", GB, space?.quota_bytes),
       quota_bytes_per_owner: limit("Quota per person (GB)", GB, space?.quota_bytes_per_owner),
       expires_in_s: limit("Delete new files after (days)", DAY_S, space?.expires_in_s),

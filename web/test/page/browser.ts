@@ -12,13 +12,16 @@ const SYSTEM = ["/usr/bin/chromium", "/usr/bin/chromium-browser", "/usr/bin/goog
 // The package's default arguments target other machines and disable the same-origin policy, which these tests rely on.
 // Software WebGL is slow, so the canvas drawer is used.
 const ARGUMENTS = ["--no-sandbox", "--disable-webgl", "--disable-gpu", "--in-process-gpu", "--font-render-hinting=none"];
+const WITH_WEBGL = ["--no-sandbox", "--use-gl=angle", "--use-angle=swiftshader", "--enable-unsafe-swiftshader", "--in-process-gpu"];
 
-export async function launchBrowser(): Promise<Browser> {
+/** `hasWebGl` is for other programs' viewers, which cannot do without it. */
+export async function launchBrowser(hasWebGl = false): Promise<Browser> {
+  const args = hasWebGl ? WITH_WEBGL : ARGUMENTS;
   const reasons: string[] = [];
   for (const find of [fromEnvironment, unpacked, installed]) {
     try {
       const executablePath = await find();
-      if (executablePath) return await chromium.launch({ executablePath, args: ARGUMENTS, timeout: 120_000 });
+      if (executablePath) return await chromium.launch({ executablePath, args, timeout: 120_000 });
     } catch (error) {
       reasons.push(String(error).split("\n").slice(0, 3).join(" "));
     }

@@ -25,10 +25,10 @@ after(async () => {
   await cluster?.stop();
 });
 
-async function share(purpose: string): Promise<string> {
-  await press(page, "Share the files");
-  await submit(page, { "Purpose (optional)": purpose });
-  return page.locator("dialog input[readonly]").inputValue();
+async function share(purpose: string, from = page): Promise<string> {
+  await press(from, "Share the files");
+  await submit(from, { "Purpose (optional)": purpose });
+  return from.locator("dialog input[readonly]").inputValue();
 }
 
 test("a slide, a case and a space are shared, and a link is revoked", async () => {
@@ -59,8 +59,28 @@ test("a slide, a case and a space are shared, and a link is revoked", async () =
   assert.deepEqual(scriptErrors, []);
 });
 
+test("a space hides identifiers from a reader, who gets a link and an S3 key pair", async () => {
+  const bob = await cluster.call<{ id: string }>("POST", "/v1/users", { name: "bob", password: PASSWORD });
+  await cluster.call("PUT", "/v1/spaces/teaching", { members: { [`user:${bob.id}`]: "reader" } });
+  await cluster.put("Doe.tif", smallSlide(), "--space", "teaching");
+  await page.goto(`${cluster.server}/manage/spaces/teaching`);
+  await press(page, "Hide: bob");
+  await page.getByRole("dialog").getByLabel("Hide").selectOption("identifiers");
+  await submit(page, {});
+  await page.getByRole("cell", { name: "Label, names, barcodes and dates" }).waitFor();
+  await screenshot(page, "62-hidden-from-a-reader");
+
+  const reader = await visit(browser, `${cluster.server}/manage/spaces/teaching`, "bob");
+  assert.match(await (await fetch(await share("Course", reader))).text(), /"slide-\w{16}\.tif"/);
+  await reader.reload();
+  await press(reader, "S3 key pair");
+  await submit(reader, {});
+  assert.match(await reader.locator("dialog input[readonly]").inputValue(), /AWS_SECRET_ACCESS_KEY=\w{40}$/);
+  assert.equal(await reader.getByRole("button", { name: "Open the files" }).count(), 0);
+});
+
 test("only those who may change a slide see the button", async () => {
-  await cluster.call("POST", "/v1/users", { name: "ada", password: PASSWORD });
+  const { id } = await cluster.call<{ id: string }>("POST", "/v1/users", { name: "ada", password: PASSWORD });
   await cluster.call("PUT", "/v1/spaces/open", { visibility: "public" });
   const slide = await cluster.put("open.tif", smallSlide(), "--space", "open");
   const ada = await visit(browser, `${cluster.server}/view/${slide}`, "ada");
@@ -72,7 +92,7 @@ test("only those who may change a slide see the button", async () => {
   };
   await openPanel();
   assert.equal(await ada.getByRole("button", { name: "Share the files" }).count(), 0);
-  await cluster.call("PATCH", "/v1/spaces/open", { members: { "user:u-2": "manager" } });
+  await cluster.call("PATCH", "/v1/spaces/open", { members: { [`user:${id}`]: "manager" } });
   await ada.reload();
   await openPanel();
   await ada.getByRole("button", { name: "Share the files" }).waitFor();

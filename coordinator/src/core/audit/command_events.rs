@@ -18,7 +18,7 @@ use crate::core::{
     shares::commands::ShareCommand,
     spaces::commands::SpaceCommand,
 };
-use microtome_proto::{MaterialId, hold::PatchHold, node::Scheduling};
+use microtome_proto::{MaterialId, hold::PatchHold, node::Scheduling, share::S3Access};
 
 /// Describes a command. Returns `None` for rejected, insignificant and internal commands.
 pub fn describe(command: &Command, outcome: &Outcome) -> Option<AuditEvent> {
@@ -57,7 +57,14 @@ pub fn describe(command: &Command, outcome: &Outcome) -> Option<AuditEvent> {
             AuditEvent::new("recover_materials", archive).with(list(manifests.iter().map(|found| &found.material)))
         }
         Command::Share(ShareCommand::Create { share, record }) => {
-            AuditEvent::new("create_share", share).with(format!("{} until {}", record.target, record.expires_at))
+            let hide = if record.hide.is_nothing() { String::new() } else { format!(", hiding the {}", record.hide) };
+            let kind = match record.s3 {
+                None => "",
+                Some(S3Access::Read) => ", S3 key pair",
+                Some(S3Access::Write) => ", S3 key pair that may write",
+            };
+            AuditEvent::new("create_share", share)
+                .with(format!("{} until {}{kind}{hide}", record.target, record.expires_at))
         }
         Command::Share(ShareCommand::Revoke { share }) => AuditEvent::new("revoke_share", share),
         Command::CancelRun { run } => AuditEvent::new("cancel_run", run),

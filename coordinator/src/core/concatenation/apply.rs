@@ -19,7 +19,7 @@ use crate::core::{
 };
 use microtome_proto::{
     Code, Generation, MaterialId, Timestamp,
-    limits::{CONCAT_PARTS_MAX, MATERIAL_SIZE_MAX},
+    limits::{MATERIAL_SIZE_MAX, S3_PARTS_MAX},
     material::ReplicaState,
 };
 use std::collections::BTreeSet;
@@ -37,8 +37,8 @@ pub(crate) fn concatenate(txn: &mut StateTransaction<'_>, at: Timestamp, params:
     check_name(&params.spec.name)?;
     check_population(params.spec.population)?;
     let distinct: BTreeSet<_> = params.parts.iter().collect();
-    if params.parts.is_empty() || params.parts.len() > CONCAT_PARTS_MAX || distinct.len() != params.parts.len() {
-        return reject(Code::BadRequest, format!("a concatenation needs 1 to {CONCAT_PARTS_MAX} distinct parts"));
+    if params.parts.is_empty() || params.parts.len() > S3_PARTS_MAX || distinct.len() != params.parts.len() {
+        return reject(Code::BadRequest, format!("a concatenation needs 1 to {S3_PARTS_MAX} distinct parts"));
     }
     let mut parts = Vec::with_capacity(params.parts.len());
     for id in &params.parts {

@@ -11,7 +11,7 @@ use crate::core::{
 use microtome_proto::{
     MaterialId, NodeId, PipelineId, Timestamp,
     hold::Hold,
-    internal::UploadContext,
+    internal::{S3Checksums, UploadContext},
     limits::MATERIAL_SIZE_MAX,
     material::{CheckResult, Content, Origin, ReplicaState, StorageOptions},
     recovery::MaterialDescription,
@@ -106,6 +106,9 @@ pub struct MaterialRecord {
     /// Set once a node has inspected the file.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub content: Option<Content>,
+    /// Set if it was uploaded by S3 in one request.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub s3_checksums: Option<Box<S3Checksums>>,
     /// When it is deleted, if it is in the trash.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub trashed_until: Option<Timestamp>,
@@ -140,6 +143,7 @@ impl MaterialRecord {
             archive: None,
             hold: Hold::default(),
             content: None,
+            s3_checksums: None,
             trashed_until: None,
             check: None,
             request: None,

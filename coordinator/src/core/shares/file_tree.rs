@@ -1,13 +1,14 @@
-//! The files and folders behind a share link.
+//! The files and folders of a share.
 //!
 //! Files of a space appear under their keys. All other materials are in the top folder under their names. A slide of
-//! several files is a folder, whose contents only nodes know.
+//! several files is a folder, whose contents only nodes know. A share that hides something has only slides, and one that
+//! hides identifiers has all of them in the top folder under aliases.
 
-use super::views::ValidShare;
+use super::{pseudonyms, views::ValidShare};
 use crate::core::{
     accounts::records::MaterialsByCase,
     listing::pagination::PresentError,
-    materials::records::{MaterialRecord, Materials},
+    materials::records::{MaterialRecord, Materials, MaterialsByAge},
     spaces::records::{FilesByKey, MaterialsBySpace},
     state::{
         key_encoding,
@@ -16,22 +17,26 @@ use crate::core::{
     view_context::ClusterSnapshot,
 };
 use microtome_proto::{
-    MaterialId, limits::SHARED_BY_NAME_MAX, media_type::is_slide_archive, share::ShareTarget, space::FilesQuery,
+    MaterialId, internal::SharedPath, limits::SHARED_BY_NAME_MAX, material::Content, media_type::is_slide_archive,
+    redaction::Redaction, share::ShareTarget, space::FilesQuery,
 };
 use std::collections::BTreeMap;
 
-type Found = (MaterialId, MaterialRecord);
+pub(crate) type Found = (MaterialId, MaterialRecord);
 
 impl ValidShare {
-    /// Returns the material at `path`, and the rest of the path if the material is a slide of several files.
+    /// Returns the material that a link names, and the rest of the path if the material is a slide of several files.
     pub(crate) fn resolve(
         &self,
         view: &dyn StateReader,
-        path: &str,
+        SharedPath { path, alias, .. }: &SharedPath,
     ) -> Result<Option<(Found, Option<String>)>, StateError> {
+        if let Some(alias) = alias {
+            return Ok(self.by_alias(view, *alias)?.map(|found| (found, None)));
+        }
         for end in path.match_indices('/').map(|(at, _)| at).chain([path.len()]) {
             match self.material_at(view, &path[..end])? {
-                Some(found) if is_slide_archive(&found.1.spec.media_type) => {
+                Some(found) if self.is_folder(&found.1) => {
                     return Ok(Some((found, Some(path.get(end + 1..).unwrap_or_default().to_owned()))));
                 }
                 Some(found) if end == path.len() => return Ok(Some((found, None))),
@@ -41,23 +46,43 @@ impl ValidShare {
         Ok(None)
     }
 
-    fn material_at(&self, view: &dyn StateReader, path: &str) -> Result<Option<Found>, StateError> {
+    pub(crate) fn material_at(&self, view: &dyn StateReader, path: &str) -> Result<Option<Found>, StateError> {
+        if self.hide == Redaction::Identifiers {
+            let found = pseudonyms::alias_in(path).map_or(Ok(None), |alias| self.by_alias(view, alias))?;
+            return Ok(found.filter(|(_, record)| self.record.alias_name(record) == path));
+        }
         let ShareTarget::Space(space) = &self.record.target else {
             return Ok(if path.contains('/') { None } else { self.by_name(view)?.remove(path) });
         };
         if let Some(id) = view.get_record::<FilesByKey>(&(space.clone(), path.to_owned()))? {
-            return self.readable(view, id);
+            return self.shared(view, id);
         }
         // The id in the name spares a scan of the space.
         let Some(id) = path.rsplit('.').take(2).find_map(|part| part.parse().ok()) else { return Ok(None) };
-        Ok(self.readable(view, id)?.filter(|found| {
-            found.1.spec.terms.space.as_ref() == Some(space) && has_no_key(&found.1) && name_with_id(found) == path
-        }))
+        Ok(self.shared(view, id)?.filter(|found| found.1.spec.terms.key.is_none() && name_with_id(found) == path))
+    }
+
+    fn by_alias(&self, view: &dyn StateReader, alias: u64) -> Result<Option<Found>, StateError> {
+        view.get_record::<MaterialsByAge>(&self.record.sequence_of(alias))?.map_or(Ok(None), |id| self.shared(view, id))
+    }
+
+    /// Returns the slides, the newest first, or only the one with this alias.
+    pub(crate) fn slides(&self, view: &dyn StateReader, alias: Option<u64>) -> Result<Vec<Found>, StateError> {
+        let found = alias.map_or_else(|| self.newest(view), |alias| self.by_alias(view, alias).map(Vec::from_iter))?;
+        Ok(found.into_iter().filter(|(_, record)| is_slide(record)).collect())
     }
 
     /// Returns the entries of the top folder that are not keys.
     pub(crate) fn named_entries(&self, view: &dyn StateReader) -> Result<Vec<String>, StateError> {
-        Ok(self.by_name(view)?.iter().map(|(name, (_, record))| entry(name, record)).collect())
+        Ok(self.by_name(view)?.iter().map(|(name, (_, record))| self.entry(name, record)).collect())
+    }
+
+    /// Returns the space whose keys are paths of this share.
+    pub(crate) fn keyed_space(&self) -> Option<&str> {
+        match &self.record.target {
+            ShareTarget::Space(space) if self.hide != Redaction::Identifiers => Some(space),
+            _ => None,
+        }
     }
 
     /// Returns a page of the entries that keys give a folder, and the cursor of the next page.
@@ -67,19 +92,38 @@ impl ValidShare {
         folder: &str,
         (limit, cursor): (u32, Option<String>),
     ) -> Result<(Vec<String>, Option<String>), PresentError> {
-        let ShareTarget::Space(space) = &self.record.target else { return Ok((Vec::new(), None)) };
+        let Some(space) = self.keyed_space() else { return Ok((Vec::new(), None)) };
         let query = FilesQuery { prefix: Some(folder.into()), delimiter: Some("/".into()), limit: Some(limit), cursor };
         let page = snapshot.files(space, &query)?;
         let mut entries: Vec<_> = page.prefixes.iter().map(|prefix| prefix[folder.len()..].to_owned()).collect();
         for file in page.items {
-            let found = self.readable(snapshot.view, file.material)?;
-            entries.extend(found.map(|(_, record)| entry(&file.key[folder.len()..], &record)));
+            let found = self.shared(snapshot.view, file.material)?;
+            entries.extend(found.map(|(_, record)| self.entry(&file.key[folder.len()..], &record)));
         }
         Ok((entries, page.next_cursor))
     }
 
-    fn by_name(&self, view: &dyn StateReader) -> Result<BTreeMap<String, Found>, StateError> {
-        let newest: Result<Vec<_>, _> = match &self.record.target {
+    /// Returns the materials in the top folder whose names are not keys.
+    pub(crate) fn by_name(&self, view: &dyn StateReader) -> Result<BTreeMap<String, Found>, StateError> {
+        let mut named = BTreeMap::new();
+        // Of several with the same name, the oldest keeps it.
+        for found in self.newest(view)?.into_iter().rev() {
+            let plain = file_name(&found.1);
+            let name = match &self.record.target {
+                _ if self.hide == Redaction::Identifiers => self.record.alias_name(&found.1),
+                ShareTarget::Space(_) if found.1.spec.terms.key.is_some() => continue,
+                ShareTarget::Space(_) => name_with_id(&found),
+                _ if named.contains_key(&plain) => name_with_id(&found),
+                _ => plain,
+            };
+            named.insert(name, found);
+        }
+        Ok(named)
+    }
+
+    fn newest(&self, view: &dyn StateReader) -> Result<Vec<Found>, StateError> {
+        let ids: Result<Vec<_>, _> = match &self.record.target {
+            ShareTarget::AllSpaces => Ok(Vec::new()),
             ShareTarget::Material(id) => Ok(vec![id.clone()]),
             ShareTarget::Case(case) => {
                 let prefix = key_encoding::numbered(case.as_str());
@@ -90,40 +134,51 @@ impl ValidShare {
                 view.scan_records::<MaterialsBySpace>(&prefix, None).take(SHARED_BY_NAME_MAX).map(id_of).collect()
             }
         };
-        let mut named = BTreeMap::new();
-        // Of several with the same name, the oldest keeps it.
-        for id in newest?.into_iter().rev() {
-            let Some(found) = self.readable(view, id)? else { continue };
-            let plain = file_name(&found.1);
-            let name = match &self.record.target {
-                ShareTarget::Space(_) if has_no_key(&found.1) => name_with_id(&found),
-                ShareTarget::Space(_) => continue,
-                ShareTarget::Case(_) if !found.1.is_complete_upload() => continue,
-                _ if named.contains_key(&plain) => name_with_id(&found),
-                _ => plain,
-            };
-            named.insert(name, found);
-        }
-        Ok(named)
+        ids?.into_iter().filter_map(|id| self.shared(view, id).transpose()).collect()
     }
 
-    fn readable(&self, view: &dyn StateReader, id: MaterialId) -> Result<Option<Found>, StateError> {
+    /// Returns a material if it belongs to the share. Every way to a share's material goes through this check.
+    pub(crate) fn shared(&self, view: &dyn StateReader, id: MaterialId) -> Result<Option<Found>, StateError> {
         let Some(record) = view.get_record::<Materials>(&id)? else { return Ok(None) };
+        let terms = &record.spec.terms;
+        let is_in_target = match (&self.record.target, &terms.key) {
+            (ShareTarget::AllSpaces, _) => false,
+            (ShareTarget::Material(shared), _) => *shared == id,
+            (ShareTarget::Case(case), _) => terms.case.as_ref() == Some(case) && record.is_complete_upload(),
+            (ShareTarget::Space(space), None) => terms.space.as_ref() == Some(space) && record.is_complete_upload(),
+            (ShareTarget::Space(space), Some(key)) => {
+                view.get_record::<FilesByKey>(&(space.clone(), key.clone()))?.as_ref() == Some(&id)
+            }
+        };
         let is_present = record.blake3.is_some() && !record.is_deleted() && record.trashed_until.is_none();
-        Ok((is_present && self.creator.rights_on(view, &id, &record)?.read).then_some((id, record)))
+        if !is_in_target || !is_present || !(self.hide.is_nothing() || is_slide(&record)) {
+            return Ok(None);
+        }
+        // The right to the share covers the files of a space, except those that a case governs.
+        let is_covered = matches!(self.record.target, ShareTarget::Space(_)) && terms.case.is_none();
+        Ok((is_covered || self.creator.rights_on(view, &id, &record)?.read).then_some((id, record)))
+    }
+
+    /// The names inside an archive may be identifiers, and its files cannot be redacted.
+    fn is_folder(&self, record: &MaterialRecord) -> bool {
+        is_slide_archive(&record.spec.media_type) && self.hide.is_nothing()
+    }
+
+    fn entry(&self, name: &str, record: &MaterialRecord) -> String {
+        format!("{name}{}", if self.is_folder(record) { "/" } else { "" })
+    }
+}
+
+/// Goes by the name for uploads that no node has inspected, such as those of version 0.6.0.
+fn is_slide(record: &MaterialRecord) -> bool {
+    match &record.content {
+        Some(content) => matches!(content, Content::Slide { .. }),
+        None => record.origin.is_none() && pseudonyms::slide_extension(record).is_some(),
     }
 }
 
 fn id_of<Key>(entry: Result<(Key, MaterialId), StateError>) -> Result<MaterialId, StateError> {
     entry.map(|(_, id)| id)
-}
-
-fn has_no_key(record: &MaterialRecord) -> bool {
-    record.spec.terms.key.is_none() && record.is_complete_upload()
-}
-
-fn entry(name: &str, record: &MaterialRecord) -> String {
-    format!("{name}{}", if is_slide_archive(&record.spec.media_type) { "/" } else { "" })
 }
 
 fn file_name(record: &MaterialRecord) -> String {

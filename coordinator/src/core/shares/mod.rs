@@ -3,5 +3,6 @@
 pub(crate) mod apply;
 pub mod commands;
 pub(crate) mod file_tree;
+mod pseudonyms;
 pub mod records;
 pub(crate) mod views;

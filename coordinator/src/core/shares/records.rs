@@ -1,13 +1,23 @@
 //! The table of shares.
 
 use crate::core::state::tables::table;
-use microtome_proto::{ShareId, Timestamp, UserId, material::Owner, share::ShareTarget};
+use microtome_proto::{
+    ShareId, Timestamp, UserId,
+    account::Confidential,
+    material::Owner,
+    redaction::Redaction,
+    share::{S3Access, ShareTarget},
+};
 use serde::{Deserialize, Serialize};
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ShareRecord {
-    /// BLAKE3 of the token, in hexadecimal.
+    /// BLAKE3 of a link's token, in hexadecimal. Empty for an S3 key pair.
     pub token_hash: String,
+    /// Random. Aliases, ETags and the S3 secret key are derived from it.
+    pub seed: Confidential,
+    pub hide: Redaction,
+    pub s3: Option<S3Access>,
     pub target: ShareTarget,
     pub label: Option<String>,
     /// Whose rights the link uses. `None` for an administrator.

@@ -1,8 +1,8 @@
-//! Permissions for shares, validity of their links, and their API representation.
+//! Permissions for shares, their validity and policy, and their API representation.
 
 use super::records::{ShareRecord, Shares};
 use crate::core::{
-    access::{Principal, subject_name},
+    access::{self, Principal, SpaceRights, subject_name},
     accounts::records::Users,
     materials::records::Materials,
     state::reader::{StateError, StateReader, TableReader as _},
@@ -10,7 +10,8 @@ use crate::core::{
 use microtome_proto::{
     ShareId, Timestamp,
     account::TeamRole,
-    share::{Share, ShareTarget},
+    redaction::Redaction,
+    share::{S3Access, Share, ShareTarget},
 };
 use std::cmp::Reverse;
 
@@ -21,6 +22,7 @@ pub(crate) fn may_share(
     target: &ShareTarget,
 ) -> Result<bool, StateError> {
     Ok(match target {
+        ShareTarget::AllSpaces => false,
         ShareTarget::Space(name) => principal.rights_in(view, name)?.manage,
         ShareTarget::Case(id) => principal
             .role_in_case(view, id)?
@@ -34,23 +36,57 @@ pub(crate) fn may_share(
     })
 }
 
-/// A share whose link works.
+/// Returns the policy in force, or `None` if the share's creator lacks the right to it.
+///
+/// Those from whom a space hides something read it through links, so they may create them. An S3 key pair is a personal
+/// credential, which every reader may have.
+pub(crate) fn policy(
+    view: &dyn StateReader,
+    creator: &Principal,
+    record: &ShareRecord,
+) -> Result<Option<Redaction>, StateError> {
+    let of_space = |name: &str| access::space(view, name).map(|space| space.settings.hide);
+    let required = match &record.target {
+        ShareTarget::AllSpaces => Some(Redaction::Nothing),
+        ShareTarget::Space(name) => match (creator.rights_in(view, name)?, record.s3) {
+            (SpaceRights { read: true, .. }, Some(S3Access::Write)) => Some(Redaction::Nothing),
+            (SpaceRights { read: true, .. }, Some(S3Access::Read)) | (SpaceRights { manage: true, .. }, _) => {
+                Some(of_space(name)?)
+            }
+            (SpaceRights { redacted: Some(hide), .. }, _) => Some(hide.max(of_space(name)?)),
+            _ => None,
+        },
+        target if !may_share(view, (creator, &record.created_by), target)? => None,
+        ShareTarget::Case(_) => Some(Redaction::Nothing),
+        ShareTarget::Material(id) => match view.get_record::<Materials>(id)?.and_then(|found| found.spec.terms.space) {
+            Some(name) => Some(of_space(&name)?.max(creator.rights_in(view, &name)?.redacted.unwrap_or_default())),
+            None => Some(Redaction::Nothing),
+        },
+    };
+    Ok(required.map(|required| required.max(record.hide)))
+}
+
+/// A share that works.
 #[derive(Debug, Clone)]
 pub(crate) struct ValidShare {
     pub(crate) id: ShareId,
     pub(crate) record: ShareRecord,
     pub(crate) creator: Principal,
+    /// The policy in force.
+    pub(crate) hide: Redaction,
 }
 
 impl ValidShare {
+    /// Finds a link by the hash of its token, or an S3 key pair without one.
     pub(crate) fn find(
         view: &dyn StateReader,
         id: &ShareId,
-        token_hash: &str,
+        token_hash: Option<&str>,
         at: Timestamp,
     ) -> Result<Option<Self>, StateError> {
-        let record = view.get_record::<Shares>(id)?;
-        let Some(record) = record.filter(|record| record.token_hash == token_hash && at < record.expires_at) else {
+        let is_named = |record: &ShareRecord| record.s3.is_none().then_some(&*record.token_hash) == token_hash;
+        let Some(record) = view.get_record::<Shares>(id)?.filter(|record| is_named(record) && at < record.expires_at)
+        else {
             return Ok(None);
         };
         if let Some(account) = &record.account
@@ -59,8 +95,17 @@ impl ValidShare {
             return Ok(None);
         }
         let creator = Principal::of_owner(view, record.owner.as_ref())?;
-        let is_allowed = may_share(view, (&creator, &record.created_by), &record.target)?;
-        Ok(is_allowed.then(|| Self { id: id.clone(), record, creator }))
+        Ok(policy(view, &creator, &record)?.map(|hide| Self { id: id.clone(), record, creator, hide }))
+    }
+
+    /// Narrows an S3 key pair to one space, if it covers that.
+    pub(crate) fn in_space(&self, view: &dyn StateReader, name: &str) -> Result<Option<Self>, StateError> {
+        let target = ShareTarget::Space(name.to_owned());
+        if self.record.target != target && self.record.target != ShareTarget::AllSpaces {
+            return Ok(None);
+        }
+        let record = ShareRecord { target, ..self.record.clone() };
+        Ok(policy(view, &self.creator, &record)?.map(|hide| Self { record, hide, ..self.clone() }))
     }
 }
 
@@ -93,6 +138,17 @@ pub(crate) fn list(
 }
 
 pub(crate) fn present(view: &dyn StateReader, id: ShareId, record: ShareRecord) -> Result<Share, StateError> {
-    let ShareRecord { target, label, created_by, created_at, expires_at, used_at, .. } = record;
-    Ok(Share { id, target, label, created_by: subject_name(view, &created_by)?, created_at, expires_at, used_at })
+    let hide = policy(view, &Principal::of_owner(view, record.owner.as_ref())?, &record)?.unwrap_or(record.hide);
+    let ShareRecord { target, label, s3, created_by, created_at, expires_at, used_at, .. } = record;
+    Ok(Share {
+        id,
+        target,
+        label,
+        hide,
+        s3,
+        created_by: subject_name(view, &created_by)?,
+        created_at,
+        expires_at,
+        used_at,
+    })
 }

@@ -37,8 +37,9 @@ fn configure(
     let created_at = existing.as_ref().and_then(|space| space.created_at).or(Some(at));
     let before = existing.clone().filter(|_| !replace).unwrap_or_else(|| access::default_space(name));
     let after = patch.applied_to(before.settings);
-    if after.members.len() > SPACE_MEMBERS_MAX {
-        let detail = format!("{} members exceed the limit of {SPACE_MEMBERS_MAX} per space", after.members.len());
+    let members = after.members.len().max(after.hide_from.len());
+    if members > SPACE_MEMBERS_MAX {
+        let detail = format!("{members} members exceed the limit of {SPACE_MEMBERS_MAX} per space");
         return reject(Code::BadRequest, detail);
     }
     for address in &after.former_addresses {

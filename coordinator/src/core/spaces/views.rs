@@ -40,6 +40,8 @@ impl ClusterSnapshot<'_> {
         let mut description = record.settings;
         if !rights.manage {
             description.members.clear();
+            description.hide_from.clear();
+            description.hide = description.hide.max(rights.redacted.unwrap_or_default());
         }
         let (created_at, materials, bytes) = (record.created_at, totals.replicas, totals.bytes);
         Ok(Some(Space { name: key, description, created_at, materials, bytes }))

@@ -40,7 +40,15 @@ impl App {
         params: &CreateMaterial,
         headers: &HeaderMap,
     ) -> Result<StorageOptions, Problem> {
-        let principal = self.principal(caller)?;
+        self.storage_options_for(&self.principal(caller)?, params, condition(headers)?)
+    }
+
+    pub(crate) fn storage_options_for(
+        &self,
+        principal: &Principal,
+        params: &CreateMaterial,
+        condition: Option<Condition>,
+    ) -> Result<StorageOptions, Problem> {
         lifetime("expires_in_s", params.expires_in_s)?;
         lifetime("idle_expires_in_s", params.idle_expires_in_s)?;
         check_metadata(&params.metadata)?;
@@ -49,11 +57,11 @@ impl App {
         }
         let space = match &params.case {
             Some(_) => None,
-            None => space(&principal, params),
+            None => space(principal, params),
         };
         let ((expires_in_s, idle_s), is_write_only) = match (&params.case, &space) {
-            (Some(_), _) => (self.require_case_member(&principal, params)?, false),
-            (None, Some(space)) => self.require_write_in(&principal, space)?,
+            (Some(_), _) => (self.require_case_member(principal, params)?, false),
+            (None, Some(space)) => self.require_write_in(principal, space)?,
             (None, None) => ((None, None), false),
         };
         if let Some(key) = &params.key {
@@ -62,7 +70,7 @@ impl App {
                 return Err(bad_request("'key' requires a space"));
             }
         }
-        let condition = match (&params.key, condition(headers)?) {
+        let condition = match (&params.key, condition) {
             (Some(_), condition) => overwrite_condition(condition, is_write_only)?,
             (None, Some(_)) => {
                 return Err(bad_request("If-Match and If-None-Match require a key"));

@@ -3,6 +3,7 @@
 //! The redirect keeps the link's token, and the node asks what the path leads to. A material token would also give
 //! access to the material's annotations, and would outlive the share.
 
+use super::dicom_search;
 use crate::{
     core::{
         command::Command,
@@ -18,13 +19,13 @@ use axum::{
 };
 use microtome_proto::{
     Code, Problem, Timestamp,
-    internal::{SharedMaterial, SharedPath},
+    internal::{Representation, SharedMaterial, SharedPath},
     limits::{FILE_KEY_LEN_MAX, PAGE_ITEMS_MAX, SHARED_FOLDER_ENTRIES_MAX},
     media_type,
 };
 use microtome_server::{
     extract::{Json, Path},
-    folder_index,
+    folder_index, redacted_errors,
 };
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -38,18 +39,26 @@ pub(in crate::http) async fn serve(
     method: Method,
     headers: HeaderMap,
 ) -> Result<Response, Problem> {
-    let link = SharedPath::parse(token, &rest)?;
+    let (link, representation) = SharedPath::parse(token, &rest)?;
     let share = valid_share(&app, &link).await?;
-    let is_conditional = headers.contains_key(header::IF_MATCH) || headers.contains_key(header::IF_NONE_MATCH);
-    match app.read_state(|view| share.resolve(view, &link.path))? {
-        // Mounts send HEAD for every file of a folder, which must not restore archived ones.
-        Some(((_, record), None)) if method == Method::HEAD && !link.is_references && !is_conditional => {
-            Ok(file_headers(&record))
-        }
-        Some(((material, _), _)) => app.redirect_to_replica(&material, &uri).await,
-        None if link.is_references => Err(link.not_found()),
-        None => Ok(folder_index::respond(&uri, &link.path, &entries(&app, share, &link).await?)),
+    if let Representation::DicomSearch(path) = representation {
+        return dicom_search::respond(&app, (share, &link), path, &uri).await;
     }
+    let is_bytes = representation == Representation::Bytes;
+    let Some((shared, record)) = find(&app, &share, &link)? else {
+        return match is_bytes {
+            true => Ok(folder_index::respond(&uri, &link.path, &entries(&app, share, &link).await?)),
+            false => Err(link.not_found()),
+        };
+    };
+    // Mounts send HEAD for every file of a folder, which must not restore archived ones. Only a node knows whether a file
+    // can be redacted.
+    let is_conditional = headers.contains_key(header::IF_MATCH) || headers.contains_key(header::IF_NONE_MATCH);
+    let is_known = shared.inner_path.is_none() && (shared.hide.is_nothing() || record.is_only_in_archive());
+    if method == Method::HEAD && is_bytes && is_known && !is_conditional {
+        return Ok(file_headers(&shared, record.size));
+    }
+    app.redirect_to_replica(&shared.material, &uri).await.map_err(|problem| redacted_errors::redact(problem, &shared))
 }
 
 /// `POST /internal/v1/shares/resolve`. Returns null unless the path leads to a material.
@@ -58,8 +67,14 @@ pub(in crate::http) async fn resolve(
     Json(link): Json<SharedPath>,
 ) -> Result<axum::Json<Option<SharedMaterial>>, Problem> {
     let share = valid_share(&app, &link).await?;
-    let found = app.read_state(|view| share.resolve(view, &link.path))?;
-    Ok(axum::Json(found.map(|((material, _), inner_path)| SharedMaterial { share: share.id, material, inner_path })))
+    Ok(axum::Json(find(&app, &share, &link)?.map(|(shared, _)| shared)))
+}
+
+fn find(app: &App, share: &ValidShare, link: &SharedPath) -> Result<Option<(SharedMaterial, MaterialRecord)>, Problem> {
+    app.read_state(|view| match share.resolve(view, link)? {
+        Some((found, inner_path)) => Ok(Some((SharedMaterial { inner_path, ..share.show(view, &found)? }, found.1))),
+        None => Ok(None),
+    })
 }
 
 pub(super) fn token_hash(token: &str) -> String {
@@ -73,14 +88,21 @@ async fn valid_share(app: &Arc<App>, link: &SharedPath) -> Result<ValidShare, Pr
         || Problem::new(Code::TokenRevoked, "this link has expired, was revoked or is mistyped: ask for a new one");
     let id = link.token.0.split_once('.').and_then(|(id, _)| id.parse().ok()).ok_or_else(invalid)?;
     app.group.linearize_by_lease().await?;
-    let now = Timestamp::now();
-    let share = app.read_state(|view| ValidShare::find(view, &id, &token_hash(&link.token.0), now))?;
+    let share =
+        app.read_state(|view| ValidShare::find(view, &id, Some(&token_hash(&link.token.0)), Timestamp::now()))?;
     let share = share.ok_or_else(invalid)?;
-    if share.record.used_at.is_none_or(|used_at| now.millis_since(used_at) >= USE_INTERVAL_MS) {
-        app.group.propose(Command::Share(ShareCommand::RecordUse { share: id })).await?;
-    }
+    app.record_use(&share).await?;
     // A key, and a path inside an archive.
     if link.path.len() > 2 * FILE_KEY_LEN_MAX { Err(link.not_found()) } else { Ok(share) }
+}
+
+impl App {
+    pub(in crate::http) async fn record_use(&self, share: &ValidShare) -> Result<(), Problem> {
+        if share.record.used_at.is_none_or(|used_at| Timestamp::now().millis_since(used_at) >= USE_INTERVAL_MS) {
+            self.group.propose(Command::Share(ShareCommand::RecordUse { share: share.id.clone() })).await?;
+        }
+        Ok(())
+    }
 }
 
 async fn entries(app: &App, share: ValidShare, link: &SharedPath) -> Result<BTreeSet<String>, Problem> {
@@ -109,13 +131,13 @@ async fn entries(app: &App, share: ValidShare, link: &SharedPath) -> Result<BTre
 }
 
 /// Returns the headers that a node sends with the file.
-fn file_headers(record: &MaterialRecord) -> Response {
+fn file_headers(shared: &SharedMaterial, size: u64) -> Response {
     [
         (header::ACCEPT_RANGES, "bytes".to_owned()),
-        (header::CONTENT_LENGTH, record.size.to_string()),
+        (header::CONTENT_LENGTH, size.to_string()),
         (header::CONTENT_TYPE, media_type::UNKNOWN.to_owned()),
-        (header::ETAG, format!("\"{}\"", record.blake3.as_deref().unwrap_or_default())),
-        (header::LAST_MODIFIED, record.created_at.to_http_date()),
+        (header::ETAG, format!("\"{}\"", shared.etag)),
+        (header::LAST_MODIFIED, shared.created_at.to_http_date()),
     ]
     .into_response()
 }

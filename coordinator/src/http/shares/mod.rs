@@ -1,5 +1,6 @@
 //! `/v1/shares`, and the links under `/t/`.
 
+mod dicom_search;
 mod handlers;
 pub(super) mod links;
 pub(super) mod routes;

@@ -14,7 +14,7 @@ use serde_json::json;
 pub(crate) fn api_tag() -> ApiTag {
     ApiTag {
         name: "Shares",
-        text: "Links that let programs read the files of a space, a case or a material without a login.",
+        text: "Links and S3 key pairs, with which programs use the files of a space, a case or a material without a login.",
         operations: vec![
             Operation::get("/v1/shares", "listShares", "Lists shares, the newest first")
                 .handler(Permission::Authenticated, handlers::list)
@@ -22,9 +22,12 @@ pub(crate) fn api_tag() -> ApiTag {
                 .returns(200, "The shares."),
             Operation::post("/v1/shares", "createShare", "Creates a share")
                 .handler(Permission::Authenticated, handlers::create)
-                .text("Takes the right to manage the space, to edit the case or to change the material.")
+                .text(
+                    "A link takes the right to manage the space, to edit the case or to change the material. Those from \
+                     whom a space hides something may create links to it too. Every reader may create an S3 key pair.",
+                )
                 .example(json!({ "target": { "space": "lab" }, "expires_in_s": 2_592_000, "label": "QuPath" }))
-                .returns(201, "The share and its link.")
+                .returns(201, "The share, and its link or secret key.")
                 .errors(&[Code::NotFound, Code::Conflict, Code::Upgrading]),
             Operation::delete("/v1/shares/{id}", "revokeShare", "Revokes a share")
                 .handler(Permission::Authenticated, handlers::revoke)

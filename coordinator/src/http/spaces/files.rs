@@ -2,10 +2,17 @@
 
 use super::preconditions::condition;
 use crate::{
-    core::{command::Command, materials::records::MaterialRecord, outcome::Outcome, spaces::commands::SpaceCommand},
+    core::{
+        access::Principal,
+        command::{Actor, Command},
+        materials::records::MaterialRecord,
+        outcome::Outcome,
+        spaces::commands::SpaceCommand,
+    },
     http::{
         App, Shared,
         access::{RequestActor, denied},
+        validate,
     },
 };
 use axum::{
@@ -16,6 +23,7 @@ use axum::{
 };
 use microtome_proto::{
     Code, MaterialId, Problem,
+    material::Condition,
     space::{FilesQuery, SpaceFiles},
 };
 use microtome_server::{
@@ -69,42 +77,57 @@ pub(crate) async fn delete(
     headers: HeaderMap,
 ) -> Result<StatusCode, Problem> {
     let condition = condition(&headers)?;
-    for _ in 0..TRIES_MAX {
-        app.group.linearize().await?;
-        let space = app.stored_space(&caller, &space)?;
-        let (principal, in_space) = app.rights_in(&caller, &space)?;
-        if !in_space.read {
-            return Err(denied(&principal, &format!("you may not read in the space '{space}'")));
-        }
-        let key = app.stored_key(&space, &key)?;
-        let (material, record) = app.under_key(&space, &key)?;
-        if !app.read_state(|view| principal.rights_on(view, &material, &record))?.delete {
-            return Err(denied(&principal, &format!("you may not delete '{key}'")));
-        }
-        if condition.as_ref().is_some_and(|condition| !condition.holds(record.blake3.as_deref())) {
-            let hash = record.blake3.unwrap_or_default();
-            return Err(Problem::new(Code::PreconditionFailed, format!("'{key}' has the ETag \"{hash}\"")));
-        }
-        let remove = SpaceCommand::RemoveFile { space: space.clone(), key: key.clone(), material };
-        match app.group.propose_by(by.clone(), Command::Space(remove)).await? {
-            // The file was just overwritten. Retry with the new version.
-            Outcome::Rejected { code: Code::PreconditionFailed, .. } => {}
-            outcome => {
-                outcome.into_result()?;
-                app.control.notify_nodes(record.replicas.iter().map(|replica| &replica.node));
-                return Ok(StatusCode::NO_CONTENT);
-            }
-        }
-    }
-    Err(Problem::new(Code::Conflict, format!("'{key}' keeps being overwritten concurrently")))
+    app.group.linearize().await?;
+    let space = app.stored_space(&caller, &space)?;
+    validate::space_name(&space)?;
+    app.delete_file((&app.principal(&caller)?, by), (&space, &key), condition).await.map(|()| StatusCode::NO_CONTENT)
 }
 
 impl App {
+    pub(in crate::http) async fn delete_file(
+        &self,
+        (principal, by): (&Principal, Option<Actor>),
+        (space, key): (&str, &str),
+        condition: Option<Condition>,
+    ) -> Result<(), Problem> {
+        for _ in 0..TRIES_MAX {
+            if !self.read_state(|view| principal.rights_in(view, space))?.read {
+                return Err(denied(principal, &format!("you may not read in the space '{space}'")));
+            }
+            let key = self.stored_key(space, key)?;
+            let (material, record) = self.under_key(space, &key)?;
+            if !self.read_state(|view| principal.rights_on(view, &material, &record))?.delete {
+                return Err(denied(principal, &format!("you may not delete '{key}'")));
+            }
+            if condition.as_ref().is_some_and(|condition| !condition.holds(record.blake3.as_deref())) {
+                let hash = record.blake3.unwrap_or_default();
+                return Err(Problem::new(Code::PreconditionFailed, format!("'{key}' has the ETag \"{hash}\"")));
+            }
+            let remove = SpaceCommand::RemoveFile { space: space.to_owned(), key: key.clone(), material };
+            match self.group.propose_by(by.clone(), Command::Space(remove)).await? {
+                // The file was just overwritten. Retry with the new version.
+                Outcome::Rejected { code: Code::PreconditionFailed, .. } => {}
+                outcome => {
+                    outcome.into_result()?;
+                    self.control.notify_nodes(record.replicas.iter().map(|replica| &replica.node));
+                    return Ok(());
+                }
+            }
+        }
+        Err(Problem::new(Code::Conflict, format!("'{key}' keeps being overwritten concurrently")))
+    }
+
     pub(crate) fn require_read_in(&self, caller: &Caller, space: &str) -> Result<(), Problem> {
         let (principal, rights) = self.rights_in(caller, space)?;
-        match rights.read {
-            true => Ok(()),
-            false => Err(denied(&principal, &format!("you may not read in the space '{space}'"))),
+        match (rights.read, rights.redacted) {
+            (true, _) => Ok(()),
+            (false, None) => Err(denied(&principal, &format!("you may not read in the space '{space}'"))),
+            (false, Some(hide)) => Err(denied(
+                &principal,
+                &format!(
+                    "the space '{space}' hides the {hide} of its slides from you: 'microtome share' gives you a link to them"
+                ),
+            )),
         }
     }
 

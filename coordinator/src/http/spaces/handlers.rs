@@ -150,7 +150,7 @@ pub(crate) async fn delete(
 }
 
 impl App {
-    async fn configure_space(
+    pub(in crate::http) async fn configure_space(
         &self,
         name: String,
         mut patch: PatchSpace,
@@ -164,7 +164,7 @@ impl App {
         validate::lifetime("idle_expires_in_s", patch.idle_expires_in_s.flatten())?;
         let command = Command::Space(SpaceCommand::Configure { space: name.clone(), patch, replace });
         self.group.propose_by(by, command).await?.into_result()?;
-        self.space(&name, SpaceRights { read: true, write: true, manage: true })
+        self.space(&name, SpaceRights::ALL)
     }
 
     fn space(&self, name: &str, rights: SpaceRights) -> Result<Space, Problem> {

@@ -106,7 +106,7 @@ pub(crate) async fn create(
 }
 
 /// Returns the last segment of a key, truncated to the maximum name length.
-fn name_of(key: &str) -> String {
+pub(in crate::http) fn name_of(key: &str) -> String {
     let last = key.rsplit('/').next().unwrap_or_default();
     last.chars()
         .scan(0, |len, c| {

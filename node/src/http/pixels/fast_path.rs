@@ -1,4 +1,4 @@
-//! Fast path for native tiles whose slide is open and whose data is verified and in memory.
+//! Fast path for native tiles and DICOM frames whose slide is open and whose data is verified and in memory.
 //!
 //! These are served on the connection thread before the router runs, because its middleware would cost more than the
 //! tile itself. The fast path never blocks, and its responses equal those of the regular handlers. All other requests
@@ -6,7 +6,7 @@
 
 use super::{
     deep_zoom::{self, DeepZoomParams},
-    response, tiles,
+    links, response, tiles,
 };
 use crate::{
     pixel_route_state::PixelService,
@@ -14,6 +14,7 @@ use crate::{
 };
 use axum::http::{HeaderValue, Method, Request, Response, header};
 use bytes::Bytes;
+use microtome_proto::internal::SHARE_ROUTE;
 use microtome_server::{FastPath, Metrics, cors};
 use std::{
     fmt, mem,
@@ -24,13 +25,22 @@ use std::{
 /// Creates the fast path handler.
 pub(crate) fn fast_path(pixels: &Arc<PixelService>, metrics: &Metrics) -> FastPath {
     let (tiles, zoom) = (metrics.route(tiles::ROUTE), metrics.route(deep_zoom::ROUTE));
-    let pixels = Arc::clone(pixels);
+    let (frames, pixels) = (metrics.route(SHARE_ROUTE), Arc::clone(pixels));
     Arc::new(move |request| {
         let start = Instant::now();
         if !is_plain(request) {
             return None;
         }
         let path = request.uri().path();
+        if path.starts_with("/t/") {
+            let (mut headers, frame) = links::try_native_frame(&pixels, request)?;
+            cors::allow(&mut headers);
+            pixels.tiles_served.fetch_add(1, Ordering::Relaxed);
+            frames.count(start);
+            let mut response = Response::new(frame);
+            *response.headers_mut() = headers;
+            return Some(response);
+        }
         let (tile, tag, route_metrics) = if let Some(address) = tiles::NativeTileAddress::parse(path) {
             let position = |_: &OpenedSlide| Some((address.level, address.column, address.row));
             let (tile, tag) = read(&pixels, request, address.id, position, address.name(None))?;

@@ -16,7 +16,10 @@ use axum::{
     response::{IntoResponse as _, Response},
 };
 use bytes::Bytes;
-use microtome_proto::{Code, Problem, slide::IccProfile};
+use microtome_proto::{
+    Code, Problem,
+    slide::{IccProfile, SlideDescription},
+};
 use microtome_server::extract::{Path, Query};
 use microtome_slide::{Selection, icc};
 use serde::Deserialize;
@@ -31,10 +34,16 @@ pub(super) async fn slide(
     Selected(selection): Selected,
     OriginalUri(uri): OriginalUri,
 ) -> Response {
-    reply(&pixels, &uri, describe(&pixels, &id, &selection).await).await
+    // The response contains the material's name, which can change.
+    let respond = |info| ([(header::CACHE_CONTROL, "no-cache")], axum::Json(info)).into_response();
+    reply(&pixels, &uri, describe(&pixels, &id, &selection).await.map(respond)).await
 }
 
-async fn describe(pixels: &PixelService, id: &str, selection: &Selection) -> Result<Response, ImageRequestError> {
+pub(super) async fn describe(
+    pixels: &PixelService,
+    id: &str,
+    selection: &Selection,
+) -> Result<SlideDescription, ImageRequestError> {
     let blob = require_replica(pixels, id)?;
     let slide = open_slide(pixels, &blob, selection).await?;
     let mut info = slide_info::describe(&slide.slide, selection, &blob.manifest().replica.material, &blob.name());
@@ -52,8 +61,7 @@ async fn describe(pixels: &PixelService, id: &str, selection: &Selection) -> Res
             selection.image.map(|image| format!("?image={image}")).unwrap_or_default()
         ),
     });
-    // The response contains the material's name, which can change.
-    Ok(([(header::CACHE_CONTROL, "no-cache")], axum::Json(info)).into_response())
+    Ok(info)
 }
 
 pub(super) async fn icc_profile(
@@ -66,7 +74,7 @@ pub(super) async fn icc_profile(
     reply(&pixels, &uri, profile(&pixels, &id, &selection, &headers).await).await
 }
 
-async fn profile(
+pub(super) async fn profile(
     pixels: &PixelService,
     id: &str,
     selection: &Selection,
@@ -100,7 +108,7 @@ pub(super) async fn associated(
     reply(&pixels, &uri, image(&pixels, &id, &name, colours.icc, &headers).await).await
 }
 
-async fn image(
+pub(super) async fn image(
     pixels: &PixelService,
     id: &str,
     name: &str,

@@ -39,7 +39,7 @@ pub(super) async fn region(
     reply(&pixels, &uri, serve_region(&pixels, &id, params, &selection, &headers).await).await
 }
 
-async fn serve_region(
+pub(super) async fn serve_region(
     pixels: &PixelService,
     id: &str,
     params: RegionParams,

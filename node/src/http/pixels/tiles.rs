@@ -60,7 +60,7 @@ pub(super) async fn tile(
     reply(&pixels, &uri, serve_tile(&pixels, uri.path(), colours.icc, &selection, &headers).await).await
 }
 
-async fn serve_tile(
+pub(super) async fn serve_tile(
     pixels: &PixelService,
     path: &str,
     icc: Option<Icc>,

@@ -2,41 +2,33 @@
 //!
 //! Version 1 is the default. Version 0, which TIAToolbox reads, has the same keys at the top level and no templates.
 
-use super::{ImageRequestError, bad_request, base_url, check_read, open_slide, reply, require_replica};
-use crate::{pixel_route_state::PixelService, pixels::OpenedSlide, spawn_helpers::blocking};
+use super::LinkRequest;
+use crate::{
+    http::pixels::{ImageRequestError, bad_request, check_read},
+    pixels::OpenedSlide,
+    spawn_helpers::blocking,
+};
 use axum::{
     body::Body,
-    http::{header, request::Parts},
+    http::header,
     response::{IntoResponse as _, Response},
 };
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use futures_util::{StreamExt as _, stream};
-use microtome_proto::{Code, MaterialId, Problem, internal::SharedPath};
-use microtome_server::Scheme;
-use microtome_slide::{Compression, Level, Selection, Slide, SlideError, StoredEncoding};
+use microtome_proto::{Code, Problem};
+use microtome_slide::{Compression, Level, Selection, Slide, SlideError, StoredEncoding, redaction};
 use serde_json::{Value, json};
 use std::{io, sync::Arc};
 
 /// The constant for RGB in libjpeg.
 const JPEG_RGB: u8 = 2;
 
-pub(in crate::http) async fn respond(
-    pixels: &PixelService,
-    material: &MaterialId,
-    link: &SharedPath,
-    request: &Parts,
-) -> Response {
-    reply(pixels, &request.uri, references(pixels, material, link, request).await).await
-}
-
-async fn references(
-    pixels: &PixelService,
-    material: &MaterialId,
-    link: &SharedPath,
-    request: &Parts,
-) -> Result<Response, ImageRequestError> {
-    let blob = require_replica(pixels, material.as_str())?;
-    let opened = open_slide(pixels, &blob, &Selection::default()).await?;
+pub(super) async fn respond(context: LinkRequest<'_>) -> Result<Response, ImageRequestError> {
+    let LinkRequest { link, shared, request, .. } = context;
+    let opened = context.open(&Selection::default()).await?;
+    let blob = Arc::clone(opened.blob());
+    // References are of no use for a file that is given out only as tiles.
+    check_read(&blob, context.pixels.engine.overlay(&blob, shared.hide).await)?;
     let read = Arc::clone(&opened);
     let arrays = blocking(move || Ok(arrays(&read.slide))).await.map_err(|error| crate::disk::problem(&error))?;
     let arrays = check_read(&blob, arrays.map_err(|error| opened.problem(&error)))?;
@@ -47,8 +39,7 @@ async fn references(
         );
         return Err(Problem::new(Code::UnsupportedSlide, detail).into());
     }
-    let base = base_url::base(&request.headers, Scheme::of(&request.extensions), &pixels.store.url);
-    let url = Value::from(format!("{base}{}?material={material}", link.url_path()));
+    let url = Value::from(format!("{}{}?material={}", context.base_url(), link.url_path("files"), shared.shown_id()));
     let (start, url, end) = match request.uri.query() {
         None | Some("version=1") => {
             (format!(r#"{{"version":1,"templates":{{"u":{url}}},"refs":{{"#), r#""{{u}}""#.to_owned(), "}}")
@@ -84,6 +75,8 @@ fn arrays(slide: &Slide) -> Result<Vec<(usize, Value)>, SlideError> {
 
 fn array(level: &Level, encoding: &StoredEncoding) -> Option<Value> {
     let rgb = encoding.is_unmarked_rgb.then_some(JPEG_RGB);
+    let encode =
+        |tables: &Vec<u8>| BASE64_STANDARD.encode(redaction::without_comments(tables).as_ref().unwrap_or(tables));
     let compressor = match encoding.compression {
         Compression::None => Value::Null,
         Compression::Deflate => json!({ "id": "zlib" }),
@@ -92,7 +85,7 @@ fn array(level: &Level, encoding: &StoredEncoding) -> Option<Value> {
         Compression::Jpeg2000 => json!({ "id": "imagecodecs_jpeg2k" }),
         Compression::Jpeg => json!({
             "id": "imagecodecs_jpeg",
-            "tables": encoding.jpeg_tables.as_ref().map(|tables| BASE64_STANDARD.encode(tables)),
+            "tables": encoding.jpeg_tables.as_ref().map(encode),
             "colorspace_jpeg": rgb,
             "colorspace_data": rgb,
         }),

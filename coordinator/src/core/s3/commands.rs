@@ -1,0 +1,30 @@
+//! Log entries for S3.
+
+use super::records::MultipartRecord;
+use microtome_proto::{
+    MaterialId,
+    internal::{S3Checksums, S3Part},
+};
+use serde::{Deserialize, Serialize};
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(tag = "change", rename_all = "snake_case")]
+pub enum S3Command {
+    RecordChecksums {
+        material: MaterialId,
+        checksums: S3Checksums,
+    },
+    BeginMultipart {
+        upload: String,
+        record: MultipartRecord,
+    },
+    /// Replaces the part with the same number.
+    RecordPart {
+        upload: String,
+        part: S3Part,
+    },
+    /// Also deletes the parts that no concatenation has claimed.
+    EndMultipart {
+        upload: String,
+    },
+}

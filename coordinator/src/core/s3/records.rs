@@ -1,0 +1,29 @@
+//! The tables of unfinished multipart uploads.
+
+use crate::core::state::{key_encoding, tables::table};
+use microtome_proto::{
+    ShareId, Timestamp,
+    internal::{S3File, S3Part},
+};
+use serde::{Deserialize, Serialize};
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct MultipartRecord {
+    /// The key pair that began it, and that alone may continue it.
+    pub share: ShareId,
+    pub space: String,
+    pub file: S3File,
+    pub created_at: Timestamp,
+}
+
+table!(
+    /// Multipart uploads by id. An id starts with its time, so the oldest come first.
+    MultipartUploads, b'%', String => MultipartRecord,
+    |id| id.as_bytes().to_vec(), |bytes| String::from_utf8(bytes.to_vec()).ok()
+);
+table!(
+    /// Parts by upload id and number.
+    MultipartParts, b'&', (String, u32) => S3Part,
+    |key| [key_encoding::text(&key.0), key.1.to_be_bytes().to_vec()].concat(),
+    |bytes| key_encoding::take_text(bytes).and_then(|(id, rest)| Some((id, u32::from_be_bytes(rest.try_into().ok()?))))
+);

@@ -1,0 +1,82 @@
+//! Spaces as buckets.
+
+use super::{Bucket, S3Result};
+use crate::{
+    core::{
+        access::SpaceRights,
+        command::{Actor, Command},
+        shares::views::ValidShare,
+        spaces::commands::SpaceCommand,
+    },
+    http::{App, access::forbidden, validate},
+};
+use microtome_proto::{
+    Code, Problem,
+    internal::{S3Bucket, S3Refusal},
+    limits::PAGE_ITEMS_MAX,
+    page::PageQuery,
+    share::{S3Access, ShareTarget, bucket_name},
+    space::PatchSpace,
+};
+
+impl<'a> Bucket<'a> {
+    /// A space that the key pair does not cover looks like one that does not exist.
+    pub(super) fn open(app: &'a App, share: &ValidShare, name: &str, by: Option<Actor>) -> S3Result<Self> {
+        let space = match &share.record.target {
+            ShareTarget::Space(space) if bucket_name(space) == name => space.clone(),
+            _ => name.to_owned(),
+        };
+        let exists = app.read_local(|snapshot| snapshot.space(&space, SpaceRights::default()))?.is_some();
+        let share = app.read_state(|view| share.in_space(view, &space))?.filter(|_| exists);
+        Ok(Self { app, share: share.ok_or(S3Refusal::NoSuchBucket)?, space, by })
+    }
+
+    pub(super) async fn delete_space(self) -> S3Result<()> {
+        require_administrator(self.app, &self.share)?;
+        let command = Command::Space(SpaceCommand::Delete { space: self.space });
+        match self.app.group.propose_by(self.by, command).await?.into_result() {
+            // A space that was never configured exists only while it has files.
+            Err(problem) if matches!(problem.code, Code::Conflict | Code::NotFound) => {
+                Err(S3Refusal::BucketNotEmpty.into())
+            }
+            outcome => Ok(outcome.map(drop)?),
+        }
+    }
+}
+
+pub(super) async fn list(app: &App, share: ValidShare) -> S3Result<Vec<S3Bucket>> {
+    let created_at = share.record.created_at;
+    if let ShareTarget::Space(space) = &share.record.target {
+        return Ok(vec![S3Bucket { name: bucket_name(space), created_at }]);
+    }
+    let (mut buckets, mut query) = (Vec::new(), PageQuery { limit: Some(PAGE_ITEMS_MAX), cursor: None });
+    loop {
+        let page = app.read_local(|snapshot| snapshot.spaces_for(&share.creator, &query))?;
+        for space in page.items {
+            if app.read_state(|view| share.in_space(view, &space.name))?.is_some() {
+                buckets.push(S3Bucket { name: space.name, created_at: space.created_at.unwrap_or(created_at) });
+            }
+        }
+        query.cursor = page.next_cursor;
+        if query.cursor.is_none() {
+            return Ok(buckets);
+        }
+        tokio::task::yield_now().await;
+    }
+}
+
+pub(super) async fn create(app: &App, share: &ValidShare, name: &str, by: Option<Actor>) -> S3Result<()> {
+    if share.record.target != ShareTarget::AllSpaces || share.record.s3 != Some(S3Access::Write) {
+        return Err(forbidden("only a key pair that may write to all spaces can create a bucket").into());
+    }
+    require_administrator(app, share)?;
+    validate::space_name(name)?;
+    Ok(app.configure_space(name.to_owned(), PatchSpace::default(), true, by).await.map(drop)?)
+}
+
+fn require_administrator(app: &App, share: &ValidShare) -> Result<(), Problem> {
+    match app.read_state(|view| share.creator.is_administrator(view))? {
+        true => Ok(()),
+        false => Err(forbidden("only administrators of the cluster can create and delete spaces")),
+    }
+}

@@ -1,0 +1,123 @@
+//! The leader's part of S3: rights and metadata. Nodes speak the protocol and move the bytes.
+
+mod buckets;
+mod multipart;
+mod objects;
+pub(super) mod proxy;
+
+use super::{App, Shared, access::forbidden};
+use crate::{
+    core::{command::Actor, shares::views::ValidShare},
+    raft::RaftUnavailable,
+};
+use axum::extract::State;
+use microtome_proto::{
+    Code, Problem, Timestamp,
+    internal::{S3Call, S3Operation, S3Refusal},
+    share::S3Access,
+};
+use microtome_server::extract;
+use serde::Serialize;
+use serde_json::Value;
+
+enum S3Error {
+    Refusal(S3Refusal),
+    Problem(Problem),
+}
+
+impl From<S3Refusal> for S3Error {
+    fn from(refusal: S3Refusal) -> Self {
+        Self::Refusal(refusal)
+    }
+}
+
+impl From<Problem> for S3Error {
+    fn from(problem: Problem) -> Self {
+        Self::Problem(problem)
+    }
+}
+
+impl From<RaftUnavailable> for S3Error {
+    fn from(unavailable: RaftUnavailable) -> Self {
+        Self::Problem(unavailable.into())
+    }
+}
+
+type S3Result<T> = Result<T, S3Error>;
+
+/// A key pair that is used in one space.
+struct Bucket<'a> {
+    app: &'a App,
+    share: ValidShare,
+    space: String,
+    by: Option<Actor>,
+}
+
+/// `POST /internal/v1/s3`.
+pub(super) async fn execute(
+    State(app): Shared,
+    extract::Json(call): extract::Json<S3Call>,
+) -> Result<axum::Json<Result<Value, S3Refusal>>, Problem> {
+    match Box::pin(dispatch(&app, call)).await {
+        Ok(value) => Ok(axum::Json(Ok(value))),
+        Err(S3Error::Refusal(refusal)) => Ok(axum::Json(Err(refusal))),
+        Err(S3Error::Problem(problem)) => Err(problem),
+    }
+}
+
+async fn dispatch(app: &App, S3Call { share, address, bucket, operation }: S3Call) -> S3Result<Value> {
+    app.group.linearize_by_lease().await?;
+    let share = app.read_state(|view| ValidShare::find(view, &share, None, Timestamp::now()))?;
+    let share = share.ok_or(S3Refusal::InvalidAccessKeyId)?;
+    if operation == S3Operation::SecretKey {
+        return json(share.record.s3_secret_key());
+    }
+    app.record_use(&share).await?;
+    let by = Some(Actor { name: share.id.to_string(), address });
+    let open = || Bucket::open(app, &share, &bucket, by.clone());
+    let writable = || open().and_then(Bucket::writable);
+    match operation {
+        S3Operation::SecretKey | S3Operation::HeadBucket => json(open().map(drop)?),
+        S3Operation::ListBuckets => json(buckets::list(app, share).await?),
+        S3Operation::CreateBucket => match open() {
+            Err(S3Error::Refusal(S3Refusal::NoSuchBucket)) => json(buckets::create(app, &share, &bucket, by).await?),
+            existing => json(existing.map(drop)?),
+        },
+        S3Operation::DeleteBucket => json(writable()?.delete_space().await?),
+        S3Operation::List { prefix, delimiter, after, limit } => {
+            json(open()?.list(&prefix, delimiter, &after, limit).await?)
+        }
+        S3Operation::Find { key, restore } => json(open()?.read(&key, restore).await?),
+        S3Operation::Delete { key } => json(writable()?.delete(&key).await?),
+        S3Operation::CreateUpload { file, condition, size } => {
+            json(writable()?.create_upload(file, condition, size).await?)
+        }
+        S3Operation::RecordChecksums { material, checksums } => {
+            json(writable()?.record_checksums(material, checksums).await?)
+        }
+        S3Operation::Wait { material } => json(writable()?.wait(&material).await?),
+        S3Operation::BeginMultipart { file } => json(writable()?.begin_multipart(file).await?),
+        S3Operation::ListMultiparts => json(open()?.list_multiparts().await?),
+        S3Operation::CreatePart { upload, size } => json(writable()?.create_part(upload, size).await?),
+        S3Operation::RecordPart { upload, part } => json(writable()?.record_part(upload, part).await?),
+        S3Operation::ListParts { upload } => json(open()?.parts(&upload)?),
+        S3Operation::Concatenate { upload, parts, condition } => {
+            json(writable()?.concatenate(&upload, &parts, condition).await?)
+        }
+        S3Operation::EndMultipart { upload } => json(writable()?.end_multipart(upload).await?),
+    }
+}
+
+fn json(result: impl Serialize) -> S3Result<Value> {
+    serde_json::to_value(result).map_err(|error| Problem::new(Code::Internal, error.to_string()).into())
+}
+
+impl Bucket<'_> {
+    fn writable(self) -> S3Result<Self> {
+        let rights = self.app.read_state(|view| self.share.creator.rights_in(view, &self.space))?;
+        match self.share.record.s3 == Some(S3Access::Write) && rights.write && self.share.hide.is_nothing() {
+            true => Ok(self),
+            false => Err(forbidden(&format!("this key pair may only read the space '{}'", self.space)).into()),
+        }
+    }
+}

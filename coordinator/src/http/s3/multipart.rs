@@ -1,0 +1,98 @@
+//! Multipart uploads. Each part is a partial upload, and completing the upload concatenates them.
+
+use super::{Bucket, S3Result};
+use crate::{
+    core::{
+        s3::{
+            commands::S3Command,
+            records::{MultipartParts, MultipartRecord, MultipartUploads},
+        },
+        state::{key_encoding, reader::TableReader as _},
+    },
+    http::materials::handlers::UploadDetails,
+};
+use axum::http::{HeaderMap, HeaderName, HeaderValue};
+use microtome_proto::{
+    MaterialId, Timestamp,
+    internal::{S3Condition, S3File, S3MultipartUpload, S3Part, S3Refusal, S3Upload},
+    material::CreateMaterial,
+};
+use std::collections::HashMap;
+
+impl Bucket<'_> {
+    pub(super) async fn begin_multipart(&self, file: S3File) -> S3Result<String> {
+        // Refuses a bad key before any data is sent.
+        self.new_file(file.clone(), None)?;
+        let created_at = Timestamp::now();
+        let upload = format!("{:012x}{:032x}", created_at.as_millis(), rand::random::<u128>());
+        let record = MultipartRecord { share: self.share.id.clone(), space: self.space.clone(), file, created_at };
+        self.propose(S3Command::BeginMultipart { upload: upload.clone(), record }).await.map(|()| upload)
+    }
+
+    pub(super) async fn list_multiparts(&self) -> S3Result<Vec<S3MultipartUpload>> {
+        let all: Vec<_> =
+            self.app.scan(|snapshot| snapshot.view.scan_records::<MultipartUploads>(&[], None).collect()).await?;
+        let own = all.into_iter().filter(|(_, record)| self.owns(record));
+        Ok(own
+            .map(|(upload, record)| S3MultipartUpload { upload, key: record.file.key, created_at: record.created_at })
+            .collect())
+    }
+
+    fn owns(&self, record: &MultipartRecord) -> bool {
+        record.share == self.share.id && record.space == self.space
+    }
+
+    fn multipart(&self, upload: &String) -> S3Result<MultipartRecord> {
+        let record = self.app.read_state(|view| view.get_record::<MultipartUploads>(upload))?;
+        Ok(record.filter(|record| self.owns(record)).ok_or(S3Refusal::NoSuchUpload)?)
+    }
+
+    pub(super) async fn create_part(&self, upload: String, size: u64) -> S3Result<S3Upload> {
+        self.multipart(&upload)?;
+        let params = CreateMaterial { name: "part".to_owned(), size, ..CreateMaterial::default() };
+        let details = UploadDetails {
+            part_from: Some(upload),
+            owner: self.share.record.owner.clone(),
+            ..UploadDetails::default()
+        };
+        self.start_upload(params, details).await
+    }
+
+    pub(super) async fn record_part(&self, upload: String, part: S3Part) -> S3Result<()> {
+        self.multipart(&upload)?;
+        self.propose(S3Command::RecordPart { upload, part }).await
+    }
+
+    pub(super) fn parts(&self, upload: &String) -> S3Result<Vec<S3Part>> {
+        self.multipart(upload)?;
+        let prefix = key_encoding::text(upload);
+        Ok(self.app.read_state(|view| {
+            view.scan_records::<MultipartParts>(&prefix, None).map(|entry| Ok(entry?.1)).collect()
+        })?)
+    }
+
+    pub(super) async fn concatenate(
+        &self,
+        upload: &String,
+        listed: &[(u32, String)],
+        condition: Option<S3Condition>,
+    ) -> S3Result<MaterialId> {
+        let stored: HashMap<_, _> =
+            self.parts(upload)?.into_iter().map(|part| ((part.number, part.md5), part.material)).collect();
+        if !listed.is_sorted_by(|before, after| before.0 < after.0) {
+            return Err(S3Refusal::InvalidPartOrder.into());
+        }
+        let parts = listed.iter().map(|part| stored.get(part).cloned()).collect::<Option<Vec<_>>>();
+        let parts = parts.filter(|parts| !parts.is_empty()).ok_or(S3Refusal::InvalidPart)?;
+        let (params, details) = self.new_file(self.multipart(upload)?.file, condition)?;
+        // A repeated request gets the same material.
+        let key = HeaderValue::try_from(upload).map(|key| (HeaderName::from_static("idempotency-key"), key));
+        let parts = (parts, format!("final;{upload}"));
+        Ok(self.app.concatenate(&HeaderMap::from_iter(key), params, parts, details).await?.id)
+    }
+
+    pub(super) async fn end_multipart(&self, upload: String) -> S3Result<()> {
+        self.multipart(&upload)?;
+        self.propose(S3Command::EndMultipart { upload }).await
+    }
+}

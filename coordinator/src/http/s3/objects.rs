@@ -1,0 +1,190 @@
+//! Lists, finds, creates and deletes the objects of a bucket.
+
+use super::{Bucket, S3Result};
+use crate::{
+    core::{
+        command::Command,
+        materials::records::{MaterialRecord, Materials},
+        s3::commands::S3Command,
+        shares::file_tree::Found,
+        spaces::views::files_cursor_after,
+        state::reader::TableReader as _,
+    },
+    http::{
+        materials::handlers::UploadDetails,
+        spaces::{put_file::name_of, unicode::nfc},
+        uploads::handlers::upload_url,
+    },
+};
+use axum::http::HeaderMap;
+use microtome_proto::{
+    Code, MaterialId, Problem,
+    internal::{S3Checksums, S3Condition, S3File, S3Listing, S3Object, S3Refusal, S3Upload},
+    material::{Condition, CreateMaterial},
+    redaction::Redaction,
+    space::FilesQuery,
+};
+use microtome_server::redacted_errors;
+use std::time::{Duration, Instant};
+
+/// How long one request waits for an upload to be complete.
+const WAIT_MAX: Duration = Duration::from_secs(5);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
+
+impl Bucket<'_> {
+    pub(super) async fn list(
+        &self,
+        prefix: &str,
+        delimiter: Option<String>,
+        after: &str,
+        limit: u32,
+    ) -> S3Result<S3Listing> {
+        let mut listing = S3Listing::default();
+        if let Some(space) = self.share.keyed_space() {
+            let is_folder = delimiter.is_some() && after.ends_with('/') && after != prefix;
+            let cursor = (after >= prefix && !after.is_empty()).then(|| files_cursor_after(after, is_folder));
+            let query = FilesQuery { prefix: Some(prefix.to_owned()), delimiter, limit: Some(limit), cursor };
+            let page = self.app.files(space, &query)?;
+            let last = page.items.last().map(|file| &file.key).max(page.prefixes.last());
+            listing.next = last.filter(|_| page.next_cursor.is_some()).cloned();
+            listing.entries.extend(page.prefixes.into_iter().map(|folder| (folder, None)));
+            for file in page.items {
+                if let Some(found) = self.app.read_state(|view| self.share.shared(view, file.material))? {
+                    listing.entries.insert(file.key.clone(), Some(self.object(file.key, &found)?));
+                }
+            }
+        }
+        if !prefix.contains('/') {
+            let share = self.share.clone();
+            let named = self.app.scan(move |snapshot| share.by_name(snapshot.view)).await?.into_iter();
+            let is_on_page = |name: &str| name > after && listing.next.as_deref().is_none_or(|last| name < last);
+            let named: Vec<_> = named.filter(|(name, _)| name.starts_with(prefix) && is_on_page(name)).collect();
+            for (name, found) in named.into_iter().take(limit as usize + 1) {
+                listing.entries.insert(name.clone(), Some(self.object(name, &found)?));
+            }
+        }
+        listing.entries.retain(|name, _| name.as_str() > after);
+        if let Some(first_left_out) = listing.entries.keys().nth(limit as usize).cloned() {
+            listing.entries.split_off(&first_left_out);
+            listing.next = listing.entries.keys().next_back().cloned();
+        }
+        Ok(listing)
+    }
+
+    pub(super) async fn read(&self, key: &str, restore: bool) -> S3Result<S3Object> {
+        let found = self.find(key)?.ok_or(S3Refusal::NoSuchKey)?;
+        let object = self.object(key.to_owned(), &found)?;
+        if restore && found.1.is_only_in_archive() {
+            return Err(redacted_errors::redact(self.app.restore_for_reading(&found.0).await, &object.shared).into());
+        }
+        Ok(object)
+    }
+
+    fn find(&self, key: &str) -> Result<Option<Found>, Problem> {
+        let key = self.app.stored_key(&self.space, key)?;
+        self.app.read_state(|view| self.share.material_at(view, &key))
+    }
+
+    fn object(&self, key: String, found @ (_, record): &Found) -> Result<S3Object, Problem> {
+        let shared = self.app.read_state(|view| self.share.show(view, found))?;
+        let checksums = record.s3_checksums.as_deref().filter(|_| shared.hide.is_nothing());
+        let is_hidden = shared.hide == Redaction::Identifiers;
+        let file = S3File {
+            key,
+            media_type: (!is_hidden).then(|| record.spec.media_type.clone()),
+            metadata: if is_hidden { Default::default() } else { record.spec.terms.metadata.clone() },
+        };
+        let checksum = checksums.and_then(|checksums| checksums.header.clone());
+        Ok(S3Object { file, size: record.size, etag: etag(checksums, &shared.etag), checksum, shared })
+    }
+
+    /// Deleting a key that does not exist succeeds.
+    pub(super) async fn delete(self, key: &str) -> S3Result<()> {
+        let Some((material, record)) = self.find(key)? else { return Ok(()) };
+        if record.spec.terms.key.is_none() {
+            let detail = format!("'{key}' has no key of its own: delete it with 'microtome rm {material}'");
+            return Err(Problem::new(Code::Forbidden, detail).into());
+        }
+        match self.app.delete_file((&self.share.creator, self.by), (&self.space, key), None).await {
+            Err(problem) if problem.code == Code::NotFound => Ok(()),
+            deleted => Ok(deleted?),
+        }
+    }
+
+    pub(super) async fn create_upload(
+        &self,
+        file: S3File,
+        condition: Option<S3Condition>,
+        size: u64,
+    ) -> S3Result<S3Upload> {
+        let (params, details) = self.new_file(file, condition)?;
+        self.start_upload(CreateMaterial { size, ..params }, details).await
+    }
+
+    pub(super) async fn start_upload(&self, params: CreateMaterial, details: UploadDetails) -> S3Result<S3Upload> {
+        let (material, _) = self.app.create(&HeaderMap::new(), params, details).await?;
+        Ok(S3Upload { url: upload_url(&material)?, material: material.id })
+    }
+
+    /// Validates and authorises a new object.
+    pub(super) fn new_file(
+        &self,
+        file: S3File,
+        condition: Option<S3Condition>,
+    ) -> S3Result<(CreateMaterial, UploadDetails)> {
+        let condition = match condition {
+            None => None,
+            Some(S3Condition::Absent) => Some(Condition::Nothing),
+            Some(S3Condition::Present(expected)) => {
+                let (_, record) = self.find(&file.key)?.ok_or(S3Refusal::NoSuchKey)?;
+                let is_expected = expected.is_none_or(|expected| expected == stored_etag(&record));
+                Some(Condition::AnyOf(record.blake3.into_iter().filter(|_| is_expected).collect()))
+            }
+        };
+        let params = CreateMaterial {
+            name: name_of(&nfc(&file.key)),
+            media_type: file.media_type,
+            space: Some(self.space.clone()),
+            key: Some(self.app.stored_key(&self.space, &file.key)?),
+            metadata: file.metadata,
+            ..CreateMaterial::default()
+        };
+        let terms = self.app.storage_options_for(&self.share.creator, &params, condition)?;
+        let (owner, by) = (self.share.record.owner.clone(), self.by.clone());
+        Ok((params, UploadDetails { owner, terms, by, ..UploadDetails::default() }))
+    }
+
+    pub(super) async fn record_checksums(&self, material: MaterialId, checksums: S3Checksums) -> S3Result<()> {
+        self.propose(S3Command::RecordChecksums { material, checksums }).await
+    }
+
+    pub(super) async fn propose(&self, command: S3Command) -> S3Result<()> {
+        Ok(self.app.group.propose(Command::S3(command)).await?.into_result().map(drop)?)
+    }
+
+    pub(super) async fn wait(&self, material: &MaterialId) -> S3Result<Option<String>> {
+        let start = Instant::now();
+        while start.elapsed() < WAIT_MAX {
+            match self.app.read_state(|view| view.get_record::<Materials>(material))? {
+                Some(record) if record.blake3.is_some() && !record.is_deleted() => {
+                    return Ok(Some(stored_etag(&record)));
+                }
+                Some(record) if !record.is_deleted() => tokio::time::sleep(POLL_INTERVAL).await,
+                _ => {
+                    let detail = "the upload was deleted, or rejected by its precondition, a quota or the upload check";
+                    return Err(Problem::new(Code::Gone, detail).into());
+                }
+            }
+        }
+        Ok(None)
+    }
+}
+
+fn stored_etag(record: &MaterialRecord) -> String {
+    etag(record.s3_checksums.as_deref(), record.blake3.as_deref().unwrap_or_default())
+}
+
+/// Clients take an ETag for an MD5 unless it ends like that of a multipart upload.
+fn etag(checksums: Option<&S3Checksums>, hash: &str) -> String {
+    checksums.map_or_else(|| format!("{hash:.32}-1"), |checksums| checksums.md5.clone())
+}

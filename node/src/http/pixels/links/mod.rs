@@ -1,0 +1,93 @@
+//! The slides behind share links in all forms but their bytes.
+
+mod dicom_frames;
+mod dicom_instances;
+mod references;
+mod slide_api;
+mod zarr;
+
+pub(super) use dicom_frames::try_native_frame;
+
+use super::{ImageRequestError, check_read, open_slide, reply, require_replica};
+use crate::{
+    http::shared_bytes::record_access,
+    pixel_route_state::PixelService,
+    pixels::{ImageSpec, OpenedSlide},
+};
+use axum::{
+    http::{HeaderValue, header, request::Parts},
+    response::Response,
+};
+use bytes::Bytes;
+use microtome_proto::{
+    Code, Problem,
+    internal::{AccessKind, Representation, SharedMaterial, SharedPath},
+    redaction::Redaction,
+};
+use microtome_server::{ClientAddresses, Scheme};
+use microtome_slide::{Selection, redaction};
+use std::sync::Arc;
+
+/// Short, so that browsers obey a revocation or a new policy within a minute.
+const CACHE: HeaderValue = HeaderValue::from_static("private, max-age=50");
+
+/// A request whose link has been checked.
+#[derive(Clone, Copy)]
+pub(in crate::http) struct LinkRequest<'a> {
+    pub(in crate::http) pixels: &'a PixelService,
+    pub(in crate::http) link: &'a SharedPath,
+    pub(in crate::http) shared: &'a SharedMaterial,
+    pub(in crate::http) request: &'a Parts,
+}
+
+pub(in crate::http) async fn respond(context: LinkRequest<'_>, representation: Representation<'_>) -> Response {
+    let result = match representation {
+        Representation::References => references::respond(context).await,
+        Representation::Slide(rest) => slide_api::respond(context, rest).await,
+        Representation::Zarr(version, key) => zarr::respond(context, version, key).await,
+        Representation::DicomSeries(rest) => dicom_instances::respond(context, rest).await,
+        Representation::Bytes | Representation::DicomSearch(_) => Err(context.link.not_found().into()),
+    };
+    let result = result.map(|mut response| {
+        let headers = response.headers_mut();
+        if headers.get(header::CACHE_CONTROL).is_none_or(|value| value != "no-store") {
+            headers.insert(header::CACHE_CONTROL, CACHE);
+        }
+        // The ETags of images contain the original's hash.
+        headers.remove(header::ETAG);
+        response
+    });
+    reply(context.pixels, &context.request.uri, result).await
+}
+
+impl LinkRequest<'_> {
+    async fn open(self, selection: &Selection) -> Result<Arc<OpenedSlide>, ImageRequestError> {
+        open_slide(self.pixels, &require_replica(self.pixels, self.shared.material.as_str())?, selection).await
+    }
+
+    async fn render(self, opened: &Arc<OpenedSlide>, image: ImageSpec) -> Result<Bytes, ImageRequestError> {
+        self.record_viewing();
+        check_read(opened.blob(), self.pixels.engine.image(opened, image, None).await)
+    }
+
+    fn record_viewing(self) {
+        record_access(&self.pixels.store, self.shared, AccessKind::View, &self.request.extensions);
+    }
+
+    /// Returns this node's address for the client. The `Host` header of dicomweb-client lacks the port.
+    fn base_url(self) -> String {
+        let (store, scheme) = (&self.pixels.store, Scheme::of(&self.request.extensions));
+        ClientAddresses { scheme, public: store.locator.public_urls(), contacted: None }
+            .address(&store.url)
+            .into_owned()
+    }
+}
+
+fn redact_tile(tile: Bytes, policy: Redaction) -> Bytes {
+    let redacted = (policy == Redaction::Identifiers).then(|| redaction::without_comments(&tile));
+    redacted.flatten().map_or(tile, Bytes::from)
+}
+
+fn not_found(what: &str) -> ImageRequestError {
+    Problem::new(Code::NotFound, format!("the slide has no {what:.200}")).into()
+}

@@ -1,0 +1,80 @@
+//! `slides/PATH/-/…`: the description, tiles, regions, associated images and profile, as in the API for materials.
+
+use super::{LinkRequest, not_found, redact_tile};
+use crate::{
+    http::pixels::{ColourParams, ImageRequestError, info, regions, selection::Selected, tiles},
+    pixels::{hidden, slide_info::PATH_SEGMENT},
+};
+use axum::{
+    Json,
+    extract::FromRequestParts,
+    http::{HeaderMap, header},
+    response::{IntoResponse as _, Response},
+};
+use microtome_proto::{Code, Problem, redaction::Redaction, slide::SlideDescription};
+use microtome_server::extract::Query;
+use microtome_slide::{Selection, redaction::is_visible};
+use percent_encoding::utf8_percent_encode;
+
+pub(super) async fn respond(context: LinkRequest<'_>, rest: &str) -> Result<Response, ImageRequestError> {
+    let (LinkRequest { pixels, shared, .. }, parts) = (context, &mut context.request.clone());
+    let Selected(selection) = Selected::from_request_parts(parts, &()).await?;
+    let Query(ColourParams { icc }) = Query::from_request_parts(parts, &()).await?;
+    if !shared.hide.is_nothing() && selection.image.is_some_and(|image| image > 0) {
+        let detail = "this link gives out only a file's first image, because another one may be its label";
+        return Err(Problem::new(Code::Forbidden, detail).into());
+    }
+    // The responses have no ETags, so preconditions do not apply.
+    let (id, headers) = (shared.material.as_str(), &HeaderMap::new());
+    match rest.split_once('/').unwrap_or((rest, "")) {
+        ("slide", "") => {
+            let description = describe(context, info::describe(pixels, id, &selection).await?, &selection);
+            Ok(([(header::CACHE_CONTROL, "no-store")], Json(description)).into_response())
+        }
+        ("icc", "") => info::profile(pixels, id, &selection, headers).await,
+        ("associated", name) if shared.hide.is_nothing() => info::image(pixels, id, name, icc, headers).await,
+        ("region", "") => {
+            let Query(params) = Query::from_request_parts(parts, &()).await?;
+            regions::serve_region(pixels, id, params, &selection, headers).await.inspect(|_| context.record_viewing())
+        }
+        ("tiles", tile) => {
+            let (parts, body) =
+                tiles::serve_tile(pixels, &format!("/tiles/{id}/{tile}"), icc, &selection, headers).await?.into_parts();
+            let tile = axum::body::to_bytes(body, usize::MAX)
+                .await
+                .map_err(|error| Problem::new(Code::Internal, error.to_string()))?;
+            context.record_viewing();
+            Ok(Response::from_parts(parts, redact_tile(tile, shared.hide).into()))
+        }
+        _ => Err(not_found(&format!("'{rest}'"))),
+    }
+}
+
+/// Replaces the URLs with those of the link, and removes what its policy hides.
+fn describe(
+    LinkRequest { link, shared, .. }: LinkRequest<'_>,
+    mut description: SlideDescription,
+    selection: &Selection,
+) -> SlideDescription {
+    let (base, slide) = (link.url_path("slides") + "/-", &mut description.slide);
+    let query = if *selection == Selection::default() { String::new() } else { format!("?{selection}") };
+    (slide.id, slide.name) = (shared.shown_id(), shared.name.clone());
+    slide.tiles = format!("{base}/tiles/{{level}}/{{col}}_{{row}}.jpg{query}");
+    (slide.deep_zoom, slide.iiif) = Default::default();
+    for image in &mut slide.associated {
+        image.url = format!("{base}/associated/{}", utf8_percent_encode(&image.name, PATH_SEGMENT));
+    }
+    if let Some(profile) = &mut slide.icc {
+        profile.url = format!("{base}/icc{query}");
+    }
+    if let Some(hidden) = hidden(shared.hide) {
+        // In some formats, even the thumbnail shows the label.
+        slide.associated.clear();
+        slide.properties.retain(|name, _| is_visible(name, hidden));
+        (description.images, description.image) = Default::default();
+    }
+    if shared.hide == Redaction::Identifiers {
+        description.warnings.clear();
+    }
+    description
+}

@@ -1,0 +1,131 @@
+//! Calls the leader on behalf of a key pair, and translates errors for S3 clients.
+
+use crate::pixel_route_state::PixelService;
+use axum::http::{Extensions, StatusCode};
+use microtome_proto::{
+    Code, Problem, ShareId, Timestamp,
+    internal::{S3Call, S3Operation, S3Refusal},
+};
+use microtome_server::ClientIp;
+use moka::future::Cache;
+use s3s::{
+    S3Error, S3ErrorCode, S3Request, S3Result,
+    auth::{S3Auth, SecretKey},
+    s3_error,
+};
+use serde::de::DeserializeOwned;
+use std::{
+    sync::Arc,
+    time::{Duration, SystemTime},
+};
+
+const CALL_TIMEOUT: Duration = Duration::from_secs(20);
+const SECRET_KEYS_MAX: u64 = 10_000;
+/// Ignoring these headers would leave data less protected than its owner thinks, or corrupt it.
+const UNSUPPORTED_HEADERS: [&str; 3] =
+    ["x-amz-object-lock-", "x-amz-server-side-encryption", "x-amz-write-offset-bytes"];
+
+/// A signed request for one bucket.
+#[derive(Clone)]
+pub(super) struct Session {
+    pub(super) pixels: Arc<PixelService>,
+    share: ShareId,
+    pub(super) client: Extensions,
+    pub(super) bucket: String,
+}
+
+impl Session {
+    pub(super) fn new<T>(pixels: &Arc<PixelService>, request: &S3Request<T>, bucket: &str) -> S3Result<Self> {
+        let is_unsupported = |name: &&str| UNSUPPORTED_HEADERS.iter().any(|start| name.starts_with(start));
+        if let Some(name) = request.headers.keys().map(|name| name.as_str()).find(is_unsupported) {
+            return Err(s3_error!(NotImplemented, "the header '{name}' is not supported: send the request without it"));
+        }
+        if request.uri.query().is_some_and(|query| {
+            query.split('&').any(|pair| pair.starts_with("versionId=") && pair != "versionId=null")
+        }) {
+            return Err(s3_error!(NoSuchVersion, "objects have no versions"));
+        }
+        let share = request.credentials.as_ref().and_then(|credentials| credentials.access_key.parse().ok());
+        let share = share.ok_or_else(|| refusal(S3Refusal::InvalidAccessKeyId))?;
+        Ok(Self { pixels: Arc::clone(pixels), share, client: request.extensions.clone(), bucket: bucket.to_owned() })
+    }
+
+    pub(super) async fn call<T: DeserializeOwned>(&self, operation: S3Operation) -> S3Result<T> {
+        let address = self.client.get().map(|ClientIp(ip)| ip.to_string()).unwrap_or_default();
+        let call = S3Call { share: self.share.clone(), address, bucket: self.bucket.clone(), operation };
+        self.pixels.store.client.with_deadline(CALL_TIMEOUT).s3(&call).await.map_err(error)?.map_err(refusal)
+    }
+}
+
+/// A key pair's secret never changes, and the leader checks for each operation that the pair still works.
+pub(super) struct SecretKeys {
+    pixels: Arc<PixelService>,
+    cache: Cache<ShareId, SecretKey>,
+}
+
+impl SecretKeys {
+    pub(super) fn new(pixels: Arc<PixelService>) -> Self {
+        Self { pixels, cache: Cache::new(SECRET_KEYS_MAX) }
+    }
+}
+
+#[async_trait::async_trait]
+impl S3Auth for SecretKeys {
+    async fn get_secret_key(&self, access_key: &str) -> S3Result<SecretKey> {
+        let share: ShareId = access_key.parse().map_err(|_| refusal(S3Refusal::InvalidAccessKeyId))?;
+        if let Some(secret) = self.cache.get(&share).await {
+            return Ok(secret);
+        }
+        let session =
+            Session { pixels: Arc::clone(&self.pixels), share, client: Extensions::new(), bucket: String::new() };
+        let secret = SecretKey::from(session.call::<String>(S3Operation::SecretKey).await?);
+        self.cache.insert(session.share, secret.clone()).await;
+        Ok(secret)
+    }
+}
+
+fn refusal(refusal: S3Refusal) -> S3Error {
+    match refusal {
+        S3Refusal::BucketNotEmpty => s3_error!(BucketNotEmpty, "the space still has files, which may be in the trash"),
+        S3Refusal::InvalidAccessKeyId => {
+            s3_error!(
+                InvalidAccessKeyId,
+                "the key pair has expired, was revoked or is mistyped: create one with 'microtome s3-key'"
+            )
+        }
+        S3Refusal::InvalidPart => s3_error!(InvalidPart, "a listed part has not been uploaded, or has another ETag"),
+        S3Refusal::InvalidPartOrder => s3_error!(InvalidPartOrder, "the parts must be listed in ascending order"),
+        S3Refusal::NoSuchBucket => s3_error!(NoSuchBucket, "the key pair has no bucket of this name"),
+        S3Refusal::NoSuchKey => s3_error!(NoSuchKey, "the bucket has no object with this key"),
+        S3Refusal::NoSuchUpload => {
+            s3_error!(NoSuchUpload, "the multipart upload has ended, or belongs to another key pair")
+        }
+    }
+}
+
+pub(super) fn error(problem: impl Into<Problem>) -> S3Error {
+    let problem = problem.into();
+    let code = match (problem.code, problem.status) {
+        (Code::Restoring, _) => S3ErrorCode::InvalidObjectState,
+        (Code::PreconditionFailed, _) => S3ErrorCode::PreconditionFailed,
+        (Code::TooLarge, _) => S3ErrorCode::EntityTooLarge,
+        (Code::TooManyRequests, _) => S3ErrorCode::SlowDown,
+        (Code::OnHold, _) | (_, 403) => S3ErrorCode::AccessDenied,
+        (Code::NoSpace | Code::QuotaExceeded, _) => S3ErrorCode::Custom("QuotaExceeded".into()),
+        (_, 400..500) => S3ErrorCode::InvalidRequest,
+        (_, 503) => S3ErrorCode::ServiceUnavailable,
+        _ => S3ErrorCode::InternalError,
+    };
+    let is_custom = matches!(code, S3ErrorCode::Custom(_));
+    let mut error = S3Error::with_message(code, problem.detail);
+    if is_custom {
+        // Clients would repeat the upload after a 507.
+        error.set_status_code(StatusCode::FORBIDDEN);
+    }
+    error
+}
+
+/// Cuts a time to whole seconds, as in HTTP's dates, so that listings and headers agree.
+pub(super) fn time(at: Timestamp) -> s3s::dto::Timestamp {
+    (SystemTime::UNIX_EPOCH + Duration::from_secs(at.as_millis().unsigned_abs() / 1000)).into()
+}

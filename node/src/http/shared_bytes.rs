@@ -1,0 +1,79 @@
+//! A file's bytes for the user of a share. Links and S3 both read through here, so both obey the share's policy.
+
+use super::{file::respond_with_range, replica_body};
+use crate::{ReplicaStore, blobs::Blob, disk, pixel_route_state::PixelService};
+use axum::{
+    body::Body,
+    extract::State,
+    http::{Extensions, HeaderMap, Method},
+    response::Response,
+};
+use futures_util::StreamExt as _;
+use microtome_proto::{
+    Code, MaterialId, Problem, Timestamp,
+    internal::{AccessKind, MaterialAccess, SharedMaterial},
+    redaction::Redaction,
+};
+use microtome_server::{ClientIp, extract::Path};
+use std::{ops::Range, sync::Arc, time::Duration};
+
+/// How often a running download checks that its share still works.
+const RECHECK_INTERVAL: Duration = Duration::from_secs(10);
+
+/// Responds to a request's preconditions and range.
+pub(super) async fn respond(
+    pixels: &PixelService,
+    blob: Arc<Blob>,
+    (hide, etag): (Redaction, &str),
+    (method, headers): (&Method, &HeaderMap),
+) -> Result<Response, Problem> {
+    let overlay = pixels.engine.overlay(&blob, hide).await?;
+    let has = |range: &Range<u64>| blob.has(range);
+    let body = |range| replica_body::shared_body(Arc::clone(&blob), overlay, range);
+    respond_with_range((blob.len(), format!("\"{etag}\"")), method, headers, has, body).await.map_err(|error| {
+        match error.kind() {
+            // Incomplete, damaged or just deleted. Another replica may do.
+            std::io::ErrorKind::NotFound | std::io::ErrorKind::InvalidData => {
+                Problem::new(Code::Unavailable, disk::problem(&error).detail)
+            }
+            _ => disk::problem(&error),
+        }
+    })
+}
+
+/// `GET /internal/v1/blobs/{id}/shared/{hide}`, for a node that serves an S3 request and has no replica.
+pub(super) async fn for_node(
+    State(pixels): State<Arc<PixelService>>,
+    Path((id, hide)): Path<(MaterialId, Redaction)>,
+    headers: HeaderMap,
+) -> Result<Response, Problem> {
+    let missing = || Problem::new(Code::NotFound, format!("this node has no replica of {id}"));
+    respond(&pixels, pixels.store.readable(&id).ok_or_else(missing)?, (hide, ""), (&Method::GET, &headers)).await
+}
+
+pub(super) fn record_access(store: &ReplicaStore, shared: &SharedMaterial, kind: AccessKind, request: &Extensions) {
+    if kind == AccessKind::View && store.accesses.has_viewing(shared.material.as_str(), shared.share.as_str()) {
+        return;
+    }
+    let address = request.get().map(|ClientIp(ip)| ip.to_string()).unwrap_or_default();
+    let (material, by) = (shared.material.clone(), shared.share.to_string());
+    store.accesses.record(MaterialAccess { material, kind, by, address, at: Timestamp::now() });
+}
+
+/// Ends a download when `is_revoked` says so. That must be false while no coordinator is reachable, so that an election
+/// does not end downloads.
+pub(super) fn until_revoked<F: Future<Output = bool> + Send>(
+    body: Body,
+    is_revoked: impl Fn() -> F + Send + 'static,
+) -> Body {
+    let revoked = async move {
+        loop {
+            tokio::time::sleep(RECHECK_INTERVAL).await;
+            let check = is_revoked();
+            if check.await {
+                break;
+            }
+        }
+    };
+    Body::from_stream(body.into_data_stream().take_until(revoked))
+}

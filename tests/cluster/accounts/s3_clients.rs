@@ -1,0 +1,109 @@
+//! S3 with real clients: boto3 and rclone.
+
+use super::{
+    SECRET, new_user,
+    share_links::{put, run, status},
+    start_with_auth,
+};
+use crate::{
+    cluster::{python, share_clients::run_script},
+    support::{
+        harness::{Cluster, noise, token},
+        slides,
+    },
+};
+use serde_json::{Value, json};
+use std::{fs, process::Command};
+
+fn run_boto3(cluster: &Cluster, function: &str, keys: &Value) {
+    let servers: Vec<_> = cluster.coordinators.iter().chain(&cluster.nodes).map(|server| &server.url).collect();
+    run_script(
+        cluster,
+        include_str!("s3_clients.py"),
+        &[function, &json!({ "servers": servers, "keys": keys }).to_string()],
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn boto3_reads_and_writes_through_every_server() {
+    if !python::is_available() {
+        return eprintln!("skipped: needs python3 with its venv module");
+    }
+    let cluster = start_with_auth(3, 3).await;
+    run(&cluster, &["spaces", "set", "Lab 1"]);
+    let key = run(&cluster, &["s3-key", "Lab 1", "--write"]);
+    assert_eq!(key["bucket"], "lab-1");
+    run_boto3(&cluster, "objects", &json!([key]));
+    let native = format!("{}/v1/spaces/Lab 1/files/parts.bin", cluster.coordinators[0].url);
+    let native = reqwest::Client::new().get(native).bearer_auth(token(SECRET)).send().await.unwrap();
+    assert_eq!(native.text().await.unwrap(), "first second");
+    let secret = key["secret_key"].as_str().unwrap();
+    assert!(cluster.coordinators.iter().chain(&cluster.nodes).all(|server| !server.log().contains(secret)));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_key_pair_has_the_rights_and_the_policy_of_its_creator() {
+    if !python::is_available() {
+        return eprintln!("skipped: needs python3 with its venv module");
+    }
+    let cluster = start_with_auth(1, 2).await;
+    let slide = slides::generate(cluster.dir.path(), 500, 300).1;
+    put(&cluster, "Doe.svs", &slide, &["--space", "lab", "--key", "Doe.svs", "--population", "1"]);
+    put(&cluster, "loose.txt", b"loose", &["--space", "lab"]);
+    put(&cluster, "secret", b"secret", &["--space", "other", "--key", "secret"]);
+    let (ada, bob) = (new_user(&cluster, "ada").await, new_user(&cluster, "bob").await);
+    run(&cluster, &["spaces", "set", "lab", "--member", "user:u-2=reader", "--member", "user:u-3=writer"]);
+    assert!(!cluster.command(&["s3-key", "other", "--token", &ada]).status.success());
+    let key = |arguments: &[&str]| run(&cluster, &[&["s3-key"], arguments].concat());
+    let keys = json!([
+        key(&["--write"]),
+        key(&["lab"]),
+        key(&["--write", "--token", &ada]),
+        key(&["lab", "--write", "--token", &bob]),
+        key(&["lab", "--hide", "identifiers"]),
+    ]);
+    run_boto3(&cluster, "rights", &keys);
+    run(&cluster, &["unshare", keys[1]["id"].as_str().unwrap()]);
+    run(&cluster, &["users", "set", "bob", "--disabled", "true"]);
+    run_boto3(&cluster, "revoked", &json!([keys[1], keys[3]]));
+    let as_link = format!("{}/t/{}./files/", cluster.coordinators[0].url, keys[0]["id"].as_str().unwrap());
+    assert_eq!(status(&as_link).await, 403);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn rclone_synchronises_a_folder() {
+    if Command::new("rclone").arg("--version").output().is_err() {
+        return eprintln!("skipped: rclone is not installed");
+    }
+    let cluster = start_with_auth(1, 2).await;
+    run(&cluster, &["spaces", "set", "lab"]);
+    let (key, folder) = (run(&cluster, &["s3-key", "lab", "--write"]), cluster.dir.path());
+    let rclone = |arguments: &[&str]| {
+        let mut command = Command::new("rclone");
+        command.args(arguments).args([
+            "--config",
+            "",
+            "--retries",
+            "1",
+            "--s3-provider",
+            "Other",
+            "--s3-upload-cutoff",
+            "5M",
+        ]);
+        for (flag, field) in
+            [("--s3-endpoint", "endpoint"), ("--s3-access-key-id", "id"), ("--s3-secret-access-key", "secret_key")]
+        {
+            command.args([flag, key[field].as_str().unwrap()]);
+        }
+        let output = command.env_remove("AWS_CA_BUNDLE").current_dir(folder).output().unwrap();
+        assert!(output.status.success(), "{arguments:?}: {}", String::from_utf8_lossy(&output.stderr));
+    };
+    fs::create_dir_all(folder.join("run/März 2026")).unwrap();
+    for (name, len) in [("empty", 0), ("März 2026/a+b %20.txt", 100), ("large.bin", 6 << 20), ("old", 1)] {
+        fs::write(folder.join("run").join(name), noise(len, 1)).unwrap();
+    }
+    rclone(&["sync", "run", ":s3:lab/run"]);
+    fs::remove_file(folder.join("run/old")).unwrap();
+    rclone(&["sync", "run", ":s3:lab/run"]);
+    rclone(&["check", "--download", "run", ":s3:lab/run"]);
+}
