@@ -1,0 +1,108 @@
+"""Tiles per second through PyTorch's DataLoader, from a cluster and with openslide-python from the local file.
+
+    python_loader.py MATERIAL SLIDE [ROUNDS]
+
+MATERIAL is the id of the file SLIDE in the cluster of MICROTOME_SERVER. Run the cluster on the same cores, so that its
+work counts, and read SLIDE and its replicas once before, so that all are in the page cache. Each reader gets the same
+256-pixel tiles, with one worker for each core, after an untimed pass over other tiles.
+
+Needs torch, openslide-python, openslide-bin and the package in client/python.
+"""
+
+import os
+import random
+import statistics
+import sys
+import time
+
+import microtome
+import numpy as np
+import openslide
+from PIL import Image
+from torch.utils.data import DataLoader
+
+SIDE, BATCH, TILES = 256, 32, 2048
+
+Corners = list[tuple[int, int]]
+
+
+class LocalTiles:
+    """Reads as training code does with openslide-python, and scales with the same filters as Microtome."""
+
+    def __init__(self, path: str, corners: Corners, level: int, factor: float) -> None:
+        self.path, self.corners, self.level, self.factor = path, corners, level, factor
+        self.slide: openslide.OpenSlide | None = None
+
+    def __len__(self) -> int:
+        return len(self.corners)
+
+    def __getitem__(self, index: int) -> np.ndarray:
+        self.slide = self.slide or openslide.OpenSlide(self.path)
+        side = round(SIDE * self.factor)
+        image = self.slide.read_region(self.corners[index], self.level, (side, side)).convert("RGB")
+        if self.factor % 1:
+            image = image.resize((SIDE, SIDE), Image.Resampling.BILINEAR)
+        elif self.factor > 1:
+            image = image.reduce(int(self.factor))
+        return np.array(image)
+
+
+def rate(dataset: LocalTiles | microtome.TileDataset) -> tuple[float, int]:
+    """Returns tiles per second in the second half of the dataset, and a checksum of those tiles."""
+    order = list(range(TILES // 4))
+    workers = len(os.sched_getaffinity(0))
+    loader = DataLoader(dataset, BATCH, sampler=order, num_workers=workers, persistent_workers=True)
+    # Starts the workers and opens the slide in each.
+    for _ in loader:
+        pass
+    order[:] = range(TILES, 2 * TILES)
+    start = time.perf_counter()
+    checksum = sum(int(batch.numpy()[:, ::51, ::51].sum()) for batch in loader)
+    return TILES / (time.perf_counter() - start), checksum
+
+
+def choose_corners(slide: microtome.Slide, pattern: str, span: int, generator: random.Random) -> Corners:
+    """`span` is a tile's side in pixels of level 0."""
+    width, height = (side - span - 16 for side in slide.dimensions)
+    if pattern == "at random":
+        return [(generator.randrange(width), generator.randrange(height)) for _ in range(2 * TILES)]
+    grid = [(x, y) for y in range(0, height, span) for x in range(0, width, span)]
+    if pattern == "grid, shuffled":
+        return generator.choices(grid, k=2 * TILES)
+    first = generator.randrange(len(grid))
+    return [grid[(first + nth) % len(grid)] for nth in range(2 * TILES)]
+
+
+def main(material: str, path: str, rounds: int) -> None:
+    slides = [microtome.Slide(material, decode="client"), microtome.Slide(material, decode="node")]
+    slide, generator = slides[0], random.Random(1)
+    if not slide.mpp or slide.level_count < 2:
+        sys.exit("the slide must state its resolution and have two levels")
+    cases = [(0, 1, "grid, shuffled"), (0, 1, "grid, in order"), (0, 1, "at random")]
+    cases += [(1, 1, "grid, shuffled"), (1, 1, "at random"), (0, 2, "grid, shuffled"), (0, 1.5, "grid, shuffled")]
+    print(
+        "| µm per pixel | level | tiles | local, tiles/s | ratio | ratio, decoded by nodes |\n|---|---|---|---|---|---|"
+    )
+    for level, factor, pattern in cases:
+        downsample = slide.level_downsamples[level] * factor
+        mpp, results = slide.mpp[0] * downsample, []
+        for _ in range(rounds):
+            corners = choose_corners(slide, pattern, round(SIDE * downsample), generator)
+            local, expected = rate(LocalTiles(path, corners, level, factor))
+            results.append([local])
+            for remote in slides:
+                tiles, checksum = rate(microtome.TileDataset([(remote, *corner) for corner in corners], SIDE, mpp=mpp))
+                if checksum != expected:
+                    sys.exit(f"the pixels differ at {mpp:.2f} µm per pixel")
+                results[-1].append(tiles / local)
+        local_rates, *ratios = zip(*results)
+        cells = [f"{statistics.median(values):.1f} ({min(values):.1f}–{max(values):.1f})" for values in ratios]
+        source = f"{level}, reduced {factor} ×" if factor > 1 else level
+        print(
+            f"| {mpp:.2f} | {source} | {pattern} | {statistics.median(local_rates):.0f} | {' | '.join(cells)} |",
+            flush=True,
+        )
+
+
+if __name__ == "__main__":
+    main(sys.argv[1], sys.argv[2], int(sys.argv[3]) if len(sys.argv) > 3 else 3)
