@@ -110,8 +110,8 @@ impl Session {
     async fn local_body(&self, shared: &SharedMaterial, range: Range<u64>) -> Result<Body, Problem> {
         let unavailable =
             || Problem::new(Code::Unavailable, format!("no intact replica of {} is reachable", shared.material));
-        let blob =
-            self.pixels.store.readable(&shared.material).filter(|blob| blob.has(&range)).ok_or_else(unavailable)?;
+        // Not a clone in progress, whose reads fail when it completes.
+        let blob = self.pixels.store.blobs.get(&shared.material).ok_or_else(unavailable)?;
         let overlay = self.pixels.engine.overlay(&blob, shared.hide).await?;
         replica_body::shared_body(blob, overlay, range).await.map_err(|_| unavailable())
     }

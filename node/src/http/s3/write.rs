@@ -29,20 +29,24 @@ pub(super) struct Content {
     body: s3s::Body,
     pub(super) size: u64,
     verifier: Verifier,
+    is_copy: bool,
 }
 
 impl Content {
     pub(super) fn of_request(body: Option<StreamingBlob>, length: Option<i64>, verifier: Verifier) -> S3Result<Self> {
         let size = length.and_then(|length| u64::try_from(length).ok());
         let size = size.ok_or_else(|| s3_error!(MissingContentLength, "an upload must state its length"))?;
-        Ok(Self { body: body.map(s3s::Body::from).unwrap_or_default(), size, verifier })
+        Ok(Self { body: body.map(s3s::Body::from).unwrap_or_default(), size, verifier, is_copy: false })
     }
 
     /// Sends all chunks but the last, which is returned with the verified checksums.
     async fn forward(mut self, chunks: &mpsc::Sender<Bytes>) -> S3Result<(Bytes, S3Checksums)> {
         let (mut last, mut received) = (Bytes::new(), 0);
-        let incomplete =
-            || s3_error!(IncompleteBody, "the body is cut short, too long, or differs from its signed hash");
+        let is_copy = self.is_copy;
+        let incomplete = || match is_copy {
+            true => s3_error!(ServiceUnavailable, "reading the source was interrupted: try again"),
+            false => s3_error!(IncompleteBody, "the body is cut short, too long, or differs from its signed hash"),
+        };
         let timed_out = |_| s3_error!(RequestTimeout, "no data arrived for {} s", IDLE_TIMEOUT.as_secs());
         while let Some(chunk) = tokio::time::timeout(IDLE_TIMEOUT, self.body.next()).await.map_err(timed_out)? {
             let chunk = chunk.map_err(|_| incomplete())?;
@@ -149,7 +153,7 @@ impl Session {
         })?;
         let (range, _) = select(&object, range, None)?;
         let body = s3s::Body::http_body_unsync(session.body(&object.shared, range.clone()).await?);
-        Ok((object, Content { body, size: range.end - range.start, verifier: Verifier::default() }))
+        Ok((object, Content { body, size: range.end - range.start, verifier: Verifier::default(), is_copy: true }))
     }
 }
 
