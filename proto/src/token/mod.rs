@@ -53,7 +53,7 @@ pub const SERVER_LEEWAY_S: u64 = 86_400;
 pub const ACCESS_TOKEN_S: u64 = 900;
 /// Default lifetime of a material token, in seconds.
 pub const MATERIAL_TOKEN_S: u64 = 300;
-/// Maximum lifetime of a material token, in seconds. A disabled user loses access when it expires.
+/// Maximum lifetime of a material token, in seconds. It outlasts a loss of permissions by at most this.
 pub const MATERIAL_TOKEN_S_MAX: u64 = 900;
 /// Maximum size of a key set, in bytes.
 pub const JWKS_LEN_MAX: usize = 256 << 10;

@@ -1,12 +1,15 @@
-//! The set of revoked tokens and sessions.
+//! The set of revoked tokens, sessions and users.
 //!
 //! The cluster state holds the set, with a version and a size limit. A node reports its version in each heartbeat and
-//! receives the whole set if it differs. Sessions are included because nodes cannot look them up.
+//! receives the whole set if it differs. Sessions and users are included because nodes cannot look them up.
 //!
 //! Each change clears the token cache. The set is therefore consulted only on a cache miss and adds no cost to the fast
 //! path.
 
-use microtome_proto::{SessionId, token::Bearer};
+use microtome_proto::{
+    SessionId, UserId,
+    token::{Bearer, Role},
+};
 use std::{
     collections::HashSet,
     sync::{Arc, PoisonError, RwLock},
@@ -26,7 +29,7 @@ pub(super) struct RevocationList(RwLock<Arc<RevokedSet>>);
 struct RevokedSet {
     version: u64,
     tokens: HashSet<String>,
-    has_sessions: bool,
+    has_ids: bool,
 }
 
 impl RevocationList {
@@ -40,8 +43,8 @@ impl RevocationList {
         if version <= current.version {
             return false;
         }
-        let has_sessions = tokens.iter().any(|token| token.parse::<SessionId>().is_ok());
-        *current = Arc::new(RevokedSet { version, tokens: tokens.into_iter().collect(), has_sessions });
+        let has_ids = tokens.iter().any(|token| token.parse::<SessionId>().is_ok() || token.parse::<UserId>().is_ok());
+        *current = Arc::new(RevokedSet { version, tokens: tokens.into_iter().collect(), has_ids });
         true
     }
 
@@ -50,13 +53,16 @@ impl RevocationList {
         !current.tokens.is_empty() && current.tokens.contains(&token_hash(token))
     }
 
-    /// Whether the set contains any session ids.
-    pub(super) fn has_sessions(&self) -> bool {
-        self.current().has_sessions
+    /// Whether the set contains any ids of sessions or users.
+    pub(super) fn has_ids(&self) -> bool {
+        self.current().has_ids
     }
 
-    pub(super) fn has_session_of(&self, bearer: &Bearer) -> bool {
-        bearer.session.as_ref().is_some_and(|session| self.current().tokens.contains(session.as_str()))
+    /// Whether the token's session is revoked, or the user who created this material token.
+    pub(super) fn has_id_of(&self, bearer: &Bearer) -> bool {
+        let revoked = &self.current().tokens;
+        bearer.session.as_ref().is_some_and(|session| revoked.contains(session.as_str()))
+            || (bearer.role == Role::Viewer && revoked.contains(&bearer.name))
     }
 
     fn current(&self) -> Arc<RevokedSet> {

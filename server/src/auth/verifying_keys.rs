@@ -162,7 +162,7 @@ impl VerifyingKeys {
         if self.revoked.has(token) {
             return Err(TokenError::Revoked);
         }
-        if self.revoked.has_sessions() && self.revoked.has_session_of(&checker.ring().check(token, now_s)?) {
+        if self.revoked.has_ids() && self.revoked.has_id_of(&checker.ring().check(token, now_s)?) {
             return Err(TokenError::Revoked);
         }
         checker.check(token, now_s)

@@ -127,8 +127,15 @@ async fn a_link_works_only_while_its_creator_may_share() {
 
     call_api(&cluster, &ada, "DELETE /v1/teams/t-1/members/bob", Value::Null).await;
     assert_eq!(status(&format!("{material}HE.svs")).await, 403);
+    let issued = call_api(&cluster, &ada, &format!("POST /v1/materials/{adas}/tokens"), json!({})).await;
+    let on_node =
+        format!("{}/v1/materials/{adas}/file?token={}", cluster.nodes[0].url, issued["token"].as_str().unwrap());
+    assert_eq!(status(&on_node).await, 200);
     run(&cluster, &["users", "set", "ada", "--disabled", "true"]);
     assert_eq!(status(&case).await, 403);
+    eventually("the end of the material token", || async { (status(&on_node).await == 403).then_some(()) }).await;
+    run(&cluster, &["users", "set", "ada", "--disabled", "false"]);
+    eventually("the return of the material token", || async { (status(&on_node).await == 200).then_some(()) }).await;
 
     let (_, brief) = share(&cluster, &["lab", "--for", "1s"]);
     eventually("the expiry", || async { (status(&brief).await == 403).then_some(()) }).await;

@@ -199,6 +199,7 @@ fn remove_with_materials(txn: &mut StateTransaction<'_>, at: Timestamp, user: &U
     users::check_not_last_admin(txn, user, &record)?;
     teams::leave_all(txn, user)?;
     sessions::revoke_all_sessions(txn, at, user)?;
+    super::revoked_tokens::revoke_user(txn, at, user)?;
     let record = UserRecord { disabled: true, removing_since: Some(at), ..record };
     txn.put::<Users>(user, &record)?;
     let mut meta = meta(txn)?;

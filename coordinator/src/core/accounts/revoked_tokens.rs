@@ -1,8 +1,8 @@
 //! The revocation list. A token stays on it until it expires.
 //!
-//! A token is listed by the hash of its signed part, because ES256 has two valid signatures. Sessions are listed by id,
-//! because nodes do not look them up. Nodes report the list's version in heartbeats, and get the whole list if it
-//! differs.
+//! A token is listed by the hash of its signed part, because ES256 has two valid signatures. Sessions and disabled
+//! users are listed by id, because nodes do not look them up. Nodes report the list's version in heartbeats, and get
+//! the whole list if it differs.
 
 use super::records::{PRUNED_MAX, Revoked};
 use crate::core::{
@@ -14,7 +14,12 @@ use crate::core::{
         transaction::StateTransaction,
     },
 };
-use microtome_proto::{Code, SessionId, Timestamp, limits::REVOKED_MAX};
+use microtome_proto::{
+    Code, SessionId, Timestamp, UserId,
+    limits::REVOKED_MAX,
+    protocol,
+    token::{LEEWAY_S, MATERIAL_TOKEN_S_MAX},
+};
 
 pub(crate) fn revoke(txn: &mut StateTransaction<'_>, at: Timestamp, token: &str, until: Timestamp) -> ApplyResult {
     let token = token.to_owned();
@@ -45,6 +50,24 @@ pub(crate) fn revoke_session(
 ) -> Result<(), ApplyError> {
     if until > at && !is_full(txn) {
         txn.put::<Revoked>(&session.to_string(), &until)?;
+        bump_version(txn)?;
+    }
+    Ok(())
+}
+
+/// Revokes the material tokens that a user created. If the list is full, they work until they expire.
+pub(crate) fn revoke_user(txn: &mut StateTransaction<'_>, at: Timestamp, user: &UserId) -> Result<(), ApplyError> {
+    if meta(txn)?.protocol() >= protocol::RECOVERY && !is_full(txn) {
+        txn.put::<Revoked>(&user.to_string(), &at.plus_millis((MATERIAL_TOKEN_S_MAX + LEEWAY_S) * 1000))?;
+        bump_version(txn)?;
+    }
+    Ok(())
+}
+
+/// Undoes [`revoke_user`].
+pub(crate) fn readmit_user(txn: &mut StateTransaction<'_>, user: &UserId) -> Result<(), ApplyError> {
+    if txn.get_record::<Revoked>(&user.to_string())?.is_some() {
+        txn.remove::<Revoked>(&user.to_string());
         bump_version(txn)?;
     }
     Ok(())

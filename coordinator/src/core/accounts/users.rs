@@ -3,7 +3,7 @@
 use super::{
     preconditions::{check_password_unchanged, require_enabled_user, require_user},
     records::{StoredPasswordHash, UserRecord, Users, UsersByEmail, UsersByName, UsersByOwner},
-    sessions, teams,
+    revoked_tokens, sessions, teams,
 };
 use crate::core::{
     apply_error::{ApplyError, ApplyResult, reject},
@@ -121,6 +121,11 @@ pub(crate) fn update(
     if after.password != before.password || (after.disabled && !before.disabled) {
         sessions::revoke_all_sessions(txn, at, user)?;
     }
+    match (before.disabled, after.disabled) {
+        (false, true) => revoked_tokens::revoke_user(txn, at, user)?,
+        (true, false) => revoked_tokens::readmit_user(txn, user)?,
+        _ => {}
+    }
     Ok(Outcome::User { user: user.clone() })
 }
 
@@ -145,6 +150,7 @@ pub(crate) fn delete(txn: &mut StateTransaction<'_>, at: Timestamp, user: &UserI
     unindex_user(txn, user, &record)?;
     teams::leave_all(txn, user)?;
     sessions::revoke_all_sessions(txn, at, user)?;
+    revoked_tokens::revoke_user(txn, at, user)?;
     txn.remove::<UsersByName>(&record.name.to_lowercase());
     if let Some(request) = &record.request {
         txn.remove::<Requests>(request);

@@ -367,7 +367,7 @@ fn sessions_end_on_password_change_disabling_and_expiry() {
     let revoked = world.view.scan_records::<Revoked>(&[], None).map(Result::unwrap);
     let revoked: Vec<_> = revoked.map(|(id, until)| (id, until.millis_since(world.at()))).collect();
     let id = |nth| SessionId::from_random(nth).to_string();
-    assert_eq!(revoked, [(id(1), 930_000), (id(3), 930_000)]);
+    assert_eq!(revoked, [(id(1), 930_000), (id(3), 930_000), (ada.to_string(), 930_000)]);
     world.accept(change(&ada, None, Some(false)));
     // The oldest session is evicted at the limit, and expired ones are pruned.
     for nth in 0..SESSIONS_MAX as u128 + 1 {
