@@ -13,10 +13,10 @@ import botocore.exceptions
 GIVEN = json.loads(sys.argv[2])
 
 
-def connect(key, server=GIVEN["servers"][0], **changed):
+def connect(key, server=GIVEN["servers"][0], ca=None, **changed):
     config = botocore.config.Config(signature_version="s3v4", read_timeout=240)
     secrets = {"aws_access_key_id": key["id"], "aws_secret_access_key": key["secret_key"], **changed}
-    return boto3.client("s3", endpoint_url=server, region_name="eu-central-1", config=config, **secrets)
+    return boto3.client("s3", endpoint_url=server, region_name="eu-central-1", config=config, verify=ca, **secrets)
 
 
 def refusal(operation, **arguments):
@@ -139,6 +139,18 @@ def revoked(*keys):
     for key in keys:
         for server in GIVEN["servers"]:
             assert refusal(connect(key, server).list_objects_v2, Bucket="lab") == "InvalidAccessKeyId"
+
+
+def chunked_over_https(key):
+    """Over HTTPS, boto3 sends no Content-Length, and the checksum as a trailer."""
+    at, data = {"Bucket": "lab-1", "Key": "chunked"}, bytes(range(256)) * 9000
+    for server in GIVEN["servers"][0], GIVEN["servers"][-1]:
+        s3 = connect(key, server.replace("http:", "https:"), ca=key["ca"])
+        assert s3.put_object(**at, Body=data)["ETag"] == f'"{hashlib.md5(data).hexdigest()}"'
+        upload = s3.create_multipart_upload(**at)["UploadId"]
+        part = s3.upload_part(**at, UploadId=upload, PartNumber=1, Body=data[1:])
+        s3.complete_multipart_upload(**at, UploadId=upload, MultipartUpload={"Parts": [{"PartNumber": 1, "ETag": part["ETag"]}]})
+        assert s3.get_object(**at)["Body"].read() == data[1:]
 
 
 globals()[sys.argv[1]](*GIVEN["keys"])

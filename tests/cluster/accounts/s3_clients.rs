@@ -31,9 +31,14 @@ async fn boto3_reads_and_writes_through_every_server() {
     }
     let cluster = start_with_auth(3, 3).await;
     run(&cluster, &["spaces", "set", "Lab 1"]);
-    let key = run(&cluster, &["s3-key", "Lab 1", "--write"]);
+    let mut key = run(&cluster, &["s3-key", "Lab 1", "--write"]);
     assert_eq!(key["bucket"], "lab-1");
     run_boto3(&cluster, "objects", &json!([key]));
+    let ca = cluster.dir.path().join("ca.pem");
+    let printed = Command::new(env!("CARGO_BIN_EXE_microtome")).arg("ca").env("MICROTOME_AUTH_SECRET", SECRET).output();
+    fs::write(&ca, printed.unwrap().stdout).unwrap();
+    key["ca"] = json!(ca);
+    run_boto3(&cluster, "chunked_over_https", &json!([key]));
     let native = format!("{}/v1/spaces/Lab 1/files/parts.bin", cluster.coordinators[0].url);
     let native = reqwest::Client::new().get(native).bearer_auth(token(SECRET)).send().await.unwrap();
     assert_eq!(native.text().await.unwrap(), "first second");

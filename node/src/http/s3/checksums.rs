@@ -51,6 +51,11 @@ impl Verifier {
         Self { md5: Md5::new(), hasher, name, headers, trailers: request.trailing_headers.clone() }
     }
 
+    /// Returns the length of the data in a chunked body. Over HTTPS, Amazon's clients send no `Content-Length`.
+    pub(super) fn decoded_length(&self) -> Option<u64> {
+        self.headers.get("x-amz-decoded-content-length")?.to_str().ok()?.parse().ok()
+    }
+
     pub(super) fn update(&mut self, bytes: &[u8]) {
         self.md5.update(bytes);
         self.hasher.update(bytes);

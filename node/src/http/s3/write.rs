@@ -34,7 +34,7 @@ pub(super) struct Content {
 
 impl Content {
     pub(super) fn of_request(body: Option<StreamingBlob>, length: Option<i64>, verifier: Verifier) -> S3Result<Self> {
-        let size = length.and_then(|length| u64::try_from(length).ok());
+        let size = length.and_then(|length| u64::try_from(length).ok()).or_else(|| verifier.decoded_length());
         let size = size.ok_or_else(|| s3_error!(MissingContentLength, "an upload must state its length"))?;
         Ok(Self { body: body.map(s3s::Body::from).unwrap_or_default(), size, verifier, is_copy: false })
     }
