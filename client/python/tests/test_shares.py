@@ -59,6 +59,23 @@ def test_a_link_hides_the_label_and_keeps_the_pixels(hide, cluster, client, stor
     assert np.array_equal(slide.read_region(*arguments), openslide.OpenSlide(path).read_region(*arguments))
 
 
+def test_an_open_slide_never_shows_the_file_that_replaced_it(cluster, client, stored):
+    cluster.store(stored("rgb.svs")[0], space="replaced", key="a.svs")
+    url = client.share(space="replaced", expires_in=DAY).url + "a.svs"
+    # Regions from the node are not cached.
+    slide = pickle.loads(pickle.dumps(microtome.Slide(url, decode="node")))
+    before = slide.read_array((0, 0), 600)
+    cluster.store(stored("ycbcr.svs")[0], space="replaced", key="a.svs")
+
+    def refusal():
+        try:
+            assert np.array_equal(slide.read_array((0, 0), 600), before)
+        except microtome.ApiError as error:
+            return error
+
+    assert "has been replaced" in str(eventually(refusal))
+
+
 def test_a_revoked_link_fails_without_showing_its_token(client, stored):
     share = client.share(stored("deflate.svs")[1], expires_in=DAY)
     slide = microtome.Slide(share.url + "deflate.svs")

@@ -28,6 +28,13 @@ pub(super) async fn serve(
         _ => Some(pixels.links.resolve(&store.client, &link).await?.ok_or_else(|| link.not_found())?),
     };
     let Some(shared) = shared else { return Ok(redirect_to_coordinator(store, &request.uri)) };
+    // A reference file or an open slide would be wrong for another file under the same name.
+    let expected =
+        request.uri.query().and_then(|query| query.split('&').find_map(|pair| pair.strip_prefix("material=")));
+    if expected.is_some_and(|expected| expected != shared.shown_id().as_str()) {
+        let detail = format!("'{:.200}' has been replaced: open it or download its reference file again", link.path);
+        return Err(Problem::new(Code::PreconditionFailed, detail));
+    }
     let response = match representation {
         Representation::Bytes => file(&pixels, &link, &shared, &request).await.into_response(),
         _ => {
@@ -48,12 +55,6 @@ async fn file(
     request: &Parts,
 ) -> Result<Response, Problem> {
     let (store, Parts { method, uri, headers, .. }, material) = (&pixels.store, request, &shared.material);
-    // Offsets in a reference file would be wrong for another file under the same name.
-    let expected = uri.query().and_then(|query| query.split('&').find_map(|pair| pair.strip_prefix("material=")));
-    if expected.is_some_and(|expected| expected != shared.shown_id().as_str()) {
-        let detail = format!("'{:.200}' has been replaced: download its reference file again", link.path);
-        return Err(Problem::new(Code::PreconditionFailed, detail));
-    }
     let mut response = match (&shared.inner_path, store.readable(material)) {
         (_, None) => return Ok(redirect_to_replica(store, material, uri).await),
         (None, Some(blob)) => {

@@ -7,7 +7,7 @@ import time
 from collections.abc import Callable, Sequence
 from dataclasses import replace
 
-from ._addresses import redirect_target
+from ._addresses import redirect_target, segment
 from ._connection import Connection, Head, StaleConnectionError, connect
 from ._errors import ApiError, MicrotomeError, UnreachableError, error_of_response
 from ._retries import Retries, is_temporary
@@ -30,13 +30,15 @@ Receiver = Callable[[int, Head, bytes], None]
 
 
 class ImageFetcher:
-    def __init__(self, transport: Transport, address: SlideAddress) -> None:
+    def __init__(self, transport: Transport, address: SlideAddress, expected: str | None = None) -> None:
         self._transport, self._address = transport, address
+        # The material behind a link. With it, the server refuses to answer from a file that replaced it.
+        self.expected = expected
         # Replaced as a whole, so threads need no lock.
         self._access: Access | None = None
 
-    def __reduce__(self) -> tuple[type["ImageFetcher"], tuple[Transport, SlideAddress]]:
-        return ImageFetcher, (self._transport, self._address)
+    def __reduce__(self) -> tuple[type["ImageFetcher"], tuple[Transport, SlideAddress, str | None]]:
+        return ImageFetcher, (self._transport, self._address, self.expected)
 
     def get(self, path: str) -> bytes:
         bodies = []
@@ -45,6 +47,8 @@ class ImageFetcher:
 
     def fetch(self, paths: Sequence[str], receive: Receiver) -> None:
         """Calls `receive` once for each path, in any order."""
+        if self.expected:
+            paths = [f"{path}{'&' if '?' in path else '?'}material={segment(self.expected)}" for path in paths]
         pending = list(reversed(range(len(paths))))
         retries, failed, redirects, is_renewed = Retries(self._transport.timeout), set[str](), 0, False
         while pending:

@@ -63,6 +63,7 @@ class Slide:
             self._levels = tuple(Level(*(level[field] for field in Level._fields)) for level in info["levels"])
         except (ValueError, KeyError, TypeError):
             raise MicrotomeError(f"The response for {address} describes no slide. Check the address.") from None
+        self._fetcher.expected = info.get("id") if address.link_path else None
         self._properties: dict[str, str] = info["properties"]
         self._associated_names = [image["name"] for image in info["associated"]]
         self._mpp = (info["mpp_x"], info["mpp_y"]) if info.get("mpp_x") and info.get("mpp_y") else None

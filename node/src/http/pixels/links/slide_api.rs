@@ -25,7 +25,8 @@ pub(super) async fn respond(context: LinkRequest<'_>, rest: &str) -> Result<Resp
         return Err(Problem::new(Code::Forbidden, detail).into());
     }
     // The responses have no ETags, so preconditions do not apply.
-    let (id, headers) = (shared.material.as_str(), &HeaderMap::new());
+    let accept = context.request.headers.get(header::ACCEPT).map(|value| (header::ACCEPT, value.clone()));
+    let (id, headers) = (shared.material.as_str(), &HeaderMap::from_iter(accept));
     match rest.split_once('/').unwrap_or((rest, "")) {
         ("slide", "") => {
             let description = describe(context, info::describe(pixels, id, &selection).await?, &selection);
