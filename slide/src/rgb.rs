@@ -1,5 +1,6 @@
 //! The RGB image type in which the crate returns all pixels.
 
+use fearless_simd::{Level, dispatch};
 use std::cell::Cell;
 
 /// Maximum size in bytes of the buffer that a thread keeps for reuse.
@@ -22,6 +23,16 @@ pub struct Rgb {
 }
 
 impl Rgb {
+    /// Returns all red samples, then all green, then all blue.
+    pub fn to_planes(&self) -> Vec<u8> {
+        let (pixels, _) = self.data.as_chunks::<3>();
+        let mut planes = vec![0; self.data.len()];
+        let (red, rest) = planes.split_at_mut(pixels.len());
+        let (green, blue) = rest.split_at_mut(pixels.len());
+        dispatch!(Level::new(), _ => split_colours(pixels, red, green, blue));
+        planes
+    }
+
     /// Creates a white image, the colour of glass without tissue.
     pub fn white(width: u32, height: u32) -> Self {
         Self { width, height, data: vec![255; width as usize * height as usize * 3] }
@@ -80,6 +91,13 @@ impl Rgb {
         let mut cut = Self::white(width, height);
         cut.paste((0, 0), self, (x, y), (width, height));
         cut
+    }
+}
+
+#[inline(always)]
+fn split_colours(pixels: &[[u8; 3]], red: &mut [u8], green: &mut [u8], blue: &mut [u8]) {
+    for (((pixel, red), green), blue) in pixels.iter().zip(red).zip(green).zip(blue) {
+        [*red, *green, *blue] = *pixel;
     }
 }
 

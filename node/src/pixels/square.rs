@@ -34,7 +34,7 @@ impl Square {
         let SquareFormat::ZarrChunk(version) = self.format else { return ImageEncoding::Jpeg.encode(pixels()?) };
         let bytes = if slide.channels().is_empty() {
             let pixels = pixels()?;
-            let planes = planar(&pixels.data);
+            let planes = pixels.to_planes();
             pixels.done();
             planes
         } else {
@@ -42,13 +42,6 @@ impl Square {
         };
         Ok(compress(&bytes, version)?)
     }
-}
-
-fn planar(rgb: &[u8]) -> Vec<u8> {
-    let (pixels, _) = rgb.as_chunks::<3>();
-    let mut planes = Vec::with_capacity(rgb.len());
-    (0..3).for_each(|sample| planes.extend(pixels.iter().map(|pixel| pixel[sample])));
-    planes
 }
 
 /// These are the codecs that all readers have.
