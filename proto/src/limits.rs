@@ -122,6 +122,8 @@ pub const UPLOADS_MAX: usize = 4_096;
 pub const MATERIALS_LISTED_MAX: usize = 100;
 /// Largest region in one request, in pixels.
 pub const REGION_PIXELS_MAX: u64 = 64 << 20;
+/// Most regions in one request.
+pub const REGIONS_MAX: usize = 256;
 /// Longest name of a user, in characters; compared in lower case.
 pub const USER_NAME_CHARS_MAX: usize = 64;
 /// JSON Schema pattern for a user name: no leading or trailing whitespace.

@@ -38,6 +38,7 @@ mod region;
 mod resample;
 mod rgb;
 mod sample_region;
+mod scaled_region;
 mod selection;
 mod slide;
 mod source;

@@ -48,7 +48,13 @@ impl Slide {
         self.interpolated_region(SubpixelPoint::integral(point(x), point(y)), level, width, height)
     }
 
-    fn interpolated_region(&self, point: SubpixelPoint, level: usize, width: u32, height: u32) -> Result<Rgb> {
+    pub(crate) fn interpolated_region(
+        &self,
+        point: SubpixelPoint,
+        level: usize,
+        width: u32,
+        height: u32,
+    ) -> Result<Rgb> {
         if u64::from(width) * u64::from(height) > REGION_PIXELS_MAX {
             return Err(SlideError::TooLarge(format!(
                 "a region of {width} × {height} pixels exceeds the limit of {REGION_PIXELS_MAX} per request"

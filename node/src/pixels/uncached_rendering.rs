@@ -25,13 +25,13 @@ const BUDGET_TIMEOUT: Duration = Duration::from_secs(20);
 pub(super) fn uncached_memory(opened: &OpenedSlide, image: &ImageSpec) -> Option<u64> {
     let (pixels, pixel_bytes, is_cacheable) = match image {
         ImageSpec::Region(region) => {
-            let pixels = u64::from(region.width) * u64::from(region.height);
+            let pixels = region.pixel_count();
             if region.format.has_samples() {
                 // The reader refuses more samples than this before it allocates them.
                 let samples = (pixels * region.sample_count(&opened.slide) as u64).min(REGION_PIXELS_MAX);
                 return Some(samples * BYTES_PER_SAMPLE);
             }
-            (pixels, BYTES_PER_PIXEL, region.format != RegionFormat::Raw)
+            (pixels, BYTES_PER_PIXEL, matches!(region.format, RegionFormat::Image(_)))
         }
         ImageSpec::Iiif(plan) => {
             let (width, height) = plan.size();

@@ -272,18 +272,19 @@ async fn region(
     Path(id): Path<String>,
     Query(cut): Query<RegionParams>,
 ) -> Result<Response, Problem> {
+    if cut.changes_the_view() {
+        let detail = "programs cannot use 'image', 'z', 't', 'channels' or 'icc'; 'bits=16' gives all channels";
+        return Err(Problem::new(Code::BadRequest, detail));
+    }
     let (region, index) = (cut.validated()?, shared.input(&id)?);
+    let media_type = region.format.media_type();
     let permit = shared.permit().await?;
     let bytes = run_blocking(move || {
         let input = &shared.inputs[index];
         let slide = shared.slide(input)?;
-        if region.level >= slide.levels().len() {
-            let detail = format!("{} has {} levels, not {}", input.id, slide.levels().len(), region.level);
-            return Err(Problem::new(Code::OutsideSlide, detail));
-        }
+        region.check(&slide, input.id.as_str())?;
         region.render(&slide, None).map_err(|error| input.problem(&error))
     });
-    let media_type = region.format.media_type();
     // Hold the permit until the image has been sent.
     let sent = ImageWithPermit { bytes: bytes.await?, _permit: permit };
     Ok(([(header::CONTENT_TYPE, media_type)], Bytes::from_owner(sent)).into_response())

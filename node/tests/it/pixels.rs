@@ -270,6 +270,62 @@ async fn deep_zoom_passes_whole_tiles_through_and_renders_the_rest() {
 }
 
 #[tokio::test]
+async fn regions_in_microns_are_means_of_the_slides_pixels() {
+    let (node, id) = node_with(synthetic_slide()).await;
+    let slide = read(synthetic_slide());
+    let mpp = slide.mpp().unwrap().0;
+    let fetch =
+        async |query: String| get(&node, &format!("/regions/{id}?w=60&h=40&{query}")).await.bytes().await.unwrap();
+    let same = fetch(format!("mpp={mpp}&x=301&y=-7&format=raw")).await;
+    assert!(same == slide.region(301, -7, 0, 60, 40).unwrap().data);
+
+    // Each pixel covers 1.5 × 1.5 of level 0, which are 3 × 3 half pixels.
+    let corners = [(500, 400), (-10, 333)];
+    let array = fetch(format!("mpp={}&at=500,400;-10,333&format=npy", mpp * 1.5)).await;
+    let (header, pixels) = array.split_at(128);
+    assert_eq!((&header[..10], header[127]), (b"\x93NUMPY\x01\x00\x76\x00".as_slice(), b'\n'));
+    let text = str::from_utf8(&header[10..]).unwrap().trim_end();
+    assert_eq!(text, "{'descr': '|u1', 'fortran_order': False, 'shape': (2, 40, 60, 3)}");
+    assert_eq!(pixels.len(), 2 * 40 * 60 * 3);
+    for ((x, y), region) in corners.into_iter().zip(pixels.chunks(40 * 60 * 3)) {
+        let source = slide.region(x, y, 0, 90, 60).unwrap().data;
+        for (index, sample) in region.iter().enumerate() {
+            let (row, column, colour) = (index / 180, index / 3 % 60, index % 3);
+            let half = |nth: usize| source[((row * 3 + nth / 3) / 2 * 90 + (column * 3 + nth % 3) / 2) * 3 + colour];
+            let mean = (0..9).map(|nth| f64::from(half(nth))).sum::<f64>() / 9.0;
+            assert!((f64::from(*sample) - mean).abs() <= 0.51, "{sample} is not {mean} at {column}, {row}");
+        }
+    }
+
+    let coarse = fetch(format!("mpp={}&format=raw", mpp * slide.levels()[1].downsample)).await;
+    assert!(coarse == slide.region(0, 0, 1, 60, 40).unwrap().data);
+    let stored = fetch("at=3,4&bits=16&format=npy".to_owned()).await;
+    assert!(stored[128..] == slide.samples(3, 4, 0, 60, 40).unwrap().to_le_bytes());
+}
+
+#[tokio::test]
+async fn a_region_request_that_cannot_be_obeyed_names_its_parameter() {
+    let (node, id) = node_with(synthetic_slide()).await;
+    let many = format!("format=raw&at={}0,0", "0,0;".repeat(256));
+    for (query, status, named) in [
+        ("magnification=20", 400, "magnification"),
+        ("mpp=0,5", 400, "mpp"),
+        ("mpp=NaN", 400, "mpp"),
+        ("mpp=0.01", 400, "at least"),
+        ("mpp=1&level=0", 400, "either"),
+        ("mpp=1&format=tiff", 400, "stored values"),
+        ("mpp=1e300", 413, "pixels of level"),
+        ("at=0,0", 400, "raw or npy"),
+        ("at=0,0;1&format=raw", 400, "X,Y"),
+        (&many, 400, "256"),
+    ] {
+        let response = node.request("GET", &format!("/regions/{id}?w=8&h=8&{query}")).send().await.unwrap();
+        let (found, text) = (response.status().as_u16(), response.text().await.unwrap());
+        assert!(found == status && text.contains(named), "{query}: {found} {text}");
+    }
+}
+
+#[tokio::test]
 async fn regions_are_the_slides_pixels() {
     let (node, id) = node_with(synthetic_slide()).await;
     let slide = read(synthetic_slide());

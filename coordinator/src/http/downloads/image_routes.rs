@@ -209,20 +209,31 @@ fn region() -> Operation {
         Parameter::query(name, text, SchemaRef::Inline(schema))
     };
     let side = i64::from(u32::MAX);
-    let format = json!({ "type": "string", "enum": ["jpg", "jpeg", "png", "raw", "tiff", "tif"], "default": "jpg" });
-    let bits = "16 gives the stored values of each selected channel, by default all, as `raw`, `png` or `tiff`. \
+    let format =
+        json!({ "type": "string", "enum": ["jpg", "jpeg", "png", "raw", "npy", "tiff", "tif"], "default": "jpg" });
+    let bits = "16 gives the stored values of each selected channel, by default all, as `raw`, `npy`, `png` or `tiff`. \
                 Areas outside the slide are then 0. `tiff` always has 16.";
     Operation::get("/regions/{id}", "getRegion", "Returns a region of a level")
         .handler(Permission::ReadMaterial, redirects::material)
         .text(
             "Like OpenSlide's read_region. Limited to 64 Mi pixels, and to 65,535 per side for JPEG. Areas \
-             outside the slide are white.",
+             outside the slide are white. Unknown query parameters are refused.",
         )
         .with([
             material(),
-            number("w", "Width in pixels of the level.", 1, side).required(64),
-            number("h", "Height in pixels of the level.", 1, side).required(64),
+            number("w", "Width in pixels of the result.", 1, side).required(64),
+            number("h", "Height in pixels of the result.", 1, side).required(64),
             number("level", "The level; 0 is the largest.", 0, side),
+            Parameter::query(
+                "mpp",
+                "Microns per pixel of the result, instead of `level`. At least half of the slide's own.",
+                SchemaRef::Inline(json!({ "type": "number", "exclusiveMinimum": 0 })),
+            ),
+            Parameter::query(
+                "at",
+                "Up to 256 corners instead of `x` and `y`, as `X,Y;X,Y`, for `raw` and `npy`.",
+                SchemaRef::Inline(json!({ "type": "string" })),
+            ),
             number("x", "Left edge in pixels of level 0.", i64::MIN, i64::MAX),
             number("y", "Upper edge in pixels of level 0.", i64::MIN, i64::MAX),
             Parameter::query("format", "`raw` has no header, and is little-endian.", SchemaRef::Inline(format)),

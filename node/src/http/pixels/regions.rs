@@ -1,4 +1,4 @@
-//! `/regions/{id}?level=&x=&y=&w=&h=&format=jpg|png|raw|tiff&bits=8|16&icc=srgb`.
+//! `/regions/{id}`: rectangles of a slide, on a level or at a resolution in microns.
 
 use super::{
     ImageRequestError, check_read, open_slide, reply, require_replica,
@@ -18,7 +18,6 @@ use axum::{
     http::{HeaderMap, HeaderName, HeaderValue},
     response::Response,
 };
-use microtome_proto::{Code, Problem};
 use microtome_server::extract::{Path, Query};
 use microtome_slide::Selection;
 use std::sync::Arc;
@@ -48,28 +47,24 @@ pub(super) async fn serve_region(
 ) -> Result<Response, ImageRequestError> {
     let region = params.validated()?;
     let blob = require_replica(pixels, id)?;
-    let RegionSpec { x, y, level, width, height, format } = region;
-    let suffix = format.tag();
     let colours = Icc::tag(params.icc);
     let tagged = ImageResponder::new(
         &blob.manifest().blake3,
-        with_selection(format_args!("r-{level}-{x}-{y}-{width}-{height}-{suffix}{colours}"), selection),
+        with_selection(format_args!("{}{colours}", region.tag()), selection),
         headers,
     )?;
     if let Some(unchanged) = tagged.unchanged() {
         return Ok(unchanged);
     }
     let slide = open_slide(pixels, &blob, selection).await?;
-    let levels = slide.slide.levels().len();
-    if level >= levels {
-        let detail = format!("{id} has levels 0 to {}, not {level}", levels.saturating_sub(1));
-        return Err(Problem::new(Code::OutsideSlide, detail).into());
-    }
+    region.check(&slide.slide, id)?;
+    let RegionSpec { width, height, format, .. } = region;
+    let samples = region.sample_count(&slide.slide);
     let to_srgb = srgb_transform(pixels, &blob, &slide, params.icc).await?;
     let bytes = check_read(&blob, pixels.engine.image(&slide, ImageSpec::Region(region), to_srgb).await)?;
     let mut response = tagged.image(format.media_type(), bytes);
     response.headers_mut().insert(WIDTH, HeaderValue::from(width));
     response.headers_mut().insert(HEIGHT, HeaderValue::from(height));
-    response.headers_mut().insert(SAMPLES, HeaderValue::from(region.sample_count(&slide.slide)));
+    response.headers_mut().insert(SAMPLES, HeaderValue::from(samples));
     Ok(response)
 }

@@ -36,6 +36,16 @@ def region(material, level, x, y, width, height):
     return _ask("GET", f"/regions/{material}?{query}")
 
 
+def regions(material, corners, width, height, mpp):
+    """Returns up to 256 regions at mpp microns per pixel, as RGB bytes of the shape (count, height, width, 3).
+
+    corners are pairs (x, y) in pixels of the largest level.
+    """
+    at = ";".join(f"{x},{y}" for x, y in corners)
+    query = urlencode({"at": at, "mpp": mpp, "w": width, "h": height, "format": "raw"})
+    return _ask("GET", f"/regions/{material}?{query}")
+
+
 def progress(fraction, label, status=None):
     """Reports the run's progress, from 0 to 1, and its current activity."""
     notice = {"progress": fraction, "label": label}

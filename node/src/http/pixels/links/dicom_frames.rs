@@ -8,7 +8,9 @@ use super::{
 use crate::{
     http::pixels::{ImageRequestError, bad_request, check_read, number},
     pixel_route_state::PixelService,
-    pixels::{ImageEncoding, ImageSpec, OpenedSlide, RegionFormat, RegionSpec, Square, SquareFormat},
+    pixels::{
+        Corners, ImageEncoding, ImageSpec, OpenedSlide, RegionFormat, RegionSpec, Resolution, Square, SquareFormat,
+    },
 };
 use axum::{
     http::{HeaderMap, HeaderValue, Request, StatusCode, header},
@@ -111,9 +113,8 @@ async fn frame(
             let (level, (width, height)) =
                 (opened.slide.levels().len() - 1, (instance.size.0 as u32, instance.size.1 as u32));
             ImageSpec::Region(RegionSpec {
-                x: 0,
-                y: 0,
-                level,
+                corners: Corners::One((0, 0)),
+                resolution: Resolution::Level(level),
                 width,
                 height,
                 format: RegionFormat::Image(ImageEncoding::Jpeg),
