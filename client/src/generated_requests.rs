@@ -29,6 +29,9 @@ pub(crate) fn show_batch(id: impl Display) -> Call { Call::new(Method::GET, form
 /// Cancels a batch and its runs.
 pub(crate) fn cancel_batch(id: impl Display) -> Call { Call::new(Method::POST, format!("/v1/batches/{id}/cancel", id = segment(id))) }
 
+/// Repeats the failed and cancelled runs of a batch.
+pub(crate) fn retry_batch(id: impl Display) -> Call { Call::new(Method::POST, format!("/v1/batches/{id}/retry", id = segment(id))) }
+
 /// Lists a batch's runs, a page at a time.
 pub(crate) fn list_batch_runs(id: impl Display) -> Call { Call::new(Method::GET, format!("/v1/batches/{id}/runs", id = segment(id))) }
 
@@ -232,6 +235,9 @@ pub(crate) fn get_log(id: impl Display, stream: impl Display) -> Call { Call::ne
 
 /// Pauses a run.
 pub(crate) fn pause_run(id: impl Display) -> Call { Call::new(Method::POST, format!("/v1/runs/{id}/pause", id = segment(id))) }
+
+/// Shows what a run computed from.
+pub(crate) fn show_provenance(id: impl Display) -> Call { Call::new(Method::GET, format!("/v1/runs/{id}/provenance", id = segment(id))) }
 
 /// Resumes a paused run.
 pub(crate) fn resume_run(id: impl Display) -> Call { Call::new(Method::POST, format!("/v1/runs/{id}/resume", id = segment(id))) }

@@ -6,6 +6,7 @@ use microtome_proto::{
     batch::{Batch, CreateBatch, CreateSchedule, PatchSchedule, Schedule},
     page::{Page, PageQuery},
     pipeline::{InstallPipeline, Pipeline},
+    provenance::Provenance,
     run::{CreateRun, LogStream, Run},
 };
 
@@ -59,6 +60,14 @@ impl Client {
     /// Error codes include `not_found`.
     pub async fn run(&self, id: &RunId) -> Result<Run, ClientError> {
         self.send_json(&generated_requests::show_run(id)).await
+    }
+
+    /// `GET /v1/runs/{id}/provenance`.
+    ///
+    /// # Errors
+    /// Error codes include `not_found`.
+    pub async fn provenance(&self, id: &RunId) -> Result<Provenance, ClientError> {
+        self.send_json(&generated_requests::show_provenance(id)).await
     }
 
     /// Fetches a page of `GET /v1/runs`.
@@ -138,6 +147,14 @@ impl Client {
     /// Error codes include `not_found`.
     pub async fn batch_runs(&self, id: &BatchId, query: &PageQuery) -> Result<Page<Run>, ClientError> {
         self.page(generated_requests::list_batch_runs(id), query).await
+    }
+
+    /// `POST /v1/batches/{id}/retry`. Returns the new batch.
+    ///
+    /// # Errors
+    /// `conflict` if the batch is running or has nothing to repeat.
+    pub async fn retry_batch(&self, id: &BatchId) -> Result<Batch, ClientError> {
+        self.send_json(&generated_requests::retry_batch(id).idempotent()).await
     }
 
     /// `POST /v1/batches/{id}/cancel`.

@@ -60,7 +60,7 @@ impl AuditFormat {
 }
 
 /// Quotes a text. An apostrophe keeps spreadsheets from evaluating one that looks like a formula.
-fn csv_field(text: &str) -> String {
+pub fn csv_field(text: &str) -> String {
     let apostrophe = if text.trim_start().starts_with(['=', '+', '-', '@']) { "'" } else { "" };
     format!("\"{apostrophe}{}\"", text.replace('"', "\"\""))
 }

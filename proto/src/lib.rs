@@ -26,6 +26,7 @@ pub mod page;
 pub mod pipeline;
 pub mod problem;
 pub mod protocol;
+pub mod provenance;
 pub mod proxy;
 pub mod recovery;
 pub mod redaction;

@@ -411,9 +411,28 @@ fn is_default<T: Default + PartialEq>(value: &T) -> bool {
 #[deprecated(note = "renamed to `DeclaredOutput`")]
 pub type MadeFile = DeclaredOutput;
 
+/// Fills in missing parameters with the defaults from the parameter schema.
+pub fn with_defaults(parameters: &serde_json::Value, schema: &serde_json::Value) -> serde_json::Value {
+    let mut all = parameters.as_object().cloned().unwrap_or_default();
+    for (name, property) in schema["properties"].as_object().into_iter().flatten() {
+        if let Some(default) = property.get("default").filter(|_| !all.contains_key(name)) {
+            all.insert(name.clone(), default.clone());
+        }
+    }
+    serde_json::Value::Object(all)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn parameters_that_were_not_given_have_their_defaults() {
+        use serde_json::{Value, json};
+        let schema = json!({ "properties": { "a": { "default": 1 }, "b": { "default": 2 }, "c": {} } });
+        assert_eq!(with_defaults(&json!({ "b": null }), &schema), json!({ "a": 1, "b": null }));
+        assert_eq!(with_defaults(&Value::Null, &json!({})), json!({}));
+    }
 
     fn manifest(more: &str) -> Manifest {
         let text = format!(

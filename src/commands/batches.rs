@@ -1,6 +1,6 @@
 //! `batches`: runs of one pipeline over many materials.
 
-use super::{Context, fetch_all_pages};
+use super::{Context, batch_results, fetch_all_pages};
 use crate::{
     progress::Progress,
     terminal::{name_of, note, state, time},
@@ -10,9 +10,9 @@ use clap::Subcommand;
 use comfy_table::Cell;
 use microtome_proto::{
     BatchId,
-    batch::{Batch, BatchState, CreateBatch, Tally},
+    batch::{Batch, BatchState, Tally},
 };
-use std::time::Duration;
+use std::{path::PathBuf, time::Duration};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
@@ -25,6 +25,27 @@ pub(crate) enum BatchesCommand {
         /// Batch ID
         batch: BatchId,
     },
+    /// Repeat the failed and cancelled runs of a batch, as a new batch that reuses the other results
+    Retry {
+        /// Batch ID
+        batch: BatchId,
+        /// Wait for completion
+        #[arg(long)]
+        follow: bool,
+    },
+    /// Print the results as CSV, one row per input; several batches appear side by side
+    Table {
+        /// Batch IDs
+        #[arg(required = true)]
+        batches: Vec<BatchId>,
+    },
+    /// Download all output files of a batch
+    Get {
+        /// Batch ID
+        batch: BatchId,
+        /// A new or empty folder
+        folder: PathBuf,
+    },
     /// Cancel a batch and its runs
     Cancel {
         /// Batch ID
@@ -36,13 +57,17 @@ pub(crate) async fn run(context: &Context, command: BatchesCommand) -> anyhow::R
     match command {
         BatchesCommand::Ls => list(context).await,
         BatchesCommand::Show { batch } => show(context, &context.client.batch(&batch).await?),
+        BatchesCommand::Retry { batch, follow } => {
+            report(context, context.client.retry_batch(&batch).await?, follow).await
+        }
+        BatchesCommand::Table { batches } => batch_results::table(context, &batches).await,
+        BatchesCommand::Get { batch, folder } => batch_results::download(context, &batch, &folder).await,
         BatchesCommand::Cancel { batch } => show(context, &context.client.cancel_batch(&batch).await?),
     }
 }
 
-/// Starts a batch and, with `follow`, waits for it to finish.
-pub(super) async fn start(context: &Context, request: &CreateBatch, follow: bool) -> anyhow::Result<()> {
-    let mut batch = context.client.create_batch(request).await?;
+/// Reports a batch that has just started. With `follow`, waits for it to finish first.
+pub(super) async fn report(context: &Context, mut batch: Batch, follow: bool) -> anyhow::Result<()> {
     if follow {
         let progress = Progress::of_fraction(&batch.name);
         while batch.runs.open() > 0 {

@@ -4,6 +4,7 @@ mod accounts;
 mod annotations;
 mod archive;
 mod backup;
+mod batch_results;
 mod batches;
 mod ca;
 mod check_config;
@@ -190,8 +191,11 @@ enum Command {
     Recover(recover::RecoverArgs),
     /// Run a pipeline on the nodes that store the materials
     Run(runs::RunArgs),
-    /// List runs
-    Runs,
+    /// List runs, or show one
+    Runs {
+        #[command(subcommand)]
+        command: Option<runs::RunsCommand>,
+    },
     /// Print a run's logs
     Logs(run_logs::LogsArgs),
     /// Pause runs
@@ -383,7 +387,8 @@ pub(crate) async fn run(program: Cli) -> anyhow::Result<()> {
         Command::Cluster => nodes_and_cluster_status::cluster(&context).await,
         Command::Recover(options) => recover::run(&context, options).await,
         Command::Run(run) => runs::run(&context, run).await,
-        Command::Runs => runs::list(&context).await,
+        Command::Runs { command: None } => runs::list(&context).await,
+        Command::Runs { command: Some(runs::RunsCommand::Show { run }) } => runs::show(&context, &run).await,
         Command::Logs(logs) => run_logs::show(&context, logs).await,
         Command::Pause(runs) => runs::act(&context, runs, runs::RunAction::Pause).await,
         Command::Resume(runs) => runs::act(&context, runs, runs::RunAction::Resume).await,

@@ -7,13 +7,14 @@ use crate::{
     terminal::{name_of, note, state, time},
 };
 use anyhow::bail;
-use clap::Args;
+use clap::{Args, Subcommand};
 use comfy_table::Cell;
 use microtome_client::Client;
 use microtome_proto::{
     MaterialId, RunId,
     batch::CreateBatch,
     limits::RUN_PARTS_MAX,
+    provenance::{Provenance, RunFile},
     run::{CreateRun, Destination, Run as RunInfo, RunState},
 };
 use serde_json::{Map, Value};
@@ -96,6 +97,15 @@ impl CommonRunArgs {
     }
 }
 
+#[derive(Debug, Subcommand)]
+pub(crate) enum RunsCommand {
+    /// Show a run with its results, parameters, and the hashes of its package, inputs and databases
+    Show {
+        /// Run ID
+        run: RunId,
+    },
+}
+
 /// Selects runs by ID.
 #[derive(Debug, Args)]
 pub(crate) struct RunIdsArgs {
@@ -147,7 +157,7 @@ pub(crate) async fn run(context: &Context, options: RunArgs) -> anyhow::Result<(
             together: options.together,
             to,
         };
-        return batches::start(context, &request, options.follow).await;
+        return batches::report(context, context.client.create_batch(&request).await?, options.follow).await;
     }
     let request = CreateRun {
         pipeline: options.pipeline,
@@ -165,14 +175,14 @@ pub(crate) async fn run(context: &Context, options: RunArgs) -> anyhow::Result<(
             run = follow(&context.client, &run.id, &request.pipeline) => run?,
             signal = tokio::signal::ctrl_c() => {
                 signal?;
-                bail!("stopped following {}, which is still running: see 'microtome runs'", run.id);
+                bail!("stopped following {}, which is still running: see 'microtome runs show {0}'", run.id);
             }
         };
     }
     if context.terminal.json {
         context.terminal.document(&run)?;
     } else if options.follow {
-        print(context, &run)?;
+        print(context, &run, Vec::new())?;
     } else {
         context.terminal.line(run.id.as_str())?;
     }
@@ -211,7 +221,27 @@ pub(crate) fn ensure_not_failed(run: &RunInfo) -> anyhow::Result<()> {
     }
 }
 
-fn print(context: &Context, run: &RunInfo) -> anyhow::Result<()> {
+pub(crate) async fn show(context: &Context, id: &RunId) -> anyhow::Result<()> {
+    let (run, provenance) = (context.client.run(id).await?, context.client.provenance(id).await?);
+    if context.terminal.json {
+        return context.terminal.document(&serde_json::json!({ "run": run, "provenance": provenance }));
+    }
+    let Provenance { pipeline, package, microtome_version, parameters, inputs, databases } = provenance;
+    let file = |RunFile { material, name, blake3 }| {
+        format!("{name} ({material}), BLAKE3 {}", blake3.as_deref().unwrap_or("unknown"))
+    };
+    let mut details = vec![("pipeline", pipeline)];
+    details.extend(package.map(|package| ("package", file(package))));
+    details.extend(microtome_version.map(|version| ("Microtome", version)));
+    let parameters = parameters.as_object().into_iter().flatten();
+    details.extend(parameters.map(|(name, value)| ("parameter", format!("{name}={value}"))));
+    details.extend(inputs.into_iter().map(|input| ("input", file(input))));
+    details.extend(databases.into_iter().map(|database| ("database", file(database))));
+    details.extend(run.reason.clone().map(|reason| ("reason", reason)));
+    print(context, &run, details)
+}
+
+fn print(context: &Context, run: &RunInfo, details: Vec<(&'static str, String)>) -> anyhow::Result<()> {
     let results = match &run.result {
         Some(Value::Object(results)) => results.clone(),
         _ => Map::new(),
@@ -226,6 +256,7 @@ fn print(context: &Context, run: &RunInfo) -> anyhow::Result<()> {
     if let (Some(start), Some(end)) = (run.started_at, run.ended_at) {
         pairs.push(("took", format!("{:.1} s", end.millis_since(start) as f64 / 1000.0)));
     }
+    pairs.extend(details);
     // Arrays and objects are only printed with `--json`.
     let scalars = results.iter().filter(|(_, value)| !value.is_array() && !value.is_object());
     pairs.extend(scalars.map(|(name, value)| (name.as_str(), value.to_string())));

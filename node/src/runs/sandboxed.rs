@@ -22,7 +22,7 @@ use microtome_pipeline::{
 use microtome_proto::{
     limits::{NAME_LEN_MAX, RUN_OUTPUTS_MAX, RUN_PARAMETERS_LEN_MAX},
     media_type,
-    pipeline::{Manifest, Paths},
+    pipeline::{Manifest, Paths, with_defaults},
     run::Tails,
 };
 use serde_json::{Value, json};
@@ -233,17 +233,6 @@ fn pirus_config(job: &RunJob, parameters: &Value, inputs: &[LocalInput], notify_
     serde_json::to_vec_pretty(&config).unwrap_or_default()
 }
 
-/// Fills in missing parameters with the defaults from the parameter schema.
-fn with_defaults(parameters: &Value, schema: &Value) -> Value {
-    let mut all = parameters.as_object().cloned().unwrap_or_default();
-    for (name, property) in schema["properties"].as_object().into_iter().flatten() {
-        if let Some(default) = property.get("default").filter(|_| !all.contains_key(name)) {
-            all.insert(name.clone(), default.clone());
-        }
-    }
-    Value::Object(all)
-}
-
 /// Builds `run.json`, which describes the run to the program.
 fn run_json(job: &RunJob, parameters: &Value, at: &Paths, inputs: &[LocalInput], shards: &ShardOutputs) -> Vec<u8> {
     let mounts = mounts(inputs, shards);
@@ -391,13 +380,6 @@ mod tests {
         assert_eq!(files(folder.path(), &all, &declared("mask.png", false), "x").unwrap().len(), 1);
         assert_eq!(files(folder.path(), &all, &declared("no.png", true), "x").unwrap().len(), 0);
         assert!(files(folder.path(), &all, &declared("no.png", false), "x").unwrap_err().contains("no.png"));
-    }
-
-    #[test]
-    fn parameters_that_were_not_given_have_their_defaults() {
-        let schema = json!({ "properties": { "a": { "default": 1 }, "b": { "default": 2 }, "c": {} } });
-        assert_eq!(with_defaults(&json!({ "b": null }), &schema), json!({ "a": 1, "b": null }));
-        assert_eq!(with_defaults(&Value::Null, &json!({})), json!({}));
     }
 
     #[test]

@@ -2,7 +2,7 @@
 //! incremental, and `--follow` exports files as they arrive.
 
 mod follow;
-mod paths;
+pub(super) mod paths;
 mod slide_folder;
 mod space;
 mod tusd;

@@ -14,18 +14,18 @@ const NAME_LEN_MAX: usize = 250;
 
 /// A file that needs a path.
 #[derive(Debug, Clone)]
-pub(super) struct ExportEntry<'a> {
-    pub(super) id: &'a MaterialId,
-    pub(super) key: Option<&'a str>,
-    pub(super) name: &'a str,
-    pub(super) created_at: Timestamp,
+pub(crate) struct ExportEntry<'a> {
+    pub(crate) id: &'a MaterialId,
+    pub(crate) key: Option<&'a str>,
+    pub(crate) name: &'a str,
+    pub(crate) created_at: Timestamp,
     /// Whether it is a slide of several files.
-    pub(super) is_folder: bool,
+    pub(crate) is_folder: bool,
 }
 
 /// Assigns each file its key as the path, or its name if it has no key. On a collision, the later file gets its ID
 /// added to its name, so earlier files keep their paths.
-pub(super) fn tree<'a>(entries: impl Iterator<Item = ExportEntry<'a>>) -> BTreeMap<MaterialId, PathBuf> {
+pub(crate) fn tree<'a>(entries: impl Iterator<Item = ExportEntry<'a>>) -> BTreeMap<MaterialId, PathBuf> {
     let mut entries: Vec<ExportEntry<'_>> = entries.collect();
     entries.sort_by_key(|entry| (entry.key.is_none(), entry.key, entry.created_at, entry.id));
     let paths: Vec<Vec<String>> = entries.iter().map(parts).collect();

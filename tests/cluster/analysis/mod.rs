@@ -6,6 +6,7 @@ pub mod mock_mail_and_webhook;
 mod package_upload;
 mod packages;
 mod program_execution;
+mod provenance_and_retry;
 mod schedules;
 mod watch_folder_uploads;
 

@@ -127,10 +127,11 @@ async fn a_pipeline_with_active_runs_cannot_be_removed() {
     assert_eq!(wait_for_end(&cluster, &run.id).await.state, RunState::Canceled);
     cluster.client.remove_pipeline(&name).await.unwrap();
     assert!(cluster.client.create_run(&request).await.is_err());
-    // The name can be reused with new contents.
+    // A version comes back only with the same contents.
     write_pipeline(&cluster.dir.path().join("slow"), "slow", "echo quick", "");
-    assert!(cluster.command(&["pipeline", "install", "slow"]).status.success());
-    assert_eq!(wait_for_end(&cluster, &submit(&cluster, &request).await.id).await.state, RunState::Done);
+    let refused = cluster.command(&["pipeline", "install", "slow"]);
+    assert!(String::from_utf8_lossy(&refused.stderr).contains("change 'version'"), "{refused:?}");
+    assert_eq!(install(&cluster, "slow", "sleep 600", ""), name);
 }
 
 /// Builds a Pirus-style `.tar.xz` package: a container image, the parameter schema, an icon and documents. The image

@@ -211,7 +211,7 @@ class BatchCard {
   private async retryFailed(): Promise<void> {
     this.retry.disabled = true;
     try {
-      const batch = await this.deps.batches.retryFailed({ ...this.batch, failures: this.detailed?.failures ?? [] });
+      const batch = await this.deps.batches.retryFailed(this.batch.id);
       this.deps.navigate(`/batches/${batch.id}`);
     } catch (thrown) {
       this.deps.notices.showError(thrown);

@@ -3,7 +3,7 @@
 import type { Api } from "../api/api.ts";
 import type { PatchSchedule } from "../api/generated.ts";
 import type { Page } from "../api/types.ts";
-import type { Batch, NewBatch, NewSchedule, Run, Schedule } from "../api/analysis_types.ts";
+import type { Batch, NewBatch, NewSchedule, Schedule } from "../api/analysis_types.ts";
 import { type Poll, poll } from "./poll.ts";
 import { SyncedList } from "./synced_list.ts";
 import type { State, Store } from "./store.ts";
@@ -62,10 +62,11 @@ export class Batches {
     this.synced.put(await this.api.post<Batch>(`/v1/batches/${id}/cancel`));
   }
 
-  /** Starts a new batch on the inputs that failed. */
-  async retryFailed(batch: Batch): Promise<Batch> {
-    const { name, pipeline, parameters } = batch;
-    return this.start({ name, pipeline, parameters, inputs: await this.failedInputs(batch), force: true });
+  /** Starts a new batch that repeats the failed runs and reuses the other results. */
+  async retryFailed(id: string): Promise<Batch> {
+    const batch = await this.api.post<Batch>(`/v1/batches/${id}/retry`);
+    this.synced.put(batch);
+    return batch;
   }
 
   async schedule(request: NewSchedule): Promise<void> {
@@ -88,20 +89,6 @@ export class Batches {
   async unschedule(id: string): Promise<void> {
     await this.api.delete(`/v1/schedules/${id}`);
     await this.refreshSchedules();
-  }
-
-  /** A batch lists only its first failures. If there are more, this pages through its runs. */
-  private async failedInputs({ id, failures = [], runs }: Batch): Promise<string[]> {
-    if (failures.length >= runs.failed) return failures.map((failure) => failure.input);
-    const inputs = new Set<string>();
-    let cursor: string | undefined = "";
-    while (cursor !== undefined) {
-      const from: string = cursor === "" ? "" : `&cursor=${encodeURIComponent(cursor)}`;
-      const page: Page<Run> = await this.api.get<Page<Run>>(`/v1/batches/${id}/runs?limit=${PAGE}${from}`);
-      for (const run of page.items) if (run.state === "error") for (const input of run.inputs) inputs.add(input);
-      cursor = page.next_cursor;
-    }
-    return [...inputs];
   }
 
   private async refresh(): Promise<void> {

@@ -216,7 +216,7 @@ test("a batch lists its failures and can retry them", async () => {
   await card.getByText("Retry failed runs").click();
   await page.waitForFunction((old) => !location.pathname.endsWith(`/${old}`), id);
   const again = page.locator(`.cards [data-id="${new URL(page.url()).pathname.split("/").at(-1)}"]`);
-  await again.locator(".batch-summary", { hasText: /^1 failed$/ }).waitFor();
+  await again.locator(".batch-summary", { hasText: "1 done · 1 failed" }).waitFor();
 });
 
 test("a schedule is created, disabled and deleted", async () => {

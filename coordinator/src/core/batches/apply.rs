@@ -22,6 +22,7 @@ use microtome_proto::{
     BatchId, Code, MaterialId, ScheduleId, Timestamp,
     batch::{BatchState, Tally},
     limits::BATCH_INPUTS_MAX,
+    run::RunState,
 };
 
 pub(crate) fn create(
@@ -67,8 +68,9 @@ pub(crate) fn start(
         let key = dedup_key(&new.pipeline, &new.parameters, &new.options, inputs);
         // A run without inputs may give a different result each time.
         let is_repeated = new.force || inputs.is_empty();
+        let is_reused = |state: RunState| if new.retry_failed { state == RunState::Done } else { state.is_final() };
         let before =
-            if is_repeated { None } else { find_previous_run(txn, &key)?.filter(|(_, state)| state.is_final()) };
+            if is_repeated { None } else { find_previous_run(txn, &key)?.filter(|(_, state)| is_reused(*state)) };
         let run = match before {
             Some((run, state)) => {
                 tally.earlier += 1;

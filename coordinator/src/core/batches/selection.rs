@@ -290,6 +290,7 @@ impl BatchSelection {
             parameters,
             options: self.options,
             force,
+            retry_failed: false,
             owner,
             notify,
             notify_failures_only,

@@ -1,9 +1,9 @@
 //! Installs and removes pipelines. An ordinary run inspects the package and returns its contents as the result.
 
-use super::records::{PipelineRecord, Pipelines};
+use super::records::{PipelineRecord, Pipelines, RemovedVersions};
 use crate::core::{
     apply_error::{ApplyError, ApplyResult, reject},
-    cluster::id_allocation::next_counter,
+    cluster::id_allocation::{meta, next_counter},
     idempotency::{RequestRecord, Requests, key_reused, previous_request},
     materials::{
         self,
@@ -25,6 +25,7 @@ use microtome_proto::{
     Code, MaterialId, PipelineId, RunId, Timestamp,
     limits::PIPELINES_MAX,
     pipeline::{INSTALL, Installed},
+    protocol,
     run::empty_object,
 };
 
@@ -89,6 +90,12 @@ pub(crate) fn complete_install(
         }
     }
     let Some((id, record)) = own else { return Ok(Err("the pipeline was removed meanwhile".to_owned())) };
+    let title = found.manifest.title();
+    if let Some(earlier) = txn.get_record::<RemovedVersions>(&title)?
+        && package_hash(txn, &record)?.as_ref() != Some(&earlier)
+    {
+        return Ok(Err(format!("{title} was once installed with other contents: change 'version' in pipeline.toml")));
+    }
     txn.put::<Pipelines>(&id, &PipelineRecord { installed: Some(found), ..record })?;
     Ok(Ok(()))
 }
@@ -112,12 +119,22 @@ pub(crate) fn uninstall(txn: &mut StateTransaction<'_>, at: Timestamp, pipeline:
     if txn.get_record::<Runs>(&record.run)?.is_some_and(|run| !run.state.is_final()) {
         runs::ending::cancel(txn, at, &record.run)?;
     }
+    if let Some(installed) = &record.installed
+        && let Some(hash) = package_hash(txn, &record)?
+        && meta(txn)?.protocol() >= protocol::RECOVERY
+    {
+        txn.put::<RemovedVersions>(&installed.manifest.title(), &hash)?;
+    }
     txn.remove::<Pipelines>(pipeline);
     if let Some(request) = &record.request {
         txn.remove::<Requests>(request);
     }
     delete_package(txn, at, &record.package)?;
     Ok(Outcome::Done)
+}
+
+fn package_hash(txn: &StateTransaction<'_>, pipeline: &PipelineRecord) -> Result<Option<String>, StateError> {
+    Ok(txn.get_record::<Materials>(&pipeline.package)?.and_then(|package| package.blake3))
 }
 
 fn delete_package(txn: &mut StateTransaction<'_>, at: Timestamp, package: &MaterialId) -> Result<(), ApplyError> {

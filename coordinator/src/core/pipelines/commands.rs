@@ -119,7 +119,7 @@ impl PipelineCommand {
 impl NewBatch {
     /// Returns whether it uses a feature of [`protocol::RECOVERY`].
     fn needs_recovery_protocol(&self) -> bool {
-        self.together || self.notify_failures_only || self.options.to.is_some()
+        self.together || self.retry_failed || self.notify_failures_only || self.options.to.is_some()
     }
 }
 
@@ -139,6 +139,9 @@ pub struct NewBatch {
     /// Whether to ignore previous results.
     #[serde(default)]
     pub force: bool,
+    /// Whether to ignore previous failures.
+    #[serde(default, skip_serializing_if = "Not::not")]
+    pub retry_failed: bool,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub owner: Option<Owner>,
     /// Recipients to notify when the batch finishes.

@@ -25,3 +25,7 @@ table!(
     Pipelines, b'L', PipelineId => PipelineRecord,
     |id| key_encoding::numbered(id.as_str()), |bytes| key_encoding::exact(key_encoding::take_id(bytes))
 );
+table!(
+    /// The package hash of each `NAME@VERSION` that was removed. Only these bytes can be installed under it again.
+    RemovedVersions, b'*', String => String, |title| title.as_bytes().to_vec(), |bytes| String::from_utf8(bytes.to_vec()).ok()
+);

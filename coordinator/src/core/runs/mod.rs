@@ -5,6 +5,7 @@ pub mod commands;
 pub mod ending;
 pub mod pausing;
 pub mod plan;
+pub mod provenance;
 pub mod records;
 pub mod shards;
 pub mod slots;

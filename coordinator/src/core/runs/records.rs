@@ -8,6 +8,7 @@ use microtome_proto::{
     BatchId, Generation, MaterialId, NodeId, PipelineId, RunId, Timestamp,
     internal::{DatabaseFile, InputFolder},
     material::Owner,
+    provenance::Provenance,
     run::{Destination, Output, RunState, Shard, Tails},
 };
 use serde::{Deserialize, Serialize};
@@ -194,6 +195,10 @@ pub const NO_ATTEMPT: Generation = Generation(0);
 table!(
     /// All runs, the newest first.
     Runs, b'r', RunId => RunRecord, |id| key_encoding::run_newest_first(id), |bytes| key_encoding::decode_run_newest_first(bytes)
+);
+table!(
+    /// What each run computed from, as of its latest attempt.
+    RunProvenances, b'#', RunId => Provenance, |id| key_encoding::run(id), |bytes| key_encoding::exact(key_encoding::take_run(bytes))
 );
 table!(
     /// Index: runs waiting for a node, by descending priority and then oldest first.

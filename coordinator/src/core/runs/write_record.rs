@@ -26,6 +26,9 @@ pub(crate) fn store_run(
         return Ok(());
     }
     txn.put::<Runs>(id, after)?;
+    if after.node.is_some() && before.is_some_and(|before| before.attempt != after.attempt) {
+        super::provenance::record(txn, id, after)?;
+    }
     if before.is_none() {
         listing::scope_index::index_new_run(txn, id, after)?;
         for material in after.inputs.iter().chain(after.options.databases.iter().map(|file| &file.material)) {

@@ -140,6 +140,7 @@ pub(super) fn batch_over(inputs: &[&MaterialId]) -> NewBatch {
         parameters: json!({}),
         options: RunOptions::default(),
         force: false,
+        retry_failed: false,
         owner: None,
         request_hash: String::new(),
         notify: vec!["mailto:ada@lab.example".to_owned()],

@@ -3,10 +3,13 @@
 use crate::{
     core::{
         access::Principal,
-        batches::{records::Batches, selection::BatchSelection},
-        command::Command,
+        batches::{records::Batches, retry::same_request, selection::BatchSelection},
+        command::{Actor, Command},
         outcome::Outcome,
-        pipelines::{commands::PipelineCommand, resolve::ResolvedPipeline},
+        pipelines::{
+            commands::{NewBatch, PipelineCommand},
+            resolve::ResolvedPipeline,
+        },
         runs::records::RunOptions,
         state::reader::TableReader as _,
     },
@@ -76,9 +79,35 @@ pub(crate) async fn create(
     headers: HeaderMap,
     Json(params): Json<CreateBatch>,
 ) -> Result<Created<Batch>, Problem> {
-    let principal = app.principal(&caller)?;
-    let params = app.normalise_batch(&caller, params)?;
-    let request = validate::idempotency_key(&headers)?;
+    submit(&app, &caller, by, &headers, params, false).await
+}
+
+pub(crate) async fn retry(
+    State(app): Shared,
+    Extension(caller): Extension<Caller>,
+    RequestActor(by): RequestActor,
+    Path(id): Path<BatchId>,
+    headers: HeaderMap,
+) -> Result<Created<Batch>, Problem> {
+    app.group.linearize().await?;
+    app.require_own_batch(&caller, &id)?;
+    let found = app
+        .read_state(|view| view.get_record::<Batches>(&id)?.map(|batch| same_request(view, &id, batch)).transpose())?;
+    let params = found.ok_or_else(|| no_batch(&id))?.map_err(|reason| Problem::new(Code::Conflict, reason))?;
+    submit(&app, &caller, by, &headers, params, true).await
+}
+
+async fn submit(
+    app: &App,
+    caller: &Caller,
+    by: Option<Actor>,
+    headers: &HeaderMap,
+    params: CreateBatch,
+    retry_failed: bool,
+) -> Result<Created<Batch>, Problem> {
+    let principal = app.principal(caller)?;
+    let params = app.normalise_batch(caller, params)?;
+    let request = validate::idempotency_key(headers)?;
     let (pipeline, options) = app.check_batch(&principal, &params)?;
     let params = CreateBatch { pipeline: pipeline.title(), ..params };
     let mut selection = BatchSelection::new(principal, params, options, pipeline.inputs());
@@ -93,6 +122,7 @@ pub(crate) async fn create(
         app.check_queue_capacity(if batch.together { 1 } else { batch.inputs.len() })?;
         batch
     };
+    let batch = NewBatch { retry_failed, ..batch };
     let command = Command::Pipeline(PipelineCommand::Batch { request, batch: Box::new(batch) });
     let Outcome::Batch { batch } = app.group.propose_by(by, command).await?.into_result()? else {
         return Err(Problem::new(Code::Internal, "a command returned an unexpected outcome"));
@@ -184,11 +214,15 @@ impl App {
             Some(batch) => Ok(principal.owns(batch.owner.as_ref()) || principal.is_administrator(view)?),
             None => Ok(false),
         })?;
-        if is_own { Ok(()) } else { Err(Problem::new(Code::NotFound, format!("there is no batch {id}"))) }
+        if is_own { Ok(()) } else { Err(no_batch(id)) }
     }
 
     fn local_batch(&self, id: &BatchId) -> Result<Batch, Problem> {
         let found = self.read_local(|snapshot| snapshot.batch(id))?;
-        found.ok_or_else(|| Problem::new(Code::NotFound, format!("there is no batch {id}")))
+        found.ok_or_else(|| no_batch(id))
     }
+}
+
+fn no_batch(id: &BatchId) -> Problem {
+    Problem::new(Code::NotFound, format!("there is no batch {id}"))
 }

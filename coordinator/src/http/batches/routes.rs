@@ -59,6 +59,20 @@ pub(crate) fn api_tag() -> ApiTag {
                 .with(page())
                 .returns(200, "A page.")
                 .errors(&[Code::NotFound]),
+            Operation::post("/v1/batches/{id}/retry", "retryBatch", "Repeats the failed and cancelled runs of a batch")
+                .handler(Permission::Authenticated, handlers::retry)
+                .text("The new batch has the same inputs, except deleted ones, and reuses the results that exist.")
+                .with([batch(), idempotency_key()])
+                .returns(201, "The new batch.")
+                .required_headers([location("The new batch.")])
+                .errors(&[
+                    Code::NotFound,
+                    Code::Conflict,
+                    Code::Gone,
+                    Code::BadRun,
+                    Code::TooManyRequests,
+                    Code::Upgrading,
+                ]),
             Operation::post("/v1/batches/{id}/cancel", "cancelBatch", "Cancels a batch and its runs")
                 .handler(Permission::Authenticated, handlers::cancel)
                 .with([batch()])

@@ -14,6 +14,7 @@ use crate::{
         },
         runs::{
             commands::NewRun,
+            provenance::provenance_of,
             records::{RunOptions, Runs, WaitingRuns},
         },
         state::reader::TableReader as _,
@@ -35,6 +36,7 @@ use microtome_proto::{
     limits::{PRIORITY_MAX, RUN_PARAMETERS_DEPTH_MAX, RUN_PARAMETERS_LEN_MAX, RUN_PARTS_MAX, RUNS_WAITING_MAX},
     page::{Page, PageQuery},
     pipeline::Inputs,
+    provenance::Provenance,
     run::{CreateRun, Output, Run},
 };
 use microtome_server::{
@@ -58,6 +60,18 @@ pub(crate) async fn show(
     Path(id): Path<RunId>,
 ) -> Result<axum::Json<Run>, Problem> {
     app.run(&caller, &id).await.map(axum::Json)
+}
+
+pub(crate) async fn provenance(
+    State(app): Shared,
+    Extension(caller): Extension<Caller>,
+    Path(id): Path<RunId>,
+) -> Result<axum::Json<Provenance>, Problem> {
+    app.group.linearize().await?;
+    app.rights_on_run(&caller, &id)?;
+    let found =
+        app.read_state(|view| view.get_record::<Runs>(&id)?.map(|run| provenance_of(view, &id, &run)).transpose())?;
+    found.map(axum::Json).ok_or_else(|| no_run(&id))
 }
 
 pub(crate) async fn outputs(

@@ -35,6 +35,11 @@ pub(crate) fn api_tag() -> ApiTag {
                 .with([run()])
                 .returns(200, "The materials that the run created.")
                 .errors(&[Code::NotFound]),
+            Operation::get("/v1/runs/{id}/provenance", "showProvenance", "Shows what a run computed from")
+                .handler(Permission::Authenticated, handlers::provenance)
+                .with([run()])
+                .returns(200, "Its package, parameters, inputs and databases, with their hashes.")
+                .errors(&[Code::NotFound]),
             logs(),
             change(
                 Operation::post("/v1/runs/{id}/pause", "pauseRun", "Pauses a run")

@@ -107,6 +107,7 @@ impl Model {
             parameters: serde_json::json!({}),
             options: RunOptions { shards_max: u32::from(b % 3), ..RunOptions::default() },
             force: c.is_multiple_of(8),
+            retry_failed: c.is_multiple_of(7),
             owner: (c.is_multiple_of(3)).then(lab),
             request_hash: String::new(),
             notify_failures_only: b.is_multiple_of(2),
