@@ -1,9 +1,10 @@
 //! Assigns runs to nodes that hold their inputs, splits them where possible, and requeues runs from dead nodes.
 //!
-//! The most urgent run goes first. If no node has all inputs, the one with the most bytes is chosen. A run goes to a
+//! [`FairQueue`] decides the order. If no node has all inputs, the one with the most bytes is chosen. A run goes to a
 //! node without its inputs only after a wait, and only to a slot that no run with local inputs needs.
 
 use super::{
+    fair_queue::FairQueue,
     records::{NO_ATTEMPT, RunRecord, Runs, RunsOnNode, WaitingRuns},
     slots::RunSlots,
 };
@@ -29,11 +30,11 @@ pub(crate) fn plan(ctx: &PlanContext<'_>) -> Result<Vec<Command>, StateError> {
     let waiting = if slots.are_exhausted() { Vec::new() } else { waiting_this_round(ctx)? };
     // Runs that must fetch their inputs get the slots left over by those that need not.
     let mut elsewhere = Vec::new();
-    for run in waiting {
+    let mut queue = FairQueue::new(ctx.view, waiting)?;
+    while let Some((run, record)) = queue.next(&slots) {
         if slots.are_exhausted() || commands.len() >= ctx.limits.commands_max {
             break;
         }
-        let Some(record) = ctx.view.get_record::<Runs>(&run)? else { continue };
         match inputs(ctx, &record)? {
             InputStatus::Deleted(input) => commands.push(Command::RunFailed {
                 run,
@@ -74,17 +75,18 @@ pub(crate) fn plan(ctx: &PlanContext<'_>) -> Result<Vec<Command>, StateError> {
     Ok(commands)
 }
 
-/// Returns the waiting runs for this round. If there are too many, takes the first ones and a rotating share of the
-/// rest, so that blocked runs cannot starve others.
+/// Returns the waiting runs for this round. If there are too many, takes the first ones, a rotating share of the rest so
+/// that blocked runs cannot starve others, and the last ones so that a new run need not wait for its share.
 fn waiting_this_round(ctx: &PlanContext<'_>) -> Result<Vec<RunId>, StateError> {
     let waiting = ctx.view.scan_keys::<WaitingRuns>(&[], None);
     let mut waiting = waiting.map(|key| key.map(|(_, run)| run)).collect::<Result<Vec<_>, _>>()?;
     let limit = ctx.limits.waiting_runs_max;
-    if waiting.len() > limit {
+    if waiting.len() > limit + limit / 8 {
+        let last = waiting.split_off(waiting.len() - limit / 8);
         let others = waiting.split_off(limit / 2);
         let (count, at_once) = (others.len() as u64, limit - waiting.len());
         let first = ctx.observations.rounds() % count * at_once as u64 % count;
-        waiting.extend(others.into_iter().cycle().skip(first as usize).take(at_once));
+        waiting.extend(others.into_iter().cycle().skip(first as usize).take(at_once).chain(last));
     }
     Ok(waiting)
 }

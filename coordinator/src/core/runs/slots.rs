@@ -1,4 +1,4 @@
-//! Counts free run slots per node and per user.
+//! Counts free run slots per node, and occupied ones per user and batch.
 
 use super::records::{RunRecord, Runs, RunsOnNode};
 use crate::core::{
@@ -9,21 +9,28 @@ use crate::core::{
         reader::{StateError, TableReader as _},
     },
 };
-use microtome_proto::{NodeId, material::Owner, run::RunState};
+use microtome_proto::{BatchId, NodeId, material::Owner, run::RunState};
 use std::collections::BTreeMap;
 
 /// Free run slots. Paused runs occupy none.
 pub(crate) struct RunSlots {
     /// Omits nodes that accept no runs, so that no run waits for them.
     free: BTreeMap<NodeId, usize>,
-    by_owner: BTreeMap<Owner, usize>,
+    /// `None` stands for the administrators.
+    by_owner: BTreeMap<Option<Owner>, usize>,
+    /// A user's single runs count as one batch.
+    by_batch: BTreeMap<(Option<Owner>, Option<BatchId>), usize>,
     per_owner_max: usize,
 }
 
 impl RunSlots {
     pub(crate) fn count(ctx: &PlanContext<'_>) -> Result<Self, StateError> {
-        let mut slots =
-            Self { free: BTreeMap::new(), by_owner: BTreeMap::new(), per_owner_max: ctx.limits.runs_per_user_max };
+        let mut slots = Self {
+            free: BTreeMap::new(),
+            by_owner: BTreeMap::new(),
+            by_batch: BTreeMap::new(),
+            per_owner_max: ctx.limits.runs_per_user_max,
+        };
         for (node, status) in ctx.statuses.iter() {
             let mut remaining = run_limit(ctx, status);
             for entry in ctx.view.scan_keys::<RunsOnNode>(&key_encoding::node(node), None) {
@@ -31,7 +38,7 @@ impl RunSlots {
                 let Some(record) = ctx.view.get_record::<Runs>(&run)? else { continue };
                 if record.state != RunState::Paused {
                     remaining = remaining.map(|remaining| remaining.saturating_sub(1));
-                    slots.count_for_owner(&record);
+                    slots.count_occupied(&record);
                 }
             }
             if let Some(free) = remaining.filter(|_| status.accepts_work()) {
@@ -47,8 +54,15 @@ impl RunSlots {
 
     /// Returns whether the run's owner has reached the per-user limit.
     pub(crate) fn is_at_limit(&self, run: &RunRecord) -> bool {
-        let own = run.owner.as_ref().and_then(|owner| self.by_owner.get(owner));
-        self.per_owner_max > 0 && own.is_some_and(|&count| count >= self.per_owner_max)
+        self.per_owner_max > 0 && run.owner.is_some() && self.occupied_by_owner(run) >= self.per_owner_max
+    }
+
+    pub(crate) fn occupied_by_owner(&self, run: &RunRecord) -> usize {
+        self.by_owner.get(&run.owner).copied().unwrap_or(0)
+    }
+
+    pub(crate) fn occupied_by_batch(&self, run: &RunRecord) -> usize {
+        self.by_batch.get(&(run.owner.clone(), run.options.batch.clone())).copied().unwrap_or(0)
     }
 
     /// Returns whether a node accepts runs.
@@ -70,13 +84,12 @@ impl RunSlots {
         if let Some(free) = self.free.get_mut(node) {
             *free = free.saturating_sub(1);
         }
-        self.count_for_owner(run);
+        self.count_occupied(run);
     }
 
-    fn count_for_owner(&mut self, run: &RunRecord) {
-        if let Some(owner) = &run.owner {
-            *self.by_owner.entry(owner.clone()).or_default() += 1;
-        }
+    fn count_occupied(&mut self, run: &RunRecord) {
+        *self.by_owner.entry(run.owner.clone()).or_default() += 1;
+        *self.by_batch.entry((run.owner.clone(), run.options.batch.clone())).or_default() += 1;
     }
 }
 

@@ -14,6 +14,7 @@ mod damage;
 mod draining;
 mod expiry;
 mod failure_detection;
+mod fair_queue;
 mod invariants;
 mod inventory;
 mod limits;
