@@ -1,6 +1,6 @@
 //! `batches`: runs of one pipeline over many materials.
 
-use super::{Context, batch_results, fetch_all_pages};
+use super::{Context, batch_table, fetch_all_pages, result_download};
 use crate::{
     progress::Progress,
     terminal::{name_of, note, state, time},
@@ -39,7 +39,7 @@ pub(crate) enum BatchesCommand {
         #[arg(required = true)]
         batches: Vec<BatchId>,
     },
-    /// Download all output files of a batch
+    /// Download all output files of a batch, as an RO-Crate
     Get {
         /// Batch ID
         batch: BatchId,
@@ -60,8 +60,11 @@ pub(crate) async fn run(context: &Context, command: BatchesCommand) -> anyhow::R
         BatchesCommand::Retry { batch, follow } => {
             report(context, context.client.retry_batch(&batch).await?, follow).await
         }
-        BatchesCommand::Table { batches } => batch_results::table(context, &batches).await,
-        BatchesCommand::Get { batch, folder } => batch_results::download(context, &batch, &folder).await,
+        BatchesCommand::Table { batches } => batch_table::print(context, &batches).await,
+        BatchesCommand::Get { batch, folder } => {
+            result_download::download(context, batch.as_str(), batch_table::runs_of(context, &batch).await?, &folder)
+                .await
+        }
         BatchesCommand::Cancel { batch } => show(context, &context.client.cancel_batch(&batch).await?),
     }
 }

@@ -4,7 +4,7 @@ mod accounts;
 mod annotations;
 mod archive;
 mod backup;
-mod batch_results;
+mod batch_table;
 mod batches;
 mod ca;
 mod check_config;
@@ -34,6 +34,8 @@ mod recover_archive;
 mod replicate;
 mod replication_wait;
 mod restore_coordinator;
+mod result_download;
+mod ro_crate;
 mod run_logs;
 mod runs;
 mod schedules;
@@ -191,7 +193,7 @@ enum Command {
     Recover(recover::RecoverArgs),
     /// Run a pipeline on the nodes that store the materials
     Run(runs::RunArgs),
-    /// List runs, or show one
+    /// List runs, show one, or download its results
     Runs {
         #[command(subcommand)]
         command: Option<runs::RunsCommand>,
@@ -387,8 +389,7 @@ pub(crate) async fn run(program: Cli) -> anyhow::Result<()> {
         Command::Cluster => nodes_and_cluster_status::cluster(&context).await,
         Command::Recover(options) => recover::run(&context, options).await,
         Command::Run(run) => runs::run(&context, run).await,
-        Command::Runs { command: None } => runs::list(&context).await,
-        Command::Runs { command: Some(runs::RunsCommand::Show { run }) } => runs::show(&context, &run).await,
+        Command::Runs { command } => runs::inspect(&context, command).await,
         Command::Logs(logs) => run_logs::show(&context, logs).await,
         Command::Pause(runs) => runs::act(&context, runs, runs::RunAction::Pause).await,
         Command::Resume(runs) => runs::act(&context, runs, runs::RunAction::Resume).await,

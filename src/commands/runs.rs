@@ -1,6 +1,6 @@
 //! `run`, `runs`, `pause`, `resume` and `cancel`: starts and controls pipeline runs.
 
-use super::{Context, batches, fetch_all_pages};
+use super::{Context, batches, fetch_all_pages, result_download};
 use crate::{
     config::parse_pair,
     progress::Progress,
@@ -18,7 +18,7 @@ use microtome_proto::{
     run::{CreateRun, Destination, Run as RunInfo, RunState},
 };
 use serde_json::{Map, Value};
-use std::time::Duration;
+use std::{path::PathBuf, time::Duration};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
@@ -104,6 +104,23 @@ pub(crate) enum RunsCommand {
         /// Run ID
         run: RunId,
     },
+    /// Download the output files of a run, as an RO-Crate
+    Get {
+        /// Run ID
+        run: RunId,
+        /// A new or empty folder
+        folder: PathBuf,
+    },
+}
+
+pub(crate) async fn inspect(context: &Context, command: Option<RunsCommand>) -> anyhow::Result<()> {
+    match command {
+        None => list(context).await,
+        Some(RunsCommand::Show { run }) => show(context, &run).await,
+        Some(RunsCommand::Get { run, folder }) => {
+            result_download::download(context, run.as_str(), vec![context.client.run(&run).await?], &folder).await
+        }
+    }
 }
 
 /// Selects runs by ID.
@@ -198,7 +215,11 @@ pub(crate) async fn follow(client: &Client, id: &RunId, name: &str) -> anyhow::R
             return Ok(run);
         }
         let node = run.node.as_ref().map(|node| format!(" on {node}")).unwrap_or_default();
-        let label = if run.progress.label.is_empty() { name_of(&run.state) } else { run.progress.label.clone() };
+        let label = match run.reason.filter(|_| run.state == RunState::Waiting) {
+            Some(reason) => reason,
+            None if run.progress.label.is_empty() => name_of(&run.state),
+            None => run.progress.label,
+        };
         progress.set_fraction(run.progress.value, &format!("{label}{node}"));
         tokio::time::sleep(POLL_INTERVAL).await;
     }
@@ -221,7 +242,7 @@ pub(crate) fn ensure_not_failed(run: &RunInfo) -> anyhow::Result<()> {
     }
 }
 
-pub(crate) async fn show(context: &Context, id: &RunId) -> anyhow::Result<()> {
+async fn show(context: &Context, id: &RunId) -> anyhow::Result<()> {
     let (run, provenance) = (context.client.run(id).await?, context.client.provenance(id).await?);
     if context.terminal.json {
         return context.terminal.document(&serde_json::json!({ "run": run, "provenance": provenance }));
@@ -267,7 +288,7 @@ fn print(context: &Context, run: &RunInfo, details: Vec<(&'static str, String)>)
 }
 
 /// Lists the runs.
-pub(crate) async fn list(context: &Context) -> anyhow::Result<()> {
+async fn list(context: &Context) -> anyhow::Result<()> {
     let runs = fetch_all_pages(async |query| context.client.runs(&query).await).await?;
     if context.terminal.json {
         return context.terminal.document(&runs);

@@ -15,7 +15,7 @@ use crate::{
     terminal::note,
 };
 use clap::{Args, ValueEnum};
-use microtome_proto::{MaterialId, Timestamp};
+use microtome_proto::{MaterialId, Timestamp, provenance::Provenance};
 use serde::{Deserialize, Serialize};
 use space::SpaceTree;
 use std::{
@@ -79,7 +79,7 @@ enum ExportLayout {
 }
 
 /// Contents of the `.info` file next to each exported file.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 struct InfoFile {
     id: MaterialId,
     space: String,
@@ -93,6 +93,9 @@ struct InfoFile {
     /// Metadata supplied by the uploader.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     metadata: BTreeMap<String, String>,
+    /// For an output, what its run computed from.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    provenance: Option<Box<Provenance>>,
 }
 
 /// File counts of one export.

@@ -13,9 +13,10 @@ use crate::{
 };
 use anyhow::Context as _;
 use microtome_proto::{
-    MaterialId, Timestamp,
+    Code, MaterialId, Timestamp,
     material::{Material, MaterialState},
     media_type,
+    provenance::Provenance,
 };
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -182,13 +183,24 @@ impl<'a> SpaceTree<'a> {
     ) -> anyhow::Result<ExportOutcome> {
         let Some(path) = self.paths.get(&material.id) else { return Ok(ExportOutcome::Unchanged) };
         let key = self.files.get(&material.id).and_then(|file| file.key.clone());
-        let info = info(&self.space, key, material);
+        let info = info(&self.space, key, material, self.provenance(material).await?);
         let outcome = self.writer.export_file(self.context, material, path, &info, progress).await;
         let outcome = outcome.with_context(|| format!("cannot export {} to {}", material.id, path.display()))?;
         if let Some(store) = &self.store {
             tusd::link(&self.writer.dir, store, path)?;
         }
         Ok(outcome)
+    }
+
+    async fn provenance(&self, material: &Material) -> anyhow::Result<Option<Provenance>> {
+        let Some(origin) = &material.origin else { return Ok(None) };
+        match self.context.client.provenance(&origin.run).await {
+            // The caller may read the output but not its run, or the server is older than this route.
+            Err(error) if matches!(error.code(), Some(Code::NotFound | Code::Forbidden | Code::Unauthorized)) => {
+                Ok(None)
+            }
+            found => Ok(Some(found?)),
+        }
     }
 
     fn remove(&self, path: &Path) -> anyhow::Result<()> {
@@ -207,7 +219,7 @@ fn path_inputs(material: &Material) -> PathInputs {
     }
 }
 
-fn info(space: &str, key: Option<String>, material: &Material) -> InfoFile {
+fn info(space: &str, key: Option<String>, material: &Material, provenance: Option<Provenance>) -> InfoFile {
     InfoFile {
         id: material.id.clone(),
         space: space.to_owned(),
@@ -218,5 +230,6 @@ fn info(space: &str, key: Option<String>, material: &Material) -> InfoFile {
         media_type: material.media_type.clone(),
         created_at: material.created_at,
         metadata: material.terms.metadata.clone(),
+        provenance: provenance.map(Box::new),
     }
 }

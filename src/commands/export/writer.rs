@@ -366,6 +366,7 @@ mod tests {
             media_type: "image/tiff".to_owned(),
             created_at: Timestamp::from_millis(0),
             metadata: std::collections::BTreeMap::new(),
+            provenance: None,
         }
     }
 

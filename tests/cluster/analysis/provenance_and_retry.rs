@@ -2,7 +2,7 @@
 
 use super::{has_sandbox, write_pipeline};
 use crate::support::harness::{Cluster, eventually};
-use serde_json::json;
+use serde_json::{Value, json};
 use std::fs;
 
 /// Fails for an input with `long` in it, unless the database allows that.
@@ -58,10 +58,24 @@ async fn a_batch_is_retried_tabulated_downloaded_and_keeps_its_provenance() {
     assert_eq!(cluster.command_json(&["batches", "retry", "batch-2", "--follow"])["runs"]["done"], 2);
     assert!(text(&["batches", "retry", "batch-3"]).contains("no failed or cancelled run"));
     let files = cluster.command_json(&["batches", "get", "batch-3", "results"]);
-    let read = |file: &serde_json::Value| fs::read(folder.join(file["path"].as_str().unwrap())).unwrap();
+    let read = |file: &Value| fs::read(folder.join(file["path"].as_str().unwrap())).unwrap();
     let contents: Vec<_> = files.as_array().unwrap().iter().map(read).collect();
     assert!(contents.contains(&b"short".to_vec()) && contents.contains(&b"very long".to_vec()), "{files}");
     assert!(text(&["batches", "get", "batch-3", "results"]).contains("not empty"));
+
+    text(&["runs", "get", run, "crate"]);
+    let json_file = |path: &str| serde_json::from_slice::<Value>(&fs::read(folder.join(path)).unwrap()).unwrap();
+    let metadata = json_file("crate/ro-crate-metadata.json");
+    let entity = |to: &Value| metadata["@graph"].as_array().unwrap().iter().find(|of| of["@id"] == to["@id"]).unwrap();
+    let action = entity(&entity(&json!({ "@id": "./" }))["mentions"][0]);
+    assert_eq!(entity(&action["instrument"])["version"], "1.0.0");
+    assert_eq!(entity(&action["object"][0])["identifier"], format!("blake3:{}", hash(b"short")));
+    assert_eq!(entity(&action["object"][3])["value"], "5");
+    assert_eq!(entity(&action["result"][0])["@id"], "a%20copy.txt");
+
+    text(&["run", "copy", short.as_str(), "--to", "copies", "--key", "copy", "--follow"]);
+    text(&["export", "copies", "exported"]);
+    assert_eq!(json_file("exported/copy.info")["provenance"]["inputs"][0]["blake3"], hash(b"short"));
 
     cluster.client.remove_pipeline("copy").await.unwrap();
     cluster.client.delete_material(&short).await.unwrap();

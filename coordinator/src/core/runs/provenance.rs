@@ -19,7 +19,7 @@ use microtome_proto::{
     provenance::{Provenance, RunFile},
 };
 
-/// Records the provenance of a run that a node has just taken. Shards have that of their parent.
+/// Records the provenance of a run that was just assigned or split. Shards have that of their parent.
 pub(super) fn record(txn: &mut StateTransaction<'_>, id: &RunId, run: &RunRecord) -> Result<(), ApplyError> {
     if run.shard_of().is_some() || run.pipeline == INSTALL || meta(txn)?.protocol() < protocol::RECOVERY {
         return Ok(());

@@ -26,7 +26,8 @@ pub(crate) fn store_run(
         return Ok(());
     }
     txn.put::<Runs>(id, after)?;
-    if after.node.is_some() && before.is_some_and(|before| before.attempt != after.attempt) {
+    let is_assigned = |before: &RunRecord| after.node.is_some() && before.attempt != after.attempt;
+    if before.is_some_and(|before| is_assigned(before) || before.split != after.split) {
         super::provenance::record(txn, id, after)?;
     }
     if before.is_none() {
