@@ -1,4 +1,4 @@
-//! What a run computed from: its code, parameters and files.
+//! The provenance of a run: its code, parameters and files.
 
 use crate::MaterialId;
 use schemars::JsonSchema;

@@ -197,7 +197,7 @@ table!(
     Runs, b'r', RunId => RunRecord, |id| key_encoding::run_newest_first(id), |bytes| key_encoding::decode_run_newest_first(bytes)
 );
 table!(
-    /// What each run computed from, as of its latest attempt.
+    /// The provenance of each run, as of its latest attempt.
     RunProvenances, b'#', RunId => Provenance, |id| key_encoding::run(id), |bytes| key_encoding::exact(key_encoding::take_run(bytes))
 );
 table!(

@@ -1,4 +1,4 @@
-//! What S3 needs beyond spaces and shares: checksums of objects, and unfinished multipart uploads.
+//! S3 state: checksums of objects, and unfinished multipart uploads.
 
 pub(crate) mod apply;
 pub mod commands;
