@@ -155,6 +155,7 @@ async fn join_and_monitor(group: &raft::RaftGroup) -> Result<(), CoordinatorErro
     group.bootstrap().await?;
     let failure = tokio::select! {
         failure = group.failed() => failure,
+        never = group.replace_exited_leaders() => match never {},
         outgrown = group.wait_until_too_old() => return Err(outgrown),
     };
     Err(match group.fault() {

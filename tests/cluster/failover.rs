@@ -115,3 +115,23 @@ async fn a_node_restarts_while_its_only_configured_coordinator_is_down() {
     let material = cluster.put("after", &noise(1000, 1), 1).await;
     assert_eq!(material.population_live, 1);
 }
+
+/// With this timeout, a silent leader would be replaced only after the test has given up.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_leader_that_has_exited_is_replaced_without_a_timeout() {
+    let mut cluster = Cluster::start(3, 1).await;
+    let first = leader(&cluster).await;
+    for index in (0..3).filter(|index| *index != first) {
+        cluster.coordinators[index].kill();
+        cluster.coordinators[index].with_environment("MICROTOME_CLUSTER_ELECTION_TIMEOUT_MS", "60000");
+        cluster.coordinators[index].start();
+        cluster.put(&format!("before-{index}"), b"x", 1).await;
+        wait_until_caught_up(&cluster).await;
+    }
+    cluster.put("last", b"x", 1).await;
+    wait_until_caught_up(&cluster).await;
+    let killed = leader(&cluster).await;
+    cluster.coordinators[killed].kill();
+    let write = tokio::time::timeout(std::time::Duration::from_secs(55), cluster.put("after", b"x", 1));
+    write.await.expect("the followers have waited for their timeout");
+}

@@ -87,6 +87,7 @@ pub(super) async fn forward_to_leader(State(app): Shared, request: Request, next
                     Ok(upstream) => return upstream,
                     Err(failure) => failure,
                 };
+                app.group.suspect_leader();
                 // Only connection errors are safe to retry, because the request was never sent.
                 if !failure.is_connect() {
                     tracing::warn!(error = %failure, %url, "the leader did not respond to a forwarded request");

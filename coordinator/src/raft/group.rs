@@ -40,7 +40,10 @@ use std::{
     },
     time::{Duration, Instant},
 };
-use tokio::{sync::watch, time::timeout};
+use tokio::{
+    sync::{Notify, watch},
+    time::timeout,
+};
 
 type Raft = openraft::Raft<TypeConfig, StateMachine>;
 /// Result of an incoming RPC. Fails if raft has stopped.
@@ -93,8 +96,10 @@ pub(crate) struct RaftGroup {
     pub(super) upgrade_blocker: Mutex<String>,
     /// Time of the last message from a leader.
     last_leader_contact: Mutex<Option<Instant>>,
+    /// Signalled when the leader may have exited.
+    pub(super) leader_suspected: Notify,
     /// Time without contact after which the leader counts as lost. Includes slack for busy machines.
-    contact_timeout: Duration,
+    pub(super) contact_timeout: Duration,
     commit_seconds: Histogram,
 }
 
@@ -120,6 +125,7 @@ impl RaftGroup {
             is_participating: AtomicBool::new(false),
             upgrade_blocker: Mutex::default(),
             last_leader_contact: Mutex::default(),
+            leader_suspected: Notify::new(),
             contact_timeout,
             commit_seconds: duration_histogram(),
         }
@@ -286,6 +292,11 @@ impl RaftGroup {
         self.raft.append_entries(message).await.map_err(|error| RaftUnavailable::Stopped(error.to_string()))
     }
 
+    /// Time since the last message from a leader.
+    pub(super) fn leader_silence(&self) -> Option<Duration> {
+        self.last_leader_contact.lock().map(|at| at.elapsed())
+    }
+
     /// Handles a vote request.
     pub(crate) async fn vote(&self, message: VoteRequest<TypeConfig>) -> RpcResult<VoteResponse<TypeConfig>> {
         self.raft.vote(message).await.map_err(|error| RaftUnavailable::Stopped(error.to_string()))
@@ -293,6 +304,7 @@ impl RaftGroup {
 
     /// Handles a pre-vote request.
     pub(crate) async fn pre_vote(&self, message: VoteRequest<TypeConfig>) -> RpcResult<VoteResponse<TypeConfig>> {
+        self.release_exited_leader().await;
         self.raft.pre_vote(message).await.map_err(|error| RaftUnavailable::Stopped(error.to_string()))
     }
 
@@ -306,12 +318,11 @@ impl RaftGroup {
 
     /// Returns the reason if this coordinator currently sees no quorum.
     pub(crate) fn no_quorum_reason(&self) -> Option<&'static str> {
-        let is_recent = |at: Option<Instant>| at.is_some_and(|at| at.elapsed() < self.contact_timeout);
         match self.leader() {
             Leader::Unknown => Some("there is no leader: more than half of the coordinators must be running"),
             Leader::Local if self.is_confirmed(self.contact_timeout) => None,
             Leader::Local => Some("this coordinator is the leader, but cannot reach a majority of the coordinators"),
-            Leader::Other(..) if is_recent(*self.last_leader_contact.lock()) => None,
+            Leader::Other(..) if self.leader_silence().is_some_and(|silence| silence < self.contact_timeout) => None,
             Leader::Other(..) => {
                 Some("lost contact with the leader: more than half of the coordinators must be running")
             }

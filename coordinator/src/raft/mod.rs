@@ -8,6 +8,7 @@ mod group;
 mod group_startup;
 pub(crate) mod initial_snapshot;
 mod leader;
+mod leader_exit;
 mod limited_resolver;
 mod log;
 mod members;
@@ -87,7 +88,7 @@ impl RaftSettings {
 }
 
 impl Default for RaftSettings {
-    /// A failed leader is replaced in about two seconds, twice the maximum timeout. That is short enough for requests
+    /// A silent leader is replaced in about two seconds, twice the maximum timeout. That is short enough for requests
     /// to wait, and long enough not to mistake a busy machine for a failed one.
     fn default() -> Self {
         Self {

@@ -5,17 +5,17 @@ use super::limited_resolver::LimitedResolver;
 use super::types::{TypeConfig, Vote};
 use crate::store::snapshot_format::Snapshot;
 use bytes::Bytes;
-use futures_util::Stream;
+use futures_util::{Stream, StreamExt as _, future::BoxFuture, stream::BoxStream};
 use microtome_proto::{ClusterId, CoordinatorId};
 use microtome_server::{Auth, Tls};
 use openraft::{
     BasicNode, OptionalSend,
     alias::SnapshotOf,
     errors::{NetworkError, RPCError, ReplicationClosed, StreamingError, Timeout, Unreachable},
-    network::{RPCOption, RPCTypes, RaftNetworkFactory, RaftNetworkV2},
+    network::{RPCOption, RPCTypes, RaftNetworkFactory, RaftNetworkV2, stream_append_sequential},
     raft::{
-        AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, TransferLeaderRequest, TransferLeaderResponse,
-        VoteRequest, VoteResponse,
+        AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, StreamAppendResult, TransferLeaderRequest,
+        TransferLeaderResponse, VoteRequest, VoteResponse,
     },
 };
 use parking_lot::Mutex;
@@ -41,6 +41,8 @@ pub(crate) const VOTE: &str = "microtome-vote";
 
 /// Entries have to reach the follower's disk, which takes longer than a heartbeat may.
 const APPEND_TIMEOUT_MIN: Duration = Duration::from_secs(2);
+/// How long the notice of a commit waits for further entries. Only followers wait for it, and no client.
+const COMMIT_NOTICE_DELAY: Duration = Duration::from_millis(5);
 const CONNECT_TIMEOUT: Duration = Duration::from_millis(500);
 /// Bytes of a snapshot read from disk at once.
 const CHUNK_LEN: usize = 256 << 10;
@@ -238,6 +240,17 @@ impl RaftNetworkV2<TypeConfig> for PeerConnection {
         self.call(RPCTypes::AppendEntries, "append", &message, timeout).await
     }
 
+    fn stream_append<'s, S>(
+        &'s mut self,
+        input: S,
+        option: RPCOption,
+    ) -> BoxFuture<'s, Result<BoxStream<'s, Result<StreamAppendResult<TypeConfig>, RpcFailure>>, RpcFailure>>
+    where
+        S: Stream<Item = AppendEntriesRequest<TypeConfig>> + OptionalSend + Unpin + 'static,
+    {
+        stream_append_sequential(self, Box::pin(merge_commit_notices(input)), option)
+    }
+
     async fn vote(
         &mut self,
         message: VoteRequest<TypeConfig>,
@@ -282,6 +295,22 @@ impl RaftNetworkV2<TypeConfig> for PeerConnection {
     ) -> Result<TransferLeaderResponse<TypeConfig>, RpcFailure> {
         self.call(RPCTypes::TransferLeader, "transfer", &message, option.soft_ttl()).await
     }
+}
+
+/// After each write, raft sends a message that only announces the commit. If entries follow soon, they announce it instead,
+/// which halves the messages of a busy client. A heartbeat is the only message of its stream, so it does not wait.
+fn merge_commit_notices(
+    input: impl Stream<Item = AppendEntriesRequest<TypeConfig>> + Unpin,
+) -> impl Stream<Item = AppendEntriesRequest<TypeConfig>> {
+    futures_util::stream::unfold(Box::pin(input.peekable()), |mut input| async move {
+        let message = input.next().await?;
+        if !message.entries.is_empty() {
+            return Some((message, input));
+        }
+        let continues = |next: &AppendEntriesRequest<TypeConfig>| next.prev_log_id == message.prev_log_id;
+        let next = tokio::time::timeout(COMMIT_NOTICE_DELAY, input.as_mut().next_if(continues)).await;
+        Some((next.ok().flatten().unwrap_or(message), input))
+    })
 }
 
 /// Streams a file in chunks that are read on demand on blocking threads.
