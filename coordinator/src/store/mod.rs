@@ -23,5 +23,6 @@ pub(crate) mod snapshot_folder;
 pub(crate) mod snapshot_format;
 pub(crate) mod state;
 mod verify_on_open;
+mod write_buffer;
 
 pub use error::StoreError;

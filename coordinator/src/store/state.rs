@@ -9,6 +9,7 @@ use super::{
     consistent_scan::{ConsistentScan, Record},
     digest::StateDigest,
     verify_on_open::{METADATA_KEY, damage_marker, encode_metadata, io_error, open_verified, recreate},
+    write_buffer::WriteBuffer,
 };
 use crate::core::{
     nodes::records::Nodes,
@@ -18,7 +19,7 @@ use parking_lot::{Mutex, RwLock};
 use std::{
     collections::{BTreeMap, BTreeSet, HashMap},
     fs, io,
-    ops::Bound::{Excluded, Included, Unbounded},
+    ops::Bound::{Excluded, Included},
     path::{Path, PathBuf},
     sync::Arc,
 };
@@ -50,6 +51,7 @@ pub(crate) struct State {
 struct StateInner {
     changed_keys: Mutex<ChangeTracker>,
     node_records: NodeRecordCache,
+    buffer: WriteBuffer,
     digest: StateDigest,
     position: Vec<u8>,
     /// Snapshots and backups that are being taken, by number.
@@ -79,7 +81,7 @@ impl State {
     /// Reads a consistent view of the state.
     pub(crate) fn read<T>(&self, read: impl FnOnce(&dyn StateReader) -> T) -> T {
         let inner = self.inner.read();
-        read(&SledReader { db: &self.db, node_records: &inner.node_records })
+        read(&SledReader { db: &self.db, buffer: &inner.buffer, node_records: &inner.node_records })
     }
 
     /// Returns the keys of `tables` that have changed since the last call. `None` if they are not known: at the first
@@ -105,33 +107,28 @@ impl State {
         decide: impl FnOnce(&dyn StateReader) -> Result<(Vec<StateChange>, T), StateError>,
     ) -> Result<T, StateError> {
         let mut inner = self.inner.write();
-        let (changes, result) = decide(&SledReader { db: &self.db, node_records: &inner.node_records })?;
+        let (changes, result) =
+            decide(&SledReader { db: &self.db, buffer: &inner.buffer, node_records: &inner.node_records })?;
         let mut digest = inner.digest;
-        let mut batch = sled::Batch::default();
-        let mut pending: BTreeMap<&[u8], Option<&[u8]>> = BTreeMap::new();
-        for (key, record) in &changes {
-            pending.insert(key, record.as_deref());
+        let mut pending = Vec::new();
+        // Everything is read before anything changes, so that a failure leaves the state as it was.
+        for (key, record) in BTreeMap::from_iter(changes) {
+            pending.push((inner.buffer.get(&self.db, &key).map_err(failed)?, key, record));
         }
-        for (key, record) in pending {
-            let old = self.db.get(key).map_err(failed)?;
-            if let Some(old) = &old {
-                digest.remove(key, old);
-            }
-            inner.changed_keys.get_mut().record(key);
-            inner.node_records.get_mut().remove(key);
-            inner.scans.values_mut().for_each(|scan| scan.before_change(key, old.as_deref()));
-            match record {
-                Some(record) => {
-                    digest.add(key, record);
-                    batch.insert(key, record);
-                }
-                None => batch.remove(key),
-            }
+        for (old, key, record) in pending {
+            old.iter().for_each(|old| digest.remove(&key, old));
+            record.iter().for_each(|record| digest.add(&key, record));
+            inner.changed_keys.get_mut().record(&key);
+            inner.node_records.get_mut().remove(&key);
+            inner.scans.values_mut().for_each(|scan| scan.before_change(&key, old.as_deref()));
+            inner.buffer.put(key, record);
         }
-        batch.insert(METADATA_KEY, encode_metadata(&digest, &position));
-        self.db.apply_batch(batch).map_err(failed)?;
+        inner.buffer.put(METADATA_KEY.to_vec(), Some(encode_metadata(&digest, &position)));
         inner.digest = digest;
         inner.position = position;
+        if inner.buffer.is_due() {
+            inner.buffer.write_to(&self.db).map_err(failed)?;
+        }
         Ok(result)
     }
 
@@ -190,7 +187,15 @@ impl State {
 
     /// Flushes to the page cache. This is not an fsync.
     pub(crate) fn flush(&self) -> io::Result<()> {
+        self.inner.write().buffer.write_to(&self.db).map_err(io_error)?;
         self.db.flush().map(|_| ()).map_err(io_error)
+    }
+}
+
+impl Drop for State {
+    fn drop(&mut self) {
+        // After a failure, the next start applies these entries again.
+        let _ = self.inner.get_mut().buffer.write_to(&self.db);
     }
 }
 
@@ -239,9 +244,7 @@ impl FrozenState {
             let inner = self.state.inner.read();
             let scan = inner.scans.get(&self.number).ok_or_else(ended)?;
             let from = scan.cursor().map_or(Excluded(METADATA_KEY), Excluded);
-            let present = self.state.db.range::<&[u8], _>((from, Unbounded)).take(STEP_LEN);
-            let present = present.map(|entry| entry.map(|(key, record)| (key.to_vec(), record.to_vec())));
-            present.collect::<Result<_, _>>().map_err(io_error)?
+            inner.buffer.range(&self.state.db, from).take(STEP_LEN).collect::<Result<_, _>>().map_err(io_error)?
         };
         let mut inner = self.state.inner.write();
         let scan = inner.scans.get_mut(&self.number).ok_or_else(ended)?;
@@ -263,6 +266,7 @@ impl Drop for FrozenState {
 /// Adapts sled to the core's read interface.
 struct SledReader<'a> {
     db: &'a sled::Db,
+    buffer: &'a WriteBuffer,
     node_records: &'a NodeRecordCache,
 }
 
@@ -272,7 +276,7 @@ impl StateReader for SledReader<'_> {
         if is_node && let Some(record) = self.node_records.read().get(key) {
             return Ok(Some(record.clone()));
         }
-        let record = self.db.get(key).map_err(failed)?.map(|record| record.to_vec());
+        let record = self.buffer.get(self.db, key).map_err(failed)?;
         if is_node && let Some(record) = &record {
             self.node_records.write().insert(key.to_vec(), record.clone());
         }
@@ -282,14 +286,14 @@ impl StateReader for SledReader<'_> {
     fn scan<'a>(&'a self, prefix: &[u8], after: Option<&[u8]>) -> Box<dyn Iterator<Item = ScanEntry> + 'a> {
         let prefix = prefix.to_vec();
         let from = match after {
-            Some(after) if after >= prefix.as_slice() => Excluded(after.to_vec()),
-            _ => Included(prefix.clone()),
+            Some(after) if after >= prefix.as_slice() => Excluded(after),
+            _ => Included(prefix.as_slice()),
         };
-        let entries = self.db.range::<Vec<u8>, _>((from, Unbounded));
+        let entries = self.buffer.range(self.db, from);
         Box::new(
             entries
                 .take_while(move |entry| entry.as_ref().map_or(true, |(key, _)| key.starts_with(&prefix)))
-                .map(|entry| entry.map(|(key, record)| (key.to_vec(), record.to_vec())).map_err(failed)),
+                .map(|entry| entry.map_err(failed)),
         )
     }
 }
