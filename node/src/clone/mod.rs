@@ -164,10 +164,15 @@ impl Clones {
             }
             Err(CloneError::Cancelled) => {}
             Err(ref error @ CloneError::Sources(ref cause)) => {
+                let is_repeated = cloning.backoff.lock().is_some();
                 cloning.back_off();
                 let is_restore = sources.iter().any(|source| source.starts_with(internal::ARCHIVE_SOURCE_PREFIX));
                 *cloning.restore_error.lock() = is_restore.then(|| cause.clone());
-                tracing::warn!(material = %id, %error, "clone stalled; will retry");
+                // A material that was just deleted has no source either, but its order is not repeated.
+                match is_repeated {
+                    true => tracing::warn!(material = %id, %error, "clone stalled; will retry"),
+                    false => tracing::debug!(material = %id, %error, "clone stalled; will retry"),
+                }
             }
             Err(error @ (CloneError::NoSpace(_) | CloneError::Disk(_))) => {
                 if matches!(&error, CloneError::Disk(cause) if cause.kind() == io::ErrorKind::StorageFull) {
