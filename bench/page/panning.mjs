@@ -7,7 +7,7 @@ import { createRequire } from "node:module";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 
-const USAGE = `usage: node bench/page/panning.mjs SERVER MATERIAL [--rounds 3] [--at X,Y]
+const USAGE = `usage: node bench/page/panning.mjs SERVER MATERIAL [--rounds 3] [--at X,Y] [--magnification 10] [--shapes RUN/OUTPUT]
 Run 'npm ci && npm run check' in web/ first. MICROTOME_TOKEN is used if it is set.`;
 const WEB = new URL("../../web/", import.meta.url);
 const BUILT = new URL("node_modules/.cache/microtome/", WEB);
@@ -20,7 +20,7 @@ const STROKE_MS = 600;
 const QUIET_MS = 1_000;
 const TIMEOUT_MS = 120_000;
 
-const options = { rounds: { type: "string", default: "3" }, at: { type: "string" } };
+const options = { rounds: { type: "string", default: "3" }, at: { type: "string" }, magnification: { type: "string", default: "10" }, shapes: { type: "string" } };
 const { values, positionals } = parseArgs({ options, allowPositionals: true });
 const [server, id] = positionals;
 if (!URL.canParse(server) || !id || !(values.rounds >= 1) || !/^\d+,\d+$/.test(values.at ?? "0,0")) {
@@ -53,7 +53,7 @@ async function findSlide() {
   const native = nativeMagnification(slide.objective_power, slide.mpp_x);
   if (!native) console.error("The slide has no scale, so it is taken as a 40× scan.");
   const [x, y] = values.at?.split(",").map(Number) ?? [slide.width / 2, slide.height / 2];
-  return { x, y, zoom: 10 / (native ?? 40), dzi: address(`/dzi/${id}.dzi`, node, made?.token) };
+  return { x, y, zoom: values.magnification / (native ?? 40), dzi: address(`/dzi/${id}.dzi`, node, made?.token) };
 }
 
 /** Runs in the browser. Notes the time of each frame, and of the last tile that was drawn for the first time. */
@@ -136,7 +136,13 @@ const browser = await launchBrowser(); // It has no WebGL.
 try {
   const table = {};
   for (let round = 1; round <= values.rounds; round += 1) {
-    const own = await measure(browser, WINDOW, (page) => page.goto(address(`/view/${id}#x=${view.x}&y=${view.y}&zoom=${view.zoom}`)));
+    const own = await measure(browser, WINDOW, async (page) => {
+      const start = Date.now();
+      await page.goto(address(`/view/${id}#x=${view.x}&y=${view.y}&zoom=${view.zoom}${values.shapes ? `&overlay=${values.shapes},80` : ""}`));
+      if (!values.shapes) return;
+      await page.locator(".shape-overlay[aria-busy=false]").waitFor({ state: "attached", timeout: TIMEOUT_MS });
+      console.log(`The shapes were drawn after ${Date.now() - start} ms.`);
+    });
     const bare = await measure(browser, own.size, async (page) => {
       await page.goto(`http://127.0.0.1:${bareServer.address().port}/`);
       await page.evaluate(showBare, view);

@@ -4,8 +4,8 @@ import { h } from "../dom.ts";
 import { count, plural } from "../format.ts";
 import { icon } from "../icons.ts";
 import { toHex } from "../pixels/adjustment.ts";
-import { countByClass } from "../viewer/annotations/classes.ts";
-import { DEFAULT_COLOUR, type Annotation } from "../viewer/annotations/annotation.ts";
+import { DEFAULT_COLOUR } from "../viewer/annotations/annotation.ts";
+import type { ShapeSet } from "../viewer/annotations/shape_overlay.ts";
 import type { OverlaySource } from "./overlay_source.ts";
 import type { LegendClass } from "./run_result_format.ts";
 
@@ -71,15 +71,14 @@ export class LegendCard {
     );
   }
 
-  /** Lists the classes of a GeoJSON output, once it is loaded. */
-  showShapes(annotations: Annotation[]): void {
-    const classes = countByClass(annotations).filter(({ name }) => name !== "");
+  /** Lists the classes of a GeoJSON output, also while it is loading. */
+  showShapes(set: ShapeSet): void {
+    const classes = [...set.classes.values()].filter(({ name }) => name !== "");
     const rows = classes.slice(0, CLASSES_MAX).map(({ name, classification, points, shapes }) =>
       classRow({ colour: toHex(classification?.color ?? DEFAULT_COLOUR), label: `${name}: ${count(points + shapes)}` }),
     );
     if (classes.length > CLASSES_MAX) rows.push(h("li", {}, `and ${count(classes.length - CLASSES_MAX)} more`));
-    this.classes.replaceChildren(h("li", {}, plural(annotations.length, "shape")), ...rows);
-    this.element.removeAttribute("aria-busy");
+    this.classes.replaceChildren(h("li", {}, plural(set.count, "shape")), ...rows);
   }
 }
 

@@ -194,10 +194,13 @@ export class Overlays {
 
   private async showShapes(overlay: ActiveOverlay): Promise<void> {
     const { key, material, token } = overlay.source;
-    const shapes = await loadShapes(this.deps.downloads, material, token);
+    const shapes = await loadShapes(this.deps.downloads, material, token, (read) => {
+      overlay.card.showShapes(read);
+      return this.active.get(key) === overlay;
+    });
     if (this.active.get(key) !== overlay) return;
     overlay.handle = addShapeOverlay(this.deps.viewer, shapes, overlay.opacity);
-    overlay.card.showShapes(shapes);
+    overlay.card.element.removeAttribute("aria-busy");
   }
 
   private async load({ material, token }: OverlaySource): Promise<ImageBitmap> {

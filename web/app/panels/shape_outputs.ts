@@ -5,8 +5,10 @@ import { inputProblem } from "../api/problem.ts";
 import { bytes } from "../format.ts";
 import type { Downloads } from "../live/downloads.ts";
 import { isOverlay } from "../pixels/overlay_resampling.ts";
-import { FILE_BYTES_MAX, readGeoJson } from "../viewer/annotations/geojson.ts";
-import type { Annotation } from "../viewer/annotations/annotation.ts";
+import { streamGeoJson } from "../viewer/annotations/geojson_stream.ts";
+import { ShapeSet } from "../viewer/annotations/shape_overlay.ts";
+
+const FILE_BYTES_MAX = 1e9;
 
 /** An output that the pipeline does not declare is named after its file. */
 export function hasShapes(run: Run, output: Output, pipelines: Pipeline[] | undefined): boolean {
@@ -19,11 +21,21 @@ export function overlaysOf(run: Run, pipelines: Pipeline[] | undefined): Output[
   return run.outputs.filter((output) => (hasShapes(run, output, pipelines) ? run.inputs.length === 1 : isOverlay(output)));
 }
 
-export async function loadShapes(downloads: Downloads, material: string, token?: string): Promise<Annotation[]> {
-  const file = await downloads.read(material, FILE_BYTES_MAX, token);
+/** Reads an output's shapes. `onProgress` gets those so far, and returns whether to go on. */
+export async function loadShapes(
+  downloads: Downloads,
+  material: string,
+  token: string | undefined,
+  onProgress: (shapes: ShapeSet) => boolean,
+): Promise<ShapeSet> {
+  const [file, shapes] = [await downloads.read(material, FILE_BYTES_MAX, token), new ShapeSet()];
   try {
     if (!file) throw new Error(`it is larger than ${bytes(FILE_BYTES_MAX)}`);
-    return readGeoJson(new Uint8Array(await file.arrayBuffer()));
+    for await (const group of streamGeoJson(file)) {
+      shapes.add(group);
+      if (!onProgress(shapes)) break;
+    }
+    return shapes;
   } catch (thrown) {
     throw inputProblem("The shapes cannot be shown", (thrown as Error).message, "Download the file from the run's page.");
   }

@@ -26,13 +26,24 @@ export function writeGeoJson(annotations: readonly Annotation[]): string {
 
 /** Throws an error with the reason if any part of the file is unusable. */
 export function readGeoJson(bytes: Uint8Array): Annotation[] {
-  const encoding = bytes[0] === 0xff ? "utf-16le" : bytes[0] === 0xfe ? "utf-16be" : "utf-8";
-  return readFeatures(parse(new TextDecoder(encoding).decode(bytes)));
+  return readFeatures(parse(decoderFor(bytes).decode(bytes)));
 }
 
-/** Accepts a collection, a feature, a geometry or an array of these. Child objects become annotations of their own. */
-export function readFeatures(json: unknown): Annotation[] {
+/** Chooses the encoding by the byte-order mark at the start of a file. */
+export function decoderFor(start: Uint8Array): TextDecoder {
+  return new TextDecoder(start[0] === 0xff ? "utf-16le" : start[0] === 0xfe ? "utf-16be" : "utf-8");
+}
+
+/**
+ * Accepts a collection, a feature, a geometry or an array of these. Child objects become annotations of their own.
+ * With `numberFrom`, ids are consecutive numbers.
+ */
+export function readFeatures(json: unknown, numberFrom?: number): Annotation[] {
   const annotations = new Map<string, Annotation>();
+  const uuidOf = (feature: Json): string => {
+    const given = asText(feature["id"])?.toLowerCase() ?? "";
+    return UUID.test(given) && !annotations.has(given) ? given : newId();
+  };
   const visit = (value: unknown, depth: number): void => {
     if (depth > NESTING_MAX) throw new Error(`its objects are nested more than ${NESTING_MAX} deep`);
     const object = asObject(value) ?? {};
@@ -46,9 +57,9 @@ export function readFeatures(json: unknown): Annotation[] {
       visit(parts.map((geometry: unknown) => ({ geometry, properties })), depth + 1);
     } else if (objectType !== "root" && feature["geometry"] !== null) {
       if (annotations.size === ANNOTATIONS_MAX) throw new Error(`it has more than ${count(ANNOTATIONS_MAX)} shapes`);
-      const given = asText(feature["id"])?.toLowerCase() ?? "";
-      const annotation = readAnnotation(UUID.test(given) && !annotations.has(given) ? given : newId(), objectType, feature, properties);
-      if (!annotation) throw new Error(`shape ${annotations.size + 1} is not a point, line or polygon with valid coordinates`);
+      const number = (numberFrom ?? 0) + annotations.size + 1;
+      const annotation = readAnnotation(numberFrom === undefined ? uuidOf(feature) : String(number), objectType, feature, properties);
+      if (!annotation) throw new Error(`shape ${number} is not a point, line or polygon with valid coordinates`);
       annotations.set(annotation.id, annotation);
     }
     if (Array.isArray(childObjects)) visit(childObjects, depth + 1);
@@ -57,7 +68,7 @@ export function readFeatures(json: unknown): Annotation[] {
   return [...annotations.values()];
 }
 
-function parse(text: string): unknown {
+export function parse(text: string): unknown {
   // QuPath and Python write missing measurements as a bare NaN, which is not JSON.
   const quote = (token: string): string => (token.startsWith('"') ? token : `"${token}"`);
   try {

@@ -8,6 +8,7 @@ import type { Point } from "../position_encoding.ts";
 import type { SlideViewer, Transform } from "../slide_viewer.ts";
 import type { AnnotationEditor } from "./editor.ts";
 import { boundsOf } from "./geometry.ts";
+import type { PackedShapes } from "./packed_shapes.ts";
 import { Painter } from "./painter.ts";
 import { type SpatialIndex, entryOf, extentOf } from "./spatial_index.ts";
 
@@ -38,6 +39,7 @@ export class AnnotationLayer {
     private readonly editor: Pick<AnnotationEditor, "model" | "visible" | "draft" | "selected" | "onChange">,
     private readonly index: SpatialIndex,
     private readonly viewer: SlideViewer,
+    private readonly packed?: PackedShapes,
   ) {
     editor.model.onChange(() => (this.revision += 1));
     editor.onChange(() => this.schedule());
@@ -73,7 +75,7 @@ export class AnnotationLayer {
   draw(): void {
     const { transform, size, slide } = this.viewer;
     const { model, draft, selected, visible } = this.editor;
-    const shown = transform !== undefined && visible && (model.size > 0 || draft !== undefined);
+    const shown = transform !== undefined && visible && (model.size > 0 || this.packed !== undefined || draft !== undefined);
     if (!shown && !this.element.hidden) {
       clearContext(this.front, size);
       this.job = undefined;
@@ -127,7 +129,9 @@ export class AnnotationLayer {
     const { size, slide, zoom } = this.viewer;
     const inverse = new DOMMatrix(transform).inverse();
     const corners = [-MARGIN_PX, size.x + MARGIN_PX].flatMap((x) => [-MARGIN_PX, size.y + MARGIN_PX].map((y) => inverse.transformPoint({ x, y })));
-    const entries = this.index.within(boundsOf({ type: "MultiPoint", coordinates: corners.map(({ x, y }): Point => [x, y]) }));
+    const box = boundsOf({ type: "MultiPoint", coordinates: corners.map(({ x, y }): Point => [x, y]) });
+    if (this.packed) yield* this.packed.paint(context, transform, box, size);
+    const entries = this.index.within(box);
     const painter = new Painter(context, transform, pixelSize(slide));
     const editedId = this.editor.draft?.id;
     const bold = [];

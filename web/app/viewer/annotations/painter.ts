@@ -10,7 +10,7 @@ import { handlesOf } from "./drawing_tools.ts";
 import { type Entry, extentOf } from "./spatial_index.ts";
 
 /** In screen pixels: smaller shapes are dots, and have no caption. */
-const OUTLINE_MIN_PX = 4;
+export const OUTLINE_MIN_PX = 4;
 const CAPTION_MIN_PX = 24;
 const HANDLE_GAP_PX = 14;
 const CAPTION_LENGTH_MAX = 40;
