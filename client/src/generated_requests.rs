@@ -188,6 +188,9 @@ pub(crate) fn uncordon_node(id: impl Display) -> Call { Call::new(Method::POST, 
 /// Finds people by a part of their name.
 pub(crate) fn find_people() -> Call { Call::new(Method::GET, "/v1/people") }
 
+/// Checks an installation before its upload.
+pub(crate) fn check_pipeline(body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::POST, "/v1/pipeline-checks").json(body) }
+
 /// Lists pipelines, including those being installed.
 pub(crate) fn list_pipelines() -> Call { Call::new(Method::GET, "/v1/pipelines") }
 

@@ -5,7 +5,7 @@ use microtome_proto::{
     BatchId, MaterialId, RunId, ScheduleId,
     batch::{Batch, CreateBatch, CreateSchedule, PatchSchedule, Schedule},
     page::{Page, PageQuery},
-    pipeline::{InstallPipeline, Pipeline},
+    pipeline::{CheckPipeline, NewPipeline, Pipeline, PipelineCheck},
     provenance::Provenance,
     run::{CreateRun, LogStream, Run},
 };
@@ -32,10 +32,23 @@ impl Client {
     /// # Errors
     /// `conflict` if the package already belongs to another pipeline.
     pub async fn install_pipeline(&self, package: &MaterialId) -> Result<Pipeline, ClientError> {
-        self.send_json(
-            &generated_requests::install_pipeline(&InstallPipeline { package: package.clone() })?.idempotent(),
-        )
-        .await
+        self.create_pipeline(&NewPipeline { package: package.clone(), space: None, layer: None }).await
+    }
+
+    /// Like [`Client::install_pipeline`], into a space or with a layer.
+    ///
+    /// # Errors
+    /// `forbidden` if the space does not allow pipelines.
+    pub async fn create_pipeline(&self, request: &NewPipeline) -> Result<Pipeline, ClientError> {
+        self.send_json(&generated_requests::install_pipeline(request)?.idempotent()).await
+    }
+
+    /// `POST /v1/pipeline-checks`.
+    ///
+    /// # Errors
+    /// `forbidden` or `conflict` if the installation would be refused.
+    pub async fn check_pipeline(&self, request: &CheckPipeline) -> Result<PipelineCheck, ClientError> {
+        self.send_json(&generated_requests::check_pipeline(request)?).await
     }
 
     /// `DELETE /v1/pipelines/{id}`.

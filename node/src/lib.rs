@@ -41,7 +41,7 @@ pub use config::{Config, FolderOptions};
 pub use error::NodeError;
 pub use hard_link_import::DataFolder;
 pub use microtome_server::mount_check::RequireMount;
-pub use runs::{Grant, ProgramSettings};
+pub use runs::{Grant, ProgramResources, ProgramSettings};
 pub use start::run;
 pub use upload_check::CheckConfig;
 

@@ -1,28 +1,33 @@
 //! Unpacks pipeline packages and runs their programs in a sandbox.
 //!
-//! This crate validates packages ([`unpack`]), limits what a program can do ([`Sandbox`]) and holds the template for
+//! This crate validates packages ([`unpack`]), builds environments ([`build_layer`]),
+//! limits what a program can do ([`Sandbox`]) and holds the templates for
 //! `microtome pipeline new` ([`new_package`]). It must not know about materials, coordinators or requests: callers pass
 //! in files, folders and a socket.
 #![cfg_attr(test, allow(clippy::unwrap_used, clippy::expect_used, clippy::panic))]
 
 mod capped_log;
+mod layer;
 mod package;
 mod proxy;
 mod sandbox;
 mod secret_redaction;
-mod skeleton;
+mod templates;
 mod working_folders;
 
 pub use capped_log::{Log, LogChunk};
+pub use layer::{build_layer, source_hash};
 pub use microtome_wasm::{Pixels, PixelsError, Region};
-pub use package::{Package, PackageError, UnpackLimits, pack, unpack};
+pub use package::{Package, PackageError, UnpackLimits, pack, unpack, unpack_layer};
 pub use proxy::{AllowedHosts, Proxy};
 pub use sandbox::{
-    ExceededLimit, Mount, ProgramControl, ProgramExit, Sandbox, SandboxError, SandboxSettings, SandboxTask,
+    ExceededLimit, ExtraMount, Mount, ProgramControl, ProgramExit, Sandbox, SandboxError, SandboxSettings, SandboxTask,
     confine::confine,
+    gpus::GpuAccess,
     launcher_protocol::CONFINE,
     port_forwarding::{API_PORT, PROXY_PORT},
     safe_file_names::{mount_names, mount_paths},
+    slurm::{SlurmJob, SlurmRequest},
 };
-pub use skeleton::new_package;
+pub use templates::{Template, new_package};
 pub use working_folders::{WrittenFile, list_written_files, remove_tree};

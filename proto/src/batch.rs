@@ -14,15 +14,15 @@ use std::ops::Not;
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct CreateBatch {
-    /// The pipeline, which must take a single input.
+    /// The pipeline.
     pub pipeline: String,
     /// Name of the batch. Defaults to the pipeline's name.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = NAME_LEN_MAX), regex(pattern = NAME_PATTERN))]
     pub name: Option<String>,
-    /// The materials, without duplicates. Omit this if `space` is set.
+    /// The materials, without duplicates unless `group_size` is set. Omit this if `space` is set.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    #[schemars(length(max = BATCH_INPUTS_MAX), extend("uniqueItems" = true))]
+    #[schemars(length(max = BATCH_INPUTS_MAX))]
     pub inputs: Vec<MaterialId>,
     /// Uses all files of this space instead of `inputs`. If they exceed the batch size limit, unprocessed files come
     /// first.
@@ -55,6 +55,10 @@ pub struct CreateBatch {
     /// `inputs` nor `space`.
     #[serde(default, skip_serializing_if = "Not::not")]
     pub together: bool,
+    /// Number of consecutive `inputs` that each run gets, such as 2 for pairs. A material may be in several groups.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 2, max = BATCH_INPUTS_MAX))]
+    pub group_size: Option<usize>,
     /// Destination of the output files. By default they are stored next to their inputs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub to: Option<Destination>,
@@ -75,6 +79,7 @@ impl CreateBatch {
             notify: Vec::new(),
             notify_failures_only: false,
             together: false,
+            group_size: None,
             to: None,
         }
     }

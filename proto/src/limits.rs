@@ -159,6 +159,8 @@ pub const LOGIN_FAILURES_PER_ADDRESS_MAX: u32 = 100;
 pub const LOGINS_WAITING_MAX: usize = 64;
 /// Maximum number of files in the input folder of a run.
 pub const INPUT_FOLDER_FILES_MAX: usize = 500_000;
+/// Files of one database.
+pub const DATABASE_FILES_MAX: usize = 50_000;
 
 /// Seconds for which a material in the trash can be restored.
 pub const TRASH_KEPT_S: u64 = 24 * 3_600;

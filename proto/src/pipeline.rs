@@ -3,11 +3,17 @@
 //! A package is a `.zip`, `.tar.gz`, `.tar.xz` or `.tar.zst` with a `pipeline.toml` (the [`Manifest`]), the program, a
 //! `form.json` (the parameter schema) and optional documents and an icon.
 
+mod environment;
+mod installation;
 mod network_endpoint;
 mod sandbox_paths;
+mod space_limits;
 
+pub use environment::{ENVIRONMENT, EnvironmentFormat, Layer, SOURCE_HASH_LEN_MAX};
+pub use installation::{CheckPipeline, InstallPipeline, NewPipeline, PipelineCheck};
 pub use network_endpoint::Endpoint;
-pub use sandbox_paths::{PACKAGE, Paths};
+pub use sandbox_paths::{PACKAGE, Paths, is_reserved_path};
+pub use space_limits::PipelineLimits;
 
 use crate::{
     MaterialId, PipelineId, Timestamp,
@@ -16,7 +22,7 @@ use crate::{
 use schemars::JsonSchema;
 use semver::Version;
 use serde::{Deserialize, Deserializer, Serialize};
-use std::ops::Not;
+use std::{collections::BTreeMap, ops::Not};
 
 /// Names and descriptions of the built-in pipelines. Each takes one slide, and optionally a `region` of it.
 pub const BUILT_IN: &[(&str, &str)] = &[
@@ -28,6 +34,9 @@ pub const BUILT_IN: &[(&str, &str)] = &[
 
 /// Reserved name of the internal pipeline that installs a package. Users cannot submit it.
 pub const INSTALL: &str = "install";
+
+/// The space whose folders are databases.
+pub const DATABASES: &str = "databases";
 
 /// How a package's program is run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -60,6 +69,24 @@ pub struct Manifest {
     /// Path of a container's OCI archive in the package.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub image: Option<String>,
+    /// Path of a `requirements.txt`, an `environment.yml` or a container's OCI archive, which is installed as a layer.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub environment: Option<String>,
+    /// Environment variables of its program.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub variables: BTreeMap<String, String>,
+    /// Processors reserved for a run. With 0, a run takes only a slot.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub cpus: u32,
+    /// GPUs that a run gets for itself.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub gpus: u32,
+    /// Memory that each of these GPUs must have, in MiB.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub gpu_memory_mb: u64,
+    /// Image names under which TES tasks run their own commands in this pipeline's environment, with its grants.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub tes_images: Vec<String>,
     /// How many inputs it takes.
     #[serde(default, skip_serializing_if = "is_default")]
     pub inputs: Inputs,
@@ -247,6 +274,8 @@ impl Manifest {
             self.contacts.len(),
             self.network.len(),
             self.secrets.len(),
+            self.variables.len(),
+            self.tes_images.len(),
         ];
         if lists.into_iter().any(|len| len > PIPELINE_LIST_MAX) {
             return Err(format!("no list may have more than {PIPELINE_LIST_MAX} entries"));
@@ -262,14 +291,7 @@ impl Manifest {
                 return Err(format!("'outputs': the name must be {form}, the file a path below /outputs without '..'"));
             }
         }
-        match (self.kind, &self.image) {
-            (Kind::Container, None) => return Err("a container needs 'image', the OCI archive".to_owned()),
-            (Kind::Container, Some(image)) if !is_path(image) => {
-                return Err("'image' must be a path in the package without '..'".to_owned());
-            }
-            (Kind::Process | Kind::Wasm, Some(_)) => return Err("'image' is for containers only".to_owned()),
-            _ => {}
-        }
+        self.check_runtime()?;
         if self.inputs.max < self.inputs.min {
             return Err(format!(
                 "'inputs': 'max' is {}, but 'min' is {} (both default to 1)",
@@ -307,6 +329,44 @@ impl Manifest {
         Ok(())
     }
 
+    /// Validates the keys that depend on `kind`, and the variables.
+    fn check_runtime(&self) -> Result<(), String> {
+        if self.image.iter().chain(&self.environment).any(|path| !is_path(path)) {
+            return Err("'image' and 'environment' must be paths in the package without '..'".to_owned());
+        }
+        // A value of several lines would have to pass through the environment of podman, on the host.
+        let is_invalid =
+            |(name, value): &(&String, &String)| !is_variable_name(name) || value.contains(char::is_control);
+        if let Some((name, _)) = self.variables.iter().find(is_invalid) {
+            return Err(format!(
+                "'variables': '{}' must be a name such as TZ, with one line of text",
+                name.escape_debug()
+            ));
+        }
+        let has_image = self.image.is_some();
+        let problem = match (self.kind, self.environment.as_deref().map(EnvironmentFormat::of)) {
+            (Kind::Process | Kind::Wasm, _) if has_image => "'image' is for containers only",
+            (Kind::Container, None) if !has_image => "a container needs 'environment' or 'image', the OCI archive",
+            (Kind::Container, Some(format)) if has_image || format != Some(EnvironmentFormat::Image) => {
+                "'environment' of a container must be an OCI archive that ends in .tar, and replaces 'image'"
+            }
+            (Kind::Process, Some(None | Some(EnvironmentFormat::Image))) => {
+                "'environment' must end in .txt for pip or .yml for conda; an image needs kind = \"container\""
+            }
+            (Kind::Wasm, environment) if environment.is_some() || self.gpus > 0 || !self.tes_images.is_empty() => {
+                "WebAssembly modules cannot have 'environment', 'gpus' or 'tes_images'"
+            }
+            _ if self.gpus == 0 && self.gpu_memory_mb > 0 => "'gpu_memory_mb' needs 'gpus'",
+            _ => return Ok(()),
+        };
+        Err(problem.to_owned())
+    }
+
+    /// Whether it uses a key that nodes before [`RECOVERY`](crate::protocol::RECOVERY) reject.
+    pub fn has_new_keys(&self) -> bool {
+        has_new_keys(&serde_json::json!({ "manifest": self }))
+    }
+
     /// Returns name and version, as in `count-cells@1.4.0`.
     pub fn title(&self) -> String {
         format!("{}@{}", self.name, self.version)
@@ -319,6 +379,12 @@ fn is_secret_name(name: &str) -> bool {
         && name.starts_with(|first: char| first.is_ascii_uppercase())
         && name.bytes().all(|byte| byte.is_ascii_uppercase() || byte.is_ascii_digit() || byte == b'_')
         && !["MICROTOME_", "LD_"].iter().any(|start| name.starts_with(start))
+}
+
+/// Whether a shell accepts this as the name of a variable.
+pub fn is_variable_name(name: &str) -> bool {
+    name.starts_with(|first: char| !first.is_ascii_digit())
+        && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_')
 }
 
 /// Whether this is a relative path that cannot leave its base folder.
@@ -375,14 +441,6 @@ pub struct Pipeline {
     pub created_at: Option<Timestamp>,
 }
 
-/// `POST /v1/pipelines`. The header `Idempotency-Key` makes a retry safe.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
-pub struct InstallPipeline {
-    /// The material that holds the package. It then belongs to the pipeline and is deleted with it.
-    pub package: MaterialId,
-}
-
 /// Result of the run that installs a package.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Installed {
@@ -394,8 +452,10 @@ pub struct Installed {
 
 /// Whether the result of an installation has keys that coordinators before [`RECOVERY`](crate::protocol::RECOVERY) reject.
 pub fn has_new_keys(result: &serde_json::Value) -> bool {
-    let new = ["api", "paths", "network", "secrets", "icon", "documents", "input_folder"];
-    result.get("manifest").is_some_and(|manifest| new.iter().any(|key| manifest.get(key).is_some()))
+    let old =
+        "name version description kind command image inputs outputs databases resources split merge licence contacts";
+    let is_new = |key: &String| !old.split(' ').any(|old| old == key);
+    result["manifest"].as_object().is_some_and(|manifest| manifest.keys().any(is_new))
 }
 
 /// Parses `text` as the id of an installed pipeline.
@@ -458,6 +518,11 @@ mod tests {
             (Manifest { name: "../x".to_owned(), ..manifest("") }, "'name'"),
             (Manifest { command: vec![], ..manifest("") }, "'command'"),
             (Manifest { kind: Kind::Container, ..manifest("") }, "'image'"),
+            (manifest("environment = 'image.tar'"), "container"),
+            (manifest("environment = '../requirements.txt'"), "'environment'"),
+            (manifest("gpu_memory_mb = 1"), "'gpus'"),
+            (manifest("[variables]\n'A=B' = ''"), "A=B"),
+            (manifest("[variables]\nA = \"1\\n\""), "one line"),
             (manifest("split = 'tiles'"), "'merge'"),
             (manifest("input_folder = true\n[inputs]\nmax = 3"), "'input_folder'"),
             (manifest("[inputs]\nmin = 3"), "'inputs'"),

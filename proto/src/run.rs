@@ -37,6 +37,9 @@ impl RunState {
     }
 }
 
+/// Start of the reason for a program that has failed. Its exit code follows.
+pub const EXIT_CODE_REASON: &str = "it ended with code ";
+
 /// Progress of a run.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Progress {

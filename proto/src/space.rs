@@ -8,6 +8,7 @@ use crate::{
         SPACE_MEMBERS_MAX,
     },
     material::{Condition, deserialize_present},
+    pipeline::PipelineLimits,
     redaction::Redaction,
 };
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
@@ -154,6 +155,9 @@ pub struct SpaceSettings {
     /// What is hidden from these users and teams, unless they manage the space. Shown like `members`.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub hide_from: BTreeMap<Member, Redaction>,
+    /// If set, those who may read and write can install pipelines into the space, within these limits.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub pipelines: Option<PipelineLimits>,
 }
 
 /// `PATCH /v1/spaces/{space}`: omitted fields are unchanged, and `null` clears a field. With `PUT`, omitted fields are
@@ -197,6 +201,9 @@ pub struct PatchSpace {
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(extend("maxProperties" = SPACE_MEMBERS_MAX))]
     pub hide_from: BTreeMap<Member, Redaction>,
+    /// Limits for the space's own pipelines. Null forbids them.
+    #[serde(deserialize_with = "deserialize_present", skip_serializing_if = "Option::is_none")]
+    pub pipelines: Option<Option<PipelineLimits>>,
 }
 
 impl PatchSpace {
@@ -223,6 +230,7 @@ impl PatchSpace {
         if let Some(addresses) = &self.former_addresses {
             description.former_addresses.clone_from(addresses);
         }
+        description.pipelines = self.pipelines.unwrap_or(description.pipelines);
         description.hide = self.hide.unwrap_or(description.hide);
         description.hide_from.extend(self.hide_from.clone());
         description.hide_from.retain(|_, hide| !hide.is_nothing());

@@ -1,13 +1,14 @@
 //! `batches table`: the results of whole batches as one table.
 
-use super::{Context, fetch_all_pages};
+use super::{Context, fetch_all_pages, parquet_table};
 use crate::terminal::name_of;
+use anyhow::Context as _;
 use microtome_proto::{BatchId, MaterialId, audit::csv_field, run::Run};
 use serde_json::{Map, Value};
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, path::Path};
 
 /// Prints a row for each input, with the results of each batch side by side.
-pub(super) async fn print(context: &Context, batches: &[BatchId]) -> anyhow::Result<()> {
+pub(super) async fn print(context: &Context, batches: &[BatchId], parquet: Option<&Path>) -> anyhow::Result<()> {
     let mut columns = vec!["input".to_owned(), "name".to_owned()];
     let mut rows = BTreeMap::<String, Map<String, Value>>::new();
     for batch in batches {
@@ -28,6 +29,9 @@ pub(super) async fn print(context: &Context, batches: &[BatchId]) -> anyhow::Res
     }
     let mut rows: Vec<_> = rows.into_values().collect();
     rows.sort_by(|a, b| a["name"].as_str().cmp(&b["name"].as_str()));
+    if let Some(path) = parquet {
+        return parquet_table::write(path, &columns, &rows).with_context(|| format!("cannot write {}", path.display()));
+    }
     if context.terminal.json {
         return context.terminal.document(&rows);
     }

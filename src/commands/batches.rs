@@ -38,6 +38,9 @@ pub(crate) enum BatchesCommand {
         /// Batch IDs
         #[arg(required = true)]
         batches: Vec<BatchId>,
+        /// Write a Parquet file instead
+        #[arg(long, value_name = "FILE")]
+        parquet: Option<PathBuf>,
     },
     /// Download all output files of a batch, as an RO-Crate
     Get {
@@ -60,7 +63,7 @@ pub(crate) async fn run(context: &Context, command: BatchesCommand) -> anyhow::R
         BatchesCommand::Retry { batch, follow } => {
             report(context, context.client.retry_batch(&batch).await?, follow).await
         }
-        BatchesCommand::Table { batches } => batch_table::print(context, &batches).await,
+        BatchesCommand::Table { batches, parquet } => batch_table::print(context, &batches, parquet.as_deref()).await,
         BatchesCommand::Get { batch, folder } => {
             result_download::download(context, batch.as_str(), batch_table::runs_of(context, &batch).await?, &folder)
                 .await

@@ -1,21 +1,15 @@
 //! `pipeline`: creates, packs, installs and removes pipelines.
 
-use super::{Context, put};
-use crate::{
-    progress::Progress,
-    terminal::{name_of, note, state},
+use super::{
+    Context,
+    pipeline_install::{InstallArgs, install},
 };
-use anyhow::bail;
-use clap::{Args, Subcommand};
+use crate::terminal::{name_of, note, state};
+use clap::{Args, Subcommand, ValueEnum};
 use comfy_table::Cell;
-use microtome_pipeline::{new_package, pack};
-use microtome_proto::pipeline::{Pipeline, PipelineState};
-use std::{
-    path::{Path, PathBuf},
-    time::Duration,
-};
-
-const POLL_INTERVAL: Duration = Duration::from_millis(250);
+use microtome_pipeline::{Package, Template, new_package, pack};
+use microtome_proto::pipeline::Pipeline;
+use std::path::PathBuf;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum PipelinesCommand {
@@ -46,6 +40,22 @@ pub(crate) struct NewPipelineArgs {
     /// Folder to create; defaults to the pipeline name
     #[arg(long, value_name = "FOLDER")]
     folder: Option<PathBuf>,
+    /// The example to start from
+    #[arg(long, value_enum, default_value_t)]
+    template: TemplateArg,
+}
+
+#[derive(Debug, Clone, Copy, Default, ValueEnum)]
+enum TemplateArg {
+    /// Measures tissue, with Python's standard library
+    #[default]
+    Python,
+    /// Runs a model on the tiles of the tissue, with ONNX Runtime
+    Onnx,
+    /// A Snakemake workflow over several files
+    Snakemake,
+    /// An R script that summarises a table
+    R,
 }
 
 #[derive(Debug, Args)]
@@ -58,68 +68,39 @@ pub(crate) struct PackArgs {
     output: Option<PathBuf>,
 }
 
-#[derive(Debug, Args)]
-pub(crate) struct InstallArgs {
-    /// A .zip, .tar.gz, .tar.xz or .tar.zst package, or a folder that contains pipeline.toml
-    package: PathBuf,
-}
-
 pub(crate) async fn run(context: &Context, command: PipelinesCommand) -> anyhow::Result<()> {
     match command {
         PipelinesCommand::Ls => list(context).await,
         PipelinesCommand::Show { pipeline } => show(context, &context.client.pipeline(&pipeline).await?),
         PipelinesCommand::New(new) => create(context, new),
-        PipelinesCommand::Pack(options) => {
-            let (packed, _) = pack_folder(&options.folder, options.output)?;
-            context.terminal.line(&packed.display().to_string())
-        }
-        PipelinesCommand::Install(options) => install(context, &options.package).await,
+        PipelinesCommand::Pack(options) => pack_folder(context, options),
+        PipelinesCommand::Install(options) => Box::pin(install(context, options)).await,
         PipelinesCommand::Rm { pipeline } => Ok(context.client.remove_pipeline(&pipeline).await?),
     }
 }
 
-fn create(context: &Context, NewPipelineArgs { name, folder }: NewPipelineArgs) -> anyhow::Result<()> {
+fn create(context: &Context, NewPipelineArgs { name, folder, template }: NewPipelineArgs) -> anyhow::Result<()> {
     let folder = folder.unwrap_or_else(|| PathBuf::from(&name));
-    new_package(&folder, &name)?;
+    let template = match template {
+        TemplateArg::Python => Template::Python,
+        TemplateArg::Onnx => Template::Onnx,
+        TemplateArg::Snakemake => Template::Snakemake,
+        TemplateArg::R => Template::R,
+    };
+    new_package(&folder, &name, template)?;
     context.terminal.line(&folder.display().to_string())?;
-    note(&format!("the template measures tissue; edit it, then run 'microtome pipeline install {}'", folder.display()));
+    note(&format!("the template works as it is; edit it, then run 'microtome pipeline install {}'", folder.display()));
     Ok(())
 }
 
-/// Packs a folder. Returns the package path and the pipeline's title.
-fn pack_folder(folder: &Path, output: Option<PathBuf>) -> anyhow::Result<(PathBuf, String)> {
-    let manifest = microtome_pipeline::Package::open(folder)?.manifest;
+fn pack_folder(context: &Context, PackArgs { folder, output }: PackArgs) -> anyhow::Result<()> {
+    let manifest = Package::open(&folder)?.manifest;
     let output = output.unwrap_or_else(|| PathBuf::from(format!("{}-{}.zip", manifest.name, manifest.version)));
-    pack(folder, &output)?;
-    Ok((output, manifest.title()))
-}
-
-async fn install(context: &Context, package: &Path) -> anyhow::Result<()> {
-    let temporary = tempfile::tempdir()?;
-    let package = match package.is_dir() {
-        true => pack_folder(package, Some(temporary.path().join("pipeline.zip")))?.0,
-        false => package.to_owned(),
-    };
-    let material = put::upload_file(context, &package).await?;
-    let mut pipeline = context.client.install_pipeline(&material.id).await?;
-    {
-        let progress = Progress::of_fraction("installing");
-        while matches!(pipeline.state, PipelineState::Initializing | PipelineState::Installing) {
-            progress.set_fraction(pipeline.progress, &name_of(&pipeline.state));
-            tokio::time::sleep(POLL_INTERVAL).await;
-            pipeline = context.client.pipeline(&pipeline.id).await?;
-        }
+    pack(&folder, &output)?;
+    if manifest.environment.is_some() {
+        note("the package does not contain its environment: install the folder instead");
     }
-    if pipeline.state == PipelineState::Error {
-        let reason = pipeline.reason.as_deref().unwrap_or("no reason was given");
-        // Remove the failed installation. A fixed package is installed from scratch.
-        context.client.remove_pipeline(&pipeline.id).await?;
-        bail!("the package cannot be used: {reason}");
-    }
-    match context.terminal.json {
-        true => context.terminal.document(&pipeline),
-        false => context.terminal.line(&pipeline.name),
-    }
+    context.terminal.line(&output.display().to_string())
 }
 
 fn show(context: &Context, pipeline: &Pipeline) -> anyhow::Result<()> {
@@ -135,6 +116,11 @@ fn show(context: &Context, pipeline: &Pipeline) -> anyhow::Result<()> {
     pairs.extend(pipeline.reason.as_ref().map(|reason| ("reason", reason.clone())));
     if let Some(manifest) = &pipeline.manifest {
         pairs.push(("kind", name_of(&manifest.kind)));
+        pairs.extend(manifest.environment.as_ref().map(|file| ("environment", file.clone())));
+        pairs.push(("memory", format!("{} MiB", manifest.resources.memory_mb)));
+        pairs.extend((manifest.cpus > 0).then(|| ("processors", manifest.cpus.to_string())));
+        pairs.extend((manifest.gpus > 0).then(|| ("GPUs", manifest.gpus.to_string())));
+        pairs.extend(manifest.tes_images.iter().map(|image| ("TES image", image.clone())));
         pairs.extend(manifest.licence.as_ref().map(|licence| ("licence", licence.clone())));
         pairs.extend(manifest.contacts.iter().map(|contact| ("contact", contact.clone())));
         pairs.extend(manifest.api.as_ref().map(|api| ("written for", format!("interface {api}"))));

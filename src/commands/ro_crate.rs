@@ -36,14 +36,35 @@ impl Graph {
     }
 
     fn add_run(&mut self, run: &Run, provenance: &Provenance, files: &BTreeMap<&MaterialId, Value>) -> Value {
-        let Provenance { pipeline, package, microtome_version, parameters, inputs, databases } = provenance;
-        let (name, version) = match pipeline.split_once('@') {
+        let Provenance {
+            pipeline,
+            package,
+            layer,
+            microtome_version,
+            parameters,
+            inputs,
+            input_folder,
+            databases,
+            large_databases,
+        } = provenance;
+        let (name, version) = match pipeline.rsplit_once('@') {
             Some((name, version)) => (name, Some(version)),
             None => (pipeline.as_str(), microtome_version.as_deref()),
         };
         let hash = identifier(package.as_ref().and_then(|package| package.blake3.as_ref()));
-        let program = json!({ "@type": "SoftwareApplication", "name": name, "version": version, "identifier": hash });
+        let program = json!({
+            "@type": "SoftwareApplication",
+            "name": name,
+            "version": version,
+            "identifier": hash,
+            "softwareRequirements": layer.as_ref().map(|layer| self.add_read_file(layer)),
+        });
         let mut read: Vec<_> = inputs.iter().chain(databases).map(|file| self.add_read_file(file)).collect();
+        for folder in input_folder.iter().chain(large_databases) {
+            let entity =
+                json!({ "@type": "CreativeWork", "name": folder.name, "identifier": identifier(Some(&folder.blake3)) });
+            read.push(self.add(&format!("#folder-{}", folder.blake3), entity));
+        }
         for (name, value) in parameters.as_object().into_iter().flatten() {
             let text = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
             let id = format!("#{}/{}", run.id, utf8_percent_encode(name, ESCAPED));
@@ -53,7 +74,7 @@ impl Graph {
         let action = json!({
             "@type": "CreateAction",
             "name": format!("{pipeline} on {}", run.name),
-            "instrument": self.add(&format!("#{name}@{}", version.unwrap_or_default()), program),
+            "instrument": self.add(&format!("#{}@{}", utf8_percent_encode(name, ESCAPED), version.unwrap_or_default()), program),
             "object": read,
             "result": run.outputs.iter().filter_map(|output| files.get(&output.material)).collect::<Vec<_>>(),
             "startTime": run.started_at,

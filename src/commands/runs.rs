@@ -1,6 +1,6 @@
 //! `run`, `runs`, `pause`, `resume` and `cancel`: starts and controls pipeline runs.
 
-use super::{Context, batches, fetch_all_pages, result_download};
+use super::{Context, batches, fetch_all_pages, input_pairs, result_download};
 use crate::{
     config::parse_pair,
     progress::Progress,
@@ -14,7 +14,7 @@ use microtome_proto::{
     MaterialId, RunId,
     batch::CreateBatch,
     limits::RUN_PARTS_MAX,
-    provenance::{Provenance, RunFile},
+    provenance::{Provenance, RunFile, RunFolder},
     run::{CreateRun, Destination, Run as RunInfo, RunState},
 };
 use serde_json::{Map, Value};
@@ -49,6 +49,9 @@ pub(crate) struct RunArgs {
     /// With --space: start a single run over all files instead of one per file
     #[arg(long, requires = "space")]
     together: bool,
+    /// With --space: start one run per pair of files whose keys, after the prefix, have the same text in place of '*'
+    #[arg(long, num_args = 2, value_names = ["FIRST", "SECOND"], requires = "space", conflicts_with = "together", value_parser = input_pairs::parse_pattern)]
+    pair: Vec<(String, String)>,
     /// Wait for completion and print the results
     #[arg(long)]
     follow: bool,
@@ -160,7 +163,7 @@ pub(crate) async fn run(context: &Context, options: RunArgs) -> anyhow::Result<(
     let CommonRunArgs { name, priority, notify, .. } = options.how.clone();
     let parameters = options.how.parameters(context, &options.pipeline).await?;
     if options.each || options.space.is_some() {
-        let request = CreateBatch {
+        let mut request = CreateBatch {
             pipeline: options.pipeline,
             name,
             inputs: options.ids,
@@ -172,8 +175,14 @@ pub(crate) async fn run(context: &Context, options: RunArgs) -> anyhow::Result<(
             notify,
             notify_failures_only: false,
             together: options.together,
+            group_size: None,
             to,
         };
+        if let Some(space) = request.space.take_if(|_| !options.pair.is_empty()) {
+            request.inputs =
+                input_pairs::find(context, &space, &std::mem::take(&mut request.prefix), &options.pair).await?;
+            request.group_size = Some(options.pair.len());
+        }
         return batches::report(context, context.client.create_batch(&request).await?, options.follow).await;
     }
     let request = CreateRun {
@@ -247,17 +256,31 @@ async fn show(context: &Context, id: &RunId) -> anyhow::Result<()> {
     if context.terminal.json {
         return context.terminal.document(&serde_json::json!({ "run": run, "provenance": provenance }));
     }
-    let Provenance { pipeline, package, microtome_version, parameters, inputs, databases } = provenance;
+    let Provenance {
+        pipeline,
+        package,
+        layer,
+        microtome_version,
+        parameters,
+        inputs,
+        input_folder,
+        databases,
+        large_databases,
+    } = provenance;
     let file = |RunFile { material, name, blake3 }| {
         format!("{name} ({material}), BLAKE3 {}", blake3.as_deref().unwrap_or("unknown"))
     };
     let mut details = vec![("pipeline", pipeline)];
     details.extend(package.map(|package| ("package", file(package))));
+    details.extend(layer.map(|layer| ("environment", file(layer))));
     details.extend(microtome_version.map(|version| ("Microtome", version)));
     let parameters = parameters.as_object().into_iter().flatten();
     details.extend(parameters.map(|(name, value)| ("parameter", format!("{name}={value}"))));
     details.extend(inputs.into_iter().map(|input| ("input", file(input))));
     details.extend(databases.into_iter().map(|database| ("database", file(database))));
+    let folder = |RunFolder { name, files, blake3 }| format!("{name} ({files} files), BLAKE3 {blake3}");
+    details.extend(input_folder.map(|input| ("input folder", folder(input))));
+    details.extend(large_databases.into_iter().map(|database| ("database", folder(database))));
     details.extend(run.reason.clone().map(|reason| ("reason", reason)));
     print(context, &run, details)
 }

@@ -125,6 +125,7 @@ async fn build_request(context: &Context, add: AddScheduleArgs) -> anyhow::Resul
         on_arrival,
         after,
         batch: CreateBatch {
+            group_size: None,
             pipeline: add.pipeline,
             name: None,
             inputs: add.ids,

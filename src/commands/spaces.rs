@@ -10,6 +10,7 @@ use clap::{Args, Subcommand, ValueEnum};
 use comfy_table::Cell;
 use microtome_proto::{
     Code,
+    pipeline::PipelineLimits,
     redaction::Redaction,
     space::{Member, PatchSpace, Space, SpaceRole, Visibility},
 };
@@ -23,7 +24,7 @@ pub(crate) enum SpacesCommand {
     /// Show a space
     Show(SpaceNameArgs),
     /// Create or update a space; omitted settings are left unchanged
-    Set(SetSpaceArgs),
+    Set(Box<SetSpaceArgs>),
     /// Delete a space, which must be empty
     Rm(SpaceNameArgs),
 }
@@ -81,6 +82,9 @@ pub(crate) struct SetSpaceArgs {
     /// to this space; 'none' clears the list
     #[arg(long = "former-address", value_name = "PATH")]
     former_addresses: Vec<String>,
+    /// Let the space's writers install pipelines: 'default', limits such as memory_mb=16384,gpus=1, or 'none'
+    #[arg(long, value_name = "LIMITS", value_parser = parse_pipeline_limits)]
+    pipelines: Option<OptionalLimit<PipelineLimits>>,
 }
 
 /// A limit, or `None` if the argument was 'none'.
@@ -93,6 +97,16 @@ fn or_none<T: std::str::FromStr>(text: &str) -> Result<OptionalLimit<T>, T::Err>
 
 fn span_or_none(text: &str) -> Result<OptionalLimit<Duration>, String> {
     if text == "none" { Ok(OptionalLimit(None)) } else { parse_duration(text).map(|value| OptionalLimit(Some(value))) }
+}
+
+fn parse_pipeline_limits(text: &str) -> Result<OptionalLimit<PipelineLimits>, String> {
+    match text {
+        "none" => Ok(OptionalLimit(None)),
+        "default" => Ok(OptionalLimit(Some(PipelineLimits::default()))),
+        _ => toml::from_str(&text.replace(',', "\n"))
+            .map(|limits| OptionalLimit(Some(limits)))
+            .map_err(|error| error.message().to_owned()),
+    }
 }
 
 fn parse_member(text: &str) -> Result<(Member, SpaceRole), String> {
@@ -141,6 +155,7 @@ impl SetSpaceArgs {
             visibility,
             members: members.collect(),
             hide: self.hide,
+            pipelines: self.pipelines.map(|limits| limits.0),
             hide_from: self.hide_from.iter().cloned().collect(),
             quota_bytes: bytes(self.quota),
             quota_bytes_per_owner: bytes(self.quota_per_owner),
@@ -196,6 +211,8 @@ fn print_space(context: &Context, space: &Space) -> anyhow::Result<()> {
     pairs.extend(settings.former_addresses.iter().map(|address| ("former address", address.clone())));
     pairs.extend((!settings.hide.is_nothing()).then(|| ("hides", settings.hide.to_string())));
     pairs.extend(settings.hide_from.iter().map(|(member, hide)| ("hides from", format!("{member}  {hide}"))));
+    let limits = settings.pipelines.and_then(|limits| toml::to_string(&limits).ok());
+    pairs.extend(limits.map(|limits| ("pipelines", limits.trim().replace(" = ", "=").replace('\n', ","))));
     pairs.extend(space.created_at.map(|at| ("described", time(at))));
     pairs.extend(settings.members.iter().map(|(member, role)| ("member", format!("{member}  {}", name_of(role)))));
     context.terminal.pairs(&pairs)

@@ -182,6 +182,13 @@ pub(crate) struct ChecksSection {
 pub(crate) struct ProgramsSection {
     pub(crate) read: ConfigValue<Vec<String>>,
     pub(crate) unconfined: ConfigValue<bool>,
+    pub(crate) memory_mb: ConfigValue<u64>,
+    pub(crate) cpus: ConfigValue<u32>,
+    pub(crate) gpus: ConfigValue<Vec<String>>,
+    pub(crate) gpu_memory_mb: ConfigValue<u64>,
+    pub(crate) cdi_file: ConfigValue<String>,
+    pub(crate) slurm_node: ConfigValue<String>,
+    pub(crate) slurm_options: ConfigValue<Vec<String>>,
     pub(crate) grants: BTreeMap<String, GrantSection>,
 }
 

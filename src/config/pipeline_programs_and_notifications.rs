@@ -2,14 +2,17 @@
 
 use super::{ConfigError, ConfigLayers, Setting};
 use microtome_coordinator::{NotificationSettings, Smtp};
-use microtome_node::{Grant, ProgramSettings};
+use microtome_node::{Grant, ProgramResources, ProgramSettings};
+use microtome_pipeline::GpuAccess;
 use microtome_proto::{pipeline::Endpoint, token::Secret};
 use serde::Deserialize;
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     path::{Path, PathBuf},
 };
 use toml::Spanned;
+
+const CDI_FILE: &str = "/etc/cdi/nvidia.json";
 
 /// `[programs.grants.NAME]`: network access and secrets granted to one pipeline.
 #[derive(Debug, Default, Deserialize)]
@@ -61,7 +64,37 @@ impl ConfigLayers {
         let launcher = std::env::current_exe().ok();
         let grants = section.grants.iter().map(|(name, section)| Ok((name.clone(), self.grant(section)?)));
         let grants = grants.collect::<Result<_, ConfigError>>()?;
-        Ok(ProgramSettings { launcher, read, unconfined: unconfined.value, grants })
+        let slurm_options = self.get_or(&section.slurm_options, None, "PROGRAMS_SLURM_OPTIONS", Vec::new())?.value;
+        let slurm_node = self.get(&section.slurm_node, None, "PROGRAMS_SLURM_NODE")?;
+        let slurm = slurm_node.map(|node| [slurm_options, vec![format!("--nodelist={}", node.value)]].concat());
+        Ok(ProgramSettings {
+            launcher,
+            read,
+            unconfined: unconfined.value,
+            grants,
+            resources: self.program_resources()?,
+            slurm,
+        })
+    }
+
+    fn program_resources(&self) -> Result<ProgramResources, ConfigError> {
+        let section = &self.file.programs;
+        let gpus = self.get_or(&section.gpus, None, "PROGRAMS_GPUS", Vec::new())?;
+        let cdi_file =
+            PathBuf::from(self.get_or(&section.cdi_file, None, "PROGRAMS_CDI_FILE", CDI_FILE.to_owned())?.value);
+        if gpus.value.iter().collect::<BTreeSet<_>>().len() < gpus.value.len() {
+            return Err(gpus.invalid("a GPU is listed twice"));
+        }
+        if !gpus.value.is_empty() {
+            GpuAccess::read(&cdi_file, &gpus.value).map_err(|reason| gpus.invalid(reason))?;
+        }
+        Ok(ProgramResources {
+            memory_mb: self.get(&section.memory_mb, None, "PROGRAMS_MEMORY_MB")?.map(|memory| memory.value),
+            cpus: self.get(&section.cpus, None, "PROGRAMS_CPUS")?.map(|cpus| cpus.value),
+            cdi_file,
+            gpus: gpus.value,
+            gpu_memory_mb: self.get_or(&section.gpu_memory_mb, None, "PROGRAMS_GPU_MEMORY_MB", 0)?.value,
+        })
     }
 
     /// Resolves the notification settings.

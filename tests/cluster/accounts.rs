@@ -8,6 +8,7 @@ mod registration_and_invitations;
 mod s3_clients;
 mod search_move_annotate;
 mod share_links;
+mod space_pipelines;
 
 use crate::support::{
     harness::{Cluster, Server, ServerSpec, TEST_TIMEOUT, eventually, loopback, noise, token},

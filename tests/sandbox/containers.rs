@@ -131,7 +131,7 @@ async fn containers_have_the_same_layout_and_limits() {
         layers.filter(|entry| entry.file_name().len() == 64).count()
     };
     assert_eq!(images(), 1);
-    harness.sandbox.remove_image(&harness.package).await.unwrap();
+    harness.sandbox.remove_image(&harness.package.folder.join("image.tar")).await.unwrap();
     assert_eq!(images(), 0);
     tidy(&harness).await;
 }

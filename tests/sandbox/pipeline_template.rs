@@ -1,7 +1,7 @@
 //! Runs the pipeline template against a mock node, both whole and split into shards.
 
 use crate::harness::{SandboxHarness, has_python, mount};
-use microtome_pipeline::{Mount, ProgramExit, UnpackLimits, new_package, pack, unpack};
+use microtome_pipeline::{Mount, ProgramExit, Template, UnpackLimits, new_package, pack, unpack};
 use microtome_proto::pipeline::{Kind, Manifest};
 use serde_json::{Value, json};
 use std::{
@@ -106,7 +106,7 @@ async fn outputs_of(
 async fn measures_the_same_whole_and_in_parts(mut harness: SandboxHarness) {
     let reports = node(&harness.dir.path().join("socket"));
     let (source, archive) = (harness.dir.path().join("source"), harness.dir.path().join("new.zip"));
-    new_package(&source, "measure").unwrap();
+    new_package(&source, "measure", Template::Python).unwrap();
     pack(&source, &archive).unwrap();
     harness.package = unpack(&archive, &harness.dir.path().join("p-1"), &UnpackLimits::default()).unwrap();
     let (harness, Manifest { command, merge, .. }) = (&harness, &harness.package.manifest);

@@ -87,7 +87,9 @@ fn packages() -> Outcome {
 /// Installs missing tools from Debian. Tests that lack one are skipped.
 fn system_tools() {
     // Podman's default runtime, crun, does not work with all cgroup setups.
-    for (program, package) in [("bwrap", "bubblewrap"), ("podman", "podman"), ("runc", "runc")] {
+    let sandbox = [("bwrap", "bubblewrap"), ("podman", "podman"), ("runc", "runc")];
+    let slurm = [("/usr/sbin/slurmctld", "slurmctld"), ("/usr/sbin/slurmd", "slurmd")];
+    for (program, package) in sandbox.into_iter().chain(slurm) {
         if has(program) {
             continue;
         }

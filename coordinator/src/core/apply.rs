@@ -181,8 +181,8 @@ fn dispatch_account(txn: &mut StateTransaction<'_>, at: Timestamp, command: &Acc
 
 fn dispatch_pipeline(txn: &mut StateTransaction<'_>, at: Timestamp, command: &PipelineCommand) -> ApplyResult {
     match command {
-        PipelineCommand::Install { request, package } => {
-            pipelines::apply::install(txn, at, request.as_deref(), package)
+        PipelineCommand::Install { request, package, options } => {
+            pipelines::apply::install(txn, at, request.as_deref(), package, options)
         }
         PipelineCommand::Uninstall { pipeline } => pipelines::apply::uninstall(txn, at, pipeline),
         PipelineCommand::Pause { run } => pausing::pause(txn, run),

@@ -329,11 +329,14 @@ impl Command {
             ) => true,
             Self::CreateMaterial(new) => new.id.is_some() || is_new_spec(&new.spec),
             Self::ConcatenateParts(new) => new.id.is_some() || is_new_spec(&new.spec),
-            Self::CreateRun(new) => new.options.to.is_some() || new.inputs.is_empty(),
+            Self::CreateRun(new) => new.options.needs_recovery_protocol() || new.inputs.is_empty(),
             Self::RunDone { result, .. } => has_new_keys(result),
             Self::Pipeline(command) => command.needs_recovery_protocol(),
             Self::Space(SpaceCommand::Configure { patch, .. }) => {
-                patch.former_addresses.is_some() || patch.hide.is_some() || !patch.hide_from.is_empty()
+                patch.former_addresses.is_some()
+                    || patch.hide.is_some()
+                    || !patch.hide_from.is_empty()
+                    || patch.pipelines.is_some()
             }
             _ => false,
         };

@@ -32,6 +32,7 @@ mod shares;
 mod spaces;
 mod swift;
 mod teams;
+mod tes;
 mod uploads;
 mod users;
 mod validate;

@@ -10,7 +10,7 @@ use super::{
     openapi::{self, route_declaration::Operation, tags},
     pipelines, recovery, s3, shares,
     spaces::{migrated_url_redirects, put_file},
-    swift, uploads,
+    swift, tes, uploads,
 };
 use axum::{
     Router,
@@ -40,6 +40,10 @@ pub(crate) fn router(app: &Arc<App>, metrics: &Metrics, console: Router) -> Rout
             Permission::Public => open = open.route(router_path, route),
             _ => users = users.route(router_path, route),
         }
+    }
+    for (path, handler) in tes::routes() {
+        let route = with_guard(app, handler, Permission::Authenticated);
+        users = users.route(path, with_forwarding(app, route, Forwarding::Buffered));
     }
     let open = open.route(SHARE_ROUTE, with_forwarding(app, get(shares::links::serve), Forwarding::Buffered));
     let [users, open] = [users, open].map(|routes| routes.layer(from_fn(no_store)).with_state(Arc::clone(app)));
@@ -126,21 +130,14 @@ mod tests {
     }
 
     #[test]
-    fn only_administrators_manage_users_servers_and_pipelines() {
+    fn only_administrators_manage_users_and_servers() {
         for operation in tags::all().into_iter().flat_map(|tag| tag.operations) {
             let is_under = |prefixes: &[&str]| prefixes.iter().any(|prefix| operation.path.starts_with(prefix));
             let expected = match (operation.method, operation.id) {
                 (_, "listUsers" | "holdMaterial") => true,
                 (_, "endSession") => false,
                 ("get", _) => is_under(&["/v1/alerts", "/v1/audit", "/v1/cluster/", "/v1/recovery"]),
-                _ => is_under(&[
-                    "/v1/cluster",
-                    "/v1/coordinators",
-                    "/v1/nodes",
-                    "/v1/pipelines",
-                    "/v1/recovery",
-                    "/v1/users",
-                ]),
+                _ => is_under(&["/v1/cluster", "/v1/coordinators", "/v1/nodes", "/v1/recovery", "/v1/users"]),
             };
             assert_eq!(matches!(operation.handler, Some((Permission::Administrator, _))), expected, "{}", operation.id);
         }

@@ -58,6 +58,7 @@ fn sample(node: &Node, system: &mut System) -> NodeReport {
         requests_active: node.requests_active.load(Ordering::Relaxed),
         protocol: PROTOCOL,
         runs_max: u32::try_from(node.runs.limit()).ok(),
+        programs: Some(Box::new(node.runs.capacity())),
         tiles_served: node.pixels.tiles_served.load(Ordering::Relaxed),
         uptime_s: node.started.elapsed().as_secs(),
     }

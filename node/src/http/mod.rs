@@ -21,6 +21,8 @@ mod uploads;
 pub(crate) use pixels::fast_path;
 pub(crate) use redirect::redirect_to_replica;
 
+pub(crate) use pixels::selection::Selected;
+
 use crate::{Node, ReplicaStore, runs::package_documents};
 use active_requests::ActiveRequest;
 use axum::{

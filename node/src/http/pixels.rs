@@ -8,7 +8,7 @@ mod info;
 pub(super) mod links;
 mod regions;
 mod response;
-mod selection;
+pub(super) mod selection;
 mod tiles;
 
 pub(crate) use fast_path::fast_path;

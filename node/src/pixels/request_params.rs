@@ -56,10 +56,14 @@ pub(crate) struct RegionParams {
     bits: Option<u8>,
     pub(crate) icc: Option<Icc>,
     // Other extractors read the rest.
-    image: Option<String>,
-    z: Option<String>,
-    t: Option<String>,
-    channels: Option<String>,
+    #[serde(rename = "image")]
+    _image: Option<String>,
+    #[serde(rename = "z")]
+    _z: Option<String>,
+    #[serde(rename = "t")]
+    _t: Option<String>,
+    #[serde(rename = "channels")]
+    _channels: Option<String>,
     #[serde(rename = "token")]
     _token: Option<String>,
     #[serde(rename = "material")]
@@ -67,11 +71,6 @@ pub(crate) struct RegionParams {
 }
 
 impl RegionParams {
-    /// Whether it chooses an image, a plane, channels or a colour conversion.
-    pub(crate) fn changes_the_view(&self) -> bool {
-        self.icc.is_some() || [&self.image, &self.z, &self.t, &self.channels].into_iter().any(Option::is_some)
-    }
-
     /// Returns the regions if they are non-empty and within the limits.
     pub(crate) fn validated(&self) -> Result<RegionSpec, Problem> {
         let (width, height, format) = (self.w, self.h, self.format()?);

@@ -52,13 +52,18 @@ pub(super) async fn execute(
         let files = produced.files.into_iter().map(|file| PendingOutput {
             output: file.output.to_owned(),
             relative_path: file.name_suffix.to_owned(),
-            name: output_name(&slide.name, file.name_suffix),
+            name: output_name(&slide.name, &short_name(analysis, file.name_suffix)),
             media_type: file.media_type.to_owned(),
             path: file.path,
         });
         Ok(AttemptOutputs { result: produced.result, files: files.collect(), logs: Tails::default() })
     };
     run_on_thread(job, work).await
+}
+
+/// Turns `tissue mask.png` into `tissue.png`. Each output of an analysis has another extension.
+fn short_name(analysis: Analysis, file: &str) -> String {
+    format!("{}.{}", analysis.name(), file.rsplit('.').next().unwrap_or_default())
 }
 
 /// Runs `work` on a dedicated thread and waits for it, so that the working folder is unused afterwards. The work ends

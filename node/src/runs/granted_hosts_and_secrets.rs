@@ -29,8 +29,7 @@ pub struct Grant {
 ///
 /// # Errors
 /// Returns a message with the configuration that the operator has to add.
-pub(super) fn check(manifest: &Manifest, grants: &BTreeMap<String, Grant>) -> Result<(), String> {
-    let grant = grants.get(&manifest.name);
+pub(super) fn check(name: &str, manifest: &Manifest, grant: Option<&Grant>) -> Result<(), String> {
     let hosts = manifest.network.iter().filter(|host| !grant.is_some_and(|grant| grant.network.contains(host)));
     let hosts: Vec<_> = hosts.map(|host| format!("\"{host}\"")).collect();
     let secrets = manifest.secrets.iter().filter(|name| !grant.is_some_and(|grant| grant.secrets.contains_key(*name)));
@@ -45,16 +44,17 @@ pub(super) fn check(manifest: &Manifest, grants: &BTreeMap<String, Grant>) -> Re
     if missing.is_empty() {
         return Ok(());
     }
-    let (name, missing) = (&manifest.name, missing.join(" and "));
+    let (key, missing) =
+        (if name.contains('/') { format!("{name:?}") } else { name.to_owned() }, missing.join(" and "));
     Err(format!(
         "the pipeline '{name}' needs access that this node does not grant: the operator has to add {missing} under \
-         [programs.grants.{name}] in the node's configuration"
+         [programs.grants.{key}] in the node's configuration"
     ))
 }
 
 /// Returns the hosts that the pipeline's programs may connect to.
-pub(super) fn allowed(manifest: &Manifest, grants: &BTreeMap<String, Grant>) -> AllowedHosts {
-    let named = grants.get(&manifest.name).map(|grant| grant.network.clone()).unwrap_or_default();
+pub(super) fn allowed(manifest: &Manifest, grant: Option<&Grant>) -> AllowedHosts {
+    let named = grant.map(|grant| grant.network.clone()).unwrap_or_default();
     AllowedHosts { hosts: manifest.network.iter().filter(|host| named.contains(host)).cloned().collect(), named }
 }
 
@@ -62,8 +62,8 @@ pub(super) fn allowed(manifest: &Manifest, grants: &BTreeMap<String, Grant>) -> 
 ///
 /// # Errors
 /// The message names the secret, but never its path or value.
-pub(super) fn secrets(manifest: &Manifest, grants: &BTreeMap<String, Grant>) -> Result<Vec<(String, String)>, String> {
-    let Some(grant) = grants.get(&manifest.name) else { return Ok(Vec::new()) };
+pub(super) fn secrets(manifest: &Manifest, grant: Option<&Grant>) -> Result<Vec<(String, String)>, String> {
+    let Some(grant) = grant else { return Ok(Vec::new()) };
     let granted = manifest.secrets.iter().filter_map(|name| Some((name, grant.secrets.get(name)?)));
     let read = granted.map(|(name, path)| {
         let value = read(path).map_err(|reason| {
@@ -105,7 +105,7 @@ mod tests {
             "network": ["api.example.org:443", "localhost:80"], "secrets": ["API_KEY"],
         }))
         .unwrap();
-        let message = check(&manifest, &BTreeMap::new()).unwrap_err();
+        let message = check("fetch", &manifest, None).unwrap_err();
         for words in ["[programs.grants.fetch]", "\"api.example.org:443\", \"localhost:80\"", "API_KEY = "] {
             assert!(message.contains(words), "{message}");
         }
@@ -113,17 +113,17 @@ mod tests {
         let path = dir.path().join("key");
         let network = ["api.example.org:443", "10.0.0.1:443"].map(|host| host.parse().unwrap()).to_vec();
         let secrets_at = BTreeMap::from([("API_KEY".to_owned(), path.clone()), ("OTHER".to_owned(), "/no".into())]);
-        let grants = BTreeMap::from([("fetch".to_owned(), Grant { network, secrets: secrets_at })]);
-        let message = check(&manifest, &grants).unwrap_err();
+        let grant = Grant { network, secrets: secrets_at };
+        let message = check("fetch", &manifest, Some(&grant)).unwrap_err();
         assert!(message.contains("network = [\"localhost:80\"] under") && !message.contains("API_KEY"), "{message}");
-        let allowed = allowed(&manifest, &grants);
+        let allowed = allowed(&manifest, Some(&grant));
         assert_eq!((allowed.hosts.len(), allowed.named.len()), (1, 2));
 
-        assert!(secrets(&manifest, &grants).unwrap_err().contains("API_KEY"));
+        assert!(secrets(&manifest, Some(&grant)).unwrap_err().contains("API_KEY"));
         fs::write(&path, "hunter22\n").unwrap();
         fs::set_permissions(&path, Permissions::from_mode(0o644)).unwrap();
-        assert!(secrets(&manifest, &grants).unwrap_err().contains("chmod 600"));
+        assert!(secrets(&manifest, Some(&grant)).unwrap_err().contains("chmod 600"));
         fs::set_permissions(&path, Permissions::from_mode(0o600)).unwrap();
-        assert_eq!(secrets(&manifest, &grants).unwrap(), [("API_KEY".to_owned(), "hunter22".to_owned())]);
+        assert_eq!(secrets(&manifest, Some(&grant)).unwrap(), [("API_KEY".to_owned(), "hunter22".to_owned())]);
     }
 }

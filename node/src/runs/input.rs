@@ -128,6 +128,11 @@ impl LocalInput {
         }
     }
 
+    /// Whether it was downloaded for this run.
+    pub(super) fn is_fetched(&self) -> bool {
+        matches!(self.location, InputLocation::Fetched { .. })
+    }
+
     /// Reads the whole file. Blocks.
     pub(super) fn read(&self) -> std::io::Result<Vec<u8>> {
         match &self.location {

@@ -9,7 +9,7 @@ use microtome_proto::{
     internal::InputFolder,
     limits::{INPUT_FOLDER_FILES_MAX, PAGE_ITEMS_MAX},
     media_type,
-    space::FilesQuery,
+    space::{FilesQuery, SpaceFile},
 };
 use std::{
     fs,
@@ -19,7 +19,7 @@ use std::{
 
 /// Name of the tree in the program's inputs.
 pub(super) const FOLDER_NAME: &str = "folder";
-const CONCURRENT_FETCHES: usize = 8;
+pub(super) const CONCURRENT_FETCHES: usize = 8;
 
 /// Builds the tree in the attempt's folder. Files without a replica on this node are downloaded.
 pub(super) async fn build(
@@ -58,29 +58,36 @@ pub(super) async fn build(
 /// of a folder.
 async fn list(node: &Node, folder: &InputFolder) -> Result<Vec<(String, MaterialId)>, AttemptError> {
     let InputFolder { space, prefix, files: submitted, .. } = folder;
-    let mut query = FilesQuery { prefix: Some(prefix.clone()), limit: Some(PAGE_ITEMS_MAX), ..FilesQuery::default() };
+    let files = list_files(node, space, prefix).await?;
+    if files.len() < *submitted {
+        let left = files.len();
+        return Err(AttemptError::failed(format!("only {left} of the {submitted} files in '{prefix}' are left")));
+    }
+    let named = |file: SpaceFile| match media_type::is_slide_archive(&file.media_type) {
+        true => (media_type::unpacked_name(&file.key), file.material),
+        false => (file.key, file.material),
+    };
+    Ok(files.into_iter().map(named).collect())
+}
+
+/// Lists the files under a key prefix, in the order of their keys.
+pub(super) async fn list_files(node: &Node, space: &str, prefix: &str) -> Result<Vec<SpaceFile>, AttemptError> {
+    let mut query =
+        FilesQuery { prefix: Some(prefix.to_owned()), limit: Some(PAGE_ITEMS_MAX), ..FilesQuery::default() };
     let mut files = Vec::new();
     loop {
         let page = node.client.files(space, &query).await;
         let page =
             page.map_err(|error| AttemptError::Rejected(format!("cannot list '{prefix}' in '{space}': {error}")))?;
-        files.extend(page.items.into_iter().map(|file| match media_type::is_slide_archive(&file.media_type) {
-            true => (media_type::unpacked_name(&file.key), file.material),
-            false => (file.key, file.material),
-        }));
+        files.extend(page.items);
         if files.len() > INPUT_FOLDER_FILES_MAX {
             return Err(AttemptError::failed(format!("'{prefix}' has grown to over {INPUT_FOLDER_FILES_MAX} files")));
         }
         query.cursor = page.next_cursor;
         if query.cursor.is_none() {
-            break;
+            return Ok(files);
         }
     }
-    if files.len() < *submitted {
-        let left = files.len();
-        return Err(AttemptError::failed(format!("only {left} of the {submitted} files in '{prefix}' are left")));
-    }
-    Ok(files)
 }
 
 /// Removes the prefix's folders from a key. Counts slashes, because the two may differ in Unicode normalisation.
@@ -88,7 +95,8 @@ fn relative_key<'a>(key: &'a str, prefix: &str) -> &'a str {
     key.splitn(prefix.matches('/').count() + 1, '/').last().unwrap_or(key)
 }
 
-fn link(file: &Path, target: &Path) -> io::Result<()> {
+/// Creates a hard link and its folders.
+pub(super) fn link(file: &Path, target: &Path) -> io::Result<()> {
     target.parent().map_or(Ok(()), fs::create_dir_all)?;
     match fs::hard_link(file, target) {
         // Some file systems have no hard links.

@@ -11,30 +11,41 @@
 mod attempt;
 mod attempt_state;
 mod built_in_analysis;
+mod cache_folder;
+mod capacity;
+mod database_cache;
 mod error;
 mod granted_hosts_and_secrets;
 mod input;
 mod input_folder;
+mod layer_cache;
 mod logs;
 mod outputs;
 mod package_cache;
 pub(crate) mod package_documents;
 mod program_api;
+mod program_description;
 mod program_kinds;
+mod program_outputs;
 mod progress_parsing;
 mod publish;
 mod sandboxed;
+mod tes_task;
 mod unpacked_slide;
 
 use crate::{Node, disk::DataLayout, spawn_helpers::blocking};
 use attempt_state::AttemptHandle;
 use bytes::Bytes;
+use cache_folder::CacheFolder;
+use capacity::GpuPool;
+pub use capacity::ProgramResources;
 use futures_util::Stream;
 pub use granted_hosts_and_secrets::Grant;
 use logs::RunLogs;
 use microtome_pipeline::{Sandbox, SandboxSettings, remove_tree};
 use microtome_proto::{
     Generation, MaterialId, RunId,
+    capacity::{CACHED_MAX, RunCapacity},
     internal::{RunBeat, RunDetails},
     pipeline::Kind,
     run::LogStream,
@@ -72,6 +83,13 @@ pub(crate) struct RunJob {
     pub(crate) details: RunDetails,
 }
 
+impl RunJob {
+    /// `NAME` or `SPACE/NAME`. Unlike the name in a manifest, a user cannot choose it to get another pipeline's grants.
+    fn pipeline_name(&self) -> &str {
+        self.pipeline.rsplit_once('@').map_or(&self.pipeline, |(name, _)| name)
+    }
+}
+
 /// Settings for running package programs.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ProgramSettings {
@@ -83,6 +101,10 @@ pub struct ProgramSettings {
     pub unconfined: bool,
     /// Hosts and secrets granted to programs, by pipeline name.
     pub grants: BTreeMap<String, Grant>,
+    /// What programs may use together.
+    pub resources: ProgramResources,
+    /// Options for `sbatch`, if programs run as Slurm jobs.
+    pub slurm: Option<Vec<String>>,
 }
 
 /// The runs on this node.
@@ -92,6 +114,13 @@ pub(crate) struct RunExecutor {
     slots: Arc<Semaphore>,
     attempts: Mutex<Attempts>,
     packages: PackageCache,
+    databases: CacheFolder,
+    layers: CacheFolder,
+    layer_fetch: tokio::sync::Mutex<()>,
+    gpus: GpuPool,
+    /// The part of the report that never changes.
+    capacity: RunCapacity,
+    slurm: Option<Vec<String>>,
     logs: RunLogs,
     settings: SandboxSettings,
     grants: BTreeMap<String, Grant>,
@@ -123,12 +152,28 @@ impl RunExecutor {
             unconfined: programs.unconfined,
             ..SandboxSettings::new(launcher, images)
         };
+        let (memory_mb, cpus) = programs.resources.memory_and_cpus();
+        let capacity = RunCapacity {
+            memory_mb,
+            cpus,
+            gpus: u32::try_from(programs.resources.gpus.len()).unwrap_or(u32::MAX),
+            gpu_memory_mb: programs.resources.gpu_memory_mb,
+            unconfined: programs.unconfined,
+            slurm: programs.slurm.is_some(),
+            ..RunCapacity::default()
+        };
         Ok(Self {
             folder,
             limit,
             slots: Arc::new(Semaphore::new(limit.max(1))),
             attempts: Mutex::default(),
             packages: PackageCache::new(layout.packages().join("unpacked"))?,
+            databases: CacheFolder::new(layout.packages().join("databases"))?,
+            layers: CacheFolder::new(layout.packages().join("layers"))?,
+            layer_fetch: tokio::sync::Mutex::default(),
+            gpus: GpuPool::new(&programs.resources),
+            capacity,
+            slurm: programs.slurm.clone(),
             logs: RunLogs::new(layout.logs())?,
             settings,
             grants: programs.grants.clone(),
@@ -179,7 +224,7 @@ impl RunExecutor {
         self.logs.read(run, attempt, which, offset, follow).await
     }
 
-    /// Periodically removes unused packages and old logs.
+    /// Periodically removes unused packages, layers and databases, and old logs.
     pub(crate) async fn clean_up(node: Arc<Node>) {
         loop {
             let owner = Arc::clone(&node);
@@ -191,6 +236,8 @@ impl RunExecutor {
                 () = tokio::time::sleep(CLEANUP_INTERVAL) => {}
             }
             node.runs.packages.clean_up(&node.client, &node.runs).await;
+            layer_cache::clean_up(&node).await;
+            database_cache::clean_up(&node).await;
         }
     }
 
@@ -222,6 +269,22 @@ impl RunExecutor {
     /// Maximum number of concurrent runs that may be assigned to this node.
     pub(crate) fn limit(&self) -> usize {
         self.limit
+    }
+
+    /// What this node offers to programs, for the heartbeat. Blocks.
+    pub(crate) fn capacity(&self) -> RunCapacity {
+        let mut kinds = Sandbox::installed_kinds(&self.settings);
+        // A failed probe is forgotten after a while, so that a run tries again.
+        if let Some((at, sandbox)) = self.sandbox.try_lock().ok().and_then(|probed| probed.clone()) {
+            kinds.retain(|kind| sandbox.check_support(*kind).is_ok() || at.elapsed() >= SANDBOX_PROBE_INTERVAL);
+        }
+        let mut cached = [self.databases.entries(), self.layers.entries()].concat();
+        cached.sort_by_key(|(_, unused)| *unused);
+        RunCapacity {
+            kinds,
+            cached: cached.into_iter().take(CACHED_MAX).map(|(name, _)| name).collect(),
+            ..self.capacity.clone()
+        }
     }
 
     /// Progress of each attempt, for the heartbeat.

@@ -24,15 +24,22 @@ pub(super) struct PendingOutput {
     pub(super) path: PathBuf,
 }
 
-/// Names an output after its input: `CMU-1.svs` gives `CMU-1 tissue mask.png`. Truncates to the maximum name length.
-pub(super) fn output_name(name: &str, what: &str) -> String {
-    let stem = match name.rsplit_once('.') {
-        Some((stem, _)) if !stem.is_empty() => stem,
-        _ => name,
-    };
-    let what = &what[what.ceil_char_boundary(what.len().saturating_sub(NAME_LEN_MAX - 1))..];
-    let stem = &stem[..stem.floor_char_boundary(NAME_LEN_MAX - what.len() - 1)];
-    format!("{stem} {what}").trim_start().to_owned()
+/// Names an output after its input: `CMU-1.svs` and `masks/tissue.png` give `CMU-1.masks.tissue.png`. Truncates to the
+/// maximum name length.
+pub(super) fn output_name(input: &str, path: &str) -> String {
+    let without_extension = |name: &str| name.rfind('.').filter(|at| *at > 0).unwrap_or(name.len());
+    let mut stem = &input[..without_extension(input)];
+    // `reads.fastq.gz` has two extensions.
+    if [".gz", ".bz2", ".xz", ".zst"].iter().any(|compressed| input[stem.len()..].eq_ignore_ascii_case(compressed)) {
+        stem = &stem[..without_extension(stem)];
+    }
+    let file = path.replace('/', ".");
+    let file = &file[file.ceil_char_boundary(file.len().saturating_sub(NAME_LEN_MAX - 1))..];
+    let stem = &stem[..stem.floor_char_boundary(NAME_LEN_MAX - file.len() - 1)];
+    match stem.is_empty() || file.strip_prefix(stem).is_some_and(|rest| rest.starts_with(['.', '_', '-'])) {
+        true => file.to_owned(),
+        false => format!("{stem}.{file}"),
+    }
 }
 
 #[cfg(test)]
@@ -40,11 +47,19 @@ mod tests {
     use super::*;
 
     #[test]
-    fn outputs_are_named_after_their_slide() {
-        assert_eq!(output_name("CMU-1.svs", "tissue mask.png"), "CMU-1 tissue mask.png");
-        assert_eq!(output_name(".svs", "x"), ".svs x");
-        let long = output_name(&"ä".repeat(200), "tissue mask.png");
-        assert!(long.len() <= NAME_LEN_MAX && long.starts_with('ä') && long.ends_with(" tissue mask.png"));
+    fn outputs_are_named_after_their_input() {
+        for (input, path, name) in [
+            ("S26-1201 A1 HE.svs", "tissue.csv", "S26-1201 A1 HE.tissue.csv"),
+            ("S1_R1.fastq.gz", "qc/report.html", "S1_R1.qc.report.html"),
+            ("S1.bam", "S1.sorted.bam", "S1.sorted.bam"),
+            ("t.bam", "table.csv", "t.table.csv"),
+            (".svs", "x", ".svs.x"),
+            ("", "x", "x"),
+        ] {
+            assert_eq!(output_name(input, path), name);
+        }
+        let long = output_name(&"ä".repeat(200), "tissue.png");
+        assert!(long.len() <= NAME_LEN_MAX && long.starts_with('ä') && long.ends_with(".tissue.png"));
         assert!(output_name("a.svs", &format!("{}.csv", "ä".repeat(200))).len() <= NAME_LEN_MAX);
     }
 }

@@ -3,7 +3,8 @@
 //! Packages are materials and are unpacked on first use. An entry can therefore be deleted whenever no run is using it.
 
 use super::{
-    RunExecutor, attempt_state::AttemptHandle, error::AttemptError, input::LocalInput, outputs::AttemptOutputs,
+    RunExecutor, attempt_state::AttemptHandle, cache_folder::UNUSED_TTL, error::AttemptError, input::LocalInput,
+    outputs::AttemptOutputs,
 };
 use crate::{ReplicaStore, spawn_helpers::blocking};
 use microtome_client::Client;
@@ -15,11 +16,8 @@ use std::{
     fs, io,
     path::{Path, PathBuf},
     sync::{Arc, Weak},
-    time::{Duration, SystemTime},
+    time::SystemTime,
 };
-
-/// A package that has not been used for this long is removed from the cache.
-const UNUSED_TTL: Duration = Duration::from_secs(7 * 86_400);
 
 /// The cache folder, and the packages in use.
 pub(super) struct PackageCache {
@@ -102,8 +100,8 @@ impl PackageCache {
             let slot = Arc::clone(self.open.lock().entry(id).or_default());
             let Some(_open) = slot.try_lock().ok().filter(|open| open.strong_count() == 0) else { continue };
             if let Ok(package) = microtome_pipeline::Package::open(&folder)
-                && package.manifest.image.is_some()
-                && let Err(error) = runs.sandbox(package.manifest.kind).await.remove_image(&package).await
+                && let Some(image) = &package.manifest.image
+                && let Err(error) = runs.sandbox(package.manifest.kind).await.remove_image(&folder.join(image)).await
             {
                 // Only the package refers to the image, so keep both until the image can be removed.
                 tracing::warn!(%error, folder = %folder.display(), "cannot remove an unused container image");

@@ -6,7 +6,10 @@ use super::{
     input::LocalInput,
     progress_parsing::ProgressNotice,
 };
-use crate::pixels::{request_params::RegionParams, slide_info::describe};
+use crate::{
+    http::Selected,
+    pixels::{request_params::RegionParams, slide_info::describe},
+};
 use axum::{
     Router,
     extract::{RawQuery, Request, State},
@@ -37,10 +40,13 @@ use tokio::{
 };
 use tokio_util::io::InspectReader;
 
-/// Maximum number of images being rendered or sent per run. Kept low so that viewers take priority.
+/// Maximum number of images being rendered or sent per run, unless it has reserved more processors. Kept low so that
+/// viewers take priority.
 const CONCURRENT_IMAGES: usize = 2;
 /// Maximum number of concurrent connections per run.
 const CONNECTIONS_MAX: usize = 64;
+/// Maximum number of open slides per run. Each selection of channels or planes counts as one.
+const OPEN_SLIDES_MAX: usize = 64;
 /// Maximum length of a progress label in bytes.
 const LABEL_LEN_MAX: usize = 200;
 
@@ -57,7 +63,7 @@ pub(super) struct RunApi {
 struct RunApiState {
     token: String,
     inputs: Arc<Vec<LocalInput>>,
-    slides: Mutex<HashMap<String, Arc<Slide>>>,
+    slides: Mutex<HashMap<(String, Selection), Arc<Slide>>>,
     permits: Arc<Semaphore>,
     handle: AttemptHandle,
 }
@@ -66,14 +72,19 @@ type ApiState = State<Arc<RunApiState>>;
 
 impl RunApi {
     /// Serves a socket in `folder`. The generated token is valid for this socket only.
-    pub(super) fn serve(inputs: Arc<Vec<LocalInput>>, folder: &FsPath, handle: &AttemptHandle) -> io::Result<Self> {
+    pub(super) fn serve(
+        inputs: Arc<Vec<LocalInput>>,
+        cpus: u32,
+        folder: &FsPath,
+        handle: &AttemptHandle,
+    ) -> io::Result<Self> {
         let listener = bind(folder, API)?;
         let listener = LimitedListener { listener, permits: Arc::new(Semaphore::new(CONNECTIONS_MAX)) };
         let shared = Arc::new(RunApiState {
             token: format!("{:032x}", rand::random::<u128>()),
             inputs,
             slides: Mutex::default(),
-            permits: Arc::new(Semaphore::new(CONCURRENT_IMAGES)),
+            permits: Arc::new(Semaphore::new(CONCURRENT_IMAGES.max(cpus as usize))),
             handle: handle.clone(),
         });
         let router = Router::new()
@@ -218,12 +229,19 @@ impl RunApiState {
     }
 
     /// Returns the input's slide, opening it on first use. Blocks.
-    fn slide(&self, input: &LocalInput) -> Result<Arc<Slide>, Problem> {
-        if let Some(cached) = self.slides.lock().get(input.id.as_str()) {
+    fn slide(&self, input: &LocalInput, selection: &Selection) -> Result<Arc<Slide>, Problem> {
+        let key = (input.id.to_string(), selection.clone());
+        if let Some(cached) = self.slides.lock().get(&key) {
             return Ok(Arc::clone(cached));
         }
-        let opened = Arc::new(input.slide().map_err(|error| input.problem(&error))?);
-        self.slides.lock().insert(input.id.to_string(), Arc::clone(&opened));
+        let opened =
+            input.source().map_err(SlideError::from).and_then(|source| Slide::open_selection(source, selection));
+        let opened = Arc::new(opened.map_err(|error| input.problem(&error))?);
+        let mut slides = self.slides.lock();
+        if slides.len() >= OPEN_SLIDES_MAX {
+            slides.clear();
+        }
+        slides.insert(key, Arc::clone(&opened));
         Ok(opened)
     }
 }
@@ -232,14 +250,14 @@ impl RunApiState {
 impl Pixels for RunApiState {
     fn slide(&self, input: usize) -> Result<Vec<u8>, PixelsError> {
         let input = self.inputs.get(input).ok_or(PixelsError::NoInput)?;
-        let slide = self.slide(input).map_err(|_| PixelsError::NoSlide)?;
+        let slide = self.slide(input, &Selection::default()).map_err(|_| PixelsError::NoSlide)?;
         serde_json::to_vec(&describe(&slide, &Selection::default(), &input.id, &input.name))
             .map_err(|_| PixelsError::NoSlide)
     }
 
     fn region(&self, input: usize, region: Region) -> Result<Vec<u8>, PixelsError> {
         let input = self.inputs.get(input).ok_or(PixelsError::NoInput)?;
-        let slide = self.slide(input).map_err(|_| PixelsError::NoSlide)?;
+        let slide = self.slide(input, &Selection::default()).map_err(|_| PixelsError::NoSlide)?;
         let Region { level, x, y, width, height } = region;
         match slide.region(x, y, level, width, height) {
             Ok(pixels) => Ok(pixels.data),
@@ -257,12 +275,16 @@ impl Pixels for RunApiState {
     }
 }
 
-async fn slide(State(shared): ApiState, Path(id): Path<String>) -> Result<axum::Json<SlideDescription>, Problem> {
+async fn slide(
+    State(shared): ApiState,
+    Path(id): Path<String>,
+    Selected(selection): Selected,
+) -> Result<axum::Json<SlideDescription>, Problem> {
     let index = shared.input(&id)?;
     let _permit = shared.permit().await?;
     run_blocking(move || {
         let input = &shared.inputs[index];
-        Ok(axum::Json(describe(&*shared.slide(input)?, &Selection::default(), &input.id, &input.name)))
+        Ok(axum::Json(describe(&*shared.slide(input, &selection)?, &selection, &input.id, &input.name)))
     })
     .await
 }
@@ -271,17 +293,17 @@ async fn region(
     State(shared): ApiState,
     Path(id): Path<String>,
     Query(cut): Query<RegionParams>,
+    Selected(selection): Selected,
 ) -> Result<Response, Problem> {
-    if cut.changes_the_view() {
-        let detail = "programs cannot use 'image', 'z', 't', 'channels' or 'icc'; 'bits=16' gives all channels";
-        return Err(Problem::new(Code::BadRequest, detail));
+    if cut.icc.is_some() {
+        return Err(Problem::new(Code::BadRequest, "programs cannot use 'icc'"));
     }
     let (region, index) = (cut.validated()?, shared.input(&id)?);
     let media_type = region.format.media_type();
     let permit = shared.permit().await?;
     let bytes = run_blocking(move || {
         let input = &shared.inputs[index];
-        let slide = shared.slide(input)?;
+        let slide = shared.slide(input, &selection)?;
         region.check(&slide, input.id.as_str())?;
         region.render(&slide, None).map_err(|error| input.problem(&error))
     });

@@ -30,7 +30,9 @@ impl RunProgram {
         if let Some(package) = &job.details.package {
             let getting = Box::pin(node.runs.packages().get(&node.store, package, folder, handle));
             let package = handle.unless_stopped(getting).await.ok_or(AttemptError::Stopped)??;
-            granted_hosts_and_secrets::check(&package.manifest, &node.runs.grants).map_err(AttemptError::failed)?;
+            let name = job.pipeline_name();
+            granted_hosts_and_secrets::check(name, &package.manifest, node.runs.grants.get(name))
+                .map_err(AttemptError::failed)?;
             // Check this before downloading gigabytes of inputs.
             let sandbox =
                 handle.unless_stopped(node.runs.sandbox(package.manifest.kind)).await.ok_or(AttemptError::Stopped)?;

@@ -73,7 +73,7 @@ async fn tissue_is_found_and_its_outputs_are_materials() {
     let keys: std::collections::BTreeSet<_> = created.iter().map(|(key, _)| key.as_str()).collect();
     assert_eq!(keys.len(), 3, "{keys:?}");
     assert!(keys.iter().all(|key| key.starts_with("r-1-5-") && key.len() <= 128), "{keys:?}");
-    assert_eq!(created[0].1.name, "Präparat 7 tissue mask.png");
+    assert_eq!(created[0].1.name, "Präparat 7.tissue.png");
     let origin = created[1].1.origin.clone().unwrap();
     assert_eq!((origin.run, origin.attempt), (RunId::from_counter(1), Generation(5)));
 

@@ -63,13 +63,13 @@ pub enum PackageError {
 }
 
 impl PackageError {
-    fn io(path: &Path) -> impl FnOnce(io::Error) -> Self {
+    pub(crate) fn io(path: &Path) -> impl FnOnce(io::Error) -> Self {
         let path = path.to_owned();
         move |source| Self::Io { path, source }
     }
 
     /// Creates an error about one archive entry.
-    fn entry(name: &str, reason: impl std::fmt::Display) -> Self {
+    pub(crate) fn entry(name: &str, reason: impl std::fmt::Display) -> Self {
         let printable: String = name.chars().filter(|char| !char.is_control()).take(200).collect();
         Self::Invalid(format!("'{printable}': {reason}"))
     }
@@ -84,6 +84,24 @@ impl PackageError {
 /// # Errors
 /// Fails if the package is invalid, or on an I/O error.
 pub fn unpack(package: &Path, into: &Path, limits: &UnpackLimits) -> Result<Package, PackageError> {
+    unpack_checked(package, into, limits, |root| Package::open(root).map(drop))?;
+    Package::open(into)
+}
+
+/// Like [`unpack`], for the archive of an environment.
+///
+/// # Errors
+/// Fails if the archive is invalid, or on an I/O error.
+pub fn unpack_layer(layer: &Path, into: &Path, limits: &UnpackLimits) -> Result<(), PackageError> {
+    unpack_checked(layer, into, limits, |_| Ok(()))
+}
+
+fn unpack_checked(
+    package: &Path,
+    into: &Path,
+    limits: &UnpackLimits,
+    check: impl FnOnce(&Path) -> Result<(), PackageError>,
+) -> Result<(), PackageError> {
     let taken = || io::Error::new(ErrorKind::AlreadyExists, "the folder already exists");
     if fs::symlink_metadata(into).is_ok() {
         return Err(PackageError::io(into)(taken()));
@@ -103,9 +121,8 @@ pub fn unpack(package: &Path, into: &Path, limits: &UnpackLimits) -> Result<Pack
         }
     }
     let root = staging.create_symlinks()?;
-    Package::open(&root)?;
-    staging.publish(&root, into)?;
-    Package::open(into)
+    check(&root)?;
+    staging.publish(&root, into)
 }
 
 impl Package {
@@ -182,7 +199,7 @@ impl Package {
 }
 
 /// Reads a small text file of a package. Returns `None` if it does not exist.
-fn read_text(folder: &Path, name: &str) -> Result<Option<String>, PackageError> {
+pub(crate) fn read_text(folder: &Path, name: &str) -> Result<Option<String>, PackageError> {
     let path = folder.join(name);
     let file = match File::open(&path) {
         Ok(file) => file,

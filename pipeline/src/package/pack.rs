@@ -1,6 +1,7 @@
 //! Creates package archives reproducibly: the same folder always gives the same bytes.
 
 use super::{Package, PackageError, path_validation};
+use microtome_proto::pipeline::Kind;
 use std::{
     ffi::OsString,
     fs::{self, File},
@@ -24,7 +25,8 @@ pub fn pack(folder: &Path, to: &Path) -> Result<Package, PackageError> {
     let mut name: OsString = to.file_name().unwrap_or_default().to_owned();
     name.push(".new");
     let temporary = to.with_file_name(name);
-    let written = write(folder, &temporary, to).and_then(|()| fs::rename(&temporary, to).map_err(PackageError::io(to)));
+    let written =
+        write(&package, &temporary, to).and_then(|()| fs::rename(&temporary, to).map_err(PackageError::io(to)));
     if written.is_err() {
         // The file may not exist.
         let _ = fs::remove_file(&temporary);
@@ -32,13 +34,24 @@ pub fn pack(folder: &Path, to: &Path) -> Result<Package, PackageError> {
     written.map(|()| package)
 }
 
-fn write(folder: &Path, temporary: &Path, to: &Path) -> Result<(), PackageError> {
+/// Whether the layer replaces this entry: a container's image, or a virtual environment for local work.
+fn is_replaced_by_layer(Package { folder, manifest, .. }: &Package, path: &str) -> bool {
+    manifest.environment.as_deref().is_some_and(|environment| match manifest.kind {
+        Kind::Container => path == environment,
+        _ => folder.join(path).join("pyvenv.cfg").is_file(),
+    })
+}
+
+fn write(package: &Package, temporary: &Path, to: &Path) -> Result<(), PackageError> {
     let file = File::create(temporary).map_err(PackageError::io(temporary))?;
     let own: Vec<_> = [temporary, to].into_iter().filter_map(|path| fs::canonicalize(path).ok()).collect();
     let mut archive = ZipWriter::new(BufWriter::new(file));
     let mut waiting = vec![String::new()];
     while let Some(path) = waiting.pop() {
-        let on_disk = folder.join(&path);
+        if !path.is_empty() && is_replaced_by_layer(package, &path) {
+            continue;
+        }
+        let on_disk = package.folder.join(&path);
         let failed = || PackageError::io(&on_disk);
         let metadata = fs::symlink_metadata(&on_disk).map_err(failed())?;
         let options = SimpleFileOptions::default()

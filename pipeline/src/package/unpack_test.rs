@@ -298,7 +298,7 @@ fn limits_also_apply_to_gzip_and_xz() {
 fn icons_and_documents_are_found_by_their_usual_names() {
     let dir = tempfile::tempdir().unwrap();
     let folder = dir.path().join("source");
-    crate::new_package(&folder, "count-cells").unwrap();
+    crate::new_package(&folder, "count-cells", crate::Template::Python).unwrap();
     let about = || Package::open(&folder).map(|package| (package.manifest.icon, package.manifest.documents));
     assert_eq!(about().unwrap(), (None, vec!["README.md".to_owned()]));
     for name in ["icon.png", "Documentation.pdf", "logo.svg", "manual.html"] {
@@ -322,7 +322,7 @@ fn icons_and_documents_are_found_by_their_usual_names() {
 fn a_parameter_schema_may_have_a_byte_order_mark() {
     let dir = tempfile::tempdir().unwrap();
     let folder = dir.path().join("source");
-    crate::new_package(&folder, "count-cells").unwrap();
+    crate::new_package(&folder, "count-cells", crate::Template::Python).unwrap();
     let text = "{\r\n  \"type\": \"object\"\r\n}\r\n";
     let utf16 = "\u{feff}".encode_utf16().chain(text.encode_utf16()).flat_map(u16::to_le_bytes).collect();
     for bytes in [format!("\u{feff}{text}").into_bytes(), utf16] {
@@ -338,7 +338,7 @@ fn a_parameter_schema_may_have_a_byte_order_mark() {
 fn a_folder_is_packed_into_the_same_bytes_each_time() {
     let dir = tempfile::tempdir().unwrap();
     let folder = dir.path().join("source");
-    crate::new_package(&folder, "count-cells").unwrap();
+    crate::new_package(&folder, "count-cells", crate::Template::Python).unwrap();
     fs::create_dir_all(folder.join("lib/__pycache__")).unwrap();
     fs::write(folder.join("lib/__pycache__/main.pyc"), "left out").unwrap();
     std::os::unix::fs::symlink("../main.py", folder.join("lib/link")).unwrap();

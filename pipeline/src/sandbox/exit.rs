@@ -1,6 +1,6 @@
 //! The outcome of a program, and its description for users.
 
-use microtome_proto::pipeline::Resources;
+use microtome_proto::{pipeline::Resources, run::EXIT_CODE_REASON};
 use std::fmt;
 
 /// How a program ended.
@@ -53,7 +53,7 @@ impl ProgramExit {
 impl fmt::Display for ProgramExit {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Code(code) => write!(f, "it ended with code {code}"),
+            Self::Code(code) => write!(f, "{EXIT_CODE_REASON}{code}"),
             Self::Signal(SIGKILL) => {
                 f.write_str("it was killed (signal 9), possibly because the system ran out of memory")
             }

@@ -2,11 +2,12 @@
 
 use super::{
     SandboxError, SandboxTask,
+    gpus::GpuAccess,
     port_forwarding::{ForwardedPort, LOOPBACK_API, LOOPBACK_PROXY},
     safe_file_names::{RUN_JSON, mount_names, mount_paths},
 };
 use crate::Package;
-use microtome_proto::pipeline::{Kind, PACKAGE, Paths};
+use microtome_proto::pipeline::{ENVIRONMENT, Kind, PACKAGE, Paths};
 use std::{
     fs, io,
     os::unix::fs::{OpenOptionsExt as _, symlink},
@@ -31,6 +32,9 @@ pub(super) struct SandboxLayout {
     pub(super) read: Vec<BindMount>,
     /// Writable mounts. They count towards the disk limit.
     pub(super) write: Vec<BindMount>,
+    /// Read-only mounts that may be inside the writable ones.
+    pub(super) nested: Vec<BindMount>,
+    pub(super) gpus: GpuAccess,
     /// Folder for the sandbox's files, hidden from the program.
     pub(super) private: PathBuf,
     /// The package's folder on this machine.
@@ -42,7 +46,7 @@ pub(super) struct SandboxLayout {
 impl SandboxLayout {
     /// Creates the folders of a task.
     pub(super) fn for_task(task: &SandboxTask<'_>) -> Result<Self, SandboxError> {
-        if task.inputs.len() + task.databases.len() > MOUNTS_MAX {
+        if task.inputs.len() + task.databases.len() + task.extra_mounts.len() > MOUNTS_MAX {
             return Err(SandboxError::Program(format!("a program can have {MOUNTS_MAX} inputs and databases at most")));
         }
         let Paths { inputs: inputs_at, databases: databases_at, .. } = &task.package.manifest.paths;
@@ -66,7 +70,14 @@ impl SandboxLayout {
                 layout.read.push(BindMount { host: socket.clone(), guest: port.socket.to_owned() });
             }
         }
-        Ok(layout)
+        if let Some(layer) = task.layer.filter(|_| task.package.manifest.kind == Kind::Process) {
+            layout.read.push(BindMount { host: layer.to_owned(), guest: ENVIRONMENT.to_owned() });
+        }
+        for mount in &task.extra_mounts {
+            let mounts = if mount.is_writable { &mut layout.write } else { &mut layout.nested };
+            mounts.push(BindMount { host: mount.from.clone(), guest: mount.at.clone() });
+        }
+        Ok(Self { gpus: task.gpus.clone(), ..layout })
     }
 
     /// Creates a layout without inputs, databases or sockets.
@@ -80,7 +91,15 @@ impl SandboxLayout {
         }
         let whole = BindMount { host: package.to_owned(), guest: PACKAGE.to_owned() };
         let (package, paths) = (package.to_owned(), paths.clone());
-        Ok(Self { read: vec![whole], write: write.into(), private, package, paths })
+        Ok(Self {
+            read: vec![whole],
+            write: write.into(),
+            nested: Vec::new(),
+            gpus: GpuAccess::default(),
+            private,
+            package,
+            paths,
+        })
     }
 
     /// Returns the loopback ports to forward.

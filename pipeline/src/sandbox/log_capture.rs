@@ -9,7 +9,7 @@ use std::{
     time::Duration,
 };
 use tokio::{
-    process::Child,
+    net::unix::pipe::Receiver,
     task::{JoinHandle, spawn_blocking},
 };
 
@@ -65,19 +65,19 @@ impl Drop for LogGuard {
 }
 
 /// The tasks that copy stdout and stderr into the logs.
-pub(super) struct OutputCapture([Option<JoinHandle<()>>; 2]);
+pub(super) struct OutputCapture(Vec<JoinHandle<()>>);
 
 impl OutputCapture {
-    pub(super) fn new(process: &mut Child, stdout: &Log, stderr: &Log) -> Self {
-        Self([
-            process.stdout.take().map(|output| tokio::spawn(stdout.clone().capture(output))),
-            process.stderr.take().map(|output| tokio::spawn(stderr.clone().capture(output))),
-        ])
+    pub(super) fn new(streams: [(io::PipeReader, &Log); 2]) -> io::Result<Self> {
+        let capture = |(pipe, log): (io::PipeReader, &Log)| {
+            Ok(tokio::spawn(log.clone().capture(Receiver::from_owned_fd(pipe.into())?)))
+        };
+        streams.into_iter().map(capture).collect::<io::Result<_>>().map(Self)
     }
 
     /// Waits for EOF on both streams. Call after the process has exited.
     pub(super) async fn drain(self) {
-        for mut output in self.0.into_iter().flatten() {
+        for mut output in self.0 {
             if tokio::time::timeout(DRAIN_TIMEOUT, &mut output).await.is_err() {
                 output.abort();
             }

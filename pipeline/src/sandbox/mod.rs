@@ -15,6 +15,7 @@
 pub(crate) mod confine;
 mod container;
 mod exit;
+pub(crate) mod gpus;
 pub(crate) mod launcher_protocol;
 mod layout;
 mod log_capture;
@@ -22,6 +23,8 @@ pub(crate) mod port_forwarding;
 mod process;
 mod process_tree;
 pub(crate) mod safe_file_names;
+pub(crate) mod slurm;
+mod spawn;
 mod wasm;
 mod watchdog;
 
@@ -30,10 +33,12 @@ pub use microtome_wasm::ProgramControl;
 
 use crate::{Log, Package};
 use container::Podman;
+use gpus::GpuAccess;
 use log_capture::LogGuard;
 use microtome_proto::pipeline::{Kind, Resources};
 use microtome_wasm::{Engine, Pixels};
 use process::Launcher;
+use slurm::SlurmJob;
 use std::{
     env, fs, io,
     os::unix::fs::PermissionsExt as _,
@@ -94,6 +99,14 @@ pub struct SandboxTask<'a> {
     pub inputs: Vec<Mount>,
     /// Files or folders mounted read-only at `/databases/NAME`. The name may be a path, such as `genes/index`.
     pub databases: Vec<Mount>,
+    /// The manifest's `environment`: a folder to mount at `/environment`, or a container's OCI archive.
+    pub layer: Option<&'a Path>,
+    /// Further files and folders.
+    pub extra_mounts: Vec<ExtraMount>,
+    /// The GPUs that it may use.
+    pub gpus: GpuAccess,
+    /// The Slurm job to run in.
+    pub slurm_job: Option<&'a SlurmJob>,
     /// Private working folder. `outputs`, `tmp` and `logs` are created in it and remain after the run. Delete it with
     /// [`remove_tree`](crate::remove_tree).
     pub work: &'a Path,
@@ -128,6 +141,17 @@ pub struct Mount {
     pub name: String,
 }
 
+/// A file or folder at a path of the caller's choice.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ExtraMount {
+    /// Path on the host.
+    pub from: PathBuf,
+    /// Absolute path in the sandbox. A read-only one may be inside a writable folder.
+    pub at: String,
+    /// Whether it is a folder that the program may write to. It counts towards the disk limit.
+    pub is_writable: bool,
+}
+
 /// A program could not be run, or its outcome is unknown.
 #[derive(Debug, thiserror::Error)]
 pub enum SandboxError {
@@ -152,6 +176,16 @@ impl Sandbox {
             Err(reason) => (Err(reason), Vec::new()),
         };
         Self { process, container, wasm: Engine::new(), warnings }
+    }
+
+    /// Returns the kinds whose software is installed, without the cost of probing it.
+    pub fn installed_kinds(settings: &SandboxSettings) -> Vec<Kind> {
+        let kinds = [
+            (Kind::Process, settings.unconfined || find_executable(&settings.bwrap).is_some()),
+            (Kind::Container, find_executable(&settings.podman).is_some()),
+            (Kind::Wasm, cfg!(feature = "wasm")),
+        ];
+        kinds.into_iter().filter_map(|(kind, is_installed)| is_installed.then_some(kind)).collect()
     }
 
     /// Checks that packages of this kind can run.
@@ -197,14 +231,14 @@ impl Sandbox {
         ended
     }
 
-    /// Deletes the container image of a package that is being removed.
+    /// Deletes the container image of an OCI archive that is being removed.
     ///
     /// # Errors
     /// Fails if the image cannot be deleted.
-    pub async fn remove_image(&self, package: &Package) -> io::Result<()> {
-        match (&self.container, &package.manifest.image) {
-            (Ok(podman), Some(image)) => podman.remove_image(&package.folder.join(image)).await,
-            _ => Ok(()),
+    pub async fn remove_image(&self, archive: &Path) -> io::Result<()> {
+        match &self.container {
+            Ok(podman) => podman.remove_image(archive).await,
+            Err(_) => Ok(()),
         }
     }
 }

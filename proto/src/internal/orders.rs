@@ -4,8 +4,10 @@ use super::Reserve;
 use crate::{
     Generation, MaterialId, PipelineId, RunId,
     material::{CheckResult, Owner},
+    provenance::RunFolder,
     recovery::MaterialDescription,
     run::{Output, Shard, Tails},
+    tes::AcceptedTask,
 };
 use serde::{Deserialize, Serialize};
 use std::ops::Not;
@@ -122,6 +124,15 @@ pub struct RunDetails {
     /// The folder that the program gets instead of single inputs.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub input_folder: Option<Box<InputFolder>>,
+    /// Databases with too many files to list.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub large_databases: Vec<RunFolder>,
+    /// The pipeline's environment.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub layer: Option<MaterialId>,
+    /// Set for a TES task.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub task: Option<Box<AcceptedTask>>,
 }
 
 /// All files of a space under a key prefix, as the input of one run.
@@ -136,7 +147,7 @@ pub struct InputFolder {
     pub prefix: String,
     /// Number of files when the run was submitted.
     pub files: usize,
-    /// Hash of their material ids. A batch skips a folder that is unchanged since its last run.
+    /// Hash of their keys and contents, as in [`RunFolder`]. A batch skips a folder that is unchanged since its last run.
     pub digest: String,
 }
 

@@ -46,6 +46,10 @@ pub enum S3Operation {
     Delete {
         key: String,
     },
+    /// Stores an empty object whose key ends with `/`.
+    MarkFolder {
+        key: String,
+    },
     /// An [`S3Upload`].
     CreateUpload {
         file: S3File,

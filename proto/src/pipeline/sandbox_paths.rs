@@ -6,10 +6,30 @@ use serde::{Deserialize, Serialize};
 /// Longest of these paths, in bytes.
 const PATH_LEN_MAX: usize = 200;
 /// Top-level folders reserved for the system and the sandbox.
-const RESERVED: &[&str] =
-    &["bin", "boot", "dev", "etc", "lib", "lib32", "lib64", "libx32", "proc", "run", "sbin", "sys", "tmp", "usr"];
+const RESERVED: &[&str] = &[
+    "bin",
+    "boot",
+    "dev",
+    "environment",
+    "etc",
+    "lib",
+    "lib32",
+    "lib64",
+    "libx32",
+    "proc",
+    "run",
+    "sbin",
+    "sys",
+    "tmp",
+    "usr",
+];
 /// Mount point of the package.
 pub const PACKAGE: &str = "/pipeline";
+
+/// Whether an absolute path is in a folder of the system or the sandbox.
+pub fn is_reserved_path(path: &str) -> bool {
+    RESERVED.contains(&path.split('/').nth(1).unwrap_or_default())
+}
 
 /// Folders of a program, as absolute paths inside its sandbox.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -55,17 +75,15 @@ impl Paths {
                 !matches!(part, "" | "." | "..")
                     && !part.chars().any(|char| char.is_control() || matches!(char, ',' | ':' | '"' | '\\'))
             };
-            let Some(parts) =
-                path.strip_prefix('/').filter(|parts| path.len() <= PATH_LEN_MAX && parts.split('/').all(is_part))
-            else {
+            if path.len() > PATH_LEN_MAX || !path.strip_prefix('/').is_some_and(|parts| parts.split('/').all(is_part)) {
                 return refuse(
                     "it must be an absolute path such as '/data/inputs', without '..', colons, commas or quotes",
                 );
-            };
+            }
             if path == PACKAGE {
                 return refuse("the package is mounted there: choose a subfolder or another folder");
             }
-            if RESERVED.contains(&parts.split('/').next().unwrap_or_default()) {
+            if is_reserved_path(path) {
                 return refuse("this folder is reserved for the system: choose another one, such as '/data'");
             }
         }

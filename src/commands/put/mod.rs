@@ -121,12 +121,7 @@ async fn store(context: &Context, options: &PutArgs, path: &Path, interrupt: &mu
     }
 }
 
-/// Uploads a file on behalf of another command.
-pub(super) async fn upload_file(context: &Context, path: &Path) -> anyhow::Result<Material> {
-    upload_file_into(context, path, None, None, None).await
-}
-
-/// Like [`upload_file`], but into a space or a case. Uploads `slide` instead of the file, if there is one.
+/// Uploads a file, optionally into a space or a case. Uploads `slide` instead of the file, if there is one.
 pub(super) async fn upload_file_into(
     context: &Context,
     path: &Path,

@@ -70,7 +70,7 @@ def objects(key):
     multipart(clients, at)
     s3.copy_object(Bucket="lab-1", Key="copy", CopySource=at)
     assert s3.get_object(Bucket="lab-1", Key="copy")["Body"].read() == b"first second"
-    for name in ["a", "a/1", "a/2/3", "a-b", "folder/"]:
+    for name in ["a", "a/1", "a/2/3", "a-b"]:
         s3.put_object(Bucket="lab-1", Key=name)
     for operation in ["list_objects", "list_objects_v2"]:
         assert names(s3, "lab-1", operation) == [at["Key"], "a", "a-b", "a/1", "a/2/3", "copy", "parts.bin"]
@@ -79,6 +79,15 @@ def objects(key):
     s3.delete_object(Bucket="lab-1", Key="missing")
     deleted = s3.delete_objects(Bucket="lab-1", Delete={"Objects": [{"Key": name} for name in ["a", "a/1", "a/2/3"]]})
     assert len(deleted["Deleted"]) == 3 and names(s3, "lab-1", Prefix="a") == ["a-b"]
+
+    keys = ["f/", "f/a/", "f/a/1", "f/a/b/", "f/b", "f/c/d/", "f/e/"]
+    for name in keys:
+        s3.put_object(Bucket="lab-1", Key=name)
+    assert names(s3, "lab-1", Prefix="f") == keys and names(s3, "lab-1", Prefix="f", Delimiter="/") == ["f/"]
+    assert names(s3, "lab-1", Prefix="f/", Delimiter="/") == ["f/", "f/a/", "f/b", "f/c/", "f/e/"]
+    assert s3.get_object(Bucket="lab-1", Key="f/e/")["Body"].read() == b""
+    s3.delete_objects(Bucket="lab-1", Delete={"Objects": [{"Key": name} for name in keys]})
+    assert names(s3, "lab-1", Prefix="f") == []
 
 
 def multipart(clients, source):

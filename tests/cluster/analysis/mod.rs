@@ -1,18 +1,22 @@
 //! Custom pipelines, batches and notifications.
 
 mod batches;
+mod environments;
 mod input_folder;
 pub mod mock_mail_and_webhook;
 mod package_upload;
 mod packages;
 mod program_execution;
 mod provenance_and_retry;
+mod resources;
 mod schedules;
+mod slurm;
+mod tes;
 mod watch_folder_uploads;
 
 pub use mock_mail_and_webhook::Sink;
 
-use crate::support::harness::{Cluster, eventually};
+use crate::support::harness::{Cluster, eventually, loopback};
 use microtome_proto::{
     RunId,
     run::{CreateRun, LogStream, Run},
@@ -20,12 +24,65 @@ use microtome_proto::{
 use std::{fs, path::Path, process::Command};
 
 /// Whether the sandbox is available. Prints a skip message if not.
-fn has_sandbox() -> bool {
+pub(super) fn has_sandbox() -> bool {
     let available = Command::new("bwrap").arg("--version").output().is_ok_and(|output| output.status.success());
     if !available {
         eprintln!("skipped: the sandbox needs bwrap");
     }
     available
+}
+
+/// Whether a program is installed. Prints a skip message if not.
+fn has_program(program: &str) -> bool {
+    let available = Command::new(program).arg("--version").output().is_ok_and(|output| output.status.success());
+    if !available {
+        eprintln!("skipped: {program} is not installed");
+    }
+    available
+}
+
+/// Starts a coordinator, and a node for each list of environment variables.
+async fn start_with_nodes(variables: &[&[(&str, &str)]]) -> Cluster {
+    let mut specs = loopback(1 + variables.len());
+    for (spec, variables) in specs[1..].iter_mut().zip(variables) {
+        spec.environment = variables.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect();
+    }
+    Cluster::start_at(&specs[..1], &specs[1..], None).await
+}
+
+/// Runs a command, and returns its standard output followed by its error output.
+fn printed(cluster: &Cluster, arguments: &[&str]) -> String {
+    let output = cluster.command(arguments);
+    String::from_utf8([output.stdout, output.stderr].concat()).unwrap()
+}
+
+/// Writes an OCI archive with this machine's `sh`, `cat`, `ls` and `sleep`.
+fn write_image(folder: &Path) {
+    const BUILD: &str = r#"
+        set -e
+        to=$PWD/image.tar; work=$(mktemp -d); cd "$work"; mkdir -p root/bin
+        for program in sh cat ls sleep; do
+            cp -L "$(command -v $program)" root/bin/
+            cp -L --parents $(ldd "$(command -v $program)" | grep -o '/[^ ]*') root
+        done
+        tar -C root -cf root.tar .
+        store="podman --root $work/s --runroot $work/r"
+        $store import --quiet root.tar localhost/shell
+        $store save --quiet --format oci-archive --output "$to" localhost/shell
+        $store rmi --all --force
+        rm -rf "$work" || true"#;
+    let built = Command::new("sh").args(["-c", BUILD]).current_dir(folder).output().unwrap();
+    assert!(built.status.success(), "{}", String::from_utf8_lossy(&built.stderr));
+}
+
+/// Like [`install`], as a container whose image is its layer.
+fn install_container(cluster: &Cluster, name: &str, script: &str, rest_of_manifest: &str) {
+    let folder = cluster.dir.path().join(name);
+    write_pipeline(&folder, name, script, &format!("environment = 'image.tar'\n{rest_of_manifest}"));
+    let manifest = fs::read_to_string(folder.join("pipeline.toml")).unwrap();
+    fs::write(folder.join("pipeline.toml"), manifest.replace("\"process\"", "\"container\"")).unwrap();
+    write_image(&folder);
+    cluster.command_json(&["pipeline", "install", name]);
 }
 
 /// Installs a shell script as a pipeline with the command line and returns its reference.
@@ -37,7 +94,7 @@ fn install(cluster: &Cluster, name: &str, script: &str, rest_of_manifest: &str) 
     String::from_utf8(output.stdout).unwrap().trim().to_owned()
 }
 
-fn write_pipeline(folder: &Path, name: &str, script: &str, rest_of_manifest: &str) {
+pub(super) fn write_pipeline(folder: &Path, name: &str, script: &str, rest_of_manifest: &str) {
     fs::create_dir_all(folder).unwrap();
     let manifest = format!(
         "name = \"{name}\"\nversion = \"1.0.0\"\ndescription = \"For a test\"\nkind = \"process\"\n\

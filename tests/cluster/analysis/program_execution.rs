@@ -240,3 +240,22 @@ async fn programs_have_the_hosts_and_secrets_that_were_granted() {
         assert!(reason.contains(expected_text), "{reason}");
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_program_gets_the_same_regions_as_other_clients() {
+    if !has_sandbox() || !super::has_program("curl") {
+        return;
+    }
+    let cluster = Cluster::start(1, 1).await;
+    let slide = cluster.put("a.svs", &crate::support::slides::generate(cluster.dir.path(), 700, 500).1, 1).await.id;
+    let path = format!("/regions/{slide}?at=0,0;300,200&mpp=1&w=8&h=8&format=npy&z=0");
+    let get = "curl -s -H \"Authorization: Bearer $MICROTOME_TOKEN\" --unix-socket $MICROTOME_API";
+    let script =
+        format!("{get} 'http://node{path}' > /outputs/pixels; {get} 'http://node{}'", path.replace("z=0", "z=3"));
+    let name = install(&cluster, "regions", &script, "");
+    let run = wait_for_end(&cluster, &submit(&cluster, &CreateRun::of(&name, vec![slide])).await.id).await;
+    let server = &cluster.coordinators[0].url;
+    let written = cluster.get(&format!("{server}/v1/materials/{}/file", run.outputs[0].material)).await;
+    assert_eq!(written, cluster.get(&format!("{server}{path}")).await);
+    assert!(run.logs.stdout.contains("plane"), "a plane that the slide lacks is refused: {run:?}");
+}

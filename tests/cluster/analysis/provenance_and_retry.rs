@@ -1,6 +1,6 @@
 //! A batch from its first failures to its table, its files and the record of what it read.
 
-use super::{has_sandbox, write_pipeline};
+use super::{has_sandbox, install, printed, write_pipeline};
 use crate::support::harness::{Cluster, eventually};
 use serde_json::{Value, json};
 use std::fs;
@@ -19,10 +19,7 @@ async fn a_batch_is_retried_tabulated_downloaded_and_keeps_its_provenance() {
     }
     let cluster = Cluster::start(1, 1).await;
     let folder = cluster.dir.path();
-    let text = |arguments: &[&str]| {
-        let output = cluster.command(arguments);
-        String::from_utf8([output.stdout, output.stderr].concat()).unwrap()
-    };
+    let text = |arguments: &[&str]| printed(&cluster, arguments);
     let hash = |bytes: &[u8]| blake3::hash(bytes).to_hex().to_string();
     write_pipeline(&folder.join("copy"), "copy", SCRIPT, "databases = [\"rules\"]");
     fs::write(folder.join("copy/form.json"), r#"{"properties": {"a": {"default": 1}, "b": {"default": 2}}}"#).unwrap();
@@ -71,7 +68,7 @@ async fn a_batch_is_retried_tabulated_downloaded_and_keeps_its_provenance() {
     assert_eq!(entity(&action["instrument"])["version"], "1.0.0");
     assert_eq!(entity(&action["object"][0])["identifier"], format!("blake3:{}", hash(b"short")));
     assert_eq!(entity(&action["object"][3])["value"], "5");
-    assert_eq!(entity(&action["result"][0])["@id"], "a%20copy.txt");
+    assert_eq!(entity(&action["result"][0])["@id"], "a.copy.txt");
 
     text(&["run", "copy", short.as_str(), "--to", "copies", "--key", "copy", "--follow"]);
     text(&["export", "copies", "exported"]);
@@ -88,4 +85,37 @@ async fn a_batch_is_retried_tabulated_downloaded_and_keeps_its_provenance() {
     let database = &provenance["databases"][0];
     assert_eq!((&database["name"], &database["blake3"]), (&json!("rules/long"), &json!(hash(b"no"))));
     assert!(text(&["runs", "show", run]).contains(&hash(b"short")));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_batch_over_pairs_gives_each_run_its_two_files_in_order() {
+    if !has_sandbox() {
+        return;
+    }
+    let cluster = Cluster::start(1, 1).await;
+    let script = r#"
+        both=$(sed -n 's/.*"path": "\(.*\)".*/\1/p' /inputs/run.json | xargs cat)
+        [ "$both" != c1c2 ] && echo "{\"both\": \"$both\"}" > /outputs/result.json"#;
+    install(&cluster, "align", script, "inputs = { min = 2, max = 2 }");
+    for (key, text) in [
+        ("a_R2.fq", "a2"),
+        ("a_R1.fq", "a1"),
+        ("b_R1.FQ", "b1"),
+        ("b_r2.fq", "b2"),
+        ("c_R1.fq", "c1"),
+        ("c_R2.fq", "c2"),
+        ("d_R1.fq", "d1"),
+    ] {
+        fs::write(cluster.dir.path().join(key), text).unwrap();
+        cluster.command_json(&["put", key, "--space", "reads", "--key", "run/", "--population", "1"]);
+    }
+    let text = printed(
+        &cluster,
+        &["run", "align", "--space", "reads", "--prefix", "run/", "--pair", "*_R1.fq", "*_R2.fq", "--follow"],
+    );
+    assert!(text.contains("1 of 3 failed") && text.contains("left out (1): run/d_R1.fq"), "{text}");
+    assert!(printed(&cluster, &["batches", "retry", "batch-1", "--follow"]).contains("1 of 3 failed"));
+    let rows = cluster.command_json(&["batches", "table", "batch-1", "batch-2"]);
+    assert_eq!([&rows[0]["batch-2.result.both"], &rows[1]["batch-2.result.both"]], ["a1a2", "b1b2"]);
+    assert!(rows[0]["batch-1.run"] == rows[0]["batch-2.run"] && rows[2]["batch-1.run"] != rows[2]["batch-2.run"]);
 }

@@ -70,7 +70,8 @@ export type AnySchema =
   | PatchHold
   | CreateShare
   | CreatedShare
-  | Share;
+  | Share
+  | Provenance;
 export type Timestamp = string;
 export type MaterialId = string;
 export type RunId = string;
@@ -111,8 +112,8 @@ export type TeamRole = "member" | "administrator";
 export type TeamId = string;
 export type Availability = "up" | "unreachable" | "down";
 export type Lifecycle = "member" | "removed";
-export type Scheduling = "active" | "cordoned" | "draining";
 export type Kind = "process" | "wasm" | "container";
+export type Scheduling = "active" | "cordoned" | "draining";
 export type Split = "tiles";
 export type PipelineState = "initializing" | "installing" | "ready" | "error";
 export type RegistrationMode = "closed" | "invitation" | "domain" | "open";
@@ -229,6 +230,7 @@ export interface Rebalance {
 }
 export interface CreateBatch {
   force?: boolean;
+  group_size?: number;
   inputs?: MaterialId[];
   name?: string;
   notify?: string[];
@@ -275,7 +277,13 @@ export interface ForgottenPassword {
   user: string;
 }
 export interface InstallPipeline {
+  layer?: Layer;
   package: MaterialId;
+  space?: string;
+}
+export interface Layer {
+  material: MaterialId;
+  source_hash: string;
 }
 export interface LoggedIn {
   access_token: string;
@@ -419,6 +427,7 @@ export interface NodeReport {
   memory_free: number;
   memory_total: number;
   mended: number;
+  programs?: RunCapacity;
   protocol: number;
   requests_active: number;
   runs_max?: number;
@@ -427,6 +436,16 @@ export interface NodeReport {
   tiles_served: number;
   unknown_copies: number;
   uptime_s: number;
+}
+export interface RunCapacity {
+  cached: string[];
+  cpus: number;
+  gpu_memory_mb: number;
+  gpus: number;
+  kinds: Kind[];
+  memory_mb: number;
+  slurm: boolean;
+  unconfined: boolean;
 }
 export interface ScrubReport {
   damaged: number;
@@ -460,9 +479,13 @@ export interface Manifest {
   api?: string;
   command: string[];
   contacts?: string[];
+  cpus?: number;
   databases?: string[];
   description: string;
   documents?: string[];
+  environment?: string;
+  gpu_memory_mb?: number;
+  gpus?: number;
   icon?: string;
   image?: string;
   input_folder?: boolean;
@@ -477,6 +500,10 @@ export interface Manifest {
   resources?: Resources;
   secrets?: string[];
   split?: Split;
+  tes_images?: string[];
+  variables?: {
+    [k: string]: string;
+  };
   version: string;
 }
 export interface Inputs {
@@ -655,9 +682,19 @@ export interface Space {
     [k: string]: SpaceRole;
   };
   name: string;
+  pipelines?: PipelineLimits;
   quota_bytes?: number;
   quota_bytes_per_owner?: number;
   visibility: Visibility;
+}
+export interface PipelineLimits {
+  cpu_s?: number;
+  cpus?: number;
+  disk_mb?: number;
+  gpus?: number;
+  memory_mb?: number;
+  processes?: number;
+  time_s?: number;
 }
 export interface SpaceFiles {
   items: SpaceFile[];
@@ -817,6 +854,7 @@ export interface PatchSpace {
   members?: {
     [k: string]: SpaceRole | null;
   };
+  pipelines?: PipelineLimits | null;
   quota_bytes?: number | null;
   quota_bytes_per_owner?: number | null;
   visibility?: Visibility | null;
@@ -1007,4 +1045,25 @@ export interface Share {
   s3?: S3Access;
   target: ShareTarget;
   used_at?: Timestamp;
+}
+export interface Provenance {
+  databases?: RunFile[];
+  input_folder?: RunFolder;
+  inputs: RunFile[];
+  large_databases?: RunFolder[];
+  layer?: RunFile;
+  microtome_version?: string;
+  package?: RunFile;
+  parameters: unknown;
+  pipeline: string;
+}
+export interface RunFile {
+  blake3?: string;
+  material: MaterialId;
+  name: string;
+}
+export interface RunFolder {
+  blake3: string;
+  files: number;
+  name: string;
 }

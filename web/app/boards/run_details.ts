@@ -13,6 +13,7 @@ import { overlaysOf } from "../panels/shape_outputs.ts";
 import type { BoardDeps } from "./deps.ts";
 import { RunActions } from "./run_actions.ts";
 import { RunLog } from "./run_log.ts";
+import { provenanceSection } from "./run_provenance.ts";
 import { RunShards } from "./run_shards.ts";
 import { nodeName } from "./run_row.ts";
 import { isAdministrator } from "../live/identity.ts";
@@ -185,6 +186,7 @@ export class RunDetails {
         parameterRows.length > 0 && h("dl", { class: "facts" }, ...factRows(parameterRows)),
         h("h3", {}, "Run"),
         h("dl", { class: "facts" }, ...rows),
+        provenanceSection(run.id, this.deps.api, this.deps.notices),
       ];
     });
   }

@@ -240,7 +240,7 @@ test("a schedule is created, disabled and deleted", async () => {
   await card.waitFor({ state: "detached" });
 });
 
-test("an output of 100,000 shapes is drawn and counted, but not stored", { skip }, async () => {
+test("an output of a million shapes is drawn and counted, but not stored", { skip }, async () => {
   const view = new ViewerPage(page);
   await openAnalyses("Pipelines");
   await page.locator(".board input[type=file]").setInputFiles(shapesPackage(folder));
@@ -248,13 +248,20 @@ test("an output of 100,000 shapes is drawn and counted, but not stored", { skip 
   await page.goto(`${demo.server}/view/${demo.material.id}#x=512&y=512&zoom=1`);
   await page.getByText("Other …").click();
   await (await fill("cells@0.1.0")).getByText("Start", { exact: true }).click();
-  await view.expectTexts(".legend li", ["100 000 shapes", "Tumor: 100 000"]);
+  await view.expectTexts(".legend li", ["1 000 000 shapes", "Tumor: 1 000 000"]);
   for (const corner of [-180, 180]) await view.expectColour(".shape-overlay canvas:first-child", [200, 0, 0], [corner, corner]);
   await screenshot(page, "17-shapes");
   assert.match(view.address("overlay"), /\/outlines,80$/);
   assert.deepEqual((await getJson<{ items: unknown[] }>(`/v1/materials/${demo.material.id}/annotations`)).items, []);
   await page.getByLabel("Hide cells").click();
   await page.locator(".shape-overlay").waitFor({ state: "detached" });
+  const [run] = (await getJson<{ items: { id: string }[] }>("/v1/runs")).items;
+  await page.goto(`${demo.server}/runs/${run?.id}`);
+  await page.getByText("Provenance").click();
+  await page.locator(".provenance dd", { hasText: /^cells\.zip, BLAKE3 [\da-f]{64}$/ }).waitFor();
+  await screenshot(page, "17-provenance");
+  await page.goto(`${demo.server}/view/${demo.material.id}`);
+  await page.getByText("Other …").waitFor();
 });
 
 test("a pipeline for several inputs takes them together or one by one", { skip }, async () => {

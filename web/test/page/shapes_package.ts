@@ -1,4 +1,4 @@
-// A test pipeline that takes one or two inputs, and writes 100,000 red triangles that cover 600 × 375 pixels.
+// A test pipeline that takes one or two inputs, and writes a million red triangles that cover 600 × 375 pixels.
 
 import { execFileSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
@@ -14,13 +14,11 @@ inputs = { min = 1, max = 2 }
 outputs = [{ name = "outlines", file = "outlines.json", media_type = "application/geo+json" }]
 `;
 
-const PROGRAM = `import json
-
-properties = {"classification": {"name": "Tumor", "color": [200, 0, 0]}}
-corners = [(212 + at % 400 * 1.5, 324 + at // 400 * 1.5) for at in range(100_000)]
-shapes = [{"type": "Polygon", "coordinates": [[[x, y], [x + 2, y], [x, y + 2], [x, y]]]} for x, y in corners]
+const PROGRAM = `FEATURE = """{"type": "Feature", "geometry": {"type": "Polygon", "coordinates": [[[%g, %g], [%g, %g], [%g, %g]]]},
+"properties": {"classification": {"name": "Tumor", "color": [200, 0, 0]}}}"""
+corners = ((212 + at % 1600 * 0.375, 324 + at // 1600 * 0.6) for at in range(1_000_000))
 with open("/outputs/outlines.json", "w") as file:
-    file.write(json.dumps([{"type": "Feature", "geometry": shape, "properties": properties} for shape in shapes]))
+    file.write("[%s]" % ",".join(FEATURE % (x, y, x + 2, y, x, y + 2) for x, y in corners))
 `;
 
 export function shapesPackage(folder: string): string {

@@ -1,4 +1,4 @@
-//! Batches: one run per input, except for inputs with a previous result.
+//! Batches: one run per input or group of inputs, except for inputs with a previous result.
 
 use super::{
     progress::{count_end, require_batch, store},
@@ -60,7 +60,10 @@ pub(crate) fn start(
     // The inputs and the name of each run.
     let runs: Vec<(&[MaterialId], String)> = match new.together && count != 1 {
         true => vec![(&new.inputs, new.name.clone())],
-        false => new.inputs.chunks(1).zip(names).collect(),
+        false => {
+            let size = new.group_size.unwrap_or(1).max(1);
+            new.inputs.chunks(size).zip(names.into_iter().step_by(size)).collect()
+        }
     };
     let batch = BatchId::from_counter(next_counter(txn, |meta| &mut meta.batch_last)?);
     let mut tally = Tally { total: u32::try_from(runs.len()).unwrap_or(u32::MAX), ..Tally::default() };

@@ -34,13 +34,15 @@ pub fn same_request(
     let Some(RunRecord { inputs: own_inputs, options, .. }) = unsuccessful else {
         return Ok(Err(format!("{id} has no failed or cancelled run whose inputs still exist")));
     };
+    let is_grouped = batch.runs.total > 1 && own_inputs.len() > 1;
     let request = CreateBatch {
         name: Some(batch.name),
         parameters: batch.parameters,
         priority: options.priority,
         notify: batch.notify,
         notify_failures_only: batch.notify_failures_only,
-        together: own_inputs.len() != 1,
+        together: own_inputs.len() != 1 && !is_grouped,
+        group_size: is_grouped.then_some(own_inputs.len()),
         to: options.to,
         ..CreateBatch::of(&batch.pipeline, inputs)
     };

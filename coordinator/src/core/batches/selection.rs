@@ -169,7 +169,7 @@ impl BatchSelection {
                 };
                 if !self.request.inputs.contains(&id) && self.should_process(view, &id, &record)? {
                     match &mut self.folder {
-                        Some(folder) => folder.add(id, record.size),
+                        Some(folder) => folder.add(id, &record),
                         None => self.request.inputs.push(id),
                     }
                 }
@@ -281,8 +281,18 @@ impl BatchSelection {
 
     /// Builds the batch without validating its inputs. Used to find the batch of a repeated request.
     pub fn into_unchecked_batch(self, owner: Option<Owner>) -> NewBatch {
-        let CreateBatch { pipeline, name, inputs, parameters, force, notify, notify_failures_only, together, .. } =
-            self.request;
+        let CreateBatch {
+            pipeline,
+            name,
+            inputs,
+            parameters,
+            force,
+            notify,
+            notify_failures_only,
+            together,
+            group_size,
+            ..
+        } = self.request;
         NewBatch {
             name: name.unwrap_or_else(|| pipeline.clone()),
             pipeline,
@@ -295,6 +305,7 @@ impl BatchSelection {
             notify,
             notify_failures_only,
             together,
+            group_size,
             request_hash: self.request_hash,
         }
     }
@@ -302,5 +313,5 @@ impl BatchSelection {
 
 /// A pipeline's name without its version.
 fn name_of(title: &str) -> &str {
-    title.split_once('@').map_or(title, |(name, _)| name)
+    title.rsplit_once('@').map_or(title, |(name, _)| name)
 }

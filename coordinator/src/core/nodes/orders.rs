@@ -18,7 +18,7 @@ use crate::core::{
         classification::is_last_replica,
         records::{IncomingReplicas, ReplicasToDelete},
     },
-    runs::records::{RunRecord, Runs, RunsOnNode},
+    runs::records::{RunOptions, RunRecord, Runs, RunsOnNode},
     state::{
         key_encoding,
         reader::{StateError, StateReader, TableReader as _},
@@ -146,14 +146,13 @@ fn run_order(view: &dyn StateReader, run: RunId, record: RunRecord) -> Result<Or
     for part in record.shards() {
         parts.push(view.get_record::<Runs>(part)?.map(|part| part.outputs).unwrap_or_default());
     }
-    let package = match &record.options.package {
-        Some(id) => view.get_record::<Pipelines>(id)?.map(|of| Package { pipeline: id.clone(), material: of.package }),
-        None => None,
-    };
+    let installed = record.options.package.as_ref().map(|id| view.get_record::<Pipelines>(id)).transpose()?.flatten();
+    let layer = installed.as_ref().and_then(|installed| installed.layer().cloned());
     let share = record.shard_of().map(|(_, share)| share);
     let held = record.state == RunState::Paused;
-    let input_folder = record.options.input_folder;
-    let particulars = RunDetails { package, databases: record.options.databases, share, parts, held, input_folder };
+    let RunOptions { package, databases, input_folder, large_databases, task, .. } = record.options;
+    let package = package.zip(installed).map(|(pipeline, of)| Package { pipeline, material: of.package });
+    let particulars = RunDetails { package, databases, share, parts, held, input_folder, large_databases, layer, task };
     let RunRecord { attempt, pipeline, inputs, parameters, .. } = record;
     Ok(Order::Run { run, attempt, pipeline, inputs, parameters, particulars })
 }

@@ -1,6 +1,7 @@
 //! Commands for pipelines, run control, batches, schedules and notifications. Since
 //! [`microtome_proto::protocol::PIPELINES`].
 
+use super::records::InstallOptions;
 use crate::core::{notifications::NotificationSubject, runs::records::RunOptions, state::tables::is_default};
 use microtome_proto::{
     BatchId, Generation, MaterialId, PipelineId, RunId, ScheduleId, Timestamp,
@@ -19,6 +20,8 @@ pub enum PipelineCommand {
         /// The caller's `Idempotency-Key`.
         request: Option<String>,
         package: MaterialId,
+        #[serde(default, skip_serializing_if = "is_default")]
+        options: InstallOptions,
     },
     /// Removes a pipeline and its package. Rejected while it has unfinished runs.
     Uninstall { pipeline: PipelineId },
@@ -99,6 +102,7 @@ impl PipelineCommand {
     /// See [`Command::protocol`](crate::core::command::Command::protocol).
     pub(crate) fn needs_recovery_protocol(&self) -> bool {
         match self {
+            Self::Install { options, .. } => !is_default(options),
             Self::Batch { batch, .. } => batch.needs_recovery_protocol(),
             Self::Schedule { definition, .. } => {
                 let CreateBatch { together, notify_failures_only, to, .. } = &definition.batch;
@@ -119,7 +123,11 @@ impl PipelineCommand {
 impl NewBatch {
     /// Returns whether it uses a feature of [`protocol::RECOVERY`].
     fn needs_recovery_protocol(&self) -> bool {
-        self.together || self.retry_failed || self.notify_failures_only || self.options.to.is_some()
+        self.together
+            || self.retry_failed
+            || self.notify_failures_only
+            || self.group_size.is_some()
+            || self.options.needs_recovery_protocol()
     }
 }
 
@@ -153,6 +161,9 @@ pub struct NewBatch {
     /// Whether a single run processes all inputs.
     #[serde(default, skip_serializing_if = "Not::not")]
     pub together: bool,
+    /// Number of consecutive inputs per run, if more than one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub group_size: Option<usize>,
     /// Hash of the request, to recognise a retry.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     #[serde(rename = "asked")]

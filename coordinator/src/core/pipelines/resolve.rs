@@ -1,29 +1,23 @@
 //! Resolves pipeline names and the options of their runs.
 
-use super::{parameter_schema, records::Pipelines};
+use super::{
+    admission::check_space_limits,
+    databases, parameter_schema,
+    records::{PipelineRecord, Pipelines, name_in, title_in},
+};
 use crate::core::{
+    access::Principal,
     runs::records::RunOptions,
-    spaces::records::FilesByKey,
-    state::{
-        key_encoding,
-        reader::{StateError, StateReader, TableReader as _},
-    },
+    state::reader::{StateError, StateReader, TableReader as _},
 };
 use microtome_proto::{
     MaterialId, PipelineId,
-    internal::DatabaseFile,
     limits::RUN_PARTS_MAX,
-    pipeline::{BUILT_IN, Inputs, Installed},
+    pipeline::{BUILT_IN, DATABASES, Inputs, Installed},
 };
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 
-/// The space whose folders are databases.
-pub const DATABASES: &str = "databases";
-/// Maximum number of files in a database.
-const DATABASE_FILES_MAX: usize = 100;
-/// Maximum number of databases listed in a parameter schema.
-const DATABASES_LISTED_MAX: usize = 1_000;
 /// Schema keyword that restricts a parameter to the existing databases or to the run's inputs.
 const ENUM_FROM: &str = "enumFrom";
 
@@ -31,32 +25,70 @@ const ENUM_FROM: &str = "enumFrom";
 #[derive(Debug, Clone, PartialEq)]
 pub enum ResolvedPipeline {
     BuiltIn(&'static str),
-    /// Installed from a package.
-    Installed(PipelineId, Box<Installed>),
+    /// Installed from a package, for everybody or into a space.
+    Installed(PipelineId, Box<Installed>, Option<String>),
+}
+
+/// Returns whether the caller may see and run a pipeline.
+///
+/// # Errors
+/// Fails if the state cannot be read.
+pub fn is_visible(view: &dyn StateReader, caller: &Principal, pipeline: &PipelineRecord) -> Result<bool, StateError> {
+    pipeline.options.space.as_ref().map_or(Ok(true), |space| Ok(caller.rights_in(view, space)?.read))
 }
 
 /// Looks up a pipeline by id, by `NAME@VERSION`, or by name alone, which selects the newest version.
 ///
 /// # Errors
 /// Fails if the state cannot be read.
-pub fn resolve_pipeline(view: &dyn StateReader, reference: &str) -> Result<Option<ResolvedPipeline>, StateError> {
+pub fn resolve_pipeline(
+    view: &dyn StateReader,
+    caller: &Principal,
+    reference: &str,
+) -> Result<Option<ResolvedPipeline>, StateError> {
     if let Some((name, _)) = BUILT_IN.iter().find(|(name, _)| *name == reference) {
         return Ok(Some(ResolvedPipeline::BuiltIn(name)));
     }
-    let mut newest: Option<(PipelineId, Installed)> = None;
+    newest(view, caller, |id, Installed { manifest, .. }, space| {
+        id.as_str() == reference
+            || title_in(space, manifest) == reference
+            || name_in(space, &manifest.name) == reference
+    })
+}
+
+/// Looks up the pipeline that lists an image name under `tes_images`. In a space, the name starts with `SPACE/`.
+///
+/// # Errors
+/// Fails if the state cannot be read.
+pub fn resolve_image(
+    view: &dyn StateReader,
+    caller: &Principal,
+    image: &str,
+) -> Result<Option<ResolvedPipeline>, StateError> {
+    newest(view, caller, |_, installed, space| {
+        installed.manifest.tes_images.iter().any(|name| name_in(space, name) == image)
+    })
+}
+
+/// Returns the newest matching version. Pipelines of administrators go before those of spaces.
+fn newest(
+    view: &dyn StateReader,
+    caller: &Principal,
+    matches: impl Fn(&PipelineId, &Installed, Option<&str>) -> bool,
+) -> Result<Option<ResolvedPipeline>, StateError> {
+    let mut found = Vec::new();
     for entry in view.scan_records::<Pipelines>(&[], None) {
         let (id, record) = entry?;
-        let Some(installed) = record.installed else { continue };
-        let manifest = &installed.manifest;
-        if id.as_str() == reference || manifest.title() == reference {
-            return Ok(Some(ResolvedPipeline::Installed(id, Box::new(installed))));
-        }
-        let is_newer = newest.as_ref().is_none_or(|(_, other)| other.manifest.version < manifest.version);
-        if manifest.name == reference && is_newer {
-            newest = Some((id, installed));
+        let space = record.options.space.as_deref();
+        if record.installed.as_ref().is_some_and(|installed| matches(&id, installed, space))
+            && is_visible(view, caller, &record)?
+        {
+            found.extend(record.installed.map(|installed| (id, installed, record.options.space)));
         }
     }
-    Ok(newest.map(|(id, installed)| ResolvedPipeline::Installed(id, Box::new(installed))))
+    let newest =
+        found.into_iter().max_by_key(|(_, installed, space)| (space.is_none(), installed.manifest.version.clone()));
+    Ok(newest.map(|(id, installed, space)| ResolvedPipeline::Installed(id, Box::new(installed), space)))
 }
 
 impl ResolvedPipeline {
@@ -64,7 +96,7 @@ impl ResolvedPipeline {
     pub fn title(&self) -> String {
         match self {
             Self::BuiltIn(name) => (*name).to_owned(),
-            Self::Installed(_, installed) => installed.manifest.title(),
+            Self::Installed(_, installed, space) => title_in(space.as_deref(), &installed.manifest),
         }
     }
 
@@ -72,7 +104,7 @@ impl ResolvedPipeline {
     pub fn inputs(&self) -> Inputs {
         match self {
             Self::BuiltIn(_) => Inputs::default(),
-            Self::Installed(_, installed) => installed.manifest.inputs,
+            Self::Installed(_, installed, _) => installed.manifest.inputs,
         }
     }
 
@@ -80,7 +112,7 @@ impl ResolvedPipeline {
     pub fn parameter_schema(&self) -> Value {
         match self {
             Self::BuiltIn(_) => built_in_parameters(),
-            Self::Installed(_, installed) => installed.form.clone(),
+            Self::Installed(_, installed, _) => installed.form.clone(),
         }
     }
 
@@ -88,7 +120,7 @@ impl ResolvedPipeline {
     fn is_splittable(&self) -> bool {
         match self {
             Self::BuiltIn(name) => *name != "tissue",
-            Self::Installed(_, installed) => installed.manifest.split.is_some(),
+            Self::Installed(_, installed, _) => installed.manifest.split.is_some(),
         }
     }
 
@@ -109,39 +141,39 @@ impl ResolvedPipeline {
     /// Returns the options for a run with these parameters.
     ///
     /// # Errors
-    /// Fails if the state cannot be read. The inner error is a message for the user about a missing or oversized
-    /// database.
+    /// Fails if the state cannot be read. The inner error is a message for the user.
     pub fn options(
         &self,
         view: &dyn StateReader,
+        caller: &Principal,
         parameters: &Value,
         parts: Option<u32>,
     ) -> Result<Result<RunOptions, String>, StateError> {
         let parts_max = if self.is_splittable() { parts.unwrap_or(RUN_PARTS_MAX) } else { 0 };
         let mut options = RunOptions { shards_max: if parts_max > 1 { parts_max } else { 0 }, ..RunOptions::default() };
-        if matches!(self, Self::Installed(_, installed) if installed.manifest.input_folder) {
+        if matches!(self, Self::Installed(_, installed, _) if installed.manifest.input_folder) {
             // The batch fills it in when it selects its files.
             options.input_folder = Some(Box::default());
         }
-        let Self::Installed(id, installed) = self else { return Ok(Ok(options)) };
+        let Self::Installed(id, installed, space) = self else { return Ok(Ok(options)) };
+        // The limits may have been lowered since the installation.
+        if let Err(reason) = check_space_limits(view, space.as_deref(), Some(&installed.manifest))? {
+            return Ok(Err(reason));
+        }
         options.package = Some(id.clone());
         let chosen = properties(&installed.form).filter(|(_, property)| property[ENUM_FROM] == DATABASES);
         let chosen = chosen.filter_map(|(name, _)| parameters[name].as_str().map(str::to_owned));
         let names: BTreeSet<_> = installed.manifest.databases.iter().cloned().chain(chosen).collect();
+        // A user's own program could copy a database into its outputs.
+        if space.is_some() && !names.is_empty() && !caller.rights_in(view, DATABASES)?.read {
+            return Ok(Err(format!(
+                "'{}' reads databases, but you may not read the space '{DATABASES}'",
+                self.title()
+            )));
+        }
         for name in names {
-            let prefix = [key_encoding::text(DATABASES), format!("{name}/").into_bytes()].concat();
-            let before = options.databases.len();
-            for entry in view.scan_records::<FilesByKey>(&prefix, None).take(DATABASE_FILES_MAX + 1) {
-                let ((_, key), material) = entry?;
-                options.databases.push(DatabaseFile { key, material });
-            }
-            if options.databases.len() - before > DATABASE_FILES_MAX {
-                return Ok(Err(format!("the database '{name}' has more than {DATABASE_FILES_MAX} files")));
-            }
-            if options.databases.len() == before {
-                return Ok(Err(format!(
-                    "there is no database '{name}': the space '{DATABASES}' has no files under '{name}/'"
-                )));
+            if let Err(reason) = databases::add(view, &name, &mut options)? {
+                return Ok(Err(reason));
             }
         }
         Ok(Ok(options))
@@ -176,7 +208,7 @@ pub fn expand_schema(view: &dyn StateReader, mut form: Value, inputs: &[String])
         .collect();
     for (name, from) in from {
         let values = match from.as_str() {
-            DATABASES => databases(view)?,
+            DATABASES => databases::names(view)?,
             "inputs" if !inputs.is_empty() => inputs.to_vec(),
             _ => continue,
         };
@@ -186,24 +218,6 @@ pub fn expand_schema(view: &dyn StateReader, mut form: Value, inputs: &[String])
     Ok(form)
 }
 
-/// Returns the names of all databases.
-fn databases(view: &dyn StateReader) -> Result<Vec<String>, StateError> {
-    let mut names = Vec::<String>::new();
-    let mut after = None;
-    let space = key_encoding::text(DATABASES);
-    loop {
-        let next = view.scan_keys::<FilesByKey>(&space, after.as_ref()).next().transpose()?;
-        let Some((_, key)) = next else { return Ok(names) };
-        let name = key.split_once('/').map(|(name, _)| name.to_owned());
-        // Skip to the next folder: '0' follows '/' in ASCII.
-        after = Some((DATABASES.to_owned(), name.as_ref().map_or(key, |name| format!("{name}0"))));
-        names.extend(name);
-        if names.len() >= DATABASES_LISTED_MAX {
-            return Ok(names);
-        }
-    }
-}
-
 fn properties(form: &Value) -> impl Iterator<Item = (&str, &Value)> {
     form["properties"].as_object().into_iter().flatten().map(|(name, property)| (name.as_str(), property))
 }
@@ -211,7 +225,12 @@ fn properties(form: &Value) -> impl Iterator<Item = (&str, &Value)> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::core::state::reader::{MemoryState, stored_key, stored_record};
+    use crate::core::{
+        spaces::records::FilesByKey,
+        state::reader::{MemoryState, stored_key, stored_record},
+    };
+
+    const ADMIN: Principal = Principal::Administrator;
 
     fn view() -> MemoryState {
         let mut view = MemoryState::new();
@@ -225,7 +244,7 @@ mod tests {
 
     #[test]
     fn databases_are_the_folders_of_their_space() {
-        assert_eq!(databases(&view()).unwrap(), ["hg19", "hg38"]);
+        assert_eq!(databases::names(&view()).unwrap(), ["hg19", "hg38"]);
         let form = json!({ "properties": { "genome": { "type": "string", "enumFrom": "databases" }, "n": {} } });
         let expanded = expand_schema(&view(), form, &[]).unwrap();
         assert_eq!(expanded["properties"]["genome"]["enum"], json!(["hg19", "hg38"]));
@@ -234,11 +253,11 @@ mod tests {
 
     #[test]
     fn built_in_pipelines_resolve_by_name() {
-        let tissue = resolve_pipeline(&view(), "tissue").unwrap().unwrap();
-        assert_eq!(tissue.options(&view(), &json!({}), None).unwrap(), Ok(RunOptions::default()));
-        let nuclei = resolve_pipeline(&view(), "nuclei").unwrap().unwrap();
-        assert_eq!(nuclei.options(&view(), &json!({}), None).unwrap().unwrap().shards_max, RUN_PARTS_MAX);
-        assert_eq!(nuclei.options(&view(), &json!({}), Some(1)).unwrap(), Ok(RunOptions::default()));
-        assert_eq!(resolve_pipeline(&view(), "install").unwrap(), None, "users cannot submit it");
+        let tissue = resolve_pipeline(&view(), &ADMIN, "tissue").unwrap().unwrap();
+        assert_eq!(tissue.options(&view(), &ADMIN, &json!({}), None).unwrap(), Ok(RunOptions::default()));
+        let nuclei = resolve_pipeline(&view(), &ADMIN, "nuclei").unwrap().unwrap();
+        assert_eq!(nuclei.options(&view(), &ADMIN, &json!({}), None).unwrap().unwrap().shards_max, RUN_PARTS_MAX);
+        assert_eq!(nuclei.options(&view(), &ADMIN, &json!({}), Some(1)).unwrap(), Ok(RunOptions::default()));
+        assert_eq!(resolve_pipeline(&view(), &ADMIN, "install").unwrap(), None, "users cannot submit it");
     }
 }

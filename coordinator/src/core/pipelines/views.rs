@@ -2,9 +2,10 @@
 
 use super::{
     records::{PipelineRecord, Pipelines},
-    resolve::{built_in_parameters, expand_schema, no_parameters},
+    resolve::{built_in_parameters, expand_schema, is_visible, no_parameters},
 };
 use crate::core::{
+    access::Principal,
     runs::records::Runs,
     state::reader::{StateError, TableReader as _},
     view_context::ClusterSnapshot,
@@ -16,15 +17,17 @@ use microtome_proto::{
 };
 
 impl ClusterSnapshot<'_> {
-    /// Lists all pipelines, built-in ones first.
+    /// Lists the pipelines that the caller may run, built-in ones first.
     ///
     /// # Errors
     /// Fails if the state cannot be read.
-    pub fn pipelines(&self) -> Result<Vec<Pipeline>, StateError> {
+    pub fn pipelines(&self, caller: &Principal) -> Result<Vec<Pipeline>, StateError> {
         let mut all: Vec<_> = BUILT_IN.iter().map(|(name, description)| built_in(name, description)).collect();
         for entry in self.view.scan_records::<Pipelines>(&[], None) {
             let (id, record) = entry?;
-            all.push(self.present_pipeline(&id, record)?);
+            if is_visible(self.view, caller, &record)? {
+                all.push(self.present_pipeline(&id, record)?);
+            }
         }
         Ok(all)
     }
@@ -42,7 +45,7 @@ impl ClusterSnapshot<'_> {
         let progress = if state == PipelineState::Ready { 1.0 } else { run.map_or(0.0, |run| run.progress.value) };
         let pipeline = Pipeline {
             id: id.to_string(),
-            name: String::new(),
+            name: record.title().unwrap_or_default(),
             version: String::new(),
             description: String::new(),
             built_in: false,
@@ -57,7 +60,6 @@ impl ClusterSnapshot<'_> {
         let Some(installed) = record.installed else { return Ok(pipeline) };
         let manifest = installed.manifest;
         Ok(Pipeline {
-            name: manifest.title(),
             version: manifest.version.to_string(),
             description: manifest.description.clone(),
             form: expand_schema(self.view, installed.form, &[])?,

@@ -228,10 +228,14 @@ fn resolve_references(
     Ok((record, notes))
 }
 
-/// The installed pipelines by their packages.
+/// The installed pipelines by their packages and layers.
 fn packages(txn: &StateTransaction<'_>) -> Result<BTreeMap<MaterialId, PipelineId>, StateError> {
-    let pipelines = txn.scan_records::<Pipelines>(&[], None);
-    pipelines.map(|entry| entry.map(|(pipeline, record)| (record.package, pipeline))).collect()
+    let mut packages = BTreeMap::new();
+    for entry in txn.scan_records::<Pipelines>(&[], None) {
+        let (pipeline, record) = entry?;
+        packages.extend([&record.package].into_iter().chain(record.layer()).map(|id| (id.clone(), pipeline.clone())));
+    }
+    Ok(packages)
 }
 
 /// Resolves a key conflict in favour of the newer file and returns a note about it.

@@ -201,7 +201,9 @@ fn publish_outputs(
     for output in outputs {
         let terms = materials::write_record::require_material(txn, &output.material)?.spec.terms;
         let Some(key) = &terms.key else { continue };
-        if let Some((other, _)) = placed.insert(key.clone(), (&output.name, (&output.material, terms.clone()))) {
+        if let Some((other, _)) =
+            placed.insert((terms.space.clone(), key.clone()), (&output.name, (&output.material, terms.clone())))
+        {
             let name = &output.name;
             return Ok(Err(format!("'{other}' and '{name}' both go to '{key}': put '{{output}}' into the key")));
         }

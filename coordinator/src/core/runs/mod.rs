@@ -4,6 +4,7 @@ pub mod apply;
 pub mod commands;
 pub mod ending;
 mod fair_queue;
+pub mod needs;
 pub mod pausing;
 pub mod plan;
 pub mod provenance;

@@ -1,10 +1,12 @@
 //! Assigns runs to nodes that hold their inputs, splits them where possible, and requeues runs from dead nodes.
 //!
 //! [`FairQueue`] decides the order. If no node has all inputs, the one with the most bytes is chosen. A run goes to a
-//! node without its inputs only after a wait, and only to a slot that no run with local inputs needs.
+//! node without its inputs only after a wait, and only to a slot that no run with local inputs needs. It does not wait
+//! if no node with its inputs could ever execute it.
 
 use super::{
     fair_queue::FairQueue,
+    needs::{NeedsCache, RunNeeds},
     records::{NO_ATTEMPT, RunRecord, Runs, RunsOnNode, WaitingRuns},
     slots::RunSlots,
 };
@@ -26,7 +28,8 @@ pub(crate) fn plan(ctx: &PlanContext<'_>) -> Result<Vec<Command>, StateError> {
     if ctx.view.scan_keys::<WaitingRuns>(&[], None).next().is_none() {
         return Ok(commands);
     }
-    let mut slots = RunSlots::count(ctx)?;
+    let mut needs_cache = NeedsCache::default();
+    let mut slots = RunSlots::count(ctx, &mut needs_cache)?;
     let waiting = if slots.are_exhausted() { Vec::new() } else { waiting_this_round(ctx)? };
     // Runs that must fetch their inputs get the slots left over by those that need not.
     let mut elsewhere = Vec::new();
@@ -35,7 +38,8 @@ pub(crate) fn plan(ctx: &PlanContext<'_>) -> Result<Vec<Command>, StateError> {
         if slots.are_exhausted() || commands.len() >= ctx.limits.commands_max {
             break;
         }
-        match inputs(ctx, &record)? {
+        let needs = needs_cache.get(ctx.view, &record.options)?;
+        match inputs(ctx, &record, &needs)? {
             InputStatus::Deleted(input) => commands.push(Command::RunFailed {
                 run,
                 attempt: NO_ATTEMPT,
@@ -44,31 +48,36 @@ pub(crate) fn plan(ctx: &PlanContext<'_>) -> Result<Vec<Command>, StateError> {
             }),
             InputStatus::Available(_) if slots.is_at_limit(&record) => {}
             InputStatus::Available(holders) => {
-                let nodes = split_nodes(&record, &holders, &slots);
+                let nodes = split_nodes(&record, &needs, &holders, &slots);
                 if nodes.len() > 1 {
-                    nodes.iter().for_each(|node| slots.take(node, &record));
+                    nodes.iter().for_each(|node| slots.take(node, &record, &needs));
                     let shards = u32::try_from(nodes.len()).unwrap_or(u32::MAX);
                     commands.push(Command::Pipeline(PipelineCommand::Split { run, shards }));
-                } else if let Some(node) = local_node(ctx, &run, &record, &holders, &slots) {
-                    slots.take(&node, &record);
+                    continue;
+                }
+                let preferred = preferred_nodes(&record, &needs, &holders, &slots);
+                if let Some(node) = best_node(ctx, (&run, &record), &needs, &preferred, &slots) {
+                    slots.take(&node, &record, &needs);
                     commands.push(Command::AssignRun { run, node });
-                } else if record.inputs.is_empty()
-                    || ctx.at.millis_since(record.created_at) >= ctx.limits.copy_inputs_after_ms
-                {
-                    elsewhere.push((run, record));
+                    continue;
+                }
+                slots.reserve(
+                    |node| preferred.contains_key(node) && !ctx.observations.rejected_recently(&run, node),
+                    &needs,
+                );
+                if ctx.at.millis_since(record.created_at) >= ctx.limits.copy_inputs_after_ms {
+                    elsewhere.push((run, record, needs));
                 }
             }
             InputStatus::Missing => {}
         }
     }
-    for (run, record) in elsewhere {
-        if slots.is_at_limit(&record) {
-            continue;
-        }
-        let eligible = slots.with_free_slot().filter(|node| !ctx.observations.rejected_recently(&run, node));
-        let node = eligible.min_by_key(|node| (Reverse(slots.free(node)), load(ctx, node))).cloned();
-        if let Some(node) = node {
-            slots.take(&node, &record);
+    let all_nodes = slots.nodes().map(|node| (node.clone(), 0)).collect();
+    for (run, record, needs) in elsewhere {
+        if !slots.is_at_limit(&record)
+            && let Some(node) = best_node(ctx, (&run, &record), &needs, &all_nodes, &slots)
+        {
+            slots.take(&node, &record, &needs);
             commands.push(Command::AssignRun { run, node });
         }
     }
@@ -121,7 +130,7 @@ enum InputStatus {
     Available(BTreeMap<NodeId, LocalInputs>),
 }
 
-fn inputs(ctx: &PlanContext<'_>, run: &RunRecord) -> Result<InputStatus, StateError> {
+fn inputs(ctx: &PlanContext<'_>, run: &RunRecord, needs: &RunNeeds) -> Result<InputStatus, StateError> {
     let mut holders = BTreeMap::<NodeId, LocalInputs>::new();
     for input in &run.inputs {
         let held = match holders_of(ctx, input)? {
@@ -134,8 +143,9 @@ fn inputs(ctx: &PlanContext<'_>, run: &RunRecord) -> Result<InputStatus, StateEr
             holding.bytes += size;
         }
     }
-    // Databases and shard outputs are small or fetched, so they only need to be readable somewhere.
+    // Databases, layers and shard outputs are cached or small, so they only need to be readable somewhere.
     let mut others: Vec<_> = run.options.databases.iter().map(|file| file.material.clone()).collect();
+    others.extend(needs.layer.clone());
     for shard in run.shards() {
         let shard = ctx.view.get_record::<Runs>(shard)?;
         others.extend(shard.into_iter().flat_map(|shard| shard.outputs).map(|output| output.material));
@@ -162,31 +172,59 @@ fn holders_of(
     Ok(if held.is_empty() { Err(InputStatus::Missing) } else { Ok(held) })
 }
 
-/// Returns the nodes to split a run across: those that hold its slide and have a free slot.
-fn split_nodes(record: &RunRecord, holders: &BTreeMap<NodeId, LocalInputs>, slots: &RunSlots) -> Vec<NodeId> {
+/// Returns the nodes to split a run across: those that hold its slide and have room.
+fn split_nodes(
+    record: &RunRecord,
+    needs: &RunNeeds,
+    holders: &BTreeMap<NodeId, LocalInputs>,
+    slots: &RunSlots<'_>,
+) -> Vec<NodeId> {
     if record.split.is_some() || record.options.shards_max < 2 {
         return Vec::new();
     }
-    let free = holders.keys().filter(|node| slots.free(node) > 0);
+    let free = holders.keys().filter(|node| slots.has_room(node, needs));
     free.take(record.options.shards_max as usize).cloned().collect()
 }
 
-/// Chooses the least busy node that holds all inputs, or else the one with the most input bytes. `None` if they have no
-/// free slot.
-fn local_node(
-    ctx: &PlanContext<'_>,
-    run: &RunId,
+/// Returns the nodes that a run waits for, with the input bytes that they hold: the suitable nodes with all inputs, or else
+/// those with some, or else all suitable ones.
+fn preferred_nodes(
     record: &RunRecord,
+    needs: &RunNeeds,
     holders: &BTreeMap<NodeId, LocalInputs>,
-    slots: &RunSlots,
+    slots: &RunSlots<'_>,
+) -> BTreeMap<NodeId, u64> {
+    let holding = |inputs_min: usize| -> BTreeMap<_, _> {
+        let suitable = holders.iter().filter(|(node, held)| held.inputs >= inputs_min && slots.suits(node, needs));
+        suitable.map(|(node, held)| (node.clone(), held.bytes)).collect()
+    };
+    if let Some(nodes) = [record.inputs.len(), 1].into_iter().map(holding).find(|nodes| !nodes.is_empty()) {
+        return nodes;
+    }
+    // A holder that accepts no runs now may do so soon.
+    if holders.keys().any(|node| !slots.accepts_runs(node)) {
+        return BTreeMap::new();
+    }
+    slots.nodes().filter(|node| slots.suits(node, needs)).map(|node| (node.clone(), 0)).collect()
+}
+
+/// Chooses among the candidates with room: by input bytes, then by cached databases and layers, then the least busy.
+fn best_node(
+    ctx: &PlanContext<'_>,
+    (run, record): (&RunId, &RunRecord),
+    needs: &RunNeeds,
+    candidates: &BTreeMap<NodeId, u64>,
+    slots: &RunSlots<'_>,
 ) -> Option<NodeId> {
-    let has_all = |holding: &LocalInputs| holding.inputs == record.inputs.len();
-    let any_has_all = holders.iter().any(|(node, holding)| has_all(holding) && slots.accepts_runs(node));
-    let is_eligible = |node: &NodeId| slots.free(node) > 0 && !ctx.observations.rejected_recently(run, node);
-    holders
+    let listed = record.options.databases.iter().filter_map(|file| file.key.split('/').next());
+    let large = record.options.large_databases.iter().map(|database| database.name.as_str());
+    let cacheable: Vec<_> = listed.chain(large).chain(needs.layer.as_ref().map(MaterialId::as_str)).collect();
+    candidates
         .iter()
-        .filter(|(node, holding)| (has_all(holding) || !any_has_all) && is_eligible(node))
-        .min_by_key(|(node, holding)| (Reverse(holding.bytes), Reverse(slots.free(node)), load(ctx, node)))
+        .filter(|(node, _)| slots.has_room(node, needs) && !ctx.observations.rejected_recently(run, node))
+        .min_by_key(|(node, bytes)| {
+            (Reverse((**bytes, slots.cached(node, &cacheable), slots.free(node))), load(ctx, node))
+        })
         .map(|(node, _)| node.clone())
 }
 

@@ -16,7 +16,7 @@ use microtome_proto::{
     MaterialId, RunId,
     pipeline::{INSTALL, with_defaults},
     protocol,
-    provenance::{Provenance, RunFile},
+    provenance::{Provenance, RunFile, RunFolder},
 };
 
 /// Records the provenance of a run that was just assigned or split. Shards have that of their parent.
@@ -49,6 +49,13 @@ fn from_state<V: StateReader + ?Sized>(view: &V, run: &RunRecord) -> Result<Prov
     Ok(Provenance {
         pipeline: run.pipeline.clone(),
         package: pipeline.as_ref().map(|pipeline| file(&pipeline.package)).transpose()?,
+        layer: pipeline.as_ref().and_then(|pipeline| pipeline.layer()).map(file).transpose()?,
+        input_folder: run.options.input_folder.as_ref().map(|folder| RunFolder {
+            name: format!("{}/{}", folder.space, folder.prefix),
+            files: folder.files,
+            blake3: folder.digest.clone(),
+        }),
+        large_databases: run.options.large_databases.clone(),
         microtome_version: None,
         parameters: installed.map_or_else(|| run.parameters.clone(), |of| with_defaults(&run.parameters, &of.form)),
         inputs: run.inputs.iter().map(file).collect::<Result<_, _>>()?,

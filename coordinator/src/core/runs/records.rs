@@ -8,8 +8,9 @@ use microtome_proto::{
     BatchId, Generation, MaterialId, NodeId, PipelineId, RunId, Timestamp,
     internal::{DatabaseFile, InputFolder},
     material::Owner,
-    provenance::Provenance,
+    provenance::{Provenance, RunFolder},
     run::{Destination, Output, RunState, Shard, Tails},
+    tes::AcceptedTask,
 };
 use serde::{Deserialize, Serialize};
 use std::ops::Not;
@@ -47,6 +48,19 @@ pub struct RunOptions {
     /// Set if the pipeline takes a folder.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub input_folder: Option<Box<InputFolder>>,
+    /// Databases with too many files to list.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub large_databases: Vec<RunFolder>,
+    /// Set for a TES task.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub task: Option<Box<AcceptedTask>>,
+}
+
+impl RunOptions {
+    /// Returns whether it uses a feature of [`microtome_proto::protocol::RECOVERY`].
+    pub(crate) fn needs_recovery_protocol(&self) -> bool {
+        self.to.is_some() || self.task.is_some() || !self.large_databases.is_empty()
+    }
 }
 
 /// A run's role when a slide is processed on several nodes.

@@ -1,6 +1,9 @@
-//! Counts free run slots per node, and occupied ones per user and batch.
+//! Counts the free run slots and resources of each node, and the occupied slots of each user and batch.
 
-use super::records::{RunRecord, Runs, RunsOnNode};
+use super::{
+    needs::{Amounts, NeedsCache, RunNeeds, capacity_of},
+    records::{RunRecord, Runs, RunsOnNode},
+};
 use crate::core::{
     nodes::status::NodeStatus,
     plan_context::PlanContext,
@@ -9,13 +12,24 @@ use crate::core::{
         reader::{StateError, TableReader as _},
     },
 };
-use microtome_proto::{BatchId, NodeId, material::Owner, run::RunState};
+use microtome_proto::{BatchId, NodeId, capacity::RunCapacity, material::Owner, run::RunState};
 use std::collections::BTreeMap;
 
-/// Free run slots. Paused runs occupy none.
-pub(crate) struct RunSlots {
+/// What a node has left.
+struct FreeCapacity<'a> {
+    reported: Option<&'a RunCapacity>,
+    slots: usize,
+    amounts: Amounts,
+    /// What will be free when all runs that are not paused have ended.
+    when_idle: Amounts,
+    /// Whether resources are held back for a waiting run in this round.
+    has_reservation: bool,
+}
+
+/// Free run slots and resources. A paused run gives back its slot and processors, but keeps its memory and GPUs.
+pub(crate) struct RunSlots<'a> {
     /// Omits nodes that accept no runs, so that no run waits for them.
-    free: BTreeMap<NodeId, usize>,
+    free: BTreeMap<NodeId, FreeCapacity<'a>>,
     /// `None` stands for the administrators.
     by_owner: BTreeMap<Option<Owner>, usize>,
     /// A user's single runs count as one batch.
@@ -23,8 +37,8 @@ pub(crate) struct RunSlots {
     per_owner_max: usize,
 }
 
-impl RunSlots {
-    pub(crate) fn count(ctx: &PlanContext<'_>) -> Result<Self, StateError> {
+impl<'a> RunSlots<'a> {
+    pub(super) fn count(ctx: &PlanContext<'a>, needs: &mut NeedsCache) -> Result<Self, StateError> {
         let mut slots = Self {
             free: BTreeMap::new(),
             by_owner: BTreeMap::new(),
@@ -32,16 +46,29 @@ impl RunSlots {
             per_owner_max: ctx.limits.runs_per_user_max,
         };
         for (node, status) in ctx.statuses.iter() {
-            let mut remaining = run_limit(ctx, status);
+            let (limit, reported) = (run_limit(ctx, status), capacity_of(status));
+            let amounts = reported.filter(|capacity| !capacity.slurm).map_or(Amounts::UNLIMITED, Amounts::of);
+            let mut free = FreeCapacity {
+                reported,
+                slots: limit.unwrap_or(0),
+                amounts,
+                when_idle: amounts,
+                has_reservation: false,
+            };
             for entry in ctx.view.scan_keys::<RunsOnNode>(&key_encoding::node(node), None) {
                 let (_, run) = entry?;
                 let Some(record) = ctx.view.get_record::<Runs>(&run)? else { continue };
-                if record.state != RunState::Paused {
-                    remaining = remaining.map(|remaining| remaining.saturating_sub(1));
+                let mut used = needs.get(ctx.view, &record.options)?.amounts;
+                if record.state == RunState::Paused {
+                    used.cpus = 0;
+                    free.when_idle = free.when_idle.minus(used);
+                } else {
+                    free.slots = free.slots.saturating_sub(1);
                     slots.count_occupied(&record);
                 }
+                free.amounts = free.amounts.minus(used);
             }
-            if let Some(free) = remaining.filter(|_| status.accepts_work()) {
+            if limit.is_some() && status.accepts_work() {
                 slots.free.insert(node.clone(), free);
             }
         }
@@ -49,7 +76,7 @@ impl RunSlots {
     }
 
     pub(crate) fn are_exhausted(&self) -> bool {
-        self.free.values().all(|free| *free == 0)
+        self.free.values().all(|free| free.slots == 0)
     }
 
     /// Returns whether the run's owner has reached the per-user limit.
@@ -65,26 +92,53 @@ impl RunSlots {
         self.by_batch.get(&(run.owner.clone(), run.options.batch.clone())).copied().unwrap_or(0)
     }
 
-    /// Returns whether a node accepts runs.
     pub(crate) fn accepts_runs(&self, node: &NodeId) -> bool {
         self.free.contains_key(node)
     }
 
+    /// Returns whether a node accepts runs, and could execute this one if it were idle.
+    pub(crate) fn suits(&self, node: &NodeId, needs: &RunNeeds) -> bool {
+        self.free.get(node).is_some_and(|free| needs.suit(free.reported))
+    }
+
+    /// Returns whether a run can start on a node now.
+    pub(crate) fn has_room(&self, node: &NodeId, needs: &RunNeeds) -> bool {
+        self.suits(node, needs)
+            && self.free.get(node).is_some_and(|free| free.slots > 0 && free.amounts.covers(needs.amounts))
+    }
+
     /// Returns the number of free slots on a node.
     pub(crate) fn free(&self, node: &NodeId) -> usize {
-        self.free.get(node).copied().unwrap_or(0)
+        self.free.get(node).map_or(0, |free| free.slots)
     }
 
-    /// Returns the nodes that have a free slot.
-    pub(crate) fn with_free_slot(&self) -> impl Iterator<Item = &NodeId> {
-        self.free.iter().filter(|(_, free)| **free > 0).map(|(node, _)| node)
+    /// Returns the nodes that accept runs.
+    pub(crate) fn nodes(&self) -> impl Iterator<Item = &NodeId> {
+        self.free.keys()
     }
 
-    pub(crate) fn take(&mut self, node: &NodeId, run: &RunRecord) {
+    /// Returns how many of these databases and layers a node has cached.
+    pub(crate) fn cached(&self, node: &NodeId, names: &[&str]) -> usize {
+        let cached = self.free.get(node).and_then(|free| free.reported).into_iter().flat_map(|of| &of.cached);
+        cached.filter(|name| names.contains(&name.as_str())).count()
+    }
+
+    pub(crate) fn take(&mut self, node: &NodeId, run: &RunRecord, needs: &RunNeeds) {
         if let Some(free) = self.free.get_mut(node) {
-            *free = free.saturating_sub(1);
+            free.slots = free.slots.saturating_sub(1);
+            free.amounts = free.amounts.minus(needs.amounts);
         }
         self.count_occupied(run);
+    }
+
+    /// Holds back resources on one of the `eligible` nodes for a run that does not fit now. Otherwise a steady supply of
+    /// small runs would keep a large one waiting for ever.
+    pub(crate) fn reserve(&mut self, eligible: impl Fn(&NodeId) -> bool, needs: &RunNeeds) {
+        let will_fit = |free: &FreeCapacity<'_>| needs.suit(free.reported) && free.when_idle.covers(needs.amounts);
+        let first = self.free.iter_mut().find(|(node, free)| !free.has_reservation && eligible(node) && will_fit(free));
+        if let Some((_, free)) = first {
+            (free.amounts, free.has_reservation) = (free.amounts.minus(needs.amounts), true);
+        }
     }
 
     fn count_occupied(&mut self, run: &RunRecord) {

@@ -1,10 +1,14 @@
 //! API representation of runs.
 
-use super::records::{RunRecord, Runs};
+use super::{
+    needs::RunNeeds,
+    records::{RunOptions, RunRecord, Runs},
+};
 use crate::core::{
     access::Principal,
     listing::pagination::{PresentError, filtered_page},
     materials::records::Materials,
+    nodes::status::NodeStatuses,
     state::reader::{StateError, TableReader as _},
     view_context::ClusterSnapshot,
 };
@@ -114,10 +118,32 @@ impl ClusterSnapshot<'_> {
                 return Ok(format!("waiting for input {input}, which is still being uploaded"));
             }
         }
-        let waits = "waiting for a free slot on a node that holds its inputs";
+        let mut waits = "waiting for a free slot on a node that holds its inputs".to_owned();
+        if record.options.package.is_some() {
+            let needs = RunNeeds::of(self.view, &record.options)?;
+            waits = match needs.missing_node(&self.all_statuses()?) {
+                Some(node) => format!("waiting for {node}"),
+                None => format!("{waits}, with {}", needs.amounts),
+            };
+        }
         Ok(match &record.reason {
             Some(reason) => format!("{waits}; attempt {} ended: {reason}", record.attempts),
-            None => waits.to_owned(),
+            None => waits,
         })
+    }
+
+    /// Returns why no node can ever execute a run with these options, if that is known.
+    ///
+    /// # Errors
+    /// Fails if the state cannot be read.
+    pub fn too_large_reason(&self, options: &RunOptions) -> Result<Option<String>, StateError> {
+        if options.package.is_none() {
+            return Ok(None);
+        }
+        Ok(RunNeeds::of(self.view, options)?.too_large_for(&self.all_statuses()?))
+    }
+
+    fn all_statuses(&self) -> Result<NodeStatuses<'_>, StateError> {
+        NodeStatuses::all(self.view, self.observations, self.now_ms, self.timing)
     }
 }

@@ -1,8 +1,8 @@
-//! Records checksums, and begins and ends multipart uploads.
+//! Records checksums and folder markers, and begins and ends multipart uploads.
 
 use super::{
     commands::S3Command,
-    records::{MultipartParts, MultipartUploads},
+    records::{FolderMarkers, MultipartParts, MultipartUploads},
 };
 use crate::core::{
     apply_error::{ApplyError, ApplyResult, reject},
@@ -53,9 +53,23 @@ pub(crate) fn apply(txn: &mut StateTransaction<'_>, at: Timestamp, command: &S3C
             }
             txn.put::<MultipartParts>(&key, part)?;
         }
+        S3Command::MarkFolder { space, key, exists: true } => {
+            txn.put::<FolderMarkers>(&(space.clone(), key.clone()), &at)?;
+        }
+        S3Command::MarkFolder { space, key, exists: false } => {
+            txn.remove::<FolderMarkers>(&(space.clone(), key.clone()));
+        }
         S3Command::EndMultipart { upload } => end_multipart(txn, at, upload)?,
     }
     Ok(Outcome::Done)
+}
+
+/// Removes the folder markers of a space that is being deleted.
+pub(crate) fn remove_markers(txn: &mut StateTransaction<'_>, space: &str) -> Result<(), ApplyError> {
+    for key in txn.scan_keys::<FolderMarkers>(&key_encoding::text(space), None).collect::<Result<Vec<_>, _>>()? {
+        txn.remove::<FolderMarkers>(&key);
+    }
+    Ok(())
 }
 
 fn end_multipart(txn: &mut StateTransaction<'_>, at: Timestamp, upload: &String) -> Result<(), ApplyError> {

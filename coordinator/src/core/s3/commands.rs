@@ -23,6 +23,12 @@ pub enum S3Command {
         upload: String,
         part: S3Part,
     },
+    /// Creates or deletes a folder marker.
+    MarkFolder {
+        space: String,
+        key: String,
+        exists: bool,
+    },
     /// Also deletes the parts that no concatenation has claimed.
     EndMultipart {
         upload: String,

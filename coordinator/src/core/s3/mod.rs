@@ -1,4 +1,4 @@
-//! S3 state: checksums of objects, and unfinished multipart uploads.
+//! S3 state: checksums of objects, unfinished multipart uploads and folder markers.
 
 pub(crate) mod apply;
 pub mod commands;

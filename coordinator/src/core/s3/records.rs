@@ -1,4 +1,4 @@
-//! The tables of unfinished multipart uploads.
+//! The tables of unfinished multipart uploads and of folder markers.
 
 use crate::core::state::{key_encoding, tables::table};
 use microtome_proto::{
@@ -26,4 +26,8 @@ table!(
     MultipartParts, b'&', (String, u32) => S3Part,
     |key| [key_encoding::text(&key.0), key.1.to_be_bytes().to_vec()].concat(),
     |bytes| key_encoding::take_text(bytes).and_then(|(id, rest)| Some((id, u32::from_be_bytes(rest.try_into().ok()?))))
+);
+table!(
+    /// Empty objects whose keys end with `/`, by space and key, with their times. They are not files of the space.
+    FolderMarkers, b'/', (String, String) => Timestamp, |key| key_encoding::texts(&key.0, &key.1), |bytes| key_encoding::take_texts(bytes)
 );

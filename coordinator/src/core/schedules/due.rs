@@ -92,20 +92,20 @@ fn is_triggered_by(request: &CreateSchedule, other: Option<&ScheduleId>, schedul
 /// Fails if the state cannot be read.
 pub fn prepare(view: &dyn StateReader, record: &ScheduleRecord) -> Result<Result<BatchSelection, String>, StateError> {
     let mut request = record.definition.batch.clone();
-    let Some(pipeline) = resolve_pipeline(view, &request.pipeline)? else {
+    let owner = Principal::of_owner(view, record.owner.as_ref())?;
+    let Some(pipeline) = resolve_pipeline(view, &owner, &request.pipeline)? else {
         return Ok(Err(format!("the pipeline '{}' no longer exists", request.pipeline)));
     };
     // The pipeline may have been upgraded since the schedule was created.
     if let Err(reason) = pipeline.validate_parameters(view, &request.inputs, &request.parameters)? {
         return Ok(Err(reason));
     }
-    let options = match pipeline.options(view, &request.parameters, None)? {
+    let options = match pipeline.options(view, &owner, &request.parameters, None)? {
         Ok(options) => RunOptions { priority: request.priority, to: request.to.clone(), ..options },
         Err(reason) => return Ok(Err(reason)),
     };
     request.pipeline = pipeline.title();
     request.name = Some(record.definition.name.clone());
-    let owner = Principal::of_owner(view, record.owner.as_ref())?;
     if let Some(to) = &request.to {
         let rights = owner.rights_in(view, &to.space)?;
         if !rights.read || !rights.write {

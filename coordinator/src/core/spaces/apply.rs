@@ -10,7 +10,7 @@ use crate::core::{
     listing::scope_index::index_space,
     materials::apply::delete,
     outcome::Outcome,
-    shares,
+    s3, shares,
     state::{reader::TableReader as _, transaction::StateTransaction},
 };
 use microtome_proto::{Code, MaterialId, Timestamp, limits::SPACE_MEMBERS_MAX, space::PatchSpace};
@@ -73,6 +73,7 @@ fn delete_space(txn: &mut StateTransaction<'_>, name: &String) -> ApplyResult {
     }
     txn.remove::<Spaces>(name);
     shares::apply::revoke_space(txn, name)?;
+    s3::apply::remove_markers(txn, name)?;
     index_space(txn, name, Some(&record), None)?;
     Ok(Outcome::Done)
 }

@@ -60,7 +60,7 @@ fn pipelines_and_schedules_are_limited() {
     let n = world.nodes(1);
     let install = |world: &mut TestCluster| {
         let package = world.stored(5, 1, &[&n[0]]);
-        pipeline_command(PipelineCommand::Install { request: None, package })
+        pipeline_command(PipelineCommand::Install { request: None, package, options: Default::default() })
     };
     for _ in 0..PIPELINES_MAX {
         let command = install(&mut world);

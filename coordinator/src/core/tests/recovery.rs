@@ -345,7 +345,11 @@ fn a_recovered_package_is_linked_to_its_pipeline() {
     let mut world = TestCluster::new();
     let n = world.nodes(1);
     let (package, generation) = world.upload(5, 1, &n[0]);
-    let install = Command::Pipeline(PipelineCommand::Install { request: None, package: package.clone() });
+    let install = Command::Pipeline(PipelineCommand::Install {
+        request: None,
+        package: package.clone(),
+        options: Default::default(),
+    });
     let Outcome::Pipeline { pipeline } = world.accept(install) else { panic!() };
     world.accept(replica_gone(&package, &n[0], generation));
     // The replica's description predates the installation.

@@ -142,6 +142,7 @@ pub(super) fn batch_over(inputs: &[&MaterialId]) -> NewBatch {
         force: false,
         retry_failed: false,
         owner: None,
+        group_size: None,
         request_hash: String::new(),
         notify: vec!["mailto:ada@lab.example".to_owned()],
         notify_failures_only: false,
@@ -334,10 +335,16 @@ fn a_pipeline_is_ready_when_its_package_was_examined() {
     let n = world.nodes(1);
     let package = world.stored(5, 1, &[&n[0]]);
     world.beat_as(&n[0], current_report());
-    let install =
-        |package: &MaterialId| pipeline_command(PipelineCommand::Install { request: None, package: package.clone() });
+    let install = |package: &MaterialId| {
+        pipeline_command(PipelineCommand::Install {
+            request: None,
+            package: package.clone(),
+            options: Default::default(),
+        })
+    };
     let Outcome::Pipeline { pipeline } = world.accept(install(&package)) else { panic!() };
-    let state = |world: &TestCluster| world.snapshot().pipelines().unwrap().last().unwrap().state;
+    let state =
+        |world: &TestCluster| world.snapshot().pipelines(&Principal::Administrator).unwrap().last().unwrap().state;
     assert_eq!(state(&world), PipelineState::Initializing);
     assert_eq!(world.rejected(install(&package)), Code::Conflict);
     assert_eq!(world.rejected(delete(&package)), Code::Conflict, "it is the pipeline's now");

@@ -40,7 +40,7 @@ use microtome_server::{
     auth::Caller,
     extract::{Json, Path, Query},
 };
-use std::iter;
+use std::{collections::BTreeSet, iter};
 
 pub(crate) async fn list(
     State(app): Shared,
@@ -169,7 +169,7 @@ impl App {
     ) -> Result<(ResolvedPipeline, RunOptions), Problem> {
         params.name.as_deref().map_or(Ok(()), |name| validate::name("name", name))?;
         check_priority(params.priority)?;
-        check_inputs(&params.inputs)?;
+        check_groups(params)?;
         check_object("parameters", &params.parameters)?;
         self.check_notify(&params.notify)?;
         if params.inputs.len() > BATCH_INPUTS_MAX || params.prefix.len() > FILE_KEY_LEN_MAX {
@@ -193,7 +193,7 @@ impl App {
             None if !params.prefix.is_empty() => return Err(validate::bad_request("'prefix' requires 'space'")),
             None => self.require_read_all(caller, &params.inputs)?,
         }
-        let pipeline = self.resolve_pipeline(&params.pipeline)?;
+        let pipeline = self.resolve_pipeline(caller, &params.pipeline)?;
         // Files in a space are counted during selection. A placeholder id is enough to validate the parameters.
         let any = || "m-0".parse().ok();
         let inputs = match (params.together, params.inputs.first()) {
@@ -201,9 +201,12 @@ impl App {
                 iter::repeat_n(any(), pipeline.inputs().min as usize).flatten().collect()
             }
             (true, _) => params.inputs.clone(),
+            (false, _) if params.group_size.is_some() => {
+                params.inputs.iter().take(params.group_size.unwrap_or(1)).cloned().collect()
+            }
             (false, one) => one.cloned().or_else(any).into_iter().collect(),
         };
-        let (_, options) = self.pipeline(&params.pipeline, &inputs, &params.parameters, None)?;
+        let (_, options) = self.pipeline(caller, &params.pipeline, &inputs, &params.parameters, None)?;
         Ok((pipeline, RunOptions { priority: params.priority, to: params.to.clone(), ..options }))
     }
 
@@ -221,6 +224,20 @@ impl App {
         let found = self.read_local(|snapshot| snapshot.batch(id))?;
         found.ok_or_else(|| no_batch(id))
     }
+}
+
+/// Rejects duplicate inputs of a run, and duplicate runs.
+fn check_groups(params: &CreateBatch) -> Result<(), Problem> {
+    let Some(size) = params.group_size else { return check_inputs(&params.inputs) };
+    if size < 2 || params.together || params.inputs.is_empty() || !params.inputs.len().is_multiple_of(size) {
+        let detail = "'group_size' must be at least 2, divide the number of 'inputs', and not be used with 'together'";
+        return Err(Problem::new(Code::BadRun, detail));
+    }
+    let mut seen = BTreeSet::new();
+    params.inputs.chunks(size).try_for_each(|group| match seen.insert(group) {
+        true => check_inputs(group),
+        false => Err(Problem::new(Code::BadRun, format!("the group that starts with {} is listed twice", group[0]))),
+    })
 }
 
 fn no_batch(id: &BatchId) -> Problem {

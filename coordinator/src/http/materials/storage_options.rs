@@ -102,6 +102,11 @@ impl App {
         let Some(run) = self.read_state(|view| view.get_record::<Runs>(&origin.run))? else {
             return Ok(Default::default());
         };
+        if let Some(task) = &run.options.task {
+            let to = output.key.as_deref().and_then(|name| task.destination_of(name));
+            let to = to.ok_or_else(|| bad_request("the task has no such output"))?;
+            return Ok((run.owner.clone(), self.options_under_key(&to)?));
+        }
         if let Some(to) = &run.options.to {
             return Ok((run.owner.clone(), self.destination_options((&origin.run, &run), to, output)?));
         }

@@ -3,9 +3,9 @@
 
 use crate::{
     core::{
+        access::Principal,
         command::Command,
         idempotency::{RequestRecord, Requests},
-        outcome::Outcome,
         pipelines::{
             commands::PipelineCommand,
             records::Pipelines,
@@ -17,12 +17,12 @@ use crate::{
         App, Shared,
         access::{RequestActor, forbidden},
         leader_forwarding::was_forwarded,
-        openapi::handler_types::Created,
         uploads::proxy::ProxiedUpload,
         validate,
     },
 };
 use axum::{
+    Extension,
     body::Body,
     extract::{Request, State},
     http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, header, request::Parts},
@@ -31,16 +31,12 @@ use axum::{
 };
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use microtome_proto::{
-    Code, MaterialId, PipelineId, Problem, media_type,
+    Code, MaterialId, Problem, media_type,
     page::Page,
-    pipeline::{InstallPipeline, Pipeline},
+    pipeline::{InstallPipeline, Pipeline, installed_id},
     proxy, tus,
 };
-use microtome_server::{
-    auth::Caller,
-    extract::{Json, Path},
-    traces::in_current_trace,
-};
+use microtome_server::{auth::Caller, extract::Path, traces::in_current_trace};
 use std::{sync::Arc, time::Duration};
 
 /// Timeout for creating the upload of a package.
@@ -61,53 +57,46 @@ const PACKAGE_MEDIA_TYPES: [&str; 7] = [
 ];
 const NAME_DEFAULT: &str = "pipeline";
 
-pub(crate) async fn list(State(app): Shared) -> Result<axum::Json<Page<Pipeline>>, Problem> {
-    let items = app.read(|snapshot| snapshot.pipelines()).await?;
+pub(crate) async fn list(
+    State(app): Shared,
+    Extension(caller): Extension<Caller>,
+) -> Result<axum::Json<Page<Pipeline>>, Problem> {
+    let caller = app.principal(&caller)?;
+    let items = app.read(|snapshot| snapshot.pipelines(&caller)).await?;
     Ok(axum::Json(Page { items, next_cursor: None }))
 }
 
 /// `GET /v1/pipelines/{id}`: by its id, `NAME@VERSION`, or the name of its newest version.
-pub(crate) async fn show(State(app): Shared, Path(reference): Path<String>) -> Result<axum::Json<Pipeline>, Problem> {
-    app.group.linearize().await?;
-    let id = match app.read_state(|view| resolve_pipeline(view, &reference))? {
-        Some(ResolvedPipeline::BuiltIn(name)) => name.to_owned(),
-        Some(ResolvedPipeline::Installed(id, _)) => id.to_string(),
-        // A pipeline that is still being installed has no name yet.
-        None => reference,
-    };
-    app.local_pipeline(&id).map(axum::Json)
-}
-
-pub(crate) async fn install(
+pub(crate) async fn show(
     State(app): Shared,
-    RequestActor(by): RequestActor,
-    headers: HeaderMap,
-    Json(params): Json<InstallPipeline>,
-) -> Result<Created<Pipeline>, Problem> {
-    let request = validate::idempotency_key(&headers)?;
-    let command = Command::Pipeline(PipelineCommand::Install { request, package: params.package });
-    let Outcome::Pipeline { pipeline } = app.group.propose_by(by, command).await?.into_result()? else {
-        return Err(Problem::new(Code::Internal, "a command returned an unexpected outcome"));
-    };
-    app.control.wake();
-    let body = app.local_pipeline(pipeline.as_str())?;
-    let location = format!("/v1/pipelines/{pipeline}");
-    Ok((StatusCode::CREATED, [(header::LOCATION, location)], axum::Json(body)))
+    Extension(caller): Extension<Caller>,
+    Path(reference): Path<String>,
+) -> Result<axum::Json<Pipeline>, Problem> {
+    app.group.linearize().await?;
+    app.local_pipeline(&app.principal(&caller)?, &reference).map(axum::Json)
 }
 
 pub(crate) async fn remove(
     State(app): Shared,
+    Extension(caller): Extension<Caller>,
     RequestActor(by): RequestActor,
     Path(reference): Path<String>,
 ) -> Result<StatusCode, Problem> {
     app.group.linearize().await?;
-    let pipeline = match app.read_state(|view| resolve_pipeline(view, &reference))? {
-        Some(ResolvedPipeline::BuiltIn(name)) => {
-            return Err(Problem::new(Code::Conflict, format!("'{name}' is built in and cannot be removed")));
-        }
-        Some(ResolvedPipeline::Installed(id, _)) => id,
-        None => reference.parse::<PipelineId>().map_err(|_| no_pipeline(&reference))?,
+    let caller = app.principal(&caller)?;
+    let found = app.local_pipeline(&caller, &reference)?;
+    let Some(pipeline) = installed_id(&found.id) else {
+        return Err(Problem::new(Code::Conflict, format!("'{}' is built in and cannot be removed", found.name)));
     };
+    let record =
+        app.read_state(|view| view.get_record::<Pipelines>(&pipeline))?.ok_or_else(|| no_pipeline(&reference))?;
+    let is_own =
+        record.options.space.is_some() && app.rights_on(&caller, &record.package)?.is_some_and(|rights| rights.delete);
+    if !is_own && !app.read_state(|view| caller.is_administrator(view))? {
+        return Err(forbidden(
+            "only administrators, and in a space its managers and the installer, can remove a pipeline",
+        ));
+    }
     app.group.propose_by(by, Command::Pipeline(PipelineCommand::Uninstall { pipeline })).await?.into_result()?;
     Ok(StatusCode::NO_CONTENT)
 }
@@ -116,6 +105,7 @@ pub(crate) async fn remove(
 /// untrusted, so browsers must not execute it or give it this server's origin.
 pub(crate) async fn document(
     State(app): Shared,
+    Extension(caller): Extension<Caller>,
     Path((reference, path)): Path<(String, String)>,
 ) -> Result<Response, Problem> {
     app.group.linearize().await?;
@@ -123,8 +113,9 @@ pub(crate) async fn document(
         let label: String = path.chars().filter(|char| !char.is_control()).take(200).collect();
         Problem::new(Code::NotFound, format!("this pipeline has no icon or document '{label}'"))
     };
-    let (id, manifest) = match app.read_state(|view| resolve_pipeline(view, &reference))? {
-        Some(ResolvedPipeline::Installed(id, installed)) => (id, installed.manifest),
+    let caller = app.principal(&caller)?;
+    let (id, manifest) = match app.read_state(|view| resolve_pipeline(view, &caller, &reference))? {
+        Some(ResolvedPipeline::Installed(id, installed, _)) => (id, installed.manifest),
         Some(ResolvedPipeline::BuiltIn(_)) => return Err(not_found()),
         None => return Err(no_pipeline(&reference)),
     };
@@ -162,9 +153,14 @@ fn document_headers(path: &str) -> [(HeaderName, HeaderValue); 5] {
 }
 
 impl App {
-    fn local_pipeline(&self, id: &str) -> Result<Pipeline, Problem> {
-        let all = self.read_local(|snapshot| snapshot.pipelines())?;
-        all.into_iter().find(|pipeline| pipeline.id == id).ok_or_else(|| no_pipeline(id))
+    pub(super) fn local_pipeline(&self, caller: &Principal, reference: &str) -> Result<Pipeline, Problem> {
+        let id = match self.read_state(|view| resolve_pipeline(view, caller, reference))? {
+            Some(ResolvedPipeline::Installed(id, ..)) => id.to_string(),
+            // A pipeline that is built in or still being installed has only its id.
+            _ => reference.to_owned(),
+        };
+        let all = self.read_local(|snapshot| snapshot.pipelines(caller))?;
+        all.into_iter().find(|pipeline| pipeline.id == id).ok_or_else(|| no_pipeline(reference))
     }
 }
 
@@ -197,7 +193,7 @@ async fn receive(app: &Arc<App>, parts: &Parts, body: Body, kind: &str) -> Resul
     let caller = Caller::of(&parts.extensions)?;
     let principal = app.principal(caller)?;
     if caller.needs_permission_check() && !app.read_state(|view| principal.is_administrator(view))? {
-        return Err(forbidden("only an administrator of the cluster can install pipelines"));
+        return Err(forbidden("only an administrator of the cluster can install a package from the request body"));
     }
     // A retry reuses the stored package.
     if let Some(request) = validate::idempotency_key(&parts.headers)?

@@ -1,4 +1,5 @@
 //! The API for pipelines.
 
 pub(super) mod handlers;
+mod installation;
 pub(super) mod routes;

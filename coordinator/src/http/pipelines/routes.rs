@@ -1,6 +1,6 @@
 //! `/v1/pipelines`.
 
-use super::handlers;
+use super::{handlers, installation};
 use crate::http::{
     access::Permission,
     leader_forwarding::Forwarding,
@@ -32,13 +32,13 @@ pub(crate) fn api_tag() -> ApiTag {
                 .handler(Permission::Authenticated, handlers::list)
                 .returns(200, "The pipelines."),
             Operation::post("/v1/pipelines", "installPipeline", "Installs a package")
-                .handler(Permission::Administrator, handlers::install)
+                .handler(Permission::Authenticated, installation::install)
                 .forwarding(Forwarding::PackageUpload)
                 .text(
                     "The package is either an existing material or the request body: a file in \
                      multipart/form-data, or application/zip, application/gzip, application/x-xz or \
                      application/zstd. A node validates it, and it cannot be run until `state` is `ready`. For \
-                     cluster administrators.",
+                     cluster administrators and, with `space`, for the writers of a space that allows pipelines.",
                 )
                 .with([idempotency_key()])
                 .example(json!({ "package": "m-0123456789" }))
@@ -46,6 +46,11 @@ pub(crate) fn api_tag() -> ApiTag {
                 .required_headers([location("The pipeline.")])
                 .links([link("show", "showPipeline"), link("remove", "removePipeline")])
                 .errors(&[Code::NotFound, Code::Conflict, Code::Gone, Code::Upgrading]),
+            Operation::post("/v1/pipeline-checks", "checkPipeline", "Checks an installation before its upload")
+                .handler(Permission::Authenticated, installation::check)
+                .example(json!({ "source_hash": "4f1c" }))
+                .returns(200, "Nothing is known against it.")
+                .errors(&[Code::Conflict, Code::BadRun]),
             Operation::get("/v1/pipelines/{id}", "showPipeline", "Shows a pipeline")
                 .handler(Permission::Authenticated, handlers::show)
                 .with([pipeline()])
@@ -71,10 +76,10 @@ pub(crate) fn api_tag() -> ApiTag {
             )
             .errors(&[Code::NotFound, Code::Unavailable]),
             Operation::delete("/v1/pipelines/{id}", "removePipeline", "Removes an installed pipeline")
-                .handler(Permission::Administrator, handlers::remove)
+                .handler(Permission::Authenticated, handlers::remove)
                 .text(
                     "Also deletes its package. Rejected while the pipeline has unfinished runs. For cluster \
-                     administrators.",
+                     administrators and, in a space, for its managers and the installer.",
                 )
                 .with([pipeline()])
                 .returns_empty(204, "The pipeline was removed.")

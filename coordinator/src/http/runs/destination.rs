@@ -96,7 +96,12 @@ impl App {
             run.created_at.to_string().chars().take("2026-12-24".len()).collect(),
             id.to_string(),
         ];
-        let key = nfc(&expand(&to.key, &values));
+        self.options_under_key(&Destination { space: to.space.clone(), key: expand(&to.key, &values) })
+    }
+
+    /// Returns the storage options for an output whose key has no placeholders.
+    pub(crate) fn options_under_key(&self, to: &Destination) -> Result<StorageOptions, Problem> {
+        let key = nfc(&to.key);
         file_key(&key)?;
         let space = self.read_state(|view| access::space(view, &to.space))?;
         Ok(StorageOptions {

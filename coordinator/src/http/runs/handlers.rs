@@ -98,7 +98,8 @@ pub(crate) async fn create(
     if !app.is_retry(request.as_ref())? {
         app.check_queue_capacity(1)?;
     }
-    let (pipeline, options) = app.pipeline(&params.pipeline, &params.inputs, &params.parameters, params.parts)?;
+    let (pipeline, options) =
+        app.pipeline(&principal, &params.pipeline, &params.inputs, &params.parameters, params.parts)?;
     if options.input_folder.is_some() {
         return Err(Problem::new(Code::BadRun, folder_required(&pipeline)));
     }
@@ -148,7 +149,7 @@ pub(crate) async fn cancel(
 
 impl App {
     /// Pauses, resumes or cancels a run and notifies its nodes.
-    async fn change_run(
+    pub(in crate::http) async fn change_run(
         &self,
         caller: &Caller,
         by: Option<Actor>,
@@ -170,25 +171,35 @@ impl App {
     /// options.
     pub(crate) fn pipeline(
         &self,
+        caller: &Principal,
         reference: &str,
         inputs: &[MaterialId],
         parameters: &serde_json::Value,
         parts: Option<u32>,
     ) -> Result<(String, RunOptions), Problem> {
         let bad_run = |detail: String| Problem::new(Code::BadRun, detail);
-        let pipeline = self.resolve_pipeline(reference)?;
+        let pipeline = self.resolve_pipeline(caller, reference)?;
         let (Inputs { min, max }, count) = (pipeline.inputs(), inputs.len());
         if count < min as usize || count > max as usize {
             let expected = if min == max { min.to_string() } else { format!("{min} to {max}") };
             return Err(bad_run(format!("{count} inputs: a run of '{}' takes {expected}", pipeline.title())));
         }
         self.read_state(|view| pipeline.validate_parameters(view, inputs, parameters))?.map_err(bad_run)?;
-        let options = self.read_state(|view| pipeline.options(view, parameters, parts))?.map_err(bad_run)?;
+        let options = self.read_state(|view| pipeline.options(view, caller, parameters, parts))?.map_err(bad_run)?;
+        self.require_fit(&pipeline.title(), &options)?;
         Ok((pipeline.title(), options))
     }
 
-    pub(crate) fn resolve_pipeline(&self, reference: &str) -> Result<ResolvedPipeline, Problem> {
-        self.read_state(|view| resolve_pipeline(view, reference))?.ok_or_else(|| {
+    /// Refuses a run that is too large for every node.
+    pub(crate) fn require_fit(&self, pipeline: &str, options: &RunOptions) -> Result<(), Problem> {
+        match self.read_local(|snapshot| snapshot.too_large_reason(options))? {
+            Some(reason) => Err(Problem::new(Code::BadRun, format!("'{pipeline}' fits on no node: {reason}"))),
+            None => Ok(()),
+        }
+    }
+
+    pub(crate) fn resolve_pipeline(&self, caller: &Principal, reference: &str) -> Result<ResolvedPipeline, Problem> {
+        self.read_state(|view| resolve_pipeline(view, caller, reference))?.ok_or_else(|| {
             let label: String = reference.chars().filter(|char| !char.is_control()).take(60).collect();
             Problem::new(Code::BadRun, format!("there is no pipeline '{label}'"))
         })

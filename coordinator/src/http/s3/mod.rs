@@ -1,6 +1,7 @@
 //! The leader's part of S3: rights and metadata. Nodes speak the protocol and move the bytes.
 
 mod buckets;
+mod folder_markers;
 mod multipart;
 mod objects;
 pub(super) mod proxy;
@@ -89,6 +90,7 @@ async fn dispatch(app: &App, S3Call { share, address, bucket, operation }: S3Cal
         }
         S3Operation::Find { key, restore } => json(open()?.read(&key, restore).await?),
         S3Operation::Delete { key } => json(writable()?.delete(&key).await?),
+        S3Operation::MarkFolder { key } => json(writable()?.mark_folder(&key, true).await?),
         S3Operation::CreateUpload { file, condition, size } => {
             json(writable()?.create_upload(file, condition, size).await?)
         }

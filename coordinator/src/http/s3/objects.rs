@@ -39,9 +39,9 @@ impl Bucket<'_> {
         after: &str,
         limit: u32,
     ) -> S3Result<S3Listing> {
-        let mut listing = S3Listing::default();
+        let (mut listing, is_delimited) = (S3Listing::default(), delimiter.is_some());
         if let Some(space) = self.share.keyed_space() {
-            let is_folder = delimiter.is_some() && after.ends_with('/') && after != prefix;
+            let is_folder = is_delimited && after.ends_with('/') && after != prefix;
             let cursor = (after >= prefix && !after.is_empty()).then(|| files_cursor_after(after, is_folder));
             let query = FilesQuery { prefix: Some(prefix.to_owned()), delimiter, limit: Some(limit), cursor };
             let page = self.app.files(space, &query)?;
@@ -63,6 +63,7 @@ impl Bucket<'_> {
                 listing.entries.insert(name.clone(), Some(self.object(name, &found)?));
             }
         }
+        self.list_markers((prefix, is_delimited), after, limit as usize + 1, &mut listing)?;
         listing.entries.retain(|name, _| name.as_str() > after);
         if let Some(first_left_out) = listing.entries.keys().nth(limit as usize).cloned() {
             listing.entries.split_off(&first_left_out);
@@ -72,6 +73,9 @@ impl Bucket<'_> {
     }
 
     pub(super) async fn read(&self, key: &str, restore: bool) -> S3Result<S3Object> {
+        if let Some(marker) = self.find_marker(key)? {
+            return Ok(marker);
+        }
         let found = self.find(key)?.ok_or(S3Refusal::NoSuchKey)?;
         let object = self.object(key.to_owned(), &found)?;
         if restore && found.1.is_only_in_archive() {
@@ -100,6 +104,9 @@ impl Bucket<'_> {
 
     /// Deleting a key that does not exist succeeds.
     pub(super) async fn delete(self, key: &str) -> S3Result<()> {
+        if self.find_marker(key)?.is_some() {
+            return self.mark_folder(key, false).await;
+        }
         let Some((material, record)) = self.find(key)? else { return Ok(()) };
         if record.spec.terms.key.is_none() {
             let detail = format!("'{key}' has no key of its own: delete it with 'microtome rm {material}'");

@@ -8,7 +8,7 @@ use microtome_slide::Selection;
 use serde::Deserialize;
 use std::fmt;
 
-pub(super) struct Selected(pub(super) Selection);
+pub(crate) struct Selected(pub(crate) Selection);
 
 #[derive(Deserialize)]
 struct SelectionParams {

@@ -71,10 +71,10 @@ impl Session {
         condition: Option<S3Condition>,
         content: Content,
     ) -> S3Result<S3Checksums> {
-        // Some clients mark folders with empty objects. Here a folder exists while it has files.
         if file.key.ends_with('/') && content.size == 0 {
-            self.call::<()>(S3Operation::HeadBucket).await?;
-            return Ok(content.forward(&mpsc::channel(1).0).await?.1);
+            let (_, checksums) = content.forward(&mpsc::channel(1).0).await?;
+            self.call::<()>(S3Operation::MarkFolder { key: file.key }).await?;
+            return Ok(checksums);
         }
         let create = S3Operation::CreateUpload { file, condition, size: content.size };
         Ok(self.store(create, content).await?.1)

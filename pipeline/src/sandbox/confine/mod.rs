@@ -15,6 +15,7 @@ use super::{
     launcher_protocol::{LaunchRequest, LauncherEvent},
     port_forwarding,
     process_tree::{ProcessTree, send},
+    slurm::job_process,
 };
 use close_fds::set_fds_cloexec;
 use rustix::{
@@ -39,10 +40,12 @@ const NICE: i32 = 5;
 /// Confines and runs the program that the parent process describes on standard input. Call this before starting any
 /// threads. Returns only on failure.
 pub fn confine() -> io::Error {
-    if let Some(words) = port_forwarding::subcommand_args() {
-        return port_forwarding::run_subcommand(words);
-    }
-    match serve() {
+    let served = match port_forwarding::subcommand_args() {
+        Some(_) if env::args_os().nth(2).is_some_and(|word| word == job_process::SUBCOMMAND) => job_process::run(),
+        Some(words) => Err(port_forwarding::run_subcommand(words)),
+        None => serve(),
+    };
+    match served {
         Ok(()) => process::exit(0),
         Err(error) => error,
     }

@@ -12,8 +12,9 @@ use super::{
     ProgramControl, ProgramExit, SandboxError, SandboxTask,
     confine::{SPARE_DISK_MB, SPARE_PROCESSES},
     layout::{BindMount, SandboxLayout},
-    log_capture::{OutputCapture, check_final_disk_usage},
+    log_capture::check_final_disk_usage,
     port_forwarding,
+    spawn::SandboxProcess,
     watchdog::{RootProcess, Watchdog},
 };
 use microtome_proto::pipeline::Resources;
@@ -23,12 +24,11 @@ use std::{
     fs, io,
     ops::RangeInclusive,
     path::{Path, PathBuf},
-    process::Stdio,
     sync::atomic::{AtomicU64, Ordering},
     thread,
     time::{Duration, Instant},
 };
-use tokio::{process::Child, time::timeout};
+use tokio::time::timeout;
 
 /// Exit codes that mean 128 plus a signal number, as in shells.
 const SIGNALLED: RangeInclusive<i32> = 129..=192;
@@ -50,7 +50,7 @@ impl Podman {
         control: &ProgramControl,
     ) -> Result<ProgramExit, SandboxError> {
         let image = task.package.manifest.image.as_deref().unwrap_or_default();
-        let archive = task.package.folder.join(image);
+        let archive = task.layer.map_or_else(|| task.package.folder.join(image), Path::to_owned);
         let image = tokio::select! {
             image = self.image(&archive) => image?,
             () = control.stopped() => return Ok(ProgramExit::Stopped),
@@ -69,6 +69,7 @@ impl Podman {
         if !ports.is_empty() {
             run.args(self.relay_mounts());
         }
+        run.args(layout.gpus.devices.iter().map(|(host, guest)| format!("--device={}:{guest}", host.display())));
         run.args(mounts(&layout)?)
             .arg("--env-file")
             .arg(layout.write_private_file("environment", &environment(task)?)?);
@@ -82,17 +83,18 @@ impl Podman {
         }
         run.args(task.command);
         // Podman must survive to remove the container even if this future is dropped.
-        run.kill_on_drop(false).stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
-
-        let mut running =
-            RunningContainer { podman: self.clone(), name, pid_file, run: run.spawn()?, has_ended: false };
-        let outputs = OutputCapture::new(&mut running.run, &task.stdout, &task.stderr);
+        run.kill_on_drop(false);
+        let (stdin, logs) = (fs::File::open("/dev/null")?.into(), [&task.stdout, &task.stderr]);
+        let (run, outputs) = SandboxProcess::spawn(run, stdin, logs, task.slurm_job).await?;
+        let mut running = RunningContainer { podman: self.clone(), name, pid_file, run, has_ended: false };
         let watch =
             Watchdog::new(RootProcess::PidFile(running.pid_file.clone()), task.resources, layout.writable_folders());
         let ended = match watch.supervise(running.run.wait(), control).await {
             Ok(status) => {
-                running.has_ended = true;
-                status?.code()
+                let code = status?;
+                // A container outlives a podman that was killed.
+                running.has_ended = code.is_some();
+                code
             }
             Err(ended) => {
                 running.terminate().await?;
@@ -160,7 +162,9 @@ impl Podman {
 
 /// Returns the `--mount` options.
 fn mounts(layout: &SandboxLayout) -> Result<Vec<OsString>, SandboxError> {
-    let read = layout.read.iter().map(|bind| (bind, ",ro"));
+    let drivers = layout.gpus.files.iter().map(|(host, guest)| BindMount { host: host.clone(), guest: guest.clone() });
+    let drivers: Vec<_> = drivers.filter(|bind| bind.host.exists()).collect();
+    let read = layout.read.iter().chain(&layout.nested).chain(&drivers).map(|bind| (bind, ",ro"));
     let write = layout.write.iter().map(|bind| (bind, ""));
     let mount = |(bind, options): (&BindMount, &str)| {
         let host = bind.host.to_str().filter(|host| !host.contains([',', '"', '\n']));
@@ -185,16 +189,16 @@ fn environment(task: &SandboxTask<'_>) -> Result<String, SandboxError> {
 }
 
 /// A container and the podman process that waits for it and removes it. Dropping this kills the container.
-struct RunningContainer {
+struct RunningContainer<'a> {
     podman: Podman,
     name: String,
     /// Exists once the program has started.
     pid_file: PathBuf,
-    run: Child,
+    run: SandboxProcess<'a>,
     has_ended: bool,
 }
 
-impl RunningContainer {
+impl RunningContainer<'_> {
     /// Kills the program and waits until the container is removed.
     async fn terminate(mut self) -> io::Result<()> {
         let deadline = Instant::now() + REMOVAL_TIMEOUT;
@@ -222,7 +226,7 @@ impl RunningContainer {
     }
 }
 
-impl Drop for RunningContainer {
+impl Drop for RunningContainer<'_> {
     fn drop(&mut self) {
         if !self.has_ended && !self.kill() {
             let (podman, name, run) = (self.podman.clone(), self.name.clone(), self.run.id());

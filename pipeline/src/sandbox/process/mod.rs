@@ -14,8 +14,10 @@ use super::{
     find_executable,
     launcher_protocol::{CONFINE, LaunchRequest, LauncherEvent},
     layout::SandboxLayout,
-    log_capture::{OutputCapture, check_final_disk_usage},
+    log_capture::check_final_disk_usage,
     process_tree::ProcessTree,
+    slurm::SlurmJob,
+    spawn::SandboxProcess,
     watchdog::{RootProcess, Watchdog},
 };
 use crate::Log;
@@ -26,7 +28,6 @@ use std::{
     io,
     os::{fd::OwnedFd, unix::net},
     path::PathBuf,
-    process::Stdio,
 };
 use tokio::{
     io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader},
@@ -54,6 +55,7 @@ struct Invocation<'a> {
     command: &'a [String],
     environment: &'a [(String, String)],
     resources: Resources,
+    slurm_job: Option<&'a SlurmJob>,
     stdout: Log,
     stderr: Log,
 }
@@ -95,6 +97,7 @@ impl Launcher {
                 command: &["true".to_owned()],
                 environment: &[],
                 resources: Resources::default(),
+                slurm_job: None,
                 stdout: Log::create(&folder.join("stdout"))?,
                 stderr: Log::create(&folder.join("stderr"))?,
             };
@@ -125,6 +128,7 @@ impl Launcher {
             command: task.command,
             environment: &task.environment,
             resources: task.resources,
+            slurm_job: task.slurm_job,
             stdout: task.stdout.clone(),
             stderr: task.stderr.clone(),
         };
@@ -148,11 +152,8 @@ impl Launcher {
             None => Command::new(&self.program),
         };
         launch.arg(CONFINE).env_clear();
-        launch.stdin(OwnedFd::from(launcher)).stdout(Stdio::piped()).stderr(Stdio::piped());
-        let mut child = launch.spawn()?;
-        // The command holds the launcher's end of the socket, which would otherwise stay open.
-        drop(launch);
-        let outputs = OutputCapture::new(&mut child, &invocation.stdout, &invocation.stderr);
+        let logs = [&invocation.stdout, &invocation.stderr];
+        let (mut child, outputs) = SandboxProcess::spawn(launch, launcher.into(), logs, invocation.slurm_job).await?;
 
         // The cgroup can only be removed after its processes have exited.
         let mut group = None;
@@ -184,7 +185,9 @@ impl Launcher {
         // Without namespaces, killing the launcher would orphan the others. It kills them when its socket closes.
         let _end = self.bwrap.as_ref().map(|_| KillOnDrop::new(first)).transpose()?;
         let processes = u64::from(invocation.resources.processes) + SPARE_PROCESSES;
-        let cgroup_error = match cgroup::is_needed().then(|| Cgroup::create_for(first, processes)).transpose() {
+        // A job's processes must stay in Slurm's cgroup.
+        let needs_cgroup = cgroup::is_needed() && invocation.slurm_job.is_none();
+        let cgroup_error = match needs_cgroup.then(|| Cgroup::create_for(first, processes)).transpose() {
             Ok(created) => {
                 *group = created;
                 None

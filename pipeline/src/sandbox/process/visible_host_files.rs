@@ -1,7 +1,7 @@
 //! Defines which host files a program can see, through bubblewrap mounts or, without namespaces, Landlock rules.
 
 use super::{super::layout::SandboxLayout, Invocation, LaunchRequest};
-use microtome_proto::pipeline::PACKAGE;
+use microtome_proto::pipeline::{ENVIRONMENT, PACKAGE};
 use std::{
     ffi::{OsStr, OsString},
     fs, io,
@@ -35,17 +35,31 @@ pub(super) fn bwrap_args(launcher: &Path, read: &[PathBuf], layout: &SandboxLayo
         }
     }
     // If the node runs as root, the kernel treats the program as root too and would let it write to /proc/sys.
-    add(&[&"--proc", &"/proc", &"--ro-bind", &"/proc/sys", &"/proc/sys", &"--dev", &"/dev", &"--remount-ro", &"/dev"]);
+    add(&[&"--proc", &"/proc", &"--ro-bind", &"/proc/sys", &"/proc/sys", &"--dev", &"/dev"]);
+    for (host, guest) in &layout.gpus.devices {
+        add(&[&"--dev-bind", host, guest]);
+    }
+    add(&[&"--remount-ro", &"/dev"]);
+    if !layout.gpus.devices.is_empty() {
+        // Drivers look for their cards there.
+        add(&[&"--ro-bind", &"/sys", &"/sys"]);
+    }
+    for (host, guest) in &layout.gpus.files {
+        if !SYSTEM.iter().any(|folder| Path::new(guest).starts_with(folder)) {
+            add(&[&"--ro-bind-try", host, guest]);
+        }
+    }
     for path in CONFIGURATION {
         if let Ok(file) = fs::canonicalize(path) {
             add(&[&"--ro-bind", &file, path]);
         }
     }
-    let nobody = [
+    let generated = [
+        ("hosts", "127.0.0.1 localhost pipeline\n".to_owned()),
         ("passwd", format!("nobody:x:{NOBODY}:{NOBODY}:nobody:/tmp:/bin/sh\n")),
         ("group", format!("nogroup:x:{NOBODY}:\n")),
     ];
-    for (name, text) in nobody {
+    for (name, text) in generated {
         add(&[&"--ro-bind", &layout.write_private_file(name, &text)?, &format!("/etc/{name}")]);
     }
     for folder in read {
@@ -57,6 +71,9 @@ pub(super) fn bwrap_args(launcher: &Path, read: &[PathBuf], layout: &SandboxLayo
     for bind in &layout.write {
         add(&[&"--bind", &bind.host, &bind.guest]);
     }
+    for bind in &layout.nested {
+        add(&[&"--ro-bind", &bind.host, &bind.guest]);
+    }
     add(&[&"--dir", &layout.paths.databases, &"--ro-bind", &launcher, &LAUNCHER, &"--remount-ro", &"/", &LAUNCHER]);
     Ok(options)
 }
@@ -64,11 +81,14 @@ pub(super) fn bwrap_args(launcher: &Path, read: &[PathBuf], layout: &SandboxLayo
 /// Returns the request for a launcher in namespaces, where everything visible may be read.
 pub(super) fn namespaced_request(invocation: &Invocation<'_>) -> LaunchRequest {
     let written = invocation.layout.write.iter().map(|bind| PathBuf::from(&bind.guest));
-    let home = [("HOME", "/tmp"), ("TMPDIR", "/tmp")];
+    let mut own = vec![("HOME", "/tmp"), ("TMPDIR", "/tmp")];
+    if invocation.layout.read.iter().any(|bind| bind.guest == ENVIRONMENT) {
+        own.extend([("PATH", "/environment/bin:/usr/local/bin:/usr/bin:/bin"), ("CONDA_PREFIX", ENVIRONMENT)]);
+    }
     LaunchRequest {
         command: invocation.command.to_vec(),
         folder: PathBuf::from(PACKAGE),
-        environment: environment(home.into_iter(), invocation),
+        environment: environment(own.into_iter(), invocation),
         read: vec![PathBuf::from("/")],
         write: written.chain([PathBuf::from("/dev")]).collect(),
         resources: invocation.resources,

@@ -41,7 +41,7 @@ impl Model {
         let due = self.view.get_record::<Schedules>(&schedule).unwrap().and_then(|record| record.next_at);
         let message = self.view.scan_keys::<Notifications>(&[], None).next().map_or(0, |key| key.unwrap());
         Command::Pipeline(match kind {
-            86 => PipelineCommand::Install { request, package: material },
+            86 => PipelineCommand::Install { request, package: material, options: Default::default() },
             87 if c.is_multiple_of(4) => PipelineCommand::Uninstall { pipeline },
             88 => {
                 return Command::RunDone {
@@ -109,6 +109,7 @@ impl Model {
             force: c.is_multiple_of(8),
             retry_failed: c.is_multiple_of(7),
             owner: (c.is_multiple_of(3)).then(lab),
+            group_size: None,
             request_hash: String::new(),
             notify_failures_only: b.is_multiple_of(2),
             together: c.is_multiple_of(5),

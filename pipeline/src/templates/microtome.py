@@ -23,7 +23,7 @@ def run():
 
 
 def slide(material):
-    """Returns a slide's metadata: "width", "height", "mpp" and "levels", the largest one first."""
+    """Returns a slide's metadata: "width", "height", "mpp_x", "mpp_y" and "levels", the largest one first."""
     return json.loads(_ask("GET", f"/v1/materials/{material}/slide"))
 
 
