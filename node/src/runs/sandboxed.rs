@@ -113,12 +113,13 @@ pub(super) async fn execute(
         stderr: stderr.clone(),
     };
     let ended = supervise(node, &sandbox, task, handle).await?;
-    let interrupted_job = slurm_job.as_ref().and_then(SlurmJob::interrupted_id).map(str::to_owned);
+    let interrupted_job =
+        slurm_job.as_ref().and_then(|job| job.interrupted_id(*ended.as_ref().ok()?)).map(str::to_owned);
     drop((api, proxy, gpus, slurm_job));
     match (ended.map_err(|error| sandbox_error(error, tails()))?, interrupted_job) {
         (ProgramExit::Code(0), _) => {}
         (ProgramExit::Stopped, _) => return Err(AttemptError::Stopped),
-        (ProgramExit::Signal(_), Some(id)) => {
+        (_, Some(id)) => {
             return Err(AttemptError::Failed(
                 format!("Slurm has ended its job {id}: see 'scontrol show job {id}'"),
                 tails(),

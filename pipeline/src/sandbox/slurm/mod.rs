@@ -5,7 +5,7 @@
 
 pub(super) mod job_process;
 
-use super::{SandboxError, launcher_protocol::CONFINE};
+use super::{ProgramExit, SandboxError, launcher_protocol::CONFINE};
 use job_process::{JobCommand, JobEvent, SOCKET, SUBCOMMAND};
 use microtome_proto::pipeline::Manifest;
 use rustix::net::{SendAncillaryBuffer, SendAncillaryMessage, SendFlags, sendmsg};
@@ -29,6 +29,9 @@ use tokio::{
 const QUEUE_POLL_INTERVAL: Duration = Duration::from_secs(2);
 /// Added to a job's time, so that the node ends a program first and can say why.
 const SPARE_MINUTES: u64 = 2;
+const SIGTERM: i32 = 15;
+/// The exit code of a shell whose command got SIGTERM.
+const SIGTERM_EXIT_CODE: i32 = 128 + SIGTERM;
 
 /// A job to submit.
 #[derive(Debug)]
@@ -101,9 +104,15 @@ impl SlurmJob {
         &self.gpus
     }
 
-    /// Returns the job's id if it has ended before its sandbox, for example by `scancel`.
-    pub fn interrupted_id(&self) -> Option<&str> {
-        (!self.submitted.has_finished.load(Ordering::Relaxed)).then_some(&self.submitted.id)
+    /// Returns the job's id if Slurm has caused the program's exit, for example after `scancel`.
+    pub fn interrupted_id(&self, exit: ProgramExit) -> Option<&str> {
+        let is_interrupted = match exit {
+            // Slurm signals the processes one by one, so the program may exit before the job does.
+            ProgramExit::Signal(SIGTERM) | ProgramExit::Code(SIGTERM_EXIT_CODE) => true,
+            ProgramExit::Signal(_) => !self.submitted.has_finished.load(Ordering::Relaxed),
+            _ => false,
+        };
+        is_interrupted.then_some(&self.submitted.id)
     }
 
     /// Starts a command in the job with these standard streams, and returns its pid.
