@@ -1,4 +1,4 @@
-//! What a node offers to the programs of runs.
+//! A node's capacity for programs.
 
 use crate::pipeline::Kind;
 use schemars::JsonSchema;

@@ -101,7 +101,7 @@ pub struct ProgramSettings {
     pub unconfined: bool,
     /// Hosts and secrets granted to programs, by pipeline name.
     pub grants: BTreeMap<String, Grant>,
-    /// What programs may use together.
+    /// The total resources available to programs.
     pub resources: ProgramResources,
     /// Options for `sbatch`, if programs run as Slurm jobs.
     pub slurm: Option<Vec<String>>,
@@ -271,7 +271,7 @@ impl RunExecutor {
         self.limit
     }
 
-    /// What this node offers to programs, for the heartbeat. Blocks.
+    /// Returns this node's capacity for programs, for the heartbeat. Blocks.
     pub(crate) fn capacity(&self) -> RunCapacity {
         let mut kinds = Sandbox::installed_kinds(&self.settings);
         // A failed probe is forgotten after a while, so that a run tries again.

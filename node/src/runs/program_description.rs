@@ -1,4 +1,4 @@
-//! What a program is told about its run: the names of its inputs, its variables, `run.json` and `config.json`.
+//! Describes a run to its program: input names, environment variables, `run.json` and `config.json`.
 
 use super::{RunJob, input::LocalInput, input_folder::FOLDER_NAME};
 use microtome_pipeline::{Mount, PROXY_PORT, mount_names};

@@ -1,4 +1,4 @@
-//! What a run needs from a node, and whether a node has it.
+//! A run's resource requirements, and whether a node meets them.
 
 use super::records::RunOptions;
 use crate::core::{

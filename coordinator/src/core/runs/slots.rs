@@ -15,12 +15,12 @@ use crate::core::{
 use microtome_proto::{BatchId, NodeId, capacity::RunCapacity, material::Owner, run::RunState};
 use std::collections::BTreeMap;
 
-/// What a node has left.
+/// A node's free resources.
 struct FreeCapacity<'a> {
     reported: Option<&'a RunCapacity>,
     slots: usize,
     amounts: Amounts,
-    /// What will be free when all runs that are not paused have ended.
+    /// Resources that will be free when all runs that are not paused have ended.
     when_idle: Amounts,
     /// Whether resources are held back for a waiting run in this round.
     has_reservation: bool,

@@ -22,7 +22,7 @@ export async function* streamGeoJson(file: Blob, pieceBytes = PIECE_BYTES): Asyn
     const features = splitter.push(decoder.decode(bytes, { stream: true }));
     if (features !== undefined) yield read(`[${features}]`);
   }
-  // What is left is the collection without its features, or a file with a single feature.
+  // The remaining text is the collection without its features, or a file with a single feature.
   yield read(splitter.rest());
 }
 
