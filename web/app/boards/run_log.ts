@@ -35,6 +35,8 @@ export class RunLog {
   private currentKey = "";
   private abort = new AbortController();
   private follows = true;
+  /** The scroll position that `follows` was derived from. */
+  private knownScrollTop = 0;
 
   constructor(private readonly deps: BoardDeps) {
     const tab = (stream: LogStream, title: string): HTMLButtonElement =>
@@ -129,9 +131,12 @@ export class RunLog {
     try {
       await followLog(this.deps.api, current, this.stream, signal, (text) => {
         if (signal.aborted) return;
+        // The scroll event arrives a frame late, and new text must not undo the user's scrolling in the meantime.
+        if (this.text.scrollTop !== this.knownScrollTop) this.scrolled();
         if (tail.add(text)) this.text.append(text);
         else this.text.textContent = tail.text;
         if (this.follows) this.text.scrollTop = this.text.scrollHeight;
+        this.knownScrollTop = this.text.scrollTop;
         setText(this.note, tail.truncated ? "Earlier output is hidden. Use 'microtome logs' to see it." : "");
       });
       if (!signal.aborted && tail.text === "") showEmptyNote();
@@ -142,6 +147,7 @@ export class RunLog {
 
   private scrolled(): void {
     const { scrollTop, scrollHeight, clientHeight } = this.text;
+    this.knownScrollTop = scrollTop;
     this.follows = scrollHeight - scrollTop - clientHeight < NEAR_PX;
     setVisible(this.endButton, !this.follows);
   }
