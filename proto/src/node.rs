@@ -92,7 +92,7 @@ pub struct NodeReport {
     /// Maximum concurrent runs, or 0 if runs are disabled. Nodes of version 0.1.0 do not report this.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub runs_max: Option<u32>,
-    /// What it offers to programs. Nodes of version 0.6.0 do not report this.
+    /// Its resources for programs. Nodes of version 0.6.0 do not report this.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub programs: Option<Box<crate::capacity::RunCapacity>>,
     /// Tiles served since start.

@@ -1,7 +1,10 @@
 //! Requests that install a pipeline.
 
 use super::{Layer, Manifest};
-use crate::{MaterialId, limits::NAME_LEN_MAX};
+use crate::{
+    MaterialId,
+    limits::{NAME_LEN_MAX, NAME_PATTERN},
+};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -22,7 +25,7 @@ pub struct NewPipeline {
     pub package: MaterialId,
     /// Installs the pipeline for the readers of this space, as `SPACE/NAME`. Its files must be in the space.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schemars(length(min = 1, max = NAME_LEN_MAX))]
+    #[schemars(length(min = 1, max = NAME_LEN_MAX), regex(pattern = NAME_PATTERN))]
     pub space: Option<String>,
     /// The environment, if the manifest names one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -39,7 +42,7 @@ pub struct CheckPipeline {
     pub manifest: Option<Manifest>,
     /// The space to install into.
     #[serde(skip_serializing_if = "Option::is_none")]
-    #[schemars(length(min = 1, max = NAME_LEN_MAX))]
+    #[schemars(length(min = 1, max = NAME_LEN_MAX), regex(pattern = NAME_PATTERN))]
     pub space: Option<String>,
     /// The `source_hash` of its layer.
     #[serde(skip_serializing_if = "Option::is_none")]
