@@ -21,6 +21,7 @@ mod health;
 mod linger;
 pub mod listen;
 pub mod metrics;
+pub mod middleware;
 pub mod mount_check;
 mod open_file_limit;
 pub mod private_folders;

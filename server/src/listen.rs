@@ -51,6 +51,8 @@ const CONNECTIONS_MAX: usize = 20_000;
 const HEADER_TIMEOUT: Duration = Duration::from_secs(20);
 /// `TCP_USER_TIMEOUT`. The kernel closes a connection whose client stops reading, which releases the response's memory.
 const STALL_TIMEOUT_MS: u32 = 120_000;
+/// `TCP_NOTSENT_LOWAT`. Without it the kernel takes megabytes of a download that the client never reads.
+const UNSENT_LEN_MAX: u32 = 128 << 10;
 /// Bodies up to this size are read completely even if the request is rejected.
 const DRAINED_LEN: u64 = 4096;
 /// Time for requests in progress to finish at shutdown.
@@ -170,6 +172,7 @@ async fn accept(
     let (stream, from) = listener.accept().await?;
     let _ = stream.set_nodelay(true);
     let _ = rustix::net::sockopt::set_tcp_user_timeout(&stream, STALL_TIMEOUT_MS);
+    let _ = socket2::SockRef::from(&stream).set_tcp_notsent_lowat(UNSENT_LEN_MAX);
     // Deregister the socket, so that the connection thread's runtime can take it over.
     Ok((stream.into_std()?, ClientIp(from.ip()), slot))
 }

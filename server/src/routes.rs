@@ -1,11 +1,10 @@
 //! Routes and layers that every server has.
 
-use crate::{Auth, Metrics, Tls};
+use crate::{Auth, Metrics, Tls, middleware};
 use axum::{
     Router,
     handler::Handler,
     http::{Method, Uri},
-    middleware,
     routing::get,
 };
 use microtome_proto::{Code, Problem};

@@ -64,7 +64,7 @@ pub(crate) async fn guard(
         return problem.into_response();
     }
     let read = match caller.needs_permission_check() {
-        true => app.authorise(&mut parts, &caller, required).await,
+        true => Box::pin(app.authorise(&mut parts, &caller, required)).await,
         false => Ok(app.auth.material_needing_token(&caller, (&parts.method, &parts.uri, &parts.headers))),
     };
     let read = match read {

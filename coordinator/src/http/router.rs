@@ -16,12 +16,16 @@ use axum::{
     Router,
     extract::Request,
     http::{HeaderValue, Method, Uri, header},
-    middleware::{Next, from_fn, from_fn_with_state},
+    middleware::Next,
     response::Response,
     routing::{MethodRouter, get, post},
 };
 use microtome_proto::internal::SHARE_ROUTE;
-use microtome_server::{Metrics, routes::assemble};
+use microtome_server::{
+    Metrics,
+    middleware::{from_fn, from_fn_with_state},
+    routes::assemble,
+};
 use std::{collections::BTreeSet, sync::Arc};
 
 pub(crate) fn router(app: &Arc<App>, metrics: &Metrics, console: Router) -> Router {

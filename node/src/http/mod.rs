@@ -29,7 +29,7 @@ use axum::{
     Router,
     extract::{Request, State},
     http::{StatusCode, header},
-    middleware::{self, Next},
+    middleware::Next,
     response::Response,
     routing::{any, get, post},
 };
@@ -38,7 +38,7 @@ use microtome_proto::{
     proxy,
 };
 use microtome_server::{
-    ClientAddresses, Scheme, Tls,
+    ClientAddresses, Scheme, Tls, middleware,
     routes::{Ready, assemble, not_found},
 };
 use std::sync::{Arc, atomic::AtomicU32};
