@@ -7,15 +7,16 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::JoinHandle;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, ensure};
 use clap::Args;
+use futures_util::future::try_join_all;
 use serde::Serialize;
 
 use crate::CommonArgs;
 use crate::link_clients::{Link, MISSING_KEYS_PER_S, RANGE_CLIENTS};
-use crate::load_generator::{self, GetRequest, LoadStats};
+use crate::load_generator::{self, Connection, GetRequest, LoadSamples, LoadStats};
 use crate::report::{self, note};
 use crate::servers::{ImageServer as _, MicrotomeServer};
 use crate::serving::workload::{ImageSpec, ImageWorkload, RegionEncoding};
@@ -28,6 +29,10 @@ const SLOW_SIDE: u32 = 4000;
 const SLOW_BYTES: usize = 16 << 10;
 const SLOW_PAUSE: Duration = Duration::from_millis(250);
 const SLOW_READ_TIMEOUT: Duration = Duration::from_secs(60);
+/// Paced viewers together ask for one screen of tiles in each interval, on a browser's six connections.
+const SCREEN_TILES: usize = 48;
+const SCREEN_INTERVAL: Duration = Duration::from_millis(23);
+const SCREEN_CONNECTIONS: usize = 6;
 /// Time limit of the warm-up.
 const WARM_MAX: Duration = Duration::from_secs(60);
 /// Maximum number of distinct requests of each kind.
@@ -61,9 +66,19 @@ enum LoadMix {
     Both,
     BothAndSlow,
     NativeAndLink,
+    /// The others use all CPU time, so that any further work slows them. This is closer to people who look at slides.
+    PacedAlone,
+    PacedAndLink,
 }
 
-const MIXES: [LoadMix; 4] = [LoadMix::NativeAlone, LoadMix::Both, LoadMix::BothAndSlow, LoadMix::NativeAndLink];
+const MIXES: [LoadMix; 6] = [
+    LoadMix::NativeAlone,
+    LoadMix::Both,
+    LoadMix::BothAndSlow,
+    LoadMix::NativeAndLink,
+    LoadMix::PacedAlone,
+    LoadMix::PacedAndLink,
+];
 
 impl LoadMix {
     fn describe(self, options: &Crowd) -> String {
@@ -75,6 +90,8 @@ impl LoadMix {
             LoadMix::NativeAndLink => {
                 format!("{native} native, {RANGE_CLIENTS} dropped ranges, {MISSING_KEYS_PER_S} missing keys/s")
             }
+            LoadMix::PacedAlone => format!("{SCREEN_TILES} native every {SCREEN_INTERVAL:?}"),
+            LoadMix::PacedAndLink => "the same, dropped ranges, missing keys".to_owned(),
         }
     }
 }
@@ -164,7 +181,8 @@ impl Requests {
             LoadMix::BothAndSlow => Some(SlowReaders::start(self.address, &self.slow, options.slow.into())?),
             _ => None,
         };
-        let link_clients = if mix == LoadMix::NativeAndLink { Some(self.link.start_clients().await) } else { None };
+        let has_link = matches!(mix, LoadMix::NativeAndLink | LoadMix::PacedAndLink);
+        let link_clients = if has_link { Some(self.link.start_clients().await) } else { None };
         let (address, duration) = (self.address, Duration::from_secs(options.seconds));
         let load = |requests: &Arc<Vec<Vec<u8>>>, numbers, connections: u16| {
             let requests = Arc::clone(requests);
@@ -174,7 +192,14 @@ impl Requests {
         };
         let rendering =
             matches!(mix, LoadMix::Both | LoadMix::BothAndSlow).then(|| load(&self.drawn, drawn, options.drawn));
-        let native = load(&self.native, 0..usize::MAX, options.native).await??;
+        let native = match mix {
+            LoadMix::PacedAlone | LoadMix::PacedAndLink => {
+                let requests = Arc::clone(&self.native);
+                tokio::task::spawn_blocking(move || load_generator::block_on_local(paced(address, &requests, duration)))
+            }
+            _ => load(&self.native, 0..usize::MAX, options.native),
+        };
+        let native = native.await??;
         let drawn = match rendering {
             Some(rendering) => Some(rendering.await??),
             None => None,
@@ -187,6 +212,27 @@ impl Requests {
         }
         Ok(Measurement { scene: mix, round, native, drawn, peak_mb: process.peak_bytes()? as f64 / 1e6 })
     }
+}
+
+/// Times each tile from the start of its screen.
+async fn paced(address: SocketAddr, requests: &[Vec<u8>], duration: Duration) -> std::io::Result<LoadStats> {
+    let mut connections = try_join_all((0..SCREEN_CONNECTIONS).map(|_| Connection::open(address))).await?;
+    let (started, mut times, mut ticks) = (Instant::now(), Vec::new(), tokio::time::interval(SCREEN_INTERVAL));
+    for screen in requests.chunks_exact(SCREEN_TILES).cycle().take_while(|_| started.elapsed() < duration) {
+        ticks.tick().await;
+        let asked = Instant::now();
+        let fetch = async |(connection, tiles): (&mut Connection, &[Vec<u8>])| {
+            let mut times = Vec::new();
+            for tile in tiles {
+                connection.request(tile).await?;
+                times.push((started.elapsed().as_nanos() as u64, asked.elapsed().as_nanos() as u64));
+            }
+            std::io::Result::Ok(times)
+        };
+        let parts = connections.iter_mut().zip(screen.chunks(SCREEN_TILES / SCREEN_CONNECTIONS));
+        times.extend(try_join_all(parts.map(fetch)).await?.into_iter().flatten());
+    }
+    Ok(LoadStats::of(&LoadSamples { started, times, bytes: 0, seconds: started.elapsed().as_secs_f64() }))
 }
 
 struct SlowReaders {

@@ -1,4 +1,7 @@
 //! Streams a replica as a response body. Pieces are read on the blocking pool, two ahead of the network.
+//!
+//! Mounts open long ranges and read only their start. So a user's download begins with small pieces, and gets large ones
+//! only after it has taken some megabytes, and while memory is plentiful. Thousands of hanging clients then fit the budget.
 
 use crate::{
     blobs::{Blob, ReadGuard, UncachedReader},
@@ -20,8 +23,10 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 /// Pieces read ahead.
 const READAHEAD: usize = 2;
 
+const SMALL_PIECE_BYTES: u64 = 64 << 10;
+
 /// Bytes per permit of the memory budget. Each body holds permits for its readahead.
-const BYTES_PER_PERMIT: u64 = 64 << 10;
+const BYTES_PER_PERMIT: u64 = SMALL_PIECE_BYTES;
 /// Permits per budget (512 MiB). Users and other nodes have separate budgets.
 const BUDGET_PERMITS: usize = (512 << 20) / BYTES_PER_PERMIT as usize;
 /// How long a body may wait for permits.
@@ -56,52 +61,67 @@ enum ReadMethod {
 /// Streams `range`. The first piece is read before returning, so that an early failure can still become an error or a
 /// redirect. A later failure aborts the connection, so that the client notices the truncation.
 pub(super) async fn body(blob: Arc<Blob>, range: Range<u64>, reader: ReaderKind) -> io::Result<Body> {
-    let budget = reader.budget(range.end - range.start).await?;
-    stream_from(range, move || BodySource::open(blob, reader, budget)).await
+    stream_from(range, reader, move |budget| BodySource::open(blob, reader, budget)).await
 }
 
 /// Like [`body`], for the user of a share.
 pub(super) async fn shared_body(blob: Arc<Blob>, overlay: Option<Overlay>, range: Range<u64>) -> io::Result<Body> {
-    let budget = ReaderKind::User.budget(range.end - range.start).await?;
-    stream_from(range, move || BodySource { overlay, ..BodySource::open(blob, ReaderKind::User, budget) }).await
+    let open = move |budget| BodySource { overlay, ..BodySource::open(blob, ReaderKind::User, budget) };
+    stream_from(range, ReaderKind::User, open).await
 }
 
 /// Like [`body`], for a ZIP that is made from the files in the replica.
 pub(super) async fn zip_body(blob: Arc<Blob>, zip: ZipOfFiles, range: Range<u64>) -> io::Result<Body> {
-    let budget = ReaderKind::User.budget(range.end - range.start).await?;
-    stream_from(range, move || BodySource {
-        method: ReadMethod::Zip(zip),
-        ..BodySource::open(blob, ReaderKind::User, budget)
-    })
-    .await
+    let open =
+        move |budget| BodySource { method: ReadMethod::Zip(zip), ..BodySource::open(blob, ReaderKind::User, budget) };
+    stream_from(range, ReaderKind::User, open).await
 }
 
-async fn stream_from(range: Range<u64>, open: impl FnOnce() -> BodySource + Send + 'static) -> io::Result<Body> {
-    let mut pieces = pieces(range);
+async fn stream_from(
+    range: Range<u64>,
+    reader: ReaderKind,
+    open: impl FnOnce(OwnedSemaphorePermit) -> BodySource + Send + 'static,
+) -> io::Result<Body> {
+    let budget = reader.reserve(range.end - range.start).await?;
+    let mut pieces = pieces(range, reader.reserved_piece_len(), Arc::clone(reader.budget()));
     let Some(first) = pieces.next() else { return Ok(Body::empty()) };
+    let is_whole = first.is_last;
     let (source, first) = blocking(move || {
-        let source = Arc::new(open());
-        let first = source.read(&first)?;
+        let source = Arc::new(open(budget));
+        let first = source.read(first)?;
         Ok((source, first))
     })
     .await?;
-    let Some(second) = pieces.next() else { return Ok(Body::from(first)) };
-    let rest = std::iter::once(second).chain(pieces).map(move |piece| {
+    if is_whole {
+        return Ok(Body::from(first));
+    }
+    let rest = pieces.map(move |piece| {
         let source = Arc::clone(&source);
-        blocking(move || source.read(&piece))
+        blocking(move || source.read(piece))
     });
     Ok(Body::from_stream(stream::iter([Ok(first)]).chain(stream::iter(rest).buffered(READAHEAD))))
 }
 
 impl ReaderKind {
+    fn budget(self) -> &'static Arc<Semaphore> {
+        match self {
+            Self::User => &USER_BUDGET,
+            Self::Node => &NODE_BUDGET,
+        }
+    }
+
+    /// The length of the pieces that a body can always read.
+    const fn reserved_piece_len(self) -> u64 {
+        match self {
+            Self::User => SMALL_PIECE_BYTES,
+            Self::Node => PIECE_BYTES,
+        }
+    }
+
     /// Acquires the memory budget for streaming `len` bytes.
-    async fn budget(self, len: u64) -> io::Result<OwnedSemaphorePermit> {
-        let budget = match self {
-            Self::User => &*USER_BUDGET,
-            Self::Node => &*NODE_BUDGET,
-        };
-        let units = len.min((READAHEAD as u64 + 1) * PIECE_BYTES).div_ceil(BYTES_PER_PERMIT) as u32;
-        let wait = tokio::time::timeout(BUDGET_TIMEOUT, Arc::clone(budget).acquire_many_owned(units));
+    async fn reserve(self, len: u64) -> io::Result<OwnedSemaphorePermit> {
+        let permits = permits(len.min((READAHEAD as u64 + 1) * self.reserved_piece_len()));
+        let wait = tokio::time::timeout(BUDGET_TIMEOUT, Arc::clone(self.budget()).acquire_many_owned(permits));
         match wait.await {
             Ok(budget) => budget.map_err(io::Error::other),
             Err(_) => {
@@ -109,6 +129,10 @@ impl ReaderKind {
             }
         }
     }
+}
+
+fn permits(len: u64) -> u32 {
+    len.div_ceil(BYTES_PER_PERMIT) as u32
 }
 
 impl BodySource {
@@ -123,7 +147,7 @@ impl BodySource {
         Self { method, overlay: None, _reading: reading, _budget: budget }
     }
 
-    fn read(self: &Arc<Self>, piece: &Range<u64>) -> io::Result<Bytes> {
+    fn read(self: &Arc<Self>, Piece { range: piece, budget, .. }: Piece) -> io::Result<Bytes> {
         let mut memory = AlignedBuffer::default();
         let len = (piece.end - piece.start) as usize;
         match &self.method {
@@ -134,7 +158,7 @@ impl BodySource {
         if let Some(overlay) = &self.overlay {
             overlay.apply(memory.prefix_mut(len), piece.start);
         }
-        Ok(Bytes::from_owner(BodyPiece { memory, len, _source: Arc::clone(self) }))
+        Ok(Bytes::from_owner(BodyPiece { memory, len, _source: Arc::clone(self), _budget: budget }))
     }
 }
 
@@ -144,6 +168,7 @@ struct BodyPiece {
     len: usize,
     /// Holds the memory budget until the bytes are sent.
     _source: Arc<BodySource>,
+    _budget: Option<OwnedSemaphorePermit>,
 }
 
 impl AsRef<[u8]> for BodyPiece {
@@ -152,14 +177,27 @@ impl AsRef<[u8]> for BodyPiece {
     }
 }
 
+struct Piece {
+    range: Range<u64>,
+    is_last: bool,
+    /// For a piece that is longer than the body's reservation allows.
+    budget: Option<OwnedSemaphorePermit>,
+}
+
 /// Splits the range at multiples of the piece size, so that whole groups can be verified in place.
-fn pieces(range: Range<u64>) -> impl Iterator<Item = Range<u64>> + Send {
+fn pieces(range: Range<u64>, reserved_len: u64, budget: Arc<Semaphore>) -> impl Iterator<Item = Piece> + Send {
     let mut start = range.start;
     std::iter::from_fn(move || {
-        let end = (start / PIECE_BYTES + 1).saturating_mul(PIECE_BYTES).min(range.end);
-        let piece = start..end;
-        start = end;
-        (!piece.is_empty()).then_some(piece)
+        let end_of = |piece_len: u64| (start / piece_len + 1).saturating_mul(piece_len).min(range.end);
+        let is_likely_read = start - range.start >= PIECE_BYTES || range.end - range.start <= 2 * PIECE_BYTES;
+        let is_large = is_likely_read
+            && end_of(PIECE_BYTES) > end_of(reserved_len)
+            && budget.available_permits() > BUDGET_PERMITS / 2;
+        // A large piece takes a whole buffer.
+        let budget = is_large.then(|| Arc::clone(&budget).try_acquire_many_owned(permits(PIECE_BYTES)).ok()).flatten();
+        let piece = start..end_of(if budget.is_some() { PIECE_BYTES } else { reserved_len });
+        start = piece.end;
+        (!piece.is_empty()).then_some(Piece { is_last: piece.end == range.end, range: piece, budget })
     })
 }
 
@@ -170,15 +208,26 @@ mod tests {
     use http_body_util::BodyExt as _;
 
     #[test]
-    fn pieces_are_contiguous_and_aligned() {
-        let found: Vec<_> = pieces(5..(2 * PIECE_BYTES + 7)).collect();
-        assert_eq!(found, [5..PIECE_BYTES, PIECE_BYTES..2 * PIECE_BYTES, 2 * PIECE_BYTES..2 * PIECE_BYTES + 7]);
-        assert_eq!(pieces(PIECE_BYTES..2 * PIECE_BYTES).count(), 1);
-        assert_eq!(pieces(3..3).count(), 0);
+    fn pieces_are_aligned_and_grow_while_memory_is_plentiful() {
+        let ends = |range: Range<u64>, permits| {
+            let found: Vec<_> = pieces(range.clone(), SMALL_PIECE_BYTES, Arc::new(Semaphore::new(permits))).collect();
+            let starts = found.iter().map(|piece| piece.range.start);
+            assert!(
+                starts.eq([range.start].into_iter().chain(found.iter().map(|piece| piece.range.end)).take(found.len()))
+            );
+            found.iter().map(|piece| piece.range.end).collect::<Vec<_>>()
+        };
+        let small = |count| (1..=count).map(|nth| nth * SMALL_PIECE_BYTES);
+        let long = 5..3 * PIECE_BYTES + 7;
+        let grown: Vec<_> = small(33).chain([2 * PIECE_BYTES, 3 * PIECE_BYTES, long.end]).collect();
+        assert_eq!(ends(long.clone(), BUDGET_PERMITS), grown);
+        assert_eq!(ends(long.clone(), BUDGET_PERMITS / 2), Vec::from_iter(small(96).chain([long.end])));
+        assert_eq!(ends(5..PIECE_BYTES + 7, BUDGET_PERMITS), [PIECE_BYTES, PIECE_BYTES + 7]);
+        assert!(ends(3..3, BUDGET_PERMITS).is_empty());
     }
 
     const LEN: usize = 4 * PIECE_BYTES as usize + 5;
-    const UNITS: usize = (READAHEAD + 1) * (PIECE_BYTES / BYTES_PER_PERMIT) as usize;
+    const UNITS: usize = READAHEAD + 1;
 
     /// Twelve readers compete for a budget of three. Each keeps its permits until its last byte is sent.
     #[tokio::test]

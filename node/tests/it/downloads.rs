@@ -160,3 +160,18 @@ async fn other_nodes_get_the_hash_tree_and_the_bytes() {
     let absent = node.request("GET", &format!("/internal/v1/blobs/{}/data", material(8))).send().await.unwrap();
     assert_eq!(code(absent).await, "not_found", "requests from nodes are never redirected");
 }
+
+/// Regression test: 86 such clients took all the memory for downloads, and further ones were refused.
+#[tokio::test]
+async fn hundreds_of_hanging_downloads_do_not_block_another() {
+    let node = TestNode::start().await;
+    let (id, data) = (material(9), bytes(16 * MIB, 9));
+    node.put(&id, &data).await;
+    let mut hanging = Vec::new();
+    for _ in 0..200 {
+        let response = get(&node, &id, "bytes=1-").send().await.unwrap();
+        assert_eq!(response.status(), StatusCode::PARTIAL_CONTENT);
+        hanging.push(response);
+    }
+    assert!(status_and_bytes(node.file(&id).await).await == (200, data));
+}
