@@ -23,14 +23,13 @@ pub struct Rgb {
 }
 
 impl Rgb {
-    /// Returns all red samples, then all green, then all blue.
-    pub fn to_planes(&self) -> Vec<u8> {
+    /// Replaces the contents of `planes` with all red samples, then all green, then all blue.
+    pub fn split_into_planes(&self, planes: &mut Vec<u8>) {
         let (pixels, _) = self.data.as_chunks::<3>();
-        let mut planes = vec![0; self.data.len()];
+        planes.resize(self.data.len(), 0);
         let (red, rest) = planes.split_at_mut(pixels.len());
         let (green, blue) = rest.split_at_mut(pixels.len());
         dispatch!(Level::new(), _ => split_colours(pixels, red, green, blue));
-        planes
     }
 
     /// Creates a white image, the colour of glass without tissue.

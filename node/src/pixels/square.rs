@@ -1,16 +1,20 @@
 //! Squares of a level on a fixed grid, for protocols that cannot use the file's own tiles.
 
 use super::ImageEncoding;
-use flate2::{
-    Compression,
-    write::{GzEncoder, ZlibEncoder},
-};
+use flate2::{Compress, Compression, FlushCompress, Status};
 use microtome_proto::internal::ZarrVersion;
 use microtome_slide::{Slide, SlideError};
-use std::io::{self, Write as _};
+use std::{cell::RefCell, io};
 
 /// A power of two, because vizarr rounds its tile size down to one.
 pub(crate) const SQUARE_SIDE: u32 = 512;
+const WINDOW_BITS: u8 = 15;
+
+thread_local! {
+    // Clearing and growing new buffers would take a third as long as decoding.
+    static PLANES: RefCell<Vec<u8>> = const { RefCell::new(Vec::new()) };
+    static COMPRESSED: RefCell<Vec<u8>> = const { RefCell::new(Vec::new()) };
+}
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(crate) struct Square {
@@ -32,28 +36,48 @@ impl Square {
         let [x, y] = [self.column, self.row].map(|index| u64::from(index) * u64::from(SQUARE_SIDE));
         let pixels = || slide.level_region(x, y, self.level, SQUARE_SIDE, SQUARE_SIDE);
         let SquareFormat::ZarrChunk(version) = self.format else { return ImageEncoding::Jpeg.encode(pixels()?) };
-        let bytes = if slide.channels().is_empty() {
+        if !slide.channels().is_empty() {
+            let samples = slide.level_samples(x as i64, y as i64, self.level, SQUARE_SIDE, SQUARE_SIDE)?;
+            return Ok(compress(&samples.to_le_bytes(), version)?);
+        }
+        PLANES.with_borrow_mut(|planes| {
             let pixels = pixels()?;
-            let planes = pixels.to_planes();
+            pixels.split_into_planes(planes);
             pixels.done();
-            planes
-        } else {
-            slide.level_samples(x as i64, y as i64, self.level, SQUARE_SIDE, SQUARE_SIDE)?.to_le_bytes()
-        };
-        Ok(compress(&bytes, version)?)
+            Ok(compress(planes, version)?)
+        })
     }
 }
 
 /// These are the codecs that all readers have.
 fn compress(bytes: &[u8], version: ZarrVersion) -> io::Result<Vec<u8>> {
-    match version {
-        ZarrVersion::V2 => {
-            let mut encoder = ZlibEncoder::new(Vec::new(), Compression::fast());
-            encoder.write_all(bytes).and_then(|()| encoder.finish())
+    let mut compressor = match version {
+        ZarrVersion::V2 => Compress::new(Compression::fast(), true),
+        ZarrVersion::V3 => Compress::new_gzip(Compression::fast(), WINDOW_BITS),
+    };
+    COMPRESSED.with_borrow_mut(|compressed| {
+        // Deflate needs at most nine bits for a byte.
+        compressed.resize(bytes.len() + bytes.len() / 4, 0);
+        match compressor.compress(bytes, compressed, FlushCompress::Finish)? {
+            Status::StreamEnd => Ok(compressed[..compressor.total_out() as usize].to_vec()),
+            _ => Err(io::Error::other("a compressed chunk is longer than its buffer")),
         }
-        ZarrVersion::V3 => {
-            let mut encoder = GzEncoder::new(Vec::new(), Compression::fast());
-            encoder.write_all(bytes).and_then(|()| encoder.finish())
-        }
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use flate2::read::{GzDecoder, ZlibDecoder};
+    use std::io::Read as _;
+
+    #[test]
+    fn noise_that_does_not_compress_is_decoded_unchanged() {
+        let mut noise = vec![0; 3 << 18];
+        blake3::Hasher::new().finalize_xof().fill(&mut noise);
+        let (mut from_zlib, mut from_gzip) = (Vec::new(), Vec::new());
+        ZlibDecoder::new(&*compress(&noise, ZarrVersion::V2).unwrap()).read_to_end(&mut from_zlib).unwrap();
+        GzDecoder::new(&*compress(&noise, ZarrVersion::V3).unwrap()).read_to_end(&mut from_gzip).unwrap();
+        assert!(from_zlib == noise && from_gzip == noise);
     }
 }
