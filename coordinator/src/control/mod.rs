@@ -59,7 +59,7 @@ use tokio::{
 };
 use tokio_util::sync::CancellationToken;
 
-/// Minimum delay before planning, so that one round covers several changes.
+/// Minimum delay between a write and planning, so that one round covers several.
 const DEBOUNCE: Duration = Duration::from_millis(15);
 /// The delay grows to this multiple of the last round's duration, up to one tick. This keeps planning from starving a
 /// burst of writes when the state is large.
@@ -188,7 +188,7 @@ impl Control {
         self.observe(|observed| observed.replica_reported(node));
     }
 
-    /// Triggers a planning round without waiting for the next tick.
+    /// Starts a planning round at once, for a change that somebody waits for.
     pub(crate) fn wake(&self) {
         self.wake.notify_one();
     }
@@ -202,14 +202,22 @@ impl Control {
         let mut applied = self.group.applied();
         let mut tick = interval(self.tick);
         tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        let mut debounce = DEBOUNCE;
+        let (mut debounce, mut paused_until) = (DEBOUNCE, Instant::now());
         loop {
+            let debounced_write = async {
+                applied.changed().await?;
+                sleep(debounce).await;
+                Ok::<_, watch::error::RecvError>(())
+            };
             tokio::select! {
                 () = stop.cancelled() => return,
                 _ = tick.tick() => {}
-                () = self.wake.notified() => sleep(debounce).await,
+                () = self.wake.notified() => {}
                 () = self.group.changed() => {}
-                Ok(()) = applied.changed() => sleep(debounce).await,
+                Ok(()) = debounced_write => {}
+            }
+            if let Some(pause) = paused_until.checked_duration_since(Instant::now()) {
+                sleep(pause).await;
             }
             if self.group.peers().cluster().is_none() {
                 self.save_cluster_id();
@@ -218,6 +226,8 @@ impl Control {
                 let started = Instant::now();
                 self.round().await;
                 debounce = DEBOUNCE.max(self.tick.min(started.elapsed() * DEBOUNCE_ROUNDS));
+                // Rounds that are asked for take at most half of the time.
+                paused_until = Instant::now() + self.tick.min(started.elapsed());
             }
         }
     }

@@ -9,7 +9,7 @@ use crate::{
 };
 use microtome_proto::NodeId;
 use parking_lot::Mutex;
-use std::{collections::BTreeSet, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use tokio::{sync::Semaphore, task::JoinHandle, time::timeout};
 
 /// Maximum number of concurrent calls.
@@ -21,7 +21,8 @@ const CALL_TIMEOUT: Duration = Duration::from_secs(1);
 /// coordinator's resources open.
 pub(super) struct NodeNotifier {
     peers: Arc<Peers>,
-    in_progress: Mutex<BTreeSet<NodeId>>,
+    /// Whether the node got further orders during its call.
+    in_progress: Mutex<BTreeMap<NodeId, bool>>,
     permits: Semaphore,
 }
 
@@ -46,19 +47,21 @@ impl NodeNotifier {
         Arc::new(Self { peers, in_progress: Mutex::default(), permits: Semaphore::new(CALLS_MAX) })
     }
 
-    /// Spawns a call to the node, unless one is already in progress.
+    /// Spawns a call to the node, unless one is already in progress. That one is then repeated if it succeeds.
     fn call(self: &Arc<Self>, node: NodeId, url: String) -> Option<JoinHandle<()>> {
-        if !self.in_progress.lock().insert(node.clone()) {
+        if *self.in_progress.lock().entry(node.clone()).and_modify(|is_due| *is_due = true).or_insert(false) {
             return None;
         }
         let notifier = Arc::clone(self);
         Some(tokio::spawn(async move {
-            match timeout(CALL_TIMEOUT, notifier.post(&url)).await {
+            let result = timeout(CALL_TIMEOUT, notifier.post(&url)).await;
+            let is_due = notifier.in_progress.lock().remove(&node) == Some(true);
+            match result {
+                Ok(Ok(())) if is_due => drop(notifier.call(node, url)),
                 Ok(Ok(())) => {}
                 Ok(Err(error)) => tracing::debug!(%node, %error, "cannot notify a node of new orders"),
                 Err(_) => tracing::debug!(%node, "timed out notifying a node of new orders"),
             }
-            notifier.in_progress.lock().remove(&node);
         }))
     }
 
@@ -75,7 +78,7 @@ mod tests {
     use super::*;
     use axum::{Router, routing::post};
     use microtome_proto::protocol::PROTOCOL;
-    use std::{collections::BTreeMap, future::pending};
+    use std::future::pending;
     use tokio::sync::mpsc;
 
     /// A hanging node must not be called again in every round.

@@ -26,6 +26,7 @@ pub(in crate::http) async fn run(
     Path((node, run)): Path<(NodeId, RunId)>,
     Json(report): Json<RunReport>,
 ) -> Result<StatusCode, Problem> {
+    let has_ended = !matches!(report, RunReport::Started { .. } | RunReport::Finalizing { .. });
     let command = match report {
         RunReport::Started { attempt } => Command::RunStarted { run, attempt },
         RunReport::Finalizing { attempt } => Command::Pipeline(PipelineCommand::Finalizing { run, attempt }),
@@ -49,8 +50,10 @@ pub(in crate::http) async fn run(
         }
     };
     app.group.propose(command).await?.into_result()?;
-    // A slot may have become free, or shards may be ready to merge.
-    app.control.wake();
+    if has_ended {
+        // A slot has become free, and shards may be ready to merge.
+        app.control.wake();
+    }
     Ok(StatusCode::NO_CONTENT)
 }
 
