@@ -22,6 +22,7 @@ mod identity;
 mod incoming;
 mod link_cache;
 mod material_locator;
+mod material_locks;
 mod node;
 mod pixel_route_state;
 mod pixels;

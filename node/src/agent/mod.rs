@@ -36,8 +36,7 @@ const RETRY_DELAY_MIN: Duration = Duration::from_millis(500);
 /// Must be short: coordinators that lost their state create a new cluster unless a node of the old one contacts them
 /// within two heartbeats.
 const RETRY_DELAY_MAX: Duration = Duration::from_secs(1);
-/// Limits on the heartbeat interval that a coordinator may set. The minimum also applies when new orders trigger a
-/// heartbeat.
+/// Limits on the heartbeat interval that a coordinator may set.
 const HEARTBEAT_RANGE: (Duration, Duration) = (Duration::from_millis(20), Duration::from_secs(60));
 
 /// Configuration needed for registration.
@@ -256,18 +255,23 @@ impl Agent {
         let interval = Duration::from_millis(registered.heartbeat_ms).clamp(shortest, longest);
         let mut ticks = tokio::time::interval(interval);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        let mut last = Instant::now();
+        let mut paused_until = Instant::now();
         loop {
             let node = Arc::clone(&self.node);
             tokio::select! {
                 _ = ticks.tick() => {}
                 () = node.orders_due.notified() => {
-                    tokio::time::sleep_until(last + HEARTBEAT_RANGE.0).await;
+                    if paused_until > Instant::now() {
+                        tokio::time::sleep_until(paused_until).await;
+                    }
                     ticks.reset();
                 }
             }
-            last = Instant::now();
-            match self.tick(&registered.node).await {
+            let started = Instant::now();
+            let result = self.tick(&registered.node).await;
+            // Heartbeats for new orders take at most half of the time.
+            paused_until = Instant::now() + started.elapsed().min(shortest);
+            match result {
                 Err(error) if error.code() == Some(Code::NotFound) => {
                     tracing::warn!(%error, "the coordinator does not know this node; registering again");
                     return Ok(());
@@ -441,7 +445,7 @@ mod tests {
         assert_eq!(agent.inventory(), replicas);
 
         // Stall the deletion halfway.
-        let guard = node.store.clones.lock_changes().await;
+        let guard = node.store.clones.lock_changes(&replicas[0].material).await;
         agent.orders.delete(replicas[0].material.clone(), replicas[0].generation, DeleteScope::All { blake3: None });
         assert_eq!(node.store.blobs.inventory(), replicas, "the replica is still on disk");
         assert_eq!(agent.inventory(), replicas[1..]);

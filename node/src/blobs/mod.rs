@@ -43,7 +43,7 @@ pub(crate) use uncached_reader::UncachedReader;
 use crate::disk::{self, DataLayout};
 use microtome_proto::{Generation, MaterialId, internal::InventoryEntry, recovery::MaterialDescription};
 use open_files::OpenFiles;
-use parking_lot::{Mutex, RwLock};
+use parking_lot::RwLock;
 use std::{collections::HashMap, io, path::Path, sync::Arc, time::Duration};
 
 /// Name of the data file in a replica's folder.
@@ -69,8 +69,8 @@ pub(crate) enum RemoveOutcome {
 pub(crate) struct Blobs {
     layout: DataLayout,
     replicas: RwLock<HashMap<MaterialId, Arc<Blob>>>,
-    /// Serialises changes to replica folders.
-    moving: Mutex<()>,
+    /// Exclusive for changes to replica folders. New replicas share it, because a material has only one transfer.
+    moving: RwLock<()>,
     open_files: Arc<OpenFiles>,
     repair_context: RepairContext,
 }
@@ -85,7 +85,7 @@ impl Blobs {
         let blobs = Self {
             layout,
             replicas: RwLock::default(),
-            moving: Mutex::default(),
+            moving: RwLock::default(),
             open_files: Arc::new(OpenFiles::new(open_max)),
             repair_context,
         };
@@ -124,7 +124,8 @@ impl Blobs {
 
     /// Turns the folder `from` into a replica. Its file, leaves and spine must be complete and durable. Blocks.
     pub(crate) fn publish(&self, from: &Path, manifest: &Manifest) -> io::Result<Arc<Blob>> {
-        let _moving = self.moving.lock();
+        let shared = Some(self.moving.read()).filter(|_| self.get(&manifest.replica.material).is_none());
+        let _exclusive = shared.is_none().then(|| self.moving.write());
         let to = self.layout.material(&manifest.replica.material);
         write_manifest(from, manifest)?;
         if let Some(old) = self.get(&manifest.replica.material) {
@@ -155,7 +156,7 @@ impl Blobs {
 
     /// Raises the generation of an existing replica. Blocks.
     pub(crate) fn adopt(&self, id: &MaterialId, generation: Generation) -> io::Result<Arc<Blob>> {
-        let _moving = self.moving.lock();
+        let _moving = self.moving.write();
         let blob = self.get(id).ok_or(io::ErrorKind::NotFound)?;
         if blob.manifest().replica.generation >= generation {
             return Ok(blob);
@@ -171,7 +172,7 @@ impl Blobs {
 
     /// Updates the stored material description if the replica exists. Blocks.
     pub(crate) fn set_description(&self, id: &MaterialId, description: MaterialDescription) -> io::Result<()> {
-        let _moving = self.moving.lock();
+        let _moving = self.moving.write();
         let Some(blob) = self.get(id) else { return Ok(()) };
         let mut manifest = blob.full_manifest();
         if manifest.replica.description.as_ref() != Some(&description) {
@@ -200,7 +201,7 @@ impl Blobs {
         generation: Generation,
         blake3: Option<&str>,
     ) -> io::Result<RemoveOutcome> {
-        let _moving = self.moving.lock();
+        let _moving = self.moving.write();
         let Some(blob) = self.get(id) else { return Ok(RemoveOutcome::Absent) };
         if blob.manifest().replica.generation > generation {
             return Ok(RemoveOutcome::Newer);
@@ -226,7 +227,7 @@ impl Blobs {
 
     /// Quarantines an unrepairable replica. Returns `false` if it is no longer current. Blocks.
     pub(crate) fn quarantine(&self, blob: &Arc<Blob>, reason: &str) -> io::Result<bool> {
-        let _moving = self.moving.lock();
+        let _moving = self.moving.write();
         if !self.holds(blob) {
             return Ok(false);
         }

@@ -16,6 +16,7 @@ use crate::{
     blobs::{Blob, ReceivedRanges},
     disk::{NoSpace, SpaceReservation},
     incoming::{IncomingReplica, TransferSpec},
+    material_locks::MaterialLocks,
     replica_reports::FailureGuard,
     spawn_helpers::blocking,
     upload::Uploads,
@@ -49,8 +50,8 @@ const RETRY_DELAY_MAX: Duration = Duration::from_secs(15);
 #[derive(Debug)]
 pub(crate) struct Clones {
     clones: Mutex<HashMap<MaterialId, Arc<CloneTask>>>,
-    /// Held while a clone is admitted or aborted, so that two clones never share a folder.
-    changing: tokio::sync::Mutex<()>,
+    /// Held while a clone is admitted or aborted, so that two transfers never share a folder.
+    changing: MaterialLocks,
     slots: Semaphore,
 }
 
@@ -92,7 +93,7 @@ impl Default for Clones {
     fn default() -> Self {
         Self {
             clones: Mutex::default(),
-            changing: tokio::sync::Mutex::default(),
+            changing: MaterialLocks::default(),
             slots: Semaphore::new(CONCURRENT_CLONES_MAX),
         }
     }
@@ -190,7 +191,7 @@ impl Clones {
 
     /// Aborts a clone if its generation is at most `generation`, and moves its data to the trash.
     pub(crate) async fn abort(store: &Arc<ReplicaStore>, id: &MaterialId, generation: Generation) -> io::Result<()> {
-        let _changing = store.clones.changing.lock().await;
+        let _changing = store.clones.changing.lock(id).await;
         let Some(cloning) = store.clones.get(id).filter(|cloning| cloning.spec().replica.generation <= generation)
         else {
             return Ok(());
@@ -203,7 +204,7 @@ impl Clones {
     /// Returns the clone for an order: the existing one, one that reuses the data of an older assignment, or a new one.
     /// Returns `None` if the order is stale.
     async fn admit(store: &Arc<ReplicaStore>, spec: TransferSpec) -> Result<Option<Arc<CloneTask>>, CloneError> {
-        let _changing = store.clones.changing.lock().await;
+        let _changing = store.clones.changing.lock(&spec.replica.material).await;
         if let Some(existing) = store.clones.get(&spec.replica.material) {
             let existing_spec = existing.spec();
             if existing_spec.replica.generation >= spec.replica.generation {
@@ -236,9 +237,9 @@ impl Clones {
         Ok(Some(store.clones.insert(CloneTask::new(store, incoming, reservation, &none))))
     }
 
-    /// Blocks admitting and aborting clones until the guard is dropped.
-    pub(crate) async fn lock_changes(&self) -> tokio::sync::MutexGuard<'_, ()> {
-        self.changing.lock().await
+    /// Blocks admitting and aborting the material's clone until the guard is dropped.
+    pub(crate) async fn lock_changes(&self, id: &MaterialId) -> tokio::sync::MutexGuard<'_, ()> {
+        self.changing.lock(id).await
     }
 
     pub(crate) fn is_in_progress(&self, id: &MaterialId) -> bool {

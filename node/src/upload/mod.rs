@@ -59,8 +59,6 @@ pub(crate) struct Uploads {
     uploads: RwLock<HashMap<MaterialId, Arc<Upload>>>,
     /// Idle time after which an upload expires. `None` means never.
     expire_after: Option<Duration>,
-    /// Serialises admission, so that a duplicate order creates only one folder.
-    admitting: tokio::sync::Mutex<()>,
     /// Serialises concatenations, because a disk finishes them faster one at a time.
     concatenating: tokio::sync::Mutex<()>,
 }
@@ -111,8 +109,8 @@ impl Uploads {
     /// - `not_ready` while the inventory is being reported.
     /// - Disk errors.
     pub(crate) async fn reserve(store: &Arc<ReplicaStore>, reserve: Reserve) -> Result<(), Problem> {
-        let _admitting = store.uploads.admitting.lock().await;
-        let _clones = store.clones.lock_changes().await;
+        // Also makes a duplicate order create only one folder.
+        let _changing = store.clones.lock_changes(&reserve.material).await;
         if store.clones.is_in_progress(&reserve.material) {
             let detail = format!("{} is being cloned to this node under a newer assignment", reserve.material);
             return Err(Problem::new(Code::StaleGeneration, detail));

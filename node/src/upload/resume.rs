@@ -33,7 +33,9 @@ impl UploadWriter {
         let leaves_file = incoming.open_file(LEAVES)?;
         disk::sync_folder(incoming.folder())?;
         // Leaves that are only in the page cache would not survive a power failure.
-        leaves_file.sync_all()?;
+        if leaves_file.metadata()?.len() > 0 {
+            leaves_file.sync_all()?;
+        }
         let mut leaves = stored_leaves(&leaves_file, size)?;
         leaves.truncate(whole_groups(file, size)?);
         // A provisional leaf stays on disk until the final one overwrites it.
