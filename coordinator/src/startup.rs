@@ -87,7 +87,7 @@ pub async fn run(
     let inspecting = tokio::spawn(upload_inspections::run(Arc::clone(&control), leading.clone()));
     let first = account_maintenance::ensure_first_user(
         Arc::clone(&group),
-        folder,
+        Arc::clone(&folder),
         first_password,
         auth.clone(),
         passwords,
@@ -112,7 +112,7 @@ pub async fn run(
         result = join_and_monitor(&group) => result,
     };
     // Transfer leadership while the server still accepts raft messages.
-    group.stop().await;
+    group.stop(folder.state()).await;
     leading.cancel();
     serving.cancel();
     let _ = tokio::join!(
@@ -155,7 +155,9 @@ async fn join_and_monitor(group: &raft::RaftGroup) -> Result<(), CoordinatorErro
     group.bootstrap().await?;
     let failure = tokio::select! {
         failure = group.failed() => failure,
-        never = group.replace_exited_leaders() => match never {},
+        never = group.exchange_heartbeats() => match never {},
+        never = group.replace_failed_leaders() => match never {},
+        never = group.limit_changes() => match never {},
         outgrown = group.wait_until_too_old() => return Err(outgrown),
     };
     Err(match group.fault() {

@@ -135,3 +135,19 @@ async fn a_leader_that_has_exited_is_replaced_without_a_timeout() {
     let write = tokio::time::timeout(std::time::Duration::from_secs(55), cluster.put("after", b"x", 1));
     write.await.expect("the followers have waited for their timeout");
 }
+
+/// A stopped process refuses no connection and answers nothing, like a machine that has lost power.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_silent_leader_is_replaced_and_requests_do_not_wait_for_it() {
+    let cluster = Cluster::start(3, 1).await;
+    cluster.put("before", b"x", 1).await;
+    wait_until_caught_up(&cluster).await;
+    let silent = leader(&cluster).await;
+    cluster.coordinators[silent].signal("STOP");
+    let follower = &cluster.coordinators[(silent + 1) % 3];
+    let others = client(vec![follower.url.clone()], None);
+    assert_eq!(names(&others).await.unwrap(), BTreeSet::from(["before".to_owned()]));
+    assert_ne!(others.cluster().await.unwrap().leader, silent as u64 + 1);
+    cluster.coordinators[silent].signal("CONT");
+    wait_until_caught_up(&cluster).await;
+}

@@ -8,6 +8,7 @@ use super::{
 };
 use crate::process::{Process, Usage};
 use anyhow::{Context as _, bail};
+use rustix::process::{Pid, Signal, kill_process};
 use serde::Serialize;
 use std::{
     fmt, io,
@@ -123,12 +124,13 @@ impl Group {
         self.addresses.iter().enumerate().filter(|(at, _)| *at != index).map(|(_, member)| member.clients).collect()
     }
 
-    /// Kills a member and returns the time just before the kill.
-    pub(super) fn kill(&mut self, index: usize) -> io::Result<Instant> {
-        let killed = Instant::now();
+    pub(super) fn kill(&mut self, index: usize) -> io::Result<()> {
         self.members[index].child.kill()?;
-        self.members[index].child.wait()?;
-        Ok(killed)
+        self.members[index].child.wait().map(drop)
+    }
+
+    pub(super) fn freeze(&self, index: usize) -> io::Result<()> {
+        Ok(kill_process(Pid::from_child(&self.members[index].child), Signal::STOP)?)
     }
 
     /// Restarts a killed member with its existing data.

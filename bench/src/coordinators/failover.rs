@@ -1,4 +1,4 @@
-//! Failover time: from killing the leader to the first write that a survivor acknowledges.
+//! Failover time: from killing or freezing the leader to the first write that a survivor acknowledges.
 
 use super::{
     consensus_group::{Group, GroupKind},
@@ -17,23 +17,39 @@ use tokio::sync::mpsc;
 const WRITE_INTERVAL: Duration = Duration::from_millis(20);
 const FAILOVER_TIMEOUT: Duration = Duration::from_secs(60);
 
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub(super) enum Failure {
+    Killed,
+    /// Stopped with SIGSTOP. Like a machine that has lost power, it refuses no connection and answers nothing.
+    Silent,
+}
+
+pub(super) const FAILURES: [Failure; 2] = [Failure::Killed, Failure::Silent];
+
 #[derive(Clone, Debug, Serialize)]
 pub(super) struct FailoverMeasurement {
     pub(super) group: GroupKind,
+    pub(super) failure: Failure,
     pub(super) round: u32,
     pub(super) seconds: f64,
 }
 
-/// Kills the leader, measures the failover and restores the group.
-pub(super) async fn measure(group: &mut Group, round: u32) -> anyhow::Result<FailoverMeasurement> {
+/// Makes the leader fail, measures the failover and restores the group.
+pub(super) async fn measure(group: &mut Group, failure: Failure, round: u32) -> anyhow::Result<FailoverMeasurement> {
     let (leader, _) = group.leader().await?;
     let (writes, survivors) = (group.writes.clone(), group.all_but(leader));
-    let killed = group.kill(leader)?;
+    let failed = Instant::now();
+    match failure {
+        Failure::Killed => group.kill(leader)?,
+        Failure::Silent => group.freeze(leader)?,
+    }
     let acknowledged = tokio::task::spawn_blocking(move || first_acknowledged(&writes, &survivors)).await??;
+    group.kill(leader)?;
     group.restart(leader)?;
     group.wait_until_healthy().await?;
-    let seconds = acknowledged.saturating_duration_since(killed).as_secs_f64();
-    Ok(FailoverMeasurement { group: group.kind, round, seconds })
+    let seconds = acknowledged.saturating_duration_since(failed).as_secs_f64();
+    Ok(FailoverMeasurement { group: group.kind, failure, round, seconds })
 }
 
 /// Returns the time of the first acknowledged write. Blocks.

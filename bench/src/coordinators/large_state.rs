@@ -48,9 +48,11 @@ pub(super) const NAME: &str = "coordinator";
 pub(super) struct LargeStateReport {
     pub(super) nodes: u32,
     pub(super) materials: u32,
-    /// Startup from a snapshot only, as after losing the state database.
+    /// Startup from a snapshot only, as after a restore.
     pub(super) first_start: StartupStats,
     pub(super) second_start: StartupStats,
+    /// After the restart. Its CPU time includes that.
+    pub(super) first_search: StartupStats,
     /// Heartbeats without other load.
     pub(super) beats: HeartbeatStats,
     pub(super) beats_cpu_s_per_1000: f64,
@@ -108,6 +110,10 @@ pub(super) async fn measure(program: &Path, folder: &Path, size: ClusterSize) ->
 
     note("restarting the coordinator");
     let (server, second_start) = start(program, folder, size).await?;
+    let (started, address) = (Instant::now(), server.address()?);
+    let request = b"GET /v1/search/materials?q=slide HTTP/1.1\r\nHost: bench\r\n\r\n";
+    tokio::task::spawn_blocking(move || load_generator::once(address, request)).await??;
+    let first_search = startup_stats(&server, started)?;
     drop(server);
     let (during, rest) = split_by_snapshot(&samples, &intervals);
     Ok(LargeStateReport {
@@ -115,6 +121,7 @@ pub(super) async fn measure(program: &Path, folder: &Path, size: ClusterSize) ->
         materials: size.materials,
         first_start,
         second_start,
+        first_search,
         beats,
         beats_cpu_s_per_1000: (after.cpu_s - before.cpu_s) / beats.answered.max(1) as f64 * 1000.0,
         snapshots: intervals.iter().map(|interval| interval.taken).collect(),
@@ -158,10 +165,15 @@ pub(super) async fn start(program: &Path, folder: &Path, size: ClusterSize) -> a
         }
         tokio::time::sleep(Duration::from_millis(20)).await;
     }
+    let stats = startup_stats(&server, started)?;
+    Ok((server, stats))
+}
+
+fn startup_stats(server: &Server, started: Instant) -> anyhow::Result<StartupStats> {
     let seconds = started.elapsed().as_secs_f64();
     let Usage { cpu_s, resident_bytes } = server.process.usage()?;
     let peak_mb = server.process.peak_bytes()? as f64 / 1e6;
-    Ok((server, StartupStats { seconds, cpu_s, resident_mb: resident_bytes as f64 / 1e6, peak_mb }))
+    Ok(StartupStats { seconds, cpu_s, resident_mb: resident_bytes as f64 / 1e6, peak_mb })
 }
 
 /// When a snapshot was taken.

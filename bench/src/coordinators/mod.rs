@@ -96,7 +96,9 @@ pub(crate) async fn run(options: &Coordinators) -> anyhow::Result<()> {
             for round in 0..options.common.rounds {
                 note(&format!("failover, round {} of {}", round + 1, options.common.rounds));
                 for group in &mut groups {
-                    report.leader.push(failover::measure(group, round).await?);
+                    for failure in failover::FAILURES {
+                        report.leader.push(failover::measure(group, failure, round).await?);
+                    }
                 }
             }
         }

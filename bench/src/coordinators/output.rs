@@ -2,7 +2,7 @@
 
 use super::Report;
 use super::consensus_group::GroupKind;
-use super::failover::FailoverMeasurement;
+use super::failover::{FAILURES, FailoverMeasurement};
 use super::large_state::{LargeStateReport, StartupStats};
 use super::material_listing::ListMeasurement;
 use super::write_throughput::WriteMeasurement;
@@ -72,12 +72,19 @@ fn spread(values: impl Iterator<Item = f64>, digits: usize) -> String {
 }
 
 fn leader(all: &[FailoverMeasurement]) -> anyhow::Result<()> {
-    let rows = KINDS.iter().filter_map(|&kind| {
-        let spread = Spread::of(all.iter().filter(|failover| failover.group == kind).map(|failover| failover.seconds))?;
-        Some(vec![kind.to_string(), format!("{:.2}", spread.median), format!("{:.2}", spread.max)])
+    let cases = FAILURES.into_iter().flat_map(|failure| KINDS.map(|kind| (failure, kind)));
+    let rows = cases.filter_map(|(failure, kind)| {
+        let own = all.iter().filter(|failover| failover.group == kind && failover.failure == failure);
+        let spread = Spread::of(own.map(|failover| failover.seconds))?;
+        Some(vec![
+            format!("{failure:?}").to_lowercase(),
+            kind.to_string(),
+            format!("{:.2}", spread.median),
+            format!("{:.2}", spread.max),
+        ])
     });
     let rows: Vec<_> = rows.collect();
-    if rows.is_empty() { Ok(()) } else { report::table(&["leader killed", "median s", "worst s"], rows) }
+    if rows.is_empty() { Ok(()) } else { report::table(&["leader", "of", "median s", "worst s"], rows) }
 }
 
 fn large(large: &LargeStateReport) -> anyhow::Result<()> {
@@ -117,6 +124,7 @@ fn large(large: &LargeStateReport) -> anyhow::Result<()> {
         stats("other writes", &large.writes_else),
         beats("heartbeats during writes", &large.beats_beside),
         vec!["memory MB at the end (peak)".to_owned(), format!("{:.0} ({:.0})", large.resident_mb, large.peak_mb)],
+        start("first search, which builds its index", &large.first_search),
     ];
     let header = format!("{} nodes, {} materials", large.nodes, large.materials);
     report::table(&[&header, ""], rows)

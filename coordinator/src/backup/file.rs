@@ -12,8 +12,7 @@ use crate::{
         state::reader::{MemoryState, Table, TableReader as _},
     },
     store::{
-        consistent_scan::Record,
-        snapshot_format::{read_json, read_record, write_hashed},
+        snapshot_format::{Record, read_json, read_record, write_hashed},
         state::State,
     },
 };
@@ -23,7 +22,6 @@ use std::{
     fs::File,
     io::{self, BufReader, Read, Seek as _, Write},
     path::{Path, PathBuf},
-    sync::Arc,
 };
 
 const MAGIC: &[u8; 8] = b"mtbackup";
@@ -85,8 +83,8 @@ impl BackupHeader {
 }
 
 /// Writes a backup of the current state. Blocks.
-pub(crate) fn write(state: &Arc<State>, header: BackupHeader, to: &mut impl Write) -> io::Result<()> {
-    let mut frozen = state.freeze();
+pub(crate) fn write(state: &State, header: BackupHeader, to: &mut impl Write) -> io::Result<()> {
+    let mut frozen = state.freeze()?;
     let header = BackupHeader { records: frozen.records(), ..header };
     write_hashed(to, MAGIC, &header, || frozen.next())?;
     to.flush()
@@ -224,15 +222,15 @@ mod tests {
     use std::fs;
 
     fn create_backup(dir: &Path, protocol: u32) -> PathBuf {
-        let (state, _) = State::open(&dir.join("state")).unwrap();
+        let state = State::default();
         let key = stored_key::<Meta>(&());
         let meta = MetaRecord { materials: 3, bytes: 30, ..MetaRecord::default() };
         let record = stored_record::<Meta>(&key, &meta).unwrap();
-        state.apply(b"stamp".to_vec(), |_| Ok((vec![(key, Some(record))], ()))).unwrap();
+        state.write(|writer| writer.apply(|_| Ok((vec![(key, Some(record))], Vec::new())))).unwrap();
         let cluster = (ClusterId::from_random(7), "lab".to_owned());
         let header = BackupHeader::new(cluster, 2, protocol, ("[cluster]".to_owned(), Vec::new()));
         let path = dir.join("backup");
-        write(&Arc::new(state), header, &mut File::create(&path).unwrap()).unwrap();
+        write(&state, header, &mut File::create(&path).unwrap()).unwrap();
         path
     }
 
@@ -251,7 +249,6 @@ mod tests {
         let error_message = |path: &Path| Backup::open(path).unwrap_err().to_string();
         let path = create_backup(dir.path(), protocol::PROTOCOL + 1);
         assert!(error_message(&path).contains("newer"));
-        fs::remove_dir_all(dir.path().join("state")).unwrap();
         let bytes = fs::read(create_backup(dir.path(), protocol::PROTOCOL)).unwrap();
         let mut changed = bytes.clone();
         changed[bytes.len() - 40] ^= 1;

@@ -11,7 +11,7 @@ use crate::{
         state::reader::{MemoryState, StateChange, StateError, StateReader, TableReader as _},
     },
     raft::{self, init_folder},
-    store::consistent_scan::Record,
+    store::snapshot_format::Record,
 };
 use microtome_proto::{ClusterId, CoordinatorId, Timestamp};
 use std::{io, path::PathBuf};
@@ -47,8 +47,13 @@ pub fn restore(folder: &RestoreTarget, backup: &Backup) -> Result<(), Coordinato
     let count = backup.kept + changes.len() as u64;
     let unreadable = |error: io::Error| CoordinatorError::Stopped(error.to_string());
     let kept = backup.records().map_err(unreadable)?;
-    let kept = kept.filter(|record| record.as_ref().map_or(true, |(key, _)| is_kept(key)));
-    write_records(folder, count, new_records(changes).map(Ok).chain(kept))
+    let mut kept = kept.filter(|record| record.as_ref().map_or(true, |(key, _)| is_kept(key))).peekable();
+    let mut new = new_records(changes).collect::<MemoryState>().into_iter().peekable();
+    let in_key_order = std::iter::from_fn(|| {
+        let comes_first = |(key, _): &Record| !matches!(kept.peek(), Some(Ok((next, _))) if next < key);
+        new.next_if(comes_first).map(Ok).or_else(|| kept.next())
+    });
+    write_records(folder, count, in_key_order)
 }
 
 /// Initialises an empty folder for a cluster of which only the nodes survive, so that they can rejoin with their data.

@@ -62,13 +62,18 @@ const HOP_BY_HOP: [HeaderName; 8] = [
 
 /// Middleware that handles the request on the leader and forwards it on a follower.
 pub(super) async fn forward_to_leader(State(app): Shared, request: Request, next: Next) -> Response {
-    let deadline = Instant::now() + LEADER_TIMEOUT;
-    let mut leader = app.group.leader();
-    if leader == Leader::Unknown {
-        leader = app.group.leader_after(&Leader::Unknown, deadline).await;
+    match app.group.leader() {
+        Leader::Local => handle_locally(&app, request, next).await,
+        // Boxed, because this future is large and would be copied for every request.
+        _ => Box::pin(find_leader_and_forward(&app, request, next)).await,
     }
+}
+
+async fn find_leader_and_forward(app: &super::App, request: Request, next: Next) -> Response {
+    let deadline = Instant::now() + LEADER_TIMEOUT;
+    let mut leader = app.group.leader_after(&Leader::Unknown, deadline).await;
     if leader == Leader::Local {
-        return handle_locally(&app, request, next).await;
+        return handle_locally(app, request, next).await;
     }
     if was_forwarded(request.headers()) {
         return Problem::new(Code::NoLeader, "this coordinator is no longer the leader").into_response();
@@ -80,10 +85,14 @@ pub(super) async fn forward_to_leader(State(app): Shared, request: Request, next
     };
     loop {
         match &leader {
-            Leader::Local => return handle_locally(&app, Request::from_parts(parts, Body::from(body)), next).await,
+            Leader::Local => return handle_locally(app, Request::from_parts(parts, Body::from(body)), next).await,
             Leader::Unknown => return no_leader().into_response(),
             Leader::Other(_, url) => {
-                let failure = match forward(&app, url, &parts, body.clone()).await {
+                let forwarded = tokio::select! {
+                    forwarded = forward(app, url, &parts, body.clone()) => forwarded,
+                    () = until_replaced(app, &leader) => return no_response().into_response(),
+                };
+                let failure = match forwarded {
                     Ok(upstream) => return upstream,
                     Err(failure) => failure,
                 };
@@ -91,11 +100,7 @@ pub(super) async fn forward_to_leader(State(app): Shared, request: Request, next
                 // Only connection errors are safe to retry, because the request was never sent.
                 if !failure.is_connect() {
                     tracing::warn!(error = %failure, %url, "the leader did not respond to a forwarded request");
-                    return Problem::new(
-                        Code::NoLeader,
-                        "the leader did not respond: the request may or may not have taken effect",
-                    )
-                    .into_response();
+                    return no_response().into_response();
                 }
                 if Instant::now() + RETRY_DELAY >= deadline {
                     return no_leader().into_response();
@@ -105,6 +110,18 @@ pub(super) async fn forward_to_leader(State(app): Shared, request: Request, next
             }
         }
     }
+}
+
+/// Returns when `leader` has been replaced, and has had time to finish its requests.
+async fn until_replaced(app: &super::App, leader: &Leader) {
+    while [leader, &Leader::Unknown].contains(&&app.group.leader()) {
+        tokio::time::sleep(RETRY_DELAY).await;
+    }
+    tokio::time::sleep(LEADER_TIMEOUT).await;
+}
+
+fn no_response() -> Problem {
+    Problem::new(Code::NoLeader, "the leader did not respond: the request may or may not have taken effect")
 }
 
 /// Like [`forward_to_leader`], but streams the response.

@@ -237,7 +237,7 @@ mod tests {
         until(&group, |metrics| metrics.state.is_leader() && metrics.current_term > term).await;
         let status = group.status(2).await;
         assert!(!status.leads && !status.knows_caller);
-        group.stop().await;
+        group.stop(root.path().join("state")).await;
     }
 
     fn status(id: u64, is_member: bool, has_history: bool, leads: bool, knows_caller: bool) -> (u64, RaftStatus) {

@@ -1,9 +1,11 @@
 //! Handle to the raft group: proposals, reads and incoming RPCs. Leader tracking is in `leader`.
 
 use super::{
-    Leader,
+    Leader, RaftSettings,
+    leader_failure::LEASE,
     network::Peers,
-    state_machine::StateMachine,
+    silence_detector::SilenceDetector,
+    state_machine::{CHANGED_BYTES_MAX, StateMachine},
     types::{TypeConfig, Vote},
 };
 use crate::{
@@ -33,7 +35,9 @@ use openraft::{
 use parking_lot::Mutex;
 use prometheus_client::metrics::histogram::Histogram;
 use std::{
+    convert::Infallible,
     io, mem,
+    path::PathBuf,
     sync::{
         Arc,
         atomic::{AtomicBool, Ordering},
@@ -42,8 +46,9 @@ use std::{
 };
 use tokio::{
     sync::{Notify, watch},
-    time::timeout,
+    time::{sleep, timeout},
 };
+use tokio_util::sync::CancellationToken;
 
 type Raft = openraft::Raft<TypeConfig, StateMachine>;
 /// Result of an incoming RPC. Fails if raft has stopped.
@@ -53,6 +58,7 @@ type RpcResult<T> = Result<T, RaftUnavailable>;
 const WRITE_TIMEOUT: Duration = Duration::from_secs(10);
 /// Timeout for confirming leadership with a quorum.
 const READ_TIMEOUT: Duration = Duration::from_secs(3);
+const MEMORY_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The group cannot serve requests at the moment.
 #[derive(Debug, thiserror::Error)]
@@ -96,10 +102,11 @@ pub(crate) struct RaftGroup {
     pub(super) upgrade_blocker: Mutex<String>,
     /// Time of the last message from a leader.
     last_leader_contact: Mutex<Option<Instant>>,
-    /// Signalled when the leader may have exited.
+    pub(super) silence: Mutex<SilenceDetector>,
+    /// Signalled when the leader may have failed.
     pub(super) leader_suspected: Notify,
-    /// Time without contact after which the leader counts as lost. Includes slack for busy machines.
-    pub(super) contact_timeout: Duration,
+    pub(super) settings: RaftSettings,
+    stopped: CancellationToken,
     commit_seconds: Histogram,
 }
 
@@ -111,7 +118,7 @@ impl RaftGroup {
         snapshots: Arc<Snapshots>,
         peers: Arc<Peers>,
         (applied, touched, changes): (watch::Receiver<u64>, Arc<Mutex<ChangedMaterials>>, ChangeBroadcast),
-        contact_timeout: Duration,
+        settings: RaftSettings,
     ) -> Self {
         Self {
             raft,
@@ -126,7 +133,9 @@ impl RaftGroup {
             upgrade_blocker: Mutex::default(),
             last_leader_contact: Mutex::default(),
             leader_suspected: Notify::new(),
-            contact_timeout,
+            silence: Mutex::default(),
+            settings,
+            stopped: CancellationToken::new(),
             commit_seconds: duration_histogram(),
         }
     }
@@ -222,7 +231,7 @@ impl RaftGroup {
     /// Like [`RaftGroup::linearize`], but relies on the leader lease. For frequent reads that tolerate staleness caused
     /// by clock drift.
     pub(crate) async fn linearize_by_lease(&self) -> Result<(), RaftUnavailable> {
-        self.ensure(LinearizerOption::new(None, true)).await
+        self.ensure(LinearizerOption::new(self.settings.is_adaptive.then_some(LEASE), true)).await
     }
 
     async fn ensure(&self, option: LinearizerOption) -> Result<(), RaftUnavailable> {
@@ -240,13 +249,27 @@ impl RaftGroup {
 
     /// Waits until raft stops unexpectedly and returns the cause.
     pub(crate) async fn failed(&self) -> RaftUnavailable {
-        let mut metrics = self.raft.metrics();
+        // Unlike the other metrics, these do not change with each write. They end with raft.
+        let mut server = self.raft.server_metrics();
+        while server.changed().await.is_ok() {}
+        match &self.raft.metrics().borrow_watched().running_state {
+            Err(fatal) => stopped(fatal),
+            Ok(()) => RaftUnavailable::Stopped("raft has ended".to_owned()),
+        }
+    }
+
+    /// Cancelled by [`RaftGroup::stop`].
+    pub(crate) fn stopped(&self) -> CancellationToken {
+        self.stopped.clone()
+    }
+
+    /// Takes a snapshot when a few large entries fill the memory. Raft itself only counts entries.
+    pub(crate) async fn limit_changes(&self) -> Infallible {
         loop {
-            if let Err(fatal) = &metrics.borrow_watched().running_state {
-                return stopped(fatal);
-            }
-            if metrics.changed().await.is_err() {
-                return RaftUnavailable::Stopped("raft has ended".to_owned());
+            sleep(MEMORY_CHECK_INTERVAL).await;
+            if self.state.changed_bytes() >= CHANGED_BYTES_MAX {
+                // This fails only if raft has stopped, which is reported elsewhere.
+                let _ = self.raft.trigger().snapshot().await;
             }
         }
     }
@@ -289,7 +312,13 @@ impl RaftGroup {
         message: AppendEntriesRequest<TypeConfig>,
     ) -> RpcResult<AppendEntriesResponse<TypeConfig>> {
         *self.last_leader_contact.lock() = Some(Instant::now());
+        self.silence.lock().message(message.vote.leader_id.term);
         self.raft.append_entries(message).await.map_err(|error| RaftUnavailable::Stopped(error.to_string()))
+    }
+
+    /// Time without contact after which the leader counts as lost. Includes slack for busy machines.
+    pub(super) fn contact_timeout(&self) -> Duration {
+        Duration::from_millis(2 * self.settings.election_ms_max)
     }
 
     /// Time since the last message from a leader.
@@ -304,7 +333,7 @@ impl RaftGroup {
 
     /// Handles a pre-vote request.
     pub(crate) async fn pre_vote(&self, message: VoteRequest<TypeConfig>) -> RpcResult<VoteResponse<TypeConfig>> {
-        self.release_exited_leader().await;
+        self.release_failed_leader().await;
         self.raft.pre_vote(message).await.map_err(|error| RaftUnavailable::Stopped(error.to_string()))
     }
 
@@ -320,9 +349,9 @@ impl RaftGroup {
     pub(crate) fn no_quorum_reason(&self) -> Option<&'static str> {
         match self.leader() {
             Leader::Unknown => Some("there is no leader: more than half of the coordinators must be running"),
-            Leader::Local if self.is_confirmed(self.contact_timeout) => None,
+            Leader::Local if self.is_confirmed(self.contact_timeout()) => None,
             Leader::Local => Some("this coordinator is the leader, but cannot reach a majority of the coordinators"),
-            Leader::Other(..) if self.leader_silence().is_some_and(|silence| silence < self.contact_timeout) => None,
+            Leader::Other(..) if self.leader_silence().is_some_and(|silence| silence < self.contact_timeout()) => None,
             Leader::Other(..) => {
                 Some("lost contact with the leader: more than half of the coordinators must be running")
             }
@@ -344,14 +373,20 @@ impl RaftGroup {
         &self.snapshots
     }
 
-    /// Transfers leadership to the most up-to-date follower, stops raft and flushes the state.
-    pub(crate) async fn stop(&self) {
+    /// Transfers leadership to the most up-to-date follower, stops raft and saves the state in `saved_state`.
+    pub(crate) async fn stop(&self, saved_state: PathBuf) {
         self.transfer_leadership().await;
         if let Err(error) = self.raft.shutdown().await {
             tracing::warn!(%error, "raft did not shut down cleanly");
         }
-        if let Err(error) = self.state.flush() {
-            tracing::warn!(%error, "cannot flush the state; it will be rebuilt from the log");
+        self.stopped.cancel();
+        if let Err(error) = self.log.close_journal().await {
+            tracing::warn!(%error, "cannot close the log's journal; it will be read at the next start");
+        }
+        let (state, snapshots) = (Arc::clone(&self.state), Arc::clone(&self.snapshots));
+        let saved = tokio::task::spawn_blocking(move || state.save(&saved_state, &snapshots)).await;
+        if let Err(error) = saved.unwrap_or_else(|error| Err(error.into())) {
+            tracing::warn!(%error, "cannot save the state; it will be rebuilt from the log");
         }
     }
 }

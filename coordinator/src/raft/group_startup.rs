@@ -1,15 +1,15 @@
 //! Opens the data folder and starts raft.
 //!
-//! The state is trusted only if it matches its digest and is not ahead of the log and snapshots. Otherwise it is
-//! cleared, and openraft rebuilds it from the newest snapshot and the log.
+//! The state starts as the newest snapshot. What was saved at the last stop is added if it is intact and not ahead of the
+//! log. openraft applies the entries after that.
 
 use super::{
     RaftGroup, RaftSettings,
     leader::log_changes,
     log::RaftLog,
     network::{Network, Peers},
-    state_machine::{StateMachine, with_meta},
-    types::{AppliedPosition, TypeConfig},
+    state_machine::{StateMachine, snapshot_header},
+    types::{AppliedPosition, LogId, TypeConfig},
 };
 use crate::{
     CoordinatorError,
@@ -17,12 +17,13 @@ use crate::{
         StoreError,
         folder::DataFolder,
         log::Log,
-        snapshot_folder::Snapshots,
-        state::{OpenOutcome, State},
+        saved_state::SavedState,
+        snapshot_folder::{Snapshots, take_links},
+        state::State,
     },
 };
 use openraft::{Raft, SnapshotPolicy};
-use std::{io, sync::Arc, time::Duration};
+use std::{io, path::Path, sync::Arc};
 use tokio::sync::watch;
 
 /// How long a snapshot may take to reach a follower.
@@ -48,32 +49,55 @@ impl OpenStore {
         let log = Log::open(&folder.log())?;
         let unreadable = |error: io::Error| StoreError::Damaged { path: folder.log(), reason: error.to_string() };
         let raft_log = RaftLog::new(log.clone()).map_err(unreadable)?;
+        take_links(&folder.state(), &folder.snapshots()).map_err(|error| StoreError::io(&folder.snapshots(), error))?;
         let snapshots = Snapshots::open(&folder.snapshots())?;
         if let Some(purged) = raft_log.purged() {
             snapshots.forget_before(purged.index);
         }
-        let (state, opened) = State::open(&folder.state())?;
-        let mut position = match &opened {
-            OpenOutcome::At(position) => serde_json::from_slice(position).unwrap_or_else(|error| {
-                tracing::warn!(%error, "cannot parse the state's applied position");
-                AppliedPosition::default()
-            }),
-            OpenOutcome::Empty => AppliedPosition::default(),
-            OpenOutcome::Emptied(reason) => {
-                tracing::warn!(reason, "the state was damaged: rebuilding it from the snapshot and the log");
-                AppliedPosition::default()
-            }
-        };
-        // The state may have reached the disk before the log. Entries missing from the log were never acknowledged
-        // here.
-        let snapshot = snapshots.newest().map(with_meta).transpose().map_err(unreadable)?;
-        let known = raft_log.last().map_err(unreadable)?.max(snapshot.and_then(|snapshot| snapshot.meta.last_log_id));
-        if position.applied > known || (position == AppliedPosition::default() && opened != OpenOutcome::Empty) {
-            position = AppliedPosition::default();
-            state.replace(Vec::new(), std::iter::empty()).map_err(|error| StoreError::io(&folder.state(), error))?;
-        }
+        let opened = open_state(&folder.state(), &snapshots, raft_log.last().map_err(unreadable)?);
+        let (state, position) = opened.map_err(|error| StoreError::io(&folder.state(), error))?;
         Ok(Self { log, raft_log, state: Arc::new(state), snapshots: Arc::new(snapshots), position })
     }
+}
+
+fn open_state(saved: &Path, snapshots: &Snapshots, log_end: Option<LogId>) -> io::Result<(State, AppliedPosition)> {
+    let (state, mut position) = (State::default(), AppliedPosition::default());
+    if let Some(snapshot) = snapshots.newest() {
+        position = serde_json::from_str(&snapshot.header().stamp)?;
+        state.replace(snapshot);
+    }
+    // A state may have reached the disk before the log. Entries missing from the log were never acknowledged here.
+    let usable = |saved: &[u8]| {
+        let saved: AppliedPosition = serde_json::from_slice(saved).ok()?;
+        (position.applied < saved.applied && saved.applied <= log_end).then_some(saved)
+    };
+    let log_damage = |error: &io::Error| {
+        tracing::warn!(%error, "the saved state is damaged: rebuilding it from the snapshot and the log");
+    };
+    let restored = match SavedState::read(saved).inspect_err(log_damage).unwrap_or_default() {
+        Some(SavedState::Changes(changes)) => match usable(&changes.position) {
+            // They stay on disk, where they are valid until the next snapshot.
+            Some(restored) if state.restore(changes) => return Ok((state, restored)),
+            _ => None,
+        },
+        Some(SavedState::Whole(mut whole)) if usable(&whole.position).is_some() => {
+            tracing::info!(records = whole.records(), "converting the state of an earlier version to a snapshot");
+            match snapshots.write(&snapshot_header(&whole.position, whole.records())?, || whole.next()) {
+                Ok(snapshot) => {
+                    state.replace(snapshot);
+                    usable(&whole.position)
+                }
+                Err(error) if error.kind() == io::ErrorKind::InvalidData => {
+                    log_damage(&error);
+                    None
+                }
+                Err(error) => return Err(error),
+            }
+        }
+        _ => None,
+    };
+    SavedState::remove(saved)?;
+    Ok((state, restored.unwrap_or(position)))
 }
 
 /// Opens the store and starts raft on it.
@@ -95,17 +119,9 @@ pub(crate) async fn open(
         Some(fault) => fault.into(),
         None => CoordinatorError::Unrecoverable(error.to_string()),
     })?;
-    tokio::spawn(log_changes(peers.id, raft.metrics()));
-    let contact_timeout = Duration::from_millis(2 * settings.election_ms_max);
-    let group = RaftGroup::new(
-        raft,
-        store.log,
-        store.state,
-        store.snapshots,
-        peers,
-        (watched, touched, changes),
-        contact_timeout,
-    );
+    tokio::spawn(log_changes(peers.id, raft.server_metrics()));
+    let group =
+        RaftGroup::new(raft, store.log, store.state, store.snapshots, peers, (watched, touched, changes), settings);
     // Load the lineage before the first message from another coordinator.
     group.lineage();
     Ok(group)

@@ -4,8 +4,10 @@ use super::types::{AppliedPosition, LogId, StoredMembership};
 use crate::{
     CoordinatorError,
     store::{
-        StoreError, consistent_scan::Record, folder::DataFolder, snapshot_folder::Snapshots,
-        snapshot_format::SnapshotHeader,
+        StoreError,
+        folder::DataFolder,
+        snapshot_folder::Snapshots,
+        snapshot_format::{Record, SnapshotHeader},
     },
 };
 use microtome_proto::CoordinatorId;
@@ -16,7 +18,7 @@ use std::{
     path::Path,
 };
 
-/// Initialises an empty folder for a sole coordinator with the `count` records that `next` yields. Blocks.
+/// Initialises an empty folder for a sole coordinator with the `count` records that `next` yields in key order. Blocks.
 pub(crate) fn init_folder(
     (path, id, cluster_name): (&Path, CoordinatorId, &str),
     count: u64,

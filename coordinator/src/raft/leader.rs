@@ -4,11 +4,12 @@ use super::{RaftGroup, types::TypeConfig};
 use microtome_proto::{CoordinatorId, cluster::Coordinator};
 use openraft::{
     BasicNode, Instant as _, RaftMetrics, alias::WatchReceiverOf, async_runtime::watch::WatchReceiver as _,
+    metrics::RaftServerMetrics,
 };
 use std::time::Duration;
 use tokio::time::{Instant, timeout, timeout_at};
 
-type Metrics = WatchReceiverOf<TypeConfig, RaftMetrics<TypeConfig>>;
+type ServerMetrics = WatchReceiverOf<TypeConfig, RaftServerMetrics<TypeConfig>>;
 
 /// How long to wait for a leadership transfer.
 const TRANSFER_TIMEOUT: Duration = Duration::from_secs(2);
@@ -19,13 +20,13 @@ const LIVENESS_TIMEOUT: Duration = Duration::from_secs(2);
 const LEADERLESS_MAX: Duration = Duration::from_secs(5);
 
 /// Logs each change of the leader, until raft ends.
-pub(super) async fn log_changes(own: CoordinatorId, mut metrics: Metrics) {
+pub(super) async fn log_changes(own: CoordinatorId, mut metrics: ServerMetrics) {
     let (mut last, mut leaderless_since, mut warned) = (None, Instant::now(), false);
     loop {
         let (now, term) = {
             let metrics = metrics.borrow_and_update();
             let led = metrics.current_leader.filter(|leader| *leader != own || metrics.state.is_leader());
-            (led, metrics.current_term)
+            (led, metrics.vote.leader_id.term)
         };
         match (now, last) {
             (Some(leader), _) if now != last => {
@@ -52,11 +53,11 @@ pub(super) async fn log_changes(own: CoordinatorId, mut metrics: Metrics) {
             }
             _ => {}
         }
-        if now.is_some() {
-            (leaderless_since, warned) = (Instant::now(), false);
-        }
         if let Ok(Err(_)) = timeout(LEADERLESS_MAX, metrics.changed()).await {
             return;
+        }
+        if now.is_some() {
+            (leaderless_since, warned) = (Instant::now(), false);
         }
     }
 }

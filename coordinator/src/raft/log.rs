@@ -1,6 +1,9 @@
 //! Adapts the on-disk log to openraft. Entries are stored as JSON.
 
-use super::types::{Entry, LogId, TypeConfig, Vote};
+use super::{
+    recent_entries::RecentEntries,
+    types::{Entry, LogId, TypeConfig, Vote},
+};
 use crate::store::log::{Log, MetadataKey};
 use openraft::{
     LogState, OptionalSend, RaftLogReader,
@@ -24,6 +27,7 @@ const MESSAGE_LEN_MAX: usize = 4 << 20;
 pub(crate) struct RaftLog {
     log: Log,
     metadata: Arc<Mutex<LogMetadata>>,
+    recent: Arc<Mutex<RecentEntries>>,
 }
 
 #[derive(Default)]
@@ -40,7 +44,7 @@ impl RaftLog {
             purged: log.metadata(MetadataKey::Purged)?.as_deref().map(decode).transpose()?,
             committed: log.metadata(MetadataKey::Committed)?.as_deref().map(decode).transpose()?,
         };
-        Ok(Self { log, metadata: Arc::new(Mutex::new(metadata)) })
+        Ok(Self { log, metadata: Arc::new(Mutex::new(metadata)), recent: Arc::default() })
     }
 
     /// The id of the last entry, purged ones included.
@@ -57,6 +61,10 @@ impl RaftLog {
 
     /// The entries of a range, or as many of them as fit into `len_max` bytes, at least one.
     pub(super) fn entries(&self, range: Range<u64>, len_max: usize) -> io::Result<Vec<Entry>> {
+        // These are fewer bytes than any caller's limit.
+        if let Some(entries) = self.recent.lock().get(&range) {
+            return Ok(entries);
+        }
         self.log.read(range, len_max)?.iter().map(|(_, bytes)| decode(bytes)).collect()
     }
 }
@@ -111,17 +119,23 @@ impl RaftLogStorage<TypeConfig> for RaftLog {
         I: IntoIterator<Item = Entry> + OptionalSend,
         I::IntoIter: OptionalSend,
     {
-        let encoded: io::Result<Vec<_>> =
-            entries.into_iter().map(|entry| Ok((entry.index(), encode(&entry)?.into()))).collect();
-        self.log.append(encoded?, Box::new(move |result| flushed.io_completed(result))).await
+        let mut encoded = Vec::new();
+        for entry in entries {
+            let (index, bytes) = (entry.index(), encode(&entry)?);
+            self.recent.lock().push(entry, bytes.len());
+            encoded.push((index, bytes.into()));
+        }
+        self.log.append(encoded, Box::new(move |result| flushed.io_completed(result))).await
     }
 
     async fn truncate_after(&mut self, last: Option<LogId>) -> io::Result<()> {
+        *self.recent.lock() = RecentEntries::default();
         self.log.truncate(last.map_or(0, |last| last.index + 1)).await
     }
 
     async fn purge(&mut self, upto: LogId) -> io::Result<()> {
         self.metadata.lock().purged = Some(upto);
+        *self.recent.lock() = RecentEntries::default();
         self.log.purge(upto.index, encode(&upto)?).await
     }
 }
@@ -141,7 +155,10 @@ fn half_open(range: &impl RangeBounds<u64>) -> Range<u64> {
 }
 
 fn encode(value: &impl Serialize) -> io::Result<Vec<u8>> {
-    Ok(serde_json::to_vec(value)?)
+    // Most entries fit, which saves growing the buffer several times.
+    let mut bytes = Vec::with_capacity(1000);
+    serde_json::to_writer(&mut bytes, value)?;
+    Ok(bytes)
 }
 
 fn decode<T: DeserializeOwned>(bytes: &[u8]) -> io::Result<T> {

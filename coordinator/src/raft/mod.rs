@@ -3,17 +3,20 @@
 //! It contains the storage adapters, the network layer and leader tracking. It must not interpret commands, which is
 //! the core's job.
 
+pub(crate) mod append_stream;
 pub(crate) mod bootstrap;
 mod group;
 mod group_startup;
 pub(crate) mod initial_snapshot;
 mod leader;
-mod leader_exit;
+mod leader_failure;
 mod limited_resolver;
 mod log;
 mod members;
 pub(crate) mod network;
 mod quorum_recovery;
+mod recent_entries;
+mod silence_detector;
 pub(crate) mod state_machine;
 #[cfg(test)]
 mod storage_tests;
@@ -45,8 +48,8 @@ pub struct RaftSettings {
     pub kept_entries: u64,
     /// Protocol version of this coordinator.
     pub protocol: u32,
-    /// Whether to lengthen the election timeout on slow disks. An election waits for several writes.
-    pub adapts_to_disk: bool,
+    /// Whether the timeouts follow the measured delays of the disk and of heartbeats.
+    pub is_adaptive: bool,
 }
 
 /// An election needs one write on the candidate and one on each voter, and each may queue behind another.
@@ -64,9 +67,14 @@ impl RaftSettings {
             heartbeat_ms: (max / 4).max(1),
             election_ms_min: (max.saturating_mul(7) / 10).max(2),
             election_ms_max: max,
-            adapts_to_disk: false,
+            is_adaptive: false,
             ..default
         }
+    }
+
+    /// Whether a follower may give up a silent leader before raft's own timeout. Not with a slow disk, or if one is set.
+    fn has_short_timeout(self) -> bool {
+        self.is_adaptive && self.election_ms_max <= Self::default().election_ms_max
     }
 
     /// Scales the election timeout to the latency of a durable write. The heartbeat interval is unchanged, because
@@ -74,7 +82,7 @@ impl RaftSettings {
     fn for_disk(self, write: Duration) -> Self {
         let write_ms = u64::try_from(write.as_millis()).unwrap_or(u64::MAX);
         let needed_ms = write_ms.saturating_mul(WRITES_PER_ELECTION).min(ELECTION_MS_MAX * 7 / 10);
-        if !self.adapts_to_disk || needed_ms <= self.election_ms_min {
+        if !self.is_adaptive || needed_ms <= self.election_ms_min {
             return self;
         }
         let election_ms_max = needed_ms * 10 / 7;
@@ -88,7 +96,7 @@ impl RaftSettings {
 }
 
 impl Default for RaftSettings {
-    /// A silent leader is replaced in about two seconds, twice the maximum timeout. That is short enough for requests
+    /// A silent leader is replaced after two seconds at most, twice the maximum timeout. That is short enough for requests
     /// to wait, and long enough not to mistake a busy machine for a failed one.
     fn default() -> Self {
         Self {
@@ -98,7 +106,7 @@ impl Default for RaftSettings {
             snapshot_every: 5_000,
             kept_entries: 120_000,
             protocol: PROTOCOL,
-            adapts_to_disk: true,
+            is_adaptive: true,
         }
     }
 }

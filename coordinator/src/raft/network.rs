@@ -1,6 +1,8 @@
 //! RPCs to other coordinators: JSON over HTTP/1.1, with TLS if a secret is configured. Each request in flight has a
-//! separate connection, so a snapshot or a large batch never delays a heartbeat.
+//! separate connection, so a snapshot or a large batch never delays a heartbeat. Entries and heartbeats use a
+//! [stream](super::append_stream) where they can.
 
+use super::append_stream::StreamSlot;
 use super::limited_resolver::LimitedResolver;
 use super::types::{TypeConfig, Vote};
 use crate::store::snapshot_format::Snapshot;
@@ -175,7 +177,7 @@ impl RaftNetworkFactory<TypeConfig> for Network {
 
     async fn new_client(&mut self, target: CoordinatorId, node: &BasicNode) -> PeerConnection {
         let url = self.0.url(target, Some(node)).unwrap_or_default();
-        PeerConnection { peers: Arc::clone(&self.0), target, url }
+        PeerConnection { peers: Arc::clone(&self.0), target, url, stream: StreamSlot::default() }
     }
 }
 
@@ -184,6 +186,7 @@ pub(crate) struct PeerConnection {
     peers: Arc<Peers>,
     target: CoordinatorId,
     url: String,
+    stream: StreamSlot,
 }
 
 impl PeerConnection {
@@ -237,7 +240,20 @@ impl RaftNetworkV2<TypeConfig> for PeerConnection {
     ) -> Result<AppendEntriesResponse<TypeConfig>, RpcFailure> {
         let is_heartbeat = message.entries.is_empty();
         let timeout = if is_heartbeat { option.soft_ttl() } else { option.soft_ttl().max(APPEND_TIMEOUT_MIN) };
-        self.call(RPCTypes::AppendEntries, "append", &message, timeout).await
+        let (action, target) = (RPCTypes::AppendEntries, self.target);
+        let requests = || {
+            let (peers, url) = (Arc::clone(&self.peers), format!("{}/internal/v1/raft/stream", self.url));
+            move || peers.request(reqwest::Method::POST, &url, target)
+        };
+        if let Some(stream) = self.stream.take(requests) {
+            let exchanged = tokio::time::timeout(timeout, stream.exchange(&message)).await;
+            let timed_out = |_| Timeout::<TypeConfig> { action, id: self.peers.id, target, timeout };
+            if let Some((stream, response)) = exchanged.map_err(timed_out)? {
+                self.stream.put_back(stream);
+                return Ok(response);
+            }
+        }
+        Box::pin(self.call(action, "append", &message, timeout)).await
     }
 
     fn stream_append<'s, S>(

@@ -3,7 +3,9 @@
 //! All entries in its log are applied, including uncommitted ones. The group restarts with a snapshot of the result and
 //! an empty log.
 
-use super::{initial_snapshot::write_first_snapshot, log::RaftLog, state_machine::apply_one, types::AppliedPosition};
+use super::{
+    initial_snapshot::write_first_snapshot, log::RaftLog, state_machine::apply_entries, types::AppliedPosition,
+};
 use crate::{
     CoordinatorError,
     change_broadcast::ChangeBroadcast,
@@ -15,7 +17,6 @@ use parking_lot::Mutex;
 use std::{
     io,
     path::{Path, PathBuf},
-    sync::Arc,
 };
 
 /// Bytes of entries that are applied in one go.
@@ -34,30 +35,26 @@ pub(crate) fn keep_only(
     if !folder.log().exists() {
         return Err(StoreError::Damaged { path: folder.log(), reason: "it is missing".to_owned() }.into());
     }
-    // Use a scratch state so that the old one stays unchanged.
-    let scratch = tempfile::tempdir_in(path).map_err(|error| StoreError::io(path, error))?;
-    let (state, _) = State::open(&scratch.path().join("state"))?;
+    let state = State::default();
     let unusable = |error: io::Error| CoordinatorError::Unrecoverable(error.to_string());
-    let position = rebuild(&folder, &state).map_err(unusable)?;
-    let position = serde_json::to_vec(&position).map_err(|error| unusable(error.into()))?;
-    let changed = state.apply(position, |view| Ok((init(view)?, ())));
-    changed.map_err(|error: StateError| CoordinatorError::Unrecoverable(error.to_string()))?;
-    let state = Arc::new(state);
-    let mut frozen = state.freeze();
+    rebuild(&folder, &state).map_err(unusable)?;
+    // The first snapshot has its own position.
+    state.write(|writer| writer.apply(|view| Ok((init(view)?, Vec::new())))).map_err(unusable)?;
+    let mut frozen = state.freeze().map_err(unusable)?;
     let count = frozen.records();
     let replaced = folder.replace(|snapshots| write_first_snapshot(snapshots, id, count, || frozen.next()))?;
     Ok(replaced)
 }
 
 /// Fills an empty state from the newest snapshot and the log after it.
-fn rebuild(folder: &DataFolder, state: &State) -> io::Result<AppliedPosition> {
+fn rebuild(folder: &DataFolder, state: &State) -> io::Result<()> {
     let log = Log::open(&folder.log()).map_err(io::Error::other)?;
     let entries = RaftLog::new(log.clone())?;
     let snapshots = Snapshots::open(&folder.snapshots()).map_err(io::Error::other)?;
     let mut position = AppliedPosition::default();
     if let Some(snapshot) = snapshots.newest() {
         position = serde_json::from_str(&snapshot.header().stamp)?;
-        state.replace(snapshot.header().stamp.clone().into_bytes(), snapshot.records()?)?;
+        state.replace(snapshot);
     }
     let bounds = log.bounds();
     let mut next = position.applied.map_or(0, |applied| applied.index + 1);
@@ -69,10 +66,9 @@ fn rebuild(folder: &DataFolder, state: &State) -> io::Result<AppliedPosition> {
     }
     let (touched, changes) = (Mutex::default(), ChangeBroadcast::default());
     while next < bounds.end {
-        for entry in entries.entries(next..bounds.end, ENTRIES_LEN)? {
-            apply_one(state, (&touched, &changes), &mut position, &entry)?;
-            next += 1;
-        }
+        let chunk = entries.entries(next..bounds.end, ENTRIES_LEN)?;
+        apply_entries(state, (&touched, &changes), &mut position, &chunk)?;
+        next += chunk.len() as u64;
     }
-    Ok(position)
+    Ok(())
 }

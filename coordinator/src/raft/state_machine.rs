@@ -1,9 +1,9 @@
-//! openraft's state machine. Applies the core's commands to the on-disk state and builds snapshots.
+//! openraft's state machine. Applies the core's commands to the state and builds snapshots.
 
 use super::types::{AppliedPosition, Entry, LogId, SnapshotMeta, StoredMembership, TypeConfig};
 use crate::{
     change_broadcast::ChangeBroadcast,
-    core::{apply::apply, outcome::Outcome, replicas::planner_cache::ChangedMaterials, state::reader::StateError},
+    core::{apply::apply, outcome::Outcome, replicas::planner_cache::ChangedMaterials},
     store::{
         snapshot_folder::Snapshots,
         snapshot_format::{Snapshot, SnapshotHeader},
@@ -23,13 +23,15 @@ use tokio::{sync::watch, task::spawn_blocking};
 /// Entries applied in one go.
 const CHUNK_LEN: usize = 128;
 /// Up to this many entries are applied inline if the state is not locked. Switching threads would take longer.
-const INLINE_LEN: usize = 4;
+const INLINE_LEN: usize = 64;
 
 /// A snapshot is due after one new log entry per this many records.
-const RECORDS_PER_ENTRY: u64 = 64;
+const RECORDS_PER_ENTRY: u64 = 16;
 /// Number of entries after which a snapshot is always taken. The retained log must reach back to the previous snapshot
 /// ([`RaftSettings::kept_entries`](super::RaftSettings::kept_entries)).
 const UNSAVED_ENTRIES_MAX: u64 = 50_000;
+/// Memory for changes at which a snapshot is always taken.
+pub(super) const CHANGED_BYTES_MAX: usize = 64 << 20;
 
 /// Whether the log has grown enough for a snapshot. A snapshot writes all records, so a larger state amortises it over
 /// more entries.
@@ -87,22 +89,23 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
     {
         let mut chunks = entries.ready_chunks(CHUNK_LEN);
         while let Some(chunk) = chunks.next().await {
-            let chunk = chunk.into_iter().collect::<io::Result<Vec<_>>>()?;
+            let (entries, responders): (Vec<_>, Vec<_>) = chunk.into_iter().collect::<io::Result<_>>()?;
             let (state, mut position) = (Arc::clone(&self.state), self.position.clone());
             let (touched, broadcast) = (Arc::clone(&self.touched), self.broadcast.clone());
-            let is_inline = chunk.len() <= INLINE_LEN && state.is_idle();
+            let is_inline = entries.len() <= INLINE_LEN && state.is_idle();
             let apply = move || {
-                for (entry, responder) in chunk {
-                    let outcome = apply_one(&state, (&touched, &broadcast), &mut position, &entry)?;
-                    if let Some(responder) = responder {
-                        responder.send(outcome);
-                    }
-                }
-                Ok(position)
+                apply_entries(&state, (&touched, &broadcast), &mut position, &entries)
+                    .map(|outcomes| (outcomes, position))
             };
-            let applied = if is_inline { apply() } else { spawn_blocking(apply).await.map_err(io::Error::other)? };
-            self.position = applied.inspect_err(|_: &io::Error| self.state.mark_damaged())?;
+            let outcomes;
+            (outcomes, self.position) =
+                if is_inline { apply() } else { spawn_blocking(apply).await.map_err(io::Error::other)? }?;
             self.publish_applied();
+            for (responder, outcome) in responders.into_iter().zip(outcomes) {
+                if let Some(responder) = responder {
+                    responder.send(outcome);
+                }
+            }
         }
         Ok(())
     }
@@ -110,7 +113,10 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
     async fn try_create_snapshot_builder(&mut self, force: bool) -> Option<StateSnapshotBuilder> {
         let newest = self.snapshots.newest().map_or(0, |snapshot| snapshot.header().index);
         let entries = self.position.applied.map_or(0, |applied| applied.index).saturating_sub(newest);
-        if !force && !is_worth_a_snapshot(entries, self.state.records()) {
+        if !force
+            && !is_worth_a_snapshot(entries, self.state.records())
+            && self.state.changed_bytes() < CHANGED_BYTES_MAX
+        {
             return None;
         }
         Some(self.get_snapshot_builder().await)
@@ -123,12 +129,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
     async fn install_snapshot(&mut self, meta: &SnapshotMeta, snapshot: Snapshot) -> io::Result<()> {
         let (state, snapshots) = (Arc::clone(&self.state), Arc::clone(&self.snapshots));
         let position = AppliedPosition { applied: meta.last_log_id, membership: meta.last_membership.clone() };
-        let bytes = serde_json::to_vec(&position)?;
-        let installed = spawn_blocking(move || {
-            // Persist the snapshot first, so that the state can be rebuilt from it after a crash.
-            let snapshot = snapshots.persist(snapshot)?;
-            state.replace(bytes, snapshot.records()?)
-        });
+        let installed = spawn_blocking(move || snapshots.persist(snapshot).map(|snapshot| state.replace(snapshot)));
         installed.await.map_err(io::Error::other)??;
         self.position = position;
         *self.touched.lock() = ChangedMaterials::all();
@@ -152,20 +153,7 @@ impl RaftSnapshotBuilder<TypeConfig> for StateSnapshotBuilder {
 
     async fn build_snapshot(&mut self) -> io::Result<SnapshotOf<TypeConfig, Snapshot>> {
         let (state, snapshots) = (Arc::clone(&self.state), Arc::clone(&self.snapshots));
-        let built = spawn_blocking(move || {
-            let mut frozen = state.freeze();
-            let position = match frozen.position() {
-                b"" => serde_json::to_string(&AppliedPosition::default())?,
-                position => String::from_utf8(position.to_vec()).map_err(io::Error::other)?,
-            };
-            let applied = serde_json::from_str::<AppliedPosition>(&position)?.applied;
-            let header = SnapshotHeader::new(applied.map_or(0, |applied| applied.index), frozen.records(), position);
-            match snapshots.write(&header, || frozen.next()) {
-                // A snapshot from the leader replaced the state meanwhile, and is newer than this one.
-                Err(error) if error.kind() == io::ErrorKind::Interrupted => snapshots.newest().ok_or(error),
-                written => written,
-            }
-        });
+        let built = spawn_blocking(move || state.take_snapshot(&snapshots, snapshot_header));
         with_meta(built.await.map_err(io::Error::other)??)
     }
 }
@@ -176,30 +164,44 @@ pub(crate) fn with_meta(snapshot: Snapshot) -> io::Result<SnapshotOf<TypeConfig,
     Ok(SnapshotOf::<TypeConfig, Snapshot> { meta, snapshot })
 }
 
-/// Applies an entry. The applied position advances even if nothing changes.
-pub(super) fn apply_one(
+/// `position` is that of the state, and empty before the first entry.
+pub(super) fn snapshot_header(position: &[u8], records: u64) -> io::Result<SnapshotHeader> {
+    let position: AppliedPosition =
+        if position.is_empty() { AppliedPosition::default() } else { serde_json::from_slice(position)? };
+    let index = position.applied.map_or(0, |applied| applied.index);
+    Ok(SnapshotHeader::new(index, records, serde_json::to_string(&position)?))
+}
+
+/// Applies entries and returns their outcomes. The applied position advances even if nothing changes.
+pub(super) fn apply_entries(
     state: &State,
     (touched, broadcast): (&Mutex<ChangedMaterials>, &ChangeBroadcast),
     position: &mut AppliedPosition,
-    entry: &Entry,
-) -> io::Result<Outcome> {
-    position.applied = Some(entry.log_id);
-    if let EntryPayload::Membership(membership) = &entry.payload {
-        position.membership = StoredMembership::new(Some(entry.log_id), membership.clone());
-    }
-    let bytes = serde_json::to_vec(position)?;
-    let mut written = Vec::new();
-    let outcome = state.apply(bytes, |view| match &entry.payload {
-        EntryPayload::Normal(proposal) => apply(view, proposal).inspect(|(changes, _)| {
-            touched.lock().note(changes);
-            written = broadcast.affected_objects(changes);
-        }),
-        EntryPayload::Blank | EntryPayload::Membership(_) => Ok((Vec::new(), Outcome::Done)),
-    });
-    let outcome = outcome.map_err(|error: StateError| io::Error::new(io::ErrorKind::InvalidData, error))?;
+    entries: &[Entry],
+) -> io::Result<Vec<Outcome>> {
+    let (mut outcomes, mut written) = (Vec::with_capacity(entries.len()), Vec::new());
+    state.write(|writer| {
+        for entry in entries {
+            position.applied = Some(entry.log_id);
+            outcomes.push(match &entry.payload {
+                EntryPayload::Normal(proposal) => writer.apply(|view| {
+                    apply(view, proposal).inspect(|(changes, _)| {
+                        touched.lock().note(changes);
+                        written.extend(broadcast.affected_objects(changes));
+                    })
+                })?,
+                EntryPayload::Membership(membership) => {
+                    position.membership = StoredMembership::new(Some(entry.log_id), membership.clone());
+                    Outcome::Done
+                }
+                EntryPayload::Blank => Outcome::Done,
+            });
+        }
+        Ok(serde_json::to_vec(position)?)
+    })?;
     // Publish after the write, so that listeners can read the change.
     broadcast.publish(written);
-    Ok(outcome)
+    Ok(outcomes)
 }
 
 #[cfg(test)]
@@ -208,9 +210,9 @@ mod tests {
 
     #[test]
     fn a_large_state_is_snapshotted_less_often_but_within_the_retained_log() {
-        assert!(is_worth_a_snapshot(5_000, 100_000));
-        assert!(!is_worth_a_snapshot(5_000, 1_000_000));
-        assert!(is_worth_a_snapshot(20_000, 1_000_000));
+        assert!(is_worth_a_snapshot(5_000, 50_000));
+        assert!(!is_worth_a_snapshot(5_000, 300_000));
+        assert!(is_worth_a_snapshot(20_000, 300_000));
         assert!(!is_worth_a_snapshot(45_000, 1_000_000_000));
         assert!(is_worth_a_snapshot(50_000, 1_000_000_000));
         let settings = super::super::RaftSettings::default();

@@ -5,7 +5,7 @@ use super::{
     group_startup::OpenStore,
     log::RaftLog,
     state_machine::StateMachine,
-    types::{Entry, LogId, TypeConfig},
+    types::{AppliedPosition, Entry, LogId, TypeConfig},
 };
 use crate::{
     Config,
@@ -14,7 +14,12 @@ use crate::{
         nodes::{commands::NodeRegistration, records::Nodes},
         state::reader::{MemoryState, TableReader as _},
     },
-    store::folder::{DataFolder, Lock},
+    store::{
+        folder::{DataFolder, Lock},
+        saved_state::write_whole_state,
+        snapshot_folder::Snapshots,
+        state::State,
+    },
 };
 use microtome_proto::{ClusterId, Timestamp};
 use openraft::{
@@ -50,7 +55,8 @@ struct Store {
     lock: Lock,
     log: RaftLog,
     machine: StateMachine,
-    state: Arc<crate::store::state::State>,
+    state: Arc<State>,
+    snapshots: Arc<Snapshots>,
 }
 
 impl Store {
@@ -59,7 +65,7 @@ impl Store {
         let parts = OpenStore::open(&folder).map_err(|error| error.to_string())?;
         let state = Arc::clone(&parts.state);
         let machine = StateMachine::new(parts.state, Arc::clone(&parts.snapshots), parts.position, watch::channel(0).0);
-        Ok(Self { lock, log: parts.raft_log, machine, state })
+        Ok(Self { lock, log: parts.raft_log, machine, state, snapshots: parts.snapshots })
     }
 
     /// Opens the store and replays the log, as raft does at startup.
@@ -84,6 +90,10 @@ impl Store {
     async fn snapshot(&mut self) {
         let mut builder = self.machine.try_create_snapshot_builder(true).await.unwrap();
         builder.build_snapshot().await.unwrap();
+    }
+
+    fn save(&self, path: &Path) {
+        self.state.save(&path.join("state"), &self.snapshots).unwrap();
     }
 
     async fn purge(&mut self, index: u64) {
@@ -157,9 +167,11 @@ async fn acknowledged_writes_survive_any_damage_to_the_state() {
     store.snapshot().await;
     store.write(100..160).await;
     store.purge(60).await;
+    store.save(&path);
     type Damage = fn(&Path);
-    let damages: [(&str, Damage); 5] = [
-        ("killed", |_| ()),
+    let damages: [(&str, Damage); 6] = [
+        ("stopped", |_| ()),
+        ("without snapshots", |path| fs::remove_dir_all(path.join("snapshots")).unwrap()),
         ("without state", |path| fs::remove_dir_all(path.join("state")).unwrap()),
         ("state emptied", |path| fs::write(path.join("state/db"), b"").unwrap()),
         ("state cut off", |path| {
@@ -193,19 +205,32 @@ async fn a_damaged_snapshot_falls_back_to_the_previous_one_or_fails() {
     let damaged = |name| {
         let copy = killed(&path, name);
         flip_in_the_middle(&newest_snapshot(&copy));
-        fs::remove_dir_all(copy.join("state")).unwrap();
         copy
     };
     assert_eq!(Store::recover(&damaged("bridged")).await.unwrap().nodes(), 119);
     store.purge(80).await;
     let error = Store::recover(&damaged("told")).await.err().unwrap();
     assert!(error.contains("80"), "{error}");
-    // With an intact state, the coordinator needs no snapshot and takes a new one.
-    drop(store);
-    let _idle = Store::open(&path).await.unwrap();
-    let copy = killed(&path, "whole");
-    flip_in_the_middle(&newest_snapshot(&copy));
-    assert_eq!(Store::recover(&copy).await.unwrap().nodes(), 119);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_state_of_version_0_6_0_becomes_a_snapshot_unless_it_is_damaged() {
+    let root = tempfile::tempdir().unwrap();
+    let path = root.path().join("data");
+    let mut store = Store::recover(&path).await.unwrap();
+    store.write(0..30).await;
+    let records: Vec<_> = store.state.read(|view| view.scan(b"", None).map(Result::unwrap).collect());
+    let position = AppliedPosition { applied: Some(log_id(29)), ..AppliedPosition::default() };
+    store.write(30..40).await;
+    // A repeated record is counted twice in the digest.
+    let repeated = [&records[..1], &records].concat();
+    for (name, records, snapshot) in [("intact", records, Some(29)), ("damaged", repeated, None)] {
+        let copy = killed(&path, name);
+        write_whole_state(&copy.join("state"), &serde_json::to_vec(&position).unwrap(), &records);
+        let store = Store::recover(&copy).await.unwrap();
+        assert_eq!((store.nodes(), store.snapshots.newest().map(|newest| newest.header().index)), (39, snapshot));
+        assert!(!copy.join("state").exists());
+    }
 }
 
 /// Regression test: after a power failure the state was ahead of the log, and raft mistook the gap for purged entries.
@@ -215,12 +240,15 @@ async fn a_state_that_is_ahead_of_the_log_is_discarded() {
     let path = root.path().join("data");
     let mut store = Store::recover(&path).await.unwrap();
     store.write(0..20).await;
-    let log = fs::read(path.join("log.redb")).unwrap();
+    let log = ["log.redb", "log.journal"].map(|name| (name, fs::read(path.join(name)).unwrap()));
     store.write(20..30).await;
+    store.save(&path);
     drop(store);
-    // Replace the file instead of overwriting it, because the old one is still being closed.
-    fs::write(path.join("older"), log).unwrap();
-    fs::rename(path.join("older"), path.join("log.redb")).unwrap();
+    for (name, bytes) in log {
+        // Replace the file instead of overwriting it, because the old one is still being closed.
+        fs::write(path.join("older"), bytes).unwrap();
+        fs::rename(path.join("older"), path.join(name)).unwrap();
+    }
     let mut store = Store::recover(&path).await.unwrap();
     assert_eq!(store.nodes(), 19);
     assert_eq!(store.log.get_log_state().await.unwrap().last_purged_log_id, None);
@@ -232,9 +260,7 @@ async fn a_seeded_folder_has_the_state_and_accepts_writes() {
     let (present, here) = (root.path().join("there"), root.path().join("here"));
     let mut store = Store::recover(&present).await.unwrap();
     store.write(0..2000).await;
-    // Skip the state's metadata key.
-    let records =
-        store.state.read(|view| view.scan(b"", Some(b"\0about")).collect::<Result<MemoryState, _>>()).unwrap();
+    let records = store.state.read(|view| view.scan(b"", None).collect::<Result<MemoryState, _>>()).unwrap();
     let config = Config { data_dir: here.clone(), cluster_name: "lab".to_owned(), ..Config::default() };
     crate::backup::restore_state(&config.into(), &records).unwrap();
     let mut store = Store::recover(&here).await.unwrap();

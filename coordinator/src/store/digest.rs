@@ -1,7 +1,4 @@
-//! An incremental checksum of the applied state: the record count and an order-independent hash.
-//!
-//! sled may silently lose or revive records on power failure. The digest is written in the same batch as each change,
-//! so the state can be verified on open.
+//! A checksum of the records in sled, which may silently lose or revive some on power failure.
 
 /// Length of an encoded digest.
 pub(crate) const LEN: usize = 40;
@@ -16,12 +13,11 @@ pub(crate) struct StateDigest {
 impl StateDigest {
     pub(crate) fn add(&mut self, key: &[u8], record: &[u8]) {
         self.records = self.records.wrapping_add(1);
-        self.toggle(key, record);
-    }
-
-    pub(crate) fn remove(&mut self, key: &[u8], record: &[u8]) {
-        self.records = self.records.wrapping_sub(1);
-        self.toggle(key, record);
+        let mut hasher = blake3::Hasher::new();
+        hasher.update(&(key.len() as u64).to_le_bytes()).update(key).update(record);
+        for (have, change) in self.digest.iter_mut().zip(hasher.finalize().as_bytes()) {
+            *have ^= change;
+        }
     }
 
     /// The number of records.
@@ -42,14 +38,6 @@ impl StateDigest {
         digest.copy_from_slice(&bytes[8..]);
         Self { records: u64::from_le_bytes(records), digest }
     }
-
-    fn toggle(&mut self, key: &[u8], record: &[u8]) {
-        let mut hasher = blake3::Hasher::new();
-        hasher.update(&(key.len() as u64).to_le_bytes()).update(key).update(record);
-        for (have, change) in self.digest.iter_mut().zip(hasher.finalize().as_bytes()) {
-            *have ^= change;
-        }
-    }
 }
 
 #[cfg(test)]
@@ -67,9 +55,6 @@ mod tests {
         assert_eq!(both, of(&[("b", "2"), ("a", "1")]));
         assert_ne!(both, of(&[("a", "2"), ("b", "1")]));
         assert_ne!(both, of(&[("a1", ""), ("b", "2")]));
-        let mut one = both;
-        one.remove(b"b", b"2");
-        assert_eq!(one, of(&[("a", "1")]));
         assert_eq!(StateDigest::from_bytes(&both.to_bytes()), both);
     }
 }

@@ -4,8 +4,8 @@
 //! |---|---|
 //! | `LOCK` | held by the process that uses the folder |
 //! | `coordinator.json` | coordinator id and cluster |
-//! | `log.redb` | vote and log, which must not be lost |
-//! | `state/` | the applied state, which can be rebuilt from a snapshot and the log |
+//! | `log.redb`, `log.journal` | vote and log, which must not be lost |
+//! | `state/` | the changes since the newest snapshot at the last stop, which can be rebuilt from the log |
 //! | `snapshots/` | the newest two snapshots |
 //! | `replaced-…/` | log, state and snapshots from before this became the sole coordinator |
 //! | `first-password` | the first user's password, on the coordinator that created the user |
@@ -152,6 +152,7 @@ impl DataFolder {
 
 const IDENTITY: &str = "coordinator.json";
 const LOG: &str = "log.redb";
+const JOURNAL: &str = "log.journal";
 const LOCK: &str = "LOCK";
 const SNAPSHOTS: &str = "snapshots";
 const STATE: &str = "state";
@@ -199,7 +200,7 @@ fn finish_replacement(path: &Path) -> io::Result<()> {
         let exists = |path: &Path| fs::exists(path);
         // Move the log first, since it must not be used without its snapshots. Files that have a replacement go last.
         if exists(&new.join(SNAPSHOTS))? {
-            for name in [LOG, STATE, SNAPSHOTS] {
+            for name in [LOG, JOURNAL, STATE, SNAPSHOTS] {
                 if exists(&path.join(name))? {
                     durable_fs::rename(&path.join(name), &old.join(name))?;
                 }

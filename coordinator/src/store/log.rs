@@ -9,6 +9,7 @@ use super::{
     StoreError,
     log_cache::{Bytes, LogTail},
     log_database::{LogChange, LogDatabase},
+    log_journal::{self, Journal},
 };
 use parking_lot::Mutex;
 use std::{
@@ -50,7 +51,10 @@ struct Shared {
 impl Log {
     /// Opens or creates the log.
     pub(crate) fn open(path: &Path) -> Result<Self, StoreError> {
-        let (db, entries) = LogDatabase::open(path)?;
+        let db = LogDatabase::open(path)?;
+        let journal = Journal::open(&log_journal::path_beside(path), &db)?;
+        let entries =
+            db.bounds().map_err(|error| StoreError::Damaged { path: path.to_owned(), reason: error.to_string() })?;
         let shared = Arc::new(Shared {
             path: path.to_owned(),
             db,
@@ -60,12 +64,13 @@ impl Log {
         });
         let (queue, writes) = mpsc::channel(QUEUE_LEN_MAX);
         let writer = Arc::clone(&shared);
-        let spawned = thread::Builder::new().name("log-writer".to_owned()).spawn(move || write_all(&writer, writes));
+        let spawned =
+            thread::Builder::new().name("log-writer".to_owned()).spawn(move || write_all(&writer, journal, writes));
         spawned.map_err(|error| StoreError::io(path, error))?;
         Ok(Self { shared, queue })
     }
 
-    /// Reads metadata as of the last durable write.
+    /// Reads metadata. The commit index is up to date only after opening.
     pub(crate) fn metadata(&self, metadata: MetadataKey) -> io::Result<Option<Vec<u8>>> {
         self.shared.db.metadata(metadata)
     }
@@ -78,7 +83,7 @@ impl Log {
 
     /// Reads the entries in `range`, up to `len_max` bytes but at least one.
     pub(crate) fn read(&self, range: Range<u64>, len_max: usize) -> io::Result<Vec<(u64, Bytes)>> {
-        // Check memory first. Entries are only evicted once they are on disk.
+        // Check memory first. Entries are only evicted once they are in the database.
         let (from_disk, in_memory) = self.shared.tail.lock().split(range);
         let mut batch = EntryBatch { entries: Vec::new(), len: 0, len_max };
         if from_disk.is_empty() || self.shared.db.read(from_disk, |index, bytes| batch.take(index, bytes))? {
@@ -124,6 +129,11 @@ impl Log {
         self.durably(LogChange::Purge { upto, mark }).await
     }
 
+    /// Moves all entries to the database, so that version 0.6.0 can open it again. Later writes go there directly.
+    pub(crate) async fn close_journal(&self) -> io::Result<()> {
+        self.durably(LogChange::CloseJournal).await
+    }
+
     /// Measures durable write latency as the slowest of three no-op writes.
     pub(crate) async fn measure_write(&self) -> Result<Duration, StoreError> {
         let mut longest = Duration::ZERO;
@@ -154,7 +164,7 @@ impl Log {
 
 /// The writer thread. Exits when all handles are dropped, or on the first failure, because the disk's contents are
 /// unknown after a failed fsync.
-fn write_all(shared: &Shared, mut queue: mpsc::Receiver<Write>) {
+fn write_all(shared: &Shared, mut journal: Journal, mut queue: mpsc::Receiver<Write>) {
     let mut batch = Vec::new();
     while let Some(first) = queue.blocking_recv() {
         // Read before draining the queue. Committed entries were queued earlier, so the commit index never reaches the
@@ -166,17 +176,18 @@ fn write_all(shared: &Shared, mut queue: mpsc::Receiver<Write>) {
         {
             batch.push(next);
         }
-        let result = shared.db.commit(batch.iter().map(|write| &write.change), committed.as_deref());
+        let (changes, callbacks): (Vec<_>, Vec<_>) = batch.drain(..).map(|write| (write.change, write.done)).unzip();
+        let result = journal.commit(&shared.db, changes, committed.as_deref());
         if let Ok(Some(end)) = result {
-            shared.tail.lock().mark_durable(end);
+            shared.tail.lock().mark_stored(end);
         }
         if let Err(error) = &result {
             tracing::error!(%error, path = %shared.path.display(), "cannot write vote and log");
             let copy = io::Error::new(error.kind(), error.to_string());
             *shared.fault.lock() = Some(StoreError::io(&shared.path, copy));
         }
-        for write in batch.drain(..) {
-            (write.done)(result.as_ref().map(|_| ()).map_err(|error| io::Error::new(error.kind(), error.to_string())));
+        for done in callbacks {
+            done(result.as_ref().map(|_| ()).map_err(|error| io::Error::new(error.kind(), error.to_string())));
         }
         if result.is_err() {
             return;
@@ -235,20 +246,48 @@ mod tests {
         log.read(0..u64::MAX, usize::MAX).unwrap().into_iter().map(|(index, _)| index).collect()
     }
 
+    /// Opens copies of the files as a crash at this moment would leave them.
+    fn after_crash(path: &Path, damage_journal: impl FnOnce(&mut Vec<u8>)) -> Result<Log, StoreError> {
+        let copy = path.with_file_name(format!("{}.redb", rand::random::<u64>()));
+        std::fs::copy(path, &copy).unwrap();
+        let mut journal = std::fs::read(log_journal::path_beside(path)).unwrap();
+        damage_journal(&mut journal);
+        std::fs::write(log_journal::path_beside(&copy), journal).unwrap();
+        Log::open(&copy)
+    }
+
+    #[tokio::test]
+    async fn the_journal_is_reused_and_only_its_last_frame_may_be_torn() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("log.redb");
+        let log = Log::open(&path).unwrap();
+        // 256 fill the journal, the next goes to the database with them, and three are in the journal again.
+        for index in 0..260_u64 {
+            log.note_committed(Some(index.to_string().into_bytes()));
+            append(&log, index..index + 1).await;
+        }
+        let whole = after_crash(&path, |_| ()).unwrap();
+        assert_eq!(whole.read(0..u64::MAX, usize::MAX).unwrap(), Vec::from_iter((0..260).map(entry)));
+        assert_eq!(whole.metadata(MetadataKey::Committed).unwrap().unwrap(), b"259");
+        assert_eq!(after_crash(&path, |journal| journal[2 * 4096 + 30] ^= 1).unwrap().bounds(), 0..259);
+        assert!(matches!(after_crash(&path, |journal| journal[4096 + 30] ^= 1), Err(StoreError::Damaged { .. })));
+        assert!(matches!(after_crash(&path, Vec::clear), Err(StoreError::Damaged { .. })));
+        log.close_journal().await.unwrap();
+        append(&log, 260..261).await;
+        assert_eq!(after_crash(&path, Vec::clear).unwrap().bounds(), 0..261);
+    }
+
     #[tokio::test]
     async fn acknowledged_writes_survive_a_crash() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("log.redb");
-        let copy = folder.path().join("copy.redb");
         let log = Log::open(&path).unwrap();
         log.save_vote(b"vote".to_vec()).await.unwrap();
         append(&log, 0..10).await;
         log.note_committed(Some(b"eight".to_vec()));
         log.truncate(8).await.unwrap();
         log.purge(2, b"two".to_vec()).await.unwrap();
-        // Copy the file as a crash at this moment would leave it.
-        std::fs::copy(&path, &copy).unwrap();
-        let log = Log::open(&copy).unwrap();
+        let log = after_crash(&path, |_| ()).unwrap();
         assert_eq!(indexes(&log), [3, 4, 5, 6, 7]);
         assert_eq!(log.bounds(), 3..8);
         assert_eq!(log.metadata(MetadataKey::Vote).unwrap().unwrap(), b"vote");

@@ -6,16 +6,16 @@ use std::{collections::BTreeMap, ops::Range, sync::Arc};
 /// An entry's bytes.
 pub(crate) type Bytes = Arc<[u8]>;
 
-/// Durable entries are kept up to this many bytes; those that are not durable are always kept.
-const KEPT_LEN_MAX: usize = 16 << 20;
+/// Entries in the database are kept up to this many bytes. The others are always kept.
+const KEPT_LEN_MAX: usize = 4 << 20;
 
 /// A contiguous suffix of the log.
 #[derive(Debug)]
 pub(crate) struct LogTail {
     entries: BTreeMap<u64, Bytes>,
     len: usize,
-    /// The index after the last durable entry.
-    durable_end: u64,
+    /// The index after the last entry in the database.
+    stored_end: u64,
     /// The index after the log's last entry.
     end: u64,
     /// The index after the last purged entry.
@@ -23,9 +23,9 @@ pub(crate) struct LogTail {
 }
 
 impl LogTail {
-    /// Creates an empty cache for a log whose entries `start..end` are durable.
+    /// Creates an empty cache for a log whose entries `start..end` are in the database.
     pub(crate) fn new(start: u64, end: u64) -> Self {
-        Self { entries: BTreeMap::new(), len: 0, durable_end: end, end, start }
+        Self { entries: BTreeMap::new(), len: 0, stored_end: end, end, start }
     }
 
     /// The index after the log's last entry.
@@ -46,12 +46,12 @@ impl LogTail {
         }
     }
 
-    /// Marks the entries before `end` as durable and evicts those over the size limit.
-    pub(crate) fn mark_durable(&mut self, end: u64) {
-        self.durable_end = end;
+    /// Marks the entries before `end` as being in the database, and evicts those over the size limit.
+    pub(crate) fn mark_stored(&mut self, end: u64) {
+        self.stored_end = end;
         while self.len > KEPT_LEN_MAX {
             match self.entries.first_entry() {
-                Some(first) if *first.key() < self.durable_end => self.len -= first.remove().len(),
+                Some(first) if *first.key() < self.stored_end => self.len -= first.remove().len(),
                 _ => break,
             }
         }
@@ -62,7 +62,7 @@ impl LogTail {
         let cut = self.entries.split_off(&from);
         self.len -= cut.values().map(|bytes| bytes.len()).sum::<usize>();
         self.end = self.end.min(from);
-        self.durable_end = self.durable_end.min(from);
+        self.stored_end = self.stored_end.min(from);
     }
 
     /// Removes the entries up to and including `upto`.
@@ -72,7 +72,7 @@ impl LogTail {
         self.entries = kept;
         self.start = self.start.max(upto + 1);
         self.end = self.end.max(self.start);
-        self.durable_end = self.durable_end.max(self.start);
+        self.stored_end = self.stored_end.max(self.start);
     }
 
     /// Splits `range` into the part to read from disk and the cached entries.
@@ -112,14 +112,14 @@ mod tests {
     }
 
     #[test]
-    fn only_durable_entries_are_evicted() {
+    fn only_stored_entries_are_evicted() {
         let mut tail = LogTail::new(0, 0);
         for index in 0..20 {
             tail.push(index, vec![0; 1 << 20].into());
         }
-        tail.mark_durable(2);
+        tail.mark_stored(2);
         assert_eq!(indexes(&tail, 0..20), (0..2, (2..20).collect()));
-        tail.mark_durable(20);
-        assert_eq!(indexes(&tail, 0..20).0, 0..4);
+        tail.mark_stored(20);
+        assert_eq!(indexes(&tail, 0..20).0, 0..16);
     }
 }

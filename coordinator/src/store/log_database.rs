@@ -16,11 +16,15 @@ const METADATA: TableDefinition<'_, &str, &[u8]> = TableDefinition::new("facts")
 const VERSION_KEY: &str = "version";
 /// Key of the index after the last purged entry, a little-endian `u64`.
 const START_KEY: &str = "start";
+/// Key of the generation of the [journal](super::log_journal) while that is in use, a little-endian `u64`.
+const JOURNAL_KEY: &str = "journal";
 
 /// Format version of the tables.
 const VERSION: u32 = 1;
+/// The version while the journal is in use. Version 0.6.0 would miss its entries, and refuses this.
+const VERSION_WITH_JOURNAL: u32 = 2;
 /// redb's own page cache, in bytes.
-const CACHE_LEN: usize = 32 << 20;
+const CACHE_LEN: usize = 4 << 20;
 /// A handle that was just dropped may hold the file a little longer. Other processes are excluded by the folder's lock.
 const OPEN_TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -56,24 +60,52 @@ pub(super) enum LogChange {
         upto: u64,
         mark: Vec<u8>,
     },
+    CloseJournal,
 }
 
 /// The log's file.
 pub(super) struct LogDatabase(redb::Database);
 
 impl LogDatabase {
-    /// Opens or creates the file. Also returns the range of stored entries.
-    pub(super) fn open(path: &Path) -> Result<(Self, Range<u64>), StoreError> {
-        let db = open(path)?;
-        let entries = prepare(&db, path)?;
-        Ok((Self(db), entries))
+    /// Opens or creates the file.
+    pub(super) fn open(path: &Path) -> Result<Self, StoreError> {
+        let db = Self(open(path)?);
+        let damaged = |reason: String| StoreError::Damaged { path: path.to_owned(), reason };
+        let read = db.0.begin_read().map_err(|error| damaged(error.to_string()))?;
+        if let Err(TableError::TableDoesNotExist(_)) = read.open_table(METADATA) {
+            db.commit(&[], None, None).map_err(|error| StoreError::io(path, error))?;
+        }
+        match db.number(VERSION_KEY).map_err(|error| damaged(error.to_string()))?.map(u32::try_from) {
+            Some(Ok(VERSION | VERSION_WITH_JOURNAL)) => Ok(db),
+            Some(Ok(found @ 1..)) => Err(StoreError::Newer { path: path.to_owned(), found }),
+            _ => Err(damaged("it carries no version".to_owned())),
+        }
+    }
+
+    /// Returns the range of stored entries.
+    pub(super) fn bounds(&self) -> io::Result<Range<u64>> {
+        let start = self.number(START_KEY)?.unwrap_or(0);
+        let table = self.0.begin_read().map_err(failed)?.open_table(ENTRIES).map_err(failed)?;
+        Ok(start..table.last().map_err(failed)?.map_or(start, |(last, _)| last.value() + 1))
+    }
+
+    pub(super) fn journal_generation(&self) -> io::Result<Option<u64>> {
+        self.number(JOURNAL_KEY)
+    }
+
+    fn number(&self, key: &str) -> io::Result<Option<u64>> {
+        Ok(self.get(key)?.and_then(|bytes| bytes.try_into().ok()).map(u64::from_le_bytes))
     }
 
     /// Reads committed metadata.
     pub(super) fn metadata(&self, metadata: MetadataKey) -> io::Result<Option<Vec<u8>>> {
+        self.get(metadata.key())
+    }
+
+    fn get(&self, key: &str) -> io::Result<Option<Vec<u8>>> {
         let read = self.0.begin_read().map_err(failed)?;
         let metadata_table = read.open_table(METADATA).map_err(failed)?;
-        let value = metadata_table.get(metadata.key()).map_err(failed)?;
+        let value = metadata_table.get(key).map_err(failed)?;
         Ok(value.map(|value| value.value().to_vec()))
     }
 
@@ -90,12 +122,13 @@ impl LogDatabase {
         Ok(true)
     }
 
-    /// Atomically and durably applies `changes` and saves `committed`. If entries were appended, returns the index
+    /// Atomically and durably applies `changes` and saves the other arguments. If entries were appended, returns the index
     /// after the last one that remains.
-    pub(super) fn commit<'c>(
+    pub(super) fn commit(
         &self,
-        changes: impl IntoIterator<Item = &'c LogChange>,
+        changes: &[LogChange],
         committed: Option<&[u8]>,
+        journal_generation: Option<u64>,
     ) -> io::Result<Option<u64>> {
         let mut end = None;
         let transaction = self.0.begin_write().map_err(failed)?;
@@ -122,8 +155,20 @@ impl LogDatabase {
                         metadata_table.insert(MetadataKey::Purged.key(), mark.as_slice()).map_err(failed)?;
                         metadata_table.insert(START_KEY, (upto + 1).to_le_bytes().as_slice()).map_err(failed)?;
                     }
+                    LogChange::CloseJournal => {}
                 }
             }
+            let version = match journal_generation {
+                Some(generation) => {
+                    metadata_table.insert(JOURNAL_KEY, generation.to_le_bytes().as_slice()).map_err(failed)?;
+                    VERSION_WITH_JOURNAL
+                }
+                None => {
+                    metadata_table.remove(JOURNAL_KEY).map_err(failed)?;
+                    VERSION
+                }
+            };
+            metadata_table.insert(VERSION_KEY, u64::from(version).to_le_bytes().as_slice()).map_err(failed)?;
             if let Some(committed) = committed {
                 metadata_table.insert(MetadataKey::Committed.key(), committed).map_err(failed)?;
             }
@@ -150,43 +195,6 @@ fn open(path: &Path) -> Result<redb::Database, StoreError> {
             Err(error) => return Err(StoreError::Damaged { path: path.to_owned(), reason: error.to_string() }),
         }
     }
-}
-
-/// Creates the tables if needed and returns the range of stored entries.
-fn prepare(db: &redb::Database, path: &Path) -> Result<Range<u64>, StoreError> {
-    let damaged = |reason: String| StoreError::Damaged { path: path.to_owned(), reason };
-    let decode_u64 = |bytes: &[u8]| bytes.try_into().map(u64::from_le_bytes);
-    let read = db.begin_read().map_err(|error| damaged(error.to_string()))?;
-    let metadata_table = match read.open_table(METADATA) {
-        Ok(metadata_table) => metadata_table,
-        Err(TableError::TableDoesNotExist(_)) => {
-            create(db).map_err(|error| StoreError::io(path, error))?;
-            return Ok(0..0);
-        }
-        Err(error) => return Err(damaged(error.to_string())),
-    };
-    let bounds = || -> Result<(u64, Option<u64>, Option<u64>), redb::Error> {
-        let version = metadata_table.get(VERSION_KEY)?.and_then(|value| decode_u64(value.value()).ok()).unwrap_or(0);
-        let start = metadata_table.get(START_KEY)?.and_then(|value| decode_u64(value.value()).ok());
-        let last = read.open_table(ENTRIES)?.last()?.map(|(index, _)| index.value());
-        Ok((version, start, last))
-    };
-    let (version, start, last) = bounds().map_err(|error| damaged(error.to_string()))?;
-    match u32::try_from(version) {
-        Ok(VERSION) => {}
-        Ok(0) | Err(_) => return Err(damaged("it carries no version".to_owned())),
-        Ok(found) => return Err(StoreError::Newer { path: path.to_owned(), found }),
-    }
-    let start = start.unwrap_or(0);
-    Ok(start..last.map_or(start, |last| last + 1))
-}
-
-fn create(db: &redb::Database) -> io::Result<()> {
-    let transaction = db.begin_write().map_err(failed)?;
-    transaction.open_table(ENTRIES).map_err(failed)?;
-    let version = u64::from(VERSION).to_le_bytes();
-    transaction.open_table(METADATA).map_err(failed)?.insert(VERSION_KEY, version.as_slice()).map_err(failed)?;
-    transaction.commit().map_err(failed)
 }
 
 fn failed(error: impl Into<redb::Error>) -> io::Error {

@@ -3,7 +3,8 @@
 //! - [`folder`]: lock and identity of the data folder.
 //! - [`log`]: vote and log, durable once acknowledged.
 //! - [`snapshot_folder`]: snapshots of the state.
-//! - [`state`]: the applied state, rebuilt from the log and a snapshot if it cannot be trusted.
+//! - [`state`]: the applied state, which is the newest snapshot and the changes since.
+//! - [`saved_state`]: those changes while the coordinator is stopped.
 //!
 //! This module deals only in indexes, keys and bytes. It must not interpret them.
 //!
@@ -11,7 +12,6 @@
 //! to the previous snapshot.
 
 mod change_tracker;
-pub(crate) mod consistent_scan;
 mod digest;
 mod error;
 pub(crate) mod folder;
@@ -19,10 +19,11 @@ mod force_flush;
 pub(crate) mod log;
 mod log_cache;
 mod log_database;
+mod log_journal;
+pub(crate) mod saved_state;
 pub(crate) mod snapshot_folder;
 pub(crate) mod snapshot_format;
+mod snapshot_index;
 pub(crate) mod state;
-mod verify_on_open;
-mod write_buffer;
 
 pub use error::StoreError;

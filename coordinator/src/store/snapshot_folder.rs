@@ -2,14 +2,13 @@
 
 use super::{
     StoreError,
-    consistent_scan::Record,
-    snapshot_format::{Snapshot, SnapshotHeader, VERSION},
+    snapshot_format::{self, Record, Snapshot, SnapshotHeader, VERSION},
 };
 use microtome_server::durable_fs;
 use parking_lot::Mutex;
 use std::{
     fs::{self, File},
-    io::{self, Write as _},
+    io::{self, Write},
     path::{Path, PathBuf},
 };
 
@@ -18,6 +17,8 @@ const KEPT: usize = 2;
 const EXTENSION: &str = "snapshot";
 /// Name prefix of incomplete files.
 const UNFINISHED: &str = ".new-";
+/// Bytes written between two syncs. The log's syncs wait for these, so a single one at the end would hold up writes.
+const SYNC_LEN: usize = 4 << 20;
 
 /// The folder of snapshots.
 #[derive(Debug)]
@@ -65,13 +66,15 @@ impl Snapshots {
         header: &SnapshotHeader,
         next: impl FnMut() -> io::Result<Option<Vec<Record>>>,
     ) -> io::Result<Snapshot> {
-        self.persist(Snapshot::write(self.temporary()?, header, next)?)
+        let mut file = self.receive()?;
+        snapshot_format::write(&mut file, header, next)?;
+        self.persist(file.finish()?)
     }
 
     /// Creates a temporary file for an incoming snapshot.
     pub(crate) fn receive(&self) -> io::Result<IncomingSnapshot> {
-        let (file, path) = self.temporary()?.into_parts();
-        Ok(IncomingSnapshot { file, path })
+        let (file, path) = tempfile::Builder::new().prefix(UNFINISHED).tempfile_in(&self.folder)?.into_parts();
+        Ok(IncomingSnapshot { file, path, unsynced: 0 })
     }
 
     /// Durably moves a snapshot into the folder and deletes old ones. Does nothing if it is already there.
@@ -81,7 +84,7 @@ impl Snapshots {
         let mut snapshot = if is_here { snapshot } else { self.copy(&snapshot)? };
         if let Some(received) = snapshot.received.take() {
             let path = received.keep().map_err(|error| error.error)?;
-            durable_fs::rename(&path, &self.folder.join(format!("{:020}.{EXTENSION}", snapshot.header().index)))?;
+            durable_fs::rename(&path, &self.folder.join(file_name(&snapshot)))?;
             let mut newest = self.newest.lock();
             if newest.as_ref().is_none_or(|newest| newest.header().index <= snapshot.header().index) {
                 *newest = Some(snapshot.share());
@@ -106,12 +109,13 @@ impl Snapshots {
     /// Copies a snapshot from another folder.
     fn copy(&self, snapshot: &Snapshot) -> io::Result<Snapshot> {
         let mut receiving = self.receive()?;
-        io::copy(&mut snapshot.reader(), &mut receiving.file)?;
+        io::copy(&mut snapshot.reader(), &mut receiving)?;
         receiving.finish()
     }
 
-    fn temporary(&self) -> io::Result<tempfile::NamedTempFile> {
-        tempfile::Builder::new().prefix(UNFINISHED).tempfile_in(&self.folder)
+    /// Creates a hard link to one of the snapshots in another folder. See [`take_links`].
+    pub(super) fn link(&self, snapshot: &Snapshot, folder: &Path) -> io::Result<()> {
+        fs::hard_link(self.folder.join(file_name(snapshot)), folder.join(file_name(snapshot)))
     }
 }
 
@@ -119,14 +123,24 @@ impl Snapshots {
 pub(crate) struct IncomingSnapshot {
     file: File,
     path: tempfile::TempPath,
+    unsynced: usize,
+}
+
+impl Write for IncomingSnapshot {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        if self.unsynced >= SYNC_LEN {
+            self.file.sync_data()?;
+            self.unsynced = 0;
+        }
+        self.file.write(bytes).inspect(|len| self.unsynced += len)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
 }
 
 impl IncomingSnapshot {
-    /// Appends bytes.
-    pub(crate) fn put(&mut self, bytes: &[u8]) -> io::Result<()> {
-        self.file.write_all(bytes)
-    }
-
     /// Syncs and verifies the complete file.
     pub(crate) fn finish(self) -> io::Result<Snapshot> {
         self.file.sync_all()?;
@@ -134,6 +148,23 @@ impl IncomingSnapshot {
         snapshot.received = Some(self.path);
         Ok(snapshot)
     }
+}
+
+fn file_name(snapshot: &Snapshot) -> String {
+    format!("{:020}.{EXTENSION}", snapshot.header().index)
+}
+
+/// Removes the snapshots in `links`. If `folder` has lost its own, they replace them.
+pub(crate) fn take_links(links: &Path, folder: &Path) -> io::Result<()> {
+    durable_fs::create_folder(folder)?;
+    let is_lost = files(folder)?.is_empty();
+    for link in files(links).unwrap_or_default() {
+        match link.file_name().filter(|_| is_lost) {
+            Some(name) => durable_fs::rename(&link, &folder.join(name))?,
+            None => fs::remove_file(link)?,
+        }
+    }
+    Ok(())
 }
 
 /// Removes leftovers of interrupted writes.
@@ -163,6 +194,7 @@ fn files(folder: &Path) -> io::Result<Vec<PathBuf>> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::core::state::reader::StateReader as _;
     use std::{io::Read as _, os::unix::fs::FileExt as _};
 
     fn write(snapshots: &Snapshots, index: u64, records: u64) -> Snapshot {
@@ -182,7 +214,7 @@ mod tests {
         let snapshots = Snapshots::open(folder.path()).unwrap();
         let newest = snapshots.newest().unwrap();
         assert_eq!((newest.header().index, newest.header().stamp.as_str()), (11, "at 11"));
-        let records: Vec<_> = newest.records().unwrap().map(Result::unwrap).collect();
+        let records: Vec<_> = newest.index().scan(b"", None).map(Result::unwrap).collect();
         assert_eq!((records.len(), &records[10]), (11, &(10u64.to_be_bytes().to_vec(), vec![7; 100])));
         assert_eq!(fs::read_dir(folder.path()).unwrap().count(), 2);
     }
@@ -210,7 +242,7 @@ mod tests {
         let snapshots = Snapshots::open(to.path()).unwrap();
         let receive = |bytes: &[u8]| {
             let mut receiving = snapshots.receive().unwrap();
-            bytes.chunks(1000).for_each(|chunk| receiving.put(chunk).unwrap());
+            bytes.chunks(1000).for_each(|chunk| receiving.write_all(chunk).unwrap());
             receiving.finish()
         };
         assert!(receive(&bytes[..bytes.len() - 1]).is_err());

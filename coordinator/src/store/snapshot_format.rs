@@ -8,7 +8,7 @@
 //! The hash comes last so that a snapshot of any size is written in one pass. It is verified when the file is opened or
 //! received, before any record is used.
 
-use super::consistent_scan::Record;
+use super::snapshot_index::SnapshotIndex;
 use serde::{Deserialize, Serialize};
 use std::{
     fs::File,
@@ -24,6 +24,9 @@ const HASH_LEN: u64 = 32;
 /// Largest header, key or record, in bytes.
 const PART_LEN_MAX: u32 = 64 << 20;
 const BUFFER_LEN: usize = 256 << 10;
+
+/// A key and its record.
+pub(crate) type Record = (Vec<u8>, Vec<u8>);
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct SnapshotHeader {
@@ -48,40 +51,41 @@ pub(crate) struct Snapshot {
     header: Arc<SnapshotHeader>,
     file: Arc<File>,
     len: u64,
+    hash: [u8; 32],
+    index: Arc<SnapshotIndex>,
     /// Temporary path until the snapshot is moved into place. The file is deleted on drop.
     pub(super) received: Option<tempfile::TempPath>,
 }
 
 impl Snapshot {
-    /// Writes the records from `next` into an empty file and syncs it.
-    pub(super) fn write(
-        to: tempfile::NamedTempFile,
-        header: &SnapshotHeader,
-        next: impl FnMut() -> io::Result<Option<Vec<Record>>>,
-    ) -> io::Result<Self> {
-        let mut out = BufWriter::with_capacity(BUFFER_LEN, to);
-        write_hashed(&mut out, MAGIC, header, next)?;
-        let (file, path) = out.into_inner().map_err(io::IntoInnerError::into_error)?.into_parts();
-        file.sync_all()?;
-        let len = file.metadata()?.len();
-        Ok(Self { header: Arc::new(header.clone()), file: Arc::new(file), len, received: Some(path) })
-    }
-
-    /// Reads the entire file and verifies its hash.
+    /// Reads the entire file, verifies its hash and indexes its records.
     pub(super) fn check(file: File) -> io::Result<Self> {
         let len = file.metadata()?.len();
         let file = Arc::new(file);
         let hashed = len.checked_sub(HASH_LEN).ok_or_else(|| damaged("it is too short"))?;
-        let whole = || OffsetReader { file: Arc::clone(&file), at: 0, end: hashed };
-        let mut hasher = blake3::Hasher::new();
-        io::copy(&mut BufReader::with_capacity(BUFFER_LEN, whole()), &mut hasher)?;
-        let mut expected = [0; 32];
-        file.read_exact_at(&mut expected, hashed)?;
-        if hasher.finalize() != expected {
+        let whole = Hashing::new(OffsetReader { file: Arc::clone(&file), at: 0, end: hashed });
+        let mut reader = BufReader::with_capacity(BUFFER_LEN, whole);
+        let parsed = read_header(&mut reader).and_then(|header| {
+            let offset = reader.get_ref().inner.at - reader.buffer().len() as u64;
+            Ok((SnapshotIndex::build(Arc::clone(&file), offset, header.records, &mut reader)?, header))
+        });
+        // A wrong hash explains any other error.
+        io::copy(&mut reader, &mut io::sink())?;
+        let mut hash = [0; 32];
+        file.read_exact_at(&mut hash, hashed)?;
+        if reader.get_ref().hasher.finalize() != hash {
             return Err(damaged("its hash is wrong"));
         }
-        let header = Arc::new(read_header(&mut whole())?);
-        Ok(Self { header, file, len, received: None })
+        let (index, header) = parsed?;
+        Ok(Self { header: Arc::new(header), file, len, hash, index: Arc::new(index), received: None })
+    }
+
+    pub(super) fn hash(&self) -> [u8; 32] {
+        self.hash
+    }
+
+    pub(super) fn index(&self) -> &SnapshotIndex {
+        &self.index
     }
 
     pub(crate) fn header(&self) -> &SnapshotHeader {
@@ -98,22 +102,25 @@ impl Snapshot {
         OffsetReader { file: Arc::clone(&self.file), at: 0, end: self.len }
     }
 
-    /// Its records, in key order.
-    pub(crate) fn records(&self) -> io::Result<impl Iterator<Item = io::Result<Record>> + use<>> {
-        let mut reader = BufReader::with_capacity(BUFFER_LEN, self.reader());
-        read_header(&mut reader)?;
-        Ok((0..self.header.records).map(move |_| read_record(&mut reader)))
-    }
-
     /// Returns another handle to the same snapshot.
     pub(super) fn share(&self) -> Self {
-        Self { header: Arc::clone(&self.header), file: Arc::clone(&self.file), len: self.len, received: None }
+        let (header, file, index) = (Arc::clone(&self.header), Arc::clone(&self.file), Arc::clone(&self.index));
+        Self { header, file, len: self.len, hash: self.hash, index, received: None }
     }
 
     /// Whether both handles refer to the same file.
     pub(super) fn is_same_file(&self, other: &Self) -> bool {
         Arc::ptr_eq(&self.file, &other.file)
     }
+}
+
+/// Writes a snapshot of the records from `next`, which must be in key order.
+pub(super) fn write(
+    to: &mut impl Write,
+    header: &SnapshotHeader,
+    next: impl FnMut() -> io::Result<Option<Vec<Record>>>,
+) -> io::Result<()> {
+    write_hashed(to, MAGIC, header, next)
 }
 
 /// Writes magic bytes, a header and records, and the hash of all of them.
@@ -123,21 +130,18 @@ pub(crate) fn write_hashed(
     header: &impl Serialize,
     mut next: impl FnMut() -> io::Result<Option<Vec<Record>>>,
 ) -> io::Result<()> {
-    let mut out = SnapshotWriter { to, hasher: blake3::Hasher::new() };
+    // BLAKE3 is several times faster on long inputs.
+    let mut out = BufWriter::with_capacity(BUFFER_LEN, Hashing::new(to));
     let json = serde_json::to_vec(header)?;
-    out.put(magic)?;
-    out.put(&length(&json)?)?;
-    out.put(&json)?;
+    [magic, length(&json)?.as_slice(), &json].iter().try_for_each(|part| out.write_all(part))?;
     while let Some(records) = next()? {
         for (key, record) in records {
-            out.put(&length(&key)?)?;
-            out.put(&length(&record)?)?;
-            out.put(&key)?;
-            out.put(&record)?;
+            let parts: [&[u8]; 4] = [&length(&key)?, &length(&record)?, &key, &record];
+            parts.iter().try_for_each(|part| out.write_all(part))?;
         }
     }
-    let hash = out.hasher.finalize();
-    to.write_all(hash.as_bytes())
+    let Hashing { inner: to, hasher } = out.into_inner().map_err(io::IntoInnerError::into_error)?;
+    to.write_all(hasher.finalize().as_bytes())
 }
 
 /// Checks the magic bytes and reads the JSON header.
@@ -164,6 +168,24 @@ pub(crate) fn read_record(reader: &mut impl Read) -> io::Result<Record> {
     Ok((read_part(reader, key_len)?, read_part(reader, record_len)?))
 }
 
+/// Appends the next record to `to`, as it is stored.
+pub(super) fn read_encoded_record(reader: &mut impl Read, to: &mut Vec<u8>) -> io::Result<()> {
+    let (key_len, record_len) = (read_length(reader)?, read_length(reader)?);
+    to.extend_from_slice([key_len.to_le_bytes(), record_len.to_le_bytes()].as_flattened());
+    let start = to.len();
+    to.resize(start + (key_len + record_len) as usize, 0);
+    reader.read_exact(&mut to[start..])
+}
+
+/// Returns the first stored key, its record, and the bytes after them.
+pub(super) fn split_record(mut bytes: &[u8]) -> io::Result<(&[u8], &[u8], &[u8])> {
+    let (key_len, record_len) = (read_length(&mut bytes)?, read_length(&mut bytes)?);
+    let truncated = || damaged("a record is truncated");
+    let (key, rest) = bytes.split_at_checked(key_len as usize).ok_or_else(truncated)?;
+    let (record, rest) = rest.split_at_checked(record_len as usize).ok_or_else(truncated)?;
+    Ok((key, record, rest))
+}
+
 fn read_length(reader: &mut impl Read) -> io::Result<u32> {
     let mut bytes = [0; 4];
     reader.read_exact(&mut bytes)?;
@@ -182,19 +204,39 @@ fn length(part: &[u8]) -> io::Result<[u8; 4]> {
     Ok(len.ok_or_else(|| damaged("a part is too long"))?.to_le_bytes())
 }
 
-fn damaged(reason: &str) -> io::Error {
+pub(super) fn damaged(reason: &str) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, reason)
 }
 
-struct SnapshotWriter<'a, W> {
-    to: &'a mut W,
+/// Hashes what is read or written through it.
+struct Hashing<T> {
+    inner: T,
     hasher: blake3::Hasher,
 }
 
-impl<W: Write> SnapshotWriter<'_, W> {
-    fn put(&mut self, bytes: &[u8]) -> io::Result<()> {
-        self.hasher.update(bytes);
-        self.to.write_all(bytes)
+impl<T> Hashing<T> {
+    fn new(inner: T) -> Self {
+        Self { inner, hasher: blake3::Hasher::new() }
+    }
+}
+
+impl<R: Read> Read for Hashing<R> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let len = self.inner.read(buffer)?;
+        self.hasher.update(&buffer[..len]);
+        Ok(len)
+    }
+}
+
+impl<W: Write> Write for Hashing<W> {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        let len = self.inner.write(bytes)?;
+        self.hasher.update(&bytes[..len]);
+        Ok(len)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.inner.flush()
     }
 }
 

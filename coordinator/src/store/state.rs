@@ -1,307 +1,254 @@
-//! The applied state, stored in sled.
+//! The applied state: the newest snapshot, read from its file, and the changes since, in memory.
 //!
-//! Every batch includes the applied log position and a [`StateDigest`] of all records. If the records do not match the
-//! digest on open ([`open_verified`]), the state is cleared and rebuilt from a snapshot and the log.
+//! So a start needs no more than verifying the snapshot, and an entry is applied without a write to the disk. The next
+//! snapshot takes the changes over.
 
 use super::{
-    StoreError,
     change_tracker::ChangeTracker,
-    consistent_scan::{ConsistentScan, Record},
-    digest::StateDigest,
-    verify_on_open::{METADATA_KEY, damage_marker, encode_metadata, io_error, open_verified, recreate},
-    write_buffer::WriteBuffer,
+    saved_state::SavedChanges,
+    snapshot_folder::Snapshots,
+    snapshot_format::{Record, Snapshot, SnapshotHeader},
 };
-use crate::core::{
-    nodes::records::Nodes,
-    state::reader::{ScanEntry, StateChange, StateError, StateReader, Table as _},
+use crate::core::state::{
+    reader::{ScanEntry, StateChange, StateError, StateReader},
+    transaction::{Changes, scan_with_changes},
 };
 use parking_lot::{Mutex, RwLock};
-use std::{
-    collections::{BTreeMap, BTreeSet, HashMap},
-    fs, io,
-    ops::Bound::{Excluded, Included},
-    path::{Path, PathBuf},
-    sync::Arc,
-};
+use std::{collections::BTreeSet, io, iter, mem, path::Path, sync::Arc};
 
-/// Records per batch.
-const CHUNK_LEN: usize = 512;
-/// Records per step of a scan. Writes are blocked during a step.
-const STEP_LEN: usize = 64;
-
-/// Condition of the state when it was opened.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum OpenOutcome {
-    Empty,
-    /// Intact, at this applied position.
-    At(Vec<u8>),
-    /// Cleared because verification failed for this reason.
-    Emptied(String),
-}
+/// Records that [`FrozenState::next`] returns at a time.
+const CHUNK_LEN: usize = 256;
+/// Estimated memory for a change, without its key and record.
+const CHANGE_OVERHEAD: usize = 100;
 
 /// The applied state. Writes are atomic for readers.
-#[derive(Debug)]
-pub(crate) struct State {
-    path: PathBuf,
-    db: sled::Db,
-    inner: RwLock<StateInner>,
-}
-
 #[derive(Debug, Default)]
-struct StateInner {
-    changed_keys: Mutex<ChangeTracker>,
-    node_records: NodeRecordCache,
-    buffer: WriteBuffer,
-    digest: StateDigest,
+pub(crate) struct State(RwLock<StateWriter>);
+
+/// The state while it is locked.
+#[derive(Debug, Default)]
+pub(crate) struct StateWriter {
+    layers: Layers,
     position: Vec<u8>,
-    /// Snapshots and backups that are being taken, by number.
-    scans: BTreeMap<u64, ConsistentScan>,
-    last_scan: u64,
+    records: u64,
+    /// Estimated memory of the newest changes.
+    changed_bytes: usize,
+    changed_keys: Mutex<ChangeTracker>,
+    /// Counts how often the state was replaced.
+    generation: u64,
+    /// Set if a write failed halfway, so that the records may not match the position.
+    is_damaged: bool,
 }
 
-/// Node records by key. A page of materials reads hundreds of them, which in sled is most of its cost.
-type NodeRecordCache = RwLock<HashMap<Vec<u8>, Vec<u8>>>;
+/// Each layer hides the records with the same keys in the ones after it.
+#[derive(Debug, Default, Clone)]
+struct Layers {
+    newest: Changes,
+    /// The changes that go into the snapshot that is being written.
+    frozen: Option<Arc<Changes>>,
+    snapshot: Option<Arc<Snapshot>>,
+}
 
 impl State {
-    /// Opens or creates the state.
-    pub(crate) fn open(path: &Path) -> Result<(Self, OpenOutcome), StoreError> {
-        let is_damaged = damage_marker(path).exists();
-        let found =
-            if is_damaged { Err("a read failed during the previous run".to_owned()) } else { open_verified(path)? };
-        let (db, digest, opened) = match found {
-            Ok(found) if found.position.is_empty() => (found.db, found.digest, OpenOutcome::Empty),
-            Ok(found) => (found.db, found.digest, OpenOutcome::At(found.position)),
-            Err(reason) => (recreate(path)?, StateDigest::default(), OpenOutcome::Emptied(reason)),
-        };
-        let position = if let OpenOutcome::At(position) = &opened { position.clone() } else { Vec::new() };
-        let inner = RwLock::new(StateInner { digest, position, ..StateInner::default() });
-        Ok((Self { path: path.to_owned(), db, inner }, opened))
-    }
-
     /// Reads a consistent view of the state.
     pub(crate) fn read<T>(&self, read: impl FnOnce(&dyn StateReader) -> T) -> T {
-        let inner = self.inner.read();
-        read(&SledReader { db: &self.db, buffer: &inner.buffer, node_records: &inner.node_records })
+        read(&self.0.read().layers)
     }
 
     /// Returns the keys of `tables` that have changed since the last call. `None` if they are not known: at the first
     /// call, after too many changes, and after the state was replaced. There can be only one caller.
     pub(crate) fn take_changed_keys(&self, tables: &'static [u8]) -> Option<BTreeSet<Vec<u8>>> {
-        self.inner.read().changed_keys.lock().take(tables)
+        self.0.read().changed_keys.lock().take(tables)
     }
 
     /// Returns the number of records.
     pub(crate) fn records(&self) -> u64 {
-        self.inner.read().digest.records()
+        self.0.read().records
+    }
+
+    /// Returns about how much memory the next snapshot would free.
+    pub(crate) fn changed_bytes(&self) -> usize {
+        self.0.read().changed_bytes
     }
 
     /// Whether no read or write is in progress.
     pub(crate) fn is_idle(&self) -> bool {
-        !self.inner.is_locked()
+        !self.0.is_locked()
     }
 
-    /// Computes changes from the current state and writes them atomically with `position`.
-    pub(crate) fn apply<T>(
+    /// Changes the state. `write` returns the position in the log that the state has afterwards.
+    pub(crate) fn write(&self, write: impl FnOnce(&mut StateWriter) -> io::Result<Vec<u8>>) -> io::Result<()> {
+        let mut writer = self.0.write();
+        let was_damaged = mem::replace(&mut writer.is_damaged, true);
+        writer.position = write(&mut writer)?;
+        writer.is_damaged = was_damaged;
+        Ok(())
+    }
+
+    /// Replaces the state with that of a snapshot.
+    pub(crate) fn replace(&self, snapshot: Snapshot) {
+        let (position, records) = (snapshot.header().stamp.clone().into_bytes(), snapshot.header().records);
+        let layers = Layers { snapshot: Some(Arc::new(snapshot)), ..Layers::default() };
+        let mut writer = self.0.write();
+        let generation = writer.generation + 1;
+        *writer = StateWriter { layers, position, records, generation, ..StateWriter::default() };
+    }
+
+    /// Adds saved changes if they belong to the state's snapshot. Returns whether they do.
+    pub(crate) fn restore(&self, saved: SavedChanges) -> bool {
+        let mut writer = self.0.write();
+        if saved.snapshot_hash != writer.layers.snapshot_hash() {
+            return false;
+        }
+        writer.changed_bytes = saved.changes.iter().map(|(key, record)| memory_of(key, record.as_deref())).sum();
+        (writer.layers.newest, writer.position, writer.records) = (saved.changes, saved.position, saved.records);
+        true
+    }
+
+    /// Saves the changes since the snapshot in the folder `path`. Blocks.
+    pub(crate) fn save(&self, path: &Path, snapshots: &Snapshots) -> io::Result<()> {
+        let FrozenState { layers, position, records, .. } = self.freeze()?;
+        let snapshot_hash = layers.snapshot_hash();
+        let mut changes = layers.frozen.map(Arc::unwrap_or_clone).unwrap_or_default();
+        changes.extend(layers.newest);
+        SavedChanges { snapshot_hash, position, records, changes }.write(path)?;
+        // Makes the folder complete without the snapshots' own. Not every file system has hard links.
+        if let Some(Err(error)) = layers.snapshot.map(|snapshot| snapshots.link(&snapshot, path)) {
+            tracing::debug!(%error, "cannot link the snapshot");
+        }
+        Ok(())
+    }
+
+    /// Returns the state as it is now. Copies the changes since the last snapshot.
+    pub(crate) fn freeze(&self) -> io::Result<FrozenState> {
+        self.0.read().freeze()
+    }
+
+    /// Writes a snapshot, and reads from it from then on. `header` gets the position and the number of records. Writes go
+    /// on meanwhile. Only one snapshot may be taken at a time. Blocks.
+    pub(crate) fn take_snapshot(
         &self,
-        position: Vec<u8>,
+        snapshots: &Snapshots,
+        header: impl FnOnce(&[u8], u64) -> io::Result<SnapshotHeader>,
+    ) -> io::Result<Snapshot> {
+        let (mut frozen, generation) = {
+            let mut writer = self.0.write();
+            let Layers { newest, frozen, .. } = &mut writer.layers;
+            // There are frozen changes only if the last snapshot has failed.
+            Arc::make_mut(frozen.get_or_insert_default()).append(newest);
+            writer.changed_bytes = 0;
+            (writer.freeze()?, writer.generation)
+        };
+        let snapshot = snapshots.write(&header(&frozen.position, frozen.records)?, || frozen.next())?;
+        let mut writer = self.0.write();
+        if writer.generation != generation {
+            // A snapshot from the leader has replaced the state meanwhile, and is newer than this one.
+            return Ok(snapshots.newest().unwrap_or(snapshot));
+        }
+        // The old layers are freed with `frozen`, after the lock.
+        (writer.layers.frozen, writer.layers.snapshot) = (None, Some(Arc::new(snapshot.share())));
+        Ok(snapshot)
+    }
+}
+
+impl StateWriter {
+    /// Computes changes from the current state and applies them.
+    pub(crate) fn apply<T>(
+        &mut self,
         decide: impl FnOnce(&dyn StateReader) -> Result<(Vec<StateChange>, T), StateError>,
-    ) -> Result<T, StateError> {
-        let mut inner = self.inner.write();
-        let (changes, result) =
-            decide(&SledReader { db: &self.db, buffer: &inner.buffer, node_records: &inner.node_records })?;
-        let mut digest = inner.digest;
-        let mut pending = Vec::new();
-        // Everything is read before anything changes, so that a failure leaves the state as it was.
-        for (key, record) in BTreeMap::from_iter(changes) {
-            pending.push((inner.buffer.get(&self.db, &key).map_err(failed)?, key, record));
-        }
-        for (old, key, record) in pending {
-            old.iter().for_each(|old| digest.remove(&key, old));
-            record.iter().for_each(|record| digest.add(&key, record));
-            inner.changed_keys.get_mut().record(&key);
-            inner.node_records.get_mut().remove(&key);
-            inner.scans.values_mut().for_each(|scan| scan.before_change(&key, old.as_deref()));
-            inner.buffer.put(key, record);
-        }
-        inner.buffer.put(METADATA_KEY.to_vec(), Some(encode_metadata(&digest, &position)));
-        inner.digest = digest;
-        inner.position = position;
-        if inner.buffer.is_due() {
-            inner.buffer.write_to(&self.db).map_err(failed)?;
+    ) -> io::Result<T> {
+        let (changes, result) = decide(&self.layers).map_err(unreadable)?;
+        for (key, record) in changes {
+            self.changed_keys.get_mut().record(&key);
+            let replaced = self.layers.newest.remove(&key);
+            self.changed_bytes -= replaced.as_ref().map_or(0, |replaced| memory_of(&key, replaced.as_deref()));
+            let needs_older = replaced.is_none() || record.is_none();
+            let has_older = needs_older && self.layers.get_older(&key).map_err(unreadable)?.is_some();
+            self.records += u64::from(record.is_some());
+            self.records -= u64::from(replaced.map_or(has_older, |replaced| replaced.is_some()));
+            // Scans have to step over removals, and tables that serve as queues would collect thousands.
+            if record.is_some() || has_older {
+                self.changed_bytes += memory_of(&key, record.as_deref());
+                self.layers.newest.insert(key, record);
+            }
         }
         Ok(result)
     }
 
-    /// Replaces all records. If this is interrupted, verification fails on the next open.
-    pub(crate) fn replace(
-        &self,
-        position: Vec<u8>,
-        mut records: impl Iterator<Item = io::Result<Record>>,
-    ) -> io::Result<()> {
-        let mut inner = self.inner.write();
-        *inner = StateInner { last_scan: inner.last_scan, ..StateInner::default() };
-        self.db.clear().map_err(io_error)?;
-        let mut digest = StateDigest::default();
-        loop {
-            let mut batch = sled::Batch::default();
-            let mut len = 0;
-            for record in records.by_ref().take(CHUNK_LEN) {
-                let (key, record) = record?;
-                digest.add(&key, &record);
-                batch.insert(key, record);
-                len += 1;
-            }
-            self.db.apply_batch(batch).map_err(io_error)?;
-            if len < CHUNK_LEN {
-                break;
-            }
+    fn freeze(&self) -> io::Result<FrozenState> {
+        if self.is_damaged {
+            return Err(io::Error::other("a log entry could not be applied"));
         }
-        self.db.insert(METADATA_KEY, encode_metadata(&digest, &position)).map_err(io_error)?;
-        inner.digest = digest;
-        inner.position = position;
-        Ok(())
+        let (layers, position) = (self.layers.clone(), self.position.clone());
+        Ok(FrozenState { layers, position, records: self.records, last_key: None, returned: 0 })
     }
+}
 
-    /// Starts a point-in-time scan of the state.
-    pub(crate) fn freeze(self: &Arc<Self>) -> FrozenState {
-        let mut inner = self.inner.write();
-        inner.last_scan += 1;
-        let number = inner.last_scan;
-        inner.scans.insert(number, ConsistentScan::default());
-        FrozenState {
-            state: Arc::clone(self),
-            number,
-            position: inner.position.clone(),
-            digest: inner.digest,
-            scanned: StateDigest::default(),
-            is_done: false,
+fn memory_of(key: &[u8], record: Option<&[u8]>) -> usize {
+    CHANGE_OVERHEAD + key.len() + record.map_or(0, <[u8]>::len)
+}
+
+fn unreadable(error: StateError) -> io::Error {
+    io::Error::new(io::ErrorKind::InvalidData, error)
+}
+
+impl Layers {
+    /// Ignores the newest changes.
+    fn get_older(&self, key: &[u8]) -> Result<Option<Vec<u8>>, StateError> {
+        match self.frozen.as_ref().and_then(|frozen| frozen.get(key)) {
+            Some(change) => Ok(change.clone()),
+            None => self.snapshot.as_ref().map_or(Ok(None), |snapshot| snapshot.index().get(key)),
         }
     }
 
-    /// Marks the state as damaged, so that the next open rebuilds it.
-    pub(crate) fn mark_damaged(&self) {
-        if let Err(error) = fs::write(damage_marker(&self.path), b"") {
-            tracing::warn!(%error, path = %self.path.display(), "cannot mark the state as damaged");
-        }
-    }
-
-    /// Flushes to the page cache. This is not an fsync.
-    pub(crate) fn flush(&self) -> io::Result<()> {
-        self.inner.write().buffer.write_to(&self.db).map_err(io_error)?;
-        self.db.flush().map(|_| ()).map_err(io_error)
+    fn snapshot_hash(&self) -> [u8; 32] {
+        self.snapshot.as_ref().map(|snapshot| snapshot.hash()).unwrap_or_default()
     }
 }
 
-impl Drop for State {
-    fn drop(&mut self) {
-        // After a failure, the next start applies these entries again.
-        let _ = self.inner.get_mut().buffer.write_to(&self.db);
-    }
-}
-
-/// All records as they were at one moment. See [`State::freeze`].
-#[derive(Debug)]
-pub(crate) struct FrozenState {
-    state: Arc<State>,
-    number: u64,
-    position: Vec<u8>,
-    digest: StateDigest,
-    scanned: StateDigest,
-    is_done: bool,
-}
-
-impl FrozenState {
-    /// Returns the applied position at the start of the scan.
-    pub(crate) fn position(&self) -> &[u8] {
-        &self.position
-    }
-
-    /// Returns the number of records.
-    pub(crate) fn records(&self) -> u64 {
-        self.digest.records()
-    }
-
-    /// Returns the next records in key order. Returns `None` at the end, after verifying the digest.
-    pub(crate) fn next(&mut self) -> io::Result<Option<Vec<Record>>> {
-        while !self.is_done {
-            let records = self.step()?;
-            records.iter().for_each(|(key, record)| self.scanned.add(key, record));
-            if self.is_done && self.scanned != self.digest {
-                self.state.mark_damaged();
-                return Err(io::Error::new(io::ErrorKind::InvalidData, "the state does not match its digest"));
-            }
-            if !records.is_empty() {
-                return Ok(Some(records));
-            }
-        }
-        Ok(None)
-    }
-
-    /// Reads the next few records, which blocks writers only briefly. Records that change between the two locks have
-    /// had their old values saved.
-    fn step(&mut self) -> io::Result<Vec<Record>> {
-        let present: Vec<Record> = {
-            let inner = self.state.inner.read();
-            let scan = inner.scans.get(&self.number).ok_or_else(ended)?;
-            let from = scan.cursor().map_or(Excluded(METADATA_KEY), Excluded);
-            inner.buffer.range(&self.state.db, from).take(STEP_LEN).collect::<Result<_, _>>().map_err(io_error)?
-        };
-        let mut inner = self.state.inner.write();
-        let scan = inner.scans.get_mut(&self.number).ok_or_else(ended)?;
-        self.is_done = present.len() < STEP_LEN;
-        Ok(scan.advance(present, self.is_done))
-    }
-}
-
-fn ended() -> io::Error {
-    io::Error::new(io::ErrorKind::Interrupted, "a snapshot has replaced the state")
-}
-
-impl Drop for FrozenState {
-    fn drop(&mut self) {
-        self.state.inner.write().scans.remove(&self.number);
-    }
-}
-
-/// Adapts sled to the core's read interface.
-struct SledReader<'a> {
-    db: &'a sled::Db,
-    buffer: &'a WriteBuffer,
-    node_records: &'a NodeRecordCache,
-}
-
-impl StateReader for SledReader<'_> {
+impl StateReader for Layers {
     fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, StateError> {
-        let is_node = key.first() == Some(&Nodes::TAG);
-        if is_node && let Some(record) = self.node_records.read().get(key) {
-            return Ok(Some(record.clone()));
-        }
-        let record = self.buffer.get(self.db, key).map_err(failed)?;
-        if is_node && let Some(record) = &record {
-            self.node_records.write().insert(key.to_vec(), record.clone());
-        }
-        Ok(record)
+        self.newest.get(key).map_or_else(|| self.get_older(key), |change| Ok(change.clone()))
     }
 
     fn scan<'a>(&'a self, prefix: &[u8], after: Option<&[u8]>) -> Box<dyn Iterator<Item = ScanEntry> + 'a> {
-        let prefix = prefix.to_vec();
-        let from = match after {
-            Some(after) if after >= prefix.as_slice() => Excluded(after),
-            _ => Included(prefix.as_slice()),
+        let stored = match &self.snapshot {
+            Some(snapshot) => snapshot.index().scan(prefix, after),
+            None => Box::new(iter::empty()),
         };
-        let entries = self.buffer.range(self.db, from);
-        Box::new(
-            entries
-                .take_while(move |entry| entry.as_ref().map_or(true, |(key, _)| key.starts_with(&prefix)))
-                .map(|entry| entry.map_err(failed)),
-        )
+        let changes = self.frozen.as_deref().into_iter().chain([&self.newest]).filter(|changes| !changes.is_empty());
+        changes.fold(stored, |older, changes| scan_with_changes(older, changes, prefix, after))
     }
 }
 
-// Passed by value for use with `map_err`.
-#[allow(clippy::needless_pass_by_value)]
-fn failed(error: sled::Error) -> StateError {
-    StateError::Store(error.to_string())
+/// All records as they were at one moment.
+#[derive(Debug)]
+pub(crate) struct FrozenState {
+    layers: Layers,
+    position: Vec<u8>,
+    records: u64,
+    last_key: Option<Vec<u8>>,
+    returned: u64,
+}
+
+impl FrozenState {
+    /// Returns the number of records.
+    pub(crate) fn records(&self) -> u64 {
+        self.records
+    }
+
+    /// Returns the next records in key order, or `None` at the end.
+    pub(crate) fn next(&mut self) -> io::Result<Option<Vec<Record>>> {
+        let chunk = self.layers.scan(b"", self.last_key.as_deref()).take(CHUNK_LEN);
+        let chunk: Vec<Record> = chunk.collect::<Result<_, _>>().map_err(unreadable)?;
+        self.returned += chunk.len() as u64;
+        match chunk.last() {
+            Some((key, _)) => self.last_key = Some(key.clone()),
+            None if self.returned == self.records => return Ok(None),
+            None => return Err(io::Error::other(format!("found {} of {} records", self.returned, self.records))),
+        }
+        Ok(Some(chunk))
+    }
 }
 
 #[cfg(test)]

@@ -1,154 +1,161 @@
-//! Recovery of the applied state after shutdown, crashes and damage.
+//! The state across snapshots, saving and damage.
 
 use super::*;
+use crate::{core::state::reader::MemoryState, store::saved_state::SavedState};
+use proptest::prelude::*;
+use std::{fs, os::unix::fs::FileExt as _};
 
-fn put(state: &State, position: &str, changes: &[(&str, Option<&str>)]) {
-    let changes = changes
-        .iter()
-        .map(|(key, record)| (key.as_bytes().to_vec(), record.map(|record| record.as_bytes().to_vec())))
-        .collect();
-    state.apply(position.as_bytes().to_vec(), |_| Ok((changes, ()))).unwrap();
+struct Fixture {
+    folder: tempfile::TempDir,
+    snapshots: Snapshots,
+    state: State,
+    index: u64,
 }
 
-fn keys(state: &State) -> Vec<String> {
-    state.read(|view| {
-        let keys = view.scan(b"k", None).map(|entry| String::from_utf8(entry.unwrap().0).unwrap());
-        keys.collect()
-    })
-}
-
-#[test]
-fn the_applied_position_survives_reopening() {
-    let folder = tempfile::tempdir().unwrap();
-    let path = folder.path().join("state");
-    let (state, opened) = State::open(&path).unwrap();
-    assert_eq!(opened, OpenOutcome::Empty);
-    put(&state, "one", &[("k1", Some("a")), ("k2", Some("b"))]);
-    put(&state, "two", &[("k1", None), ("k3", Some("c")), ("k3", Some("d"))]);
-    drop(state);
-    let (state, opened) = State::open(&path).unwrap();
-    assert_eq!(opened, OpenOutcome::At(b"two".to_vec()));
-    assert_eq!(keys(&state), ["k2", "k3"]);
-    assert_eq!(state.read(|view| view.get(b"k3").unwrap()).unwrap(), b"d");
-}
-
-#[test]
-fn a_scan_resumes_after_a_key_and_ends_with_its_prefix() {
-    let folder = tempfile::tempdir().unwrap();
-    let (state, _) = State::open(&folder.path().join("state")).unwrap();
-    put(&state, "one", &[("a1", Some("")), ("b1", Some("")), ("b2", Some("")), ("c1", Some(""))]);
-    let scan = |prefix: &str, after: Option<&str>| {
-        let scanned =
-            state.read(|view| view.scan(prefix.as_bytes(), after.map(str::as_bytes)).collect::<Result<Vec<_>, _>>());
-        scanned.unwrap().len()
-    };
-    assert_eq!((scan("b", None), scan("b", Some("b1")), scan("b", Some("b2")), scan("b", Some("a"))), (2, 1, 0, 2));
-}
-
-/// Regression test: a power failure lost some of sled's pages, and it opened without error in an inconsistent state.
-#[test]
-fn an_inconsistent_state_is_cleared() {
-    let folder = tempfile::tempdir().unwrap();
-    let path = folder.path().join("state");
-    let (state, _) = State::open(&path).unwrap();
-    put(&state, "one", &[("k1", Some("a")), ("k2", Some("b"))]);
-    state.db.insert("k1", "older").unwrap();
-    drop(state);
-    let (state, opened) = State::open(&path).unwrap();
-    assert!(matches!(opened, OpenOutcome::Emptied(_)), "{opened:?}");
-    assert!(keys(&state).is_empty());
-    drop(state);
-    assert_eq!(State::open(&path).unwrap().1, OpenOutcome::Empty);
-}
-
-#[test]
-fn truncated_and_overwritten_files_are_detected() {
-    for damage in [truncate as fn(&Path), overwrite] {
+impl Fixture {
+    fn new() -> Self {
         let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join("state");
-        let (state, _) = State::open(&path).unwrap();
-        let record = "x".repeat(1000);
-        for n in 0..3000 {
-            put(&state, &format!("stamp {n}"), &[(format!("k{n:04}").as_str(), Some(record.as_str()))]);
+        let snapshots = Snapshots::open(&folder.path().join("snapshots")).unwrap();
+        Self { folder, snapshots, state: State::default(), index: 0 }
+    }
+
+    /// Calls `meanwhile` when the snapshot has begun.
+    fn snapshot(&mut self, meanwhile: impl FnOnce(&State)) -> Snapshot {
+        self.index += 1;
+        let header = |_: &[u8], records| {
+            meanwhile(&self.state);
+            Ok(SnapshotHeader::new(self.index, records, "position".to_owned()))
+        };
+        self.state.take_snapshot(&self.snapshots, header).unwrap()
+    }
+
+    fn restart(&mut self) {
+        let path = self.folder.path().join("state");
+        self.state.save(&path, &self.snapshots).unwrap();
+        self.state = State::default();
+        if let Some(snapshot) = self.snapshots.newest() {
+            self.state.replace(snapshot);
         }
-        drop(state);
-        damage(&path.join("db"));
-        let (state, opened) = State::open(&path).unwrap();
-        match opened {
-            // An older but consistent state is fine, since the log is replayed from its position.
-            OpenOutcome::At(position) => {
-                let position = String::from_utf8(position).unwrap();
-                let last: usize = position.strip_prefix("stamp ").unwrap().parse().unwrap();
-                assert_eq!(keys(&state).len(), last + 1);
+        let Some(SavedState::Changes(changes)) = SavedState::read(&path).unwrap() else { panic!("nothing is saved") };
+        assert!(self.state.restore(changes));
+    }
+}
+
+fn put(state: &State, key: &str, record: Option<Vec<u8>>) {
+    state.write(|writer| writer.apply(|_| Ok((vec![(key.into(), record)], b"position".to_vec())))).unwrap();
+}
+
+fn all(view: &dyn StateReader) -> Vec<Record> {
+    view.scan(b"", None).map(Result::unwrap).collect()
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(24))]
+
+    /// Record lengths range from empty to more than a block.
+    #[test]
+    fn the_state_reads_like_a_map_across_snapshots_and_restarts(
+        steps in prop::collection::vec(("[ab]{1,4}", prop::option::weighted(0.8, 0..80_usize), 0..40_u8), 0..100),
+        prefix in "[ab]{0,2}",
+        after in prop::option::of("[ab]{1,3}"),
+    ) {
+        let (mut fixture, mut expected) = (Fixture::new(), MemoryState::new());
+        let compare = |state: &State, expected: &MemoryState| {
+            let scan = |view: &dyn StateReader| -> Vec<_> {
+                view.scan(prefix.as_bytes(), after.as_deref().map(str::as_bytes)).map(Result::unwrap).collect()
+            };
+            assert_eq!(state.read(scan), scan(expected));
+            assert_eq!(state.records(), expected.len() as u64);
+        };
+        for (key, len, choice) in &steps {
+            let (record, before) = (len.map(|len| vec![*choice; len * len]), all(&expected));
+            expected.remove(key.as_bytes());
+            expected.extend(record.clone().map(|record| (key.clone().into_bytes(), record)));
+            let change = |state: &State| {
+                put(state, key, record);
+                compare(state, &expected);
+            };
+            match choice {
+                0..4 => prop_assert_eq!(all(fixture.snapshot(change).index()), before),
+                _ => change(&fixture.state),
             }
-            OpenOutcome::Empty | OpenOutcome::Emptied(_) => assert!(keys(&state).is_empty()),
+            if *choice == 4 {
+                fixture.restart();
+            }
+            compare(&fixture.state, &expected);
+        }
+        for (key, ..) in &steps {
+            let found = fixture.state.read(|view| view.get(key.as_bytes())).unwrap();
+            prop_assert_eq!(found.as_ref(), expected.get(key.as_bytes()));
         }
     }
 }
 
-fn truncate(file: &Path) {
-    let len = fs::metadata(file).unwrap().len();
-    fs::File::options().write(true).open(file).unwrap().set_len(len / 2).unwrap();
-}
-
-fn overwrite(file: &Path) {
-    use std::os::unix::fs::FileExt as _;
-    let len = fs::metadata(file).unwrap().len();
-    fs::File::options().write(true).open(file).unwrap().write_all_at(&[0xa5; 70_000], len / 3).unwrap();
-}
-
 #[test]
-fn a_state_that_could_not_be_read_is_emptied_at_the_next_start() {
-    let folder = tempfile::tempdir().unwrap();
-    let path = folder.path().join("state");
-    let (state, _) = State::open(&path).unwrap();
-    put(&state, "one", &[("k1", Some("a"))]);
-    state.mark_damaged();
-    drop(state);
-    assert!(matches!(State::open(&path).unwrap().1, OpenOutcome::Emptied(_)));
-    assert_eq!(State::open(&path).unwrap().1, OpenOutcome::Empty);
-}
-
-#[test]
-fn a_frozen_state_ignores_concurrent_writes() {
-    let folder = tempfile::tempdir().unwrap();
-    let (state, _) = State::open(&folder.path().join("state")).unwrap();
-    let state = Arc::new(state);
-    for n in 0..2000 {
-        put(&state, "before", &[(format!("k{n:04}").as_str(), Some("old"))]);
+fn a_snapshot_frees_the_memory_of_the_changes() {
+    let mut fixture = Fixture::new();
+    for key in ["a", "a", "b"] {
+        put(&fixture.state, key, Some(vec![7; 10_000]));
     }
-    let mut frozen = state.freeze();
-    let mut seen = Vec::new();
-    let mut n = 0;
+    put(&fixture.state, "c", Some(Vec::new()));
+    put(&fixture.state, "c", None);
+    assert_eq!(fixture.state.0.read().layers.newest.len(), 2);
+    assert!((20_000..21_000).contains(&fixture.state.changed_bytes()));
+    fixture.snapshot(|_| ());
+    let writer = fixture.state.0.read();
+    assert!(writer.changed_bytes == 0 && writer.layers.newest.is_empty() && writer.layers.frozen.is_none());
+}
+
+#[test]
+fn damage_to_the_snapshot_in_use_is_an_error_and_not_a_wrong_record() {
+    let mut fixture = Fixture::new();
+    put(&fixture.state, "key", Some(vec![7; 1000]));
+    let len = fixture.snapshot(|_| ()).len();
+    let path = fs::read_dir(fixture.folder.path().join("snapshots")).unwrap().next().unwrap().unwrap().path();
+    fs::File::options().write(true).open(path).unwrap().write_all_at(&[8], len / 2).unwrap();
+    assert!(fixture.state.read(|view| view.get(b"key")).unwrap_err().to_string().contains("damaged"));
+    assert!(fixture.state.freeze().unwrap().next().is_err());
+}
+
+#[test]
+fn a_frozen_state_ignores_later_writes_and_snapshots() {
+    let mut fixture = Fixture::new();
+    (0..1000).for_each(|n| put(&fixture.state, &format!("k{n}"), Some(b"old".to_vec())));
+    let (mut frozen, mut seen) = (fixture.state.freeze().unwrap(), Vec::new());
     while let Some(records) = frozen.next().unwrap() {
         seen.extend(records);
-        put(
-            &state,
-            "after",
-            &[(format!("k{:04}", 1999 - n).as_str(), Some("new")), (format!("k{n:04}").as_str(), None)],
-        );
-        put(&state, "after", &[(format!("later{n}").as_str(), Some("new"))]);
-        n += 1;
+        put(&fixture.state, "k999", Some(b"new".to_vec()));
+        fixture.snapshot(|state| put(state, "k998", None));
     }
-    assert_eq!((frozen.position(), frozen.records()), (b"before".as_slice(), 2000));
-    assert_eq!(seen.len(), 2000);
-    assert!(seen.iter().all(|(key, record)| key.starts_with(b"k") && record == b"old"));
+    assert_eq!((frozen.records(), seen.len()), (1000, 1000));
+    assert!(seen.iter().all(|(_, record)| record == b"old"));
 }
 
 #[test]
-fn replacing_the_state_aborts_scans_and_drops_old_records() {
-    let folder = tempfile::tempdir().unwrap();
-    let path = folder.path().join("state");
-    let (state, _) = State::open(&path).unwrap();
-    let state = Arc::new(state);
-    put(&state, "one", &[("k1", Some("a"))]);
-    let mut frozen = state.freeze();
-    let records = (0..1500).map(|n| Ok((format!("k9{n:04}").into_bytes(), b"b".to_vec())));
-    state.replace(b"nine".to_vec(), records).unwrap();
-    assert_eq!(frozen.next().unwrap_err().kind(), io::ErrorKind::Interrupted);
-    drop(frozen);
-    drop(state);
-    let (state, opened) = State::open(&path).unwrap();
-    assert_eq!(opened, OpenOutcome::At(b"nine".to_vec()));
-    assert_eq!(keys(&state).len(), 1500);
+fn a_snapshot_that_is_being_written_does_not_undo_one_from_the_leader() {
+    let (mut leader, mut follower) = (Fixture::new(), Fixture::new());
+    put(&leader.state, "new", Some(Vec::new()));
+    put(&follower.state, "old", Some(Vec::new()));
+    let received = leader.snapshot(|_| ());
+    follower.snapshot(|state| state.replace(received));
+    assert_eq!(follower.state.read(all), [(b"new".to_vec(), Vec::new())]);
+}
+
+#[test]
+fn a_state_is_not_saved_after_a_failed_write() {
+    let fixture = Fixture::new();
+    fixture.state.write(|_| Err(io::Error::other("failed"))).unwrap_err();
+    put(&fixture.state, "key", None);
+    assert!(fixture.state.save(&fixture.folder.path().join("state"), &fixture.snapshots).is_err());
+}
+
+#[test]
+fn saved_changes_are_not_added_to_another_snapshot() {
+    let mut fixture = Fixture::new();
+    put(&fixture.state, "key", Some(Vec::new()));
+    fixture.restart();
+    fixture.snapshot(|_| ());
+    let saved = SavedState::read(&fixture.folder.path().join("state")).unwrap();
+    let Some(SavedState::Changes(changes)) = saved else { panic!("nothing is saved") };
+    assert!(!fixture.state.restore(changes));
 }

@@ -1,11 +1,11 @@
 //! Read access to the cluster state, a sorted map with typed keys.
 //!
-//! A [`StateReader`] supports lookups and ordered scans: a `BTreeMap` in tests, sled in production. [`Table`] and
+//! A [`StateReader`] supports lookups and ordered scans: a `BTreeMap` in tests, the store in production. [`Table`] and
 //! [`TableReader`] add typed access. Key encodings preserve order. A record is its table's version byte followed by
 //! JSON.
 
 use serde::{Serialize, de::DeserializeOwned};
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, ops::Bound};
 
 /// The stored state cannot be read: the store has to be rebuilt from snapshot and log.
 #[derive(Debug, thiserror::Error)]
@@ -44,6 +44,11 @@ pub trait StateReader {
     fn scan<'a>(&'a self, prefix: &[u8], after: Option<&[u8]>) -> Box<dyn Iterator<Item = ScanEntry> + 'a>;
 }
 
+/// Returns where [`StateReader::scan`] begins.
+pub(crate) fn scan_start<'a>(prefix: &'a [u8], after: Option<&'a [u8]>) -> Bound<&'a [u8]> {
+    after.filter(|after| *after >= prefix).map_or(Bound::Included(prefix), Bound::Excluded)
+}
+
 /// An in-memory state, for tests and overlays.
 pub type MemoryState = BTreeMap<Vec<u8>, Vec<u8>>;
 
@@ -53,14 +58,10 @@ impl StateReader for MemoryState {
     }
 
     fn scan<'a>(&'a self, prefix: &[u8], after: Option<&[u8]>) -> Box<dyn Iterator<Item = ScanEntry> + 'a> {
-        use std::ops::Bound::{Excluded, Included, Unbounded};
+        let records = self.range::<[u8], _>((scan_start(prefix, after), Bound::Unbounded));
         let prefix = prefix.to_vec();
-        let start = match after {
-            Some(after) if after >= prefix.as_slice() => Excluded(after.to_vec()),
-            _ => Included(prefix.clone()),
-        };
         Box::new(
-            self.range((start, Unbounded))
+            records
                 .take_while(move |(key, _)| key.starts_with(&prefix))
                 .map(|(key, record)| Ok((key.clone(), record.clone()))),
         )

@@ -1,6 +1,6 @@
 //! An overlay of uncommitted changes. `apply` reads its own writes and never modifies the base state.
 
-use super::reader::{ScanEntry, StateChange, StateError, StateReader, Table, stored_key, stored_record};
+use super::reader::{ScanEntry, StateChange, StateError, StateReader, Table, scan_start, stored_key, stored_record};
 use std::{
     cmp::Ordering,
     collections::{BTreeMap, btree_map::Range},
@@ -8,10 +8,13 @@ use std::{
     ops::Bound,
 };
 
+/// Records by key. `None` is a removal.
+pub(crate) type Changes = BTreeMap<Vec<u8>, Option<Vec<u8>>>;
+
 /// Uncommitted changes on top of a base state.
 pub(crate) struct StateTransaction<'a> {
     base: &'a dyn StateReader,
-    changes: BTreeMap<Vec<u8>, Option<Vec<u8>>>,
+    changes: Changes,
 }
 
 impl<'a> StateTransaction<'a> {
@@ -50,16 +53,19 @@ impl StateReader for StateTransaction<'_> {
     }
 
     fn scan<'a>(&'a self, prefix: &[u8], after: Option<&[u8]>) -> Box<dyn Iterator<Item = ScanEntry> + 'a> {
-        let start = match after {
-            Some(after) if after >= prefix => Bound::Excluded(after.to_vec()),
-            _ => Bound::Included(prefix.to_vec()),
-        };
-        Box::new(MergedScan {
-            prefix: prefix.to_vec(),
-            base: self.base.scan(prefix, after).peekable(),
-            changes: self.changes.range((start, Bound::Unbounded)).peekable(),
-        })
+        scan_with_changes(self.base.scan(prefix, after), &self.changes, prefix, after)
     }
+}
+
+/// Applies `changes` to `base`, which is a scan with the same `prefix` and `after`.
+pub(crate) fn scan_with_changes<'a>(
+    base: Box<dyn Iterator<Item = ScanEntry> + 'a>,
+    changes: &'a Changes,
+    prefix: &[u8],
+    after: Option<&[u8]>,
+) -> Box<dyn Iterator<Item = ScanEntry> + 'a> {
+    let changes = changes.range::<[u8], _>((scan_start(prefix, after), Bound::Unbounded)).peekable();
+    Box::new(MergedScan { prefix: prefix.to_vec(), base: base.peekable(), changes })
 }
 
 /// Merges two sorted iterators. For equal keys, the change hides the base record.

@@ -3,6 +3,7 @@
 use crate::{
     http::{App, Shared},
     raft::{
+        append_stream::{self, MESSAGE_LEN_MAX},
         bootstrap::RaftStatus,
         network::{CLUSTER, LINEAGE, PROTOCOL, TO, VOTE},
         types::Vote,
@@ -19,16 +20,17 @@ use futures_util::StreamExt as _;
 use microtome_proto::{Code, CoordinatorId, Problem, protocol};
 use microtome_server::extract::Query;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
-use std::{io, sync::Arc};
+use std::{
+    io::{self, Write as _},
+    sync::Arc,
+};
 use tokio::task::spawn_blocking;
-
-/// Maximum message size in bytes. Fits the largest entry that the API accepts, or many small ones.
-const MESSAGE_LEN_MAX: usize = 32 << 20;
 
 pub(crate) fn routes() -> Router<Arc<App>> {
     Router::new()
         .route("/internal/v1/raft/standing", get(status))
         .route("/internal/v1/raft/append", post(append))
+        .route("/internal/v1/raft/stream", post(stream))
         .route("/internal/v1/raft/vote", post(vote))
         .route("/internal/v1/raft/pre-vote", post(pre_vote))
         .route("/internal/v1/raft/transfer", post(transfer))
@@ -47,6 +49,19 @@ async fn status(State(app): Shared, Query(query): Query<StatusQuery>) -> axum::J
 
 async fn append(State(app): Shared, request: Request) -> Result<axum::Json<impl Serialize>, Problem> {
     Ok(axum::Json(app.group.append(app.message(request).await?).await?))
+}
+
+async fn stream(State(app): Shared, headers: HeaderMap, body: Body) -> Result<Body, Problem> {
+    app.check_recipient(&headers)?;
+    let group = Arc::clone(&app.group);
+    Ok(append_stream::serve(body, app.group.stopped(), move |message| {
+        // This coordinator may have learned its cluster or its lineage since the last message.
+        let (checked, group) = (app.check_recipient(&headers), Arc::clone(&group));
+        async move {
+            checked.ok()?;
+            group.append(message).await.ok()
+        }
+    }))
 }
 
 async fn vote(State(app): Shared, request: Request) -> Result<axum::Json<impl Serialize>, Problem> {
@@ -74,7 +89,7 @@ async fn snapshot(State(app): Shared, headers: HeaderMap, body: Body) -> Result<
     let mut chunks = body.into_data_stream();
     while let Some(chunk) = chunks.next().await {
         let chunk = chunk.map_err(|error| failed(io::Error::other(error)))?;
-        let put = spawn_blocking(move || receiving.put(&chunk).map(|()| receiving));
+        let put = spawn_blocking(move || receiving.write_all(&chunk).map(|()| receiving));
         receiving = put.await.map_err(io::Error::other).and_then(|put| put).map_err(failed)?;
     }
     let finished = spawn_blocking(move || receiving.finish()).await;

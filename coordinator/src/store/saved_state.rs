@@ -1,0 +1,193 @@
+//! The sled database in which a coordinator leaves its changes since the last snapshot when it stops.
+//!
+//! The next start then need not apply the log again, possibly with another version of the program. sled's flush is not
+//! an fsync, so the database is used only if its records match the digest that is written last.
+//!
+//! Version 0.6.0 kept the whole state in this database. That becomes a snapshot at the first start.
+
+use super::{
+    digest::{self, StateDigest},
+    snapshot_format::Record,
+};
+use crate::core::state::transaction::Changes;
+use std::{
+    fs, io,
+    ops::Bound::{Excluded, Unbounded},
+    panic::{self, AssertUnwindSafe},
+    path::Path,
+    thread,
+    time::{Duration, Instant},
+};
+
+/// The only key that is not one of the core. No table has the tag 0. The value starts with a format and the digest.
+const METADATA_KEY: &[u8] = b"\0about";
+/// The format of 0.6.0. The metadata ends with the position.
+const WHOLE_STATE: u8 = 1;
+/// The metadata ends with the snapshot's hash, the number of records and the position. A value is empty for a removal, or
+/// else [`PRESENT`] and the record.
+const CHANGES: u8 = 2;
+const PRESENT: u8 = 1;
+/// sled's page cache, in bytes.
+const CACHE_LEN: u64 = 16 << 20;
+/// A handle that was just dropped may hold the files a little longer. Other processes are excluded by the folder's
+/// lock.
+const OPEN_TIMEOUT: Duration = Duration::from_secs(60);
+/// Records that [`WholeState::next`] returns at a time.
+const CHUNK_LEN: usize = 256;
+
+pub(crate) enum SavedState {
+    Changes(SavedChanges),
+    Whole(Box<WholeState>),
+}
+
+pub(crate) struct SavedChanges {
+    /// Of the snapshot that they change. Zeros if there is none.
+    pub(super) snapshot_hash: [u8; 32],
+    pub(crate) position: Vec<u8>,
+    /// The number of records in the whole state.
+    pub(super) records: u64,
+    pub(super) changes: Changes,
+}
+
+pub(crate) struct WholeState {
+    pub(crate) position: Vec<u8>,
+    entries: VerifiedEntries,
+}
+
+impl SavedState {
+    /// Returns `None` if nothing is saved, and an error if it is damaged. Blocks.
+    pub(crate) fn read(path: &Path) -> io::Result<Option<Self>> {
+        if !path.join("db").exists() {
+            return Ok(None);
+        }
+        if damage_marker(path).exists() {
+            return Err(invalid("a read failed during the previous run"));
+        }
+        catch_panic(|| {
+            let db = open(path)?;
+            let Some(metadata) = db.get(METADATA_KEY)? else { return Ok(None) };
+            let truncated = || invalid("its metadata is truncated");
+            let (format, rest) = metadata.split_first().ok_or_else(truncated)?;
+            let (digest, rest) = rest.split_first_chunk::<{ digest::LEN }>().ok_or_else(truncated)?;
+            let entries = VerifiedEntries {
+                entries: db.range::<&[u8], _>((Excluded(METADATA_KEY), Unbounded)),
+                expected: StateDigest::from_bytes(digest),
+                found: StateDigest::default(),
+            };
+            match *format {
+                WHOLE_STATE => Ok(Some(Self::Whole(Box::new(WholeState { position: rest.to_vec(), entries })))),
+                CHANGES => SavedChanges::read(rest, entries).map(|changes| Some(Self::Changes(changes))),
+                _ => Err(invalid(&format!("its format is {format}"))),
+            }
+        })
+    }
+
+    pub(crate) fn remove(path: &Path) -> io::Result<()> {
+        for removed in [fs::remove_dir_all(path), fs::remove_file(damage_marker(path))] {
+            removed.or_else(|error| if error.kind() == io::ErrorKind::NotFound { Ok(()) } else { Err(error) })?;
+        }
+        Ok(())
+    }
+}
+
+impl SavedChanges {
+    fn read(metadata: &[u8], mut entries: VerifiedEntries) -> io::Result<Self> {
+        let truncated = || invalid("its metadata is truncated");
+        let (snapshot_hash, rest) = metadata.split_first_chunk().ok_or_else(truncated)?;
+        let (records, position) = rest.split_first_chunk().ok_or_else(truncated)?;
+        let mut changes = Changes::new();
+        while let Some((key, value)) = entries.next()? {
+            changes.insert(key, value.strip_prefix(&[PRESENT]).map(<[u8]>::to_vec));
+        }
+        let records = u64::from_le_bytes(*records);
+        Ok(Self { snapshot_hash: *snapshot_hash, position: position.to_vec(), records, changes })
+    }
+
+    pub(super) fn write(self, path: &Path) -> io::Result<()> {
+        SavedState::remove(path)?;
+        let (db, mut digest) = (open(path)?, StateDigest::default());
+        for (key, record) in self.changes {
+            let value = record.map(|record| [[PRESENT].as_slice(), &record].concat()).unwrap_or_default();
+            digest.add(&key, &value);
+            db.insert(key, value)?;
+        }
+        let metadata: [&[u8]; 5] =
+            [&[CHANGES], &digest.to_bytes(), &self.snapshot_hash, &self.records.to_le_bytes(), &self.position];
+        db.insert(METADATA_KEY, metadata.concat())?;
+        db.flush()?;
+        Ok(())
+    }
+}
+
+impl WholeState {
+    pub(crate) fn records(&self) -> u64 {
+        self.entries.expected.records()
+    }
+
+    /// Returns the next records in key order. Returns `None` at the end, after verifying the digest.
+    pub(crate) fn next(&mut self) -> io::Result<Option<Vec<Record>>> {
+        let entries = std::iter::from_fn(|| self.entries.next().transpose());
+        let chunk: io::Result<Vec<_>> = catch_panic(|| entries.take(CHUNK_LEN).collect());
+        chunk.map(|chunk| (!chunk.is_empty()).then_some(chunk)).map_err(|error| invalid(&error.to_string()))
+    }
+}
+
+struct VerifiedEntries {
+    entries: sled::Iter,
+    expected: StateDigest,
+    found: StateDigest,
+}
+
+impl VerifiedEntries {
+    fn next(&mut self) -> io::Result<Option<Record>> {
+        let Some((key, value)) = self.entries.next().transpose()? else {
+            return if self.found == self.expected { Ok(None) } else { Err(invalid("it does not match its digest")) };
+        };
+        self.found.add(&key, &value);
+        Ok(Some((key.to_vec(), value.to_vec())))
+    }
+}
+
+/// sled may panic on damaged files.
+fn catch_panic<T>(read: impl FnOnce() -> io::Result<T>) -> io::Result<T> {
+    panic::catch_unwind(AssertUnwindSafe(read)).unwrap_or_else(|_| Err(invalid("it cannot be read")))
+}
+
+fn open(path: &Path) -> sled::Result<sled::Db> {
+    let started = Instant::now();
+    loop {
+        let opened = sled::Config::new().path(path).cache_capacity(CACHE_LEN).flush_every_ms(None).open();
+        match opened {
+            Err(sled::Error::Io(error)) if is_busy(&error) && started.elapsed() < OPEN_TIMEOUT => {
+                thread::sleep(Duration::from_millis(20));
+            }
+            opened => return opened,
+        }
+    }
+}
+
+/// sled reports a held lock as `Other`, with `WouldBlock` in the message.
+fn is_busy(error: &io::Error) -> bool {
+    error.kind() == io::ErrorKind::WouldBlock || error.to_string().contains("WouldBlock")
+}
+
+/// Version 0.6.0 creates this file after a failed read.
+fn damage_marker(path: &Path) -> std::path::PathBuf {
+    path.with_extension("damaged")
+}
+
+fn invalid(reason: &str) -> io::Error {
+    io::Error::new(io::ErrorKind::InvalidData, reason)
+}
+
+/// Writes a state as version 0.6.0 did.
+#[cfg(test)]
+pub(crate) fn write_whole_state(path: &Path, position: &[u8], records: &[Record]) {
+    let (db, mut digest) = (open(path).unwrap(), StateDigest::default());
+    for (key, record) in records {
+        digest.add(key, record);
+        db.insert(key, record.as_slice()).unwrap();
+    }
+    db.insert(METADATA_KEY, [[WHOLE_STATE].as_slice(), &digest.to_bytes(), position].concat()).unwrap();
+    db.flush().unwrap();
+}
