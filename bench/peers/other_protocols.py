@@ -2,56 +2,28 @@
 
     other_protocols.py MICROTOME SLIDE [ROUNDS]
 
-SLIDE must have JPEG tiles and at least 10,000 pixels a side. Starts one coordinator, one node and Garage in a temporary
-folder. Needs garage, curl and boto3.
+SLIDE must have JPEG tiles and at least 30,000 pixels a side. Starts one coordinator, one node and Garage in a temporary
+folder. Needs garage, curl, perf and boto3.
 """
 
 import contextlib
 import http.client
 import json
 import os
-import socket
-import statistics
+import signal
 import subprocess
 import sys
 import tempfile
 import time
-from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
 
-import boto3
-import botocore.config
+from local_servers import compare, free_port, garage, run, s3_client, server
 
 TILES = 5000
-CHUNKS = 200
+CHUNKS = 500
+ZLIB_CRATES = ("zlib_rs", "miniz_oxide", "flate2", "adler")
 OBJECT_BYTES = 1 << 30
-GARAGE_KEY, GARAGE_SECRET = "GK" + "0" * 24, "0" * 64
-
-
-def free_port() -> int:
-    with socket.create_server(("127.0.0.1", 0)) as server:
-        return int(server.getsockname()[1])
-
-
-def run(*command: str) -> str:
-    """Retries while the server starts."""
-    for _ in range(60):
-        done = subprocess.run(command, capture_output=True, text=True)
-        if done.returncode == 0:
-            return done.stdout
-        time.sleep(0.5)
-    raise RuntimeError(done.stderr)
-
-
-@contextlib.contextmanager
-def server(*command: str) -> Iterator[int]:
-    process = subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
-    try:
-        yield process.pid
-    finally:
-        process.kill()
-        process.wait()
 
 
 def cpu_s(pids: list[int]) -> float:
@@ -69,18 +41,20 @@ def fetch(port: int, paths: list[str]) -> bytes:
     return body
 
 
-def compare(name: str, ours: Callable[[int], float], other: Callable[[int], float], rounds: int) -> None:
-    pairs = [(ours(number), other(number)) for number in range(rounds)]
-    ratios = [first / second for first, second in pairs]
-    medians = " | ".join(f"{statistics.median(values):.3g}" for values in zip(*pairs))
-    print(f"| {name} | {medians} | {statistics.median(ratios):.2f} ({min(ratios):.2f}–{max(ratios):.2f}) |", flush=True)
-
-
 def compare_pixels(port: int, pids: list[int], material: str, link: str, name: str, rounds: int) -> None:
     def cpu_ms(paths: list[str]) -> float:
         start = cpu_s(pids)
         fetch(port, paths)
         return (cpu_s(pids) - start) * 1000 / len(paths)
+
+    def cpu_ms_without_zlib(paths: list[str]) -> float:
+        perf = subprocess.Popen(["perf", "record", "--quiet", "--output", "perf.data", "--freq", "5000", "--pid", ",".join(map(str, pids))])
+        time.sleep(1)
+        total = cpu_ms(paths)
+        perf.send_signal(signal.SIGINT)
+        perf.wait()
+        symbols = run("perf", "script", "--fields", "ip,sym").splitlines()
+        return total * sum(not any(name in symbol for name in ZLIB_CRATES) for symbol in symbols) / len(symbols)
 
     level = json.loads(fetch(port, [f"/v1/materials/{material}/slide"]))["levels"][0]
     coordinator = port_of(link)
@@ -100,33 +74,21 @@ def compare_pixels(port: int, pids: list[int], material: str, link: str, name: s
     ]
     fetch(port, [path for number in range(2 * rounds) for path in regions(number, "raw")])
     compare("Zarr chunk : raw region, CPU ms", lambda number: cpu_ms(chunks(number)), lambda number: cpu_ms(regions(number, "raw")), rounds)
-    compare("Zarr chunk : PNG region, CPU ms", lambda number: cpu_ms(chunks(rounds + number)), lambda number: cpu_ms(regions(number, "png")), rounds)
+    compare(
+        "the same without zlib",
+        lambda number: cpu_ms_without_zlib(chunks(rounds + number)),
+        lambda number: cpu_ms_without_zlib(regions(rounds + number, "raw")),
+        rounds,
+    )
 
 
 def port_of(url: str) -> int:
     return int(url.split("/")[2].split(":")[1])
 
 
-def s3_client(port: int, key: str, secret: str, region: str) -> Any:
-    config = botocore.config.Config(signature_version="s3v4", request_checksum_calculation="when_required")
-    secrets = {"aws_access_key_id": key, "aws_secret_access_key": secret}
-    return boto3.client("s3", endpoint_url=f"http://127.0.0.1:{port}", region_name=region, config=config, **secrets)
-
-
 def compare_s3(endpoints: dict[str, int], key: dict[str, str], rounds: int) -> None:
-    port, rpc = free_port(), f"127.0.0.1:{free_port()}"
-    Path("garage.toml").write_text(
-        f"metadata_dir = 'meta'\ndata_dir = 'data'\nreplication_factor = 1\ncompression_level = 'none'\nrpc_bind_addr = '{rpc}'\n"
-        f"rpc_public_addr = '{rpc}'\nrpc_secret = '{GARAGE_SECRET}'\n[s3_api]\ns3_region = 'garage'\napi_bind_addr = '127.0.0.1:{port}'\n"
-    )
-    garage = lambda line: run("garage", "--config", "garage.toml", *line.split())
     Path("object").write_bytes(os.urandom(OBJECT_BYTES))
-    with server("garage", "--config", "garage.toml", "server"):
-        garage(f"layout assign -z here -c 10G {garage('node id --quiet')[:16]}")
-        for line in ["layout apply --version 1", "bucket create lab", f"key import --yes {GARAGE_KEY} {GARAGE_SECRET}"]:
-            garage(line)
-        garage(f"bucket allow --read --write lab --key {GARAGE_KEY}")
-        peer = s3_client(port, GARAGE_KEY, GARAGE_SECRET, "garage")
+    with garage(durable=False) as peer:
         ours = {name: s3_client(port, key["id"], key["secret_key"], "us-east-1") for name, port in endpoints.items()}
 
         def mb_per_s(client: Any) -> float:

@@ -2,7 +2,7 @@
 
     python_loader.py MATERIAL SLIDE [ROUNDS]
 
-MATERIAL is the id of the file SLIDE in the cluster of MICROTOME_SERVER. Run the cluster on the same cores, so that its
+MATERIAL is the id of the file SLIDE, which has JPEG tiles of 256 pixels, in the cluster of MICROTOME_SERVER. Run the cluster on the same cores, so that its
 work counts, and read SLIDE and its replicas once before, so that all are in the page cache. Each reader gets the same
 256-pixel tiles, with one worker for each core, after an untimed pass over other tiles.
 
@@ -14,10 +14,12 @@ import random
 import statistics
 import sys
 import time
+import urllib.request
 
 import microtome
 import numpy as np
 import openslide
+import simplejpeg
 from PIL import Image
 from torch.utils.data import DataLoader
 
@@ -47,7 +49,28 @@ class LocalTiles:
         return np.array(image)
 
 
-def rate(dataset: LocalTiles | microtome.TileDataset) -> tuple[float, int]:
+class TilesInMemory:
+    """The limit for any reader: it decodes one JPEG tile for each item, and has them all in memory already."""
+
+    def __init__(self, jpegs: list[bytes]) -> None:
+        self.jpegs = jpegs
+
+    def __getitems__(self, indices: list[int]) -> list[np.ndarray]:
+        batch = np.empty((len(indices), SIDE, SIDE, 3), np.uint8)
+        return [
+            simplejpeg.decode_jpeg(self.jpegs[index], fastdct=False, fastupsample=False, buffer=pixels)
+            for index, pixels in zip(indices, batch)
+        ]
+
+
+def stored_tiles(material: str, level: int, corners: Corners, span: int) -> list[bytes]:
+    """Returns the file's tile at each corner."""
+    server, token = os.environ["MICROTOME_SERVER"].split(",")[0], os.environ.get("MICROTOME_TOKEN")
+    urls = [f"{server}/tiles/{material}/{level}/{x // span}_{y // span}.jpg" for x, y in corners]
+    return [urllib.request.urlopen(f"{url}?token={token}" if token else url).read() for url in urls]
+
+
+def rate(dataset: LocalTiles | TilesInMemory | microtome.TileDataset) -> tuple[float, int]:
     """Returns tiles per second in the second half of the dataset, and a checksum of those tiles."""
     order = list(range(TILES // 4))
     workers = len(os.sched_getaffinity(0))
@@ -81,7 +104,7 @@ def main(material: str, path: str, rounds: int) -> None:
     cases = [(0, 1, "grid, shuffled"), (0, 1, "grid, in order"), (0, 1, "at random")]
     cases += [(1, 1, "grid, shuffled"), (1, 1, "at random"), (0, 2, "grid, shuffled"), (0, 1.5, "grid, shuffled")]
     print(
-        "| µm per pixel | level | tiles | local, tiles/s | ratio | ratio, decoded by nodes |\n|---|---|---|---|---|---|"
+        "| µm per pixel | level | tiles | local, tiles/s | ratio | ratio, decoded by nodes | limit |\n" + "|---" * 7 + "|"
     )
     for level, factor, pattern in cases:
         downsample = slide.level_downsamples[level] * factor
@@ -95,6 +118,9 @@ def main(material: str, path: str, rounds: int) -> None:
                 if checksum != expected:
                     sys.exit(f"the pixels differ at {mpp:.2f} µm per pixel")
                 results[-1].append(tiles / local)
+            if factor == 1:
+                jpegs = stored_tiles(material, level, corners, round(SIDE * downsample))
+                results[-1].append(rate(TilesInMemory(jpegs))[0] / local)
         local_rates, *ratios = zip(*results)
         cells = [f"{statistics.median(values):.1f} ({min(values):.1f}–{max(values):.1f})" for values in ratios]
         source = f"{level}, reduced {factor} ×" if factor > 1 else level

@@ -89,13 +89,13 @@ fn system_tools() {
     // Podman's default runtime, crun, does not work with all cgroup setups.
     let sandbox = [("bwrap", "bubblewrap"), ("podman", "podman"), ("runc", "runc")];
     let slurm = [("/usr/sbin/slurmctld", "slurmctld"), ("/usr/sbin/slurmd", "slurmd")];
-    for (program, package) in sandbox.into_iter().chain(slurm) {
+    for (program, package) in sandbox.into_iter().chain(slurm).chain([("fusermount3", "fuse3")]) {
         if has(program) {
             continue;
         }
         let install = ["install", "--yes", "--no-install-recommends", package];
         if let Err(reason) = step(package, Command::new("apt-get").args(install)) {
-            eprintln!("\n== {reason}: install {package} to test the sandbox");
+            eprintln!("\n== {reason}: install {package} to run the tests that need it");
         }
     }
 }

@@ -141,6 +141,9 @@ pub(super) fn seed(data_dir: PathBuf, size: ClusterSize) -> anyhow::Result<(Vec<
     let step = (size.materials as usize / KEYS).max(1);
     let all = state.scan_records::<MaterialsByAge>(&[], None).step_by(step).take(KEYS);
     let materials = all.map(|entry| entry.map(|(_, id)| id)).collect::<Result<_, _>>()?;
+    // The next large allocation makes glibc merge the freed records. That takes so long that nodes would count as down.
+    drop(state);
+    drop(std::hint::black_box(vec![1_u8; 64 << 10]));
     Ok((nodes, materials))
 }
 

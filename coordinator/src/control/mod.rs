@@ -323,7 +323,7 @@ impl Control {
         (Some(planner_status.term) == self.group.leads_in_term()).then(|| planner_status.healing.clone())
     }
 
-    /// Runs an expensive read on a blocking thread, without holding up heartbeats.
+    /// Runs an expensive read on a blocking thread, without holding up heartbeats or writes.
     pub(crate) async fn scan<T: Send + 'static>(
         self: &Arc<Self>,
         read: impl FnOnce(ClusterSnapshot<'_>) -> Result<T, StateError> + Send + 'static,
@@ -332,7 +332,10 @@ impl Control {
         let task = tokio::task::spawn_blocking(move || {
             let (observed, now_ms, timing) =
                 (&control.observe(|observed| observed.clone()), control.now_ms(), &control.timing);
-            control.group.read(|view| read(ClusterSnapshot { view, observations: observed, now_ms, timing }))
+            control
+                .group
+                .state()
+                .read_long(|view| read(ClusterSnapshot { view, observations: observed, now_ms, timing }))
         });
         task.await.unwrap_or_else(|error| Err(StateError::Store(error.to_string())))
     }

@@ -158,7 +158,7 @@ impl RaftGroup {
         self.applied.clone()
     }
 
-    /// Returns the changes since the last call. Inside [`RaftGroup::read`], they match exactly the state being read.
+    /// Returns the changes since the last call. At the start of a read, they match exactly the state being read.
     pub(crate) fn take_touched(&self) -> ChangedMaterials {
         mem::take(&mut *self.touched.lock())
     }
@@ -364,7 +364,7 @@ impl RaftGroup {
         self.raft.install_full_snapshot(vote, snapshot).await.map_err(|fatal| io::Error::other(fatal.to_string()))
     }
 
-    /// The applied state, for backups.
+    /// The applied state, for long reads.
     pub(crate) fn state(&self) -> &Arc<State> {
         &self.state
     }

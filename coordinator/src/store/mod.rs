@@ -20,6 +20,7 @@ pub(crate) mod log;
 mod log_cache;
 mod log_database;
 mod log_journal;
+mod long_read;
 pub(crate) mod saved_state;
 pub(crate) mod snapshot_folder;
 pub(crate) mod snapshot_format;

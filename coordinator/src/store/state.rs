@@ -5,6 +5,7 @@
 
 use super::{
     change_tracker::ChangeTracker,
+    long_read::LongRead,
     saved_state::SavedChanges,
     snapshot_folder::Snapshots,
     snapshot_format::{Record, Snapshot, SnapshotHeader},
@@ -13,7 +14,7 @@ use crate::core::state::{
     reader::{ScanEntry, StateChange, StateError, StateReader},
     transaction::{Changes, scan_with_changes},
 };
-use parking_lot::{Mutex, RwLock};
+use parking_lot::{Mutex, RwLock, RwLockReadGuard};
 use std::{collections::BTreeSet, io, iter, mem, path::Path, sync::Arc};
 
 /// Records that [`FrozenState::next`] returns at a time.
@@ -53,6 +54,11 @@ impl State {
     /// Reads a consistent view of the state.
     pub(crate) fn read<T>(&self, read: impl FnOnce(&dyn StateReader) -> T) -> T {
         read(&self.0.read().layers)
+    }
+
+    /// Like [`State::read`], for a read that may take long. It holds up writes only briefly.
+    pub(crate) fn read_long<T>(&self, read: impl FnOnce(&dyn StateReader) -> T) -> T {
+        read(&LongRead::new(RwLockReadGuard::map(self.0.read(), |writer| &writer.layers)))
     }
 
     /// Returns the keys of `tables` that have changed since the last call. `None` if they are not known: at the first

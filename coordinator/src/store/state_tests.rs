@@ -132,6 +132,24 @@ fn a_frozen_state_ignores_later_writes_and_snapshots() {
 }
 
 #[test]
+fn a_long_read_lets_writes_through_and_does_not_see_them() {
+    let state = State::default();
+    (0..1000).for_each(|n| put(&state, &format!("k{n}"), Some(Vec::new())));
+    let before = state.read(all);
+    let seen = state.read_long(|view| {
+        let mut scan = view.scan(b"k", None).map(Result::unwrap);
+        let mut seen = Vec::from_iter(scan.next());
+        std::thread::sleep(2 * crate::store::long_read::LOCKED_MAX);
+        seen.extend(scan.next());
+        assert!(state.is_idle());
+        put(&state, "k999", None);
+        seen.extend(scan);
+        seen
+    });
+    assert_eq!(seen, before);
+}
+
+#[test]
 fn a_snapshot_that_is_being_written_does_not_undo_one_from_the_leader() {
     let (mut leader, mut follower) = (Fixture::new(), Fixture::new());
     put(&leader.state, "new", Some(Vec::new()));

@@ -69,6 +69,7 @@ class RegionReader:
     ) -> set[int]:
         """Returns the targets that need a tile which is not available without loss."""
         level, incomplete = self._levels[number], set[int]()
+        tile_shape = (level.tile_height, level.tile_width, 3)
 
         def paste(address: tuple[int, int], tile: Pixels) -> None:
             for use in uses[address]:
@@ -76,11 +77,17 @@ class RegionReader:
 
         def receive(index: int, head: Head, body: bytes) -> None:
             address = missing[index]
+            # A region that is one whole tile is decoded in place. No neighbour will need that tile from the cache.
+            first, *others = uses[address]
+            pixels = targets[first.target].pixels[first.in_target]
+            is_in_place = not others and pixels.shape == tile_shape and pixels.flags.c_contiguous
             # A node encodes a replacement for a tile that the scanner has left out.
-            tile = _decode(body, level, *address) if head.headers.get(b"microtome-tile") == b"native" else None
+            is_native = head.headers.get(b"microtome-tile") == b"native"
+            buffer = pixels if is_in_place else np.empty(tile_shape, np.uint8)
+            tile = _decode(body, buffer, level, *address) if is_native else None
             if tile is None:
                 incomplete.update(use.target for use in uses[address])
-            else:
+            elif not is_in_place:
                 paste(address, tile)
                 tile_cache.put((self._cache_key, number, address), tile)
 
@@ -107,11 +114,10 @@ class RegionReader:
         self._fetcher.fetch(paths, receive)
 
 
-def _decode(jpeg: bytes, level: Level, column: int, row: int) -> Pixels | None:
+def _decode(jpeg: bytes, buffer: Pixels, level: Level, column: int, row: int) -> Pixels | None:
     """Returns None for a tile that is damaged or unusual. The node then decodes it, or says what is wrong."""
     try:
         # The buffer keeps a header with a wrong size from allocating more.
-        buffer = np.empty(level.tile_height * level.tile_width * 3, np.uint8)
         tile: Pixels = simplejpeg.decode_jpeg(jpeg, "RGB", fastdct=False, fastupsample=False, buffer=buffer)
     except ValueError:
         return None

@@ -91,9 +91,7 @@ pub type StateChange = (Vec<u8>, Option<Vec<u8>>);
 
 /// Encodes a key, including the table's tag.
 pub fn stored_key<T: Table>(key: &T::Key) -> Vec<u8> {
-    let mut bytes = vec![T::TAG];
-    bytes.extend(T::encode(key));
-    bytes
+    [&[T::TAG], T::encode(key).as_slice()].concat()
 }
 
 /// Encodes a record.
@@ -101,8 +99,11 @@ pub fn stored_key<T: Table>(key: &T::Key) -> Vec<u8> {
 /// # Errors
 /// Fails if the record cannot be serialised as JSON.
 pub fn stored_record<T: Table>(key: &[u8], record: &T::Record) -> Result<Vec<u8>, StateError> {
-    let mut bytes = vec![T::VERSION];
+    // A buffer that has to grow several times costs as much as the encoding.
+    let mut bytes = Vec::with_capacity(16 + 2 * size_of::<T::Record>());
+    bytes.push(T::VERSION);
     serde_json::to_writer(&mut bytes, record).map_err(|error| StateError::record(key, &error))?;
+    bytes.shrink_to_fit();
     Ok(bytes)
 }
 

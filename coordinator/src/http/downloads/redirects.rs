@@ -1,4 +1,4 @@
-//! Redirects requests for a material's data to the least busy node that has it.
+//! Redirects requests for a material's data to a node that has it.
 
 use crate::http::{App, Shared};
 use axum::{
@@ -98,12 +98,26 @@ impl App {
             return Err(self.restore_for_reading(id).await);
         }
         // The receiving node may have finished without having reported it yet.
-        let node = match located.holders.into_iter().next().or(located.receiving) {
+        let node = match choose(located.holders, uri).or(located.receiving) {
             Some(node) => Some(node),
             None => self.read_local(|snapshot| snapshot.furthest_clone_url(id))?,
         };
         node.map(|node| redirect(&node, uri)).ok_or_else(|| unavailable(id))
     }
+}
+
+/// `holders` has the least busy node first. That is a second old, in which thousands of tiles would all go to one node. So
+/// images are spread by their URL, which also lets caches find them again.
+fn choose(holders: Vec<String>, uri: &Uri) -> Option<String> {
+    let path = uri.path();
+    let is_image = ["/tiles/", "/regions/", "/dzi/", "/iiif/"].iter().any(|start| path.starts_with(start))
+        && ![".dzi", "info.json"].iter().any(|end| path.ends_with(end));
+    if !is_image {
+        return holders.into_iter().next();
+    }
+    let parameters = uri.query().unwrap_or_default().split('&').filter(|pair| !pair.starts_with("token="));
+    let image: String = parameters.chain([path]).collect();
+    holders.into_iter().min_by_key(|node| *blake3::hash(format!("{node} {image}").as_bytes()).as_bytes())
 }
 
 fn unavailable(id: &MaterialId) -> Problem {
@@ -123,4 +137,22 @@ fn parse_iiif_id(id: &str) -> Result<MaterialId, Problem> {
 fn parse_dzi_name(name: &str, suffix: &str) -> Result<MaterialId, Problem> {
     let id = name.strip_suffix(suffix).and_then(|id| id.parse().ok());
     id.ok_or_else(|| Problem::new(Code::NotFound, format!("a Deep Zoom address is /dzi/ID{suffix}")))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn images_are_spread_evenly_and_other_requests_go_to_the_least_busy_node() {
+        let chosen = |holders: [&str; 3], uri: String| choose(holders.map(str::to_owned).into(), &uri.parse().unwrap());
+        let mut counts = std::collections::BTreeMap::new();
+        for column in 0..900 {
+            let node = chosen(["a", "b", "c"], format!("/tiles/m-1/0/{column}_0.jpg?token=1"));
+            assert_eq!(node, chosen(["c", "a", "b"], format!("/tiles/m-1/0/{column}_0.jpg?token=2")));
+            *counts.entry(node).or_insert(0) += 1;
+            assert_eq!(chosen(["b", "a", "c"], format!("/iiif/3/m-{column}/info.json")).unwrap(), "b");
+        }
+        assert!(counts.len() == 3 && counts.values().all(|count| (250..350).contains(count)), "{counts:?}");
+    }
 }
