@@ -11,7 +11,9 @@ pub(super) const TICK: Duration = Duration::from_millis(100);
 pub(super) const SILENT_TICKS_MIN: u32 = 7;
 /// The silence must also be this many times as long as the longest recent one that the leader ended itself.
 const MARGIN: f64 = 4.0;
-/// The factor for each tick by which that one is forgotten: by half in an hour.
+/// A longer one, as in a partition, would take a day to forget. Raft's own timeout comes first in any case.
+const REMEMBERED_TICKS_MAX: u32 = 10;
+/// The factor for each tick by which a silence is forgotten: by half in an hour.
 const DECAY: f64 = 0.999_980_75;
 
 #[derive(Debug, Default)]
@@ -25,7 +27,7 @@ pub(super) struct SilenceDetector {
 impl SilenceDetector {
     pub(super) fn message(&mut self, term: u64) {
         if self.last_message.is_some_and(|(last, _)| last == term) {
-            self.longest_silence = self.longest_silence.max(self.silent_ticks.into());
+            self.longest_silence = self.longest_silence.max(self.silent_ticks.min(REMEMBERED_TICKS_MAX).into());
         }
         (self.last_message, self.silent_ticks) = (Some((term, true)), 0);
     }
@@ -106,7 +108,7 @@ mod tests {
     #[test]
     fn only_a_silence_that_the_same_leader_ends_makes_the_detector_more_patient() {
         let mut detector = SilenceDetector::default();
-        for (term, ticks) in [(1, 8), (2, 8), (2, 29)] {
+        for (term, ticks) in [(1, 8), (2, 8), (2, 29), (2, 41)] {
             detector.message(term);
             assert_eq!(ticks_until_failure(&mut detector), ticks);
         }
