@@ -66,7 +66,7 @@ enum LoadMix {
     Both,
     BothAndSlow,
     NativeAndLink,
-    /// The others use all CPU time, so that any further work slows them. This is closer to people who look at slides.
+    /// Requests at a fixed rate, as from viewers. The mixes above saturate the CPU, so any further work slows them.
     PacedAlone,
     PacedAndLink,
 }

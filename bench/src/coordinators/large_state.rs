@@ -51,7 +51,7 @@ pub(super) struct LargeStateReport {
     /// Startup from a snapshot only, as after a restore.
     pub(super) first_start: StartupStats,
     pub(super) second_start: StartupStats,
-    /// After the restart. Its CPU time includes that.
+    /// Measured after the restart, whose CPU time it includes.
     pub(super) first_search: StartupStats,
     /// Heartbeats without other load.
     pub(super) beats: HeartbeatStats,

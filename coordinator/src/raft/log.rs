@@ -61,7 +61,7 @@ impl RaftLog {
 
     /// The entries of a range, or as many of them as fit into `len_max` bytes, at least one.
     pub(super) fn entries(&self, range: Range<u64>, len_max: usize) -> io::Result<Vec<Entry>> {
-        // These are fewer bytes than any caller's limit.
+        // The whole cache is smaller than any caller's `len_max`.
         if let Some(entries) = self.recent.lock().get(&range) {
             return Ok(entries);
         }

@@ -9,9 +9,9 @@ use std::time::Duration;
 pub(super) const TICK: Duration = Duration::from_millis(100);
 /// The shortest silence that counts as a failure.
 pub(super) const SILENT_TICKS_MIN: u32 = 7;
-/// The silence must also be this many times as long as the longest recent one that the leader ended itself.
+/// The silence must also be this many times as long as the longest recent gap between messages of one leader.
 const MARGIN: f64 = 4.0;
-/// A longer one, as in a partition, would take a day to forget. Raft's own timeout comes first in any case.
+/// Caps the remembered gap, so that a long partition does not slow detection for a day.
 const REMEMBERED_TICKS_MAX: u32 = 10;
 /// The factor for each tick by which a silence is forgotten: by half in an hour.
 const DECAY: f64 = 0.999_980_75;

@@ -16,7 +16,7 @@ const METADATA: TableDefinition<'_, &str, &[u8]> = TableDefinition::new("facts")
 const VERSION_KEY: &str = "version";
 /// Key of the index after the last purged entry, a little-endian `u64`.
 const START_KEY: &str = "start";
-/// Key of the generation of the [journal](super::log_journal) while that is in use, a little-endian `u64`.
+/// Key of the salt of the [journal](super::log_journal) while that is in use, a little-endian `u64`.
 const JOURNAL_KEY: &str = "journal";
 
 /// Format version of the tables.
@@ -89,7 +89,7 @@ impl LogDatabase {
         Ok(start..table.last().map_err(failed)?.map_or(start, |(last, _)| last.value() + 1))
     }
 
-    pub(super) fn journal_generation(&self) -> io::Result<Option<u64>> {
+    pub(super) fn journal_salt(&self) -> io::Result<Option<u64>> {
         self.number(JOURNAL_KEY)
     }
 
@@ -128,7 +128,7 @@ impl LogDatabase {
         &self,
         changes: &[LogChange],
         committed: Option<&[u8]>,
-        journal_generation: Option<u64>,
+        journal_salt: Option<u64>,
     ) -> io::Result<Option<u64>> {
         let mut end = None;
         let transaction = self.0.begin_write().map_err(failed)?;
@@ -158,9 +158,9 @@ impl LogDatabase {
                     LogChange::CloseJournal => {}
                 }
             }
-            let version = match journal_generation {
-                Some(generation) => {
-                    metadata_table.insert(JOURNAL_KEY, generation.to_le_bytes().as_slice()).map_err(failed)?;
+            let version = match journal_salt {
+                Some(salt) => {
+                    metadata_table.insert(JOURNAL_KEY, salt.to_le_bytes().as_slice()).map_err(failed)?;
                     VERSION_WITH_JOURNAL
                 }
                 None => {

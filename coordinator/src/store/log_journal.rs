@@ -1,12 +1,12 @@
 //! A file of fixed length that makes appended entries durable with one write and one sync.
 //!
-//! A commit of the [database](super::log_database) costs several times as much. It takes the entries over when the journal
-//! is full, and with any other change. That starts a new *generation*, a random number, and the file is used from its start
-//! again. After a crash, the frames of the database's generation are added to the database.
+//! A commit of the [database](super::log_database) costs several times as much. The entries are committed to it when the
+//! journal is full, and with any other change. That commit stores a new random *salt*, and the file is reused from its start.
+//! After a crash, the frames with that salt are replayed into the database.
 //!
 //! A frame starts at a page, so that a torn write cannot touch an earlier one. Its parts, all little-endian:
 //!
-//! 1. The generation (`u64`), then the length and the CRC-32 of the rest (both `u32`).
+//! 1. The salt (`u64`), then the length and the CRC-32 of the rest (both `u32`).
 //! 2. The commit index, as a length (`u32`) and bytes. Empty if it is not known.
 //! 3. For each entry its index (`u64`), its length (`u32`) and its bytes.
 
@@ -30,10 +30,10 @@ const HEADER_LEN: usize = 16;
 pub(super) struct Journal {
     file: File,
     /// `None` once it is closed.
-    generation: Option<u64>,
+    salt: Option<u64>,
     /// Where the next frame starts.
     offset: usize,
-    /// What the database does not have yet.
+    /// Changes that are in the journal and not yet committed to the database.
     pending: Vec<LogChange>,
 }
 
@@ -48,13 +48,13 @@ impl Journal {
         let failed = |error| StoreError::io(path, error);
         let damaged = |reason: &str| StoreError::Damaged { path: path.to_owned(), reason: reason.to_owned() };
         let (mut pending, mut committed) = (Vec::new(), None);
-        match db.journal_generation().map_err(failed)? {
-            Some(generation) => {
+        match db.journal_salt().map_err(failed)? {
+            Some(salt) => {
                 let bytes = fs::read(path).map_err(|error| match error.kind() {
                     io::ErrorKind::NotFound => damaged("it is missing"),
                     _ => failed(error),
                 })?;
-                for frame in read_frames(&bytes, generation).map_err(damaged)? {
+                for frame in read_frames(&bytes, salt).map_err(damaged)? {
                     committed = frame.committed.or(committed);
                     pending.push(LogChange::Append(frame.entries));
                 }
@@ -63,7 +63,7 @@ impl Journal {
             None => durable_fs::write(path, &vec![0; JOURNAL_LEN]).map_err(failed)?,
         }
         let file = File::options().write(true).open(path).map_err(failed)?;
-        let mut journal = Self { file, generation: Some(0), offset: 0, pending };
+        let mut journal = Self { file, salt: Some(0), offset: 0, pending };
         journal.move_to(db, committed.as_deref()).map_err(failed)?;
         Ok(journal)
     }
@@ -76,10 +76,9 @@ impl Journal {
         committed: Option<&[u8]>,
     ) -> io::Result<Option<u64>> {
         if changes.iter().any(|change| matches!(change, LogChange::CloseJournal)) {
-            self.generation = None;
+            self.salt = None;
         }
-        let frame =
-            self.generation.and_then(|generation| frame(generation, &changes, committed, JOURNAL_LEN - self.offset));
+        let frame = self.salt.and_then(|salt| frame(salt, &changes, committed, JOURNAL_LEN - self.offset));
         self.pending.append(&mut changes);
         let Some(frame) = frame else { return self.move_to(db, committed) };
         self.file.write_all_at(&frame, self.offset as u64)?;
@@ -89,13 +88,13 @@ impl Journal {
     }
 
     fn move_to(&mut self, db: &LogDatabase, committed: Option<&[u8]>) -> io::Result<Option<u64>> {
-        (self.generation, self.offset) = (self.generation.map(|_| rand::random()), 0);
-        db.commit(&std::mem::take(&mut self.pending), committed, self.generation)
+        (self.salt, self.offset) = (self.salt.map(|_| rand::random()), 0);
+        db.commit(&std::mem::take(&mut self.pending), committed, self.salt)
     }
 }
 
 /// Returns `None` if a change is not an append, or the frame would be longer than `len_max`.
-fn frame(generation: u64, changes: &[LogChange], committed: Option<&[u8]>, len_max: usize) -> Option<Vec<u8>> {
+fn frame(salt: u64, changes: &[LogChange], committed: Option<&[u8]>, len_max: usize) -> Option<Vec<u8>> {
     let put = |frame: &mut Vec<u8>, bytes: &[u8]| {
         (frame.len() + size_of::<u32>() + bytes.len() <= len_max).then(|| {
             frame.extend((bytes.len() as u32).to_le_bytes());
@@ -113,7 +112,7 @@ fn frame(generation: u64, changes: &[LogChange], committed: Option<&[u8]>, len_m
         }
     }
     let (header, rest) = frame.split_at_mut(HEADER_LEN);
-    header[..8].copy_from_slice(&generation.to_le_bytes());
+    header[..8].copy_from_slice(&salt.to_le_bytes());
     header[8..12].copy_from_slice(&(rest.len() as u32).to_le_bytes());
     header[12..].copy_from_slice(&crc32fast::hash(rest).to_le_bytes());
     // A whole page is written without reading it from the disk first.
@@ -127,13 +126,13 @@ struct Frame {
 }
 
 /// A frame is synced before the next is written, so only the last one can be torn.
-fn read_frames(mut journal: &[u8], generation: u64) -> Result<Vec<Frame>, &'static str> {
+fn read_frames(mut journal: &[u8], salt: u64) -> Result<Vec<Frame>, &'static str> {
     if journal.len() != JOURNAL_LEN {
         return Err("it has the wrong length");
     }
     let (mut frames, mut has_ended) = (Vec::new(), false);
     while !journal.is_empty() {
-        let len = match read_frame(journal, generation) {
+        let len = match read_frame(journal, salt) {
             Some(_) if has_ended => return Err("entries in its middle cannot be read"),
             Some((frame, len)) => {
                 frames.push(frame);
@@ -150,8 +149,8 @@ fn read_frames(mut journal: &[u8], generation: u64) -> Result<Vec<Frame>, &'stat
 }
 
 /// Also returns the frame's length.
-fn read_frame(mut bytes: &[u8], generation: u64) -> Option<(Frame, usize)> {
-    take(&mut bytes).filter(|found| u64::from_le_bytes(*found) == generation)?;
+fn read_frame(mut bytes: &[u8], salt: u64) -> Option<(Frame, usize)> {
+    take(&mut bytes).filter(|found| u64::from_le_bytes(*found) == salt)?;
     let (len, crc) = (u32::from_le_bytes(take(&mut bytes)?) as usize, u32::from_le_bytes(take(&mut bytes)?));
     let mut rest = bytes.get(..len).filter(|rest| crc32fast::hash(rest) == crc)?;
     let committed = take_with_length(&mut rest)?;

@@ -1,4 +1,4 @@
-//! A view of the state that trades its lock for a copy if it is used for long.
+//! A view of the state that copies the state and releases its lock if the read takes long.
 //!
 //! When a zone fails, the planner reads millions of records. Only the changes since the last snapshot have to be copied, but
 //! that is still too slow for every read.

@@ -41,7 +41,7 @@ pub(crate) enum SavedState {
 }
 
 pub(crate) struct SavedChanges {
-    /// Of the snapshot that they change. Zeros if there is none.
+    /// The hash of the snapshot that the changes apply to. Zeros if there is none.
     pub(super) snapshot_hash: [u8; 32],
     pub(crate) position: Vec<u8>,
     /// The number of records in the whole state.

@@ -35,8 +35,7 @@ pub(crate) struct StateWriter {
     /// Estimated memory of the newest changes.
     changed_bytes: usize,
     changed_keys: Mutex<ChangeTracker>,
-    /// Counts how often the state was replaced.
-    generation: u64,
+    times_replaced: u64,
     /// Set if a write failed halfway, so that the records may not match the position.
     is_damaged: bool,
 }
@@ -96,8 +95,8 @@ impl State {
         let (position, records) = (snapshot.header().stamp.clone().into_bytes(), snapshot.header().records);
         let layers = Layers { snapshot: Some(Arc::new(snapshot)), ..Layers::default() };
         let mut writer = self.0.write();
-        let generation = writer.generation + 1;
-        *writer = StateWriter { layers, position, records, generation, ..StateWriter::default() };
+        let times_replaced = writer.times_replaced + 1;
+        *writer = StateWriter { layers, position, records, times_replaced, ..StateWriter::default() };
     }
 
     /// Adds saved changes if they belong to the state's snapshot. Returns whether they do.
@@ -137,17 +136,17 @@ impl State {
         snapshots: &Snapshots,
         header: impl FnOnce(&[u8], u64) -> io::Result<SnapshotHeader>,
     ) -> io::Result<Snapshot> {
-        let (mut frozen, generation) = {
+        let (mut frozen, times_replaced) = {
             let mut writer = self.0.write();
             let Layers { newest, frozen, .. } = &mut writer.layers;
             // There are frozen changes only if the last snapshot has failed.
             Arc::make_mut(frozen.get_or_insert_default()).append(newest);
             writer.changed_bytes = 0;
-            (writer.freeze()?, writer.generation)
+            (writer.freeze()?, writer.times_replaced)
         };
         let snapshot = snapshots.write(&header(&frozen.position, frozen.records)?, || frozen.next())?;
         let mut writer = self.0.write();
-        if writer.generation != generation {
+        if writer.times_replaced != times_replaced {
             // A snapshot from the leader has replaced the state meanwhile, and is newer than this one.
             return Ok(snapshots.newest().unwrap_or(snapshot));
         }

@@ -106,8 +106,8 @@ impl App {
     }
 }
 
-/// `holders` has the least busy node first. That is a second old, in which thousands of tiles would all go to one node. So
-/// images are spread by their URL, which also lets caches find them again.
+/// `holders` has the least busy node first. That order changes only with heartbeats, so a burst of tiles would all go to
+/// one node. Images are therefore spread by a hash of their URL, which also keeps caches effective.
 fn choose(holders: Vec<String>, uri: &Uri) -> Option<String> {
     let path = uri.path();
     let is_image = ["/tiles/", "/regions/", "/dzi/", "/iiif/"].iter().any(|start| path.starts_with(start))
