@@ -7,9 +7,11 @@ use crate::{
     pipeline::{Manifest, PACKAGE, is_path, is_reserved_path, is_variable_name},
     run::Destination,
 };
+use percent_encoding::percent_decode_str;
 use serde::{Deserialize, Serialize};
 use serde_json::Number;
 use std::{
+    borrow::Cow,
     collections::{BTreeMap, BTreeSet},
     path::Path,
 };
@@ -18,6 +20,8 @@ use std::{
 pub const TASK_LEN_MAX: usize = 512 << 10;
 /// Maximum entries in each of a task's lists.
 pub const TASK_LIST_MAX: usize = 1000;
+/// Name of the folder in which a workflow engine's machine has spaces mounted.
+const MOUNT_FOLDER: &str = "microtome-spaces";
 
 /// `tesTask`, without the fields that the server sets. Unknown fields are ignored.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -39,7 +43,7 @@ pub struct Task {
 pub struct TaskFile {
     #[serde(skip_serializing_if = "String::is_empty")]
     pub name: String,
-    /// `s3://SPACE/KEY`.
+    /// See [`TaskFile::location`].
     #[serde(skip_serializing_if = "String::is_empty")]
     pub url: String,
     /// Absolute path in the sandbox. That of an output may have wildcards.
@@ -110,6 +114,28 @@ pub struct AcceptedTask {
 }
 
 impl TaskFile {
+    /// Returns the space and key of a URL such as `s3://SPACE/KEY` or `file:///…/microtome-spaces/SPACE/KEY`. The second
+    /// is for engines that need a shared file system, and have the spaces mounted in a folder of that name.
+    ///
+    /// # Errors
+    /// Returns a message that names the URL.
+    pub fn location(&self) -> Result<Destination, String> {
+        let in_mount = || {
+            let path = self
+                .url
+                .strip_prefix("file://")
+                .map_or(Ok(Cow::from(&self.url)), |path| percent_decode_str(path).decode_utf8());
+            let path = path.ok().filter(|path| path.starts_with('/'))?;
+            Some(path.split_once(&format!("/{MOUNT_FOLDER}/"))?.1.to_owned())
+        };
+        let location = self.url.strip_prefix("s3://").map(str::to_owned).or_else(in_mount).ok_or_else(|| {
+            let url = self.url.escape_debug().to_string();
+            format!("'{url:.200}' is not in this cluster: use s3://SPACE/KEY, or mount the spaces as '{MOUNT_FOLDER}'")
+        })?;
+        let (space, key) = location.split_once('/').unwrap_or((&location, ""));
+        Ok(Destination { space: space.to_owned(), key: key.trim_matches('/').to_owned() })
+    }
+
     /// Whether it is a folder.
     pub fn is_folder(&self) -> bool {
         self.file_type == Some(FileType::Directory)
@@ -255,6 +281,18 @@ mod tests {
         }
         for path in ["", "/", "data", "/data/../etc", "//etc", "/usr/bin", "/pipeline/x", "/run/microtome", "/a,b"] {
             assert!(check_mount_point(path).is_err(), "{path}");
+        }
+    }
+
+    #[test]
+    fn urls_name_a_space_and_a_key() {
+        let key =
+            |url: &str| TaskFile { url: url.to_owned(), ..TaskFile::default() }.location().map(|to| (to.space, to.key));
+        for url in ["s3://lab/a b/c", "file:///home/microtome-spaces/lab/a%20b/c", "/microtome-spaces/lab/a b/c/"] {
+            assert_eq!(key(url), Ok(("lab".to_owned(), "a b/c".to_owned())));
+        }
+        for url in ["file:///etc/passwd", "https://host/microtome-spaces/lab/a", "file:///my-microtome-spaces/lab/a"] {
+            assert!(key(url).is_err(), "{url}");
         }
     }
 

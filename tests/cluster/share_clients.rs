@@ -103,7 +103,8 @@ async fn rclone_copies_and_mounts_a_link() {
     run_python(&cluster, &["read_mount", "mount/März 2026"]);
 }
 
-struct Mount(std::process::Child);
+/// A running `rclone mount`.
+pub(super) struct Mount(pub(super) std::process::Child);
 
 impl Drop for Mount {
     fn drop(&mut self) {

@@ -132,7 +132,7 @@ impl Auth {
         let Some(state) = &self.0 else {
             return check_origin(Role::Administrator, method, headers).ok().map(|()| Caller::unrestricted());
         };
-        let bearer = state.keys.cached(token(method, uri, headers)?, now_s())?;
+        let bearer = state.keys.cached(&token(method, uri, headers)?, now_s())?;
         let is_allowed = bearer.may(method, uri.path()) == Ok(Allowed::Always);
         is_allowed.then_some(Caller { bearer: Some(bearer), needs_permission_check: false })
     }
@@ -159,7 +159,7 @@ impl Auth {
             };
         };
         let leeway_s = if admits_wrong_clocks(method, uri.path()) { SERVER_LEEWAY_S } else { LEEWAY_S };
-        let caller = Self::authorise(role, state.keys.verify(token, leeway_s).await?, method, uri, headers)?;
+        let caller = Self::authorise(role, state.keys.verify(&token, leeway_s).await?, method, uri, headers)?;
         // Some redirected clients send their own token along with the material token in the query. Prefer the latter.
         if caller.needs_permission_check()
             && let Some(given) = in_query(uri)

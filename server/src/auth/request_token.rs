@@ -1,22 +1,32 @@
-//! Extracts a request's token from `Authorization: Bearer …`, `?token=…` or the cookie `microtome_token`.
+//! Extracts a request's token from `Authorization`, `?token=…` or the cookie `microtome_token`.
 //!
 //! Query tokens are for images and links, which cannot set a header. To keep them secret, errors, logs and metrics
 //! contain only the path, never the query. Redirects keep the query, because they lead to servers of the cluster.
 
 use axum::http::{HeaderMap, Method, Uri, header};
+use base64::{Engine as _, prelude::BASE64_STANDARD};
 use microtome_proto::tus;
+use std::borrow::Cow;
 
 const COOKIE: &str = "microtome_token";
 
 /// Returns the token from the header, the query or the cookie, in that order.
-pub(super) fn token<'a>(method: &Method, uri: &'a Uri, headers: &'a HeaderMap) -> Option<&'a str> {
-    bearer(headers).or_else(|| in_query(uri)).or_else(|| cookie(method, headers)).filter(|token| !token.is_empty())
+pub(super) fn token<'a>(method: &Method, uri: &'a Uri, headers: &'a HeaderMap) -> Option<Cow<'a, str>> {
+    let found = authorization(headers, "bearer").or_else(|| in_query(uri)).or_else(|| cookie(method, headers));
+    found.map(Cow::from).or_else(|| tes_password(uri, headers).map(Cow::from)).filter(|token| !token.is_empty())
 }
 
-fn bearer(headers: &HeaderMap) -> Option<&str> {
-    let value = headers.get(header::AUTHORIZATION)?.to_str().ok()?;
-    let (scheme, token) = value.split_once(' ')?;
-    scheme.eq_ignore_ascii_case("bearer").then_some(token.trim())
+fn authorization<'a>(headers: &'a HeaderMap, scheme: &str) -> Option<&'a str> {
+    let (sent, credentials) = headers.get(header::AUTHORIZATION)?.to_str().ok()?.split_once(' ')?;
+    sent.eq_ignore_ascii_case(scheme).then_some(credentials.trim())
+}
+
+/// Some workflow engines can send a token only as the password in a URL. No response asks for a password, so browsers
+/// never store one.
+fn tes_password(uri: &Uri, headers: &HeaderMap) -> Option<String> {
+    let encoded = authorization(headers, "basic").filter(|_| uri.path().starts_with("/ga4gh/tes/"))?;
+    let credentials = String::from_utf8(BASE64_STANDARD.decode(encoded).ok()?).ok()?;
+    Some(credentials.split_once(':')?.1.to_owned())
 }
 
 pub(super) fn in_query(uri: &Uri) -> Option<&str> {
@@ -46,7 +56,7 @@ mod tests {
 
     fn found(method: &Method, uri: &'static str, pairs: &[(HeaderName, &'static str)]) -> Option<String> {
         let pairs = pairs.iter().map(|(name, value)| (name.clone(), HeaderValue::from_static(value)));
-        token(method, &Uri::from_static(uri), &HeaderMap::from_iter(pairs)).map(str::to_owned)
+        token(method, &Uri::from_static(uri), &HeaderMap::from_iter(pairs)).map(Cow::into_owned)
     }
 
     #[test]
@@ -59,6 +69,13 @@ mod tests {
         let among = [(cookie, "other=1; microtome_token=\"g.h.i\"; microtome_token2=x")];
         assert_eq!(found(&Method::HEAD, "/x", &among).as_deref(), Some("g.h.i"));
         assert_eq!(found(&Method::GET, "/x?token=&mytoken=x", &[(authorization, "Basic eDp5")]), None);
+    }
+
+    #[test]
+    fn only_the_tes_api_takes_a_token_as_password() {
+        let basic = [(header::AUTHORIZATION, "Basic eDp5")];
+        assert_eq!(found(&Method::POST, "/ga4gh/tes/v1/tasks", &basic).as_deref(), Some("y"));
+        assert_eq!(found(&Method::POST, "/v1/runs", &basic), None);
     }
 
     #[test]

@@ -1,9 +1,9 @@
-//! The TES API, with its Python client and with Snakemake.
+//! The TES API, with its Python client, Snakemake and cwl-tes.
 
 use super::{has_program, has_sandbox, install, install_container, printed, write_pipeline};
 use crate::{
-    cluster::python,
-    support::harness::{Cluster, loopback, token},
+    cluster::{python, share_clients::Mount},
+    support::harness::{Cluster, eventually, loopback, token},
 };
 use std::{fs, process::Command};
 
@@ -84,4 +84,65 @@ async fn snakemake_runs_a_workflow_over_a_space() {
     assert!(output.status.success(), "{}\n{}", String::from_utf8_lossy(&output.stderr), json(&["runs"]));
     printed(&cluster, &["export", "lab", "exported", "--token", &token]);
     assert_eq!(fs::read_to_string(folder.join("exported/total.txt")).unwrap(), "1\n2\n");
+}
+
+const CWL_WORKFLOW: &str = r#"
+cwlVersion: v1.0
+class: Workflow
+requirements: {DockerRequirement: {dockerPull: 'debian:12'}}
+inputs: {text: File}
+outputs: {result: {type: File, outputSource: reverse/lines}}
+steps:
+  sort:
+    in: {file: text}
+    out: [lines]
+    run: {class: CommandLineTool, baseCommand: sort, stdout: sorted.txt,
+          inputs: {file: {type: File, inputBinding: {position: 1}}}, outputs: {lines: stdout}}
+  reverse:
+    in: {file: sort/lines}
+    out: [lines]
+    run: {class: CommandLineTool, baseCommand: tac, stdout: reversed.txt,
+          inputs: {file: {type: File, inputBinding: {position: 1}}}, outputs: {lines: stdout}}
+"#;
+
+/// cwl-tes needs a shared file system, which is a mount of the space.
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "installs Python 3.8, which cwl-tes needs"]
+async fn cwl_tes_runs_a_workflow_over_a_space() {
+    const SECRET: &str = "a secret for the test of the engine cwl-tes";
+    let specs = loopback(2);
+    let cluster = Cluster::start_at(&specs[..1], &specs[1..], Some(SECRET)).await;
+    let (folder, token) = (cluster.dir.path(), token(SECRET));
+    let json = |arguments: &[&str]| cluster.command_json(&[arguments, &["--token", &token]].concat());
+    let shell = |script: &str| {
+        let mut command = Command::new("sh");
+        command.args(["-ec", script]).current_dir(folder);
+        command
+    };
+    let run = |script: &str| {
+        let output = shell(script).output().unwrap();
+        assert!(output.status.success(), "{}\n{}", String::from_utf8_lossy(&output.stderr), json(&["runs"]));
+    };
+    run("micromamba create --yes --prefix ./python --channel conda-forge python=3.8 pip 'setuptools<58'
+         python/bin/pip install cwl-tes==0.3.0; mkdir -p microtome-spaces/lab");
+    write_pipeline(&folder.join("shell"), "shell", "", "tes_images = ['debian:12']");
+    json(&["pipeline", "install", "shell"]);
+    fs::write(folder.join("workflow.cwl"), CWL_WORKFLOW).unwrap();
+    fs::write(folder.join("in.txt"), "b\nc\na\n").unwrap();
+    json(&["put", "in.txt", "--space", "lab", "--key", "in.txt", "--population", "1"]);
+
+    let (keys, server) = (json(&["s3-key", "lab", "--write"]), &specs[0].address);
+    let mut mount = shell(&format!(
+        "exec rclone mount :s3:lab microtome-spaces/lab --s3-endpoint http://{server} --s3-provider Other --s3-env-auth \
+         --dir-cache-time 0 --config ''"
+    ));
+    mount.env("AWS_ACCESS_KEY_ID", keys["id"].as_str().unwrap()).env_remove("AWS_CA_BUNDLE");
+    let _mount = Mount(mount.env("AWS_SECRET_ACCESS_KEY", keys["secret_key"].as_str().unwrap()).spawn().unwrap());
+    eventually("the mount", || async { folder.join("microtome-spaces/lab/in.txt").exists().then_some(()) }).await;
+    run(&format!(
+        "python/bin/cwl-tes --tes http://:{token}@{server}/ga4gh/tes --leave-outputs \
+         --tmp-outdir-prefix $PWD/microtome-spaces/lab/step- workflow.cwl --text microtome-spaces/lab/in.txt
+         cat microtome-spaces/lab/step-*/reversed.txt > result.txt"
+    ));
+    assert_eq!(fs::read_to_string(folder.join("result.txt")).unwrap(), "c\nb\na\n");
 }

@@ -99,7 +99,7 @@ impl App {
 
     /// Returns the path in the sandbox and the material of the file at an input's URL, or of each file below it.
     fn task_input(&self, caller: &Caller, input: &TaskFile) -> Result<Vec<(String, MaterialId)>, Problem> {
-        let Destination { space, key } = self.task_location(caller, &input.url)?;
+        let Destination { space, key } = self.task_location(caller, input)?;
         if !self.rights_in(caller, &space)?.1.read {
             return Err(forbidden(&format!("you may not read files in the space '{space}'")));
         }
@@ -124,7 +124,7 @@ impl App {
     }
 
     fn task_output(&self, caller: &Caller, output: &TaskFile) -> Result<Destination, Problem> {
-        let to = self.task_location(caller, &output.url)?;
+        let to = self.task_location(caller, output)?;
         if !to.key.is_empty() || !(output.is_folder() || output.has_wildcards()) {
             validate::file_key(&to.key)?;
         }
@@ -135,12 +135,8 @@ impl App {
         }
     }
 
-    fn task_location(&self, caller: &Caller, url: &str) -> Result<Destination, Problem> {
-        let Some(location) = url.strip_prefix("s3://") else {
-            let url = url.escape_debug().to_string();
-            return Err(bad_request(format!("'{url:.200}' is not in this cluster: use URLs such as s3://SPACE/KEY")));
-        };
-        let (space, key) = location.split_once('/').unwrap_or((location, ""));
-        Ok(Destination { space: self.stored_space(caller, space)?, key: key.trim_matches('/').to_owned() })
+    fn task_location(&self, caller: &Caller, file: &TaskFile) -> Result<Destination, Problem> {
+        let Destination { space, key } = file.location().map_err(bad_request)?;
+        Ok(Destination { space: self.stored_space(caller, &space)?, key })
     }
 }
