@@ -11,19 +11,20 @@ pub(super) enum SandboxProcess<'a> {
 }
 
 impl<'a> SandboxProcess<'a> {
-    /// Starts `command`, and copies its output into the logs.
+    /// Starts `command`, with `start` unless there is a job, and copies its output into the logs.
     pub(super) async fn spawn(
         mut command: Command,
         stdin: OwnedFd,
         [stdout, stderr]: [&Log; 2],
         job: Option<&'a SlurmJob>,
+        start: impl FnOnce(&mut Command) -> io::Result<Child>,
     ) -> io::Result<(Self, OutputCapture)> {
         let ((from_stdout, to_stdout), (from_stderr, to_stderr)) = (io::pipe()?, io::pipe()?);
         let process = match job {
             Some(job) => {
                 Self::InJob(job, job.spawn(command.as_std(), [stdin, to_stdout.into(), to_stderr.into()]).await?)
             }
-            None => Self::Child(Box::new(command.stdin(stdin).stdout(to_stdout).stderr(to_stderr).spawn()?)),
+            None => Self::Child(Box::new(start(command.stdin(stdin).stdout(to_stdout).stderr(to_stderr))?)),
         };
         Ok((process, OutputCapture::new([(from_stdout, stdout), (from_stderr, stderr)])?))
     }

@@ -1,23 +1,39 @@
 //! Pipelines with environments, from the templates.
 
-use super::{has_program, has_sandbox, printed};
+use super::{has_program, has_sandbox, printed, write_pipeline};
 use crate::{
     cluster::python,
-    support::{harness::Cluster, slides},
+    support::{
+        harness::{Cluster, blake3},
+        slides,
+    },
 };
 use microtome_slide::synthetic::{self, Options};
 use serde_json::{Value, json};
-use std::{fs, process::Command};
+use std::{fs, path::PathBuf, process::Command};
 
 /// Creates a pipeline from a template and installs it. Returns what the installation has printed.
-fn install_template(cluster: &Cluster, template: &str) -> String {
+fn install_template(cluster: &Cluster, template: &str, first_lines_of_manifest: &str) -> String {
     assert!(cluster.command(&["pipeline", "new", template, "--template", template]).status.success());
+    let manifest = cluster.dir.path().join(template).join("pipeline.toml");
+    fs::write(&manifest, format!("{first_lines_of_manifest}\n{}", fs::read_to_string(&manifest).unwrap())).unwrap();
     let text = printed(cluster, &["pipeline", "install", template]);
     assert!(text.starts_with(&format!("{template}@0.1.0")), "{text}");
     text
 }
 
-/// 20 slides, of which 2 are damaged, go through an ONNX model and come out as a table and an RO-Crate.
+/// Returns ResNet-18, trained on ImageNet, as an ONNX file. It is made once.
+fn resnet18() -> PathBuf {
+    let python = python::venv(&["huggingface_hub==2.8.0", "onnx==1.24.0", "safetensors==0.8.0"]).unwrap();
+    let model = python.with_file_name("resnet18.onnx");
+    if !model.exists() {
+        let made = Command::new(python).args(["-c", include_str!("resnet18_as_onnx.py")]).arg(&model).output().unwrap();
+        assert!(made.status.success(), "{}", String::from_utf8_lossy(&made.stderr));
+    }
+    model
+}
+
+/// 20 slides, of which 2 are damaged, go through ResNet-18 and come out as a table and an RO-Crate.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_study_can_be_repeated_from_its_record() {
     if !has_sandbox() || !has_program("micromamba") || !python::is_available() {
@@ -34,7 +50,9 @@ async fn a_study_can_be_repeated_from_its_record() {
         }
     }
     assert!(cluster.command(&["put", "slides", "--space", "study", "--population", "1"]).status.success());
-    assert!(install_template(&cluster, "onnx").contains("installing requirements.txt"));
+    let model = resnet18().to_string_lossy().into_owned();
+    cluster.command_json(&["put", &model, "--space", "databases", "--key", "resnet/model.onnx", "--population", "1"]);
+    assert!(install_template(&cluster, "onnx", "databases = ['resnet']").contains("installing requirements.txt"));
     let text = printed(&cluster, &["run", "onnx", "--space", "study", "--param", "tissue=0.1", "--follow"]);
     assert!(text.contains("2 of 20 failed"), "{text}");
     assert!(printed(&cluster, &["batches", "retry", "batch-1", "--follow"]).contains("2 of 20 failed"));
@@ -65,6 +83,9 @@ async fn a_study_can_be_repeated_from_its_record() {
     assert!(text.starts_with("onnx@0.1.1") && !text.contains("requirements.txt"), "{text}");
     let record = &cluster.command_json(&["runs", "show", rows[0]["run"].as_str().unwrap()]);
     let (provenance, input) = (&record["provenance"], record["provenance"]["inputs"][0]["material"].as_str().unwrap());
+    assert_eq!(provenance["databases"][0]["blake3"], blake3(&fs::read(model).unwrap()), "{provenance}");
+    let classes = record["run"]["result"]["classes"].as_object().unwrap();
+    assert!(classes.keys().all(|name| name.starts_with("class ")), "the placeholder has run: {classes:?}");
     assert_eq!(provenance["parameters"], json!({ "mpp": 0.5, "tissue": 0.1 }));
 
     let parameters =
@@ -102,17 +123,32 @@ async fn a_study_can_be_repeated_from_its_record() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn conda_packages_are_activated() {
+    if !has_sandbox() || !has_program("micromamba") {
+        return;
+    }
+    let cluster = Cluster::start(1, 1).await;
+    let folder = cluster.dir.path().join("xml");
+    let script = r#"echo "{\"catalog\": \"$XML_CATALOG_FILES\"}" > /outputs/result.json"#;
+    write_pipeline(&folder, "xml", script, "environment = 'environment.yml'\n[inputs]\nmin = 0");
+    fs::write(folder.join("environment.yml"), "channels: [conda-forge]\ndependencies: [libxml2=2.13]").unwrap();
+    cluster.command_json(&["pipeline", "install", "xml"]);
+    let run = cluster.command_json(&["run", "xml", "--follow"]);
+    assert!(run["result"]["catalog"].as_str().unwrap().starts_with("file:///environment/etc/xml/catalog"), "{run}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 #[ignore = "downloads more than a gigabyte"]
 async fn the_templates_for_snakemake_and_r_work_unchanged() {
     let cluster = Cluster::start(1, 1).await;
     let table = cluster.put("counts.csv", "\u{feff}name;area\na;1,5\nb;2,5\n".as_bytes(), 1).await.id;
     let slide = cluster.put("a slide.svs", &slides::generate(cluster.dir.path(), 700, 500).1, 1).await.id;
-    install_template(&cluster, "r");
+    install_template(&cluster, "r", "");
     assert_eq!(
         cluster.command_json(&["run", "r", table.as_str(), "--follow"])["result"],
         json!({ "rows": 2, "mean": { "area": 2 } })
     );
-    install_template(&cluster, "snakemake");
+    install_template(&cluster, "snakemake", "");
     let run = cluster.command_json(&["run", "snakemake", table.as_str(), slide.as_str(), "--follow"]);
     let url = format!(
         "{}/v1/materials/{}/file",

@@ -85,7 +85,7 @@ impl Podman {
         // Podman must survive to remove the container even if this future is dropped.
         run.kill_on_drop(false);
         let (stdin, logs) = (fs::File::open("/dev/null")?.into(), [&task.stdout, &task.stderr]);
-        let (run, outputs) = SandboxProcess::spawn(run, stdin, logs, task.slurm_job).await?;
+        let (run, outputs) = SandboxProcess::spawn(run, stdin, logs, task.slurm_job, |run| run.spawn()).await?;
         let mut running = RunningContainer { podman: self.clone(), name, pid_file, run, has_ended: false };
         let watch =
             Watchdog::new(RootProcess::PidFile(running.pid_file.clone()), task.resources, layout.writable_folders());

@@ -7,8 +7,13 @@ use parking_lot::Mutex;
 use rustix::process::getuid;
 use std::{
     fs, io,
+    panic::resume_unwind,
     path::{Path, PathBuf},
-    process,
+    process, thread,
+};
+use tokio::{
+    process::{Child, Command},
+    runtime::Handle,
 };
 
 const CGROUP_ROOT: &str = "/sys/fs/cgroup";
@@ -37,11 +42,25 @@ pub(super) fn is_needed() -> bool {
 }
 
 impl Cgroup {
-    /// Moves a process, and thus its future children, into a new cgroup.
+    /// Starts `command` in a new cgroup, or without one if cgroups are missing, read-only or owned by another user.
     ///
-    /// # Errors
-    /// Fails if cgroups are missing, read-only or owned by another user.
-    pub(super) fn create_for(first: i32, processes: u64) -> io::Result<Self> {
+    /// A new thread enters the cgroup and starts the process. Moving a process would wait 10 ms for a lock of the kernel.
+    pub(super) fn spawn_in_new(command: &mut Command, processes: u64) -> io::Result<(Child, io::Result<Self>)> {
+        let runtime = Handle::current();
+        let enter_and_spawn = || {
+            let (group, _runtime) = (Self::enter_new(processes), runtime.enter());
+            Ok((command.spawn()?, group))
+        };
+        thread::scope(|scope| {
+            thread::Builder::new()
+                .spawn_scoped(scope, enter_and_spawn)?
+                .join()
+                .unwrap_or_else(|panic| resume_unwind(panic))
+        })
+    }
+
+    /// Moves this thread, and thus its future children, into a new cgroup.
+    fn enter_new(processes: u64) -> io::Result<Self> {
         let own = fs::read_to_string("/proc/self/cgroup")?;
         let parent = parent(&own).ok_or(io::ErrorKind::NotFound)?;
         let mut counter = COUNTER.lock();
@@ -58,7 +77,7 @@ impl Cgroup {
             fs::write(group.0.join("cgroup.type"), "threaded")?;
         }
         fs::write(group.0.join("pids.max"), processes.to_string())?;
-        fs::write(group.0.join("cgroup.procs"), first.to_string())?;
+        fs::write(group.0.join(if is_of_version_2 { "cgroup.threads" } else { "tasks" }), "0")?;
         Ok(group)
     }
 }

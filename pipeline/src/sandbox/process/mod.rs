@@ -5,6 +5,7 @@
 //! socket closes, so nothing outlives a killed node. bubblewrap's `--die-with-parent` would not work: it tracks the
 //! spawning thread, and runtime threads come and go.
 
+mod activation;
 mod cgroup;
 mod visible_host_files;
 
@@ -125,7 +126,7 @@ impl Launcher {
     ) -> Result<ProgramExit, SandboxError> {
         let invocation = Invocation {
             layout: &SandboxLayout::for_task(task)?,
-            command: task.command,
+            command: &activation::activated(task.command, task.layer),
             environment: &task.environment,
             resources: task.resources,
             slurm_job: task.slurm_job,
@@ -153,16 +154,27 @@ impl Launcher {
         };
         launch.arg(CONFINE).env_clear();
         let logs = [&invocation.stdout, &invocation.stderr];
-        let (mut child, outputs) = SandboxProcess::spawn(launch, launcher.into(), logs, invocation.slurm_job).await?;
-
-        // The cgroup can only be removed after its processes have exited.
         let mut group = None;
-        let ended = self.supervise(UnixStream::from_std(node)?, child.id(), &invocation, control, &mut group).await;
+        // Not called for a job, whose processes must stay in Slurm's cgroup.
+        let start = |launch: &mut Command| {
+            if !cgroup::is_needed() {
+                return launch.spawn();
+            }
+            let (child, created) =
+                Cgroup::spawn_in_new(launch, u64::from(invocation.resources.processes) + SPARE_PROCESSES)?;
+            group = Some(created);
+            Ok(child)
+        };
+        let (mut child, outputs) =
+            SandboxProcess::spawn(launch, launcher.into(), logs, invocation.slurm_job, start).await?;
+        let ended = self.supervise(UnixStream::from_std(node)?, child.id(), &invocation, control).await;
         child.wait().await?;
-        drop(group);
+        // This removes the cgroup, which is possible only after its processes have exited.
+        let cgroup_error = group.and_then(Result::err);
         outputs.drain().await;
         match ended? {
-            Some((ended, missing)) => {
+            Some((ended, mut missing)) => {
+                missing.extend(cgroup_error.map(|error| format!("{}: {error}", cgroup::NO_CGROUP_WARNING)));
                 Ok((check_final_disk_usage(ended, invocation.layout, invocation.resources.disk_mb).await?, missing))
             }
             None => Err(io::Error::other(invocation.stderr.last_lines()).into()),
@@ -177,23 +189,12 @@ impl Launcher {
         started: Option<u32>,
         invocation: &Invocation<'_>,
         control: &ProgramControl,
-        group: &mut Option<Cgroup>,
     ) -> Result<Option<(ProgramExit, Vec<String>)>, SandboxError> {
         let mut launcher = BufReader::new(launcher);
         let Some(LauncherEvent::Ready) = read_event(&mut launcher).await? else { return Ok(None) };
         let Some(first) = self.launcher_pid(started) else { return Ok(None) };
         // Without namespaces, killing the launcher would orphan the others. It kills them when its socket closes.
         let _end = self.bwrap.as_ref().map(|_| KillOnDrop::new(first)).transpose()?;
-        let processes = u64::from(invocation.resources.processes) + SPARE_PROCESSES;
-        // A job's processes must stay in Slurm's cgroup.
-        let needs_cgroup = cgroup::is_needed() && invocation.slurm_job.is_none();
-        let cgroup_error = match needs_cgroup.then(|| Cgroup::create_for(first, processes)).transpose() {
-            Ok(created) => {
-                *group = created;
-                None
-            }
-            Err(error) => Some(error),
-        };
         let request = match &self.bwrap {
             Some(_) => visible_host_files::namespaced_request(invocation),
             None => visible_host_files::unconfined_request(invocation, &self.read)?,
@@ -201,14 +202,11 @@ impl Launcher {
         let mut line = serde_json::to_vec(&request).map_err(io::Error::from)?;
         line.push(b'\n');
         launcher.write_all(&line).await?;
-        let mut missing = match read_event(&mut launcher).await? {
+        let missing = match read_event(&mut launcher).await? {
             Some(LauncherEvent::Started(missing)) => missing,
             Some(LauncherEvent::Failed(reason)) => return Err(SandboxError::Program(reason)),
             _ => return Ok(None),
         };
-        if let Some(error) = cgroup_error {
-            missing.push(format!("{}: {error}", cgroup::NO_CGROUP_WARNING));
-        }
         let watch =
             Watchdog::new(RootProcess::Launcher(first), invocation.resources, invocation.layout.writable_folders());
         let ended = match watch.supervise(read_event(&mut launcher), control).await {
