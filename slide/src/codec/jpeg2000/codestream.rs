@@ -5,7 +5,7 @@ use super::super::TileSize;
 
 const SOC: u16 = 0xff4f;
 const SIZ: u16 = 0xff51;
-const COD: u16 = 0xff52;
+pub(super) const COD: u16 = 0xff52;
 const COC: u16 = 0xff53;
 const SOT: u16 = 0xff90;
 const SOD: u16 = 0xff93;
@@ -23,7 +23,7 @@ const LAYER_LEN: u64 = 24;
 const OVERHEAD_PER_SAMPLE_MAX: u64 = 8;
 const OVERHEAD_BASE: u64 = 4 << 20;
 /// Maximum number of layers that the decoder supports.
-const LAYERS_MAX: u64 = 32;
+pub(super) const LAYERS_MAX: u64 = 32;
 
 const STYLE_SHORT: &str = "its coding style segment is truncated";
 
@@ -52,20 +52,20 @@ pub(super) fn find(bytes: &[u8]) -> Result<&[u8], String> {
 
 /// Codestream parameters, validated against the tile size and the decoder's memory budget.
 #[derive(Debug)]
-pub(super) struct CodestreamHeader {
-    size: TileSize,
-    /// Horizontal and vertical subsampling factors of each component.
-    pub(super) components: Vec<(usize, usize)>,
-    /// Number of decomposition levels, if all components use the same irreversible wavelet in a single tile at the
-    /// origin.
-    pub(super) wavelet: Option<u8>,
-    /// True if there are several tiles, an offset origin or a per-component coding style.
-    mixed: bool,
+pub(super) struct CodestreamHeader<'a> {
+    pub(super) size: TileSize,
+    /// Each component's depth, and its horizontal and vertical subsampling factors.
+    pub(super) components: &'a [[u8; 3]],
+    pub(super) is_one_tile_at_origin: bool,
+    /// The markers and bodies of all segments but SIZ and SOT.
+    pub(super) segments: Vec<(u16, &'a [u8])>,
+    /// The packets of each tile-part.
+    pub(super) tile_parts: Vec<&'a [u8]>,
 }
 
-impl CodestreamHeader {
+impl<'a> CodestreamHeader<'a> {
     /// Parses the main header and all tile-part headers.
-    pub(super) fn read(codestream: &[u8], size: TileSize) -> Result<Self, String> {
+    pub(super) fn read(codestream: &'a [u8], size: TileSize) -> Result<Self, String> {
         let mut rest = codestream;
         if take_u16(&mut rest)? != SOC {
             return Err("it does not start with SOC".into());
@@ -78,24 +78,6 @@ impl CodestreamHeader {
         let mut part_end = None;
         loop {
             match take_u16(&mut rest)? {
-                COD => match segment(&mut rest)? {
-                    &[flags, _, l1, l0, _, ref style @ ..] => {
-                        header.check_style(flags, style, u16::from_be_bytes([l1, l0]).into())?;
-                        header.wavelet = match style {
-                            &[levels, _, _, _, 0, ..] if !header.mixed => Some(levels),
-                            _ => None,
-                        };
-                    }
-                    _ => return Err(STYLE_SHORT.into()),
-                },
-                // With so few components, the component index is one byte. The layer count is set per image.
-                COC => match segment(&mut rest)? {
-                    &[_, flags, ref style @ ..] => {
-                        header.check_style(flags, style, LAYERS_MAX)?;
-                        (header.wavelet, header.mixed) = (None, true);
-                    }
-                    _ => return Err(STYLE_SHORT.into()),
-                },
                 SOT => {
                     let start = rest.len() + 2;
                     let len = segment(&mut rest)?.get(2..6).and_then(|len| len.try_into().ok());
@@ -111,6 +93,7 @@ impl CodestreamHeader {
                 SOD => {
                     let left = part_end.take().ok_or("tile data precedes the tile header")?;
                     let len = rest.len().checked_sub(left).ok_or("a tile's header is longer than the tile")?;
+                    header.tile_parts.push(&rest[..len]);
                     rest = &rest[len..];
                     // Some writers omit EOC after the last tile-part.
                     if rest.len() < 2 {
@@ -120,15 +103,27 @@ impl CodestreamHeader {
                 EOC => return Ok(header),
                 // These markers have no segment.
                 0xff30..=0xff3f => {}
-                0xff00.. => {
-                    segment(&mut rest)?;
-                }
+                marker @ 0xff00.. => header.add_segment(marker, segment(&mut rest)?)?,
                 _ => return Err("expected a marker".into()),
             }
         }
     }
 
-    fn parse_siz(siz: &[u8], size: TileSize) -> Result<Self, String> {
+    fn add_segment(&mut self, marker: u16, body: &'a [u8]) -> Result<(), String> {
+        match (marker, body) {
+            (COD, &[flags, _, l1, l0, _, ref style @ ..]) => {
+                self.check_style(flags, style, u16::from_be_bytes([l1, l0]).into())?;
+            }
+            // With so few components, the component index is one byte. The layer count is set per image.
+            (COC, &[_, flags, ref style @ ..]) => self.check_style(flags, style, LAYERS_MAX)?,
+            (COD | COC, _) => return Err(STYLE_SHORT.into()),
+            _ => {}
+        }
+        self.segments.push((marker, body));
+        Ok(())
+    }
+
+    fn parse_siz(siz: &'a [u8], size: TileSize) -> Result<Self, String> {
         let number = |at: usize| {
             let bytes = siz.get(at..at + 4).and_then(|bytes| bytes.try_into().ok());
             bytes.map(|bytes| u64::from(u32::from_be_bytes(bytes))).ok_or("its SIZ segment is truncated")
@@ -151,9 +146,10 @@ impl CodestreamHeader {
         match listed {
             [[_, 1, 1], ..] if listed.len() <= COMPONENTS_MAX => Ok(Self {
                 size,
-                components: listed.iter().map(|&[_, x, y]| (x.max(1).into(), y.max(1).into())).collect(),
-                wavelet: None,
-                mixed: starts != [0; 4] || number(18)? < width || number(22)? < height,
+                components: listed,
+                is_one_tile_at_origin: starts == [0; 4] && number(18)? >= width && number(22)? >= height,
+                segments: Vec::new(),
+                tile_parts: Vec::new(),
             }),
             _ => Err("it has too many components, or the first is subsampled".into()),
         }

@@ -1,18 +1,20 @@
 //! Decodes JPEG 2000 tiles stored as codestreams or JP2 files. The TIFF tags define the colour space.
 //!
+//! [`lossy`] decodes what slide scanners write. `hayro_jpeg2000` decodes all other kinds, and says what is wrong with an invalid
+//! codestream.
+//!
 //! Skipping the finest resolutions would make downscaling cheaper, but the wavelet's low band is not the mean of the
 //! pixels. On real tissue it is off by 5/255 at half size, by 10 at quarter size and by up to 80 at edges. Tiles are
 //! therefore always decoded in full.
 
 mod codestream;
+mod lossy;
 #[cfg(test)]
 mod tests;
-mod wavelet_correction;
 
 use super::{TileSize, check_expansion, with_count};
 use codestream::CodestreamHeader;
-use hayro_jpeg2000::{ComponentData, DecodeSettings, DecodedImage, DecoderContext, Image};
-use wavelet_correction::WaveletCorrection;
+use hayro_jpeg2000::{DecodeSettings, DecodedImage, DecoderContext, Image};
 
 /// JP2 boxes that declare the codestream as sRGB. Without them the decoder treats subsampled components as YCbCr and
 /// converts them with different rounding than other readers.
@@ -42,25 +44,22 @@ pub(crate) fn add_end_marker(file: &mut Vec<u8>) {
 /// Decodes a tile to `count` 8-bit samples per pixel. Subsampled components are upsampled by repetition, as in other
 /// readers.
 pub(super) fn decode(compressed: &[u8], size: TileSize, count: usize) -> Result<Vec<u8>, String> {
-    with_decoded(compressed, size, |decoded, header| {
-        let count_decoded = decoded.components().len();
-        let mut samples = vec![0; size.count() * count_decoded];
-        let Some(levels) = header.wavelet else {
+    let (codestream, header) = checked(compressed, size)?;
+    let samples = match lossy::decode(&header) {
+        Some(samples) => samples,
+        None => with_decoded(codestream, &header, |decoded| {
+            let mut samples = vec![0; size.count() * header.components.len()];
             decoded.store_u8_into(&mut samples);
-            return with_count(samples, count_decoded, count);
-        };
-        let mut excess = WaveletCorrection::default();
-        for (index, (component, &steps)) in decoded.components().iter().zip(&header.components).enumerate() {
-            let out = samples.iter_mut().skip(index).step_by(count_decoded);
-            store(component, size, steps, (levels, &mut excess), out).ok_or(WRONG_SIZE)?;
-        }
-        with_count(samples, count_decoded, count)
-    })
+            Ok(samples)
+        })?,
+    };
+    with_count(samples, header.components.len(), count)
 }
 
 /// Decodes a tile to `count` samples per pixel at their stored depth.
 pub(super) fn decode_unscaled(compressed: &[u8], size: TileSize, count: usize) -> Result<Vec<u16>, String> {
-    with_decoded(compressed, size, |decoded, _| {
+    let (codestream, header) = checked(compressed, size)?;
+    with_decoded(codestream, &header, |decoded| {
         let components = decoded.components().get(..count).ok_or("it has fewer samples than the tags declare")?;
         let mut samples = vec![0; size.count() * count];
         for (index, component) in components.iter().enumerate() {
@@ -76,19 +75,23 @@ pub(super) fn decode_unscaled(compressed: &[u8], size: TileSize, count: usize) -
     })
 }
 
-fn with_decoded<T>(
-    compressed: &[u8],
-    size: TileSize,
-    take: impl FnOnce(&DecodedImage<'_>, &CodestreamHeader) -> Result<T, String>,
-) -> Result<T, String> {
+fn checked(compressed: &[u8], size: TileSize) -> Result<(&[u8], CodestreamHeader<'_>), String> {
     let codestream = codestream::find(compressed)?;
     let header = CodestreamHeader::read(codestream, size)?;
     check_expansion(codestream.len(), size)?;
+    Ok((codestream, header))
+}
+
+fn with_decoded<T>(
+    codestream: &[u8],
+    header: &CodestreamHeader<'_>,
+    take: impl FnOnce(&DecodedImage<'_>) -> Result<T, String>,
+) -> Result<T, String> {
     let mut file = [BOXES, codestream].concat();
     add_end_marker(&mut file);
     let settings = DecodeSettings { resolve_palette_indices: false, strict: true, target_resolution: None };
     let image = Image::new(&file, &settings).map_err(|error| error.to_string())?;
-    if (image.width() as usize, image.height() as usize) != (size.width, size.height) {
+    if (image.width() as usize, image.height() as usize) != (header.size.width, header.size.height) {
         return Err(format!("it decodes to {} × {} pixels", image.width(), image.height()));
     }
     let mut context = DecoderContext::default();
@@ -96,35 +99,5 @@ fn with_decoded<T>(
     if decoded.components().len() != header.components.len() {
         return Err("the number of components does not match the header".into());
     }
-    take(&decoded, &header)
-}
-
-/// Writes a component as 8-bit samples that match OpenJPEG's. `steps` holds the subsampling factors: the correction is
-/// computed on the original samples, not on the decoder's repeated ones.
-fn store<'a>(
-    component: &ComponentData,
-    size: TileSize,
-    steps: (usize, usize),
-    (levels, excess): (u8, &mut WaveletCorrection),
-    out: impl Iterator<Item = &'a mut u8>,
-) -> Option<()> {
-    let (across, down) = steps;
-    let whole = component.samples();
-    let full = ((1u64 << component.bit_depth()) - 1) as f32;
-    if whole.len() != size.count() {
-        return None;
-    }
-    let sample = |(value, correction): (&f32, &f32)| ((value - correction) * (255.0 / full) + 0.5) as u8;
-    if steps == (1, 1) {
-        let excess = excess.compute(whole, size.width, levels);
-        out.zip(whole.iter().zip(excess)).for_each(|(out, value)| *out = sample(value));
-        return Some(());
-    }
-    let rows = whole.chunks_exact(size.width).step_by(down);
-    let subsampled: Vec<f32> = rows.flat_map(|row| row.iter().step_by(across)).copied().collect();
-    let width = size.width.div_ceil(across);
-    let subsampled: Vec<u8> = subsampled.iter().zip(excess.compute(&subsampled, width, levels)).map(sample).collect();
-    let indices = (0..size.height).flat_map(|y| (0..size.width).map(move |x| y / down * width + x / across));
-    out.zip(indices).for_each(|(out, index)| *out = subsampled.get(index).copied().unwrap_or_default());
-    Some(())
+    take(&decoded)
 }

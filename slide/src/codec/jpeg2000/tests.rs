@@ -1,9 +1,10 @@
 #[path = "../../../tests/it/common/jpeg2000.rs"]
 mod streams;
 
-use super::{super::TileSize, BOXES, decode};
+use super::{super::TileSize, BOXES, CodestreamHeader, decode, lossy};
 use crate::codec::{Alpha, ColorModel, PixelFormat, TileEncoding};
 use crate::{Compression, tiff::ByteOrder};
+use sha2::{Digest as _, Sha256};
 use std::time::{Duration, Instant};
 use streams::{GREY, HEIGHT, LOSSY, LOSSY_SAMPLES, PLAIN, RGB, SUBSAMPLED, WIDTH, bytes, picture, pixel};
 
@@ -28,6 +29,39 @@ fn lossy_streams_decode_exactly_as_in_openjpeg() {
     assert_eq!(decode(&bytes(LOSSY), size, 1).unwrap(), bytes(LOSSY_SAMPLES));
 }
 
+/// Returns each codestream of `test_streams.txt`, with its size and the hash of its samples.
+fn lossy_streams() -> Vec<(Vec<u8>, TileSize, Vec<u8>)> {
+    let stream = |block: &str| {
+        let words = Vec::from_iter(block.split_once('\n').unwrap().1.split_whitespace());
+        let size = TileSize { width: words[0].parse().unwrap(), height: words[1].parse().unwrap() };
+        (bytes(&words[3..].concat()), size, bytes(words[2]))
+    };
+    include_str!("lossy/test_streams.txt").split("\n\n").skip(1).map(stream).collect()
+}
+
+#[test]
+fn the_lossy_decoder_equals_openjpeg_for_each_order_of_packets() {
+    assert_eq!(lossy_streams().len(), 5);
+    for (index, (stream, size, hash)) in lossy_streams().into_iter().enumerate() {
+        let samples = lossy::decode(&CodestreamHeader::read(&stream, size).unwrap()).unwrap();
+        assert_eq!(Sha256::digest(samples)[..], hash, "{index}");
+    }
+}
+
+#[test]
+fn the_lossy_decoder_never_panics_on_changed_bytes() {
+    for (stream, size, _) in lossy_streams() {
+        for (at, mask) in (0..stream.len()).flat_map(|at| [1, 4, 0x30, 0xff].map(|mask| (at, mask))) {
+            let mut changed = stream.clone();
+            changed[at] ^= mask;
+            let Ok(header) = CodestreamHeader::read(&changed, size) else { continue };
+            assert!(
+                lossy::decode(&header).is_none_or(|samples| samples.len() == size.count() * header.components.len())
+            );
+        }
+    }
+}
+
 #[test]
 fn subsampled_components_are_repeated_without_colour_conversion() {
     let whole = |x: u32, y: u32| [pixel(x, y)[0], pixel(x & !1, y & !1)[1], pixel(x & !1, y & !1)[2]];
@@ -35,20 +69,6 @@ fn subsampled_components_are_repeated_without_colour_conversion() {
     let have = decode(&bytes(SUBSAMPLED), SIZE, 3).unwrap();
     // This stream is not quite lossless.
     assert!(have.iter().zip(&want).all(|(have, want)| have.abs_diff(*want) <= 1));
-}
-
-/// Relabels the stream as irreversible. The pixels are then meaningless, but the chroma positions must not change.
-#[test]
-fn subsampled_components_are_repeated_after_wavelet_correction() {
-    let mut stream = bytes(SUBSAMPLED);
-    let style = stream.windows(2).position(|pair| pair == [0xff, 0x52]).unwrap();
-    stream[style + 13] = 0;
-    let have = decode(&stream, SIZE, 3).unwrap();
-    let at = |x: u32, y: u32| &have[((y * WIDTH + x) * 3) as usize..][..3];
-    let mut positions = (0..HEIGHT).flat_map(|y| (0..WIDTH).map(move |x| (x, y)));
-    assert!(positions.all(|(x, y)| at(x, y)[1..] == at(x & !1, y & !1)[1..]));
-    assert!((0..WIDTH).any(|x| at(x, 1)[0] != at(x & !1, 0)[0]));
-    assert!((0..WIDTH).any(|x| at(x, 0)[1] != at(0, 0)[1]));
 }
 
 #[test]
