@@ -296,6 +296,31 @@ mod tests {
     }
 
     #[tokio::test]
+    async fn purged_entries_are_deleted_in_steps_and_never_return() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("log.redb");
+        let log = Log::open(&path).unwrap();
+        let stored = || {
+            let mut count = 0;
+            let each = |_, _: &[u8]| {
+                count += 1;
+                true
+            };
+            log.shared.db.read(0..u64::MAX, each).unwrap();
+            count
+        };
+        append(&log, 0..2000).await;
+        log.save_vote(Vec::new()).await.unwrap();
+        log.purge(4999, Vec::new()).await.unwrap();
+        assert_eq!(stored(), 2000 - 256);
+        assert_eq!(after_crash(&path, |_| ()).unwrap().bounds(), 5000..5000);
+        append(&log, 5000..5002).await;
+        assert_eq!(indexes(&after_crash(&path, |_| ()).unwrap()), [5000, 5001]);
+        log.close_journal().await.unwrap();
+        assert_eq!(stored(), 2);
+    }
+
+    #[tokio::test]
     async fn entries_are_readable_before_they_are_durable_and_writes_complete_in_order() {
         let folder = tempfile::tempdir().unwrap();
         let log = Log::open(&folder.path().join("log.redb")).unwrap();

@@ -23,6 +23,8 @@ const JOURNAL_KEY: &str = "journal";
 const VERSION: u32 = 1;
 /// The version while the journal is in use. Version 0.6.0 would miss its entries, and refuses this.
 const VERSION_WITH_JOURNAL: u32 = 2;
+/// A commit deletes this many more purged entries than it appends. Deleting all at once would hold up writes.
+const DELETED_EXTRA: u64 = 256;
 /// redb's own page cache, in bytes.
 const CACHE_LEN: usize = 4 << 20;
 /// A handle that was just dropped may hold the file a little longer. Other processes are excluded by the folder's lock.
@@ -86,7 +88,7 @@ impl LogDatabase {
     pub(super) fn bounds(&self) -> io::Result<Range<u64>> {
         let start = self.number(START_KEY)?.unwrap_or(0);
         let table = self.0.begin_read().map_err(failed)?.open_table(ENTRIES).map_err(failed)?;
-        Ok(start..table.last().map_err(failed)?.map_or(start, |(last, _)| last.value() + 1))
+        Ok(start..table.last().map_err(failed)?.map_or(start, |(last, _)| start.max(last.value() + 1)))
     }
 
     pub(super) fn journal_salt(&self) -> io::Result<Option<u64>> {
@@ -130,7 +132,7 @@ impl LogDatabase {
         committed: Option<&[u8]>,
         journal_salt: Option<u64>,
     ) -> io::Result<Option<u64>> {
-        let mut end = None;
+        let (mut end, mut deletable) = (None, DELETED_EXTRA);
         let transaction = self.0.begin_write().map_err(failed)?;
         {
             let mut table = transaction.open_table(ENTRIES).map_err(failed)?;
@@ -142,6 +144,7 @@ impl LogDatabase {
                             table.insert(index, &**bytes).map_err(failed)?;
                             end = Some(index + 1);
                         }
+                        deletable += entries.len() as u64;
                     }
                     LogChange::Vote(value) => {
                         metadata_table.insert(MetadataKey::Vote.key(), value.as_slice()).map_err(failed)?;
@@ -151,12 +154,19 @@ impl LogDatabase {
                         end = end.map(|end: u64| end.min(*from));
                     }
                     LogChange::Purge { upto, mark } => {
-                        table.retain_in(..=*upto, |_, _| false).map_err(failed)?;
                         metadata_table.insert(MetadataKey::Purged.key(), mark.as_slice()).map_err(failed)?;
                         metadata_table.insert(START_KEY, (upto + 1).to_le_bytes().as_slice()).map_err(failed)?;
                     }
                     LogChange::CloseJournal => {}
                 }
+            }
+            let start = metadata_table.get(START_KEY).map_err(failed)?;
+            let start = start.and_then(|bytes| bytes.value().try_into().ok()).map_or(0, u64::from_le_bytes);
+            // Without the journal, version 0.6.0 may open the file, and it expects no purged entries.
+            let first = table.first().map_err(failed)?.map_or(start, |(first, _)| first.value());
+            let kept_from = if journal_salt.is_some() { start.min(first + deletable) } else { start };
+            if first < kept_from {
+                table.retain_in(..kept_from, |_, _| false).map_err(failed)?;
             }
             let version = match journal_salt {
                 Some(salt) => {

@@ -18,7 +18,7 @@ const EXTENSION: &str = "snapshot";
 /// Name prefix of incomplete files.
 const UNFINISHED: &str = ".new-";
 /// Bytes written between two syncs. The log's syncs wait for these, so a single one at the end would hold up writes.
-const SYNC_LEN: usize = 4 << 20;
+const SYNC_LEN: usize = 2 << 20;
 
 /// The folder of snapshots.
 #[derive(Debug)]
