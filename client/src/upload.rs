@@ -9,6 +9,7 @@ use crate::{
 };
 use microtome_proto::{
     Code, MaterialId,
+    limits::SMALL_UPLOAD_MAX,
     material::{Material, MaterialState},
     tus,
 };
@@ -50,6 +51,8 @@ pub struct Upload<'a> {
     source: Arc<dyn Source>,
     size: u64,
     durable: u64,
+    /// Whether to start at 0 without asking the node, which refuses a wrong offset.
+    assumes_start: bool,
     standstill_max: Duration,
     progress: &'a (dyn Fn(Progress) + Send + Sync),
 }
@@ -87,16 +90,17 @@ impl From<ClientError> for UploadInterruption {
 }
 
 impl Client {
-    /// Sends all `len` bytes of a new upload in one request, without resuming.
+    /// Sends all `len` bytes of a new upload in one request, without resuming. Returns whether the coordinators
+    /// already list the file as stored.
     ///
     /// # Errors
     /// Fails if the body ends early, or the node does not store it.
-    pub async fn upload_once(&self, url: &str, len: u64, body: reqwest::Body) -> Result<(), ClientError> {
+    pub async fn upload_once(&self, url: &str, len: u64, body: reqwest::Body) -> Result<bool, ClientError> {
         let broken = |error| ClientError::Unreachable { servers: url.to_owned(), cause: cause(&error) };
         let response = self.patch_request(url, 0, len)?.body(body).send().await.map_err(broken)?;
         let (status, headers) = (response.status(), response.headers().clone());
         if status.is_success() {
-            return Ok(());
+            return Ok(headers.contains_key(tus::RECORDED));
         }
         let problem = parse_problem(status, &headers, &response.bytes().await.map_err(broken)?, url);
         Err(problem.map_or_else(|| ClientError::protocol(url, format!("the status {status}")), ClientError::Problem))
@@ -149,7 +153,8 @@ impl<'a> Upload<'a> {
         }
         let material = material.id.clone();
         let standstill_max = STANDSTILL_MAX;
-        Ok(Some(Self { client, material, url, source, size, durable: 0, standstill_max, progress }))
+        let assumes_start = (1..=SMALL_UPLOAD_MAX).contains(&size);
+        Ok(Some(Self { client, material, url, source, size, durable: 0, assumes_start, standstill_max, progress }))
     }
 
     /// Sets how long the upload may make no progress before it fails. The default is two minutes.
@@ -223,6 +228,9 @@ impl<'a> Upload<'a> {
 
     /// Returns the node's durable offset, or `None` if the upload has already completed.
     async fn fetch_offset(&mut self) -> Result<Option<u64>, UploadInterruption> {
+        if std::mem::take(&mut self.assumes_start) {
+            return Ok(Some(0));
+        }
         let call = Call::new(Method::HEAD, "").at(&self.url).header(name(tus::RESUMABLE), VERSION);
         match self.client.with_deadline(STATUS_TIMEOUT).send(&call).await {
             Ok(response) => {

@@ -118,6 +118,8 @@ pub const CHECK_STATUS_LEN_MAX: usize = 300;
 pub const CHECK_REASON_LEN_MAX: usize = 2 << 10;
 /// Maximum uploads in progress on a node. Every heartbeat lists all of them.
 pub const UPLOADS_MAX: usize = 4_096;
+/// Uploads of up to this many bytes are expected in one request, which saves round trips and syncs.
+pub const SMALL_UPLOAD_MAX: u64 = 1 << 20;
 /// Maximum materials listed in a warning about data loss.
 pub const MATERIALS_LISTED_MAX: usize = 100;
 /// Largest region in one request, in pixels.

@@ -233,11 +233,10 @@ impl Blob {
     }
 
     fn verify_group(&self, opened: &OpenReplica, index: u64, bytes: &[u8], leaf: &Leaf) -> io::Result<()> {
-        if hash_tree::leaf(self.len(), index, bytes) != *leaf {
+        if !opened.verify_group(index, bytes, leaf) {
             let group = hash_tree::group_range(self.len(), index);
             return Err(damaged(format!("bytes {} to {} are damaged", group.start, group.end)));
         }
-        opened.checksums.insert(index * GROUP_LEN, bytes);
         Ok(())
     }
 
@@ -262,7 +261,7 @@ impl Drop for ReadGuard {
     }
 }
 
-/// Reads an open replica without blocking. Only verified pages in the page cache are readable.
+/// Reads an open replica without blocking. Only data in the page cache is readable.
 pub(crate) struct NonBlockingReader<'a> {
     blob: &'a Blob,
     opened: Arc<OpenReplica>,
@@ -308,7 +307,7 @@ impl NonBlockingReader<'_> {
     }
 
     fn read(&self, buf: &mut [u8], offset: u64) -> io::Result<()> {
-        match self.opened.read_cached(buf, offset) {
+        match self.opened.read_cached(buf, offset) || self.opened.verify_cached(buf, offset) {
             true => Ok(()),
             // The blocking read diagnoses and reports any failure.
             false => Err(io::ErrorKind::WouldBlock.into()),

@@ -29,7 +29,7 @@ pub(crate) fn publish(blobs: &Blobs, number: u8) -> Arc<Blob> {
 /// Creates a complete incoming folder and returns it with its manifest.
 pub(crate) fn incoming(blobs: &Blobs, number: u8, data: &[u8]) -> (PathBuf, Manifest) {
     let folder = blobs.layout.incoming_of(&id(number));
-    disk::create_folder(&folder).unwrap();
+    fs::create_dir_all(&folder).unwrap();
     let (mut leaves, mut spine) = (Vec::new(), hash_tree::SpineBuilder::new(data.len() as u64));
     hash_tree::LeafHasher::new(data.len() as u64, 0).update(data, |leaf| {
         leaves.push(leaf);
@@ -120,8 +120,15 @@ fn a_non_blocking_read_returns_only_verified_data() {
     if let Some(read) = try_read::<100>(&blob, 20_050) {
         assert_eq!(read, data(1)[20_050..20_150]);
     }
-    assert_eq!(try_read::<100>(&blob, 40_000), None, "another group");
-    assert_eq!(try_read::<8>(&blob, 40_000), None, "another group");
+    flip(&blob, 33_000);
+    assert_eq!(try_read::<100>(&blob, 40_000), None, "its group is damaged");
+    assert_eq!(try_read::<8>(&blob, 40_000), None, "its group is damaged");
+    assert_eq!(try_read::<100>(&blob, 32_700), None, "its second group is damaged");
+    if try_read::<100>(&blob, 20_050).is_some() {
+        assert_eq!(try_read::<100>(&blob, 16_300).unwrap(), data(1)[16_300..16_400], "a new and a verified group");
+    }
+    flip(&blob, 20_060);
+    assert_eq!(try_read::<100>(&blob, 20_050), None, "damaged after it was verified");
     let beyond = blob.non_blocking().unwrap().read_exact_at(&mut [0; 8], LEN as u64 - 7).unwrap_err();
     assert_eq!(beyond.kind(), io::ErrorKind::UnexpectedEof);
 }
@@ -152,7 +159,7 @@ fn lookups_in_a_reopened_replica_require_verification() {
     try_read::<8>(&first, 0);
     second.read_exact_at(&mut [0; 10], 20_000).unwrap();
     assert_eq!(try_read::<8>(&first, 0), None, "it was closed for the other one");
-    assert_eq!(try_read::<8>(&second, 0), None, "its first group is not checked");
+    flip(&first, 5);
     first.read_exact_at(&mut [0; 10], 20_000).unwrap();
     assert_eq!(try_read::<8>(&first, 0), None, "its first group was checked only before");
 }

@@ -10,7 +10,13 @@ use super::{
     hash_tree::{self, BLOCK_GROUPS, LEAF_LEN, Leaf},
 };
 use crate::disk;
-use std::{fs::File, io, ops::Range, os::unix::fs::FileExt as _, path::Path};
+use std::{
+    fs::File,
+    io::{self, IoSliceMut},
+    ops::Range,
+    os::unix::fs::FileExt as _,
+    path::Path,
+};
 
 /// Name of the leaves file.
 pub(crate) const LEAVES: &str = "leaves";
@@ -68,6 +74,13 @@ impl Proof {
     /// matches no data.
     pub(crate) fn leaves(&self, groups: Range<u64>) -> io::Result<Vec<Leaf>> {
         self.read(groups, true)
+    }
+
+    /// Fills `leaves` from the group `first` on, if their blocks are verified and they are in the page cache.
+    pub(super) fn cached_leaves(&self, first: u64, leaves: &mut [Leaf]) -> bool {
+        let mut blocks = first / BLOCK_GROUPS..(first + leaves.len() as u64).div_ceil(BLOCK_GROUPS);
+        blocks.all(|block| self.verified_blocks.get(block))
+            && disk::read_if_cached(&self.leaves, &mut [IoSliceMut::new(leaves.as_flattened_mut())], first * LEAF_LEN)
     }
 
     /// Returns the leaves of `groups`, always verifying their blocks.

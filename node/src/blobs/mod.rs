@@ -91,7 +91,7 @@ impl Blobs {
         };
         // The previous process may have crashed between a rename and its fsync. Everything in the inventory must be
         // durable.
-        disk::sync_folder(&blobs.layout.materials())?;
+        blobs.layout.sync_materials()?;
         for (id, folder) in disk::entries(&blobs.layout, &blobs.layout.materials())? {
             let scanned = startup_scan::inspect_replica(&id, &folder)?;
             match scanned.and_then(|(manifest, len)| Ok((blobs.blob(manifest, &folder)?, len))) {
@@ -122,7 +122,7 @@ impl Blobs {
         all
     }
 
-    /// Turns the folder `from` into a replica. Its file, leaves and spine must be complete and durable. Blocks.
+    /// Turns the folder `from` in `incoming/` into a replica. Its file, leaves and spine must be complete and durable. Blocks.
     pub(crate) fn publish(&self, from: &Path, manifest: &Manifest) -> io::Result<Arc<Blob>> {
         let shared = Some(self.moving.read()).filter(|_| self.get(&manifest.replica.material).is_none());
         let _exclusive = shared.is_none().then(|| self.moving.write());
@@ -137,8 +137,9 @@ impl Blobs {
         if to.try_exists()? {
             disk::to_trash(&self.layout, &to)?;
         }
-        disk::rename(from, &to).inspect_err(|_| {
-            // Move it back for the retry, in case only the fsync failed.
+        std::fs::rename(from, &to)?;
+        self.layout.sync_materials().and_then(|()| self.layout.sync_incoming()).inspect_err(|_| {
+            // Move it back for the retry, because only the fsync failed.
             let _ = std::fs::rename(&to, from);
         })?;
         self.insert(manifest.clone(), &to)
@@ -212,7 +213,7 @@ impl Blobs {
         }
         match disk::to_trash(&self.layout, blob.folder()) {
             // An earlier attempt moved it, but the fsync failed.
-            Err(error) if error.kind() == io::ErrorKind::NotFound => disk::sync_folder(&self.layout.materials())?,
+            Err(error) if error.kind() == io::ErrorKind::NotFound => self.layout.sync_materials()?,
             moved => moved?,
         }
         self.replicas.write().remove(id);

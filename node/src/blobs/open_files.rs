@@ -1,17 +1,16 @@
 //! LRU cache of open replicas.
 
 use super::{
-    FILE, MANIFEST, hash_tree,
+    FILE, MANIFEST,
+    hash_tree::{self, GROUP_LEN, Leaf},
     leaf_verification::{Proof, damaged},
     page_checksums::{PAGE_LEN, PageChecksums},
     read_tracking::ReadTracker,
     small_read_cache::LookupCache,
 };
+use crate::disk;
 use parking_lot::{Mutex, RwLock};
-use rustix::{
-    fs::{Advice, fadvise},
-    io::{ReadWriteFlags, preadv2},
-};
+use rustix::fs::{Advice, fadvise};
 use std::{
     cell::RefCell,
     fs::File,
@@ -24,7 +23,12 @@ use std::{
     time::{Duration, Instant},
 };
 
+/// Most groups that a read hashes on a connection thread.
+const HASHED_GROUPS_MAX: usize = 8;
+
 thread_local! {
+    /// Buffer for the whole groups around a requested range.
+    static GROUPS: RefCell<Vec<u8>> = const { RefCell::new(Vec::new()) };
     /// Buffers for the unrequested start and end of the outer pages, which are only read for the checksum.
     static EDGES: RefCell<[[u8; PAGE_LEN as usize]; 2]> = const { RefCell::new([[0; PAGE_LEN as usize]; 2]) };
 }
@@ -52,12 +56,45 @@ impl OpenReplica {
         EDGES.with_borrow_mut(|[before, after]| {
             let (before, after) = (&mut before[..(offset - first) as usize], &mut after[..(last - end) as usize]);
             let parts = &mut [IoSliceMut::new(before), IoSliceMut::new(buf), IoSliceMut::new(after)];
-            let read = preadv2(&self.file, parts, first, ReadWriteFlags::NOWAIT);
-            read.is_ok_and(|read| read as u64 == last - first) && self.checksums.matches(first, [before, buf, after])
+            disk::read_if_cached(&self.file, parts, first) && self.checksums.matches(first, [before, buf, after])
         })
     }
 
-    fn open(number: u64, folder: &Path, size: u64, root: &hash_tree::Leaf) -> io::Result<Self> {
+    /// Like [`Self::read_cached`], for a short range that has no checksums yet. Hashing it takes less time than a change of
+    /// threads.
+    pub(super) fn verify_cached(&self, buf: &mut [u8], offset: u64) -> bool {
+        let groups = offset / GROUP_LEN..(offset + buf.len() as u64).div_ceil(GROUP_LEN);
+        let (mut leaves, count) = ([Leaf::default(); HASHED_GROUPS_MAX], (groups.end - groups.start) as usize);
+        let bytes = groups.start * GROUP_LEN..self.size.min(groups.end * GROUP_LEN);
+        count <= HASHED_GROUPS_MAX
+            && self.proof.cached_leaves(groups.start, &mut leaves[..count])
+            && GROUPS.with_borrow_mut(|buffer| {
+                buffer.resize(HASHED_GROUPS_MAX * GROUP_LEN as usize, 0);
+                let read = &mut buffer[..(bytes.end - bytes.start) as usize];
+                let is_valid = disk::read_if_cached(&self.file, &mut [IoSliceMut::new(read)], bytes.start)
+                    && groups.zip(read.chunks(GROUP_LEN as usize)).zip(&leaves).all(|((index, group), leaf)| {
+                        let start = index * GROUP_LEN;
+                        let was_verified = self.checksums.covers(&(start..start + 1));
+                        was_verified && self.checksums.matches(start, [group, &[], &[]])
+                            || self.verify_group(index, group, leaf)
+                    });
+                if is_valid {
+                    buf.copy_from_slice(&read[(offset - bytes.start) as usize..][..buf.len()]);
+                }
+                is_valid
+            })
+    }
+
+    /// Checks a group against its leaf, and keeps the checksums of its pages if it matches.
+    pub(super) fn verify_group(&self, index: u64, bytes: &[u8], leaf: &Leaf) -> bool {
+        let is_valid = hash_tree::leaf(self.size, index, bytes) == *leaf;
+        if is_valid {
+            self.checksums.insert(index * GROUP_LEN, bytes);
+        }
+        is_valid
+    }
+
+    fn open(number: u64, folder: &Path, size: u64, root: &Leaf) -> io::Result<Self> {
         let file = File::open(folder.join(FILE)).map_err(|error| match error.kind() {
             // The replica exists, so a missing file is damage.
             io::ErrorKind::NotFound if folder.join(MANIFEST).exists() => damaged("the file is missing"),
@@ -115,7 +152,7 @@ impl OpenFiles {
         slot: &Arc<OpenFileSlot>,
         folder: &Path,
         size: u64,
-        root: &hash_tree::Leaf,
+        root: &Leaf,
     ) -> io::Result<Arc<OpenReplica>> {
         if let Some(opened) = self.get(slot) {
             return Ok(opened);

@@ -1,5 +1,6 @@
 //! Paths in a node's data folder.
 
+use super::group_sync::GroupSync;
 use microtome_proto::MaterialId;
 use microtome_server::{
     durable_fs::{create_folder, sync_folder},
@@ -8,6 +9,7 @@ use microtome_server::{
 use std::{
     io,
     path::{Path, PathBuf},
+    sync::Arc,
 };
 
 /// The layout of a data folder:
@@ -18,7 +20,7 @@ use std::{
 /// | `node.json` | node identity |
 /// | `materials/<id>/` | a replica: `file`, `leaves`, `manifest.json`, and possibly `spine` and `damaged.json` |
 /// | `incoming/<id>/` | an upload or clone in progress: `file`, `leaves`, `incoming.json` |
-/// | | uploads add `tail.json`, imports add `linked`, clones add `leaves.gathered` and `ranges.json` |
+/// | | uploads add `tail.json`, small ones start with `reserved.json`, imports add `linked`, clones add `leaves.gathered` and `ranges.json` |
 /// | `runs/` | working folders of runs |
 /// | `packages/` | unpacked pipelines and container images |
 /// | `logs/` | output of run programs |
@@ -29,6 +31,8 @@ use std::{
 #[derive(Debug, Clone)]
 pub(crate) struct DataLayout {
     root: PathBuf,
+    incoming_sync: Arc<GroupSync>,
+    materials_sync: Arc<GroupSync>,
 }
 
 /// The file with the node's identity.
@@ -43,7 +47,7 @@ impl DataLayout {
     /// Creates any missing folders. Only the owner can access the data folder.
     pub(crate) fn create(root: &Path) -> io::Result<Self> {
         private_folder(root).map_err(|error| io::Error::new(error.kind(), format!("{}: {error}", root.display())))?;
-        let layout = Self { root: root.canonicalize()? };
+        let layout = Self::existing(root)?;
         // The folder and its ancestors may be new. An ancestor that cannot be opened was not created here, and neither
         // were those above it.
         for parent in layout.root.ancestors().skip(1) {
@@ -59,7 +63,17 @@ impl DataLayout {
 
     /// Opens an existing data folder.
     pub(crate) fn existing(root: &Path) -> io::Result<Self> {
-        Ok(Self { root: root.canonicalize()? })
+        Ok(Self { root: root.canonicalize()?, incoming_sync: Arc::default(), materials_sync: Arc::default() })
+    }
+
+    /// Makes the entries of `incoming/` durable. Blocks.
+    pub(crate) fn sync_incoming(&self) -> io::Result<()> {
+        self.incoming_sync.sync(&self.incoming())
+    }
+
+    /// Makes the entries of `materials/` durable. Blocks.
+    pub(crate) fn sync_materials(&self) -> io::Result<()> {
+        self.materials_sync.sync(&self.materials())
     }
 
     /// The data folder itself.

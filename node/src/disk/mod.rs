@@ -1,14 +1,16 @@
 //! The data folder: layout, lock, crash-safe changes and space reservations.
 //!
-//! All functions block, so async callers must use the blocking pool. This module knows nothing about materials except
+//! All functions but [`read_if_cached`] block, so async callers must use the blocking pool. This module knows nothing about materials except
 //! their ids, which name folders.
 
 pub(crate) mod aligned_buffer;
 mod bulk_writer;
 pub(crate) mod direct;
 mod error;
+mod group_sync;
 mod layout;
 mod lock;
+mod page_cache;
 mod quarantine_and_trash;
 mod space;
 
@@ -16,7 +18,8 @@ pub(crate) use bulk_writer::{BulkWriter, LARGE_FILE_MIN};
 pub(crate) use error::{is_lost, problem};
 pub(crate) use layout::DataLayout;
 pub(crate) use lock::FolderLock;
+pub(crate) use page_cache::read_if_cached;
 pub(crate) use quarantine_and_trash::{empty_trash, entries, quarantine, to_trash};
 pub(crate) use space::{DiskSpace, NoSpace, SpaceReservation};
 
-pub(crate) use microtome_server::durable_fs::{create_folder, rename, sync_folder, write};
+pub(crate) use microtome_server::durable_fs::{rename, sync_folder, write};

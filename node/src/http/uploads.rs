@@ -299,7 +299,11 @@ async fn patch(store: &Arc<ReplicaStore>, id: &MaterialId, request: Request) -> 
     let appending = in_task(&store.tasks, async move { upload.append(&owner, params, buffers).await });
     let ((), offset) = tokio::join!(filling.run(), appending);
     let offset = offset?;
-    Ok(with_etag(store, id, appended(offset, appended_to.expires_at(store).filter(|_| offset < appended_to.size()))))
+    let mut response = appended(offset, appended_to.expires_at(store).filter(|_| offset < appended_to.size()));
+    if appended_to.is_recorded() {
+        set(&mut response, tus::RECORDED, HeaderValue::from_static("true"));
+    }
+    Ok(with_etag(store, id, response))
 }
 
 /// Adds the ETag if the upload is complete.

@@ -2,6 +2,9 @@
 //!
 //! This module defines the file names, stores the transfer's specification and publishes the finished folder as a
 //! replica. The `upload` and `clone` modules transfer the data and record their progress.
+//!
+//! A small upload usually arrives in one request. Its folder is *provisional* until an offset has to be acknowledged: it
+//! survives a restart of the node, but not a power failure. That saves four syncs.
 
 mod spec;
 
@@ -13,13 +16,16 @@ use crate::{
     blobs::{self, Blob, Blobs, FILE, LEAVES, MANIFEST_VERSION, Manifest, SPINE, hash_tree},
     disk::{self, BulkWriter, DataLayout, LARGE_FILE_MIN},
 };
-use microtome_proto::{MaterialId, Timestamp};
+use microtome_proto::{MaterialId, Timestamp, limits::SMALL_UPLOAD_MAX};
 use std::{
-    fs::File,
+    fs::{self, File},
     io,
     os::unix::fs::MetadataExt as _,
     path::{Path, PathBuf},
-    sync::{Arc, OnceLock},
+    sync::{
+        Arc, OnceLock,
+        atomic::{AtomicBool, Ordering},
+    },
     time::Duration,
 };
 
@@ -28,6 +34,8 @@ const BLOCK_BYTES: u64 = 512;
 
 /// File that stores the [`TransferSpec`].
 const SPEC: &str = "incoming.json";
+/// The same in a provisional folder. A power failure can tear it.
+const PROVISIONAL_SPEC: &str = "reserved.json";
 /// File that describes an upload's last, incomplete group.
 pub(crate) const TAIL: &str = "tail.json";
 /// Hard link to an imported file. It must not be modified.
@@ -47,25 +55,33 @@ pub(crate) struct IncomingReplica {
     spec: TransferSpec,
     /// The size of a deferred-length upload, once the client has declared it.
     declared_size: OnceLock<u64>,
+    is_provisional: AtomicBool,
 }
 
 impl IncomingReplica {
-    /// Creates the folder durably. Blocks.
+    fn new(layout: &DataLayout, spec: TransferSpec, is_provisional: bool) -> Self {
+        let (folder, is_provisional) = (layout.incoming_of(&spec.replica.material), AtomicBool::new(is_provisional));
+        Self { layout: layout.clone(), folder, spec, declared_size: OnceLock::new(), is_provisional }
+    }
+
+    /// Creates the folder, durably unless it is for a small upload. Blocks.
     pub(crate) fn create(layout: &DataLayout, spec: TransferSpec) -> io::Result<Self> {
-        let folder = layout.incoming_of(&spec.replica.material);
-        disk::create_folder(&folder)?;
-        let incoming = Self { layout: layout.clone(), folder, spec, declared_size: OnceLock::new() };
-        incoming.write_spec(&incoming.spec)?;
+        let incoming = Self::new(layout, spec, true);
+        fs::create_dir_all(&incoming.folder)?;
+        match incoming.is_clone() || incoming.size() > SMALL_UPLOAD_MAX {
+            true => incoming.make_durable()?,
+            false => fs::write(incoming.folder.join(PROVISIONAL_SPEC), serde_json::to_vec(&incoming.spec)?)?,
+        }
         Ok(incoming)
     }
 
     /// Loads a folder from before a restart.
-    fn load(layout: &DataLayout, id: &MaterialId, folder: PathBuf, json: &[u8]) -> Result<Self, String> {
+    fn load(layout: &DataLayout, id: &MaterialId, json: &[u8], is_provisional: bool) -> Result<Self, String> {
         let spec = TransferSpec::read(json).map_err(|reason| format!("cannot read incoming.json: {reason}"))?;
         if spec.replica.material != *id {
             return Err(format!("incoming.json belongs to {}", spec.replica.material));
         }
-        Ok(Self { layout: layout.clone(), folder, spec, declared_size: OnceLock::new() })
+        Ok(Self::new(layout, spec, is_provisional))
     }
 
     /// Returns the resumable transfers from before a restart. Moves partly created folders and those of complete
@@ -73,22 +89,37 @@ impl IncomingReplica {
     pub(crate) fn load_interrupted(layout: &DataLayout, blobs: &Blobs) -> io::Result<Vec<Self>> {
         let mut found = Vec::new();
         for (id, folder) in disk::entries(layout, &layout.incoming())? {
-            let is_complete = blobs.get(&id).is_some();
-            if is_complete || !folder.join(SPEC).try_exists()? {
+            if blobs.get(&id).is_some() {
                 disk::to_trash(layout, &folder)?;
                 continue;
             }
-            let loaded = match std::fs::read(folder.join(SPEC)) {
-                Ok(json) => Self::load(layout, &id, folder.clone(), &json),
+            let is_provisional = !folder.join(SPEC).try_exists()?;
+            let loaded = match fs::read(folder.join(if is_provisional { PROVISIONAL_SPEC } else { SPEC })) {
+                Ok(json) => Self::load(layout, &id, &json, is_provisional),
                 Err(error) if disk::is_lost(&error) => Err(format!("cannot read incoming.json: {error}")),
                 Err(error) => return Err(error),
             };
             match loaded {
                 Ok(incoming) => found.push(incoming),
+                Err(_) if is_provisional => disk::to_trash(layout, &folder)?,
                 Err(reason) => disk::quarantine(layout, &folder, &reason)?,
             }
         }
         Ok(found)
+    }
+
+    pub(crate) fn is_provisional(&self) -> bool {
+        self.is_provisional.load(Ordering::Acquire)
+    }
+
+    /// Makes a provisional folder and its entries durable. Blocks.
+    pub(crate) fn make_durable(&self) -> io::Result<()> {
+        if self.is_provisional() {
+            self.layout.sync_incoming()?;
+            self.write_spec(&self.spec)?;
+            self.is_provisional.store(false, Ordering::Release);
+        }
+        Ok(())
     }
 
     pub(crate) fn is_clone(&self) -> bool {
@@ -122,9 +153,8 @@ impl IncomingReplica {
 
     /// Durably moves the transfer to a new assignment. Blocks.
     pub(crate) fn reassigned(&self, spec: TransferSpec) -> io::Result<Self> {
-        let (layout, folder) = (self.layout.clone(), self.folder.clone());
-        let incoming = Self { layout, folder, spec, declared_size: OnceLock::new() };
-        incoming.write_spec(&incoming.spec)?;
+        let incoming = Self::new(&self.layout, spec, true);
+        incoming.make_durable()?;
         Ok(incoming)
     }
 
@@ -134,9 +164,9 @@ impl IncomingReplica {
             disk::write(&self.folder.join(SPINE), &hash_tree::to_bytes(spine))?;
         }
         let blob = blobs.publish(&self.folder, &self.manifest(blobs::format_hash(&hash_tree::root(spine))))?;
-        for name in [SPEC, TAIL, RANGES, LINKED, LINK_PENDING] {
+        for name in [SPEC, PROVISIONAL_SPEC, TAIL, RANGES, LINKED, LINK_PENDING] {
             // Best effort: leftovers are harmless.
-            let _ = std::fs::remove_file(self.layout.material(&self.spec.replica.material).join(name));
+            let _ = fs::remove_file(self.layout.material(&self.spec.replica.material).join(name));
         }
         Ok(blob)
     }
@@ -178,14 +208,14 @@ impl IncomingReplica {
 
     /// Disk space that the file still needs. Allocated blocks count as used even if they are unwritten.
     pub(crate) fn space_needed(&self) -> u64 {
-        let allocated = std::fs::metadata(self.folder.join(FILE)).map_or(0, |meta| meta.blocks() * BLOCK_BYTES);
+        let allocated = fs::metadata(self.folder.join(FILE)).map_or(0, |meta| meta.blocks() * BLOCK_BYTES);
         if self.is_size_deferred() { 0 } else { self.size().saturating_sub(allocated) }
     }
 
     /// Time since the last write, according to the files' modification times.
     pub(crate) fn idle_time(&self) -> Duration {
-        let written = [SPEC, LEAVES, TAIL].iter().filter_map(|name| {
-            let meta = std::fs::metadata(self.folder.join(name)).ok()?;
+        let written = [SPEC, PROVISIONAL_SPEC, LEAVES, TAIL].iter().filter_map(|name| {
+            let meta = fs::metadata(self.folder.join(name)).ok()?;
             meta.modified().ok()?.elapsed().ok()
         });
         written.min().unwrap_or_default()

@@ -80,6 +80,8 @@ impl Upload {
         let offset = writer.offset();
         if writer.is_complete() {
             self.complete(store, &mut state).await?;
+        } else {
+            self.make_folder_durable().await?;
         }
         Ok(offset)
     }

@@ -12,7 +12,11 @@ use crate::{
     upload_check::CheckVerdict,
 };
 use microtome_proto::{Code, Problem, internal::ReplicaReport};
-use std::{io, sync::Arc, time::Duration};
+use std::{
+    io,
+    sync::{Arc, atomic::Ordering},
+    time::Duration,
+};
 
 /// How long the response waits for the report. The replica is already durable, and reporting continues after the
 /// timeout.
@@ -84,6 +88,10 @@ impl Upload {
             }
             Ok(Ok(ReportOutcome::Rejected(reason))) => {
                 Err(Problem::new(Code::Gone, format!("the cluster rejected the replica of {id}: {reason}")))
+            }
+            Ok(Ok(ReportOutcome::Accepted)) => {
+                self.is_recorded.store(true, Ordering::Release);
+                Ok(())
             }
             _ => Ok(()),
         }

@@ -101,7 +101,7 @@ impl Uploads {
         self.uploads.read().values().find_map(|upload| Some(upload.check_state.failed.lock().as_ref()?.reason.clone()))
     }
 
-    /// Reserves space for an upload and creates its folder durably. Idempotent. An empty file completes immediately.
+    /// Reserves space for an upload and creates its folder. Idempotent. An empty file completes immediately.
     ///
     /// # Errors
     /// - `no_space` only if this node has none of the data, because the coordinators may then move the upload.

@@ -83,6 +83,7 @@ impl Upload {
         let is_part = spec.replica.concat.as_deref() == Some(tus::PARTIAL);
         let is_exempt = is_part || spec.context.is_output || self.size() == 0;
         let Some(checks) = store.checks.as_ref().filter(|_| !is_exempt) else { return Ok(CheckVerdict::Accepted) };
+        self.make_folder_durable().await?;
         let failed = self.check_state.failed.lock().clone();
         if let Some(failed) = failed.filter(|failed| failed.retry_at > Instant::now()) {
             return Err(not_checked(self, &failed.reason));

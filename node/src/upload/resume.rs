@@ -31,7 +31,9 @@ impl UploadWriter {
         let writing = incoming.open_writer()?;
         let file = writing.file();
         let leaves_file = incoming.open_file(LEAVES)?;
-        disk::sync_folder(incoming.folder())?;
+        if !incoming.is_provisional() {
+            disk::sync_folder(incoming.folder())?;
+        }
         // Leaves that are only in the page cache would not survive a power failure.
         if leaves_file.metadata()?.len() > 0 {
             leaves_file.sync_all()?;

@@ -192,3 +192,22 @@ fn a_write_beyond_the_declared_size_is_rejected_without_effect() {
     assert_eq!(writer.offset(), 0);
     fixture.completes(0);
 }
+
+#[test]
+fn a_provisional_folder_survives_a_restart_and_is_dropped_if_it_is_torn() {
+    let fixture = UploadFixture::new(100);
+    let (layout, blobs) =
+        (DataLayout::existing(fixture.dir.path()).unwrap(), crate::blobs::tests::blobs(fixture.dir.path(), 1));
+    let after_restart = || {
+        let found = IncomingReplica::load_interrupted(&layout, &blobs).unwrap();
+        Vec::from_iter(found.iter().map(IncomingReplica::is_provisional))
+    };
+    let tear = || fs::write(fixture.incoming.folder().join("reserved.json"), "{").unwrap();
+    assert_eq!(after_restart(), [true]);
+    fixture.incoming.make_durable().unwrap();
+    tear();
+    assert_eq!(after_restart(), [false]);
+    fs::remove_file(fixture.incoming.folder().join("incoming.json")).unwrap();
+    assert!(after_restart().is_empty());
+    assert_eq!(fs::read_dir(layout.quarantine()).unwrap().count(), 0);
+}

@@ -13,7 +13,7 @@ use std::{
     io,
     sync::{
         Arc,
-        atomic::{AtomicU64, Ordering},
+        atomic::{AtomicBool, AtomicU64, Ordering},
     },
     time::{Duration, Instant},
 };
@@ -28,6 +28,8 @@ pub(crate) struct Upload {
     pub(super) incoming: IncomingReplica,
     pub(super) reservation: SpaceReservation,
     durable: AtomicU64,
+    /// Whether the coordinators have accepted the finished replica.
+    pub(super) is_recorded: AtomicBool,
     pub(super) idle: IdleTimer,
     pub(super) leases: WriterLeases,
     pub(super) check_state: CheckState,
@@ -54,6 +56,7 @@ impl Upload {
             incoming,
             reservation,
             durable: AtomicU64::new(0),
+            is_recorded: AtomicBool::new(false),
             idle: IdleTimer::since(idle),
             leases: WriterLeases::default(),
             check_state: CheckState::default(),
@@ -76,9 +79,22 @@ impl Upload {
         self.incoming.is_size_deferred()
     }
 
+    pub(crate) fn is_recorded(&self) -> bool {
+        self.is_recorded.load(Ordering::Acquire)
+    }
+
     /// Bytes known to be durable.
     pub(super) fn durable(&self) -> u64 {
-        self.durable.load(Ordering::Acquire)
+        if self.incoming.is_provisional() { 0 } else { self.durable.load(Ordering::Acquire) }
+    }
+
+    /// Must come before any acknowledgement other than that of the finished replica.
+    pub(super) async fn make_folder_durable(self: &Arc<Self>) -> Result<(), Problem> {
+        if !self.incoming.is_provisional() {
+            return Ok(());
+        }
+        let upload = Arc::clone(self);
+        blocking(move || upload.incoming.make_durable()).await.map_err(|error| disk::problem(&error))
     }
 
     pub(super) fn set_durable(&self, offset: u64) {
@@ -115,6 +131,8 @@ impl Upload {
                 Err(problem) if problem.code == Code::NotChecked => {}
                 completed => completed?,
             }
+        } else {
+            self.make_folder_durable().await?;
         }
         Ok(offset)
     }

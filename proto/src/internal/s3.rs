@@ -55,6 +55,8 @@ pub enum S3Operation {
         file: S3File,
         condition: Option<S3Condition>,
         size: u64,
+        /// Those of a small object, which is read first. They replace [`Self::RecordChecksums`].
+        checksums: Option<S3Checksums>,
     },
     /// Comes before the upload's last bytes, so that the object has its ETag as soon as it is visible.
     RecordChecksums {

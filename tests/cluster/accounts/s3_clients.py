@@ -53,6 +53,7 @@ def objects(key):
     for code, operation, arguments in [
         ("BadDigest", s3.put_object, {"Body": b"other", "ContentMD5": wrong_md5}),
         ("BadDigest", s3.put_object, {"Body": b"", "ContentMD5": wrong_md5}),
+        ("BadDigest", s3.put_object, {"Body": bytes(2 << 20), "ContentMD5": wrong_md5}),
         ("BadDigest", s3.put_object, {"Body": b"other", "ChecksumCRC32": "AAAAAA=="}),
         ("PreconditionFailed", s3.put_object, {"Body": b"other", "IfNoneMatch": "*"}),
         ("PreconditionFailed", s3.put_object, {"Body": b"other", "IfMatch": '"other"'}),

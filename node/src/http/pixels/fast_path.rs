@@ -1,4 +1,4 @@
-//! Fast path for native tiles and DICOM frames whose slide is open and whose data is verified and in memory.
+//! Fast path for native tiles and DICOM frames whose slide is open and whose data is in memory.
 //!
 //! These are served on the connection thread before the router runs, because its middleware would cost more than the
 //! tile itself. The fast path never blocks, and its responses equal those of the regular handlers. All other requests

@@ -10,6 +10,7 @@ use futures_util::{StreamExt as _, stream};
 use microtome_proto::{
     MaterialId,
     internal::{S3Checksums, S3Condition, S3File, S3Object, S3Operation, S3Upload},
+    limits::SMALL_UPLOAD_MAX,
     media_type,
 };
 use s3s::{
@@ -39,8 +40,21 @@ impl Content {
         Ok(Self { body: body.map(s3s::Body::from).unwrap_or_default(), size, verifier, is_copy: false })
     }
 
+    async fn read(self) -> S3Result<(Vec<u8>, S3Checksums)> {
+        let (sender, mut receiver) = mpsc::channel(QUEUE_LEN);
+        let chunks = stream::poll_fn(move |context| receiver.poll_recv(context));
+        let append = |mut body: Vec<u8>, chunk: Bytes| {
+            body.extend_from_slice(&chunk);
+            std::future::ready(body)
+        };
+        let (forwarded, mut body) = tokio::join!(self.forward(sender), chunks.fold(Vec::new(), append));
+        let (last, checksums) = forwarded?;
+        body.extend_from_slice(&last);
+        Ok((body, checksums))
+    }
+
     /// Sends all chunks but the last, which is returned with the verified checksums.
-    async fn forward(mut self, chunks: &mpsc::Sender<Bytes>) -> S3Result<(Bytes, S3Checksums)> {
+    async fn forward(mut self, chunks: mpsc::Sender<Bytes>) -> S3Result<(Bytes, S3Checksums)> {
         let (mut last, mut received) = (Bytes::new(), 0);
         let is_copy = self.is_copy;
         let incomplete = || match is_copy {
@@ -72,46 +86,38 @@ impl Session {
         content: Content,
     ) -> S3Result<S3Checksums> {
         if file.key.ends_with('/') && content.size == 0 {
-            let (_, checksums) = content.forward(&mpsc::channel(1).0).await?;
+            let (_, checksums) = content.read().await?;
             self.call::<()>(S3Operation::MarkFolder { key: file.key }).await?;
             return Ok(checksums);
         }
-        let create = S3Operation::CreateUpload { file, condition, size: content.size };
+        let create = S3Operation::CreateUpload { file, condition, size: content.size, checksums: None };
         Ok(self.store(create, content).await?.1)
     }
 
     /// Nothing becomes visible unless the checksums are right, because the last chunk is held back until then.
     pub(super) async fn store(&self, create: S3Operation, content: Content) -> S3Result<(MaterialId, S3Checksums)> {
         let (is_object, size) = (matches!(create, S3Operation::CreateUpload { .. }), content.size);
-        let record = async |material: &MaterialId, checksums: &S3Checksums| match is_object {
-            true => {
-                self.call(S3Operation::RecordChecksums { material: material.clone(), checksums: checksums.clone() })
-                    .await
-            }
-            false => Ok(()),
-        };
-        let (sender, mut receiver) = mpsc::channel(QUEUE_LEN);
-        // An empty upload is complete as soon as it is created.
-        if size == 0 {
-            let (_, checksums) = content.forward(&sender).await?;
-            let S3Upload { material, .. } = self.call(create).await?;
-            record(&material, &checksums).await?;
-            return self.wait(&material).await.map(|_| (material, checksums));
+        if size <= SMALL_UPLOAD_MAX {
+            return self.store_small(create, content).await;
         }
+        let (sender, mut receiver) = mpsc::channel(QUEUE_LEN);
         let S3Upload { material, url } = self.call(create).await?;
         let client = &self.pixels.store.client;
         let chunks = stream::poll_fn(move |context| receiver.poll_recv(context)).map(Ok::<_, io::Error>);
         let forward = async {
             let sender = sender;
-            let (last, checksums) = content.forward(&sender).await?;
-            record(&material, &checksums).await?;
+            let (last, checksums) = content.forward(sender.clone()).await?;
+            if is_object {
+                let (material, checksums) = (material.clone(), checksums.clone());
+                self.call::<()>(S3Operation::RecordChecksums { material, checksums }).await?;
+            }
             let _closed_by_the_node = sender.send(last).await;
             Ok::<_, s3s::S3Error>(checksums)
         };
         let (forwarded, stored) =
             tokio::join!(forward, client.upload_once(&url, size, reqwest::Body::wrap_stream(chunks)));
         match (forwarded, stored) {
-            (Ok(checksums), Ok(())) => self.wait(&material).await.map(|_| (material, checksums)),
+            (Ok(checksums), Ok(_)) => self.wait(&material).await.map(|_| (material, checksums)),
             // The node may have stored it, and only its response is lost.
             (Ok(_), Err(failure)) => Err(error(failure)),
             (Err(refused), stored) => {
@@ -124,6 +130,21 @@ impl Session {
                 Err(by_node.map_or(refused, error))
             }
         }
+    }
+
+    /// Reads and verifies the content first, which saves calls to the leader.
+    async fn store_small(&self, mut create: S3Operation, content: Content) -> S3Result<(MaterialId, S3Checksums)> {
+        let (body, verified) = content.read().await?;
+        if let S3Operation::CreateUpload { checksums, .. } = &mut create {
+            *checksums = Some(verified.clone());
+        }
+        let S3Upload { material, url } = self.call(create).await?;
+        // An empty upload is complete as soon as it is created.
+        let client = &self.pixels.store.client;
+        if body.is_empty() || !client.upload_once(&url, body.len() as u64, body.into()).await.map_err(error)? {
+            self.wait(&material).await?;
+        }
+        Ok((material, verified))
     }
 
     /// Waits until readers get the material. Returns its ETag.
