@@ -9,6 +9,7 @@ use crate::{
     proxy_errors,
 };
 use bytes::Bytes;
+use futures_util::future::BoxFuture;
 use microtome_proto::{
     Code, Problem,
     page::{Page, PageQuery},
@@ -159,11 +160,17 @@ impl Client {
     }
 
     /// Like [`Self::send`]. `maybe_applied` counts the failed attempts that a server may have executed anyway.
-    pub(crate) async fn send_counting(
-        &self,
-        call: &Call,
-        maybe_applied: &mut u32,
-    ) -> Result<CallResponse, ClientError> {
+    /// Boxed so that callers do not compile it again.
+    #[inline(never)]
+    pub(crate) fn send_counting<'a>(
+        &'a self,
+        call: &'a Call,
+        maybe_applied: &'a mut u32,
+    ) -> BoxFuture<'a, Result<CallResponse, ClientError>> {
+        Box::pin(self.send_unboxed(call, maybe_applied))
+    }
+
+    async fn send_unboxed(&self, call: &Call, maybe_applied: &mut u32) -> Result<CallResponse, ClientError> {
         let start = Instant::now();
         let mut backoff = Backoff::new();
         let mut internal_failures = 0;

@@ -12,6 +12,7 @@ use crate::{
     store::folder::{DataFolder, is_unused},
 };
 use axum::Router;
+use futures_util::future::BoxFuture;
 use microtome_server::{
     Auth, Metrics, Proxies, Tls,
     mount_check::{RequireMount, missing_mount},
@@ -23,9 +24,22 @@ use tokio_util::sync::CancellationToken;
 
 /// Runs a coordinator until `stop` is cancelled. Sends the bound address to `ready` once it is listening.
 ///
+/// The future is boxed so that it is compiled in this crate. An `async fn` is compiled again by each caller, and with the
+/// caller's optimisation level.
+///
 /// # Errors
 /// [`CoordinatorError`] if the coordinator cannot start or has to stop.
-pub async fn run(
+#[inline(never)]
+pub fn run(
+    config: Config,
+    console: Router,
+    stop: CancellationToken,
+    ready: oneshot::Sender<SocketAddr>,
+) -> BoxFuture<'static, Result<(), CoordinatorError>> {
+    Box::pin(run_unboxed(config, console, stop, ready))
+}
+
+async fn run_unboxed(
     config: Config,
     console: Router,
     stop: CancellationToken,

@@ -23,6 +23,7 @@ use crate::{
     upload::Uploads,
     upload_check::UploadChecker,
 };
+use futures_util::future::BoxFuture;
 use microtome_client::{Client, TlsConfig};
 use microtome_proto::protocol::PROTOCOL;
 use microtome_server::{
@@ -54,9 +55,25 @@ const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(15);
 /// Runs a node until `stop` is cancelled. Sends the bound address to `ready` once it listens. The node serves its
 /// replicas even if no coordinator is reachable.
 ///
+/// The future is boxed so that it is compiled in this crate. An `async fn` is compiled again by each caller, and with the
+/// caller's optimisation level.
+///
 /// # Errors
 /// Fails if the node cannot start or must stop.
-pub async fn run(config: Config, stop: CancellationToken, ready: oneshot::Sender<SocketAddr>) -> Result<(), NodeError> {
+#[inline(never)]
+pub fn run(
+    config: Config,
+    stop: CancellationToken,
+    ready: oneshot::Sender<SocketAddr>,
+) -> BoxFuture<'static, Result<(), NodeError>> {
+    Box::pin(run_unboxed(config, stop, ready))
+}
+
+async fn run_unboxed(
+    config: Config,
+    stop: CancellationToken,
+    ready: oneshot::Sender<SocketAddr>,
+) -> Result<(), NodeError> {
     config.check()?;
     let auth = Auth::new(&config.auth).map_err(|error| NodeError::Config(error.to_string()))?;
     let listener = listen(&config.listen).await?;

@@ -117,9 +117,20 @@ fn take_passed_listener(address: SocketAddr) -> io::Result<Option<std::net::TcpL
 
 /// Serves `router` until `stop` is cancelled, then gives requests in progress a few seconds to finish.
 ///
-/// With a `fast_path`, connections run on dedicated threads that stop when this returns. With `tls`, the port also
-/// accepts TLS. Forwarding headers are accepted from `proxies`.
-pub async fn serve(
+/// With a `fast_path`, connections run on dedicated threads that stop when this returns. With an acceptor, the port also
+/// accepts TLS. Forwarding headers are accepted from the proxies. Boxed so that the HTTP server is compiled only once.
+#[inline(never)]
+pub fn serve(
+    listener: TcpListener,
+    frontend: (Option<Acceptor>, Proxies),
+    fast_path: Option<FastPath>,
+    router: Router,
+    stop: CancellationToken,
+) -> future::BoxFuture<'static, ()> {
+    Box::pin(serve_unboxed(listener, frontend, fast_path, router, stop))
+}
+
+async fn serve_unboxed(
     listener: TcpListener,
     (tls, proxies): (Option<Acceptor>, Proxies),
     fast_path: Option<FastPath>,
