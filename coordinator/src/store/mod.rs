@@ -16,6 +16,7 @@ mod digest;
 mod error;
 pub(crate) mod folder;
 mod force_flush;
+mod gradual_removal;
 pub(crate) mod log;
 mod log_cache;
 mod log_database;

@@ -1,7 +1,7 @@
 //! The snapshot folder, which holds the two newest snapshots.
 
 use super::{
-    StoreError,
+    StoreError, gradual_removal,
     snapshot_format::{self, Record, Snapshot, SnapshotHeader, VERSION},
 };
 use microtome_server::durable_fs;
@@ -91,7 +91,7 @@ impl Snapshots {
             }
             drop(newest);
             for path in files(&self.folder)?.into_iter().skip(KEPT) {
-                fs::remove_file(path)?;
+                gradual_removal::remove(&path)?;
             }
         }
         Ok(snapshot)

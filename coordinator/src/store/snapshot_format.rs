@@ -60,6 +60,8 @@ pub(crate) struct Snapshot {
 impl Snapshot {
     /// Reads the entire file, verifies its hash and indexes its records.
     pub(super) fn check(file: File) -> io::Result<Self> {
+        // Keeps the contents readable after `gradual_removal`. That needs locks too, so a failure does no harm.
+        let _ = file.lock_shared();
         let len = file.metadata()?.len();
         let file = Arc::new(file);
         let hashed = len.checked_sub(HASH_LEN).ok_or_else(|| damaged("it is too short"))?;
