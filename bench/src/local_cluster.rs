@@ -10,6 +10,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, bail};
 use microtome_client::Client;
+use microtome_proto::MaterialId;
 use microtome_proto::page::PageQuery;
 
 use crate::process::{Process, Usage};
@@ -144,4 +145,15 @@ fn log_tail(folder: &Path, name: &str) -> String {
     let text = fs::read_to_string(log_of(folder, name)).unwrap_or_default();
     let lines: Vec<_> = text.lines().collect();
     lines[lines.len().saturating_sub(LAST_LINES)..].join("\n")
+}
+
+/// Finds a material's file in the node folders under `folder`.
+pub(crate) fn stored_file(folder: &Path, material: &MaterialId) -> anyhow::Result<PathBuf> {
+    for entry in fs::read_dir(folder)? {
+        let file = entry?.path().join("materials").join(material.as_str()).join("file");
+        if file.exists() {
+            return Ok(file);
+        }
+    }
+    bail!("no node has a file of {material}")
 }

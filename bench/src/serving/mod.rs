@@ -9,6 +9,8 @@ mod prepared_requests;
 mod scenarios;
 pub(crate) mod workload;
 
+use std::fs::File;
+use std::io;
 use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,6 +21,7 @@ use serde::Serialize;
 
 use crate::CommonArgs;
 use crate::load_generator::LoadStats;
+use crate::local_cluster::stored_file;
 use crate::process::Usage;
 use crate::report::note;
 use crate::servers::{ImageServer, MicrotomeServer, PeerArgs, ServerKind};
@@ -119,6 +122,10 @@ pub(crate) async fn run(options: &ServingArgs) -> anyhow::Result<()> {
     let scenarios = options.chosen(&slides)?;
     let kinds: Vec<ServerKind> = scenarios.iter().flat_map(|scenario| scenario.servers).copied().collect();
     let ours = MicrotomeServer::start(&program, folder, &slides).await?;
+    // Large uploads bypass the page cache, and the peers' files are in it.
+    for material in slides.iter().filter_map(|slide| ours.material(slide.kind)) {
+        io::copy(&mut File::open(stored_file(folder, material)?)?, &mut io::sink())?;
+    }
     let native = match slides.first() {
         Some(slide) if kinds.contains(&ServerKind::CutFiles) => {
             ImageWorkload::Native.list(slide, options.native as usize)

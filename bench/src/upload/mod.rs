@@ -2,13 +2,14 @@
 //! file and disk, with fsync.
 
 mod direct_io_copy;
+mod minimal_receiver;
 mod output;
 mod send;
 mod test_file;
 
 use std::fs::{self, File};
 use std::net::SocketAddr;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -20,12 +21,14 @@ use microtome_proto::material::{CreateMaterial, PatchMaterial};
 use microtome_proto::{Code, MaterialId};
 
 use crate::CommonArgs;
-use crate::local_cluster::Fleet;
+use crate::local_cluster::{Fleet, stored_file};
 use crate::prefault;
 use crate::process::Usage;
 use crate::report::note;
 use crate::servers::{Dav, TusServer};
-use output::{CLONE, COLD_COPY, COPY, DIRECT_COPY, Measurement, PUT, RUSTUS, Report, TUS_NODE, UPLOAD};
+use output::{
+    CLONE, COLD_COPY, COPY, DIRECT_COPY, MINIMAL_RECEIVER, Measurement, PUT, RUSTUS, Report, TUS_NODE, UPLOAD,
+};
 use send::{FileBody, send};
 use test_file::{evict, stamp, through_cache, write_random};
 
@@ -123,9 +126,18 @@ impl Bench {
     /// file, as a clone does.
     async fn copies(&mut self, fleet: &Fleet, original: &Path, folder: &Path) -> anyhow::Result<()> {
         self.copy(COPY, folder, |_, to| through_cache(original, to))?;
+        self.receive_minimally(original, folder)?;
         let size = self.size;
         self.cold_copy(DIRECT_COPY, fleet, original, folder, |from, to| direct_io_copy::copy(from, to, size)).await?;
         self.cold_copy(COLD_COPY, fleet, original, folder, through_cache).await
+    }
+
+    fn receive_minimally(&mut self, original: &Path, folder: &Path) -> anyhow::Result<()> {
+        let (to, started) = (|number: u32| folder.join(format!("copy-{number}")), Instant::now());
+        let cpu_s = self.each(|number| Ok(minimal_receiver::transfer(original, &to(number), self.size)?))?;
+        let used = Usage { cpu_s: cpu_s.iter().sum(), ..Usage::default() };
+        self.record(MINIMAL_RECEIVER, started.elapsed().as_secs_f64(), Usage::default(), used);
+        Ok((0..self.at_once).try_for_each(|number| fs::remove_file(to(number)))?)
     }
 
     /// Uploads the file again first, because a virtual machine's host may serve a second read from its cache.
@@ -139,7 +151,7 @@ impl Bench {
     ) -> anyhow::Result<()> {
         let materials = self.store(fleet, original).await?;
         wait_for_replicas(&fleet.cluster, &materials, 1).await?;
-        let stored = materials.iter().map(|id| stored(folder, id)).collect::<anyhow::Result<Vec<_>>>()?;
+        let stored = materials.iter().map(|id| stored_file(folder, id)).collect::<anyhow::Result<Vec<_>>>()?;
         stored.iter().try_for_each(|file| evict(file))?;
         self.copy(what, folder, |number, to| copy(&stored[number as usize], to))?;
         remove(&fleet.cluster, &materials).await
@@ -276,17 +288,6 @@ fn patch(address: SocketAddr, path: &str, body: &FileBody<'_>) -> anyhow::Result
         ("Content-Type", "application/offset+octet-stream"),
     ];
     send(address, "PATCH", path, &headers, body).map(|_| ())
-}
-
-/// Finds a material's file in the node folders under `folder`.
-fn stored(folder: &Path, material: &MaterialId) -> anyhow::Result<PathBuf> {
-    for entry in fs::read_dir(folder)? {
-        let file = entry?.path().join("materials").join(material.as_str()).join("file");
-        if file.exists() {
-            return Ok(file);
-        }
-    }
-    bail!("no node has a file of {material}")
 }
 
 async fn wait_for_replicas(cluster: &Client, materials: &[MaterialId], count: u32) -> anyhow::Result<()> {

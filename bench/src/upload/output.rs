@@ -10,17 +10,19 @@ pub(super) const COPY: &str = "copy with fsync";
 pub(super) const COLD_COPY: &str = "copy of a cold file";
 /// The same copy with overlapping direct I/O: the upper limit for a clone.
 pub(super) const DIRECT_COPY: &str = "the same, past the cache";
+pub(super) const MINIMAL_RECEIVER: &str = "receive, hash and write on one thread";
 pub(super) const PUT: &str = "nginx, PUT with fsync";
 pub(super) const RUSTUS: &str = "rustus, tus with fsync";
 pub(super) const TUS_NODE: &str = "@tus/server, with fsync";
 pub(super) const UPLOAD: &str = "upload";
 pub(super) const CLONE: &str = "clone";
 
-const ROWS: [&str; 8] = [COPY, COLD_COPY, DIRECT_COPY, PUT, RUSTUS, TUS_NODE, UPLOAD, CLONE];
+const ROWS: [&str; 9] = [COPY, COLD_COPY, DIRECT_COPY, MINIMAL_RECEIVER, PUT, RUSTUS, TUS_NODE, UPLOAD, CLONE];
 /// Numerator and denominator of each reported ratio.
-const RATIOS: [(&str, &str); 7] = [
+const RATIOS: [(&str, &str); 8] = [
     (PUT, COPY),
     (UPLOAD, COPY),
+    (UPLOAD, MINIMAL_RECEIVER),
     (UPLOAD, PUT),
     (UPLOAD, RUSTUS),
     (UPLOAD, TUS_NODE),
