@@ -124,8 +124,8 @@ async fn invalid_entries_are_quarantined_and_the_rest_is_served() {
     for number in 1..=5 {
         node.put(&material(number), &bytes(50_000, u64::from(number))).await;
     }
-    node.reserve(&reserve(&material(6), 100)).await;
-    node.reserve(&reserve(&material(7), 100)).await;
+    node.reserve(&reserve(&material(6), 2 << 20)).await;
+    node.reserve(&reserve(&material(7), 2 << 20)).await;
     let (folder, coordinator) = node.stop().await;
     let materials = folder.path().join("materials");
     let incoming = folder.path().join("incoming");
