@@ -28,6 +28,8 @@ MATERIALS = 5000
 def repeat(action: Callable[[requests.Session], object], per_s: float, until: float) -> int:
     """Returns how often it has run. It falls behind if the servers do."""
     session, start, count = requests.Session(), time.monotonic(), 0
+    # Looking for proxy settings would cost more than a request.
+    session.trust_env = False
     session.hooks["response"].append(lambda response, **_: response.raise_for_status())
     while time.monotonic() < until:
         action(session)
