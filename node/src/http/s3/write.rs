@@ -94,7 +94,7 @@ impl Session {
         Ok(self.store(create, content).await?.1)
     }
 
-    /// Nothing becomes visible unless the checksums are right, because the last chunk is held back until then.
+    /// Nothing becomes visible unless the checksums are right, because at least the last chunk is held back.
     pub(super) async fn store(&self, create: S3Operation, content: Content) -> S3Result<(MaterialId, S3Checksums)> {
         let (is_object, size) = (matches!(create, S3Operation::CreateUpload { .. }), content.size);
         if size <= SMALL_UPLOAD_MAX {

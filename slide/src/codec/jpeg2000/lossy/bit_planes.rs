@@ -45,7 +45,7 @@ pub(super) struct BitPlanes {
     contexts: Contexts,
 }
 
-/// What stays the same while a pass scans a stripe.
+/// The parameters of one coding pass over one stripe.
 #[derive(Clone, Copy)]
 struct Stripe {
     index: usize,
