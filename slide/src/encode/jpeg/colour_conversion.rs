@@ -1,9 +1,22 @@
-//! RGB to YCbCr conversion. The loops are simple and of constant length so that the compiler vectorises them.
+//! RGB to YCbCr conversion.
 
 use crate::Rgb;
+use fearless_simd::{Bytes, Simd, SimdBase, SimdFrom, f32x8, i16x16, i32x8, u8x16, u8x32, u16x16};
+use std::array;
 
 /// Width and height of an MCU in pixels.
 pub(super) const SIDE: usize = 16;
+/// Samples are multiplied by this, because they are computed in integers.
+pub(super) const SAMPLE_SCALE: f64 = 32768.0;
+
+/// JFIF's weights of red, green and blue. Those of chroma apply to the sum of four pixels.
+const LUMA: [i16; 3] = [9798, 19234, 3736];
+const BLUE: [i16; 3] = [-1382, -2714, 4096];
+const RED: [i16; 3] = [4096, -3430, -666];
+
+/// Spreads eight pixels to four bytes each. The second half of the vector is loaded from byte 8.
+const SPREAD: [u8; 32] =
+    [0, 1, 2, 0, 3, 4, 5, 0, 6, 7, 8, 0, 9, 10, 11, 0, 4, 5, 6, 0, 7, 8, 9, 0, 10, 11, 12, 0, 13, 14, 15, 0];
 
 /// The samples of an MCU, centred on 0, in rows of 16. Luma comes first, followed by Cb and Cr side by side, each
 /// averaged over 2 × 2 pixels.
@@ -25,54 +38,78 @@ impl Mcu {
 
     /// Loads the MCU at `left`, `top`. Repeats the last row and column beyond the image edges.
     #[inline(always)]
-    pub(super) fn fill(&mut self, image: &Rgb, left: usize, top: usize) {
+    pub(super) fn fill<S: Simd>(&mut self, simd: S, image: &Rgb, left: usize, top: usize) {
+        let edge;
+        let (pixels, stride) = if left + SIDE <= image.width as usize && top + SIDE <= image.height as usize {
+            (&image.data[(top * image.width as usize + left) * 3..], image.width as usize * 3)
+        } else {
+            edge = padded(image, left, top);
+            (edge.as_flattened().as_flattened(), SIDE * 3)
+        };
         let (luma, chroma) = self.rows.split_at_mut(SIDE);
         for (pair, (luma, chroma)) in luma.as_chunks_mut::<2>().0.iter_mut().zip(chroma).enumerate() {
-            let row = |y: usize| row_of(image, left, y.min(image.height as usize - 1));
-            convert(&row(top + 2 * pair), &row(top + 2 * pair + 1), luma, chroma);
+            let (upper, lower) = (&pixels[2 * pair * stride..], &pixels[(2 * pair + 1) * stride..]);
+            convert(simd, [&upper[..SIDE * 3], &lower[..SIDE * 3]], luma, chroma);
         }
     }
 }
 
-/// Returns one row of an MCU's pixels.
-#[inline(always)]
-fn row_of(image: &Rgb, left: usize, y: usize) -> [u8; SIDE * 3] {
-    let row_len = image.width as usize * 3;
-    let pixels = &image.data[y * row_len..][left * 3..row_len];
-    match pixels.first_chunk() {
-        Some(pixels) => *pixels,
-        None => padded(pixels),
+fn padded(image: &Rgb, left: usize, top: usize) -> [[[u8; 3]; SIDE]; SIDE] {
+    let (width, height, pixels) = (image.width as usize, image.height as usize, image.data.as_chunks().0);
+    array::from_fn(|y| {
+        let row = &pixels[(top + y).min(height - 1) * width..][left..width];
+        array::from_fn(|x| row[x.min(row.len() - 1)])
+    })
+}
+
+/// Eight pixels, or sums of pixels, with two samples in each 32-bit lane.
+#[derive(Clone, Copy)]
+struct Pixels<S: Simd> {
+    red_and_blue: i32x8<S>,
+    /// The second sample is meaningless.
+    green: i32x8<S>,
+}
+
+impl<S: Simd> Pixels<S> {
+    #[inline(always)]
+    fn load(simd: S, bytes: &[u8]) -> Self {
+        let bytes = simd.combine_u8x16(u8x16::from_slice(simd, &bytes[..16]), u8x16::from_slice(simd, &bytes[8..24]));
+        let samples: u16x16<S> = simd.swizzle_dyn_within_blocks_u8x32(bytes, u8x32::simd_from(simd, SPREAD)).bitcast();
+        Self { red_and_blue: (samples & 255).bitcast(), green: (samples >> 8).bitcast() }
+    }
+
+    #[inline(always)]
+    fn plus(self, other: Self) -> Self {
+        Self { red_and_blue: self.red_and_blue + other.red_and_blue, green: self.green + other.green }
+    }
+
+    /// Sums neighbouring pixels of `self` and then of `right`.
+    #[inline(always)]
+    fn pairs(self, simd: S, right: Self) -> Self {
+        let red_and_blue = simd.deinterleave_i32x8(self.red_and_blue, right.red_and_blue);
+        let green = simd.deinterleave_i32x8(self.green, right.green);
+        Self { red_and_blue: red_and_blue.0 + red_and_blue.1, green: green.0 + green.1 }
+    }
+
+    #[inline(always)]
+    fn weighted(self, simd: S, [red, green, blue]: [i16; 3]) -> f32x8<S> {
+        let outer: i16x16<S> = i32x8::splat(simd, (i32::from(red) & 0xffff) | i32::from(blue) << 16).bitcast();
+        let middle: i16x16<S> = i32x8::splat(simd, i32::from(green) & 0xffff).bitcast();
+        let outer = simd.pairwise_dot_product_i16x16(self.red_and_blue.bitcast(), outer);
+        simd.cvt_f32_i32x8(outer + simd.pairwise_dot_product_i16x16(self.green.bitcast(), middle))
     }
 }
 
-/// Pads a short row by repeating its last pixel.
-fn padded(pixels: &[u8]) -> [u8; SIDE * 3] {
-    let mut row = [0; SIDE * 3];
-    let (here, beyond) = row.split_at_mut(pixels.len());
-    here.copy_from_slice(pixels);
-    if let Some(last) = pixels.last_chunk() {
-        beyond.as_chunks_mut::<3>().0.fill(*last);
-    }
-    row
-}
-
-/// Converts two rows of pixels to JFIF luma and one row of subsampled chroma.
+/// Converts two rows of pixels to luma and one row of subsampled chroma.
 #[inline(always)]
-fn convert(upper: &[u8; SIDE * 3], lower: &[u8; SIDE * 3], luma: &mut [[f32; SIDE]; 2], chroma: &mut [f32; SIDE]) {
-    let [upper_luma, lower_luma] = luma;
-    let (mut blue, mut red) = ([0.0; SIDE], [0.0; SIDE]);
-    for index in 0..SIDE {
-        let pixel = |row: &[u8; SIDE * 3]| [0, 1, 2].map(|sample| f32::from(row[3 * index + sample]));
-        let (a, b) = (pixel(upper), pixel(lower));
-        let a_luma = 0.299 * a[0] + 0.587 * a[1] + 0.114 * a[2];
-        let b_luma = 0.299 * b[0] + 0.587 * b[1] + 0.114 * b[2];
-        (upper_luma[index], lower_luma[index]) = (a_luma - 128.0, b_luma - 128.0);
-        let both = a_luma + b_luma;
-        (blue[index], red[index]) = (a[2] + b[2] - both, a[0] + b[0] - both);
+fn convert<S: Simd>(simd: S, [upper, lower]: [&[u8]; 2], luma: &mut [[f32; SIDE]; 2], chroma: &mut [f32; SIDE]) {
+    let (upper, lower) = (upper.split_at(SIDE * 3 / 2), lower.split_at(SIDE * 3 / 2));
+    let upper = [Pixels::load(simd, upper.0), Pixels::load(simd, upper.1)];
+    let lower = [Pixels::load(simd, lower.0), Pixels::load(simd, lower.1)];
+    for (pixels, luma) in [upper, lower].as_flattened().iter().zip(luma.as_flattened_mut().as_chunks_mut::<8>().0) {
+        (pixels.weighted(simd, LUMA) - 128.0 * SAMPLE_SCALE as f32).store_slice(luma);
     }
-    // 0.5 / (1 − 0.114) and 0.5 / (1 − 0.299), for four pixels.
-    for index in 0..SIDE / 2 {
-        chroma[index] = (blue[2 * index] + blue[2 * index + 1]) * (0.564_334_1 / 4.0);
-        chroma[SIDE / 2 + index] = (red[2 * index] + red[2 * index + 1]) * (0.713_266_8 / 4.0);
-    }
+    let squares = upper[0].plus(lower[0]).pairs(simd, upper[1].plus(lower[1]));
+    squares.weighted(simd, BLUE).store_slice(&mut chroma[..SIDE / 2]);
+    squares.weighted(simd, RED).store_slice(&mut chroma[SIDE / 2..]);
 }

@@ -61,7 +61,7 @@ fn write_scan<S: Simd>(simd: S, image: &Rgb, quantizations: &[Quantization; 2], 
         for left in (0..image.width as usize).step_by(SIDE) {
             simd.vectorize(
                 #[inline(always)]
-                || mcu.fill(image, left, top),
+                || mcu.fill(simd, image, left, top),
             );
             // Sample offset, table index and component of each block.
             for (start, kind, component) in [(0, 0, 0), (8, 0, 0), (128, 0, 0), (136, 0, 0), (256, 1, 1), (264, 1, 2)] {

@@ -1,5 +1,6 @@
 //! The tables of ITU-T T.81, annex K, and lookup tables derived from them.
 
+use super::colour_conversion::SAMPLE_SCALE;
 use crate::jpeg::ZIGZAG;
 
 /// K.1, for luminance, in zigzag order.
@@ -153,7 +154,7 @@ pub(super) fn quantizations(quality: u8) -> [Quantization; 2] {
         for (&position, quantum) in POSITIONS.iter().zip(quanta) {
             let (column, row) = (usize::from(position / 8), usize::from(position % 8));
             factors[usize::from(position)] =
-                (1.0 / (f64::from(quantum) * AAN_SCALE[column] * AAN_SCALE[row] * 8.0)) as f32;
+                (1.0 / (f64::from(quantum) * AAN_SCALE[column] * AAN_SCALE[row] * 8.0 * SAMPLE_SCALE)) as f32;
         }
         Quantization { quanta, factors }
     };

@@ -127,7 +127,6 @@ struct Strip {
 #[derive(Default)]
 pub(super) struct Strips {
     strips: [Strip; 3],
-    sums: Vec<u16>,
     blue: Vec<u8>,
     red: Vec<u8>,
 }
@@ -180,7 +179,7 @@ impl Strips {
         target: &mut DrawTarget<'_>,
     ) {
         self.extend(crop);
-        let Self { strips, sums, blue, red } = self;
+        let Self { strips, blue, red } = self;
         let lag = usize::from(crop.lags());
         let luma_top = mcu_row * crop.mcu_height;
         for y in crop.ready(mcu_row, is_last) {
@@ -230,7 +229,7 @@ impl Strips {
                         }
                         out.resize(columns.len() * 2, 0);
                         let row = |row: usize| strip.row_and_margin(extent, index(row), columns.clone());
-                        color::upsample_horizontal(row(near), down.then(|| row(far)), sums, out);
+                        color::upsample_horizontal(row(near), down.then(|| row(far)), out);
                     }
                     let first = if across { crop.columns.start % 2 } else { 0 };
                     (&blue[first..], &red[first..])
