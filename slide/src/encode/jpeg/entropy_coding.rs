@@ -1,58 +1,50 @@
 //! Entropy coding and bit output for a scan.
+//!
+//! The codes of many blocks are queued, and then packed into bytes two at a time without branches.
 
 use super::tables::{self, HuffmanCode, POSITIONS, PackedCode, SHORT_MAX, ZIGZAG_MASKS};
 
-/// Half the size of the output buffer in bytes.
-const HALF_BUFFER_LEN: usize = 1 << 11;
-/// Maximum encoded length of a block: 64 coefficients of 26 bits.
-const BLOCK_LEN_MAX: usize = 64 * 26 / 8;
+/// Codes in the queue. A power of two, so that indices can be masked.
+const QUEUE_LEN: usize = 1 << 10;
+/// A block has at most one code per coefficient.
+const BLOCK_CODES_MAX: usize = 64;
+/// A code is shorter than four bytes.
+const BYTES_MAX: usize = 4 * QUEUE_LEN;
 
 /// Writes bits most significant first, stuffing a zero after each 0xff (T.81, F.1.2.3).
 pub(super) struct ScanWriter<'a> {
     out: &'a mut Vec<u8>,
-    /// Output before byte stuffing. The size is a power of two so that indices can be masked, plus eight bytes because
-    /// each write stores a whole `u64`.
-    buffer: Box<[u8; 2 * HALF_BUFFER_LEN + 8]>,
-    bits: BitCursor,
-}
-
-#[derive(Clone, Copy, Default)]
-struct BitCursor {
-    /// Number of complete bytes written.
-    at: usize,
-    /// Recent bits, newest lowest. The low `count` bits (at most 7) do not yet form a complete byte. Higher bits have
-    /// been written.
+    queue: Box<[PackedCode; QUEUE_LEN]>,
+    queued: usize,
+    /// Output before byte stuffing. Each store writes a whole `u64`.
+    bytes: Box<[u8; BYTES_MAX + 8]>,
+    /// Recent bits, newest lowest. The low `count` bits (at most 7) do not yet form a complete byte.
     accumulator: u64,
     count: u32,
 }
 
-impl BitCursor {
-    /// Writes the low `len` bits (1 to 32) of `bits`. Higher bits must be zero. Branchless, to avoid mispredictions.
-    #[inline(always)]
-    fn put(&mut self, buffer: &mut [u8; 2 * HALF_BUFFER_LEN + 8], bits: u32, len: u32) {
-        self.accumulator = (self.accumulator << len) | u64::from(bits);
-        self.count += len;
-        let at = self.at & (2 * HALF_BUFFER_LEN - 1);
-        buffer[at..at + 8].copy_from_slice(&(self.accumulator << ((64 - self.count) & 63)).to_be_bytes());
-        self.at += self.count as usize / 8;
-        self.count &= 7;
-    }
-
-    /// Writes a code followed by its value bits (T.81, F.1.2.1).
-    #[inline(always)]
-    fn value(&mut self, buffer: &mut [u8; 2 * HALF_BUFFER_LEN + 8], code: HuffmanCode, value: i32, size: u32) {
-        self.put(buffer, code.bits | tables::value_bits(value, size), code.len);
-    }
-}
-
 impl<'a> ScanWriter<'a> {
     pub(super) fn new(out: &'a mut Vec<u8>) -> Self {
-        Self { out, buffer: Box::new([0; 2 * HALF_BUFFER_LEN + 8]), bits: BitCursor::default() }
+        let (queue, bytes) = (Box::new([PackedCode::EMPTY; QUEUE_LEN]), Box::new([0; BYTES_MAX + 8]));
+        Self { out, queue, queued: 0, bytes, accumulator: 0, count: 0 }
     }
 
-    /// Appends the complete bytes to the output, with byte stuffing.
+    /// Appends the complete bytes of the queued codes to the output.
+    #[inline(always)]
     fn flush(&mut self) {
-        let mut bytes = &self.buffer[..self.bits.at.min(2 * HALF_BUFFER_LEN)];
+        let codes = &mut self.queue[..self.queued.next_multiple_of(2)];
+        codes[std::mem::take(&mut self.queued)..].fill(PackedCode::EMPTY);
+        let (mut accumulator, mut count, mut at) = (self.accumulator, self.count, 0);
+        for &[first, second] in codes.as_chunks().0 {
+            let len = first.len() + second.len();
+            accumulator = (accumulator << len) | (first.bits() << second.len()) | second.bits();
+            count += len;
+            self.bytes[at % BYTES_MAX..][..8].copy_from_slice(&accumulator.rotate_right(count).to_be_bytes());
+            at += count as usize / 8;
+            count %= 8;
+        }
+        (self.accumulator, self.count) = (accumulator, count);
+        let mut bytes = &self.bytes[..at];
         while let Some(count) = find_ff(bytes) {
             let (head, rest) = bytes.split_at(count + 1);
             self.out.extend_from_slice(head);
@@ -60,15 +52,13 @@ impl<'a> ScanWriter<'a> {
             bytes = rest;
         }
         self.out.extend_from_slice(bytes);
-        self.bits.at = 0;
     }
 
     /// Pads the last byte with ones and flushes.
     pub(super) fn finish(mut self) {
-        if self.bits.count > 0 {
-            let fill = 8 - self.bits.count;
-            self.bits.put(&mut self.buffer, (1 << fill) - 1, fill);
-        }
+        // Seven bits complete the byte if it has begun. The rest is never written.
+        self.queue[self.queued] = PackedCode::new(0x7f, 7);
+        self.queued += 1;
         self.flush();
     }
 
@@ -82,43 +72,41 @@ impl<'a> ScanWriter<'a> {
         dc: &[HuffmanCode; 256],
         (ac, short): (&[HuffmanCode; 256], &[PackedCode; 1024]),
     ) {
-        if self.bits.at >= 2 * HALF_BUFFER_LEN - BLOCK_LEN_MAX {
+        if self.queued >= QUEUE_LEN - BLOCK_CODES_MAX {
             self.flush();
         }
-        let size = |value: i32| u32::BITS - value.unsigned_abs().leading_zeros();
-        // A local copy stays in registers.
-        let (mut bits, buffer) = (self.bits, &mut *self.buffer);
+        // A local copy stays in a register.
+        let (mut queued, queue) = (self.queued, &mut *self.queue);
+        let mut push = |code| {
+            queue[queued % QUEUE_LEN] = code;
+            queued += 1;
+        };
         let difference = i32::from(block[0]) - *last_dc;
         *last_dc = block[0].into();
-        bits.value(buffer, dc[size(difference) as usize & 255], difference, size(difference));
+        push(tables::code_of(dc, 0, difference));
         let bytes = nonzero.to_le_bytes();
         let ranks = ZIGZAG_MASKS.iter().zip(bytes).fold(0, |ranks, (of_byte, byte)| ranks | of_byte[usize::from(byte)]);
-        let (mut ranks, mut last) = (ranks & !1, 0);
-        let needs_eob = ranks >> 63 == 0;
+        let (mut ranks, mut next) = (ranks & !1, 1);
         while ranks != 0 {
             let rank = ranks.trailing_zeros();
             ranks &= ranks - 1;
-            let mut run = rank - last - 1;
-            last = rank;
-            while run > 15 {
-                bits.put(buffer, ac[0xf0].bits, ac[0xf0].len);
-                run -= 16;
-            }
+            let run = rank - next;
+            next = rank + 1;
             let value = i32::from(block[usize::from(POSITIONS[rank as usize & 63]) & 63]);
-            // Fast path: nearly all values are small.
-            let index = (value + SHORT_MAX) as u32;
-            if index < 64 {
-                let PackedCode(short) = short[((run << 6) | index) as usize & 1023];
-                bits.put(buffer, short & ((1 << 27) - 1), short >> 27);
+            // Fast path: nearly all runs and values are small.
+            let index = ((value + SHORT_MAX) as u32) << 4;
+            if (index | run << 6) < 1024 {
+                push(short[(index | run) as usize & 1023]);
             } else {
-                let size = size(value);
-                bits.value(buffer, ac[((run << 4) | size) as usize & 255], value, size);
+                (0..run / 16).for_each(|_| push(tables::code_of(ac, 15, 0)));
+                push(tables::code_of(ac, run % 16, value));
             }
         }
-        if needs_eob {
-            bits.put(buffer, ac[0].bits, ac[0].len);
+        if next < 64 {
+            // End of block.
+            push(tables::code_of(ac, 0, 0));
         }
-        self.bits = bits;
+        self.queued = queued;
     }
 }
 
@@ -145,7 +133,11 @@ mod tests {
             for index in 0..200u32 {
                 let bits =
                     (index.wrapping_mul(2_654_435_761) | if index % 5 == 0 { u32::MAX } else { 0 }) >> (32 - len);
-                writer.bits.put(&mut writer.buffer, bits, len);
+                writer.queue[writer.queued] = PackedCode::new(bits, len);
+                writer.queued += 1;
+                if index % 37 == 0 {
+                    writer.flush();
+                }
                 text += &format!("{bits:0width$b}", width = len as usize);
             }
             writer.finish();

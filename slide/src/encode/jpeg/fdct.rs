@@ -55,13 +55,32 @@ fn pass<S: Simd>(x: [f32x8<S>; 8]) -> [f32x8<S>; 8] {
     ]
 }
 
+/// Transposes four squares of 4 × 4 and then exchanges two of them. Shuffles across the halves of a vector are slow.
 #[inline(always)]
-fn transposed<S: Simd>(simd: S, mut rows: [f32x8<S>; 8]) -> [f32x8<S>; 8] {
-    for _ in 0..3 {
-        let [a, b, c, d, e, f, g, h] = rows;
-        let (ae, bf) = (simd.interleave_f32x8(a, e), simd.interleave_f32x8(b, f));
-        let (cg, dh) = (simd.interleave_f32x8(c, g), simd.interleave_f32x8(d, h));
-        rows = [ae.0, ae.1, bf.0, bf.1, cg.0, cg.1, dh.0, dh.1];
+fn transposed<S: Simd>(simd: S, rows: [f32x8<S>; 8]) -> [f32x8<S>; 8] {
+    let mut halves = [simd.split_f32x8(rows[0]); 8];
+    for (halves, row) in halves.iter_mut().zip(rows) {
+        *halves = simd.split_f32x8(row);
     }
-    rows
+    let mut columns = rows;
+    for (side, columns) in columns.as_chunks_mut::<4>().0.iter_mut().enumerate() {
+        for (index, column) in columns.iter_mut().enumerate() {
+            let (upper, lower) = (halves[index], halves[index + 4]);
+            *column = if side == 0 { simd.combine_f32x4(upper.0, lower.0) } else { simd.combine_f32x4(upper.1, lower.1) };
+        }
+        for _ in 0..2 {
+            let [a, b, c, d] = *columns;
+            let (ac, bd) = (interleaved_halves(simd, a, c), interleaved_halves(simd, b, d));
+            *columns = [ac.0, ac.1, bd.0, bd.1];
+        }
+    }
+    columns
+}
+
+/// Interleaves each half of the vectors separately.
+#[inline(always)]
+fn interleaved_halves<S: Simd>(simd: S, a: f32x8<S>, b: f32x8<S>) -> (f32x8<S>, f32x8<S>) {
+    let (low, high) = simd.interleave_f32x8(a, b);
+    let (low, high) = (simd.split_f32x8(low), simd.split_f32x8(high));
+    (simd.combine_f32x4(low.0, high.0), simd.combine_f32x4(low.1, high.1))
 }

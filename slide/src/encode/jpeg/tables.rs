@@ -83,12 +83,9 @@ impl HuffmanSpec {
     }
 
     const fn packed_codes(&self) -> [PackedCode; 1024] {
-        let (codes, mut packed_codes, mut index) = (self.codes(), [PackedCode(0); 1024], 0);
+        let (codes, mut packed_codes, mut index) = (self.codes(), [PackedCode::EMPTY; 1024], 0);
         while index < 1024 {
-            let value = (index as i32 & 63) - SHORT_MAX;
-            let size = i32::BITS - value.unsigned_abs().leading_zeros();
-            let code = codes[(index >> 6 << 4) | size as usize];
-            packed_codes[index] = PackedCode((code.len << 27) | code.bits | value_bits(value, size));
+            packed_codes[index] = code_of(&codes, index as u32 % 16, index as i32 / 16 - SHORT_MAX);
             index += 1;
         }
         packed_codes
@@ -98,19 +95,39 @@ impl HuffmanSpec {
 pub(super) static DC_CODES: [[HuffmanCode; 256]; 2] = [DC[0].codes(), DC[1].codes()];
 pub(super) static AC_CODES: [[HuffmanCode; 256]; 2] = [AC[0].codes(), AC[1].codes()];
 
-/// Returns the `size` value bits that follow a code. Negative values are encoded as `value - 1`.
-pub(super) const fn value_bits(value: i32, size: u32) -> u32 {
-    (value + (value >> 31)) as u32 & ((1 << size) - 1)
+/// Returns the code for a run of zeros and a value, followed by the value's bits (T.81, F.1.2.1).
+#[inline(always)]
+pub(super) const fn code_of(codes: &[HuffmanCode; 256], run: u32, value: i32) -> PackedCode {
+    let size = i32::BITS - value.unsigned_abs().leading_zeros();
+    let code = codes[((run << 4) | size) as usize & 255];
+    // Negative values are encoded as `value - 1`.
+    PackedCode::new(code.bits | ((value + (value >> 31)) as u32 & ((1 << size) - 1)), code.len)
 }
 
-/// An AC code and its value bits in the low 27 bits, with their total length in the high bits.
+/// Up to 27 bits, and their number in the low five.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct PackedCode(pub(super) u32);
+pub(super) struct PackedCode(u32);
 
-/// Values in `-SHORT_MAX..SHORT_MAX` have a [`PackedCode`].
+impl PackedCode {
+    pub(super) const EMPTY: Self = Self(0);
+
+    pub(super) const fn new(bits: u32, len: u32) -> Self {
+        Self((bits << 5) | len)
+    }
+
+    pub(super) fn bits(self) -> u64 {
+        u64::from(self.0 >> 5)
+    }
+
+    pub(super) fn len(self) -> u32 {
+        self.0 & 31
+    }
+}
+
+/// Values in `-SHORT_MAX..SHORT_MAX` are in [`AC_SHORT`].
 pub(super) const SHORT_MAX: i32 = 32;
 
-/// Indexed by `zero_run * 64 + value + SHORT_MAX`.
+/// Indexed by `(value + SHORT_MAX) * 16 + zero_run`.
 pub(super) static AC_SHORT: [[PackedCode; 1024]; 2] = [AC[0].packed_codes(), AC[1].packed_codes()];
 
 /// Maps a zigzag index to a position in the DCT's column-major output.
