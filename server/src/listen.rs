@@ -49,6 +49,8 @@ use tokio_util::sync::CancellationToken;
 const CONNECTIONS_MAX: usize = 20_000;
 /// Timeout for the TLS handshake and for a request's headers. Protects against slow clients.
 const HEADER_TIMEOUT: Duration = Duration::from_secs(20);
+/// A connection's buffer grows to this while a body arrives quickly. Each read costs a system call and an acknowledgement.
+const BUFFER_LEN_MAX: usize = 256 << 10;
 /// `TCP_USER_TIMEOUT`. The kernel closes a connection whose client stops reading, which releases the response's memory.
 const STALL_TIMEOUT_MS: u32 = 120_000;
 /// `TCP_NOTSENT_LOWAT`. Without it the kernel takes megabytes of a download that the client never reads.
@@ -220,8 +222,7 @@ async fn serve_http(
     let service = service_fn(|request| dispatcher.dispatch(request));
     let mut builder = http1::Builder::new();
     builder.timer(ReusableTimer::default()).header_read_timeout(HEADER_TIMEOUT);
-    // The buffer size alone is not a strict limit, because the last read may exceed it.
-    builder.max_buf_size(HEAD_LEN_MAX).max_header_size(HEAD_LEN_MAX);
+    builder.max_buf_size(BUFFER_LEN_MAX).max_header_size(HEAD_LEN_MAX);
     Ok(watcher.watch(builder.serve_connection(stream, service)).await?)
 }
 

@@ -62,6 +62,15 @@ pub(crate) fn leaf(size: u64, index: u64, bytes: &[u8]) -> Leaf {
     Hasher::new().set_input_offset(index * GROUP_LEN).update(bytes).finalize_non_root()
 }
 
+/// Computes the leaves of the groups that lie entirely in `bytes`, which start at `offset` in a file of `size` bytes.
+pub(crate) fn whole_leaves(size: u64, offset: u64, bytes: &[u8]) -> Vec<Leaf> {
+    let leaf_of = |index| {
+        let group = group_range(size, index);
+        Some(leaf(size, index, bytes.get((group.start - offset) as usize..(group.end - offset) as usize)?))
+    };
+    (offset.div_ceil(GROUP_LEN)..).take_while(|index| index * GROUP_LEN < size).map_while(leaf_of).collect()
+}
+
 /// Splits the leaves into the left and right subtree.
 fn halves(leaves: &[Leaf]) -> (&[Leaf], &[Leaf]) {
     leaves.split_at(leaves.len().div_ceil(2).next_power_of_two())
@@ -157,15 +166,24 @@ impl LeafHasher {
     }
 
     /// Hashes `bytes` and calls `done` with the leaf of each completed group. Ignores bytes beyond the file size.
-    pub(crate) fn update(&mut self, mut bytes: &[u8], mut done: impl FnMut(Leaf)) {
+    pub(crate) fn update(&mut self, bytes: &[u8], done: impl FnMut(Leaf)) {
+        self.update_with(bytes, &whole_leaves(self.size, self.offset, bytes), done);
+    }
+
+    /// Like [`Self::update`], if the [`whole_leaves`] of `bytes` are known. Hashes less than two groups.
+    pub(crate) fn update_with(&mut self, mut bytes: &[u8], whole: &[Leaf], mut done: impl FnMut(Leaf)) {
+        let mut whole = whole.iter();
         while !bytes.is_empty() && self.offset < self.size {
             let index = self.offset / GROUP_LEN;
             let group = group_range(self.size, index);
             let remaining = usize::try_from(group.end - self.offset).unwrap_or(usize::MAX);
             let (piece, rest) = bytes.split_at(remaining.min(bytes.len()));
             let completes = piece.len() == remaining;
-            if completes && self.offset == group.start {
-                done(leaf(self.size, index, piece));
+            if completes
+                && self.offset == group.start
+                && let Some(leaf) = whole.next()
+            {
+                done(*leaf);
             } else {
                 let hasher = self.partial_group.get_or_insert_with(|| {
                     let mut hasher = Box::new(Hasher::new());
@@ -273,6 +291,17 @@ mod tests {
             let start = (index * GROUP_LEN) as usize;
             assert_eq!(found, leaf(size, index, &data[start..start + len as usize]));
         }
+    }
+
+    #[test]
+    fn only_whole_groups_have_leaves_and_the_last_group_may_be_short() {
+        let (group, data) = (GROUP_LEN as usize, bytes(3 * GROUP_LEN as usize + 5));
+        let all = hashed(&data, 1000).0;
+        let of = |range: Range<usize>| whole_leaves(data.len() as u64, range.start as u64, &data[range]);
+        assert_eq!(of(0..data.len()), all);
+        assert_eq!(of(1..data.len() - 1), all[1..3]);
+        assert_eq!(of(group..3 * group - 1), all[1..2]);
+        assert!(of(1..2 * group - 1).is_empty() && of(data.len()..data.len()).is_empty());
     }
 
     #[test]

@@ -10,7 +10,7 @@ use crate::{
     delete::{delete_incomplete, delete_replica},
     disk,
     spawn_helpers::in_task,
-    upload::{self, AppendParams, DeclaredChecksum},
+    upload::{self, AppendParams, Appended, DeclaredChecksum},
 };
 use axum::{
     extract::{Request, State},
@@ -293,14 +293,10 @@ async fn patch(store: &Arc<ReplicaStore>, id: &MaterialId, request: Request) -> 
     if length.is_some_and(|length| offset.saturating_add(length) > size) {
         return Err(upload::too_long(size));
     }
-    let (filling, buffers) = upload::buffers(request.into_body(), offset, size);
     let params = AppendParams { offset, size: declared_size, checksum: declared_checksum };
-    let (owner, appended_to) = (Arc::clone(store), Arc::clone(&upload));
-    let appending = in_task(&store.tasks, async move { upload.append(&owner, params, buffers).await });
-    let ((), offset) = tokio::join!(filling.run(), appending);
-    let offset = offset?;
-    let mut response = appended(offset, appended_to.expires_at(store).filter(|_| offset < appended_to.size()));
-    if appended_to.is_recorded() {
+    let Appended { offset, is_recorded } = upload.append(store, params, request.into_body()).await?;
+    let mut response = appended(offset, upload.expires_at(store).filter(|_| offset < upload.size()));
+    if is_recorded {
         set(&mut response, tus::RECORDED, HeaderValue::from_static("true"));
     }
     Ok(with_etag(store, id, response))

@@ -1,17 +1,17 @@
 //! Appends the body of a PATCH request to an upload.
 
 use super::{
-    body::BodyBuffers,
+    body::{self, BodyBuffers},
     checksum::DeclaredChecksum,
     no_space,
     state::{Upload, WriterState, taken_over},
     write_pipeline,
 };
 use crate::{
-    ReplicaStore,
-    disk::{self},
-    spawn_helpers::blocking,
+    ReplicaStore, disk,
+    spawn_helpers::{blocking, in_task},
 };
+use axum::body::Body;
 use microtome_proto::{Code, Problem, limits::MATERIAL_SIZE_MAX};
 use std::sync::Arc;
 
@@ -26,8 +26,17 @@ pub(crate) struct AppendParams {
     pub(crate) checksum: DeclaredChecksum,
 }
 
+/// The state of an upload after a request.
+#[derive(Debug)]
+pub(crate) struct Appended {
+    /// The number of durable bytes.
+    pub(crate) offset: u64,
+    /// Whether the upload is complete, and the coordinators have recorded its replica.
+    pub(crate) is_recorded: bool,
+}
+
 impl Upload {
-    /// Appends a request body and returns the new durable offset. The data of an interrupted body is kept unless it has
+    /// Appends a request body. The data of an interrupted body is kept unless it has
     /// a checksum. The last byte completes the upload.
     ///
     /// # Errors
@@ -39,8 +48,20 @@ impl Upload {
         self: &Arc<Self>,
         store: &Arc<ReplicaStore>,
         params: AppendParams,
+        body: Body,
+    ) -> Result<Appended, Problem> {
+        let (filler, buffers) = body::buffers(body, params.offset, params.size.unwrap_or_else(|| self.size()));
+        let (upload, owner) = (Arc::clone(self), Arc::clone(store));
+        let writing = in_task(&store.tasks, async move { upload.write_buffers(&owner, params, buffers).await });
+        tokio::join!(filler.run(), writing).1
+    }
+
+    async fn write_buffers(
+        self: &Arc<Self>,
+        store: &Arc<ReplicaStore>,
+        params: AppendParams,
         buffers: BodyBuffers,
-    ) -> Result<u64, Problem> {
+    ) -> Result<Appended, Problem> {
         let offset = params.offset;
         if offset < self.durable() {
             return Err(self.mismatch(offset, self.durable()));
@@ -79,11 +100,10 @@ impl Upload {
         let writer = self.open(&mut state).await?;
         let offset = writer.offset();
         if writer.is_complete() {
-            self.complete(store, &mut state).await?;
-        } else {
-            self.make_folder_durable().await?;
+            return Ok(Appended { offset, is_recorded: self.complete(store, &mut state).await? });
         }
-        Ok(offset)
+        self.make_folder_durable().await?;
+        Ok(Appended { offset, is_recorded: false })
     }
 
     /// Sets the size of a deferred-length upload. The writer must be reopened, because hashing depends on the size. All

@@ -24,7 +24,7 @@ const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The connection's side, which fills the buffers lent to it. Buffers end at multiples of the piece size, so that whole
 /// groups are hashed.
-pub(crate) struct BufferFiller {
+pub(super) struct BufferFiller {
     body: Body,
     /// Total size of the upload.
     size: u64,
@@ -43,7 +43,7 @@ pub(crate) struct BufferFiller {
 
 /// The upload task's side, which lends buffers and gets them back filled, in order.
 #[derive(Debug)]
-pub(crate) struct BodyBuffers {
+pub(super) struct BodyBuffers {
     lend: Option<UnboundedSender<AlignedBuffer>>,
     events: UnboundedReceiver<BodyEvent>,
     last_received: Arc<LastReceived>,
@@ -60,7 +60,7 @@ pub(super) enum BodyEvent {
 
 /// Creates both sides for a body that starts at `offset` in an upload of `size` bytes. Nothing is read until a buffer
 /// is lent.
-pub(crate) fn buffers(body: Body, offset: u64, size: u64) -> (BufferFiller, BodyBuffers) {
+pub(super) fn buffers(body: Body, offset: u64, size: u64) -> (BufferFiller, BodyBuffers) {
     let (lend, lent) = unbounded_channel();
     let (sender, receiver) = unbounded_channel();
     let last_received = Arc::<LastReceived>::default();
@@ -86,7 +86,7 @@ pub(crate) fn too_long(size: u64) -> Problem {
 impl BufferFiller {
     /// Fills buffers until the body ends or the upload task closes its side. A partly filled buffer is sent too, even
     /// if this future is dropped on a disconnect.
-    pub(crate) async fn run(mut self) {
+    pub(super) async fn run(mut self) {
         let Some(ended) = self.fill().await else { return };
         self.flush();
         let _ = self.events.send(BodyEvent::End(ended));

@@ -12,53 +12,33 @@ use crate::{
     upload_check::CheckVerdict,
 };
 use microtome_proto::{Code, Problem, internal::ReplicaReport};
-use std::{
-    io,
-    sync::{Arc, atomic::Ordering},
-    time::Duration,
-};
+use std::{io, sync::Arc, time::Duration};
 
 /// How long the response waits for the report. The replica is already durable, and reporting continues after the
 /// timeout.
 const REPORT_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Result of comparing the file's hash with the expected one.
-enum HashComparison {
-    /// The hash matches, or none was expected.
-    Match {
-        spine: Vec<hash_tree::Leaf>,
-        blake3: String,
-    },
-    Mismatch {
-        blake3: String,
-    },
-}
-
 impl Upload {
-    /// Verifies and checks the fully received file, then publishes and reports it.
+    /// Verifies and checks the fully received file, then publishes and reports it. Returns whether the coordinators
+    /// have recorded the replica.
     pub(super) async fn complete(
         self: &Arc<Self>,
         store: &Arc<ReplicaStore>,
         state: &mut WriterState,
-    ) -> Result<(), Problem> {
-        let upload = Arc::clone(self);
-        let WriterState::Open(mut writer) = std::mem::replace(state, WriterState::Unopened) else { return Ok(()) };
-        let comparison = blocking(move || {
-            writer.checkpoint(true).commit()?;
-            let spine = writer.finish().ok_or_else(|| io::Error::other("the hash tree is incomplete"))?;
-            let blake3 = blobs::format_hash(&hash_tree::root(&spine));
-            let expected_hash = upload.spec().blake3.as_ref();
-            Ok(match expected_hash.is_none_or(|expected_hash| expected_hash.eq_ignore_ascii_case(&blake3)) {
-                true => HashComparison::Match { spine, blake3 },
-                false => HashComparison::Mismatch { blake3 },
-            })
-        });
-        match comparison.await.map_err(|error| disk::problem(&error))? {
-            HashComparison::Match { spine, blake3 } => match self.run_check(store, &blake3).await? {
-                CheckVerdict::Accepted | CheckVerdict::NotScanned(_) => self.publish(store, state, spine, blake3).await,
-                CheckVerdict::Rejected(reason) => Err(self.reject(store, state, reason).await),
-            },
-            HashComparison::Mismatch { blake3 } => Err(self.fail_hash_mismatch(store, state, blake3).await),
+    ) -> Result<bool, Problem> {
+        let WriterState::Open(mut writer) = std::mem::replace(state, WriterState::Unopened) else { return Ok(false) };
+        let checkpoint = writer.checkpoint(true);
+        if !checkpoint.is_empty() {
+            blocking(move || checkpoint.commit()).await.map_err(|error| disk::problem(&error))?;
+        }
+        let spine = writer.finish().ok_or_else(|| disk::problem(&io::Error::other("the hash tree is incomplete")))?;
+        let blake3 = blobs::format_hash(&hash_tree::root(&spine));
+        if self.spec().blake3.as_ref().is_some_and(|expected| !expected.eq_ignore_ascii_case(&blake3)) {
+            return Err(self.fail_hash_mismatch(store, state, blake3).await);
+        }
+        match self.run_check(store, &blake3).await? {
+            CheckVerdict::Accepted | CheckVerdict::NotScanned(_) => self.publish(store, state, spine, blake3).await,
+            CheckVerdict::Rejected(reason) => Err(self.reject(store, state, reason).await),
         }
     }
 
@@ -68,7 +48,7 @@ impl Upload {
         state: &mut WriterState,
         spine: Vec<hash_tree::Leaf>,
         blake3: String,
-    ) -> Result<(), Problem> {
+    ) -> Result<bool, Problem> {
         let (upload, owner) = (Arc::clone(self), Arc::clone(store));
         let published = blocking(move || upload.incoming.publish(&owner.blobs, &spine)).await;
         published.map_err(|error| disk::problem(&error))?;
@@ -89,11 +69,7 @@ impl Upload {
             Ok(Ok(ReportOutcome::Rejected(reason))) => {
                 Err(Problem::new(Code::Gone, format!("the cluster rejected the replica of {id}: {reason}")))
             }
-            Ok(Ok(ReportOutcome::Accepted)) => {
-                self.is_recorded.store(true, Ordering::Release);
-                Ok(())
-            }
-            _ => Ok(()),
+            outcome => Ok(matches!(outcome, Ok(Ok(ReportOutcome::Accepted)))),
         }
     }
 

@@ -27,8 +27,8 @@ mod state;
 mod write_pipeline;
 mod writer;
 
-pub(crate) use append::AppendParams;
-pub(crate) use body::{buffers, too_long};
+pub(crate) use append::{AppendParams, Appended};
+pub(crate) use body::too_long;
 pub(crate) use checksum::DeclaredChecksum;
 pub(crate) use state::Upload;
 

@@ -13,7 +13,7 @@ use std::{
     io,
     sync::{
         Arc,
-        atomic::{AtomicBool, AtomicU64, Ordering},
+        atomic::{AtomicU64, Ordering},
     },
     time::{Duration, Instant},
 };
@@ -28,8 +28,6 @@ pub(crate) struct Upload {
     pub(super) incoming: IncomingReplica,
     pub(super) reservation: SpaceReservation,
     durable: AtomicU64,
-    /// Whether the coordinators have accepted the finished replica.
-    pub(super) is_recorded: AtomicBool,
     pub(super) idle: IdleTimer,
     pub(super) leases: WriterLeases,
     pub(super) check_state: CheckState,
@@ -56,7 +54,6 @@ impl Upload {
             incoming,
             reservation,
             durable: AtomicU64::new(0),
-            is_recorded: AtomicBool::new(false),
             idle: IdleTimer::since(idle),
             leases: WriterLeases::default(),
             check_state: CheckState::default(),
@@ -77,10 +74,6 @@ impl Upload {
     /// Whether the client has yet to declare the size.
     pub(crate) fn is_size_deferred(&self) -> bool {
         self.incoming.is_size_deferred()
-    }
-
-    pub(crate) fn is_recorded(&self) -> bool {
-        self.is_recorded.load(Ordering::Acquire)
     }
 
     /// Bytes known to be durable.
@@ -129,7 +122,7 @@ impl Upload {
         if writer.is_complete() {
             match self.complete(store, &mut state).await {
                 Err(problem) if problem.code == Code::NotChecked => {}
-                completed => completed?,
+                completed => completed.map(drop)?,
             }
         } else {
             self.make_folder_durable().await?;

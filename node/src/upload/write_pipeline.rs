@@ -1,5 +1,5 @@
-//! Writes an upload's buffers to disk. Several are written concurrently while the next one fills. Written buffers are
-//! hashed in order, and checkpoints run in parallel. Data with a checksum becomes durable only after it is verified.
+//! Writes an upload's buffers to disk. Several are hashed and written concurrently while the next one fills. They join the
+//! hash tree in order, and checkpoints run in parallel. Data with a checksum becomes durable only after it is verified.
 
 use super::{
     CHECKPOINT_BYTES,
@@ -10,6 +10,7 @@ use super::{
     writer::{UploadWriter, WriteCursor},
 };
 use crate::{
+    blobs::hash_tree::Leaf,
     disk::{self, aligned_buffer::AlignedBuffer},
     spawn_helpers::blocking,
 };
@@ -28,15 +29,17 @@ const CONCURRENT_WRITES: usize = 24;
 /// Extra buffers shared by all uploads (192 MiB), in addition to two per upload.
 static EXTRA_BUFFERS: Semaphore = Semaphore::const_new(96);
 
-/// A buffer containing `len` received bytes.
-struct FilledBuffer {
+/// A buffer whose `len` bytes have been written.
+struct WrittenBuffer {
     memory: AlignedBuffer,
     len: usize,
+    /// Those of its whole groups.
+    leaves: Vec<Leaf>,
     /// Set if an extra buffer was already lent to replace this one.
     extra_permit: Option<SemaphorePermit<'static>>,
 }
 
-impl FilledBuffer {
+impl WrittenBuffer {
     fn bytes(&self) -> &[u8] {
         self.memory.filled(self.len)
     }
@@ -62,7 +65,7 @@ pub(super) async fn receive(
             biased;
             () = lease.revoked() => break Err(taken_over()),
             () = stop.cancelled() => break Err(Problem::new(Code::NotReady, "the node is stopping")),
-            Some(written) = writing.next() => if let Err(error) = sink.hash(written).await {
+            Some(written) = writing.next() => if let Err(error) = sink.advance(written).await {
                 break Err(write_problem(upload, &error));
             },
             came = buffers.next() => match came {
@@ -114,16 +117,16 @@ struct HashingWriter {
 struct UploadSink {
     upload: Arc<Upload>,
     buffers: BodyBuffers,
-    /// Whether checkpoints are allowed before the body ends.
-    commits_early: bool,
+    /// If so, there is no checkpoint before the body ends.
+    has_checksum: bool,
     cursor: WriteCursor,
     /// Writes in progress, in file order.
-    writing: FuturesOrdered<JoinHandle<io::Result<FilledBuffer>>>,
+    writing: FuturesOrdered<JoinHandle<io::Result<WrittenBuffer>>>,
     /// A write failed, so all later buffers are discarded.
     has_failed: bool,
     /// The writer while it is idle.
     hasher: Option<HashingWriter>,
-    /// The task that owns the writer while it hashes.
+    /// The task that owns the writer while it updates the digests.
     hashing: Option<JoinHandle<HashingWriter>>,
     syncing: Option<JoinHandle<io::Result<u64>>>,
 }
@@ -136,7 +139,7 @@ impl UploadSink {
         Self {
             upload: Arc::clone(upload),
             buffers,
-            commits_early: *checksum == DeclaredChecksum::Absent,
+            has_checksum: *checksum != DeclaredChecksum::Absent,
             cursor: writer.cursor(),
             writing: FuturesOrdered::new(),
             has_failed: false,
@@ -153,11 +156,10 @@ impl UploadSink {
         if extra_permit.is_some() {
             self.buffers.lend(AlignedBuffer::default());
         }
-        let filled = FilledBuffer { memory, len, extra_permit };
         let position = self.reserve_space(len as u64).and_then(|()| self.cursor.next(len));
         self.writing.push_back(spawn_blocking(move || {
-            position?.write(filled.bytes())?;
-            Ok(filled)
+            let leaves = position?.write(memory.filled(len))?;
+            Ok(WrittenBuffer { memory, len, leaves, extra_permit })
         }));
     }
 
@@ -175,26 +177,30 @@ impl UploadSink {
         Ok(())
     }
 
-    /// Starts hashing a written buffer after the previous one. Returns a write error only once, and earlier data can
-    /// still be made durable.
-    async fn hash(&mut self, written: Result<io::Result<FilledBuffer>, JoinError>) -> io::Result<()> {
+    /// Adds a written buffer to the hash tree and the digests. Returns a write error only once, and earlier data can still
+    /// be made durable.
+    async fn advance(&mut self, written: Result<io::Result<WrittenBuffer>, JoinError>) -> io::Result<()> {
         if self.has_failed {
             return Ok(());
         }
-        let filled = written.map_err(io::Error::from).flatten().inspect_err(|_| self.has_failed = true)?;
+        let buffer = written.map_err(io::Error::from).flatten().inspect_err(|_| self.has_failed = true)?;
         let mut hasher = self.wait_for_hashing().await?;
-        if self.commits_early && hasher.writer.pending_bytes() >= CHECKPOINT_BYTES {
+        if !self.has_checksum && hasher.writer.pending_bytes() >= CHECKPOINT_BYTES {
             self.wait_for_checkpoint().await?;
             let checkpoint = hasher.writer.checkpoint(false);
             self.syncing = Some(spawn_blocking(move || checkpoint.commit()));
         }
-        if filled.extra_permit.is_none() {
+        if buffer.extra_permit.is_none() {
             // Lend an unallocated buffer, so that only buffers with data use memory.
             self.buffers.lend(AlignedBuffer::default());
         }
+        hasher.writer.advance(buffer.bytes(), &buffer.leaves);
+        if !self.has_checksum {
+            self.hasher = Some(hasher);
+            return Ok(());
+        }
         self.hashing = Some(spawn_blocking(move || {
-            hasher.writer.hash(filled.bytes());
-            hasher.digests.update(filled.bytes());
+            hasher.digests.update(buffer.bytes());
             hasher
         }));
         Ok(())
@@ -212,7 +218,7 @@ impl UploadSink {
     async fn ended(&mut self) -> (io::Result<HashingWriter>, io::Result<()>) {
         let mut ended = Ok(());
         while let Some(written) = self.writing.next().await {
-            ended = ended.and(self.hash(written).await);
+            ended = ended.and(self.advance(written).await);
         }
         (self.wait_for_hashing().await, ended)
     }

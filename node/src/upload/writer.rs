@@ -44,22 +44,22 @@ impl UploadWriter {
         self.pending.len() as u64 * GROUP_LEN
     }
 
-    /// Returns a cursor for writing data before it is hashed.
+    /// Returns a cursor for writing data concurrently.
     pub(super) fn cursor(&self) -> WriteCursor {
         WriteCursor { file: Arc::clone(&self.file), offset: self.offset(), size: self.size }
     }
 
     /// Writes and hashes the next bytes, which must not exceed the size. The writer is unchanged on failure.
     pub(crate) fn write(&mut self, bytes: &[u8]) -> io::Result<()> {
-        self.cursor().next(bytes.len())?.write(bytes)?;
-        self.hash(bytes);
+        let leaves = self.cursor().next(bytes.len())?.write(bytes)?;
+        self.advance(bytes, &leaves);
         Ok(())
     }
 
-    /// Hashes the next bytes, which are written already.
-    pub(super) fn hash(&mut self, bytes: &[u8]) {
+    /// Adds the next bytes to the hash tree. `leaves` is the result of writing them.
+    pub(super) fn advance(&mut self, bytes: &[u8], leaves: &[Leaf]) {
         let Self { hasher, spine, pending, .. } = self;
-        hasher.update(bytes, |leaf| {
+        hasher.update_with(bytes, leaves, |leaf| {
             spine.push(leaf);
             pending.push(leaf);
         });
@@ -105,6 +105,7 @@ pub(super) struct WriteCursor {
 pub(super) struct FileOffset {
     file: Arc<BulkWriter>,
     offset: u64,
+    size: u64,
 }
 
 impl WriteCursor {
@@ -118,15 +119,17 @@ impl WriteCursor {
         if len as u64 > self.size - self.offset {
             return Err(io::Error::new(io::ErrorKind::InvalidInput, "the data exceeds the declared size"));
         }
-        let position = FileOffset { file: Arc::clone(&self.file), offset: self.offset };
+        let position = FileOffset { file: Arc::clone(&self.file), offset: self.offset, size: self.size };
         self.offset += len as u64;
         Ok(position)
     }
 }
 
 impl FileOffset {
-    pub(super) fn write(&self, bytes: &[u8]) -> io::Result<()> {
-        self.file.write_at(bytes, self.offset)
+    /// Returns the leaves of the whole groups. They are computed first, while the bytes are in the processor's cache.
+    pub(super) fn write(&self, bytes: &[u8]) -> io::Result<Vec<Leaf>> {
+        let leaves = hash_tree::whole_leaves(self.size, self.offset, bytes);
+        self.file.write_at(bytes, self.offset).map(|()| leaves)
     }
 }
 
@@ -143,10 +146,14 @@ pub(crate) struct Checkpoint {
 }
 
 impl Checkpoint {
+    pub(super) fn is_empty(&self) -> bool {
+        self.leaves.is_empty() && self.tail.is_none()
+    }
+
     /// Makes the data durable and returns the durable offset. After an error the writer is invalid, and the upload must
     /// be reopened.
     pub(crate) fn commit(self) -> io::Result<u64> {
-        if self.leaves.is_empty() && self.tail.is_none() {
+        if self.is_empty() {
             return Ok(self.offset);
         }
         self.file.sync()?;

@@ -53,6 +53,7 @@ async fn a_chunked_upload_becomes_a_verified_replica() {
         assert_eq!(response.status(), StatusCode::NO_CONTENT);
         assert_eq!(number(&response, "upload-offset"), end as u64);
         assert_eq!(response.headers()["tus-resumable"], "1.0.0");
+        assert_eq!(response.headers().contains_key("microtome-recorded"), end == data.len());
         at = end;
     }
     let expected = ReplicaReport::Verified { generation: Generation(1), size: data.len() as u64, blake3: hash(&data) };
@@ -64,6 +65,16 @@ async fn a_chunked_upload_becomes_a_verified_replica() {
     assert_eq!(node.file(&id).await.bytes().await.unwrap(), data);
     let plain = node.folder.path().join("materials").join(id.as_str()).join("file");
     assert_eq!(std::fs::read(plain).unwrap(), data, "any tool can open it");
+}
+
+#[tokio::test]
+async fn a_small_upload_is_made_durable_only_when_an_offset_is_reported() {
+    let (node, id) = (TestNode::start().await, material(1));
+    let is_durable = || node.folder.path().join("incoming").join(id.as_str()).join("incoming.json").exists();
+    node.reserve(&reserve(&id, 100)).await;
+    assert!(!is_durable());
+    assert_eq!(number(&node.patch(&id, 0, vec![1; 40]).send().await.unwrap(), "upload-offset"), 40);
+    assert!(is_durable());
 }
 
 #[tokio::test]

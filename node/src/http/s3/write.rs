@@ -5,6 +5,7 @@ use super::{
     read::{Preconditions, select},
     session::{Session, error},
 };
+use crate::upload::{AppendParams, DeclaredChecksum};
 use bytes::Bytes;
 use futures_util::{StreamExt as _, stream};
 use microtome_proto::{
@@ -47,7 +48,8 @@ impl Content {
             body.extend_from_slice(&chunk);
             std::future::ready(body)
         };
-        let (forwarded, mut body) = tokio::join!(self.forward(sender), chunks.fold(Vec::new(), append));
+        let body = Vec::with_capacity(self.size as usize);
+        let (forwarded, mut body) = tokio::join!(self.forward(sender), chunks.fold(body, append));
         let (last, checksums) = forwarded?;
         body.extend_from_slice(&last);
         Ok((body, checksums))
@@ -140,11 +142,26 @@ impl Session {
         }
         let S3Upload { material, url } = self.call(create).await?;
         // An empty upload is complete as soon as it is created.
-        let client = &self.pixels.store.client;
-        if body.is_empty() || !client.upload_once(&url, body.len() as u64, body.into()).await.map_err(error)? {
+        if body.is_empty() || !self.upload(&material, &url, body).await? {
             self.wait(&material).await?;
         }
         Ok((material, verified))
+    }
+
+    /// Uploads without a request if the leader has chosen this node. Returns whether the replica is recorded.
+    async fn upload(&self, material: &MaterialId, url: &str, body: Vec<u8>) -> S3Result<bool> {
+        let store = &self.pixels.store;
+        match store
+            .uploads
+            .get(material)
+            .filter(|_| url.strip_prefix(&store.url).is_some_and(|path| path.starts_with('/')))
+        {
+            Some(upload) => {
+                let params = AppendParams { offset: 0, size: None, checksum: DeclaredChecksum::Absent };
+                Ok(upload.append(store, params, body.into()).await.map_err(error)?.is_recorded)
+            }
+            None => store.client.upload_once(url, body.len() as u64, body.into()).await.map_err(error),
+        }
     }
 
     /// Waits until readers get the material. Returns its ETag.
