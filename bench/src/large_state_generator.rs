@@ -267,6 +267,7 @@ mod tests {
                     None => Command::AddReplica { material: material.clone(), node: node.clone() },
                     Some(spec) => Command::CreateMaterial(NewUpload {
                         id: None,
+                        s3_checksums: None,
                         request: None,
                         expected_blake3: None,
                         spec,

@@ -26,7 +26,7 @@ use crate::core::{
 use axum::http::HeaderValue;
 use microtome_proto::{
     Code, Generation, MaterialId, NodeId, Problem, Timestamp,
-    internal::{Reserve, SIZE_DEFERRED},
+    internal::{Reserve, S3Checksums, SIZE_DEFERRED},
     material::Origin,
     node::{Candidate, Lifecycle},
     protocol, tus,
@@ -53,6 +53,7 @@ pub(crate) struct NewMaterial {
     pub(crate) preference: NodePreference,
     /// See [`Reserve::metadata`].
     pub(crate) metadata: Option<String>,
+    pub(crate) s3_checksums: Option<Box<S3Checksums>>,
 }
 
 /// Requirements of an upload on its node.
@@ -121,6 +122,7 @@ impl Control {
             origin: new.origin,
             partial: needs.part_from.is_some(),
             node: first,
+            s3_checksums: new.s3_checksums,
         });
         let Outcome::Material { material, existed, .. } =
             self.group.propose_by(new.by, command).await?.into_result()?

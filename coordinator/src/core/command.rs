@@ -327,7 +327,7 @@ impl Command {
             | Self::Retention(
                 RetentionCommand::Check { .. } | RetentionCommand::RejectUpload { reason: Some(_), .. },
             ) => true,
-            Self::CreateMaterial(new) => new.id.is_some() || is_new_spec(&new.spec),
+            Self::CreateMaterial(new) => new.id.is_some() || new.s3_checksums.is_some() || is_new_spec(&new.spec),
             Self::ConcatenateParts(new) => new.id.is_some() || is_new_spec(&new.spec),
             Self::CreateRun(new) => new.options.needs_recovery_protocol() || new.inputs.is_empty(),
             Self::RunDone { result, .. } => has_new_keys(result),

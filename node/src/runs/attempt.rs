@@ -75,7 +75,9 @@ async fn attempt(
     let produced = Box::pin(program.execute(node, job, inputs, folder, handle)).await?;
 
     handle.set_label("publishing");
-    report_finalizing(node, node_id, job, handle).await?;
+    if !produced.files.is_empty() {
+        report_finalizing(node, node_id, job, handle).await?;
+    }
     let outputs = handle
         .unless_stopped(Box::pin(publish_all(node, job, &produced, handle)))
         .await

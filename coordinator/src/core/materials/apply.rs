@@ -63,6 +63,7 @@ pub(crate) fn create(txn: &mut StateTransaction<'_>, at: Timestamp, params: &New
         origin: params.origin.clone(),
         concat: params.partial.then_some(ConcatRole::Partial { taken_by: None }),
         request: params.request.clone(),
+        s3_checksums: params.s3_checksums.clone(),
         ..MaterialRecord::new(spec, sequence, at, ReplicaRecord::new(node, ReplicaState::Receiving, generation))
     };
     store_material(txn, at, &id, None, record)?;

@@ -1,7 +1,7 @@
 //! The fields of the commands that create a material.
 
 use crate::core::materials::spec::MaterialSpec;
-use microtome_proto::{MaterialId, NodeId, material::Origin};
+use microtome_proto::{MaterialId, NodeId, internal::S3Checksums, material::Origin};
 use serde::{Deserialize, Serialize};
 use std::ops::Not;
 
@@ -29,6 +29,9 @@ pub struct NewUpload {
     pub partial: bool,
     /// The node that receives the upload.
     pub node: NodeId,
+    /// Those of an S3 object that a node has already received.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub s3_checksums: Option<Box<S3Checksums>>,
 }
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]

@@ -69,6 +69,7 @@ pub(super) fn schedule(world: &mut TestCluster, node: &NodeId, scheduling: Sched
 pub(super) fn create(size: u64, population: u32, node: &NodeId) -> Command {
     Command::CreateMaterial(NewUpload {
         id: None,
+        s3_checksums: None,
         request: None,
         expected_blake3: None,
         spec: MaterialSpec {
@@ -156,6 +157,7 @@ pub(super) fn with_key(key: &str, mut command: Command) -> Command {
 pub(super) fn create_output(run: &RunId, attempt: Generation, node: &NodeId) -> Command {
     Command::CreateMaterial(NewUpload {
         id: None,
+        s3_checksums: None,
         request: None,
         expected_blake3: None,
         spec: MaterialSpec {

@@ -19,6 +19,7 @@ use axum::{
 };
 use microtome_proto::{
     Code, MaterialId, Problem,
+    internal::S3Checksums,
     limits::METADATA_ENTRIES_MAX,
     material::{CreateMaterial, Material, Owner, PatchMaterial, StorageOptions},
     media_type,
@@ -48,6 +49,8 @@ pub(crate) struct UploadDetails {
     pub(crate) metadata: Option<String>,
     /// Actor for the audit log.
     pub(crate) by: Option<Actor>,
+    /// Those of an S3 object that a node has already received.
+    pub(crate) s3_checksums: Option<Box<S3Checksums>>,
 }
 
 /// Selects the materials of one space, or all that the caller may read. The repeatable `where` parameter is parsed by
@@ -232,6 +235,7 @@ impl App {
             part_from: details.part_from,
             preference,
             metadata: details.metadata,
+            s3_checksums: details.s3_checksums,
         };
         let _lock = self.lock_key(new.request.as_deref()).await;
         self.group.linearize().await?;

@@ -92,12 +92,7 @@ async fn dispatch(app: &App, S3Call { share, address, bucket, operation }: S3Cal
         S3Operation::Delete { key } => json(writable()?.delete(&key).await?),
         S3Operation::MarkFolder { key } => json(writable()?.mark_folder(&key, true).await?),
         S3Operation::CreateUpload { file, condition, size, checksums } => {
-            let bucket = writable()?;
-            let upload = bucket.create_upload(file, condition, size).await?;
-            if let Some(checksums) = checksums {
-                bucket.record_checksums(upload.material.clone(), checksums).await?;
-            }
-            json(upload)
+            json(writable()?.create_upload(file, condition, size, checksums).await?)
         }
         S3Operation::RecordChecksums { material, checksums } => {
             json(writable()?.record_checksums(material, checksums).await?)

@@ -123,8 +123,10 @@ impl Bucket<'_> {
         file: S3File,
         condition: Option<S3Condition>,
         size: u64,
+        checksums: Option<S3Checksums>,
     ) -> S3Result<S3Upload> {
         let (params, details) = self.new_file(file, condition)?;
+        let details = UploadDetails { s3_checksums: checksums.map(Box::new), ..details };
         self.start_upload(CreateMaterial { size, ..params }, details).await
     }
 

@@ -51,6 +51,7 @@ impl SeedState {
         let Outcome::Node { node } = registered else { panic!("{registered:?}") };
         let outcome = self.write(Command::CreateMaterial(NewUpload {
             id: None,
+            s3_checksums: None,
             request: None,
             expected_blake3: None,
             spec: MaterialSpec {

@@ -83,6 +83,7 @@ impl Model {
         match kind {
             0..=3 => Command::CreateMaterial(NewUpload {
                 id: None,
+                s3_checksums: None,
                 request,
                 expected_blake3: (c % 5 == 0).then(|| "announced".to_owned()),
                 spec: MaterialSpec {
@@ -164,6 +165,7 @@ impl Model {
             41 => Command::Rebalance { wanted: c % 2 == 0 },
             42..=43 => Command::CreateMaterial(NewUpload {
                 id: None,
+                s3_checksums: None,
                 request,
                 expected_blake3: None,
                 spec: MaterialSpec {
