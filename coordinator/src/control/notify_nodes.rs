@@ -78,31 +78,43 @@ mod tests {
     use super::*;
     use axum::{Router, routing::post};
     use microtome_proto::protocol::PROTOCOL;
-    use std::future::pending;
-    use tokio::sync::mpsc;
+    use tokio::sync::{mpsc, oneshot};
 
-    /// A hanging node must not be called again in every round.
-    #[tokio::test]
-    async fn a_node_has_one_call_at_a_time() {
-        let (called, mut calls) = mpsc::unbounded_channel();
+    /// Returns a notifier, a node's URL, and for each call of that node the sender that ends it.
+    async fn start() -> (Arc<NodeNotifier>, String, mpsc::UnboundedReceiver<oneshot::Sender<()>>) {
+        let (called, calls) = mpsc::unbounded_channel();
         let orders_due = post(move || {
-            called.send(()).unwrap();
-            pending::<()>()
+            let (end, ended) = oneshot::channel();
+            called.send(end).unwrap();
+            async { ended.await.unwrap_or_default() }
         });
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
         let url = format!("http://{}", listener.local_addr().unwrap());
         let router = Router::new().route("/internal/v1/orders/due", orders_due);
-        let server = tokio::spawn(async move { axum::serve(listener, router).await.unwrap() });
-
+        tokio::spawn(async move { axum::serve(listener, router).await.unwrap() });
         let peers = Peers::new(1, BTreeMap::new(), None, PROTOCOL, Default::default()).unwrap();
-        let notifier = NodeNotifier::new(Arc::new(peers));
-        let node: NodeId = "n-1".parse().unwrap();
+        (NodeNotifier::new(Arc::new(peers)), url, calls)
+    }
+
+    /// A hanging node must not be called again in every round.
+    #[tokio::test]
+    async fn a_node_has_one_call_at_a_time() {
+        let ((notifier, url, mut calls), node) = (start().await, "n-1".parse::<NodeId>().unwrap());
         for _ in 0..2 {
             let mut started: Vec<_> = (0..5).filter_map(|_| notifier.call(node.clone(), url.clone())).collect();
-            calls.recv().await.unwrap();
+            let _hanging = calls.recv().await.unwrap();
             started.pop().unwrap().await.unwrap();
             assert!(started.is_empty() && calls.is_empty());
         }
-        server.abort();
+    }
+
+    #[tokio::test]
+    async fn orders_that_arrive_during_a_call_cause_another() {
+        let ((notifier, url, mut calls), node) = (start().await, "n-1".parse::<NodeId>().unwrap());
+        notifier.call(node.clone(), url.clone()).unwrap();
+        let first = calls.recv().await.unwrap();
+        assert!(notifier.call(node, url).is_none());
+        first.send(()).unwrap();
+        assert!(timeout(60 * CALL_TIMEOUT, calls.recv()).await.unwrap().is_some());
     }
 }

@@ -4,7 +4,7 @@
 use super::{
     group_startup::OpenStore,
     log::RaftLog,
-    state_machine::StateMachine,
+    state_machine::{CHANGED_BYTES_MAX, StateMachine},
     types::{AppliedPosition, Entry, LogId, TypeConfig},
 };
 use crate::{
@@ -48,6 +48,20 @@ impl StoreBuilder<TypeConfig, RaftLog, StateMachine, (Lock, tempfile::TempDir)> 
 #[tokio::test(flavor = "multi_thread")]
 async fn openrafts_suite_passes() {
     Suite::test_all(Builder).await.unwrap();
+}
+
+#[tokio::test]
+async fn a_few_large_changes_make_a_snapshot_due() {
+    let root = tempfile::tempdir().unwrap();
+    let mut store = Store::open(&root.path().join("data")).await.unwrap();
+    let add = |keys: std::ops::Range<usize>, len| {
+        let changes = keys.map(|key| (key.to_be_bytes().to_vec(), Some(vec![0; len]))).collect();
+        store.state.write(|writer| writer.apply(|_| Ok((changes, Vec::new())))).unwrap();
+    };
+    add(0..100, 1);
+    assert!(store.machine.try_create_snapshot_builder(false).await.is_none());
+    add(0..8, CHANGED_BYTES_MAX / 8);
+    assert!(store.machine.try_create_snapshot_builder(false).await.is_some());
 }
 
 /// The storage of one coordinator.

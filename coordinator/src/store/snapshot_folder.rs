@@ -220,6 +220,13 @@ mod tests {
     }
 
     #[test]
+    fn an_open_snapshot_is_locked_against_gradual_removal() {
+        let folder = tempfile::tempdir().unwrap();
+        let snapshot = write(&Snapshots::open(folder.path()).unwrap(), 1, 1);
+        assert!(File::open(folder.path().join(file_name(&snapshot))).unwrap().try_lock().is_err());
+    }
+
+    #[test]
     fn a_damaged_snapshot_falls_back_to_the_previous_one() {
         let folder = tempfile::tempdir().unwrap();
         let snapshots = Snapshots::open(folder.path()).unwrap();

@@ -50,6 +50,22 @@ async fn a_write_through_any_coordinator_is_visible_on_all() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_follower_gets_entries_without_a_request_for_each() {
+    let mut cluster = Cluster::start(3, RaftSettings::default(), |_| ()).await;
+    let follower = cluster.follower().await;
+    let node = FakeNode::join(follower, "node a").await;
+    let material = created_on(&node, follower, "a", "key").await;
+    let requests = || follower.metric(r#"http_requests_total{route="/internal/v1/raft/append",status="200"}"#);
+    eventually("the stream is open", || async {
+        let before = requests().await?;
+        rename(&cluster, &material, 10).await;
+        (requests().await? == before).then_some(())
+    })
+    .await;
+    cluster.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_lost_leader_is_replaced_and_catches_up_when_it_returns() {
     let mut cluster = Cluster::start(3, RaftSettings::default(), |_| ()).await;
     let lost = cluster.leader().await;
