@@ -66,11 +66,12 @@ def garage(durable: bool) -> Iterator[Any]:
 
 
 @contextlib.contextmanager
-def minio() -> Iterator[Any]:
-    """Yields a client for the bucket "lab"."""
+def minio(durable: bool) -> Iterator[Any]:
+    """Yields a client for the bucket "lab". Only with `durable` does MinIO sync the rename that makes a write visible."""
     port = free_port()
     os.environ.update(MINIO_ROOT_USER=KEY, MINIO_ROOT_PASSWORD=SECRET, MINIO_BROWSER="off", MINIO_UPDATE="off")
-    with server("minio", "server", "minio", "--address", f"127.0.0.1:{port}"):
+    os.environ["MINIO_FS_OSYNC"] = "on" if durable else "off"
+    with server("minio", "server", f"minio-{port}", "--address", f"127.0.0.1:{port}"):
         run("curl", "--fail", "--silent", f"http://127.0.0.1:{port}/minio/health/cluster")
         client = s3_client(port, KEY, SECRET, "us-east-1")
         client.create_bucket(Bucket="lab")

@@ -3,14 +3,14 @@
     memory_under_load.py MICROTOME SLIDE [MINUTES]
 
 SLIDE needs at least 8 x 8 tiles. The number of materials stays at about 5,000,
-besides the runs' outputs. Needs requests and boto3.
+besides the runs' outputs. Needs curl, requests and boto3.
 """
 
 import contextlib
 import json
 import os
-import random
 import re
+import subprocess
 import sys
 import tempfile
 import time
@@ -22,7 +22,7 @@ from pathlib import Path
 import requests
 from local_servers import free_port, run, server
 
-MATERIALS = 5000
+MATERIALS, TILES_PER_S = 5000, 960
 
 
 def repeat(action: Callable[[requests.Session], object], per_s: float, until: float) -> int:
@@ -54,19 +54,21 @@ def measure(program: str, slide: str, minutes: int, url: str, pids: list[int]) -
         if len(stored) > MATERIALS:
             session.delete(f"{url}/v1/materials/{stored.popleft()}")
 
-    def view(session: requests.Session) -> None:
-        session.get(f"{url}/tiles/{slide_id}/0/{random.randrange(8)}_{random.randrange(8)}.jpg")
+    def view(_: requests.Session) -> None:
+        tiles = [f"{url}/tiles/{slide_id}/0/[0-7]_[0-7].jpg"] * (TILES_PER_S // 64)
+        subprocess.run(["curl", "--silent", "--location", "--fail", "--fail-early", *tiles], stdout=subprocess.DEVNULL, check=True)
 
     def analyse(session: requests.Session) -> None:
         session.post(f"{url}/v1/runs", json={"pipeline": "tissue", "inputs": [slide_id]})
 
     until = time.monotonic() + 60 * minutes
     with ThreadPoolExecutor() as pool:
-        counts = [pool.submit(repeat, action, per_s, until) for action, per_s in [(view, 900), (upload, 20), (analyse, 2)]]
+        counts = [pool.submit(repeat, action, per_s, until) for action, per_s in [(view, 1), (upload, 20), (analyse, 2)]]
         for minute in range(1, minutes + 1):
             time.sleep(60)
             print(f"minute {minute}: MB of coordinators, then nodes:", *map(memory_mb, pids), flush=True)
-        print("{} tiles, {} uploads, {} runs".format(*(count.result() for count in counts)))
+        views, uploads, runs = (count.result() for count in counts)
+        print(f"{views * TILES_PER_S} tiles, {uploads} uploads, {runs} runs")
 
 
 def main(program: str, slide: str, minutes: str = "15") -> None:

@@ -55,8 +55,8 @@ def main(program: str, rounds: str = "3") -> None:
         key = json.loads(run(program, "s3-key", "lab", "--write", "--server", url, "--json"))
         ours = s3_client(ports["node"], key["id"], key["secret_key"], "us-east-1")
         print("| files/s | Microtome | peer | ratio |\n|---|---|---|---|")
-        with garage(durable=True) as first, minio() as second:
-            for name, peer in [("Garage", first), ("MinIO", second)]:
+        with garage(durable=True) as first, minio(durable=True) as second, minio(durable=False) as third:
+            for name, peer in [("Garage", first), ("MinIO", second), ("MinIO, default settings", third)]:
                 compare(f"S3 : {name}", lambda _: by_s3(ours), lambda _: by_s3(peer), int(rounds))
                 compare(f"`put FOLDER` : {name}", lambda _: files_per_s(*put(new_folder())), lambda _: by_s3(peer), int(rounds))
 

@@ -2,6 +2,7 @@
 //! heartbeats.
 
 use super::{
+    disk_baseline,
     heartbeats::{HeartbeatLoad, HeartbeatStats},
     microtome::rename_requests,
     write_values::KEYS,
@@ -60,6 +61,8 @@ pub(super) struct LargeStateReport {
     /// Writes on eight connections during a snapshot.
     pub(super) writes_beside: Option<LoadStats>,
     pub(super) writes_else: Option<LoadStats>,
+    /// Syncs without a coordinator, for as long as the writes took.
+    pub(super) disk_alone: LoadStats,
     /// Heartbeats during writes and snapshots.
     pub(super) beats_beside: HeartbeatStats,
     /// Peak memory over the whole measurement.
@@ -108,6 +111,10 @@ pub(super) async fn measure(program: &Path, folder: &Path, size: ClusterSize) ->
     drop(heartbeat_load);
     drop(server);
 
+    note("measuring the disk alone");
+    let (path, duration) = (folder.join("synced"), Duration::from_secs_f64(samples.seconds));
+    let disk_alone = tokio::task::spawn_blocking(move || disk_baseline::measure(&path, duration)).await??;
+
     note("restarting the coordinator");
     let (server, second_start) = start(program, folder, size).await?;
     let (started, address) = (Instant::now(), server.address()?);
@@ -127,6 +134,7 @@ pub(super) async fn measure(program: &Path, folder: &Path, size: ClusterSize) ->
         snapshots: intervals.iter().map(|interval| interval.taken).collect(),
         writes_beside: during,
         writes_else: rest,
+        disk_alone,
         beats_beside,
         peak_mb: peak as f64 / 1e6,
         resident_mb: usage.resident_bytes as f64 / 1e6,

@@ -2,6 +2,7 @@
 //! million materials and a thousand nodes.
 
 mod consensus_group;
+mod disk_baseline;
 mod etcd;
 mod failover;
 mod heartbeats;

@@ -122,6 +122,7 @@ fn large(large: &LargeStateReport) -> anyhow::Result<()> {
         vec!["snapshot MB".to_owned(), of(|taken| taken.mb, 0)],
         stats("writes during a snapshot", &large.writes_beside),
         stats("other writes", &large.writes_else),
+        stats("syncs of the disk alone", &Some(large.disk_alone)),
         beats("heartbeats during writes", &large.beats_beside),
         vec!["memory MB at the end (peak)".to_owned(), format!("{:.0} ({:.0})", large.resident_mb, large.peak_mb)],
         start("first search, which builds its index", &large.first_search),

@@ -66,7 +66,8 @@ fn transposed<S: Simd>(simd: S, rows: [f32x8<S>; 8]) -> [f32x8<S>; 8] {
     for (side, columns) in columns.as_chunks_mut::<4>().0.iter_mut().enumerate() {
         for (index, column) in columns.iter_mut().enumerate() {
             let (upper, lower) = (halves[index], halves[index + 4]);
-            *column = if side == 0 { simd.combine_f32x4(upper.0, lower.0) } else { simd.combine_f32x4(upper.1, lower.1) };
+            *column =
+                if side == 0 { simd.combine_f32x4(upper.0, lower.0) } else { simd.combine_f32x4(upper.1, lower.1) };
         }
         for _ in 0..2 {
             let [a, b, c, d] = *columns;
