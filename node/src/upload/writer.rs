@@ -126,7 +126,7 @@ impl WriteCursor {
 }
 
 impl FileOffset {
-    /// Returns the leaves of the whole groups. They are computed first, while the bytes are in the processor's cache.
+    /// Returns the leaves of the whole groups, so that concurrent writes also hash concurrently.
     pub(super) fn write(&self, bytes: &[u8]) -> io::Result<Vec<Leaf>> {
         let leaves = hash_tree::whole_leaves(self.size, self.offset, bytes);
         self.file.write_at(bytes, self.offset).map(|()| leaves)
