@@ -9,15 +9,15 @@ const RESERVE: usize = 1 << 30;
 const THREADS: usize = 2;
 const PAGE: usize = 4096;
 
-/// Touches `len` bytes of free memory, or all that there is, and releases them. The kernel hands them out first.
+/// Touches all free memory and releases it.
 ///
 /// A virtual machine may have returned free pages to its host (free page reporting). The first write to such a page is
 /// several times slower, which would penalise the first measurement.
 ///
 /// # Errors
 /// Fails if the amount of free memory cannot be read.
-pub(crate) fn warm(len: u64) -> anyhow::Result<()> {
-    let share = free()?.saturating_sub(RESERVE).min(len as usize) / THREADS;
+pub(crate) fn warm() -> anyhow::Result<()> {
+    let share = free()?.saturating_sub(RESERVE) / THREADS;
     thread::scope(|scope| {
         for _ in 0..THREADS {
             scope.spawn(|| {

@@ -164,7 +164,7 @@ impl Bench {
         copy: impl Fn(u32, &Path) -> anyhow::Result<()> + Sync,
     ) -> anyhow::Result<()> {
         let to = |number: u32| folder.join(format!("copy-{number}"));
-        self.warm_memory()?;
+        prefault::warm()?;
         let before = Usage::own()?;
         let started = Instant::now();
         self.each(|number| copy(number, &to(number)))?;
@@ -172,11 +172,6 @@ impl Bench {
         self.record(what, seconds, before, Usage::own()?);
         (0..self.at_once).try_for_each(|number| fs::remove_file(to(number)))?;
         Ok(())
-    }
-
-    /// Twice what the files can take of the page cache.
-    fn warm_memory(&self) -> anyhow::Result<()> {
-        prefault::warm(2 * self.size * u64::from(self.at_once))
     }
 
     fn peers(&mut self, peers: &UploadPeers, original: &Path) -> anyhow::Result<()> {
@@ -193,7 +188,7 @@ impl Bench {
 
     /// Times from the first byte until the files are durable. nginx responds without an fsync.
     fn put(&mut self, nginx: &Dav, file: &Path) -> anyhow::Result<()> {
-        self.warm_memory()?;
+        prefault::warm()?;
         let before = nginx.usage()?;
         let started = Instant::now();
         let all = self.each(|number| {
@@ -210,7 +205,7 @@ impl Bench {
     /// Times from creation until the files are durable. Syncs once at the end, which is faster for the peers than
     /// syncing each request.
     fn tus(&mut self, name: &'static str, peer: &TusServer, file: &Path) -> anyhow::Result<()> {
-        self.warm_memory()?;
+        prefault::warm()?;
         let before = peer.usage()?;
         let started = Instant::now();
         let all = self.each(|_| {
@@ -238,7 +233,7 @@ impl Bench {
 
     /// Times from the first request until the node confirms that each file is durable and hashed.
     async fn upload(&mut self, fleet: &Fleet, file: &Path) -> anyhow::Result<Vec<MaterialId>> {
-        self.warm_memory()?;
+        prefault::warm()?;
         let before = fleet.usage()?;
         let started = Instant::now();
         let materials = self.store(fleet, file).await?;
@@ -272,7 +267,7 @@ impl Bench {
     async fn clones(&mut self, fleet: &Fleet, materials: &[MaterialId]) -> anyhow::Result<()> {
         // The coordinator must know about the first replicas before the population is raised.
         wait_for_replicas(&fleet.cluster, materials, 1).await?;
-        self.warm_memory()?;
+        prefault::warm()?;
         let before = fleet.usage()?;
         let started = Instant::now();
         let patch = PatchMaterial { population: Some(2), ..PatchMaterial::default() };
