@@ -36,8 +36,8 @@ pub(crate) struct Appended {
 }
 
 impl Upload {
-    /// Appends a request body. The data of an interrupted body is kept unless it has
-    /// a checksum. The last byte completes the upload.
+    /// Appends a request body. The data of an interrupted body is kept unless it has a checksum. The last byte completes
+    /// the upload.
     ///
     /// # Errors
     /// - `offset_mismatch` and `checksum_mismatch` leave the upload unchanged.
