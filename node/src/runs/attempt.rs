@@ -75,9 +75,7 @@ async fn attempt(
     let produced = Box::pin(program.execute(node, job, inputs, folder, handle)).await?;
 
     handle.set_label("publishing");
-    if !produced.files.is_empty() {
-        report_finalizing(node, node_id, job, handle).await?;
-    }
+    report_finalizing(node, node_id, job, handle).await?;
     let outputs = handle
         .unless_stopped(Box::pin(publish_all(node, job, &produced, handle)))
         .await
