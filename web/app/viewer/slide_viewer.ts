@@ -102,13 +102,14 @@ export class SlideViewer {
   /** Resizing keeps the magnification. After this call, a view of the whole slide is fitted to the new size instead. */
   refitOnResize(): void {
     const { viewport } = this.osd;
-    let [whole, resized] = [false, false];
-    this.osd.addHandler("after-resize", () => void (resized = true));
+    let [homeZoom, needsRefit] = [NaN, false];
+    this.onChange(() => (homeZoom = viewport.getHomeZoom()));
+    // The zoom may have changed since the last frame. The home zoom is already that of the new size.
+    this.osd.addHandler("resize", () => void (needsRefit = Math.abs(viewport.getZoom() / homeZoom - 1) < 1e-6));
     this.osd.addHandler("viewport-change", () => {
-      if (resized && whole) viewport.goHome(true);
-      resized = false;
+      if (needsRefit) viewport.goHome(true);
+      needsRefit = false;
     });
-    this.onChange(() => (whole = Math.abs(viewport.getZoom() / viewport.getHomeZoom() - 1) < 1e-6));
   }
 
   /** Called when a slide has opened or closed. */

@@ -75,6 +75,33 @@ async function deleteAllAnnotations(): Promise<void> {
   await view.expectTexts(".save-status", ["Saved"]);
 }
 
+test("resizing refits the whole slide, unless the view has moved since the last frame", async () => {
+  await page.goto(`${demo.server}/view/${ids["he"]}`);
+  await page.locator(".magnifier").waitFor();
+  await waitForTissue(page, MAIN, 0);
+  const home = await page.locator(".magnification").innerText();
+  await page.setViewportSize({ width: 1600, height: 500 });
+  await eventually(async () => assert.notEqual(await page.locator(".magnification").innerText(), home));
+  await page.setViewportSize({ width: 1600, height: 700 });
+  await view.expectTexts(".magnification", [home]);
+  // Observers are called after a frame, and OpenSeadragon resizes in the next one.
+  await page.locator(".slide-pane:first-child .openseadragon-container").first().evaluate(
+    (container) =>
+      new Promise<void>((observing) => {
+        const before = container.clientWidth;
+        const observer = new ResizeObserver(() => {
+          if (container.clientWidth === before) return observing();
+          observer.disconnect();
+          document.body.dispatchEvent(new KeyboardEvent("keydown", { key: "6", bubbles: true }));
+        });
+        observer.observe(container);
+      }),
+  );
+  await view.button("Measure and annotate").press("Enter");
+  await view.resized();
+  await view.expectTexts(".magnification", ["40×"]);
+});
+
 test("the number keys are fixed magnifications, and enlarged ones are marked", async () => {
   await open("he");
   await view.expectTexts(".steps button", ["1×", "2×", "5×", "10×", "20×", "40×"]);
