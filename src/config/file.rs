@@ -182,6 +182,7 @@ pub(crate) struct ChecksSection {
 pub(crate) struct ProgramsSection {
     pub(crate) read: ConfigValue<Vec<String>>,
     pub(crate) unconfined: ConfigValue<bool>,
+    pub(crate) bubblewrap_only: ConfigValue<bool>,
     pub(crate) memory_mb: ConfigValue<u64>,
     pub(crate) cpus: ConfigValue<u32>,
     pub(crate) gpus: ConfigValue<Vec<String>>,

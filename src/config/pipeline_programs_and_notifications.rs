@@ -71,6 +71,7 @@ impl ConfigLayers {
             launcher,
             read,
             unconfined: unconfined.value,
+            bubblewrap_only: self.get_or(&section.bubblewrap_only, None, "PROGRAMS_BUBBLEWRAP_ONLY", false)?.value,
             grants,
             resources: self.program_resources()?,
             slurm,

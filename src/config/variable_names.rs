@@ -71,6 +71,7 @@ pub(super) const VARIABLES: &[&str] = &[
     "CHECKS_URL",
     "CHECKS_WITHIN",
     "CHECKS_AT_ONCE",
+    "PROGRAMS_BUBBLEWRAP_ONLY",
     "PROGRAMS_CDI_FILE",
     "PROGRAMS_CPUS",
     "PROGRAMS_GPUS",

@@ -7,6 +7,7 @@ mod harness;
 
 mod containers;
 mod escapes;
+mod fork_server;
 mod limits;
 mod network_and_mounts;
 mod pipeline_template;

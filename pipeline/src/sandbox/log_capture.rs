@@ -5,6 +5,7 @@ use crate::{Log, list_written_files};
 use std::{
     fs::File,
     io::{self, Read as _, Seek as _, SeekFrom},
+    os::fd::OwnedFd,
     path::{Path, PathBuf},
     time::Duration,
 };
@@ -65,14 +66,17 @@ impl Drop for LogGuard {
 }
 
 /// The tasks that copy stdout and stderr into the logs.
-pub(super) struct OutputCapture(Vec<JoinHandle<()>>);
+pub(super) struct OutputCapture([JoinHandle<()>; 2]);
 
 impl OutputCapture {
-    pub(super) fn new(streams: [(io::PipeReader, &Log); 2]) -> io::Result<Self> {
-        let capture = |(pipe, log): (io::PipeReader, &Log)| {
-            Ok(tokio::spawn(log.clone().capture(Receiver::from_owned_fd(pipe.into())?)))
+    /// Also returns the pipes for the process to write to.
+    pub(super) fn new([stdout, stderr]: [&Log; 2]) -> io::Result<(Self, [OwnedFd; 2])> {
+        let capture = |log: &Log| -> io::Result<_> {
+            let (reader, writer) = io::pipe()?;
+            Ok((tokio::spawn(log.clone().capture(Receiver::from_owned_fd(reader.into())?)), writer.into()))
         };
-        streams.into_iter().map(capture).collect::<io::Result<_>>().map(Self)
+        let (stdout, stderr) = (capture(stdout)?, capture(stderr)?);
+        Ok((Self([stdout.0, stderr.0]), [stdout.1, stderr.1]))
     }
 
     /// Waits for EOF on both streams. Call after the process has exited.

@@ -1,7 +1,7 @@
 //! Runs the programs of packages in isolation and within resource limits.
 //!
 //! There are three backends:
-//! - [`process`] creates namespaces with bubblewrap. Inside, this binary runs again as the launcher ([`confine`]),
+//! - [`process`] runs a program in namespaces. Inside, this binary runs again as the launcher ([`confine`]),
 //!   because rlimits, Landlock and seccomp have to be applied from within.
 //! - [`container`] runs the package's image with podman.
 //! - [`wasm`] runs a WebAssembly module inside the node and interrupts it with epochs.
@@ -25,6 +25,7 @@ mod process_tree;
 pub(crate) mod safe_file_names;
 pub(crate) mod slurm;
 mod spawn;
+mod stream_passing;
 mod wasm;
 mod watchdog;
 
@@ -58,6 +59,8 @@ pub struct SandboxSettings {
     /// Whether to run programs even if namespaces are unavailable. They then see the host's processes, and only
     /// Landlock and file permissions protect its files.
     pub unconfined: bool,
+    /// Whether bubblewrap creates every sandbox, even where the faster fork server works.
+    pub bubblewrap_only: bool,
     /// bubblewrap, by name or path.
     pub bwrap: PathBuf,
     /// podman, by name or path.
@@ -72,6 +75,7 @@ impl SandboxSettings {
             folder,
             read: Vec::new(),
             unconfined: false,
+            bubblewrap_only: false,
             bwrap: PathBuf::from("bwrap"),
             podman: PathBuf::from("podman"),
         }

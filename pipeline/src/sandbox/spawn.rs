@@ -15,18 +15,16 @@ impl<'a> SandboxProcess<'a> {
     pub(super) async fn spawn(
         mut command: Command,
         stdin: OwnedFd,
-        [stdout, stderr]: [&Log; 2],
+        logs: [&Log; 2],
         job: Option<&'a SlurmJob>,
         start: impl FnOnce(&mut Command) -> io::Result<Child>,
     ) -> io::Result<(Self, OutputCapture)> {
-        let ((from_stdout, to_stdout), (from_stderr, to_stderr)) = (io::pipe()?, io::pipe()?);
+        let (outputs, [stdout, stderr]) = OutputCapture::new(logs)?;
         let process = match job {
-            Some(job) => {
-                Self::InJob(job, job.spawn(command.as_std(), [stdin, to_stdout.into(), to_stderr.into()]).await?)
-            }
-            None => Self::Child(Box::new(start(command.stdin(stdin).stdout(to_stdout).stderr(to_stderr))?)),
+            Some(job) => Self::InJob(job, job.spawn(command.as_std(), [stdin, stdout, stderr]).await?),
+            None => Self::Child(Box::new(start(command.stdin(stdin).stdout(stdout).stderr(stderr))?)),
         };
-        Ok((process, OutputCapture::new([(from_stdout, stdout), (from_stderr, stderr)])?))
+        Ok((process, outputs))
     }
 
     pub(super) fn id(&self) -> Option<u32> {

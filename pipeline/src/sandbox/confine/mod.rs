@@ -5,14 +5,17 @@
 //! launcher is not confined, but it takes no commands from the program.
 
 mod file_access;
+pub(super) mod fork_server;
 mod limits;
+mod namespaces;
+mod root_file_system;
 mod syscalls;
 
 pub(super) use limits::{SPARE_DISK_MB, SPARE_PROCESSES};
 pub(super) use syscalls::profile;
 
 use super::{
-    launcher_protocol::{LaunchRequest, LauncherEvent},
+    launcher_protocol::{FORK_SERVER, LaunchRequest, LauncherEvent},
     port_forwarding,
     process_tree::{ProcessTree, send},
     slurm::job_process,
@@ -24,15 +27,16 @@ use rustix::{
         DumpableBehavior, Signal, WaitOptions, getpid, nice, set_child_subreaper, set_dumpable_behavior, setsid, wait,
     },
 };
+use serde::de::DeserializeOwned;
 use std::{
     env, fs,
-    io::{self, BufRead as _, BufReader, Read, Write},
+    io::{self, BufRead as _, Read as _, Write as _},
     os::{fd::AsFd as _, unix::net::UnixStream},
     process::{self, Command, Stdio},
     thread,
 };
 
-/// Maximum size of a launch request, which holds the command, the environment and a few paths per input.
+/// Maximum size of a request, which holds the command, the environment and a few paths per input.
 const REQUEST_LEN_MAX: u64 = 64 << 20;
 /// Programs run at a lower priority than the node, which keeps serving reads.
 const NICE: i32 = 5;
@@ -42,8 +46,9 @@ const NICE: i32 = 5;
 pub fn confine() -> io::Error {
     let served = match port_forwarding::subcommand_args() {
         Some(_) if env::args_os().nth(2).is_some_and(|word| word == job_process::SUBCOMMAND) => job_process::run(),
+        Some(_) if env::args_os().nth(2).is_some_and(|word| word == FORK_SERVER) => fork_server::run(),
         Some(words) => Err(port_forwarding::run_subcommand(words)),
-        None => serve(),
+        None => serve(None),
     };
     match served {
         Ok(()) => process::exit(0),
@@ -51,22 +56,23 @@ pub fn confine() -> io::Error {
     }
 }
 
-fn serve() -> io::Result<()> {
+/// Returns `None` if the node has closed the socket. The node sends nothing more until it gets an event.
+fn read_request<T: DeserializeOwned>() -> io::Result<Option<T>> {
+    let mut line = String::new();
+    io::stdin().lock().take(REQUEST_LEN_MAX).read_line(&mut line)?;
+    Ok((!line.is_empty()).then(|| serde_json::from_str(&line)).transpose()?)
+}
+
+fn serve(host_pid: Option<i32>) -> io::Result<()> {
     let mut node = UnixStream::from(io::stdin().as_fd().try_clone_to_owned()?);
-    let mut reader = BufReader::new(node.try_clone()?);
     // As init of a PID namespace, this process takes all others with it when it exits.
     let is_init = getpid().is_init();
     if !is_init {
         setsid()?;
         set_child_subreaper(Some(getpid()))?;
     }
-    report(&mut node, &LauncherEvent::Ready)?;
-    let mut request = String::new();
-    reader.by_ref().take(REQUEST_LEN_MAX).read_line(&mut request)?;
-    if request.is_empty() {
-        return Ok(());
-    }
-    let request: LaunchRequest = serde_json::from_str(&request)?;
+    report(&mut node, &LauncherEvent::Ready(host_pid))?;
+    let Some(request) = read_request::<LaunchRequest>()? else { return Ok(()) };
 
     match port_forwarding::listen(&request.ports) {
         Ok(listening) if listening.is_empty() => {}
@@ -86,7 +92,7 @@ fn serve() -> io::Result<()> {
     };
     thread::spawn(move || {
         // The node sends nothing more. EOF means that it has exited or wants the program stopped.
-        let _ = io::copy(&mut reader, &mut io::sink());
+        let _ = io::copy(&mut io::stdin(), &mut io::sink());
         if is_init {
             process::exit(1);
         }

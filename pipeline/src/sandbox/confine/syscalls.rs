@@ -2,7 +2,7 @@
 
 use seccompiler::{BpfMap, apply_filter, compile_from_json, sock_filter};
 use serde_json::{Value, json};
-use std::{env::consts::ARCH, io};
+use std::{env::consts::ARCH, io, sync::OnceLock};
 
 /// These fail with `EPERM`.
 const DENIED: &[&str] = &[
@@ -72,10 +72,18 @@ const TERMINAL_INJECTION: &[u64] = &[0x5412, 0x541c];
 const EPERM: u32 = 1;
 const ENOSYS: u32 = 38;
 
+/// The filters without and with a loopback.
+static FILTERS: [OnceLock<Result<BpfMap, String>>; 2] = [const { OnceLock::new() }; 2];
+
+/// Saves each forked launcher the compilation.
+pub(super) fn compile_for_forks() {
+    FILTERS[1].get_or_init(|| filters(true));
+}
+
 /// Restricts this thread and its descendants.
 pub(super) fn restrict(has_loopback: bool) -> io::Result<()> {
-    let filters = filters(has_loopback).map_err(io::Error::other)?;
-    for filter in filters.values() {
+    let filters = FILTERS[usize::from(has_loopback)].get_or_init(|| filters(has_loopback));
+    for filter in filters.as_ref().map_err(|error| io::Error::other(error.clone()))?.values() {
         apply_filter(filter).map_err(io::Error::other)?;
     }
     if ARCH == "x86_64" {
@@ -84,7 +92,7 @@ pub(super) fn restrict(has_loopback: bool) -> io::Result<()> {
     Ok(())
 }
 
-fn filters(has_loopback: bool) -> seccompiler::Result<BpfMap> {
+fn filters(has_loopback: bool) -> Result<BpfMap, String> {
     let rule = |name: &&str| json!({"syscall": name});
     let with = |name: &str, index: u8, op: Value, value: u64| json!({"syscall": name, "args": [{"index": index, "type": "dword", "op": op, "val": value}]});
     let mut denied: Vec<Value> = DENIED.iter().map(rule).collect();
@@ -96,7 +104,8 @@ fn filters(has_loopback: bool) -> seccompiler::Result<BpfMap> {
     let absent: Vec<Value> = ABSENT.iter().map(rule).collect();
     let filter = |number: u32, rules: Vec<Value>| json!({"mismatch_action": "allow", "match_action": {"errno": number}, "filter": rules});
     let all = json!({"denied": filter(EPERM, denied), "absent": filter(ENOSYS, absent)});
-    compile_from_json(all.to_string().as_bytes(), ARCH.try_into()?)
+    let compile = || compile_from_json(all.to_string().as_bytes(), ARCH.try_into()?);
+    compile().map_err(|error| error.to_string())
 }
 
 /// Blocks x32 calls, which would bypass the filters above: they have the same architecture but numbers from 2³⁰. The

@@ -6,10 +6,13 @@
 use parking_lot::Mutex;
 use rustix::process::getuid;
 use std::{
+    collections::BTreeSet,
     fs, io,
     panic::resume_unwind,
     path::{Path, PathBuf},
-    process, thread,
+    process,
+    sync::atomic::{AtomicU64, Ordering},
+    thread,
 };
 use tokio::{
     process::{Child, Command},
@@ -24,15 +27,22 @@ const PREFIX: &str = "microtome-";
 pub(super) const NO_CGROUP_WARNING: &str = "this node runs as root and cannot create control groups, so a program can start thousands of processes before \
      it is terminated";
 
-/// Counter for cgroup names. The lock serialises creation, because a new, empty cgroup looks stale.
-static COUNTER: Mutex<u64> = Mutex::new(0);
+/// Counter for cgroup names.
+static COUNTER: AtomicU64 = AtomicU64::new(0);
+/// This node's cgroups that have not been dropped. A new, empty one would otherwise look stale.
+static IN_USE: Mutex<BTreeSet<PathBuf>> = Mutex::new(BTreeSet::new());
 
 /// A cgroup. Removed on drop if it is empty, otherwise when the next one is created.
-pub(super) struct Cgroup(PathBuf);
+pub(super) struct Cgroup {
+    folder: PathBuf,
+    /// A thread enters the cgroup by writing "0" to this file.
+    pub(super) members: PathBuf,
+}
 
 impl Drop for Cgroup {
     fn drop(&mut self) {
-        let _ = fs::remove_dir(&self.0);
+        let _ = fs::remove_dir(&self.folder);
+        IN_USE.lock().remove(&self.folder);
     }
 }
 
@@ -48,7 +58,8 @@ impl Cgroup {
     pub(super) fn spawn_in_new(command: &mut Command, processes: u64) -> io::Result<(Child, io::Result<Self>)> {
         let runtime = Handle::current();
         let enter_and_spawn = || {
-            let (group, _runtime) = (Self::enter_new(processes), runtime.enter());
+            let (group, _runtime) = (Self::new(processes), runtime.enter());
+            let group = group.and_then(|group| fs::write(&group.members, "0").map(|()| group));
             Ok((command.spawn()?, group))
         };
         thread::scope(|scope| {
@@ -59,25 +70,23 @@ impl Cgroup {
         })
     }
 
-    /// Moves this thread, and thus its future children, into a new cgroup.
-    fn enter_new(processes: u64) -> io::Result<Self> {
+    pub(super) fn new(processes: u64) -> io::Result<Self> {
         let own = fs::read_to_string("/proc/self/cgroup")?;
         let parent = parent(&own).ok_or(io::ErrorKind::NotFound)?;
-        let mut counter = COUNTER.lock();
         remove_stale(&parent)?;
         let is_of_version_2 = parent.join("cgroup.subtree_control").exists();
         if is_of_version_2 {
             fs::write(parent.join("cgroup.subtree_control"), "+pids")?;
         }
-        *counter += 1;
-        let group = Self(parent.join(format!("{PREFIX}{}-{counter}", process::id())));
-        fs::create_dir(&group.0)?;
+        let folder = parent.join(format!("{PREFIX}{}-{}", process::id(), COUNTER.fetch_add(1, Ordering::Relaxed)));
+        IN_USE.lock().insert(folder.clone());
+        let group = Self { members: folder.join(if is_of_version_2 { "cgroup.threads" } else { "tasks" }), folder };
+        fs::create_dir(&group.folder)?;
         if is_of_version_2 {
             // The parent cgroup contains the node, so it can only have threaded children.
-            fs::write(group.0.join("cgroup.type"), "threaded")?;
+            fs::write(group.folder.join("cgroup.type"), "threaded")?;
         }
-        fs::write(group.0.join("pids.max"), processes.to_string())?;
-        fs::write(group.0.join(if is_of_version_2 { "cgroup.threads" } else { "tasks" }), "0")?;
+        fs::write(group.folder.join("pids.max"), processes.to_string())?;
         Ok(group)
     }
 }
@@ -98,7 +107,7 @@ fn remove_stale(parent: &Path) -> io::Result<()> {
         let node =
             name.to_str().and_then(|name| name.strip_prefix(PREFIX)?.split_once('-')).map(|(node, _)| node.to_owned());
         let is_stale = |node: String| node == process::id().to_string() || !Path::new("/proc").join(node).exists();
-        if node.is_some_and(is_stale) {
+        if node.is_some_and(is_stale) && !IN_USE.lock().contains(&parent.join(&name)) {
             // Fails harmlessly if the cgroup still has processes.
             let _ = fs::remove_dir(parent.join(name));
         }

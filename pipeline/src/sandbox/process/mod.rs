@@ -1,21 +1,27 @@
-//! The process backend. Programs run in bubblewrap namespaces and see only `/usr` and their mounts. If namespaces are
-//! unavailable and the operator allows it, they run directly on the host.
+//! The process backend. Programs run in namespaces and see only `/usr` and their mounts. If namespaces are unavailable
+//! and the operator allows it, they run directly on the host.
+//!
+//! A [fork server](super::confine::fork_server) creates the namespaces. bubblewrap does so where that fails, and in Slurm
+//! jobs, whose processes must descend from the job.
 //!
 //! A launcher inside the sandbox starts the program ([`confine`](super::confine)). It kills everything when its control
 //! socket closes, so nothing outlives a killed node. bubblewrap's `--die-with-parent` would not work: it tracks the
 //! spawning thread, and runtime threads come and go.
 
 mod activation;
+mod bubblewrap;
 mod cgroup;
+mod fork_server_client;
+mod namespace_init;
 mod visible_host_files;
 
 use super::{
     ExceededLimit, ProgramControl, ProgramExit, SandboxError, SandboxSettings, SandboxTask,
     confine::SPARE_PROCESSES,
     find_executable,
-    launcher_protocol::{CONFINE, LaunchRequest, LauncherEvent},
+    launcher_protocol::{CONFINE, LauncherEvent, SandboxRequest},
     layout::SandboxLayout,
-    log_capture::check_final_disk_usage,
+    log_capture::{OutputCapture, check_final_disk_usage},
     process_tree::ProcessTree,
     slurm::SlurmJob,
     spawn::SandboxProcess,
@@ -23,8 +29,11 @@ use super::{
 };
 use crate::Log;
 use cgroup::Cgroup;
+use fork_server_client::ForkServerClient;
 use microtome_proto::pipeline::{Paths, Resources};
-use rustix::process::{Pid, PidfdFlags, Signal, pidfd_open, pidfd_send_signal};
+use namespace_init::NamespaceInit;
+use rustix::process::Signal;
+use serde::Serialize;
 use std::{
     io,
     os::{fd::OwnedFd, unix::net},
@@ -47,6 +56,7 @@ pub(super) struct Launcher {
     program: PathBuf,
     /// `None` if namespaces are unavailable.
     bwrap: Option<PathBuf>,
+    fork_server: Option<ForkServerClient>,
     /// Further folders that programs may read.
     read: Vec<PathBuf>,
 }
@@ -61,6 +71,20 @@ struct Invocation<'a> {
     stderr: Log,
 }
 
+impl Invocation<'_> {
+    fn processes_max(&self) -> u64 {
+        u64::from(self.resources.processes) + SPARE_PROCESSES
+    }
+}
+
+struct StartedLauncher<'a> {
+    /// `None` if it is a child of the fork server.
+    child: Option<SandboxProcess<'a>>,
+    outputs: OutputCapture,
+    /// `None` if it needs none.
+    cgroup: Option<io::Result<Cgroup>>,
+}
+
 impl Launcher {
     /// Probes this backend. Also returns warnings about restrictions that cannot be enforced.
     ///
@@ -70,7 +94,8 @@ impl Launcher {
         let Some(program) = find_executable(&settings.launcher) else {
             return Err(format!("programs cannot be started: {} was not found", settings.launcher.display()));
         };
-        let mut launcher = Self { program, bwrap: find_executable(&settings.bwrap), read: settings.read.clone() };
+        let mut launcher =
+            Self { program, bwrap: find_executable(&settings.bwrap), fork_server: None, read: settings.read.clone() };
         let result = match &launcher.bwrap {
             Some(bwrap) => launcher.run_probe(settings).await.map_err(|reason| {
                 format!("{} cannot create a sandbox on this machine: {reason}; {NAMESPACES_HINT}", bwrap.display())
@@ -84,7 +109,21 @@ impl Launcher {
                 warnings.insert(0, format!("programs run unconfined, as the configuration allows: {reason}"));
                 Ok((launcher, warnings))
             }
-            result => result.map(|warnings| (launcher, warnings)),
+            Err(reason) => Err(reason),
+            Ok(warnings) => {
+                launcher.probe_fork_server(settings).await;
+                Ok((launcher, warnings))
+            }
+        }
+    }
+
+    /// Uses a fork server from now on if it works.
+    async fn probe_fork_server(&mut self, settings: &SandboxSettings) {
+        let Some(bwrap) = self.bwrap.as_ref().filter(|_| !settings.bubblewrap_only) else { return };
+        self.fork_server = Some(ForkServerClient::new(bwrap, &self.program));
+        if let Err(reason) = self.run_probe(settings).await {
+            tracing::info!(reason, "bubblewrap creates every sandbox, because the fork server cannot");
+            self.fork_server = None;
         }
     }
 
@@ -144,33 +183,19 @@ impl Launcher {
     ) -> Result<(ProgramExit, Vec<String>), SandboxError> {
         let (node, launcher) = net::UnixStream::pair()?;
         node.set_nonblocking(true)?;
-        let mut launch = match &self.bwrap {
-            Some(bwrap) => {
-                let mut bwrap = Command::new(bwrap);
-                bwrap.args(visible_host_files::bwrap_args(&self.program, &self.read, invocation.layout)?);
-                bwrap
+        let mut node = BufReader::new(UnixStream::from_std(node)?);
+        let StartedLauncher { child, outputs, cgroup } = match &self.fork_server {
+            Some(server) if invocation.slurm_job.is_none() => {
+                self.fork(server, (&mut node, launcher.into()), &invocation).await?
             }
-            None => Command::new(&self.program),
+            _ => self.spawn(launcher.into(), &invocation).await?,
         };
-        launch.arg(CONFINE).env_clear();
-        let logs = [&invocation.stdout, &invocation.stderr];
-        let mut group = None;
-        // Not called for a job, whose processes must stay in Slurm's cgroup.
-        let start = |launch: &mut Command| {
-            if !cgroup::is_needed() {
-                return launch.spawn();
-            }
-            let (child, created) =
-                Cgroup::spawn_in_new(launch, u64::from(invocation.resources.processes) + SPARE_PROCESSES)?;
-            group = Some(created);
-            Ok(child)
-        };
-        let (mut child, outputs) =
-            SandboxProcess::spawn(launch, launcher.into(), logs, invocation.slurm_job, start).await?;
-        let ended = self.supervise(UnixStream::from_std(node)?, child.id(), &invocation, control).await;
-        child.wait().await?;
+        let ended = self.run_in_launcher(node, child.as_ref().and_then(SandboxProcess::id), &invocation, control).await;
+        if let Some(mut child) = child {
+            child.wait().await?;
+        }
         // This removes the cgroup, which is possible only after its processes have exited.
-        let cgroup_error = group.and_then(Result::err);
+        let cgroup_error = cgroup.and_then(Result::err);
         outputs.drain().await;
         match ended? {
             Some((ended, mut missing)) => {
@@ -181,34 +206,91 @@ impl Launcher {
         }
     }
 
-    /// Sends the launch request and waits for the program to exit. All its processes are killed on return. Returns
-    /// `None` if the launcher exited early; the reason is then in the stderr log.
-    async fn supervise(
+    async fn fork(
         &self,
-        launcher: UnixStream,
-        started: Option<u32>,
+        server: &ForkServerClient,
+        (socket, stdin): (&mut BufReader<UnixStream>, OwnedFd),
+        invocation: &Invocation<'_>,
+    ) -> io::Result<StartedLauncher<'static>> {
+        let (outputs, [stdout, stderr]) = OutputCapture::new([&invocation.stdout, &invocation.stderr])?;
+        server.fork([stdin, stdout, stderr]).await?;
+        let cgroup = cgroup::is_needed().then(|| Cgroup::new(invocation.processes_max()));
+        let request = SandboxRequest {
+            cgroup: cgroup.as_ref().and_then(|created| Some(created.as_ref().ok()?.members.clone())),
+            files: visible_host_files::sandbox_files(&self.program, &self.read, invocation.layout),
+        };
+        // If the launcher has exited, its log has the reason.
+        let _ = send_request(socket, &request).await;
+        Ok(StartedLauncher { child: None, outputs, cgroup })
+    }
+
+    async fn spawn<'a>(&self, stdin: OwnedFd, invocation: &Invocation<'a>) -> io::Result<StartedLauncher<'a>> {
+        let mut command = match &self.bwrap {
+            Some(bwrap) => {
+                let files = visible_host_files::sandbox_files(&self.program, &self.read, invocation.layout);
+                bubblewrap::sandbox(bwrap, &files, invocation.layout)?
+            }
+            None => {
+                let mut command = Command::new(&self.program);
+                command.arg(CONFINE);
+                command
+            }
+        };
+        command.env_clear();
+        let (logs, mut cgroup) = ([&invocation.stdout, &invocation.stderr], None);
+        // Not called for a job, whose processes must stay in Slurm's cgroup.
+        let start = |command: &mut Command| {
+            if !cgroup::is_needed() {
+                return command.spawn();
+            }
+            let (child, created) = Cgroup::spawn_in_new(command, invocation.processes_max())?;
+            cgroup = Some(created);
+            Ok(child)
+        };
+        let (child, outputs) = SandboxProcess::spawn(command, stdin, logs, invocation.slurm_job, start).await?;
+        Ok(StartedLauncher { child: Some(child), outputs, cgroup })
+    }
+
+    /// Runs the program, and then kills all its processes. Returns `None` if the launcher exited early; the reason is
+    /// then in the stderr log.
+    async fn run_in_launcher(
+        &self,
+        mut launcher: BufReader<UnixStream>,
+        child: Option<u32>,
         invocation: &Invocation<'_>,
         control: &ProgramControl,
     ) -> Result<Option<(ProgramExit, Vec<String>)>, SandboxError> {
-        let mut launcher = BufReader::new(launcher);
-        let Some(LauncherEvent::Ready) = read_event(&mut launcher).await? else { return Ok(None) };
-        let Some(first) = self.launcher_pid(started) else { return Ok(None) };
+        let Some(LauncherEvent::Ready(pid)) = read_event(&mut launcher).await? else { return Ok(None) };
+        let Some(pid) = pid.or_else(|| self.launcher_pid(child)) else { return Ok(None) };
         // Without namespaces, killing the launcher would orphan the others. It kills them when its socket closes.
-        let _end = self.bwrap.as_ref().map(|_| KillOnDrop::new(first)).transpose()?;
+        let init = self.has_namespaces().then(|| NamespaceInit::open(pid)).transpose()?;
+        let ended = self.supervise(launcher, pid, invocation, control).await;
+        if let Some(init) = init {
+            init.kill_and_wait().await?;
+        }
+        ended
+    }
+
+    /// Sends the launch request and waits for the program to exit.
+    async fn supervise(
+        &self,
+        mut launcher: BufReader<UnixStream>,
+        pid: i32,
+        invocation: &Invocation<'_>,
+        control: &ProgramControl,
+    ) -> Result<Option<(ProgramExit, Vec<String>)>, SandboxError> {
         let request = match &self.bwrap {
             Some(_) => visible_host_files::namespaced_request(invocation),
             None => visible_host_files::unconfined_request(invocation, &self.read)?,
         };
-        let mut line = serde_json::to_vec(&request).map_err(io::Error::from)?;
-        line.push(b'\n');
-        launcher.write_all(&line).await?;
+        send_request(&mut launcher, &request).await?;
         let missing = match read_event(&mut launcher).await? {
             Some(LauncherEvent::Started(missing)) => missing,
             Some(LauncherEvent::Failed(reason)) => return Err(SandboxError::Program(reason)),
             _ => return Ok(None),
         };
         let watch =
-            Watchdog::new(RootProcess::Launcher(first), invocation.resources, invocation.layout.writable_folders());
+            Watchdog::new(RootProcess::Launcher(pid), invocation.resources, invocation.layout.writable_folders());
         let ended = match watch.supervise(read_event(&mut launcher), control).await {
             Ok(Ok(Some(LauncherEvent::Code(code)))) => ProgramExit::Code(code),
             Ok(Ok(Some(LauncherEvent::TooManyProcesses))) => {
@@ -232,28 +314,19 @@ impl Launcher {
     }
 }
 
-/// Kills a namespace's init, and thus the whole namespace, when dropped.
-struct KillOnDrop(OwnedFd);
-
-impl KillOnDrop {
-    fn new(first: i32) -> io::Result<Self> {
-        let first = Pid::from_raw(first).ok_or(io::ErrorKind::NotFound)?;
-        Ok(Self(pidfd_open(first, PidfdFlags::empty())?))
-    }
-}
-
-impl Drop for KillOnDrop {
-    fn drop(&mut self) {
-        // It may have exited already.
-        let _ = pidfd_send_signal(&self.0, Signal::KILL);
-    }
+async fn send_request(launcher: &mut BufReader<UnixStream>, request: &impl Serialize) -> io::Result<()> {
+    let mut line = serde_json::to_vec(request)?;
+    line.push(b'\n');
+    launcher.write_all(&line).await
 }
 
 /// Reads the next event. Returns `None` if the launcher has exited.
 async fn read_event(launcher: &mut BufReader<UnixStream>) -> io::Result<Option<LauncherEvent>> {
     let mut line = String::new();
-    match launcher.read_line(&mut line).await? {
-        0 => Ok(None),
-        _ => Ok(Some(serde_json::from_str(&line)?)),
+    match launcher.read_line(&mut line).await {
+        Ok(0) => Ok(None),
+        // It has exited without reading a request.
+        Err(error) if error.kind() == io::ErrorKind::ConnectionReset => Ok(None),
+        read => read.and_then(|_| Ok(Some(serde_json::from_str(&line)?))),
     }
 }

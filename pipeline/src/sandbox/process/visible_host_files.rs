@@ -1,17 +1,23 @@
-//! Defines which host files a program can see, through bubblewrap mounts or, without namespaces, Landlock rules.
+//! Defines which host files a program can see, through mounts or, without namespaces, Landlock rules.
 
-use super::{super::layout::SandboxLayout, Invocation, LaunchRequest};
+use super::Invocation;
+use crate::sandbox::{
+    launcher_protocol::{
+        FileSource, HOSTNAME,
+        HostAccess::{Device, Read, Write},
+        LaunchRequest, NOBODY, SandboxFile,
+    },
+    layout::SandboxLayout,
+};
 use microtome_proto::pipeline::{ENVIRONMENT, PACKAGE};
 use std::{
-    ffi::{OsStr, OsString},
+    ffi::OsStr,
     fs, io,
     path::{Path, PathBuf},
 };
 
 /// Path of the launcher in the sandbox.
-const LAUNCHER: &str = "/run/microtome/launcher";
-/// User and group id in the sandbox.
-const NOBODY: &str = "65534";
+pub(super) const LAUNCHER: &str = "/run/microtome/launcher";
 /// The system's folders.
 const SYSTEM: &[&str] = &["/usr", "/bin", "/sbin", "/lib", "/lib32", "/lib64", "/libx32"];
 /// Host configuration that programs need: library cache, alternatives, time zone and fonts.
@@ -20,62 +26,50 @@ const CONFIGURATION: &[&str] = &["/etc/ld.so.cache", "/etc/alternatives", "/etc/
 const DEFAULT_ENVIRONMENT: &[(&str, &str)] =
     &[("PATH", "/usr/local/bin:/usr/bin:/bin"), ("LANG", "C.UTF-8"), ("USER", "nobody")];
 
-/// Returns bubblewrap's arguments, ending with the launcher. The root starts empty and is remounted read-only at the
-/// end.
-pub(super) fn bwrap_args(launcher: &Path, read: &[PathBuf], layout: &SandboxLayout) -> io::Result<Vec<OsString>> {
-    let mut options = Vec::new();
-    let mut add = |args: &[&dyn AsRef<OsStr>]| options.extend(args.iter().map(|word| word.as_ref().to_owned()));
-    add(&[&"--unshare-all", &"--unshare-user", &"--uid", &NOBODY, &"--gid", &NOBODY, &"--hostname", &"pipeline"]);
-    // The launcher is the first process.
-    add(&[&"--new-session", &"--as-pid-1", &"--cap-drop", &"ALL"]);
-    for folder in SYSTEM {
+/// Returns the entries of a sandbox's root.
+pub(super) fn sandbox_files(launcher: &Path, read: &[PathBuf], layout: &SandboxLayout) -> Vec<SandboxFile> {
+    let mut files = Vec::new();
+    let mut add = |at: &dyn AsRef<OsStr>, source| files.push(SandboxFile { at: at.as_ref().to_owned(), source });
+    let host = |path: &Path, access| FileSource::Host(path.into(), access);
+    // Other errors are reported when the path is mounted.
+    let exists = |path: &Path| path.try_exists().unwrap_or(true);
+    for folder in SYSTEM.iter().map(Path::new) {
         match fs::read_link(folder) {
-            Ok(target) => add(&[&"--symlink", &target, folder]),
-            Err(_) => add(&[&"--ro-bind-try", folder, folder]),
+            Ok(target) => add(&folder, FileSource::Symlink(target.into())),
+            Err(_) if exists(folder) => add(&folder, host(folder, Read)),
+            Err(_) => {}
         }
     }
-    // If the node runs as root, the kernel treats the program as root too and would let it write to /proc/sys.
-    add(&[&"--proc", &"/proc", &"--ro-bind", &"/proc/sys", &"/proc/sys", &"--dev", &"/dev"]);
-    for (host, guest) in &layout.gpus.devices {
-        add(&[&"--dev-bind", host, guest]);
+    add(&"/dev", FileSource::Dev);
+    for (device, guest) in &layout.gpus.devices {
+        add(guest, host(device, Device));
     }
-    add(&[&"--remount-ro", &"/dev"]);
     if !layout.gpus.devices.is_empty() {
         // Drivers look for their cards there.
-        add(&[&"--ro-bind", &"/sys", &"/sys"]);
+        add(&"/sys", host(Path::new("/sys"), Read));
     }
-    for (host, guest) in &layout.gpus.files {
-        if !SYSTEM.iter().any(|folder| Path::new(guest).starts_with(folder)) {
-            add(&[&"--ro-bind-try", host, guest]);
+    for (file, guest) in &layout.gpus.files {
+        if !SYSTEM.iter().any(|folder| Path::new(guest).starts_with(folder)) && exists(file) {
+            add(guest, host(file, Read));
         }
     }
-    for path in CONFIGURATION {
-        if let Ok(file) = fs::canonicalize(path) {
-            add(&[&"--ro-bind", &file, path]);
-        }
+    for path in CONFIGURATION.iter().map(Path::new).filter(|path| path.exists()) {
+        add(&path, host(path, Read));
     }
-    let generated = [
-        ("hosts", "127.0.0.1 localhost pipeline\n".to_owned()),
-        ("passwd", format!("nobody:x:{NOBODY}:{NOBODY}:nobody:/tmp:/bin/sh\n")),
-        ("group", format!("nogroup:x:{NOBODY}:\n")),
-    ];
-    for (name, text) in generated {
-        add(&[&"--ro-bind", &layout.write_private_file(name, &text)?, &format!("/etc/{name}")]);
+    add(&"/etc/hosts", FileSource::Text(format!("127.0.0.1 localhost {HOSTNAME}\n")));
+    add(&"/etc/passwd", FileSource::Text(format!("nobody:x:{NOBODY}:{NOBODY}:nobody:/tmp:/bin/sh\n")));
+    add(&"/etc/group", FileSource::Text(format!("nogroup:x:{NOBODY}:\n")));
+    for folder in read.iter().filter(|folder| exists(folder)) {
+        add(folder, host(folder, Read));
     }
-    for folder in read {
-        add(&[&"--ro-bind-try", folder, folder]);
+    for (binds, access) in [(&layout.read, Read), (&layout.write, Write), (&layout.nested, Read)] {
+        binds.iter().for_each(|bind| add(&bind.guest, host(&bind.host, access)));
     }
-    for bind in &layout.read {
-        add(&[&"--ro-bind", &bind.host, &bind.guest]);
-    }
-    for bind in &layout.write {
-        add(&[&"--bind", &bind.host, &bind.guest]);
-    }
-    for bind in &layout.nested {
-        add(&[&"--ro-bind", &bind.host, &bind.guest]);
-    }
-    add(&[&"--dir", &layout.paths.databases, &"--ro-bind", &launcher, &LAUNCHER, &"--remount-ro", &"/", &LAUNCHER]);
-    Ok(options)
+    add(&layout.paths.databases, FileSource::Folder);
+    add(&LAUNCHER, host(launcher, Read));
+    // Last, because its links to open files could lead a mount point out of the root.
+    add(&"/proc", FileSource::Proc);
+    files
 }
 
 /// Returns the request for a launcher in namespaces, where everything visible may be read.

@@ -1,13 +1,12 @@
 //! The process of a Slurm job. It starts one command for the node, and ends with the command or the node's connection.
 
-use rustix::net::{RecvAncillaryBuffer, RecvAncillaryMessage, RecvFlags, recvmsg};
+use crate::sandbox::stream_passing::receive_streams;
 use serde::{Deserialize, Serialize};
 use std::{
     env,
     ffi::OsString,
-    io::{self, BufRead as _, BufReader, IoSliceMut, Write as _},
-    mem::MaybeUninit,
-    os::{fd::OwnedFd, unix::net::UnixStream},
+    io::{self, BufRead as _, BufReader, Write as _},
+    os::unix::net::UnixStream,
     path::PathBuf,
     process::{self, Command},
     thread,
@@ -18,7 +17,7 @@ pub(in crate::sandbox) const SUBCOMMAND: &str = "slurm-job";
 /// The node's socket, in the job's working folder.
 pub(super) const SOCKET: &str = "slurm.sock";
 
-/// Sent by the node as a JSON line, after one byte that carries the three standard streams.
+/// Sent by the node as a JSON line, after the three standard streams.
 #[derive(Serialize, Deserialize)]
 pub(super) struct JobCommand {
     program: OsString,
@@ -55,7 +54,8 @@ pub(in crate::sandbox) fn run() -> io::Result<()> {
     let send = |event: JobEvent| writeln!(&node, "{}", serde_json::to_string(&event)?);
     let gpus = env::var("SLURM_JOB_GPUS").unwrap_or_default();
     send(JobEvent::Running { gpus: gpus.split(',').filter_map(|index| index.parse().ok()).collect() })?;
-    let [stdin, stdout, stderr] = receive_streams(&node)?;
+    let [stdin, stdout, stderr] =
+        receive_streams(&node)?.ok_or_else(|| io::Error::other("the node has withdrawn the run"))?;
     let (mut reader, mut line) = (BufReader::new(node.try_clone()?), String::new());
     reader.read_line(&mut line)?;
     let JobCommand { program, arguments, variables, folder } = serde_json::from_str(&line)?;
@@ -77,14 +77,4 @@ pub(in crate::sandbox) fn run() -> io::Result<()> {
         process::exit(0);
     });
     send(JobEvent::Exited { code: child.wait()?.code() })
-}
-
-fn receive_streams(node: &UnixStream) -> io::Result<[OwnedFd; 3]> {
-    let mut space = [MaybeUninit::uninit(); rustix::cmsg_space!(ScmRights(3))];
-    let mut rights = RecvAncillaryBuffer::new(&mut space);
-    recvmsg(node, &mut [IoSliceMut::new(&mut [0])], &mut rights, RecvFlags::CMSG_CLOEXEC)?;
-    let Some(RecvAncillaryMessage::ScmRights(streams)) = rights.drain().next() else {
-        return Err(io::Error::other("the node has withdrawn the run"));
-    };
-    streams.collect::<Vec<_>>().try_into().map_err(|_| io::Error::other("the node did not send three streams"))
 }

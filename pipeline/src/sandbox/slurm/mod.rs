@@ -5,22 +5,19 @@
 
 pub(super) mod job_process;
 
-use super::{ProgramExit, SandboxError, launcher_protocol::CONFINE};
+use super::{ProgramExit, SandboxError, launcher_protocol::CONFINE, stream_passing::send_streams};
 use job_process::{JobCommand, JobEvent, SOCKET, SUBCOMMAND};
 use microtome_proto::pipeline::Manifest;
-use rustix::net::{SendAncillaryBuffer, SendAncillaryMessage, SendFlags, sendmsg};
 use std::{
-    env, fs,
-    io::{self, IoSlice},
-    mem::MaybeUninit,
-    os::fd::{AsFd as _, AsRawFd as _, OwnedFd},
+    env, fs, io,
+    os::fd::{AsRawFd as _, OwnedFd},
     path::Path,
     process::Stdio,
     sync::atomic::{AtomicBool, Ordering},
     time::Duration,
 };
 use tokio::{
-    io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader, Interest, Lines},
+    io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader, Lines},
     net::{UnixListener, UnixStream},
     process::Command,
     sync::Mutex,
@@ -120,16 +117,7 @@ impl SlurmJob {
         {
             let mut events = self.events.lock().await;
             let connection = events.get_mut().get_mut();
-            let send = || {
-                let (mut space, streams) = (
-                    [MaybeUninit::uninit(); rustix::cmsg_space!(ScmRights(3))],
-                    streams.each_ref().map(|fd| fd.as_fd()),
-                );
-                let mut rights = SendAncillaryBuffer::new(&mut space);
-                rights.push(SendAncillaryMessage::ScmRights(&streams));
-                Ok(sendmsg(&*connection, &[IoSlice::new(b" ")], &mut rights, SendFlags::NOSIGNAL)?)
-            };
-            connection.async_io(Interest::WRITABLE, send).await?;
+            send_streams(connection, &streams).await?;
             connection.write_all(format!("{}\n", serde_json::to_string(&JobCommand::of(command)?)?).as_bytes()).await?;
         }
         match self.next_event().await {
