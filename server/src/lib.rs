@@ -10,6 +10,7 @@ mod client_facing_urls;
 mod connection_threads;
 pub mod cors;
 pub mod dicom;
+mod direct_body;
 pub mod durable_fs;
 pub mod external_requests;
 pub mod extract;
@@ -35,6 +36,7 @@ pub mod traces;
 
 pub use auth::Auth;
 pub use client_facing_urls::ClientAddresses;
+pub use direct_body::DirectBody;
 pub use forwarded_headers::{Proxied, Proxies};
 pub use gauges::Gauges;
 pub use health::health;

@@ -2,6 +2,7 @@
 
 use crate::{
     connection_threads::{ConnectionThreads, InRuntime},
+    direct_body::{SharedStream, StreamHandle},
     forwarded_headers::Proxies,
     header_timer::ReusableTimer,
     linger::Lingering,
@@ -218,8 +219,8 @@ async fn serve_http(
     dispatcher: Dispatcher,
     watcher: Watcher,
 ) -> Result<(), Box<dyn Error + Send + Sync>> {
-    let stream = TokioIo::new(ProblemRewriter::new(stream, dispatcher.parsed.clone()));
-    let service = service_fn(|request| dispatcher.dispatch(request));
+    let (stream, handle) = SharedStream::new(ProblemRewriter::new(stream, dispatcher.parsed.clone()));
+    let (stream, service) = (TokioIo::new(stream), service_fn(|request| dispatcher.dispatch(request, &handle)));
     let mut builder = http1::Builder::new();
     builder.timer(ReusableTimer::default()).header_read_timeout(HEADER_TIMEOUT);
     builder.max_buf_size(BUFFER_LEN_MAX).max_header_size(HEAD_LEN_MAX);
@@ -243,17 +244,25 @@ struct Dispatcher {
 
 impl Dispatcher {
     /// Tries the fast path, then the router.
-    fn dispatch(&self, mut request: Request<Incoming>) -> impl Future<Output = DispatchResult> + Send + use<> {
+    fn dispatch(
+        &self,
+        mut request: Request<Incoming>,
+        stream: &StreamHandle,
+    ) -> impl Future<Output = DispatchResult> + Send + use<> {
         self.parsed.set();
         match self.fast_path.as_ref().and_then(|fast_path| fast_path(&mut request)) {
             Some(ready) => future::ready(Ok(ready.map(|bytes| Either::Left(Full::new(bytes))))).left_future(),
             None => {
                 self.proxies.resolve(self.peer, self.scheme, &mut request);
-                let is_large = is_large(request.body());
+                let stream = is_large(request.body()).then(|| stream.clone());
+                if let Some(stream) = &stream {
+                    request.extensions_mut().insert(stream.clone());
+                }
                 let (runtime, routed) = (self.runtime.clone(), self.router.call(request));
                 let routed = InRuntime::new(self.runtime.clone(), Box::pin(routed));
                 let finish = move |mut response: Response<Body>| {
-                    if is_large && (response.status().is_client_error() || response.status().is_server_error()) {
+                    let has_failed = response.status().is_client_error() || response.status().is_server_error();
+                    if stream.is_some_and(|stream| has_failed || stream.is_taken_over()) {
                         response.headers_mut().insert(header::CONNECTION, HeaderValue::from_static("close"));
                     }
                     response.map(|body| Either::Right(InRuntime::new(runtime, body)))

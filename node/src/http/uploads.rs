@@ -294,7 +294,7 @@ async fn patch(store: &Arc<ReplicaStore>, id: &MaterialId, request: Request) -> 
         return Err(upload::too_long(size));
     }
     let params = AppendParams { offset, size: declared_size, checksum: declared_checksum };
-    let Appended { offset, is_recorded } = upload.append(store, params, request.into_body()).await?;
+    let Appended { offset, is_recorded } = upload.append(store, params, upload::UploadBody::of(request)).await?;
     let mut response = appended(offset, upload.expires_at(store).filter(|_| offset < upload.size()));
     if is_recorded {
         set(&mut response, tus::RECORDED, HeaderValue::from_static("true"));

@@ -1,7 +1,7 @@
 //! Appends the body of a PATCH request to an upload.
 
 use super::{
-    body::{self, BodyBuffers},
+    body::{self, BodyBuffers, UploadBody},
     checksum::DeclaredChecksum,
     no_space,
     state::{Upload, WriterState, taken_over},
@@ -11,7 +11,6 @@ use crate::{
     ReplicaStore, disk,
     spawn_helpers::{blocking, in_task},
 };
-use axum::body::Body;
 use microtome_proto::{Code, Problem, limits::MATERIAL_SIZE_MAX};
 use std::sync::Arc;
 
@@ -48,12 +47,12 @@ impl Upload {
         self: &Arc<Self>,
         store: &Arc<ReplicaStore>,
         params: AppendParams,
-        body: Body,
+        body: UploadBody,
     ) -> Result<Appended, Problem> {
-        let (filler, buffers) = body::buffers(body, params.offset, params.size.unwrap_or_else(|| self.size()));
+        let (filler, buffers) = body::buffers(params.offset, params.size.unwrap_or_else(|| self.size()));
         let (upload, owner) = (Arc::clone(self), Arc::clone(store));
         let writing = in_task(&store.tasks, async move { upload.write_buffers(&owner, params, buffers).await });
-        tokio::join!(filler.run(), writing).1
+        tokio::join!(filler.run(body), writing).1
     }
 
     async fn write_buffers(

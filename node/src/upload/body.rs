@@ -1,10 +1,11 @@
-//! Copies a request body into buffers on the connection thread, so that the upload task wakes once per buffer instead
+//! Reads a request body into buffers on the connection thread, so that the upload task wakes once per buffer instead
 //! of once per packet.
 
 use super::lease::LastReceived;
 use crate::disk::aligned_buffer::{AlignedBuffer, PIECE_BYTES};
 use axum::{
     body::Body,
+    extract::Request,
     http::{HeaderMap, HeaderValue},
 };
 use bytes::Bytes;
@@ -13,8 +14,10 @@ use microtome_proto::{
     Code, Problem,
     tus::{self, Checksum},
 };
-use std::{collections::VecDeque, pin::Pin, sync::Arc, time::Duration};
+use microtome_server::DirectBody;
+use std::{collections::VecDeque, fmt::Display, pin::Pin, sync::Arc, time::Duration};
 use tokio::{
+    io::AsyncReadExt as _,
     sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel},
     time::{Instant, Sleep, sleep},
 };
@@ -22,10 +25,28 @@ use tokio::{
 /// Maximum time between two frames of a body.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
 
+/// A body that is read directly costs the client its connection. Debug builds lower the size, so that crash and fault
+/// tests cover the code path of large files.
+const DIRECT_READ_MIN: u64 = if cfg!(debug_assertions) { PIECE_BYTES } else { 256 << 20 };
+
+/// The data for an upload.
+pub(crate) enum UploadBody {
+    Frames(Body),
+    Direct(DirectBody),
+}
+
+impl UploadBody {
+    pub(crate) fn of(request: Request) -> Self {
+        DirectBody::of(request, DIRECT_READ_MIN).map_or_else(Self::Frames, Self::Direct)
+    }
+}
+
+/// How a body has ended: with an optional trailer checksum, or a client error.
+type BodyEnd = Result<Option<Checksum>, Problem>;
+
 /// The connection's side, which fills the buffers lent to it. Buffers end at multiples of the piece size, so that whole
 /// groups are hashed.
 pub(super) struct BufferFiller {
-    body: Body,
     /// Total size of the upload.
     size: u64,
     /// Upload offset of the next byte.
@@ -54,18 +75,16 @@ pub(super) struct BodyBuffers {
 pub(super) enum BodyEvent {
     /// A buffer and the number of bytes in it.
     Bytes(AlignedBuffer, usize),
-    /// The end of the body with an optional trailer checksum, or a client error.
-    End(Result<Option<Checksum>, Problem>),
+    End(BodyEnd),
 }
 
 /// Creates both sides for a body that starts at `offset` in an upload of `size` bytes. Nothing is read until a buffer
 /// is lent.
-pub(super) fn buffers(body: Body, offset: u64, size: u64) -> (BufferFiller, BodyBuffers) {
+pub(super) fn buffers(offset: u64, size: u64) -> (BufferFiller, BodyBuffers) {
     let (lend, lent) = unbounded_channel();
     let (sender, receiver) = unbounded_channel();
     let last_received = Arc::<LastReceived>::default();
     let filler = BufferFiller {
-        body,
         size,
         offset,
         buffers: VecDeque::new(),
@@ -86,15 +105,45 @@ pub(crate) fn too_long(size: u64) -> Problem {
 impl BufferFiller {
     /// Fills buffers until the body ends or the upload task closes its side. A partly filled buffer is sent too, even
     /// if this future is dropped on a disconnect.
-    pub(super) async fn run(mut self) {
-        let Some(ended) = self.fill().await else { return };
+    pub(super) async fn run(mut self, body: UploadBody) {
+        let Some(first) = self.lent.recv().await else { return };
+        self.buffers.push_back(first);
+        let ended = match body {
+            UploadBody::Frames(body) => self.copy_frames(body).await,
+            UploadBody::Direct(body) => self.read_directly(body).await,
+        };
+        let Some(ended) = ended else { return };
         self.flush();
         let _ = self.events.send(BodyEvent::End(ended));
     }
 
-    /// Returns how the body ended, or `None` if the upload task closed its side.
-    async fn fill(&mut self) -> Option<Result<Option<Checksum>, Problem>> {
-        self.buffers.push_back(self.lent.recv().await?);
+    /// Returns `None` if the upload task closed its side.
+    async fn read_directly(&mut self, mut body: DirectBody) -> Option<BodyEnd> {
+        if body.left() > self.size.saturating_sub(self.offset) {
+            return Some(Err(too_long(self.size)));
+        }
+        while body.left() > 0 {
+            if self.buffers.is_empty() {
+                self.buffers.push_back(self.lent.recv().await?);
+            }
+            self.idle_timer.as_mut().reset(Instant::now() + self.idle_timeout);
+            let (capacity, room) = (self.capacity(), self.room());
+            let target = &mut self.buffers.front_mut()?.prefix_mut(capacity)[self.filled..self.filled + room];
+            tokio::select! {
+                biased;
+                memory = self.lent.recv() => self.buffers.push_back(memory?),
+                read = body.read(target) => match read {
+                    Ok(len) => self.advance(len),
+                    Err(error) => return Some(Err(ended_early(&error))),
+                },
+                () = &mut self.idle_timer => return Some(Err(idle(self.idle_timeout))),
+            }
+        }
+        Some(Ok(None))
+    }
+
+    /// Returns `None` if the upload task closed its side.
+    async fn copy_frames(&mut self, mut body: Body) -> Option<BodyEnd> {
         let mut checksum = None;
         loop {
             self.idle_timer.as_mut().reset(Instant::now() + self.idle_timeout);
@@ -104,18 +153,13 @@ impl BufferFiller {
                     self.buffers.push_back(memory?);
                     continue;
                 }
-                frame = self.body.frame() => frame,
-                () = &mut self.idle_timer => {
-                    let detail = format!("no data received for {} s", self.idle_timeout.as_secs());
-                    return Some(Err(Problem::new(Code::UploadIdle, detail)));
-                }
+                frame = body.frame() => frame,
+                () = &mut self.idle_timer => return Some(Err(idle(self.idle_timeout))),
             };
             let frame = match frame {
                 Some(Ok(frame)) => frame,
                 None => return Some(checksum.transpose()),
-                Some(Err(error)) => {
-                    return Some(Err(Problem::new(Code::BadRequest, format!("the body ended early: {error}"))));
-                }
+                Some(Err(error)) => return Some(Err(ended_early(&error))),
             };
             match frame.into_data() {
                 Ok(piece) if piece.len() as u64 > self.size - self.offset.min(self.size) => {
@@ -129,26 +173,37 @@ impl BufferFiller {
 
     /// Copies a chunk of the body. Returns `None` if the upload task closed its side.
     async fn copy_chunk(&mut self, piece: &Bytes) -> Option<()> {
-        self.last_received.touch();
-        let mut piece = &piece[..];
-        let capacity = PIECE_BYTES.min(self.size) as usize;
+        let (mut piece, capacity) = (&piece[..], self.capacity());
         while !piece.is_empty() {
             if self.buffers.is_empty() {
                 self.buffers.push_back(self.lent.recv().await?);
             }
-            let memory = self.buffers.front_mut()?;
-            let full = (self.offset / PIECE_BYTES + 1) * PIECE_BYTES;
-            let remaining = (full.min(self.size) - self.offset) as usize;
-            let (part, rest) = piece.split_at(remaining.min(piece.len()));
-            memory.prefix_mut(capacity)[self.filled..self.filled + part.len()].copy_from_slice(part);
-            self.filled += part.len();
-            self.offset += part.len() as u64;
+            let (part, rest) = piece.split_at(self.room().min(piece.len()));
+            self.buffers.front_mut()?.prefix_mut(capacity)[self.filled..self.filled + part.len()].copy_from_slice(part);
+            self.advance(part.len());
             piece = rest;
-            if part.len() == remaining {
-                self.flush();
-            }
         }
         Some(())
+    }
+
+    fn capacity(&self) -> usize {
+        PIECE_BYTES.min(self.size) as usize
+    }
+
+    /// The number of bytes that complete the first buffer.
+    fn room(&self) -> usize {
+        (((self.offset / PIECE_BYTES + 1) * PIECE_BYTES).min(self.size) - self.offset) as usize
+    }
+
+    /// Records that `len` bytes were added to the first buffer.
+    fn advance(&mut self, len: usize) {
+        self.last_received.touch();
+        let is_full = len == self.room();
+        self.filled += len;
+        self.offset += len as u64;
+        if is_full {
+            self.flush();
+        }
     }
 
     fn flush(&mut self) {
@@ -159,6 +214,14 @@ impl BufferFiller {
             let _ = self.events.send(BodyEvent::Bytes(memory, filled));
         }
     }
+}
+
+fn idle(timeout: Duration) -> Problem {
+    Problem::new(Code::UploadIdle, format!("no data received for {} s", timeout.as_secs()))
+}
+
+fn ended_early(error: &dyn Display) -> Problem {
+    Problem::new(Code::BadRequest, format!("the body ended early: {error}"))
 }
 
 fn checksum_of(trailers: &HeaderMap) -> Option<Result<Checksum, Problem>> {
@@ -209,12 +272,12 @@ mod tests {
         (0..count).map(|number| vec![number as u8 + 1; PIECE_LEN].into()).collect()
     }
 
-    fn body(pieces: Vec<Bytes>) -> Body {
-        Body::from_stream(stream::iter(pieces.into_iter().map(Ok::<_, std::io::Error>)))
+    fn body(pieces: Vec<Bytes>) -> UploadBody {
+        UploadBody::Frames(Body::from_stream(stream::iter(pieces.into_iter().map(Ok::<_, std::io::Error>))))
     }
 
     /// Collects the body using two buffers. Returns the buffer lengths, the data and the end event.
-    async fn all(buffers: &mut BodyBuffers) -> (Vec<usize>, Vec<u8>, Option<Result<Option<Checksum>, Problem>>) {
+    async fn all(buffers: &mut BodyBuffers) -> (Vec<usize>, Vec<u8>, Option<BodyEnd>) {
         let (mut lens, mut bytes) = (Vec::new(), Vec::new());
         buffers.lend(AlignedBuffer::default());
         buffers.lend(AlignedBuffer::default());
@@ -234,8 +297,8 @@ mod tests {
     #[tokio::test]
     async fn buffers_are_aligned_regardless_of_chunk_sizes() {
         let (offset, sent) = (PIECE_BYTES - 5, pieces(15));
-        let (filler, mut buffers) = buffers(body(sent.clone()), offset, 10 * PIECE_BYTES);
-        let ((), (lens, bytes, ended)) = tokio::join!(filler.run(), all(&mut buffers));
+        let (filler, mut buffers) = buffers(offset, 10 * PIECE_BYTES);
+        let ((), (lens, bytes, ended)) = tokio::join!(filler.run(body(sent.clone())), all(&mut buffers));
         let whole = PIECE_BYTES as usize;
         assert_eq!(lens, [5, whole, whole, 15 * PIECE_LEN - 5 - 2 * whole]);
         assert_eq!(bytes, sent.concat());
@@ -247,7 +310,7 @@ mod tests {
     async fn no_buffer_is_lost() {
         let whole = PIECE_BYTES as usize;
         let sent = (0..6).map(|number| vec![number; whole].into()).collect();
-        let (filler, mut buffers) = buffers(body(sent), 0, 10 * PIECE_BYTES);
+        let (filler, mut buffers) = buffers(0, 10 * PIECE_BYTES);
         let lend = async {
             let mut addresses = std::collections::BTreeSet::new();
             buffers.lend(AlignedBuffer::default());
@@ -261,21 +324,21 @@ mod tests {
             }
             addresses.len()
         };
-        assert_eq!(tokio::join!(filler.run(), lend).1, 2);
+        assert_eq!(tokio::join!(filler.run(body(sent)), lend).1, 2);
     }
 
     #[tokio::test]
     async fn a_chunk_beyond_the_end_is_rejected_and_earlier_data_is_kept() {
-        let (filler, mut buffers) = buffers(body(pieces(3)), 0, 2 * PIECE_LEN as u64 + 1);
-        let ((), (_, bytes, ended)) = tokio::join!(filler.run(), all(&mut buffers));
+        let (filler, mut buffers) = buffers(0, 2 * PIECE_LEN as u64 + 1);
+        let ((), (_, bytes, ended)) = tokio::join!(filler.run(body(pieces(3))), all(&mut buffers));
         assert_eq!(bytes, pieces(2).concat());
         assert_eq!(ended.unwrap().unwrap_err().code, Code::TooLarge);
     }
 
     #[tokio::test]
     async fn nothing_is_read_before_a_buffer_is_lent() {
-        let (filler, mut receiver) = buffers(body(pieces(1)), 0, 10);
-        let mut filler = Box::pin(filler.run());
+        let (filler, mut receiver) = buffers(0, 10);
+        let mut filler = Box::pin(filler.run(body(pieces(1))));
         assert!((&mut filler).now_or_never().is_none());
         receiver.close();
         assert!(filler.now_or_never().is_some(), "nothing was lent, and nothing will be");
@@ -286,8 +349,8 @@ mod tests {
     async fn a_partial_buffer_is_sent_on_disconnect_or_close() {
         for unwanted in [false, true] {
             let sent = stream::iter([Ok::<_, std::io::Error>(pieces(1).remove(0))]).chain(stream::pending());
-            let (filler, mut buffers) = buffers(Body::from_stream(sent), 0, PIECE_BYTES);
-            let mut filler = Box::pin(filler.run());
+            let (filler, mut buffers) = buffers(0, PIECE_BYTES);
+            let mut filler = Box::pin(filler.run(UploadBody::Frames(Body::from_stream(sent))));
             buffers.lend(AlignedBuffer::default());
             assert!((&mut filler).now_or_never().is_none());
             if unwanted {
@@ -304,9 +367,9 @@ mod tests {
     #[tokio::test]
     async fn an_idle_body_times_out() {
         let body = Body::from_stream(stream::pending::<Result<Bytes, std::io::Error>>());
-        let (mut filler, mut buffers) = buffers(body, 0, 10);
+        let (mut filler, mut buffers) = buffers(0, 10);
         filler.idle_timeout = Duration::from_millis(5);
-        let ((), (_, bytes, ended)) = tokio::join!(filler.run(), all(&mut buffers));
+        let ((), (_, bytes, ended)) = tokio::join!(filler.run(UploadBody::Frames(body)), all(&mut buffers));
         assert!(bytes.is_empty());
         let problem = ended.unwrap().unwrap_err();
         // tus clients do not retry after 408.

@@ -28,7 +28,7 @@ mod write_pipeline;
 mod writer;
 
 pub(crate) use append::{AppendParams, Appended};
-pub(crate) use body::too_long;
+pub(crate) use body::{UploadBody, too_long};
 pub(crate) use checksum::DeclaredChecksum;
 pub(crate) use state::Upload;
 

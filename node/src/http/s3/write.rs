@@ -5,7 +5,7 @@ use super::{
     read::{Preconditions, select},
     session::{Session, error},
 };
-use crate::upload::{AppendParams, DeclaredChecksum};
+use crate::upload::{AppendParams, DeclaredChecksum, UploadBody};
 use bytes::Bytes;
 use futures_util::{StreamExt as _, stream};
 use microtome_proto::{
@@ -158,7 +158,7 @@ impl Session {
         {
             Some(upload) => {
                 let params = AppendParams { offset: 0, size: None, checksum: DeclaredChecksum::Absent };
-                Ok(upload.append(store, params, body.into()).await.map_err(error)?.is_recorded)
+                Ok(upload.append(store, params, UploadBody::Frames(body.into())).await.map_err(error)?.is_recorded)
             }
             None => store.client.upload_once(url, body.len() as u64, body.into()).await.map_err(error),
         }
