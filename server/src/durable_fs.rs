@@ -97,8 +97,7 @@ fn sync_parent(path: &Path) -> io::Result<()> {
 }
 
 /// Returns the temporary path. A file left there by a crash is never read, and the next write overwrites it.
-/// Returns the file that [`write`] fills and then renames to `path`. It may already exist.
-pub fn temporary_path(path: &Path) -> PathBuf {
+fn temporary_path(path: &Path) -> PathBuf {
     let mut name: OsString = path.file_name().unwrap_or_default().to_owned();
     name.push(".new");
     path.with_file_name(name)

@@ -13,11 +13,10 @@ use spec::TransferKind;
 pub(crate) use spec::TransferSpec;
 
 use crate::{
-    blobs::{self, Blob, Blobs, FILE, LEAVES, MANIFEST, MANIFEST_VERSION, Manifest, SPINE, hash_tree},
+    blobs::{self, Blob, Blobs, FILE, LEAVES, MANIFEST_VERSION, Manifest, SPINE, hash_tree},
     disk::{self, BulkWriter, DataLayout, LARGE_FILE_MIN},
 };
 use microtome_proto::{MaterialId, Timestamp, limits::SMALL_UPLOAD_MAX};
-use microtome_server::durable_fs::temporary_path;
 use std::{
     fs::{self, File},
     io,
@@ -163,11 +162,6 @@ impl IncomingReplica {
     pub(crate) fn publish(&self, blobs: &Blobs, spine: &[hash_tree::Leaf]) -> io::Result<Arc<Blob>> {
         if spine.len() > 1 {
             disk::write(&self.folder.join(SPINE), &hash_tree::to_bytes(spine))?;
-        }
-        if self.is_provisional() {
-            // Creating and freeing a file costs more than reusing it. No offset was acknowledged, so a crash may lose the
-            // folder.
-            let _ = fs::rename(self.folder.join(PROVISIONAL_SPEC), temporary_path(&self.folder.join(MANIFEST)));
         }
         let blob = blobs.publish(&self.folder, &self.manifest(blobs::format_hash(&hash_tree::root(spine))))?;
         for name in [SPEC, PROVISIONAL_SPEC, TAIL, RANGES, LINKED, LINK_PENDING] {
