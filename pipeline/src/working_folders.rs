@@ -5,7 +5,7 @@
 //! time.
 
 use rustix::{
-    fs::{AtFlags, CWD, Dir, FileType, Mode, OFlags, Stat, openat, renameat, statat, unlinkat},
+    fs::{AtFlags, CWD, Dir, FileType, Mode, OFlags, Stat, fstat, openat, renameat, statat, unlinkat},
     io::Errno,
 };
 use std::{
@@ -133,6 +133,10 @@ fn flatten_into(folder: &OwnedFd, top: &OwnedFd, moved: &mut u64) -> io::Result<
             unlinkat(folder, &name, AtFlags::empty())?;
             continue;
         }
+        // Most folders are empty.
+        if unlinkat(folder, &name, AtFlags::REMOVEDIR).is_ok() {
+            continue;
+        }
         if folder.as_raw_fd() == top.as_raw_fd() {
             folders.push(name);
             continue;
@@ -172,10 +176,9 @@ fn open(folder: &impl AsFd, name: &CString) -> io::Result<OwnedFd> {
 
 /// Opens a folder for reading, restoring the owner's permissions if necessary.
 fn force_open(found: &OwnedFd) -> io::Result<OwnedFd> {
-    let itself = PathBuf::from(format!("/proc/self/fd/{}", found.as_raw_fd()));
-    let mode = fs::metadata(&itself)?.permissions().mode();
+    let mode = fstat(found)?.st_mode;
     if mode & 0o700 != 0o700 {
-        fs::set_permissions(&itself, Permissions::from_mode(mode | 0o700))?;
+        fs::set_permissions(format!("/proc/self/fd/{}", found.as_raw_fd()), Permissions::from_mode(mode | 0o700))?;
     }
     Ok(openat(found, c".", FOLDER | OFlags::RDONLY, Mode::empty())?)
 }

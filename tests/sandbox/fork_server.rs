@@ -7,7 +7,11 @@ use rustix::{
     fs::{StatVfsMountFlags, statvfs},
     process::{Pid, Signal, kill_process},
 };
-use std::{collections::BTreeSet, fs, os::unix::fs::symlink};
+use std::{
+    collections::BTreeSet,
+    fs,
+    os::unix::fs::{PermissionsExt as _, symlink},
+};
 
 const NAMESPACES: [&str; 7] = ["cgroup", "ipc", "mnt", "net", "pid", "user", "uts"];
 
@@ -38,6 +42,26 @@ async fn server_pid(harness: &SandboxHarness) -> i32 {
         pid
     };
     tokio::join!(harness.execute(&["sleep", "1000"], &control, |_| {}), find).1
+}
+
+fn has_ended(pid: i32) -> bool {
+    !fs::read_to_string(format!("/proc/{pid}/stat")).is_ok_and(|stat| !stat.contains(") Z "))
+}
+
+/// Returns the pid of the server's only child, after those of earlier runs are reaped.
+async fn spare_launcher(server: i32) -> i32 {
+    let only_child = || {
+        let children = fs::read_to_string(format!("/proc/{server}/task/{server}/children")).unwrap();
+        children.trim().parse().ok().filter(|child| !has_ended(*child))
+    };
+    until("only the spare launcher is left", || only_child().is_some()).await;
+    only_child().unwrap()
+}
+
+async fn kill_spare_launcher(server: i32) {
+    let spare = spare_launcher(server).await;
+    kill_process(Pid::from_raw(spare).unwrap(), Signal::KILL).unwrap();
+    until("the spare launcher has ended", || has_ended(spare)).await;
 }
 
 #[tokio::test]
@@ -114,11 +138,9 @@ async fn a_symlink_does_not_lead_a_mount_point_to_the_host() {
 #[tokio::test]
 async fn the_server_has_a_read_only_binary_is_replaced_and_ends_with_its_node() {
     let Some(harness) = forking().await else { return };
-    let has_ended = |pid| !fs::read_to_string(format!("/proc/{pid}/stat")).is_ok_and(|stat| !stat.contains(") Z "));
     let first = server_pid(&harness).await;
     assert!(statvfs(format!("/proc/{first}/exe")).unwrap().f_flag.contains(StatVfsMountFlags::RDONLY));
-    let children = || fs::read_to_string(format!("/proc/{first}/task/{first}/children")).unwrap();
-    until("its children are reaped", || children().is_empty()).await;
+    kill_spare_launcher(first).await;
 
     let bubblewrap =
         fs::read_to_string(format!("/proc/{first}/stat")).unwrap().split(' ').nth(3).unwrap().parse().unwrap();
@@ -126,8 +148,29 @@ async fn the_server_has_a_read_only_binary_is_replaced_and_ends_with_its_node() 
     until("it has ended", || has_ended(first) && has_ended(bubblewrap)).await;
     let second = server_pid(&harness).await;
     assert_ne!(second, first);
+    let spare = spare_launcher(second).await;
     drop(harness);
-    until("the second has ended", || has_ended(second)).await;
+    until("the second and its spare launcher have ended", || has_ended(second) && has_ended(spare)).await;
+}
+
+#[tokio::test]
+async fn a_run_uses_the_spare_launcher_unless_it_was_killed() {
+    let Some(harness) = forking().await else { return };
+    let server = server_pid(&harness).await;
+    let namespace = fs::read_link(format!("/proc/{}/ns/pid", spare_launcher(server).await)).unwrap();
+    assert_eq!(harness.stdout_of("readlink /proc/self/ns/pid").await.trim(), namespace.to_str().unwrap());
+    kill_spare_launcher(server).await;
+    assert_eq!(harness.stdout_of("printf started").await, "started");
+}
+
+#[tokio::test]
+async fn a_script_without_an_interpreter_line_is_found_in_the_path() {
+    let Some(harness) = SandboxHarness::new().await else { return };
+    let script = harness.package.folder.join("greet");
+    fs::write(&script, "printf hello").unwrap();
+    fs::set_permissions(&script, fs::Permissions::from_mode(0o755)).unwrap();
+    let outcome = harness.with(&["greet"], |task| task.environment = vec![("PATH".to_owned(), "/pipeline".to_owned())]);
+    assert_eq!(outcome.await.stdout, "hello");
 }
 
 #[tokio::test]

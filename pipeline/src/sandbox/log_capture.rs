@@ -4,7 +4,7 @@ use super::{ProgramExit, SandboxTask, layout::SandboxLayout, watchdog::exceeded_
 use crate::{Log, list_written_files};
 use std::{
     fs::File,
-    io::{self, Read as _, Seek as _, SeekFrom},
+    io::{self, PipeReader, Read as _, Seek as _, SeekFrom},
     os::fd::OwnedFd,
     path::{Path, PathBuf},
     time::Duration,
@@ -70,13 +70,16 @@ pub(super) struct OutputCapture([JoinHandle<()>; 2]);
 
 impl OutputCapture {
     /// Also returns the pipes for the process to write to.
-    pub(super) fn new([stdout, stderr]: [&Log; 2]) -> io::Result<(Self, [OwnedFd; 2])> {
-        let capture = |log: &Log| -> io::Result<_> {
-            let (reader, writer) = io::pipe()?;
-            Ok((tokio::spawn(log.clone().capture(Receiver::from_owned_fd(reader.into())?)), writer.into()))
+    pub(super) fn new(logs: [&Log; 2]) -> io::Result<(Self, [OwnedFd; 2])> {
+        let (stdout, stderr) = (io::pipe()?, io::pipe()?);
+        Ok((Self::of_pipes([stdout.0, stderr.0], logs)?, [stdout.1.into(), stderr.1.into()]))
+    }
+
+    pub(super) fn of_pipes([stdout, stderr]: [PipeReader; 2], logs: [&Log; 2]) -> io::Result<Self> {
+        let capture = |pipe: PipeReader, log: &Log| {
+            Receiver::from_owned_fd(pipe.into()).map(|pipe| tokio::spawn(log.clone().capture(pipe)))
         };
-        let (stdout, stderr) = (capture(stdout)?, capture(stderr)?);
-        Ok((Self([stdout.0, stderr.0]), [stdout.1, stderr.1]))
+        Ok(Self([capture(stdout, logs[0])?, capture(stderr, logs[1])?]))
     }
 
     /// Waits for EOF on both streams. Call after the process has exited.

@@ -249,11 +249,14 @@ impl Sandbox {
 
 /// Locates an executable by path, or by name in `PATH`.
 fn find_executable(program: &Path) -> Option<PathBuf> {
+    find_executable_in(program, &env::var_os("PATH").unwrap_or_else(|| "/usr/bin".into()))
+}
+
+fn find_executable_in(program: &Path, search_path: &std::ffi::OsStr) -> Option<PathBuf> {
     let is_program =
         |path: &PathBuf| fs::metadata(path).is_ok_and(|file| file.is_file() && file.permissions().mode() & 0o111 != 0);
     if program.components().count() > 1 {
         return Some(program.to_owned()).filter(is_program);
     }
-    let folders = env::var_os("PATH")?;
-    env::split_paths(&folders).map(|folder| folder.join(program)).find(is_program)
+    env::split_paths(search_path).map(|folder| folder.join(program)).find(is_program)
 }

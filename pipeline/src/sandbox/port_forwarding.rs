@@ -4,14 +4,19 @@
 //! launcher does the forwarding. In a container, [`start`] spawns a second process for it and then executes the
 //! program.
 
+use rustix::{
+    event::{PollFd, PollFlags, poll},
+    io::retry_on_intr,
+};
 use std::{
     env,
     ffi::OsString,
     io::{self, BufRead as _, BufReader, Write as _},
     net::{Ipv4Addr, TcpListener},
-    os::unix::process::CommandExt as _,
+    os::{fd::AsFd, unix::process::CommandExt as _},
     path::Path,
     process::{self, Command, Stdio},
+    thread,
     time::Duration,
 };
 use tokio::{io::copy_bidirectional, net::UnixStream, runtime};
@@ -55,8 +60,20 @@ pub(super) fn listen(numbers: &[u16]) -> io::Result<RelayListeners> {
     ports.map(|port| Ok((TcpListener::bind((Ipv4Addr::LOCALHOST, port.number))?, port.socket))).collect()
 }
 
+/// Starts to [`serve`] in a new thread at the first connection, which most programs never make. Returns then, or when
+/// `until` becomes readable.
+pub(super) fn serve_on_demand(listeners: RelayListeners, until: impl AsFd) {
+    let sources = listeners.iter().map(|(listener, _)| listener.as_fd()).chain([until.as_fd()]);
+    let mut sources: Vec<_> = sources.map(|source| PollFd::from_borrowed_fd(source, PollFlags::IN)).collect();
+    let polled = retry_on_intr(|| poll(&mut sources, None));
+    if polled.is_err() || sources.last().is_some_and(|until| until.revents().is_empty()) {
+        // If this fails, the listeners are closed, and the program gets an error.
+        let _ = thread::Builder::new().spawn(|| serve(listeners));
+    }
+}
+
 /// Forwards connections until the process exits.
-pub(super) fn serve(listeners: RelayListeners) -> io::Result<()> {
+fn serve(listeners: RelayListeners) -> io::Result<()> {
     runtime::Builder::new_current_thread().enable_all().build()?.block_on(async {
         for (listener, socket) in listeners {
             listener.set_nonblocking(true)?;

@@ -15,6 +15,7 @@ pub(super) use limits::{SPARE_DISK_MB, SPARE_PROCESSES};
 pub(super) use syscalls::profile;
 
 use super::{
+    find_executable_in,
     launcher_protocol::{FORK_SERVER, LaunchRequest, LauncherEvent},
     port_forwarding,
     process_tree::{ProcessTree, send},
@@ -29,9 +30,15 @@ use rustix::{
 };
 use serde::de::DeserializeOwned;
 use std::{
-    env, fs,
+    env,
+    ffi::OsStr,
+    fs,
     io::{self, BufRead as _, Read as _, Write as _},
-    os::{fd::AsFd as _, unix::net::UnixStream},
+    os::{
+        fd::AsFd as _,
+        unix::{net::UnixStream, process::CommandExt as _},
+    },
+    path::Path,
     process::{self, Command, Stdio},
     thread,
 };
@@ -74,13 +81,12 @@ fn serve(host_pid: Option<i32>) -> io::Result<()> {
     report(&mut node, &LauncherEvent::Ready(host_pid))?;
     let Some(request) = read_request::<LaunchRequest>()? else { return Ok(()) };
 
-    match port_forwarding::listen(&request.ports) {
-        Ok(listening) if listening.is_empty() => {}
-        Ok(listening) => drop(thread::spawn(|| port_forwarding::serve(listening))),
+    let listeners = match port_forwarding::listen(&request.ports) {
+        Ok(listeners) => listeners,
         Err(error) => {
             return report(&mut node, &LauncherEvent::Failed(format!("its loopback cannot be used: {error}")));
         }
-    }
+    };
     // Confine only a helper thread. The program inherits its restrictions.
     let started = thread::scope(|scope| scope.spawn(|| start(&request, is_init)).join());
     let program = match started.unwrap_or_else(|_| Err("its launcher failed".to_owned())) {
@@ -91,6 +97,7 @@ fn serve(host_pid: Option<i32>) -> io::Result<()> {
         Err(reason) => return report(&mut node, &LauncherEvent::Failed(reason)),
     };
     thread::spawn(move || {
+        port_forwarding::serve_on_demand(listeners, io::stdin());
         // The node sends nothing more. EOF means that it has exited or wants the program stopped.
         let _ = io::copy(&mut io::stdin(), &mut io::sink());
         if is_init {
@@ -141,16 +148,18 @@ fn start(request: &LaunchRequest, is_init: bool) -> Result<(i32, Vec<String>), S
         .map_err(|error| format!("its system calls cannot be restricted: {error}"))?;
     // Do not leak descriptors inherited from the node.
     set_fds_cloexec(3, &[]);
-    let child = Command::new(program)
-        .args(arguments)
-        .env_clear()
-        .envs(request.environment.iter().map(|(name, value)| (name, value)))
-        .stdin(Stdio::null())
-        .spawn()
-        .map_err(|error| match error.kind() {
-            io::ErrorKind::NotFound => format!("'{program}' was not found"),
-            _ => format!("'{program}' cannot be started: {error}"),
-        })?;
+    let spawn = |file: &Path| {
+        let environment = request.environment.iter().map(|(name, value)| (name, value));
+        Command::new(file).arg0(program).args(arguments).env_clear().envs(environment).stdin(Stdio::null()).spawn()
+    };
+    // `Command` makes a slow copy of this process if it has to search `PATH`. Only then does it run scripts without `#!`.
+    let search_path = request.environment.iter().rfind(|(name, _)| name == "PATH");
+    let file = search_path.and_then(|(_, folders)| find_executable_in(Path::new(program), OsStr::new(folders)));
+    let child = file.and_then(|file| spawn(&file).ok()).map_or_else(|| spawn(Path::new(program)), Ok);
+    let child = child.map_err(|error| match error.kind() {
+        io::ErrorKind::NotFound => format!("'{program}' was not found"),
+        _ => format!("'{program}' cannot be started: {error}"),
+    })?;
     Ok((child.id().cast_signed(), missing))
 }
 

@@ -13,26 +13,52 @@ use rustix::{
 };
 use std::{fs, io};
 
-/// Moves this process into new namespaces, in which it has all capabilities. Its next child is the first process of a
-/// new PID namespace.
-pub(super) fn enter_new() -> io::Result<()> {
-    let (user, group) = (geteuid().as_raw(), getegid().as_raw());
-    let all = UnshareFlags::NEWUSER
-        | UnshareFlags::NEWNS
-        | UnshareFlags::NEWPID
-        | UnshareFlags::NEWNET
-        | UnshareFlags::NEWIPC
-        | UnshareFlags::NEWUTS
-        | UnshareFlags::NEWCGROUP;
-    #[expect(unsafe_code, reason = "the safe function is deprecated")]
-    // SAFETY: Only the flag `FILES` is unsafe, because it separates the descriptors of threads.
-    let unshared = unsafe { unshare_unsafe(all) };
-    unshared.map_err(|error| io::Error::other(format!("cannot create namespaces: {error}")))?;
+/// The user and group of the node, which a new user namespace hides.
+#[derive(Clone, Copy)]
+pub(super) struct HostIds {
+    user: u32,
+    group: u32,
+}
+
+impl HostIds {
+    pub(super) fn own() -> Self {
+        Self { user: geteuid().as_raw(), group: getegid().as_raw() }
+    }
+}
+
+/// Forks a process with one thread. The child is the first process of a new PID namespace, and has all capabilities in a
+/// new user namespace.
+#[expect(unsafe_code, reason = "no safe function forks")]
+pub(super) fn is_child_after_fork() -> io::Result<bool> {
+    let (flags, none) = (libc::c_long::from(libc::CLONE_NEWUSER | libc::CLONE_NEWPID | libc::SIGCHLD), 0_usize);
+    // SAFETY: Without a new stack, the child continues on a copy of the memory, as after `fork`. There is one thread, so it
+    // inherits no lock and no state that another thread is changing.
+    match unsafe { libc::syscall(libc::SYS_clone, flags, none, none, none, none) } {
+        -1 => Err(io::Error::last_os_error()),
+        pid => Ok(pid == 0),
+    }
+}
+
+/// Creates the namespaces that do not depend on the run.
+pub(super) fn prepare(HostIds { user, group }: HostIds) -> io::Result<()> {
     fs::write("/proc/self/setgroups", "deny")?;
     fs::write("/proc/self/uid_map", format!("{NOBODY} {user} 1"))?;
     fs::write("/proc/self/gid_map", format!("{NOBODY} {group} 1"))?;
+    enter_new(UnshareFlags::NEWNET | UnshareFlags::NEWIPC | UnshareFlags::NEWUTS)?;
     sethostname(HOSTNAME.as_bytes())?;
     enable_loopback()
+}
+
+/// Creates the namespaces that start from the current mounts and cgroup.
+pub(super) fn complete() -> io::Result<()> {
+    enter_new(UnshareFlags::NEWNS | UnshareFlags::NEWCGROUP)
+}
+
+#[expect(unsafe_code, reason = "the safe function is deprecated")]
+fn enter_new(namespaces: UnshareFlags) -> io::Result<()> {
+    // SAFETY: Only the flag `FILES` is unsafe, because it separates the descriptors of threads.
+    let unshared = unsafe { unshare_unsafe(namespaces.difference(UnshareFlags::FILES)) };
+    unshared.map_err(|error| io::Error::other(format!("cannot create namespaces: {error}")))
 }
 
 /// Leaves the node's terminal, and drops all capabilities for good.

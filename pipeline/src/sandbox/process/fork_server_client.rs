@@ -2,8 +2,10 @@
 
 use super::bubblewrap;
 use crate::sandbox::stream_passing::send_streams;
+use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use std::{
-    fs, io,
+    fs,
+    io::{self, PipeReader},
     os::{fd::OwnedFd, unix::net},
     path::{Path, PathBuf},
     process::Stdio,
@@ -16,16 +18,54 @@ pub(super) struct ForkServerClient {
     bwrap: PathBuf,
     launcher: PathBuf,
     socket: Mutex<Option<UnixStream>>,
+    /// Waits for the next run.
+    spare: parking_lot::Mutex<Option<ForkedLauncher>>,
+}
+
+/// The node's ends of a launcher's standard streams. If the server cannot fork, it closes the other ends.
+#[derive(Debug)]
+pub(super) struct ForkedLauncher {
+    pub(super) socket: net::UnixStream,
+    pub(super) outputs: [PipeReader; 2],
+}
+
+impl ForkedLauncher {
+    /// A launcher sends nothing before its first request, so any event means that it has exited.
+    fn is_waiting(&self) -> bool {
+        poll(&mut [PollFd::new(&self.socket, PollFlags::IN)], Some(&Timespec::default())) == Ok(0)
+    }
 }
 
 impl ForkServerClient {
     pub(super) fn new(bwrap: &Path, launcher: &Path) -> Self {
         let launcher = fs::canonicalize(launcher).unwrap_or_else(|_| launcher.to_owned());
-        Self { bwrap: bwrap.to_owned(), launcher, socket: Mutex::default() }
+        Self { bwrap: bwrap.to_owned(), launcher, socket: Mutex::default(), spare: parking_lot::Mutex::default() }
     }
 
-    /// Starts a launcher with these standard streams. If the server cannot fork, it closes them.
-    pub(super) async fn fork(&self, streams: [OwnedFd; 3]) -> io::Result<()> {
+    /// Returns a launcher that no run has used.
+    pub(super) async fn launcher(&self) -> io::Result<ForkedLauncher> {
+        let spare = self.spare.lock().take();
+        match spare.filter(ForkedLauncher::is_waiting) {
+            Some(spare) => Ok(spare),
+            None => self.fork().await,
+        }
+    }
+
+    /// Starts the launcher for the next run. If that fails, the run tries again.
+    pub(super) async fn prepare_spare(&self) {
+        if self.spare.lock().is_none() {
+            let spare = self.fork().await.ok();
+            *self.spare.lock() = spare;
+        }
+    }
+
+    async fn fork(&self) -> io::Result<ForkedLauncher> {
+        let ((socket, stdin), stdout, stderr) = (net::UnixStream::pair()?, io::pipe()?, io::pipe()?);
+        self.send([stdin.into(), stdout.1.into(), stderr.1.into()]).await?;
+        Ok(ForkedLauncher { socket, outputs: [stdout.0, stderr.0] })
+    }
+
+    async fn send(&self, streams: [OwnedFd; 3]) -> io::Result<()> {
         let mut socket = self.socket.lock().await;
         if let Some(socket) = &*socket
             && send_streams(socket, &streams).await.is_ok()

@@ -29,16 +29,12 @@ use super::{
 };
 use crate::Log;
 use cgroup::Cgroup;
-use fork_server_client::ForkServerClient;
+use fork_server_client::{ForkServerClient, ForkedLauncher};
 use microtome_proto::pipeline::{Paths, Resources};
 use namespace_init::NamespaceInit;
 use rustix::process::Signal;
 use serde::Serialize;
-use std::{
-    io,
-    os::{fd::OwnedFd, unix::net},
-    path::PathBuf,
-};
+use std::{io, os::unix::net, path::PathBuf};
 use tokio::{
     io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader},
     net::UnixStream,
@@ -78,6 +74,7 @@ impl Invocation<'_> {
 }
 
 struct StartedLauncher<'a> {
+    socket: BufReader<UnixStream>,
     /// `None` if it is a child of the fork server.
     child: Option<SandboxProcess<'a>>,
     outputs: OutputCapture,
@@ -181,16 +178,16 @@ impl Launcher {
         invocation: Invocation<'_>,
         control: &ProgramControl,
     ) -> Result<(ProgramExit, Vec<String>), SandboxError> {
-        let (node, launcher) = net::UnixStream::pair()?;
-        node.set_nonblocking(true)?;
-        let mut node = BufReader::new(UnixStream::from_std(node)?);
-        let StartedLauncher { child, outputs, cgroup } = match &self.fork_server {
-            Some(server) if invocation.slurm_job.is_none() => {
-                self.fork(server, (&mut node, launcher.into()), &invocation).await?
-            }
-            _ => self.spawn(launcher.into(), &invocation).await?,
+        let fork_server = self.fork_server.as_ref().filter(|_| invocation.slurm_job.is_none());
+        let StartedLauncher { socket, child, outputs, cgroup } = match fork_server {
+            Some(server) => self.fork(server, &invocation).await?,
+            None => self.spawn(&invocation).await?,
         };
-        let ended = self.run_in_launcher(node, child.as_ref().and_then(SandboxProcess::id), &invocation, control).await;
+        let ended =
+            self.run_in_launcher(socket, child.as_ref().and_then(SandboxProcess::id), &invocation, control).await;
+        if let Some(server) = fork_server {
+            server.prepare_spare().await;
+        }
         if let Some(mut child) = child {
             child.wait().await?;
         }
@@ -209,22 +206,22 @@ impl Launcher {
     async fn fork(
         &self,
         server: &ForkServerClient,
-        (socket, stdin): (&mut BufReader<UnixStream>, OwnedFd),
         invocation: &Invocation<'_>,
     ) -> io::Result<StartedLauncher<'static>> {
-        let (outputs, [stdout, stderr]) = OutputCapture::new([&invocation.stdout, &invocation.stderr])?;
-        server.fork([stdin, stdout, stderr]).await?;
+        let ForkedLauncher { socket, outputs } = server.launcher().await?;
+        let mut socket = buffered(socket)?;
+        let outputs = OutputCapture::of_pipes(outputs, [&invocation.stdout, &invocation.stderr])?;
         let cgroup = cgroup::is_needed().then(|| Cgroup::new(invocation.processes_max()));
         let request = SandboxRequest {
             cgroup: cgroup.as_ref().and_then(|created| Some(created.as_ref().ok()?.members.clone())),
             files: visible_host_files::sandbox_files(&self.program, &self.read, invocation.layout),
         };
         // If the launcher has exited, its log has the reason.
-        let _ = send_request(socket, &request).await;
-        Ok(StartedLauncher { child: None, outputs, cgroup })
+        let _ = send_request(&mut socket, &request).await;
+        Ok(StartedLauncher { socket, child: None, outputs, cgroup })
     }
 
-    async fn spawn<'a>(&self, stdin: OwnedFd, invocation: &Invocation<'a>) -> io::Result<StartedLauncher<'a>> {
+    async fn spawn<'a>(&self, invocation: &Invocation<'a>) -> io::Result<StartedLauncher<'a>> {
         let mut command = match &self.bwrap {
             Some(bwrap) => {
                 let files = visible_host_files::sandbox_files(&self.program, &self.read, invocation.layout);
@@ -247,8 +244,10 @@ impl Launcher {
             cgroup = Some(created);
             Ok(child)
         };
-        let (child, outputs) = SandboxProcess::spawn(command, stdin, logs, invocation.slurm_job, start).await?;
-        Ok(StartedLauncher { child: Some(child), outputs, cgroup })
+        let (socket, stdin) = net::UnixStream::pair()?;
+        let socket = buffered(socket)?;
+        let (child, outputs) = SandboxProcess::spawn(command, stdin.into(), logs, invocation.slurm_job, start).await?;
+        Ok(StartedLauncher { socket, child: Some(child), outputs, cgroup })
     }
 
     /// Runs the program, and then kills all its processes. Returns `None` if the launcher exited early; the reason is
@@ -312,6 +311,11 @@ impl Launcher {
             None => Some(started),
         }
     }
+}
+
+fn buffered(socket: net::UnixStream) -> io::Result<BufReader<UnixStream>> {
+    socket.set_nonblocking(true)?;
+    UnixStream::from_std(socket).map(BufReader::new)
 }
 
 async fn send_request(launcher: &mut BufReader<UnixStream>, request: &impl Serialize) -> io::Result<()> {
