@@ -202,8 +202,8 @@ impl<'a> Upload<'a> {
             let Some(durable) = self.fetch_offset().await? else { return Ok(()) };
             self.durable = durable;
             self.report_progress(durable);
-            // Do not append data from a changed file to what was already sent.
-            if durable < self.size {
+            // Do not append data from a changed file to what was already sent. A small file is checked as it is read.
+            if durable < self.size && self.size > SMALL_UPLOAD_MAX {
                 self.check_source().await?;
             }
             // Send a PATCH even if no bytes are left. The node may have been killed before it turned the upload into a

@@ -28,7 +28,7 @@ use clap::Args;
 use local_node::{Linkable, LocalNode};
 use microtome_client::{FileKey, FileSource, Journal, Source};
 use microtome_proto::{
-    CaseId,
+    CaseId, Code,
     material::{CreateMaterial, Material},
     media_type,
 };
@@ -184,8 +184,13 @@ async fn put_or_interrupt(
             let stored = stored.with_context(|| path.display().to_string())?;
             if stored.already_stored {
                 note(&format!("{name} is already stored as {}: nothing was sent", stored.material.id));
+                return Ok(stored.material);
             }
-            Ok(stored.material)
+            match context.client.material(&stored.material.id).await {
+                // Upload-only users cannot read their files back.
+                Err(error) if error.code() == Some(Code::Forbidden) => Ok(stored.material),
+                current => current.with_context(|| path.display().to_string()),
+            }
         }
         _ = interrupt.recv() => {
             let percent = progress.percent();

@@ -25,6 +25,7 @@ pub(super) struct FileUpload<'a> {
 }
 
 pub(super) struct UploadedFile {
+    /// As it was before the data was sent.
     pub(super) material: Material,
     /// True if the file was already stored and nothing was sent.
     pub(super) already_stored: bool,
@@ -86,12 +87,7 @@ impl FileUpload<'_> {
             let _ = self.context.client.delete_material(&material.id).await;
         }
         sent?;
-        self.check_stored(material).await?;
-        match self.context.client.material(&material.id).await {
-            // Upload-only users cannot read their files back.
-            Err(error) if error.code() == Some(Code::Forbidden) => Ok(material.clone()),
-            result => result,
-        }
+        self.check_stored(material).await.map(|()| material.clone())
     }
 
     /// Checks a finished upload. If the file has grown since it was read, the material is truncated and is deleted.
