@@ -1,6 +1,6 @@
-"""Stores 1,000 files of 100 KB in Microtome, Garage and MinIO, each with one durable copy.
+"""Stores files of 100 KB in Microtome, Garage and MinIO, each with one durable copy.
 
-    small_files.py MICROTOME [ROUNDS]
+    small_files.py MICROTOME [ROUNDS [FILES]]
 
 S3 requests are signed beforehand and sent by curl, 16 at a time, so that the client costs little. Needs garage, minio, curl
 and boto3.
@@ -18,7 +18,7 @@ from typing import Any
 
 from local_servers import compare, free_port, garage, minio, run, s3_client, server
 
-FILES, FILE_BYTES, AT_ONCE = 1000, 100_000, "16"
+FILES, FILE_BYTES, AT_ONCE = int(sys.argv[3]) if len(sys.argv) > 3 else 1000, 100_000, "16"
 
 
 def new_folder() -> Path:
@@ -33,7 +33,11 @@ def new_folder() -> Path:
 def files_per_s(*command: str) -> float:
     start = time.perf_counter()
     subprocess.run(command, check=True, capture_output=True)
-    return FILES / (time.perf_counter() - start)
+    seconds = time.perf_counter() - start
+    # The node's flush would slow the next measurement.
+    while any(Path("node/journal").glob("*")):
+        time.sleep(0.1)
+    return FILES / seconds
 
 
 def by_s3(client: Any) -> float:
@@ -62,4 +66,4 @@ def main(program: str, rounds: str = "3") -> None:
 
 
 if __name__ == "__main__":
-    main(*sys.argv[1:])
+    main(*sys.argv[1:3])

@@ -2,10 +2,11 @@
 
 use crate::{ByteStream, Client, ClientError, generated_requests, materials::with_range, transport::Call};
 use microtome_proto::{
-    MaterialId, NodeId, RunId,
+    MaterialId, NodeId, Problem, RunId,
     internal::{
-        ASKED_BY, AccessReport, Heartbeat, HeartbeatResponse, Inventory, InventoryResponse, InventoryTicket, Located,
-        Reader, Register, Registered, ReplicaReport, RunReport, S3Call, S3Refusal, SharedMaterial, SharedPath,
+        ASKED_BY, AccessReport, CombinedCalls, Heartbeat, HeartbeatResponse, Inventory, InventoryResponse,
+        InventoryTicket, Located, Reader, Register, Registered, ReplicaReport, RunReport, S3Call, S3Refusal,
+        SharedMaterial, SharedPath,
     },
     redaction::Redaction,
 };
@@ -60,6 +61,18 @@ impl Client {
         self.send(&call).await.map(|_| ())
     }
 
+    /// Like [`Self::replica_report`], for several replicas. Returns a result for each.
+    ///
+    /// # Errors
+    /// `not_found` from coordinators of version 0.6.
+    pub async fn replica_reports(
+        &self,
+        node: &NodeId,
+        calls: Vec<(MaterialId, ReplicaReport)>,
+    ) -> Result<Vec<Result<(), Problem>>, ClientError> {
+        self.send_json(&Call::post(format!("/internal/v1/nodes/{node}/replicas"), &CombinedCalls { calls })?).await
+    }
+
     /// Reports the state of a run's attempt.
     ///
     /// # Errors
@@ -98,6 +111,17 @@ impl Client {
     /// Error codes include `forbidden`.
     pub async fn s3<T: DeserializeOwned>(&self, call: &S3Call) -> Result<Result<T, S3Refusal>, ClientError> {
         self.send_json(&Call::post("/internal/v1/s3", call)?).await
+    }
+
+    /// Like [`Self::s3`], for several operations. Returns a result for each.
+    ///
+    /// # Errors
+    /// Error codes include `no_leader`.
+    pub async fn s3_combined<T: DeserializeOwned>(
+        &self,
+        calls: Vec<S3Call>,
+    ) -> Result<Vec<Result<Result<T, S3Refusal>, Problem>>, ClientError> {
+        self.send_json(&Call::post("/internal/v1/s3/combined", &CombinedCalls { calls })?).await
     }
 
     /// Reports viewings and downloads for the audit log.

@@ -1,6 +1,11 @@
 //! The state of the routes that serve tiles and regions.
 
 use crate::{ReplicaStore, link_cache::LinkCache, pixels::PixelEngine};
+use microtome_proto::{
+    Problem,
+    internal::{S3Call, S3Refusal, S3Upload},
+};
+use microtome_server::CallCombiner;
 use std::sync::{Arc, atomic::AtomicU64};
 
 pub(crate) struct PixelService {
@@ -9,4 +14,5 @@ pub(crate) struct PixelService {
     pub(crate) links: LinkCache,
     /// Number of tiles served since startup.
     pub(crate) tiles_served: AtomicU64,
+    pub(crate) s3_upload_combiner: CallCombiner<S3Call, Result<Result<S3Upload, S3Refusal>, Problem>>,
 }

@@ -3,7 +3,7 @@
 use crate::ReplicaStore;
 use microtome_client::ClientError;
 use microtome_proto::{Code, Generation, MaterialId, internal::ReplicaReport};
-use microtome_server::traces::in_current_trace;
+use microtome_server::{CallCombiner, traces::in_current_trace};
 use std::{
     sync::{Arc, atomic::Ordering},
     time::Duration,
@@ -19,6 +19,8 @@ pub(crate) enum ReportOutcome {
     /// The node is stopping or has never registered.
     NotSent,
 }
+
+pub(crate) type ReportCombiner = CallCombiner<(MaterialId, ReplicaReport), Result<(), ClientError>>;
 
 /// Guard for a failed upload or clone. While it exists, no new transfer starts under the same assignment, because the
 /// delayed failure report would cancel that one too.
@@ -96,7 +98,15 @@ async fn send_report(store: &ReplicaStore, material: &MaterialId, report: &Repli
             tokio::time::sleep(RETRY_DELAY).await;
             continue;
         }
-        match store.client.replica_report(&id, material, report).await {
+        let alone = store.client.replica_report(&id, material, report);
+        let combined = |reports: Vec<_>| {
+            let id = &id;
+            async move {
+                let results = store.client.replica_reports(id, reports).await.ok()?;
+                Some(results.into_iter().map(|result| result.map_err(ClientError::Problem)).collect())
+            }
+        };
+        match store.report_combiner.call((material.clone(), report.clone()), alone, combined).await {
             Ok(()) => return ReportOutcome::Accepted,
             Err(ClientError::Problem(problem)) if is_permanent(problem.code) => {
                 // The report is stale. If the cluster state no longer knows the replica, no order will mention it, so

@@ -8,6 +8,7 @@ use crate::{
     disk::{self, DataLayout, DiskSpace},
     identity::Identity,
     material_locator::Locator,
+    replica_reports::ReportCombiner,
     upload::Uploads,
     upload_check::UploadChecker,
 };
@@ -43,6 +44,7 @@ pub(crate) struct ReplicaStore {
     pub(crate) inventory_reported: tokio::sync::RwLock<bool>,
     /// Failed replicas that have not been reported yet.
     pub(crate) unreported_failures: Mutex<HashSet<MaterialId>>,
+    pub(crate) report_combiner: ReportCombiner,
     /// The operator's upload checks, if configured.
     pub(crate) checks: Option<UploadChecker>,
     /// Protocol version of the coordinator that the node registered with.

@@ -20,14 +20,14 @@ use crate::{
     runs::RunExecutor,
     scrub::{self, Scrub},
     spawn_helpers,
-    upload::Uploads,
+    upload::{self, Uploads},
     upload_check::UploadChecker,
 };
 use futures_util::future::BoxFuture;
 use microtome_client::{Client, TlsConfig};
 use microtome_proto::protocol::PROTOCOL;
 use microtome_server::{
-    Auth, Metrics, Proxies, Tls, listen,
+    Auth, CallCombiner, Metrics, Proxies, Tls, listen,
     mount_check::missing_mount,
     raise_open_files_max, serve,
     traces::{Tracer, trace_parent},
@@ -96,6 +96,7 @@ async fn run_unboxed(
     node.tasks.spawn(node.store.auth.clone().refresh_keys(stop.clone()));
     node.tasks.spawn(node.tls.clone().watch_files(stop.clone()));
     node.tasks.spawn(background_repair::run(Arc::clone(&node.store)));
+    node.tasks.spawn(upload::flush_journal_when_due(Arc::clone(&node.store)));
     node.tasks.spawn(access_log::report(Arc::clone(&node.store)));
     node.tasks.spawn(scrub::run(Arc::clone(&node), scrub_settings));
     node.tasks.spawn(scrub::expire_checksums(Arc::clone(&node)));
@@ -129,6 +130,7 @@ async fn run_unboxed(
     if tokio::time::timeout(SHUTDOWN_TIMEOUT, node.tasks.wait()).await.is_err() {
         tracing::warn!("some tasks did not finish before the shutdown timeout; they resume at the next start");
     }
+    upload::flush_journal(&node.store).await;
     // The server has stopped, so no further reads can occur.
     let saved =
         spawn_helpers::blocking(move || node.read_activity.lock().save(node.store.blobs.reads(), &node.store.layout))
@@ -203,6 +205,7 @@ pub(crate) fn open(
         uploads: Uploads::new(config.uploads_expire_after),
         inventory_reported: tokio::sync::RwLock::new(false),
         unreported_failures: Mutex::default(),
+        report_combiner: CallCombiner::default(),
         checks: config.checks.clone().map(UploadChecker::new),
         coordinator_protocol: AtomicU32::new(PROTOCOL),
         clones: Clones::default(),
@@ -219,6 +222,7 @@ pub(crate) fn open(
             store: Arc::clone(&store),
             engine: pixels,
             links: LinkCache::default(),
+            s3_upload_combiner: CallCombiner::default(),
             tiles_served: AtomicU64::new(0),
         }),
         store,

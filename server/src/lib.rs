@@ -6,6 +6,7 @@
 #![cfg_attr(test, allow(clippy::unwrap_used, clippy::expect_used, clippy::panic))]
 
 pub mod auth;
+mod call_combiner;
 mod client_facing_urls;
 mod connection_threads;
 pub mod cors;
@@ -35,6 +36,7 @@ pub mod tls;
 pub mod traces;
 
 pub use auth::Auth;
+pub use call_combiner::CallCombiner;
 pub use client_facing_urls::ClientAddresses;
 pub use direct_body::DirectBody;
 pub use forwarded_headers::{Proxied, Proxies};

@@ -14,3 +14,4 @@ mod coordinators;
 mod disk;
 mod disk_io_recorder;
 mod nodes;
+mod small_uploads;

@@ -17,6 +17,7 @@ pub(crate) mod notifications;
 mod notify_nodes;
 mod placement;
 pub(crate) mod protocol_upgrade;
+mod reservations;
 pub(crate) mod schedules;
 pub(crate) mod unknown_replicas;
 pub(crate) mod upload_inspections;
@@ -101,6 +102,7 @@ pub(crate) struct Control {
     inventory_lock: tokio::sync::RwLock<()>,
     wake: Notify,
     notifier: Arc<NodeNotifier>,
+    reserve_combiners: reservations::ReserveCombiners,
     /// Replicas with a changed description that the node has not fetched yet, by node.
     outdated_descriptions: Mutex<BTreeMap<NodeId, BTreeSet<MaterialId>>>,
     /// The cluster's protocol version when this coordinator started.
@@ -140,6 +142,7 @@ impl Control {
             inventory_lock: tokio::sync::RwLock::default(),
             wake: Notify::new(),
             notifier,
+            reserve_combiners: Mutex::default(),
             outdated_descriptions: Mutex::default(),
             protocol_at_start,
             has_requested_inventories: AtomicBool::new(false),

@@ -4,7 +4,7 @@
 //! respond, the upload moves to the next candidate. Once the client knows the node, the upload stays there (see
 //! [`Control::reserve_again`]).
 
-use super::{Control, unreadable};
+use super::{Control, reservations::ReserveError, unreadable};
 use crate::core::{
     command::{Actor, Command},
     idempotency::{RequestRecord, Requests},
@@ -26,16 +26,14 @@ use crate::core::{
 use axum::http::HeaderValue;
 use microtome_proto::{
     Code, Generation, MaterialId, NodeId, Problem, Timestamp,
-    internal::{Reserve, S3Checksums, SIZE_DEFERRED},
+    internal::S3Checksums,
     material::Origin,
     node::{Candidate, Lifecycle},
-    protocol, tus,
+    protocol,
 };
-use std::time::Duration;
 
 /// Maximum number of nodes tried per upload.
 pub(super) const TRIES_MAX: usize = 4;
-const RESERVE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A validated request to create a material.
 #[derive(Debug, Clone)]
@@ -51,7 +49,7 @@ pub(crate) struct NewMaterial {
     pub(crate) part_from: Option<String>,
     /// The uploader's placement preference.
     pub(crate) preference: NodePreference,
-    /// See [`Reserve::metadata`].
+    /// See [`Reserve::metadata`](microtome_proto::internal::Reserve::metadata).
     pub(crate) metadata: Option<String>,
     pub(crate) s3_checksums: Option<Box<S3Checksums>>,
 }
@@ -76,23 +74,9 @@ pub(crate) struct CreatedMaterial {
 /// The node that an upload is assigned to.
 pub(super) struct UploadAssignment {
     pub(super) node: NodeId,
-    url: String,
+    pub(super) url: String,
     is_member: bool,
     pub(super) generation: Generation,
-}
-
-pub(super) enum ReserveError {
-    /// The node did not respond, or its response was invalid.
-    Unreachable(Problem),
-    /// The node returned an error.
-    Rejected(Problem),
-}
-
-impl ReserveError {
-    pub(super) fn into_problem(self) -> Problem {
-        let (Self::Unreachable(problem) | Self::Rejected(problem)) = self;
-        problem
-    }
 }
 
 impl Control {
@@ -301,7 +285,7 @@ impl Control {
         Ok(found.map_err(|reason| placement_error(reason, size)).and_then(|all| preferred(preference, all)))
     }
 
-    fn record(&self, material: &MaterialId) -> Result<MaterialRecord, Problem> {
+    pub(super) fn record(&self, material: &MaterialId) -> Result<MaterialRecord, Problem> {
         let record =
             self.group.read(|view| view.get_record::<Materials>(material)).map_err(|error| unreadable(&error))?;
         record.ok_or_else(|| {
@@ -349,57 +333,6 @@ impl Control {
             generation = assigned.generation;
         }
         Err(combine_rejections(record.size, &refusals))
-    }
-
-    /// Reserves space on the node. Returns the time at which an idle upload expires.
-    pub(super) async fn reserve(
-        &self,
-        material: &MaterialId,
-        assigned: &UploadAssignment,
-        metadata: Option<&str>,
-    ) -> Result<Option<HeaderValue>, ReserveError> {
-        self.send_reserve(material, assigned, metadata, false).await
-    }
-
-    async fn send_reserve(
-        &self,
-        material: &MaterialId,
-        assigned: &UploadAssignment,
-        metadata: Option<&str>,
-        gives_back: bool,
-    ) -> Result<Option<HeaderValue>, ReserveError> {
-        let record = self.record(material).map_err(ReserveError::Rejected)?;
-        let (concat, belonging) = (record.concat_header(), record.upload_context());
-        let description = Some(record.description());
-        let reserve = Reserve {
-            concat,
-            material: material.clone(),
-            generation: assigned.generation,
-            size: if record.lacks_size() { SIZE_DEFERRED } else { record.size },
-            name: record.spec.name,
-            media_type: record.spec.media_type,
-            blake3: record.expected_blake3,
-            owner: record.spec.owner,
-            metadata: metadata.map(str::to_owned),
-            belonging,
-            gives_back,
-            description,
-        };
-        let url = format!("{}/internal/v1/uploads", assigned.url);
-        let request = self.group.peers().call(reqwest::Method::POST, &url);
-        let unreachable = |error: reqwest::Error| {
-            let reason = if error.is_timeout() { "timed out".to_owned() } else { error.to_string() };
-            let detail = format!("{} at {}: {reason}", assigned.node, assigned.url);
-            ReserveError::Unreachable(Problem::new(Code::Unavailable, detail))
-        };
-        let response = request.json(&reserve).timeout(RESERVE_TIMEOUT).send().await.map_err(unreachable)?;
-        if response.status().is_success() {
-            return Ok(response.headers().get(tus::EXPIRES).cloned());
-        }
-        let status = response.status();
-        let problem = response.json::<Problem>().await.map(ReserveError::Rejected);
-        let invalid_response = || Problem::new(Code::Unavailable, format!("{} returned {status}", assigned.node));
-        Err(problem.unwrap_or_else(|_| ReserveError::Unreachable(invalid_response())))
     }
 }
 

@@ -71,6 +71,12 @@ pub(crate) fn whole_leaves(size: u64, offset: u64, bytes: &[u8]) -> Vec<Leaf> {
     (offset.div_ceil(GROUP_LEN)..).take_while(|index| index * GROUP_LEN < size).map_while(leaf_of).collect()
 }
 
+/// Computes all leaves of a file.
+pub(crate) fn leaves_of(file: &[u8]) -> Vec<Leaf> {
+    let groups = (0..).zip(file.chunks(GROUP_LEN as usize));
+    groups.map(|(index, group)| leaf(file.len() as u64, index, group)).collect()
+}
+
 /// Splits the leaves into the left and right subtree.
 fn halves(leaves: &[Leaf]) -> (&[Leaf], &[Leaf]) {
     leaves.split_at(leaves.len().div_ceil(2).next_power_of_two())

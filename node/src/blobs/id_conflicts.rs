@@ -25,7 +25,7 @@ impl Blobs {
     /// Moves a replica to its fallback id if its hash is still `blake3`: it may have been replaced since the inventory.
     /// Returns the new id, or `None` if there is no such replica. Blocks.
     pub(crate) fn rename_misnamed(&self, id: &MaterialId, blake3: &str) -> io::Result<Option<MaterialId>> {
-        let _moving = self.moving.write();
+        let _moving = self.lock_for_change(id)?;
         let matching = self.get(id).filter(|blob| blob.manifest().blake3 == blake3);
         matching.map(|blob| self.move_misnamed(&blob)).transpose()
     }

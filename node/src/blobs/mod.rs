@@ -1,7 +1,8 @@
 //! Complete, verified replicas on this node's disk.
 //!
-//! This module owns `materials/`. Everything in it is durable and has the hash in its manifest. A replica is added or
-//! removed with a single rename. The module must not depend on how data is transferred or on file formats.
+//! This module owns `materials/`. Everything in it has the hash in its manifest, and is durable there or in the
+//! [`journal`]. A replica is added or removed with a single rename. The module must not depend on how data is transferred
+//! or on file formats.
 //!
 //! Each replica is a folder:
 //! - `file`: the unmodified original, so that any tool can open it.
@@ -15,6 +16,8 @@ mod disk_verifier;
 pub(crate) mod hash_tree;
 mod id_conflicts;
 mod imported;
+mod journal;
+mod journal_file;
 mod leaf_verification;
 mod manifest;
 mod material_description;
@@ -41,6 +44,7 @@ pub(crate) use replica_spec::ReplicaSpec;
 pub(crate) use uncached_reader::UncachedReader;
 
 use crate::disk::{self, DataLayout};
+use journal::ReplicaJournal;
 use microtome_proto::{Generation, MaterialId, internal::InventoryEntry, recovery::MaterialDescription};
 use open_files::OpenFiles;
 use parking_lot::RwLock;
@@ -71,6 +75,7 @@ pub(crate) struct Blobs {
     replicas: RwLock<HashMap<MaterialId, Arc<Blob>>>,
     /// Exclusive for changes to replica folders. New replicas share it, because a material has only one transfer.
     moving: RwLock<()>,
+    journal: ReplicaJournal,
     open_files: Arc<OpenFiles>,
     repair_context: RepairContext,
 }
@@ -86,9 +91,11 @@ impl Blobs {
             layout,
             replicas: RwLock::default(),
             moving: RwLock::default(),
+            journal: ReplicaJournal::default(),
             open_files: Arc::new(OpenFiles::new(open_max)),
             repair_context,
         };
+        blobs.replay_journal()?;
         // The previous process may have crashed between a rename and its fsync. Everything in the inventory must be
         // durable.
         blobs.layout.sync_materials()?;
@@ -124,6 +131,9 @@ impl Blobs {
 
     /// Turns the folder `from` in `incoming/` into a replica. Its file, leaves and spine must be complete and durable. Blocks.
     pub(crate) fn publish(&self, from: &Path, manifest: &Manifest) -> io::Result<Arc<Blob>> {
+        if self.journal.contains(&manifest.replica.material) {
+            self.flush_journal()?;
+        }
         let shared = Some(self.moving.read()).filter(|_| self.get(&manifest.replica.material).is_none());
         let _exclusive = shared.is_none().then(|| self.moving.write());
         let to = self.layout.material(&manifest.replica.material);
@@ -157,7 +167,7 @@ impl Blobs {
 
     /// Raises the generation of an existing replica. Blocks.
     pub(crate) fn adopt(&self, id: &MaterialId, generation: Generation) -> io::Result<Arc<Blob>> {
-        let _moving = self.moving.write();
+        let _moving = self.lock_for_change(id)?;
         let blob = self.get(id).ok_or(io::ErrorKind::NotFound)?;
         if blob.manifest().replica.generation >= generation {
             return Ok(blob);
@@ -173,7 +183,7 @@ impl Blobs {
 
     /// Updates the stored material description if the replica exists. Blocks.
     pub(crate) fn set_description(&self, id: &MaterialId, description: MaterialDescription) -> io::Result<()> {
-        let _moving = self.moving.write();
+        let _moving = self.lock_for_change(id)?;
         let Some(blob) = self.get(id) else { return Ok(()) };
         let mut manifest = blob.full_manifest();
         if manifest.replica.description.as_ref() != Some(&description) {
@@ -202,7 +212,7 @@ impl Blobs {
         generation: Generation,
         blake3: Option<&str>,
     ) -> io::Result<RemoveOutcome> {
-        let _moving = self.moving.write();
+        let _moving = self.lock_for_change(id)?;
         let Some(blob) = self.get(id) else { return Ok(RemoveOutcome::Absent) };
         if blob.manifest().replica.generation > generation {
             return Ok(RemoveOutcome::Newer);
@@ -228,7 +238,7 @@ impl Blobs {
 
     /// Quarantines an unrepairable replica. Returns `false` if it is no longer current. Blocks.
     pub(crate) fn quarantine(&self, blob: &Arc<Blob>, reason: &str) -> io::Result<bool> {
-        let _moving = self.moving.write();
+        let _moving = self.lock_for_change(&blob.manifest().replica.material)?;
         if !self.holds(blob) {
             return Ok(false);
         }

@@ -1,4 +1,4 @@
-//! Syncs a folder once for all threads that have changed it meanwhile.
+//! Syncs a file or folder once for all threads that have changed it meanwhile.
 
 use super::sync_folder;
 use parking_lot::Mutex;
@@ -9,7 +9,7 @@ use std::{
 };
 
 #[derive(Debug, Default)]
-pub(super) struct GroupSync {
+pub(crate) struct GroupSync {
     /// The number of syncs that have started.
     started: AtomicU64,
     /// The number of the last sync that has succeeded. Locked during a sync.
@@ -22,7 +22,8 @@ impl GroupSync {
         self.run(|| sync_folder(folder))
     }
 
-    fn run(&self, sync: impl FnOnce() -> io::Result<()>) -> io::Result<()> {
+    /// Calls `sync`, unless another thread has made the caller's earlier changes durable. Blocks.
+    pub(crate) fn run(&self, sync: impl FnOnce() -> io::Result<()>) -> io::Result<()> {
         // A sync that has already started may miss the caller's changes.
         let too_early = self.started.load(Ordering::SeqCst);
         let mut succeeded = self.succeeded.lock();

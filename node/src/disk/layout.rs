@@ -2,12 +2,9 @@
 
 use super::group_sync::GroupSync;
 use microtome_proto::MaterialId;
-use microtome_server::{
-    durable_fs::{create_folder, sync_folder},
-    private_folders::private_folder,
-};
+use microtome_server::{durable_fs::sync_folder, private_folders::private_folder};
 use std::{
-    io,
+    fs, io,
     path::{Path, PathBuf},
     sync::Arc,
 };
@@ -21,6 +18,7 @@ use std::{
 /// | `materials/<id>/` | a replica: `file`, `leaves`, `manifest.json`, and possibly `spine` and `damaged.json` |
 /// | `incoming/<id>/` | an upload or clone in progress: `file`, `leaves`, `incoming.json` |
 /// | | uploads add `tail.json`, small ones start with `reserved.json`, imports add `linked`, clones add `leaves.gathered` and `ranges.json` |
+/// | `journal/` | small replicas whose folders are not durable yet |
 /// | `runs/` | working folders of runs |
 /// | `packages/` | unpacked pipelines and container images |
 /// | `logs/` | output of run programs |
@@ -46,7 +44,9 @@ impl DataLayout {
 
     /// Creates any missing folders. Only the owner can access the data folder.
     pub(crate) fn create(root: &Path) -> io::Result<Self> {
-        private_folder(root).map_err(|error| io::Error::new(error.kind(), format!("{}: {error}", root.display())))?;
+        let in_folder =
+            |folder: &Path, error: &io::Error| io::Error::new(error.kind(), format!("{}: {error}", folder.display()));
+        private_folder(root).map_err(|error| in_folder(root, &error))?;
         let layout = Self::existing(root)?;
         // The folder and its ancestors may be new. An ancestor that cannot be opened was not created here, and neither
         // were those above it.
@@ -55,9 +55,10 @@ impl DataLayout {
                 break;
             }
         }
-        for folder in [layout.materials(), layout.incoming(), layout.trash(), layout.quarantine()] {
-            create_folder(&folder)?;
+        for folder in [layout.materials(), layout.incoming(), layout.journal(), layout.trash(), layout.quarantine()] {
+            fs::create_dir_all(&folder).map_err(|error| in_folder(&folder, &error))?;
         }
+        sync_folder(&layout.root)?;
         Ok(layout)
     }
 
@@ -109,6 +110,11 @@ impl DataLayout {
     /// Folder of one upload or clone in progress.
     pub(crate) fn incoming_of(&self, id: &MaterialId) -> PathBuf {
         self.incoming().join(id.as_str())
+    }
+
+    /// Folder of the journal's files.
+    pub(crate) fn journal(&self) -> PathBuf {
+        self.root.join("journal")
     }
 
     /// Working folders of runs. Emptied at startup.

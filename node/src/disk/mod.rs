@@ -16,6 +16,7 @@ mod space;
 
 pub(crate) use bulk_writer::{BulkWriter, LARGE_FILE_MIN};
 pub(crate) use error::{is_lost, problem};
+pub(crate) use group_sync::GroupSync;
 pub(crate) use layout::DataLayout;
 pub(crate) use lock::FolderLock;
 pub(crate) use page_cache::read_if_cached;

@@ -60,6 +60,7 @@ pub(crate) fn router(node: &Arc<Node>) -> Router {
         .with_state(store());
     let servers = Router::new()
         .route("/internal/v1/uploads", post(reservations_and_replicas::reserve))
+        .route("/internal/v1/uploads/combined", post(reservations_and_replicas::reserve_combined))
         .route("/internal/v1/orders/due", post(orders_due).with_state(Arc::clone(&node.orders_due)))
         .route("/internal/v1/runs/{run}/{attempt}/logs/{stream}", get(run_logs::read).with_state(runs()))
         .route(

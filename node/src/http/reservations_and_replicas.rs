@@ -15,8 +15,12 @@ use axum::{
     http::{HeaderMap, HeaderValue, Method, StatusCode, header},
     response::{IntoResponse as _, Response},
 };
-use futures_util::{StreamExt as _, stream};
-use microtome_proto::{Code, MaterialId, Problem, internal::Reserve, material::Content};
+use futures_util::{StreamExt as _, future::join_all, stream};
+use microtome_proto::{
+    Code, MaterialId, Problem, Timestamp,
+    internal::{CombinedCalls, Reserve},
+    material::Content,
+};
 use microtome_server::extract::{Json, Path};
 use std::sync::Arc;
 
@@ -28,6 +32,26 @@ pub(super) async fn reserve(
     State(store): State<Arc<ReplicaStore>>,
     Json(reserve): Json<Reserve>,
 ) -> Result<Response, Problem> {
+    let owner = Arc::clone(&store);
+    let expires_at = in_task(&store.tasks, async move { reserve_one(&owner, reserve).await }).await?;
+    let mut response = StatusCode::NO_CONTENT.into_response();
+    set_expires(&mut response, expires_at);
+    Ok(response)
+}
+
+/// Like [`reserve`], for several uploads.
+pub(super) async fn reserve_combined(
+    State(store): State<Arc<ReplicaStore>>,
+    Json(CombinedCalls { calls }): Json<CombinedCalls<Reserve>>,
+) -> Result<axum::Json<Vec<Result<Option<String>, Problem>>>, Problem> {
+    let owner = Arc::clone(&store);
+    let reserving = async move { Ok(join_all(calls.into_iter().map(|reserve| reserve_one(&owner, reserve))).await) };
+    let results = in_task(&store.tasks, reserving).await?.into_iter();
+    Ok(axum::Json(results.map(|result| Ok(result?.map(Timestamp::to_http_date))).collect()))
+}
+
+/// Returns when the upload expires.
+async fn reserve_one(store: &Arc<ReplicaStore>, reserve: Reserve) -> Result<Option<Timestamp>, Problem> {
     if store.stop.is_cancelled() {
         return Err(Problem::new(Code::NotReady, "the node is stopping"));
     }
@@ -35,11 +59,9 @@ pub(super) async fn reserve(
     if !reserve.blake3.as_ref().is_none_or(is_hash) {
         return Err(Problem::new(Code::BadRequest, "'blake3' is not 64 hexadecimal digits"));
     }
-    let (owner, id) = (Arc::clone(&store), reserve.material.clone());
-    in_task(&store.tasks, async move { Uploads::reserve(&owner, reserve).await }).await?;
-    let mut response = StatusCode::NO_CONTENT.into_response();
-    set_expires(&mut response, store.uploads.get(&id).and_then(|upload| upload.expires_at(&store)));
-    Ok(response)
+    let id = reserve.material.clone();
+    Uploads::reserve(store, reserve).await?;
+    Ok(store.uploads.get(&id).and_then(|upload| upload.expires_at(store)))
 }
 
 /// All leaves of the hash tree.

@@ -4,7 +4,8 @@
 //! replica. The `upload` and `clone` modules transfer the data and record their progress.
 //!
 //! A small upload usually arrives in one request. Its folder is *provisional* until an offset has to be acknowledged: it
-//! survives a restart of the node, but not a power failure. That saves four syncs.
+//! survives a restart of the node, but not a power failure. That saves four syncs. If all its data arrives at once, the
+//! journal of [`blobs`] saves the others.
 
 mod spec;
 
@@ -169,6 +170,19 @@ impl IncomingReplica {
             let _ = fs::remove_file(self.layout.material(&self.spec.replica.material).join(name));
         }
         Ok(blob)
+    }
+
+    /// Publishes a provisional folder that has no data yet as a replica of `data`, through the journal. Returns `None` if
+    /// that is not possible, or the data does not have the expected hash. Blocks.
+    pub(crate) fn publish_small(&self, blobs: &Blobs, data: &[u8]) -> io::Result<Option<Arc<Blob>>> {
+        let leaves = hash_tree::leaves_of(data);
+        let blake3 = blobs::format_hash(&hash_tree::root(&leaves));
+        let is_expected = self.spec.blake3.as_ref().is_none_or(|expected| expected.eq_ignore_ascii_case(&blake3));
+        // Other files are from an earlier request, or are hard links that must not be written.
+        if !is_expected || fs::read_dir(&self.folder)?.count() > 1 {
+            return Ok(None);
+        }
+        blobs.publish_small((&self.folder, PROVISIONAL_SPEC), self.manifest(blake3), (data, &leaves))
     }
 
     /// Builds the manifest of the finished replica.

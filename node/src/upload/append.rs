@@ -59,7 +59,7 @@ impl Upload {
         self: &Arc<Self>,
         store: &Arc<ReplicaStore>,
         params: AppendParams,
-        buffers: BodyBuffers,
+        mut buffers: BodyBuffers,
     ) -> Result<Appended, Problem> {
         let offset = params.offset;
         if offset < self.durable() {
@@ -74,6 +74,13 @@ impl Upload {
         let mut state = self.lock().await?;
         if lease.is_revoked() {
             return Err(taken_over());
+        }
+        if matches!(*state, WriterState::Unopened)
+            && self.may_use_journal(store, &params)
+            && let Some(blob) = self.receive_small(store, &lease, &mut buffers).await
+        {
+            let is_recorded = self.report_published(store, &mut state, blob.manifest().blake3.clone()).await?;
+            return Ok(Appended { offset: self.size(), is_recorded });
         }
         let current = self.open(&mut state).await?.offset();
         if offset != current {

@@ -67,6 +67,8 @@ pub(super) struct BufferFiller {
 pub(super) struct BodyBuffers {
     lend: Option<UnboundedSender<AlignedBuffer>>,
     events: UnboundedReceiver<BodyEvent>,
+    /// Come before `events`.
+    put_back: VecDeque<BodyEvent>,
     last_received: Arc<LastReceived>,
 }
 
@@ -95,7 +97,7 @@ pub(super) fn buffers(offset: u64, size: u64) -> (BufferFiller, BodyBuffers) {
         idle_timeout: IDLE_TIMEOUT,
         idle_timer: Box::pin(sleep(IDLE_TIMEOUT)),
     };
-    (filler, BodyBuffers { lend: Some(lend), events: receiver, last_received })
+    (filler, BodyBuffers { lend: Some(lend), events: receiver, put_back: VecDeque::new(), last_received })
 }
 
 pub(crate) fn too_long(size: u64) -> Problem {
@@ -256,7 +258,15 @@ impl BodyBuffers {
 
     /// Returns the next event, or `None` once the connection's side is dropped.
     pub(super) async fn next(&mut self) -> Option<BodyEvent> {
-        self.events.recv().await
+        match self.put_back.pop_front() {
+            None => self.events.recv().await,
+            event => event,
+        }
+    }
+
+    /// Makes [`Self::next`] return these events again.
+    pub(super) fn put_back(&mut self, events: Vec<BodyEvent>) {
+        self.put_back = events.into();
     }
 }
 

@@ -52,6 +52,16 @@ impl Upload {
         let (upload, owner) = (Arc::clone(self), Arc::clone(store));
         let published = blocking(move || upload.incoming.publish(&owner.blobs, &spine)).await;
         published.map_err(|error| disk::problem(&error))?;
+        self.report_published(store, state, blake3).await
+    }
+
+    /// Ends an upload that has become a replica. Returns whether the coordinators have recorded it.
+    pub(super) async fn report_published(
+        self: &Arc<Self>,
+        store: &Arc<ReplicaStore>,
+        state: &mut WriterState,
+        blake3: String,
+    ) -> Result<bool, Problem> {
         let (id, generation, size) =
             (self.spec().replica.material.clone(), self.spec().replica.generation, self.size());
         *state = WriterState::Ended;

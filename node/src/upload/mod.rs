@@ -23,6 +23,7 @@ mod incomplete_last_group;
 mod lease;
 mod operator_check;
 mod resume;
+mod small_upload;
 mod state;
 mod write_pipeline;
 mod writer;
@@ -30,6 +31,7 @@ mod writer;
 pub(crate) use append::{AppendParams, Appended};
 pub(crate) use body::{UploadBody, too_long};
 pub(crate) use checksum::DeclaredChecksum;
+pub(crate) use small_upload::{flush_journal, flush_journal_when_due};
 pub(crate) use state::Upload;
 
 use crate::{

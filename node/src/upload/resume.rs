@@ -34,8 +34,12 @@ impl UploadWriter {
         if !incoming.is_provisional() {
             disk::sync_folder(incoming.folder())?;
         }
-        // Leaves that are only in the page cache would not survive a power failure.
+        // Leaves that are only in the page cache would not survive a power failure. Nor would the data of a small upload that
+        // failed on its way through the journal.
         if leaves_file.metadata()?.len() > 0 {
+            if incoming.is_provisional() {
+                file.sync_data()?;
+            }
             leaves_file.sync_all()?;
         }
         let mut leaves = stored_leaves(&leaves_file, size)?;

@@ -12,11 +12,13 @@
 //! | coordinator `POST /internal/v1/nodes/{id}/heartbeat` | [`Heartbeat`] | [`HeartbeatResponse`] |
 //! | coordinator `POST /internal/v1/nodes/{id}/descriptions` | material ids | their [descriptions](crate::recovery::MaterialDescription) |
 //! | coordinator `POST /internal/v1/nodes/{id}/replicas/{material}` | [`ReplicaReport`] | 204 |
+//! | coordinator `POST /internal/v1/nodes/{id}/replicas` | [`CombinedCalls`] of a material id and a [`ReplicaReport`] | a result for each |
 //! | coordinator `POST /internal/v1/nodes/{id}/runs/{run}` | [`RunReport`] | 204 |
 //! | coordinator `GET /internal/v1/materials/{id}` | – | [`Located`] |
 //! | coordinator `POST /internal/v1/materials/{id}/reader` | [`Reader`] | 204, or an error |
 //! | coordinator `POST /internal/v1/accesses` | [`AccessReport`] | 204 |
 //! | coordinator `POST /internal/v1/s3` | [`S3Call`] | see [`S3Operation`] |
+//! | coordinator `POST /internal/v1/s3/combined` | [`CombinedCalls`] of the same | a result for each |
 //! | coordinator `POST /internal/v1/shares/resolve` | [`SharedPath`] | [`SharedMaterial`] or null |
 //! | both `GET /internal/v1/health` | – | [`ServerHealth`] |
 //! | node `GET /internal/v1/archives/{name}` | – | [`ArchiveListing`](crate::archive::ArchiveListing) |
@@ -25,6 +27,7 @@
 //! | node `GET /internal/v1/archives/{name}/{id}/{preview}` | – | a JPEG image |
 //! | node `GET /internal/v1/identity`, without a token | – | [`NodeIdentity`] |
 //! | node `POST /internal/v1/uploads` | [`Reserve`] | 204, or 507 `no_space` if the node has none of the upload |
+//! | node `POST /internal/v1/uploads/combined` | [`CombinedCalls`] of the same | for each, its `Upload-Expires` or an error |
 //! | node `GET /internal/v1/copies/unknown` | – | [`UnknownCopies`](crate::recovery::UnknownCopies) |
 //! | node `GET /internal/v1/blobs/{id}/leaves` | – | the leaves of the hash tree, 32 bytes per group |
 //! | node `GET /internal/v1/blobs/{id}/data` with `Range` | – | bytes of the file |
@@ -32,6 +35,7 @@
 mod access_and_location;
 mod access_reports;
 mod archive;
+mod combined_calls;
 mod heartbeat;
 mod orders;
 mod registration_and_inventory;
@@ -45,6 +49,7 @@ pub use access_reports::{
     ACCESS_WINDOW_MS, ACCESSES_PER_REPORT_MAX, AccessKind, AccessReport, MaterialAccess, RecentAccesses,
 };
 pub use archive::{ARCHIVE_LEASE_MS, ARCHIVE_SOURCE_PREFIX, ArchiveManifest, ArchiveProgress};
+pub use combined_calls::CombinedCalls;
 pub use heartbeat::{Heartbeat, HeartbeatResponse, Incoming, Read, ReadsReport, RevokedTokens, RunBeat};
 pub use orders::{DatabaseFile, InputFolder, Order, Package, ReplicaReport, RunDetails, RunReport};
 pub use registration_and_inventory::{

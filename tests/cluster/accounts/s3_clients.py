@@ -5,6 +5,7 @@ import hashlib
 import json
 import sys
 import urllib.request
+from concurrent.futures import ThreadPoolExecutor
 
 import boto3
 import botocore.config
@@ -143,6 +144,23 @@ def rights(*keys):
         redacted = found["Body"].read()
         assert len(redacted) == len(original) and b"label" in original and b"label" not in redacted
         assert found["LastModified"].year == 2000 and found["ETag"] != reader.head_object(**slide)["ETag"]
+
+
+def concurrent(writing, reading):
+    """Calls that share a request get their own results."""
+    writer, reader = (connect(key, GIVEN["servers"][-1]) for key in (writing, reading))
+
+    def put(number):
+        at, data = {"Bucket": "lab", "Key": str(number)}, bytes([number]) * (1 + number * 100)
+        if number % 3 == 0:
+            assert refusal(reader.put_object, **at, Body=data) == "AccessDenied"
+            assert refusal(reader.get_object, **at) == "NoSuchKey"
+        else:
+            writer.put_object(**at, Body=data)
+            assert reader.get_object(**at)["Body"].read() == data
+
+    with ThreadPoolExecutor(16) as pool:
+        list(pool.map(put, range(64)))
 
 
 def revoked(*keys):

@@ -8,7 +8,7 @@ use super::{
 use crate::{
     cluster::{python, share_clients::run_script},
     support::{
-        harness::{Cluster, noise, token},
+        harness::{Cluster, Server, eventually, noise, token},
         slides,
     },
 };
@@ -73,6 +73,28 @@ async fn a_key_pair_has_the_rights_and_the_policy_of_its_creator() {
     run_boto3(&cluster, "revoked", &json!([keys[1], keys[3]]));
     let as_link = format!("{}/t/{}./files/", cluster.coordinators[0].url, keys[0]["id"].as_str().unwrap());
     assert_eq!(status(&as_link).await, 403);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn concurrent_small_uploads_share_requests_between_servers() {
+    if !python::is_available() {
+        return eprintln!("skipped: needs python3 with its venv module");
+    }
+    let cluster = start_with_auth(1, 1).await;
+    run(&cluster, &["spaces", "set", "lab"]);
+    let keys = json!([run(&cluster, &["s3-key", "lab", "--write"]), run(&cluster, &["s3-key", "lab"])]);
+    let has_served = async |server: &Server, route: &str| {
+        let metrics = cluster.http.get(format!("{}/metrics", server.url)).bearer_auth(token(SECRET)).send().await;
+        metrics.unwrap().text().await.unwrap().contains(&format!(r#"route="/internal/v1/{route}",status="200""#))
+    };
+    eventually("each kind of call has been combined", async || {
+        run_boto3(&cluster, "concurrent", &keys);
+        let is_done = has_served(&cluster.coordinators[0], "s3/combined").await
+            && has_served(&cluster.coordinators[0], "nodes/{id}/replicas").await
+            && has_served(&cluster.nodes[0], "uploads/combined").await;
+        is_done.then_some(())
+    })
+    .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -6,11 +6,15 @@ use crate::{
         command::Command,
         retention::{commands::RetentionCommand, idle_expiry},
     },
-    http::{Shared, validate},
+    http::{App, Shared, validate},
 };
 use axum::{extract::State, http::StatusCode};
+use futures_util::future::join_all;
 use microtome_proto::{
-    MaterialId, NodeId, Problem, Timestamp, internal::ReplicaReport, material::CheckResult, protocol,
+    MaterialId, NodeId, Problem, Timestamp,
+    internal::{CombinedCalls, ReplicaReport},
+    material::CheckResult,
+    protocol,
 };
 use microtome_server::extract::{Json, Path};
 
@@ -23,10 +27,23 @@ pub(in crate::http) async fn replica(
     Path((node, material)): Path<(NodeId, MaterialId)>,
     Json(report): Json<ReplicaReport>,
 ) -> Result<StatusCode, Problem> {
+    record(&app, node, material, report).await.map(|()| StatusCode::NO_CONTENT)
+}
+
+/// `POST /internal/v1/nodes/{id}/replicas`.
+pub(in crate::http) async fn replicas(
+    State(app): Shared,
+    Path(node): Path<NodeId>,
+    Json(CombinedCalls { calls }): Json<CombinedCalls<(MaterialId, ReplicaReport)>>,
+) -> axum::Json<Vec<Result<(), Problem>>> {
+    axum::Json(join_all(calls.into_iter().map(|(id, report)| record(&app, node.clone(), id, report))).await)
+}
+
+async fn record(app: &App, node: NodeId, material: MaterialId, report: ReplicaReport) -> Result<(), Problem> {
     if matches!(report, ReplicaReport::Checked { .. }) && app.group.protocol() < protocol::RECOVERY {
         // Not all coordinators support this command yet. After an error the node would retry, and every report restarts
         // its inventory.
-        return Ok(StatusCode::NO_CONTENT);
+        return Ok(());
     }
     app.control.invalidate_inventory(&node).await;
     let command = match report {
@@ -64,6 +81,5 @@ pub(in crate::http) async fn replica(
             Command::Retention(RetentionCommand::Check { material, node, generation, result })
         }
     };
-    app.group.propose(command).await?.into_result()?;
-    Ok(StatusCode::NO_CONTENT)
+    app.group.propose(command).await?.into_result().map(drop)
 }

@@ -240,7 +240,7 @@ impl App {
         let _lock = self.lock_key(new.request.as_deref()).await;
         self.group.linearize().await?;
         let created = self.control.create(new).await?;
-        Ok((self.material(&created.id).await?, created))
+        Ok((self.local_material(&created.id)?, created))
     }
 
     /// Like [`App::create`], for a concatenation of the parts in the `Upload-Concat` header.

@@ -12,9 +12,10 @@ use crate::{
     raft::RaftUnavailable,
 };
 use axum::extract::State;
+use futures_util::future::join_all;
 use microtome_proto::{
     Code, Problem, Timestamp,
-    internal::{S3Call, S3Operation, S3Refusal},
+    internal::{CombinedCalls, S3Call, S3Operation, S3Refusal},
     share::S3Access,
 };
 use microtome_server::extract;
@@ -59,9 +60,21 @@ pub(super) async fn execute(
     State(app): Shared,
     extract::Json(call): extract::Json<S3Call>,
 ) -> Result<axum::Json<Result<Value, S3Refusal>>, Problem> {
-    match Box::pin(dispatch(&app, call)).await {
-        Ok(value) => Ok(axum::Json(Ok(value))),
-        Err(S3Error::Refusal(refusal)) => Ok(axum::Json(Err(refusal))),
+    result_of(&app, call).await.map(axum::Json)
+}
+
+/// `POST /internal/v1/s3/combined`.
+pub(super) async fn execute_combined(
+    State(app): Shared,
+    extract::Json(CombinedCalls { calls }): extract::Json<CombinedCalls<S3Call>>,
+) -> axum::Json<Vec<Result<Result<Value, S3Refusal>, Problem>>> {
+    axum::Json(join_all(calls.into_iter().map(|call| result_of(&app, call))).await)
+}
+
+async fn result_of(app: &App, call: S3Call) -> Result<Result<Value, S3Refusal>, Problem> {
+    match Box::pin(dispatch(app, call)).await {
+        Ok(value) => Ok(Ok(value)),
+        Err(S3Error::Refusal(refusal)) => Ok(Err(refusal)),
         Err(S3Error::Problem(problem)) => Err(problem),
     }
 }

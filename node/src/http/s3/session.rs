@@ -4,7 +4,7 @@ use crate::pixel_route_state::PixelService;
 use axum::http::{Extensions, StatusCode};
 use microtome_proto::{
     Code, Problem, ShareId, Timestamp,
-    internal::{S3Call, S3Operation, S3Refusal},
+    internal::{S3Call, S3Operation, S3Refusal, S3Upload},
 };
 use microtome_server::ClientIp;
 use moka::future::Cache;
@@ -51,9 +51,27 @@ impl Session {
     }
 
     pub(super) async fn call<T: DeserializeOwned>(&self, operation: S3Operation) -> S3Result<T> {
-        let address = self.client.get().map(|ClientIp(ip)| ip.to_string()).unwrap_or_default();
-        let call = S3Call { share: self.share.clone(), address, bucket: self.bucket.clone(), operation };
+        let call = self.call_for(operation);
         self.pixels.store.client.with_deadline(CALL_TIMEOUT).s3(&call).await.map_err(error)?.map_err(refusal)
+    }
+
+    /// Like [`Self::call`], in one request with other new uploads.
+    pub(super) async fn create_upload(&self, operation: S3Operation) -> S3Result<S3Upload> {
+        let (call, client) = (self.call_for(operation), &self.pixels.store.client.with_deadline(CALL_TIMEOUT));
+        let alone = async { client.s3(&call).await.map_err(Problem::from) };
+        let combined = |calls: Vec<S3Call>| async move {
+            let count = calls.len();
+            match client.s3_combined(calls).await.map_err(Problem::from) {
+                Err(problem) if problem.code == Code::TooLarge => None,
+                results => Some(results.unwrap_or_else(|problem| vec![Err(problem); count])),
+            }
+        };
+        self.pixels.s3_upload_combiner.call(call.clone(), alone, combined).await.map_err(error)?.map_err(refusal)
+    }
+
+    fn call_for(&self, operation: S3Operation) -> S3Call {
+        let address = self.client.get().map(|ClientIp(ip)| ip.to_string()).unwrap_or_default();
+        S3Call { share: self.share.clone(), address, bucket: self.bucket.clone(), operation }
     }
 }
 

@@ -140,7 +140,7 @@ impl Session {
         if let S3Operation::CreateUpload { checksums, .. } = &mut create {
             *checksums = Some(verified.clone());
         }
-        let S3Upload { material, url } = self.call(create).await?;
+        let S3Upload { material, url } = self.create_upload(create).await?;
         // An empty upload is complete as soon as it is created.
         if body.is_empty() || !self.upload(&material, &url, body).await? {
             self.wait(&material).await?;

@@ -1,0 +1,82 @@
+//! Completes a small upload that arrives in one request, through the journal of [`blobs`](crate::blobs). In any other case,
+//! the request continues in the [`write_pipeline`](super::write_pipeline).
+
+use super::{
+    append::AppendParams,
+    body::{BodyBuffers, BodyEvent},
+    checksum::DeclaredChecksum,
+    lease::WriterLease,
+    state::Upload,
+};
+use crate::{ReplicaStore, blobs::Blob, disk::aligned_buffer::AlignedBuffer, spawn_helpers::blocking};
+use std::{sync::Arc, time::Duration};
+
+const FLUSH_POLL_INTERVAL: Duration = Duration::from_millis(250);
+const FLUSH_RETRY_DELAY: Duration = Duration::from_secs(10);
+
+impl Upload {
+    /// Whether a request may contain the whole upload, and nothing has to check the data. Parts are excluded, because
+    /// they are soon deleted, which flushes the journal.
+    pub(super) fn may_use_journal(&self, store: &ReplicaStore, params: &AppendParams) -> bool {
+        self.incoming.is_provisional()
+            && params.offset == 0
+            && params.size.is_none_or(|size| size == self.size())
+            && params.checksum == DeclaredChecksum::Absent
+            && store.checks.is_none()
+            && !self.spec().replica.is_partial()
+    }
+
+    /// Returns the new replica, or `None` with `buffers` as they were.
+    pub(super) async fn receive_small(
+        self: &Arc<Self>,
+        store: &Arc<ReplicaStore>,
+        lease: &WriterLease,
+        buffers: &mut BodyBuffers,
+    ) -> Option<Arc<Blob>> {
+        buffers.lend(AlignedBuffer::default());
+        let mut events = Vec::new();
+        while events.len() < 2 {
+            let event = tokio::select! {
+                () = lease.revoked() => None,
+                () = store.stop.cancelled() => None,
+                event = buffers.next() => event,
+            };
+            let Some(event) = event else { break };
+            events.push(event);
+        }
+        let (upload, owner) = (Arc::clone(self), Arc::clone(store));
+        let (blob, events) = blocking(move || Ok((upload.publish_whole_body(&owner, &events), events))).await.ok()?;
+        buffers.put_back(events);
+        blob
+    }
+
+    /// Blocks.
+    fn publish_whole_body(&self, store: &ReplicaStore, events: &[BodyEvent]) -> Option<Arc<Blob>> {
+        let [BodyEvent::Bytes(buffer, len), BodyEvent::End(Ok(None))] = events else { return None };
+        // The journal has a second copy.
+        let _space = store.space.try_reserve(self.size()).ok().filter(|_| *len as u64 == self.size())?;
+        self.incoming.publish_small(&store.blobs, buffer.filled(*len)).unwrap_or_else(|error| {
+            let material = &self.spec().replica.material;
+            tracing::warn!(%material, %error, "cannot store an upload through the journal; storing it directly");
+            None
+        })
+    }
+}
+
+/// Flushes the journal when it is due, until the node stops.
+pub(crate) async fn flush_journal_when_due(store: Arc<ReplicaStore>) {
+    let mut pause = FLUSH_POLL_INTERVAL;
+    while store.stop.run_until_cancelled(tokio::time::sleep(pause)).await.is_some() {
+        let has_failed = store.blobs.is_journal_flush_due() && !flush_journal(&store).await;
+        pause = if has_failed { FLUSH_RETRY_DELAY } else { FLUSH_POLL_INTERVAL };
+    }
+}
+
+/// Returns whether it has succeeded.
+pub(crate) async fn flush_journal(store: &Arc<ReplicaStore>) -> bool {
+    let store = Arc::clone(store);
+    let flushed = blocking(move || store.blobs.flush_journal()).await;
+    flushed
+        .inspect_err(|error| tracing::warn!(%error, "cannot flush the journal; it keeps the new small files"))
+        .is_ok()
+}
