@@ -20,6 +20,7 @@ mod hard_link_import;
 mod http;
 mod identity;
 mod incoming;
+mod journal_flush;
 mod link_cache;
 mod material_locator;
 mod material_locks;

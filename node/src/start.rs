@@ -12,6 +12,7 @@ use crate::{
     http,
     identity::Identity,
     incoming::IncomingReplica,
+    journal_flush,
     link_cache::LinkCache,
     material_locator::Locator,
     pixel_route_state::PixelService,
@@ -20,7 +21,7 @@ use crate::{
     runs::RunExecutor,
     scrub::{self, Scrub},
     spawn_helpers,
-    upload::{self, Uploads},
+    upload::Uploads,
     upload_check::UploadChecker,
 };
 use futures_util::future::BoxFuture;
@@ -96,7 +97,7 @@ async fn run_unboxed(
     node.tasks.spawn(node.store.auth.clone().refresh_keys(stop.clone()));
     node.tasks.spawn(node.tls.clone().watch_files(stop.clone()));
     node.tasks.spawn(background_repair::run(Arc::clone(&node.store)));
-    node.tasks.spawn(upload::flush_journal_when_due(Arc::clone(&node.store)));
+    node.tasks.spawn(journal_flush::run(Arc::clone(&node.store)));
     node.tasks.spawn(access_log::report(Arc::clone(&node.store)));
     node.tasks.spawn(scrub::run(Arc::clone(&node), scrub_settings));
     node.tasks.spawn(scrub::expire_checksums(Arc::clone(&node)));
@@ -130,7 +131,7 @@ async fn run_unboxed(
     if tokio::time::timeout(SHUTDOWN_TIMEOUT, node.tasks.wait()).await.is_err() {
         tracing::warn!("some tasks did not finish before the shutdown timeout; they resume at the next start");
     }
-    upload::flush_journal(&node.store).await;
+    journal_flush::flush(&node.store).await;
     // The server has stopped, so no further reads can occur.
     let saved =
         spawn_helpers::blocking(move || node.read_activity.lock().save(node.store.blobs.reads(), &node.store.layout))

@@ -1,7 +1,11 @@
 //! Disk corruption in a material's data, hash tree or manifest is never served and is repaired.
 
 use crate::support::harness::{Cluster, Server, eventually, loopback, noise};
-use microtome_proto::{MaterialId, alert::AlertKind, material::ReplicaState};
+use microtome_proto::{
+    MaterialId,
+    alert::AlertKind,
+    material::{Material, ReplicaState},
+};
 use std::{fs, os::unix::fs::FileExt as _};
 
 fn flip(node: &Server, id: &MaterialId, name: &str, offset: u64) {
@@ -10,6 +14,14 @@ fn flip(node: &Server, id: &MaterialId, name: &str, offset: u64) {
     let mut byte = [0];
     file.read_exact_at(&mut byte, offset).unwrap();
     file.write_all_at(&[byte[0] ^ 4], offset).unwrap();
+}
+
+/// Stores two replicas. Waits until no journal has them, because a restart would restore them from it.
+async fn put_replicated(cluster: &Cluster, bytes: &[u8]) -> Material {
+    let material = cluster.wait_until_replicated(&cluster.put("slide.bin", bytes, 2).await.id).await;
+    let is_flushed = |node: &Server| fs::read_dir(node.data_dir.join("journal")).unwrap().next().is_none();
+    eventually("the journals are flushed", || async { cluster.nodes.iter().all(is_flushed).then_some(()) }).await;
+    material
 }
 
 fn file(url: &str, id: &MaterialId) -> String {
@@ -21,8 +33,7 @@ fn file(url: &str, id: &MaterialId) -> String {
 async fn a_damaged_hash_tree_is_repaired_from_another_replica() {
     let mut cluster = Cluster::start(1, 2).await;
     let bytes = noise(500_000, 34);
-    let id = cluster.put("slide.bin", &bytes, 2).await.id;
-    cluster.wait_until_replicated(&id).await;
+    let id = put_replicated(&cluster, &bytes).await.id;
     let node = &mut cluster.nodes[0];
     node.kill();
     flip(node, &id, "leaves", 32 * 10);
@@ -38,8 +49,7 @@ async fn a_damaged_hash_tree_is_repaired_from_another_replica() {
 async fn a_damaged_replica_is_repaired_transparently_on_read() {
     let mut cluster = Cluster::start(1, 2).await;
     let bytes = noise(3_000_000, 31);
-    let id = cluster.put("slide.bin", &bytes, 2).await.id;
-    cluster.wait_until_replicated(&id).await;
+    let id = put_replicated(&cluster, &bytes).await.id;
     // Different offsets, so that each replica can repair the other.
     for (nth, node) in cluster.nodes.iter_mut().enumerate() {
         node.kill();
@@ -63,8 +73,7 @@ async fn damage_is_reported_until_it_can_be_repaired() {
     let specs = loopback(3);
     let mut cluster = Cluster::start_with(&specs[..1], &specs[1..], "[alerts]\ndelay = '1s'\n", None).await;
     let bytes = noise(1_000_000, 32);
-    let id = cluster.put("slide.bin", &bytes, 2).await.id;
-    cluster.wait_until_replicated(&id).await;
+    let id = put_replicated(&cluster, &bytes).await.id;
     cluster.nodes.iter_mut().for_each(Server::kill);
     flip(&cluster.nodes[0], &id, "file", 999_999);
     cluster.nodes[0].start();
@@ -106,14 +115,14 @@ async fn wait_for_replica_alerts(cluster: &Cluster, are_active: bool) {
 async fn a_replica_with_a_damaged_manifest_is_set_aside_and_cloned_again() {
     let mut cluster = Cluster::start(1, 2).await;
     let bytes = noise(400_000, 33);
-    let id = cluster.put("slide.bin", &bytes, 2).await.id;
-    let before = cluster.wait_until_replicated(&id).await;
+    let before = put_replicated(&cluster, &bytes).await;
+    let id = before.id.clone();
     cluster.nodes[0].kill();
     flip(&cluster.nodes[0], &id, "manifest.json", 0);
     cluster.nodes[0].start();
     eventually("a new replica", || async {
         let now = cluster.client.material(&id).await.ok()?;
-        let of_node = |material: &microtome_proto::material::Material| {
+        let of_node = |material: &Material| {
             let replica = material.replicas.iter().find(|replica| replica.url == cluster.nodes[0].url);
             replica.map(|replica| (replica.state, replica.generation))
         };

@@ -31,7 +31,6 @@ mod writer;
 pub(crate) use append::{AppendParams, Appended};
 pub(crate) use body::{UploadBody, too_long};
 pub(crate) use checksum::DeclaredChecksum;
-pub(crate) use small_upload::{flush_journal, flush_journal_when_due};
 pub(crate) use state::Upload;
 
 use crate::{

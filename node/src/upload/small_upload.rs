@@ -9,10 +9,7 @@ use super::{
     state::Upload,
 };
 use crate::{ReplicaStore, blobs::Blob, disk::aligned_buffer::AlignedBuffer, spawn_helpers::blocking};
-use std::{sync::Arc, time::Duration};
-
-const FLUSH_POLL_INTERVAL: Duration = Duration::from_millis(250);
-const FLUSH_RETRY_DELAY: Duration = Duration::from_secs(10);
+use std::sync::Arc;
 
 impl Upload {
     /// Whether a request may contain the whole upload, and nothing has to check the data. Parts are excluded, because
@@ -61,22 +58,4 @@ impl Upload {
             None
         })
     }
-}
-
-/// Flushes the journal when it is due, until the node stops.
-pub(crate) async fn flush_journal_when_due(store: Arc<ReplicaStore>) {
-    let mut pause = FLUSH_POLL_INTERVAL;
-    while store.stop.run_until_cancelled(tokio::time::sleep(pause)).await.is_some() {
-        let has_failed = store.blobs.is_journal_flush_due() && !flush_journal(&store).await;
-        pause = if has_failed { FLUSH_RETRY_DELAY } else { FLUSH_POLL_INTERVAL };
-    }
-}
-
-/// Returns whether it has succeeded.
-pub(crate) async fn flush_journal(store: &Arc<ReplicaStore>) -> bool {
-    let store = Arc::clone(store);
-    let flushed = blocking(move || store.blobs.flush_journal()).await;
-    flushed
-        .inspect_err(|error| tracing::warn!(%error, "cannot flush the journal; it keeps the new small files"))
-        .is_ok()
 }

@@ -41,7 +41,9 @@ use microtome_wasm::{Engine, Pixels};
 use process::Launcher;
 use slurm::SlurmJob;
 use std::{
-    env, fs, io,
+    env,
+    ffi::OsStr,
+    fs, io,
     os::unix::fs::PermissionsExt as _,
     path::{Path, PathBuf},
     sync::Arc,
@@ -252,7 +254,7 @@ fn find_executable(program: &Path) -> Option<PathBuf> {
     find_executable_in(program, &env::var_os("PATH").unwrap_or_else(|| "/usr/bin".into()))
 }
 
-fn find_executable_in(program: &Path, search_path: &std::ffi::OsStr) -> Option<PathBuf> {
+fn find_executable_in(program: &Path, search_path: &OsStr) -> Option<PathBuf> {
     let is_program =
         |path: &PathBuf| fs::metadata(path).is_ok_and(|file| file.is_file() && file.permissions().mode() & 0o111 != 0);
     if program.components().count() > 1 {

@@ -1,7 +1,8 @@
 //! Forks a launcher for each set of standard streams that the node sends.
 //!
 //! A launcher then creates the same sandbox as bubblewrap does, in less time: it loads no program, does not read the mount
-//! table after each mount, and has most of its namespaces before the run starts. This needs Linux 5.12 and the right to create user namespaces.
+//! table after each mount, and has most of its namespaces before the run starts. This needs Linux 5.12 and the right
+//! to create user namespaces.
 //!
 //! The server has one thread, so that it can fork. It never sees the data of a run, which later launchers would inherit.
 
