@@ -37,7 +37,7 @@ const SYNC_ALL_FROM: usize = 64;
 #[derive(Debug, Default)]
 pub(super) struct ReplicaJournal {
     state: Mutex<JournalState>,
-    /// Whether unsynced writes to the folders may be lost, after a crash or a failed sync. Locked during a flush.
+    /// Whether unsynced writes to the folders may be lost, because a flush has failed. Locked during a flush.
     needs_rewrite: Mutex<bool>,
 }
 
@@ -188,7 +188,9 @@ impl Blobs {
             let mut state = self.journal.state.lock();
             let materials = self.rewrite_folders(&state.add_file(&folder, number), |_| true)?;
             tracing::info!(replicas = materials.len(), "restored small replicas from the journal");
-            state.files.back_mut().into_iter().for_each(|file| file.materials.clone_from(&materials));
+            if let Some(file) = state.files.back_mut() {
+                file.materials = materials;
+            }
         }
         self.flush_journal()
     }

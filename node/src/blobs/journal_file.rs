@@ -1,17 +1,21 @@
 //! One file of the [journal](super::journal).
 //!
 //! A record is a manifest in JSON, followed by the replica's bytes. It starts with the manifest's length (4 bytes,
-//! little-endian) and BLAKE3 hash. The manifest has the length and the hash of the bytes.
+//! little-endian) and BLAKE3 hash. The manifest has the length and the hash of the bytes. Zeros fill the record's last page,
+//! so that writing the next record cannot damage it.
 
 use super::Manifest;
 use crate::disk::GroupSync;
 use microtome_proto::limits::SMALL_UPLOAD_MAX;
 use std::{
     fs::File,
-    io::{self, BufReader, Read, Write as _},
+    io::{self, BufReader, Read, Seek as _, Write as _},
     path::Path,
     sync::atomic::{AtomicBool, Ordering},
 };
+
+const HEAD_LEN: usize = 4 + blake3::OUT_LEN;
+const PAGE_LEN: usize = 4096;
 
 /// A journal file that is being written.
 #[derive(Debug)]
@@ -34,8 +38,9 @@ impl JournalWriter {
     /// Calls must not overlap.
     pub(super) fn append(&self, manifest: &[u8], data: &[u8]) -> io::Result<()> {
         let len = u32::try_from(manifest.len()).map_err(io::Error::other)?.to_le_bytes();
-        let head = [&len, &blake3::hash(manifest).as_bytes()[..], manifest].concat();
-        self.unless_failed(|mut file| file.write_all(&head).and_then(|()| file.write_all(data)))
+        let padding = &[0; PAGE_LEN][..padding_after(HEAD_LEN + manifest.len() + data.len())];
+        let record = [&len, &blake3::hash(manifest).as_bytes()[..], manifest, data, padding].concat();
+        self.unless_failed(|mut file| file.write_all(&record))
     }
 
     /// Makes the caller's records durable, together with those of other threads.
@@ -62,12 +67,18 @@ pub(super) fn read(path: &Path, mut each: impl FnMut(Manifest, &[u8]) -> io::Res
         if manifest.root() == Some(*blake3::hash(&data).as_bytes()) {
             each(manifest, &data)?;
         }
+        let end = file.stream_position()?;
+        file.seek_relative(padding_after(end as usize) as i64)?;
     }
     Ok(())
 }
 
+fn padding_after(len: usize) -> usize {
+    len.next_multiple_of(PAGE_LEN) - len
+}
+
 fn read_manifest(file: &mut impl Read) -> io::Result<Option<Manifest>> {
-    let head = read_up_to(file, 4 + blake3::OUT_LEN as u64)?;
+    let head = read_up_to(file, HEAD_LEN as u64)?;
     let Some((len, hash)) = head.split_first_chunk() else { return Ok(None) };
     let json = read_up_to(file, u32::from_le_bytes(*len).into())?;
     let is_intact = blake3::hash(&json).as_bytes() == hash;

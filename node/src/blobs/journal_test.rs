@@ -47,7 +47,8 @@ fn a_torn_record_is_ignored_and_earlier_ones_are_kept() {
     (1..=2).for_each(|number| drop(publish_small(&before, number)));
     let path = journal_files(&before).pop().unwrap();
     let whole = fs::read(&path).unwrap();
-    for at in [0, 2, 20, 50, 5000, whole.len() / 2 - 1].map(|at| whole.len() / 2 + at) {
+    assert_eq!(whole.len() / 2 % 4096, 0, "the second record starts at a page");
+    for at in [0, 2, 20, 50, 5000, LEN].map(|at| whole.len() / 2 + at) {
         let flipped = [&whole[..at], &[!whole[at]], &whole[at + 1..]].concat();
         for torn in [&whole[..at], &flipped] {
             fs::remove_dir_all(before.layout.materials()).unwrap();
