@@ -68,7 +68,9 @@ async fn a_node_that_is_killed() {
     let control = ProgramControl::default();
     let pid_file = env::var_os("BENCH_BEGUN").unwrap();
     let started = async {
-        until("it begins", || harness.outputs().join("begun").exists()).await;
+        // The program creates its file before it starts the second `sleep`.
+        let is_sleep = |pid: &i32| fs::read(format!("/proc/{pid}/comm")).is_ok_and(|name| name == b"sleep\n");
+        until("it sleeps twice", || harness.running().into_iter().filter(is_sleep).count() == 2).await;
         // A paused program cannot exit voluntarily.
         control.pause();
         until("it is paused", || harness.is_paused()).await;
