@@ -5,6 +5,8 @@
 mod commands;
 mod config;
 mod failure;
+#[cfg(target_env = "gnu")]
+mod freed_memory;
 mod progress;
 mod terminal;
 

@@ -153,6 +153,8 @@ fn prepare(common: &ServerArgs) -> anyhow::Result<ConfigLayers> {
         exit_with(parent)?;
     }
     log_to_stderr(common.log_format)?;
+    #[cfg(target_env = "gnu")]
+    crate::freed_memory::release_every(crate::freed_memory::INTERVAL);
     let layers = ConfigLayers::load(common.config.as_deref())?;
     Ok(layers)
 }
