@@ -57,7 +57,9 @@ impl StateMachine {
         position: AppliedPosition,
         applied: watch::Sender<u64>,
     ) -> Self {
-        Self { state, snapshots, position, touched: Arc::default(), broadcast: ChangeBroadcast::default(), applied }
+        // The first planning round examines all materials anyway, so a follower need not collect their ids.
+        let touched = Arc::new(Mutex::new(ChangedMaterials::all()));
+        Self { state, snapshots, position, touched, broadcast: ChangeBroadcast::default(), applied }
     }
 
     /// Returns the set of changed records. It is consistent with the state if taken during a read.

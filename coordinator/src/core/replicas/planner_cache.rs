@@ -27,7 +27,7 @@ use std::{
 };
 
 /// Maximum number of changed materials tracked individually. Beyond it, all are examined again. Limits memory use on
-/// followers, which never plan.
+/// a former leader, which no longer plans.
 const TOUCHED_MAX: usize = 100_000;
 /// Number of cache entries that take about as long to examine as scanning one node's replicas.
 const ENTRIES_PER_NODE: usize = 1_000;
@@ -40,7 +40,7 @@ pub struct ChangedMaterials {
 }
 
 impl ChangedMaterials {
-    /// Marks everything as changed, after the whole state was replaced.
+    /// Marks everything as changed, at the start and after the whole state was replaced.
     pub fn all() -> Self {
         Self { materials: BTreeSet::new(), is_all: true }
     }
