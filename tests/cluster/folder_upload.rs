@@ -1,6 +1,9 @@
 //! Uploading folders from the command line.
 
-use crate::support::harness::{Cluster, eventually, noise, signal};
+use crate::{
+    cluster::recording_proxy::Recorder,
+    support::harness::{Cluster, eventually, loopback, noise, signal},
+};
 use microtome_proto::{page::PageQuery, space::FilesQuery};
 use std::{
     collections::BTreeMap,
@@ -109,4 +112,17 @@ async fn an_interrupted_folder_upload_resumes_without_duplicates() {
     let query = PageQuery { limit: Some(1000), cursor: None };
     let whole = cluster.client.materials_in("lab", &query).await.unwrap().items;
     assert_eq!(whole.iter().filter(|material| material.blake3.is_some()).count(), 301);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_small_file_is_only_created_and_sent() {
+    let mut specs = loopback(2);
+    let (coordinator, node) = (Recorder::start(&specs[0].address).await, Recorder::start(&specs[1].address).await);
+    specs[1].through = Some(node.address.clone());
+    let cluster = Cluster::start_at(&specs[..1], &specs[1..], None).await;
+    write(&cluster.dir.path().join("scans"), &[("a.txt", b"first"), ("b.txt", b"second")]);
+    let server = format!("http://{}", coordinator.address);
+    assert_eq!(cluster.command_json(&["put", "scans", "--space", "lab", "--server", &server])["stored"], 2);
+    assert!(coordinator.contains(b"POST /v1/materials") && !coordinator.contains(b"GET /v1/materials/"));
+    assert!(node.contains(b"PATCH /") && !node.contains(b"HEAD /"));
 }

@@ -1,6 +1,7 @@
 //! Upgrades: data from earlier versions is readable, and mixed versions work together.
 
 use crate::support::harness::{Cluster, ServerSpec, blake3, eventually, loopback, noise, token};
+use futures_util::future::join_all;
 use microtome_proto::{
     MaterialId,
     material::{Material, MaterialState},
@@ -163,9 +164,12 @@ async fn a_cluster_is_upgraded_one_server_after_the_other() {
     let mut cluster = Cluster::start_at(&specs[..3], &specs[3..], None).await;
     let mut stored: Vec<(MaterialId, Vec<u8>)> = Vec::new();
     for upgraded in 0..=5 {
-        let bytes = noise(400_000, upgraded);
-        let material = cluster.put(&format!("{upgraded}.bin"), &bytes, 2).await;
-        stored.push((material.id, bytes));
+        // Concurrent uploads share requests, which older servers refuse.
+        let put = async |seed| {
+            let bytes = noise(400_000, seed);
+            (cluster.put(&format!("{seed}.bin"), &bytes, 2).await.id, bytes)
+        };
+        stored.extend(join_all((upgraded * 8..).take(8).map(put)).await);
         for (id, bytes) in &stored {
             let material = cluster.wait_until_replicated(id).await;
             for replica in &material.replicas {
