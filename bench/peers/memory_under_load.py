@@ -1,9 +1,9 @@
 """Prints the memory of three coordinators and two nodes each minute, under a steady load of tiles, uploads, deletions and runs.
 
-    memory_under_load.py MICROTOME SLIDE [MINUTES]
+    memory_under_load.py MICROTOME SLIDE [MINUTES [CLIENTS]]
 
-SLIDE needs at least 8 x 8 tiles. The number of materials stays at about 5,000,
-besides the runs' outputs. Needs curl, requests and boto3.
+Each client makes up to 20 uploads and 2 runs a second. SLIDE needs at least 8 x 8 tiles. The number of materials stays
+at about 5,000, besides the runs' outputs. Needs curl, requests and boto3.
 """
 
 import contextlib
@@ -39,10 +39,13 @@ def repeat(action: Callable[[requests.Session], object], per_s: float, until: fl
 
 
 def memory_mb(pid: int) -> int:
-    return int(re.findall(r"RssAnon:\s*(\d+)", Path(f"/proc/{pid}/status").read_text())[0]) // 1000
+    found = re.search(r"RssAnon:\s*(\d+)", Path(f"/proc/{pid}/status").read_text())
+    if not found:
+        raise RuntimeError(f"the server with the process id {pid} has exited")
+    return int(found[1]) // 1000
 
 
-def measure(program: str, slide: str, minutes: int, url: str, pids: list[int]) -> None:
+def measure(program: str, slide: str, minutes: int, clients: int, url: str, pids: list[int]) -> None:
     material = json.loads(run(program, "put", slide, "--population", "2", "--json", "--server", url))
     slide_id, stored = (material[0] if isinstance(material, list) else material)["id"], deque[str]()
 
@@ -61,17 +64,22 @@ def measure(program: str, slide: str, minutes: int, url: str, pids: list[int]) -
     def analyse(session: requests.Session) -> None:
         session.post(f"{url}/v1/runs", json={"pipeline": "tissue", "inputs": [slide_id]})
 
+    def report(minute: int) -> None:
+        print(f"minute {minute}: MB of coordinators, then nodes:", *map(memory_mb, pids), flush=True)
+
+    report(0)
     until = time.monotonic() + 60 * minutes
-    with ThreadPoolExecutor() as pool:
-        counts = [pool.submit(repeat, action, per_s, until) for action, per_s in [(view, 1), (upload, 20), (analyse, 2)]]
+    loads = [(view, 1), *[(upload, 20), (analyse, 2)] * clients]
+    with ThreadPoolExecutor(len(loads)) as pool:
+        counts = [pool.submit(repeat, action, per_s, until) for action, per_s in loads]
         for minute in range(1, minutes + 1):
             time.sleep(60)
-            print(f"minute {minute}: MB of coordinators, then nodes:", *map(memory_mb, pids), flush=True)
-        views, uploads, runs = (count.result() for count in counts)
-        print(f"{views * TILES_PER_S} tiles, {uploads} uploads, {runs} runs")
+            report(minute)
+        views, *others = (count.result() for count in counts)
+        print(f"{views * TILES_PER_S} tiles, {sum(others[::2])} uploads, {sum(others[1::2])} runs")
 
 
-def main(program: str, slide: str, minutes: str = "15") -> None:
+def main(program: str, slide: str, minutes: str = "15", clients: str = "1") -> None:
     program, slide = os.path.abspath(program), os.path.abspath(slide)
     urls = [f"http://127.0.0.1:{free_port()}" for _ in range(3)]
     with tempfile.TemporaryDirectory() as folder, contextlib.chdir(folder), contextlib.ExitStack() as servers:
@@ -79,7 +87,7 @@ def main(program: str, slide: str, minutes: str = "15") -> None:
         commands = [["coordinator", "--id", number] for number in "123"]
         commands += [["node", "--name", name, "--data-dir", name, "--listen", f"127.0.0.1:{free_port()}"] for name in "ab"]
         pids = [servers.enter_context(server(program, *command, "--config", "cluster.toml")) for command in commands]
-        measure(program, slide, int(minutes), urls[0], pids)
+        measure(program, slide, int(minutes), int(clients), urls[0], pids)
 
 
 if __name__ == "__main__":
