@@ -120,17 +120,37 @@ impl DeepZoom {
     /// `Outside` if the level or tile does not exist. `TooLarge` if the slide has no level small enough to render from.
     /// `Damaged` or `Unsupported` if the data cannot be decoded.
     pub fn tile(&self, slide: &Slide, level: usize, column: u32, row: u32) -> Result<Rgb> {
+        let (level, window, (width, height)) = self.source_window(level, column, row)?;
+        let grid = &slide.raster(level)?.grid;
+        region::render(grid, window, width, height, |tile, part, image, at| slide.draw(level, tile, part, image, at))
+    }
+
+    /// Returns a tile as a JPEG that is cut from the stored tiles without converting them to RGB, or `None` if it needs
+    /// [`tile`](Self::tile).
+    ///
+    /// # Errors
+    /// See [`tile`](Self::tile).
+    pub fn transcode(
+        &self,
+        slide: &Slide,
+        level: usize,
+        column: u32,
+        row: u32,
+        jpeg_quality: u8,
+    ) -> Result<Option<Vec<u8>>> {
+        let (level, window, size) = self.source_window(level, column, row)?;
+        slide.transcode(level, window, size, jpeg_quality)
+    }
+
+    /// Returns the slide level and the window that a tile shows, and the tile's size.
+    fn source_window(&self, level: usize, column: u32, row: u32) -> Result<(usize, Window, (u32, u32))> {
         let rect = self.rect(level, column, row)?;
         let (size, source) = self
             .levels
             .get(level)
             .zip(self.sources.get(level))
             .ok_or_else(|| SlideError::Outside(format!("Deep Zoom level {level}")))?;
-        let window = source.window(rect, *size);
-        let grid = &slide.raster(source.level)?.grid;
-        region::render(grid, window, rect.width, rect.height, |tile, part, image, at| {
-            slide.draw(source.level, tile, part, image, at)
-        })
+        Ok((source.level, source.window(rect, *size), (rect.width, rect.height)))
     }
 
     /// Returns the slide level, column and row of the identical stored tile, or `None` if the tile must be rendered.

@@ -46,7 +46,9 @@ mod stored_tiles;
 mod subpixel;
 pub mod synthetic;
 mod tiff;
+mod transcode;
 mod vendor;
+mod ycbcr_image;
 
 pub use archive::{SlideArchive, ZipOfFiles};
 pub use channels::Channel;

@@ -12,6 +12,8 @@ pub(crate) const INTERMEDIATE_PIXELS_MAX: u64 = 32 << 20;
 pub(crate) const IIIF_PIXELS_MAX: u64 = 16 << 20;
 /// Maximum width or height of an IIIF image. This is JPEG's limit.
 pub(crate) const IIIF_SIDE_MAX: u32 = 65_535;
+/// Maximum width and height of a transcoded image. Larger ones are rendered, in bands.
+pub(crate) const TRANSCODED_SIDE_MAX: u32 = 2048;
 /// Maximum working pixels while rendering an IIIF image, excluding the output.
 pub(crate) const IIIF_BAND_PIXELS_MAX: u64 = 4 << 20;
 /// Maximum total pixels of the tiles decoded for one request. Tiles can be much larger than the requested area.

@@ -72,6 +72,11 @@ pub(crate) enum ImageSpec {
 
 impl ImageSpec {
     pub(super) fn render(&self, opened: &OpenedSlide, to_srgb: Option<&ToSrgb>) -> Result<Vec<u8>, SlideError> {
+        if to_srgb.is_none()
+            && let Some(jpeg) = self.transcode(opened)?
+        {
+            return Ok(jpeg);
+        }
         let slide = &opened.slide;
         let coloured = |mut image: Rgb| match to_srgb {
             Some(to_srgb) => to_srgb.apply(&mut image).map(|()| image),
@@ -89,6 +94,17 @@ impl ImageSpec {
             Self::Region(region) => region.render(slide, to_srgb),
             Self::Square(square) => square.render(slide),
             Self::Associated { name, format } => format.encode(coloured(slide.associated_image(name)?)?),
+        }
+    }
+
+    /// Returns `None` if the image has to be rendered in RGB.
+    fn transcode(&self, opened: &OpenedSlide) -> Result<Option<Vec<u8>>, SlideError> {
+        match *self {
+            Self::DeepZoom { tile_size, overlap, level, column, row, format: ImageEncoding::Jpeg } => {
+                opened.deep_zoom(tile_size, overlap).transcode(&opened.slide, level, column, row, JPEG_QUALITY)
+            }
+            Self::Iiif(ref plan) => plan.transcode(&opened.slide, JPEG_QUALITY),
+            _ => Ok(None),
         }
     }
 }

@@ -67,6 +67,7 @@ pub fn read(bytes: Vec<u8>) {
     for below in 0..LOOKED_AT.min(pyramid.levels()) {
         let level = pyramid.levels() - 1 - below;
         let _ = bounded("Deep Zoom tile", || pyramid.tile(&slide, level, 0, 0));
+        let _ = bounded("transcoded tile", || pyramid.transcode(&slide, level, 0, 0, 85));
     }
     for image in slide.associated().iter().take(LOOKED_AT) {
         let _ = bounded("associated image", || slide.associated_image(&image.name));

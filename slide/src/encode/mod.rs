@@ -3,6 +3,7 @@
 mod jpeg;
 mod tiff;
 
+pub(crate) use jpeg::{SUBPIXELS, encode_ycbcr as jpeg_of_ycbcr};
 pub use tiff::tiff_samples;
 
 use crate::{Rgb, Samples, SlideError, error::Result};

@@ -55,6 +55,19 @@ impl Plan {
         Ok(self.turn.apply(image))
     }
 
+    /// Returns the image as a JPEG that is cut from the stored tiles without converting them to RGB, or `None` if it needs
+    /// [`draw`](Self::draw) and [`encode`](Self::encode).
+    ///
+    /// # Errors
+    /// See [`draw`](Self::draw).
+    pub fn transcode(&self, slide: &Slide, jpeg_quality: u8) -> Result<Option<Vec<u8>>> {
+        if !self.is_plain_jpeg() {
+            return Ok(None);
+        }
+        let source = RenderLevel::of(slide, self);
+        slide.transcode(source.level, source.window(self.region), self.size(), jpeg_quality)
+    }
+
     /// Applies the requested [`Quality`] and encodes the image. `jpeg_quality` is on libjpeg's scale of 1 to 100.
     ///
     /// # Errors

@@ -39,12 +39,15 @@ impl Plan {
         self.format
     }
 
+    /// Whether the result is a JPEG in colour that is neither rotated nor mirrored.
+    pub(super) fn is_plain_jpeg(&self) -> bool {
+        self.turn == Rotation::default() && self.quality == Quality::Color && self.format == Format::Jpeg
+    }
+
     /// Returns the slide level, column and row of the identical stored tile, or `None` if the image must be rendered.
     /// Uses the same rule as Deep Zoom.
     pub fn native(&self, slide: &Slide) -> Option<(usize, u32, u32)> {
-        let unmodified =
-            self.turn == Rotation::default() && self.quality == Quality::Color && self.format == Format::Jpeg;
-        if !unmodified || self.width != self.height {
+        if !self.is_plain_jpeg() || self.width != self.height {
             return None;
         }
         let scale = self.region.width / self.width;

@@ -6,12 +6,14 @@
 mod baseline;
 mod decode;
 mod header;
+mod stuffing;
 
 pub(crate) use decode::{SCANS_MAX, check, decode, decode_downscaled, draw};
 pub(crate) use header::{FrameHeader, comment_ranges};
+pub(crate) use stuffing::copy_until_ff;
 
 use crate::{SlideError, error::Result};
-pub(crate) use baseline::{ZIGZAG, check_complete};
+pub(crate) use baseline::{ZIGZAG, check_complete, draw_ycbcr};
 use header::{JpegHeader, damaged};
 
 /// Adobe's marker with transform 0: the components are red, green and blue.

@@ -42,6 +42,7 @@ use crate::{
     Compression, ReadAt, Rgb, SlideError, StoredEncoding,
     error::Result,
     grid::{Grid, TilePart},
+    jpeg::TaggedColor,
     limits::{REGION_PIXELS_MAX, TILE_PIXELS_MAX},
     resample::BoxMean,
     tiff::{Directory, Tiff, tags},
@@ -50,6 +51,7 @@ use large_strips::LargeStrips;
 use orientation::FlippedTiles;
 use std::{fmt, ops::Range, sync::Arc};
 use tiff_tiles::StoredTiles;
+use tile_format::TileFormat;
 
 /// The number and depth of a pixel's samples, as [`TileSource::samples`] returns them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -138,12 +140,15 @@ pub(crate) struct Raster {
     pub(crate) tile: (u32, u32),
     /// Whether the file has more than 8 bits per sample, but [`samples`](Self::samples) only provides 8.
     pub(crate) loses_bits: bool,
+    /// Whether the tags say that the tiles are JPEG in RGB, so that it is useless to try transcoding them.
+    pub(crate) is_rgb_jpeg: bool,
     tiles: Arc<dyn TileSource>,
 }
 
 impl Raster {
     pub(crate) fn new(grid: Grid, tiles: impl TileSource + 'static) -> Self {
-        Self { grid, tile: (grid.tile_width, grid.tile_height), loses_bits: false, tiles: Arc::new(tiles) }
+        let tile = (grid.tile_width, grid.tile_height);
+        Self { grid, tile, loses_bits: false, is_rgb_jpeg: false, tiles: Arc::new(tiles) }
     }
 
     /// Reads the size of a JPEG that is decoded whole, such as a label.
@@ -169,13 +174,14 @@ impl Raster {
         tiff.count_raster()?;
         let (grid, stored) = StoredTiles::read(tiff, directory)?;
         let is_large = u64::from(grid.tile_width) * u64::from(grid.tile_height) > TILE_PIXELS_MAX;
+        let is_rgb_jpeg = matches!(stored.format, TileFormat::Jpeg { tagged: TaggedColor::Rgb, .. });
         let raster = match stored.format.flip(tiff, directory, !Self::is_tiled(directory))? {
             None if is_large => Self::retiled(LargeStrips::new(grid, stored)?),
             None => Self::new(grid, stored),
             Some(flip) => Self::new(grid, FlippedTiles { stored, flip }),
         };
         let bits = tiff.uint(directory, tags::BITS_PER_SAMPLE)?.unwrap_or(1);
-        Ok(Self { loses_bits: bits > raster.sample_format().bits.into(), ..raster })
+        Ok(Self { loses_bits: bits > raster.sample_format().bits.into(), is_rgb_jpeg, ..raster })
     }
 
     pub(crate) fn compression(&self) -> Compression {

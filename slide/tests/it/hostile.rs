@@ -44,6 +44,8 @@ fn read_everything(bytes: &[u8]) -> Result<(), SlideError> {
     }
     keep(slide.icc_profile().map(drop));
     keep(DeepZoom::new(&slide, None, 0).tile(&slide, 0, 0, 0).map(drop));
+    let overlapping = DeepZoom::new(&slide, Some(254), 1);
+    keep(overlapping.transcode(&slide, overlapping.levels() - 1, 0, 0, 85).map(drop));
     result
 }
 

@@ -34,6 +34,7 @@ mod slide_archives;
 mod standalone;
 mod standalone_profiles;
 mod subpixel;
+mod transcoding;
 mod ventana_and_trestle;
 mod vms;
 mod vsi;

@@ -8,7 +8,7 @@ use crate::{
     ndpi, ome_sets, philips, qptiff, sakura, scn, ventana_and_trestle, vms, vsi,
 };
 use jpeg_encoder::SamplingFactor;
-use microtome_slide::{Selection, Slide, redaction};
+use microtome_slide::{Selection, Slide, deep_zoom::DeepZoom, redaction};
 use std::{sync::Arc, time::Instant};
 
 /// A deterministic pseudo-random generator.
@@ -42,6 +42,8 @@ fn exercise(bytes: Vec<u8>) {
         }
         let _pixels_or_an_error = slide.tile(level, 0, 0);
     }
+    let zoom = DeepZoom::new(&slide, Some(62), 1);
+    let _jpeg_or_an_error = zoom.transcode(&slide, zoom.levels() - 1, 1, 1, 85);
     for image in slide.associated() {
         let _pixels_or_an_error = slide.associated_image(&image.name);
     }

@@ -1,13 +1,9 @@
 //! RGB to YCbCr conversion.
 
-use crate::Rgb;
+use super::mcu::{Mcu, McuSource};
+use crate::{Rgb, ycbcr_image::MCU_SIDE};
 use fearless_simd::{Bytes, Simd, SimdBase, SimdFrom, f32x8, i16x16, i32x8, u8x16, u8x32, u16x16};
 use std::array;
-
-/// Width and height of an MCU in pixels.
-pub(super) const SIDE: usize = 16;
-/// Samples are multiplied by this, because they are computed in integers.
-pub(super) const SAMPLE_SCALE: f64 = 32768.0;
 
 /// JFIF's weights of red, green and blue. Those of chroma apply to the sum of four pixels.
 const LUMA: [i16; 3] = [9798, 19234, 3736];
@@ -18,43 +14,28 @@ const RED: [i16; 3] = [4096, -3430, -666];
 const SPREAD: [u8; 32] =
     [0, 1, 2, 0, 3, 4, 5, 0, 6, 7, 8, 0, 9, 10, 11, 0, 4, 5, 6, 0, 7, 8, 9, 0, 10, 11, 12, 0, 13, 14, 15, 0];
 
-/// The samples of an MCU, centred on 0, in rows of 16. Luma comes first, followed by Cb and Cr side by side, each
-/// averaged over 2 × 2 pixels.
-#[repr(align(64))]
-pub(super) struct Mcu {
-    rows: [[f32; SIDE]; SIDE * 3 / 2],
-}
+impl McuSource for Rgb {
+    const SAMPLE_SCALE: f64 = 32768.0;
 
-impl Mcu {
-    pub(super) const fn new() -> Self {
-        Self { rows: [[0.0; SIDE]; SIDE * 3 / 2] }
-    }
-
-    /// Returns all samples in row-major order.
+    /// Repeats the last row and column beyond the image edges, and averages chroma over 2 × 2 pixels.
     #[inline(always)]
-    pub(super) fn samples(&self) -> &[f32] {
-        self.rows.as_flattened()
-    }
-
-    /// Loads the MCU at `left`, `top`. Repeats the last row and column beyond the image edges.
-    #[inline(always)]
-    pub(super) fn fill<S: Simd>(&mut self, simd: S, image: &Rgb, left: usize, top: usize) {
+    fn fill<S: Simd>(&self, simd: S, left: usize, top: usize, mcu: &mut Mcu) {
         let edge;
-        let (pixels, stride) = if left + SIDE <= image.width as usize && top + SIDE <= image.height as usize {
-            (&image.data[(top * image.width as usize + left) * 3..], image.width as usize * 3)
+        let (pixels, stride) = if left + MCU_SIDE <= self.width as usize && top + MCU_SIDE <= self.height as usize {
+            (&self.data[(top * self.width as usize + left) * 3..], self.width as usize * 3)
         } else {
-            edge = padded(image, left, top);
-            (edge.as_flattened().as_flattened(), SIDE * 3)
+            edge = padded(self, left, top);
+            (edge.as_flattened().as_flattened(), MCU_SIDE * 3)
         };
-        let (luma, chroma) = self.rows.split_at_mut(SIDE);
+        let (luma, chroma) = mcu.0.split_at_mut(MCU_SIDE);
         for (pair, (luma, chroma)) in luma.as_chunks_mut::<2>().0.iter_mut().zip(chroma).enumerate() {
             let (upper, lower) = (&pixels[2 * pair * stride..], &pixels[(2 * pair + 1) * stride..]);
-            convert(simd, [&upper[..SIDE * 3], &lower[..SIDE * 3]], luma, chroma);
+            convert(simd, [&upper[..MCU_SIDE * 3], &lower[..MCU_SIDE * 3]], luma, chroma);
         }
     }
 }
 
-fn padded(image: &Rgb, left: usize, top: usize) -> [[[u8; 3]; SIDE]; SIDE] {
+fn padded(image: &Rgb, left: usize, top: usize) -> [[[u8; 3]; MCU_SIDE]; MCU_SIDE] {
     let (width, height, pixels) = (image.width as usize, image.height as usize, image.data.as_chunks().0);
     array::from_fn(|y| {
         let row = &pixels[(top + y).min(height - 1) * width..][left..width];
@@ -102,14 +83,19 @@ impl<S: Simd> Pixels<S> {
 
 /// Converts two rows of pixels to luma and one row of subsampled chroma.
 #[inline(always)]
-fn convert<S: Simd>(simd: S, [upper, lower]: [&[u8]; 2], luma: &mut [[f32; SIDE]; 2], chroma: &mut [f32; SIDE]) {
-    let (upper, lower) = (upper.split_at(SIDE * 3 / 2), lower.split_at(SIDE * 3 / 2));
+fn convert<S: Simd>(
+    simd: S,
+    [upper, lower]: [&[u8]; 2],
+    luma: &mut [[f32; MCU_SIDE]; 2],
+    chroma: &mut [f32; MCU_SIDE],
+) {
+    let (upper, lower) = (upper.split_at(MCU_SIDE * 3 / 2), lower.split_at(MCU_SIDE * 3 / 2));
     let upper = [Pixels::load(simd, upper.0), Pixels::load(simd, upper.1)];
     let lower = [Pixels::load(simd, lower.0), Pixels::load(simd, lower.1)];
     for (pixels, luma) in [upper, lower].as_flattened().iter().zip(luma.as_flattened_mut().as_chunks_mut::<8>().0) {
-        (pixels.weighted(simd, LUMA) - 128.0 * SAMPLE_SCALE as f32).store_slice(luma);
+        (pixels.weighted(simd, LUMA) - 128.0 * Rgb::SAMPLE_SCALE as f32).store_slice(luma);
     }
     let squares = upper[0].plus(lower[0]).pairs(simd, upper[1].plus(lower[1]));
-    squares.weighted(simd, BLUE).store_slice(&mut chroma[..SIDE / 2]);
-    squares.weighted(simd, RED).store_slice(&mut chroma[SIDE / 2..]);
+    squares.weighted(simd, BLUE).store_slice(&mut chroma[..MCU_SIDE / 2]);
+    squares.weighted(simd, RED).store_slice(&mut chroma[MCU_SIDE / 2..]);
 }

@@ -1,38 +1,60 @@
 //! Forward DCT and quantisation, using the Arai-Agui-Nakajima algorithm as in libjpeg's jfdctflt.c.
 
-use super::colour_conversion::SIDE;
-use fearless_simd::{Simd, SimdBase, SimdFloat, f32x8, i16x16};
+use crate::{jpeg::ZIGZAG, ycbcr_image::MCU_SIDE};
+use fearless_simd::{Bytes, Simd, SimdBase, f32x16, i16x32, u8x64, u32x16};
 
-/// The coefficients of a block, column by column.
-#[repr(align(64))]
-pub(super) struct QuantizedBlock(pub(super) [i16; 64]);
+/// Adding this rounds to the nearest integer, and leaves it in the low bits of the sum.
+const ROUNDING_OFFSET: f32 = (3 << 22) as f32;
 
-/// Transforms and quantises the block at the start of `samples`, which has the stride of an MCU. Returns a bit mask of
-/// the non-zero coefficients. `factors` includes the DCT's output scaling.
+/// The coefficients of a block in zigzag order.
+pub(super) type QuantizedBlock<S> = [i16x32<S>; 2];
+
+/// Where the bytes of a [`QuantizedBlock`] are when the coefficients are in pairs of columns.
+const ZIGZAG_BYTES: [u8; 128] = {
+    let (mut bytes, mut at) = ([0; 128], 0);
+    while at < 128 {
+        let (row, column) = (ZIGZAG[at / 2] / 8, ZIGZAG[at / 2] % 8);
+        bytes[at] = (column / 2 * 16 + row * 2 + column % 2) * 2 + (at % 2) as u8;
+        at += 1;
+    }
+    bytes
+};
+
+/// Transforms and quantises two blocks that are side by side. `factors` includes the DCT's output scaling. Its lanes
+/// alternate between the two blocks.
 #[inline(always)]
-pub(super) fn quantized<S: Simd>(simd: S, samples: &[f32], factors: &[f32; 64], block: &mut QuantizedBlock) -> u64 {
-    let samples = &samples[..7 * SIDE + 8];
-    let mut rows = [f32x8::splat(simd, 0.0); 8];
-    for (index, row) in rows.iter_mut().enumerate() {
-        *row = f32x8::from_slice(simd, &samples[index * SIDE..index * SIDE + 8]);
+pub(super) fn quantized<S: Simd>(
+    simd: S,
+    samples: &[[f32; MCU_SIDE]; 8],
+    factors: &[[f32; MCU_SIDE]; 8],
+) -> [QuantizedBlock<S>; 2] {
+    let mut rows = [f32x16::splat(simd, 0.0); 8];
+    for (row, samples) in rows.iter_mut().zip(samples) {
+        *row = f32x16::from_slice(simd, samples);
     }
-    let columns = pass(transposed(simd, pass(rows)));
-    let mut nonzero = 0;
-    for (index, out) in block.0.chunks_exact_mut(16).enumerate() {
-        let coefficients = |column: usize| {
-            let factors = f32x8::from_slice(simd, &factors[column * 8..column * 8 + 8]);
-            simd.cvt_i32_f32x8((columns[column] * factors).round_ties_even())
-        };
-        let two = simd.saturating_narrow_i32x8(coefficients(2 * index), coefficients(2 * index + 1));
-        two.store_slice(out);
-        nonzero |= simd.to_bitmask_mask16x16(simd.simd_ne_i16x16(two, i16x16::splat(simd, 0))) << (16 * index);
+    let columns = pass(deinterleaved(simd, deinterleaved(simd, deinterleaved(simd, pass(rows)))));
+    let mut pairs = [u32x16::splat(simd, 0); 4];
+    for (index, pair) in pairs.iter_mut().enumerate() {
+        let even = columns[2 * index] * f32x16::from_slice(simd, &factors[2 * index]) + ROUNDING_OFFSET;
+        let odd = columns[2 * index + 1] * f32x16::from_slice(simd, &factors[2 * index + 1]) + ROUNDING_OFFSET;
+        *pair = (even.bitcast::<u32x16<S>>() & 0xffff) | odd.bitcast::<u32x16<S>>() << 16;
     }
-    nonzero
+    let (first, second) = (simd.deinterleave_u32x16(pairs[0], pairs[1]), simd.deinterleave_u32x16(pairs[2], pairs[3]));
+    [zigzag(simd, first.0.bitcast(), second.0.bitcast()), zigzag(simd, first.1.bitcast(), second.1.bitcast())]
+}
+
+#[inline(always)]
+fn zigzag<S: Simd>(simd: S, first: u8x64<S>, second: u8x64<S>) -> QuantizedBlock<S> {
+    let (low, high) = (u8x64::from_slice(simd, &ZIGZAG_BYTES[..64]), u8x64::from_slice(simd, &ZIGZAG_BYTES[64..]));
+    [
+        simd.concat_swizzle_dyn_u8x64(first, second, low).bitcast(),
+        simd.concat_swizzle_dyn_u8x64(first, second, high).bitcast(),
+    ]
 }
 
 /// Computes a one-dimensional DCT in each lane of eight vectors.
 #[inline(always)]
-fn pass<S: Simd>(x: [f32x8<S>; 8]) -> [f32x8<S>; 8] {
+fn pass<S: Simd>(x: [f32x16<S>; 8]) -> [f32x16<S>; 8] {
     let (s07, s16, s25, s34) = (x[0] + x[7], x[1] + x[6], x[2] + x[5], x[3] + x[4]);
     let (d07, d16, d25, d34) = (x[0] - x[7], x[1] - x[6], x[2] - x[5], x[3] - x[4]);
     // The even part.
@@ -55,33 +77,13 @@ fn pass<S: Simd>(x: [f32x8<S>; 8]) -> [f32x8<S>; 8] {
     ]
 }
 
-/// Transposes four squares of 4 × 4 and then exchanges two of them. Shuffles across the halves of a vector are slow.
+/// Moves the even lanes to the first four vectors and the odd ones to the others. Three of these steps turn rows into
+/// columns, whose lanes alternate between the two blocks.
 #[inline(always)]
-fn transposed<S: Simd>(simd: S, rows: [f32x8<S>; 8]) -> [f32x8<S>; 8] {
-    let mut halves = [simd.split_f32x8(rows[0]); 8];
-    for (halves, row) in halves.iter_mut().zip(rows) {
-        *halves = simd.split_f32x8(row);
+fn deinterleaved<S: Simd>(simd: S, vectors: [f32x16<S>; 8]) -> [f32x16<S>; 8] {
+    let mut out = vectors;
+    for index in 0..4 {
+        (out[index], out[index + 4]) = simd.deinterleave_f32x16(vectors[2 * index], vectors[2 * index + 1]);
     }
-    let mut columns = rows;
-    for (side, columns) in columns.as_chunks_mut::<4>().0.iter_mut().enumerate() {
-        for (index, column) in columns.iter_mut().enumerate() {
-            let (upper, lower) = (halves[index], halves[index + 4]);
-            *column =
-                if side == 0 { simd.combine_f32x4(upper.0, lower.0) } else { simd.combine_f32x4(upper.1, lower.1) };
-        }
-        for _ in 0..2 {
-            let [a, b, c, d] = *columns;
-            let (ac, bd) = (interleaved_halves(simd, a, c), interleaved_halves(simd, b, d));
-            *columns = [ac.0, ac.1, bd.0, bd.1];
-        }
-    }
-    columns
-}
-
-/// Interleaves each half of the vectors separately.
-#[inline(always)]
-fn interleaved_halves<S: Simd>(simd: S, a: f32x8<S>, b: f32x8<S>) -> (f32x8<S>, f32x8<S>) {
-    let (low, high) = simd.interleave_f32x8(a, b);
-    let (low, high) = (simd.split_f32x8(low), simd.split_f32x8(high));
-    (simd.combine_f32x4(low.0, high.0), simd.combine_f32x4(low.1, high.1))
+    out
 }

@@ -1,6 +1,5 @@
 //! The tables of ITU-T T.81, annex K, and lookup tables derived from them.
 
-use super::colour_conversion::SAMPLE_SCALE;
 use crate::jpeg::ZIGZAG;
 
 /// K.1, for luminance, in zigzag order.
@@ -82,13 +81,16 @@ impl HuffmanSpec {
         codes
     }
 
-    const fn packed_codes(&self) -> [PackedCode; 1024] {
-        let (codes, mut packed_codes, mut index) = (self.codes(), [PackedCode::EMPTY; 1024], 0);
-        while index < 1024 {
-            packed_codes[index] = code_of(&codes, index as u32 % 16, index as i32 / 16 - SHORT_MAX);
+    const fn short_codes(&self) -> ShortCodes {
+        let (codes, mut short_codes, mut index) = (self.codes(), [PackedCode::EMPTY; SHORT_CODES_LEN], 0);
+        while index < SHORT_CODES_LEN {
+            let (run, value) = (index as u32 % 64, index as i16 / 64 - SHORT_MAX - 1);
+            if run < 16 && value.abs() <= SHORT_MAX {
+                short_codes[index] = code_of(&codes, run, value as i32);
+            }
             index += 1;
         }
-        packed_codes
+        short_codes
     }
 }
 
@@ -105,7 +107,7 @@ pub(super) const fn code_of(codes: &[HuffmanCode; 256], run: u32, value: i32) ->
 }
 
 /// Up to 27 bits, and their number in the low five.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct PackedCode(u32);
 
 impl PackedCode {
@@ -124,54 +126,35 @@ impl PackedCode {
     }
 }
 
-/// Values in `-SHORT_MAX..SHORT_MAX` are in [`AC_SHORT`].
-pub(super) const SHORT_MAX: i32 = 32;
+/// The largest magnitude in [`ShortCodes`].
+pub(super) const SHORT_MAX: i16 = 62;
+pub(super) const SHORT_CODES_LEN: usize = 128 * 64;
 
-/// Indexed by `(value + SHORT_MAX) * 16 + zero_run`.
-pub(super) static AC_SHORT: [[PackedCode; 1024]; 2] = [AC[0].packed_codes(), AC[1].packed_codes()];
+/// Indexed by `(value + SHORT_MAX + 1) * 64 + zero_run`. Empty for larger values, and for runs that need several codes.
+pub(super) type ShortCodes = [PackedCode; SHORT_CODES_LEN];
 
-/// Maps a zigzag index to a position in the DCT's column-major output.
-pub(super) static POSITIONS: [u8; 64] = {
-    let (mut positions, mut k) = ([0; 64], 0);
-    while k < 64 {
-        positions[k] = ZIGZAG[k] % 8 * 8 + ZIGZAG[k] / 8;
-        k += 1;
-    }
-    positions
-};
-/// Permutes a bit mask from column-major to zigzag order. Indexed by byte position and byte value.
-pub(super) static ZIGZAG_MASKS: [[u64; 256]; 8] = {
-    let (mut masks, mut k) = ([[0; 256]; 8], 0);
-    while k < 64 {
-        let (byte, bit, mut value) = (POSITIONS[k] as usize / 8, POSITIONS[k] % 8, 0);
-        while value < 256 {
-            masks[byte][value] |= ((value as u64 >> bit) & 1) << k;
-            value += 1;
-        }
-        k += 1;
-    }
-    masks
-};
+pub(super) static AC_SHORT: [ShortCodes; 2] = [AC[0].short_codes(), AC[1].short_codes()];
 
 /// A quantisation table.
 pub(super) struct Quantization {
     /// Divisors in zigzag order.
     pub(super) quanta: [u8; 64],
-    /// Reciprocals of the divisors combined with the DCT's output scaling, in column-major order.
-    pub(super) factors: [f32; 64],
+    /// Reciprocals of the divisors combined with the DCT's output scaling, by column. Each is repeated for
+    /// the second block.
+    pub(super) factors: [[f32; 16]; 8],
 }
 
 /// Returns the luma and chroma tables for a `quality` of 1 to 100, as in libjpeg's jcparam.c.
-pub(super) fn quantizations(quality: u8) -> [Quantization; 2] {
+pub(super) fn quantizations(quality: u8, sample_scale: f64) -> [Quantization; 2] {
     let quality = u16::from(quality.clamp(1, 100));
     let percent = u32::from(if quality < 50 { 5000 / quality } else { 200 - 2 * quality });
     let make = |base: &[u16; 64]| {
         let quanta = base.map(|value| ((u32::from(value) * percent + 50) / 100).clamp(1, 255) as u8);
-        let mut factors = [0.0; 64];
-        for (&position, quantum) in POSITIONS.iter().zip(quanta) {
-            let (column, row) = (usize::from(position / 8), usize::from(position % 8));
-            factors[usize::from(position)] =
-                (1.0 / (f64::from(quantum) * AAN_SCALE[column] * AAN_SCALE[row] * 8.0 * SAMPLE_SCALE)) as f32;
+        let mut factors = [[0.0; 16]; 8];
+        for (position, quantum) in ZIGZAG.into_iter().zip(quanta) {
+            let (row, column) = (usize::from(position / 8), usize::from(position % 8));
+            let divisor = f64::from(quantum) * AAN_SCALE[column] * AAN_SCALE[row] * 8.0 * sample_scale;
+            factors[column][2 * row..][..2].fill((1.0 / divisor) as f32);
         }
         Quantization { quanta, factors }
     };

@@ -83,3 +83,17 @@ fn extreme_images_are_encoded_accurately() {
         assert_eq!(decoded(&encode(&flat, 85)), flat);
     }
 }
+
+/// Replicas on different processors serve an image under the same ETag.
+#[test]
+fn the_bytes_do_not_depend_on_the_processor() {
+    for (noise, quality) in [(20, 85), (60000, 100)] {
+        let (image, quantizations) = (test_image(100, 70, noise), tables::quantizations(quality, Rgb::SAMPLE_SCALE));
+        let [best, baseline] = [Level::new(), Level::baseline()].map(|level| {
+            let mut out = Vec::new();
+            dispatch!(level, simd => write_scan(simd, &image, (100, 70), &quantizations, &mut out));
+            out
+        });
+        assert!(!best.is_empty() && best == baseline, "{noise}");
+    }
+}

@@ -1,10 +1,11 @@
 //! Bit reader for the entropy-coded data between two markers.
 
-use super::{
-    huffman::{HuffmanTable, Symbol},
-    lookup::LOOKUP_LEN_MAX,
-};
+use super::huffman::{HuffmanTable, Symbol};
+use crate::jpeg::copy_until_ff;
+use fearless_simd::{Level, dispatch};
 
+/// A refill buffers at least this many bits.
+pub(super) const REFILL_BITS: u32 = 56;
 /// Padding that allows reads past the last byte.
 const PADDING: usize = 8;
 /// Maximum buffer size in bytes that is kept for the next JPEG.
@@ -24,36 +25,18 @@ impl EntropySegment {
             self.bytes.resize(scan.len() + PADDING, 0);
         }
         let (mut from, mut to) = (0, 0);
-        let end = loop {
-            // Copy eight bytes at a time until one is 0xff.
-            while let (Some(eight), Some(into)) = (scan[from..].first_chunk::<8>(), self.bytes[to..].first_chunk_mut())
-            {
-                let inverted = !u64::from_le_bytes(*eight);
-                *into = *eight;
-                let marks = inverted.wrapping_sub(0x0101_0101_0101_0101) & !inverted & 0x8080_8080_8080_8080;
-                let plain = (marks.trailing_zeros() / 8) as usize;
-                from += plain;
-                to += plain;
-                if marks != 0 {
-                    break;
-                }
+        dispatch!(Level::new(), simd => loop {
+            let copied = copy_until_ff(simd, &scan[from..], &mut self.bytes[to..]);
+            (from, to) = (from + copied, to + copied);
+            if !scan[from..].starts_with(&[0xff, 0]) {
+                break;
             }
-            match scan[from..] {
-                [0xff, 0, ..] => {
-                    self.bytes[to] = 0xff;
-                    from += 2;
-                }
-                [] | [0xff, ..] => break from,
-                [byte, ..] => {
-                    self.bytes[to] = byte;
-                    from += 1;
-                }
-            }
-            to += 1;
-        };
+            self.bytes[to] = 0xff;
+            (from, to) = (from + 2, to + 1);
+        });
         self.len = to;
         self.bytes[to..to + PADDING].fill(0);
-        end
+        from
     }
 
     /// Releases an unusually large buffer.
@@ -81,7 +64,6 @@ pub(super) struct BitReader<'a> {
 }
 
 impl BitReader<'_> {
-    /// Buffers at least 56 bits.
     #[inline(always)]
     pub(super) fn refill(&mut self) {
         let bytes = (63 - self.count) >> 3 & 7;
@@ -90,9 +72,12 @@ impl BitReader<'_> {
                 self.buffer |= u64::from_be_bytes(*next) >> (self.count & 63);
                 self.rest = &self.rest[bytes as usize..];
             }
-            None => self.overrun += i64::from(bytes),
+            None => {
+                std::hint::cold_path();
+                self.overrun += i64::from(bytes);
+            }
         }
-        self.count |= 56;
+        self.count |= REFILL_BITS;
     }
 
     /// Returns the buffered bits, left-aligned. Only the first `count` are guaranteed to be valid.
@@ -138,8 +123,6 @@ impl BitReader<'_> {
     }
 }
 
-const _: () = assert!(LOOKUP_LEN_MAX + 31 <= 56, "one refill must cover a lookup and a long value");
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -155,12 +138,12 @@ mod tests {
         assert_eq!(filled(&[1, 2, 0xff, 0, 3, 0xff, 0xd9]), (vec![1, 2, 0xff, 3], 5));
         assert_eq!(filled(&[1, 2, 3]), (vec![1, 2, 3], 3));
         assert_eq!(filled(&[0xff]), (vec![], 0));
-        for at in 0..40 {
-            let mut scan = [5; 42];
+        for at in 0..140 {
+            let mut scan = [5; 142];
             scan[at..at + 2].copy_from_slice(&[0xff, 0]);
-            let mut plain = vec![5; 41];
+            let mut plain = vec![5; 141];
             plain[at] = 0xff;
-            assert_eq!(filled(&scan), (plain, 42), "{at}");
+            assert_eq!(filled(&scan), (plain, 142), "{at}");
             scan[at + 1] = 0xd0;
             assert_eq!(filled(&scan), (vec![5; at], at));
         }

@@ -4,159 +4,150 @@
 use super::{
     bits::BitReader,
     huffman::END,
-    idct::{self, Block, POSITIONS, Quanta},
+    idct::{self, Block, Quanta},
+    lookup::{LOOKUPS_PER_REFILL, NOT_IN_TABLE},
     markers::{BaselineHeader, ComponentCodes, HuffmanCache},
-    partial_decoding::{CropPlan, Strips},
+    scan::{McuRowSink, SampleRows},
 };
 use fearless_simd::Simd;
-use std::{array, ops::Range};
 
 /// Maximum blocks per MCU: four luma and two chroma.
 const UNITS_MAX: usize = 6;
 /// Maximum blocks per batch.
-const BLOCKS_MAX: usize = 8 * UNITS_MAX;
+const BLOCKS_MAX: usize = 64;
 /// Index of the last coefficient.
 const LAST: usize = 63;
+/// Reading a block may also write to the blocks after it, up to this many in total. That saves testing each index.
+const WRITTEN_BLOCKS: usize = 5;
 
-/// One block position within an MCU, with its tables and the needed block range.
+/// One block position within an MCU, with its tables.
 pub(super) struct McuBlock<'a> {
-    /// Component index.
-    index: usize,
+    component: usize,
     codes: ComponentCodes<'a>,
     quanta: &'a Quanta,
-    /// The component's block columns and rows per MCU. `position` locates this block among them.
-    blocks: (usize, usize),
+    /// The component's block columns per MCU.
+    columns: usize,
+    /// This block's column and row among the component's.
     position: (usize, usize),
-    /// Start and length of the needed block columns and rows.
-    columns: (usize, usize),
-    rows: (usize, usize),
-    shrink: u32,
 }
 
 impl<'a> McuBlock<'a> {
     /// Returns the blocks of an MCU in scan order, or `None` if a table is missing.
-    pub(super) fn all(header: &'a BaselineHeader, tables: &'a HuffmanCache, crop: &CropPlan) -> Option<Vec<Self>> {
+    pub(super) fn all(header: &'a BaselineHeader, tables: &'a HuffmanCache) -> Option<Vec<Self>> {
         let mut units = Vec::with_capacity(UNITS_MAX);
-        for (index, (component, range)) in header.components.iter().zip(&crop.components).enumerate() {
+        for (index, component) in header.components.iter().enumerate() {
             let (codes, quanta) = (tables.codes(component)?, header.quanta(component)?);
-            let blocks = component.blocks;
-            for position in 0..blocks.0 * blocks.1 {
-                units.push(McuBlock {
-                    index,
-                    codes,
-                    quanta,
-                    blocks,
-                    position: (position % blocks.0, position / blocks.0),
-                    columns: (range.columns.start, range.columns.len()),
-                    rows: (range.rows.start, range.rows.len()),
-                    shrink: range.shrink,
-                });
+            let (columns, rows) = component.blocks;
+            for position in (0..columns * rows).map(|block| (block % columns, block / columns)) {
+                units.push(McuBlock { component: index, codes, quanta, columns, position });
             }
         }
         Some(units)
     }
-
-    /// Returns the range of needed MCU rows and the end of the needed MCU columns.
-    pub(super) fn needed(units: &[Self]) -> (Range<usize>, usize) {
-        let first = |(start, _): (usize, usize), of: usize| start / of;
-        let end = |(start, len): (usize, usize), of: usize| (start + len).div_ceil(of);
-        let first_row = units.iter().map(|unit| first(unit.rows, unit.blocks.1)).min().unwrap_or(0);
-        let end_row = units.iter().map(|unit| end(unit.rows, unit.blocks.1)).max().unwrap_or(0);
-        let end_column = units.iter().map(|unit| end(unit.columns, unit.blocks.0)).max().unwrap_or(0);
-        (first_row..end_row, end_column)
-    }
-
-    /// Returns this block's column in the given MCU, relative to the first needed column, or `None` if the block is not
-    /// needed.
-    #[inline(always)]
-    fn column(&self, (column, row): (usize, usize)) -> Option<usize> {
-        let column = (column * self.blocks.0 + self.position.0).wrapping_sub(self.columns.0);
-        let row = (row * self.blocks.1 + self.position.1).wrapping_sub(self.rows.0);
-        (column < self.columns.1 && row < self.rows.1).then_some(column)
-    }
 }
 
-/// A block's unit index and its column relative to the first needed column.
-#[derive(Debug, Clone, Copy, Default)]
-struct BlockLocation {
-    unit: usize,
-    column: usize,
-}
-
-/// Decoded blocks awaiting the inverse DCT. DC-only blocks are kept in a separate list, which avoids a second
-/// unpredictable branch.
+/// Decoded blocks awaiting the inverse DCT, in scan order.
+#[repr(align(64))]
 pub(super) struct BlockBatch {
-    full: [(BlockLocation, Block); BLOCKS_MAX],
-    full_len: usize,
-    flat: [(BlockLocation, i32); BLOCKS_MAX],
-    flat_len: usize,
+    blocks: [Block; BLOCKS_MAX + WRITTEN_BLOCKS],
+    mcus: usize,
+    /// For each block of an MCU, a bit mask of the MCUs in which it has only DC. Sorting blocks by these masks avoids a second
+    /// unpredictable branch.
+    flat: [u64; UNITS_MAX],
 }
 
 impl Default for BlockBatch {
     fn default() -> Self {
-        let (full, flat) = ((BlockLocation::default(), Block::ZERO), (BlockLocation::default(), 0));
-        Self { full: array::from_fn(|_| full.clone()), full_len: 0, flat: [flat; BLOCKS_MAX], flat_len: 0 }
+        Self { blocks: [[0; 64]; BLOCKS_MAX + WRITTEN_BLOCKS], mcus: 0, flat: [0; UNITS_MAX] }
     }
 }
 
 impl BlockBatch {
     /// Returns the number of MCUs that fit in a batch.
     pub(super) fn mcu_capacity(units: &[McuBlock<'_>]) -> usize {
-        BLOCKS_MAX / units.len().max(1)
+        // Fewer than 64, so that a mask of them is a valid shift.
+        (BLOCKS_MAX - 1) / units.len().max(1)
     }
 
-    /// Reads the blocks of the MCUs `columns` of a row.
+    /// Reads the blocks of the next `mcus`.
     #[inline(always)]
     pub(super) fn read(
         &mut self,
         scan: &mut BitReader<'_>,
         units: &[McuBlock<'_>],
-        (columns, row): (Range<usize>, usize),
+        mcus: usize,
         last_dc: &mut [i32; 3],
     ) -> Option<()> {
         // A local copy stays in registers.
         let mut bits = *scan;
-        let (mut full_len, mut flat_len) = (0, 0);
-        for mcu_column in columns {
-            for (index, unit) in units.iter().enumerate() {
-                let last_dc = &mut last_dc[unit.index];
-                let Some(column) = unit.column((mcu_column, row)) else {
-                    skip(&mut bits, &unit.codes, last_dc)?;
-                    continue;
-                };
-                let location = BlockLocation { unit: index, column };
-                if start(&mut bits, &unit.codes, last_dc)? {
-                    *self.flat.get_mut(flat_len)? = (location, *last_dc);
-                    flat_len += 1;
-                } else {
-                    let (slot, block) = self.full.get_mut(full_len)?;
-                    *slot = location;
-                    full_len += 1;
-                    read(&mut bits, &unit.codes, block)?;
-                    // Set DC last, because writes past the end of the block land in its slot.
-                    block.set(0, *last_dc);
+        let mut blocks = self.blocks.as_flattened_mut();
+        (self.mcus, self.flat) = (mcus, [0; UNITS_MAX]);
+        for mcu in 0..mcus {
+            for (unit, flat) in units.iter().zip(&mut self.flat) {
+                let (block, last_dc) = (blocks.first_chunk_mut()?, &mut last_dc[unit.component]);
+                match start(&mut bits, &unit.codes, last_dc)? {
+                    true => *flat |= 1 << mcu,
+                    false => read(&mut bits, &unit.codes, block)?,
                 }
+                block[0] = *last_dc as i16;
+                blocks = &mut blocks[64..];
             }
         }
-        (self.full_len, self.flat_len) = (full_len, flat_len);
         *scan = bits;
         Some(())
     }
 
-    /// Applies the inverse DCT to the batch.
+    /// Applies the inverse DCT to the batch, which comes after `earlier_mcus` of the sink's current row.
     #[inline(always)]
-    pub(super) fn transform<S: Simd>(&self, simd: S, units: &[McuBlock<'_>], crop: &CropPlan, strips: &mut Strips) {
-        for (location, block) in self.full.iter().take(self.full_len) {
-            let Some(unit) = units.get(location.unit) else { continue };
-            let (plane, position) = strips.block(crop, unit.index, (location.column, unit.position.1));
-            idct::samples(simd, block, unit.quanta, unit.shrink, plane, position);
-        }
-        for (location, dc) in self.flat.iter().take(self.flat_len) {
-            let Some(unit) = units.get(location.unit) else { continue };
-            let (plane, position) = strips.block(crop, unit.index, (location.column, unit.position.1));
-            idct::flat(*dc, unit.quanta, unit.shrink, plane, position);
+    pub(super) fn transform<S: Simd>(
+        &self,
+        simd: S,
+        units: &[McuBlock<'_>],
+        earlier_mcus: usize,
+        sink: &mut impl McuRowSink,
+    ) {
+        for (index, (unit, flat)) in units.iter().zip(self.flat).enumerate() {
+            let SampleRows { samples, stride, shrink } = sink.rows(unit.component);
+            let (side, (column, row)) = (8 >> shrink, unit.position);
+            let at = |mcu: usize| (row * stride + (earlier_mcus + mcu) * unit.columns + column) * side;
+            let block = |mcu: usize| &self.blocks[(mcu * units.len() + index) % BLOCKS_MAX];
+            for mcu in set_bits(!flat & ((1 << self.mcus) - 1)) {
+                idct::samples(simd, block(mcu), unit.quanta, shrink, samples, (at(mcu), stride));
+            }
+            for mcu in set_bits(flat) {
+                idct::flat(block(mcu)[0], unit.quanta, shrink, samples, (at(mcu), stride));
+            }
         }
     }
+}
+
+#[inline(always)]
+fn set_bits(mut mask: u64) -> impl Iterator<Item = usize> {
+    std::iter::from_fn(move || {
+        let bit = (mask != 0).then(|| mask.trailing_zeros() as usize);
+        mask &= mask.wrapping_sub(1);
+        bit
+    })
+}
+
+/// Skips the next `mcus`, tracking only DC.
+#[inline(always)]
+pub(super) fn skip_mcus(
+    scan: &mut BitReader<'_>,
+    units: &[McuBlock<'_>],
+    mcus: usize,
+    last_dc: &mut [i32; 3],
+) -> Option<()> {
+    let mut bits = *scan;
+    for _ in 0..mcus {
+        for unit in units {
+            if !start(&mut bits, &unit.codes, &mut last_dc[unit.component])? {
+                skip(&mut bits, &unit.codes)?;
+            }
+        }
+    }
+    *scan = bits;
+    Some(())
 }
 
 /// Reads a block's DC difference into `last_dc`. Returns true if it also read the end of the block.
@@ -174,66 +165,65 @@ fn start(bits: &mut BitReader<'_>, codes: &ComponentCodes<'_>, last_dc: &mut i32
     Some(start.flat)
 }
 
-/// Reads a block's AC coefficients into `block`.
+/// Reads a block's AC coefficients in zigzag order.
 #[inline(always)]
-fn read(bits: &mut BitReader<'_>, codes: &ComponentCodes<'_>, block: &mut Block) -> Option<()> {
-    block.clear();
-    let mut at = 0;
-    'block: loop {
+fn read(bits: &mut BitReader<'_>, codes: &ComponentCodes<'_>, block: &mut [i16; 64 * WRITTEN_BLOCKS]) -> Option<()> {
+    block[..64].fill(0);
+    let (lookup, mut at) = (codes.lookup, 0);
+    while at < LAST {
         bits.refill();
-        for _ in 0..2 {
+        for _ in 0..LOOKUPS_PER_REFILL {
             let next = bits.peek();
-            let pair = codes.lookup.pair(next);
-            if pair.len == 0 {
-                let (value, steps) = bits.value(codes.ac)?;
-                at += steps;
-                block.set(POSITIONS[at & 255], value);
-                if at < LAST {
-                    break;
-                }
-                break 'block;
-            }
-            let first_at = at + usize::from(pair.steps);
-            at = first_at + usize::from(pair.second_steps);
+            let pair = lookup.pair(next);
+            let (first_at, end) = (at + usize::from(pair.first_steps), at + usize::from(pair.steps));
             // If there is no second value, the first overwrites this write.
-            block.set(POSITIONS[at & 255], pair.second.into());
-            block.set(POSITIONS[first_at & 255], pair.first(next));
-            if at < LAST {
+            block[end] = pair.second;
+            block[first_at] = pair.first(next);
+            if end < LAST {
+                at = end;
                 bits.skip(pair.len.into());
                 continue;
             }
-            if first_at == LAST && pair.second_steps > 0 {
-                // The second code belongs to the next block.
-                at = first_at;
+            if first_at == LAST {
+                // A second code would belong to the next block.
                 bits.skip(pair.first_len());
-            } else {
-                bits.skip(pair.len.into());
+                return Some(());
             }
-            break 'block;
+            if pair.steps != NOT_IN_TABLE {
+                bits.skip(pair.len.into());
+                return is_valid_end(end).then_some(());
+            }
+            bits.refill();
+            let (value, steps) = bits.value(codes.ac)?;
+            at += steps;
+            block[at] = value as i16;
+            break;
         }
     }
     is_valid_end(at).then_some(())
 }
 
-/// Skips a block, tracking only DC.
+/// Skips a block's AC coefficients.
 #[inline(always)]
-fn skip(bits: &mut BitReader<'_>, codes: &ComponentCodes<'_>, last_dc: &mut i32) -> Option<()> {
-    let mut at = if start(bits, codes, last_dc)? { END } else { 0 };
+fn skip(bits: &mut BitReader<'_>, codes: &ComponentCodes<'_>) -> Option<()> {
+    let (lookup, mut at) = (codes.lookup, 0);
     while at < LAST {
         bits.refill();
-        for _ in 0..2 {
-            let entry = codes.lookup.skip(bits.peek());
-            let to = at + usize::from(entry.steps);
-            if entry.len == 0 || (to > LAST && !is_valid_end(to)) {
-                bits.refill();
-                at += bits.value(codes.ac)?.1;
-                break;
+        for _ in 0..LOOKUPS_PER_REFILL {
+            let entry = lookup.skip(bits.peek());
+            let end = at + usize::from(entry.steps);
+            if end < LAST {
+                at = end;
+                bits.skip(entry.len.into());
+                continue;
             }
-            bits.skip(entry.len.into());
-            at = to;
-            if at >= LAST {
-                break;
+            if is_valid_end(end) {
+                bits.skip(entry.len.into());
+                return Some(());
             }
+            bits.refill();
+            at += bits.value(codes.ac)?.1;
+            break;
         }
     }
     is_valid_end(at).then_some(())
@@ -274,7 +264,7 @@ mod tests {
             let (value, steps) = bits.value(codes.ac)?;
             at += steps;
             if at <= LAST {
-                block[usize::from(POSITIONS[at])] = value as i16;
+                block[at] = value as i16;
             }
         }
         block[0] = *last_dc as i16;
@@ -304,17 +294,18 @@ mod tests {
             let (mut a_dc, mut b_dc, mut c_dc) = (0, 0, 0);
             while a.remaining() > 0 {
                 let expected = read_reference(&mut a, &codes, &mut a_dc);
-                let mut block = Block::ZERO;
+                let mut block = [0; 64 * WRITTEN_BLOCKS];
                 let read = start(&mut b, &codes, &mut b_dc)
                     .and_then(|flat| if flat { Some(()) } else { read(&mut b, &codes, &mut block) });
-                block.set(0, b_dc);
-                let skipped = skip(&mut c, &codes, &mut c_dc);
+                block[0] = b_dc as i16;
+                let skipped = start(&mut c, &codes, &mut c_dc)
+                    .and_then(|flat| if flat { Some(()) } else { skip(&mut c, &codes) });
                 assert_eq!((read.is_some(), skipped.is_some()), (expected.is_some(), expected.is_some()));
                 let Some(expected) = expected else {
                     bad += 1;
                     break;
                 };
-                assert_eq!(block.coefficients(), expected);
+                assert_eq!(block[..64], expected);
                 assert_eq!((b.remaining(), c.remaining()), (a.remaining(), a.remaining()));
                 assert_eq!((b_dc, c_dc), (a_dc, a_dc));
                 good += 1;

@@ -4,11 +4,9 @@
 //! which bits of each coefficient they cover.
 
 use super::{
-    after_restart,
     bits::{BitReader, EntropySegment},
-    check_overrun,
     huffman::{END, HuffmanTable},
-    invalid_code,
+    scan::{after_restart, check_overrun, invalid_code},
 };
 use crate::{SlideError, error::Result, jpeg::header::damaged};
 use std::ops::RangeInclusive;

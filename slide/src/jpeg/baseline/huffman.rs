@@ -111,7 +111,7 @@ impl Symbol {
 
 /// Decodes the top `size` bits (at least one) as a signed value (F.2.2.1, EXTEND). A leading 0 means negative.
 #[inline(always)]
-pub(super) fn extend(bits: u64, size: u32) -> i32 {
+fn extend(bits: u64, size: u32) -> i32 {
     let value = (bits >> (u64::BITS.wrapping_sub(size) & 63)) as i32;
     // All ones if the first bit is 1.
     let positive = (bits as i64 >> (u64::BITS - 1)) as i32;

@@ -9,7 +9,7 @@
 //! averaging only by rounding and clamping. The integers are those of libjpeg's jidctred.c (twice and four times the
 //! factors), so levels that OpenSlide downscales with libjpeg are bit-identical too.
 
-use fearless_simd::{Bytes, Simd, SimdBase, i16x16, i32x4, i32x8, u8x32};
+use fearless_simd::{Bytes, Simd, SimdBase, i16x16, i16x32, i32x4, i32x8, u8x32, u8x64};
 
 /// Fractional bits of the factors.
 const FACTOR_BITS: u32 = 13;
@@ -22,68 +22,52 @@ const fn fixed(factor: f64) -> i32 {
     (factor * (1 << FACTOR_BITS) as f64 + if factor < 0.0 { -0.5 } else { 0.5 }) as i32
 }
 
-/// Maps a zigzag index to a position in a [`Block`]. Indices past the end map to DC's position. Rows v and v + 4 are
-/// interleaved because the transform processes them in pairs.
-pub(super) const POSITIONS: [u8; 256] = {
-    let mut positions = [0; 256];
-    let mut index = 0;
-    while index < 64 {
-        positions[index] = position(ZIGZAG[index]);
-        index += 1;
+/// Maps a row-major index to a zigzag index.
+const RANKS: [u8; 64] = {
+    let (mut ranks, mut rank) = ([0; 64], 0);
+    while rank < 64 {
+        ranks[ZIGZAG[rank] as usize] = rank as u8;
+        rank += 1;
     }
-    positions
+    ranks
 };
 
-/// Maps a row-major index to a position in a [`Block`].
-const fn position(natural: u8) -> u8 {
-    (natural << 1 | natural >> 5) & 63
-}
+/// The bytes of a [`Block`] in the order of [`row_pairs`].
+const PAIRED_BYTES: [u8; 128] = {
+    let (mut bytes, mut at) = ([0; 128], 0);
+    while at < 128 {
+        let position = at / 2;
+        bytes[at] = RANKS[position / 2 + position % 2 * 32] * 2 + (at % 2) as u8;
+        at += 1;
+    }
+    bytes
+};
 
-/// The quantised coefficients of a block.
-#[derive(Debug, Clone)]
-#[repr(align(64))]
-pub(super) struct Block([i16; 64]);
+/// The quantised coefficients of a block, in zigzag order.
+pub(super) type Block = [i16; 64];
 
-/// Quantisation factors in [`Block`] order. They are unsigned, but the low 16 bits of a product are the same with
-/// `i16`.
+/// Quantisation factors in zigzag order. They are unsigned, but the low 16 bits of a product are the same with `i16`.
 #[derive(Debug, Clone)]
 #[repr(align(64))]
 pub(super) struct Quanta(pub(super) [i16; 64]);
 
-impl Block {
-    pub(super) const ZERO: Self = Self([0; 64]);
+/// Returns the dequantised coefficient at a row-major index.
+#[inline(always)]
+fn coefficient(block: &Block, quanta: &Quanta, natural: usize) -> i32 {
+    let rank = usize::from(RANKS[natural]);
+    block[rank].wrapping_mul(quanta.0[rank]).into()
+}
 
-    #[inline(always)]
-    pub(super) fn set(&mut self, position: u8, value: i32) {
-        self.0[usize::from(position & 63)] = value as i16;
-    }
-
-    #[inline(always)]
-    pub(super) fn clear(&mut self) {
-        self.0 = [0; 64];
-    }
-
-    #[cfg(test)]
-    pub(super) fn coefficients(&self) -> [i16; 64] {
-        self.0
-    }
-
-    /// Returns the dequantised coefficient at a row-major index.
-    #[inline(always)]
-    fn get(&self, quanta: &Quanta, natural: usize) -> i32 {
-        let position = usize::from(position(natural as u8 & 63));
-        self.0[position].wrapping_mul(quanta.0[position]).into()
-    }
-
-    /// Returns the dequantised coefficients as interleaved rows: 0 and 4, 1 and 5, 2 and 6, 3 and 7.
-    #[inline(always)]
-    fn pairs<S: Simd>(&self, simd: S, quanta: &Quanta) -> [i16x16<S>; 4] {
-        let pair = |index: usize| {
-            let range = index * 16..(index + 1) * 16;
-            i16x16::from_slice(simd, &self.0[range.clone()]) * i16x16::from_slice(simd, &quanta.0[range])
-        };
-        [pair(0), pair(1), pair(2), pair(3)]
-    }
+/// Returns the dequantised coefficients as interleaved rows: 0 and 4, 1 and 5, 2 and 6, 3 and 7.
+#[inline(always)]
+fn row_pairs<S: Simd>(simd: S, block: &Block, quanta: &Quanta) -> [i16x16<S>; 4] {
+    let first = i16x32::from_slice(simd, &block[..32]) * i16x32::from_slice(simd, &quanta.0[..32]);
+    let second = i16x32::from_slice(simd, &block[32..]) * i16x32::from_slice(simd, &quanta.0[32..]);
+    let (first, second): (u8x64<S>, u8x64<S>) = (first.bitcast(), second.bitcast());
+    let upper = simd.concat_swizzle_dyn_u8x64(first, second, u8x64::from_slice(simd, &PAIRED_BYTES[..64]));
+    let lower = simd.concat_swizzle_dyn_u8x64(first, second, u8x64::from_slice(simd, &PAIRED_BYTES[64..]));
+    let (upper, lower) = (simd.split_i16x32(upper.bitcast()), simd.split_i16x32(lower.bitcast()));
+    [upper.0, upper.1, lower.0, lower.1]
 }
 
 /// Transforms a block into a square of `8 >> shrink` samples per side, at offset `at` of `plane`.
@@ -97,17 +81,17 @@ pub(super) fn samples<S: Simd>(
     (at, stride): (usize, usize),
 ) {
     match shrink {
-        0 => full_size(simd, block.pairs(simd, quanta), &mut plane[at..], stride),
-        1 => half(simd, block.pairs(simd, quanta), &mut plane[at..], stride),
+        0 => full_size(simd, row_pairs(simd, block, quanta), &mut plane[at..], stride),
+        1 => half(simd, row_pairs(simd, block, quanta), &mut plane[at..], stride),
         2 => quarter(block, quanta, &mut plane[at..], stride),
-        _ => flat(block.0[0].into(), quanta, shrink, plane, (at, stride)),
+        _ => flat(block[0], quanta, shrink, plane, (at, stride)),
     }
 }
 
 /// Fast path for a DC-only block.
 #[inline(always)]
-pub(super) fn flat(dc: i32, quanta: &Quanta, shrink: u32, plane: &mut [u8], (at, stride): (usize, usize)) {
-    let dc = (dc as i16).wrapping_mul(quanta.0[0]);
+pub(super) fn flat(dc: i16, quanta: &Quanta, shrink: u32, plane: &mut [u8], (at, stride): (usize, usize)) {
+    let dc = dc.wrapping_mul(quanta.0[0]);
     let sample = (((i32::from(dc) + 4) >> 3) + 128).clamp(0, 255) as u8;
     let plane = &mut plane[at..];
     match shrink {
@@ -263,7 +247,7 @@ fn quarter(block: &Block, quanta: &Quanta, plane: &mut [u8], stride: usize) {
     };
     let mut columns = [[0; 2]; 8];
     for (index, column) in columns.iter_mut().enumerate() {
-        let x = |row: usize| block.get(quanta, row * 8 + index);
+        let x = |row: usize| coefficient(block, quanta, row * 8 + index);
         *column = pass(x(0), [x(1), x(3), x(5), x(7)], DROPPED[0]);
     }
     for index in 0..2 {
@@ -296,7 +280,7 @@ mod tests {
             for (x, sample) in row.iter_mut().enumerate() {
                 let term = |i: usize| {
                     let (v, u) = (i / 8, i % 8);
-                    f64::from(block.get(quanta, i)) * scale(u) * scale(v) * cos(x, u) * cos(y, v)
+                    f64::from(coefficient(block, quanta, i)) * scale(u) * scale(v) * cos(x, u) * cos(y, v)
                 };
                 *sample = (0..64).map(term).sum::<f64>() / 4.0 + 128.0;
             }
@@ -320,15 +304,15 @@ mod tests {
             (random >> 8) % of
         };
         (0..400).map(move |index| {
-            let (mut block, mut quanta) = (Block::ZERO, Quanta([1; 64]));
+            let (mut block, mut quanta) = ([0i16; 64], Quanta([1; 64]));
             quanta.0.iter_mut().skip(1).for_each(|quantum| *quantum = next(3) as i16 + 1);
-            block.set(0, next(600) as i32 - 300);
+            block[0] = next(600) as i16 - 300;
             for _ in 0..index % 40 {
-                let natural = (next([2, 4, 8][index % 3]) * 8 + next([8, 4, 2][index % 3])) as u8;
-                let position = position(natural);
-                let limit = 30 / i32::from(quanta.0[usize::from(position)]);
-                if natural > 0 {
-                    block.set(position, next(2 * limit as u32 + 1) as i32 - limit);
+                let natural = next([2, 4, 8][index % 3]) * 8 + next([8, 4, 2][index % 3]);
+                let rank = usize::from(RANKS[natural as usize]);
+                let limit = 30 / quanta.0[rank];
+                if rank > 0 {
+                    block[rank] = next(2 * limit as u32 + 1) as i16 - limit;
                 }
             }
             (block, quanta)
@@ -354,9 +338,9 @@ mod tests {
     #[test]
     fn the_dc_only_fast_path_matches_the_full_transform() {
         for dc in -3000..3000 {
-            let (mut block, mut quanta) = (Block::ZERO, Quanta([99; 64]));
+            let (mut block, mut quanta) = ([0i16; 64], Quanta([99; 64]));
             quanta.0[0] = 3;
-            block.set(0, dc);
+            block[0] = dc;
             for shrink in 0..=3 {
                 let side = 8 >> shrink;
                 let mut plane = vec![9; 8 * 8];
@@ -376,7 +360,7 @@ mod tests {
                 assert_eq!(drawn(Level::baseline(), &block, &quanta, shrink), samples);
             }
             // Extreme values overflow identically at every SIMD level.
-            block.0.iter_mut().for_each(|x| *x = x.wrapping_mul(1111));
+            block.iter_mut().for_each(|x| *x = x.wrapping_mul(1111));
             quanta.0.iter_mut().for_each(|x| *x = x.wrapping_mul(-257));
             for shrink in 0..=3 {
                 let samples = drawn(Level::new(), &block, &quanta, shrink);

@@ -1,7 +1,10 @@
 //! Lookup tables that decode several Huffman codes at once. When most blocks are DC-only or values are short, one
 //! lookup per code would dominate the decoding time.
 
-use super::huffman::{END, HuffmanTable, Symbol, extend};
+use super::{
+    bits::REFILL_BITS,
+    huffman::{END, HuffmanTable, Symbol},
+};
 
 /// Index width of the table for the start of a block.
 const START_BITS: u32 = 10;
@@ -9,8 +12,12 @@ const START_BITS: u32 = 10;
 const PAIR_BITS: u32 = 10;
 /// Index width of the table for skipping AC values.
 const SKIP_BITS: u32 = 11;
-/// Maximum bits consumed by one AC lookup: a code that fills the index, plus its value.
-pub(super) const LOOKUP_LEN_MAX: u32 = PAIR_BITS + 15;
+/// AC lookups that may follow each other without a refill of the bit reader.
+pub(super) const LOOKUPS_PER_REFILL: u32 = 3;
+/// Maximum bits consumed by one AC lookup.
+const LOOKUP_LEN_MAX: u32 = REFILL_BITS / LOOKUPS_PER_REFILL;
+/// The steps of an entry whose first code has to be decoded without the table. They lead past any valid end of a block.
+pub(super) const NOT_IN_TABLE: u8 = u8::MAX;
 /// Index of the last coefficient.
 const LAST: usize = 63;
 
@@ -32,42 +39,44 @@ pub(super) struct DcEntry {
     pub(super) flat: bool,
 }
 
-/// One or two AC values. The first code fits in the index, but its value bits may extend past it.
-#[derive(Debug, Clone, Copy, Default)]
+/// One or two AC values. The first code and the sign of its value fit in the index, but the value may extend past it.
+#[derive(Debug, Clone, Copy)]
 #[repr(align(8))]
 pub(super) struct AcPairEntry {
-    /// Total bits consumed, or 0 if the first code is too long or is a run of zeros only.
+    /// Total bits consumed.
     pub(super) len: u8,
-    /// Bits of the first code.
-    code: u8,
-    /// Bits of the first value.
-    size: u8,
+    /// The right shift of 64 bits that leaves the first code and its value.
+    first_shift: u8,
     /// Coefficients to advance to the first value, inclusive, or [`END`] for end of block.
+    pub(super) first_steps: u8,
+    /// The same for both values.
     pub(super) steps: u8,
-    /// Coefficients to advance to the second value, or 0 if there is none.
-    pub(super) second_steps: u8,
-    /// The second value.
+    /// The first value minus the bits of its code and itself.
+    first_offset: i16,
     pub(super) second: i16,
 }
 
 impl AcPairEntry {
+    const MISSING: Self =
+        Self { len: 0, first_shift: 0, first_steps: NOT_IN_TABLE, steps: NOT_IN_TABLE, first_offset: 0, second: 0 };
+
     /// Bits of the first value and its code.
     #[inline(always)]
     pub(super) fn first_len(self) -> u32 {
-        u32::from(self.code) + u32::from(self.size)
+        u64::BITS - u32::from(self.first_shift)
     }
 
-    /// Extracts the first value from the bits used for the lookup. The result is unspecified for end of block.
+    /// Extracts the first value from the bits used for the lookup.
     #[inline(always)]
-    pub(super) fn first(self, bits: u64) -> i32 {
-        extend(bits << (self.code & 63), self.size.into())
+    pub(super) fn first(self, bits: u64) -> i16 {
+        ((bits >> (self.first_shift & 63)) as i16).wrapping_add(self.first_offset)
     }
 }
 
 /// Skips all codes that fit in the index. The last value's bits may extend past it.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct SkipEntry {
-    /// Total bits consumed, or 0 if the first code is too long.
+    /// Total bits consumed.
     pub(super) len: u8,
     pub(super) steps: u8,
 }
@@ -76,7 +85,7 @@ impl HuffmanLookup {
     pub(super) fn new(dc: &HuffmanTable, ac: &HuffmanTable) -> Box<Self> {
         let mut lookup = Box::new(Self {
             starts: [DcEntry::default(); 1 << START_BITS],
-            pairs: [AcPairEntry::default(); 1 << PAIR_BITS],
+            pairs: [AcPairEntry::MISSING; 1 << PAIR_BITS],
             skips: [SkipEntry::default(); 1 << SKIP_BITS],
         });
         for (index, start) in (0u64..).zip(&mut lookup.starts) {
@@ -94,17 +103,19 @@ impl HuffmanLookup {
         }
         for (index, pair) in (0u64..).zip(&mut lookup.pairs) {
             let bits = index << (u64::BITS - PAIR_BITS);
-            let fits = |symbol: &Symbol| symbol.len <= PAIR_BITS && (symbol.size > 0 || symbol.steps == END);
+            let fits =
+                |first: &Symbol| first.len + first.size.min(1) <= PAIR_BITS && first.len + first.size <= LOOKUP_LEN_MAX;
             let Some(first) = ac.short(bits).filter(fits) else { continue };
             let len = first.len + first.size;
             let fits = |second: &Symbol| first.steps != END && len + second.len + second.size <= PAIR_BITS;
             let second = ac.short(bits << len).filter(fits);
+            let first_shift = u64::BITS - len;
             *pair = AcPairEntry {
                 len: (len + second.map_or(0, |second| second.len + second.size)) as u8,
-                code: first.len as u8,
-                size: first.size as u8,
-                steps: first.steps as u8,
-                second_steps: second.map_or(0, |second| second.steps as u8),
+                first_shift: first_shift as u8,
+                first_steps: first.steps as u8,
+                steps: (first.steps + second.map_or(0, |second| second.steps)) as u8,
+                first_offset: (first.value(bits) - (bits >> first_shift) as i32) as i16,
                 second: second.map_or(0, |second| second.value(bits << len) as i16),
             };
         }
@@ -114,6 +125,7 @@ impl HuffmanLookup {
             // Limit the steps so that they cannot be mistaken for end of block.
             while let Some(symbol) = ac.short(bits << len)
                 && len + symbol.len <= SKIP_BITS
+                && len + symbol.len + symbol.size <= LOOKUP_LEN_MAX
                 && (symbol.steps == END || steps + symbol.steps <= LAST)
             {
                 len += symbol.len + symbol.size;
@@ -122,7 +134,7 @@ impl HuffmanLookup {
                     break;
                 }
             }
-            *skip = SkipEntry { len: len as u8, steps: steps as u8 };
+            *skip = SkipEntry { len: len as u8, steps: if len == 0 { NOT_IN_TABLE } else { steps as u8 } };
         }
         lookup
     }

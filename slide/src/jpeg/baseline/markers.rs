@@ -1,11 +1,7 @@
 //! Reads the tables and parameters needed to decode a scan. Assumes well-formed markers, because the header has already
 //! been parsed.
 
-use super::{
-    huffman::HuffmanTable,
-    idct::{POSITIONS, Quanta},
-    lookup::HuffmanLookup,
-};
+use super::{huffman::HuffmanTable, idct::Quanta, lookup::HuffmanLookup};
 
 /// DC and AC Huffman tables and their combined lookups. Cached between JPEGs, because the tiles of an image share them.
 #[derive(Default)]
@@ -148,6 +144,17 @@ impl BaselineHeader {
         Some(header)
     }
 
+    /// Returns the block columns and rows of an MCU's first component.
+    pub(super) fn luma_blocks(&self) -> (usize, usize) {
+        self.components.first().map_or((1, 1), |luma| luma.blocks)
+    }
+
+    /// Returns the number of MCU columns and rows.
+    pub(super) fn mcus(&self) -> (usize, usize) {
+        let (across, down) = self.luma_blocks();
+        (self.width.div_ceil(8 * across), self.height.div_ceil(8 * down))
+    }
+
     /// Returns a component's quantisation table.
     pub(super) fn quanta(&self, component: &Component) -> Option<&Quanta> {
         self.quantization[component.quantization].as_ref()
@@ -188,8 +195,8 @@ impl BaselineHeader {
             let len = if wide == 0 { 64 } else { 128 };
             let (values, rest) = rest.split_at_checked(len)?;
             let mut quanta = Quanta([0; 64]);
-            for (index, &position) in POSITIONS[..64].iter().enumerate() {
-                quanta.0[usize::from(position)] = match wide {
+            for (index, quantum) in quanta.0.iter_mut().enumerate() {
+                *quantum = match wide {
                     0 => i16::from(values[index]),
                     1 => i16::from_be_bytes([values[2 * index], values[2 * index + 1]]),
                     _ => return None,

@@ -17,28 +17,31 @@ mod idct;
 mod lookup;
 mod markers;
 mod partial_decoding;
+mod scan;
 #[cfg(test)]
 mod tests;
 
 pub(crate) use completeness::check_complete;
 pub(crate) use idct::ZIGZAG;
 
-use super::header::damaged;
-use crate::{Rgb, SlideError, error::Result, grid::TilePart};
-use bits::{BitReader, EntropySegment};
-use blocks::{BlockBatch, McuBlock};
+use crate::{
+    Rgb,
+    error::Result,
+    grid::TilePart,
+    ycbcr_image::{MCU_SIDE, YCbCrImage},
+};
 use fearless_simd::{Level, Simd, dispatch};
-use markers::{BaselineHeader, HuffmanCache};
+use markers::{BaselineHeader, HuffmanCache, JpegColor};
 use partial_decoding::{CropPlan, Strips};
+use scan::{McuRange, McuRowSink, SampleRows, ScanDecoder, outlined};
 use std::cell::Cell;
 
 /// State reused between JPEGs: buffers, and tables that are usually identical.
 #[derive(Default)]
 struct DecoderScratch {
     tables: HuffmanCache,
-    entropy: EntropySegment,
+    scan: ScanDecoder,
     strips: Strips,
-    blocks: BlockBatch,
 }
 
 thread_local! {
@@ -50,27 +53,8 @@ thread_local! {
 ///
 /// # Errors
 /// `Damaged` if the scan has an invalid Huffman code or ends before the part is complete.
-pub(super) fn draw(jpeg: &[u8], part: TilePart, inverted: bool, image: &mut Rgb, at: (u32, u32)) -> Result<bool> {
-    let mut scratch = SCRATCH.take().unwrap_or_default();
-    let drawn = match BaselineHeader::read(jpeg, &mut scratch.tables) {
-        Some(header) => scratch.draw(jpeg, &header, part, inverted, image, at),
-        None => Ok(false),
-    };
-    scratch.entropy.trim();
-    SCRATCH.set(Some(scratch));
-    drawn
-}
-
-impl DecoderScratch {
-    fn draw(
-        &mut self,
-        jpeg: &[u8],
-        header: &BaselineHeader,
-        mut part: TilePart,
-        inverted: bool,
-        image: &mut Rgb,
-        at: (u32, u32),
-    ) -> Result<bool> {
+pub(super) fn draw(jpeg: &[u8], mut part: TilePart, inverted: bool, image: &mut Rgb, at: (u32, u32)) -> Result<bool> {
+    with_header(jpeg, |header, DecoderScratch { tables, scan, strips }| {
         let sides = header.width | header.height;
         if part.shrink > 3 || sides & ((1 << part.shrink) - 1) != 0 {
             return Ok(false);
@@ -81,104 +65,84 @@ impl DecoderScratch {
         if part.width == 0 || part.height == 0 {
             return Ok(true);
         }
-        let crop = CropPlan::new(header, part);
-        self.strips.prepare(header, &crop);
+        let crop = &CropPlan::new(header, part);
+        strips.prepare(header, crop);
         let target = DrawTarget { image, at, width: part.width, inverted };
-        dispatch!(Level::new(), simd => self.scan(simd, jpeg, header, &crop, target))?;
-        Ok(true)
-    }
+        let mut sink = RgbSink { crop, strips, target };
+        dispatch!(Level::new(), simd => scan.decode(simd, jpeg, header, tables, &crop.mcus, &mut sink)).map(|()| true)
+    })
+}
 
-    /// Decodes the scan up to the last needed block.
-    fn scan<S: Simd>(
-        &mut self,
-        simd: S,
-        jpeg: &[u8],
-        header: &BaselineHeader,
-        crop: &CropPlan,
-        mut target: DrawTarget<'_>,
-    ) -> Result<()> {
-        let Self { tables, entropy, strips, blocks } = self;
-        let units = McuBlock::all(header, tables, crop).ok_or_else(|| damaged("its scan lacks tables"))?;
-        let luma = header.components.first().map_or((1, 1), |luma| luma.blocks);
-        let (across, down) = (header.width.div_ceil(8 * luma.0), header.height.div_ceil(8 * luma.1));
-        let (needed_rows, end_column) = McuBlock::needed(&units);
-        let (end_row, end_column) = (needed_rows.end.min(down), end_column.min(across));
-
-        let mut scan = &jpeg[header.scan..];
-        scan = &scan[entropy.fill(scan)..];
-        let mut bits = entropy.bits();
-        let mut last_dc = [0i32; 3];
-        let (mut until_restart, mut restarts) = (header.restart, 0u8);
-        for row in 0..end_row {
-            let is_needed = row >= needed_rows.start;
-            if is_needed {
-                strips.next(crop);
-            }
-            let end_column = if row + 1 == end_row { end_column } else { across };
-            let mut column = 0;
-            while column < end_column {
-                let mut columns = column..end_column.min(column + BlockBatch::mcu_capacity(&units));
-                if header.restart > 0 {
-                    if until_restart == 0 {
-                        check_overrun(&bits)?;
-                        scan = after_restart(scan, restarts)?;
-                        scan = &scan[entropy.fill(scan)..];
-                        bits = entropy.bits();
-                        last_dc = [0; 3];
-                        (until_restart, restarts) = (header.restart, restarts.wrapping_add(1));
-                    }
-                    columns.end = columns.end.min(column + until_restart);
-                    until_restart -= columns.len();
-                }
-                column = columns.end;
-                let read = outlined(
-                    simd,
-                    #[inline(always)]
-                    || blocks.read(&mut bits, &units, (columns.clone(), row), &mut last_dc),
-                );
-                read.ok_or_else(invalid_code)?;
-                if is_needed {
-                    outlined(
-                        simd,
-                        #[inline(always)]
-                        || blocks.transform(simd, &units, crop, strips),
-                    );
-                }
-            }
-            check_overrun(&bits)?;
-            if is_needed {
-                outlined(
-                    simd,
-                    #[inline(always)]
-                    || strips.draw(simd, crop, row, row + 1 == down, &mut target),
-                );
-            }
+/// Decodes the MCU columns and rows `mcus` of `jpeg` into `image`, from the MCU `at` on. Returns `false` without drawing
+/// unless the JPEG is supported, is in YCbCr 4:2:0 and has these MCUs.
+///
+/// # Errors
+/// See [`draw`].
+pub(crate) fn draw_ycbcr(jpeg: &[u8], mcus: &McuRange, image: &mut YCbCrImage, at: (usize, usize)) -> Result<bool> {
+    with_header(jpeg, |header, DecoderScratch { tables, scan, .. }| {
+        let (columns, rows) = header.mcus();
+        if header.color != JpegColor::YCbCr
+            || header.luma_blocks() != (2, 2)
+            || mcus.0.end > columns
+            || mcus.1.end > rows
+        {
+            return Ok(false);
         }
-        Ok(())
+        let mut sink = YCbCrSink { image, at };
+        dispatch!(Level::new(), simd => scan.decode(simd, jpeg, header, tables, mcus, &mut sink)).map(|()| true)
+    })
+}
+
+/// Returns `false` without calling `draw` if the variant is unsupported.
+fn with_header(jpeg: &[u8], draw: impl FnOnce(&BaselineHeader, &mut DecoderScratch) -> Result<bool>) -> Result<bool> {
+    let mut scratch = SCRATCH.take().unwrap_or_default();
+    let drawn = BaselineHeader::read(jpeg, &mut scratch.tables).map_or(Ok(false), |header| draw(&header, &mut scratch));
+    scratch.scan.trim();
+    SCRATCH.set(Some(scratch));
+    drawn
+}
+
+struct YCbCrSink<'a> {
+    image: &'a mut YCbCrImage,
+    /// The first MCU of the current row.
+    at: (usize, usize),
+}
+
+impl McuRowSink for YCbCrSink<'_> {
+    #[inline(always)]
+    fn rows(&mut self, component: usize) -> SampleRows<'_> {
+        let (side, stride) = (if component == 0 { MCU_SIDE } else { MCU_SIDE / 2 }, self.image.stride());
+        SampleRows {
+            samples: self.image.samples_mut(component, (self.at.0 * side, self.at.1 * side)),
+            stride,
+            shrink: 0,
+        }
+    }
+
+    fn end_row<S: Simd>(&mut self, _: S, _: usize, _: bool) {
+        self.at.1 += 1;
     }
 }
 
-/// Runs `work` in a separate function. Inlined together, the loops would run out of registers.
-#[inline(never)]
-fn outlined<S: Simd, T>(simd: S, work: impl FnOnce() -> T) -> T {
-    simd.vectorize(work)
+struct RgbSink<'a> {
+    crop: &'a CropPlan,
+    strips: &'a mut Strips,
+    target: DrawTarget<'a>,
 }
 
-/// Fails if the reader has run past the end of the data.
-fn check_overrun(bits: &BitReader<'_>) -> Result<()> {
-    if bits.remaining() < 0 { Err(damaged("it is truncated")) } else { Ok(()) }
-}
+impl McuRowSink for RgbSink<'_> {
+    #[inline(always)]
+    fn rows(&mut self, component: usize) -> SampleRows<'_> {
+        self.strips.rows(self.crop, component)
+    }
 
-fn invalid_code() -> SlideError {
-    damaged("invalid Huffman code")
-}
-
-/// Skips the restart marker at the start of `scan`. Markers are numbered modulo 8 (T.81, E.2.4).
-fn after_restart(scan: &[u8], count: u8) -> Result<&[u8]> {
-    let fill = scan.iter().take_while(|&&byte| byte == 0xff).count();
-    match scan.get(fill) {
-        Some(&marker) if fill > 0 && marker == 0xd0 + count % 8 => Ok(&scan[fill + 1..]),
-        _ => Err(damaged("a restart marker is missing")),
+    fn end_row<S: Simd>(&mut self, simd: S, row: usize, is_last: bool) {
+        outlined(
+            simd,
+            #[inline(always)]
+            || self.strips.draw(simd, self.crop, row, is_last, &mut self.target),
+        );
+        self.strips.next(self.crop);
     }
 }
 

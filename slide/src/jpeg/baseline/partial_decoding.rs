@@ -3,6 +3,7 @@
 use super::{
     DrawTarget, color,
     markers::{BaselineHeader, JpegColor},
+    scan::{McuRange, SampleRows},
 };
 use crate::grid::TilePart;
 use fearless_simd::Simd;
@@ -26,12 +27,12 @@ enum ChromaResampling {
 
 /// The needed part of one component. Sample counts are after downscaling.
 #[derive(Debug, Clone)]
-pub(super) struct ComponentCrop {
+struct ComponentCrop {
     /// Log2 of the downscaling in the inverse DCT.
-    pub(super) shrink: u32,
+    shrink: u32,
     /// Needed block columns and rows.
-    pub(super) columns: Range<usize>,
-    pub(super) rows: Range<usize>,
+    columns: Range<usize>,
+    rows: Range<usize>,
     /// Size of the whole component in samples, excluding padding.
     width: usize,
     height: usize,
@@ -39,7 +40,7 @@ pub(super) struct ComponentCrop {
 
 impl ComponentCrop {
     /// Returns the width of a block in samples.
-    pub(super) fn side(&self) -> usize {
+    fn side(&self) -> usize {
         8 >> self.shrink
     }
 }
@@ -47,7 +48,8 @@ impl ComponentCrop {
 /// The blocks and resampling needed for one crop.
 #[derive(Debug)]
 pub(super) struct CropPlan {
-    pub(super) components: Vec<ComponentCrop>,
+    pub(super) mcus: McuRange,
+    components: Vec<ComponentCrop>,
     color: JpegColor,
     chroma: ChromaResampling,
     /// The crop in downscaled pixels.
@@ -65,7 +67,7 @@ impl CropPlan {
         let range = |start: u32, len: u32| start as usize..start as usize + len as usize;
         let (columns, rows) = (range(part.x, part.width), range(part.y, part.height));
         let (width, height) = (shrunk(header.width), shrunk(header.height));
-        let blocks = header.components.first().map_or((1, 1), |luma| luma.blocks);
+        let blocks = header.luma_blocks();
         let extent = |shrink: u32, columns: Range<usize>, rows: Range<usize>, width: usize, height: usize| {
             let side = 8usize >> shrink;
             let blocks = |samples: Range<usize>, of: usize| samples.start / side..samples.end.min(of).div_ceil(side);
@@ -74,8 +76,8 @@ impl CropPlan {
         let around = |pixels: &Range<usize>| (pixels.start / 2).saturating_sub(1)..pixels.end.div_ceil(2) + 1;
         let twice = |pixels: &Range<usize>| pixels.start * 2..pixels.end * 2;
         let (across, down) = (blocks.0 == 2, blocks.1 == 2);
-        let luma = extent(part.shrink, columns.clone(), rows.clone(), width, height);
-        let (chroma, other) = match (part.shrink, across, down) {
+        let mut luma = extent(part.shrink, columns.clone(), rows.clone(), width, height);
+        let (chroma, mut other) = match (part.shrink, across, down) {
             (_, false, false) => (ChromaResampling::Same, luma.clone()),
             (0, ..) => {
                 let columns = if across { around(&columns) } else { columns.clone() };
@@ -94,10 +96,16 @@ impl CropPlan {
                 (ChromaResampling::MeanAcross, extent(shrink - 1, twice(&columns), rows.clone(), width * 2, height))
             }
         };
+        // Whole MCUs are decoded. Each has one block of each chroma component.
+        let enclosing = |luma: &Range<usize>, per_mcu: usize, chroma: &Range<usize>| {
+            (luma.start / per_mcu).min(chroma.start)..luma.end.div_ceil(per_mcu).max(chroma.end)
+        };
+        let mcus = (enclosing(&luma.columns, blocks.0, &other.columns), enclosing(&luma.rows, blocks.1, &other.rows));
+        (luma.columns, other.columns) = (mcus.0.start * blocks.0..mcus.0.end * blocks.0, mcus.0.clone());
         let mcu_height = blocks.1 * luma.side();
         let mut components = vec![luma];
         components.resize(header.components.len(), other);
-        Self { components, color: header.color, chroma, columns, rows, height, mcu_height }
+        Self { mcus, components, color: header.color, chroma, columns, rows, height, mcu_height }
     }
 
     /// Returns true if output lags by one row. Vertical upsampling needs both neighbouring rows, so the last row of
@@ -154,18 +162,12 @@ impl Strips {
         }
     }
 
-    /// Returns a component's buffer with a block's offset and the stride. `column` is relative to the first needed
-    /// block, and `row` to the MCU row.
+    /// Returns the place for a component's samples of the current MCU row.
     #[inline(always)]
-    pub(super) fn block(
-        &mut self,
-        crop: &CropPlan,
-        index: usize,
-        (column, row): (usize, usize),
-    ) -> (&mut [u8], (usize, usize)) {
-        let (strip, side) = (&mut self.strips[index], crop.components[index].side());
-        let at = (row * side + usize::from(crop.lags())) * strip.stride + MARGIN + column * side;
-        (&mut strip.samples, (at, strip.stride))
+    pub(super) fn rows(&mut self, crop: &CropPlan, component: usize) -> SampleRows<'_> {
+        let Strip { samples, stride, .. } = &mut self.strips[component];
+        let samples = &mut samples[usize::from(crop.lags()) * *stride + MARGIN..];
+        SampleRows { samples, stride: *stride, shrink: crop.components[component].shrink }
     }
 
     /// Writes the pixel rows that are ready once `mcu_row` is decoded.

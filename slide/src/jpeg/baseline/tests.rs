@@ -1,6 +1,7 @@
 //! Compares cropped and downscaled decoding with full decoding, and tests damaged input.
 
 use super::*;
+use crate::SlideError;
 use jpeg_encoder::{ColorType, Encoder, SamplingFactor};
 
 const SAMPLINGS: [SamplingFactor; 4] =
