@@ -64,11 +64,19 @@ pub(crate) fn leaf(size: u64, index: u64, bytes: &[u8]) -> Leaf {
 
 /// Computes the leaves of the groups that lie entirely in `bytes`, which start at `offset` in a file of `size` bytes.
 pub(crate) fn whole_leaves(size: u64, offset: u64, bytes: &[u8]) -> Vec<Leaf> {
+    let mut leaves = Vec::new();
+    extend_whole_leaves(size, offset, bytes, &mut leaves);
+    leaves
+}
+
+/// Like [`whole_leaves`], if `leaves` already has the first ones.
+pub(crate) fn extend_whole_leaves(size: u64, offset: u64, bytes: &[u8], leaves: &mut Vec<Leaf>) {
     let leaf_of = |index| {
         let group = group_range(size, index);
         Some(leaf(size, index, bytes.get((group.start - offset) as usize..(group.end - offset) as usize)?))
     };
-    (offset.div_ceil(GROUP_LEN)..).take_while(|index| index * GROUP_LEN < size).map_while(leaf_of).collect()
+    let first = offset.div_ceil(GROUP_LEN) + leaves.len() as u64;
+    leaves.extend((first..).take_while(|index| index * GROUP_LEN < size).map_while(leaf_of));
 }
 
 /// Computes all leaves of a file.

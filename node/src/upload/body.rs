@@ -2,7 +2,10 @@
 //! of once per packet.
 
 use super::lease::LastReceived;
-use crate::disk::aligned_buffer::{AlignedBuffer, PIECE_BYTES};
+use crate::{
+    blobs::hash_tree::{self, Leaf},
+    disk::aligned_buffer::{AlignedBuffer, PIECE_BYTES},
+};
 use axum::{
     body::Body,
     extract::Request,
@@ -21,6 +24,7 @@ use tokio::{
     sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel},
     time::{Instant, Sleep, sleep},
 };
+use tokio_util::sync::{CancellationToken, DropGuard};
 
 /// Maximum time between two frames of a body.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
@@ -28,6 +32,9 @@ const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
 /// A body that is read directly costs the client its connection. Debug builds lower the size, so that crash and fault
 /// tests cover the code path of large files.
 const DIRECT_READ_MIN: u64 = if cfg!(debug_assertions) { PIECE_BYTES } else { 256 << 20 };
+
+/// A body that is read directly is hashed in steps of this size, which are still in the processor's cache.
+const READ_LEN_MAX: usize = 256 << 10;
 
 /// The data for an upload.
 pub(crate) enum UploadBody {
@@ -55,7 +62,11 @@ pub(super) struct BufferFiller {
     buffers: VecDeque<AlignedBuffer>,
     /// Bytes in the first buffer.
     filled: usize,
+    /// See [`FilledBuffer::leaves`].
+    leaves: Vec<Leaf>,
     lent: UnboundedReceiver<AlignedBuffer>,
+    /// Cancelled when `lent` is closed. Waiting for this instead saves a wake-up for each lent buffer.
+    closed: CancellationToken,
     events: UnboundedSender<BodyEvent>,
     last_received: Arc<LastReceived>,
     idle_timeout: Duration,
@@ -65,7 +76,7 @@ pub(super) struct BufferFiller {
 /// The upload task's side, which lends buffers and gets them back filled, in order.
 #[derive(Debug)]
 pub(super) struct BodyBuffers {
-    lend: Option<UnboundedSender<AlignedBuffer>>,
+    lend: Option<(UnboundedSender<AlignedBuffer>, DropGuard)>,
     events: UnboundedReceiver<BodyEvent>,
     /// Come before `events`.
     put_back: VecDeque<BodyEvent>,
@@ -75,9 +86,16 @@ pub(super) struct BodyBuffers {
 /// An event from the connection.
 #[derive(Debug)]
 pub(super) enum BodyEvent {
-    /// A buffer and the number of bytes in it.
-    Bytes(AlignedBuffer, usize),
+    Bytes(FilledBuffer),
     End(BodyEnd),
+}
+
+#[derive(Debug)]
+pub(super) struct FilledBuffer {
+    pub(super) memory: AlignedBuffer,
+    pub(super) len: usize,
+    /// Those of its first whole groups, as far as they have been hashed.
+    pub(super) leaves: Vec<Leaf>,
 }
 
 /// Creates both sides for a body that starts at `offset` in an upload of `size` bytes. Nothing is read until a buffer
@@ -85,19 +103,22 @@ pub(super) enum BodyEvent {
 pub(super) fn buffers(offset: u64, size: u64) -> (BufferFiller, BodyBuffers) {
     let (lend, lent) = unbounded_channel();
     let (sender, receiver) = unbounded_channel();
-    let last_received = Arc::<LastReceived>::default();
+    let (last_received, closed) = (Arc::<LastReceived>::default(), CancellationToken::new());
     let filler = BufferFiller {
         size,
         offset,
         buffers: VecDeque::new(),
         filled: 0,
+        leaves: Vec::new(),
         lent,
+        closed: closed.clone(),
         events: sender,
         last_received: Arc::clone(&last_received),
         idle_timeout: IDLE_TIMEOUT,
         idle_timer: Box::pin(sleep(IDLE_TIMEOUT)),
     };
-    (filler, BodyBuffers { lend: Some(lend), events: receiver, put_back: VecDeque::new(), last_received })
+    let lend = Some((lend, closed.drop_guard()));
+    (filler, BodyBuffers { lend, events: receiver, put_back: VecDeque::new(), last_received })
 }
 
 pub(crate) fn too_long(size: u64) -> Problem {
@@ -126,16 +147,18 @@ impl BufferFiller {
         }
         while body.left() > 0 {
             if self.buffers.is_empty() {
+                // Let the thread's other connections run.
+                tokio::task::yield_now().await;
                 self.buffers.push_back(self.lent.recv().await?);
             }
             self.idle_timer.as_mut().reset(Instant::now() + self.idle_timeout);
-            let (capacity, room) = (self.capacity(), self.room());
+            let (capacity, room) = (self.capacity(), self.room().min(READ_LEN_MAX));
             let target = &mut self.buffers.front_mut()?.prefix_mut(capacity)[self.filled..self.filled + room];
             tokio::select! {
                 biased;
-                memory = self.lent.recv() => self.buffers.push_back(memory?),
+                () = self.closed.cancelled() => return None,
                 read = body.read(target) => match read {
-                    Ok(len) => self.advance(len),
+                    Ok(len) => self.hash_and_advance(len),
                     Err(error) => return Some(Err(ended_early(&error))),
                 },
                 () = &mut self.idle_timer => return Some(Err(idle(self.idle_timeout))),
@@ -197,6 +220,14 @@ impl BufferFiller {
         (((self.offset / PIECE_BYTES + 1) * PIECE_BYTES).min(self.size) - self.offset) as usize
     }
 
+    fn hash_and_advance(&mut self, len: usize) {
+        if let Some(buffer) = self.buffers.front() {
+            let (start, bytes) = (self.offset - self.filled as u64, buffer.filled(self.filled + len));
+            hash_tree::extend_whole_leaves(self.size, start, bytes, &mut self.leaves);
+        }
+        self.advance(len);
+    }
+
     /// Records that `len` bytes were added to the first buffer.
     fn advance(&mut self, len: usize) {
         self.last_received.touch();
@@ -209,11 +240,11 @@ impl BufferFiller {
     }
 
     fn flush(&mut self) {
-        let filled = std::mem::take(&mut self.filled);
-        if filled > 0
+        let (len, leaves) = (std::mem::take(&mut self.filled), std::mem::take(&mut self.leaves));
+        if len > 0
             && let Some(memory) = self.buffers.pop_front()
         {
-            let _ = self.events.send(BodyEvent::Bytes(memory, filled));
+            let _ = self.events.send(BodyEvent::Bytes(FilledBuffer { memory, len, leaves }));
         }
     }
 }
@@ -245,7 +276,7 @@ impl BodyBuffers {
 
     /// Lends a buffer to the connection.
     pub(super) fn lend(&self, memory: AlignedBuffer) {
-        if let Some(lend) = &self.lend {
+        if let Some((lend, _)) = &self.lend {
             // Fails harmlessly if the connection is closed.
             let _ = lend.send(memory);
         }
@@ -293,7 +324,7 @@ mod tests {
         buffers.lend(AlignedBuffer::default());
         loop {
             match buffers.next().await {
-                Some(BodyEvent::Bytes(mut memory, len)) => {
+                Some(BodyEvent::Bytes(FilledBuffer { mut memory, len, .. })) => {
                     lens.push(len);
                     bytes.extend_from_slice(memory.prefix_mut(len));
                     buffers.lend(memory);
@@ -325,7 +356,7 @@ mod tests {
             let mut addresses = std::collections::BTreeSet::new();
             buffers.lend(AlignedBuffer::default());
             buffers.lend(AlignedBuffer::default());
-            while let Some(BodyEvent::Bytes(mut memory, len)) = buffers.next().await {
+            while let Some(BodyEvent::Bytes(FilledBuffer { mut memory, len, .. })) = buffers.next().await {
                 addresses.insert(memory.prefix_mut(len).as_ptr() as usize);
                 // Let the filler poll the body before this buffer is returned.
                 tokio::task::yield_now().await;
@@ -335,6 +366,21 @@ mod tests {
             addresses.len()
         };
         assert_eq!(tokio::join!(filler.run(body(sent)), lend).1, 2);
+    }
+
+    #[tokio::test]
+    async fn leaves_that_are_hashed_in_steps_are_those_of_the_whole_buffer() {
+        let (offset, size) = (PIECE_BYTES - 100_001, PIECE_BYTES + 70_003);
+        let (mut filler, mut buffers) = buffers(offset, size);
+        for _ in 0..2 {
+            let (start, mut memory) = (filler.offset, AlignedBuffer::default());
+            let bytes: Vec<u8> = (0..filler.room()).map(|at| (at % 251) as u8).collect();
+            memory.prefix_mut(bytes.len()).copy_from_slice(&bytes);
+            filler.buffers.push_back(memory);
+            bytes.chunks(7001).for_each(|step| filler.hash_and_advance(step.len()));
+            let Some(BodyEvent::Bytes(FilledBuffer { leaves, .. })) = buffers.next().await else { panic!("no bytes") };
+            assert!(leaves.len() > 4 && leaves == hash_tree::whole_leaves(size, start, &bytes), "{start}");
+        }
     }
 
     #[tokio::test]
@@ -369,7 +415,10 @@ mod tests {
             } else {
                 drop(filler);
             }
-            assert!(matches!(buffers.next().await, Some(BodyEvent::Bytes(_, PIECE_LEN))), "{unwanted}");
+            assert!(
+                matches!(buffers.next().await, Some(BodyEvent::Bytes(FilledBuffer { len: PIECE_LEN, .. }))),
+                "{unwanted}"
+            );
             assert!(buffers.next().await.is_none(), "{unwanted}");
         }
     }

@@ -3,7 +3,7 @@
 
 use super::{
     append::AppendParams,
-    body::{BodyBuffers, BodyEvent},
+    body::{BodyBuffers, BodyEvent, FilledBuffer},
     checksum::DeclaredChecksum,
     lease::WriterLease,
     state::Upload,
@@ -49,10 +49,12 @@ impl Upload {
 
     /// Blocks.
     fn publish_whole_body(&self, store: &ReplicaStore, events: &[BodyEvent]) -> Option<Arc<Blob>> {
-        let [BodyEvent::Bytes(buffer, len), BodyEvent::End(Ok(None))] = events else { return None };
+        let [BodyEvent::Bytes(FilledBuffer { memory, len, .. }), BodyEvent::End(Ok(None))] = events else {
+            return None;
+        };
         // The journal has a second copy.
         let _space = store.space.try_reserve(self.size()).ok().filter(|_| *len as u64 == self.size())?;
-        self.incoming.publish_small(&store.blobs, buffer.filled(*len)).unwrap_or_else(|error| {
+        self.incoming.publish_small(&store.blobs, memory.filled(*len)).unwrap_or_else(|error| {
             let material = &self.spec().replica.material;
             tracing::warn!(%material, %error, "cannot store an upload through the journal; storing it directly");
             None

@@ -1,9 +1,9 @@
-//! Writes an upload's buffers to disk. Several are hashed and written concurrently while the next one fills. They join the
+//! Writes an upload's buffers to disk. Several are written concurrently while the next one fills. They join the
 //! hash tree in order, and checkpoints run in parallel. Data with a checksum becomes durable only after it is verified.
 
 use super::{
     CHECKPOINT_BYTES,
-    body::{BodyBuffers, BodyEvent, too_long},
+    body::{BodyBuffers, BodyEvent, FilledBuffer, too_long},
     checksum::{BodyDigests, DeclaredChecksum},
     lease::WriterLease,
     state::{Upload, taken_over},
@@ -69,8 +69,8 @@ pub(super) async fn receive(
                 break Err(write_problem(upload, &error));
             },
             came = buffers.next() => match came {
-                Some(BodyEvent::Bytes(buffer, len)) => {
-                    sink.write(buffer, len);
+                Some(BodyEvent::Bytes(buffer)) => {
+                    sink.write(buffer);
                     if upload.reservation.space().is_full() {
                         break Err(disk_full());
                     }
@@ -149,8 +149,8 @@ impl UploadSink {
         }
     }
 
-    /// Starts writing the first `len` bytes of a buffer. Errors surface in order through `writing`.
-    fn write(&mut self, memory: AlignedBuffer, len: usize) {
+    /// Starts writing a buffer. Errors surface in order through `writing`.
+    fn write(&mut self, FilledBuffer { memory, len, leaves }: FilledBuffer) {
         let may_have_more = self.cursor.is_direct() && self.writing.len() < CONCURRENT_WRITES;
         let extra_permit = if may_have_more { EXTRA_BUFFERS.try_acquire().ok() } else { None };
         if extra_permit.is_some() {
@@ -158,7 +158,7 @@ impl UploadSink {
         }
         let position = self.reserve_space(len as u64).and_then(|()| self.cursor.next(len));
         self.writing.push_back(spawn_blocking(move || {
-            let leaves = position?.write(memory.filled(len))?;
+            let leaves = position?.write(memory.filled(len), leaves)?;
             Ok(WrittenBuffer { memory, len, leaves, extra_permit })
         }));
     }
@@ -250,10 +250,10 @@ impl UploadSink {
     async fn finish(mut self) -> (Option<Box<UploadWriter>>, io::Result<()>) {
         self.buffers.close();
         while let Some(event) = self.buffers.next().await {
-            if let BodyEvent::Bytes(buffer, len) = event
+            if let BodyEvent::Bytes(buffer) = event
                 && !self.has_failed
             {
-                self.write(buffer, len);
+                self.write(buffer);
             }
         }
         let (hasher, ended) = self.ended().await;

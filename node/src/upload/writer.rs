@@ -51,7 +51,7 @@ impl UploadWriter {
 
     /// Writes and hashes the next bytes, which must not exceed the size. The writer is unchanged on failure.
     pub(crate) fn write(&mut self, bytes: &[u8]) -> io::Result<()> {
-        let leaves = self.cursor().next(bytes.len())?.write(bytes)?;
+        let leaves = self.cursor().next(bytes.len())?.write(bytes, Vec::new())?;
         self.advance(bytes, &leaves);
         Ok(())
     }
@@ -126,9 +126,9 @@ impl WriteCursor {
 }
 
 impl FileOffset {
-    /// Returns the leaves of the whole groups, so that concurrent writes also hash concurrently.
-    pub(super) fn write(&self, bytes: &[u8]) -> io::Result<Vec<Leaf>> {
-        let leaves = hash_tree::whole_leaves(self.size, self.offset, bytes);
+    /// Completes the `leaves` of the whole groups and returns them, so that concurrent writes also hash concurrently.
+    pub(super) fn write(&self, bytes: &[u8], mut leaves: Vec<Leaf>) -> io::Result<Vec<Leaf>> {
+        hash_tree::extend_whole_leaves(self.size, self.offset, bytes, &mut leaves);
         self.file.write_at(bytes, self.offset).map(|()| leaves)
     }
 }
