@@ -24,7 +24,7 @@ use std::{
 };
 
 /// Size of the journal at which uploads sync their own folders. A flush starts at half of it.
-const BYTES_MAX: u64 = 512 << 20;
+pub(super) const BYTES_MAX: u64 = 512 << 20;
 /// Smaller replicas count as this large, which limits the number of folders in a flush.
 const RECORD_BYTES_MIN: u64 = 64 << 10;
 /// A flush starts after this time without a new record.
@@ -101,9 +101,8 @@ impl ReplicaJournal {
             file.bytes += manifest.size.max(RECORD_BYTES_MIN);
             file.written_at = Instant::now();
         }
-        writer.append(&json, data)?;
         drop(state);
-        writer.sync().map(|()| true)
+        writer.append(&json, data).map(|()| true)
     }
 }
 

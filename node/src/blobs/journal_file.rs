@@ -4,55 +4,96 @@
 //! little-endian) and BLAKE3 hash. The manifest has the length and the hash of the bytes. Zeros fill the record's last page,
 //! so that writing the next record cannot damage it.
 
-use super::Manifest;
-use crate::disk::GroupSync;
+use super::{Manifest, journal::BYTES_MAX};
+use crate::disk::{
+    BulkWriter, GroupSync,
+    aligned_buffer::{ALIGNMENT, AlignedBuffer, PIECE_BYTES},
+};
 use microtome_proto::limits::SMALL_UPLOAD_MAX;
+use parking_lot::Mutex;
 use std::{
     fs::File,
-    io::{self, BufReader, Read, Seek as _, Write as _},
+    io::{self, BufReader, Read, Seek as _},
+    mem,
     path::Path,
     sync::atomic::{AtomicBool, Ordering},
 };
 
 const HEAD_LEN: usize = 4 + blake3::OUT_LEN;
-const PAGE_LEN: usize = 4096;
+const PAGE_LEN: usize = ALIGNMENT;
+const PIECE_LEN: usize = PIECE_BYTES as usize;
 
-/// A journal file that is being written.
+/// A journal file that is being written. It bypasses the page cache if possible, because it is only read after a crash.
 #[derive(Debug)]
 pub(super) struct JournalWriter {
-    file: File,
+    file: BulkWriter,
+    unwritten: Mutex<UnwrittenRecords>,
     syncs: GroupSync,
     /// After a failure the file may have a gap, even if a later sync succeeds.
     has_failed: AtomicBool,
 }
 
+#[derive(Debug, Default)]
+struct UnwrittenRecords {
+    /// Their position in the file.
+    offset: u64,
+    len: usize,
+    /// All but the last are full.
+    pieces: Vec<AlignedBuffer>,
+}
+
+impl UnwrittenRecords {
+    fn extend(&mut self, mut bytes: &[u8]) {
+        while !bytes.is_empty() {
+            let (index, at) = (self.len / PIECE_LEN, self.len % PIECE_LEN);
+            let (part, rest) = bytes.split_at(bytes.len().min(PIECE_LEN - at));
+            self.pieces.resize_with(index + 1, AlignedBuffer::default);
+            self.pieces[index].prefix_mut(PIECE_LEN)[at..][..part.len()].copy_from_slice(part);
+            (self.len, bytes) = (self.len + part.len(), rest);
+        }
+    }
+
+    fn take(&mut self) -> Self {
+        let offset = self.offset + self.len as u64;
+        mem::replace(self, Self { offset, ..Self::default() })
+    }
+
+    fn write(self, file: &BulkWriter) -> io::Result<()> {
+        let mut pieces = self.pieces.iter().zip((0..self.len).step_by(PIECE_LEN));
+        pieces.try_for_each(|(piece, at)| {
+            file.write_at(piece.filled(PIECE_LEN.min(self.len - at)), self.offset + at as u64)
+        })
+    }
+}
+
 impl JournalWriter {
     pub(super) fn create(path: &Path) -> io::Result<Self> {
-        Ok(Self { file: File::create_new(path)?, syncs: GroupSync::default(), has_failed: AtomicBool::new(false) })
+        let file = BulkWriter::new(File::create_new(path)?, path, BYTES_MAX);
+        Ok(Self { file, unwritten: Mutex::default(), syncs: GroupSync::default(), has_failed: AtomicBool::new(false) })
     }
 
     pub(super) fn has_failed(&self) -> bool {
         self.has_failed.load(Ordering::SeqCst)
     }
 
-    /// Calls must not overlap.
+    /// Durably adds a record, in one write and one sync with those of other threads.
     pub(super) fn append(&self, manifest: &[u8], data: &[u8]) -> io::Result<()> {
-        let len = u32::try_from(manifest.len()).map_err(io::Error::other)?.to_le_bytes();
+        let (len, hash) =
+            (u32::try_from(manifest.len()).map_err(io::Error::other)?.to_le_bytes(), blake3::hash(manifest));
         let padding = &[0; PAGE_LEN][..padding_after(HEAD_LEN + manifest.len() + data.len())];
-        let record = [&len, &blake3::hash(manifest).as_bytes()[..], manifest, data, padding].concat();
-        self.unless_failed(|mut file| file.write_all(&record))
-    }
-
-    /// Makes the caller's records durable, together with those of other threads.
-    pub(super) fn sync(&self) -> io::Result<()> {
-        self.syncs.run(|| self.unless_failed(File::sync_data))
-    }
-
-    fn unless_failed(&self, change: impl FnOnce(&File) -> io::Result<()>) -> io::Result<()> {
-        if self.has_failed() {
-            return Err(io::Error::other("an earlier write to the journal has failed"));
+        let mut unwritten = self.unwritten.lock();
+        for part in [&len, &hash.as_bytes()[..], manifest, data, padding] {
+            unwritten.extend(part);
         }
-        change(&self.file).inspect_err(|_| self.has_failed.store(true, Ordering::SeqCst))
+        drop(unwritten);
+        self.syncs.run(|| {
+            let records = self.unwritten.lock().take();
+            if self.has_failed() {
+                return Err(io::Error::other("an earlier write to the journal has failed"));
+            }
+            let synced = records.write(&self.file).and_then(|()| self.file.sync());
+            synced.inspect_err(|_| self.has_failed.store(true, Ordering::SeqCst))
+        })
     }
 }
 

@@ -100,3 +100,26 @@ fn a_full_journal_is_due_and_takes_nothing_until_it_is_flushed() {
     blobs.flush_journal().unwrap();
     assert!(publish_small(&blobs, 2).is_some());
 }
+
+#[test]
+fn concurrent_records_of_several_megabytes_are_all_read_back() {
+    let dir = tempfile::tempdir().unwrap();
+    let (blobs, path) = (blobs(dir.path(), 8), dir.path().join("records"));
+    let writer = JournalWriter::create(&path).unwrap();
+    let content = |number: u8| data(number).into_iter().cycle().take(900_000 + usize::from(number)).collect::<Vec<_>>();
+    let records: Vec<_> =
+        (1..=12).map(|number| (incoming(&blobs, number, &content(number)).1, content(number))).collect();
+    std::thread::scope(|scope| {
+        for (manifest, data) in &records {
+            scope.spawn(|| writer.append(&serde_json::to_vec(manifest).unwrap(), data).unwrap());
+        }
+    });
+    let mut found = Vec::new();
+    journal_file::read(&path, |_, data| {
+        found.push(data.to_vec());
+        Ok(())
+    })
+    .unwrap();
+    found.sort_by_key(Vec::len);
+    assert!(found.iter().eq(records.iter().map(|(_, data)| data)));
+}
