@@ -10,12 +10,13 @@ use rustix::time::{ClockId, clock_gettime};
 
 use super::PIECE;
 use super::direct_io_copy::{ALIGNMENT, open};
+use super::send::FileBody;
 
 /// Sends a file of `size` bytes over loopback and stores it. Returns the receiver's CPU seconds.
 pub(super) fn transfer(from: &Path, to: &Path, size: u64) -> io::Result<f64> {
     let listener = TcpListener::bind("127.0.0.1:0")?;
-    let (mut source, mut sender) = (File::open(from)?, TcpStream::connect(listener.local_addr()?)?);
-    thread::spawn(move || io::copy(&mut source, &mut sender));
+    let (from, mut sender) = (from.to_owned(), TcpStream::connect(listener.local_addr()?)?);
+    thread::spawn(move || FileBody { file: &from, range: 0..size }.write_to(&mut sender));
     let (mut stream, mut target) = (listener.accept()?.0, open(File::options().write(true).create(true), to)?);
     let (mut memory, mut hasher) = (vec![0; PIECE + ALIGNMENT], blake3::Hasher::new());
     let start = memory.as_ptr().align_offset(ALIGNMENT);

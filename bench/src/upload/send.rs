@@ -1,7 +1,7 @@
 //! The sender used for all servers: streams a file range as a request body at full speed.
 
 use std::fs::File;
-use std::io::{Read as _, Seek as _, SeekFrom, Write as _};
+use std::io::{self, Read as _, Seek as _, SeekFrom, Write as _};
 use std::net::{SocketAddr, TcpStream};
 use std::ops::Range;
 use std::path::Path;
@@ -18,6 +18,19 @@ pub(super) struct FileBody<'a> {
 impl<'a> FileBody<'a> {
     pub(super) fn whole(file: &'a Path) -> anyhow::Result<Self> {
         Ok(FileBody { file, range: 0..file.metadata()?.len() })
+    }
+
+    /// Copies through a buffer, as clients do. With `sendfile`, the receiver would have less to do.
+    pub(super) fn write_to(&self, stream: &mut TcpStream) -> io::Result<()> {
+        let mut file = File::open(self.file)?;
+        file.seek(SeekFrom::Start(self.range.start))?;
+        let (mut file, mut buffer) = (file.take(self.range.end - self.range.start), vec![0; PIECE]);
+        loop {
+            match file.read(&mut buffer)? {
+                0 => return Ok(()),
+                count => stream.write_all(&buffer[..count])?,
+            }
+        }
     }
 }
 
@@ -37,17 +50,7 @@ pub(super) fn send(
     }
     head += &format!("Content-Length: {length}\r\n\r\n");
     stream.write_all(head.as_bytes())?;
-    let mut file = File::open(body.file)?;
-    file.seek(SeekFrom::Start(body.range.start))?;
-    let mut file = file.take(length);
-    let mut buffer = vec![0; PIECE];
-    loop {
-        let count = file.read(&mut buffer)?;
-        if count == 0 {
-            break;
-        }
-        stream.write_all(&buffer[..count]).with_context(|| format!("cannot send to {address}"))?;
-    }
+    body.write_to(&mut stream).with_context(|| format!("cannot send to {address}"))?;
     let mut response = String::new();
     stream.read_to_string(&mut response)?;
     match response.split(' ').nth(1) {
