@@ -81,5 +81,5 @@ def minio(durable: bool) -> Iterator[Any]:
 def compare(name: str, ours: Callable[[int], float], other: Callable[[int], float], rounds: int) -> None:
     pairs = [(ours(number), other(number)) for number in range(rounds)]
     ratios = [first / second for first, second in pairs]
-    medians = " | ".join(f"{statistics.median(values):.3g}" for values in zip(*pairs))
+    medians = " | ".join(f"{statistics.median(values):.4g}" for values in zip(*pairs))
     print(f"| {name} | {medians} | {statistics.median(ratios):.2f} ({min(ratios):.2f}–{max(ratios):.2f}) |", flush=True)

@@ -3,7 +3,7 @@
     small_files.py MICROTOME [ROUNDS [FILES]]
 
 S3 requests are signed beforehand and sent by curl, 16 at a time, so that the client costs little. Needs garage, minio, curl
-and boto3.
+and boto3, and examples/microtome-bench in the folder of MICROTOME.
 """
 
 import contextlib
@@ -63,6 +63,12 @@ def main(program: str, rounds: str = "3") -> None:
             for name, peer in [("Garage", first), ("MinIO", second), ("MinIO, default settings", third)]:
                 compare(f"S3 : {name}", lambda _: by_s3(ours), lambda _: by_s3(peer), int(rounds))
                 compare(f"`put FOLDER` : {name}", lambda _: files_per_s(*put(new_folder())), lambda _: by_s3(peer), int(rounds))
+            bench = str(Path(program).with_name("examples") / "microtome-bench")
+            for name, flags in [("journal only", []), ("journal and plain files", ["--plain-files"])]:
+                port = free_port()
+                with server(bench, "minimal-put-server", str(port), f"minimal-{port}", *flags):
+                    minimal = s3_client(port, "any", "any", "us-east-1")
+                    compare(f"minimal server, {name} : MinIO", lambda _: by_s3(minimal), lambda _: by_s3(second), int(rounds))
 
 
 if __name__ == "__main__":

@@ -7,6 +7,7 @@ mod link_clients;
 mod load_generator;
 mod local_cluster;
 mod logins;
+mod minimal_put_server;
 mod mixed_load;
 #[path = "../../proto/src/token/tests/mock_identity_provider.rs"]
 mod mock_identity_provider;
@@ -60,6 +61,8 @@ enum Command {
     Logins(logins::Logins),
     /// Token verification, uncached and cached, compared with jsonwebtoken
     Tokens(tokens::Tokens),
+    /// A server that does the least needed to store small files, as a baseline for peers/small_files.py
+    MinimalPutServer(minimal_put_server::MinimalPutServer),
 }
 
 /// Options shared by the benchmarks.
@@ -141,6 +144,9 @@ async fn run(program: BenchCli) -> anyhow::Result<()> {
             Command::Healing(options) => tokio::task::spawn_blocking(move || repair_simulation::run(&options)).await?,
             Command::Logins(options) => Box::pin(logins::run(&options)).await,
             Command::Tokens(options) => tokio::task::spawn_blocking(move || tokens::run(&options)).await?,
+            Command::MinimalPutServer(options) => {
+                tokio::task::spawn_blocking(move || minimal_put_server::run(&options)).await?
+            }
         }
     };
     tokio::select! {

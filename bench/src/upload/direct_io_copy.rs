@@ -13,7 +13,7 @@ use super::PIECE;
 /// Several workers overlap reads and writes.
 const WORKERS: usize = 4;
 /// Buffer alignment required by direct I/O.
-pub(super) const ALIGNMENT: usize = 4096;
+pub(crate) const ALIGNMENT: usize = 4096;
 
 /// Copies `size` bytes, a multiple of [`PIECE`], and makes them durable.
 ///
@@ -36,7 +36,7 @@ pub(super) fn copy(from: &Path, to: &Path, size: u64) -> anyhow::Result<()> {
     })
 }
 
-pub(super) fn open(options: &OpenOptions, path: &Path) -> io::Result<File> {
+pub(crate) fn open(options: &OpenOptions, path: &Path) -> io::Result<File> {
     options.clone().custom_flags(OFlags::DIRECT.bits().cast_signed()).open(path)
 }
 

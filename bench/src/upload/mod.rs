@@ -1,7 +1,7 @@
 //! Single and concurrent uploads and clones, compared with nginx, two tus servers and a plain copy. All use the same
 //! file and disk, with fsync.
 
-mod direct_io_copy;
+pub(crate) mod direct_io_copy;
 mod minimal_receiver;
 mod output;
 mod send;
