@@ -62,7 +62,12 @@ def measure(program: str, slide: str, minutes: int, clients: int, url: str, pids
         subprocess.run(["curl", "--silent", "--location", "--fail", "--fail-early", *tiles], stdout=subprocess.DEVNULL, check=True)
 
     def analyse(session: requests.Session) -> None:
-        session.post(f"{url}/v1/runs", json={"pipeline": "tissue", "inputs": [slide_id]})
+        try:
+            session.post(f"{url}/v1/runs", json={"pipeline": "tissue", "inputs": [slide_id]})
+        except requests.HTTPError as error:
+            # Runs have a low priority, so their queue fills up if the cores are busy.
+            if error.response is None or error.response.status_code != 429:
+                raise
 
     def report(minute: int) -> None:
         print(f"minute {minute}: MB of coordinators, then nodes:", *map(memory_mb, pids), flush=True)
