@@ -16,7 +16,8 @@ const MCU_CODES_MAX: usize = 6 * 64;
 /// A code is shorter than four bytes.
 const BYTES_MAX: usize = 4 * QUEUE_LEN;
 
-/// What each coefficient adds to its index in [`ShortCodes`], before the position of the previous one is subtracted.
+/// Offsets into [`ShortCodes`], by zigzag position. A coefficient's index is `value * 64 + offset - previous`, where
+/// `previous` is the position of the last non-zero coefficient before it.
 const INDEX_OFFSETS: [i16; 64] = {
     let (mut offsets, mut rank) = ([0; 64], 0);
     while rank < 64 {
