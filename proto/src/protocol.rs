@@ -17,11 +17,13 @@ pub const CLUSTERED_IDS: u32 = 6;
 /// Adds random material ids, records of deleted materials, recovery of unknown replicas, node maintenance,
 /// archives, holds, alerts and shares.
 pub const RECOVERY: u32 = 7;
+/// Adds grants with parents, results that follow their sources, and the hash chain of the audit log.
+pub const GRANTS: u32 = 8;
 /// The protocol of version 0.6.0, the oldest from which a cluster can be upgraded.
 pub const OLDEST_SUPPORTED: u32 = CLUSTERED_IDS;
 /// The protocol of this release. In addition to the changes above, 2 added node removal, rebalancing and damaged
 /// replicas, and 4 added teams and the audit log.
-pub const PROTOCOL: u32 = RECOVERY;
+pub const PROTOCOL: u32 = GRANTS;
 
 /// Returns the version assumed for a server that does not report one.
 pub const fn default_version() -> u32 {

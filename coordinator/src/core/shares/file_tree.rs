@@ -4,7 +4,7 @@
 //! several files is a folder, whose contents only nodes know. A share that hides something has only slides, and one that
 //! hides identifiers has all of them in the top folder under aliases.
 
-use super::{pseudonyms, views::ValidShare};
+use super::{pseudonyms, slide_detection::is_slide, views::ValidShare};
 use crate::core::{
     accounts::records::MaterialsByCase,
     listing::pagination::PresentError,
@@ -17,8 +17,8 @@ use crate::core::{
     view_context::ClusterSnapshot,
 };
 use microtome_proto::{
-    MaterialId, internal::SharedPath, limits::SHARED_BY_NAME_MAX, material::Content, media_type::is_slide_archive,
-    redaction::Redaction, share::ShareTarget, space::FilesQuery,
+    MaterialId, internal::SharedPath, limits::SHARED_BY_NAME_MAX, media_type::is_slide_archive, redaction::Redaction,
+    share::ShareTarget, space::FilesQuery,
 };
 use std::collections::BTreeMap;
 
@@ -166,14 +166,6 @@ impl ValidShare {
 
     fn entry(&self, name: &str, record: &MaterialRecord) -> String {
         format!("{name}{}", if self.is_folder(record) { "/" } else { "" })
-    }
-}
-
-/// Goes by the name for uploads that no node has inspected, such as those of version 0.6.0.
-fn is_slide(record: &MaterialRecord) -> bool {
-    match &record.content {
-        Some(content) => matches!(content, Content::Slide { .. }),
-        None => record.origin.is_none() && pseudonyms::slide_extension(record).is_some(),
     }
 }
 
