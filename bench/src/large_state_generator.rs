@@ -212,6 +212,8 @@ impl StateBuilder {
             content: Some(CONTENT),
             s3_checksums: None,
             trashed_until: None,
+            detached: false,
+            left_key_at: None,
             accessed_at: None,
             archive: None,
             hold: Default::default(),

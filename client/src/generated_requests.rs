@@ -340,3 +340,8 @@ pub(crate) fn end_session(id: impl Display, session: impl Display) -> Call { Cal
 
 /// Creates a token for a service account.
 pub(crate) fn create_user_token(id: impl Display, body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::POST, format!("/v1/users/{id}/tokens", id = segment(id))).json(body) }
+
+pub(crate) fn list_grants() -> Call { Call::new(Method::GET, "/v1/grants") }
+pub(crate) fn end_grant(id: impl Display) -> Call { Call::new(Method::DELETE, format!("/v1/grants/{id}", id = segment(id))) }
+pub(crate) fn count_results(id: impl Display) -> Call { Call::new(Method::GET, format!("/v1/materials/{id}/results", id = segment(id))) }
+

@@ -6,7 +6,7 @@ use microtome_proto::{
     internal::{
         ASKED_BY, AccessReport, CombinedCalls, Heartbeat, HeartbeatResponse, Inventory, InventoryResponse,
         InventoryTicket, Located, Reader, Register, Registered, ReplicaReport, RunReport, S3Call, S3Refusal,
-        SharedMaterial, SharedPath,
+        SharedMaterial, SharedPath, TokenUse,
     },
     redaction::Redaction,
 };
@@ -95,6 +95,14 @@ impl Client {
     /// Error codes include `forbidden`, `token_revoked` and `not_found`.
     pub async fn may_read(&self, material: &MaterialId, reader: &Reader) -> Result<(), ClientError> {
         self.send(&Call::post(format!("/internal/v1/materials/{material}/reader"), reader)?).await.map(|_| ())
+    }
+
+    /// Returns why a token may not be used for a material now, if so.
+    ///
+    /// # Errors
+    /// Fails if no coordinator decides. Those before protocol 8 do not.
+    pub async fn token_refusal(&self, material: &MaterialId, used: &TokenUse) -> Result<Option<Problem>, ClientError> {
+        self.send_json(&Call::post(format!("/internal/v1/materials/{material}/token"), used)?).await
     }
 
     /// Checks a share link, and returns the material that its path leads to, if any.

@@ -6,6 +6,7 @@ use microtome_proto::{
     hold::PatchHold,
     material::{CreateMaterial, Material, MoveMaterial, PatchMaterial},
     page::{Page, PageQuery},
+    run::ResultCounts,
 };
 use reqwest::header::HeaderValue;
 use std::ops::Range;
@@ -50,6 +51,14 @@ impl Client {
     /// Error codes include `forbidden` and `conflict`.
     pub async fn trash_material(&self, id: &MaterialId) -> Result<Material, ClientError> {
         self.send_json(&generated_requests::trash_material(id)).await
+    }
+
+    /// `GET /v1/materials/{id}/results`.
+    ///
+    /// # Errors
+    /// Error codes include `not_found` and `forbidden`.
+    pub async fn result_counts(&self, id: &MaterialId) -> Result<ResultCounts, ClientError> {
+        self.send_json(&generated_requests::count_results(id)).await
     }
 
     /// `POST /v1/materials/{id}/restore`.

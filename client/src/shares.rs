@@ -1,8 +1,9 @@
-//! API methods for share links.
+//! API methods for shares and other grants.
 
 use crate::{Client, ClientError, generated_requests};
 use microtome_proto::{
     ShareId,
+    grant::Grant,
     page::Page,
     share::{CreateShare, CreatedShare, Share},
 };
@@ -22,6 +23,22 @@ impl Client {
     /// Fails if no server is reachable.
     pub async fn shares(&self) -> Result<Page<Share>, ClientError> {
         self.send_json(&generated_requests::list_shares()).await
+    }
+
+    /// `GET /v1/grants`.
+    ///
+    /// # Errors
+    /// Error codes include `unauthorized`.
+    pub async fn grants(&self) -> Result<Page<Grant>, ClientError> {
+        self.send_json(&generated_requests::list_grants()).await
+    }
+
+    /// `DELETE /v1/grants/{id}`.
+    ///
+    /// # Errors
+    /// Error codes include `not_found`.
+    pub async fn end_grant(&self, id: &str) -> Result<(), ClientError> {
+        self.send_delete(&generated_requests::end_grant(id)).await
     }
 
     /// `DELETE /v1/shares/{id}`.

@@ -47,7 +47,7 @@ async fn run_unboxed(
 ) -> Result<(), CoordinatorError> {
     config.check()?;
     let auth = Auth::new(&config.auth).map_err(|error| CoordinatorError::Config(error.to_string()))?;
-    let auth = auth.allow_anonymous_reads();
+    let auth = auth.with_cluster_state();
     let listener = microtome_server::listen(&config.listen).await?;
     let bound = listener.local_addr().map_err(|error| CoordinatorError::Stopped(error.to_string()))?;
     auth.check_address(bound.ip()).map_err(CoordinatorError::Unprotected)?;

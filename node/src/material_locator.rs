@@ -1,30 +1,24 @@
-//! Finds the nodes that store a material, and checks who may read it.
+//! Finds the nodes that store a material.
 //!
 //! Nodes have no cluster state, so they query a coordinator and cache its responses briefly.
 
 use microtome_client::Client;
-use microtome_proto::{
-    MaterialId, Problem,
-    internal::{Located, Reader},
-    proxy,
-    token::Bearer,
-};
+use microtome_proto::{MaterialId, Problem, internal::Located, proxy};
 use moka::future::Cache;
 use parking_lot::Mutex;
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
-/// How long locations and permissions are cached, so that a viewer's burst of tile requests causes one query.
+/// How long locations are cached, so that a viewer's burst of tile requests causes one query.
 const CACHE_TTL: Duration = Duration::from_secs(1);
-/// Maximum number of entries per cache.
+/// Maximum number of cached locations.
 const CACHE_CAPACITY: u64 = 10_000;
 /// Timeout of a request to the coordinators.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Queries the coordinators for the locations and read permissions of materials.
+/// Queries the coordinators for the locations of materials.
 pub(crate) struct Locator {
     client: Client,
     locations: Cache<MaterialId, Arc<Result<Located, Problem>>>,
-    permissions: Cache<(MaterialId, Reader), ()>,
     /// Maps internal base URLs to public ones.
     public: Mutex<Arc<BTreeMap<String, String>>>,
 }
@@ -32,17 +26,9 @@ pub(crate) struct Locator {
 impl Locator {
     pub(crate) fn new(client: &Client, own_url: &str, proxy: &proxy::Settings) -> Self {
         let locations = Cache::builder().max_capacity(CACHE_CAPACITY).time_to_live(CACHE_TTL).build();
-        let permissions = Cache::builder().max_capacity(CACHE_CAPACITY).time_to_live(CACHE_TTL).build();
         let own = proxy.public_url.as_ref().map(|url| (own_url.to_owned(), url.trim_end_matches('/').to_owned()));
         let public = Mutex::new(Arc::new(proxy.coordinators.clone().into_iter().chain(own).collect()));
-        Self { client: client.with_deadline(REQUEST_TIMEOUT), locations, permissions, public }
-    }
-
-    /// Checks that `bearer` may read the material. Successes are cached.
-    pub(crate) async fn authorise_read(&self, id: &MaterialId, bearer: &Bearer) -> Result<(), Problem> {
-        let key = (id.clone(), Reader::from(bearer));
-        let query = async { self.client.may_read(id, &key.1).await.map_err(Problem::from) };
-        self.permissions.try_get_with_by_ref(&key, query).await.map_err(|problem| (*problem).clone())
+        Self { client: client.with_deadline(REQUEST_TIMEOUT), locations, public }
     }
 
     /// Returns the material's locations, possibly from the cache.

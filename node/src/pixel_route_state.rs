@@ -1,6 +1,6 @@
 //! The state of the routes that serve tiles and regions.
 
-use crate::{ReplicaStore, link_cache::LinkCache, pixels::PixelEngine};
+use crate::{ReplicaStore, pixels::PixelEngine};
 use microtome_proto::{
     Problem,
     internal::{S3Call, S3Refusal, S3Upload},
@@ -11,7 +11,6 @@ use std::sync::{Arc, atomic::AtomicU64};
 pub(crate) struct PixelService {
     pub(crate) store: Arc<ReplicaStore>,
     pub(crate) engine: PixelEngine,
-    pub(crate) links: LinkCache,
     /// Number of tiles served since startup.
     pub(crate) tiles_served: AtomicU64,
     pub(crate) s3_upload_combiner: CallCombiner<S3Call, Result<Result<S3Upload, S3Refusal>, Problem>>,

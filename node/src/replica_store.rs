@@ -5,7 +5,9 @@ use crate::{
     archive::Archives,
     blobs::{Blob, Blobs},
     clone::Clones,
-    disk::{self, DataLayout, DiskSpace},
+    disk,
+    disk::{DataLayout, DiskSpace},
+    grant_cache::GrantCache,
     identity::Identity,
     material_locator::Locator,
     replica_reports::ReportCombiner,
@@ -56,6 +58,7 @@ pub(crate) struct ReplicaStore {
     pub(crate) accesses: AccessLog,
     /// Locates materials on other nodes.
     pub(crate) locator: Locator,
+    pub(crate) grants: GrantCache,
     /// API client that authenticates with a server token.
     pub(crate) client: Client,
     /// Verifies and issues tokens.

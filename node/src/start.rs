@@ -1,25 +1,27 @@
 //! Starting and stopping a node.
 
 use crate::{
-    Config, Node, NodeError, ReplicaStore,
-    access_log::{self, AccessLog},
+    Config, Node, NodeError, ReplicaStore, access_log,
+    access_log::AccessLog,
     agent::{Agent, RegistrationInfo},
     archive::Archives,
-    background_repair::{self, RemoteReplicas},
+    background_repair,
+    background_repair::RemoteReplicas,
     blobs::{Blobs, RepairContext},
     clone::Clones,
     disk::{DataLayout, DiskSpace, FolderLock},
+    grant_cache::GrantCache,
     http,
     identity::Identity,
     incoming::IncomingReplica,
     journal_flush,
-    link_cache::LinkCache,
     material_locator::Locator,
     pixel_route_state::PixelService,
     pixels::{PixelEngine, PixelLimits},
     read_activity::ReadActivity,
     runs::RunExecutor,
-    scrub::{self, Scrub},
+    scrub,
+    scrub::Scrub,
     spawn_helpers,
     upload::Uploads,
     upload_check::UploadChecker,
@@ -197,6 +199,7 @@ pub(crate) fn open(
     let client = Client::encrypted(config.coordinators.clone(), tokens, tls_config).with_trace_parent(trace_parent);
     let (tasks, locator) = (TaskTracker::new(), Locator::new(&client, &url, &config.proxy));
     let store = Arc::new(ReplicaStore {
+        grants: GrantCache::new(&client),
         identity,
         url,
         layout,
@@ -222,7 +225,6 @@ pub(crate) fn open(
         pixels: Arc::new(PixelService {
             store: Arc::clone(&store),
             engine: pixels,
-            links: LinkCache::default(),
             s3_upload_combiner: CallCombiner::default(),
             tiles_served: AtomicU64::new(0),
         }),

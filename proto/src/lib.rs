@@ -15,6 +15,7 @@ pub mod batch;
 pub mod capacity;
 pub mod cluster;
 pub mod event;
+pub mod grant;
 pub mod hold;
 pub mod ids;
 pub mod internal;

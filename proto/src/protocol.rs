@@ -1,8 +1,8 @@
 //! Versions of the protocol between servers, which covers internal requests and log entries.
 //!
 //! A release raises the version by one if it sends or writes something that the previous release does not understand.
-//! Adjacent versions are compatible, which allows rolling upgrades. New kinds of log entries are not written until all
-//! coordinators support them.
+//! Adjacent versions are compatible, and so are all that this release supports, which allows rolling upgrades. New kinds
+//! of log entries are not written until all coordinators support them.
 
 /// The protocol of version 0.1.0. Assumed for servers that do not report one.
 pub const FIRST: u32 = 1;
@@ -32,7 +32,13 @@ pub const fn default_version() -> u32 {
 
 /// Whether two protocol versions are compatible.
 pub const fn work_together(one: u32, other: u32) -> bool {
-    one.abs_diff(other) <= 1
+    one.abs_diff(other) <= 1 || matches!((one, other), (OLDEST_SUPPORTED..=PROTOCOL, OLDEST_SUPPORTED..=PROTOCOL))
+}
+
+/// Returns the version with which a server introduces itself, because the oldest supported release accepts only an
+/// adjacent one. Heartbeats and a coordinator's status have the true version.
+pub const fn for_handshake(own: u32) -> u32 {
+    if own == PROTOCOL { OLDEST_SUPPORTED + 1 } else { own }
 }
 
 #[doc(hidden)]

@@ -247,3 +247,12 @@ fn is_default<T: Default + PartialEq>(value: &T) -> bool {
 #[doc(hidden)]
 #[deprecated(note = "renamed to `Shard`")]
 pub type Share = Shard;
+
+/// What becomes of a material's results when it is trashed or deleted. Includes the results of results.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct ResultCounts {
+    /// Number of files that go with it.
+    pub removed: usize,
+    /// Number of files that stay, because they are published or held.
+    pub kept: usize,
+}

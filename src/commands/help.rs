@@ -34,6 +34,7 @@ const GROUPS: &[(&str, &[&str])] = &[
             "s3-key lab --write",
             "shares",
             "unshare share-0123456789abc",
+            "grants",
         ],
     ),
     (

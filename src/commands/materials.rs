@@ -1,6 +1,9 @@
 //! `ls`, `show`, `get`, `rm`: the stored files.
 
-use super::{Context, archive, fetch_all_pages, move_and_trash::describe_hold};
+use super::{
+    Context, archive, fetch_all_pages,
+    move_and_trash::{announce_results, describe_hold},
+};
 use crate::{
     config::parse_pair,
     failure::{NotFound, OutcomeCounter, WrongUsage},
@@ -65,6 +68,9 @@ pub(crate) struct RmArgs {
     /// Material IDs (see 'microtome ls')
     #[arg(required = true)]
     ids: Vec<MaterialId>,
+    /// Only say how many results would be deleted with them
+    #[arg(long)]
+    dry_run: bool,
 }
 
 /// Lists the materials.
@@ -297,17 +303,27 @@ pub(crate) async fn remove(context: &Context, options: RmArgs) -> anyhow::Result
     let [id] = options.ids.as_slice() else {
         let mut tally = OutcomeCounter::default();
         for id in &options.ids {
-            tally.count(id.as_str(), delete(context, id).await)?;
+            tally.count(id.as_str(), delete(context, id, options.dry_run).await)?;
             if tally.is_cluster_unreachable() {
                 break;
             }
         }
-        return tally.finish(options.ids.len(), "deleted");
+        return tally.finish(options.ids.len(), if options.dry_run { "checked" } else { "deleted" });
     };
-    delete(context, id).await
+    delete(context, id, options.dry_run).await
 }
 
-async fn delete(context: &Context, id: &MaterialId) -> anyhow::Result<()> {
+async fn delete(context: &Context, id: &MaterialId, is_dry_run: bool) -> anyhow::Result<()> {
+    if is_dry_run {
+        let results = context.client.result_counts(id).await.with_context(|| format!("cannot delete {id}"))?;
+        return match context.terminal.json {
+            true => context.terminal.record(&serde_json::json!({ "id": id, "deleted": false, "results": results })),
+            false => context
+                .terminal
+                .line(&format!("would delete {id} and {} of its results, and keep {}", results.removed, results.kept)),
+        };
+    }
+    announce_results(context, id, "deleted").await.with_context(|| format!("cannot delete {id}"))?;
     context.client.delete_material(id).await.with_context(|| format!("cannot delete {id}"))?;
     match context.terminal.json {
         true => context.terminal.record(&serde_json::json!({ "id": id, "deleted": true })),

@@ -15,6 +15,7 @@ mod demo;
 mod event_subscription;
 mod export;
 mod find;
+mod grants;
 pub(crate) mod help;
 mod holds;
 mod ignore_rules;
@@ -155,6 +156,8 @@ enum Command {
     Shares,
     /// Revoke a share link or an S3 key pair
     Unshare(shares::UnshareArgs),
+    /// List or end sessions, service tokens, links and S3 key pairs
+    Grants(grants::GrantsArgs),
     /// Protect materials against deletion, until a date or by a legal hold
     Hold(holds::HoldArgs),
     /// End a legal hold
@@ -371,6 +374,7 @@ pub(crate) async fn run(program: Cli) -> anyhow::Result<()> {
         Command::Unarchive(options) => archive::unarchive(&context, options).await,
         Command::Share(options) => shares::create(&context, options).await,
         Command::S3Key(options) => shares::create_s3_key(&context, options).await,
+        Command::Grants(options) => grants::run(&context, options).await,
         Command::Shares => shares::list(&context).await,
         Command::Unshare(options) => shares::revoke(&context, options).await,
         Command::Hold(options) => holds::hold(&context, options).await,

@@ -1,12 +1,16 @@
 //! `rename`, `mv`, `trash` and `untrash`.
 
 use super::Context;
-use crate::{failure::OutcomeCounter, terminal::time};
+use crate::{
+    failure::OutcomeCounter,
+    terminal::{note, time},
+};
 use anyhow::{Context as _, bail};
 use clap::Args;
 use microtome_proto::{
-    CaseId, MaterialId,
+    CaseId, Code, MaterialId,
     material::{Content, Material, MoveMaterial, PatchMaterial},
+    run::ResultCounts,
     search::CaseSearch,
 };
 use std::collections::BTreeSet;
@@ -70,7 +74,28 @@ async fn matching_case(context: &Context, material: Material) -> anyhow::Result<
 }
 
 pub(super) async fn trash(context: &Context, MaterialIds { ids }: MaterialIds) -> anyhow::Result<()> {
-    change_each(context, &ids, "trashed", async |id| Ok(context.client.trash_material(id).await?)).await
+    let trash = async |id: &MaterialId| {
+        announce_results(context, id, "moved to the trash").await?;
+        Ok(context.client.trash_material(id).await?)
+    };
+    change_each(context, &ids, "trashed", trash).await
+}
+
+/// Says what will become of a material's results.
+pub(super) async fn announce_results(context: &Context, id: &MaterialId, fate: &str) -> anyhow::Result<()> {
+    let ResultCounts { removed, kept } = match context.client.result_counts(id).await {
+        // An earlier version keeps all results, and an upload's part has none.
+        Err(error) if error.code() == Some(Code::NotFound) => return Ok(()),
+        counts => counts?,
+    };
+    let results = |count: usize| if count == 1 { "1 result".to_owned() } else { format!("{count} results") };
+    if removed > 0 {
+        note(&format!("{} of {id} will be {fate} with it", results(removed)));
+    }
+    if kept > 0 {
+        note(&format!("{} of {id} will stay: published or held", results(kept)));
+    }
+    Ok(())
 }
 
 pub(super) async fn untrash(context: &Context, MaterialIds { ids }: MaterialIds) -> anyhow::Result<()> {

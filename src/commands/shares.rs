@@ -74,6 +74,7 @@ pub(super) async fn create(
             created => created?,
         },
     };
+    note_if_shortened(&created.share, lifetime);
     let url = context.page_url(created.path.as_ref().map_or("", |path| &path.0));
     if context.terminal.json {
         let mut document = serde_json::to_value(&created)?;
@@ -104,6 +105,7 @@ pub(super) async fn create_s3_key(
     let created =
         context.client.create_share(&CreateShare { target, expires_in_s: lifetime.as_secs(), label, hide, s3 }).await?;
     let (CreatedShare { share, secret_key, .. }, endpoint) = (&created, context.page_url(""));
+    note_if_shortened(share, lifetime);
     let bucket = if let ShareTarget::Space(space) = &share.target { Some(bucket_name(space)) } else { None };
     if context.terminal.json {
         let mut document = serde_json::to_value(&created)?;
@@ -122,6 +124,12 @@ pub(super) async fn create_s3_key(
         share.id
     ));
     Ok(())
+}
+
+fn note_if_shortened(share: &Share, wanted: Duration) {
+    if share.expires_at.millis_since(share.created_at) / 1_000 < wanted.as_secs() {
+        note("this ends early, with the token that you use: for a longer time, log in or use a service account");
+    }
 }
 
 pub(super) async fn list(context: &Context) -> anyhow::Result<()> {

@@ -2,6 +2,7 @@
 
 mod audit_and_holds;
 mod case_events;
+mod grants;
 mod identity_provider_users;
 mod redaction;
 mod registration_and_invitations;

@@ -5,6 +5,7 @@ use crate::{
     core::{
         command::Command,
         pipelines::commands::{PipelineCommand, ScheduledAction},
+        runs::lost_rights::stopped,
         schedules::{
             due::{due, is_missed, next, prepare, scheduled_action},
             records::ScheduleRecord,
@@ -47,12 +48,15 @@ async fn fire_due(group: &RaftGroup) -> Result<(), StateError> {
 
 /// Selects what a schedule would start now. Releases the state between search steps.
 pub(crate) async fn select_action(group: &RaftGroup, record: &ScheduleRecord) -> Result<ScheduledAction, StateError> {
-    let mut selection = match group.read(|view| prepare(view, record))? {
+    let mut selection = match group.read(|view| prepare(view, record, Timestamp::now()))? {
         Ok(selection) => selection,
         Err(reason) => return Ok(ScheduledAction::Nothing { reason }),
     };
     while group.read(|view| selection.step(view))? {
         tokio::task::yield_now().await;
     }
-    Ok(scheduled_action(selection, record))
+    Ok(match group.read(|view| selection.decide(view))? {
+        Ok(_) => scheduled_action(selection, record),
+        Err(refusal) => ScheduledAction::Nothing { reason: stopped(refusal) },
+    })
 }

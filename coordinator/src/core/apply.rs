@@ -191,8 +191,8 @@ fn dispatch_pipeline(txn: &mut StateTransaction<'_>, at: Timestamp, command: &Pi
         PipelineCommand::Split { run, shards } => shards::split(txn, at, run, *shards),
         PipelineCommand::Batch { request, batch } => batches::apply::create(txn, at, request.as_deref(), batch),
         PipelineCommand::CancelBatch { batch } => batches::apply::cancel(txn, at, batch),
-        PipelineCommand::Schedule { request, definition, owner, next_at } => {
-            schedules::apply::create(txn, at, request.as_deref(), definition, owner.as_ref(), *next_at)
+        PipelineCommand::Schedule { request, definition, owner, parent, next_at } => {
+            schedules::apply::create(txn, at, request.as_deref(), definition, (owner.as_ref(), parent), *next_at)
         }
         PipelineCommand::SetSchedule { schedule, enabled, next_at } => {
             schedules::apply::set(txn, at, schedule, *enabled, *next_at)

@@ -306,6 +306,7 @@ impl Command {
     pub fn protocol(&self) -> u32 {
         let is_new_spec = |spec: &MaterialSpec| !spec.terms.metadata.is_empty() || spec.notify.is_some();
         let is_new = match self {
+            Self::Share(ShareCommand::Create { record, .. }) if record.is_guest_link => return protocol::GRANTS,
             Self::MaintainNode { .. }
             | Self::EndMaintenance { .. }
             | Self::IndexScopes { .. }

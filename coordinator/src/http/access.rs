@@ -1,17 +1,16 @@
-//! Authorisation that depends on the cluster state. The guard runs before the handler.
-//!
-//! Each route has a [`Permission`]. Handlers do the checks that depend on the request body (see
-//! [`super::materials::storage_options`]). The rules themselves are in [`Principal`].
+//! Puts the questions of HTTP requests to [`decide`]. A route's guard asks about the resource in its path, and its
+//! handler about those in the body.
 
-use super::{App, leader_forwarding};
+use super::{App, leader_forwarding, validate::bad_request};
 use crate::{
     control::unreadable,
     core::{
-        access::{Principal, Rights},
-        accounts::records::{Sessions, Users},
+        access::{Action, Resource, Subject, decide},
+        batches::records::Batches,
         command::Actor,
         materials::records::Materials,
-        state::reader::{StateError, StateReader, TableReader as _},
+        runs::records::Runs,
+        state::reader::{StateError, StateReader, Table, TableReader as _},
     },
 };
 use axum::{
@@ -19,207 +18,134 @@ use axum::{
     extract::{FromRequestParts, RawPathParams, Request, State},
     http::{HeaderValue, StatusCode, request::Parts},
     middleware::Next,
-    response::{IntoResponse as _, Response},
+    response::Response,
 };
-use microtome_proto::{
-    Code, MaterialId, Problem, Timestamp, UserId,
-    internal::{ASKED_BY, Reader},
-    material::Owner,
-    token::{Denied, Role},
-};
+use microtome_proto::{Code, MaterialId, Problem, internal::ASKED_BY, token::Role};
 use microtome_server::auth::Caller;
-use std::sync::Arc;
+use std::{fmt::Display, str::FromStr, sync::Arc};
 
-/// The permission that an operation requires.
+/// The action that a route does, and the kind of resource that its path names.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Permission {
-    /// Anyone, without a token.
-    Public,
-    /// The handler decides, also for anonymous callers: it inspects the body or filters a list.
-    CheckedByHandler,
-    /// The caller is redirected to the node of an upload, which knows the owner.
-    CheckedByNode,
-    /// Any valid token. The handler checks ownership of the resource.
-    Authenticated,
-    /// Read access to the material in the path.
-    ReadMaterial,
-    ChangeMaterial,
-    DeleteMaterial,
-    Administrator,
+pub(crate) enum Requires {
+    /// Anyone may call it, without a token.
+    Nothing,
+    Cluster(Action),
+    Space(Action),
+    Team(Action),
+    Case(Action),
+    Material(Action),
+    Run(Action),
+    Batch(Action),
+    Schedule(Action),
+    User(Action),
 }
 
-/// Middleware that authorises a request against the cluster state. Redirects to nodes get a token limited to the
-/// material.
+/// Middleware that lets an allowed request through, with its [`Subject`] as an extension. Redirects to nodes get a
+/// token for the material.
 pub(crate) async fn guard(
-    State((app, required)): State<(Arc<App>, Permission)>,
+    State((app, required)): State<(Arc<App>, Requires)>,
     request: Request,
     next: Next,
-) -> Response {
+) -> Result<Response, Problem> {
     let (mut parts, body) = request.into_parts();
-    let caller = match Caller::of(&parts.extensions) {
-        Err(problem) => return problem.into_response(),
-        Ok(caller) => caller.clone(),
-    };
-    if let Err(problem) = app.record_activity(&caller).await {
-        return problem.into_response();
-    }
-    let read = match caller.needs_permission_check() {
-        true => Box::pin(app.authorise(&mut parts, &caller, required)).await,
-        false => Ok(app.auth.material_needing_token(&caller, (&parts.method, &parts.uri, &parts.headers))),
-    };
-    let read = match read {
-        Ok(read) => read,
-        Err(problem) => return problem.into_response(),
-    };
+    let caller = Caller::of(&parts.extensions)?.clone();
+    let (subject, material) = Box::pin(app.admit(&mut parts, &caller, required)).await?;
+    parts.extensions.insert(subject);
+    let needs_token = caller.needs_permission_check()
+        || app.auth.material_needing_token(&caller, (&parts.method, &parts.uri, &parts.headers)).is_some();
     let mut response = next.run(Request::from_parts(parts, body)).await;
-    if let Some(id) = read
-        && response.status() == StatusCode::TEMPORARY_REDIRECT
-        && let Err(problem) = app.auth.add_redirect_token(&caller, &id, &mut response)
-    {
-        return problem.into_response();
+    if let Some(id) = material.filter(|_| needs_token && response.status() == StatusCode::TEMPORARY_REDIRECT) {
+        app.auth.add_redirect_token(&caller, &id, &mut response)?;
     }
-    response
+    Ok(response)
 }
 
 impl App {
-    /// Checks the route's permission. Returns the material that the request is about, if any.
-    async fn authorise(
+    /// Also returns the material that the path names.
+    async fn admit(
         &self,
         parts: &mut Parts,
         caller: &Caller,
-        required: Permission,
-    ) -> Result<Option<MaterialId>, Problem> {
-        self.group.linearize_by_lease().await?;
-        let principal = self.principal(caller)?;
-        if principal == Principal::Anonymous
-            && required != Permission::ReadMaterial
-            && required != Permission::CheckedByHandler
-        {
-            return Err(denied(&principal, ""));
+        required: Requires,
+    ) -> Result<(Subject, Option<MaterialId>), Problem> {
+        self.record_activity(caller).await?;
+        match required {
+            // An administrator must be able to look at a cluster that has lost its majority.
+            Requires::Cluster(_) if !caller.needs_permission_check() => {}
+            Requires::Cluster(_) | Requires::Material(_) | Requires::Space(_) => {
+                self.group.linearize_by_lease().await?
+            }
+            _ => self.group.linearize().await?,
         }
-        let allows: fn(Rights) -> bool = match required {
-            Permission::Public
-            | Permission::CheckedByNode
-            | Permission::Authenticated
-            | Permission::CheckedByHandler => {
-                return Ok(None);
-            }
-            Permission::Administrator if self.read_state(|view| principal.is_administrator(view))? => {
-                return Ok(None);
-            }
-            Permission::Administrator => {
-                return Err(forbidden("only an administrator of the cluster may do this"));
-            }
-            Permission::ReadMaterial => |rights| rights.read,
-            Permission::ChangeMaterial => |rights| rights.change,
-            Permission::DeleteMaterial => |rights| rights.delete,
-        };
-        let id = material_in(
-            &parts
-                .extract::<RawPathParams>()
-                .await
-                .map_err(|error| Problem::new(Code::BadRequest, format!("invalid path: {error}")))?,
-        );
-        // The handler rejects an invalid material id.
-        let Some(id) = id else { return Ok(None) };
-        match self.rights_on(&principal, &id)? {
-            // Do not reveal to anonymous callers whether a material exists.
-            None if principal == Principal::Anonymous => Err(denied(&principal, "")),
-            Some(rights) if !rights.read && principal != Principal::Anonymous && self.is_trashed(&id)? => {
-                Err(Problem::new(Code::NotFound, format!("material {id} was deleted")))
-            }
-            Some(rights) if !allows(rights) => {
-                Err(denied(&principal, &format!("you do not have this permission on {id}")))
-            }
-            _ => Ok(Some(id)),
+        let subject = self.subject(caller)?;
+        let params =
+            parts.extract::<RawPathParams>().await.map_err(|error| bad_request(format!("invalid path: {error}")))?;
+        let named = |wanted: &str| params.iter().find(|(name, _)| *name == wanted).map(|(_, value)| value);
+        let deep_zoom = named("name").and_then(|name| name.strip_suffix(".dzi").or(name.strip_suffix("_files")));
+        let (id, mut material) = (named("id").or(deep_zoom).unwrap_or_default(), None);
+        let require = |action, resource: Resource<'_>| self.require(&subject, action, resource);
+        if !matches!(required, Requires::Cluster(_) | Requires::Material(_) | Requires::Space(_)) {
+            // A token with a narrow scope must not learn which ids exist.
+            require(Action::See, Resource::Cluster)?;
         }
-    }
-
-    /// Resolves the caller to a principal.
-    ///
-    /// # Errors
-    /// `token_revoked` if the token's session has ended.
-    pub(crate) fn principal(&self, caller: &Caller) -> Result<Principal, Problem> {
-        match caller.bearer() {
-            Some(bearer) => self.principal_of(&Reader::from(bearer), bearer.material.as_ref()),
-            None => Ok(if caller.needs_permission_check() { Principal::Anonymous } else { Principal::Administrator }),
-        }
-    }
-
-    /// Returns the caller's account, if any. Also works for administrators from an identity provider.
-    pub(crate) fn account_of(&self, caller: &Caller) -> Result<Option<UserId>, Problem> {
-        if let Some(user) = self.principal(caller)?.user() {
-            return Ok(Some(user.clone()));
-        }
-        match caller.bearer().and_then(|bearer| bearer.person.as_ref()) {
-            Some(person) => {
-                let exists = self.read_state(|view| view.get_record::<Users>(&person.user))?.is_some();
-                Ok(exists.then(|| person.user.clone()))
+        match required {
+            Requires::Nothing => {}
+            Requires::Cluster(action) => require(action, Resource::Cluster)?,
+            Requires::Space(action) => {
+                self.require_in(&subject, action, &self.stored_space(caller, named("space").unwrap_or_default())?)?
             }
-            None => Ok(None),
-        }
-    }
-
-    /// Returns the id of the caller's account, or else the token's subject.
-    pub(crate) fn subject_of(&self, caller: &Caller) -> Result<String, Problem> {
-        Ok(self.account_of(caller)?.map_or_else(|| caller.name().to_owned(), |user| user.to_string()))
-    }
-
-    fn principal_of(&self, bearer: &Reader, material: Option<&MaterialId>) -> Result<Principal, Problem> {
-        let owner =
-            |space: &Option<String>| Owner { space: space.clone().unwrap_or_default(), name: bearer.name.clone() };
-        let ended = || Problem::new(Code::TokenRevoked, "the session of this token has ended");
-        Ok(match bearer.role {
-            Role::Server | Role::Administrator => Principal::Administrator,
-            Role::Member => {
-                let account = match &bearer.user {
-                    Some(id) => self.read_state(|view| view.get_record::<Users>(id))?.map(|user| (id, user)),
-                    None => None,
-                };
-                match (account, &bearer.space, &bearer.user) {
-                    (Some((_, user)), ..) if user.disabled => return Err(account_disabled()),
-                    (Some((id, _)), Some(_), _) => Principal::ProviderUser(id.clone(), owner(&bearer.space)),
-                    // A user without an account has no rights.
-                    (_, None, Some(id)) => Principal::User(id.clone()),
-                    _ => Principal::Member(owner(&bearer.space)),
-                }
+            Requires::Team(action) => require(action, Resource::Team(&parse(id)?))?,
+            Requires::Case(action) => require(action, Resource::Case(&parse(id)?))?,
+            Requires::User(action) => require(action, Resource::User(&parse(id)?))?,
+            Requires::Material(action) => match id.parse() {
+                Ok(id) => self.require_on(&subject, action, material.insert(id))?,
+                // Each protocol has its own answer to a malformed id.
+                Err(_) => require(Action::See, Resource::Cluster)?,
+            },
+            Requires::Run(action) => drop(self.allowed::<Runs>("run", id, |run| require(action, Resource::Run(run)))?),
+            Requires::Batch(action) => {
+                drop(self.allowed::<Batches>("batch", id, |batch| require(action, Resource::Batch(batch)))?)
             }
-            Role::Uploader => Principal::Uploader(owner(&bearer.space)),
-            Role::Viewer => Principal::Viewer(material.cloned().ok_or_else(ended)?),
-            Role::Metrics => return Err(Denied::MetricsOnly.into()),
-            Role::User => {
-                let session = bearer.session.as_ref().ok_or_else(ended)?;
-                let session = self.read_state(|view| view.get_record::<Sessions>(session))?.ok_or_else(ended)?;
-                if session.user.as_str() != bearer.name || session.ends_at <= Timestamp::now() {
-                    return Err(ended());
-                }
-                Principal::User(session.user)
-            }
-        })
-    }
-
-    /// Checks on behalf of a node that `reader` may read a material.
-    pub(crate) fn require_read(&self, reader: &Reader, id: &MaterialId) -> Result<(), Problem> {
-        let principal = self.principal_of(reader, None)?;
-        match self.rights_on(&principal, id)? {
-            Some(rights) if rights.read => Ok(()),
-            Some(_) => Err(forbidden(&format!("you do not have this permission on {id}"))),
-            None => Err(Problem::new(Code::NotFound, format!("there is no material {id}"))),
+            Requires::Schedule(action) => drop(self.allowed_schedule(&subject, action, id)?),
         }
+        Ok((subject, material))
     }
 
-    /// Returns the principal's rights on a material, or `None` if it does not exist.
-    pub(crate) fn rights_on(&self, principal: &Principal, id: &MaterialId) -> Result<Option<Rights>, Problem> {
-        self.read_state(|view| match view.get_record::<Materials>(id)? {
-            Some(record) => principal.rights_on(view, id, &record).map(Some),
-            None => Ok(None),
-        })
+    /// Fails with the reason unless [`decide`] allows the action.
+    pub(crate) fn require(&self, subject: &Subject, action: Action, resource: Resource<'_>) -> Result<(), Problem> {
+        Ok(self.read_state(|view| decide(view, subject, action, resource))?.map(drop)?)
     }
 
-    fn is_trashed(&self, id: &MaterialId) -> Result<bool, Problem> {
-        self.read_state(|view| {
-            Ok(view.get_record::<Materials>(id)?.is_some_and(|record| record.trashed_until.is_some()))
-        })
+    pub(crate) fn may(&self, subject: &Subject, action: Action, resource: Resource<'_>) -> Result<bool, Problem> {
+        self.read_state(|view| subject.may(view, action, resource))
+    }
+
+    pub(crate) fn require_in(&self, subject: &Subject, action: Action, space: &str) -> Result<(), Problem> {
+        super::validate::space_name(space)?;
+        self.require(subject, action, Resource::Space(space))
+    }
+
+    /// It is left to the caller to report a material that does not exist.
+    pub(crate) fn require_on(&self, subject: &Subject, action: Action, id: &MaterialId) -> Result<(), Problem> {
+        let record = self.read_state(|view| view.get_record::<Materials>(id))?;
+        self.require(
+            subject,
+            action,
+            record.as_ref().map_or(Resource::MissingMaterial(id), |record| Resource::Material(id, record)),
+        )
+    }
+
+    /// Returns a record if `require` succeeds. One that is hidden looks like one that is missing.
+    pub(crate) fn allowed<T: Table<Key: FromStr<Err: Display>>>(
+        &self,
+        kind: &str,
+        id: &str,
+        require: impl FnOnce(&T::Record) -> Result<(), Problem>,
+    ) -> Result<T::Record, Problem> {
+        let (key, missing) = (parse(id)?, || Problem::new(Code::NotFound, format!("there is no {kind} {id}")));
+        let record = self.read_state(|view| view.get_record::<T>(&key))?.ok_or_else(missing)?;
+        require(&record).map_err(|problem| if problem.code == Code::NotFound { missing() } else { problem })?;
+        Ok(record)
     }
 
     /// Reads this coordinator's copy of the cluster state.
@@ -257,27 +183,8 @@ impl FromRequestParts<Arc<App>> for RequestActor {
     }
 }
 
-/// Extracts the material id from the path.
-fn material_in(params: &RawPathParams) -> Option<MaterialId> {
-    let named = |expected: &str| params.iter().find(|(name, _)| *name == expected).map(|(_, value)| value);
-    match (named("id"), named("name")) {
-        (Some(id), _) => id.parse().ok(),
-        (None, Some(name)) => name.strip_suffix(".dzi").or(name.strip_suffix("_files"))?.parse().ok(),
-        (None, None) => None,
-    }
-}
-
-/// Returns 401 for anonymous callers and 403 for all others.
-pub(crate) fn denied(principal: &Principal, detail: &str) -> Problem {
-    match principal {
-        Principal::Anonymous => Problem::new(Code::Unauthorized, "the request carries no token"),
-        _ => forbidden(detail),
-    }
-}
-
-/// The error for a disabled account from an identity provider.
-pub(crate) fn account_disabled() -> Problem {
-    forbidden("your account is disabled: ask an administrator of the cluster")
+fn parse<Id: FromStr<Err: Display>>(id: &str) -> Result<Id, Problem> {
+    id.parse().map_err(|error| bad_request(format!("invalid path: {error}")))
 }
 
 pub(crate) fn forbidden(detail: &str) -> Problem {

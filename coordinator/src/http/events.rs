@@ -4,8 +4,12 @@ use super::{App, Shared, response_url_rewriting::HasAddresses};
 use crate::{
     change_broadcast::ChangedObject,
     core::{
-        access::Principal, accounts::records::Cases, batches::records::Batches, materials::records::Materials,
-        runs::records::Runs, state::reader::TableReader as _,
+        access::{Action, Resource, Subject},
+        accounts::records::Cases,
+        batches::records::Batches,
+        materials::records::Materials,
+        runs::records::Runs,
+        state::reader::TableReader as _,
     },
     raft::Leader,
 };
@@ -14,8 +18,8 @@ use axum::{
     extract::State,
     http::{HeaderName, HeaderValue},
     response::{
-        IntoResponse, Response,
-        sse::{self, KeepAlive, Sse},
+        IntoResponse, Response, sse,
+        sse::{KeepAlive, Sse},
     },
 };
 use microtome_proto::{Problem, event::Event};
@@ -60,7 +64,6 @@ pub(super) async fn listen(
     Extension(caller): Extension<Caller>,
     client: ClientAddresses,
 ) -> Result<Response, Problem> {
-    app.principal(&caller)?;
     let changes = app.group.changes().subscribe();
     let listener = EventListener {
         app,
@@ -97,7 +100,7 @@ impl EventListener {
             if self.app.group.leader() != Leader::Local || self.until <= Instant::now() {
                 return None;
             }
-            let caller = self.app.principal(&self.caller).ok()?;
+            self.app.subject(&self.caller).ok()?;
             let mut changed = BTreeSet::new();
             match first {
                 Err(_) => continue,
@@ -113,6 +116,7 @@ impl EventListener {
                     Err(TryRecvError::Empty | TryRecvError::Closed) => break,
                 }
             }
+            let caller = self.app.subject(&self.caller).ok()?;
             for changed in changed {
                 match self.event(&caller, changed) {
                     Ok(event) => self.pending.extend(event),
@@ -123,13 +127,12 @@ impl EventListener {
     }
 
     /// Builds an event with the object's current state, if the caller may read it.
-    fn event(&self, caller: &Principal, changed: ChangedObject) -> Result<Option<sse::Event>, Problem> {
+    fn event(&self, caller: &Subject, changed: ChangedObject) -> Result<Option<sse::Event>, Problem> {
         let app = &self.app;
-        let is_admin = app.read_state(|view| caller.is_administrator(view))?;
         let event = match changed {
             ChangedObject::Case(id) => {
                 let can_read = app.read_state(|view| match view.get_record::<Cases>(&id)? {
-                    Some(case) => Ok(caller.role_in(view, &case.team)?.is_some()),
+                    Some(case) => caller.may(view, Action::See, Resource::Team(&case.team)),
                     None => Ok(false),
                 })?;
                 // Not a variant of `Event`, because programs match on that exhaustively.
@@ -142,23 +145,24 @@ impl EventListener {
                 })?;
                 let id = parent.unwrap_or(id);
                 let can_read = app.read_state(|view| match view.get_record::<Runs>(&id)? {
-                    Some(run) => Ok(is_admin || caller.rights_on_run(view, &run)?.read),
+                    Some(run) => caller.may(view, Action::See, Resource::Run(&run)),
                     None => Ok(false),
                 })?;
-                let run = if can_read { app.read_local(|snapshot| snapshot.run(&id))? } else { None };
+                let run = if can_read { app.read_local(|snapshot| snapshot.run(caller, &id))? } else { None };
                 run.map(|run| Event::Run(Box::new(run)))
             }
             ChangedObject::Batch(id) => {
                 let batch = app.read_state(|view| view.get_record::<Batches>(&id))?;
-                let can_read = batch.is_some_and(|batch| is_admin || caller.owns(batch.owner.as_ref()));
-                let batch = if can_read { app.read_local(|snapshot| snapshot.batch(&id))? } else { None };
+                let can_read =
+                    batch.map_or(Ok(false), |batch| app.may(caller, Action::See, Resource::Batch(&batch)))?;
+                let batch = if can_read { app.read_local(|snapshot| snapshot.batch(caller, &id))? } else { None };
                 batch.map(|batch| Event::Batch(Box::new(batch)))
             }
             ChangedObject::Material(id) => match app.read_state(|view| view.get_record::<Materials>(&id))? {
                 // The owner is no longer known, and the id alone reveals nothing.
                 None => Some(Event::MaterialDeleted(id)),
                 Some(record) if record.is_partial() => None,
-                Some(record) if app.read_state(|view| caller.rights_on(view, &id, &record))?.read => app
+                Some(record) if app.may(caller, Action::See, Resource::Material(&id, &record))? => app
                     .read_local(|snapshot| snapshot.material(&id))?
                     .map(|found| Event::Material(Box::new(self.with_client_addresses(found)))),
                 Some(record) => record.trashed_until.map(|_| Event::MaterialDeleted(id)),

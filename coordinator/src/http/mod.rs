@@ -12,8 +12,10 @@ mod archives;
 mod audit;
 mod batches;
 mod cluster;
+mod credentials;
 mod downloads;
 mod events;
+mod grants;
 mod internal;
 mod leader_forwarding;
 mod materials;
@@ -73,6 +75,7 @@ pub(crate) struct App {
     public_urls: public_urls::PublicUrls,
     alerts: Arc<AlertMonitor>,
     s3_node: s3::proxy::ReadyNode,
+    link_nodes: shares::follower_redirects::LinkNodes,
     /// Several nodes report the same viewing. Locked while a report is committed.
     recent_accesses: tokio::sync::Mutex<RecentAccesses>,
     /// Built at the start or by the first search.
@@ -106,6 +109,7 @@ impl App {
             public_urls: public_urls::PublicUrls::default(),
             alerts,
             s3_node: s3::proxy::ReadyNode::default(),
+            link_nodes: Default::default(),
             recent_accesses: tokio::sync::Mutex::default(),
             search_index: Arc::default(),
         }

@@ -1,17 +1,17 @@
 //! Builds the router from the declared operations.
 
 use super::{
-    App,
-    access::{self, Permission},
-    audit,
-    internal::{self, raft},
-    leader_forwarding::{self, Forwarding},
-    metrics,
-    openapi::{self, route_declaration::Operation, tags},
+    App, access, audit, internal,
+    internal::raft,
+    leader_forwarding,
+    leader_forwarding::Forwarding,
+    metrics, openapi,
+    openapi::{route_declaration::Operation, tags},
     pipelines, recovery, s3, shares,
     spaces::{migrated_url_redirects, put_file},
     swift, tes, uploads,
 };
+use crate::http::access::Requires;
 use axum::{
     Router,
     extract::Request,
@@ -32,24 +32,28 @@ pub(crate) fn router(app: &Arc<App>, metrics: &Metrics, console: Router) -> Rout
     let (mut users, mut open) = (Router::new(), internal::join::routes());
     let mut routed = BTreeSet::new();
     for operation in tags::all().into_iter().flat_map(|tag| tag.operations) {
-        let Operation { handler: Some((permission, handler)), method, router_path, forwarding, .. } = operation else {
+        let Operation { handler: Some((required, handler)), method, router_path, forwarding, .. } = operation else {
             continue;
         };
         // The route for GET also serves HEAD.
         if !routed.insert((router_path, if method == "head" { "get" } else { method })) {
             continue;
         }
-        let route = with_forwarding(app, with_guard(app, handler, permission), forwarding);
-        match permission {
-            Permission::Public => open = open.route(router_path, route),
+        let route = with_forwarding(app, with_guard(app, handler, required), forwarding);
+        match required {
+            Requires::Nothing => open = open.route(router_path, route),
             _ => users = users.route(router_path, route),
         }
     }
-    for (path, handler) in tes::routes() {
-        let route = with_guard(app, handler, Permission::Authenticated);
+    for (path, required, handler) in tes::routes() {
+        let route = with_guard(app, handler, required);
         users = users.route(path, with_forwarding(app, route, Forwarding::Buffered));
     }
-    let open = open.route(SHARE_ROUTE, with_forwarding(app, get(shares::links::serve), Forwarding::Buffered));
+    let links = with_forwarding(app, get(shares::links::serve), Forwarding::Buffered);
+    let open = open.route(
+        SHARE_ROUTE,
+        links.route_layer(from_fn_with_state(Arc::clone(app), shares::follower_redirects::redirect)),
+    );
     let [users, open] = [users, open].map(|routes| routes.layer(from_fn(no_store)).with_state(Arc::clone(app)));
     let open = open.merge(console).merge(openapi::routes(app.auth.is_on()));
     metrics::register(metrics, app);
@@ -64,10 +68,10 @@ pub(crate) fn router(app: &Arc<App>, metrics: &Metrics, console: Router) -> Rout
 
 type Route = MethodRouter<Arc<App>>;
 
-fn with_guard(app: &Arc<App>, route: Route, permission: Permission) -> Route {
-    match permission {
-        Permission::Public | Permission::CheckedByNode => route,
-        _ => route.route_layer(from_fn_with_state((Arc::clone(app), permission), access::guard)),
+fn with_guard(app: &Arc<App>, route: Route, required: Requires) -> Route {
+    match required {
+        Requires::Nothing => route,
+        _ => route.route_layer(from_fn_with_state((Arc::clone(app), required), access::guard)),
     }
 }
 
@@ -103,6 +107,7 @@ fn internal_routes(app: &Arc<App>) -> Router {
         .route("/internal/v1/nodes/{id}/runs/{run}", post(internal::run_reports::run))
         .route("/internal/v1/materials/{id}", get(internal::material_lookups::locate))
         .route("/internal/v1/materials/{id}/reader", post(internal::material_lookups::reader))
+        .route("/internal/v1/materials/{id}/token", post(internal::material_lookups::token))
         .route("/internal/v1/s3", post(s3::execute))
         .route("/internal/v1/s3/combined", post(s3::execute_combined))
         .route("/internal/v1/shares/resolve", post(shares::links::resolve))
@@ -123,13 +128,14 @@ async fn no_store(request: Request, next: Next) -> Response {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::core::access::Action;
     use std::collections::BTreeMap;
 
     #[test]
     fn operations_that_share_a_route_agree_on_permission_and_forwarding() {
         let mut routes = BTreeMap::new();
         for operation in tags::all().into_iter().flat_map(|tag| tag.operations) {
-            let declared = (operation.handler.map(|(permission, _)| permission), operation.forwarding);
+            let declared = (operation.handler.map(|(required, _)| required), operation.forwarding);
             let route = (operation.router_path, operation.method.replace("head", "get"));
             assert_eq!(*routes.entry(route).or_insert(declared), declared, "{}", operation.id);
         }
@@ -145,7 +151,12 @@ mod tests {
                 ("get", _) => is_under(&["/v1/alerts", "/v1/audit", "/v1/cluster/", "/v1/recovery"]),
                 _ => is_under(&["/v1/cluster", "/v1/coordinators", "/v1/nodes", "/v1/recovery", "/v1/users"]),
             };
-            assert_eq!(matches!(operation.handler, Some((Permission::Administrator, _))), expected, "{}", operation.id);
+            assert_eq!(
+                matches!(operation.handler, Some((Requires::Cluster(Action::Administer), _))),
+                expected,
+                "{}",
+                operation.id
+            );
         }
     }
 }

@@ -2,13 +2,15 @@
 //! separate connection, so a snapshot or a large batch never delays a heartbeat. Entries and heartbeats use a
 //! [stream](super::append_stream) where they can.
 
-use super::append_stream::StreamSlot;
-use super::limited_resolver::LimitedResolver;
-use super::types::{TypeConfig, Vote};
+use super::{
+    append_stream::StreamSlot,
+    limited_resolver::LimitedResolver,
+    types::{TypeConfig, Vote},
+};
 use crate::store::snapshot_format::Snapshot;
 use bytes::Bytes;
 use futures_util::{Stream, StreamExt as _, future::BoxFuture, stream::BoxStream};
-use microtome_proto::{ClusterId, CoordinatorId};
+use microtome_proto::{ClusterId, CoordinatorId, protocol};
 use microtome_server::{Auth, Tls};
 use openraft::{
     BasicNode, OptionalSend,
@@ -24,7 +26,8 @@ use parking_lot::Mutex;
 use serde::{Serialize, de::DeserializeOwned};
 use std::{
     collections::BTreeMap,
-    io::{self, Read},
+    io,
+    io::Read,
     sync::{Arc, OnceLock},
     time::Duration,
 };
@@ -158,7 +161,8 @@ impl Peers {
 
     /// Builds a request to another coordinator, with the raft headers.
     pub(crate) fn request(&self, method: reqwest::Method, url: &str, target: CoordinatorId) -> reqwest::RequestBuilder {
-        let request = self.call(method, url).header(TO, target).header(PROTOCOL, self.protocol);
+        let request =
+            self.call(method, url).header(TO, target).header(PROTOCOL, protocol::for_handshake(self.protocol));
         let request = match self.lineage() {
             Some(Some(lineage)) => request.header(LINEAGE, lineage),
             _ => request,

@@ -120,7 +120,7 @@ impl Agent {
                 zone: self.info.zone.clone(),
                 labels: self.info.labels.clone(),
                 version: env!("CARGO_PKG_VERSION").to_owned(),
-                protocol: PROTOCOL,
+                protocol: protocol::for_handshake(PROTOCOL),
                 start: Some(self.node.store.identity.process_id().to_owned()),
                 report: self.reporter.report().await,
             };

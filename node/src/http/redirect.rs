@@ -66,40 +66,30 @@ pub(super) fn redirect_to_coordinator(store: &ReplicaStore, uri: &Uri) -> Respon
     }
 }
 
-/// Calls `serve` if the request is authorised. Where that depends on the cluster state, material reads are authorised by
-/// querying a coordinator, and other requests are redirected to one.
+/// Calls `serve` for a read of a material that the caller may read, and for other requests that the token covers by
+/// itself. Redirects all others to a coordinator.
 pub(super) async fn authorise_with_coordinator<F: Future<Output = Response>>(
     store: &ReplicaStore,
-    mut request: Request,
+    request: Request,
     serve: impl FnOnce(Request) -> F,
 ) -> Response {
-    let caller = match Caller::of(request.extensions()) {
-        Ok(caller) if caller.needs_permission_check() => caller.clone(),
-        Ok(caller) => {
-            let caller = caller.clone();
-            let read = (request.method(), request.uri(), request.headers());
-            let read = store.auth.material_needing_token(&caller, read);
-            let mut response = serve(request).await;
-            if let Some(id) = read
-                && response.status() == StatusCode::TEMPORARY_REDIRECT
-                && let Err(problem) = store.auth.add_redirect_token(&caller, &id, &mut response)
-            {
+    // Preflight requests have no caller.
+    let Ok(caller) = Caller::of(request.extensions()).cloned() else { return serve(request).await };
+    let read = material_read(request.method(), request.uri().path()).and_then(|id| id.parse::<MaterialId>().ok());
+    match read {
+        Some(id) => {
+            if let Err(problem) = store.grants.require_read(&caller, &id).await {
                 return problem.into_response();
             }
-            return response;
         }
-        Err(_) => return serve(request).await,
-    };
-    let id = material_read(request.method(), request.uri().path()).and_then(|id| id.parse::<MaterialId>().ok());
-    let (Some(id), Some(bearer)) = (id, caller.bearer()) else {
-        return redirect_to_coordinator(store, request.uri());
-    };
-    if let Err(problem) = store.locator.authorise_read(&id, bearer).await {
-        return problem.into_response();
+        None if caller.needs_permission_check() => return redirect_to_coordinator(store, request.uri()),
+        None => {}
     }
-    request.extensions_mut().insert(caller.allowed());
+    let needs_token = store.auth.material_needing_token(&caller, (request.method(), request.uri(), request.headers()));
     let mut response = serve(request).await;
-    if response.status().is_redirection()
+    if let Some(id) = needs_token
+        && (response.status() == StatusCode::TEMPORARY_REDIRECT
+            || (caller.needs_permission_check() && response.status().is_redirection()))
         && let Err(problem) = store.auth.add_redirect_token(&caller, &id, &mut response)
     {
         return problem.into_response();

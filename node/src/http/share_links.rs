@@ -21,17 +21,20 @@ pub(super) async fn serve(
     request: Parts,
 ) -> Result<Response, Problem> {
     let (store, (link, representation)) = (&pixels.store, SharedPath::parse(token, &rest)?);
+    let parameter = |name: &str| request.uri.query()?.split('&').find_map(|pair| pair.strip_prefix(name));
+    // A reference file or an open slide would be wrong for another file under the same name.
+    let is_same_file =
+        |shared: &SharedMaterial| parameter("material=").is_none_or(|id| id == shared.shown_id().as_str());
+    // A coordinator's redirect says what it has found, so a file that was just replaced is not given out.
+    let is_expected =
+        |shared: &SharedMaterial| is_same_file(shared) && parameter("etag=").is_none_or(|etag| etag == shared.etag);
     let shared = match representation {
         Representation::DicomSearch(_) => None,
-        // Not cached, so that a file that was just replaced is not given out.
-        Representation::Bytes | Representation::References => store.client.resolve_share(&link).await?.map(Arc::new),
-        _ => Some(pixels.links.resolve(&store.client, &link).await?.ok_or_else(|| link.not_found())?),
+        Representation::Bytes | Representation::References => store.grants.resolve_link(&link, is_expected).await?,
+        _ => Some(store.grants.resolve_link(&link, is_expected).await?.ok_or_else(|| link.not_found())?),
     };
     let Some(shared) = shared else { return Ok(redirect_to_coordinator(store, &request.uri)) };
-    // A reference file or an open slide would be wrong for another file under the same name.
-    let expected =
-        request.uri.query().and_then(|query| query.split('&').find_map(|pair| pair.strip_prefix("material=")));
-    if expected.is_some_and(|expected| expected != shared.shown_id().as_str()) {
+    if !is_same_file(&shared) {
         let detail = format!("'{:.200}' has been replaced: open it or download its reference file again", link.path);
         return Err(Problem::new(Code::PreconditionFailed, detail));
     }

@@ -77,6 +77,12 @@ async fn handle(
     if let Some(problem) = rejection().filter(|_| *method != Method::DELETE) {
         return Err(problem);
     }
+    if *method != Method::GET {
+        let created_at =
+            store.uploads.get(id).and_then(|upload| Some(upload.spec().replica.description.as_ref()?.created_at));
+        let caller = Caller::of(request.extensions())?;
+        store.grants.require_upload(caller, id, created_at).await?;
+    }
     match dispatch(store, id, method, request).await {
         // A check may have rejected the upload while this request was waiting.
         Err(problem) if problem.code == Code::Gone => Err(rejection().unwrap_or(problem)),
@@ -249,9 +255,7 @@ async fn get(
 ) -> Result<Response, Problem> {
     match store.blobs.get(id).filter(|blob| !blob.manifest().replica.is_partial()) {
         Some(blob) => {
-            if let Some(bearer) = caller.bearer().filter(|_| caller.owner().is_some()) {
-                store.locator.authorise_read(id, bearer).await?;
-            }
+            store.grants.require_read(caller, id).await?;
             blob.record_read();
             Ok(file::serve(store, id, &blob, &Method::GET, uri, headers).await)
         }

@@ -2,6 +2,7 @@
 
 use crate::{
     SessionId, UserId,
+    account::Confidential,
     token::{Bearer, Role},
 };
 use serde::{Deserialize, Serialize};
@@ -33,6 +34,25 @@ impl From<&Bearer> for Reader {
         let Bearer { role, name, space, session, person, .. } = bearer.clone();
         Self { role, name, space, session, user: person.map(|person| person.user.clone()) }
     }
+}
+
+/// A token that a node is about to honour for a material.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct TokenUse {
+    /// The token.
+    pub token: Confidential,
+    /// What it is used for.
+    pub purpose: TokenPurpose,
+}
+
+/// What a token is used for on a node.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum TokenPurpose {
+    /// Reading the material.
+    Read,
+    /// Continuing its upload.
+    Upload,
 }
 
 /// Current locations of a material.

@@ -44,7 +44,7 @@ mod server_health;
 mod share_links;
 mod upload_reservation;
 
-pub use access_and_location::{ASKED_BY, Located, Reader};
+pub use access_and_location::{ASKED_BY, Located, Reader, TokenPurpose, TokenUse};
 pub use access_reports::{
     ACCESS_WINDOW_MS, ACCESSES_PER_REPORT_MAX, AccessKind, AccessReport, MaterialAccess, RecentAccesses,
 };

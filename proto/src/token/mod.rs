@@ -1,8 +1,8 @@
 //! JSON Web Tokens, signed with the cluster's secret (HS256), with its key (EdDSA) or by an identity provider (RS256,
 //! ES256, EdDSA).
 //!
-//! This module makes all decisions and does no I/O; callers pass in the time. [`KeyRing`] verifies a token, [`Checker`]
-//! caches the result, and [`Bearer::may`] authorises a request. Each key has one fixed algorithm. A token's issuer, key
+//! This module does no I/O; callers pass in the time. [`KeyRing`] verifies a token, [`Checker`]
+//! caches the result, and [`Bearer::may`] gives its scope. Each key has one fixed algorithm. A token's issuer, key
 //! id and algorithm only select among the keys, which prevents algorithm confusion.
 //!
 //! Tile URLs carry their token in the query, so such a token covers only one material and expires within minutes.
@@ -11,10 +11,11 @@
 
 mod email_link;
 mod error;
+mod grantor;
 mod jwks;
 mod provider_accounts;
 mod role_mapping;
-mod route_permissions;
+mod scope;
 mod settings;
 mod signer;
 #[cfg(test)]
@@ -26,10 +27,11 @@ mod verifier;
 
 pub use email_link::{Link, Purpose};
 pub use error::TokenError;
+pub use grantor::{Grantor, Parent};
 pub use jwks::Jwks;
 pub use provider_accounts::Person;
 pub use role_mapping::Policy;
-pub use route_permissions::{Allowed, Denied, admits_wrong_clocks, material_read, may_be_anonymous};
+pub use scope::{Allowed, Denied, admits_wrong_clocks, material_read, may_be_anonymous};
 pub use settings::{KeysAt, Provider, Secret, Settings};
 pub use signer::{Claims, Signer};
 pub use verification_cache::Checker;
@@ -53,7 +55,7 @@ pub const SERVER_LEEWAY_S: u64 = 86_400;
 pub const ACCESS_TOKEN_S: u64 = 900;
 /// Default lifetime of a material token, in seconds.
 pub const MATERIAL_TOKEN_S: u64 = 300;
-/// Maximum lifetime of a material token, in seconds. It outlasts a loss of permissions by at most this.
+/// Maximum lifetime of a material token, in seconds.
 pub const MATERIAL_TOKEN_S_MAX: u64 = 900;
 /// Maximum size of a key set, in bytes.
 pub const JWKS_LEN_MAX: usize = 256 << 10;

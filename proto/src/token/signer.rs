@@ -1,6 +1,6 @@
 //! Signing tokens.
 
-use super::{InvalidKey, Key, Link, Role};
+use super::{Grantor, InvalidKey, Key, Link, Role};
 use crate::{MaterialId, SessionId};
 use base64::{
     Engine as _,
@@ -99,6 +99,16 @@ impl Signer {
     /// Fails if the claims cannot be signed.
     pub fn sign(&self, claims: &Claims) -> Result<String, InvalidKey> {
         self.encode(claims)
+    }
+
+    /// Signs a material token that uses its maker's rights.
+    ///
+    /// # Errors
+    /// As [`Signer::sign`].
+    pub fn sign_grant(&self, claims: &Claims, by: &Grantor) -> Result<String, InvalidKey> {
+        let mut claims = json!(claims);
+        claims["by"] = json!(by);
+        self.encode(&claims)
     }
 
     /// Signs the token of a link that is sent by e-mail.

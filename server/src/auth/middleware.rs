@@ -1,6 +1,6 @@
 //! Authentication middleware.
 
-use super::Auth;
+use super::{Auth, token_hash};
 use axum::{
     extract::{Request, State},
     http::{Extensions, Method},
@@ -8,9 +8,10 @@ use axum::{
     response::{IntoResponse as _, Response},
 };
 use microtome_proto::{
-    Code, Problem,
+    Code, Problem, UserId,
+    account::Confidential,
     material::Owner,
-    token::{Bearer, Denied, Role},
+    token::{Bearer, Denied, Grantor, Parent, Role},
 };
 use std::sync::Arc;
 
@@ -19,6 +20,7 @@ use std::sync::Arc;
 #[derive(Debug, Clone)]
 pub struct Caller {
     pub(super) bearer: Option<Arc<Bearer>>,
+    pub(super) token: Option<Confidential>,
     pub(super) needs_permission_check: bool,
 }
 
@@ -33,12 +35,12 @@ impl Caller {
 
     /// The caller when tokens are not checked.
     pub(super) const fn unrestricted() -> Self {
-        Self { bearer: None, needs_permission_check: false }
+        Self { bearer: None, token: None, needs_permission_check: false }
     }
 
     /// A caller without a token, limited to anonymous access.
     pub(super) const fn anonymous() -> Self {
-        Self { bearer: None, needs_permission_check: true }
+        Self { bearer: None, token: None, needs_permission_check: true }
     }
 
     /// Returns the verified token, if any.
@@ -46,10 +48,38 @@ impl Caller {
         self.bearer.as_deref()
     }
 
-    /// Returns a copy marked as having passed the permission check.
-    #[must_use]
-    pub fn allowed(&self) -> Self {
-        Self { needs_permission_check: false, ..self.clone() }
+    /// Returns the text of the verified token.
+    pub fn token(&self) -> Option<&str> {
+        self.token.as_ref().map(|token| token.0.as_str())
+    }
+
+    /// Returns the caller's own credential, as the parent of a grant.
+    pub fn credential(&self) -> Parent {
+        let Some(bearer) = self.bearer() else { return Parent::default() };
+        let local_user = bearer.name.parse().ok().filter(|_| bearer.role == Role::User);
+        Parent {
+            account: bearer.person.as_ref().map(|person| person.user.clone()).or(local_user),
+            session: bearer.session.clone(),
+            share: None,
+            token: self.token().map(token_hash),
+            ends_at: Some(super::time_of(bearer.validity.until_s)),
+        }
+    }
+
+    /// Returns whose rights the caller uses: their own, or those of the maker of their material token.
+    pub fn grantor(&self) -> Grantor {
+        let own = || Grantor { owner: self.owner(), parent: self.credential(), ..Grantor::default() };
+        match self.bearer() {
+            None => Grantor { anonymous: self.needs_permission_check, ..own() },
+            Some(bearer) if bearer.role == Role::Viewer => {
+                self.token().and_then(Grantor::of_verified).unwrap_or_else(|| {
+                    // Before protocol 8, a user's material tokens named only the user.
+                    let user = bearer.name.parse::<UserId>().ok();
+                    Grantor { owner: user.map(|user| Owner { space: String::new(), name: user.to_string() }), ..own() }
+                })
+            }
+            Some(_) => own(),
+        }
     }
 
     /// Whether the request still has to be checked against the permissions in the cluster state.

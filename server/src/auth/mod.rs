@@ -4,9 +4,8 @@
 //! description, login and `OPTIONS`, which browsers send without one. A cluster with neither checks nothing and may
 //! listen only on loopback ([`Auth::check_address`]).
 //!
-//! Each server verifies tokens locally ([`verifying_keys`]), so a tile request involves no other server. The fast path accepts
-//! only cached tokens and leaves signature checks to the router. Permissions by role are in
-//! [`Bearer::may`](microtome_proto::token::Bearer::may).
+//! Each server verifies tokens locally ([`verifying_keys`]), and the fast path accepts only cached ones. Coordinators
+//! decide what a caller may do. Nodes serve what is in a token's [scope](microtome_proto::token::Bearer::may).
 //!
 //! Nodes have no cluster state, and clients drop their `Authorization` header on a redirect. A redirect to a node
 //! therefore carries a short-lived token for the material ([`Auth::add_redirect_token`]).
@@ -27,9 +26,10 @@ use axum::{
 };
 use microtome_proto::{
     Code, MaterialId, Problem, SessionId, Timestamp, UserId,
+    account::Confidential,
     token::{
-        Allowed, Bearer, Claims, Denied, InvalidKey, IssuedToken, LEEWAY_S, Link, MATERIAL_TOKEN_S, Purpose, Role,
-        SERVER_LEEWAY_S, Settings, Signer, admits_wrong_clocks, material_read, may_be_anonymous, now_s,
+        Allowed, Bearer, Claims, Denied, Grantor, InvalidKey, IssuedToken, LEEWAY_S, Link, MATERIAL_TOKEN_S, Purpose,
+        Role, SERVER_LEEWAY_S, Settings, Signer, admits_wrong_clocks, material_read, may_be_anonymous, now_s,
     },
 };
 use request_token::{in_query, method_override, token};
@@ -47,14 +47,14 @@ const SERVER_TOKEN_REUSE_S: u64 = 60;
 
 /// Checks tokens if the cluster has a secret or key. Clones share state.
 #[derive(Clone, Default)]
-pub struct Auth(Option<Arc<AuthState>>, AnonymousPolicy);
+pub struct Auth(Option<Arc<AuthState>>, UncoveredRequests);
 
-/// How to treat requests without a token.
+/// How to treat a request that its token does not cover by itself.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-enum AnonymousPolicy {
+enum UncoveredRequests {
     #[default]
     Reject,
-    /// Let the cluster state decide on requests that may be anonymous.
+    /// Let the cluster state decide.
     CheckState,
 }
 
@@ -76,17 +76,17 @@ impl Auth {
 
     fn with_intervals(settings: &Settings, intervals: RefreshIntervals) -> Result<Self, InvalidKey> {
         settings.check()?;
-        let Some(signer) = settings.signer()? else { return Ok(Self(None, AnonymousPolicy::default())) };
+        let Some(signer) = settings.signer()? else { return Ok(Self(None, UncoveredRequests::default())) };
         let keys = Arc::new(VerifyingKeys::open(settings, intervals)?);
         let state = AuthState { keys, signer, server_token: Mutex::default() };
-        Ok(Self(Some(Arc::new(state)), AnonymousPolicy::default()))
+        Ok(Self(Some(Arc::new(state)), UncoveredRequests::default()))
     }
 
-    /// Lets requests without a token through to the permission check if [`may_be_anonymous`]. Only for servers that
-    /// have the cluster state.
+    /// Leaves the public API to the routes' own guards, also requests without a token if [`may_be_anonymous`]. Only for
+    /// servers that have the cluster state.
     #[must_use]
-    pub fn allow_anonymous_reads(self) -> Self {
-        Self(self.0, AnonymousPolicy::CheckState)
+    pub fn with_cluster_state(self) -> Self {
+        Self(self.0, UncoveredRequests::CheckState)
     }
 
     /// Whether tokens are checked.
@@ -132,9 +132,14 @@ impl Auth {
         let Some(state) = &self.0 else {
             return check_origin(Role::Administrator, method, headers).ok().map(|()| Caller::unrestricted());
         };
-        let bearer = state.keys.cached(&token(method, uri, headers)?, now_s())?;
+        let token = token(method, uri, headers)?;
+        let bearer = state.keys.cached(&token, now_s())?;
         let is_allowed = bearer.may(method, uri.path()) == Ok(Allowed::Always);
-        is_allowed.then_some(Caller { bearer: Some(bearer), needs_permission_check: false })
+        is_allowed.then(|| Caller {
+            bearer: Some(bearer),
+            token: Some(Confidential(token.into_owned())),
+            needs_permission_check: false,
+        })
     }
 
     /// Returns the issuers of the identity providers whose keys could not be read last time.
@@ -152,42 +157,47 @@ impl Auth {
             return check_origin(role, method, headers).map(|()| Caller::unrestricted());
         };
         let Some(token) = token(method, uri, headers) else {
-            let allows_anonymous = self.1 == AnonymousPolicy::CheckState && role == Role::Administrator;
+            let allows_anonymous = self.1 == UncoveredRequests::CheckState && role == Role::Administrator;
             return match allows_anonymous && may_be_anonymous(method, uri.path()) {
                 true => Ok(Caller::anonymous()),
                 false => Err(Problem::new(Code::Unauthorized, "the request carries no token")),
             };
         };
         let leeway_s = if admits_wrong_clocks(method, uri.path()) { SERVER_LEEWAY_S } else { LEEWAY_S };
-        let caller = Self::authorise(role, state.keys.verify(&token, leeway_s).await?, method, uri, headers)?;
+        let bearer = state.keys.verify(&token, leeway_s).await?;
+        let needs_permission_check = match Self::scope(role, &bearer, method, uri, headers) {
+            Ok(allowed) => allowed == Allowed::DependsOnState,
+            Err(denied) if denied != Denied::ServersOnly && self.1 == UncoveredRequests::CheckState => true,
+            Err(denied) => return Err(denied.into()),
+        };
         // Some redirected clients send their own token along with the material token in the query. Prefer the latter.
-        if caller.needs_permission_check()
+        if needs_permission_check
             && let Some(given) = in_query(uri)
             && let Ok(bearer) = state.keys.verify(given, LEEWAY_S).await
-            && let Ok(by_material) = Self::authorise(role, bearer, method, uri, headers)
+            && Self::scope(role, &bearer, method, uri, headers) == Ok(Allowed::Always)
         {
-            return Ok(by_material);
+            let token = Some(Confidential(given.to_owned()));
+            return Ok(Caller { bearer: Some(bearer), token, needs_permission_check: false });
         }
-        Ok(caller)
+        Ok(Caller { bearer: Some(bearer), token: Some(Confidential(token.into_owned())), needs_permission_check })
     }
 
-    /// Checks the bearer's role against the request.
-    fn authorise(
-        role: Role,
-        bearer: Arc<Bearer>,
-        method: &Method,
-        uri: &Uri,
-        headers: &HeaderMap,
-    ) -> Result<Caller, Problem> {
+    /// Checks that a request is in the token's scope.
+    fn scope(role: Role, bearer: &Bearer, method: &Method, uri: &Uri, headers: &HeaderMap) -> Result<Allowed, Denied> {
         if role == Role::Server && bearer.role != Role::Server {
-            return Err(Denied::ServersOnly.into());
+            return Err(Denied::ServersOnly);
         }
-        let mut allowed = bearer.may(method, uri.path())?;
-        if let Some(overridden) = method_override(method, headers) {
-            // The overriding method is the one that takes effect.
-            allowed = bearer.may(&overridden, uri.path())?;
-        }
-        Ok(Caller { bearer: Some(bearer), needs_permission_check: allowed == Allowed::DependsOnState })
+        let allowed = bearer.may(method, uri.path())?;
+        // The overriding method is the one that takes effect.
+        method_override(method, headers).map_or(Ok(allowed), |overridden| bearer.may(&overridden, uri.path()))
+    }
+
+    /// Verifies a token that a node has passed on.
+    ///
+    /// # Errors
+    /// As [`Auth::bearer`].
+    pub async fn caller_of(&self, token: Confidential) -> Result<Caller, Problem> {
+        Ok(Caller { bearer: Some(self.bearer(&token.0).await?), token: Some(token), needs_permission_check: true })
     }
 
     /// Returns a token for requests to other servers, if tokens are checked.
@@ -260,12 +270,18 @@ impl Auth {
         })
     }
 
-    /// Issues a token in the caller's name that can read one material for `seconds`.
+    /// Issues a token in the caller's name that can read one material for `seconds`, with the rights of `by`.
     ///
     /// # Errors
     /// `conflict` if tokens are not checked.
-    pub fn material_token(&self, caller: &Caller, material: &MaterialId, seconds: u64) -> Result<IssuedToken, Problem> {
-        self.state()?.viewer(caller.name(), material, now_s().saturating_add(seconds))
+    pub fn material_token(
+        &self,
+        caller: &Caller,
+        by: &Grantor,
+        material: &MaterialId,
+        seconds: u64,
+    ) -> Result<IssuedToken, Problem> {
+        self.state()?.viewer(caller.name(), by, material, seconds)
     }
 
     /// Returns the material for which a redirect needs a token, if any. HTTP clients drop `Authorization` when the host
@@ -297,14 +313,17 @@ impl Auth {
         let Some(location) = response.headers().get(header::LOCATION).and_then(|value| value.to_str().ok()) else {
             return Ok(());
         };
-        // Never outlive the caller's token, even one that is valid only through the leeway. Otherwise a material token
-        // could be renewed for ever.
-        let until_s = caller.bearer().map_or(u64::MAX, |bearer| bearer.validity.until_s);
-        let until_s = until_s.min(now_s().saturating_add(MATERIAL_TOKEN_S));
-        let issued = self.state()?.viewer(caller.name(), material, until_s)?;
+        let token = match caller.bearer().zip(caller.token()) {
+            // A copy would survive the revocation of the original.
+            Some((bearer, token)) if bearer.role == Role::Viewer => token.to_owned(),
+            _ => {
+                let by = Grantor { even_in_trash: true, ..caller.grantor() };
+                self.state()?.viewer(caller.name(), &by, material, MATERIAL_TOKEN_S)?.token
+            }
+        };
         let (path, query) = location.split_once('?').unwrap_or((location, ""));
         let others = query.split('&').filter(|pair| !pair.is_empty() && !pair.starts_with("token="));
-        let own = format!("token={}", issued.token);
+        let own = format!("token={token}");
         let query = others.chain([own.as_str()]).collect::<Vec<_>>().join("&");
         let location = HeaderValue::try_from(format!("{path}?{query}"));
         let location = location.map_err(|_| Problem::new(Code::BadRequest, "the path cannot be used in a redirect"))?;
@@ -315,18 +334,26 @@ impl Auth {
     /// Issues a material token for an external upload check, if tokens are checked.
     pub fn token_for_check(&self, material: &MaterialId, seconds: u64) -> Option<String> {
         let state = self.0.as_ref()?;
-        state.viewer("check", material, now_s().saturating_add(seconds)).ok().map(|issued| issued.token)
+        state.viewer("check", &Grantor::default(), material, seconds).ok().map(|issued| issued.token)
     }
 }
 
 impl AuthState {
-    fn viewer(&self, subject: &str, material: &MaterialId, until_s: u64) -> Result<IssuedToken, Problem> {
-        let material = Some(material.clone());
-        let claims = Claims { exp: until_s, material, ..Claims::new(subject, Role::Viewer, now_s(), 0) };
-        let token = self.signer.sign(&claims).map_err(|error| Problem::new(Code::Internal, error.to_string()))?;
-        let ends = i64::try_from(claims.exp.saturating_mul(1000)).unwrap_or(i64::MAX);
-        Ok(IssuedToken { token, expires_at: Timestamp::from_millis(ends) })
+    fn viewer(&self, subject: &str, by: &Grantor, material: &MaterialId, seconds: u64) -> Result<IssuedToken, Problem> {
+        let mut claims =
+            Claims { material: Some(material.clone()), ..Claims::new(subject, Role::Viewer, now_s(), seconds) };
+        claims.exp = claims.exp.min(by.parent.ends_at.map_or(u64::MAX, |at| at.as_millis().unsigned_abs() / 1000));
+        let token =
+            self.signer.sign_grant(&claims, by).map_err(|error| Problem::new(Code::Internal, error.to_string()))?;
+        Ok(IssuedToken { token, expires_at: time_of(claims.exp) })
     }
+}
+
+/// Converts a time of a token's claims.
+pub fn time_of(unix_s: u64) -> Timestamp {
+    /// The start of the year 9999. Later times cannot be written.
+    const UNIX_S_MAX: u64 = 253_370_764_800;
+    Timestamp::default().plus_millis(unix_s.min(UNIX_S_MAX) * 1000)
 }
 
 /// Protects a cluster without a secret from cross-site requests. A local browser runs arbitrary pages, so other origins

@@ -1,6 +1,9 @@
 //! Users from an identity provider get ordinary accounts.
 
-use super::*;
+use super::{
+    share_links::{share, status},
+    *,
+};
 use crate::cluster::{
     forge::{Forge, Kind},
     mock_identity_provider::Provider,
@@ -88,4 +91,12 @@ async fn provider_members_get_an_account_and_uploaders_do_not() {
     call_api(&cluster, &admin, &format!("PATCH /v1/users/{bob_id}"), json!({ "disabled": true })).await;
     let url = format!("{}/v1/me", cluster.coordinators[0].url);
     assert_eq!(get(&cluster, &url, &bob).await, rejection(403, "forbidden"));
+
+    // A link loses a role that the provider takes away, even if an older token is still in use.
+    let (_, link) = share(&cluster, &["partners", "--token", &admin]);
+    assert_eq!(status(&link).await, 200);
+    for token in [signed(&json!({ "sub": "1", "roles": ["member"], "iat": now_s() + 1 })), admin] {
+        call_api(&cluster, &token, "GET /v1/me", Value::Null).await;
+        assert_eq!(status(&link).await, 403);
+    }
 }

@@ -3,6 +3,7 @@
 import type { Api } from "../api/api.ts";
 import type { ArrivalNotice } from "../api/generated.ts";
 import { fetchAll } from "../api/paging.ts";
+import { describeResults } from "../api/result_counts.ts";
 import { plural } from "../format.ts";
 import { confirm, openForm } from "../forms/form_dialog.ts";
 import { text } from "../forms/dialog_fields.ts";
@@ -18,12 +19,13 @@ export async function uploadToFolder({ upload, notices }: BoardDeps, folder: Fol
   const taken = new Set(existing.map((name) => name.normalize()));
   const replaced = files.map(({ name }) => name).filter((name) => taken.has(name.normalize()));
   if (replaced.length === 0) return start();
-  await confirm(`Replace ${plural(replaced.length, "file")}?`, `This folder already has ${replaced.join(", ")}.`, "Replace", start);
+  await confirm(`Replace ${plural(replaced.length, "file")}?`, `This folder already has ${replaced.join(", ")}. The results of a replaced file are deleted, unless they are published or held.`, "Replace", start);
 }
 
-export function deleteFile(api: Api, material: string, name: string): Promise<void> {
+export async function deleteFile(api: Api, material: string, name: string): Promise<void> {
+  const effect = `It is deleted for all members. ${await describeResults(api, material)}`;
   // By id, because the key may have been given to a newer file.
-  return confirm(`Delete ${name}?`, "It is deleted for all members.", "Delete", () => api.delete(`/v1/materials/${material}`));
+  return confirm(`Delete ${name}?`, effect, "Delete", () => api.delete(`/v1/materials/${material}`));
 }
 
 export function notifyOfFiles({ api, notices }: BoardDeps, { space, prefix }: Folder): Promise<void> {

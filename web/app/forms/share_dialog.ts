@@ -11,9 +11,9 @@ export const HIDDEN: Record<Redaction, string> = {
   label: "Label and macro image",
   identifiers: "Label, names, barcodes and dates",
 };
-export const S3_ACCESS: Record<S3Access, string> = { read: "Read", write: "Read, write and delete" };
+const S3_ACCESS: Record<S3Access, string> = { read: "Read", write: "Read, write and delete" };
 
-const REVOKING = "You can revoke it under Manage, Shares.";
+const REVOKING = "You can revoke it under Manage, Grants.";
 
 function create(api: Api, { label, ...body }: CreateShare): Promise<CreatedShare> {
   return api.post<CreatedShare>("/v1/shares", { ...body, ...(label ? { label } : {}) });

@@ -2,6 +2,7 @@
 
 import { startRestore } from "../api/archive.ts";
 import type { MoveMaterial, PatchHold, PatchMaterial } from "../api/generated.ts";
+import { describeResults } from "../api/result_counts.ts";
 import type { Material } from "../api/types.ts";
 import { h } from "../dom.ts";
 import { localDate } from "../format.ts";
@@ -83,13 +84,17 @@ async function move(deps: Deps, { id, name, space, case: former }: Material): Pr
 }
 
 async function trash(deps: Deps, { id, name }: Material): Promise<void> {
-  await deps.searches.after(deps.api.post(`/v1/materials/${id}/trash`));
-  offerUndo(deps, id, `${name} was moved to the trash.`, () => restore(deps, id));
+  const send = async (): Promise<void> => {
+    await deps.searches.after(deps.api.post(`/v1/materials/${id}/trash`));
+    offerUndo(deps, id, `${name} was moved to the trash.`, () => restore(deps, id));
+  };
+  const results = await describeResults(deps.api, id);
+  await (results ? confirm(`Move ${name} to the trash?`, results, "Move to the trash", send) : send());
 }
 
-function deleteForGood({ api, searches }: Deps, { id, name }: Material): Promise<unknown> {
+async function deleteForGood({ api, searches }: Deps, { id, name }: Material): Promise<unknown> {
   const send = (): Promise<void> => searches.after(api.delete(`/v1/materials/${id}`));
-  return confirm(`Delete ${name} for good?`, "The file and its annotations cannot be restored.", "Delete for good", send);
+  return confirm(`Delete ${name} for good?`, `The file and its annotations cannot be restored. ${await describeResults(api, id)}`, "Delete for good", send);
 }
 
 function setExpiry(deps: Deps, { id, name, expires_at: date, idle_s: idleS }: Material): Promise<unknown> {

@@ -15,7 +15,7 @@ import { backupPart } from "./backup.ts";
 import { coordinatorsPart } from "./coordinators.ts";
 import type { Context } from "./layout.ts";
 import { nodesPart } from "./nodes.ts";
-import { sharesPart } from "./shares.ts";
+import { grantsPart } from "./grants.ts";
 import { spaceDetails, spacesPart } from "./spaces.ts";
 import { teamDetails, teamsPart } from "./teams.ts";
 import { userDetails } from "./user_details.ts";
@@ -39,7 +39,7 @@ const PARTS: Part[] = [
   { path: "users", title: "Users", allowed: administrators, show: usersPart, details: userDetails },
   { path: "teams", title: "Teams", allowed: users, show: teamsPart, details: teamDetails },
   { path: "spaces", title: "Spaces", allowed: () => true, show: spacesPart, details: spaceDetails },
-  { path: "shares", title: "Shares", allowed: () => true, show: sharesPart },
+  { path: "shares", title: "Grants", allowed: () => true, show: grantsPart },
   { path: "alerts", title: "Alerts", allowed: administrators, show: alertsPart },
   { path: "nodes", title: "Nodes", allowed: administrators, show: nodesPart },
   { path: "coordinators", title: "Coordinators", allowed: administrators, show: coordinatorsPart },

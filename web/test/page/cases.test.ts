@@ -259,6 +259,10 @@ test("the server sorts, pages and searches slides, without the outputs of runs",
   await until(async () => (await cluster.call<Run>("GET", `/v1/runs/${id}`)).state === "done");
   await press(ben, "Results");
   await ben.locator(".list .card:visible").first().waitFor();
+  await act(ada, B2, "Delete");
+  await ada.getByText("2 results will go with it.").waitFor();
+  await screenshot(ada, "76-results-go-with-it");
+  await press(ada.getByRole("dialog"), "Cancel");
   await filter(ada, "Sort by").selectOption("Name");
   await expectCards(shown(ada), "A1 PAS.svs", "S26-12 conflict.svs", B2, B10, "scan.svs");
   await filter(ada, "Sort by").selectOption("Case");

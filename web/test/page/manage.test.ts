@@ -206,7 +206,7 @@ test("pathologists see no nodes, copies, load or administration", async () => {
   }
   await ada.goto(`${cluster.server}/manage/nodes`);
   await ada.getByText("only for administrators").waitFor();
-  assert.deepEqual(await ada.locator(".parts a:visible").allInnerTexts(), ["My account", "Teams", "Spaces", "Shares"]);
+  assert.deepEqual(await ada.locator(".parts a:visible").allInnerTexts(), ["My account", "Teams", "Spaces", "Grants"]);
   await ada.context().close();
 });
 

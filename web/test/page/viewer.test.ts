@@ -276,7 +276,7 @@ async function sharesWithGuest(owner: ViewerPage, cluster: AuthCluster): Promise
   await legend(owner.page).getByLabel("Blue mask").click();
   await owner.page.keyboard.press("s");
   await owner.page.getByLabel("Valid for").selectOption("5 min");
-  const [request] = await Promise.all([owner.page.waitForRequest(/\/tokens$/), owner.button("Create a guest link").click()]);
+  const [request] = await Promise.all([owner.page.waitForRequest(/\/guest-links$/), owner.button("Create a guest link").click()]);
   assert.deepEqual(request.postDataJSON(), { expires_in_s: 300 });
   const link = new URL(await owner.page.getByLabel("Guest link, until").inputValue());
   await owner.expectAccessible("guest-link");

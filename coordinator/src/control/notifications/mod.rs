@@ -17,15 +17,24 @@ use crate::{
     Config, WebhookFormat,
     config::NotificationSettings,
     core::{
+        access::Subject,
+        batches::records::Batches,
         command::Command,
         notifications::{NotificationRecord, NotificationSubject, Notifications},
         pipelines::commands::PipelineCommand,
+        runs::records::Runs,
         state::reader::{StateError, TableReader as _},
+        view_context::ClusterSnapshot,
     },
     raft::RaftGroup,
 };
 use email_templates::{Email, compose};
-use microtome_proto::{Timestamp, event::Event, token::Secret};
+use microtome_proto::{
+    Timestamp,
+    event::Event,
+    material::Owner,
+    token::{Parent, Secret},
+};
 use smtp_client::{DeliveryError, SmtpClient};
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -140,6 +149,28 @@ enum NotificationContent {
     Other(NotificationSubject),
 }
 
+impl NotificationContent {
+    /// Describes a run or batch as its submitter may see it now.
+    fn of(snapshot: &ClusterSnapshot<'_>, subject: &NotificationSubject) -> Result<Option<Self>, StateError> {
+        let submitter = |owner: Option<Owner>, parent: &Parent| {
+            let subject = Subject::of_grant(snapshot.view, owner.as_ref(), parent, Timestamp::now());
+            subject.map(|subject| subject.unwrap_or(Subject::anonymous()))
+        };
+        let event = match subject {
+            NotificationSubject::Run(id) => {
+                let Some(run) = snapshot.view.get_record::<Runs>(id)? else { return Ok(None) };
+                snapshot.run(&submitter(run.owner, &run.options.parent)?, id)?.map(|run| Event::Run(Box::new(run)))
+            }
+            NotificationSubject::Batch(id) => {
+                let Some(batch) = snapshot.view.get_record::<Batches>(id)? else { return Ok(None) };
+                snapshot.batch(&submitter(batch.owner, &batch.parent)?, id)?.map(|batch| Event::Batch(Box::new(batch)))
+            }
+            other => return Ok(Some(Self::Other(other.clone()))),
+        };
+        Ok(event.map(Self::Event))
+    }
+}
+
 /// The e-mail and webhook clients.
 pub(super) struct NotificationSender {
     settings: NotificationSettings,
@@ -205,15 +236,7 @@ impl NotificationSender {
     }
 
     async fn send(&self, control: &Control, id: &str, message: &NotificationRecord) -> Result<(), DeliveryError> {
-        let content = control.with_snapshot(|snapshot| match &message.subject {
-            NotificationSubject::Run(id) => {
-                snapshot.run(id).map(|run| run.map(|run| NotificationContent::Event(Event::Run(Box::new(run)))))
-            }
-            NotificationSubject::Batch(id) => snapshot
-                .batch(id)
-                .map(|batch| batch.map(|batch| NotificationContent::Event(Event::Batch(Box::new(batch))))),
-            other => Ok(Some(NotificationContent::Other(other.clone()))),
-        });
+        let content = control.with_snapshot(|snapshot| NotificationContent::of(&snapshot, &message.subject));
         // Skip the notification if its subject has been deleted.
         let Some(content) = content.map_err(|error| DeliveryError::Transient(error.to_string()))? else {
             return Ok(());

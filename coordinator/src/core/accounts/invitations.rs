@@ -7,16 +7,17 @@ use super::{
     teams,
 };
 use crate::core::{
-    access::Principal,
+    access::{Action, Decision, Resource, Subject, decide},
+    accounts::owners::owner_of,
     apply_error::{ApplyError, ApplyResult, reject},
     outcome::Outcome,
     state::{
-        reader::{StateError, TableReader as _},
+        reader::{StateError, StateReader, TableReader as _},
         transaction::StateTransaction,
     },
 };
 use microtome_proto::{
-    Code, InvitationId, Timestamp, UserId,
+    Code, InvitationId, TeamId, Timestamp, UserId,
     account::{INVITATIONS_MAX, TeamRole, is_email},
 };
 
@@ -115,10 +116,18 @@ pub(crate) fn redeem(
 /// An invitation is valid only while the inviter has permission to invite.
 fn may_still_invite(txn: &StateTransaction<'_>, record: &InvitationRecord) -> Result<bool, StateError> {
     let Some(user) = &record.invited_by else { return Ok(true) };
-    let inviter = Principal::User(user.clone());
-    match &record.team {
-        Some(team) => Ok(inviter.role_in(txn, team)? == Some(TeamRole::Administrator)),
-        None => inviter.is_administrator(txn),
+    Ok(may_invite(txn, &Subject::of_owner(txn, Some(&owner_of(user)))?, record.team.as_ref())?.is_ok())
+}
+
+/// Asks about making, seeing and revoking the invitations to a team, or those that only create an account.
+pub(crate) fn may_invite(
+    view: &dyn StateReader,
+    subject: &Subject,
+    team: Option<&TeamId>,
+) -> Result<Decision, StateError> {
+    match team {
+        Some(team) => decide(view, subject, Action::Manage, Resource::Team(team)),
+        None => decide(view, subject, Action::Administer, Resource::Cluster),
     }
 }
 

@@ -4,6 +4,7 @@ pub mod case_deletion;
 pub mod cases;
 pub mod commands;
 pub mod invitations;
+pub mod owners;
 pub mod preconditions;
 pub mod records;
 pub mod registration_and_removal;

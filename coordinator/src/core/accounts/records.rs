@@ -92,6 +92,18 @@ pub struct ProviderIdentity {
     /// The owner recorded on uploads, if the user's tokens name a space.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub owner: Option<Owner>,
+    /// From the user's newest token.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rights: Option<ProviderRights>,
+}
+
+/// What an identity provider's token says that a user is. It limits the grants that they made with earlier tokens.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ProviderRights {
+    pub administrator: bool,
+    pub space: Option<String>,
+    /// When the token was issued, in Unix seconds.
+    pub issued_s: u64,
 }
 
 /// An invitation that was not accepted yet.

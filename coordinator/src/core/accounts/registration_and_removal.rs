@@ -152,7 +152,12 @@ fn sync_provider_user(txn: &mut StateTransaction<'_>, at: Timestamp, person: &Pr
         }
         _ => previous_owner,
     };
-    record.identity = Some(ProviderIdentity { issuer: person.issuer.clone(), subject: person.subject.clone(), owner });
+    record.identity = Some(ProviderIdentity {
+        issuer: person.issuer.clone(),
+        subject: person.subject.clone(),
+        owner,
+        rights: person.rights.clone(),
+    });
     record.last_login_at = Some(at);
     record.last_active_at = Some(at);
     // Attributes that the provider leaves out keep their values.

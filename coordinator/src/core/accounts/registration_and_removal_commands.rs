@@ -3,7 +3,7 @@
 //! Like passwords, invitation tokens appear only as hashes.
 
 use super::records::StoredPasswordHash;
-use crate::core::{audit::events::AuditEvent, outcome::Outcome};
+use crate::core::{accounts::records::ProviderRights, audit::events::AuditEvent, outcome::Outcome};
 use microtome_proto::{InvitationId, TeamId, Timestamp, UserId, account::TeamRole, material::Owner};
 use serde::{Deserialize, Serialize};
 use std::{borrow::Cow, ops::Not};
@@ -124,6 +124,9 @@ pub struct ProviderUser {
     /// The owner recorded on uploads, if the token names a space.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub owner: Option<Owner>,
+    /// From the user's newest token.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rights: Option<ProviderRights>,
 }
 
 impl UserLifecycleCommand {

@@ -8,9 +8,10 @@ use super::records::{PRUNED_MAX, Revoked};
 use crate::core::{
     apply_error::{ApplyError, ApplyResult, reject},
     cluster::{id_allocation::meta, records::Meta},
+    grants,
     outcome::Outcome,
     state::{
-        reader::{StateError, TableReader as _},
+        reader::{StateError, StateReader, TableReader as _},
         transaction::StateTransaction,
     },
 };
@@ -37,6 +38,8 @@ pub(crate) fn revoke(txn: &mut StateTransaction<'_>, at: Timestamp, token: &str,
         return reject(Code::Conflict, detail);
     }
     txn.put::<Revoked>(&token, &until)?;
+    grants::apply::end_children(txn, |parent| parent.token.as_ref() == Some(&token))?;
+    grants::apply::end_guest_link(txn, &token)?;
     bump_version(txn)?;
     Ok(Outcome::Done)
 }
@@ -98,4 +101,13 @@ fn bump_version(txn: &mut StateTransaction<'_>) -> Result<(), ApplyError> {
     let mut meta = meta(txn)?;
     meta.revoked_version += 1;
     txn.put::<Meta>(&(), &meta).map_err(|error: StateError| ApplyError::State(error))
+}
+
+/// Returns whether a non-administrator may revoke another of their tokens. Half of the revocation list is reserved, so
+/// that users cannot fill it and prevent administrators from revoking a stolen token.
+///
+/// # Errors
+/// Fails if the state cannot be read.
+pub(crate) fn has_room_for_users(view: &dyn StateReader) -> Result<bool, StateError> {
+    Ok(view.scan_keys::<Revoked>(&[], None).nth(REVOKED_MAX / 2 - 1).transpose()?.is_none())
 }

@@ -1,11 +1,12 @@
 //! User search, unused accounts and invitations.
 
 use super::{
+    invitations::may_invite,
     records::{InvitationRecord, Invitations, Teams, UserRecord, Users, UsersByEmail, UsersByName},
     views::present_user,
 };
 use crate::core::{
-    access::Principal,
+    access::Subject,
     cluster::records::Meta,
     listing::pagination::{PresentError, bad_query, filtered_page},
     state::{
@@ -16,7 +17,7 @@ use crate::core::{
 };
 use microtome_proto::{
     InvitationId, TeamId, Timestamp, UserId,
-    account::{FoundUser, Invitation, SEARCH_CHARS_MAX, SEARCH_CHARS_MIN, SEARCH_RESULTS_MAX, TeamRole, User},
+    account::{FoundUser, Invitation, SEARCH_CHARS_MAX, SEARCH_CHARS_MIN, SEARCH_RESULTS_MAX, User},
     page::{Page, PageQuery},
 };
 
@@ -125,18 +126,6 @@ impl ClusterSnapshot<'_> {
         Ok(users)
     }
 
-    /// Returns whether the caller administers a team or the cluster, and so may invite users.
-    ///
-    /// # Errors
-    /// Fails if the state cannot be read.
-    pub fn may_invite(&self, caller: &Principal) -> Result<bool, StateError> {
-        let is_team_admin = match caller.user() {
-            Some(user) => self.memberships(user)?.iter().any(|team| team.role == TeamRole::Administrator),
-            None => false,
-        };
-        Ok(is_team_admin || caller.is_administrator(self.view)?)
-    }
-
     /// Returns an open invitation.
     ///
     /// # Errors
@@ -152,13 +141,13 @@ impl ClusterSnapshot<'_> {
     /// See [`Self::unused_users`].
     pub fn invitations(
         &self,
-        caller: &Principal,
+        caller: &Subject,
         team: Option<&TeamId>,
         query: &PageQuery,
     ) -> Result<Page<Invitation>, PresentError> {
         let is_visible = |_: &InvitationId, invitation: &InvitationRecord| {
             let is_selected = team.is_none_or(|team| invitation.team.as_ref() == Some(team));
-            Ok(is_selected && self.may_manage_invitations(caller, invitation.team.as_ref())?)
+            Ok(is_selected && may_invite(self.view, caller, invitation.team.as_ref())?.is_ok())
         };
         let (entries, next_cursor) = filtered_page::<Invitations>(self.view, &[], query, is_visible)?;
         let mut items = Vec::with_capacity(entries.len());
@@ -166,17 +155,6 @@ impl ClusterSnapshot<'_> {
             items.push(self.present_invitation(id, record)?);
         }
         Ok(Page { items, next_cursor })
-    }
-
-    /// Returns whether the caller may create and revoke invitations to a team, or to the cluster if `team` is `None`.
-    ///
-    /// # Errors
-    /// Fails if the state cannot be read.
-    pub fn may_manage_invitations(&self, caller: &Principal, team: Option<&TeamId>) -> Result<bool, StateError> {
-        match team {
-            Some(team) => Ok(caller.role_in(self.view, team)? == Some(TeamRole::Administrator)),
-            None => caller.is_administrator(self.view),
-        }
     }
 
     fn present_invitation(&self, id: InvitationId, record: InvitationRecord) -> Result<Invitation, StateError> {

@@ -12,6 +12,7 @@ use crate::core::{
         id_allocation::{meta, next_counter},
         records::Meta,
     },
+    grants,
     idempotency::{RequestRecord, Requests, key_reused, previous_request},
     outcome::Outcome,
     schedules,
@@ -147,6 +148,7 @@ pub(crate) fn delete(txn: &mut StateTransaction<'_>, at: Timestamp, user: &UserI
     let record = require_user(txn, user)?;
     check_not_last_admin(txn, user, &record)?;
     schedules::apply::disable_all_of(txn, user)?;
+    grants::apply::end_children(txn, |parent| parent.account.as_ref() == Some(user))?;
     unindex_user(txn, user, &record)?;
     teams::leave_all(txn, user)?;
     sessions::revoke_all_sessions(txn, at, user)?;

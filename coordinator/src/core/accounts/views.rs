@@ -5,7 +5,7 @@ use super::records::{
     UserRecord, Users, UsersByName,
 };
 use crate::core::{
-    access::Principal,
+    access::Subject,
     listing::pagination::{PresentError, filtered_page, page, page_within},
     state::{
         key_encoding,
@@ -85,8 +85,8 @@ impl ClusterSnapshot<'_> {
     ///
     /// # Errors
     /// See [`Self::users`].
-    pub fn teams(&self, caller: &Principal, query: &PageQuery) -> Result<Page<Team>, PresentError> {
-        let is_admin = caller.is_administrator(self.view)?;
+    pub fn teams(&self, caller: &Subject, query: &PageQuery) -> Result<Page<Team>, PresentError> {
+        let is_admin = caller.sees_everything();
         let (ids, next_cursor) = match caller.user() {
             Some(user) if !is_admin => {
                 let prefix = key_encoding::numbered(user.as_str());
@@ -147,8 +147,8 @@ impl ClusterSnapshot<'_> {
     ///
     /// # Errors
     /// See [`Self::users`].
-    pub fn cases(&self, caller: &Principal, query: &PageQuery) -> Result<Page<Case>, PresentError> {
-        if !caller.is_administrator(self.view)? {
+    pub fn cases(&self, caller: &Subject, query: &PageQuery) -> Result<Page<Case>, PresentError> {
+        if !caller.sees_everything() {
             return self.own_cases(caller, query);
         }
         let is_visible = |_: &CaseId, case: &CaseRecord| Ok(case.deleted_at.is_none());

@@ -2,7 +2,7 @@
 
 use super::log::{Audit, AuditRecord};
 use crate::core::{
-    access::subject_name,
+    accounts::owners::subject_name,
     listing::pagination::{PresentError, filtered_page_scanning},
     view_context::ClusterSnapshot,
 };

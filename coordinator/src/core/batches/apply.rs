@@ -104,6 +104,7 @@ pub(crate) fn start(
         pipeline: new.pipeline.clone(),
         parameters: new.parameters.clone(),
         owner: new.owner.clone(),
+        parent: new.options.parent.clone(),
         state: BatchState::Running,
         runs: tally,
         notify: new.notify.clone(),

@@ -1,10 +1,14 @@
 //! Tables for batches and previous results.
 
-use crate::core::state::{key_encoding, tables::table};
+use crate::core::state::{
+    key_encoding,
+    tables::{is_default, table},
+};
 use microtome_proto::{
     BatchId, RunId, ScheduleId, Timestamp,
     batch::{BatchState, Tally},
     material::Owner,
+    token::Parent,
 };
 use serde::{Deserialize, Serialize};
 use std::ops::Not;
@@ -19,6 +23,9 @@ pub struct BatchRecord {
     /// The submitter. `None` for an administrator.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub owner: Option<Owner>,
+    /// The submitter's credential.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub parent: Box<Parent>,
     pub state: BatchState,
     /// Number of runs by outcome.
     pub runs: Tally,

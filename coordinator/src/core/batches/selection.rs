@@ -5,7 +5,8 @@ use super::{
     records::RunsByDedupKey,
 };
 use crate::core::{
-    access::Principal,
+    access::{Action, Decision, Resource, Subject, decide},
+    cluster::records::has_grants,
     materials::records::{MaterialRecord, Materials},
     pipelines::commands::NewBatch,
     runs::records::{RunOptions, Runs},
@@ -52,7 +53,7 @@ pub fn dedup_key(
 }
 
 /// Returns the latest run with this deduplication key, and its state. A run that failed because of its input counts,
-/// since it would fail again. A run whose outputs were deleted does not.
+/// since it would fail again. A run that was stopped, or whose outputs were deleted does not.
 ///
 /// # Errors
 /// Fails if the state cannot be read.
@@ -62,6 +63,9 @@ pub fn find_previous_run<V: StateReader + ?Sized>(
 ) -> Result<Option<(RunId, RunState)>, StateError> {
     let Some(id) = view.get_record::<RunsByDedupKey>(&dedup_key.to_owned())? else { return Ok(None) };
     let Some(run) = view.get_record::<Runs>(&id)? else { return Ok(None) };
+    if run.was_stopped() && has_grants(view)? {
+        return Ok(None);
+    }
     for output in &run.outputs {
         if view.get_record::<Materials>(&output.material)?.is_none_or(|material| material.is_deleted()) {
             return Ok(None);
@@ -116,7 +120,7 @@ impl FileScan {
 /// other users of the state.
 #[derive(Debug)]
 pub struct BatchSelection {
-    caller: Principal,
+    caller: Subject,
     request: CreateBatch,
     options: RunOptions,
     /// Number of inputs that the pipeline accepts.
@@ -133,7 +137,7 @@ pub struct BatchSelection {
 
 impl BatchSelection {
     /// Starts a selection. The pipeline name in the request must include the version.
-    pub fn new(caller: Principal, request: CreateBatch, options: RunOptions, inputs: Inputs) -> Self {
+    pub fn new(caller: Subject, request: CreateBatch, options: RunOptions, inputs: Inputs) -> Self {
         let hashed = serde_json::json!(request).to_string();
         let request_hash = blake3::hash(hashed.as_bytes()).to_hex().to_string();
         // Match the prefix in both Unicode normalisation forms.
@@ -158,7 +162,7 @@ impl BatchSelection {
     pub fn step(&mut self, view: &dyn StateReader) -> Result<bool, StateError> {
         if let (Some(space), Some(mut files)) = (self.request.space.clone(), self.scans.pop()) {
             // The node fetches every file of a folder, so rights on some of them are not enough.
-            if self.folder.is_some() && !self.caller.rights_in(view, &space)?.read {
+            if self.folder.is_some() && !self.caller.may(view, Action::Analyse, Resource::Space(&space))? {
                 return Ok(false);
             }
             let found = files.next(view, &space)?;
@@ -211,7 +215,7 @@ impl BatchSelection {
         record: &MaterialRecord,
     ) -> Result<bool, StateError> {
         let CreateBatch { pipeline, parameters, force, together, .. } = &self.request;
-        if !self.caller.rights_on(view, id, record)?.read {
+        if !self.caller.may(view, Action::Analyse, Resource::Material(id, record))? {
             return Ok(false);
         }
         if let Some(origin) = &record.origin
@@ -228,6 +232,11 @@ impl BatchSelection {
                 .is_some();
         self.skipped += usize::from(is_done);
         Ok(!is_done)
+    }
+
+    /// Decides on the work that has been selected.
+    pub(crate) fn decide(&self, view: &dyn StateReader) -> Result<Decision, StateError> {
+        decide(view, &self.caller, Action::Analyse, Resource::Work(&self.request.inputs, &self.options))
     }
 
     fn folder_files(&self) -> usize {

@@ -1,8 +1,10 @@
 //! Creates the cluster and raises its protocol version.
 
 use super::{id_allocation::meta, records::Meta};
-use crate::core::{apply_error::ApplyResult, outcome::Outcome, state::transaction::StateTransaction};
-use microtome_proto::ClusterId;
+use crate::core::{
+    apply_error::ApplyResult, listing::records::ScopesBuilt, outcome::Outcome, state::transaction::StateTransaction,
+};
+use microtome_proto::{ClusterId, protocol::GRANTS};
 
 pub(crate) fn create_cluster(txn: &mut StateTransaction<'_>, cluster: &ClusterId, name: &str) -> ApplyResult {
     let mut meta = meta(txn)?;
@@ -17,6 +19,10 @@ pub(crate) fn create_cluster(txn: &mut StateTransaction<'_>, cluster: &ClusterId
 pub(crate) fn raise_protocol(txn: &mut StateTransaction<'_>, protocol: u32) -> ApplyResult {
     let mut meta = meta(txn)?;
     if protocol > meta.protocol() {
+        if meta.protocol() < GRANTS && protocol >= GRANTS && !matches!(meta.scopes_built, ScopesBuilt::Materials(_)) {
+            // Runs are now indexed by all their inputs.
+            meta.scopes_built = ScopesBuilt::Runs(None);
+        }
         meta.raised_to = protocol;
         txn.put::<Meta>(&(), &meta)?;
     }

@@ -2,7 +2,10 @@
 
 use crate::core::{
     listing::records::ScopesBuilt,
-    state::tables::{is_default, table},
+    state::{
+        reader::{StateError, StateReader, TableReader as _},
+        tables::{is_default, table},
+    },
 };
 use microtome_proto::{ClusterId, Timestamp, protocol};
 use serde::{Deserialize, Serialize};
@@ -86,3 +89,8 @@ table!(
     /// The single cluster-wide record.
     Meta, b'0', () => MetaRecord, |_key| Vec::new(), |bytes| bytes.is_empty().then_some(())
 );
+
+/// Whether all coordinators know [`protocol::GRANTS`], so that the state may change in its ways.
+pub(crate) fn has_grants<V: StateReader + ?Sized>(view: &V) -> Result<bool, StateError> {
+    Ok(view.get_record::<Meta>(&())?.is_some_and(|meta| meta.protocol() >= protocol::GRANTS))
+}

@@ -21,6 +21,10 @@ pub enum ListScope<'a> {
     RunsOf(&'a Owner),
     /// The runs whose first input is this one.
     RunsOn(&'a MaterialId),
+    /// The runs that have this as a further input.
+    RunsAlsoOn(&'a MaterialId),
+    /// The runs on the folder with this space and prefix.
+    RunsOnFolder(&'a str, &'a str),
     /// The runs whose first input belongs to an owner.
     RunsOnMaterialsOf(&'a Owner),
     /// The runs whose first input is in a space.
@@ -48,6 +52,8 @@ impl ListScope<'_> {
             }
             Self::RunsOf(owner) => format!("runs of {}", owner_text(owner)),
             Self::RunsOn(material) => format!("runs on {material}"),
+            Self::RunsAlsoOn(material) => format!("runs also on {material}"),
+            Self::RunsOnFolder(space, prefix) => format!("runs on folder {space}\n{}", prefix.nfc()),
             Self::RunsOnMaterialsOf(owner) => format!("runs on materials of {}", owner_text(owner)),
             Self::RunsInSpace(space) => format!("runs in space {space}"),
             Self::RunsOfTeam(team) => format!("runs of team {team}"),

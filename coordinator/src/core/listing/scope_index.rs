@@ -5,7 +5,10 @@ use crate::core::{
     accounts::records::Cases,
     apply_error::ApplyResult,
     batches::records::{BatchRecord, Batches},
-    cluster::{id_allocation::meta, records::Meta},
+    cluster::{
+        id_allocation::meta,
+        records::{Meta, has_grants},
+    },
     materials::{
         pending_inspections,
         records::{MaterialRecord, Materials},
@@ -82,7 +85,7 @@ pub(crate) fn index_new_run(txn: &mut StateTransaction<'_>, id: &RunId, record: 
     if is_enabled(txn)? { add_run(txn, id, record) } else { Ok(()) }
 }
 
-/// Indexes a run by its first input. That suffices, because seeing another user's run requires access to all inputs.
+/// Lists a run by its first input. That suffices, because seeing another user's run requires access to all inputs.
 fn add_run(txn: &mut StateTransaction<'_>, id: &RunId, record: &RunRecord) -> Result<(), StateError> {
     if record.shard_of().is_some() {
         return Ok(());
@@ -93,10 +96,28 @@ fn add_run(txn: &mut StateTransaction<'_>, id: &RunId, record: &RunRecord) -> Re
         let input = txn.get_record::<Materials>(first)?.filter(|input| !input.is_deleted());
         scopes.extend(scopes_of_runs_on(txn, input.as_ref())?);
     }
+    if has_grants(txn)? {
+        record.inputs.iter().skip(1).try_for_each(|input| index_further_input(txn, id, input))?;
+        scopes.extend(
+            record
+                .options
+                .input_folder
+                .iter()
+                .map(|folder| ListScope::RunsOnFolder(&folder.space, &folder.prefix).text()),
+        );
+    }
     for scope in scopes {
         txn.put::<InScope>(&(scope, key_encoding::run_newest_first(id)), &id.to_string())?;
     }
     Ok(())
+}
+
+pub(crate) fn index_further_input(
+    txn: &mut StateTransaction<'_>,
+    run: &RunId,
+    input: &MaterialId,
+) -> Result<(), StateError> {
+    txn.put::<InScope>(&(ListScope::RunsAlsoOn(input).text(), key_encoding::run_newest_first(run)), &run.to_string())
 }
 
 /// Returns the scopes in which other users find the runs on an input. Empty if the input is deleted.

@@ -6,11 +6,12 @@ use super::{
     records::{InScope, ListScope, ScopesBuilt},
 };
 use crate::core::{
-    access::Principal,
+    access::{Action, Resource, Subject},
     accounts::records::{Cases, CasesOfTeam, TeamsOfUser},
     batches::records::Batches,
     cluster::records::Meta,
-    materials::records::{Materials, MaterialsByAge},
+    listing::material_filter::MaterialFilter,
+    materials::records::MaterialsByAge,
     runs::records::Runs,
     spaces::records::MaterialsBySpace,
     state::{
@@ -80,7 +81,7 @@ impl<'a> ClusterSnapshot<'a> {
     /// Lists the materials that a non-administrator may read.
     pub(crate) fn readable_materials(
         &self,
-        caller: &Principal,
+        caller: &Subject,
         query: &PageQuery,
     ) -> Result<Page<Material>, PresentError> {
         let after = after::<MaterialsByAge>(&[], query)?;
@@ -98,15 +99,13 @@ impl<'a> ClusterSnapshot<'a> {
         for team in self.teams_of(caller)? {
             ranges.push(self.in_scope(ListScope::MaterialsOfTeam(&team), after.map(key_encoding::newest_first)));
         }
-        let (ids, next_cursor) = page_of_merged(ranges, query, |id: &MaterialId| {
-            let record = self.view.get_record::<Materials>(id)?;
-            record.map_or(Ok(false), |record| Ok(caller.rights_on(self.view, id, &record)?.read))
-        })?;
+        let mut filter = MaterialFilter::new(caller);
+        let (ids, next_cursor) = page_of_merged(ranges, query, |id| filter.is_visible(self.view, id))?;
         Ok(Page { items: self.present_materials(ids)?, next_cursor })
     }
 
     /// Lists the runs that the caller submitted or whose inputs the caller may all read.
-    pub(crate) fn readable_runs(&self, caller: &Principal, query: &PageQuery) -> Result<Page<Run>, PresentError> {
+    pub(crate) fn readable_runs(&self, caller: &Subject, query: &PageQuery) -> Result<Page<Run>, PresentError> {
         let after = after::<Runs>(&[], query)?.map(|id| Runs::encode(&id));
         let mut ranges = Vec::new();
         if let Some(owner) = caller.owner() {
@@ -121,11 +120,11 @@ impl<'a> ClusterSnapshot<'a> {
         }
         let (ids, next_cursor) = page_of_merged(ranges, query, |id: &RunId| {
             let record = self.view.get_record::<Runs>(id)?;
-            record.map_or(Ok(false), |record| Ok(caller.rights_on_run(self.view, &record)?.read))
+            record.map_or(Ok(false), |record| caller.may(self.view, Action::See, Resource::Run(&record)))
         })?;
         let mut items = Vec::with_capacity(ids.len());
         for id in ids {
-            items.extend(self.run(&id)?);
+            items.extend(self.run(caller, &id)?);
         }
         Ok(Page { items, next_cursor })
     }
@@ -133,7 +132,7 @@ impl<'a> ClusterSnapshot<'a> {
     /// Lists the caller's batches.
     pub(crate) fn own_batches(
         &self,
-        caller: &Principal,
+        caller: &Subject,
         query: &PageQuery,
         present: impl Fn(BatchId) -> Result<Option<Batch>, StateError>,
     ) -> Result<Page<Batch>, PresentError> {
@@ -149,7 +148,7 @@ impl<'a> ClusterSnapshot<'a> {
     }
 
     /// Lists the cases of the caller's teams, oldest first.
-    pub(crate) fn own_cases(&self, caller: &Principal, query: &PageQuery) -> Result<Page<Case>, PresentError> {
+    pub(crate) fn own_cases(&self, caller: &Subject, query: &PageQuery) -> Result<Page<Case>, PresentError> {
         let after = after::<Cases>(&[], query)?;
         let mut ranges = Vec::new();
         for team in self.teams_of(caller)? {
@@ -158,7 +157,7 @@ impl<'a> ClusterSnapshot<'a> {
             ranges.push(self.walk::<CasesOfTeam>(prefix, after, sorted));
         }
         let (ids, next_cursor) =
-            page_of_merged(ranges, query, |id: &CaseId| Ok(caller.role_in_case(self.view, id)?.is_some()))?;
+            page_of_merged(ranges, query, |id: &CaseId| caller.may(self.view, Action::Read, Resource::Case(id)))?;
         let mut items = Vec::with_capacity(ids.len());
         for id in ids {
             items.extend(self.case(&id)?);
@@ -193,7 +192,7 @@ impl<'a> ClusterSnapshot<'a> {
         })
     }
 
-    fn readable_spaces(&self, caller: &Principal) -> Result<BTreeSet<String>, StateError> {
+    fn readable_spaces(&self, caller: &Subject) -> Result<BTreeSet<String>, StateError> {
         let mut spaces = BTreeSet::from([PUBLIC.to_owned()]);
         let mut members: Vec<_> = self.teams_of(caller)?.into_iter().map(Member::Team).collect();
         members.extend(caller.user().map(|user| Member::User(user.clone())));
@@ -206,14 +205,14 @@ impl<'a> ClusterSnapshot<'a> {
         }
         let mut readable = BTreeSet::new();
         for space in spaces {
-            if caller.rights_in(self.view, &space)?.read {
+            if caller.may(self.view, Action::Read, Resource::Space(&space))? {
                 readable.insert(space);
             }
         }
         Ok(readable)
     }
 
-    fn teams_of(&self, caller: &Principal) -> Result<Vec<TeamId>, StateError> {
+    fn teams_of(&self, caller: &Subject) -> Result<Vec<TeamId>, StateError> {
         let Some(user) = caller.user() else { return Ok(Vec::new()) };
         let prefix = key_encoding::numbered(user.as_str());
         let teams = self.view.scan_keys::<TeamsOfUser>(&prefix, None);
@@ -225,7 +224,7 @@ impl<'a> ClusterSnapshot<'a> {
 fn page_of_merged<I: FromStr>(
     ranges: Vec<RangeCursor<'_>>,
     query: &PageQuery,
-    is_visible: impl Fn(&I) -> Result<bool, StateError>,
+    mut is_visible: impl FnMut(&I) -> Result<bool, StateError>,
 ) -> Result<(Vec<I>, Option<String>), PresentError> {
     let limit = limit(query.limit)?;
     let mut merged = MergedRanges::new(ranges)?;

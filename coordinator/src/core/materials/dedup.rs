@@ -2,7 +2,7 @@
 
 use super::records::{MaterialRecord, Materials};
 use crate::core::{
-    access::Principal,
+    access::{Action, Resource, Subject},
     spaces::records::{FilesByKey, MaterialsByHash},
     state::{
         key_encoding,
@@ -33,7 +33,7 @@ pub struct DedupQuery<'a> {
 /// Fails if the state cannot be read.
 pub fn find_duplicate(
     view: &dyn StateReader,
-    caller: &Principal,
+    caller: &Subject,
     query: &DedupQuery<'_>,
 ) -> Result<Option<MaterialId>, StateError> {
     // A precondition on the key can only be evaluated through the log.
@@ -84,10 +84,10 @@ fn satisfies(
 
 fn is_accessible(
     view: &dyn StateReader,
-    caller: &Principal,
+    caller: &Subject,
     id: &MaterialId,
     record: &MaterialRecord,
 ) -> Result<bool, StateError> {
-    let is_own = record.spec.owner.is_some() && record.spec.owner == caller.owner();
-    Ok(is_own || caller.rights_on(view, id, record)?.read)
+    let material = Resource::Material(id, record);
+    Ok(caller.may(view, Action::Upload, material)? || caller.may(view, Action::Read, material)?)
 }

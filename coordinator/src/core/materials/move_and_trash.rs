@@ -10,8 +10,10 @@ use super::{
 use crate::core::{
     accounts::cases::check_case_exists,
     apply_error::{ApplyError, ApplyResult, reject},
+    cluster::records::has_grants,
     listing::records::{InScope, ListScope},
     outcome::Outcome,
+    results,
     runs::records::{RunRecord, Runs},
     spaces::records::FilesByKey,
     state::{key_encoding, reader::TableReader as _, transaction::StateTransaction},
@@ -19,8 +21,8 @@ use crate::core::{
 use microtome_proto::{CaseId, Code, MaterialId, Timestamp, limits::TRASH_KEPT_S, material::StorageOptions};
 use std::collections::BTreeMap;
 
-/// Moves a material out of its case or space. The outputs stored beside it move too, so that its former readers lose
-/// access to them, and deleting the former case does not delete them.
+/// Moves a material out of its case or space. Its results move too, so that deleting the former case does not delete
+/// them. Moving a result publishes it.
 pub(crate) fn move_to_case(
     txn: &mut StateTransaction<'_>,
     at: Timestamp,
@@ -32,7 +34,11 @@ pub(crate) fn move_to_case(
     if record.spec.terms.case.as_ref() == case {
         return Ok(Outcome::Done);
     }
-    for (id, before) in outputs_beside(txn, id, &record.spec.terms)?.into_iter().chain([(id.clone(), record)]) {
+    let (outputs, detached) = match has_grants(txn)? {
+        true => (BTreeMap::new(), record.origin.is_some()),
+        false => (outputs_beside(txn, id, &record.spec.terms)?, false),
+    };
+    for (id, before) in outputs.into_iter().chain([(id.clone(), record)]) {
         release_key(txn, &id, &before)?;
         let terms = StorageOptions {
             case: case.cloned(),
@@ -42,11 +48,18 @@ pub(crate) fn move_to_case(
             ..before.spec.terms.clone()
         };
         let spec = MaterialSpec { terms, ..before.spec.clone() };
-        store_material(txn, at, &id, Some(&before), MaterialRecord { spec, request: None, ..before.clone() })?;
+        store_material(
+            txn,
+            at,
+            &id,
+            Some(&before),
+            MaterialRecord { spec, detached, request: None, ..before.clone() },
+        )?;
     }
     Ok(Outcome::Done)
 }
 
+/// Returns the outputs that move with their input before protocol 8.
 fn outputs_beside(
     txn: &StateTransaction<'_>,
     input: &MaterialId,
@@ -75,12 +88,22 @@ pub(crate) fn trash(txn: &mut StateTransaction<'_>, at: Timestamp, id: &Material
     let before = require_complete(txn, id)?;
     release_key(txn, id, &before)?;
     let trashed_until = before.trashed_until.or(Some(at.plus_millis(TRASH_KEPT_S * 1_000)));
-    store_material(txn, at, id, Some(&before), MaterialRecord { trashed_until, request: None, ..before.clone() })?;
+    let left_key_at = before.left_key_at.or(has_grants(txn)?.then_some(at));
+    store_material(
+        txn,
+        at,
+        id,
+        Some(&before),
+        MaterialRecord { trashed_until, left_key_at, request: None, ..before.clone() },
+    )?;
     Ok(Outcome::Done)
 }
 
 pub(crate) fn restore(txn: &mut StateTransaction<'_>, at: Timestamp, id: &MaterialId) -> ApplyResult {
     let before = require_complete(txn, id)?;
+    if before.trashed_until.is_some() && has_grants(txn)? {
+        results::apply::check_restore(txn, id, &before)?;
+    }
     if let (Some(_), Some(space), Some(key)) = (before.trashed_until, &before.spec.terms.space, &before.spec.terms.key)
     {
         let location = (space.clone(), key.clone());
@@ -90,6 +113,7 @@ pub(crate) fn restore(txn: &mut StateTransaction<'_>, at: Timestamp, id: &Materi
         }
         txn.put::<FilesByKey>(&location, id)?;
     }
-    store_material(txn, at, id, Some(&before), MaterialRecord { trashed_until: None, ..before.clone() })?;
+    let left_key_at = before.left_key_at.filter(|_| before.trashed_until.is_none());
+    store_material(txn, at, id, Some(&before), MaterialRecord { trashed_until: None, left_key_at, ..before.clone() })?;
     Ok(Outcome::Done)
 }

@@ -84,6 +84,12 @@ pub struct MaterialRecord {
     /// The run attempt that created it.
     #[serde(default)]
     pub origin: Option<Origin>,
+    /// Set for a result that was moved away from its inputs, which publishes it.
+    #[serde(default, skip_serializing_if = "Not::not")]
+    pub detached: bool,
+    /// When it was overwritten or trashed. Runs on its folder that started later have not read it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub left_key_at: Option<Timestamp>,
     /// Set for partial uploads and concatenated materials.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub concat: Option<ConcatRole>,
@@ -136,6 +142,8 @@ impl MaterialRecord {
             expected_blake3: None,
             blake3: None,
             origin: None,
+            detached: false,
+            left_key_at: None,
             concat: None,
             package_of: None,
             used_at: None,
@@ -231,6 +239,11 @@ impl MaterialRecord {
     /// Returns whether this is a complete file that somebody has uploaded, and not a part or an output.
     pub fn is_complete_upload(&self) -> bool {
         self.blake3.is_some() && self.origin.is_none() && !self.is_partial() && !self.is_deleted()
+    }
+
+    /// Returns whether a result has a place of its own, and no longer follows its inputs.
+    pub fn is_published(&self) -> bool {
+        self.detached || self.spec.terms.key.is_some() || self.package_of.is_some()
     }
 
     /// Returns whether this is a partial upload, which is hidden from users.

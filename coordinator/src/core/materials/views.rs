@@ -2,11 +2,12 @@
 
 use super::records::{MaterialRecord, Materials, MaterialsByAge};
 use crate::core::{
-    access::{Principal, owner_name},
-    accounts::records::MaterialsByCase,
+    access::{Action, Resource, Subject},
+    accounts::{owners::owner_name, records::MaterialsByCase},
     archive::views::archive_status,
     listing::{
-        pagination::{PresentError, filtered_page, page, page_within},
+        material_filter::MaterialFilter,
+        pagination::{PresentError, filtered_page},
         records::{InScope, ListScope},
     },
     nodes::{
@@ -17,7 +18,7 @@ use crate::core::{
     spaces::records::MaterialsBySpace,
     state::{
         key_encoding,
-        reader::{StateError, TableReader as _},
+        reader::{StateError, Table, TableReader as _},
     },
     view_context::ClusterSnapshot,
 };
@@ -48,39 +49,28 @@ impl ClusterSnapshot<'_> {
         Ok(Some(present(id.clone(), record, owner, &statuses, self.observations)))
     }
 
-    /// Lists materials, newest first.
-    ///
-    /// # Errors
-    /// Fails if the state cannot be read or the query is invalid.
-    pub fn materials(&self, query: &PageQuery) -> Result<Page<Material>, PresentError> {
-        let (entries, next_cursor) = page::<MaterialsByAge>(self.view, query)?;
-        Ok(Page { items: self.present_materials(entries.into_iter().map(|(_, id)| id))?, next_cursor })
-    }
-
     /// Lists the materials in a space.
     ///
     /// # Errors
     /// Fails if the state cannot be read or the query is invalid.
-    pub fn materials_in(&self, space: &str, query: &PageQuery) -> Result<Page<Material>, PresentError> {
-        let (entries, next_cursor) = page_within::<MaterialsBySpace>(self.view, &key_encoding::text(space), query)?;
-        Ok(Page { items: self.present_materials(entries.into_iter().map(|(_, id)| id))?, next_cursor })
+    pub fn materials_in(
+        &self,
+        caller: &Subject,
+        space: &str,
+        query: &PageQuery,
+    ) -> Result<Page<Material>, PresentError> {
+        self.visible_page::<MaterialsBySpace>(caller, &key_encoding::text(space), query)
     }
 
     /// Lists the materials that the caller may read.
     ///
     /// # Errors
     /// Fails if the state cannot be read or the query is invalid.
-    pub fn materials_for(&self, caller: &Principal, query: &PageQuery) -> Result<Page<Material>, PresentError> {
-        let needs_scan = matches!(caller, Principal::Viewer(_)) || caller.is_administrator(self.view)?;
-        if !needs_scan && self.has_scopes()? {
-            return self.readable_materials(caller, query);
+    pub fn materials_for(&self, caller: &Subject, query: &PageQuery) -> Result<Page<Material>, PresentError> {
+        match !caller.sees_everything() && self.has_scopes()? {
+            true => self.readable_materials(caller, query),
+            false => self.visible_page::<MaterialsByAge>(caller, &[], query),
         }
-        let is_readable = |_: &u64, id: &MaterialId| match self.view.get_record::<Materials>(id)? {
-            Some(record) => Ok(caller.rights_on(self.view, id, &record)?.read),
-            None => Ok(false),
-        };
-        let (entries, next_cursor) = filtered_page::<MaterialsByAge>(self.view, &[], query, is_readable)?;
-        Ok(Page { items: self.present_materials(entries.into_iter().map(|(_, id)| id))?, next_cursor })
     }
 
     /// Lists the readable materials that match all given metadata values, optionally within one space.
@@ -89,7 +79,7 @@ impl ClusterSnapshot<'_> {
     /// Fails if the state cannot be read or the query is invalid.
     pub fn materials_with(
         &self,
-        caller: &Principal,
+        caller: &Subject,
         metadata: &[(String, String)],
         space: Option<&str>,
         query: &PageQuery,
@@ -107,7 +97,7 @@ impl ClusterSnapshot<'_> {
             let Ok(id) = id.parse() else { return Ok(false) };
             match self.view.get_record::<Materials>(&id)? {
                 Some(record) if space.is_none() || record.spec.terms.space.as_deref() == space => {
-                    Ok(caller.rights_on(self.view, &id, &record)?.read)
+                    caller.may(self.view, Action::See, Resource::Material(&id, &record))
                 }
                 _ => Ok(false),
             }
@@ -123,9 +113,24 @@ impl ClusterSnapshot<'_> {
     ///
     /// # Errors
     /// Fails if the state cannot be read or the query is invalid.
-    pub fn materials_of_case(&self, case: &CaseId, query: &PageQuery) -> Result<Page<Material>, PresentError> {
+    pub fn materials_of_case(
+        &self,
+        caller: &Subject,
+        case: &CaseId,
+        query: &PageQuery,
+    ) -> Result<Page<Material>, PresentError> {
+        self.visible_page::<MaterialsByCase>(caller, &key_encoding::numbered(case.as_str()), query)
+    }
+
+    fn visible_page<T: Table<Record = MaterialId>>(
+        &self,
+        caller: &Subject,
+        prefix: &[u8],
+        query: &PageQuery,
+    ) -> Result<Page<Material>, PresentError> {
+        let mut filter = MaterialFilter::new(caller);
         let (entries, next_cursor) =
-            page_within::<MaterialsByCase>(self.view, &key_encoding::numbered(case.as_str()), query)?;
+            filtered_page::<T>(self.view, prefix, query, |_, id| filter.is_visible(self.view, id))?;
         Ok(Page { items: self.present_materials(entries.into_iter().map(|(_, id)| id))?, next_cursor })
     }
 

@@ -10,19 +10,21 @@ use crate::core::{
     annotations,
     apply_error::{ApplyError, reject},
     archive,
-    cluster::{id_allocation::meta, records::Meta},
+    cluster::{
+        id_allocation::meta,
+        records::{Meta, has_grants},
+    },
     idempotency::{RequestRecord, Requests},
     listing,
     nodes::records::{NodeTotals, TotalsRecord},
     replicas::records::{
         DamagedReplicas, IncomingReplicaRecord, IncomingReplicas, NotFullyReplicated, ReplicasByNode, ReplicasToDelete,
     },
+    results,
     retention::records::MaterialsByExpiry,
     runs::records::Runs,
-    spaces::{
-        self,
-        records::{FilesByKey, MaterialsByHash, MaterialsBySpace},
-    },
+    spaces,
+    spaces::records::{FilesByKey, MaterialsByHash, MaterialsBySpace},
     state::{
         index_updates::{IndexEntries, reindex},
         reader::{StateError, Table, TableReader as _},
@@ -31,6 +33,28 @@ use crate::core::{
 };
 use microtome_proto::{CaseId, Code, MaterialId, NodeId, Timestamp, material::ReplicaState, protocol};
 use std::collections::BTreeSet;
+
+/// Writes a material. Its results follow if it is moved, trashed, restored or deleted.
+pub(crate) fn store_material(
+    txn: &mut StateTransaction<'_>,
+    at: Timestamp,
+    id: &MaterialId,
+    before: Option<&MaterialRecord>,
+    after: MaterialRecord,
+) -> Result<(), ApplyError> {
+    let affects_results = |before: &&MaterialRecord| {
+        before.is_deleted() != after.is_deleted()
+            || before.trashed_until != after.trashed_until
+            || before.spec.terms.case != after.spec.terms.case
+    };
+    match before.filter(affects_results) {
+        Some(before) if has_grants(txn)? => {
+            store_material_alone(txn, at, id, Some(before), after.clone())?;
+            results::apply::follow(txn, at, id, before, &after)
+        }
+        _ => store_material_alone(txn, at, id, before, after),
+    }
+}
 
 /// Writes a material and enforces these rules:
 ///
@@ -41,7 +65,7 @@ use std::collections::BTreeSet;
 /// - `replaces` is cleared once the replaced replica is gone.
 /// - A deleted upload that never completed releases its idempotency key, so that a retry creates a new material.
 /// - The parts of a concatenation are deleted once it is complete or deleted.
-pub(crate) fn store_material(
+pub(crate) fn store_material_alone(
     txn: &mut StateTransaction<'_>,
     at: Timestamp,
     id: &MaterialId,

@@ -2,7 +2,7 @@
 
 use super::records::{Pipelines, title_in};
 use crate::core::{
-    access,
+    spaces::records::space_or_default,
     state::reader::{StateError, StateReader, TableReader as _},
 };
 use microtome_proto::{
@@ -20,7 +20,7 @@ pub fn check_space_limits(
     manifest: Option<&Manifest>,
 ) -> Result<Result<(), String>, StateError> {
     let Some(space) = space else { return Ok(Ok(())) };
-    Ok(match access::space(view, space)?.settings.pipelines {
+    Ok(match space_or_default(view, space)?.settings.pipelines {
         Some(limits) => manifest.map_or(Ok(()), |manifest| limits.check(manifest, space)),
         None => Err(format!(
             "the space '{space}' may not have pipelines: an administrator allows them with 'microtome spaces set --pipelines'"

@@ -7,6 +7,7 @@ use microtome_proto::{
     BatchId, Generation, MaterialId, PipelineId, RunId, ScheduleId, Timestamp,
     batch::{CreateBatch, CreateSchedule},
     material::Owner,
+    token::Parent,
 };
 use serde::{Deserialize, Serialize};
 use std::ops::Not;
@@ -54,6 +55,9 @@ pub enum PipelineCommand {
         #[serde(rename = "wanted")]
         definition: Box<CreateSchedule>,
         owner: Option<Owner>,
+        /// The submitter's credential.
+        #[serde(default, skip_serializing_if = "is_default")]
+        parent: Box<Parent>,
         /// The first occurrence.
         next_at: Option<Timestamp>,
     },

@@ -3,10 +3,10 @@
 use super::{
     admission::check_space_limits,
     databases, parameter_schema,
-    records::{PipelineRecord, Pipelines, name_in, title_in},
+    records::{Pipelines, name_in, title_in},
 };
 use crate::core::{
-    access::Principal,
+    access::{Action, Resource, Subject},
     runs::records::RunOptions,
     state::reader::{StateError, StateReader, TableReader as _},
 };
@@ -29,21 +29,13 @@ pub enum ResolvedPipeline {
     Installed(PipelineId, Box<Installed>, Option<String>),
 }
 
-/// Returns whether the caller may see and run a pipeline.
-///
-/// # Errors
-/// Fails if the state cannot be read.
-pub fn is_visible(view: &dyn StateReader, caller: &Principal, pipeline: &PipelineRecord) -> Result<bool, StateError> {
-    pipeline.options.space.as_ref().map_or(Ok(true), |space| Ok(caller.rights_in(view, space)?.read))
-}
-
 /// Looks up a pipeline by id, by `NAME@VERSION`, or by name alone, which selects the newest version.
 ///
 /// # Errors
 /// Fails if the state cannot be read.
 pub fn resolve_pipeline(
     view: &dyn StateReader,
-    caller: &Principal,
+    caller: &Subject,
     reference: &str,
 ) -> Result<Option<ResolvedPipeline>, StateError> {
     if let Some((name, _)) = BUILT_IN.iter().find(|(name, _)| *name == reference) {
@@ -62,7 +54,7 @@ pub fn resolve_pipeline(
 /// Fails if the state cannot be read.
 pub fn resolve_image(
     view: &dyn StateReader,
-    caller: &Principal,
+    caller: &Subject,
     image: &str,
 ) -> Result<Option<ResolvedPipeline>, StateError> {
     newest(view, caller, |_, installed, space| {
@@ -73,7 +65,7 @@ pub fn resolve_image(
 /// Returns the newest matching version. Pipelines of administrators go before those of spaces.
 fn newest(
     view: &dyn StateReader,
-    caller: &Principal,
+    caller: &Subject,
     matches: impl Fn(&PipelineId, &Installed, Option<&str>) -> bool,
 ) -> Result<Option<ResolvedPipeline>, StateError> {
     let mut found = Vec::new();
@@ -81,7 +73,7 @@ fn newest(
         let (id, record) = entry?;
         let space = record.options.space.as_deref();
         if record.installed.as_ref().is_some_and(|installed| matches(&id, installed, space))
-            && is_visible(view, caller, &record)?
+            && caller.may(view, Action::See, Resource::Pipeline(&record))?
         {
             found.extend(record.installed.map(|installed| (id, installed, record.options.space)));
         }
@@ -145,7 +137,6 @@ impl ResolvedPipeline {
     pub fn options(
         &self,
         view: &dyn StateReader,
-        caller: &Principal,
         parameters: &Value,
         parts: Option<u32>,
     ) -> Result<Result<RunOptions, String>, StateError> {
@@ -164,13 +155,6 @@ impl ResolvedPipeline {
         let chosen = properties(&installed.form).filter(|(_, property)| property[ENUM_FROM] == DATABASES);
         let chosen = chosen.filter_map(|(name, _)| parameters[name].as_str().map(str::to_owned));
         let names: BTreeSet<_> = installed.manifest.databases.iter().cloned().chain(chosen).collect();
-        // A user's own program could copy a database into its outputs.
-        if space.is_some() && !names.is_empty() && !caller.rights_in(view, DATABASES)?.read {
-            return Ok(Err(format!(
-                "'{}' reads databases, but you may not read the space '{DATABASES}'",
-                self.title()
-            )));
-        }
         for name in names {
             if let Err(reason) = databases::add(view, &name, &mut options)? {
                 return Ok(Err(reason));
@@ -230,7 +214,7 @@ mod tests {
         state::reader::{MemoryState, stored_key, stored_record},
     };
 
-    const ADMIN: Principal = Principal::Administrator;
+    const ADMIN: Subject = Subject::administrator();
 
     fn view() -> MemoryState {
         let mut view = MemoryState::new();
@@ -254,10 +238,10 @@ mod tests {
     #[test]
     fn built_in_pipelines_resolve_by_name() {
         let tissue = resolve_pipeline(&view(), &ADMIN, "tissue").unwrap().unwrap();
-        assert_eq!(tissue.options(&view(), &ADMIN, &json!({}), None).unwrap(), Ok(RunOptions::default()));
+        assert_eq!(tissue.options(&view(), &json!({}), None).unwrap(), Ok(RunOptions::default()));
         let nuclei = resolve_pipeline(&view(), &ADMIN, "nuclei").unwrap().unwrap();
-        assert_eq!(nuclei.options(&view(), &ADMIN, &json!({}), None).unwrap().unwrap().shards_max, RUN_PARTS_MAX);
-        assert_eq!(nuclei.options(&view(), &ADMIN, &json!({}), Some(1)).unwrap(), Ok(RunOptions::default()));
+        assert_eq!(nuclei.options(&view(), &json!({}), None).unwrap().unwrap().shards_max, RUN_PARTS_MAX);
+        assert_eq!(nuclei.options(&view(), &json!({}), Some(1)).unwrap(), Ok(RunOptions::default()));
         assert_eq!(resolve_pipeline(&view(), &ADMIN, "install").unwrap(), None, "users cannot submit it");
     }
 }

@@ -2,10 +2,10 @@
 
 use super::{
     records::{PipelineRecord, Pipelines},
-    resolve::{built_in_parameters, expand_schema, is_visible, no_parameters},
+    resolve::{built_in_parameters, expand_schema, no_parameters},
 };
 use crate::core::{
-    access::Principal,
+    access::{Action, Resource, Subject},
     runs::records::Runs,
     state::reader::{StateError, TableReader as _},
     view_context::ClusterSnapshot,
@@ -21,11 +21,11 @@ impl ClusterSnapshot<'_> {
     ///
     /// # Errors
     /// Fails if the state cannot be read.
-    pub fn pipelines(&self, caller: &Principal) -> Result<Vec<Pipeline>, StateError> {
+    pub fn pipelines(&self, caller: &Subject) -> Result<Vec<Pipeline>, StateError> {
         let mut all: Vec<_> = BUILT_IN.iter().map(|(name, description)| built_in(name, description)).collect();
         for entry in self.view.scan_records::<Pipelines>(&[], None) {
             let (id, record) = entry?;
-            if is_visible(self.view, caller, &record)? {
+            if caller.may(self.view, Action::See, Resource::Pipeline(&record))? {
                 all.push(self.present_pipeline(&id, record)?);
             }
         }

@@ -165,6 +165,8 @@ fn adopt(
         content: None,
         s3_checksums: None,
         trashed_until: None,
+        detached: false,
+        left_key_at: None,
         check: None,
         request: None,
         created_at: description.created_at,

@@ -12,12 +12,15 @@ use super::{
 };
 use crate::core::{
     apply_error::{ApplyError, ApplyResult, reject},
-    cluster::id_allocation::next_generation,
+    cluster::{id_allocation::next_generation, records::has_grants},
     idempotency::{RequestRecord, key_reused, previous_request},
-    materials::{self, records::Materials},
+    materials,
+    materials::records::Materials,
     nodes,
     outcome::Outcome,
-    pipelines, spaces,
+    pipelines, results,
+    runs::records::{RunOptions, STOPPED},
+    spaces,
     state::{reader::TableReader as _, transaction::StateTransaction},
 };
 use microtome_proto::{
@@ -45,7 +48,8 @@ pub(crate) fn create(txn: &mut StateTransaction<'_>, at: Timestamp, params: &New
             && record.inputs == params.inputs
             && record.parameters == params.parameters
             && record.owner == params.owner
-            && record.options == params.options;
+            // A retry may come with a renewed token.
+&& RunOptions { parent: params.options.parent.clone(), ..record.options } == params.options;
         return if is_same { Ok(Outcome::Run { run }) } else { key_reused() };
     }
     if params.inputs.len() > RUN_INPUTS_MAX {
@@ -151,6 +155,11 @@ pub(crate) fn done(
         return Ok(Outcome::Done);
     }
     let before = require_attempt(txn, run, attempt)?;
+    if has_grants(txn)?
+        && let Some(input) = results::apply::removed_input(txn, &before)?
+    {
+        return fail(txn, at, run, &before, format!("{STOPPED}the input {input} was trashed or deleted"));
+    }
     for output in completion.outputs {
         let record = txn.get_record::<Materials>(&output.material)?.filter(|record| !record.is_deleted());
         match record {

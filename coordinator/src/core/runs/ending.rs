@@ -7,8 +7,10 @@ use super::{
 use crate::core::{
     apply_error::{ApplyError, ApplyResult, reject},
     batches,
+    cluster::records::has_grants,
     materials::write_record::discard,
-    notifications::{self, NotificationSubject},
+    notifications,
+    notifications::NotificationSubject,
     outcome::Outcome,
     state::{reader::TableReader as _, transaction::StateTransaction},
 };
@@ -127,7 +129,10 @@ pub(crate) fn propagate_end(
                 RunState::Canceled => cancel(txn, at, of).map(drop),
                 _ => {
                     let reason = after.reason.as_deref().unwrap_or_default();
-                    let reason = format!("part {} of {}: {reason}", share.index + 1, share.count);
+                    let reason = match after.was_stopped() && has_grants(txn)? {
+                        true => reason.to_owned(),
+                        false => format!("part {} of {}: {reason}", share.index + 1, share.count),
+                    };
                     let attempts = parent_run.attempts.max(after.attempts);
                     let parent_run = RunRecord { logs: after.logs.clone(), attempts, ..parent_run };
                     fail(txn, at, of, &parent_run, reason).map(drop)

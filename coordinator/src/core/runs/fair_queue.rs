@@ -5,7 +5,7 @@ use super::{
     slots::RunSlots,
 };
 use crate::core::{
-    access::Principal,
+    access::{Action, Resource, Subject},
     batches::records::Batches,
     state::{
         key_encoding,
@@ -50,7 +50,8 @@ impl FairQueue {
                 let ended = batch.map_or(0, |batch| batch.runs.total - batch.runs.open() - batch.runs.earlier);
                 groups.push(RunGroup { runs, ended });
             }
-            let is_administrator = Principal::of_owner(view, owner.as_ref())?.is_administrator(view)?;
+            let is_administrator =
+                Subject::of_owner(view, owner.as_ref())?.may(view, Action::Administer, Resource::Cluster)?;
             owners.push(OwnerQueue { priority_max: if is_administrator { i8::MAX } else { 0 }, groups });
         }
         Ok(Self(owners))

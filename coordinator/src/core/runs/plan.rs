@@ -6,6 +6,7 @@
 
 use super::{
     fair_queue::FairQueue,
+    lost_rights,
     needs::{NeedsCache, RunNeeds},
     records::{NO_ATTEMPT, RunRecord, Runs, RunsOnNode, WaitingRuns},
     slots::RunSlots,
@@ -25,6 +26,7 @@ use std::{cmp::Reverse, collections::BTreeMap};
 
 pub(crate) fn plan(ctx: &PlanContext<'_>) -> Result<Vec<Command>, StateError> {
     let mut commands = requeue(ctx)?;
+    commands.extend(lost_rights::plan(ctx)?);
     if ctx.view.scan_keys::<WaitingRuns>(&[], None).next().is_none() {
         return Ok(commands);
     }
@@ -37,6 +39,10 @@ pub(crate) fn plan(ctx: &PlanContext<'_>) -> Result<Vec<Command>, StateError> {
     while let Some((run, record)) = queue.next(&slots) {
         if slots.are_exhausted() || commands.len() >= ctx.limits.commands_max {
             break;
+        }
+        if let Some(stop) = lost_rights::stop(ctx, &run, &record)? {
+            commands.push(stop);
+            continue;
         }
         let needs = needs_cache.get(ctx.view, &record.options)?;
         match inputs(ctx, &record, &needs)? {

@@ -8,12 +8,14 @@ use microtome_proto::{
     BatchId, Generation, MaterialId, NodeId, PipelineId, RunId, Timestamp,
     internal::{DatabaseFile, InputFolder},
     material::Owner,
+    pipeline::INSTALL,
     provenance::{Provenance, RunFolder},
     run::{Destination, Output, RunState, Shard, Tails},
     tes::AcceptedTask,
+    token::Parent,
 };
 use serde::{Deserialize, Serialize};
-use std::ops::Not;
+use std::{collections::BTreeSet, ops::Not};
 
 /// Run options, introduced with [`microtome_proto::protocol::PIPELINES`].
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -54,9 +56,17 @@ pub struct RunOptions {
     /// Set for a TES task.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub task: Option<Box<AcceptedTask>>,
+    /// The submitter's credential, with which the run ends.
+    #[serde(skip_serializing_if = "is_default")]
+    pub parent: Box<Parent>,
 }
 
 impl RunOptions {
+    /// Returns the spaces to which the run publishes.
+    pub(crate) fn destination_spaces(&self) -> BTreeSet<&str> {
+        self.to.iter().chain(self.task.iter().flat_map(|task| &task.destinations)).map(|to| to.space.as_str()).collect()
+    }
+
     /// Returns whether it uses a feature of [`microtome_proto::protocol::RECOVERY`].
     pub(crate) fn needs_recovery_protocol(&self) -> bool {
         self.to.is_some() || self.task.is_some() || !self.large_databases.is_empty()
@@ -91,6 +101,9 @@ pub struct RunRecord {
     /// Name chosen by the user.
     pub name: String,
     pub inputs: Vec<MaterialId>,
+    /// The files of its input folder that have since been moved or trashed.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub moved_inputs: Vec<MaterialId>,
     pub parameters: serde_json::Value,
     /// The submitter. `None` for an administrator.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -159,6 +172,7 @@ impl RunRecord {
             pipeline: pipeline.to_owned(),
             name: name.to_owned(),
             inputs: inputs.to_vec(),
+            moved_inputs: Vec::new(),
             parameters: parameters.clone(),
             owner: None,
             options: RunOptions::default(),
@@ -189,6 +203,16 @@ impl RunRecord {
         }
     }
 
+    /// Returns whether its results follow its inputs, because it does not publish them.
+    pub(crate) fn has_dependent_results(&self) -> bool {
+        !self.inputs.is_empty() && self.pipeline != INSTALL && self.options.destination_spaces().is_empty()
+    }
+
+    /// Returns whether it failed because its submitter's rights were gone.
+    pub(crate) fn was_stopped(&self) -> bool {
+        self.reason.as_ref().is_some_and(|reason| reason.starts_with(STOPPED))
+    }
+
     /// Returns the shards of a split run.
     pub fn shards(&self) -> &[RunId] {
         match &self.split {
@@ -202,6 +226,9 @@ impl RunRecord {
         if self.split.is_some() { i8::MAX } else { self.options.priority }
     }
 }
+
+/// Begins the reason of work whose submitter's rights are gone.
+pub(crate) const STOPPED: &str = "stopped: ";
 
 /// The attempt of a waiting run. Real generations start at 1.
 pub const NO_ATTEMPT: Generation = Generation(0);

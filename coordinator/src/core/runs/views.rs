@@ -5,7 +5,7 @@ use super::{
     records::{RunOptions, RunRecord, Runs},
 };
 use crate::core::{
-    access::Principal,
+    access::{Action, Resource, Subject},
     listing::pagination::{PresentError, filtered_page},
     materials::records::Materials,
     nodes::status::NodeStatuses,
@@ -16,32 +16,42 @@ use microtome_proto::{
     RunId,
     internal::RunBeat,
     page::{Page, PageQuery},
-    run::{Progress, Run, RunState},
+    run::{Progress, Run, RunState, Tails},
 };
 
 impl ClusterSnapshot<'_> {
-    /// Returns a run.
+    /// Returns a run, with only its state unless the caller may read it.
     ///
     /// # Errors
     /// Fails if the state cannot be read.
-    pub fn run(&self, id: &RunId) -> Result<Option<Run>, StateError> {
-        self.view.get_record::<Runs>(id)?.map(|record| self.present_run(id.clone(), record)).transpose()
+    pub fn run(&self, caller: &Subject, id: &RunId) -> Result<Option<Run>, StateError> {
+        self.view.get_record::<Runs>(id)?.map(|record| self.present_run_to(caller, id.clone(), record)).transpose()
+    }
+
+    fn present_run_to(&self, caller: &Subject, id: RunId, record: RunRecord) -> Result<Run, StateError> {
+        match caller.may(self.view, Action::Read, Resource::Run(&record))? {
+            true => self.present_run(id, record),
+            // The program writes the label of its progress.
+            false => Ok(Run { progress: Progress::default(), ..self.present_run(id, state_only(record))? }),
+        }
     }
 
     /// Lists the runs that the caller submitted or whose inputs the caller may all read, newest first. Omits shards.
     ///
     /// # Errors
     /// Fails if the state cannot be read or the query is invalid.
-    pub fn runs(&self, caller: &Principal, query: &PageQuery) -> Result<Page<Run>, PresentError> {
-        let is_admin = caller.is_administrator(self.view)?;
-        if !is_admin && self.has_scopes()? {
+    pub fn runs(&self, caller: &Subject, query: &PageQuery) -> Result<Page<Run>, PresentError> {
+        if !caller.sees_everything() && self.has_scopes()? {
             return self.readable_runs(caller, query);
         }
         let is_visible = |_: &RunId, run: &RunRecord| {
-            Ok(run.shard_of().is_none() && (is_admin || caller.rights_on_run(self.view, run)?.read))
+            Ok(run.shard_of().is_none() && caller.may(self.view, Action::See, Resource::Run(run))?)
         };
         let (entries, next_cursor) = filtered_page::<Runs>(self.view, &[], query, is_visible)?;
-        let items = entries.into_iter().map(|(id, record)| self.present_run(id, record)).collect::<Result<_, _>>()?;
+        let items = entries
+            .into_iter()
+            .map(|(id, record)| self.present_run_to(caller, id, record))
+            .collect::<Result<_, _>>()?;
         Ok(Page { items, next_cursor })
     }
 
@@ -145,5 +155,19 @@ impl ClusterSnapshot<'_> {
 
     fn all_statuses(&self) -> Result<NodeStatuses<'_>, StateError> {
         NodeStatuses::all(self.view, self.observations, self.now_ms, self.timing)
+    }
+}
+
+/// Removes all that may come from a run's inputs. A run of a batch is named after its input.
+pub(crate) fn state_only(run: RunRecord) -> RunRecord {
+    let withheld = || "its results are withheld, because you may no longer read all its inputs".to_owned();
+    RunRecord {
+        name: run.pipeline.clone(),
+        parameters: serde_json::json!({}),
+        outputs: Vec::new(),
+        result: None,
+        logs: Tails::default(),
+        reason: if run.was_stopped() { run.reason.clone() } else { run.state.is_final().then(withheld) },
+        ..run
     }
 }

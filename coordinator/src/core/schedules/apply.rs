@@ -8,9 +8,10 @@ use super::{
     write_record::{require_schedule, store},
 };
 use crate::core::{
-    access::user_of,
+    accounts::owners::user_of,
     apply_error::{ApplyError, ApplyResult, reject},
-    batches::{self, records::Batches},
+    batches,
+    batches::records::Batches,
     cluster::id_allocation::{meta, next_counter},
     idempotency::{RequestRecord, Requests, key_reused, previous_request},
     outcome::Outcome,
@@ -23,6 +24,7 @@ use microtome_proto::{
     limits::{BATCH_INPUTS_MAX, SCHEDULES_MAX},
     material::Owner,
     protocol,
+    token::Parent,
 };
 
 pub(crate) fn create(
@@ -30,7 +32,7 @@ pub(crate) fn create(
     at: Timestamp,
     request: Option<&str>,
     definition: &CreateSchedule,
-    owner: Option<&Owner>,
+    (owner, parent): (Option<&Owner>, &Parent),
     next_at: Option<Timestamp>,
 ) -> ApplyResult {
     if let Some(earlier) = previous_request(txn, request)? {
@@ -53,6 +55,7 @@ pub(crate) fn create(
     let record = ScheduleRecord {
         definition: definition.clone(),
         owner: owner.cloned(),
+        parent: Box::new(parent.clone()),
         disabled: false,
         next_at,
         queued: false,

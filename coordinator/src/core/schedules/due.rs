@@ -5,11 +5,11 @@ use super::{
     records::{DueSchedules, ScheduleRecord, Schedules},
 };
 use crate::core::{
-    access::Principal,
+    access::{Action, Resource, Subject, decide},
     batches::selection::{BatchSelection, dedup_key, find_previous_run},
     materials::records::Materials,
     pipelines::{commands::ScheduledAction, resolve::resolve_pipeline},
-    runs::records::RunOptions,
+    runs::{lost_rights::stopped, records::RunOptions},
     state::reader::{StateError, StateReader, TableReader as _},
 };
 use microtome_proto::{
@@ -90,9 +90,16 @@ fn is_triggered_by(request: &CreateSchedule, other: Option<&ScheduleId>, schedul
 ///
 /// # Errors
 /// Fails if the state cannot be read.
-pub fn prepare(view: &dyn StateReader, record: &ScheduleRecord) -> Result<Result<BatchSelection, String>, StateError> {
+pub fn prepare(
+    view: &dyn StateReader,
+    record: &ScheduleRecord,
+    at: Timestamp,
+) -> Result<Result<BatchSelection, String>, StateError> {
     let mut request = record.definition.batch.clone();
-    let owner = Principal::of_owner(view, record.owner.as_ref())?;
+    let owner = match Subject::of_grant(view, record.owner.as_ref(), &record.parent, at)? {
+        Ok(owner) => owner,
+        Err(refusal) => return Ok(Err(stopped(refusal))),
+    };
     let Some(pipeline) = resolve_pipeline(view, &owner, &request.pipeline)? else {
         return Ok(Err(format!("the pipeline '{}' no longer exists", request.pipeline)));
     };
@@ -100,19 +107,20 @@ pub fn prepare(view: &dyn StateReader, record: &ScheduleRecord) -> Result<Result
     if let Err(reason) = pipeline.validate_parameters(view, &request.inputs, &request.parameters)? {
         return Ok(Err(reason));
     }
-    let options = match pipeline.options(view, &owner, &request.parameters, None)? {
-        Ok(options) => RunOptions { priority: request.priority, to: request.to.clone(), ..options },
+    let options = match pipeline.options(view, &request.parameters, None)? {
+        Ok(options) => {
+            RunOptions { priority: request.priority, to: request.to.clone(), parent: record.parent.clone(), ..options }
+        }
         Err(reason) => return Ok(Err(reason)),
     };
     request.pipeline = pipeline.title();
     request.name = Some(record.definition.name.clone());
-    if let Some(to) = &request.to {
-        let rights = owner.rights_in(view, &to.space)?;
-        if !rights.read || !rights.write {
-            return Ok(Err(format!("the schedule's owner may no longer overwrite files in the space '{}'", to.space)));
+    for resource in request.space.as_deref().map(Resource::Space).into_iter().chain([Resource::Work(&[], &options)]) {
+        if let Err(refusal) = decide(view, &owner, Action::Analyse, resource)? {
+            return Ok(Err(stopped(refusal)));
         }
     }
-    let mut inputs = Vec::new();
+    let (mut inputs, mut refused) = (Vec::new(), None);
     for input in &request.inputs {
         let Some(material) = view.get_record::<Materials>(input)?.filter(|material| !material.is_deleted()) else {
             continue;
@@ -121,9 +129,13 @@ pub fn prepare(view: &dyn StateReader, record: &ScheduleRecord) -> Result<Result
         let is_done = !request.force
             && !request.together
             && find_previous_run(view, &key)?.is_some_and(|(_, state)| state.is_final());
-        if !is_done && owner.rights_on(view, input, &material)?.read {
-            inputs.push(input.clone());
+        match decide(view, &owner, Action::Analyse, Resource::Material(input, &material))? {
+            Ok(_) => inputs.extend((!is_done).then(|| input.clone())),
+            Err(refusal) => refused = Some(refusal),
         }
+    }
+    if let Some(refusal) = refused.filter(|_| inputs.is_empty()) {
+        return Ok(Err(stopped(refusal)));
     }
     request.inputs = inputs;
     Ok(Ok(BatchSelection::new(owner, request, options, pipeline.inputs())))

@@ -4,7 +4,7 @@ use crate::core::state::{
     key_encoding,
     tables::{is_default, table},
 };
-use microtome_proto::{BatchId, ScheduleId, Timestamp, batch::CreateSchedule, material::Owner};
+use microtome_proto::{BatchId, ScheduleId, Timestamp, batch::CreateSchedule, material::Owner, token::Parent};
 use serde::{Deserialize, Serialize};
 use std::ops::Not;
 
@@ -16,6 +16,9 @@ pub struct ScheduleRecord {
     /// The creator, who also owns its batches. `None` for an administrator.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub owner: Option<Owner>,
+    /// The submitter's credential.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub parent: Box<Parent>,
     /// A disabled schedule does not fire automatically.
     #[serde(default, skip_serializing_if = "Not::not")]
     pub disabled: bool,

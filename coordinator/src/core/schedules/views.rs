@@ -2,7 +2,7 @@
 
 use super::records::{ScheduleRecord, Schedules};
 use crate::core::{
-    access::Principal,
+    access::{Action, Resource, Subject},
     state::reader::{StateError, TableReader as _},
     view_context::ClusterSnapshot,
 };
@@ -13,12 +13,11 @@ impl ClusterSnapshot<'_> {
     ///
     /// # Errors
     /// Fails if the state cannot be read.
-    pub fn schedules(&self, caller: &Principal) -> Result<Vec<Schedule>, StateError> {
-        let is_admin = caller.is_administrator(self.view)?;
+    pub fn schedules(&self, caller: &Subject) -> Result<Vec<Schedule>, StateError> {
         let mut all = Vec::new();
         for entry in self.view.scan_records::<Schedules>(&[], None) {
             let (id, record) = entry?;
-            if is_admin || caller.owns(record.owner.as_ref()) {
+            if caller.may(self.view, Action::See, Resource::Schedule(&record))? {
                 all.push(present_schedule(id, record));
             }
         }

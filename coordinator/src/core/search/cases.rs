@@ -7,8 +7,11 @@ use super::{
     word_matching::{MissingWords, SearchWords, begins_with_case, fold_parameter},
 };
 use crate::core::{
-    access::{Principal, subject_name},
-    accounts::records::CaseReaders,
+    access::{Action, Resource, Subject},
+    accounts::{
+        owners::subject_name,
+        records::{CaseReaders, Cases},
+    },
     listing::pagination::{PresentError, limit},
     state::reader::{StateError, StateReader, TableReader as _},
     view_context::ClusterSnapshot,
@@ -109,11 +112,13 @@ pub(crate) fn is_read(view: &dyn StateReader, case: &CaseId, reader: &str) -> Re
 /// Loads a found case, unless the caller has lost access to it during the search.
 pub(crate) fn present(
     snapshot: &ClusterSnapshot<'_>,
-    caller: &Principal,
+    caller: &Subject,
     reader: &str,
     found: &MatchingCase<'_>,
 ) -> Result<Option<FoundCase>, StateError> {
-    let (Some((_, record)), Some(case)) = (caller.role_in_case(snapshot.view, found.id)?, snapshot.case(found.id)?)
+    let is_readable = caller.may(snapshot.view, Action::Read, Resource::Case(found.id))?;
+    let (true, Some(record), Some(case)) =
+        (is_readable, snapshot.view.get_record::<Cases>(found.id)?, snapshot.case(found.id)?)
     else {
         return Ok(None);
     };

@@ -5,44 +5,37 @@ use super::{
     word_matching::fold,
 };
 use crate::core::{
-    access::{Principal, Rights, owner_name, subject_name},
-    accounts::records::{CaseRecord, Cases},
+    access::{Action, Place, Resource, Subject},
+    accounts::{
+        owners::{owner_name, subject_name},
+        records::{CaseRecord, Cases},
+    },
     materials::records::{MaterialRecord, Materials},
+    runs::records::Runs,
     state::reader::{StateError, StateReader, Table as _, decode_record},
 };
 use indexmap::IndexMap;
-use microtome_proto::{
-    CaseId, MaterialId, TeamId, Timestamp,
-    account::TeamRole,
-    material::{Content, Owner},
-    media_type,
-    search::MaterialKind,
-};
-use std::collections::BTreeMap;
+use microtome_proto::{CaseId, MaterialId, TeamId, Timestamp, material::Content, media_type, search::MaterialKind};
+use std::collections::{BTreeMap, HashMap};
 
 /// The tables that the index is derived from.
-pub(crate) const SOURCE_TABLES: [u8; 2] = [Cases::TAG, Materials::TAG];
+pub(crate) const SOURCE_TABLES: [u8; 3] = [Cases::TAG, Materials::TAG, Runs::TAG];
 
 #[derive(Default)]
 pub(crate) struct SearchIndex {
     groups: Vec<MaterialGroup>,
     /// Positions in `groups`. A search checks permissions once for each group.
-    by_access: BTreeMap<AccessGroup, usize>,
+    by_access: BTreeMap<Place, usize>,
     by_material: IndexMap<MaterialId, usize>,
+    /// For the results of runs with one input, that input.
+    sole_inputs: HashMap<MaterialId, MaterialId>,
     /// Names and descriptions are folded.
     cases: BTreeMap<CaseId, CaseRecord>,
 }
 
-/// The fields of a material that decide who may read it.
-#[derive(PartialEq, Eq, PartialOrd, Ord)]
-struct AccessGroup {
-    case: Option<CaseId>,
-    space: Option<String>,
-    owner: Option<Owner>,
-}
-
-/// The part of the index that one caller may read. Searching it needs no access to the cluster state.
+/// The part of the index that one caller may read. Only for some results does a search need the cluster state.
 pub(crate) struct VisibleIndex<'a> {
+    pub(super) whole: &'a SearchIndex,
     /// In the order of their ids.
     pub(super) cases: Vec<VisibleCase<'a>>,
     /// In the order of their cases.
@@ -54,7 +47,6 @@ pub(super) struct VisibleCase<'a> {
     pub(super) folded: &'a CaseRecord,
     /// Folded name of the creator.
     pub(super) creator: String,
-    role: TeamRole,
 }
 
 pub(super) struct VisibleGroup<'a> {
@@ -63,7 +55,7 @@ pub(super) struct VisibleGroup<'a> {
     pub(super) case: Option<usize>,
     /// Folded name of the owner.
     pub(super) sender: String,
-    pub(super) rights: Rights,
+    pub(super) sees_trash: bool,
 }
 
 impl SearchIndex {
@@ -77,7 +69,15 @@ impl SearchIndex {
             let is_listed =
                 |record: &MaterialRecord| !record.is_deleted() && !record.is_partial() && record.package_of.is_none();
             if let Some(record) = record.filter(is_listed) {
-                self.insert_material(id, record);
+                self.insert_material(id, &record);
+            } else {
+                self.sole_inputs.remove(&id);
+            }
+        } else if let Some(bytes) = record.filter(|_| key.starts_with(&[Runs::TAG])) {
+            let run = decode_record::<Runs>(key, bytes)?;
+            if let ([input], None) = (&run.inputs[..], &run.options.input_folder) {
+                let outputs = run.outputs.into_iter().filter(|output| self.by_material.contains_key(&output.material));
+                self.sole_inputs.extend(outputs.map(|output| (output.material, input.clone())));
             }
         } else if let Some(id) = key.strip_prefix(&[Cases::TAG]).and_then(Cases::decode) {
             let record = record.map(|bytes| decode_record::<Cases>(key, bytes)).transpose()?;
@@ -92,14 +92,13 @@ impl SearchIndex {
         Ok(())
     }
 
-    fn insert_material(&mut self, id: MaterialId, record: MaterialRecord) {
+    fn insert_material(&mut self, id: MaterialId, record: &MaterialRecord) {
         let text = match &record.content {
             Some(Content::Slide { barcode: Some(barcode) }) => fold(&format!("{}\n{barcode}", record.spec.name)),
             _ => fold(&record.spec.name),
         };
-        let (kind, last_use) = (kind_of(&record), record.last_use());
-        let access =
-            AccessGroup { case: record.spec.terms.case, space: record.spec.terms.space, owner: record.spec.owner };
+        let (kind, last_use) = (kind_of(record), record.last_use());
+        let access = Place::of(record);
         let material = IndexedMaterial {
             text: text.into(),
             sequence: record.sequence,
@@ -116,35 +115,42 @@ impl SearchIndex {
         self.groups[group].insert(id, material);
     }
 
+    /// Whether a result has the readers of its group, because it is derived from one upload of that group.
+    pub(super) fn is_beside_its_source(&self, result: &MaterialId, group: &MaterialGroup) -> bool {
+        self.sole_inputs
+            .get(result)
+            .and_then(|input| group.get(input))
+            .is_some_and(|input| input.kind != MaterialKind::Output)
+    }
+
     /// Looks up the caller's current permissions and the current names of people.
-    pub(crate) fn visible_to(
-        &self,
-        view: &dyn StateReader,
-        caller: &Principal,
-    ) -> Result<VisibleIndex<'_>, StateError> {
-        let (mut roles, mut creators, mut senders) = (BTreeMap::<&TeamId, _>::new(), BTreeMap::new(), BTreeMap::new());
+    pub(crate) fn visible_to(&self, view: &dyn StateReader, caller: &Subject) -> Result<VisibleIndex<'_>, StateError> {
+        let (mut teams, mut creators, mut senders) = (BTreeMap::<&TeamId, _>::new(), BTreeMap::new(), BTreeMap::new());
         let mut cases = Vec::new();
         for (id, folded) in &self.cases {
-            if let Some(role) = cached(&mut roles, &folded.team, || caller.role_in(view, &folded.team))? {
+            if cached(&mut teams, &folded.team, || caller.may(view, Action::Read, Resource::Case(id)))? {
                 let creator =
                     cached(&mut creators, &folded.created_by, || Ok(fold(&subject_name(view, &folded.created_by)?)))?;
-                cases.push(VisibleCase { id, folded, creator, role });
+                cases.push(VisibleCase { id, folded, creator });
             }
         }
-        let mut groups = Vec::new();
+        let (mut groups, mut answers) = (Vec::new(), BTreeMap::new());
         for (group, number) in &self.by_access {
             let owner = group.owner.as_ref();
             let case = group.case.as_ref().and_then(|id| cases.binary_search_by_key(&id, |case| case.id).ok());
-            let rights = match group.case {
-                Some(_) => caller.rights_in_case(case.map(|case| cases[case].role), owner),
-                None => caller.rights_outside_cases(view, group.space.as_deref(), owner)?,
-            };
-            if rights.read {
+            if group.case.is_some() && case.is_none() {
+                continue;
+            }
+            // The answers are the same in all cases of a team.
+            let may = |action| caller.may(view, action, Resource::FilesIn(group));
+            let alike = (case.map(|case| &cases[case].folded.team), &group.space, owner);
+            if let (true, sees_trash) = cached(&mut answers, alike, || Ok((may(Action::Read)?, may(Action::Delete)?)))?
+            {
                 let sender = cached(&mut senders, owner, || Ok(fold(&owner_name(view, owner)?.unwrap_or_default())))?;
-                groups.push(VisibleGroup { members: &self.groups[*number], case, sender, rights });
+                groups.push(VisibleGroup { members: &self.groups[*number], case, sender, sees_trash });
             }
         }
-        Ok(VisibleIndex { cases, groups })
+        Ok(VisibleIndex { whole: self, cases, groups })
     }
 }
 

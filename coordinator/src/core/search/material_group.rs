@@ -40,6 +40,10 @@ impl MaterialGroup {
         self.materials.swap_remove(id);
     }
 
+    pub(super) fn get(&self, id: &MaterialId) -> Option<&IndexedMaterial> {
+        self.materials.get(id)
+    }
+
     /// The newest are mostly last.
     pub(super) fn materials(&self) -> impl DoubleEndedIterator<Item = (&MaterialId, &IndexedMaterial)> {
         self.materials.iter()

@@ -45,7 +45,7 @@ pub(crate) fn revoke_space(txn: &mut StateTransaction<'_>, name: &str) -> Result
 }
 
 /// Returns the shares that remain.
-fn remove_where(
+pub(crate) fn remove_where(
     txn: &mut StateTransaction<'_>,
     is_removed: impl Fn(&ShareRecord) -> bool,
 ) -> Result<Vec<ShareRecord>, StateError> {

@@ -6,21 +6,21 @@
 
 use super::{pseudonyms, slide_detection::is_slide, views::ValidShare};
 use crate::core::{
+    access::{Action, Resource},
     accounts::records::MaterialsByCase,
-    listing::pagination::PresentError,
     materials::records::{MaterialRecord, Materials, MaterialsByAge},
     spaces::records::{FilesByKey, MaterialsBySpace},
     state::{
         key_encoding,
         reader::{StateError, StateReader, TableReader as _},
     },
-    view_context::ClusterSnapshot,
 };
 use microtome_proto::{
     MaterialId, internal::SharedPath, limits::SHARED_BY_NAME_MAX, media_type::is_slide_archive, redaction::Redaction,
-    share::ShareTarget, space::FilesQuery,
+    share::ShareTarget,
 };
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use unicode_normalization::UnicodeNormalization as _;
 
 pub(crate) type Found = (MaterialId, MaterialRecord);
 
@@ -54,8 +54,11 @@ impl ValidShare {
         let ShareTarget::Space(space) = &self.record.target else {
             return Ok(if path.contains('/') { None } else { self.by_name(view)?.remove(path) });
         };
-        if let Some(id) = view.get_record::<FilesByKey>(&(space.clone(), path.to_owned()))? {
-            return self.shared(view, id);
+        // Listings merge both Unicode forms of a folder's name.
+        for key in [path.to_owned(), path.nfc().collect(), path.nfd().collect()] {
+            if let Some(id) = view.get_record::<FilesByKey>(&(space.clone(), key))? {
+                return self.shared(view, id);
+            }
         }
         // The id in the name spares a scan of the space.
         let Some(id) = path.rsplit('.').take(2).find_map(|part| part.parse().ok()) else { return Ok(None) };
@@ -85,22 +88,17 @@ impl ValidShare {
         }
     }
 
-    /// Returns a page of the entries that keys give a folder, and the cursor of the next page.
-    pub(crate) fn keyed_entries(
-        &self,
-        snapshot: &ClusterSnapshot<'_>,
-        folder: &str,
-        (limit, cursor): (u32, Option<String>),
-    ) -> Result<(Vec<String>, Option<String>), PresentError> {
-        let Some(space) = self.keyed_space() else { return Ok((Vec::new(), None)) };
-        let query = FilesQuery { prefix: Some(folder.into()), delimiter: Some("/".into()), limit: Some(limit), cursor };
-        let page = snapshot.files(space, &query)?;
-        let mut entries: Vec<_> = page.prefixes.iter().map(|prefix| prefix[folder.len()..].to_owned()).collect();
-        for file in page.items {
-            let found = self.shared(snapshot.view, file.material)?;
-            entries.extend(found.map(|(_, record)| self.entry(&file.key[folder.len()..], &record)));
+    /// Returns whether a folder has a file that the share gives out. The name of any other folder is hidden.
+    pub(crate) fn has_file_in(&self, view: &dyn StateReader, space: &str, folder: &str) -> Result<bool, StateError> {
+        for form in BTreeSet::<String>::from([folder.nfc().collect(), folder.nfd().collect()]) {
+            for entry in view.scan_records::<FilesByKey>(&[key_encoding::text(space), form.into_bytes()].concat(), None)
+            {
+                if self.shared(view, entry?.1)?.is_some() {
+                    return Ok(true);
+                }
+            }
         }
-        Ok((entries, page.next_cursor))
+        Ok(false)
     }
 
     /// Returns the materials in the top folder whose names are not keys.
@@ -141,22 +139,15 @@ impl ValidShare {
     pub(crate) fn shared(&self, view: &dyn StateReader, id: MaterialId) -> Result<Option<Found>, StateError> {
         let Some(record) = view.get_record::<Materials>(&id)? else { return Ok(None) };
         let terms = &record.spec.terms;
-        let is_in_target = match (&self.record.target, &terms.key) {
-            (ShareTarget::AllSpaces, _) => false,
-            (ShareTarget::Material(shared), _) => *shared == id,
-            (ShareTarget::Case(case), _) => terms.case.as_ref() == Some(case) && record.is_complete_upload(),
-            (ShareTarget::Space(space), None) => terms.space.as_ref() == Some(space) && record.is_complete_upload(),
+        let is_in_tree = match (&self.record.target, &terms.key) {
+            (ShareTarget::Material(_), _) => record.blake3.is_some() && !record.is_deleted(),
             (ShareTarget::Space(space), Some(key)) => {
                 view.get_record::<FilesByKey>(&(space.clone(), key.clone()))?.as_ref() == Some(&id)
             }
+            _ => record.is_complete_upload(),
         };
-        let is_present = record.blake3.is_some() && !record.is_deleted() && record.trashed_until.is_none();
-        if !is_in_target || !is_present || !(self.hide.is_nothing() || is_slide(&record)) {
-            return Ok(None);
-        }
-        // The right to the share covers the files of a space, except those that a case governs.
-        let is_covered = matches!(self.record.target, ShareTarget::Space(_)) && terms.case.is_none();
-        Ok((is_covered || self.creator.rights_on(view, &id, &record)?.read).then_some((id, record)))
+        let is_shared = is_in_tree && self.subject().may(view, Action::Read, Resource::Material(&id, &record))?;
+        Ok(is_shared.then_some((id, record)))
     }
 
     /// The names inside an archive may be identifiers, and its files cannot be redacted.
@@ -164,7 +155,7 @@ impl ValidShare {
         is_slide_archive(&record.spec.media_type) && self.hide.is_nothing()
     }
 
-    fn entry(&self, name: &str, record: &MaterialRecord) -> String {
+    pub(crate) fn entry(&self, name: &str, record: &MaterialRecord) -> String {
         format!("{name}{}", if self.is_folder(record) { "/" } else { "" })
     }
 }

@@ -1,12 +1,13 @@
 //! The table of shares.
 
-use crate::core::state::tables::table;
+use crate::core::state::tables::{is_default, table};
 use microtome_proto::{
     ShareId, Timestamp, UserId,
     account::Confidential,
     material::Owner,
     redaction::Redaction,
     share::{S3Access, ShareTarget},
+    token::Parent,
 };
 use serde::{Deserialize, Serialize};
 
@@ -29,6 +30,19 @@ pub struct ShareRecord {
     pub created_at: Timestamp,
     pub expires_at: Timestamp,
     pub used_at: Option<Timestamp>,
+    /// The credential that made it.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub parent: Parent,
+    /// Whether this stands for a guest link, whose token is a material token.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub is_guest_link: bool,
+}
+
+impl ShareRecord {
+    /// Shares from before protocol 8 name only their account.
+    pub(crate) fn parent(&self) -> Parent {
+        Parent { account: self.account.clone(), ..self.parent.clone() }
+    }
 }
 
 table!(

@@ -1,69 +1,41 @@
-//! Permissions for shares, their validity and policy, and their API representation.
+//! The validity and policy of shares, and their API representation.
 
 use super::records::{ShareRecord, Shares};
 use crate::core::{
-    access::{self, Principal, SpaceRights, subject_name},
-    accounts::records::Users,
+    access::{Action, Decision, Refusal, Resource, Scope, Subject, decide},
+    accounts::owners::subject_name,
     materials::records::Materials,
     state::reader::{StateError, StateReader, TableReader as _},
 };
 use microtome_proto::{
-    ShareId, Timestamp,
-    account::TeamRole,
+    Code, ShareId, Timestamp,
     redaction::Redaction,
     share::{S3Access, Share, ShareTarget},
 };
 use std::cmp::Reverse;
 
-/// Sharing takes the right to manage the space, to edit the case or to change the material.
-pub(crate) fn may_share(
-    view: &dyn StateReader,
-    (principal, subject): (&Principal, &str),
-    target: &ShareTarget,
-) -> Result<bool, StateError> {
-    Ok(match target {
-        ShareTarget::AllSpaces => false,
-        ShareTarget::Space(name) => principal.rights_in(view, name)?.manage,
-        ShareTarget::Case(id) => principal
-            .role_in_case(view, id)?
-            .is_some_and(|(role, case)| role == TeamRole::Administrator || case.created_by == subject),
+/// Asks whether `creator` may have this share. Returns the policy in force.
+pub(crate) fn policy(view: &dyn StateReader, creator: &Subject, record: &ShareRecord) -> Result<Decision, StateError> {
+    let action = if record.s3.is_some() || record.is_guest_link { Action::Delegate } else { Action::Share };
+    let ask = |resource: Resource<'_>| decide(view, creator, action, resource);
+    let decision = match &record.target {
+        ShareTarget::AllSpaces => ask(Resource::Cluster)?,
+        // A key pair that writes reads back what it has written.
+        ShareTarget::Space(name)
+            if record.s3 == Some(S3Access::Write) && creator.may(view, Action::Read, Resource::Space(name))? =>
+        {
+            Ok(Redaction::Nothing)
+        }
+        ShareTarget::Space(name) => ask(Resource::Space(name))?,
+        ShareTarget::Case(id) => ask(Resource::Case(id))?,
         ShareTarget::Material(id) => match view.get_record::<Materials>(id)? {
-            Some(record) if !record.is_deleted() && !record.is_partial() => {
-                principal.rights_on(view, id, &record)?.change
+            Some(material) if !material.is_deleted() && !material.is_partial() => {
+                ask(Resource::Material(id, &material))?
             }
-            _ => false,
-        },
-    })
-}
-
-/// Returns the policy in force, or `None` if the share's creator lacks the right to it.
-///
-/// Those from whom a space hides something read it through links, so they may create them. An S3 key pair is a personal
-/// credential, which every reader may have.
-pub(crate) fn policy(
-    view: &dyn StateReader,
-    creator: &Principal,
-    record: &ShareRecord,
-) -> Result<Option<Redaction>, StateError> {
-    let of_space = |name: &str| access::space(view, name).map(|space| space.settings.hide);
-    let required = match &record.target {
-        ShareTarget::AllSpaces => Some(Redaction::Nothing),
-        ShareTarget::Space(name) => match (creator.rights_in(view, name)?, record.s3) {
-            (SpaceRights { read: true, .. }, Some(S3Access::Write)) => Some(Redaction::Nothing),
-            (SpaceRights { read: true, .. }, Some(S3Access::Read)) | (SpaceRights { manage: true, .. }, _) => {
-                Some(of_space(name)?)
-            }
-            (SpaceRights { redacted: Some(hide), .. }, _) => Some(hide.max(of_space(name)?)),
-            _ => None,
-        },
-        target if !may_share(view, (creator, &record.created_by), target)? => None,
-        ShareTarget::Case(_) => Some(Redaction::Nothing),
-        ShareTarget::Material(id) => match view.get_record::<Materials>(id)?.and_then(|found| found.spec.terms.space) {
-            Some(name) => Some(of_space(&name)?.max(creator.rights_in(view, &name)?.redacted.unwrap_or_default())),
-            None => Some(Redaction::Nothing),
+            _ => Err(Refusal { code: Code::NotFound, reason: format!("there is no material {id}") }),
         },
     };
-    Ok(required.map(|required| required.max(record.hide)))
+    Ok(decision.map(|required| required.max(record.hide)))
 }
 
 /// A share that works.
@@ -71,7 +43,7 @@ pub(crate) fn policy(
 pub(crate) struct ValidShare {
     pub(crate) id: ShareId,
     pub(crate) record: ShareRecord,
-    pub(crate) creator: Principal,
+    creator: Subject,
     /// The policy in force.
     pub(crate) hide: Redaction,
 }
@@ -89,13 +61,26 @@ impl ValidShare {
         else {
             return Ok(None);
         };
-        if let Some(account) = &record.account
-            && view.get_record::<Users>(account)?.is_none_or(|user| user.disabled)
-        {
-            return Ok(None);
-        }
-        let creator = Principal::of_owner(view, record.owner.as_ref())?;
-        Ok(policy(view, &creator, &record)?.map(|hide| Self { id: id.clone(), record, creator, hide }))
+        Ok(Self::check(view, id, record, at)?.ok())
+    }
+
+    /// Returns the share if its parent lasts and still has the right to it.
+    pub(crate) fn check(
+        view: &dyn StateReader,
+        id: &ShareId,
+        record: ShareRecord,
+        at: Timestamp,
+    ) -> Result<Result<Self, Refusal>, StateError> {
+        Ok(match Subject::of_grant(view, record.owner.as_ref(), &record.parent(), at)? {
+            Ok(creator) => policy(view, &creator, &record)?.map(|hide| Self { id: id.clone(), record, creator, hide }),
+            Err(refusal) => Err(refusal),
+        })
+    }
+
+    /// Returns the subject of the requests that use this share.
+    pub(crate) fn subject(&self) -> Subject {
+        let (target, writes) = (self.record.target.clone(), self.record.s3 == Some(S3Access::Write));
+        self.creator.clone().within(Scope::Share { target, writes, hide: self.hide })
     }
 
     /// Narrows an S3 key pair to one space, if it covers that.
@@ -105,31 +90,16 @@ impl ValidShare {
             return Ok(None);
         }
         let record = ShareRecord { target, ..self.record.clone() };
-        Ok(policy(view, &self.creator, &record)?.map(|hide| Self { record, hide, ..self.clone() }))
+        Ok(policy(view, &self.creator, &record)?.ok().map(|hide| Self { record, hide, ..self.clone() }))
     }
 }
 
-/// A share is seen and revoked by its creator, and by everyone who may share its target.
-pub(crate) fn may_revoke(
-    view: &dyn StateReader,
-    (principal, subject): (&Principal, &str),
-    record: &ShareRecord,
-) -> Result<bool, StateError> {
-    Ok(principal.owns(record.owner.as_ref())
-        || principal.is_administrator(view)?
-        || may_share(view, (principal, subject), &record.target)?)
-}
-
 /// Lists the unexpired shares that the caller may revoke, the newest first.
-pub(crate) fn list(
-    view: &dyn StateReader,
-    caller: (&Principal, &str),
-    at: Timestamp,
-) -> Result<Vec<Share>, StateError> {
+pub(crate) fn list(view: &dyn StateReader, caller: &Subject, at: Timestamp) -> Result<Vec<Share>, StateError> {
     let mut shares = Vec::new();
     for entry in view.scan_records::<Shares>(&[], None) {
         let (id, record) = entry?;
-        if at < record.expires_at && may_revoke(view, caller, &record)? {
+        if at < record.expires_at && !record.is_guest_link && caller.may(view, Action::See, Resource::Share(&record))? {
             shares.push(present(view, id, record)?);
         }
     }
@@ -138,7 +108,7 @@ pub(crate) fn list(
 }
 
 pub(crate) fn present(view: &dyn StateReader, id: ShareId, record: ShareRecord) -> Result<Share, StateError> {
-    let hide = policy(view, &Principal::of_owner(view, record.owner.as_ref())?, &record)?.unwrap_or(record.hide);
+    let hide = policy(view, &Subject::of_owner(view, record.owner.as_ref())?, &record)?.unwrap_or(record.hide);
     let ShareRecord { target, label, s3, created_by, created_at, expires_at, used_at, .. } = record;
     Ok(Share {
         id,

@@ -6,11 +6,13 @@
 use super::{quotas::check_quota, records::FilesByKey};
 use crate::core::{
     apply_error::{ApplyError, reject},
+    cluster::records::has_grants,
     materials::{
         records::{MaterialRecord, Materials},
         write_record::store_material,
     },
-    notifications::{self, NotificationSubject},
+    notifications,
+    notifications::NotificationSubject,
     schedules,
     state::{reader::TableReader as _, transaction::StateTransaction},
 };
@@ -100,7 +102,7 @@ pub(crate) fn publish(
         && let Some(record) = txn.get_record::<Materials>(&old)?
     {
         let deadline = at.plus_millis(OVERWRITE_GRACE_MS);
-        let mut overwritten = record.clone();
+        let mut overwritten = MaterialRecord { left_key_at: has_grants(txn)?.then_some(at), ..record.clone() };
         overwritten.spec.terms.expires_at =
             Some(overwritten.spec.terms.expires_at.map_or(deadline, |earlier| earlier.min(deadline)));
         store_material(txn, at, &old, Some(&record), overwritten)?;

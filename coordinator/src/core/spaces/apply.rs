@@ -5,12 +5,12 @@ use super::{
     records::{FilesByKey, FormerAddresses, SpaceRecord, SpaceTotals, Spaces},
 };
 use crate::core::{
-    access,
     apply_error::{ApplyResult, reject},
     listing::scope_index::index_space,
     materials::apply::delete,
     outcome::Outcome,
     s3, shares,
+    spaces::records::default_space,
     state::{reader::TableReader as _, transaction::StateTransaction},
 };
 use microtome_proto::{Code, MaterialId, Timestamp, limits::SPACE_MEMBERS_MAX, space::PatchSpace};
@@ -35,7 +35,7 @@ fn configure(
         return reject(Code::NotFound, format!("there is no configured space '{name}'"));
     }
     let created_at = existing.as_ref().and_then(|space| space.created_at).or(Some(at));
-    let before = existing.clone().filter(|_| !replace).unwrap_or_else(|| access::default_space(name));
+    let before = existing.clone().filter(|_| !replace).unwrap_or_else(|| default_space(name));
     let after = patch.applied_to(before.settings);
     let members = after.members.len().max(after.hide_from.len());
     if members > SPACE_MEMBERS_MAX {

@@ -2,9 +2,17 @@
 
 use crate::core::{
     nodes::records::TotalsRecord,
-    state::{key_encoding, tables::table},
+    state::{
+        key_encoding,
+        reader::{StateError, StateReader, TableReader as _},
+        tables::table,
+    },
 };
-use microtome_proto::{MaterialId, Timestamp, material::Owner, space::SpaceSettings};
+use microtome_proto::{
+    MaterialId, Timestamp,
+    material::Owner,
+    space::{PUBLIC, SpaceSettings, Visibility},
+};
 use serde::{Deserialize, Serialize};
 
 /// Encodes an owner for use in a key. Unambiguous for any token subject.
@@ -67,3 +75,18 @@ table!(
         Some((space, hash, key_encoding::exact(key_encoding::take_material(rest))?))
     }
 );
+
+/// Returns a space's settings, or the defaults if it was never configured.
+///
+/// # Errors
+/// Fails if the state cannot be read.
+pub fn space_or_default(view: &dyn StateReader, name: &str) -> Result<SpaceRecord, StateError> {
+    let described = view.get_record::<Spaces>(&name.to_owned())?;
+    Ok(described.unwrap_or_else(|| default_space(name)))
+}
+
+/// Returns the settings of a space that was never configured.
+pub fn default_space(name: &str) -> SpaceRecord {
+    let visibility = if name == PUBLIC { Visibility::Public } else { Visibility::Private };
+    SpaceRecord { settings: SpaceSettings { visibility, ..SpaceSettings::default() }, created_at: None }
+}

@@ -2,12 +2,13 @@
 
 use super::records::{FilesByKey, SpaceTotals, Spaces};
 use crate::core::{
-    access::{self, Principal, SpaceRights},
-    listing::pagination::{self, PresentError},
+    access::{Action, Resource, Subject, decide},
+    listing::{pagination, pagination::PresentError},
     materials::{
         records::{MaterialRecord, Materials},
         spec::MaterialSpec,
     },
+    spaces::records::space_or_default,
     state::{
         key_encoding,
         reader::{StateError, Table, TableReader as _},
@@ -25,23 +26,24 @@ use microtome_proto::{
 const SPACES_MAX: usize = 20_000;
 
 impl ClusterSnapshot<'_> {
-    /// Returns a space as visible with `rights`. `None` if it is empty and was never configured.
+    /// Returns a space as the caller sees it. `None` if they may not, or if it is empty and was never configured.
     ///
     /// # Errors
     /// Fails if the state cannot be read.
-    pub fn space(&self, name: &str, rights: SpaceRights) -> Result<Option<Space>, StateError> {
+    pub fn space(&self, caller: &Subject, name: &str) -> Result<Option<Space>, StateError> {
+        let Ok(hidden) = decide(self.view, caller, Action::See, Resource::Space(name))? else { return Ok(None) };
         let key = name.to_owned();
         let totals = self.view.get_record::<SpaceTotals>(&key)?;
         let is_described = self.view.get_record::<Spaces>(&key)?.is_some();
         if totals.is_none() && !is_described {
             return Ok(None);
         }
-        let (totals, record) = (totals.unwrap_or_default(), access::space(self.view, name)?);
+        let (totals, record) = (totals.unwrap_or_default(), space_or_default(self.view, name)?);
         let mut description = record.settings;
-        if !rights.manage {
+        if !caller.may(self.view, Action::Manage, Resource::Space(name))? {
             description.members.clear();
             description.hide_from.clear();
-            description.hide = description.hide.max(rights.redacted.unwrap_or_default());
+            description.hide = description.hide.max(hidden);
         }
         let (created_at, materials, bytes) = (record.created_at, totals.replicas, totals.bytes);
         Ok(Some(Space { name: key, description, created_at, materials, bytes }))
@@ -51,7 +53,7 @@ impl ClusterSnapshot<'_> {
     ///
     /// # Errors
     /// Fails if the state cannot be read or the query is invalid.
-    pub fn spaces_for(&self, caller: &Principal, query: &PageQuery) -> Result<Page<Space>, PresentError> {
+    pub fn spaces_for(&self, caller: &Subject, query: &PageQuery) -> Result<Page<Space>, PresentError> {
         let (limit, after) = (pagination::limit(query.limit)?, pagination::after::<Spaces>(&[], query)?);
         let mut described = self.view.scan_keys::<Spaces>(&[], after.as_ref()).peekable();
         let mut used = self.view.scan_keys::<SpaceTotals>(&[], after.as_ref()).peekable();
@@ -74,10 +76,7 @@ impl ClusterSnapshot<'_> {
                 return Ok(Page { items, next_cursor: last.as_ref().map(pagination::cursor_at::<Spaces>) });
             }
             let Some(name) = next.transpose()? else { continue };
-            let rights = caller.rights_in(self.view, &name)?;
-            if rights != SpaceRights::default() {
-                items.extend(self.space(&name, rights)?);
-            }
+            items.extend(self.space(caller, &name)?);
             (last, scanned) = (Some(name), scanned + 1);
         }
     }

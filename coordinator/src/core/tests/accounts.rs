@@ -4,13 +4,14 @@ mod lifecycle;
 
 use super::support::*;
 use crate::core::{
-    access::{self, Principal},
+    access::{Action, Resource, Subject},
     accounts::{
         commands::{AccountCommand, NewCase},
         records::{
             Cases, DeletedCases, MaterialsByCase, Revoked, SessionRecord, Sessions, SessionsByExpiry, SessionsOfUser,
             StoredPasswordHash, Teams, TeamsOfUser, Users, UsersByName,
         },
+        revoked_tokens,
     },
     apply::apply,
     audit::log::Audit,
@@ -154,35 +155,33 @@ fn a_case_is_read_by_members_changed_by_administrators_and_hidden_from_others() 
     world.accept(set(&team, &bob, TeamRole::Member));
     let case = case(&mut world, &team);
     let material = material_in(&mut world, &case, &nodes);
-    let rights = |world: &TestCluster, principal: &Principal| {
-        let record = world.view.get_record::<Materials>(&material).unwrap().unwrap();
-        let rights = principal.rights_on(&world.view, &material, &record).unwrap();
-        let role = principal.role_in_case(&world.view, &case).unwrap().map(|(role, _)| role);
-        ((rights.read, rights.change, rights.delete), role)
+    let rights = |world: &TestCluster, subject: &Subject| {
+        let roles = [(Action::Delete, TeamRole::Administrator), (Action::Read, TeamRole::Member)];
+        let role = roles.into_iter().find(|(action, _)| world.may(subject, *action, Resource::Case(&case)));
+        (world.rights(subject, &material), role.map(|(_, role)| role))
     };
-    let of = |id: &UserId| Principal::User(id.clone());
     let (all, reads, nothing) = ((true, true, true), (true, false, false), (false, false, false));
-    assert_eq!(rights(&world, &of(&ada)), (all, Some(TeamRole::Administrator)));
-    assert_eq!(rights(&world, &of(&bob)), (reads, Some(TeamRole::Member)));
-    assert_eq!(rights(&world, &of(&eve)), (nothing, None));
-    assert_eq!(rights(&world, &of(&root)), (all, Some(TeamRole::Administrator)));
-    assert_eq!(rights(&world, &Principal::Member(lab())), (nothing, None));
-    assert_eq!(rights(&world, &Principal::Anonymous), (nothing, None));
-    let visible = |world: &TestCluster, principal: &Principal| {
+    assert_eq!(rights(&world, &world.as_user(&ada)), (all, Some(TeamRole::Administrator)));
+    assert_eq!(rights(&world, &world.as_user(&bob)), (reads, Some(TeamRole::Member)));
+    assert_eq!(rights(&world, &world.as_user(&eve)), (nothing, None));
+    assert_eq!(rights(&world, &world.as_user(&root)), (all, Some(TeamRole::Administrator)));
+    assert_eq!(rights(&world, &token_of(&lab())), (nothing, None));
+    assert_eq!(rights(&world, &Subject::anonymous()), (nothing, None));
+    let visible = |world: &TestCluster, subject: &Subject| {
         let query = PageQuery::default();
-        let (teams, cases) = (world.snapshot().teams(principal, &query), world.snapshot().cases(principal, &query));
+        let (teams, cases) = (world.snapshot().teams(subject, &query), world.snapshot().cases(subject, &query));
         (teams.unwrap().items.len(), cases.unwrap().items.len())
     };
-    assert_eq!(visible(&world, &of(&bob)), (1, 1));
-    assert_eq!(visible(&world, &of(&eve)), (0, 0));
-    assert_eq!(visible(&world, &of(&root)), (1, 1));
+    assert_eq!(visible(&world, &world.as_user(&bob)), (1, 1));
+    assert_eq!(visible(&world, &world.as_user(&eve)), (0, 0));
+    assert_eq!(visible(&world, &world.as_user(&root)), (1, 1));
 
     // A removed or disabled member loses access.
     world.accept(leave(&team, &bob));
-    assert_eq!(rights(&world, &of(&bob)), (nothing, None));
+    assert_eq!(rights(&world, &world.as_user(&bob)), (nothing, None));
     world.accept(set(&team, &bob, TeamRole::Member));
     world.accept(change(&bob, None, Some(true)));
-    assert_eq!(rights(&world, &of(&bob)), (nothing, None));
+    assert_eq!(rights(&world, &world.as_user(&bob)), (nothing, None));
 }
 
 #[test]
@@ -228,7 +227,7 @@ fn deleting_a_case_deletes_all_replicas_of_its_materials_and_then_its_record() {
     world.limits.commands_max = 2;
     world.accept(account(AccountCommand::DeleteCase { case: case.clone() }));
     // The case is now hidden and accepts no uploads.
-    assert_eq!(Principal::User(ada.clone()).role_in_case(&world.view, &case).unwrap(), None);
+    assert!(!world.may(&world.as_user(&ada), Action::Read, Resource::Case(&case)));
     let terms = StorageOptions { case: Some(case.clone()), ..StorageOptions::default() };
     assert_eq!(world.rejected(with_terms(terms, create(5, 1, &nodes[0]))), Code::Gone);
     assert_eq!(world.rejected(account(AccountCommand::DeleteCase { case: case.clone() })), Code::Gone);
@@ -414,7 +413,7 @@ fn tokens_are_for_service_accounts_and_revocations_are_pruned_after_expiry() {
     for nth in 1..REVOKED_MAX {
         // The other half is reserved for administrators.
         if [0, 1].contains(&(REVOKED_MAX / 2).abs_diff(nth)) {
-            assert_eq!(access::may_revoke_own(&world.view).unwrap(), nth < REVOKED_MAX / 2, "{nth}");
+            assert_eq!(revoked_tokens::has_room_for_users(&world.view).unwrap(), nth < REVOKED_MAX / 2, "{nth}");
         }
         world.put::<Revoked>(&nth.to_string(), &far_future());
     }
@@ -478,22 +477,22 @@ fn a_run_is_visible_to_readers_of_its_inputs_and_cancellable_by_its_owner() {
         *owner = Some(Owner { space: String::new(), name: bob.to_string() });
     }
     let Outcome::Run { run } = world.accept(submit) else { panic!() };
-    let rights = |world: &TestCluster, principal: &Principal| {
-        let rights = principal.rights_on_run(&world.view, &world.run(&run)).unwrap();
-        let listed = world.snapshot().runs(principal, &PageQuery::default()).unwrap().items.len();
-        (rights.read, rights.change, listed)
+    let rights = |world: &TestCluster, subject: &Subject| {
+        let may = |action| world.may(subject, action, Resource::Run(&world.run(&run)));
+        let listed = world.snapshot().runs(subject, &PageQuery::default()).unwrap().items.len();
+        (may(Action::Read), may(Action::Change), listed)
     };
-    assert_eq!(rights(&world, &Principal::User(bob.clone())), (true, true, 1));
-    assert_eq!(rights(&world, &Principal::User(ada.clone())), (true, true, 1));
-    assert_eq!(rights(&world, &Principal::User(eve.clone())), (false, false, 0));
+    assert_eq!(rights(&world, &world.as_user(&bob)), (true, true, 1));
+    assert_eq!(rights(&world, &world.as_user(&ada)), (true, true, 1));
+    assert_eq!(rights(&world, &world.as_user(&eve)), (false, false, 0));
     world.accept(set(&team, &eve, TeamRole::Member));
-    assert_eq!(rights(&world, &Principal::User(eve)), (true, false, 1));
-    assert_eq!(rights(&world, &Principal::Administrator), (true, true, 1));
+    assert_eq!(rights(&world, &world.as_user(&eve)), (true, false, 1));
+    assert_eq!(rights(&world, &Subject::administrator()), (true, true, 1));
     world.accept(delete(&material));
     let freed = world.view.get_record::<Materials>(&material).unwrap().unwrap().replicas;
     world.accept(replica_gone(&material, &nodes[0], freed[0].generation));
-    assert_eq!(rights(&world, &Principal::User(ada)), (false, false, 0));
-    assert_eq!(rights(&world, &Principal::User(bob)), (true, true, 1));
+    assert_eq!(rights(&world, &world.as_user(&ada)), (false, false, 0));
+    assert_eq!(rights(&world, &world.as_user(&bob)), (true, true, 1));
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! API representations of materials, runs and nodes.
 
 use super::support::*;
-use crate::core::{access::Principal, command::Command, listing::pagination::PresentError};
+use crate::core::{access::Subject, command::Command, listing::pagination::PresentError};
 use microtome_proto::{Code, Generation, material::MaterialState, node::Availability, page::PageQuery, run::RunState};
 
 fn query(limit: u32, cursor: Option<String>) -> PageQuery {
@@ -82,7 +82,7 @@ fn lists_are_newest_first_and_cursors_survive_deletions() {
     let mut world = TestCluster::new();
     let n = world.nodes(12);
     let materials: Vec<_> = (0..7).map(|_| world.stored(5, 1, &[&n[0]])).collect();
-    let first = world.snapshot().materials(&query(3, None)).unwrap();
+    let first = world.snapshot().materials_for(&Subject::administrator(), &query(3, None)).unwrap();
     let ids: Vec<_> = first.items.iter().map(|material| material.id.clone()).collect();
     assert_eq!(ids, [&materials[6], &materials[5], &materials[4]].map(Clone::clone));
     // Delete the entry at the cursor and create a new one.
@@ -90,12 +90,12 @@ fn lists_are_newest_first_and_cursors_survive_deletions() {
     world.accept(delete(&materials[4]));
     world.accept(replica_gone(&materials[4], &n[0], generation));
     world.stored(5, 1, &[&n[0]]);
-    let second = world.snapshot().materials(&query(3, first.next_cursor)).unwrap();
+    let second = world.snapshot().materials_for(&Subject::administrator(), &query(3, first.next_cursor)).unwrap();
     let ids: Vec<_> = second.items.iter().map(|material| material.id.clone()).collect();
     assert_eq!(ids, [&materials[3], &materials[2], &materials[1]].map(Clone::clone));
-    let last = world.snapshot().materials(&query(3, second.next_cursor)).unwrap();
+    let last = world.snapshot().materials_for(&Subject::administrator(), &query(3, second.next_cursor)).unwrap();
     assert_eq!((last.items.len(), last.next_cursor), (1, None));
-    let whole = world.snapshot().materials(&query(7, None)).unwrap();
+    let whole = world.snapshot().materials_for(&Subject::administrator(), &query(7, None)).unwrap();
     assert_eq!((whole.items.len(), whole.next_cursor), (7, None), "no empty page follows a full one");
 
     let nodes = world.snapshot().nodes(&query(11, None)).unwrap();
@@ -103,15 +103,15 @@ fn lists_are_newest_first_and_cursors_survive_deletions() {
     assert_eq!(world.snapshot().nodes(&query(11, nodes.next_cursor)).unwrap().items[0].id.as_str(), "n-12");
 
     let runs: Vec<_> = (0..11).map(|_| world.submit(&[&materials[0]])).collect();
-    let page = world.snapshot().runs(&Principal::Administrator, &query(2, None)).unwrap();
+    let page = world.snapshot().runs(&Subject::administrator(), &query(2, None)).unwrap();
     assert_eq!([&page.items[0].id, &page.items[1].id], [&runs[10], &runs[9]]);
-    assert_eq!(world.snapshot().runs(&Principal::Administrator, &query(20, page.next_cursor)).unwrap().items.len(), 9);
+    assert_eq!(world.snapshot().runs(&Subject::administrator(), &query(20, page.next_cursor)).unwrap().items.len(), 9);
 }
 
 #[test]
 fn invalid_cursors_and_limits_are_rejected() {
     let world = TestCluster::new();
-    let rejected = |query: &PageQuery| match world.snapshot().materials(query) {
+    let rejected = |query: &PageQuery| match world.snapshot().materials_for(&Subject::administrator(), query) {
         Err(PresentError::Query(problem)) => problem.code,
         other => panic!("{other:?}"),
     };
@@ -128,7 +128,7 @@ fn a_run_shows_its_progress_and_why_it_waits() {
     let n = world.nodes(1);
     let (m, generation) = world.upload(5, 1, &n[0]);
     let run = world.submit(&[&m]);
-    let presented = |world: &TestCluster| world.snapshot().run(&run).unwrap().unwrap();
+    let presented = |world: &TestCluster| world.snapshot().run(&Subject::administrator(), &run).unwrap().unwrap();
     assert!(presented(&world).reason.unwrap().contains("still being uploaded"));
     world.verify(&m, &n[0], generation);
     assert!(presented(&world).reason.unwrap().contains("free slot"));

@@ -5,7 +5,7 @@ use super::{
     support::*,
 };
 use crate::core::{
-    access::Principal,
+    access::{Action, Resource, Scope, Subject},
     batches::selection::BatchSelection,
     command::Command,
     materials::{commands::NewUpload, spec::MaterialSpec},
@@ -56,7 +56,7 @@ impl TestCluster {
     /// Returns the inputs that a batch selects.
     fn selected_inputs(&self, request: CreateBatch) -> Result<Vec<MaterialId>, String> {
         let inputs = Inputs { min: 1, max: 10 };
-        let selection = BatchSelection::new(Principal::Administrator, request, RunOptions::default(), inputs);
+        let selection = BatchSelection::new(Subject::administrator(), request, RunOptions::default(), inputs);
         self.selected(selection).batch(None).map(|batch| batch.inputs)
     }
 
@@ -171,10 +171,10 @@ fn a_run_without_inputs_starts_immediately_on_any_node() {
     let record = world.run(&run);
     assert!(record.node.is_some(), "{record:?}");
     world.accept(failed(&run, record.attempt, "the source does not answer"));
-    let presented = world.snapshot().batch(&batch).unwrap().unwrap();
+    let presented = world.snapshot().batch(&Subject::administrator(), &batch).unwrap().unwrap();
     assert_eq!(presented.reason.as_deref(), Some("the source does not answer"));
-    let stranger = Principal::Member(lab());
-    assert!(!stranger.rights_on_run(&world.view, &world.run(&run)).unwrap().read, "other users cannot see it");
+    let stranger = token_of(&lab());
+    assert!(!world.may(&stranger, Action::See, Resource::Run(&world.run(&run))), "other users cannot see it");
 }
 
 fn on_arrival(batch: CreateBatch) -> CreateSchedule {
@@ -184,7 +184,7 @@ fn on_arrival(batch: CreateBatch) -> CreateSchedule {
 impl TestCluster {
     fn last_inputs(&self, schedule: &ScheduleId) -> Vec<MaterialId> {
         let batch = self.schedule(schedule).last_batch.unwrap();
-        let runs = self.snapshot().runs_of(&batch, &PageQuery::default()).unwrap().items;
+        let runs = self.snapshot().runs_of(&Subject::administrator(), &batch, &PageQuery::default()).unwrap().items;
         runs.into_iter().flat_map(|run| run.inputs).collect()
     }
 
@@ -313,17 +313,20 @@ fn materials_are_found_by_metadata() {
         material
     };
     let (raw, table, _later) = (send("2412", "raw"), send("2412", "Caf\u{e9}"), send("2501", "raw"));
-    let found = |world: &TestCluster, caller: &Principal, filter: &[(&str, &str)], space: Option<&str>| {
+    let found = |world: &TestCluster, caller: &Subject, filter: &[(&str, &str)], space: Option<&str>| {
         let filter: Vec<_> = filter.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect();
         let page = world.snapshot().materials_with(caller, &filter, space, &PageQuery::default()).unwrap();
         page.items.into_iter().map(|material| material.id).collect::<Vec<_>>()
     };
-    let admin = Principal::Administrator;
+    let admin = Subject::administrator();
     assert_eq!(found(&world, &admin, &[("batch", "2412")], None), [table.clone(), raw.clone()], "the newest first");
     assert_eq!(found(&world, &admin, &[("batch", "2412"), ("kind", "raw")], Some("lab")), std::slice::from_ref(&raw));
     assert_eq!(found(&world, &admin, &[("kind", "Cafe\u{301}")], None), [table], "both forms of Unicode mean the same");
     assert!(found(&world, &admin, &[("batch", "2412")], Some("other")).is_empty());
-    assert!(found(&world, &Principal::Uploader(lab()), &[("batch", "2412")], None).is_empty(), "it reads nothing");
+    assert!(
+        found(&world, &token_of(&lab()).within(Scope::Uploads), &[("batch", "2412")], None).is_empty(),
+        "it reads nothing"
+    );
     world.accept(delete(&raw));
     assert_eq!(found(&world, &admin, &[("batch", "2412"), ("kind", "raw")], None), []);
 }

@@ -2,6 +2,7 @@
 
 use super::support::*;
 use crate::core::{
+    access::Subject,
     command::Command,
     concatenation::node_choice,
     materials::{commands::NewConcatenation, records::PendingConcatenations},
@@ -48,7 +49,7 @@ fn state(world: &TestCluster, material: &MaterialId) -> MaterialState {
 fn parts_are_hidden_and_the_concatenation_is_listed() {
     let (mut world, n, parts, whole, generation) = pending_concatenation(1);
     let listed = |world: &TestCluster| {
-        let page = world.snapshot().materials(&PageQuery::default()).unwrap();
+        let page = world.snapshot().materials_for(&Subject::administrator(), &PageQuery::default()).unwrap();
         page.items.into_iter().map(|material| material.id).collect::<Vec<_>>()
     };
     let counted = |world: &TestCluster| {

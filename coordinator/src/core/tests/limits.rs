@@ -70,8 +70,13 @@ fn pipelines_and_schedules_are_limited() {
     assert_eq!(world.rejected(command), Code::Conflict);
 
     let wanted = Box::new(every_minute(Overlap::Skip, Missed::Skip, CreateBatch::of("tissue", Vec::new())));
-    let schedule =
-        pipeline_command(PipelineCommand::Schedule { request: None, definition: wanted, owner: None, next_at: None });
+    let schedule = pipeline_command(PipelineCommand::Schedule {
+        parent: Box::default(),
+        request: None,
+        definition: wanted,
+        owner: None,
+        next_at: None,
+    });
     (0..SCHEDULES_MAX).for_each(|_| drop(world.accept(schedule.clone())));
     assert_eq!(world.rejected(schedule), Code::Conflict);
 }

@@ -7,7 +7,7 @@ use super::{
     support::*,
 };
 use crate::core::{
-    access::Principal,
+    access::Subject,
     cluster::{
         create_or_restore::{FoundingRecord, found_from},
         records::Meta,
@@ -68,7 +68,7 @@ fn a_users_files_are_listed_among_thousands_of_others() {
     }
     (0..2_100).for_each(|_| drop(add_material(&mut world, in_space(&bob, "bob"))));
     readable.reverse();
-    let (snapshot, caller) = (world.snapshot(), Principal::Member(ada));
+    let (snapshot, caller) = (world.snapshot(), token_of(&ada));
     for page_len in [1, 4, 100] {
         let listed =
             all(page_len, |query| snapshot.materials_for(&caller, query).unwrap(), |material| material.id.clone());
@@ -94,7 +94,7 @@ fn a_users_runs_are_listed_among_thousands_of_others() {
     // Ada's run, and an administrator's run on her file.
     let readable = [submit(Some(&ada), &hers), submit(None, &hers)];
     (0..2_100).for_each(|_| drop(submit(Some(&bob), &his)));
-    let (snapshot, caller) = (world.snapshot(), Principal::Member(ada));
+    let (snapshot, caller) = (world.snapshot(), token_of(&ada));
     let listed = all(1, |query| snapshot.runs(&caller, query).unwrap(), |run| run.id.clone());
     assert_eq!(listed, [readable[1].clone(), readable[0].clone()]);
 }
@@ -109,7 +109,7 @@ fn runs_on_deleted_files_do_not_crowd_out_others() {
         .map(|owner| add_material(&mut world, owned(owner, under("public", "", None, create(5, 1, &node)))));
     let run = world.submit(&[&hers]);
     (0..2_100).for_each(|_| drop(world.submit(&[&gone_soon])));
-    let (caller, page) = (Principal::Member(ada), PageQuery { limit: Some(1), cursor: None });
+    let (caller, page) = (token_of(&ada), PageQuery { limit: Some(1), cursor: None });
     assert_ne!(world.snapshot().runs(&caller, &page).unwrap().items[0].id, run, "the other runs are public");
     world.accept(Command::DeleteMaterial { material: gone_soon.clone() });
     let generation = world.generation(&gone_soon, &node);
@@ -125,7 +125,7 @@ fn runs_on_a_recovered_file_are_listed_again() {
     let run = world.submit(&[&m]);
     world.accept(replica_gone(&m, &node, generation));
     let listed = |world: &TestCluster| {
-        let page = world.snapshot().runs(&Principal::Member(owner_named("ada")), &PageQuery::default()).unwrap();
+        let page = world.snapshot().runs(&token_of(&owner_named("ada")), &PageQuery::default()).unwrap();
         page.items.into_iter().map(|run| run.id).collect::<Vec<_>>()
     };
     assert_eq!(listed(&world), []);
@@ -145,18 +145,18 @@ fn uploads_to_a_former_team_do_not_crowd_out_others() {
     let (ada, bob) = (user(&mut world, "ada"), user(&mut world, "bob"));
     let team = team(&mut world, &bob);
     let case = case(&mut world, &team);
-    let caller = Principal::User(ada);
+    let caller = world.as_user(&ada);
     let own = caller.owner().unwrap();
     let left = add_material(&mut world, owned(&own, create(5, 1, &node)));
     let terms = StorageOptions { case: Some(case), ..StorageOptions::default() };
     let in_case = owned(&own, with_terms(terms, create(5, 1, &node)));
     (0..2_100).for_each(|_| drop(add_material(&mut world, in_case.clone())));
-    let page = |caller: &Principal| {
+    let page = |caller: &Subject| {
         let page = world.snapshot().materials_for(caller, &PageQuery { limit: Some(2), cursor: None }).unwrap();
         (page.items.into_iter().map(|material| material.id).collect::<Vec<_>>(), page.next_cursor.is_some())
     };
     assert_eq!(page(&caller), (vec![left], false));
-    assert_eq!(page(&Principal::User(bob)).0.len(), 2);
+    assert_eq!(page(&world.as_user(&bob)).0.len(), 2);
 }
 
 /// Downgrades the state to a version without the listing index.
@@ -193,7 +193,7 @@ fn existing_records_are_listed_before_and_after_the_backfill() {
         }
         world.accept(run);
         assert_eq!(world.view.scan_keys::<InScope>(&[], None).count(), 0);
-        let caller = Principal::Member(ada.clone());
+        let caller = token_of(&ada);
         let are_listed = |world: &TestCluster, expected: &[MaterialId]| {
             let snapshot = world.snapshot();
             let mut listed =

@@ -27,6 +27,7 @@ mod rebalancing;
 mod recovery;
 mod repair_delay;
 mod replication;
+mod results;
 mod runs;
 mod simulated_cluster;
 mod spaces;

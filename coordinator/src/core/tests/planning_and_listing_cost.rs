@@ -5,7 +5,7 @@ use super::{
     support::*,
 };
 use crate::core::{
-    access::Principal,
+    access::Subject,
     cluster::statistics::{COUNT_MAX, PendingWork, pending_work},
     command::Command,
     materials::records::PendingInspections,
@@ -185,16 +185,16 @@ fn page_cost_depends_only_on_page_size() {
     let view = CountingReader::of(&world);
     let snapshot = ClusterSnapshot { view: &view, ..world.snapshot() };
     let page = PageQuery { limit: Some(10), cursor: None };
-    assert_eq!(snapshot.materials_in("lab", &page).unwrap().items.len(), 10);
+    assert_eq!(snapshot.materials_in(&Subject::administrator(), "lab", &page).unwrap().items.len(), 10);
     let files = FilesQuery { limit: Some(10), ..FilesQuery::default() };
     assert_eq!(snapshot.files("lab", &files).unwrap().items.len(), 10);
     let folded = FilesQuery { delimiter: Some("/".to_owned()), ..files };
     assert_eq!(snapshot.files("lab", &folded).unwrap().prefixes, ["a/"]);
-    snapshot.spaces_for(&Principal::Administrator, &page).unwrap();
+    snapshot.spaces_for(&Subject::administrator(), &page).unwrap();
     let api_reads = view.take();
     assert!(api_reads <= 110, "{api_reads} records read for three pages of ten and two spaces");
     // A caller who may read few of many materials needs no scan.
-    let member = Principal::Member(Owner { space: "first".to_owned(), name: "ada".to_owned() });
+    let member = token_of(&Owner { space: "first".to_owned(), name: "ada".to_owned() });
     let first = snapshot.materials_for(&member, &page).unwrap();
     let member_reads = view.take();
     assert_eq!((first.items.len(), first.next_cursor), (1, None));
@@ -219,7 +219,7 @@ fn a_page_costs_the_same_in_a_team_with_many_cases_and_beside_many_spaces() {
     }
     let view = CountingReader::of(&world);
     let snapshot = ClusterSnapshot { view: &view, ..world.snapshot() };
-    let (caller, page) = (Principal::User(ada), PageQuery { limit: Some(10), cursor: None });
+    let (caller, page) = (world.as_user(&ada), PageQuery { limit: Some(10), cursor: None });
     assert_eq!(snapshot.materials_for(&caller, &page).unwrap().items.len(), 10);
     let materials = view.take();
     assert_eq!(snapshot.runs(&caller, &page).unwrap().items.len(), 10);

@@ -2,7 +2,7 @@
 
 use super::{model::install_result, support::*};
 use crate::core::{
-    access::Principal,
+    access::Subject,
     batches::{
         records::{BatchRecord, Batches},
         selection::BatchSelection,
@@ -109,7 +109,7 @@ impl TestCluster {
         let fire = |(due, schedule, record)| {
             let action = match schedules::due::is_missed(&record, due, at) {
                 true => ScheduledAction::Nothing { reason: "nobody led".to_owned() },
-                false => match schedules::due::prepare(&self.view, &record).unwrap() {
+                false => match schedules::due::prepare(&self.view, &record, at).unwrap() {
                     Err(reason) => ScheduledAction::Nothing { reason },
                     Ok(selection) => schedules::due::scheduled_action(self.selected(selection), &record),
                 },
@@ -344,7 +344,7 @@ fn a_pipeline_is_ready_when_its_package_was_examined() {
     };
     let Outcome::Pipeline { pipeline } = world.accept(install(&package)) else { panic!() };
     let state =
-        |world: &TestCluster| world.snapshot().pipelines(&Principal::Administrator).unwrap().last().unwrap().state;
+        |world: &TestCluster| world.snapshot().pipelines(&Subject::administrator()).unwrap().last().unwrap().state;
     assert_eq!(state(&world), PipelineState::Initializing);
     assert_eq!(world.rejected(install(&package)), Code::Conflict);
     assert_eq!(world.rejected(delete(&package)), Code::Conflict, "it is the pipeline's now");
@@ -394,7 +394,7 @@ fn a_batch_does_nothing_twice_unless_it_is_forced() {
     let record = world.batch(&first);
     assert_eq!(record.state, BatchState::Done);
     assert_eq!(record.runs, Tally { total: 100, done: 95, failed: 5, canceled: 0, earlier: 0 });
-    let presented = world.snapshot().batch(&first).unwrap().unwrap();
+    let presented = world.snapshot().batch(&Subject::administrator(), &first).unwrap().unwrap();
     assert_eq!(presented.failures.len(), 5);
     assert!(presented.failures.iter().all(|failure| failure.reason == "not a slide"));
     let subjects: Vec<_> =
@@ -444,8 +444,13 @@ impl TestCluster {
     pub(super) fn create_schedule(&mut self, definition: CreateSchedule) -> ScheduleId {
         let is_timed = !definition.cron.is_empty();
         let next_at = is_timed.then(|| cron::next(&definition.cron, self.at()).unwrap()).flatten();
-        let command =
-            PipelineCommand::Schedule { request: None, definition: Box::new(definition), owner: None, next_at };
+        let command = PipelineCommand::Schedule {
+            parent: Box::default(),
+            request: None,
+            definition: Box::new(definition),
+            owner: None,
+            next_at,
+        };
         match self.accept(pipeline_command(command)) {
             Outcome::Schedule { schedule } => schedule,
             outcome => panic!("{outcome:?}"),
@@ -529,7 +534,7 @@ fn a_batch_prefix_matches_both_unicode_forms() {
         let (space, prefix) = (Some("lab".to_owned()), prefix.to_owned());
         let definition = CreateBatch { space, prefix, ..CreateBatch::of("tissue", vec![]) };
         let selection = world.selected(BatchSelection::new(
-            Principal::Administrator,
+            Subject::administrator(),
             definition.clone(),
             RunOptions::default(),
             Inputs::default(),
@@ -557,24 +562,24 @@ fn a_batch_over_a_space_selects_only_new_files() {
         prefix: "2026/".to_owned(),
         ..CreateBatch::of("tissue", vec![])
     };
-    let all = |world: &TestCluster, caller: Principal, force: bool| {
+    let all = |world: &TestCluster, caller: Subject, force: bool| {
         let definition = CreateBatch { force, ..definition.clone() };
         let selection =
             world.selected(BatchSelection::new(caller, definition, RunOptions::default(), Inputs::default()));
         selection.batch(None).map(|batch| batch.inputs)
     };
-    assert_eq!(all(&world, Principal::Administrator, false), Ok(vec![old.clone(), new.clone()]));
+    assert_eq!(all(&world, Subject::administrator(), false), Ok(vec![old.clone(), new.clone()]));
     world.start_batch(batch_over(&[&old]));
     let run = RunId::from_counter(1);
-    assert_eq!(all(&world, Principal::Administrator, false), Ok(vec![new.clone()]), "the other is being worked on");
+    assert_eq!(all(&world, Subject::administrator(), false), Ok(vec![new.clone()]), "the other is being worked on");
     let attempt = world.assign_run(&run, &n[0]);
     world.accept(done(&run, attempt, &[]));
-    assert_eq!(all(&world, Principal::Administrator, false), Ok(vec![new.clone()]));
+    assert_eq!(all(&world, Subject::administrator(), false), Ok(vec![new.clone()]));
     world.start_batch(batch_over(&[&new]));
-    assert!(all(&world, Principal::Administrator, false).unwrap_err().contains("nothing to do: 2"));
-    assert_eq!(all(&world, Principal::Administrator, true).unwrap().len(), 2);
-    assert!(all(&world, Principal::Anonymous, true).unwrap_err().contains("no material"));
+    assert!(all(&world, Subject::administrator(), false).unwrap_err().contains("nothing to do: 2"));
+    assert_eq!(all(&world, Subject::administrator(), true).unwrap().len(), 2);
+    assert!(all(&world, Subject::anonymous(), true).unwrap_err().contains("no material"));
     // A cancelled run is not a previous result.
     world.accept(Command::CancelRun { run: RunId::from_counter(2) });
-    assert_eq!(all(&world, Principal::Administrator, false), Ok(vec![new]));
+    assert_eq!(all(&world, Subject::administrator(), false), Ok(vec![new]));
 }

@@ -2,7 +2,7 @@
 
 use super::support::*;
 use crate::core::{
-    access::Principal,
+    access::{Scope, Subject},
     command::Command,
     listing::pagination::PresentError,
     materials::{
@@ -287,26 +287,26 @@ fn files_are_listed_by_key_a_page_at_a_time_and_folded_at_slashes() {
 fn lists_show_only_what_the_caller_may_read() {
     let mut world = TestCluster::new();
     let n = world.nodes(1);
-    let member = |space: &str| Principal::Member(Owner { space: space.to_owned(), name: "ada".to_owned() });
+    let member = |space: &str| token_of(&Owner { space: space.to_owned(), name: "ada".to_owned() });
     let own = world.start_upload(under("lab", "", None, create(5, 1, &n[0]))).0;
     let shared = world.start_upload(under("public", "", None, create(5, 1, &n[0]))).0;
     world.start_upload(under("other", "", None, create(5, 1, &n[0])));
     world.start_upload(create(5, 1, &n[0]));
-    let ids = |principal: &Principal| {
-        let page = world.snapshot().materials_for(principal, &PageQuery::default()).unwrap();
+    let ids = |subject: &Subject| {
+        let page = world.snapshot().materials_for(subject, &PageQuery::default()).unwrap();
         page.items.into_iter().map(|material| material.id).collect::<Vec<_>>()
     };
     assert_eq!(ids(&member("lab")), [shared, own.clone()]);
-    assert_eq!(ids(&Principal::Administrator).len(), 4);
-    assert_eq!(ids(&Principal::Anonymous).len(), 0);
-    let names = |principal: &Principal| {
-        let page = world.snapshot().spaces_for(principal, &PageQuery::default()).unwrap();
+    assert_eq!(ids(&Subject::administrator()).len(), 4);
+    assert_eq!(ids(&Subject::anonymous()).len(), 0);
+    let names = |subject: &Subject| {
+        let page = world.snapshot().spaces_for(subject, &PageQuery::default()).unwrap();
         page.items.into_iter().map(|space| space.name).collect::<Vec<_>>()
     };
     assert_eq!(names(&member("lab")), ["lab", "public"]);
-    assert_eq!(names(&Principal::Administrator), ["lab", "other", "public"]);
-    assert_eq!(names(&Principal::Uploader(lab())), ["lab", "public"]);
-    let page = world.snapshot().materials_in("lab", &PageQuery::default()).unwrap();
+    assert_eq!(names(&Subject::administrator()), ["lab", "other", "public"]);
+    assert!(names(&token_of(&lab()).within(Scope::Uploads)).is_empty());
+    let page = world.snapshot().materials_in(&Subject::administrator(), "lab", &PageQuery::default()).unwrap();
     assert_eq!(page.items.into_iter().map(|material| material.id).collect::<Vec<_>>(), [own]);
 }
 
@@ -316,10 +316,10 @@ fn a_duplicate_is_found_by_hash_in_the_same_location() {
     let n = world.nodes(1);
     let file = world.file("a", &n[0]);
     let (hashed, lab_terms) = (hash(&file), world.material(&file).spec.terms);
-    let find = |world: &TestCluster, principal: &Principal, terms: &StorageOptions, size, blake3: &str| {
-        find_duplicate(&world.view, principal, &DedupQuery { terms, size, blake3, population: 1 }).unwrap()
+    let find = |world: &TestCluster, subject: &Subject, terms: &StorageOptions, size, blake3: &str| {
+        find_duplicate(&world.view, subject, &DedupQuery { terms, size, blake3, population: 1 }).unwrap()
     };
-    let administrator = Principal::Administrator;
+    let administrator = Subject::administrator();
     assert_eq!(find(&world, &administrator, &lab_terms, 5, &hashed), Some(file.clone()));
     assert_eq!(find(&world, &administrator, &lab_terms, 6, &hashed), None);
     assert_eq!(find(&world, &administrator, &lab_terms, 5, "other"), None);
@@ -327,8 +327,8 @@ fn a_duplicate_is_found_by_hash_in_the_same_location() {
     assert_eq!(find(&world, &administrator, &keyless, 5, &hashed), None, "it may be overwritten under its key");
     let elsewhere = StorageOptions { space: Some("other".to_owned()), ..lab_terms.clone() };
     assert_eq!(find(&world, &administrator, &elsewhere, 5, &hashed), None);
-    assert_eq!(find(&world, &Principal::Uploader(lab()), &lab_terms, 5, &hashed), None, "not the owner");
-    assert_eq!(find(&world, &Principal::Member(lab()), &lab_terms, 5, &hashed), Some(file));
+    assert_eq!(find(&world, &token_of(&lab()).within(Scope::Uploads), &lab_terms, 5, &hashed), None, "not the owner");
+    assert_eq!(find(&world, &token_of(&lab()), &lab_terms, 5, &hashed), Some(file));
     world.file("a", &n[0]);
     assert_eq!(find(&world, &administrator, &lab_terms, 5, &hashed), None, "it was overwritten");
 }

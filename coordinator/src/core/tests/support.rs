@@ -3,6 +3,7 @@
 pub(super) use super::test_cluster::TestCluster;
 
 use crate::core::{
+    access::Subject,
     command::Command,
     materials::{
         commands::{NewConcatenation, NewUpload},
@@ -10,6 +11,7 @@ use crate::core::{
     },
     nodes::commands::NodeRegistration,
     runs::{commands::NewRun, records::RunOptions},
+    state::reader::MemoryState,
 };
 use microtome_proto::{
     Generation, MaterialId, NodeId, RunId, Timestamp,
@@ -249,4 +251,9 @@ pub(super) fn run_beat(run: &RunId, attempt: Generation) -> RunBeat {
 pub(super) fn histories(cases: u32) -> ProptestConfig {
     let configured = std::env::var("PROPTEST_CASES").ok().and_then(|cases| cases.parse().ok());
     ProptestConfig { cases: configured.unwrap_or(cases), failure_persistence: None, ..ProptestConfig::default() }
+}
+
+/// The subject of a token that names a space and has no account.
+pub(super) fn token_of(owner: &Owner) -> Subject {
+    Subject::of_owner(&MemoryState::new(), Some(owner)).unwrap()
 }

@@ -2,6 +2,8 @@
 
 use super::support::*;
 use crate::core::{
+    access::{Action, Resource, Subject},
+    accounts::owners::owner_of,
     apply::apply,
     cluster::records::Meta,
     command::{Command, Proposal},
@@ -28,7 +30,7 @@ use crate::core::{
     view_context::ClusterSnapshot,
 };
 use microtome_proto::{
-    ClusterId, Code, Generation, MaterialId, NodeId, RunId, Timestamp,
+    ClusterId, Code, Generation, MaterialId, NodeId, RunId, Timestamp, UserId,
     cluster::Healing,
     internal::{Heartbeat, Incoming, Inventory, InventoryResponse, Order, ReadsReport, RunBeat},
     material::ReplicaState,
@@ -438,5 +440,21 @@ impl TestCluster {
             Outcome::Material { material, generation, .. } => (material, generation),
             outcome => panic!("{outcome:?}"),
         }
+    }
+
+    pub(super) fn as_user(&self, id: &UserId) -> Subject {
+        Subject::of_owner(&self.view, Some(&owner_of(id))).unwrap()
+    }
+
+    pub(super) fn may(&self, subject: &Subject, action: Action, resource: Resource<'_>) -> bool {
+        subject.may(&self.view, action, resource).unwrap()
+    }
+
+    /// Whether the subject may read, change and delete a material.
+    pub(super) fn rights(&self, subject: &Subject, id: &MaterialId) -> (bool, bool, bool) {
+        let record = self.view.get_record::<Materials>(id).unwrap().unwrap();
+        [Action::Read, Action::Change, Action::Delete]
+            .map(|action| self.may(subject, action, Resource::Material(id, &record)))
+            .into()
     }
 }

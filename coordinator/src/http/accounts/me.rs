@@ -2,30 +2,32 @@
 
 use crate::{
     core::{
-        access::Principal,
+        access::{Action, Resource, Subject},
         accounts::{commands::AccountCommand, records::Users, registration_and_removal_commands::UserLifecycleCommand},
         command::Command,
         state::reader::TableReader as _,
     },
-    http::{
-        App, Shared,
-        access::RequestActor,
-        validate::{self, email},
-    },
+    http::{App, Shared, access::RequestActor, validate, validate::email},
     login::password_digest,
 };
 use axum::{Extension, extract::State, http::StatusCode};
 use microtome_proto::{
-    Code, Problem, SessionId, Timestamp, UserId,
+    Code, Problem, SessionId, UserId,
     account::{ChangePassword, Me, PatchMe, User},
     token::Role,
 };
-use microtome_server::{auth::Caller, extract::Json};
+use microtome_server::{
+    auth::{Caller, time_of},
+    extract::Json,
+};
 
-pub(crate) async fn show(State(app): Shared, Extension(caller): Extension<Caller>) -> Result<axum::Json<Me>, Problem> {
+pub(crate) async fn show(
+    State(app): Shared,
+    Extension(caller): Extension<Caller>,
+    Extension(subject): Extension<Subject>,
+) -> Result<axum::Json<Me>, Problem> {
     app.group.linearize().await?;
-    let principal = app.principal(&caller)?;
-    let administrator = app.read_state(|view| principal.is_administrator(view))?;
+    let administrator = app.may(&subject, Action::Administer, Resource::Cluster)?;
     let (user, teams) = match app.account_of(&caller)? {
         Some(id) => app.read_local(|snapshot| {
             Ok::<_, crate::core::state::reader::StateError>((snapshot.user(&id)?, snapshot.memberships(&id)?))
@@ -42,7 +44,6 @@ pub(crate) async fn show(State(app): Shared, Extension(caller): Extension<Caller
         Some(Role::Metrics) => "metrics",
         None => "everybody",
     };
-    let ends = |until_s: u64| Timestamp::from_millis(i64::try_from(until_s.saturating_mul(1000)).unwrap_or(i64::MAX));
     Ok(axum::Json(Me {
         role: role.to_owned(),
         name: caller.name().to_owned(),
@@ -50,7 +51,7 @@ pub(crate) async fn show(State(app): Shared, Extension(caller): Extension<Caller
         user,
         teams,
         space: caller.bearer().and_then(|bearer| bearer.space.clone()),
-        expires_at: caller.bearer().map(|bearer| ends(bearer.validity.until_s)),
+        expires_at: caller.bearer().map(|bearer| time_of(bearer.validity.until_s)),
     }))
 }
 
@@ -130,8 +131,8 @@ impl App {
     /// Returns the caller's user and session.
     fn logged_in_as(&self, caller: &Caller) -> Result<(UserId, SessionId), Problem> {
         let session = caller.bearer().and_then(|bearer| bearer.session.clone());
-        match (self.principal(caller)?, session) {
-            (Principal::User(user), Some(session)) => Ok((user, session)),
+        match (self.account_of(caller)?, session) {
+            (Some(user), Some(session)) => Ok((user, session)),
             _ => Err(Problem::new(Code::Conflict, "this is not a login token: it does not belong to a local user")),
         }
     }

@@ -2,7 +2,11 @@
 
 use crate::{
     control::account_maintenance::sync_revoked,
-    core::{access, accounts::commands::AccountCommand, command::Command},
+    core::{
+        access::{Action, Resource, Subject},
+        accounts::{commands::AccountCommand, revoked_tokens},
+        command::Command,
+    },
     http::{
         Shared,
         access::{RequestActor, forbidden},
@@ -16,12 +20,12 @@ use axum::{
     response::{IntoResponse as _, Response},
 };
 use microtome_proto::{
-    Code, MaterialId, Problem, Timestamp,
+    Code, MaterialId, Problem,
     account::Revoke,
-    token::{Bearer, CreateToken, LEEWAY_S, MATERIAL_TOKEN_S, MATERIAL_TOKEN_S_MAX, Role},
+    token::{Bearer, CreateToken, Grantor, LEEWAY_S, MATERIAL_TOKEN_S, MATERIAL_TOKEN_S_MAX, Role},
 };
 use microtome_server::{
-    auth::{Caller, token_hash},
+    auth::{Caller, time_of, token_hash},
     extract::{Json, Path},
 };
 
@@ -33,14 +37,19 @@ pub(crate) async fn create(
     Extension(caller): Extension<Caller>,
     body: Option<Json<CreateToken>>,
 ) -> Result<Response, Problem> {
-    let params = body.map(|Json(params)| params).unwrap_or_default();
-    let seconds = params.expires_in_s.unwrap_or(MATERIAL_TOKEN_S);
-    if !(1..=MATERIAL_TOKEN_S_MAX).contains(&seconds) {
-        return Err(bad_request(format!("expires_in_s is {seconds}: it must be 1 to {MATERIAL_TOKEN_S_MAX}")));
-    }
-    app.material(&id).await?;
-    let created = app.auth.material_token(&caller, &id, seconds)?;
+    let seconds = lifetime_s(body)?;
+    // The list of the trash shows thumbnails.
+    let even_in_trash = app.material(&id).await?.trashed_until.is_some();
+    let by = Grantor { even_in_trash, parent: app.parent(&caller)?, ..caller.grantor() };
+    let created = app.auth.material_token(&caller, &by, &id, seconds)?;
     Ok((StatusCode::CREATED, axum::Json(created)).into_response())
+}
+
+pub(crate) fn lifetime_s(body: Option<Json<CreateToken>>) -> Result<u64, Problem> {
+    match body.and_then(|Json(params)| params.expires_in_s).unwrap_or(MATERIAL_TOKEN_S) {
+        seconds @ 1..=MATERIAL_TOKEN_S_MAX => Ok(seconds),
+        seconds => Err(bad_request(format!("expires_in_s is {seconds}: it must be 1 to {MATERIAL_TOKEN_S_MAX}"))),
+    }
 }
 
 /// `POST /v1/tokens/revoke`. Takes effect here immediately, and on nodes with their next heartbeat. Succeeds if the
@@ -48,6 +57,7 @@ pub(crate) async fn create(
 pub(crate) async fn revoke(
     State(app): Shared,
     Extension(caller): Extension<Caller>,
+    Extension(subject): Extension<Subject>,
     RequestActor(by): RequestActor,
     Json(params): Json<Revoke>,
 ) -> Result<StatusCode, Problem> {
@@ -66,21 +76,21 @@ pub(crate) async fn revoke(
         ));
     }
     app.group.linearize().await?;
-    let principal = app.principal(&caller)?;
     let is_own = caller.bearer().is_some_and(|own| is_same(own, &bearer));
-    if !app.read_state(|view| principal.is_administrator(view))? {
+    if !app.may(&subject, Action::Administer, Resource::Cluster)? {
         if !is_own {
             return Err(forbidden("only an administrator of the cluster can revoke other users' tokens"));
         }
-        if !app.read_state(access::may_revoke_own)? {
+        if !app.read_state(revoked_tokens::has_room_for_users)? {
             let detail = "too many tokens are revoked already: wait until some of them expire, or ask an administrator";
             return Err(Problem::new(Code::TooManyRequests, detail));
         }
     }
-    let until_ms = bearer.validity.until_s.saturating_add(LEEWAY_S).saturating_mul(1000);
+    // The material tokens that a person made with it can outlast it.
+    let children_s = if bearer.session.is_some() || bearer.person.is_some() { MATERIAL_TOKEN_S_MAX } else { 0 };
     let command = AccountCommand::RevokeToken {
         token: token_hash(token),
-        until: Timestamp::from_millis(i64::try_from(until_ms).unwrap_or(i64::MAX)),
+        until: time_of(bearer.validity.until_s.saturating_add(LEEWAY_S + children_s)),
         bearer: bearer.name.clone(),
     };
     app.group.propose_by(by, Command::Account(command)).await?.into_result()?;

@@ -2,20 +2,21 @@
 
 use crate::{
     core::{
-        access::{Principal, subject_name},
+        access::{Action, Resource, Subject},
+        accounts::owners::subject_name,
         annotations::{
             commands::{AnnotationEdit, AnnotationEdits},
             records::{AnnotationHistory, Annotations},
             views,
         },
         command::Command,
-        materials::records::Materials,
+        materials::records::{MaterialRecord, Materials},
         outcome::Outcome,
         state::reader::TableReader as _,
     },
     http::{
         App, Shared,
-        access::{denied, forbidden},
+        access::{RequestActor, forbidden},
         users::handlers::unexpected,
         validate,
     },
@@ -36,11 +37,12 @@ use serde_json::Value;
 
 pub(super) async fn list(
     State(app): Shared,
-    Extension(caller): Extension<Caller>,
+    Extension(subject): Extension<Subject>,
     Path(id): Path<MaterialId>,
     Query(query): Query<AnnotationQuery>,
 ) -> Result<axum::Json<AnnotationPage>, Problem> {
-    let (may_change, since) = (may_change(&app, &caller, &id).await?, query.since.unwrap_or(0));
+    let may_change = app.may(&subject, Action::Annotate, Resource::Material(&id, &annotated_material(&app, &id)?))?;
+    let since = query.since.unwrap_or(0);
     let page = match query.history.unwrap_or(false) {
         false => views::page::<Annotations>,
         true if may_change => views::page::<AnnotationHistory>,
@@ -54,18 +56,22 @@ pub(super) async fn change(
     State(app): Shared,
     Extension(caller): Extension<Caller>,
     Path(id): Path<MaterialId>,
+    RequestActor(by): RequestActor,
     Json(ChangeAnnotations { changes }): Json<ChangeAnnotations>,
 ) -> Result<axum::Json<ChangedAnnotations>, Problem> {
     if changes.len() > ANNOTATION_CHANGES_MAX {
         return Err(validate::bad_request(format!("send at most {ANNOTATION_CHANGES_MAX} changes in one request")));
     }
-    if !may_change(&app, &caller, &id).await? {
-        return Err(forbidden(&format!("you may read {id}, but not annotate it")));
-    }
+    annotated_material(&app, &id)?;
     let edits = changes.into_iter().map(validated).collect::<Result<_, _>>()?;
-    let subject = app.subject_of(&caller)?;
-    let author = app.read_state(|view| subject_name(view, &subject))?;
-    match app.group.propose(Command::Annotate(AnnotationEdits { material: id, author, edits })).await?.into_result()? {
+    let name = app.recorded_name(&caller)?;
+    let author = app.read_state(|view| subject_name(view, &name))?;
+    match app
+        .group
+        .propose_by(by, Command::Annotate(AnnotationEdits { material: id, author, edits }))
+        .await?
+        .into_result()?
+    {
         Outcome::Annotated { versions } => Ok(axum::Json(ChangedAnnotations { versions })),
         _ => Err(unexpected()),
     }
@@ -79,21 +85,9 @@ fn validated(AnnotationChange { id, replaces, feature }: AnnotationChange) -> Re
     Ok(AnnotationEdit { id, replaces, feature: feature.map(|feature| Value::Object(feature).to_string()) })
 }
 
-/// Fails if the caller may not even read the annotations.
-async fn may_change(app: &App, caller: &Caller, id: &MaterialId) -> Result<bool, Problem> {
-    app.group.linearize_by_lease().await?;
-    let principal = app.principal(caller)?;
-    // Publishing a file does not publish the names and comments of those who work with it.
-    if principal == Principal::Anonymous {
-        return Err(denied(&principal, ""));
-    }
-    let may_change = app.read_state(|view| match view.get_record::<Materials>(id)? {
-        Some(record)
-            if !record.is_deleted() && !record.is_partial() && principal.rights_on(view, id, &record)?.read =>
-        {
-            principal.may_annotate(view, id, &record).map(Some)
-        }
-        _ => Ok(None),
-    })?;
-    may_change.ok_or_else(|| Problem::new(Code::NotFound, format!("there is no material {id}")))
+fn annotated_material(app: &App, id: &MaterialId) -> Result<MaterialRecord, Problem> {
+    let record = app
+        .read_state(|view| view.get_record::<Materials>(id))?
+        .filter(|record| !record.is_deleted() && !record.is_partial());
+    record.ok_or_else(|| Problem::new(Code::NotFound, format!("there is no material {id}")))
 }

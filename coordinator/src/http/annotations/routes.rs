@@ -1,11 +1,14 @@
 //! `/v1/materials/{id}/annotations`.
 
 use super::handlers;
-use crate::http::{
-    access::Permission,
-    openapi::{
-        common::material,
-        route_declaration::{ApiTag, Operation, Parameter},
+use crate::{
+    core::access::Action,
+    http::{
+        access::Requires,
+        openapi::{
+            common::material,
+            route_declaration::{ApiTag, Operation, Parameter},
+        },
     },
 };
 use microtome_proto::{Code, annotation::AnnotationQuery};
@@ -20,13 +23,13 @@ pub(crate) fn api_tag() -> ApiTag {
         text: "Versioned GeoJSON features on a slide. Members of its case and writers of its space can change them.",
         operations: vec![
             Operation::get(PATH, "listAnnotations", "Lists annotations, or their changes since a version")
-                .handler(Permission::ReadMaterial, handlers::list)
+                .handler(Requires::Material(Action::ReadAnnotations), handlers::list)
                 .with([material()])
                 .with(Parameter::fields_of::<AnnotationQuery>())
                 .returns(200, "A page.")
                 .errors(&[Code::NotFound]),
             Operation::post(PATH, "changeAnnotations", "Creates, replaces and deletes annotations")
-                .handler(Permission::ReadMaterial, handlers::change)
+                .handler(Requires::Material(Action::Annotate), handlers::change)
                 .text("A change is skipped if it would overwrite another version than the one that it names.")
                 .with([material()])
                 .example(json!({ "changes": [{ "id": "mitosis-1", "feature": point }] }))

@@ -1,13 +1,16 @@
 //! Archiving, restoring and holding a material, and `/v1/recovery/archives`.
 
 use super::{handlers, recovery};
-use crate::http::{
-    access::Permission,
-    leader_forwarding::Forwarding,
-    openapi::{
-        common::{material, text},
-        handler_types::SchemaRef,
-        route_declaration::{ApiTag, Operation, Parameter},
+use crate::{
+    core::access::Action,
+    http::{
+        access::Requires,
+        leader_forwarding::Forwarding,
+        openapi::{
+            common::{material, text},
+            handler_types::SchemaRef,
+            route_declaration::{ApiTag, Operation, Parameter},
+        },
     },
 };
 use microtome_proto::{Code, archive::Preview};
@@ -24,7 +27,7 @@ pub(crate) fn api_tag() -> ApiTag {
                pixels starts to restore it, and gets the error `restoring` until it is back. A hold prevents deletion.",
         operations: vec![
             Operation::post("/v1/materials/{id}/archive", "archiveMaterial", "Starts to archive a material now")
-                .handler(Permission::DeleteMaterial, handlers::archive)
+                .handler(Requires::Material(Action::Delete), handlers::archive)
                 .text("Its replicas are deleted once the copy in the archive is verified.")
                 .with([material()])
                 .returns(200, "The material. `archive` shows the progress.")
@@ -34,7 +37,7 @@ pub(crate) fn api_tag() -> ApiTag {
                 "unarchiveMaterial",
                 "Starts to restore an archived material",
             )
-            .handler(Permission::ReadMaterial, handlers::unarchive)
+            .handler(Requires::Material(Action::Unarchive), handlers::unarchive)
             .text("Also cancels archiving that is in progress.")
             .with([material()])
             .returns(200, "The material. `archive` shows the progress.")
@@ -44,7 +47,7 @@ pub(crate) fn api_tag() -> ApiTag {
                 "getPreview",
                 "Returns an image of an archived slide",
             )
-            .handler(Permission::ReadMaterial, handlers::preview)
+            .handler(Requires::Material(Action::Read), handlers::preview)
             .text("Does not restore the material.")
             .with([material(), Parameter::path("preview", "Which image.", SchemaRef::of::<Preview>(), "thumbnail")])
             .forwarding(Forwarding::Streaming)
@@ -55,7 +58,7 @@ pub(crate) fn api_tag() -> ApiTag {
                 "holdMaterial",
                 "Protects a material against deletion, or releases it",
             )
-            .handler(Permission::Administrator, handlers::hold)
+            .handler(Requires::Cluster(Action::Administer), handlers::hold)
             .with([material()])
             .example(json!({ "legal_hold": null }))
             .returns(200, "The material.")
@@ -65,7 +68,7 @@ pub(crate) fn api_tag() -> ApiTag {
                 "listUnknownInArchive",
                 "Lists the copies in an archive that the cluster does not know",
             )
-            .handler(Permission::Administrator, recovery::list)
+            .handler(Requires::Cluster(Action::Administer), recovery::list)
             .with([
                 archive(),
                 Parameter::query("after", "The `next` value of the previous page.", SchemaRef::Inline(text())),
@@ -73,7 +76,7 @@ pub(crate) fn api_tag() -> ApiTag {
             .returns(200, "A page.")
             .errors(&[Code::NotFound, Code::ArchiveUnavailable]),
             Operation::post("/v1/recovery/archives/{name}", "recoverFromArchive", "Recovers materials from an archive")
-                .handler(Permission::Administrator, recovery::recover)
+                .handler(Requires::Cluster(Action::Administer), recovery::recover)
                 .text("They are listed as archived, with the names and places that they had then. Safe to retry.")
                 .with([archive()])
                 .example(json!({ "materials": [] }))

@@ -1,13 +1,16 @@
 //! `/v1/audit`.
 
 use super::handlers;
-use crate::http::{
-    access::Permission,
-    leader_forwarding::Forwarding,
-    openapi::{
-        common::{next, page},
-        handler_types::SchemaRef,
-        route_declaration::{ApiTag, Operation, Parameter},
+use crate::{
+    core::access::Action,
+    http::{
+        access::Requires,
+        leader_forwarding::Forwarding,
+        openapi::{
+            common::{next, page},
+            handler_types::SchemaRef,
+            route_declaration::{ApiTag, Operation, Parameter},
+        },
     },
 };
 use microtome_proto::audit::{AuditFilter, AuditFormat};
@@ -18,14 +21,14 @@ pub(crate) fn api_tag() -> ApiTag {
         text: "Who has changed, viewed or downloaded what. The last 1,000,000 entries are kept.",
         operations: vec![
             Operation::get("/v1/audit", "listAudit", "Lists the audit log, newest first")
-                .handler(Permission::Administrator, handlers::list)
+                .handler(Requires::Cluster(Action::Administer), handlers::list)
                 .text("With a filter, a page can be short or empty although `next_cursor` leads to more entries.")
                 .with(Parameter::fields_of::<AuditFilter>())
                 .with(page())
                 .returns(200, "A page.")
                 .links([next("listAudit")]),
             Operation::get("/v1/audit/exports/{format}", "exportAudit", "Returns all matching entries as one file")
-                .handler(Permission::Administrator, handlers::export)
+                .handler(Requires::Cluster(Action::Administer), handlers::export)
                 .forwarding(Forwarding::Streaming)
                 .with([Parameter::path("format", "The file format.", SchemaRef::of::<AuditFormat>(), "csv")])
                 .with(Parameter::fields_of::<AuditFilter>())

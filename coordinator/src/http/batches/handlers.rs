@@ -2,7 +2,7 @@
 
 use crate::{
     core::{
-        access::Principal,
+        access::{Action, Resource, Subject},
         batches::{records::Batches, retry::same_request, selection::BatchSelection},
         command::{Actor, Command},
         outcome::Outcome,
@@ -15,7 +15,7 @@ use crate::{
     },
     http::{
         App, Shared,
-        access::{RequestActor, forbidden},
+        access::RequestActor,
         openapi::handler_types::Created,
         runs::{
             destination::varies_per_run,
@@ -44,32 +44,27 @@ use std::{collections::BTreeSet, iter};
 
 pub(crate) async fn list(
     State(app): Shared,
-    Extension(caller): Extension<Caller>,
+    Extension(subject): Extension<Subject>,
     Query(query): Query<PageQuery>,
 ) -> Result<axum::Json<Page<Batch>>, Problem> {
-    let caller = app.principal(&caller)?;
-    app.read(|snapshot| snapshot.batches(&caller, &query)).await.map(axum::Json)
+    app.read(|snapshot| snapshot.batches(&subject, &query)).await.map(axum::Json)
 }
 
 pub(crate) async fn show(
     State(app): Shared,
-    Extension(caller): Extension<Caller>,
+    Extension(subject): Extension<Subject>,
     Path(id): Path<BatchId>,
 ) -> Result<axum::Json<Batch>, Problem> {
-    app.group.linearize().await?;
-    app.require_own_batch(&caller, &id)?;
-    app.local_batch(&id).map(axum::Json)
+    app.local_batch(&subject, &id).map(axum::Json)
 }
 
 pub(crate) async fn runs(
     State(app): Shared,
-    Extension(caller): Extension<Caller>,
+    Extension(subject): Extension<Subject>,
     Path(id): Path<BatchId>,
     Query(query): Query<PageQuery>,
 ) -> Result<axum::Json<Page<Run>>, Problem> {
-    app.group.linearize().await?;
-    app.require_own_batch(&caller, &id)?;
-    app.read_local(|snapshot| snapshot.runs_of(&id, &query)).map(axum::Json)
+    app.read_local(|snapshot| snapshot.runs_of(&subject, &id, &query)).map(axum::Json)
 }
 
 pub(crate) async fn create(
@@ -89,8 +84,6 @@ pub(crate) async fn retry(
     Path(id): Path<BatchId>,
     headers: HeaderMap,
 ) -> Result<Created<Batch>, Problem> {
-    app.group.linearize().await?;
-    app.require_own_batch(&caller, &id)?;
     let found = app
         .read_state(|view| view.get_record::<Batches>(&id)?.map(|batch| same_request(view, &id, batch)).transpose())?;
     let params = found.ok_or_else(|| no_batch(&id))?.map_err(|reason| Problem::new(Code::Conflict, reason))?;
@@ -105,12 +98,17 @@ async fn submit(
     params: CreateBatch,
     retry_failed: bool,
 ) -> Result<Created<Batch>, Problem> {
-    let principal = app.principal(caller)?;
+    let subject = app.subject(caller)?;
     let params = app.normalise_batch(caller, params)?;
     let request = validate::idempotency_key(headers)?;
-    let (pipeline, options) = app.check_batch(&principal, &params)?;
+    let (pipeline, options) = app.check_batch(&subject, &params)?;
     let params = CreateBatch { pipeline: pipeline.title(), ..params };
-    let mut selection = BatchSelection::new(principal, params, options, pipeline.inputs());
+    let mut selection = BatchSelection::new(
+        subject.clone(),
+        params,
+        RunOptions { parent: app.stored_parent(caller)?, ..options },
+        pipeline.inputs(),
+    );
     let batch = if app.is_retry(request.as_ref())? {
         selection.into_unchecked_batch(caller.owner())
     } else {
@@ -118,6 +116,7 @@ async fn submit(
             // Let other tasks use the state between steps.
             tokio::task::yield_now().await;
         }
+        app.read_state(|view| selection.decide(view))??;
         let batch = selection.batch(caller.owner()).map_err(|reason| Problem::new(Code::BadRun, reason))?;
         app.check_queue_capacity(if batch.together { 1 } else { batch.inputs.len() })?;
         batch
@@ -129,23 +128,21 @@ async fn submit(
     };
     app.control.wake();
     let location = format!("/v1/batches/{batch}");
-    let body = app.local_batch(&batch)?;
+    let body = app.local_batch(&subject, &batch)?;
     Ok((StatusCode::CREATED, [(header::LOCATION, location)], axum::Json(body)))
 }
 
 pub(crate) async fn cancel(
     State(app): Shared,
-    Extension(caller): Extension<Caller>,
+    Extension(subject): Extension<Subject>,
     RequestActor(by): RequestActor,
     Path(id): Path<BatchId>,
 ) -> Result<axum::Json<Batch>, Problem> {
-    app.group.linearize().await?;
-    app.require_own_batch(&caller, &id)?;
     app.group
         .propose_by(by, Command::Pipeline(PipelineCommand::CancelBatch { batch: id.clone() }))
         .await?
         .into_result()?;
-    app.local_batch(&id).map(axum::Json)
+    app.local_batch(&subject, &id).map(axum::Json)
 }
 
 impl App {
@@ -161,10 +158,10 @@ impl App {
         Ok(CreateBatch { space, to, ..params })
     }
 
-    /// Validates a batch and the caller's read access. Returns the pipeline and the run options.
+    /// Validates a batch and the caller's right to it. Returns the pipeline and the run options.
     pub(crate) fn check_batch(
         &self,
-        caller: &Principal,
+        caller: &Subject,
         params: &CreateBatch,
     ) -> Result<(ResolvedPipeline, RunOptions), Problem> {
         params.name.as_deref().map_or(Ok(()), |name| validate::name("name", name))?;
@@ -181,17 +178,12 @@ impl App {
             Some(_) if !params.inputs.is_empty() => {
                 return Err(validate::bad_request("'inputs' and 'space' are mutually exclusive"));
             }
-            Some(space) => {
-                validate::space_name(space)?;
-                if !self.read_state(|view| caller.rights_in(view, space))?.read {
-                    return Err(forbidden(&format!("you may not read files in the space '{space}'")));
-                }
-            }
+            Some(space) => self.require_in(caller, Action::Analyse, space)?,
             None if params.inputs.is_empty() && !params.together => {
                 return Err(Problem::new(Code::BadRun, "either 'inputs' or 'space' is required"));
             }
             None if !params.prefix.is_empty() => return Err(validate::bad_request("'prefix' requires 'space'")),
-            None => self.require_read_all(caller, &params.inputs)?,
+            None => {}
         }
         let pipeline = self.resolve_pipeline(caller, &params.pipeline)?;
         // Files in a space are counted during selection. A placeholder id is enough to validate the parameters.
@@ -207,21 +199,13 @@ impl App {
             (false, one) => one.cloned().or_else(any).into_iter().collect(),
         };
         let (_, options) = self.pipeline(caller, &params.pipeline, &inputs, &params.parameters, None)?;
-        Ok((pipeline, RunOptions { priority: params.priority, to: params.to.clone(), ..options }))
+        let options = RunOptions { priority: params.priority, to: params.to.clone(), ..options };
+        self.require(caller, Action::Analyse, Resource::Work(&params.inputs, &options))?;
+        Ok((pipeline, options))
     }
 
-    /// Reports other users' batches as not found.
-    fn require_own_batch(&self, caller: &Caller, id: &BatchId) -> Result<(), Problem> {
-        let principal = self.principal(caller)?;
-        let is_own = self.read_state(|view| match view.get_record::<Batches>(id)? {
-            Some(batch) => Ok(principal.owns(batch.owner.as_ref()) || principal.is_administrator(view)?),
-            None => Ok(false),
-        })?;
-        if is_own { Ok(()) } else { Err(no_batch(id)) }
-    }
-
-    fn local_batch(&self, id: &BatchId) -> Result<Batch, Problem> {
-        let found = self.read_local(|snapshot| snapshot.batch(id))?;
+    fn local_batch(&self, subject: &Subject, id: &BatchId) -> Result<Batch, Problem> {
+        let found = self.read_local(|snapshot| snapshot.batch(subject, id))?;
         found.ok_or_else(|| no_batch(id))
     }
 }

@@ -3,6 +3,7 @@
 use crate::{
     control::{schedules::select_action, unreadable},
     core::{
+        access::{Action, Resource, Subject},
         command::Command,
         materials::records::Materials,
         outcome::Outcome,
@@ -33,26 +34,20 @@ use microtome_server::{
 
 pub(crate) async fn list(
     State(app): Shared,
-    Extension(caller): Extension<Caller>,
+    Extension(subject): Extension<Subject>,
 ) -> Result<axum::Json<Page<Schedule>>, Problem> {
-    let caller = app.principal(&caller)?;
-    let items = app.read(|snapshot| snapshot.schedules(&caller)).await?;
+    let items = app.read(|snapshot| snapshot.schedules(&subject)).await?;
     Ok(axum::Json(Page { items, next_cursor: None }))
 }
 
-pub(crate) async fn show(
-    State(app): Shared,
-    Extension(caller): Extension<Caller>,
-    Path(id): Path<ScheduleId>,
-) -> Result<axum::Json<Schedule>, Problem> {
-    app.group.linearize().await?;
-    app.require_own_schedule(&caller, &id)?;
+pub(crate) async fn show(State(app): Shared, Path(id): Path<ScheduleId>) -> Result<axum::Json<Schedule>, Problem> {
     app.local_schedule(&id).map(axum::Json)
 }
 
 pub(crate) async fn create(
     State(app): Shared,
     Extension(caller): Extension<Caller>,
+    Extension(subject): Extension<Subject>,
     RequestActor(by): RequestActor,
     headers: HeaderMap,
     Json(mut params): Json<CreateSchedule>,
@@ -60,17 +55,18 @@ pub(crate) async fn create(
     validate::name("name", &params.name)?;
     let next_at = first_time(&params).map_err(validate::bad_request)?;
     if let Some(other) = &params.after {
-        app.require_own_schedule(&caller, other)?;
+        app.allowed_schedule(&subject, Action::See, other.as_str())?;
     }
     params.batch = app.normalise_batch(&caller, params.batch)?;
-    app.check_batch(&app.principal(&caller)?, &params.batch)?;
+    app.check_batch(&subject, &params.batch)?;
     if let Some(other) = app.read_state(|view| find_cycle(view, &params))? {
         let detail = format!("the schedule would loop: its outputs trigger it again through {other}");
         return Err(Problem::new(Code::Conflict, detail));
     }
     app.require_inputs_exist(&params.batch.inputs)?;
     let request = validate::idempotency_key(&headers)?;
-    let command = PipelineCommand::Schedule { request, definition: Box::new(params), owner: caller.owner(), next_at };
+    let (owner, parent) = (caller.owner(), app.stored_parent(&caller)?);
+    let command = PipelineCommand::Schedule { request, definition: Box::new(params), owner, parent, next_at };
     let Outcome::Schedule { schedule } = app.group.propose_by(by, Command::Pipeline(command)).await?.into_result()?
     else {
         return Err(Problem::new(Code::Internal, "a command returned an unexpected outcome"));
@@ -82,13 +78,12 @@ pub(crate) async fn create(
 
 pub(crate) async fn update(
     State(app): Shared,
-    Extension(caller): Extension<Caller>,
+    Extension(subject): Extension<Subject>,
     RequestActor(by): RequestActor,
     Path(id): Path<ScheduleId>,
     Json(params): Json<PatchSchedule>,
 ) -> Result<axum::Json<Schedule>, Problem> {
-    app.group.linearize().await?;
-    let record = app.require_own_schedule(&caller, &id)?;
+    let record = app.allowed_schedule(&subject, Action::Change, id.as_str())?;
     if let Some(enabled) = params.enabled {
         let next_at = next(&record, Timestamp::now());
         let command = PipelineCommand::SetSchedule { schedule: id.clone(), enabled, next_at };
@@ -99,12 +94,10 @@ pub(crate) async fn update(
 
 pub(crate) async fn delete(
     State(app): Shared,
-    Extension(caller): Extension<Caller>,
+
     RequestActor(by): RequestActor,
     Path(id): Path<ScheduleId>,
 ) -> Result<StatusCode, Problem> {
-    app.group.linearize().await?;
-    app.require_own_schedule(&caller, &id)?;
     app.group.propose_by(by, Command::Pipeline(PipelineCommand::Unschedule { schedule: id })).await?.into_result()?;
     Ok(StatusCode::NO_CONTENT)
 }
@@ -112,12 +105,11 @@ pub(crate) async fn delete(
 /// `POST /v1/schedules/{id}/run`: fires the schedule immediately.
 pub(crate) async fn run(
     State(app): Shared,
-    Extension(caller): Extension<Caller>,
+    Extension(subject): Extension<Subject>,
     RequestActor(by): RequestActor,
     Path(id): Path<ScheduleId>,
 ) -> Result<axum::Json<Schedule>, Problem> {
-    app.group.linearize().await?;
-    let record = app.require_own_schedule(&caller, &id)?;
+    let record = app.allowed_schedule(&subject, Action::Change, id.as_str())?;
     let action = select_action(&app.group, &record).await.map_err(|error| unreadable(&error))?;
     let (next_at, triggers) = (next(&record, Timestamp::now()), record.triggers);
     let command = PipelineCommand::Fire { schedule: id.clone(), due: None, next_at, triggers, action };
@@ -140,16 +132,15 @@ impl App {
         missing.map_or(Ok(()), |id| Err(Problem::new(Code::NotFound, format!("there is no material {id}"))))
     }
 
-    /// Reports other users' schedules as not found.
-    fn require_own_schedule(&self, caller: &Caller, id: &ScheduleId) -> Result<ScheduleRecord, Problem> {
-        let principal = self.principal(caller)?;
-        let own = self.read_state(|view| match view.get_record::<Schedules>(id)? {
-            Some(record) if principal.owns(record.owner.as_ref()) || principal.is_administrator(view)? => {
-                Ok(Some(record))
-            }
-            _ => Ok(None),
-        })?;
-        own.ok_or_else(|| no_schedule(id))
+    pub(crate) fn allowed_schedule(
+        &self,
+        subject: &Subject,
+        action: Action,
+        id: &str,
+    ) -> Result<ScheduleRecord, Problem> {
+        self.allowed::<Schedules>("schedule", id, |schedule| {
+            self.require(subject, action, Resource::Schedule(schedule))
+        })
     }
 
     fn local_schedule(&self, id: &ScheduleId) -> Result<Schedule, Problem> {

@@ -1,12 +1,15 @@
 //! `/v1/cluster` and `/v1/coordinators`.
 
 use super::{backup, handlers};
-use crate::http::{
-    access::Permission,
-    leader_forwarding::Forwarding,
-    openapi::{
-        common::{coordinator, dry_run},
-        route_declaration::{ApiTag, Operation},
+use crate::{
+    core::access::Action,
+    http::{
+        access::Requires,
+        leader_forwarding::Forwarding,
+        openapi::{
+            common::{coordinator, dry_run},
+            route_declaration::{ApiTag, Operation},
+        },
     },
 };
 use microtome_proto::Code;
@@ -18,13 +21,13 @@ pub(crate) fn api_tag() -> ApiTag {
         text: "The cluster as a whole, its coordinators, and the balance between its nodes.",
         operations: vec![
             Operation::get("/v1/cluster", "showCluster", "Shows the cluster and its repair status")
-                .handler(Permission::Authenticated, handlers::show)
+                .handler(Requires::Cluster(Action::See), handlers::show)
                 .returns(200, "The cluster."),
             Operation::get("/v1/alerts", "listAlerts", "Lists the problems that need an administrator")
-                .handler(Permission::Administrator, handlers::alerts)
+                .handler(Requires::Cluster(Action::Administer), handlers::alerts)
                 .returns(200, "The alerts, each with its remedy."),
             Operation::get("/v1/cluster/backup", "backUpCluster", "Returns a backup of the cluster state")
-                .handler(Permission::Administrator, backup::show)
+                .handler(Requires::Cluster(Action::Administer), backup::show)
                 .forwarding(Forwarding::Streaming)
                 .text(
                     "One file with users, teams, spaces and the rest of the cluster state, including password \
@@ -33,25 +36,25 @@ pub(crate) fn api_tag() -> ApiTag {
                 )
                 .returns_bytes(200, "The backup.", &["application/octet-stream"]),
             Operation::post("/v1/cluster/rebalance", "rebalance", "Moves replicas until nodes are equally full")
-                .handler(Permission::Administrator, handlers::rebalance)
+                .handler(Requires::Cluster(Action::Administer), handlers::rebalance)
                 .text("Rebalancing stops automatically when it is done.")
                 .with([dry_run()])
                 .returns(200, "The planned moves."),
             Operation::delete("/v1/cluster/rebalance", "leaveAsItIs", "Cancels rebalancing")
-                .handler(Permission::Administrator, handlers::cancel_rebalance)
+                .handler(Requires::Cluster(Action::Administer), handlers::cancel_rebalance)
                 .returns_empty(204, "Cancelled. Completed moves are not undone."),
             Operation::post(
                 "/v1/coordinators",
                 "addCoordinator",
                 "Adds a running coordinator that has an empty data folder",
             )
-            .handler(Permission::Administrator, handlers::add_coordinator)
+            .handler(Requires::Cluster(Action::Administer), handlers::add_coordinator)
             .with([dry_run()])
             .example(json!({ "id": 4, "url": "http://10.0.0.4:7400" }))
             .returns(200, "The new list of coordinators.")
             .errors(&[Code::Conflict, Code::VersionGap]),
             Operation::delete("/v1/coordinators/{id}", "removeCoordinator", "Removes a coordinator from the cluster")
-                .handler(Permission::Administrator, handlers::remove_coordinator)
+                .handler(Requires::Cluster(Action::Administer), handlers::remove_coordinator)
                 .with([coordinator(), dry_run()])
                 .returns(200, "The remaining coordinators.")
                 .errors(&[Code::NotFound, Code::Conflict]),

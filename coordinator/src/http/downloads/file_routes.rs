@@ -4,12 +4,15 @@ use super::{
     image_routes::{SLIDE_ERRORS, selection},
     redirects,
 };
-use crate::http::{
-    access::Permission,
-    openapi::{
-        common::{count, material, text},
-        handler_types::SchemaRef,
-        route_declaration::{ApiTag, Operation, Parameter},
+use crate::{
+    core::access::Action,
+    http::{
+        access::Requires,
+        openapi::{
+            common::{count, material, text},
+            handler_types::SchemaRef,
+            route_declaration::{ApiTag, Operation, Parameter},
+        },
     },
 };
 use microtome_proto::{
@@ -30,7 +33,7 @@ pub(crate) fn api_tag() -> ApiTag {
             slide_zip(),
             slide("/v1/materials/{id}/slide", "getSlide", "Describes the slide in a material"),
             slide("/tiles/{id}/tiles.json", "getTilesDescription", "Returns the same description under the tile path")
-                .handler(Permission::ReadMaterial, redirects::tile)
+                .handler(Requires::Material(Action::Read), redirects::tile)
                 .router_path("/tiles/{id}/{*rest}"),
             icc_profile(),
             associated(),
@@ -54,7 +57,7 @@ fn with_ranges(operation: Operation) -> Operation {
 fn file() -> Operation {
     let operation =
         Operation::get("/v1/materials/{id}/file", "getFile", "Downloads the original file or a range of it")
-            .handler(Permission::ReadMaterial, redirects::material)
+            .handler(Requires::Material(Action::Read), redirects::material)
             .text(
                 "Browsers display PDF files, images and plain text in a sandbox. They save all other files, \
                  and any file requested with `download=true`.",
@@ -80,7 +83,7 @@ fn file() -> Operation {
 
 fn head() -> Operation {
     let operation = Operation::head("/v1/materials/{id}/file", "headFile", "Returns the original's length and ETag")
-        .handler(Permission::ReadMaterial, redirects::material)
+        .handler(Requires::Material(Action::Read), redirects::material)
         .with([material()])
         .returns_empty(200, "The same headers as for GET.")
         .required_headers([("Content-Length", "File size in bytes.", count())]);
@@ -89,7 +92,7 @@ fn head() -> Operation {
 
 fn slide_files() -> Operation {
     Operation::get("/v1/materials/{id}/files", "listSlideFiles", "Lists the files of a slide that has several")
-        .handler(Permission::ReadMaterial, redirects::material)
+        .handler(Requires::Material(Action::Read), redirects::material)
         .with([material()])
         .returns_json::<SlideFileList>(200, "The files in the material's uncompressed ZIP or tar archive.")
         .on_nodes()
@@ -100,7 +103,7 @@ fn slide_file() -> Operation {
     let path = SchemaRef::Inline(json!({ "type": "string", "minLength": 1 }));
     let operation =
         Operation::get("/v1/materials/{id}/files/{path}", "getSlideFile", "Downloads one of a slide's files")
-            .handler(Permission::ReadMaterial, redirects::material_part)
+            .handler(Requires::Material(Action::Read), redirects::material_part)
             .router_path("/v1/materials/{id}/files/{*path}")
             .with([material(), Parameter::path("path", "As listed. Its slashes need no escaping.", path, "a.mrxs")])
             .returns_bytes(206, "The requested range.", &["application/octet-stream"])
@@ -110,7 +113,7 @@ fn slide_file() -> Operation {
 
 fn slide_zip() -> Operation {
     let operation = Operation::get("/v1/materials/{id}/files.zip", "getSlideZip", "Downloads a slide's files as a ZIP")
-        .handler(Permission::ReadMaterial, redirects::material)
+        .handler(Requires::Material(Action::Read), redirects::material)
         .text("For slides that were uploaded as a tar file, as the web page does.")
         .with([material()])
         .returns_bytes(206, "The requested range.", &["application/zip"])
@@ -120,7 +123,7 @@ fn slide_zip() -> Operation {
 
 fn slide(path: &'static str, id: &'static str, summary: &'static str) -> Operation {
     Operation::get(path, id, summary)
-        .handler(Permission::ReadMaterial, redirects::material)
+        .handler(Requires::Material(Action::Read), redirects::material)
         .with([material()])
         .with(selection())
         .returns_json::<SlideDescription>(
@@ -133,7 +136,7 @@ fn slide(path: &'static str, id: &'static str, summary: &'static str) -> Operati
 
 fn icc_profile() -> Operation {
     Operation::get("/v1/materials/{id}/icc", "getIccProfile", "Returns the slide's ICC profile")
-        .handler(Permission::ReadMaterial, redirects::material)
+        .handler(Requires::Material(Action::Read), redirects::material)
         .with([material()])
         .with(selection())
         .returns_bytes(200, "The profile as stored in the file.", &["application/vnd.iccprofile"])
@@ -147,7 +150,7 @@ fn associated() -> Operation {
     let name = json!({ "type": "string", "minLength": 1 });
     let text = "A suffix (`label.png`) or `Accept` chooses between JPEG and PNG.";
     Operation::get("/v1/materials/{id}/associated/{name}", "getAssociated", "Returns an associated image")
-        .handler(Permission::ReadMaterial, redirects::material_part)
+        .handler(Requires::Material(Action::Read), redirects::material_part)
         .text(text)
         .with([
             material(),

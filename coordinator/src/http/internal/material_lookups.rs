@@ -1,10 +1,17 @@
 //! Tells nodes where a material is, and whether a caller may read it.
 
-use crate::http::Shared;
+use crate::{
+    core::{
+        access::{Action, Resource},
+        materials::records::Materials,
+        state::reader::TableReader as _,
+    },
+    http::Shared,
+};
 use axum::{extract::State, http::StatusCode};
 use microtome_proto::{
-    MaterialId, Problem,
-    internal::{Located, Reader},
+    Code, MaterialId, Problem,
+    internal::{Located, Reader, TokenPurpose, TokenUse},
 };
 use microtome_server::extract::{Json, Path};
 
@@ -25,5 +32,25 @@ pub(in crate::http) async fn reader(
     Json(reader): Json<Reader>,
 ) -> Result<StatusCode, Problem> {
     app.group.linearize_by_lease().await?;
-    app.require_read(&reader, &id).map(|()| StatusCode::NO_CONTENT)
+    let subject = app.subject_of_reader(reader)?;
+    let record = app.read_state(|view| view.get_record::<Materials>(&id))?;
+    let record = record.ok_or_else(|| Problem::new(Code::NotFound, format!("there is no material {id}")))?;
+    app.require(&subject, Action::Read, Resource::Material(&id, &record)).map(|()| StatusCode::NO_CONTENT)
+}
+
+/// `POST /internal/v1/materials/{id}/token`. Returns the refusal, or null. An error means that nothing was decided.
+pub(in crate::http) async fn token(
+    State(app): Shared,
+    Path(id): Path<MaterialId>,
+    Json(TokenUse { token, purpose }): Json<TokenUse>,
+) -> Result<axum::Json<Option<Problem>>, Problem> {
+    app.group.linearize_by_lease().await?;
+    let action = match purpose {
+        TokenPurpose::Read => Action::Read,
+        TokenPurpose::Upload => Action::Upload,
+    };
+    match app.auth.caller_of(token).await.and_then(|caller| app.require_on(&app.subject(&caller)?, action, &id)) {
+        Err(problem) if problem.status >= 500 => Err(problem),
+        decision => Ok(axum::Json(decision.err())),
+    }
 }

@@ -60,7 +60,7 @@ pub(in crate::http) async fn register(
         cluster: own,
         heartbeat_ms: app.config.heartbeat_ms,
         coordinators: app.group.urls(),
-        protocol: own_protocol,
+        protocol: protocol::for_handshake(own_protocol),
         warning,
     }))
 }

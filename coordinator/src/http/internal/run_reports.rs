@@ -5,14 +5,14 @@ use crate::{
     core::{
         command::Command,
         pipelines::{commands::PipelineCommand, parameter_schema},
-        runs::records::Runs,
+        runs::{lost_rights::stop_reason, records::Runs},
         state::reader::TableReader as _,
     },
     http::{App, Shared, runs::handlers::check_sized, validate},
 };
 use axum::{extract::State, http::StatusCode};
 use microtome_proto::{
-    NodeId, Problem, RunId,
+    NodeId, Problem, RunId, Timestamp,
     internal::RunReport,
     limits::{LOG_TAIL_LEN_MAX, RUN_OUTPUTS_MAX, RUN_PARAMETERS_LEN_MAX},
     pipeline::{INSTALL, PIPELINE_TEXT_LEN_MAX},
@@ -58,7 +58,7 @@ pub(in crate::http) async fn run(
 }
 
 impl App {
-    /// Validates the outputs and result of an attempt. Returns the reason if they are invalid.
+    /// Validates the outputs and result of an attempt. Returns the reason if they must not be stored.
     fn validate_run_result(
         &self,
         run: &RunId,
@@ -66,6 +66,12 @@ impl App {
         result: &serde_json::Value,
     ) -> Result<Option<String>, Problem> {
         let record = self.read_state(|view| view.get_record::<Runs>(run))?;
+        if let Some(record) = &record
+            && let Some(reason) = self.read_state(|view| stop_reason(view, record, Timestamp::now()))?
+            && !record.state.is_final()
+        {
+            return Ok(Some(reason));
+        }
         let installs = record.is_some_and(|record| record.pipeline == INSTALL);
         // The result of an installation holds the package's manifest and parameter schema.
         let len_max = if installs { 2 * PIPELINE_TEXT_LEN_MAX + 1_000 } else { RUN_PARAMETERS_LEN_MAX };

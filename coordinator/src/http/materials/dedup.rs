@@ -21,9 +21,9 @@ impl App {
         let Some(blake3) = params.blake3.as_deref().filter(|_| params.origin.is_none()) else { return Ok(None) };
         let blake3 = crate::http::validate::blake3(blake3)?;
         self.group.linearize().await?;
-        let principal = self.principal(caller)?;
+        let subject = self.subject(caller)?;
         let population = params.population.unwrap_or(1);
         let query = DedupQuery { terms, size: params.size, blake3: &blake3, population };
-        self.read_state(|view| find_duplicate(view, &principal, &query))
+        self.read_state(|view| find_duplicate(view, &subject, &query))
     }
 }

@@ -4,6 +4,7 @@ use super::{idempotency_locks::KeyLock, storage_options};
 use crate::{
     control::{ConcatenationRequest, CreatedMaterial, NewMaterial},
     core::{
+        access::{Action, Subject},
         command::{Actor, Command},
         materials::spec::MaterialSpec,
         placement::node_preference::NodePreference,
@@ -66,27 +67,24 @@ pub(crate) async fn list(
     State(app): Shared,
     client: ClientAddresses,
     Extension(caller): Extension<Caller>,
+    Extension(subject): Extension<Subject>,
     RawQuery(raw): RawQuery,
     Query(MaterialListQuery { space, limit, cursor }): Query<MaterialListQuery>,
 ) -> Result<axum::Json<Page<Material>>, Problem> {
     let query = PageQuery { limit, cursor };
     let metadata = metadata_filter(raw.as_deref().unwrap_or_default())?;
     app.group.linearize().await?;
-    let principal = app.principal(&caller)?;
     let page = match space {
         space if !metadata.is_empty() => {
             let space = space.map(|space| app.stored_space(&caller, &space)).transpose()?;
-            app.read_local(|snapshot| snapshot.materials_with(&principal, &metadata, space.as_deref(), &query))
+            app.read_local(|snapshot| snapshot.materials_with(&subject, &metadata, space.as_deref(), &query))
         }
         Some(space) => {
             let space = app.stored_space(&caller, &space)?;
-            app.require_read_in(&caller, &space)?;
-            app.read_local(|snapshot| snapshot.materials_in(&space, &query))
+            app.require_in(&subject, Action::Read, &space)?;
+            app.read_local(|snapshot| snapshot.materials_in(&subject, &space, &query))
         }
-        None if app.read_state(|view| principal.is_administrator(view))? => {
-            app.read_local(|snapshot| snapshot.materials(&query))
-        }
-        None => app.read_local(|snapshot| snapshot.materials_for(&principal, &query)),
+        None => app.read_local(|snapshot| snapshot.materials_for(&subject, &query)),
     };
     page.map(|page| json_for(&client, page))
 }

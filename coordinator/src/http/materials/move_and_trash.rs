@@ -1,7 +1,14 @@
 //! Moves materials between cases, and into and out of the trash.
 
 use crate::{
-    core::{command::Command, materials::records::Materials, state::reader::TableReader as _},
+    core::{
+        access::{Action, Place, Resource, Subject},
+        cluster::records::has_grants,
+        command::Command,
+        materials::records::Materials,
+        results::dependents::Dependents,
+        state::reader::TableReader as _,
+    },
     http::{
         Shared,
         access::{RequestActor, forbidden},
@@ -10,12 +17,12 @@ use crate::{
 };
 use axum::{Extension, extract::State};
 use microtome_proto::{
-    MaterialId, Problem,
+    MaterialId, Problem, Timestamp,
     material::{Material, MoveMaterial},
+    run::ResultCounts,
 };
 use microtome_server::{
     ClientAddresses,
-    auth::Caller,
     extract::{Json, Path},
 };
 
@@ -24,15 +31,14 @@ pub(super) async fn move_to_case(
     client: ClientAddresses,
     Path(id): Path<MaterialId>,
     RequestActor(by): RequestActor,
-    Extension(caller): Extension<Caller>,
+    Extension(subject): Extension<Subject>,
     Json(MoveMaterial { case }): Json<MoveMaterial>,
 ) -> Result<axum::Json<Material>, Problem> {
     if let Some(case) = &case {
-        app.role_in_case(&caller, case).await?;
+        app.require(&subject, Action::Upload, Resource::Case(case))?;
     } else {
-        let principal = app.principal(&caller)?;
         let owner = app.read_state(|view| view.get_record::<Materials>(&id))?.and_then(|record| record.spec.owner);
-        if !app.read_state(|view| principal.rights_outside_cases(view, None, owner.as_ref()))?.read {
+        if !app.may(&subject, Action::Read, Resource::FilesIn(&Place { case: None, space: None, owner }))? {
             return Err(forbidden("outside a case, only its uploader would see the file: move it to another case"));
         }
     }
@@ -59,4 +65,18 @@ pub(super) async fn restore(
 ) -> Result<axum::Json<Material>, Problem> {
     app.group.propose_by(by, Command::RestoreMaterial { material: id.clone() }).await?.into_result()?;
     Ok(json_for(&client, app.local_material(&id)?))
+}
+
+pub(super) async fn count_results(
+    State(app): Shared,
+    Path(id): Path<MaterialId>,
+) -> Result<axum::Json<ResultCounts>, Problem> {
+    app.material(&id).await?;
+    let counts = app.scan(move |snapshot| match snapshot.view.get_record::<Materials>(&id)? {
+        Some(record) if has_grants(snapshot.view)? => {
+            Ok(Dependents::of(snapshot.view, &id, &record)?.counts(Timestamp::now()))
+        }
+        _ => Ok(ResultCounts::default()),
+    });
+    counts.await.map(axum::Json)
 }

@@ -1,13 +1,16 @@
 //! `/v1/materials`.
 
 use super::{handlers, move_and_trash};
-use crate::http::{
-    access::Permission,
-    accounts::tokens,
-    openapi::{
-        common::{conditions, idempotency_key, location, material, next, page},
-        handler_types::SchemaRef,
-        route_declaration::{ApiTag, Link, Operation, Parameter},
+use crate::{
+    core::access::Action,
+    http::{
+        access::Requires,
+        accounts::tokens,
+        openapi::{
+            common::{conditions, idempotency_key, location, material, next, page},
+            handler_types::SchemaRef,
+            route_declaration::{ApiTag, Link, Operation, Parameter},
+        },
     },
 };
 use microtome_proto::{Code, material::Material, token::IssuedToken};
@@ -17,13 +20,24 @@ pub(crate) fn api_tag() -> ApiTag {
     ApiTag {
         name: "Materials",
         text: "Stored files, their replicas and their desired replica counts.",
-        operations: vec![list(), create(), show(), update(), move_to_case(), trash(), restore(), delete(), token()],
+        operations: vec![
+            list(),
+            create(),
+            show(),
+            update(),
+            move_to_case(),
+            count_results(),
+            trash(),
+            restore(),
+            delete(),
+            token(),
+        ],
     }
 }
 
 fn list() -> Operation {
     Operation::get("/v1/materials", "listMaterials", "Lists materials, a page at a time")
-        .handler(Permission::CheckedByHandler, handlers::list)
+        .handler(Requires::Cluster(Action::See), handlers::list)
         .text("Only includes materials that the caller may read.")
         .with([
             crate::http::spaces::routes::in_space("Filters by space."),
@@ -42,7 +56,7 @@ fn create() -> Operation {
     let text = "Reserves space on a node and returns a tus URL in `upload_url`. No upload is needed if the \
                 content is already stored.";
     Operation::post("/v1/materials", "createMaterial", "Creates a material for upload")
-        .handler(Permission::CheckedByHandler, handlers::create)
+        .handler(Requires::Cluster(Action::Upload), handlers::create)
         .text(text)
         .with([idempotency_key()])
         .with(conditions())
@@ -78,7 +92,7 @@ fn links() -> [Link; 6] {
 
 fn show() -> Operation {
     Operation::get("/v1/materials/{id}", "showMaterial", "Shows a material and its replicas")
-        .handler(Permission::ReadMaterial, handlers::show)
+        .handler(Requires::Material(Action::See), handlers::show)
         .with([material()])
         .returns(200, "The material.")
         .errors(&[Code::NotFound])
@@ -86,7 +100,7 @@ fn show() -> Operation {
 
 fn update() -> Operation {
     Operation::patch("/v1/materials/{id}", "updateMaterial", "Changes a material's name, replica count or expiry")
-        .handler(Permission::ChangeMaterial, handlers::update)
+        .handler(Requires::Material(Action::Change), handlers::update)
         .text("Omitted fields are unchanged. Replicas are created or deleted in the background.")
         .with([material()])
         .example(json!({ "population": 2 }))
@@ -96,7 +110,7 @@ fn update() -> Operation {
 
 fn move_to_case() -> Operation {
     Operation::put("/v1/materials/{id}/case", "moveMaterial", "Moves a material to another case")
-        .handler(Permission::DeleteMaterial, move_and_trash::move_to_case)
+        .handler(Requires::Material(Action::Move), move_and_trash::move_to_case)
         .text("It leaves its former case or space, together with its annotations and the outputs of its runs.")
         .with([material()])
         .example(json!({ "case": "case-1" }))
@@ -104,9 +118,17 @@ fn move_to_case() -> Operation {
         .errors(&[Code::NotFound, Code::Conflict, Code::Gone, Code::Upgrading])
 }
 
+fn count_results() -> Operation {
+    Operation::get("/v1/materials/{id}/results", "countResults", "Counts the results that would go with a material")
+        .handler(Requires::Material(Action::Delete), move_and_trash::count_results)
+        .with([material()])
+        .returns(200, "What trashing or deleting it would do now.")
+        .errors(&[Code::NotFound])
+}
+
 fn trash() -> Operation {
     Operation::post("/v1/materials/{id}/trash", "trashMaterial", "Moves a material to the trash")
-        .handler(Permission::DeleteMaterial, move_and_trash::trash)
+        .handler(Requires::Material(Action::Delete), move_and_trash::trash)
         .text("It disappears from lists at once, and is deleted after 24 hours unless it is restored.")
         .with([material()])
         .returns(200, "The material.")
@@ -115,7 +137,7 @@ fn trash() -> Operation {
 
 fn restore() -> Operation {
     Operation::post("/v1/materials/{id}/restore", "restoreMaterial", "Takes a material out of the trash")
-        .handler(Permission::DeleteMaterial, move_and_trash::restore)
+        .handler(Requires::Material(Action::Delete), move_and_trash::restore)
         .with([material()])
         .returns(200, "The material.")
         .errors(&[Code::NotFound, Code::Conflict, Code::Gone, Code::Upgrading])
@@ -123,7 +145,7 @@ fn restore() -> Operation {
 
 fn delete() -> Operation {
     Operation::delete("/v1/materials/{id}", "deleteMaterial", "Deletes a material")
-        .handler(Permission::DeleteMaterial, handlers::delete)
+        .handler(Requires::Material(Action::Delete), handlers::delete)
         .text("Replicas are deleted in the background, including those on nodes that are currently offline.")
         .with([material()])
         .returns_empty(202, "The material was deleted.")
@@ -134,7 +156,7 @@ fn token() -> Operation {
     let text = "The token can only read this material, so it is suitable for URLs that others may see. \
                 Returns `conflict` if authentication is off.";
     Operation::post("/v1/materials/{id}/tokens", "createMaterialToken", "Creates a short-lived token for one material")
-        .handler(Permission::ReadMaterial, tokens::create)
+        .handler(Requires::Material(Action::Delegate), tokens::create)
         .text(text)
         .with([material()])
         .example(json!({ "expires_in_s": 300 }))

@@ -2,22 +2,23 @@
 
 use crate::{
     core::{
-        access::{self, Principal},
+        access::{Action, Resource, Subject},
+        accounts::records::Cases,
         materials::records::Materials,
         runs::records::Runs,
-        spaces::records::FilesByKey,
+        spaces::records::{FilesByKey, space_or_default},
         state::reader::TableReader as _,
     },
     http::{
         App,
         access::forbidden,
         spaces::preconditions::condition,
-        validate::{bad_request, file_key, lifetime, space_name},
+        validate::{bad_request, file_key, lifetime},
     },
 };
 use axum::http::HeaderMap;
 use microtome_proto::{
-    Code, Problem, Timestamp,
+    CaseId, Problem, Timestamp,
     limits::{METADATA_ENTRIES_MAX, METADATA_LEN_MAX},
     material::{Condition, CreateMaterial, Origin, Owner, StorageOptions},
     protocol,
@@ -40,12 +41,12 @@ impl App {
         params: &CreateMaterial,
         headers: &HeaderMap,
     ) -> Result<StorageOptions, Problem> {
-        self.storage_options_for(&self.principal(caller)?, params, condition(headers)?)
+        self.storage_options_for(&self.subject(caller)?, params, condition(headers)?)
     }
 
     pub(crate) fn storage_options_for(
         &self,
-        principal: &Principal,
+        subject: &Subject,
         params: &CreateMaterial,
         condition: Option<Condition>,
     ) -> Result<StorageOptions, Problem> {
@@ -57,11 +58,11 @@ impl App {
         }
         let space = match &params.case {
             Some(_) => None,
-            None => space(principal, params),
+            None => space(subject, params),
         };
         let ((expires_in_s, idle_s), is_write_only) = match (&params.case, &space) {
-            (Some(_), _) => (self.require_case_member(principal, params)?, false),
-            (None, Some(space)) => self.require_write_in(principal, space)?,
+            (Some(case), _) => (self.require_case_member(subject, case)?, false),
+            (None, Some(space)) => self.require_write_in(subject, space)?,
             (None, None) => ((None, None), false),
         };
         if let Some(key) = &params.key {
@@ -117,29 +118,26 @@ impl App {
             if let (Some(space), Some(key)) = (storage_options.space.clone(), storage_options.key.take())
                 && view.get_record::<FilesByKey>(&(space.clone(), key))?.as_ref() != Some(&id)
             {
-                storage_options.expires_at = access::space(view, &space)?.settings.expires_in_s.map(ends_at);
+                storage_options.expires_at = space_or_default(view, &space)?.settings.expires_in_s.map(ends_at);
             }
             Ok((input.spec.owner, storage_options))
         })
     }
 
-    fn require_case_member(&self, principal: &Principal, params: &CreateMaterial) -> Result<DefaultExpiry, Problem> {
-        let Some(id) = &params.case else { return Ok((None, None)) };
-        match self.read_state(|view| principal.role_in_case(view, id))? {
-            Some((_, case)) => Ok((case.expires_in_s, case.idle_expires_in_s)),
-            None => Err(Problem::new(Code::NotFound, format!("there is no case {id} in your teams"))),
-        }
+    fn require_case_member(&self, subject: &Subject, id: &CaseId) -> Result<DefaultExpiry, Problem> {
+        self.require(subject, Action::Upload, Resource::Case(id))?;
+        let case = self.read_state(|view| view.get_record::<Cases>(id))?;
+        Ok(case.map_or((None, None), |case| (case.expires_in_s, case.idle_expires_in_s)))
     }
 
     /// Requires write access to a space. Returns its default expiry and whether the access is write-only.
-    fn require_write_in(&self, principal: &Principal, name: &str) -> Result<(DefaultExpiry, bool), Problem> {
-        space_name(name)?;
-        let (rights, space) =
-            self.read_state(|view| Ok((principal.rights_in(view, name)?, access::space(view, name)?)))?;
-        match rights.write {
-            true => Ok(((space.settings.expires_in_s, space.settings.idle_expires_in_s), !rights.read)),
-            false => Err(forbidden(&format!("you may not send files to the space '{name}'"))),
-        }
+    fn require_write_in(&self, subject: &Subject, name: &str) -> Result<(DefaultExpiry, bool), Problem> {
+        self.require_in(subject, Action::Upload, name)?;
+        let settings = self.read_state(|view| space_or_default(view, name))?.settings;
+        Ok((
+            (settings.expires_in_s, settings.idle_expires_in_s),
+            !self.may(subject, Action::Overwrite, Resource::Space(name))?,
+        ))
     }
 }
 
@@ -177,21 +175,20 @@ pub(crate) fn ends_at(seconds: u64) -> Timestamp {
 
 /// Chooses the space for a material. The token's space overrides the request, and non-private files go to the public
 /// space.
-fn space(principal: &Principal, params: &CreateMaterial) -> Option<String> {
-    match principal {
-        // Users may name any space. Write access is checked later.
-        Principal::ProviderUser(..) if params.space.is_some() => params.space.clone(),
-        Principal::Member(owner) | Principal::Uploader(owner) | Principal::ProviderUser(_, owner) => {
-            let is_own = params.private == Some(true) || params.space.as_ref() == Some(&owner.space);
-            Some(if is_own { owner.space.clone() } else { PUBLIC.to_owned() })
-        }
-        _ => params.space.clone(),
-    }
+fn space(subject: &Subject, params: &CreateMaterial) -> Option<String> {
+    // Users may name any space. Write access is checked later.
+    let Some(own) = subject.token_space().filter(|_| subject.user().is_none() || params.space.is_none()) else {
+        return params.space.clone();
+    };
+    let is_own = params.private == Some(true) || params.space.as_deref() == Some(own);
+    Some(if is_own { own } else { PUBLIC }.to_owned())
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::core::state::reader::MemoryState;
+    use microtome_proto::Code;
 
     #[test]
     fn write_only_callers_need_the_etag_to_overwrite() {
@@ -204,7 +201,8 @@ mod tests {
 
     #[test]
     fn the_tokens_space_overrides_the_request() {
-        let lab = Principal::Uploader(Owner { space: "lab".to_owned(), name: String::new() });
+        let lab = Subject::of_owner(&MemoryState::new(), Some(&Owner { space: "lab".to_owned(), name: String::new() }))
+            .unwrap();
         let params = |space: Option<&str>, private| CreateMaterial {
             space: space.map(str::to_owned),
             private,
@@ -217,7 +215,7 @@ mod tests {
         assert_eq!(chosen(Some("lab"), None), "lab");
         assert_eq!(chosen(Some("other"), Some(true)), "lab");
         assert_eq!(chosen(Some("other"), None), "public");
-        assert_eq!(space(&Principal::Administrator, &params(Some("any"), None)).as_deref(), Some("any"));
-        assert_eq!(space(&Principal::Administrator, &params(None, Some(true))), None);
+        assert_eq!(space(&Subject::administrator(), &params(Some("any"), None)).as_deref(), Some("any"));
+        assert_eq!(space(&Subject::administrator(), &params(None, Some(true))), None);
     }
 }

@@ -1,7 +1,7 @@
 //! The declaration of an API operation, from which both the router and the OpenAPI description are built.
 
 use super::handler_types::{HandlerTypes, SchemaRef};
-use crate::http::{App, access::Permission, leader_forwarding::Forwarding};
+use crate::http::{App, access::Requires, leader_forwarding::Forwarding};
 use axum::{
     handler::Handler,
     routing::{self, MethodRouter},
@@ -150,7 +150,7 @@ pub(crate) struct Operation {
     /// True if no token is required even with authentication on.
     pub(crate) is_open: bool,
     /// `None` for routes that all servers share, and for the documentation.
-    pub(crate) handler: Option<(Permission, MethodRouter<Arc<App>>)>,
+    pub(crate) handler: Option<(Requires, MethodRouter<Arc<App>>)>,
     pub(crate) router_path: &'static str,
     pub(crate) forwarding: Forwarding,
     /// The type of the handler's JSON response.
@@ -223,7 +223,7 @@ impl Operation {
     }
 
     /// Sets who may call the operation and which function serves it. JSON bodies are described from its signature.
-    pub(crate) fn handler<H, T: 'static, Args>(mut self, permission: Permission, handler: H) -> Self
+    pub(crate) fn handler<H, T: 'static, Args>(mut self, required: Requires, handler: H) -> Self
     where
         H: Handler<T, Arc<App>> + HandlerTypes<Args>,
     {
@@ -235,9 +235,9 @@ impl Operation {
             "options" => routing::MethodFilter::OPTIONS,
             _ => routing::MethodFilter::GET,
         };
-        self.handler = Some((permission, routing::on(method, handler)));
+        self.handler = Some((required, routing::on(method, handler)));
         self.response_schema = H::response();
-        if permission == Permission::Public {
+        if required == Requires::Nothing {
             self = self.open();
         }
         if let Some((schema, is_required)) = H::request() {

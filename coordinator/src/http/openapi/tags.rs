@@ -4,7 +4,7 @@ use super::{route_declaration::ApiTag, server_routes};
 use crate::http::{
     accounts, annotations, archives, audit, batches, cluster,
     downloads::{file_routes, image_routes},
-    materials, nodes, pipelines, recovery, runs, search, shares, spaces, teams, uploads, users,
+    grants, materials, nodes, pipelines, recovery, runs, search, shares, spaces, teams, uploads, users,
 };
 
 /// Returns all tags in display order.
@@ -18,6 +18,7 @@ pub(crate) fn all() -> Vec<ApiTag> {
         annotations::routes::api_tag(),
         spaces::routes::api_tag(),
         shares::routes::api_tag(),
+        grants::routes::api_tag(),
         archives::routes::api_tag(),
         pipelines::routes::api_tag(),
         runs::routes::api_tag(),

@@ -3,7 +3,7 @@
 
 use crate::{
     core::{
-        access::Principal,
+        access::{Action, Resource, Subject},
         command::Command,
         idempotency::{RequestRecord, Requests},
         pipelines::{
@@ -59,44 +59,36 @@ const NAME_DEFAULT: &str = "pipeline";
 
 pub(crate) async fn list(
     State(app): Shared,
-    Extension(caller): Extension<Caller>,
+    Extension(subject): Extension<Subject>,
 ) -> Result<axum::Json<Page<Pipeline>>, Problem> {
-    let caller = app.principal(&caller)?;
-    let items = app.read(|snapshot| snapshot.pipelines(&caller)).await?;
+    let items = app.read(|snapshot| snapshot.pipelines(&subject)).await?;
     Ok(axum::Json(Page { items, next_cursor: None }))
 }
 
 /// `GET /v1/pipelines/{id}`: by its id, `NAME@VERSION`, or the name of its newest version.
 pub(crate) async fn show(
     State(app): Shared,
-    Extension(caller): Extension<Caller>,
+    Extension(subject): Extension<Subject>,
     Path(reference): Path<String>,
 ) -> Result<axum::Json<Pipeline>, Problem> {
     app.group.linearize().await?;
-    app.local_pipeline(&app.principal(&caller)?, &reference).map(axum::Json)
+    app.local_pipeline(&subject, &reference).map(axum::Json)
 }
 
 pub(crate) async fn remove(
     State(app): Shared,
-    Extension(caller): Extension<Caller>,
+    Extension(subject): Extension<Subject>,
     RequestActor(by): RequestActor,
     Path(reference): Path<String>,
 ) -> Result<StatusCode, Problem> {
     app.group.linearize().await?;
-    let caller = app.principal(&caller)?;
-    let found = app.local_pipeline(&caller, &reference)?;
+    let found = app.local_pipeline(&subject, &reference)?;
     let Some(pipeline) = installed_id(&found.id) else {
         return Err(Problem::new(Code::Conflict, format!("'{}' is built in and cannot be removed", found.name)));
     };
     let record =
         app.read_state(|view| view.get_record::<Pipelines>(&pipeline))?.ok_or_else(|| no_pipeline(&reference))?;
-    let is_own =
-        record.options.space.is_some() && app.rights_on(&caller, &record.package)?.is_some_and(|rights| rights.delete);
-    if !is_own && !app.read_state(|view| caller.is_administrator(view))? {
-        return Err(forbidden(
-            "only administrators, and in a space its managers and the installer, can remove a pipeline",
-        ));
-    }
+    app.require(&subject, Action::Delete, Resource::Pipeline(&record))?;
     app.group.propose_by(by, Command::Pipeline(PipelineCommand::Uninstall { pipeline })).await?.into_result()?;
     Ok(StatusCode::NO_CONTENT)
 }
@@ -105,7 +97,7 @@ pub(crate) async fn remove(
 /// untrusted, so browsers must not execute it or give it this server's origin.
 pub(crate) async fn document(
     State(app): Shared,
-    Extension(caller): Extension<Caller>,
+    Extension(subject): Extension<Subject>,
     Path((reference, path)): Path<(String, String)>,
 ) -> Result<Response, Problem> {
     app.group.linearize().await?;
@@ -113,8 +105,7 @@ pub(crate) async fn document(
         let label: String = path.chars().filter(|char| !char.is_control()).take(200).collect();
         Problem::new(Code::NotFound, format!("this pipeline has no icon or document '{label}'"))
     };
-    let caller = app.principal(&caller)?;
-    let (id, manifest) = match app.read_state(|view| resolve_pipeline(view, &caller, &reference))? {
+    let (id, manifest) = match app.read_state(|view| resolve_pipeline(view, &subject, &reference))? {
         Some(ResolvedPipeline::Installed(id, installed, _)) => (id, installed.manifest),
         Some(ResolvedPipeline::BuiltIn(_)) => return Err(not_found()),
         None => return Err(no_pipeline(&reference)),
@@ -153,7 +144,7 @@ fn document_headers(path: &str) -> [(HeaderName, HeaderValue); 5] {
 }
 
 impl App {
-    pub(super) fn local_pipeline(&self, caller: &Principal, reference: &str) -> Result<Pipeline, Problem> {
+    pub(super) fn local_pipeline(&self, caller: &Subject, reference: &str) -> Result<Pipeline, Problem> {
         let id = match self.read_state(|view| resolve_pipeline(view, caller, reference))? {
             Some(ResolvedPipeline::Installed(id, ..)) => id.to_string(),
             // A pipeline that is built in or still being installed has only its id.
@@ -191,8 +182,8 @@ pub(crate) async fn with_package(State(app): Shared, request: Request, next: Nex
 
 async fn receive(app: &Arc<App>, parts: &Parts, body: Body, kind: &str) -> Result<MaterialId, Problem> {
     let caller = Caller::of(&parts.extensions)?;
-    let principal = app.principal(caller)?;
-    if caller.needs_permission_check() && !app.read_state(|view| principal.is_administrator(view))? {
+    let subject = app.subject(caller)?;
+    if !app.may(&subject, Action::Administer, Resource::Cluster)? {
         return Err(forbidden("only an administrator of the cluster can install a package from the request body"));
     }
     // A retry reuses the stored package.

@@ -2,7 +2,7 @@
 
 use crate::{
     core::{
-        access::Principal,
+        access::{Action, Resource, Subject},
         command::Command,
         materials::records::Materials,
         outcome::Outcome,
@@ -58,14 +58,14 @@ pub(crate) async fn install(
 ) -> Result<Created<Pipeline>, Problem> {
     let request = validate::idempotency_key(&headers)?;
     app.group.linearize().await?;
-    let (principal, space) = app.require_installer(&caller, space.as_deref())?;
+    let (subject, space) = app.require_installer(&caller, space.as_deref())?;
     if layer.as_ref().is_some_and(|layer| !(1..=SOURCE_HASH_LEN_MAX).contains(&layer.source_hash.len())) {
         return Err(validate::bad_request(format!("'source_hash' must have 1 to {SOURCE_HASH_LEN_MAX} bytes")));
     }
     if let Some(space) = &space {
         let shared = app.read_state(|view| shared_layers(view, Some(space)))?;
         let new_layer = layer.as_ref().filter(|layer| !shared.contains(layer)).map(|layer| &layer.material);
-        [&package].into_iter().chain(new_layer).try_for_each(|id| app.require_own_upload(&principal, space, id))?;
+        [&package].into_iter().chain(new_layer).try_for_each(|id| app.require_own_upload(&subject, space, id))?;
     }
     let command =
         Command::Pipeline(PipelineCommand::Install { request, package, options: InstallOptions { space, layer } });
@@ -73,37 +73,37 @@ pub(crate) async fn install(
         return Err(Problem::new(Code::Internal, "a command returned an unexpected outcome"));
     };
     app.control.wake();
-    let body = app.local_pipeline(&principal, pipeline.as_str())?;
+    let body = app.local_pipeline(&subject, pipeline.as_str())?;
     Ok((StatusCode::CREATED, [(header::LOCATION, format!("/v1/pipelines/{pipeline}"))], axum::Json(body)))
 }
 
 impl App {
     /// Requires the right to install for everybody or into a space. Returns the space's stored name.
-    fn require_installer(&self, caller: &Caller, space: Option<&str>) -> Result<(Principal, Option<String>), Problem> {
+    fn require_installer(&self, caller: &Caller, space: Option<&str>) -> Result<(Subject, Option<String>), Problem> {
         let Some(space) = space else {
-            let principal = self.principal(caller)?;
-            return match self.read_state(|view| principal.is_administrator(view))? {
-                true => Ok((principal, None)),
+            let subject = self.subject(caller)?;
+            return match self.may(&subject, Action::Administer, Resource::Cluster)? {
+                true => Ok((subject, None)),
                 false => {
                     Err(forbidden("only administrators can install a pipeline for everybody: install it into a space"))
                 }
             };
         };
         let space = self.stored_space(caller, space)?;
-        let (principal, rights) = self.rights_in(caller, &space)?;
-        if !rights.read || !rights.write {
-            return Err(forbidden(&format!("you may not install pipelines into the space '{space}'")));
-        }
+        let subject = self.subject(caller)?;
+        self.require_in(&subject, Action::Overwrite, &space)?;
         self.read_state(|view| check_space_limits(view, Some(&space), None))?.map_err(|reason| forbidden(&reason))?;
-        Ok((principal, Some(space)))
+        Ok((subject, Some(space)))
     }
 
     /// A pipeline reads its files and deletes them with itself, so the installer must be allowed to do both.
-    fn require_own_upload(&self, principal: &Principal, space: &str, id: &MaterialId) -> Result<(), Problem> {
+    fn require_own_upload(&self, subject: &Subject, space: &str, id: &MaterialId) -> Result<(), Problem> {
         let is_own = self.read_state(|view| {
             let Some(record) = view.get_record::<Materials>(id)? else { return Ok(false) };
             let is_plain = record.spec.terms.space.as_deref() == Some(space) && record.spec.terms.key.is_none();
-            Ok(is_plain && principal.rights_on(view, id, &record)?.delete)
+            Ok(is_plain
+                && record.origin.is_none()
+                && subject.may(view, Action::Delete, Resource::Material(id, &record))?)
         })?;
         match is_own {
             true => Ok(()),

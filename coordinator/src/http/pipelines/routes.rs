@@ -1,13 +1,16 @@
 //! `/v1/pipelines`.
 
 use super::{handlers, installation};
-use crate::http::{
-    access::Permission,
-    leader_forwarding::Forwarding,
-    openapi::{
-        common::{idempotency_key, link, location},
-        handler_types::SchemaRef,
-        route_declaration::{ApiTag, Operation, Parameter},
+use crate::{
+    core::access::Action,
+    http::{
+        access::Requires,
+        leader_forwarding::Forwarding,
+        openapi::{
+            common::{idempotency_key, link, location},
+            handler_types::SchemaRef,
+            route_declaration::{ApiTag, Operation, Parameter},
+        },
     },
 };
 use microtome_proto::Code;
@@ -29,10 +32,10 @@ pub(crate) fn api_tag() -> ApiTag {
         text: "The analyses that runs execute, either built in or installed from packages.",
         operations: vec![
             Operation::get("/v1/pipelines", "listPipelines", "Lists pipelines, including those being installed")
-                .handler(Permission::Authenticated, handlers::list)
+                .handler(Requires::Cluster(Action::See), handlers::list)
                 .returns(200, "The pipelines."),
             Operation::post("/v1/pipelines", "installPipeline", "Installs a package")
-                .handler(Permission::Authenticated, installation::install)
+                .handler(Requires::Cluster(Action::See), installation::install)
                 .forwarding(Forwarding::PackageUpload)
                 .text(
                     "The package is either an existing material or the request body: a file in \
@@ -47,12 +50,12 @@ pub(crate) fn api_tag() -> ApiTag {
                 .links([link("show", "showPipeline"), link("remove", "removePipeline")])
                 .errors(&[Code::NotFound, Code::Conflict, Code::Gone, Code::Upgrading]),
             Operation::post("/v1/pipeline-checks", "checkPipeline", "Checks an installation before its upload")
-                .handler(Permission::Authenticated, installation::check)
+                .handler(Requires::Cluster(Action::See), installation::check)
                 .example(json!({ "source_hash": "4f1c" }))
                 .returns(200, "Nothing is known against it.")
                 .errors(&[Code::Conflict, Code::BadRun]),
             Operation::get("/v1/pipelines/{id}", "showPipeline", "Shows a pipeline")
-                .handler(Permission::Authenticated, handlers::show)
+                .handler(Requires::Cluster(Action::See), handlers::show)
                 .with([pipeline()])
                 .returns(200, "The pipeline.")
                 .errors(&[Code::NotFound]),
@@ -61,7 +64,7 @@ pub(crate) fn api_tag() -> ApiTag {
                 "readPipelineDocument",
                 "Reads an icon or a document of a package",
             )
-            .handler(Permission::Authenticated, handlers::document)
+            .handler(Requires::Cluster(Action::See), handlers::document)
             .router_path("/v1/pipelines/{id}/documents/{*path}")
             .forwarding(Forwarding::Streaming)
             .text(
@@ -76,7 +79,7 @@ pub(crate) fn api_tag() -> ApiTag {
             )
             .errors(&[Code::NotFound, Code::Unavailable]),
             Operation::delete("/v1/pipelines/{id}", "removePipeline", "Removes an installed pipeline")
-                .handler(Permission::Authenticated, handlers::remove)
+                .handler(Requires::Cluster(Action::See), handlers::remove)
                 .text(
                     "Also deletes its package. Rejected while the pipeline has unfinished runs. For cluster \
                      administrators and, in a space, for its managers and the installer.",

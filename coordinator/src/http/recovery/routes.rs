@@ -1,12 +1,15 @@
 //! `/v1/recovery`.
 
 use super::handlers;
-use crate::http::{
-    access::Permission,
-    openapi::{
-        common::text,
-        handler_types::SchemaRef,
-        route_declaration::{ApiTag, Operation, Parameter},
+use crate::{
+    core::access::Action,
+    http::{
+        access::Requires,
+        openapi::{
+            common::text,
+            handler_types::SchemaRef,
+            route_declaration::{ApiTag, Operation, Parameter},
+        },
     },
 };
 use microtome_proto::Code;
@@ -23,11 +26,11 @@ pub(crate) fn api_tag() -> ApiTag {
                 "listUnknown",
                 "Lists files that the cluster does not know, a page at a time",
             )
-            .handler(Permission::Administrator, handlers::list)
+            .handler(Requires::Cluster(Action::Administer), handlers::list)
             .with([Parameter::query("after", "The `next` value of the previous page.", SchemaRef::Inline(text()))])
             .returns(200, "A page, with the expected result for each file."),
             Operation::post("/v1/recovery", "recover", "Recovers a page of unknown files, or deletes selected ones")
-                .handler(Permission::Administrator, handlers::recover)
+                .handler(Requires::Cluster(Action::Administer), handlers::recover)
                 .text("Repeat with the response's `next` as `after` until there is none. Safe to retry.")
                 .example(json!({}))
                 .returns(

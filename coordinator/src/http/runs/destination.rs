@@ -2,14 +2,13 @@
 
 use crate::{
     core::{
-        access,
         materials::records::{MaterialRecord, Materials},
         runs::records::RunRecord,
+        spaces::records::space_or_default,
         state::reader::TableReader as _,
     },
     http::{
         App,
-        access::forbidden,
         spaces::unicode::nfc,
         validate::{bad_request, file_key, space_name},
     },
@@ -53,7 +52,7 @@ impl App {
     /// Validates a destination and normalises its space name.
     ///
     /// # Errors
-    /// Fails if the key is invalid or the caller may not overwrite files in the space.
+    /// Fails if the key is invalid.
     pub(crate) fn destination(&self, caller: &Caller, to: &Destination) -> Result<Destination, Problem> {
         space_name(&to.space)?;
         let space = self.stored_space(caller, &to.space)?;
@@ -67,11 +66,7 @@ impl App {
             )));
         }
         file_key(&sample)?;
-        let (_, rights) = self.rights_in(caller, &space)?;
-        match rights.read && rights.write {
-            true => Ok(Destination { space, key }),
-            false => Err(forbidden(&format!("you may not overwrite files in the space '{space}'"))),
-        }
+        Ok(Destination { space, key })
     }
 
     /// Returns the storage options for an output of a run with a destination.
@@ -103,7 +98,7 @@ impl App {
     pub(crate) fn options_under_key(&self, to: &Destination) -> Result<StorageOptions, Problem> {
         let key = nfc(&to.key);
         file_key(&key)?;
-        let space = self.read_state(|view| access::space(view, &to.space))?;
+        let space = self.read_state(|view| space_or_default(view, &to.space))?;
         Ok(StorageOptions {
             space: Some(to.space.clone()),
             key: Some(self.stored_key(&to.space, &key)?),

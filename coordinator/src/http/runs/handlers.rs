@@ -3,7 +3,7 @@
 use crate::{
     control::notifications,
     core::{
-        access::{Principal, Rights},
+        access::{Action, Resource, Subject},
         batches::input_folder_summary::folder_required,
         command::{Actor, Command},
         idempotency::Requests,
@@ -19,12 +19,7 @@ use crate::{
         },
         state::reader::TableReader as _,
     },
-    http::{
-        App, Shared,
-        access::{RequestActor, forbidden},
-        openapi::handler_types::Created,
-        validate,
-    },
+    http::{App, Shared, access::RequestActor, openapi::handler_types::Created, validate},
 };
 use axum::{
     Extension,
@@ -47,28 +42,21 @@ use std::collections::BTreeSet;
 
 pub(crate) async fn list(
     State(app): Shared,
-    Extension(caller): Extension<Caller>,
+    Extension(subject): Extension<Subject>,
     Query(query): Query<PageQuery>,
 ) -> Result<axum::Json<Page<Run>>, Problem> {
-    let caller = app.principal(&caller)?;
-    app.read(|snapshot| snapshot.runs(&caller, &query)).await.map(axum::Json)
+    app.read(|snapshot| snapshot.runs(&subject, &query)).await.map(axum::Json)
 }
 
 pub(crate) async fn show(
     State(app): Shared,
-    Extension(caller): Extension<Caller>,
+    Extension(subject): Extension<Subject>,
     Path(id): Path<RunId>,
 ) -> Result<axum::Json<Run>, Problem> {
-    app.run(&caller, &id).await.map(axum::Json)
+    app.local_run(&subject, &id).map(axum::Json)
 }
 
-pub(crate) async fn provenance(
-    State(app): Shared,
-    Extension(caller): Extension<Caller>,
-    Path(id): Path<RunId>,
-) -> Result<axum::Json<Provenance>, Problem> {
-    app.group.linearize().await?;
-    app.rights_on_run(&caller, &id)?;
+pub(crate) async fn provenance(State(app): Shared, Path(id): Path<RunId>) -> Result<axum::Json<Provenance>, Problem> {
     let found =
         app.read_state(|view| view.get_record::<Runs>(&id)?.map(|run| provenance_of(view, &id, &run)).transpose())?;
     found.map(axum::Json).ok_or_else(|| no_run(&id))
@@ -76,22 +64,21 @@ pub(crate) async fn provenance(
 
 pub(crate) async fn outputs(
     State(app): Shared,
-    Extension(caller): Extension<Caller>,
+    Extension(subject): Extension<Subject>,
     Path(id): Path<RunId>,
 ) -> Result<axum::Json<Page<Output>>, Problem> {
-    Ok(axum::Json(Page { items: app.run(&caller, &id).await?.outputs, next_cursor: None }))
+    Ok(axum::Json(Page { items: app.local_run(&subject, &id)?.outputs, next_cursor: None }))
 }
 
 pub(crate) async fn create(
     State(app): Shared,
     Extension(caller): Extension<Caller>,
+    Extension(subject): Extension<Subject>,
     RequestActor(by): RequestActor,
     headers: HeaderMap,
     Json(params): Json<CreateRun>,
 ) -> Result<Created<Run>, Problem> {
     check_run(&params)?;
-    let principal = app.principal(&caller)?;
-    app.require_read_all(&principal, &params.inputs)?;
     app.check_notify(&params.notify)?;
     let to = params.to.as_ref().map(|to| app.destination(&caller, to)).transpose()?;
     let request = validate::idempotency_key(&headers)?;
@@ -99,10 +86,18 @@ pub(crate) async fn create(
         app.check_queue_capacity(1)?;
     }
     let (pipeline, options) =
-        app.pipeline(&principal, &params.pipeline, &params.inputs, &params.parameters, params.parts)?;
+        app.pipeline(&subject, &params.pipeline, &params.inputs, &params.parameters, params.parts)?;
     if options.input_folder.is_some() {
         return Err(Problem::new(Code::BadRun, folder_required(&pipeline)));
     }
+    let options = RunOptions {
+        priority: params.priority,
+        notify: params.notify,
+        to,
+        parent: app.stored_parent(&caller)?,
+        ..options
+    };
+    app.require(&subject, Action::Analyse, Resource::Work(&params.inputs, &options))?;
     let command = Command::CreateRun(NewRun {
         request,
         name: params.name.unwrap_or_else(|| pipeline.clone()),
@@ -110,68 +105,62 @@ pub(crate) async fn create(
         inputs: params.inputs,
         parameters: params.parameters,
         owner: caller.owner(),
-        options: RunOptions { priority: params.priority, notify: params.notify, to, ..options },
+        options,
     });
     let Outcome::Run { run } = app.group.propose_by(by, command).await?.into_result()? else {
         return Err(Problem::new(Code::Internal, "a command returned an unexpected outcome"));
     };
     app.control.wake();
-    let run = app.local_run(&run)?;
+    let run = app.local_run(&subject, &run)?;
     Ok((StatusCode::CREATED, [(header::LOCATION, format!("/v1/runs/{}", run.id))], axum::Json(run)))
 }
 
 pub(crate) async fn pause(
     State(app): Shared,
-    Extension(caller): Extension<Caller>,
+    Extension(subject): Extension<Subject>,
     RequestActor(by): RequestActor,
     Path(id): Path<RunId>,
 ) -> Result<axum::Json<Run>, Problem> {
-    app.change_run(&caller, by, &id, Command::Pipeline(PipelineCommand::Pause { run: id.clone() })).await
+    app.change_run(&subject, by, &id, Command::Pipeline(PipelineCommand::Pause { run: id.clone() })).await
 }
 
 pub(crate) async fn resume(
     State(app): Shared,
-    Extension(caller): Extension<Caller>,
+    Extension(subject): Extension<Subject>,
     RequestActor(by): RequestActor,
     Path(id): Path<RunId>,
 ) -> Result<axum::Json<Run>, Problem> {
-    app.change_run(&caller, by, &id, Command::Pipeline(PipelineCommand::Resume { run: id.clone() })).await
+    app.change_run(&subject, by, &id, Command::Pipeline(PipelineCommand::Resume { run: id.clone() })).await
 }
 
 pub(crate) async fn cancel(
     State(app): Shared,
-    Extension(caller): Extension<Caller>,
+    Extension(subject): Extension<Subject>,
     RequestActor(by): RequestActor,
     Path(id): Path<RunId>,
 ) -> Result<axum::Json<Run>, Problem> {
-    app.change_run(&caller, by, &id, Command::CancelRun { run: id.clone() }).await
+    app.change_run(&subject, by, &id, Command::CancelRun { run: id.clone() }).await
 }
 
 impl App {
     /// Pauses, resumes or cancels a run and notifies its nodes.
     pub(in crate::http) async fn change_run(
         &self,
-        caller: &Caller,
+        subject: &Subject,
         by: Option<Actor>,
         id: &RunId,
         command: Command,
     ) -> Result<axum::Json<Run>, Problem> {
-        self.group.linearize().await?;
-        if !self.rights_on_run(caller, id)?.change {
-            return Err(forbidden(
-                "to pause, resume or cancel a run, you must have submitted it or be allowed to change all its inputs",
-            ));
-        }
         self.group.propose_by(by, command).await?.into_result()?;
         self.notify_run_nodes(id)?;
-        self.local_run(id).map(axum::Json)
+        self.local_run(subject, id).map(axum::Json)
     }
 
     /// Resolves a pipeline name and validates the inputs and parameters. Returns the pipeline's title and the run
     /// options.
     pub(crate) fn pipeline(
         &self,
-        caller: &Principal,
+        caller: &Subject,
         reference: &str,
         inputs: &[MaterialId],
         parameters: &serde_json::Value,
@@ -185,7 +174,7 @@ impl App {
             return Err(bad_run(format!("{count} inputs: a run of '{}' takes {expected}", pipeline.title())));
         }
         self.read_state(|view| pipeline.validate_parameters(view, inputs, parameters))?.map_err(bad_run)?;
-        let options = self.read_state(|view| pipeline.options(view, caller, parameters, parts))?.map_err(bad_run)?;
+        let options = self.read_state(|view| pipeline.options(view, parameters, parts))?.map_err(bad_run)?;
         self.require_fit(&pipeline.title(), &options)?;
         Ok((pipeline.title(), options))
     }
@@ -198,7 +187,7 @@ impl App {
         }
     }
 
-    pub(crate) fn resolve_pipeline(&self, caller: &Principal, reference: &str) -> Result<ResolvedPipeline, Problem> {
+    pub(crate) fn resolve_pipeline(&self, caller: &Subject, reference: &str) -> Result<ResolvedPipeline, Problem> {
         self.read_state(|view| resolve_pipeline(view, caller, reference))?.ok_or_else(|| {
             let label: String = reference.chars().filter(|char| !char.is_control()).take(60).collect();
             Problem::new(Code::BadRun, format!("there is no pipeline '{label}'"))
@@ -243,36 +232,9 @@ impl App {
         Err(Problem::new(Code::TooManyRequests, detail))
     }
 
-    /// Returns a run if the caller may read it.
-    async fn run(&self, caller: &Caller, id: &RunId) -> Result<Run, Problem> {
-        self.group.linearize().await?;
-        self.rights_on_run(caller, id)?;
-        self.local_run(id)
-    }
-
-    /// Returns the caller's rights on a run. Without read access, the run is reported as not found.
-    pub(crate) fn rights_on_run(&self, caller: &Caller, id: &RunId) -> Result<Rights, Problem> {
-        let principal = self.principal(caller)?;
-        let rights = self.read_state(|view| match view.get_record::<Runs>(id)? {
-            Some(run) => principal.rights_on_run(view, &run).map(Some),
-            None => Ok(None),
-        })?;
-        rights.filter(|rights| rights.read).ok_or_else(|| no_run(id))
-    }
-
-    /// Requires read access to all inputs.
-    pub(crate) fn require_read_all(&self, principal: &Principal, inputs: &[MaterialId]) -> Result<(), Problem> {
-        for input in inputs {
-            if self.rights_on(principal, input)?.is_some_and(|rights| !rights.read) {
-                return Err(forbidden(&format!("you may not read {input}")));
-            }
-        }
-        Ok(())
-    }
-
     /// Returns a run from the local state. See [`App::local_material`].
-    fn local_run(&self, id: &RunId) -> Result<Run, Problem> {
-        let found = self.read_local(|snapshot| snapshot.run(id))?;
+    fn local_run(&self, subject: &Subject, id: &RunId) -> Result<Run, Problem> {
+        let found = self.read_local(|snapshot| snapshot.run(subject, id))?;
         found.ok_or_else(|| no_run(id))
     }
 }

@@ -5,23 +5,20 @@ use super::handlers::no_run;
 use crate::{
     core::{
         nodes::records::Nodes,
+        results::apply::RESULTS_DELETED,
         runs::records::{RunRecord, Runs},
         state::reader::TableReader as _,
     },
     http::{App, Shared, events::UNBUFFERED},
 };
 use axum::{
-    Extension,
     body::Body,
     extract::State,
     http::{HeaderName, HeaderValue, Method, header},
     response::{IntoResponse as _, Response},
 };
 use microtome_proto::{Code, Problem, RunId, run::LogStream};
-use microtome_server::{
-    auth::Caller,
-    extract::{Path, Query},
-};
+use microtome_server::extract::{Path, Query};
 use serde::Deserialize;
 use std::time::Duration;
 
@@ -42,12 +39,10 @@ pub(crate) struct LogQuery {
 
 pub(crate) async fn show(
     State(app): Shared,
-    Extension(caller): Extension<Caller>,
+
     Path((id, stream)): Path<(RunId, LogStream)>,
     Query(query): Query<LogQuery>,
 ) -> Result<Response, Problem> {
-    app.group.linearize().await?;
-    app.rights_on_run(&caller, &id)?;
     let record = app.read_state(|view| view.get_record::<Runs>(&id))?.ok_or_else(|| no_run(&id))?;
     if let Some(text) = app.log_at_node(&id, &record, stream, &query).await? {
         return Ok((text_headers(), text).into_response());
@@ -74,7 +69,9 @@ impl App {
         stream: LogStream,
         query: &LogQuery,
     ) -> Result<Option<Body>, Problem> {
-        let Some(node) = &record.node else { return Ok(None) };
+        let Some(node) = record.node.as_ref().filter(|_| record.reason.as_deref() != Some(RESULTS_DELETED)) else {
+            return Ok(None);
+        };
         let Some(node) = self.read_state(|view| view.get_record::<Nodes>(node))? else { return Ok(None) };
         let LogQuery { offset, follow } = query;
         let attempt = record.attempt;

@@ -1,14 +1,17 @@
 //! `/v1/runs` and `/v1/events`.
 
 use super::{handlers, logs};
-use crate::http::{
-    access::Permission,
-    events,
-    leader_forwarding::Forwarding,
-    openapi::{
-        common::{count, idempotency_key, link, location, next, page, run},
-        handler_types::SchemaRef,
-        route_declaration::{ApiTag, Operation, Parameter},
+use crate::{
+    core::access::Action,
+    http::{
+        access::Requires,
+        events,
+        leader_forwarding::Forwarding,
+        openapi::{
+            common::{count, idempotency_key, link, location, next, page, run},
+            handler_types::SchemaRef,
+            route_declaration::{ApiTag, Operation, Parameter},
+        },
     },
 };
 use microtome_proto::{Code, run::LogStream};
@@ -20,41 +23,41 @@ pub(crate) fn api_tag() -> ApiTag {
         text: "Analyses, executed on the node that holds the data.",
         operations: vec![
             Operation::get("/v1/runs", "listRuns", "Lists runs, a page at a time")
-                .handler(Permission::Authenticated, handlers::list)
+                .handler(Requires::Cluster(Action::See), handlers::list)
                 .with(page())
                 .returns(200, "A page.")
                 .links([next("listRuns")]),
             create(),
             Operation::get("/v1/runs/{id}", "showRun", "Shows a run")
-                .handler(Permission::Authenticated, handlers::show)
+                .handler(Requires::Run(Action::See), handlers::show)
                 .with([run()])
                 .returns(200, "The run.")
                 .errors(&[Code::NotFound]),
             Operation::get("/v1/runs/{id}/outputs", "listOutputs", "Lists a run's outputs")
-                .handler(Permission::Authenticated, handlers::outputs)
+                .handler(Requires::Run(Action::Read), handlers::outputs)
                 .with([run()])
                 .returns(200, "The materials that the run created.")
                 .errors(&[Code::NotFound]),
             Operation::get("/v1/runs/{id}/provenance", "showProvenance", "Shows what a run computed from")
-                .handler(Permission::Authenticated, handlers::provenance)
+                .handler(Requires::Run(Action::Read), handlers::provenance)
                 .with([run()])
                 .returns(200, "Its package, parameters, inputs and databases, with their hashes.")
                 .errors(&[Code::NotFound]),
             logs(),
             change(
                 Operation::post("/v1/runs/{id}/pause", "pauseRun", "Pauses a run")
-                    .handler(Permission::Authenticated, handlers::pause),
+                    .handler(Requires::Run(Action::Change), handlers::pause),
             ),
             change(
                 Operation::post("/v1/runs/{id}/resume", "resumeRun", "Resumes a paused run")
-                    .handler(Permission::Authenticated, handlers::resume),
+                    .handler(Requires::Run(Action::Change), handlers::resume),
             ),
             change(
                 Operation::post("/v1/runs/{id}/cancel", "cancelRun", "Cancels a run")
-                    .handler(Permission::Authenticated, handlers::cancel),
+                    .handler(Requires::Run(Action::Change), handlers::cancel),
             ),
             Operation::get("/v1/events", "listen", "Streams changes")
-                .handler(Permission::Authenticated, events::listen)
+                .handler(Requires::Cluster(Action::See), events::listen)
                 .forwarding(Forwarding::Streaming)
                 .text(
                     "Server-sent events. `run`, `batch`, `material` and `node` contain the object's current state; \
@@ -68,7 +71,7 @@ pub(crate) fn api_tag() -> ApiTag {
 
 fn create() -> Operation {
     Operation::post("/v1/runs", "createRun", "Submits a run")
-        .handler(Permission::Authenticated, handlers::create)
+        .handler(Requires::Cluster(Action::See), handlers::create)
         .with([idempotency_key()])
         .example(json!({ "pipeline": "tissue", "inputs": ["m-0123456789"] }))
         .returns(201, "The queued run.")
@@ -84,7 +87,7 @@ fn change(operation: Operation) -> Operation {
 fn logs() -> Operation {
     let follow = json!({ "type": "boolean", "default": false });
     Operation::get("/v1/runs/{id}/logs/{stream}", "getLog", "Returns a run's log")
-        .handler(Permission::Authenticated, logs::show)
+        .handler(Requires::Run(Action::Read), logs::show)
         .forwarding(Forwarding::Streaming)
         .with([
             run(),

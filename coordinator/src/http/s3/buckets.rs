@@ -3,19 +3,19 @@
 use super::{Bucket, S3Result};
 use crate::{
     core::{
-        access::SpaceRights,
+        access::Action,
         command::{Actor, Command},
         shares::views::ValidShare,
         spaces::commands::SpaceCommand,
     },
-    http::{App, access::forbidden, validate},
+    http::App,
 };
 use microtome_proto::{
-    Code, Problem,
+    Code,
     internal::{S3Bucket, S3Refusal},
     limits::PAGE_ITEMS_MAX,
     page::PageQuery,
-    share::{S3Access, ShareTarget, bucket_name},
+    share::{ShareTarget, bucket_name},
     space::PatchSpace,
 };
 
@@ -26,13 +26,13 @@ impl<'a> Bucket<'a> {
             ShareTarget::Space(space) if bucket_name(space) == name => space.clone(),
             _ => name.to_owned(),
         };
-        let exists = app.read_local(|snapshot| snapshot.space(&space, SpaceRights::default()))?.is_some();
+        let exists = app.read_local(|snapshot| snapshot.space(&share.subject(), &space))?.is_some();
         let share = app.read_state(|view| share.in_space(view, &space))?.filter(|_| exists);
         Ok(Self { app, share: share.ok_or(S3Refusal::NoSuchBucket)?, space, by })
     }
 
     pub(super) async fn delete_space(self) -> S3Result<()> {
-        require_administrator(self.app, &self.share)?;
+        self.app.require_in(&self.share.subject(), Action::Administer, &self.space)?;
         let command = Command::Space(SpaceCommand::Delete { space: self.space });
         match self.app.group.propose_by(self.by, command).await?.into_result() {
             // A space that was never configured exists only while it has files.
@@ -51,7 +51,7 @@ pub(super) async fn list(app: &App, share: ValidShare) -> S3Result<Vec<S3Bucket>
     }
     let (mut buckets, mut query) = (Vec::new(), PageQuery { limit: Some(PAGE_ITEMS_MAX), cursor: None });
     loop {
-        let page = app.read_local(|snapshot| snapshot.spaces_for(&share.creator, &query))?;
+        let page = app.read_local(|snapshot| snapshot.spaces_for(&share.subject(), &query))?;
         for space in page.items {
             if app.read_state(|view| share.in_space(view, &space.name))?.is_some() {
                 buckets.push(S3Bucket { name: space.name, created_at: space.created_at.unwrap_or(created_at) });
@@ -66,17 +66,6 @@ pub(super) async fn list(app: &App, share: ValidShare) -> S3Result<Vec<S3Bucket>
 }
 
 pub(super) async fn create(app: &App, share: &ValidShare, name: &str, by: Option<Actor>) -> S3Result<()> {
-    if share.record.target != ShareTarget::AllSpaces || share.record.s3 != Some(S3Access::Write) {
-        return Err(forbidden("only a key pair that may write to all spaces can create a bucket").into());
-    }
-    require_administrator(app, share)?;
-    validate::space_name(name)?;
+    app.require_in(&share.subject(), Action::Administer, name)?;
     Ok(app.configure_space(name.to_owned(), PatchSpace::default(), true, by).await.map(drop)?)
-}
-
-fn require_administrator(app: &App, share: &ValidShare) -> Result<(), Problem> {
-    match app.read_state(|view| share.creator.is_administrator(view))? {
-        true => Ok(()),
-        false => Err(forbidden("only administrators of the cluster can create and delete spaces")),
-    }
 }

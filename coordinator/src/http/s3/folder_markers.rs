@@ -57,9 +57,6 @@ impl Bucket<'_> {
                 Some(folder) => (folder, None),
                 None => (key.clone(), Some(self.marker(key, created_at)?)),
             };
-            if listing.next.as_ref().is_some_and(|last| name > *last) {
-                break;
-            }
             added += usize::from(name.as_str() > after);
             listing.entries.insert(name, object);
         }

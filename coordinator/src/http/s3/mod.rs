@@ -6,9 +6,13 @@ mod multipart;
 mod objects;
 pub(super) mod proxy;
 
-use super::{App, Shared, access::forbidden};
+use super::{App, Shared};
 use crate::{
-    core::{command::Actor, shares::views::ValidShare},
+    core::{
+        access::{Action, Resource},
+        command::Actor,
+        shares::views::ValidShare,
+    },
     raft::RaftUnavailable,
 };
 use axum::extract::State;
@@ -16,7 +20,6 @@ use futures_util::future::join_all;
 use microtome_proto::{
     Code, Problem, Timestamp,
     internal::{CombinedCalls, S3Call, S3Operation, S3Refusal},
-    share::S3Access,
 };
 use microtome_server::extract;
 use serde::Serialize;
@@ -129,10 +132,7 @@ fn json(result: impl Serialize) -> S3Result<Value> {
 
 impl Bucket<'_> {
     fn writable(self) -> S3Result<Self> {
-        let rights = self.app.read_state(|view| self.share.creator.rights_in(view, &self.space))?;
-        match self.share.record.s3 == Some(S3Access::Write) && rights.write && self.share.hide.is_nothing() {
-            true => Ok(self),
-            false => Err(forbidden(&format!("this key pair may only read the space '{}'", self.space)).into()),
-        }
+        self.app.require(&self.share.subject(), Action::Upload, Resource::Space(&self.space))?;
+        Ok(self)
     }
 }

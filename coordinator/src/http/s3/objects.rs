@@ -7,7 +7,6 @@ use crate::{
         materials::records::{MaterialRecord, Materials},
         s3::commands::S3Command,
         shares::file_tree::Found,
-        spaces::views::files_cursor_after,
         state::reader::TableReader as _,
     },
     http::{
@@ -22,7 +21,6 @@ use microtome_proto::{
     internal::{S3Checksums, S3Condition, S3File, S3Listing, S3Object, S3Refusal, S3Upload},
     material::{Condition, CreateMaterial},
     redaction::Redaction,
-    space::FilesQuery,
 };
 use microtome_server::redacted_errors;
 use std::time::{Duration, Instant};
@@ -40,25 +38,15 @@ impl Bucket<'_> {
         limit: u32,
     ) -> S3Result<S3Listing> {
         let (mut listing, is_delimited) = (S3Listing::default(), delimiter.is_some());
-        if let Some(space) = self.share.keyed_space() {
-            let is_folder = is_delimited && after.ends_with('/') && after != prefix;
-            let cursor = (after >= prefix && !after.is_empty()).then(|| files_cursor_after(after, is_folder));
-            let query = FilesQuery { prefix: Some(prefix.to_owned()), delimiter, limit: Some(limit), cursor };
-            let page = self.app.files(space, &query)?;
-            let last = page.items.last().map(|file| &file.key).max(page.prefixes.last());
-            listing.next = last.filter(|_| page.next_cursor.is_some()).cloned();
-            listing.entries.extend(page.prefixes.into_iter().map(|folder| (folder, None)));
-            for file in page.items {
-                if let Some(found) = self.app.read_state(|view| self.share.shared(view, file.material))? {
-                    listing.entries.insert(file.key.clone(), Some(self.object(file.key, &found)?));
-                }
-            }
-        }
+        // One more than the limit shows that there is a next page, so its marker is a name that is listed.
+        let describe = |key: &str, found: &Found| self.object(key.to_owned(), found);
+        listing.entries.extend(
+            self.app.shared_entries(&self.share, (prefix, delimiter), (after, limit as usize + 1), describe).await?,
+        );
         if !prefix.contains('/') {
             let share = self.share.clone();
             let named = self.app.scan(move |snapshot| share.by_name(snapshot.view)).await?.into_iter();
-            let is_on_page = |name: &str| name > after && listing.next.as_deref().is_none_or(|last| name < last);
-            let named: Vec<_> = named.filter(|(name, _)| name.starts_with(prefix) && is_on_page(name)).collect();
+            let named: Vec<_> = named.filter(|(name, _)| name.starts_with(prefix) && name.as_str() > after).collect();
             for (name, found) in named.into_iter().take(limit as usize + 1) {
                 listing.entries.insert(name.clone(), Some(self.object(name, &found)?));
             }
@@ -112,7 +100,7 @@ impl Bucket<'_> {
             let detail = format!("'{key}' has no key of its own: delete it with 'microtome rm {material}'");
             return Err(Problem::new(Code::Forbidden, detail).into());
         }
-        match self.app.delete_file((&self.share.creator, self.by), (&self.space, key), None).await {
+        match self.app.delete_file((&self.share.subject(), self.by), (&self.space, key), None).await {
             Err(problem) if problem.code == Code::NotFound => Ok(()),
             deleted => Ok(deleted?),
         }
@@ -158,7 +146,7 @@ impl Bucket<'_> {
             metadata: file.metadata,
             ..CreateMaterial::default()
         };
-        let terms = self.app.storage_options_for(&self.share.creator, &params, condition)?;
+        let terms = self.app.storage_options_for(&self.share.subject(), &params, condition)?;
         let (owner, by) = (self.share.record.owner.clone(), self.by.clone());
         Ok((params, UploadDetails { owner, terms, by, ..UploadDetails::default() }))
     }
@@ -168,7 +156,7 @@ impl Bucket<'_> {
     }
 
     pub(super) async fn propose(&self, command: S3Command) -> S3Result<()> {
-        Ok(self.app.group.propose(Command::S3(command)).await?.into_result().map(drop)?)
+        Ok(self.app.group.propose_by(self.by.clone(), Command::S3(command)).await?.into_result().map(drop)?)
     }
 
     pub(super) async fn wait(&self, material: &MaterialId) -> S3Result<Option<String>> {

@@ -1,9 +1,12 @@
 //! `/v1/search`.
 
 use super::handlers;
-use crate::http::{
-    access::Permission,
-    openapi::route_declaration::{ApiTag, Operation, Parameter},
+use crate::{
+    core::access::Action,
+    http::{
+        access::Requires,
+        openapi::route_declaration::{ApiTag, Operation, Parameter},
+    },
 };
 use microtome_proto::search::{CaseSearch, MaterialSearch};
 
@@ -13,11 +16,11 @@ pub(crate) fn api_tag() -> ApiTag {
         text: "Searches, sorts and counts everything that the caller may read.",
         operations: vec![
             Operation::get("/v1/search/materials", "searchMaterials", "Searches materials")
-                .handler(Permission::Authenticated, handlers::materials)
+                .handler(Requires::Cluster(Action::See), handlers::materials)
                 .with(Parameter::fields_of::<MaterialSearch>())
                 .returns(200, "A page."),
             Operation::get("/v1/search/cases", "searchCases", "Searches cases, the latest activity first")
-                .handler(Permission::Authenticated, handlers::cases)
+                .handler(Requires::Cluster(Action::See), handlers::cases)
                 .with(Parameter::fields_of::<CaseSearch>())
                 .returns(200, "A page."),
         ],

@@ -3,22 +3,26 @@
 use super::links::token_hash;
 use crate::{
     core::{
-        access::{Principal, SpaceRights},
+        access::{Action, Resource, Subject},
         command::Command,
         shares::{
             commands::ShareCommand,
             records::{ShareRecord, Shares},
             views,
         },
-        state::reader::TableReader as _,
     },
-    http::{App, Shared, access::forbidden, validate},
+    http::{
+        App, Shared,
+        access::{RequestActor, forbidden},
+        validate,
+    },
 };
 use axum::{Extension, extract::State, http::StatusCode};
 use microtome_proto::{
     Code, Problem, ShareId, Timestamp,
     account::Confidential,
     page::Page,
+    redaction::Redaction,
     share::{CreateShare, CreatedShare, S3Access, Share, ShareTarget},
 };
 use microtome_server::{
@@ -28,16 +32,17 @@ use microtome_server::{
 
 pub(super) async fn list(
     State(app): Shared,
-    Extension(caller): Extension<Caller>,
+    Extension(subject): Extension<Subject>,
 ) -> Result<axum::Json<Page<Share>>, Problem> {
-    let (principal, subject) = (app.principal(&caller)?, app.subject_of(&caller)?);
-    let items = app.scan(move |snapshot| views::list(snapshot.view, (&principal, &subject), Timestamp::now())).await?;
+    let items = app.scan(move |snapshot| views::list(snapshot.view, &subject, Timestamp::now())).await?;
     Ok(axum::Json(Page { items, next_cursor: None }))
 }
 
 pub(super) async fn create(
     State(app): Shared,
     Extension(caller): Extension<Caller>,
+    Extension(subject): Extension<Subject>,
+    RequestActor(by): RequestActor,
     Json(CreateShare { mut target, expires_in_s, label, hide, s3 }): Json<CreateShare>,
 ) -> Result<(StatusCode, axum::Json<CreatedShare>), Problem> {
     validate::lifetime("expires_in_s", Some(expires_in_s))?;
@@ -58,27 +63,19 @@ pub(super) async fn create(
         }
         _ => {}
     }
-    let principal = app.principal(&caller)?;
-    let (share, now) = (ShareId::from_random(rand::random()), Timestamp::now());
+    let share = ShareId::from_random(rand::random());
     let token = s3.is_none().then(|| format!("{share}.{:032x}", rand::random::<u128>()));
     let record = ShareRecord {
         token_hash: token.as_deref().map(token_hash).unwrap_or_default(),
-        seed: Confidential(hex::encode(rand::random::<[u8; 32]>())),
         hide,
         s3,
-        target,
         label,
-        owner: principal.owner(),
-        account: app.account_of(&caller)?,
-        created_by: app.subject_of(&caller)?,
-        created_at: now,
-        expires_at: now.plus_millis(expires_in_s * 1_000),
-        used_at: None,
+        ..app.new_share(&caller, target, expires_in_s)?
     };
-    require_target(&app, &principal, &record).await?;
+    require_target(&app, &subject, &record).await?;
 
     let command = ShareCommand::Create { share: share.clone(), record: Box::new(record.clone()) };
-    app.group.propose(Command::Share(command)).await?.into_result()?;
+    app.group.propose_by(by, Command::Share(command)).await?.into_result()?;
     let path = token.map(|token| Confidential(format!("/t/{token}/files/")));
     let secret_key = s3.map(|_| record.s3_secret_key());
     let share = app.read_state(|view| views::present(view, share, record))?;
@@ -86,36 +83,57 @@ pub(super) async fn create(
 }
 
 /// Requires that a new share's target exists, and that its creator has the right to it.
-async fn require_target(app: &App, principal: &Principal, record: &ShareRecord) -> Result<(), Problem> {
+async fn require_target(app: &App, subject: &Subject, record: &ShareRecord) -> Result<(), Problem> {
     let target = &record.target;
-    let is_allowed = app.read(|snapshot| views::policy(snapshot.view, principal, record)).await?.is_some();
-    if !is_allowed && !app.read_state(|view| principal.is_administrator(view))? {
-        let needed = match record.s3 {
-            Some(_) => "to read the space",
-            None => "to manage a space, to edit a case or to change a material",
-        };
-        return Err(forbidden(&format!("you may not share {target}: that takes the right {needed}")));
-    }
-    let exists = match target {
-        ShareTarget::Space(name) => app.read_local(|snapshot| snapshot.space(name, SpaceRights::default()))?.is_some(),
-        _ => is_allowed,
+    let exists = match (app.read(|snapshot| views::policy(snapshot.view, subject, record)).await?, target) {
+        (Ok(_), ShareTarget::Space(name)) => app.read_local(|snapshot| snapshot.space(subject, name))?.is_some(),
+        (Err(refusal), _) if !subject.sees_everything() => {
+            return Err(forbidden(&format!("you may not share {target}: {}", refusal.reason)));
+        }
+        (decision, _) => decision.is_ok(),
     };
     if exists { Ok(()) } else { Err(Problem::new(Code::NotFound, format!("{target} does not exist"))) }
 }
 
-pub(super) async fn revoke(
+impl App {
+    /// Returns a share without a secret, which ends no later than its parent.
+    pub(in crate::http) fn new_share(
+        &self,
+        caller: &Caller,
+        target: ShareTarget,
+        seconds: u64,
+    ) -> Result<ShareRecord, Problem> {
+        let created_at = Timestamp::now();
+        let wanted = created_at.plus_millis(seconds * 1_000);
+        Ok(ShareRecord {
+            token_hash: String::new(),
+            seed: Confidential(hex::encode(rand::random::<[u8; 32]>())),
+            hide: Redaction::Nothing,
+            s3: None,
+            target,
+            label: None,
+            owner: caller.owner(),
+            account: self.account_of(caller)?,
+            created_by: self.recorded_name(caller)?,
+            created_at,
+            expires_at: self.parent(caller)?.ends_at.map_or(wanted, |end| end.min(wanted)),
+            used_at: None,
+            parent: *self.stored_parent(caller)?,
+            is_guest_link: false,
+        })
+    }
+}
+
+pub(in crate::http) async fn revoke(
     State(app): Shared,
-    Extension(caller): Extension<Caller>,
+    Extension(subject): Extension<Subject>,
+    RequestActor(by): RequestActor,
     Path(share): Path<ShareId>,
 ) -> Result<StatusCode, Problem> {
-    let (principal, subject) = (app.principal(&caller)?, app.subject_of(&caller)?);
-    let is_visible = app.read(|snapshot| match snapshot.view.get_record::<Shares>(&share)? {
-        Some(record) => views::may_revoke(snapshot.view, (&principal, &subject), &record),
-        None => Ok(false),
-    });
-    if !is_visible.await? {
-        return Err(Problem::new(Code::NotFound, format!("there is no share {share} that you may revoke")));
-    }
-    app.group.propose(Command::Share(ShareCommand::Revoke { share })).await?.into_result()?;
+    app.group.linearize().await?;
+    app.allowed::<Shares>("share", share.as_str(), |record| {
+        app.require(&subject, Action::Delete, Resource::Share(record))
+    })?;
+    app.group.propose_by(by, Command::Share(ShareCommand::Revoke { share })).await?.into_result()?;
     Ok(StatusCode::NO_CONTENT)
 }

@@ -1,26 +1,26 @@
 //! Serves the folders behind share links, and redirects requests for files to a node.
 //!
 //! The redirect keeps the link's token, and the node asks what the path leads to. A material token would also give
-//! access to the material's annotations, and would outlive the share.
+//! access to the material's annotations, and would hide nothing.
 
 use super::dicom_search;
 use crate::{
     core::{
         command::Command,
         materials::records::MaterialRecord,
-        shares::{commands::ShareCommand, views::ValidShare},
+        shares::{commands::ShareCommand, file_tree::Found, views::ValidShare},
     },
     http::{App, Shared},
 };
 use axum::{
     extract::{OriginalUri, State},
-    http::{HeaderMap, Method, header},
+    http::{HeaderMap, Method, Uri, header},
     response::{IntoResponse as _, Response},
 };
 use microtome_proto::{
     Code, Problem, Timestamp,
     internal::{Representation, SharedMaterial, SharedPath},
-    limits::{FILE_KEY_LEN_MAX, PAGE_ITEMS_MAX, SHARED_FOLDER_ENTRIES_MAX},
+    limits::{FILE_KEY_LEN_MAX, SHARED_FOLDER_ENTRIES_MAX},
     media_type,
 };
 use microtome_server::{
@@ -58,7 +58,19 @@ pub(in crate::http) async fn serve(
     if method == Method::HEAD && is_bytes && is_known && !is_conditional {
         return Ok(file_headers(&shared, record.size));
     }
+    let uri = path_on_node(&uri, representation, &shared).parse().unwrap_or(uri);
     app.redirect_to_replica(&shared.material, &uri).await.map_err(|problem| redacted_errors::redact(problem, &shared))
+}
+
+/// Adds the ETag to a request for a file, by which a node notices that what it remembers of the link is outdated.
+pub(super) fn path_on_node(uri: &Uri, representation: Representation<'_>, shared: &SharedMaterial) -> String {
+    let others = uri.query().into_iter().flat_map(|query| query.split('&')).filter(|pair| !pair.starts_with("etag="));
+    let etag = format!("etag={}", shared.etag);
+    let is_file = matches!(representation, Representation::Bytes | Representation::References);
+    match others.chain(is_file.then_some(etag.as_str())).collect::<Vec<_>>().join("&").as_str() {
+        "" => uri.path().to_owned(),
+        query => format!("{}?{query}", uri.path()),
+    }
 }
 
 /// `POST /internal/v1/shares/resolve`. Returns null unless the path leads to a material.
@@ -70,7 +82,11 @@ pub(in crate::http) async fn resolve(
     Ok(axum::Json(find(&app, &share, &link)?.map(|(shared, _)| shared)))
 }
 
-fn find(app: &App, share: &ValidShare, link: &SharedPath) -> Result<Option<(SharedMaterial, MaterialRecord)>, Problem> {
+pub(super) fn find(
+    app: &App,
+    share: &ValidShare,
+    link: &SharedPath,
+) -> Result<Option<(SharedMaterial, MaterialRecord)>, Problem> {
     app.read_state(|view| match share.resolve(view, link)? {
         Some((found, inner_path)) => Ok(Some((SharedMaterial { inner_path, ..share.show(view, &found)? }, found.1))),
         None => Ok(None),
@@ -83,15 +99,20 @@ pub(super) fn token_hash(token: &str) -> String {
 
 /// Checks the link's token and records its use.
 async fn valid_share(app: &Arc<App>, link: &SharedPath) -> Result<ValidShare, Problem> {
+    app.group.linearize_by_lease().await?;
+    let share = local_share(app, link)?;
+    app.record_use(&share).await.map(|()| share)
+}
+
+/// Checks the link's token against this coordinator's state.
+pub(super) fn local_share(app: &App, link: &SharedPath) -> Result<ValidShare, Problem> {
     // Not 404, which Zarr readers would take for an empty tile.
     let invalid =
         || Problem::new(Code::TokenRevoked, "this link has expired, was revoked or is mistyped: ask for a new one");
     let id = link.token.0.split_once('.').and_then(|(id, _)| id.parse().ok()).ok_or_else(invalid)?;
-    app.group.linearize_by_lease().await?;
     let share =
         app.read_state(|view| ValidShare::find(view, &id, Some(&token_hash(&link.token.0)), Timestamp::now()))?;
     let share = share.ok_or_else(invalid)?;
-    app.record_use(&share).await?;
     // A key, and a path inside an archive.
     if link.path.len() > 2 * FILE_KEY_LEN_MAX { Err(link.not_found()) } else { Ok(share) }
 }
@@ -108,22 +129,19 @@ impl App {
 async fn entries(app: &App, share: ValidShare, link: &SharedPath) -> Result<BTreeSet<String>, Problem> {
     let is_top = link.path.is_empty();
     let folder = if is_top || link.path.ends_with('/') { link.path.clone() } else { format!("{}/", link.path) };
-    let (mut entries, mut cursor) = (BTreeSet::new(), None);
-    while folder.len() < FILE_KEY_LEN_MAX {
-        let (page, next) =
-            app.read_local(|snapshot| share.keyed_entries(&snapshot, &folder, (PAGE_ITEMS_MAX, cursor)))?;
-        entries.extend(page);
-        if entries.len() > SHARED_FOLDER_ENTRIES_MAX {
-            let detail =
-                format!("the folder has more than {SHARED_FOLDER_ENTRIES_MAX} entries: name its files directly");
-            return Err(Problem::new(Code::TooLarge, detail));
-        }
-        cursor = next;
-        if cursor.is_none() {
-            break;
-        }
-        tokio::task::yield_now().await;
+    if folder.len() >= FILE_KEY_LEN_MAX {
+        return Err(link.not_found());
     }
+    let last_part = |key: &str| key.split_inclusive('/').next_back().unwrap_or_default().to_owned();
+    let describe = |key: &str, (_, record): &Found| Ok(share.entry(&last_part(key), record));
+    let keyed =
+        app.shared_entries(&share, (&folder, Some("/".into())), ("", SHARED_FOLDER_ENTRIES_MAX + 1), describe).await?;
+    if keyed.len() > SHARED_FOLDER_ENTRIES_MAX {
+        let detail = format!("the folder has more than {SHARED_FOLDER_ENTRIES_MAX} entries: name its files directly");
+        return Err(Problem::new(Code::TooLarge, detail));
+    }
+    let mut entries: BTreeSet<_> =
+        keyed.into_iter().map(|(key, file)| file.unwrap_or_else(|| last_part(&key))).collect();
     if is_top {
         entries.extend(app.scan(move |snapshot| share.named_entries(snapshot.view)).await?);
     }

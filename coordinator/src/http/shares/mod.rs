@@ -1,6 +1,8 @@
 //! `/v1/shares`, and the links under `/t/`.
 
 mod dicom_search;
-mod handlers;
+pub(super) mod follower_redirects;
+pub(super) mod handlers;
 pub(super) mod links;
+mod listing;
 pub(super) mod routes;

@@ -1,11 +1,14 @@
 //! `/v1/shares`.
 
 use super::handlers;
-use crate::http::{
-    access::Permission,
-    openapi::{
-        handler_types::SchemaRef,
-        route_declaration::{ApiTag, Operation, Parameter},
+use crate::{
+    core::access::Action,
+    http::{
+        access::Requires,
+        openapi::{
+            handler_types::SchemaRef,
+            route_declaration::{ApiTag, Operation, Parameter},
+        },
     },
 };
 use microtome_proto::{Code, ShareId};
@@ -17,11 +20,11 @@ pub(crate) fn api_tag() -> ApiTag {
         text: "Links and S3 key pairs, with which programs use the files of a space, a case or a material without a login.",
         operations: vec![
             Operation::get("/v1/shares", "listShares", "Lists shares, the newest first")
-                .handler(Permission::Authenticated, handlers::list)
+                .handler(Requires::Cluster(Action::See), handlers::list)
                 .text("Callers see their own shares, and those of everything that they may share.")
                 .returns(200, "The shares."),
             Operation::post("/v1/shares", "createShare", "Creates a share")
-                .handler(Permission::Authenticated, handlers::create)
+                .handler(Requires::Cluster(Action::Delegate), handlers::create)
                 .text(
                     "A link takes the right to manage the space, to edit the case or to change the material. Those from \
                      whom a space hides something may create links to it too. Every reader may create an S3 key pair.",
@@ -30,7 +33,7 @@ pub(crate) fn api_tag() -> ApiTag {
                 .returns(201, "The share, and its link or secret key.")
                 .errors(&[Code::NotFound, Code::Conflict, Code::Upgrading]),
             Operation::delete("/v1/shares/{id}", "revokeShare", "Revokes a share")
-                .handler(Permission::Authenticated, handlers::revoke)
+                .handler(Requires::Cluster(Action::See), handlers::revoke)
                 .with([Parameter::path("id", "The share.", SchemaRef::of::<ShareId>(), "share-0123456789abc")])
                 .returns_empty(204, "The link no longer works.")
                 .errors(&[Code::NotFound]),

@@ -3,17 +3,13 @@
 use super::preconditions::condition;
 use crate::{
     core::{
-        access::Principal,
+        access::{Action, Resource, Subject},
         command::{Actor, Command},
         materials::records::MaterialRecord,
         outcome::Outcome,
         spaces::commands::SpaceCommand,
     },
-    http::{
-        App, Shared,
-        access::{RequestActor, denied},
-        validate,
-    },
+    http::{App, Shared, access::RequestActor},
 };
 use axum::{
     Extension,
@@ -43,7 +39,6 @@ pub(crate) async fn list(
 ) -> Result<axum::Json<SpaceFiles>, Problem> {
     app.group.linearize().await?;
     let space = app.stored_space(&caller, &space)?;
-    app.require_read_in(&caller, &space)?;
     app.files(&space, &query).map(axum::Json)
 }
 
@@ -54,9 +49,7 @@ pub(crate) async fn read(
     OriginalUri(uri): OriginalUri,
     Path((space, key)): Path<(String, String)>,
 ) -> Result<Response, Problem> {
-    app.group.linearize_by_lease().await?;
     let space = app.stored_space(&caller, &space)?;
-    app.require_read_in(&caller, &space)?;
     let (id, _) = app.under_key(&space, &key)?;
     let query = uri.query().map(|query| format!("?{query}")).unwrap_or_default();
     let at_node = Uri::try_from(format!("/v1/materials/{id}/file{query}"))
@@ -72,6 +65,7 @@ pub(crate) async fn read(
 pub(crate) async fn delete(
     State(app): Shared,
     Extension(caller): Extension<Caller>,
+    Extension(subject): Extension<Subject>,
     Path((space, key)): Path<(String, String)>,
     RequestActor(by): RequestActor,
     headers: HeaderMap,
@@ -79,26 +73,20 @@ pub(crate) async fn delete(
     let condition = condition(&headers)?;
     app.group.linearize().await?;
     let space = app.stored_space(&caller, &space)?;
-    validate::space_name(&space)?;
-    app.delete_file((&app.principal(&caller)?, by), (&space, &key), condition).await.map(|()| StatusCode::NO_CONTENT)
+    app.delete_file((&subject, by), (&space, &key), condition).await.map(|()| StatusCode::NO_CONTENT)
 }
 
 impl App {
     pub(in crate::http) async fn delete_file(
         &self,
-        (principal, by): (&Principal, Option<Actor>),
+        (subject, by): (&Subject, Option<Actor>),
         (space, key): (&str, &str),
         condition: Option<Condition>,
     ) -> Result<(), Problem> {
         for _ in 0..TRIES_MAX {
-            if !self.read_state(|view| principal.rights_in(view, space))?.read {
-                return Err(denied(principal, &format!("you may not read in the space '{space}'")));
-            }
             let key = self.stored_key(space, key)?;
             let (material, record) = self.under_key(space, &key)?;
-            if !self.read_state(|view| principal.rights_on(view, &material, &record))?.delete {
-                return Err(denied(principal, &format!("you may not delete '{key}'")));
-            }
+            self.require(subject, Action::Delete, Resource::Material(&material, &record))?;
             if condition.as_ref().is_some_and(|condition| !condition.holds(record.blake3.as_deref())) {
                 let hash = record.blake3.unwrap_or_default();
                 return Err(Problem::new(Code::PreconditionFailed, format!("'{key}' has the ETag \"{hash}\"")));
@@ -115,20 +103,6 @@ impl App {
             }
         }
         Err(Problem::new(Code::Conflict, format!("'{key}' keeps being overwritten concurrently")))
-    }
-
-    pub(crate) fn require_read_in(&self, caller: &Caller, space: &str) -> Result<(), Problem> {
-        let (principal, rights) = self.rights_in(caller, space)?;
-        match (rights.read, rights.redacted) {
-            (true, _) => Ok(()),
-            (false, None) => Err(denied(&principal, &format!("you may not read in the space '{space}'"))),
-            (false, Some(hide)) => Err(denied(
-                &principal,
-                &format!(
-                    "the space '{space}' hides the {hide} of its slides from you: 'microtome share' gives you a link to them"
-                ),
-            )),
-        }
     }
 
     fn under_key(&self, space: &str, key: &str) -> Result<(MaterialId, MaterialRecord), Problem> {

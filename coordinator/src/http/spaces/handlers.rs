@@ -3,7 +3,7 @@
 use super::migrated_url_redirects;
 use crate::{
     core::{
-        access::{Principal, SpaceRights},
+        access::{Action, Resource, Subject},
         command::{Actor, Command},
         notifications::NotificationSubject,
         pipelines::commands::PipelineCommand,
@@ -15,7 +15,7 @@ use crate::{
     },
     http::{
         App, Shared,
-        access::{RequestActor, denied},
+        access::{RequestActor, forbidden},
         validate,
     },
 };
@@ -38,27 +38,22 @@ use microtome_server::{
 
 pub(crate) async fn list(
     State(app): Shared,
-    Extension(caller): Extension<Caller>,
+    Extension(subject): Extension<Subject>,
     Query(query): Query<PageQuery>,
 ) -> Result<axum::Json<Page<Space>>, Problem> {
     app.group.linearize().await?;
-    let principal = app.principal(&caller)?;
-    app.read_local(|snapshot| snapshot.spaces_for(&principal, &query)).map(axum::Json)
+    app.read_local(|snapshot| snapshot.spaces_for(&subject, &query)).map(axum::Json)
 }
 
 pub(crate) async fn show(
     State(app): Shared,
     Extension(caller): Extension<Caller>,
+    Extension(subject): Extension<Subject>,
     Path(name): Path<String>,
 ) -> Result<axum::Json<Space>, Problem> {
     app.group.linearize().await?;
     let name = app.stored_space(&caller, &name)?;
-    let (principal, rights) = app.rights_in(&caller, &name)?;
-    if rights == SpaceRights::default() {
-        // Do not reveal whether the space exists to callers without rights in it.
-        return Err(if principal == Principal::Anonymous { denied(&principal, "") } else { no_space(&name) });
-    }
-    app.space(&name, rights).map(axum::Json)
+    app.space(&subject, &name).map(axum::Json)
 }
 
 pub(crate) async fn put(
@@ -68,9 +63,7 @@ pub(crate) async fn put(
     RequestActor(by): RequestActor,
     Json(description): Json<PatchSpace>,
 ) -> Result<Response, Problem> {
-    validate::space_name(&name)?;
     app.group.linearize().await?;
-    app.require_admin(&caller, "configure spaces")?;
     let name = app.stored_space(&caller, &name)?;
     let is_new = app.read_state(|view| view.get_record::<Spaces>(&name))?.is_none();
     let space = app.configure_space(name, description, true, by).await?;
@@ -81,22 +74,17 @@ pub(crate) async fn put(
 pub(crate) async fn patch(
     State(app): Shared,
     Extension(caller): Extension<Caller>,
+    Extension(subject): Extension<Subject>,
     Path(name): Path<String>,
     RequestActor(by): RequestActor,
     Json(patch): Json<PatchSpace>,
 ) -> Result<axum::Json<Space>, Problem> {
     app.group.linearize().await?;
     let name = app.stored_space(&caller, &name)?;
-    let (principal, rights) = app.rights_in(&caller, &name)?;
-    if !(rights.manage && patch.is_of_members()) {
-        if rights == SpaceRights::default() {
-            return Err(no_space(&name));
-        }
-        if rights.manage {
-            app.require_admin(&caller, "change settings of a space other than its members")?;
-        } else {
-            return Err(denied(&principal, "only a manager of the space can change its members"));
-        }
+    if !patch.is_of_members() && !app.may(&subject, Action::Administer, Resource::Space(&name))? {
+        return Err(forbidden(
+            "only administrators of the cluster can change settings of a space other than its members",
+        ));
     }
     app.configure_space(name, patch, false, by).await.map(axum::Json)
 }
@@ -104,6 +92,7 @@ pub(crate) async fn patch(
 pub(crate) async fn notify_arrival(
     State(app): Shared,
     Extension(caller): Extension<Caller>,
+    Extension(subject): Extension<Subject>,
     client: ClientAddresses,
     Path(name): Path<String>,
     RequestActor(by): RequestActor,
@@ -116,10 +105,8 @@ pub(crate) async fn notify_arrival(
     }
     app.group.linearize().await?;
     let space = app.stored_space(&caller, &name)?;
-    let (principal, rights) = app.rights_in(&caller, &space)?;
-    if !rights.write {
-        return Err(denied(&principal, &format!("you may not send files to the space '{space}'")));
-    }
+    // An upload-only token must not find out which keys exist.
+    app.require_in(&subject, Action::See, &space)?;
     let prefix = key_encoding::text(&space).into_iter().chain(notice.prefix.bytes()).collect::<Vec<_>>();
     if app.read_state(|view| Ok(view.scan_keys::<FilesByKey>(&prefix, None).next().is_none()))? {
         let detail = format!("there are no files under '{}' in the space '{space}'", notice.prefix);
@@ -143,7 +130,6 @@ pub(crate) async fn delete(
     RequestActor(by): RequestActor,
 ) -> Result<StatusCode, Problem> {
     app.group.linearize().await?;
-    app.require_admin(&caller, "delete spaces")?;
     let name = app.stored_space(&caller, &name)?;
     app.group.propose_by(by, Command::Space(SpaceCommand::Delete { space: name })).await?.into_result()?;
     Ok(StatusCode::NO_CONTENT)
@@ -164,27 +150,11 @@ impl App {
         validate::lifetime("idle_expires_in_s", patch.idle_expires_in_s.flatten())?;
         let command = Command::Space(SpaceCommand::Configure { space: name.clone(), patch, replace });
         self.group.propose_by(by, command).await?.into_result()?;
-        self.space(&name, SpaceRights::ALL)
+        self.space(&Subject::administrator(), &name)
     }
 
-    fn space(&self, name: &str, rights: SpaceRights) -> Result<Space, Problem> {
-        self.read_local(|snapshot| snapshot.space(name, rights))?.ok_or_else(|| no_space(name))
-    }
-
-    /// Returns the caller's principal and its rights in a space.
-    pub(crate) fn rights_in(&self, caller: &Caller, space: &str) -> Result<(Principal, SpaceRights), Problem> {
-        validate::space_name(space)?;
-        let principal = self.principal(caller)?;
-        let rights = self.read_state(|view| principal.rights_in(view, space))?;
-        Ok((principal, rights))
-    }
-
-    fn require_admin(&self, caller: &Caller, what: &str) -> Result<(), Problem> {
-        let principal = self.principal(caller)?;
-        match self.read_state(|view| principal.is_administrator(view))? {
-            true => Ok(()),
-            false => Err(denied(&principal, &format!("only administrators of the cluster can {what}"))),
-        }
+    fn space(&self, subject: &Subject, name: &str) -> Result<Space, Problem> {
+        self.read_local(|snapshot| snapshot.space(subject, name))?.ok_or_else(|| no_space(name))
     }
 }
 

@@ -1,16 +1,16 @@
 //! `/v1/spaces`, and the files that they serve under keys.
 
-use super::{
-    files, handlers,
-    put_file::{self, time_to_live},
-};
-use crate::http::{
-    access::Permission,
-    leader_forwarding::Forwarding,
-    openapi::{
-        common::{conditions, next, page, population, text},
-        handler_types::SchemaRef,
-        route_declaration::{ApiTag, Link, Operation, Parameter},
+use super::{files, handlers, put_file, put_file::time_to_live};
+use crate::{
+    core::access::Action,
+    http::{
+        access::Requires,
+        leader_forwarding::Forwarding,
+        openapi::{
+            common::{conditions, next, page, population, text},
+            handler_types::SchemaRef,
+            route_declaration::{ApiTag, Link, Operation, Parameter},
+        },
     },
 };
 use microtome_proto::{
@@ -46,18 +46,18 @@ pub(crate) fn api_tag() -> ApiTag {
         text: "Shared storage areas that serve files by key, with their own members, quotas and expiry.",
         operations: vec![
             Operation::get("/v1/spaces", "listSpaces", "Lists the spaces that the caller has access to, by name")
-                .handler(Permission::CheckedByHandler, handlers::list)
+                .handler(Requires::Cluster(Action::See), handlers::list)
                 .with(page())
                 .returns(200, "A page.")
                 .links([next("listSpaces")]),
             Operation::get("/v1/spaces/{space}", "showSpace", "Shows a space")
-                .handler(Permission::CheckedByHandler, handlers::show)
+                .handler(Requires::Space(Action::See), handlers::show)
                 .with([space()])
                 .returns(200, "The space.")
                 .errors(&[Code::NotFound]),
             put(),
             Operation::patch("/v1/spaces/{space}", "updateSpace", "Changes a space")
-                .handler(Permission::CheckedByHandler, handlers::patch)
+                .handler(Requires::Space(Action::Manage), handlers::patch)
                 .text(
                     "Omitted fields are unchanged, and null removes a value. Managers can change the members, and \
                        cluster administrators all settings.",
@@ -67,12 +67,12 @@ pub(crate) fn api_tag() -> ApiTag {
                 .returns(200, "The updated space.")
                 .errors(&[Code::NotFound]),
             Operation::delete("/v1/spaces/{space}", "deleteSpace", "Deletes an empty space")
-                .handler(Permission::CheckedByHandler, handlers::delete)
+                .handler(Requires::Space(Action::Administer), handlers::delete)
                 .with([space()])
                 .returns_empty(204, "The space was deleted.")
                 .errors(&[Code::NotFound, Code::Conflict]),
             Operation::post("/v1/spaces/{space}/arrivals", "tellArrival", "Notifies people that files have arrived")
-                .handler(Permission::CheckedByHandler, handlers::notify_arrival)
+                .handler(Requires::Space(Action::Upload), handlers::notify_arrival)
                 .text(
                     "Sends one notification for all files under the prefix, with a link to the page that lists \
                        them.",
@@ -96,7 +96,7 @@ fn put() -> Operation {
     let link = |name, operation| Link { name, operation, parameters: &[("path.space", "$response.body#/name")] };
     let links = || [link("show", "showSpace"), link("update", "updateSpace"), link("files", "listFilesOfSpace")];
     Operation::put("/v1/spaces/{space}", "describeSpace", "Creates a space or replaces its settings")
-        .handler(Permission::CheckedByHandler, handlers::put)
+        .handler(Requires::Space(Action::Administer), handlers::put)
         .text("Omitted fields are reset to their defaults. For cluster administrators.")
         .with([space()])
         .example(json!({ "members": { "user:u-2": "manager" }, "quota_bytes": 1_000_000_000 }))
@@ -111,7 +111,7 @@ fn list_files() -> Operation {
     let delimiter = json!({ "type": "string", "enum": ["/", ""] });
     let delimits = "With `/`, keys that contain a slash after the prefix are grouped in `prefixes`.";
     Operation::get("/v1/spaces/{space}/files", "listFilesOfSpace", "Lists the files of a space by their keys")
-        .handler(Permission::CheckedByHandler, files::list)
+        .handler(Requires::Space(Action::Read), files::list)
         .with([
             space(),
             Parameter::query("prefix", "Filters by key prefix.", SchemaRef::Inline(prefix)),
@@ -125,7 +125,7 @@ fn list_files() -> Operation {
 fn read_file() -> Operation {
     let location = ("Location", "URL of the material's file on a node.", json!({ "type": "string", "format": "uri" }));
     Operation::get("/v1/spaces/{space}/files/{key}", "getFileOfSpace", "Redirects to the file with this key")
-        .handler(Permission::CheckedByHandler, files::read)
+        .handler(Requires::Space(Action::Read), files::read)
         .router_path("/v1/spaces/{space}/files/{*key}")
         .text("A node serves it as the material's file, with range support and an `ETag`.")
         .with([space(), key()])
@@ -147,7 +147,7 @@ fn write_file() -> Operation {
                 interrupted request leaves the previous file in place.";
     let location = ("Location", "URL of the file.", json!({ "type": "string", "format": "uri-reference" }));
     Operation::put("/v1/spaces/{space}/files/{key}", "putFileOfSpace", "Stores a file under a key")
-        .handler(Permission::CheckedByHandler, put_file::create)
+        .handler(Requires::Space(Action::Upload), put_file::create)
         .router_path("/v1/spaces/{space}/files/{*key}")
         .forwarding(Forwarding::FileUpload)
         .text(text)
@@ -177,7 +177,7 @@ fn write_file() -> Operation {
 
 fn delete_file() -> Operation {
     Operation::delete("/v1/spaces/{space}/files/{key}", "deleteFileOfSpace", "Deletes the file with this key")
-        .handler(Permission::CheckedByHandler, files::delete)
+        .handler(Requires::Space(Action::Read), files::delete)
         .router_path("/v1/spaces/{space}/files/{*key}")
         .with([space(), key()])
         .with(conditions())

@@ -1,19 +1,15 @@
-//! `/v1/cases`. Team members can read and create cases and edit their own. Team administrators can edit and delete all
-//! of them. Everyone else gets 404.
+//! `/v1/cases`.
 
 use crate::{
     core::{
+        access::{Action, Resource, Subject},
         accounts::commands::{AccountCommand, CaseChanges, NewCase},
         command::Command,
         outcome::Outcome,
     },
     http::{
-        App, Shared,
-        access::{RequestActor, forbidden},
-        openapi::handler_types::Created,
-        response_url_rewriting::json_for,
-        users::handlers::unexpected,
-        validate,
+        App, Shared, access::RequestActor, openapi::handler_types::Created, response_url_rewriting::json_for,
+        users::handlers::unexpected, validate,
     },
 };
 use axum::{
@@ -23,7 +19,7 @@ use axum::{
 };
 use microtome_proto::{
     CaseId, Code, Problem, TeamId,
-    account::{Case, CreateCase, PatchCase, PatchCaseStatus, TeamRole},
+    account::{Case, CreateCase, PatchCase, PatchCaseStatus},
     material::Material,
     page::{Page, PageQuery},
 };
@@ -45,25 +41,24 @@ pub(crate) struct CaseListQuery {
 /// `GET /v1/cases`, optionally filtered by `?team=`.
 pub(crate) async fn list(
     State(app): Shared,
-    Extension(caller): Extension<Caller>,
+    Extension(subject): Extension<Subject>,
     Query(CaseListQuery { team, limit, cursor }): Query<CaseListQuery>,
 ) -> Result<axum::Json<Page<Case>>, Problem> {
     let query = PageQuery { limit, cursor };
     match team {
         Some(team) => {
-            app.role_in_team(&caller, &team).await?;
+            app.group.linearize().await?;
+            app.require(&subject, Action::Read, Resource::Team(&team))?;
             app.read_local(|snapshot| snapshot.cases_of_team(&team, &query)).map(axum::Json)
         }
-        None => {
-            let principal = app.principal(&caller)?;
-            app.read(|snapshot| snapshot.cases(&principal, &query)).await.map(axum::Json)
-        }
+        None => app.read(|snapshot| snapshot.cases(&subject, &query)).await.map(axum::Json),
     }
 }
 
 pub(crate) async fn create(
     State(app): Shared,
     Extension(caller): Extension<Caller>,
+    Extension(subject): Extension<Subject>,
     RequestActor(by): RequestActor,
     headers: HeaderMap,
     Json(params): Json<CreateCase>,
@@ -72,7 +67,8 @@ pub(crate) async fn create(
     validate::description(&params.description)?;
     validate::lifetime("expires_in_s", params.expires_in_s)?;
     validate::lifetime("idle_expires_in_s", params.idle_expires_in_s)?;
-    app.role_in_team(&caller, &params.team).await?;
+    app.group.linearize().await?;
+    app.require(&subject, Action::Upload, Resource::Team(&params.team))?;
     let command = AccountCommand::CreateCase(NewCase {
         request: validate::idempotency_key(&headers)?,
         team: params.team,
@@ -88,29 +84,23 @@ pub(crate) async fn create(
     Ok((StatusCode::CREATED, [(header::LOCATION, format!("/v1/cases/{}", case.id))], axum::Json(case)))
 }
 
-pub(crate) async fn show(
-    State(app): Shared,
-    Extension(caller): Extension<Caller>,
-    Path(id): Path<CaseId>,
-) -> Result<axum::Json<Case>, Problem> {
-    app.role_in_case(&caller, &id).await?;
+pub(crate) async fn show(State(app): Shared, Path(id): Path<CaseId>) -> Result<axum::Json<Case>, Problem> {
     app.local_case(&id).map(axum::Json)
 }
 
 pub(crate) async fn materials(
     State(app): Shared,
-    Extension(caller): Extension<Caller>,
+    Extension(subject): Extension<Subject>,
     client: ClientAddresses,
     Path(id): Path<CaseId>,
     Query(query): Query<PageQuery>,
 ) -> Result<axum::Json<Page<Material>>, Problem> {
-    app.role_in_case(&caller, &id).await?;
-    app.read_local(|snapshot| snapshot.materials_of_case(&id, &query)).map(|page| json_for(&client, page))
+    app.read_local(|snapshot| snapshot.materials_of_case(&subject, &id, &query)).map(|page| json_for(&client, page))
 }
 
 pub(crate) async fn update(
     State(app): Shared,
-    Extension(caller): Extension<Caller>,
+
     RequestActor(by): RequestActor,
     Path(id): Path<CaseId>,
     Json(patch): Json<PatchCase>,
@@ -119,7 +109,6 @@ pub(crate) async fn update(
     patch.description.as_deref().map_or(Ok(()), validate::description)?;
     validate::lifetime("expires_in_s", patch.expires_in_s.flatten())?;
     validate::lifetime("idle_expires_in_s", patch.idle_expires_in_s.flatten())?;
-    app.require_case_editor(&caller, &id).await?;
     let command = AccountCommand::UpdateCase(CaseChanges {
         case: id.clone(),
         name: patch.name,
@@ -138,8 +127,7 @@ pub(crate) async fn set_status(
     Path(case): Path<CaseId>,
     Json(patch): Json<PatchCaseStatus>,
 ) -> Result<StatusCode, Problem> {
-    app.role_in_case(&caller, &case).await?;
-    let reader = app.subject_of(&caller)?;
+    let reader = app.recorded_name(&caller)?;
     app.group.propose_by(by, Command::SetCaseStatus { case, reader, patch }).await?.into_result()?;
     Ok(StatusCode::NO_CONTENT)
 }
@@ -147,39 +135,15 @@ pub(crate) async fn set_status(
 /// `DELETE /v1/cases/{id}`. The case's materials are deleted in the background.
 pub(crate) async fn delete(
     State(app): Shared,
-    Extension(caller): Extension<Caller>,
+
     RequestActor(by): RequestActor,
     Path(id): Path<CaseId>,
 ) -> Result<StatusCode, Problem> {
-    app.require_case_admin(&caller, &id).await?;
     app.group.propose_by(by, Command::Account(AccountCommand::DeleteCase { case: id })).await?.into_result()?;
     Ok(StatusCode::ACCEPTED)
 }
 
 impl App {
-    pub(crate) async fn role_in_case(&self, caller: &Caller, case: &CaseId) -> Result<TeamRole, Problem> {
-        self.group.linearize().await?;
-        let principal = self.principal(caller)?;
-        let role = self.read_state(|view| principal.role_in_case(view, case))?;
-        role.map(|(role, _)| role).ok_or_else(|| no_case(case))
-    }
-
-    async fn require_case_admin(&self, caller: &Caller, case: &CaseId) -> Result<(), Problem> {
-        match self.role_in_case(caller, case).await? {
-            TeamRole::Administrator => Ok(()),
-            TeamRole::Member => Err(forbidden("only the team's administrators can delete a case")),
-        }
-    }
-
-    /// Requires a team administrator or the creator of the case.
-    async fn require_case_editor(&self, caller: &Caller, id: &CaseId) -> Result<(), Problem> {
-        let role = self.role_in_case(caller, id).await?;
-        if role == TeamRole::Administrator || self.local_case(id)?.created_by == caller.name() {
-            return Ok(());
-        }
-        Err(forbidden("only its creator and the team's administrators can change a case"))
-    }
-
     fn local_case(&self, id: &CaseId) -> Result<Case, Problem> {
         self.read_local(|snapshot| snapshot.case(id))?.ok_or_else(|| no_case(id))
     }

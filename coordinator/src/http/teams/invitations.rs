@@ -1,12 +1,16 @@
 //! `/v1/invitations` and `/v1/people`: lets team administrators find and invite people.
 
 use crate::{
-    core::{access::Principal, accounts::registration_and_removal_commands::UserLifecycleCommand},
+    core::{
+        access::Subject,
+        accounts::{invitations::may_invite, registration_and_removal_commands::UserLifecycleCommand},
+    },
     http::{
-        App, Shared,
+        Shared,
         access::{RequestActor, forbidden},
         users::handlers::unexpected,
-        validate::{self, email},
+        validate,
+        validate::email,
     },
     login::InvitationToken,
 };
@@ -46,14 +50,10 @@ pub(crate) struct PeopleQuery {
 
 pub(crate) async fn find(
     State(app): Shared,
-    Extension(caller): Extension<Caller>,
+
     Query(PeopleQuery { q }): Query<PeopleQuery>,
 ) -> Result<axum::Json<Page<FoundUser>>, Problem> {
     app.group.linearize().await?;
-    let principal = app.principal(&caller)?;
-    if !app.read_local(|snapshot| snapshot.may_invite(&principal))? {
-        return Err(forbidden("only team administrators can search for people: create a team first"));
-    }
     let items = app.read_local(|snapshot| snapshot.search_users(&q))?;
     Ok(axum::Json(Page { items, next_cursor: None }))
 }
@@ -61,16 +61,16 @@ pub(crate) async fn find(
 /// `GET /v1/invitations`, optionally filtered by `?team=`.
 pub(crate) async fn list(
     State(app): Shared,
-    Extension(caller): Extension<Caller>,
+    Extension(subject): Extension<Subject>,
     Query(InvitationListQuery { team, limit, cursor }): Query<InvitationListQuery>,
 ) -> Result<axum::Json<Page<Invitation>>, Problem> {
-    let (principal, query) = (app.principal(&caller)?, PageQuery { limit, cursor });
-    app.read(|snapshot| snapshot.invitations(&principal, team.as_ref(), &query)).await.map(axum::Json)
+    let query = PageQuery { limit, cursor };
+    app.read(|snapshot| snapshot.invitations(&subject, team.as_ref(), &query)).await.map(axum::Json)
 }
 
 pub(crate) async fn create(
     State(app): Shared,
-    Extension(caller): Extension<Caller>,
+    Extension(subject): Extension<Subject>,
     RequestActor(by): RequestActor,
     Json(params): Json<CreateInvitation>,
 ) -> Result<Response, Problem> {
@@ -82,13 +82,14 @@ pub(crate) async fn create(
         email(address)?;
         app.require_mailable(address)?;
     }
-    let principal = match &params.team {
-        Some(team) => {
-            app.require_team_admin(&caller, team).await?;
-            app.principal(&caller)?
+    app.read(|snapshot| may_invite(snapshot.view, &subject, params.team.as_ref())).await?.map_err(|refusal| {
+        match params.team {
+            Some(_) => refusal.into(),
+            None => {
+                forbidden("specify a 'team' that you administer: only cluster administrators can invite without one")
+            }
         }
-        None => app.require_admin_to_invite(&caller).await?,
-    };
+    })?;
     if let Some(address) = &params.email {
         app.count_registration(address, by.as_ref().map_or("", |by| by.address.as_str()))?;
     }
@@ -100,7 +101,8 @@ pub(crate) async fn create(
         team: params.team,
         role: params.role.unwrap_or(TeamRole::Member),
         email: params.email.clone(),
-        invited_by: principal.user().cloned(),
+        // The account of a provider's administrator does not have the token's role.
+        invited_by: subject.owner().and(subject.user().cloned()),
         ends_at: Timestamp::now().plus_millis(seconds * 1_000),
     };
     app.propose_for_people(by, command).await?;
@@ -128,17 +130,16 @@ pub(crate) async fn create(
 
 pub(crate) async fn revoke(
     State(app): Shared,
-    Extension(caller): Extension<Caller>,
+    Extension(subject): Extension<Subject>,
     RequestActor(by): RequestActor,
     Path(id): Path<InvitationId>,
 ) -> Result<StatusCode, Problem> {
     app.group.linearize().await?;
-    let principal = app.principal(&caller)?;
     let found = app.read_local(|snapshot| snapshot.invitation(&id))?;
     let not_found =
         || Problem::new(Code::NotFound, format!("there is no invitation {id} to a team that you administer"));
     let found = found.ok_or_else(not_found)?;
-    if !app.read_local(|snapshot| snapshot.may_manage_invitations(&principal, found.team.as_ref()))? {
+    if app.read_state(|view| may_invite(view, &subject, found.team.as_ref()))?.is_err() {
         return Err(not_found());
     }
     app.propose_for_people(by, UserLifecycleCommand::Uninvite { invitation: id }).await?;
@@ -164,18 +165,4 @@ pub(crate) async fn accept(
     app.propose_for_people(by, UserLifecycleCommand::Accept { pass, user }).await?;
     let team = team.ok_or_else(unexpected)?;
     app.read_local(|snapshot| snapshot.team(&team))?.map(axum::Json).ok_or_else(unexpected)
-}
-
-impl App {
-    /// Requires a cluster administrator, who alone may invite without a team.
-    pub(crate) async fn require_admin_to_invite(&self, caller: &Caller) -> Result<Principal, Problem> {
-        self.group.linearize().await?;
-        let principal = self.principal(caller)?;
-        match self.read_state(|view| principal.is_administrator(view))? {
-            true => Ok(principal),
-            false => Err(forbidden(
-                "specify a 'team' that you administer: only cluster administrators can invite without one",
-            )),
-        }
-    }
 }

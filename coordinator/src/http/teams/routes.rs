@@ -1,12 +1,15 @@
 //! `/v1/teams`, `/v1/invitations`, `/v1/people` and `/v1/cases`.
 
 use super::{cases, handlers, invitations};
-use crate::http::{
-    access::Permission,
-    openapi::{
-        common::{idempotency_key, link, location, next, page},
-        handler_types::SchemaRef,
-        route_declaration::{ApiTag, Link, Operation, Parameter},
+use crate::{
+    core::access::Action,
+    http::{
+        access::Requires,
+        openapi::{
+            common::{idempotency_key, link, location, next, page},
+            handler_types::SchemaRef,
+            route_declaration::{ApiTag, Link, Operation, Parameter},
+        },
     },
 };
 use microtome_proto::{
@@ -35,36 +38,36 @@ pub(crate) fn teams() -> ApiTag {
                administrators.",
         operations: vec![
             Operation::get("/v1/teams", "listTeams", "Lists the caller's teams, a page at a time")
-                .handler(Permission::Authenticated, handlers::list)
+                .handler(Requires::Cluster(Action::See), handlers::list)
                 .text("Cluster administrators see all teams.")
                 .with(page())
                 .returns(200, "A page.")
                 .links([next("listTeams")]),
             create_team(),
             Operation::get("/v1/teams/{id}", "showTeam", "Shows a team and its members")
-                .handler(Permission::Authenticated, handlers::show)
+                .handler(Requires::Team(Action::See), handlers::show)
                 .with([team()])
                 .returns(200, "The team.")
                 .errors(&[Code::NotFound]),
             Operation::patch("/v1/teams/{id}", "updateTeam", "Changes a team's name")
-                .handler(Permission::Authenticated, handlers::update)
+                .handler(Requires::Team(Action::Change), handlers::update)
                 .with([team()])
                 .example(json!({ "name": "Neuropathology" }))
                 .returns(200, "The updated team.")
                 .errors(&[Code::NotFound, Code::Conflict]),
             Operation::delete("/v1/teams/{id}", "deleteTeam", "Deletes a team that has no cases")
-                .handler(Permission::Authenticated, handlers::delete)
+                .handler(Requires::Team(Action::Delete), handlers::delete)
                 .with([team()])
                 .returns_empty(204, "The team was deleted.")
                 .errors(&[Code::NotFound, Code::Conflict]),
             Operation::put("/v1/teams/{id}/members/{user}", "setMember", "Adds a member or changes their role")
-                .handler(Permission::Authenticated, handlers::set_member)
+                .handler(Requires::Team(Action::Manage), handlers::set_member)
                 .with([team(), member()])
                 .example(json!({ "role": "member" }))
                 .returns(200, "The updated team.")
                 .errors(&[Code::NotFound, Code::Conflict]),
             Operation::delete("/v1/teams/{id}/members/{user}", "removeMember", "Removes a member from a team")
-                .handler(Permission::Authenticated, handlers::remove_member)
+                .handler(Requires::Team(Action::See), handlers::remove_member)
                 .text("Members may remove themselves. The last administrator cannot be removed.")
                 .with([team(), member()])
                 .returns_empty(204, "The member was removed.")
@@ -75,7 +78,7 @@ pub(crate) fn teams() -> ApiTag {
                 "listInvitations",
                 "Lists the invitations to teams that the caller administers",
             )
-            .handler(Permission::Authenticated, invitations::list)
+            .handler(Requires::Cluster(Action::See), invitations::list)
             .text("Cluster administrators see all invitations. Accepted and expired ones are omitted.")
             .with([Parameter::query("team", "Filters by team.", SchemaRef::of::<TeamId>())])
             .with(page())
@@ -83,7 +86,7 @@ pub(crate) fn teams() -> ApiTag {
             .links([next("listInvitations")]),
             invite(),
             Operation::delete("/v1/invitations/{id}", "deleteInvitation", "Revokes an invitation")
-                .handler(Permission::Authenticated, invitations::revoke)
+                .handler(Requires::Cluster(Action::See), invitations::revoke)
                 .with([Parameter::path("id", "The invitation.", SchemaRef::of::<InvitationId>(), "i-0123456789")])
                 .returns_empty(204, "The invitation was revoked.")
                 .errors(&[Code::NotFound]),
@@ -92,7 +95,7 @@ pub(crate) fn teams() -> ApiTag {
                 "acceptInvitation",
                 "Joins the team that the caller is invited to",
             )
-            .handler(Permission::Authenticated, invitations::accept)
+            .handler(Requires::Cluster(Action::See), invitations::accept)
             .text("People without an account register with the invitation instead: `POST /v1/register`.")
             .example(json!({ "token": "i-0123456789.0123456789" }))
             .returns(200, "The team.")
@@ -104,7 +107,7 @@ pub(crate) fn teams() -> ApiTag {
 fn find_people() -> Operation {
     let schema = json!({ "type": "string", "minLength": SEARCH_CHARS_MIN, "maxLength": SEARCH_CHARS_MAX });
     Operation::get("/v1/people", "findPeople", "Finds people by a part of their name")
-        .handler(Permission::Authenticated, invitations::find)
+        .handler(Requires::Cluster(Action::Manage), invitations::find)
         .text("Lets team administrators find people to invite. Returns at most 20.")
         .with([Parameter::query("q", "A part of the name.", SchemaRef::Inline(schema)).required("ada")])
         .returns(200, "Matching people, prefix matches first.")
@@ -115,7 +118,7 @@ fn invite() -> Operation {
                 a link, which is only shown once. An invitation is valid for one person and, by default, for \
                 7 days.";
     Operation::post("/v1/invitations", "createInvitation", "Invites a person to a team")
-        .handler(Permission::Authenticated, invitations::create)
+        .handler(Requires::Cluster(Action::See), invitations::create)
         .text(text)
         .example(json!({ "team": "t-1", "email": "ada@lab.example" }))
         .returns_json::<CreatedInvitation>(201, "The invitation.")
@@ -132,7 +135,7 @@ fn create_team() -> Operation {
     let text = "The creator becomes the team's administrator. Cluster administrators may name another user, \
                 and must do so if they have no user account.";
     Operation::post("/v1/teams", "createTeam", "Creates a team")
-        .handler(Permission::Authenticated, handlers::create)
+        .handler(Requires::Cluster(Action::See), handlers::create)
         .text(text)
         .with([idempotency_key()])
         .example(json!({ "name": "Neuropathology", "administrator": "u-1" }))
@@ -150,7 +153,7 @@ pub(crate) fn cases() -> ApiTag {
                their own. Team administrators can edit and delete all of them.",
         operations: vec![
             Operation::get("/v1/cases", "listCases", "Lists the cases of the caller's teams, a page at a time")
-                .handler(Permission::Authenticated, cases::list)
+                .handler(Requires::Cluster(Action::See), cases::list)
                 .with([of_team])
                 .with(page())
                 .returns(200, "A page.")
@@ -158,31 +161,31 @@ pub(crate) fn cases() -> ApiTag {
                 .errors(&[Code::NotFound]),
             create_case(),
             Operation::get("/v1/cases/{id}", "showCase", "Shows a case")
-                .handler(Permission::Authenticated, cases::show)
+                .handler(Requires::Case(Action::Read), cases::show)
                 .with([case()])
                 .returns(200, "The case.")
                 .errors(&[Code::NotFound]),
             Operation::patch("/v1/cases/{id}", "updateCase", "Changes a case")
-                .handler(Permission::Authenticated, cases::update)
+                .handler(Requires::Case(Action::Change), cases::update)
                 .text("Omitted fields are unchanged. Existing materials keep their expiry.")
                 .with([case()])
                 .example(json!({ "description": "Second opinion" }))
                 .returns(200, "The updated case.")
                 .errors(&[Code::NotFound, Code::Conflict, Code::Gone]),
             Operation::patch("/v1/cases/{id}/status", "setCaseStatus", "Sets a case's state, or marks it as read")
-                .handler(Permission::Authenticated, cases::set_status)
+                .handler(Requires::Case(Action::Annotate), cases::set_status)
                 .with([case()])
                 .example(json!({ "state": "closed", "read": true }))
                 .returns_empty(204, "The status was set.")
                 .errors(&[Code::NotFound, Code::Gone, Code::Upgrading]),
             Operation::delete("/v1/cases/{id}", "deleteCase", "Deletes a case with all its materials")
-                .handler(Permission::Authenticated, cases::delete)
+                .handler(Requires::Case(Action::Delete), cases::delete)
                 .text("The case immediately stops accepting materials. Its materials are deleted in the background.")
                 .with([case()])
                 .returns_empty(202, "The case was deleted.")
                 .errors(&[Code::NotFound, Code::Conflict, Code::OnHold, Code::Gone]),
             Operation::get("/v1/cases/{id}/materials", "listMaterialsOfCase", "Lists the materials of a case")
-                .handler(Permission::Authenticated, cases::materials)
+                .handler(Requires::Case(Action::Read), cases::materials)
                 .with([case()])
                 .with(page())
                 .returns(200, "A page.")
@@ -193,7 +196,7 @@ pub(crate) fn cases() -> ApiTag {
 
 fn create_case() -> Operation {
     Operation::post("/v1/cases", "createCase", "Creates a case")
-        .handler(Permission::Authenticated, cases::create)
+        .handler(Requires::Cluster(Action::See), cases::create)
         .with([idempotency_key()])
         .example(json!({ "team": "t-1", "name": "2026-117" }))
         .returns(201, "The case.")

@@ -5,13 +5,16 @@ mod views;
 
 use crate::{
     core::{
-        access::Principal,
+        access::{Action, Resource, Subject},
         command::Command,
         listing::pagination::filtered_page,
         runs::records::{RunRecord, Runs},
-        state::reader::{StateError, StateReader, TableReader as _},
+        state::reader::TableReader as _,
     },
-    http::{App, Shared, access::RequestActor},
+    http::{
+        App, Shared,
+        access::{RequestActor, Requires},
+    },
 };
 use axum::{
     Extension,
@@ -20,10 +23,7 @@ use axum::{
     routing::{MethodRouter, get},
 };
 use microtome_proto::{Code, Problem, RunId, limits::PAGE_ITEMS_MAX, page::PageQuery};
-use microtome_server::{
-    auth::Caller,
-    extract::{Path, Query},
-};
+use microtome_server::extract::{Path, Query};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use std::sync::Arc;
@@ -34,11 +34,11 @@ const PAGE_SIZE_DEFAULT: u32 = 256;
 
 type JsonResult = Result<axum::Json<Value>, Problem>;
 
-pub(super) fn routes() -> [(&'static str, MethodRouter<Arc<App>>); 3] {
+pub(super) fn routes() -> [(&'static str, Requires, MethodRouter<Arc<App>>); 3] {
     [
-        ("/ga4gh/tes/v1/service-info", get(service_info)),
-        ("/ga4gh/tes/v1/tasks", get(list).post(submission::create)),
-        ("/ga4gh/tes/v1/tasks/{task}", get(show).post(cancel)),
+        ("/ga4gh/tes/v1/service-info", Requires::Cluster(Action::See), get(service_info)),
+        ("/ga4gh/tes/v1/tasks", Requires::Cluster(Action::See), get(list).post(submission::create)),
+        ("/ga4gh/tes/v1/tasks/{task}", Requires::Cluster(Action::See), get(show).post(cancel)),
     ]
 }
 
@@ -63,24 +63,24 @@ struct ShowQuery {
 
 async fn show(
     State(app): Shared,
-    Extension(caller): Extension<Caller>,
+    Extension(subject): Extension<Subject>,
     Path(id): Path<String>,
     Query(query): Query<ShowQuery>,
 ) -> JsonResult {
-    let (id, run) = own_task(&app, &caller, &id).await?;
-    app.read_state(|state| views::present(state, &id, &run, query.view)).map(axum::Json)
+    let (id, run) = own_task(&app, &subject, &id).await?;
+    app.read_state(|state| views::present(state, &subject, &id, run, query.view)).map(axum::Json)
 }
 
 /// `POST /tasks/{id}:cancel`.
 async fn cancel(
     State(app): Shared,
-    Extension(caller): Extension<Caller>,
+    Extension(subject): Extension<Subject>,
     RequestActor(by): RequestActor,
     Path(path): Path<String>,
 ) -> JsonResult {
     let id = path.strip_suffix(":cancel").ok_or_else(|| Problem::new(Code::NotFound, "use POST /tasks/ID:cancel"))?;
-    let (id, _) = own_task(&app, &caller, id).await?;
-    match app.change_run(&caller, by, &id, Command::CancelRun { run: id.clone() }).await {
+    let (id, _) = own_task(&app, &subject, id).await?;
+    match app.change_run(&subject, by, &id, Command::CancelRun { run: id.clone() }).await {
         Err(problem) if problem.code != Code::Conflict => Err(problem),
         // Engines also cancel tasks that have just finished.
         _ => Ok(axum::Json(json!({}))),
@@ -89,7 +89,7 @@ async fn cancel(
 
 async fn list(
     State(app): Shared,
-    Extension(caller): Extension<Caller>,
+    Extension(subject): Extension<Subject>,
     Query(query): Query<Vec<(String, String)>>,
 ) -> JsonResult {
     let all = |name: &'static str| query.iter().filter(move |(key, _)| key == name).map(|(_, value)| value.as_str());
@@ -110,31 +110,29 @@ async fn list(
             && one("state").is_none_or(|state| state == views::state(run))
             && all("tag_key").zip(all("tag_value").chain(std::iter::repeat(""))).all(has_tag)
     };
-    let caller = app.principal(&caller)?;
     app.group.linearize().await?;
     let (runs, next) = app.read_local(|snapshot| {
         filtered_page::<Runs>(snapshot.view, &[], &page, |_, run| {
-            Ok(matches(run) && is_own(snapshot.view, &caller, run)?)
+            Ok(matches(run) && subject.may(snapshot.view, Action::Manage, Resource::Run(run))?)
         })
     })?;
-    let tasks: Vec<_> =
-        app.read_state(|state| runs.iter().map(|(id, run)| views::present(state, id, run, view)).collect())?;
+    let tasks: Vec<_> = app.read_state(|state| {
+        runs.into_iter().map(|(id, run)| views::present(state, &subject, &id, run, view)).collect()
+    })?;
     Ok(axum::Json(views::without_nulls(json!({ "tasks": tasks, "next_page_token": next }))))
 }
 
-async fn own_task(app: &App, caller: &Caller, id: &str) -> Result<(RunId, RunRecord), Problem> {
+/// Engines put credentials into tasks, so readers of the inputs do not see them.
+async fn own_task(app: &App, subject: &Subject, id: &str) -> Result<(RunId, RunRecord), Problem> {
     let not_found =
         || Problem::new(Code::NotFound, format!("there is no task '{:.40}'", id.escape_debug().to_string()));
-    let (id, caller): (RunId, _) = (id.parse().map_err(|_| not_found())?, app.principal(caller)?);
+    let id: RunId = id.parse().map_err(|_| not_found())?;
     app.group.linearize().await?;
     let run = app.read_state(|view| match view.get_record::<Runs>(&id)? {
-        Some(run) if run.options.task.is_some() && is_own(view, &caller, &run)? => Ok(Some(run)),
+        Some(run) if run.options.task.is_some() && subject.may(view, Action::Manage, Resource::Run(&run))? => {
+            Ok(Some(run))
+        }
         _ => Ok(None),
     })?;
     Ok((id, run.ok_or_else(not_found)?))
-}
-
-/// Engines put credentials into tasks, so readers of the inputs do not see them.
-fn is_own(view: &dyn StateReader, caller: &Principal, run: &RunRecord) -> Result<bool, StateError> {
-    Ok(caller.rights_on_run(view, run)?.delete)
 }

@@ -3,7 +3,7 @@
 use super::JsonResult;
 use crate::{
     core::{
-        access::Principal,
+        access::{Action, Resource, Subject},
         command::Command,
         outcome::Outcome,
         pipelines::{
@@ -14,11 +14,7 @@ use crate::{
         spaces::records::FilesByKey,
         state::{key_encoding, reader::TableReader as _},
     },
-    http::{
-        App, Shared,
-        access::{RequestActor, forbidden},
-        validate::{self, bad_request},
-    },
+    http::{App, Shared, access::RequestActor, validate, validate::bad_request},
 };
 use axum::{Extension, extract::State};
 use microtome_proto::{
@@ -34,6 +30,7 @@ use std::collections::BTreeSet;
 pub(super) async fn create(
     State(app): Shared,
     Extension(caller): Extension<Caller>,
+    Extension(subject): Extension<Subject>,
     RequestActor(by): RequestActor,
     Json(body): Json<Value>,
 ) -> JsonResult {
@@ -43,8 +40,7 @@ pub(super) async fn create(
     task.check().map_err(bad_request)?;
     app.group.linearize().await?;
     app.check_queue_capacity(1)?;
-    let principal = app.principal(&caller)?;
-    let (pipeline, options) = app.task_pipeline(&principal, &task)?;
+    let (pipeline, options) = app.task_pipeline(&subject, &task)?;
     let mut files = Vec::new();
     for input in task.inputs.iter().filter(|input| !input.has_content()) {
         files.extend(app.task_input(&caller, input)?);
@@ -53,12 +49,12 @@ pub(super) async fn create(
         }
     }
     let inputs = Vec::from_iter(files.iter().map(|(_, id)| id.clone()).collect::<BTreeSet<_>>());
-    app.require_read_all(&principal, &inputs)?;
     let destinations = task.outputs.iter().map(|output| app.task_output(&caller, output)).collect::<Result<_, _>>()?;
     let name = if validate::name("name", &task.name).is_ok() { task.name.clone() } else { "TES task".to_owned() };
     let accepted = AcceptedTask { task, files, destinations };
     accepted.check_nesting().map_err(bad_request)?;
-    let options = RunOptions { task: Some(Box::new(accepted)), ..options };
+    let options = RunOptions { task: Some(Box::new(accepted)), parent: app.stored_parent(&caller)?, ..options };
+    app.require(&subject, Action::Analyse, Resource::Work(&inputs, &options))?;
     app.require_fit(&pipeline, &options)?;
     let new =
         NewRun { request: None, pipeline, name, inputs, parameters: empty_object(), owner: caller.owner(), options };
@@ -71,7 +67,7 @@ pub(super) async fn create(
 
 impl App {
     /// Returns the title and the run options of the pipeline that provides the task's image.
-    fn task_pipeline(&self, caller: &Principal, task: &Task) -> Result<(String, RunOptions), Problem> {
+    fn task_pipeline(&self, caller: &Subject, task: &Task) -> Result<(String, RunOptions), Problem> {
         let images: BTreeSet<_> = task.executors.iter().map(|executor| &executor.image).collect();
         let mut found = None;
         for image in images {
@@ -92,17 +88,14 @@ impl App {
             return Err(bad_request(format!("'ram_gb' asks for {memory_mb} MiB, but '{title}' allows {limit} MiB")));
         }
         self.read_state(|view| check_space_limits(view, space.as_deref(), Some(&requested)))?.map_err(bad_request)?;
-        let options =
-            self.read_state(|view| pipeline.options(view, caller, &Value::Null, Some(1)))?.map_err(bad_request)?;
+        let options = self.read_state(|view| pipeline.options(view, &Value::Null, Some(1)))?.map_err(bad_request)?;
         Ok((title, RunOptions { input_folder: None, ..options }))
     }
 
     /// Returns the path in the sandbox and the material of the file at an input's URL, or of each file below it.
     fn task_input(&self, caller: &Caller, input: &TaskFile) -> Result<Vec<(String, MaterialId)>, Problem> {
         let Destination { space, key } = self.task_location(caller, input)?;
-        if !self.rights_in(caller, &space)?.1.read {
-            return Err(forbidden(&format!("you may not read files in the space '{space}'")));
-        }
+        self.require_in(&self.subject(caller)?, Action::Analyse, &space)?;
         let (path, location) = (input.trimmed_path(), (space.clone(), self.stored_key(&space, &key)?));
         if let Some(id) =
             self.read_state(|view| view.get_record::<FilesByKey>(&location))?.filter(|_| !input.is_folder())
@@ -128,11 +121,7 @@ impl App {
         if !to.key.is_empty() || !(output.is_folder() || output.has_wildcards()) {
             validate::file_key(&to.key)?;
         }
-        let (_, rights) = self.rights_in(caller, &to.space)?;
-        match rights.read && rights.write {
-            true => Ok(to),
-            false => Err(forbidden(&format!("you may not overwrite files in the space '{}'", to.space))),
-        }
+        validate::space_name(&to.space).map(|()| to)
     }
 
     fn task_location(&self, caller: &Caller, file: &TaskFile) -> Result<Destination, Problem> {

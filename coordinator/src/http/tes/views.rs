@@ -1,8 +1,9 @@
 //! Presents a run as a task.
 
 use crate::core::{
+    access::{Action, Resource, Subject},
     materials::records::Materials,
-    runs::records::RunRecord,
+    runs::{records::RunRecord, views::state_only},
     state::reader::{StateError, StateReader, TableReader as _},
 };
 use microtome_proto::{
@@ -42,7 +43,14 @@ fn exit_code(run: &RunRecord) -> Option<i32> {
     }
 }
 
-pub(super) fn present(cluster: &dyn StateReader, id: &RunId, run: &RunRecord, view: View) -> Result<Value, StateError> {
+pub(super) fn present(
+    cluster: &dyn StateReader,
+    caller: &Subject,
+    id: &RunId,
+    run: RunRecord,
+    view: View,
+) -> Result<Value, StateError> {
+    let run = &if caller.may(cluster, Action::Read, Resource::Run(&run))? { run } else { state_only(run) };
     let Some(accepted) = run.options.task.as_ref().filter(|_| view != View::Minimal) else {
         return Ok(json!({ "id": id, "state": state(run) }));
     };

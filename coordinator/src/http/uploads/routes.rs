@@ -1,14 +1,17 @@
 //! `/v1/uploads`: tus 1.0.0.
 
 use super::handlers;
-use crate::http::{
-    access::Permission,
-    downloads::redirects,
-    leader_forwarding::Forwarding,
-    openapi::{
-        common::{conditions, count, idempotency_key, location, material, text},
-        handler_types::SchemaRef,
-        route_declaration::{ApiTag, Operation, Parameter},
+use crate::{
+    core::access::Action,
+    http::{
+        access::Requires,
+        downloads::redirects,
+        leader_forwarding::Forwarding,
+        openapi::{
+            common::{conditions, count, idempotency_key, location, material, text},
+            handler_types::SchemaRef,
+            route_declaration::{ApiTag, Operation, Parameter},
+        },
     },
 };
 use microtome_proto::{Code, tus};
@@ -27,7 +30,7 @@ pub(crate) fn api_tag() -> ApiTag {
             capabilities("/files/", "showAbilitiesAsTusd"),
             create("/files/", "createUploadAsTusd", "Creates an upload at the path that tusd clients use"),
             Operation::options("/v1/uploads/{id}", "showUploadAbilities", "Shows the tus capabilities for an upload")
-                .handler(Permission::Public, handlers::options)
+                .handler(Requires::Nothing, handlers::options)
                 .forwarding(Forwarding::None)
                 .with([material()])
                 .returns_empty(204, "The extensions and limits.")
@@ -89,7 +92,7 @@ fn digits(name: &'static str, text: &'static str) -> Parameter {
 
 fn capabilities(path: &'static str, id: &'static str) -> Operation {
     Operation::options(path, id, "Shows the server's tus capabilities")
-        .handler(Permission::Public, handlers::options)
+        .handler(Requires::Nothing, handlers::options)
         .forwarding(Forwarding::None)
         .returns_empty(204, "The extensions and limits.")
         .required_headers(capability_headers())
@@ -101,7 +104,7 @@ fn create(path: &'static str, id: &'static str, summary: &'static str) -> Operat
     let metadata = json!({ "type": "string", "maxLength": 8192 });
     let concat = json!({ "type": "string", "maxLength": 49152, "pattern": "^(partial|final;.+)$" });
     Operation::post(path, id, summary)
-        .handler(Permission::CheckedByHandler, handlers::create)
+        .handler(Requires::Cluster(Action::Upload), handlers::create)
         .forwarding(Forwarding::TusCreation)
         .text(text)
         .with([
@@ -156,7 +159,7 @@ fn on_upload_node(operation: Operation) -> Operation {
 
 fn head() -> Operation {
     let operation = Operation::head("/v1/uploads/{id}", "showUpload", "Returns the status of an upload")
-        .handler(Permission::CheckedByNode, redirects::upload)
+        .handler(Requires::Cluster(Action::Upload), redirects::upload)
         .forwarding(Forwarding::WithoutBody)
         .with([material()])
         .returns_empty(200, "The status, in the headers.")
@@ -174,7 +177,7 @@ fn head() -> Operation {
 
 fn download() -> Operation {
     let operation = Operation::get("/v1/uploads/{id}", "getUpload", "Downloads a completed upload")
-        .handler(Permission::CheckedByNode, redirects::upload)
+        .handler(Requires::Cluster(Action::Upload), redirects::upload)
         .forwarding(Forwarding::WithoutBody)
         .text("The same as the material's file.")
         .with([material()])
@@ -186,7 +189,7 @@ fn download() -> Operation {
 
 fn patch() -> Operation {
     let operation = Operation::patch("/v1/uploads/{id}", "appendToUpload", "Appends data at an offset")
-        .handler(Permission::CheckedByNode, redirects::upload)
+        .handler(Requires::Cluster(Action::Upload), redirects::upload)
         .forwarding(Forwarding::WithoutBody)
         .text(
             "The data is durable once the request succeeds. A newer request takes over the upload, and the \
@@ -226,7 +229,7 @@ const PATCH_ERRORS: &[Code] = &[
 fn terminate() -> Operation {
     let operation =
         Operation::delete("/v1/uploads/{id}", "deleteUpload", "Terminates an upload and deletes its material")
-            .handler(Permission::CheckedByNode, redirects::upload)
+            .handler(Requires::Cluster(Action::Upload), redirects::upload)
             .forwarding(Forwarding::WithoutBody)
             .with([material(), version_parameter()])
             .returns_empty(204, "The upload was deleted.")
@@ -238,7 +241,7 @@ fn method_override() -> Operation {
     let schema = SchemaRef::Inline(json!({ "type": "string", "enum": ["HEAD", "PATCH", "DELETE"] }));
     let text = "For networks that only allow POST. The request behaves like the method named in the header.";
     let operation = Operation::post("/v1/uploads/{id}", "useUpload", "Tunnels another method through POST")
-        .handler(Permission::CheckedByNode, redirects::upload)
+        .handler(Requires::Cluster(Action::Upload), redirects::upload)
         .forwarding(Forwarding::WithoutBody)
         .text(text)
         .with([

@@ -5,13 +5,13 @@ use crate::{
     core::{
         accounts::{
             commands::AccountCommand,
-            records::{UserRecord, Users},
+            records::{ProviderRights, UserRecord, Users},
             registration_and_removal_commands::{ProviderUser, UserLifecycleCommand},
         },
         command::Command,
         state::reader::TableReader as _,
     },
-    http::{App, access::account_disabled},
+    http::App,
 };
 use microtome_proto::{
     Problem, Timestamp, UserId, protocol,
@@ -34,7 +34,7 @@ impl App {
     /// Records that a user is active. Users of an identity provider get an account on their first request.
     ///
     /// # Errors
-    /// Fails if the account cannot be created or is disabled.
+    /// Fails if the account cannot be created.
     pub(crate) async fn record_activity(&self, caller: &Caller) -> Result<(), Problem> {
         let Some(bearer) = caller.bearer() else { return Ok(()) };
         let user = match (&bearer.person, bearer.role) {
@@ -55,9 +55,14 @@ impl App {
             }
             return Ok(());
         };
-        let command = || UserLifecycleCommand::SyncProviderUser(Box::new(provider_user(bearer, person)));
+        let stored = record.as_ref().and_then(|record| record.identity.as_ref()?.rights.as_ref());
+        let rights = (self.group.protocol() >= protocol::GRANTS).then(|| newest_rights(bearer, stored));
+        let has_new_rights = rights.as_ref().map(|new| (new.administrator, &new.space))
+            != stored.map(|old| (old.administrator, &old.space));
+        let command = || UserLifecycleCommand::SyncProviderUser(Box::new(provider_user(bearer, person, rights)));
         match record {
-            Some(record) if record.disabled => return Err(account_disabled()),
+            Some(record) if record.disabled => {}
+            Some(_) if has_new_rights => drop(self.propose_for_people(None, command()).await?),
             Some(record) if is_activity_stale(&record) || differs(&record, person) => {
                 self.propose_in_background(user, command());
             }
@@ -97,8 +102,16 @@ fn differs(record: &UserRecord, person: &Person) -> bool {
     is_other(&person.display_name, &record.display_name) || is_other(&person.email, &record.email)
 }
 
-fn provider_user(bearer: &Bearer, person: &Person) -> ProviderUser {
+/// An older token that is still in use does not bring back what the provider has taken away.
+fn newest_rights(bearer: &Bearer, stored: Option<&ProviderRights>) -> ProviderRights {
+    let (administrator, issued_s) = (bearer.role == Role::Administrator, bearer.validity.from_s);
+    let newer = stored.filter(|stored| stored.issued_s > issued_s).cloned();
+    newer.unwrap_or_else(|| ProviderRights { administrator, space: bearer.space.clone(), issued_s })
+}
+
+fn provider_user(bearer: &Bearer, person: &Person, rights: Option<ProviderRights>) -> ProviderUser {
     ProviderUser {
+        rights,
         user: person.user.clone(),
         issuer: person.issuer.clone(),
         subject: person.subject.clone(),

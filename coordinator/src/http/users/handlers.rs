@@ -9,15 +9,9 @@ use crate::{
         command::Command,
         outcome::Outcome,
     },
-    http::{
-        App, Shared,
-        access::{RequestActor, forbidden},
-        openapi::handler_types::Created,
-        validate::{self, email},
-    },
+    http::{App, Shared, access::RequestActor, openapi::handler_types::Created, validate, validate::email},
 };
 use axum::{
-    Extension,
     extract::State,
     http::{HeaderMap, StatusCode, header},
     response::{IntoResponse as _, Response},
@@ -28,10 +22,7 @@ use microtome_proto::{
     limits::ACCESS_TOKEN_S_MAX,
     page::{Page, PageQuery},
 };
-use microtome_server::{
-    auth::Caller,
-    extract::{Json, Path, Query},
-};
+use microtome_server::extract::{Json, Path, Query};
 use serde::Deserialize;
 
 /// The query of [`list`].
@@ -98,12 +89,7 @@ pub(crate) async fn create(
     Ok((StatusCode::CREATED, [(header::LOCATION, format!("/v1/users/{}", user.id))], axum::Json(user)))
 }
 
-pub(crate) async fn show(
-    State(app): Shared,
-    Extension(caller): Extension<Caller>,
-    Path(id): Path<UserId>,
-) -> Result<axum::Json<User>, Problem> {
-    app.require_self_or_admin(&caller, &id).await?;
+pub(crate) async fn show(State(app): Shared, Path(id): Path<UserId>) -> Result<axum::Json<User>, Problem> {
     app.local_user(&id).map(axum::Json)
 }
 
@@ -181,37 +167,26 @@ pub(crate) async fn create_token(
 
 pub(crate) async fn sessions(
     State(app): Shared,
-    Extension(caller): Extension<Caller>,
+
     Path(id): Path<UserId>,
     Query(query): Query<PageQuery>,
 ) -> Result<axum::Json<Page<Session>>, Problem> {
-    app.require_self_or_admin(&caller, &id).await?;
     app.local_user(&id)?;
     app.read_local(|snapshot| snapshot.sessions(&id, &query)).map(axum::Json)
 }
 
 pub(crate) async fn end_session(
     State(app): Shared,
-    Extension(caller): Extension<Caller>,
+
     RequestActor(by): RequestActor,
     Path((user, session)): Path<(UserId, SessionId)>,
 ) -> Result<StatusCode, Problem> {
-    app.require_self_or_admin(&caller, &user).await?;
     let command = AccountCommand::EndSession { user, session };
     app.group.propose_by(by, Command::Account(command)).await?.into_result()?;
     Ok(StatusCode::NO_CONTENT)
 }
 
 impl App {
-    async fn require_self_or_admin(&self, caller: &Caller, user: &UserId) -> Result<(), Problem> {
-        self.group.linearize().await?;
-        let principal = self.principal(caller)?;
-        if principal.user() == Some(user) || self.read_state(|view| principal.is_administrator(view))? {
-            return Ok(());
-        }
-        Err(forbidden("only an administrator of the cluster can access other users"))
-    }
-
     fn local_user(&self, id: &UserId) -> Result<User, Problem> {
         let found = self.read_local(|snapshot| snapshot.user(id))?;
         found.ok_or_else(|| Problem::new(Code::NotFound, format!("there is no user {id}")))

@@ -80,8 +80,8 @@ fn read<B>(
     name: impl fmt::Display,
 ) -> Option<(Bytes, HeaderValue)> {
     let caller = pixels.store.auth.fast_path_caller(request.method(), request.uri(), request.headers())?;
-    // The router records the first tile of a viewing.
-    if !pixels.store.accesses.has_viewing(id, caller.name()) {
+    // The router records the first tile of a viewing, and asks whether a token is still in force.
+    if !pixels.store.accesses.has_viewing(id, caller.name()) || !pixels.store.grants.is_confirmed(&caller) {
         return None;
     }
     let blob = || pixels.store.readable(&id.parse().ok()?);

@@ -49,7 +49,7 @@ async fn a_material_token_passes_the_fast_path_once_verified() {
     let auth = Auth::new(&Settings::of_secret(SECRET)).unwrap();
     let caller =
         authenticate(&auth, "POST /v1/materials/m-1/tokens", auth.server_token("page").as_deref()).await.unwrap();
-    let issued = auth.material_token(&caller, &"m-1".parse().unwrap(), 300).unwrap();
+    let issued = auth.material_token(&caller, &caller.grantor(), &"m-1".parse().unwrap(), 300).unwrap();
     assert!((290_000..=300_000).contains(&issued.expires_at.millis_since(Timestamp::now())));
     let uri: Uri = format!("/tiles/m-1/0/0_0.jpg?token={}", issued.token).parse().unwrap();
     let nothing = HeaderMap::new();
@@ -63,7 +63,8 @@ async fn a_material_token_passes_the_fast_path_once_verified() {
         auth.check(Role::Administrator, &Method::GET, &other, &nothing).await.unwrap_err().code,
         Code::Forbidden
     );
-    let open = Auth::default().material_token(&Caller::unrestricted(), &"m-1".parse().unwrap(), 300);
+    let open =
+        Auth::default().material_token(&Caller::unrestricted(), &Grantor::default(), &"m-1".parse().unwrap(), 300);
     assert_eq!(open.err().unwrap().code, Code::Conflict);
 }
 
@@ -118,7 +119,7 @@ async fn a_server_with_a_wrong_clock_can_only_register_and_send_heartbeats() {
 #[tokio::test]
 async fn anonymous_requests_are_limited_to_reads_on_coordinators() {
     let closed = Auth::new(&Settings::of_secret(SECRET)).unwrap();
-    let coordinator = closed.clone().allow_anonymous_reads();
+    let coordinator = closed.clone().with_cluster_state();
     let caller = authenticate(&coordinator, "GET /v1/materials/m-1/file", None).await.unwrap();
     assert!(caller.needs_permission_check() && caller.bearer().is_none() && caller.owner().is_none());
     for request in ["DELETE /v1/materials/m-1", "GET /v1/materials", "GET /metrics", "POST /internal/v1/uploads"] {

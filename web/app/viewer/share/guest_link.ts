@@ -23,7 +23,7 @@ export function createGuestLink(deps: ViewerDeps): HTMLElement {
     const { slide, position } = viewer;
     if (!slide || !position) return;
     const body: CreateToken = { expires_in_s: Number(lifetime.value) };
-    const createToken = (material: string): Promise<MadeToken> => api.post(`/v1/materials/${material}/tokens`, body);
+    const createToken = (material: string): Promise<MadeToken> => api.post(`/v1/materials/${material}/guest-links`, body);
     const sources = overlays.shown;
     const fragment = new URLSearchParams(formatPosition(position).slice(1));
     for (const key of ["annotation", "overlay", "image", ...SELECTION_KEYS]) for (const value of readAddress(key)) fragment.append(key, value);
@@ -38,7 +38,8 @@ export function createGuestLink(deps: ViewerDeps): HTMLElement {
     links.querySelector("input")?.focus();
   };
   const report = (thrown: unknown): void => {
-    if (thrown instanceof Problem && thrown.status === 403) notices.show("You may not share this slide. Ask the person who shared it with you.", "warn");
+    // A user is told the reason, such as a policy. A guest can only ask.
+    if (thrown instanceof Problem && thrown.status === 403 && deps.store.state.me === undefined) notices.show("You may not share this slide. Ask the person who shared it with you.", "warn");
     else notices.showError(thrown);
   };
   const note = h("p", { class: "muted" });

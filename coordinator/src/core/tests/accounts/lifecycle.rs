@@ -3,13 +3,14 @@
 use super::*;
 use crate::core::{
     accounts::{
-        records::{Invitations, UsersByEmail, UsersByOwner},
+        owners::user_of,
+        records::{Invitations, ProviderRights, UsersByEmail, UsersByOwner},
         registration_and_removal_commands::{InvitationPass, NewUser, ProviderUser, UserLifecycleCommand},
     },
     materials::{commands::NewUpload, spec::MaterialSpec},
     spaces::records::owner_text,
 };
-use microtome_proto::{InvitationId, account::INVITATIONS_MAX, protocol, space::PUBLIC};
+use microtome_proto::{InvitationId, account::INVITATIONS_MAX, protocol, space::PUBLIC, token::Parent};
 
 fn lifecycle_command(command: UserLifecycleCommand) -> Command {
     account(AccountCommand::Lifecycle(command))
@@ -48,6 +49,7 @@ fn accept(nth: u64, user: &UserId) -> Command {
 /// Returns a user of an identity provider.
 fn from_provider(name: &str, space: Option<&str>) -> ProviderUser {
     ProviderUser {
+        rights: None,
         user: format!("u-{name}000").parse().unwrap(),
         issuer: "https://login.lab.example".to_owned(),
         subject: name.to_owned(),
@@ -148,7 +150,7 @@ fn an_invitation_is_invalid_after_expiry_or_when_the_inviter_loses_permission() 
     assert_eq!(world.rejected(accept(1, &eve)), Code::NotFound);
     // Members see no invitations, administrators of the team do.
     let listed = |world: &TestCluster, user: &UserId| {
-        let page = world.snapshot().invitations(&Principal::User(user.clone()), Some(&team), &PageQuery::default());
+        let page = world.snapshot().invitations(&world.as_user(user), Some(&team), &PageQuery::default());
         page.unwrap().items.len()
     };
     assert_eq!((listed(&world, &ada), listed(&world, &bob), listed(&world, &eve)), (1, 0, 0));
@@ -216,10 +218,10 @@ fn inviters_can_search_users_by_part_of_a_name() {
         user(&mut world, &format!("many {nth}"));
     }
     assert_eq!(found(&world, "many").len(), 20);
-    let principal = Principal::User(ada.clone());
-    assert!(!world.snapshot().may_invite(&principal).unwrap());
+    let subject = world.as_user(&ada);
+    assert!(!world.may(&subject, Action::Manage, Resource::Cluster));
     team(&mut world, &ada);
-    assert!(world.snapshot().may_invite(&principal).unwrap());
+    assert!(world.may(&subject, Action::Manage, Resource::Cluster));
 }
 
 #[test]
@@ -235,28 +237,49 @@ fn provider_users_have_teams_cases_and_spaces_and_keep_earlier_uploads() {
     }
     let Outcome::Material { material, .. } = world.accept(sent) else { panic!() };
     let (bob_id, eve_id) = (sync_user(&mut world, &bob), sync_user(&mut world, &eve));
-    let persons =
-        [Principal::ProviderUser(bob_id.clone(), bob.owner.clone().unwrap()), Principal::User(eve_id.clone())];
+    let persons = [Subject::of_owner(&world.view, bob.owner.as_ref()).unwrap(), world.as_user(&eve_id)];
     let team = team(&mut world, &ada);
     let case = case(&mut world, &team);
     for (person, id) in persons.iter().zip([&bob_id, &eve_id]) {
-        assert_eq!(person.role_in_case(&world.view, &case).unwrap(), None);
+        assert!(!world.may(person, Action::Read, Resource::Case(&case)));
         world.accept(set(&team, id, TeamRole::Member));
-        assert!(person.role_in_case(&world.view, &case).unwrap().is_some());
+        assert!(world.may(person, Action::Read, Resource::Case(&case)));
         assert_eq!(world.snapshot().cases(person, &PageQuery::default()).unwrap().items.len(), 1);
         assert_eq!(world.snapshot().teams(person, &PageQuery::default()).unwrap().items.len(), 1);
     }
-    let rights = |world: &TestCluster, person: &Principal| {
-        let record = world.view.get_record::<Materials>(&material).unwrap().unwrap();
-        person.rights_on(&world.view, &material, &record).unwrap()
-    };
-    assert!(rights(&world, &persons[0]).delete && !rights(&world, &persons[1]).read);
-    let write = |person: &Principal, space: &str| person.rights_in(&world.view, space).unwrap().write;
+    assert_eq!(
+        persons.each_ref().map(|person| world.rights(person, &material)),
+        [(true, true, true), (false, false, false)]
+    );
+    let write = |person: &Subject, space: &str| world.may(person, Action::Upload, Resource::Space(space));
     assert!(write(&persons[0], "lab") && write(&persons[0], PUBLIC) && !write(&persons[0], "other"));
     assert!(!write(&persons[1], "lab"), "without a claim no space");
     // Background work for the owner uses their account.
-    assert_eq!(Principal::of_owner(&world.view, bob.owner.as_ref()).unwrap(), persons[0]);
+    assert_eq!(persons[0].user(), Some(&bob_id));
     assert_eq!(world.view.get_record::<UsersByOwner>(&owner_text(&bob.owner.clone().unwrap())).unwrap(), Some(bob_id));
+}
+
+#[test]
+fn the_grants_of_a_provider_user_lose_a_withdrawn_space_and_pause_while_they_stay_away() {
+    let mut world = TestCluster::new();
+    let bob = from_provider("bob", Some("lab"));
+    let with_space = |space: &str| ProviderUser {
+        rights: Some(ProviderRights { administrator: false, space: Some(space.to_owned()), issued_s: 0 }),
+        ..bob.clone()
+    };
+    let parent = Parent { account: Some(sync_user(&mut world, &with_space("lab"))), ..Parent::default() };
+    let reads_lab = |world: &TestCluster, after_days: u64| {
+        let subject = Subject::of_grant(
+            &world.view,
+            bob.owner.as_ref(),
+            &parent,
+            world.at().plus_millis(after_days * 86_400_000),
+        );
+        subject.unwrap().is_ok_and(|subject| world.may(&subject, Action::Read, Resource::Space("lab")))
+    };
+    assert!(reads_lab(&world, 29) && !reads_lab(&world, 31));
+    sync_user(&mut world, &with_space("other"));
+    assert!(!reads_lab(&world, 0));
 }
 
 #[test]
@@ -287,7 +310,7 @@ fn a_provider_account_gets_an_unused_name_and_is_kept_up_to_date() {
     let other = ProviderUser { owner: one.owner.clone(), ..other };
     let bob = sync_user(&mut world, &one);
     sync_user(&mut world, &other);
-    assert_eq!(access::user_of(&world.view, one.owner.as_ref().unwrap()).unwrap(), Some(bob));
+    assert_eq!(user_of(&world.view, one.owner.as_ref().unwrap()).unwrap(), Some(bob));
 }
 
 #[test]
@@ -306,11 +329,7 @@ fn a_member_can_delete_and_rename_only_their_own_uploads_in_a_case() {
         *owner = Some(Owner { space: String::new(), name: bob.to_string() });
     }
     let Outcome::Material { material, .. } = world.accept(sent) else { panic!() };
-    let rights = |world: &TestCluster, user: &UserId| {
-        let record = world.view.get_record::<Materials>(&material).unwrap().unwrap();
-        let rights = Principal::User(user.clone()).rights_on(&world.view, &material, &record).unwrap();
-        (rights.read, rights.change, rights.delete)
-    };
+    let rights = |world: &TestCluster, user: &UserId| world.rights(&world.as_user(user), &material);
     assert_eq!(rights(&world, &ada), (true, true, true));
     assert_eq!(rights(&world, &bob), (true, true, true));
     assert_eq!(rights(&world, &eve), (true, false, false));

@@ -60,6 +60,7 @@ impl Model {
             97..=98 => PipelineCommand::Batch { request, batch: Box::new(self.batch(material, b, c)) },
             99 if c.is_multiple_of(4) => PipelineCommand::CancelBatch { batch },
             100 => PipelineCommand::Schedule {
+                parent: Box::default(),
                 request,
                 definition: Box::new(CreateSchedule {
                     name: "nightly".to_owned(),

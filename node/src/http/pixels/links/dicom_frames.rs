@@ -134,7 +134,7 @@ pub(in crate::http::pixels) fn try_native_frame<B>(
         return None;
     };
     let (uid, frame) = rest.strip_prefix("instances/")?.split_once("/frames/")?;
-    let ((_, object), frame, shared) = (Alias::of_uid(uid)?, number(frame)?, pixels.links.cached(&link)?);
+    let ((_, object), frame, shared) = (Alias::of_uid(uid)?, number(frame)?, pixels.store.grants.cached_link(&link)?);
     let id = shared.material.as_str();
     // The router records the first frame of a viewing.
     if !accepts_jpeg(request.headers()) || !pixels.store.accesses.has_viewing(id, shared.share.as_str()) {

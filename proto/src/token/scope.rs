@@ -1,5 +1,5 @@
-//! The single table of permissions, by role, method and path. Coordinators decide the cases that depend on the cluster
-//! state. `/internal` requires the role `server`, which a provider's token never has.
+//! The requests that a token covers by itself. Nodes have no cluster state, so they serve these and leave all others to
+//! a coordinator's decision. `/internal` requires the role `server`, which a provider's token never has.
 
 use super::{Bearer, Role};
 use crate::{Code, Problem};

@@ -1,0 +1,12 @@
+//! Who may do what to which thing. [`decide`] is the only function that answers this, and follows `docs/access.md`.
+
+mod decision;
+mod question;
+mod roles;
+mod scope;
+mod subject;
+
+pub use decision::decide;
+pub use question::{Action, Decision, Place, Refusal, Resource};
+pub use scope::Scope;
+pub use subject::Subject;

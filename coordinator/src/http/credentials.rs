@@ -1,0 +1,77 @@
+//! Turns a request's credential into a subject, or into the parent of a new grant.
+
+use super::App;
+use crate::core::{
+    access::{Scope, Subject},
+    accounts::{owners::owner_of, records::Sessions},
+    cluster::records::has_grants,
+    state::reader::TableReader as _,
+};
+use microtome_proto::{
+    Problem, Timestamp, UserId,
+    internal::Reader,
+    material::Owner,
+    token::{Grantor, Parent, Role},
+};
+use microtome_server::auth::Caller;
+
+impl App {
+    /// Returns whom a request speaks for. Fails if its credential has ended.
+    pub(crate) fn subject(&self, caller: &Caller) -> Result<Subject, Problem> {
+        let Grantor { owner, anonymous, even_in_trash, parent } = caller.grantor();
+        let scope = match caller.bearer().map(|bearer| (bearer.role, &bearer.material)) {
+            Some((Role::Server, _)) => return Ok(Subject::administrator()),
+            None | Some((Role::Administrator | Role::User | Role::Member, _)) => Scope::Everything,
+            Some((Role::Uploader, _)) => Scope::Uploads,
+            Some((Role::Viewer, Some(id))) => Scope::Material { id: id.clone(), even_in_trash },
+            Some((Role::Metrics | Role::Viewer, _)) => Scope::Metrics,
+        };
+        let maker = if anonymous { Subject::anonymous() } else { self.subject_of_grant(owner.as_ref(), &parent)? };
+        Ok(maker.within(scope))
+    }
+
+    /// Returns the subject of a user's or member's token that a node has verified.
+    pub(crate) fn subject_of_reader(
+        &self,
+        Reader { role, name, space, session, user }: Reader,
+    ) -> Result<Subject, Problem> {
+        let account = user.or(name.parse().ok().filter(|_| role == Role::User));
+        let owner = match (space.filter(|_| role != Role::User), &account) {
+            (None, Some(account)) => owner_of(account),
+            (space, _) => Owner { space: space.unwrap_or_default(), name },
+        };
+        let parent = Parent { account, session, ends_at: Some(Timestamp::now()), ..Parent::default() };
+        let scope = if matches!(role, Role::User | Role::Member) { Scope::Everything } else { Scope::Uploads };
+        Ok(self.subject_of_grant(Some(&owner), &parent)?.within(scope))
+    }
+
+    fn subject_of_grant(&self, owner: Option<&Owner>, parent: &Parent) -> Result<Subject, Problem> {
+        Ok(self.read_state(|view| Subject::of_grant(view, owner, parent, Timestamp::now()))??)
+    }
+
+    /// Returns the parent of a grant that the caller makes. A person's grants outlast their login.
+    pub(crate) fn parent(&self, caller: &Caller) -> Result<Parent, Problem> {
+        let credential = caller.credential();
+        let is_person = match &credential.session {
+            Some(id) => self
+                .read_state(|view| view.get_record::<Sessions>(id))?
+                .is_some_and(|session| session.refresh.is_some()),
+            None => self.account_of(caller)?.is_some(),
+        };
+        Ok(if is_person { Parent { session: None, ends_at: None, ..credential } } else { credential })
+    }
+
+    /// Like [`App::parent`], but empty while a coordinator of an earlier version would not store it.
+    pub(crate) fn stored_parent(&self, caller: &Caller) -> Result<Box<Parent>, Problem> {
+        if self.read_state(|view| has_grants(view))? { self.parent(caller).map(Box::new) } else { Ok(Box::default()) }
+    }
+
+    pub(crate) fn account_of(&self, caller: &Caller) -> Result<Option<UserId>, Problem> {
+        Ok(self.subject(caller)?.user().cloned())
+    }
+
+    /// Returns the id of the caller's account, or else the token's subject.
+    pub(crate) fn recorded_name(&self, caller: &Caller) -> Result<String, Problem> {
+        Ok(self.account_of(caller)?.map_or_else(|| caller.name().to_owned(), |user| user.to_string()))
+    }
+}

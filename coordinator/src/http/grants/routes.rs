@@ -1,0 +1,50 @@
+//! `/v1/grants`.
+
+use super::handlers;
+use crate::{
+    core::access::Action,
+    http::{
+        access::Requires,
+        openapi::{
+            common::material,
+            handler_types::SchemaRef,
+            route_declaration::{ApiTag, Operation, Parameter},
+        },
+    },
+};
+use microtome_proto::Code;
+use serde_json::json;
+
+pub(crate) fn api_tag() -> ApiTag {
+    ApiTag {
+        name: "Grants",
+        text: "Sessions, service tokens, guest links, share links and S3 key pairs. None allows more than its parent may do now.",
+        operations: vec![
+            Operation::get("/v1/grants", "listGrants", "Lists grants, the newest first")
+                .handler(Requires::Cluster(Action::See), handlers::list)
+                .text("Callers see their own, and the links to what they may share. Administrators see all.")
+                .returns(200, "The grants."),
+            Operation::delete("/v1/grants/{id}", "endGrant", "Ends a grant")
+                .handler(Requires::Cluster(Action::See), handlers::end)
+                .with([Parameter::path(
+                    "id",
+                    "The grant.",
+                    SchemaRef::Inline(json!({ "type": "string" })),
+                    "share-0123456789abc",
+                )])
+                .returns_empty(204, "It no longer works.")
+                .errors(&[Code::NotFound]),
+            Operation::post(
+                "/v1/materials/{id}/guest-links",
+                "createGuestLink",
+                "Creates a material token for a guest",
+            )
+            .handler(Requires::Material(Action::Delegate), handlers::create_guest_link)
+            .text("Unlike a token for one's own use, it is listed and audited, and refused where a policy applies.")
+            .with([material()])
+            .example(json!({ "expires_in_s": 900 }))
+            .returns(201, "The token.")
+            .errors(&[Code::NotFound, Code::Conflict, Code::Upgrading]),
+        ],
+    }
+}

@@ -1,0 +1,144 @@
+//! Asks a coordinator what tokens and links allow, and remembers it briefly, so that a viewer's tiles share one query.
+
+use futures_util::FutureExt as _;
+use microtome_client::Client;
+use microtome_proto::{
+    MaterialId, Problem, Timestamp,
+    account::Confidential,
+    internal::{Reader, SharedMaterial, SharedPath, TokenPurpose, TokenUse},
+    token::{Bearer, Role, now_s},
+};
+use microtome_server::auth::Caller;
+use moka::future::Cache;
+use parking_lot::Mutex;
+use std::{
+    hash::Hash,
+    sync::Arc,
+    time::{Duration, Instant},
+};
+
+/// How long a coordinator's answer is used.
+const ANSWER_TTL: Duration = Duration::from_secs(1);
+const CACHE_CAPACITY: u64 = 10_000;
+const DECISION_TIMEOUT: Duration = Duration::from_secs(5);
+/// After this wait for a confirmation, a request goes ahead on what was granted earlier.
+const CONFIRMATION_TIMEOUT: Duration = Duration::from_secs(1);
+/// How long requests then do not wait, so that viewing stays fluent without a coordinator.
+const OUTAGE_PAUSE: Duration = Duration::from_secs(5);
+
+pub(crate) struct GrantCache {
+    client: Client,
+    readers: Cache<(MaterialId, Reader), ()>,
+    /// By the token's signature, which for an upload is followed by the material.
+    confirmed: Cache<String, ()>,
+    links: Cache<SharedPath, Arc<SharedMaterial>>,
+    last_outage: Mutex<Option<Instant>>,
+}
+
+impl GrantCache {
+    pub(crate) fn new(client: &Client) -> Self {
+        Self {
+            client: client.clone(),
+            readers: cache(),
+            confirmed: cache(),
+            links: cache(),
+            last_outage: Mutex::default(),
+        }
+    }
+
+    /// Requires that the caller may read a material.
+    pub(crate) async fn require_read(&self, caller: &Caller, id: &MaterialId) -> Result<(), Problem> {
+        match caller.bearer() {
+            Some(bearer) if matches!(bearer.role, Role::User | Role::Member) => {
+                let (key, client) = ((id.clone(), Reader::from(bearer)), self.client.with_deadline(DECISION_TIMEOUT));
+                let query = async { client.may_read(id, &key.1).await.map_err(Problem::from) };
+                Box::pin(self.readers.try_get_with_by_ref(&key, query)).await.map_err(Arc::unwrap_or_clone)
+            }
+            _ if self.is_confirmed(caller) => Ok(()),
+            _ => Box::pin(self.confirm(signature(caller).to_owned(), caller, id, TokenPurpose::Read)).await,
+        }
+    }
+
+    /// Whether a token that covers a read by itself is known to be still in force. Never waits.
+    pub(crate) fn is_confirmed(&self, caller: &Caller) -> bool {
+        let has_parent = |bearer: &&Bearer| bearer.role == Role::Viewer || bearer.person.is_some();
+        caller.bearer().filter(has_parent).is_none_or(|bearer| {
+            // Each redirect has a new token, which has just been decided on.
+            self.confirmed.contains_key(signature(caller))
+                || (bearer.role == Role::Viewer && bearer.validity.from_s == now_s())
+        })
+    }
+
+    /// Requires that an uploader may still upload to the material's place. That was decided when it was created.
+    pub(crate) async fn require_upload(
+        &self,
+        caller: &Caller,
+        id: &MaterialId,
+        created_at: Option<Timestamp>,
+    ) -> Result<(), Problem> {
+        let is_new = created_at.is_some_and(|at| Duration::from_millis(Timestamp::now().millis_since(at)) < ANSWER_TTL);
+        if is_new || caller.owner().is_none() {
+            return Ok(());
+        }
+        Box::pin(self.confirm(format!("{} {id}", signature(caller)), caller, id, TokenPurpose::Upload)).await
+    }
+
+    async fn confirm(
+        &self,
+        key: String,
+        caller: &Caller,
+        id: &MaterialId,
+        purpose: TokenPurpose,
+    ) -> Result<(), Problem> {
+        let query = async {
+            if self.last_outage.lock().is_some_and(|at| at.elapsed() < OUTAGE_PAUSE) {
+                return Ok(());
+            }
+            let used = TokenUse { token: Confidential(caller.token().unwrap_or_default().to_owned()), purpose };
+            match self.client.with_deadline(CONFIRMATION_TIMEOUT).token_refusal(id, &used).await {
+                Ok(refusal) => refusal.map_or(Ok(()), Err),
+                Err(error) => {
+                    tracing::debug!(%error, "no coordinator confirms a token, so it is honoured");
+                    *self.last_outage.lock() = Some(Instant::now());
+                    Ok(())
+                }
+            }
+        };
+        self.confirmed.try_get_with(key, query).await.map_err(Arc::unwrap_or_clone)
+    }
+
+    /// Returns the material that a link leads to. Asks again if the remembered one is not the expected one.
+    pub(crate) async fn resolve_link(
+        &self,
+        link: &SharedPath,
+        is_expected: impl Fn(&SharedMaterial) -> bool,
+    ) -> Result<Option<Arc<SharedMaterial>>, Problem> {
+        match self.cached_link(link) {
+            Some(shared) if is_expected(&shared) => return Ok(Some(shared)),
+            Some(_) => self.links.invalidate(link).await,
+            None => {}
+        }
+        // A missing file counts as an error, so that it is not remembered.
+        let query = async {
+            self.client.resolve_share(link).await.map_err(|error| Some(Problem::from(error)))?.map(Arc::new).ok_or(None)
+        };
+        match Box::pin(self.links.try_get_with_by_ref(link, query)).await {
+            Ok(shared) => Ok(Some(shared)),
+            Err(problem) => Arc::unwrap_or_clone(problem).map_or(Ok(None), Err),
+        }
+    }
+
+    /// Never waits.
+    pub(crate) fn cached_link(&self, link: &SharedPath) -> Option<Arc<SharedMaterial>> {
+        self.links.get(link).now_or_never()?
+    }
+}
+
+fn cache<K: Hash + Eq + Send + Sync + 'static, V: Clone + Send + Sync + 'static>() -> Cache<K, V> {
+    Cache::builder().max_capacity(CACHE_CAPACITY).time_to_live(ANSWER_TTL).build()
+}
+
+/// Identifies a verified token, and is quicker to hash than all of it.
+fn signature(caller: &Caller) -> &str {
+    caller.token().and_then(|token| token.rsplit('.').next()).unwrap_or_default()
+}
