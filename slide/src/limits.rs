@@ -76,6 +76,8 @@ pub(crate) const JPEG_HEADER_LEN_MAX: u64 = 64 << 10;
 pub(crate) const RESTART_SCAN_LEN_MAX: u64 = 1 << 30;
 /// Maximum length in bytes of XML in a tag. It is large because some slides list every tile there.
 pub(crate) const XML_LEN_MAX: u64 = 16 << 20;
+/// Bytes of plain text that redaction searches for pictures. Every directory could point to the same long text.
+pub(crate) const REDACTED_TEXTS_LEN_MAX: u64 = 64 << 20;
 /// Maximum number of element and text nodes in an XML document.
 pub(crate) const XML_NODES_MAX: u32 = 500_000;
 /// Maximum number of attributes on an XML element.

@@ -40,6 +40,7 @@ pub struct Slide {
     channels: Channels,
     index_len: usize,
     warnings: Vec<String>,
+    doubt: Option<&'static str>,
 }
 
 impl fmt::Debug for Slide {
@@ -108,6 +109,7 @@ impl Slide {
             channels,
             index_len: contents.index_len,
             warnings: contents.warnings,
+            doubt: contents.doubt,
         };
         slide.add_derived_properties();
         Ok(slide)
@@ -162,6 +164,12 @@ impl Slide {
             )
         };
         self.warnings.iter().cloned().chain(ignored.map(sentence)).collect()
+    }
+
+    /// Returns why this image may be something other than tissue, such as a label or a scanned report, as a clause that
+    /// quotes nothing from the file. `None` if the file's format or structure says that it is tissue.
+    pub fn doubt_about_tissue(&self) -> Option<&'static str> {
+        self.doubt
     }
 
     /// Returns all images of the file. There is at least one.

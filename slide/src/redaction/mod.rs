@@ -2,18 +2,22 @@
 //!
 //! Everything works with allow-lists: a byte, tag, XML element or property is given out only if it is known to be needed.
 
+mod encoded_data;
 mod overlay;
 mod plan;
 
 pub use overlay::Overlay;
 
 use crate::{ReadAt, Slide, SlideError, error::Result, jpeg};
-use std::{collections::BTreeSet, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 /// What to hide.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Hidden {
-    /// The label, the macro and all other images that are not tissue.
+    /// The label, the macro and all other images that are not tissue, also inside texts.
     Label,
     /// Also all text that is not needed to read the pixels.
     Identifiers,
@@ -69,7 +73,14 @@ impl Identifier {
     }
 }
 
-/// Returns whether one of [`Slide::properties`] may be given out.
+/// Returns what may be given out of [`Slide::properties`]: the visible ones, without pictures that are encoded as text.
+pub fn visible_properties(properties: &BTreeMap<String, String>, hidden: Hidden) -> BTreeMap<String, String> {
+    let visible = properties.iter().filter(|(name, _)| is_visible(name, hidden));
+    // Readers split texts at `=`, so padded Base64 may have become a name.
+    visible.map(|(name, value)| (encoded_data::remove(name), encoded_data::remove(value))).collect()
+}
+
+/// Returns whether a property of this name may be given out. [`visible_properties`] checks the values too.
 pub fn is_visible(property: &str, hidden: Hidden) -> bool {
     const PREFIXES: [&str; 4] = ["openslide.bounds-", "openslide.level", "openslide.mpp-", "openslide.region["];
     const NAMES: [&str; 7] = [

@@ -3,12 +3,12 @@
 //! Only the header, the directories of tissue images, their allowed tags and their tiles do. So old labels and texts that
 //! an editing program has left in the file disappear too.
 
-use super::{Hidden, Identifier};
+use super::{Hidden, Identifier, encoded_data};
 use crate::{
     ReadAt, Slide, SlideError,
     error::Result,
     jpeg,
-    limits::{COMMENTED_TILES_MAX, REDACTED_TILES_MAX, TEXT_LEN_MAX},
+    limits::{COMMENTED_TILES_MAX, REDACTED_TEXTS_LEN_MAX, REDACTED_TILES_MAX, TEXT_LEN_MAX, XML_LEN_MAX},
     tiff::{ASCII, Directory, Field, Patch, Tiff, tags},
     vendor::redaction_rules::{ImageRule, VendorRules},
 };
@@ -29,6 +29,7 @@ struct Planner<'a> {
     hidden: Hidden,
     plan: Plan,
     commented_tiles: usize,
+    texts_len: u64,
 }
 
 pub(super) fn plan(source: &dyn ReadAt, slide: &Slide, hidden: Hidden) -> Result<Plan> {
@@ -41,7 +42,7 @@ pub(super) fn plan(source: &dyn ReadAt, slide: &Slide, hidden: Hidden) -> Result
     }
     let rules = &VendorRules::new(tiff, slide.vendor(), hidden)?;
     let plan = Plan { kept: Vec::new(), patches: Vec::new(), removed: BTreeSet::new() };
-    let mut planner = Planner { tiff, rules, hidden, plan, commented_tiles: 0 };
+    let mut planner = Planner { tiff, rules, hidden, plan, commented_tiles: 0, texts_len: 0 };
     let (mut chain, mut erased) = (Vec::new(), Vec::new());
     for (index, directory) in tiff.directories.iter().enumerate() {
         let rule = rules.image(index, directory)?;
@@ -83,14 +84,30 @@ impl Planner<'_> {
                 self.keep_value(field)?;
                 fields.push((field, None));
             } else if let Some(text) = self.rules.text(directory, rule, field.tag, &mut self.plan.removed)? {
-                fields.push((field, Some(text)));
+                fields.push((field, Some(encoded_data::remove(&text))));
             } else if self.hidden == Hidden::Label && rule == ImageRule::Keep && field.kind == ASCII {
-                self.keep_value(field)?;
-                fields.push((field, None));
+                fields.push((field, self.keep_text(directory, field)?));
             }
         }
         self.plan.patches.extend(self.tiff.rewrite_directory(directory, &fields, next)?);
         if rule == ImageRule::Keep { self.keep_tiles(directory) } else { Ok(()) }
+    }
+
+    /// Keeps a text, or returns its replacement if it may contain a picture.
+    fn keep_text(&mut self, directory: &Directory, field: &Field) -> Result<Option<String>> {
+        let stored_len = self.tiff.check_inside(field)?;
+        self.texts_len += stored_len;
+        if self.texts_len > REDACTED_TEXTS_LEN_MAX {
+            return Err(unsupported("its texts are too long"));
+        }
+        let (text, _) = self.tiff.long_text(directory, field.tag, XML_LEN_MAX)?.unwrap_or_default();
+        let plain = encoded_data::remove(&text);
+        if plain != text {
+            return Ok(Some(plain));
+        }
+        // What follows the terminator has not been checked.
+        self.plan.kept.extend(field.inline.is_none().then(|| field.at..field.at + stored_len.min(text.len() as u64)));
+        Ok(None)
     }
 
     fn keep_value(&mut self, field: &Field) -> Result<()> {
@@ -130,15 +147,14 @@ impl Planner<'_> {
 
     /// Returns whether the JPEG in these bytes has comments that are to be hidden.
     fn erase_comments(&mut self, bytes: &Range<u64>) -> Result<bool> {
-        if self.hidden == Hidden::Label {
-            return Ok(false);
-        }
         // A segment has up to 64 KiB, so this covers several.
         let mut start = Vec::new();
         for at in (bytes.start..bytes.end).step_by(TEXT_LEN_MAX as usize).take(8) {
             start.extend(self.tiff.read_range(at, TEXT_LEN_MAX.min(bytes.end - at))?);
         }
-        let comments = jpeg::comment_ranges(&start);
+        let mut comments = jpeg::comment_ranges(&start);
+        // Exif, JFIF and XMP segments may hold a thumbnail.
+        comments.retain(|comment| self.hidden == Hidden::Identifiers || comment.len() >= encoded_data::PICTURE_LEN_MIN);
         for comment in &comments {
             self.plan.removed.insert(Identifier::new("JPEG comment", String::from_utf8_lossy(&start[comment.clone()])));
             self.plan.patches.push((bytes.start + comment.start as u64, vec![0; comment.len()]));

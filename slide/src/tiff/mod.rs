@@ -137,8 +137,13 @@ impl<'a> Tiff<'a> {
 
     /// Reads a text field, truncated at the first NUL or at [`TEXT_LEN_MAX`] bytes.
     pub(crate) fn text(&self, directory: &Directory, tag: u16) -> Result<Option<String>> {
+        self.text_start(directory, tag, TEXT_LEN_MAX)
+    }
+
+    /// Like [`Self::text`], for the first `len` bytes.
+    pub(crate) fn text_start(&self, directory: &Directory, tag: u16, len: u64) -> Result<Option<String>> {
         let Some(field) = directory.field(tag).filter(|field| is_text(field)) else { return Ok(None) };
-        Ok(Some(decode_text(self.bytes_of(field, TEXT_LEN_MAX)?)))
+        Ok(Some(decode_text(self.bytes_of(field, len)?)))
     }
 
     /// Reads a text field up to its first NUL, with its file offset. Fails if it exceeds `len_max` bytes.

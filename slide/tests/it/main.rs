@@ -15,6 +15,7 @@ mod generic;
 mod hostile;
 mod hostile_vendors;
 mod iiif;
+mod image_roles;
 mod mirax;
 mod mutations;
 mod ndpi;

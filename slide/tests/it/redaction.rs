@@ -21,13 +21,13 @@ use microtome_slide::{
 };
 use std::sync::Arc;
 
-fn redact(file: &[u8], hidden: Hidden) -> Result<Vec<u8>, SlideError> {
+pub(crate) fn redact(file: &[u8], hidden: Hidden) -> Result<Vec<u8>, SlideError> {
     let mut redacted = file.to_vec();
     Overlay::new(&source(file), hidden)?.apply(&mut redacted, 0);
     Ok(redacted)
 }
 
-fn source(file: &[u8]) -> Arc<dyn ReadAt> {
+pub(crate) fn source(file: &[u8]) -> Arc<dyn ReadAt> {
     Arc::new(file.to_vec())
 }
 
@@ -36,7 +36,7 @@ fn contains(file: &[u8], part: &[u8]) -> bool {
 }
 
 /// Searches UTF-8, both UTF-16s, and Base64 at each alignment.
-fn reveals(file: &[u8], value: &str) -> bool {
+pub(crate) fn reveals(file: &[u8], value: &str) -> bool {
     let utf16 = |bytes: fn(u16) -> [u8; 2]| value.encode_utf16().flat_map(bytes).collect::<Vec<_>>();
     let mut forms = vec![value.as_bytes().to_vec(), utf16(u16::to_le_bytes), utf16(u16::to_be_bytes)];
     let whole_groups =
@@ -224,5 +224,39 @@ fn real_slides_reveal_none_of_their_identifiers() {
             None,
             "{name}"
         );
+    }
+}
+
+/// A Philips TIFF that another program had saved kept its label, because only Philips' own files were searched for it.
+#[test]
+fn pictures_inside_texts_are_removed_in_every_format() {
+    let encoded = BASE64_STANDARD.encode("label pixels".repeat(9000) + ".");
+    let short = &encoded[encoded.len() - 400..];
+    let pixels = "<Pixels SizeX=\"64\" SizeY=\"64\" SizeC=\"3\"><Channel SamplesPerPixel=\"3\"/><TiffData/></Pixels>";
+    for (tag, text) in [
+        (
+            270,
+            format!(
+                "<DataObject Stain=\"eosin\"><Attribute Name=\"PIM_DP_IMAGE_DATA\">{encoded}</Attribute></DataObject>"
+            ),
+        ),
+        (270, format!("Aperio|Stain = eosin|Label = {short}|{short}")),
+        (
+            270,
+            ome::ome(&format!(
+                "<Image Name=\"eosin\">{pixels}</Image><XMLAnnotation><Value>{short}</Value></XMLAnnotation>"
+            )),
+        ),
+        (270, "eosin\0label pixels".to_owned()),
+        (700, format!("<x a=\"eosin\"><xmpGImg:image>{}</xmpGImg:image></x>", [&encoded[..72]; 9].join("&#xA;"))),
+    ] {
+        let mut level = image(FILES[0], &picture(64, 64), TileLayout::tiles(JPEG, 64)).with(tag, Value::Text(text));
+        level.tiles[0].splice(2..2, [b"\xff\xe1\x00\xf8Exif\0\0", "label pixels".repeat(20).as_bytes()].concat());
+        let file = FILES[0].write(&[level]);
+        let redacted = redact(&file, Hidden::Label).unwrap();
+        assert!(reveals(&redacted, "eosin") && !reveals(&redacted, "label pixels"));
+        assert_same_tissue("text", &file, &redacted);
+        let properties = redaction::visible_properties(Slide::open(source(&file)).unwrap().properties(), Hidden::Label);
+        assert!(!reveals(format!("{properties:?}").as_bytes(), "label pixels"));
     }
 }

@@ -214,3 +214,9 @@ fn missing_and_cut_files_are_named() {
     cut[3].1.truncate(1000);
     assert_eq!(error(&cut), "damaged: frame_t.ets is cut short");
 }
+
+#[test]
+fn a_label_without_a_scan_is_not_tissue() {
+    let file = zip(&vsi(&[Stack::colour("Label", &picture(30, 20), RAW, 0)]));
+    assert!(microtome_slide::Slide::open(std::sync::Arc::new(file)).unwrap().doubt_about_tissue().is_some());
+}
