@@ -10,6 +10,7 @@ from concurrent.futures import ThreadPoolExecutor
 import boto3
 import botocore.config
 import botocore.exceptions
+import botocore.handlers
 
 GIVEN = json.loads(sys.argv[2])
 
@@ -179,6 +180,30 @@ def chunked_over_https(key):
         part = s3.upload_part(**at, UploadId=upload, PartNumber=1, Body=data[1:])
         s3.complete_multipart_upload(**at, UploadId=upload, MultipartUpload={"Parts": [{"PartNumber": 1, "ETag": part["ETag"]}]})
         assert s3.get_object(**at)["Body"].read() == data[1:]
+
+
+def xml(key):
+    s3, at, document = connect(key), {"Bucket": "lab", "Key": "b\uffff"}, "<a>\uffff</a>".encode()
+    assert "odd\ufffd" in [bucket["Name"] for bucket in s3.list_buckets()["Buckets"]]
+    assert s3.get_object(Bucket="lab", Key="a")["MissingMeta"] == 1
+    upload = s3.create_multipart_upload(**at, ContentType="application/xml")["UploadId"]
+    parts = [{"PartNumber": 1, "ETag": s3.upload_part(**at, UploadId=upload, PartNumber=1, Body=document)["ETag"]}]
+    assert s3.list_multipart_uploads(Bucket="lab", EncodingType="url")["Uploads"][0]["Key"] == "b%EF%BF%BF"
+    assert s3.complete_multipart_upload(**at, UploadId=upload, MultipartUpload={"Parts": parts})["Key"] == "b\ufffd"
+    assert s3.get_object(**at)["Body"].read() == document
+    assert refusal(s3.create_multipart_upload, Bucket="lab", Key="bell\x07") == "InvalidRequest"
+    s3.put_object(Bucket="lab", Key="c", Body=b"c")
+    for operation, event in [("list_objects", "ListObjects"), ("list_objects_v2", "ListObjectsV2")]:
+        assert names(s3, "lab", operation) == ["a", "b\uffff", "c"]
+        s3.meta.events.unregister(f"before-parameter-build.s3.{event}", botocore.handlers.set_list_objects_encoding_type_url)
+        assert names(s3, "lab", operation) == ["a", "b\ufffd", "c"]
+        assert names(s3, "lab", operation, Prefix="\ufffe") == []
+
+    for server in GIVEN["servers"]:
+        many = {"Objects": [{"Key": "k" * 1000}] * 4500}
+        assert refusal(connect(key, server).delete_objects, Bucket="lab", Delete=many) == "MaxMessageLengthExceeded"
+    s3.meta.events.register_first("before-call.s3.DeleteObjects", lambda params, **_: params.update(body=b"<Delete><Obj"))
+    assert refusal(s3.delete_objects, Bucket="lab", Delete={"Objects": []}) == "MalformedXML"
 
 
 globals()[sys.argv[1]](*GIVEN["keys"])

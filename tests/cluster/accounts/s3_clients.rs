@@ -46,6 +46,18 @@ async fn boto3_reads_and_writes_through_every_server() {
     assert!(cluster.coordinators.iter().chain(&cluster.nodes).all(|server| !server.log().contains(secret)));
 }
 
+/// U+FFFF in one key made the whole listing invalid, and XML of more than 4 MiB got a 500.
+#[tokio::test(flavor = "multi_thread")]
+async fn responses_are_valid_xml_and_bad_xml_is_the_fault_of_the_client() {
+    if !python::is_available() {
+        return eprintln!("skipped: needs python3 with its venv module");
+    }
+    let cluster = start_with_auth(1, 1).await;
+    put(&cluster, "a", b"a", &["--space", "lab", "--key", "a", "--metadata", "a(b)=c", "--metadata", "note=a\x1b\nb"]);
+    run(&cluster, &["spaces", "set", "odd\u{ffff}"]);
+    run_boto3(&cluster, "xml", &json!([run(&cluster, &["s3-key", "--write"])]));
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn a_key_pair_has_the_rights_and_the_policy_of_its_creator() {
     if !python::is_available() {

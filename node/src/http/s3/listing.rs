@@ -1,6 +1,9 @@
 //! Both versions of ListObjects.
 
-use super::session::{Session, time};
+use super::{
+    session::{Session, time},
+    xml,
+};
 use microtome_proto::{
     internal::{S3Listing, S3Operation},
     limits::PAGE_ITEMS_MAX,
@@ -35,7 +38,7 @@ impl Session {
             encoding_type: input.encoding_type,
             max_keys: Some(page.limit),
             is_truncated: Some(page.next.is_some()),
-            next_marker: page.next.map(encode),
+            next_marker: page.next.map(encode).map(writable_marker),
             contents: Some(page.objects),
             common_prefixes: Some(page.prefixes),
             ..ListObjectsOutput::default()
@@ -99,6 +102,15 @@ impl Session {
     }
 }
 
-fn encoder(encoding: Option<&EncodingType>) -> fn(String) -> String {
+/// Moves a marker behind the keys that XML cannot name. With a replacement character it would sort before them, and the
+/// client would get the same page for ever. Keys have no control characters, so these are U+FFFE and U+FFFF.
+fn writable_marker(marker: String) -> String {
+    match marker.split_once(xml::is_forbidden) {
+        Some((start, _)) => format!("{start}\u{10000}"),
+        None => marker,
+    }
+}
+
+pub(super) fn encoder(encoding: Option<&EncodingType>) -> fn(String) -> String {
     if encoding.is_some() { |name| percent_encoded(&name).replace("%2F", "/") } else { |name| name }
 }

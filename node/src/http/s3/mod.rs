@@ -10,6 +10,7 @@ mod operations;
 mod read;
 mod session;
 mod write;
+mod xml;
 
 use super::{active_requests::ActiveRequest, file::NOSNIFF};
 use crate::Node;
@@ -28,9 +29,6 @@ use s3s::{
 };
 use std::sync::{Arc, atomic::AtomicU32};
 
-/// The list of 10,000 parts with their checksums fits.
-const XML_LEN_MAX: usize = 4 << 20;
-
 #[derive(Clone)]
 pub(super) struct Frontend {
     service: S3Service,
@@ -42,7 +40,7 @@ impl Frontend {
         let mut config = S3Config::default();
         // Uploads by HTML forms are not supported, and would be buffered.
         (config.post_object_max_file_size, config.form_max_fields_size) = (0, 0);
-        config.xml_max_body_size = XML_LEN_MAX;
+        config.xml_max_body_size = xml::REQUEST_LEN_MAX;
         let mut builder = S3ServiceBuilder::new(operations::Operations(Arc::clone(&node.pixels)));
         builder.set_config(Arc::new(StaticConfigProvider::new(Arc::new(config))));
         builder.set_auth(session::SecretKeys::new(Arc::clone(&node.pixels)));
@@ -67,10 +65,11 @@ pub(super) async fn serve(State(frontend): State<Frontend>, request: Request, ne
     }
     let Frontend { service, requests_active } = frontend;
     let active = ActiveRequest::new(requests_active);
+    let request_body = xml::RequestBody::of(request.method(), request.headers());
     // Hashing must not run on a connection thread, and an upload is cleaned up even if its client disconnects.
     let served = tokio::spawn(async move { Box::pin(service.call(request.map(s3s::Body::http_body_unsync))).await });
     let Ok(Ok(response)) = served.await else { return StatusCode::INTERNAL_SERVER_ERROR.into_response() };
-    let mut response = response.map(Body::new);
+    let mut response = xml::correct(response, request_body).map(Body::new);
     let headers = response.headers_mut();
     // A presigned URL may be opened in a browser, where a file must not run with the privileges of this origin.
     headers.extend([NOSNIFF, (header::CONTENT_SECURITY_POLICY, HeaderValue::from_static("sandbox"))]);

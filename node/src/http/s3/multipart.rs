@@ -1,6 +1,7 @@
 //! Stores, lists and concatenates the parts of multipart uploads.
 
 use super::{
+    listing::encoder,
     session::{Session, time},
     write::{Content, condition},
 };
@@ -82,15 +83,17 @@ impl Session {
         let mut uploads: Vec<S3MultipartUpload> = self.call(S3Operation::ListMultiparts).await?;
         uploads.retain(|upload| upload.key.starts_with(input.prefix.as_deref().unwrap_or_default()));
         uploads.sort_by(|a, b| a.key.cmp(&b.key));
+        let encode = encoder(input.encoding_type.as_ref());
         let listed = |upload: S3MultipartUpload| MultipartUpload {
-            key: Some(upload.key),
+            key: Some(encode(upload.key)),
             upload_id: Some(upload.upload),
             initiated: Some(time(upload.created_at)),
             ..MultipartUpload::default()
         };
         Ok(ListMultipartUploadsOutput {
             bucket: Some(input.bucket),
-            prefix: input.prefix,
+            prefix: input.prefix.map(encode),
+            encoding_type: input.encoding_type,
             is_truncated: Some(false),
             uploads: Some(uploads.into_iter().map(listed).collect()),
             ..ListMultipartUploadsOutput::default()

@@ -5,7 +5,7 @@ use super::{
     session::{Session, error, time},
 };
 use crate::http::{replica_body, shared_bytes};
-use axum::body::Body;
+use axum::{body::Body, http::HeaderName};
 use futures_util::stream;
 use microtome_proto::{
     Code, Problem,
@@ -16,12 +16,12 @@ use microtome_server::redacted_errors::redact;
 use s3s::{
     S3ErrorCode, S3Response, S3Result,
     dto::{
-        ETag, ETagCondition, GetObjectInput, GetObjectOutput, HeadObjectInput, HeadObjectOutput, Range as RangeHeader,
-        Timestamp,
+        ETag, ETagCondition, GetObjectInput, GetObjectOutput, HeadObjectInput, HeadObjectOutput, Metadata,
+        Range as RangeHeader, Timestamp,
     },
     s3_error,
 };
-use std::ops::Range;
+use std::{collections::BTreeMap, ops::Range};
 
 /// `If-Match`, `If-None-Match`, `If-Modified-Since` and `If-Unmodified-Since`.
 pub(super) type Preconditions = (Option<ETagCondition>, Option<ETagCondition>, Option<Timestamp>, Option<Timestamp>);
@@ -34,6 +34,7 @@ impl Session {
         let body = s3s::Body::http_body_unsync(self.body(&object.shared, range.clone()).await?);
         // Clients would compare the checksum of the whole object with a part.
         let checksum = object.checksum.filter(|_| input.checksum_mode.is_some() && content_range.is_none());
+        let (metadata, missing_meta) = header_metadata(object.file.metadata);
         let output = GetObjectOutput {
             accept_ranges: Some("bytes".to_owned()),
             body: Some(body.into()),
@@ -46,7 +47,8 @@ impl Session {
                 .or(Some(media_type::UNKNOWN.to_owned())),
             e_tag: Some(ETag::Strong(object.etag)),
             last_modified: Some(time(object.shared.created_at)),
-            metadata: Some(object.file.metadata.into_iter().collect()),
+            metadata: Some(metadata),
+            missing_meta,
             ..GetObjectOutput::default()
         };
         Ok(S3Response::with_headers(output, checksums::to_headers(checksum)))
@@ -57,6 +59,7 @@ impl Session {
         let object = self.find(input.key, false, conditions).await?;
         let (range, content_range) = select(&object, input.range, input.part_number)?;
         let checksum = object.checksum.filter(|_| input.checksum_mode.is_some() && content_range.is_none());
+        let (metadata, missing_meta) = header_metadata(object.file.metadata);
         let output = HeadObjectOutput {
             accept_ranges: Some("bytes".to_owned()),
             content_length: Some((range.end - range.start) as i64),
@@ -64,7 +67,8 @@ impl Session {
             content_type: object.file.media_type.or(Some(media_type::UNKNOWN.to_owned())),
             e_tag: Some(ETag::Strong(object.etag)),
             last_modified: Some(time(object.shared.created_at)),
-            metadata: Some(object.file.metadata.into_iter().collect()),
+            metadata: Some(metadata),
+            missing_meta,
             ..HeadObjectOutput::default()
         };
         Ok(S3Response::with_headers(output, checksums::to_headers(checksum)))
@@ -134,6 +138,15 @@ impl Session {
         }
         Err(failure)
     }
+}
+
+/// Returns the entries that can be headers, and the number of others, if any. Other protocols accept more than S3.
+fn header_metadata(stored: BTreeMap<String, String>) -> (Metadata, Option<i32>) {
+    let count = stored.len();
+    let fits = |(key, _): &(String, String)| HeaderName::try_from(key).is_ok();
+    let metadata: Metadata = stored.into_iter().filter(fits).collect();
+    let missing = (count - metadata.len()) as i32;
+    (metadata, (missing > 0).then_some(missing))
 }
 
 /// Returns the requested bytes and their `Content-Range`. A stored object has one part.
