@@ -1,6 +1,6 @@
 //! Progress on standard error: a bar with rate and ETA on a terminal, otherwise a plain line every few seconds.
 
-use crate::terminal::{self, note, size};
+use crate::terminal::{self, note, one_line, size};
 use indicatif::{HumanDuration, ProgressBar, ProgressDrawTarget, ProgressStyle};
 use std::{
     io::{self, IsTerminal as _},
@@ -42,12 +42,12 @@ impl Progress {
     fn new(name: &str, total: u64, template: &str, bytes: bool) -> Self {
         let is_interactive = io::stderr().is_terminal() && !terminal::is_json();
         let target = if is_interactive { ProgressDrawTarget::stderr() } else { ProgressDrawTarget::hidden() };
-        let bar = ProgressBar::with_draw_target(Some(total), target).with_prefix(name.to_owned());
+        let bar = ProgressBar::with_draw_target(Some(total), target).with_prefix(one_line(name));
         if let Ok(style) = ProgressStyle::with_template(template) {
             bar.set_style(style.progress_chars("━╸─"));
         }
         let written = (!is_interactive).then(|| Mutex::new(Instant::now()));
-        Self { bar, name: name.to_owned(), bytes, written }
+        Self { bar, name: one_line(name), bytes, written }
     }
 
     /// Raises the total.
@@ -69,8 +69,9 @@ impl Progress {
 
     /// Sets the completed fraction (0 to 1) and the message.
     pub(crate) fn set_fraction(&self, done: f64, message: &str) {
+        let message = one_line(message);
         if self.bar.message() != message {
-            self.bar.set_message(message.to_owned());
+            self.bar.set_message(message);
         }
         self.bar.set_position((done.clamp(0.0, 1.0) * STEPS as f64) as u64);
         self.line();

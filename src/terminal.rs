@@ -1,13 +1,23 @@
 //! Output. Results go to standard output as tables or JSON, and messages go to standard error.
+//!
+//! Any text may come from another user, so everything here escapes control characters. Commands write nowhere else.
+
+mod escaping;
+
+pub(crate) use escaping::one_line;
 
 use bytesize::ByteSize;
 use comfy_table::{Cell, CellAlignment, Color, ContentArrangement, Table, presets};
 use microtome_proto::Timestamp;
 use serde::Serialize;
 use std::{
-    env,
+    env, fmt,
     io::{self, IsTerminal as _, Write as _},
     sync::atomic::{AtomicBool, Ordering},
+};
+use tracing_subscriber::{
+    field::RecordFields,
+    fmt::format::{DefaultFields, FormatFields, Writer},
 };
 
 /// Whether messages on standard error are JSON too.
@@ -26,27 +36,42 @@ pub(crate) struct Terminal {
 }
 
 impl Terminal {
-    /// Prints a line.
+    /// Prints one line. Line breaks in it are escaped.
     pub(crate) fn line(&self, text: &str) -> anyhow::Result<()> {
-        let mut out = io::stdout().lock();
-        writeln!(out, "{text}").and_then(|()| out.flush()).map_err(output_failed)
+        print(&one_line(text))
+    }
+
+    /// Prints several lines.
+    pub(crate) fn lines(&self, lines: impl IntoIterator<Item = impl AsRef<str>>) -> anyhow::Result<()> {
+        print(&lines.into_iter().map(|line| one_line(line.as_ref())).collect::<Vec<_>>().join("\n"))
+    }
+
+    /// Prints a path, a row of CSV or a script, which a program must get unchanged. See [`DataOutput`].
+    pub(crate) fn data(&self, text: &str) -> anyhow::Result<()> {
+        DataOutput::new().write(format!("{text}\n").as_bytes())
     }
 
     /// Pretty-prints a value as JSON.
     pub(crate) fn document(&self, value: &impl Serialize) -> anyhow::Result<()> {
-        self.line(&serde_json::to_string_pretty(value)?)
+        print(&escaping::json(&serde_json::to_string_pretty(value)?))
     }
 
     /// Prints a value as one line of JSON, for commands with several results.
     pub(crate) fn record(&self, value: &impl Serialize) -> anyhow::Result<()> {
-        self.line(&serde_json::to_string(value)?)
+        print(&escaping::json(&serde_json::to_string(value)?))
     }
 
     /// Prints a table. The columns listed in `right` are right-aligned.
     pub(crate) fn table(&self, header: &[&str], rows: Vec<Vec<Cell>>, right: &[usize]) -> anyhow::Result<()> {
         let mut table = Table::new();
-        table.load_preset(presets::NOTHING).set_header(header.iter().map(|text| Cell::new(text).fg(Color::DarkGrey)));
-        table.add_rows(rows);
+        table
+            .load_preset(presets::NOTHING)
+            .set_header(header.iter().map(|text| Cell::new(one_line(text)).fg(Color::DarkGrey)));
+        let escaped = |cell: Cell| match cell.content() {
+            text if text.contains(escaping::is_control) => Cell::new(one_line(&text)),
+            _ => cell,
+        };
+        table.add_rows(rows.into_iter().map(|row| row.into_iter().map(escaped)));
         for &column in right {
             if let Some(column) = table.column_mut(column) {
                 column.set_cell_alignment(CellAlignment::Right);
@@ -62,15 +87,51 @@ impl Terminal {
             table.force_no_tty();
         }
         let lines: Vec<_> = table.lines().map(|line| line.trim_end().to_owned()).collect();
-        self.line(&lines.join("\n"))
+        print(&lines.join("\n"))
     }
 
     /// Prints one name and value per line.
     pub(crate) fn pairs(&self, pairs: &[(&str, String)]) -> anyhow::Result<()> {
         let width = pairs.iter().map(|(name, _)| name.len()).max().unwrap_or(0);
-        let lines: Vec<_> = pairs.iter().map(|(name, value)| format!(" {name:width$}  {value}")).collect();
-        self.line(&lines.join("\n"))
+        self.lines(pairs.iter().map(|(name, value)| format!(" {name:width$}  {value}")))
     }
+}
+
+/// Standard output for files, logs and CSV. A pipe or file gets the exact bytes, and a terminal harmless text.
+#[derive(Debug)]
+pub(crate) struct DataOutput(Option<escaping::Stream>);
+
+impl DataOutput {
+    pub(crate) fn new() -> Self {
+        Self(io::stdout().is_terminal().then(escaping::Stream::default))
+    }
+
+    pub(crate) const fn is_exact(&self) -> bool {
+        self.0.is_none()
+    }
+
+    pub(crate) fn write(&mut self, bytes: &[u8]) -> anyhow::Result<()> {
+        let (escaped, mut out) = (self.0.as_mut().map(|stream| stream.escape(bytes)), io::stdout().lock());
+        out.write_all(escaped.as_ref().map_or(bytes, String::as_bytes))
+            .and_then(|()| out.flush())
+            .map_err(output_failed)
+    }
+}
+
+/// Formats the fields of a server's log entry, which may quote a request.
+pub(crate) struct LogFields;
+
+impl<'writer> FormatFields<'writer> for LogFields {
+    fn format_fields<R: RecordFields>(&self, mut writer: Writer<'writer>, fields: R) -> fmt::Result {
+        let mut text = String::new();
+        DefaultFields::new().format_fields(Writer::new(&mut text), fields)?;
+        writer.write_str(&escaping::message(&text))
+    }
+}
+
+fn print(escaped: &str) -> anyhow::Result<()> {
+    let mut out = io::stdout().lock();
+    writeln!(out, "{escaped}").and_then(|()| out.flush()).map_err(output_failed)
 }
 
 /// Converts an error from writing to standard output. A broken pipe becomes [`OutputClosed`].
@@ -96,12 +157,12 @@ pub(crate) fn note(text: &str) {
         return error_record(&serde_json::json!({ "note": text }));
     }
     // There is nowhere left to report a failure of this write.
-    let _ = writeln!(io::stderr().lock(), "microtome: {text}");
+    let _ = writeln!(io::stderr().lock(), "microtome: {}", escaping::message(text));
 }
 
 /// Writes a value to standard error as JSON in one line.
 pub(crate) fn error_record(value: &impl Serialize) {
-    let _ = writeln!(io::stderr().lock(), "{}", serde_json::to_string(value).unwrap_or_default());
+    let _ = writeln!(io::stderr().lock(), "{}", escaping::json(&serde_json::to_string(value).unwrap_or_default()));
 }
 
 /// Formats a size in IEC units.

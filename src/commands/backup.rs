@@ -1,12 +1,12 @@
 //! `microtome backup`: writes the cluster state to a file.
 
 use super::Context;
-use crate::terminal::{note, output_failed, size, time};
+use crate::terminal::{DataOutput, note, size, time};
 use anyhow::Context as _;
 use clap::Args;
 use microtome_coordinator::backup::Backup as File;
 use std::{
-    io::{self, Write as _},
+    io::Write as _,
     path::{Path, PathBuf},
 };
 
@@ -21,10 +21,11 @@ pub(crate) struct BackupArgs {
 pub(crate) async fn run(context: &Context, options: &BackupArgs) -> anyhow::Result<()> {
     let mut backup = context.client.backup().await?;
     if options.file == Path::new("-") {
+        let mut output = DataOutput::new();
         while let Some(bytes) = backup.chunk().await? {
-            io::stdout().lock().write_all(&bytes).map_err(output_failed)?;
+            output.write(&bytes)?;
         }
-        return io::stdout().lock().flush().map_err(output_failed);
+        return Ok(());
     }
     let display_path = options.file.display().to_string();
     let failed = || format!("cannot write {display_path}");

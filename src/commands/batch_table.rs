@@ -35,7 +35,7 @@ pub(super) async fn print(context: &Context, batches: &[BatchId], parquet: Optio
     if context.terminal.json {
         return context.terminal.document(&rows);
     }
-    let line = |fields: Vec<String>| context.terminal.line(&fields.join(","));
+    let line = |fields: Vec<String>| context.terminal.data(&fields.join(","));
     line(columns.iter().map(|column| csv_field(column)).collect())?;
     rows.iter().try_for_each(|row| line(columns.iter().map(|column| csv_value(row.get(column))).collect()))
 }

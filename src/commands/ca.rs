@@ -35,5 +35,5 @@ pub(crate) fn run(terminal: Terminal, options: &CaArgs) -> anyhow::Result<()> {
     if terminal.json {
         return terminal.document(&serde_json::json!({ "certificate": pem }));
     }
-    terminal.line(pem.trim_end())
+    terminal.data(pem.trim_end())
 }

@@ -25,7 +25,7 @@ pub(crate) fn completions(terminal: Terminal, options: &CompletionsArgs) -> anyh
     // The generator panics if a write fails, as on a closed pipe.
     let mut script = Vec::new();
     clap_complete::generate(options.shell, &mut Cli::command(), "microtome", &mut script);
-    terminal.line(String::from_utf8_lossy(&script).trim_end())
+    terminal.data(String::from_utf8_lossy(&script).trim_end())
 }
 
 /// Writes one page per command.

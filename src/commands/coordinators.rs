@@ -68,5 +68,5 @@ pub(crate) async fn run(context: &Context, command: CoordinatorsCommand) -> anyh
     }
     note(if dry_run { "dry run succeeded; nothing was changed" } else { &done });
     let list = |one: &Coordinator| format!("{} {}", one.id, one.url);
-    context.terminal.line(&members.iter().map(list).collect::<Vec<_>>().join("\n"))
+    context.terminal.lines(members.iter().map(list))
 }

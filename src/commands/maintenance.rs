@@ -38,7 +38,7 @@ pub(crate) async fn maintain(context: &Context, options: MaintenanceArgs) -> any
     if context.terminal.json {
         return context.terminal.document(&maintained);
     }
-    context.terminal.line(&describe(&maintained))
+    context.terminal.lines(describe(&maintained).lines())
 }
 
 fn describe(maintained: &MaintenanceResult) -> String {

@@ -5,7 +5,7 @@ use crate::{
     config::parse_pair,
     failure::{NotFound, OutcomeCounter, WrongUsage},
     progress::Progress,
-    terminal::{name_of, note, output_failed, size, span, state, time},
+    terminal::{DataOutput, name_of, note, output_failed, size, span, state, time},
 };
 use anyhow::{Context as _, bail};
 use clap::Args;
@@ -23,6 +23,7 @@ use std::{
     os::fd::AsFd as _,
     path::{Path, PathBuf},
 };
+use tokio::io::AsyncReadExt as _;
 
 /// Lists materials, or a space's files.
 #[derive(Debug, Args)]
@@ -256,12 +257,7 @@ pub(crate) async fn get(context: &Context, options: GetArgs) -> anyhow::Result<(
         bail!("{} was deleted: its replicas are being removed", material.id);
     }
     if options.output.as_deref() == Some(Path::new("-")) {
-        let stdout = io::stdout().as_fd().try_clone_to_owned().context("cannot write to standard output")?;
-        let fetched = context.client.fetch(&material, None, &mut tokio::fs::File::from_std(stdout.into())).await;
-        return match fetched {
-            Err(ClientError::Io { source, .. }) => Err(output_failed(source)),
-            other => other.map(|_| ()).map_err(Into::into),
-        };
+        return print_file(context, &material).await;
     }
     let to = match options.output {
         Some(path) => path,
@@ -277,7 +273,30 @@ pub(crate) async fn get(context: &Context, options: GetArgs) -> anyhow::Result<(
         });
         return context.terminal.document(&result);
     }
-    context.terminal.line(&to.display().to_string())
+    context.terminal.data(&to.display().to_string())
+}
+
+async fn print_file(context: &Context, material: &Material) -> anyhow::Result<()> {
+    const PIECE_LEN: usize = 64 << 10;
+    let mut output = DataOutput::new();
+    if output.is_exact() {
+        // The buffer of standard output would search gigabytes for line breaks.
+        let stdout = io::stdout().as_fd().try_clone_to_owned().context("cannot write to standard output")?;
+        return match context.client.fetch(material, None, &mut tokio::fs::File::from_std(stdout.into())).await {
+            Err(ClientError::Io { source, .. }) => Err(output_failed(source)),
+            other => other.map(drop).map_err(Into::into),
+        };
+    }
+    let (mut writer, mut reader) = tokio::io::duplex(PIECE_LEN);
+    let fetch = async move { anyhow::Ok(context.client.fetch(material, None, &mut writer).await?) };
+    let print = async {
+        let mut piece = vec![0; PIECE_LEN];
+        while let len @ 1.. = reader.read(&mut piece).await? {
+            output.write(&piece[..len])?;
+        }
+        Ok(())
+    };
+    tokio::try_join!(fetch, print).map(drop)
 }
 
 /// Derives a local file name from the material's name. The name is untrusted, so it must not escape the current folder

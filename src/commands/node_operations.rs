@@ -71,7 +71,7 @@ async fn execute(context: &Context, operation: Operation, args: NodeOperationArg
     if context.terminal.json {
         context.terminal.document(&result)?;
     } else {
-        context.terminal.line(&node_operation_summary::operated(&result))?;
+        context.terminal.lines(node_operation_summary::operated(&result).lines())?;
     }
     let Some(mut interrupt) = interrupt else { return Ok(()) };
     tokio::select! {

@@ -88,7 +88,7 @@ fn create(context: &Context, NewPipelineArgs { name, folder, template }: NewPipe
         TemplateArg::R => Template::R,
     };
     new_package(&folder, &name, template)?;
-    context.terminal.line(&folder.display().to_string())?;
+    context.terminal.data(&folder.display().to_string())?;
     note(&format!("the template works as it is; edit it, then run 'microtome pipeline install {}'", folder.display()));
     Ok(())
 }
@@ -100,7 +100,7 @@ fn pack_folder(context: &Context, PackArgs { folder, output }: PackArgs) -> anyh
     if manifest.environment.is_some() {
         note("the package does not contain its environment: install the folder instead");
     }
-    context.terminal.line(&output.display().to_string())
+    context.terminal.data(&output.display().to_string())
 }
 
 fn show(context: &Context, pipeline: &Pipeline) -> anyhow::Result<()> {

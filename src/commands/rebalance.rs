@@ -62,7 +62,7 @@ pub(crate) async fn run(context: &Context, options: RebalanceArgs) -> anyhow::Re
     if context.terminal.json {
         return context.terminal.document(&reply);
     }
-    context.terminal.line(&node_operation_summary::describe_rebalance(&reply))
+    context.terminal.lines(node_operation_summary::describe_rebalance(&reply).lines())
 }
 
 async fn wait_until_finished(client: &Client) -> anyhow::Result<()> {

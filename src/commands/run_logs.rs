@@ -1,14 +1,11 @@
 //! `logs`: prints the output of a run's program.
 
 use super::Context;
-use crate::terminal::{note, output_failed};
+use crate::terminal::{DataOutput, note};
 use clap::Args;
 use microtome_client::ClientError;
 use microtome_proto::{RunId, run::LogStream};
-use std::{
-    io::{self, Write as _},
-    time::Duration,
-};
+use std::time::Duration;
 
 /// Delay before reconnecting to an interrupted log stream.
 const RECONNECT_DELAY: Duration = Duration::from_secs(1);
@@ -30,14 +27,14 @@ pub(crate) struct LogsArgs {
 pub(crate) async fn show(context: &Context, options: LogsArgs) -> anyhow::Result<()> {
     let stream = if options.stderr { LogStream::Stderr } else { LogStream::Stdout };
     let (mut offset, mut attempt) = (0, context.client.run(&options.run).await?.attempt);
+    let mut output = DataOutput::new();
     loop {
         let mut log = context.client.run_log(&options.run, stream, offset, options.follow).await?;
         loop {
             match log.chunk().await {
                 Ok(Some(bytes)) => {
                     offset += bytes.len() as u64;
-                    let mut out = io::stdout().lock();
-                    out.write_all(&bytes).and_then(|()| out.flush()).map_err(output_failed)?;
+                    output.write(&bytes)?;
                 }
                 Ok(None) if !options.follow || context.client.run(&options.run).await?.state.is_final() => {
                     if offset == 0 {

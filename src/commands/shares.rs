@@ -111,7 +111,7 @@ pub(super) async fn create_s3_key(
         return context.terminal.document(&document);
     }
     let secret_key = secret_key.as_ref().map_or("", |key| &key.0);
-    context.terminal.line(&format!(
+    context.terminal.data(&format!(
         "export AWS_ENDPOINT_URL='{endpoint}' AWS_REGION=us-east-1\nexport AWS_ACCESS_KEY_ID={} AWS_SECRET_ACCESS_KEY={secret_key}",
         share.id
     ))?;

@@ -3,7 +3,7 @@
 use super::slide_files::SlideFiles;
 use crate::{
     failure::WrongUsage,
-    terminal::{Terminal, note, output_failed},
+    terminal::{DataOutput, Terminal, note},
 };
 use anyhow::Context as _;
 use clap::{Args, Subcommand, ValueEnum};
@@ -15,7 +15,6 @@ use microtome_slide::{
 use serde_json::json;
 use std::{
     fs,
-    io::{self, Write as _},
     path::{Path, PathBuf},
     sync::Arc,
 };
@@ -157,9 +156,10 @@ fn identifiers(terminal: Terminal, file: &Path) -> anyhow::Result<()> {
     const SHOWN_CHARS_MAX: usize = 100;
     let Identifiers { found, no_overlay } =
         redaction::identifiers(&source(file)?).with_context(|| file.display().to_string())?;
+    let doubt = Slide::open(source(file)?)?.doubt_about_tissue();
     if terminal.json {
         let found: Vec<_> = found.iter().map(|found| json!({ "name": found.name, "value": found.value })).collect();
-        return terminal.document(&json!({ "identifiers": found, "tiles_only": no_overlay }));
+        return terminal.document(&json!({ "identifiers": found, "tiles_only": no_overlay, "withheld": doubt }));
     }
     let shown =
         |text: &str| Cell::new(text.chars().take(SHOWN_CHARS_MAX).collect::<String>().replace(char::is_control, " "));
@@ -168,6 +168,10 @@ fn identifiers(terminal: Terminal, file: &Path) -> anyhow::Result<()> {
         found.iter().map(|found| vec![shown(&found.name), shown(&found.value)]).collect(),
         &[],
     )?;
+    if let Some(doubt) = doubt {
+        note(&format!("a share that hides anything does not give out this file, because {doubt}"));
+        return Ok(());
+    }
     note(&no_overlay.map_or_else(
         || "'microtome share --hide identifiers' gives this file out without these, and without its name".to_owned(),
         |why| format!("the file may reveal more. A share that hides anything gives out only its tiles, because {why}"),
@@ -297,8 +301,7 @@ fn is_stdout(path: &Path) -> bool {
 
 fn write(path: &Path, bytes: &[u8]) -> anyhow::Result<()> {
     if is_stdout(path) {
-        let mut out = io::stdout().lock();
-        return out.write_all(bytes).and_then(|()| out.flush()).map_err(output_failed);
+        return DataOutput::new().write(bytes);
     }
     fs::write(path, bytes).with_context(|| format!("cannot write {}", path.display()))
 }
@@ -308,6 +311,6 @@ fn print_result(terminal: Terminal, path: &Path, result: &serde_json::Value) -> 
     match (terminal.json, is_stdout(path)) {
         (_, true) => Ok(()),
         (true, false) => terminal.document(result),
-        (false, false) => terminal.line(&path.display().to_string()),
+        (false, false) => terminal.data(&path.display().to_string()),
     }
 }

@@ -27,7 +27,7 @@ pub(super) async fn run(context: &Context) -> anyhow::Result<()> {
     } else {
         let nodes = fetch_all_pages(async |query| context.client.nodes(&query).await).await?;
         context.terminal.pairs(&summary(&cluster, &nodes, &alerts))?;
-        context.terminal.line(&describe(&problems))?;
+        context.terminal.lines(describe(&problems))?;
     }
     match problems.len() {
         0 => Ok(()),
@@ -64,15 +64,16 @@ fn summary(cluster: &Cluster, nodes: &[Node], alerts: &Alerts) -> Vec<(&'static 
     ]
 }
 
-fn describe(problems: &[&Alert]) -> String {
+fn describe(problems: &[&Alert]) -> Vec<String> {
     if problems.is_empty() {
-        return "\nAll is well.".to_owned();
+        return vec![String::new(), "All is well.".to_owned()];
     }
-    let describe_one =
-        |alert: &&Alert| format!("\n{} (since {}).\n  {}", alert.summary, time(alert.since), alert.remedy);
-    let mut lines: Vec<_> = problems.iter().take(SHOWN_MAX).map(describe_one).collect();
+    let describe_one = |alert: &&Alert| {
+        [String::new(), format!("{} (since {}).", alert.summary, time(alert.since)), format!("  {}", alert.remedy)]
+    };
+    let mut lines: Vec<_> = problems.iter().take(SHOWN_MAX).flat_map(describe_one).collect();
     if problems.len() > SHOWN_MAX {
-        lines.push(format!("\n--json lists {} more.", problems.len() - SHOWN_MAX));
+        lines.extend([String::new(), format!("--json lists {} more.", problems.len() - SHOWN_MAX)]);
     }
-    lines.join("\n")
+    lines
 }

@@ -2,7 +2,7 @@
 
 use crate::{
     commands::{Context, dates::parse_past, find::parse_variant},
-    terminal::{output_failed, time},
+    terminal::{DataOutput, time},
 };
 use clap::Args;
 use comfy_table::Cell;
@@ -12,7 +12,6 @@ use microtome_proto::{
     limits::PAGE_ITEMS_MAX,
     page::PageQuery,
 };
-use std::io::{self, Write as _};
 
 /// Shows the audit log, newest entry first.
 #[derive(Debug, Args)]
@@ -45,10 +44,11 @@ pub(crate) async fn audit(context: &Context, options: AuditArgs) -> anyhow::Resu
     let filter = AuditFilter { user, object, action, from, before };
     if let Some(format) = export {
         let mut file = context.client.export_audit(&filter, format).await?;
+        let mut output = DataOutput::new();
         while let Some(bytes) = file.chunk().await? {
-            io::stdout().lock().write_all(&bytes).map_err(output_failed)?;
+            output.write(&bytes)?;
         }
-        return io::stdout().lock().flush().map_err(output_failed);
+        return Ok(());
     }
     let mut entries = Vec::new();
     let mut cursor = None;

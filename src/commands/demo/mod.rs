@@ -132,7 +132,7 @@ async fn run_steps(
     let mut pairs = report.pairs();
     pairs.push(("analysis", analysis(fleet, &demo)));
     terminal.pairs(&pairs)?;
-    terminal.line("\nThe check has passed.")
+    terminal.lines(["", "The check has passed."])
 }
 
 async fn wait_for_servers(cluster: &Client, fleet: &mut DemoServers) -> anyhow::Result<()> {
@@ -238,7 +238,7 @@ fn print(
         }));
     }
     let kept = if options.data.is_some() { "" } else { ", deleted at the end" };
-    terminal.line("\n 3 coordinators and 3 nodes are running on this machine as separate processes.\n")?;
+    terminal.lines(["", " 3 coordinators and 3 nodes are running on this machine as separate processes.", ""])?;
     terminal.pairs(&[
         ("viewer", viewer),
         ("console", format!("{base}/")),
@@ -248,7 +248,7 @@ fn print(
         ("data", format!("{}{kept}", folder.display())),
     ])?;
     let server = if base == "http://127.0.0.1:7400" { String::new() } else { format!(" --server {base}") };
-    terminal.line(&format!("\n Try: microtome ls{server}, microtome nodes{server}. Stop with Ctrl-C.\n"))
+    terminal.lines(["", &format!(" Try: microtome ls{server}, microtome nodes{server}. Stop with Ctrl-C."), ""])
 }
 
 /// Runs forever and reports servers that exit. Users may kill one to watch the failover.

@@ -4,7 +4,7 @@ use super::{
     FolderOptions, StorageArgs,
     existing_files::{SpaceListing, parse_hash},
     hashed_source::HashedSource,
-    keys_from_file_names::{name_of, printable},
+    keys_from_file_names::name_of,
     local_node::{Linkable, LocalNode},
     upload::{FileUpload, hash},
     upload_cache::SentFiles,
@@ -14,7 +14,7 @@ use crate::{
     commands::replication_wait::is_replicated,
     failure::{Interrupted, OutcomeCounter},
     progress::{FileProgress, TotalProgress},
-    terminal::{note, size},
+    terminal::{note, one_line, size},
 };
 use anyhow::Context as _;
 use futures_util::{Stream, StreamExt as _, future::BoxFuture};
@@ -269,13 +269,13 @@ impl<'a> Transfer<'a> {
     ) -> anyhow::Result<(String, anyhow::Result<TransferOutcome>)> {
         Ok(match found? {
             SourceEntry::File(item) => {
-                let label = printable(&item.label);
+                let label = one_line(&item.label);
                 let stored = self.store(item).await;
                 let stored = stored.with_context(|| label.clone());
                 (label, stored)
             }
             SourceEntry::Failed(label, error) => {
-                let label = printable(&label);
+                let label = one_line(&label);
                 let error = error.context(label.clone());
                 (label, Err(error))
             }

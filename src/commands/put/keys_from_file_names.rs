@@ -37,11 +37,6 @@ pub(in crate::commands) fn sanitise_name(name: &str) -> String {
     name[..end].chars().map(|c| if c.is_control() { '_' } else { c }).collect()
 }
 
-/// Escapes control characters, so that a name prints on one line.
-pub(super) fn printable(name: &str) -> String {
-    name.chars().map(|c| if c.is_control() { c.escape_debug().to_string() } else { c.to_string() }).collect()
-}
-
 /// Converts a relative path to a slash-separated string. Names that are not UTF-8 are decoded as Latin-1, which older
 /// Windows and NAS systems use.
 pub(super) fn path_to_string(path: &Path) -> String {
@@ -71,6 +66,5 @@ mod tests {
         assert_eq!(path_to_string(Path::new(OsStr::from_bytes(b"M\xfcller/a.svs"))), "M\u{fc}ller/a.svs");
         assert_eq!(name_of("P/6/9107.pdf"), "9107.pdf");
         assert_eq!(name_of(&"é".repeat(200)).len(), 254);
-        assert_eq!(printable("line\nbreak \u{fc}"), "line\\nbreak \u{fc}");
     }
 }

@@ -300,13 +300,10 @@ fn print_summary(
     pairs.extend(password.map(|password| ("login", format!("admin, password {}", password.trim()))));
     terminal.pairs(&pairs)?;
     if coordinators < COORDINATORS_WANTED {
-        terminal.line(&format!(
-            "\nThe cluster survives the loss of a server once it has three coordinators; it has {coordinators}."
-        ))?;
+        let advice = "The cluster survives the loss of a server once it has three coordinators";
+        terminal.lines(["", &format!("{advice}; it has {coordinators}.")])?;
     }
-    terminal.line(&format!(
-        "\nTo add a server, run this on it before {}. Treat it like a password:\n\n  {}",
-        time(expiry(&invitation)),
-        invitation.command()
-    ))
+    let advice =
+        format!("To add a server, run this on it before {}. Treat it like a password:", time(expiry(&invitation)));
+    terminal.lines(["", &advice, "", &format!("  {}", invitation.command())])
 }
