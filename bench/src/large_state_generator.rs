@@ -210,6 +210,7 @@ impl StateBuilder {
             package_of: None,
             used_at: None,
             content: Some(CONTENT),
+            shows_tissue: Some(true),
             s3_checksums: None,
             trashed_until: None,
             accessed_at: None,
@@ -285,8 +286,9 @@ mod tests {
                 };
                 let blake3 = blake3(sequence);
                 let contents = vec![(material.clone(), CONTENT)];
+                let shows_tissue = vec![(material.clone(), true)];
                 write(&mut view, Command::ReplicaVerified { material, node, generation, size, blake3 }).unwrap();
-                write(&mut view, Command::RecordContents { contents }).unwrap();
+                write(&mut view, Command::RecordContents { contents, shows_tissue }).unwrap();
             }
         }
         view

@@ -8,11 +8,17 @@ use microtome_proto::{Code, Problem, internal::SharedMaterial, redaction::Redact
 
 const PROBLEM_LEN_MAX: usize = 1 << 20;
 
-/// Replaces the material's id, which contains the time of its upload, and drops details that may quote its file.
+/// Replaces the material's id, which contains the time of its upload, and drops details that may quote its file or the path
+/// of a copy.
 pub fn redact(problem: Problem, shared: &SharedMaterial) -> Problem {
     let detail = match problem.code {
         _ if shared.hide != Redaction::Identifiers => return problem,
-        Code::BadIccProfile | Code::DamagedSlide | Code::Internal | Code::NotASlide | Code::UnsupportedSlide => {
+        Code::ArchiveUnavailable
+        | Code::BadIccProfile
+        | Code::DamagedSlide
+        | Code::Internal
+        | Code::NotASlide
+        | Code::UnsupportedSlide => {
             format!("{} cannot be read, and the link hides the details", shared.name)
         }
         _ => problem.detail.replace(shared.material.as_str(), &shared.name),

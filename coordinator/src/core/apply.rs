@@ -77,7 +77,9 @@ fn dispatch(txn: &mut StateTransaction<'_>, proposal: &Proposal) -> ApplyResult 
         Command::MoveToCase { material, case } => move_and_trash::move_to_case(txn, at, material, case.as_ref()),
         Command::TrashMaterial { material } => move_and_trash::trash(txn, at, material),
         Command::RestoreMaterial { material } => move_and_trash::restore(txn, at, material),
-        Command::RecordContents { contents } => materials::pending_inspections::record_contents(txn, contents),
+        Command::RecordContents { contents, shows_tissue } => {
+            materials::pending_inspections::record_contents(txn, contents, shows_tissue)
+        }
         Command::SetCaseStatus { case, reader, patch } => cases::set_status(txn, case, reader, patch),
         Command::Annotate(edits) => annotations::apply::edit(txn, at, edits),
         Command::PurgeAnnotations { material, records } => annotations::cleanup::purge(txn, material, *records),

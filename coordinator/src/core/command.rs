@@ -164,6 +164,9 @@ pub enum Command {
     /// Records what nodes have found in new files.
     RecordContents {
         contents: Vec<(MaterialId, Content)>,
+        /// For images, whether they are known to be tissue.
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        shows_tissue: Vec<(MaterialId, bool)>,
     },
     /// Sets a case's state, or whether the token subject `reader` has read it.
     SetCaseStatus {
@@ -306,6 +309,7 @@ impl Command {
     pub fn protocol(&self) -> u32 {
         let is_new_spec = |spec: &MaterialSpec| !spec.terms.metadata.is_empty() || spec.notify.is_some();
         let is_new = match self {
+            Self::RecordContents { shows_tissue, .. } if !shows_tissue.is_empty() => return protocol::GRANTS,
             Self::MaintainNode { .. }
             | Self::EndMaintenance { .. }
             | Self::IndexScopes { .. }

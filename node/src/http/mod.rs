@@ -73,6 +73,10 @@ pub(crate) fn router(node: &Arc<Node>) -> Router {
             "/internal/v1/blobs/{id}/content",
             get(reservations_and_replicas::content).with_state(Arc::clone(&node.pixels)),
         )
+        .route(
+            "/internal/v1/blobs/{id}/inspection",
+            get(reservations_and_replicas::content).with_state(Arc::clone(&node.pixels)),
+        )
         .route("/internal/v1/blobs/{id}/data", get(reservations_and_replicas::data))
         .route(
             "/internal/v1/blobs/{id}/shared/{hide}",

@@ -18,8 +18,7 @@ use axum::{
 use futures_util::{StreamExt as _, future::join_all, stream};
 use microtome_proto::{
     Code, MaterialId, Problem, Timestamp,
-    internal::{CombinedCalls, Reserve},
-    material::Content,
+    internal::{CombinedCalls, Inspection, Reserve},
 };
 use microtome_server::extract::{Json, Path};
 use std::sync::Arc;
@@ -98,7 +97,7 @@ pub(super) async fn data(
 pub(super) async fn content(
     State(pixels): State<Arc<PixelService>>,
     Path(id): Path<MaterialId>,
-) -> Result<axum::Json<Content>, Problem> {
+) -> Result<axum::Json<Inspection>, Problem> {
     pixels.engine.inspect(require_replica(&pixels.store, &id)?).await.map(axum::Json)
 }
 

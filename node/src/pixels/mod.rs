@@ -30,7 +30,7 @@ mod worker_pool;
 
 pub(crate) use error::problem;
 pub(crate) use image_cache::{ImageEncoding, ImageSpec};
-pub(crate) use overlay_cache::hidden;
+pub(crate) use overlay_cache::{hidden, require_tissue};
 pub(crate) use region::{Corners, RegionFormat, RegionSpec, Resolution};
 pub(crate) use replica_reader::BlockingReader;
 pub(crate) use slide_cache::OpenedSlide;

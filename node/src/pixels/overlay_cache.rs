@@ -4,7 +4,7 @@ use super::{BlockingReader, PixelEngine, error};
 use crate::blobs::Blob;
 use microtome_proto::{Code, Problem, redaction::Redaction};
 use microtome_slide::{
-    SlideError,
+    Slide, SlideError,
     redaction::{Hidden, Overlay},
 };
 use moka::future::Cache;
@@ -36,6 +36,14 @@ pub(crate) const fn hidden(policy: Redaction) -> Option<Hidden> {
     }
 }
 
+/// Refuses a picture that a policy does not give out. The coordinator's list is not enough, because it may stem from an
+/// inspection by an older version.
+pub(crate) fn require_tissue(slide: &Slide, policy: Redaction) -> Result<(), Problem> {
+    let Some(doubt) = slide.doubt_about_tissue().filter(|_| !policy.is_nothing()) else { return Ok(()) };
+    let detail = format!("this share gives out only slides, and the file is not known to be one, because {doubt}");
+    Err(Problem::new(Code::Forbidden, detail))
+}
+
 impl PixelEngine {
     /// Returns the overlay that a policy requires, if any.
     ///
@@ -47,12 +55,13 @@ impl PixelEngine {
         let create = async {
             let create = move || {
                 let source = Arc::new(source) as _;
-                microtome_slide::Slide::open(Arc::clone(&source)).map(|_| Overlay::new(&source, hidden))
+                Slide::open(Arc::clone(&source))
+                    .map(|slide| require_tissue(&slide, policy).map(|()| Overlay::new(&source, hidden)))
             };
-            match self.processors.run(create).await? {
-                Ok(Ok(overlay)) => Ok(Ok(overlay)),
-                Ok(Err(SlideError::Unsupported(why))) => Ok(Err(why)),
-                Ok(Err(failure)) | Err(failure) => Err(error::problem(id, &failure)),
+            match self.processors.run(create).await?.map_err(|failure| error::problem(id, &failure))?? {
+                Ok(overlay) => Ok(Ok(overlay)),
+                Err(SlideError::Unsupported(why)) => Ok(Err(why)),
+                Err(failure) => Err(error::problem(id, &failure)),
             }
         };
         let entry = self.overlays.0.try_get_with((blob.manifest().blake3.clone(), hidden), create).await;

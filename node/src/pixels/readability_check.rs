@@ -2,7 +2,7 @@
 
 use super::{PixelEngine, error, replica_reader::BlockingReader};
 use crate::blobs::Blob;
-use microtome_proto::{Problem, limits::NAME_LEN_MAX, material::Content};
+use microtome_proto::{Problem, internal::Inspection, limits::NAME_LEN_MAX, material::Content};
 use microtome_slide::{Slide, SlideError};
 use std::{io, sync::Arc};
 
@@ -20,23 +20,27 @@ impl PixelEngine {
     ///
     /// # Errors
     /// Fails if this replica cannot be read now, which says nothing about the file.
-    pub(crate) async fn inspect(&self, blob: Arc<Blob>) -> Result<Content, Problem> {
+    pub(crate) async fn inspect(&self, blob: Arc<Blob>) -> Result<Inspection, Problem> {
         let (id, name) = (blob.manifest().replica.material.clone(), blob.name());
         let read = self.processors.run(move || sample(&Slide::open(Arc::new(BlockingReader(blob)))?)).await?;
         // The file itself is a JPEG preview, which opens.
-        if matches!(read, Ok(Content::Slide { .. })) && extension(&name) == "mrxs" {
+        if read.is_ok() && extension(&name) == "mrxs" {
             let reason = "This is only the preview of a MIRAX slide. Drop it onto the page together with its folder, or use 'microtome put'.";
-            return Ok(Content::Unreadable {
+            return Ok(without_image(Content::Unreadable {
                 reason: reason.to_owned(),
                 detail: "a 3DHISTECH MRXS without its folder".to_owned(),
-            });
+            }));
         }
-        read.or_else(|error| explain(&name, &error).ok_or_else(|| error::problem(&id, &error)))
+        read.or_else(|error| explain(&name, &error).map(without_image).ok_or_else(|| error::problem(&id, &error)))
     }
 }
 
+const fn without_image(content: Content) -> Inspection {
+    Inspection { content, shows_tissue: None }
+}
+
 /// Decodes the middle and the last tile of each level. A file that was cut short lacks one of the last.
-fn sample(slide: &Slide) -> Result<Content, SlideError> {
+fn sample(slide: &Slide) -> Result<Inspection, SlideError> {
     for (number, level) in slide.levels().iter().enumerate() {
         let middle = (level.columns / 2, level.rows / 2);
         let last = (level.columns.saturating_sub(1), level.rows.saturating_sub(1));
@@ -48,7 +52,8 @@ fn sample(slide: &Slide) -> Result<Content, SlideError> {
     let of_vendor =
         || properties.iter().find(|(key, _)| key.to_ascii_lowercase().ends_with(".barcode")).map(|(_, value)| value);
     let barcode = properties.get("openslide.barcode").or_else(of_vendor).map(|barcode| printable(barcode));
-    Ok(Content::Slide { barcode: barcode.filter(|barcode| !barcode.is_empty()) })
+    let content = Content::Slide { barcode: barcode.filter(|barcode| !barcode.is_empty()) };
+    Ok(Inspection { content, shows_tissue: Some(slide.doubt_about_tissue().is_none()) })
 }
 
 /// Returns `None` if the error is not caused by the file's content.

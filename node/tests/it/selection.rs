@@ -30,6 +30,16 @@ fn ome_tiff() -> Vec<u8> {
 }
 
 #[tokio::test]
+async fn a_node_refuses_a_doubtful_image_under_a_policy_by_itself() {
+    let (node, id) = node_with(&ome_tiff()).await;
+    for (policy, status) in [("nothing", 200), ("label", 403), ("identifiers", 403)] {
+        let response = node.request("GET", &format!("/internal/v1/blobs/{id}/shared/{policy}")).send().await.unwrap();
+        assert_eq!(response.status(), status);
+        assert_eq!(response.text().await.unwrap().contains("gives out only slides"), status == 403);
+    }
+}
+
+#[tokio::test]
 async fn the_description_lists_what_can_be_selected() {
     let (node, id) = node_with(&ome_tiff()).await;
     let describe = async |query: &str| {

@@ -29,6 +29,7 @@
 //! | node `POST /internal/v1/uploads` | [`Reserve`] | 204, or 507 `no_space` if the node has none of the upload |
 //! | node `POST /internal/v1/uploads/combined` | [`CombinedCalls`] of the same | for each, its `Upload-Expires` or an error |
 //! | node `GET /internal/v1/copies/unknown` | – | [`UnknownCopies`](crate::recovery::UnknownCopies) |
+//! | node `GET /internal/v1/blobs/{id}/content`, since protocol 8 also `…/inspection` | – | [`Inspection`] |
 //! | node `GET /internal/v1/blobs/{id}/leaves` | – | the leaves of the hash tree, 32 bytes per group |
 //! | node `GET /internal/v1/blobs/{id}/data` with `Range` | – | bytes of the file |
 
@@ -37,6 +38,7 @@ mod access_reports;
 mod archive;
 mod combined_calls;
 mod heartbeat;
+mod inspection;
 mod orders;
 mod registration_and_inventory;
 mod s3;
@@ -51,6 +53,7 @@ pub use access_reports::{
 pub use archive::{ARCHIVE_LEASE_MS, ARCHIVE_SOURCE_PREFIX, ArchiveManifest, ArchiveProgress};
 pub use combined_calls::CombinedCalls;
 pub use heartbeat::{Heartbeat, HeartbeatResponse, Incoming, Read, ReadsReport, RevokedTokens, RunBeat};
+pub use inspection::Inspection;
 pub use orders::{DatabaseFile, InputFolder, Order, Package, ReplicaReport, RunDetails, RunReport};
 pub use registration_and_inventory::{
     Inventory, InventoryEntry, InventoryResponse, InventoryTicket, NodeIdentity, Register, Registered,

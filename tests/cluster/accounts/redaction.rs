@@ -90,6 +90,28 @@ async fn no_protocol_of_a_de_identified_link_reveals_an_original_value() {
     assert!(original.region(0, 0, 0, 700, 500).unwrap() == redacted.region(0, 0, 0, 700, 500).unwrap());
 }
 
+/// Any picture counted as a slide, so a scanned report was given out.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_policy_does_not_give_out_a_picture_whatever_its_name() {
+    let cluster = start_with_auth(1, 1).await;
+    put_slide(&cluster);
+    let (_, plain) = share(&cluster, &["lab"]);
+    let label = plain.replace("/files/", &format!("/slides/Doe/{NAME}/-/associated/label"));
+    let photo = fetch(&label, &[]).await.bytes().await.unwrap();
+    for name in ["photo.jpg", "photo.svs"] {
+        put(&cluster, name, &photo, &["--space", "lab", "--key", name]);
+    }
+    assert!(cluster.command_json(&["slide", "identifiers", "photo.svs"])["withheld"].is_string());
+    for (policy, count, expected) in [("label", 1, 404), ("identifiers", 1, 404), ("nothing", 3, 200)] {
+        let (_, url) = share(&cluster, &["lab", "--hide", policy]);
+        assert_eq!(links(&url).await.len(), count);
+        assert_eq!(json_at(&url.replace("/files/", "/dicomweb/series")).await.as_array().unwrap().len(), count);
+        for path in ["/files/photo.svs", "/slides/photo.svs/-/slide", "/zarr/photo.svs.zarr/.zattrs"] {
+            assert_eq!(status(&url.replace("/files/", path)).await, expected, "{policy} {path}");
+        }
+    }
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn a_slide_of_several_files_is_given_out_only_as_tiles() {
     let cluster = start_with_auth(1, 1).await;

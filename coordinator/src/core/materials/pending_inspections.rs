@@ -19,23 +19,43 @@ pub(crate) fn update_pending(
     after: Option<&MaterialRecord>,
 ) -> Result<(), StateError> {
     match (before.is_some_and(is_pending), after.is_some_and(is_pending)) {
-        (false, true) if meta(txn)?.protocol() >= protocol::RECOVERY => txn.put::<PendingInspections>(id, &())?,
+        (false, true) if Some(meta(txn)?.protocol()) >= after.map(queued_since) => {
+            txn.put::<PendingInspections>(id, &())?
+        }
         (true, false) => txn.remove::<PendingInspections>(id),
         _ => {}
     }
     Ok(())
 }
 
-fn is_pending(record: &MaterialRecord) -> bool {
-    record.is_complete_upload() && record.content.is_none() && !record.is_archived()
+/// An image that an older version has inspected is read again, to learn whether it is tissue.
+pub(crate) fn is_pending(record: &MaterialRecord) -> bool {
+    let is_undecided = |content: &Content| matches!(content, Content::Slide { .. }) && record.shows_tissue.is_none();
+    record.is_complete_upload() && record.content.as_ref().is_none_or(is_undecided) && !record.is_archived()
 }
 
-pub(crate) fn record_contents(txn: &mut StateTransaction<'_>, contents: &[(MaterialId, Content)]) -> ApplyResult {
+/// Returns the first protocol in which a pending material is in [`PendingInspections`].
+const fn queued_since(record: &MaterialRecord) -> u32 {
+    if record.content.is_none() { protocol::RECOVERY } else { protocol::GRANTS }
+}
+
+pub(crate) fn record_contents(
+    txn: &mut StateTransaction<'_>,
+    contents: &[(MaterialId, Content)],
+    shows_tissue: &[(MaterialId, bool)],
+) -> ApplyResult {
+    let protocol = meta(txn)?.protocol();
+    let is_awaited =
+        |record: &MaterialRecord| is_pending(record) && (record.content.is_none() || protocol >= protocol::GRANTS);
     for (id, content) in contents {
-        if let Some(record) = txn.get_record::<Materials>(id)?.filter(is_pending) {
+        if let Some(record) = txn.get_record::<Materials>(id)?.filter(is_awaited) {
+            let shows_tissue = shows_tissue.iter().find_map(|(other, shows)| (other == id).then_some(*shows));
+            let record = MaterialRecord { content: Some(content.clone()), shows_tissue, ..record };
             // No other index depends on the content.
-            txn.put::<Materials>(id, &MaterialRecord { content: Some(content.clone()), ..record })?;
-            txn.remove::<PendingInspections>(id);
+            txn.put::<Materials>(id, &record)?;
+            if !is_awaited(&record) {
+                txn.remove::<PendingInspections>(id);
+            }
         }
     }
     Ok(Outcome::Done)

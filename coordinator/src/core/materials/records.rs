@@ -106,6 +106,9 @@ pub struct MaterialRecord {
     /// Set once a node has inspected the file.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub content: Option<Content>,
+    /// Whether the image is known to be tissue. Absent for other files, and after an inspection before protocol 8.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub shows_tissue: Option<bool>,
     /// Set if it was uploaded by S3 in one request.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub s3_checksums: Option<Box<S3Checksums>>,
@@ -143,6 +146,7 @@ impl MaterialRecord {
             archive: None,
             hold: Hold::default(),
             content: None,
+            shows_tissue: None,
             s3_checksums: None,
             trashed_until: None,
             check: None,

@@ -163,6 +163,7 @@ fn adopt(
         archive,
         hold: Hold::default(),
         content: None,
+        shows_tissue: None,
         s3_checksums: None,
         trashed_until: None,
         check: None,

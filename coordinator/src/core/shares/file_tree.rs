@@ -4,7 +4,11 @@
 //! several files is a folder, whose contents only nodes know. A share that hides something has only slides, and one that
 //! hides identifiers has all of them in the top folder under aliases.
 
-use super::{pseudonyms, slide_detection::is_slide, views::ValidShare};
+use super::{
+    pseudonyms,
+    slide_detection::{is_known_slide, is_slide},
+    views::ValidShare,
+};
 use crate::core::{
     accounts::records::MaterialsByCase,
     listing::pagination::PresentError,
@@ -151,7 +155,7 @@ impl ValidShare {
             }
         };
         let is_present = record.blake3.is_some() && !record.is_deleted() && record.trashed_until.is_none();
-        if !is_in_target || !is_present || !(self.hide.is_nothing() || is_slide(&record)) {
+        if !is_in_target || !is_present || !(self.hide.is_nothing() || is_known_slide(&record)) {
             return Ok(None);
         }
         // The right to the share covers the files of a space, except those that a case governs.

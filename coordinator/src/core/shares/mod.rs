@@ -5,5 +5,5 @@ pub mod commands;
 pub(crate) mod file_tree;
 mod pseudonyms;
 pub mod records;
-mod slide_detection;
+pub(super) mod slide_detection;
 pub(crate) mod views;

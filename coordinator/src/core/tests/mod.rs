@@ -15,6 +15,7 @@ mod draining;
 mod expiry;
 mod failure_detection;
 mod fair_queue;
+mod inspections;
 mod invariants;
 mod inventory;
 mod limits;

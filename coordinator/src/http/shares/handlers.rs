@@ -82,6 +82,9 @@ pub(super) async fn create(
     let path = token.map(|token| Confidential(format!("/t/{token}/files/")));
     let secret_key = s3.map(|_| record.s3_secret_key());
     let share = app.read_state(|view| views::present(view, share, record))?;
+    if !share.hide.is_nothing() {
+        crate::control::upload_inspections::catch_up(&app.control).await;
+    }
     Ok((StatusCode::CREATED, axum::Json(CreatedShare { share, path, secret_key })))
 }
 

@@ -70,7 +70,7 @@ pub(super) fn check(view: &MemoryState) {
         }
         check_part_claims(view, &id, &material);
         if view.get_record::<PendingInspections>(&id).unwrap().is_some() {
-            assert!(material.is_complete_upload() && material.content.is_none(), "{id}");
+            assert!(material.is_complete_upload() && material.shows_tissue.is_none(), "{id}");
         }
         let counts = material.blake3.is_some() && material.spec.terms.idle_s.is_some();
         assert_eq!(material.used_at.is_some(), counts, "{id}: {material:?}");

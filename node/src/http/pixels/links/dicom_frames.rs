@@ -10,6 +10,7 @@ use crate::{
     pixel_route_state::PixelService,
     pixels::{
         Corners, ImageEncoding, ImageSpec, OpenedSlide, RegionFormat, RegionSpec, Resolution, Square, SquareFormat,
+        require_tissue,
     },
 };
 use axum::{
@@ -141,6 +142,7 @@ pub(in crate::http::pixels) fn try_native_frame<B>(
         return None;
     }
     let position = |opened: &OpenedSlide| {
+        require_tissue(&opened.slide, shared.hide).ok()?;
         let instance = Instance::find(&opened.slide, &shared, object)?;
         let (Content::Tiles(level), (column, row)) = (instance.content, instance.position(frame)?) else { return None };
         Some((level, column, row))

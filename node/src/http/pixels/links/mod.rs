@@ -12,7 +12,7 @@ use super::{ImageRequestError, check_read, open_slide, reply, require_replica};
 use crate::{
     http::shared_bytes::record_access,
     pixel_route_state::PixelService,
-    pixels::{ImageSpec, OpenedSlide},
+    pixels::{ImageSpec, OpenedSlide, require_tissue},
 };
 use axum::{
     http::{HeaderValue, header, request::Parts},
@@ -61,8 +61,12 @@ pub(in crate::http) async fn respond(context: LinkRequest<'_>, representation: R
 }
 
 impl LinkRequest<'_> {
+    /// Fails if the policy does not give out the image.
     async fn open(self, selection: &Selection) -> Result<Arc<OpenedSlide>, ImageRequestError> {
-        open_slide(self.pixels, &require_replica(self.pixels, self.shared.material.as_str())?, selection).await
+        let opened =
+            open_slide(self.pixels, &require_replica(self.pixels, self.shared.material.as_str())?, selection).await?;
+        require_tissue(&opened.slide, self.shared.hide)?;
+        Ok(opened)
     }
 
     async fn render(self, opened: &Arc<OpenedSlide>, image: ImageSpec) -> Result<Bytes, ImageRequestError> {
@@ -84,7 +88,7 @@ impl LinkRequest<'_> {
 }
 
 fn redact_tile(tile: Bytes, policy: Redaction) -> Bytes {
-    let redacted = (policy == Redaction::Identifiers).then(|| redaction::without_comments(&tile));
+    let redacted = (!policy.is_nothing()).then(|| redaction::without_comments(&tile));
     redacted.flatten().map_or(tile, Bytes::from)
 }
 

@@ -13,7 +13,7 @@ use axum::{
 };
 use microtome_proto::{Code, Problem, redaction::Redaction, slide::SlideDescription};
 use microtome_server::extract::Query;
-use microtome_slide::{Selection, redaction::is_visible};
+use microtome_slide::{Selection, redaction::visible_properties};
 use percent_encoding::utf8_percent_encode;
 
 pub(super) async fn respond(context: LinkRequest<'_>, rest: &str) -> Result<Response, ImageRequestError> {
@@ -23,6 +23,10 @@ pub(super) async fn respond(context: LinkRequest<'_>, rest: &str) -> Result<Resp
     if !shared.hide.is_nothing() && selection.image.is_some_and(|image| image > 0) {
         let detail = "this link gives out only a file's first image, because another one may be its label";
         return Err(Problem::new(Code::Forbidden, detail).into());
+    }
+    if !shared.hide.is_nothing() {
+        // The handlers below open the slide without the policy.
+        context.open(&selection).await?;
     }
     // The responses have no ETags, so preconditions do not apply.
     let accept = context.request.headers.get(header::ACCEPT).map(|value| (header::ACCEPT, value.clone()));
@@ -71,7 +75,7 @@ fn describe(
     if let Some(hidden) = hidden(shared.hide) {
         // In some formats, even the thumbnail shows the label.
         slide.associated.clear();
-        slide.properties.retain(|name, _| is_visible(name, hidden));
+        slide.properties = visible_properties(&slide.properties, hidden);
         (description.images, description.image) = Default::default();
     }
     if shared.hide == Redaction::Identifiers {
