@@ -209,7 +209,7 @@ fn log_to_stderr(format: LogFormat) -> Result<(), ConfigError> {
     let log = tracing_subscriber::fmt().with_env_filter(filter).with_writer(io::stderr);
     match format {
         LogFormat::Text => {
-            log.with_ansi(io::IsTerminal::is_terminal(&io::stderr())).fmt_fields(crate::terminal::LogFields).init()
+            log.with_ansi(io::IsTerminal::is_terminal(&io::stderr())).fmt_fields(crate::terminal::LogFields).init();
         }
         LogFormat::Json => log.json().init(),
     }

@@ -20,7 +20,7 @@ pub(crate) fn update_pending(
 ) -> Result<(), StateError> {
     match (before.is_some_and(is_pending), after.is_some_and(is_pending)) {
         (false, true) if Some(meta(txn)?.protocol()) >= after.map(queued_since) => {
-            txn.put::<PendingInspections>(id, &())?
+            txn.put::<PendingInspections>(id, &())?;
         }
         (true, false) => txn.remove::<PendingInspections>(id),
         _ => {}
