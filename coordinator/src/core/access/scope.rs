@@ -2,7 +2,7 @@
 
 use crate::core::{
     access::{Action, Resource},
-    shares::slide_detection::is_slide,
+    shares::slide_detection::is_known_slide,
 };
 use microtome_proto::{MaterialId, redaction::Redaction, share::ShareTarget};
 
@@ -40,7 +40,7 @@ impl Scope {
             }
             (Self::Material { .. }, _) => Some("the token only allows reading one material"),
             (Self::Share { target, .. }, _) if !contains(target, resource) => Some("the share does not cover this"),
-            (Self::Share { hide, .. }, Resource::Material(_, record)) if !hide.is_nothing() && !is_slide(record) => {
+            (Self::Share { hide, .. }, Resource::Material(_, record)) if !hide.is_nothing() && !is_known_slide(record) => {
                 Some("a share that hides something has only slides")
             }
             (Self::Share { writes, hide, .. }, _) => {
