@@ -3,7 +3,7 @@
 use crate::{ByteStream, Client, ClientError, generated_requests, search::with_fields};
 use microtome_proto::{
     account::AuditEntry,
-    audit::{AuditFilter, AuditFormat},
+    audit::{AuditFilter, AuditFormat, AuditHead, AuditSearch, ChainedEntry},
     page::{Page, PageQuery},
 };
 
@@ -25,7 +25,38 @@ impl Client {
     /// # Errors
     /// `forbidden` if the caller is not an administrator.
     pub async fn export_audit(&self, filter: &AuditFilter, format: AuditFormat) -> Result<ByteStream, ClientError> {
-        let format = format.as_str();
-        self.stream(with_fields(generated_requests::export_audit(format), filter)).await
+        self.export_audit_search(&AuditSearch::new(filter.clone(), None), format).await
+    }
+
+    /// Like [`Self::filtered_audit`], also by case, and with the entries' names and hashes.
+    ///
+    /// # Errors
+    /// `forbidden` if the caller is not an administrator, `unavailable` if a file of the log cannot be read.
+    pub async fn search_audit(
+        &self,
+        search: &AuditSearch,
+        query: &PageQuery,
+    ) -> Result<Page<ChainedEntry>, ClientError> {
+        self.send_json(&with_fields(with_fields(generated_requests::list_audit(), search), query)).await
+    }
+
+    /// Like [`Self::export_audit`], also by case.
+    ///
+    /// # Errors
+    /// `forbidden` if the caller is not an administrator.
+    pub async fn export_audit_search(
+        &self,
+        search: &AuditSearch,
+        format: AuditFormat,
+    ) -> Result<ByteStream, ClientError> {
+        self.stream(with_fields(generated_requests::export_audit(format.as_str()), search)).await
+    }
+
+    /// `GET /v1/audit/head`: the newest entry of the hash chain.
+    ///
+    /// # Errors
+    /// `forbidden` if the caller is not an administrator.
+    pub async fn audit_head(&self) -> Result<AuditHead, ClientError> {
+        self.send_json(&generated_requests::get_audit_head()).await
     }
 }

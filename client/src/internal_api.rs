@@ -4,9 +4,9 @@ use crate::{ByteStream, Client, ClientError, generated_requests, materials::with
 use microtome_proto::{
     MaterialId, NodeId, Problem, RunId,
     internal::{
-        ASKED_BY, AccessReport, CombinedCalls, Heartbeat, HeartbeatResponse, Inventory, InventoryResponse,
-        InventoryTicket, Located, Reader, Register, Registered, ReplicaReport, RunReport, S3Call, S3Refusal,
-        SharedMaterial, SharedPath,
+        ASKED_BY, AccessReport, CombinedCalls, DetailedAccessReport, Heartbeat, HeartbeatResponse, Inventory,
+        InventoryResponse, InventoryTicket, Located, Reader, Register, Registered, ReplicaReport, RunReport, S3Call,
+        S3Refusal, SharedMaterial, SharedPath,
     },
     redaction::Redaction,
 };
@@ -129,6 +129,14 @@ impl Client {
     /// # Errors
     /// Error codes include `no_leader`.
     pub async fn report_accesses(&self, report: &AccessReport) -> Result<(), ClientError> {
+        self.send(&Call::post("/internal/v1/accesses", report)?).await.map(|_| ())
+    }
+
+    /// Like [`Self::report_accesses`], also for labels and the other parts of slides.
+    ///
+    /// # Errors
+    /// Error codes include `no_leader`.
+    pub async fn report_detailed_accesses(&self, report: &DetailedAccessReport) -> Result<(), ClientError> {
         self.send(&Call::post("/internal/v1/accesses", report)?).await.map(|_| ())
     }
 

@@ -5,7 +5,7 @@ use crate::{
 };
 use microtome_proto::{
     CoordinatorId,
-    limits::{COORDINATORS_MAX, NAME_LEN_MAX, PASSWORD_LEN_MAX, PASSWORD_LEN_MIN, POPULATION_MAX},
+    limits::{AUDIT_MAX, COORDINATORS_MAX, NAME_LEN_MAX, PASSWORD_LEN_MAX, PASSWORD_LEN_MIN, POPULATION_MAX},
     proxy, tls, token,
 };
 use microtome_server::{Auth, Tls, mount_check::RequireMount, traces::TraceSettings};
@@ -18,6 +18,8 @@ use std::{
 /// Allowed range of `election_timeout_ms`.
 const ELECTION_TIMEOUT_MS_MIN: u64 = 200;
 const ELECTION_TIMEOUT_MS_MAX: u64 = 60_000;
+/// Storing a file of the audit log adds entries, so it must take more than these.
+const AUDIT_ENTRIES_MIN: u64 = 20;
 
 /// Configuration of a coordinator.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -70,6 +72,8 @@ pub struct Config {
     pub copies_per_node_max: usize,
     /// Maximum number of concurrent runs per user. 0 means no limit.
     pub runs_per_user_max: usize,
+    /// Number of audit log entries in the cluster state above which the oldest move to a file.
+    pub audit_entries_max: u64,
     /// Notification settings.
     pub messages: NotificationSettings,
     /// Account settings.
@@ -131,6 +135,7 @@ impl Default for Config {
             copies_max: 256,
             copies_per_node_max: 8,
             runs_per_user_max: 0,
+            audit_entries_max: AUDIT_MAX,
             messages: NotificationSettings::default(),
             accounts: AccountSettings::default(),
             alerts: AlertSettings::default(),
@@ -251,6 +256,12 @@ impl Config {
                 "copies_max and copies_per_node_max must be at least 1, or lost replicas cannot be replaced".to_owned(),
             );
         }
+        if self.audit_entries_max < AUDIT_ENTRIES_MIN {
+            return reject(format!(
+                "audit_entries_max is {}: it must be at least {AUDIT_ENTRIES_MIN}",
+                self.audit_entries_max
+            ));
+        }
         self.messages.check()?;
         self.accounts.check(self.messages.smtp.is_some()).map_err(CoordinatorError::Config)?;
         if !(1..=POPULATION_MAX).contains(&self.population) {
@@ -334,6 +345,7 @@ mod tests {
         assert!(error_message(|config| config.down_after_ms = 5).contains("down_after_ms is 5"));
         assert!(error_message(|config| config.auth = token::Settings::of_secret("short")).contains("secret"));
         assert!(error_message(|config| config.tls.between_servers = Some(tls::BetweenServers::On)).contains("secret"));
+        assert!(error_message(|config| config.audit_entries_max = 3).contains("audit_entries_max is 3"));
         let twice = BTreeMap::from([(1, "http://a:1".into()), (2, "http://a:1/".into())]);
         assert!(error_message(|config| config.coordinators = twice).contains("twice"));
     }

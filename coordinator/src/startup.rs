@@ -3,8 +3,8 @@
 use crate::{
     Config, CoordinatorError,
     control::{
-        Control, account_maintenance, alerts::AlertMonitor, archives, notifications, protocol_upgrade, schedules,
-        upload_inspections,
+        Control, account_maintenance, alerts::AlertMonitor, archives, audit_log, notifications, protocol_upgrade,
+        schedules, upload_inspections,
     },
     http::{self, App},
     login::Passwords,
@@ -96,6 +96,12 @@ async fn run_unboxed(
     let leader = tokio::spawn(Arc::clone(&control).run(leading.clone()));
     let alerting = tokio::spawn(alerts.run(leading.clone()));
     let archiving = tokio::spawn(archives::run(Arc::clone(&control), config.archives.clone(), leading.clone()));
+    let auditing = tokio::spawn(audit_log::run(
+        Arc::clone(&control),
+        config.audit_entries_max,
+        config.population,
+        leading.clone(),
+    ));
     let notifier = tokio::spawn(notifications::send(Arc::clone(&control), Arc::clone(&group), config, leading.clone()));
     let scheduling = tokio::spawn(schedules::run(Arc::clone(&group), leading.clone()));
     let inspecting = tokio::spawn(upload_inspections::run(Arc::clone(&control), leading.clone()));
@@ -135,6 +141,7 @@ async fn run_unboxed(
         leader,
         alerting,
         archiving,
+        auditing,
         notifier,
         scheduling,
         inspecting,

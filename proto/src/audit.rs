@@ -1,4 +1,12 @@
-//! Filters and export formats of the audit log.
+//! Entries, filters, exports and the verification of the audit log.
+
+mod chain;
+mod entry;
+mod export;
+
+pub use chain::{AuditHead, CHAIN_OLDER_ENTRIES, ChainVerifier, OlderEntries, Verification};
+pub use entry::ChainedEntry;
+pub use export::{ExportVerifier, ExportWriter};
 
 use crate::{Timestamp, account::AuditEntry};
 use schemars::JsonSchema;
@@ -9,7 +17,7 @@ use serde::{Deserialize, Serialize};
 pub struct AuditFilter {
     /// Name or id of a user, or a token's subject.
     pub user: Option<String>,
-    /// Id or name of the affected object, such as a material id.
+    /// Id or name of the affected object, such as a material id, or a name or `SPACE/KEY` that a file has or had.
     pub object: Option<String>,
     /// An action, such as `view_material`.
     pub action: Option<String>,
@@ -17,6 +25,24 @@ pub struct AuditFilter {
     pub from: Option<Timestamp>,
     /// Only entries before this time.
     pub before: Option<Timestamp>,
+}
+
+/// An [`AuditFilter`] that can also ask for a case.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[non_exhaustive]
+pub struct AuditSearch {
+    /// The other conditions.
+    #[serde(flatten)]
+    pub filter: AuditFilter,
+    /// Id or name of a case. Selects its entries, and those of every file that is or was in it.
+    pub case: Option<String>,
+}
+
+impl AuditSearch {
+    /// Selects the entries that match both.
+    pub fn new(filter: AuditFilter, case: Option<String>) -> Self {
+        Self { filter, case }
+    }
 }
 
 /// The file format of an export.
@@ -46,7 +72,7 @@ impl AuditFormat {
         }
     }
 
-    /// Formats an entry, with its line ending.
+    /// Formats an entry, with its line ending and without the hashes that [`ExportWriter`] adds.
     pub fn line(self, entry: &AuditEntry) -> String {
         let AuditEntry { sequence, at, by, by_name, address, act, object, detail } = entry;
         match self {
@@ -61,8 +87,12 @@ impl AuditFormat {
 
 /// Quotes a text. An apostrophe keeps spreadsheets from evaluating one that looks like a formula.
 pub fn csv_field(text: &str) -> String {
-    let apostrophe = if text.trim_start().starts_with(['=', '+', '-', '@']) { "'" } else { "" };
+    let apostrophe = if is_formula(text) { "'" } else { "" };
     format!("\"{apostrophe}{}\"", text.replace('"', "\"\""))
+}
+
+fn is_formula(text: &str) -> bool {
+    text.trim_start().starts_with(['=', '+', '-', '@'])
 }
 
 #[cfg(test)]

@@ -149,7 +149,7 @@ pub const TEAMS_OF_USER_MAX: usize = 100;
 pub const DESCRIPTION_LEN_MAX: usize = 4 << 10;
 /// Maximum revoked tokens that have not expired yet. Every node receives the full set.
 pub const REVOKED_MAX: usize = 4_096;
-/// Entries kept in the audit log. The oldest are deleted first.
+/// Default number of audit log entries in the cluster state. Older ones move to files.
 pub const AUDIT_MAX: u64 = 1_000_000;
 /// Materials recovered from an archive in one request.
 pub const ARCHIVE_RECOVERY_BATCH_MAX: usize = 100;

@@ -248,7 +248,7 @@ enum Command {
     /// Manage cases, which group a team's related materials
     #[command(subcommand)]
     Cases(accounts::CasesCommand),
-    /// Show the audit log
+    /// Show, export or verify the audit log
     Audit(accounts::AuditArgs),
     /// Create a token with the cluster's secret or signing key, or revoke one
     Token(token::TokenArgs),

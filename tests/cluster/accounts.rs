@@ -1,6 +1,7 @@
 //! Logins and access control, through the command line and the API.
 
 mod audit_and_holds;
+mod audit_history;
 mod case_events;
 mod identity_provider_users;
 mod redaction;

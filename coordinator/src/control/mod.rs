@@ -7,6 +7,7 @@
 pub(crate) mod account_maintenance;
 pub(crate) mod alerts;
 pub(crate) mod archives;
+pub(crate) mod audit_log;
 mod availability_log;
 mod clock_skew;
 mod cluster_init;

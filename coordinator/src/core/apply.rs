@@ -37,11 +37,7 @@ pub fn apply(view: &dyn StateReader, proposal: &Proposal) -> Result<(Vec<StateCh
     let mut txn = StateTransaction::new(view);
     match dispatch(&mut txn, proposal) {
         Ok(outcome) => {
-            if let Some(actor) = &proposal.by
-                && let Some(event) = audit::command_events::describe(&proposal.command, &outcome)
-            {
-                audit::log::append(&mut txn, proposal.at, actor.clone(), event)?;
-            }
+            audit::apply::record(&mut txn, proposal, &outcome)?;
             Ok((txn.into_changes(), outcome))
         }
         Err(ApplyError::Rejected(code, detail)) => Ok((Vec::new(), Outcome::Rejected { code, detail })),
@@ -113,6 +109,7 @@ fn dispatch(txn: &mut StateTransaction<'_>, proposal: &Proposal) -> ApplyResult 
         Command::Pipeline(command) => dispatch_pipeline(txn, at, command),
         Command::SetHold { material, patch } => retention::holds::set(txn, at, material, patch),
         Command::RecordAccesses { accesses } => audit::accesses::record(txn, at, accesses),
+        Command::Audit(command) => audit::apply::apply(txn, at, command),
         Command::Archive(command) => archive::apply::apply(txn, at, command),
         Command::Alert(command) => alerts::apply::apply(txn, at, command),
         Command::S3(command) => s3::apply::apply(txn, at, command),

@@ -8,6 +8,7 @@ use super::{
     alerts::commands::AlertCommand,
     annotations::commands::AnnotationEdits,
     archive::commands::ArchiveCommand,
+    audit::commands::AuditCommand,
     materials::{
         commands::{NewConcatenation, NewUpload},
         spec::MaterialSpec,
@@ -26,7 +27,7 @@ use microtome_proto::{
     CaseId, ClusterId, Generation, MaterialId, NodeId, RunId, Timestamp,
     account::PatchCaseStatus,
     hold::PatchHold,
-    internal::{InventoryEntry, MaterialAccess},
+    internal::{DetailedAccess, InventoryEntry},
     material::Content,
     node::Scheduling,
     pipeline::has_new_keys,
@@ -292,8 +293,9 @@ pub enum Command {
     },
     /// Records viewings and downloads.
     RecordAccesses {
-        accesses: Vec<MaterialAccess>,
+        accesses: Vec<DetailedAccess>,
     },
+    Audit(AuditCommand),
     Archive(ArchiveCommand),
     Alert(AlertCommand),
     Share(ShareCommand),
@@ -306,6 +308,10 @@ impl Command {
     pub fn protocol(&self) -> u32 {
         let is_new_spec = |spec: &MaterialSpec| !spec.terms.metadata.is_empty() || spec.notify.is_some();
         let is_new = match self {
+            Self::Audit(_) => return protocol::GRANTS,
+            Self::RecordAccesses { accesses } if accesses.iter().any(|access| access.part.is_some()) => {
+                return protocol::GRANTS;
+            }
             Self::MaintainNode { .. }
             | Self::EndMaintenance { .. }
             | Self::IndexScopes { .. }

@@ -67,6 +67,11 @@ impl DataLayout {
         Ok(Self { root: root.canonicalize()?, incoming_sync: Arc::default(), materials_sync: Arc::default() })
     }
 
+    /// Viewings and downloads that wait for a coordinator. Created when it is first needed.
+    pub(crate) fn unreported_accesses(&self) -> PathBuf {
+        self.root.join("accesses")
+    }
+
     /// Makes the entries of `incoming/` durable. Blocks.
     pub(crate) fn sync_incoming(&self) -> io::Result<()> {
         self.incoming_sync.sync(&self.incoming())

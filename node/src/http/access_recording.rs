@@ -10,7 +10,7 @@ use axum::{
 };
 use microtome_proto::{
     MaterialId, Timestamp,
-    internal::{AccessKind, MaterialAccess},
+    internal::{AccessKind, DetailedAccess, MaterialAccess, SlidePart},
     token::{Role, material_read},
 };
 use microtome_server::{ClientIp, auth::Caller};
@@ -24,12 +24,13 @@ pub(super) async fn record(store: &ReplicaStore, request: Request, next: Next) -
     let caller = caller.filter(|caller| caller.bearer().is_none_or(|bearer| bearer.role != Role::Server));
     let access = classify(request.method(), request.uri()).zip(caller);
     // Most requests continue a viewing, so spare them the copies.
-    let access = access.filter(|((material, kind), caller)| {
-        *kind != AccessKind::View || !store.accesses.has_viewing(material.as_str(), caller.name())
+    let access = access.filter(|((material, kind, part), caller)| {
+        (*kind, *part) != (AccessKind::View, None) || !store.accesses.has_viewing(material.as_str(), caller.name())
     });
-    let access = access.map(|((material, kind), caller)| {
+    let access = access.map(|((material, kind, part), caller)| {
         let address = request.extensions().get().map(|ClientIp(ip)| ip.to_string()).unwrap_or_default();
-        MaterialAccess { material, kind, by: caller.name().to_owned(), address, at: Timestamp::now() }
+        let access = MaterialAccess { material, kind, by: caller.name().to_owned(), address, at: Timestamp::now() };
+        DetailedAccess { access, part }
     });
     let response = next.run(request).await;
     let is_served = response.status().is_success() || response.status() == StatusCode::NOT_MODIFIED;
@@ -39,18 +40,24 @@ pub(super) async fn record(store: &ReplicaStore, request: Request, next: Next) -
     response
 }
 
-fn classify(method: &Method, uri: &Uri) -> Option<(MaterialId, AccessKind)> {
+fn classify(method: &Method, uri: &Uri) -> Option<(MaterialId, AccessKind, Option<SlidePart>)> {
     // The router decodes the path, so an escaped one must not go unrecorded.
     let path = percent_decode_str(uri.path()).decode_utf8_lossy();
     let material = material_read(method, &path).filter(|_| method == Method::GET)?.parse().ok()?;
-    let kind = match path.split('/').skip(1).collect::<Vec<_>>()[..] {
-        ["v1", "materials", _, "file"] if check_secret(uri.query()).is_none() => AccessKind::Download,
-        ["v1", "materials", _, "files.zip"] | ["v1", "materials", _, "files", _, ..] => AccessKind::Download,
-        ["dzi", _, level, _] if level.parse().is_ok_and(|level: u32| level <= THUMBNAIL_LEVEL) => return None,
-        ["dzi" | "tiles", _, _, _] | ["regions", _] | ["iiif", _, _, _, _, _, _] => AccessKind::View,
-        _ => return None,
+    let part = match path.split('/').skip(1).collect::<Vec<_>>()[..] {
+        ["v1", "materials", _, "file"] if check_secret(uri.query()).is_some() => return None,
+        ["v1", "materials", _, "file" | "files.zip"] | ["v1", "materials", _, "files", _, ..] => {
+            return Some((material, AccessKind::Download, None));
+        }
+        ["v1", "materials", _, "associated", name, ..] => Some(SlidePart::of_image(name)),
+        ["dzi", _, level, _] if level.parse().is_ok_and(|level: u32| level <= THUMBNAIL_LEVEL) => {
+            Some(SlidePart::Thumbnail)
+        }
+        ["dzi" | "tiles", _, _, _] | ["regions", _] | ["iiif", _, _, _, _, _, _] => None,
+        // So a new route is recorded even if it is not listed here.
+        _ => Some(SlidePart::Metadata),
     };
-    Some((material, kind))
+    Some((material, AccessKind::View, part))
 }
 
 #[cfg(test)]
@@ -58,8 +65,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn pixels_and_files_are_accesses_and_thumbnails_are_not() {
-        let kind = |uri: &str| classify(&Method::GET, &uri.parse().unwrap()).map(|(_, kind)| kind);
+    fn every_read_of_a_material_is_an_access() {
+        let kind = |uri: &str| classify(&Method::GET, &uri.parse().unwrap()).map(|(_, kind, part)| (kind, part));
         for uri in [
             "/tiles/m-1/0/0_0.jpg",
             "/tiles/m%2D1/0/0_0.jpg?check=x",
@@ -67,19 +74,22 @@ mod tests {
             "/regions/m-1?w=1&h=1",
             "/iiif/3/m-1/full/max/0/default.jpg",
         ] {
-            assert_eq!(kind(uri), Some(AccessKind::View), "{uri}");
+            assert_eq!(kind(uri), Some((AccessKind::View, None)), "{uri}");
         }
         for path in ["file", "files.zip", "files/a/Index.dat"] {
-            assert_eq!(kind(&format!("/v1/materials/m-1/{path}")), Some(AccessKind::Download));
+            assert_eq!(kind(&format!("/v1/materials/m-1/{path}")), Some((AccessKind::Download, None)));
         }
-        for uri in [
-            "/tiles/m-1/tiles.json",
-            "/dzi/m-1_files/8/0_0.jpg",
-            "/v1/materials/m-1/slide",
-            "/v1/materials/m-1/associated/thumbnail",
-            "/v1/materials/m-1/file?check=x",
+        for (uri, part) in [
+            ("/tiles/m-1/tiles.json", SlidePart::Metadata),
+            ("/v1/materials/m-1/slide", SlidePart::Metadata),
+            ("/dzi/m-1_files/8/0_0.jpg", SlidePart::Thumbnail),
+            ("/v1/materials/m-1/associated/thumbnail", SlidePart::Thumbnail),
+            ("/v1/materials/m-1/associated/%6Cabel.png", SlidePart::Label),
+            ("/v1/materials/m-1/associated/macro", SlidePart::Macro),
+            ("/v1/materials/m-1/associated/a%2Fb", SlidePart::OtherImage),
         ] {
-            assert_eq!(kind(uri), None, "{uri}");
+            assert_eq!(kind(uri), Some((AccessKind::View, Some(part))), "{uri}");
         }
+        assert_eq!(kind("/v1/materials/m-1/file?check=x"), None);
     }
 }

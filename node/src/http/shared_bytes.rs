@@ -11,7 +11,7 @@ use axum::{
 use futures_util::StreamExt as _;
 use microtome_proto::{
     Code, MaterialId, Problem, Timestamp,
-    internal::{AccessKind, MaterialAccess, SharedMaterial},
+    internal::{AccessKind, DetailedAccess, MaterialAccess, SharedMaterial, SlidePart},
     redaction::Redaction,
 };
 use microtome_server::{ClientIp, extract::Path};
@@ -55,9 +55,24 @@ pub(super) fn record_access(store: &ReplicaStore, shared: &SharedMaterial, kind:
     if kind == AccessKind::View && store.accesses.has_viewing(shared.material.as_str(), shared.share.as_str()) {
         return;
     }
+    record(store, shared, kind, None, request);
+}
+
+pub(super) fn record_part(store: &ReplicaStore, shared: &SharedMaterial, part: SlidePart, request: &Extensions) {
+    record(store, shared, AccessKind::View, Some(part), request);
+}
+
+fn record(
+    store: &ReplicaStore,
+    shared: &SharedMaterial,
+    kind: AccessKind,
+    part: Option<SlidePart>,
+    request: &Extensions,
+) {
     let address = request.get().map(|ClientIp(ip)| ip.to_string()).unwrap_or_default();
     let (material, by) = (shared.material.clone(), shared.share.to_string());
-    store.accesses.record(MaterialAccess { material, kind, by, address, at: Timestamp::now() });
+    let access = MaterialAccess { material, kind, by, address, at: Timestamp::now() };
+    store.accesses.record(DetailedAccess { access, part });
 }
 
 /// Ends a download when `is_revoked` says so. That must be false while no coordinator is reachable, so that an election

@@ -54,6 +54,67 @@ pub struct AccessReport {
     pub accesses: Vec<MaterialAccess>,
 }
 
+/// What can be seen of a slide besides its tiles. Lists show these, so they do not count as a use of the slide.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum SlidePart {
+    /// The photograph of the label.
+    Label,
+    /// The photograph of the whole glass.
+    Macro,
+    /// A thumbnail or a preview.
+    Thumbnail,
+    /// Another associated image.
+    OtherImage,
+    /// The properties, which can name the patient, or any other description.
+    Metadata,
+}
+
+impl SlidePart {
+    /// Classifies an associated image or a preview by its name, which may have an extension.
+    pub fn of_image(name: &str) -> Self {
+        match name.rsplit_once('.').map_or(name, |(stem, _)| stem) {
+            "label" => Self::Label,
+            "macro" => Self::Macro,
+            "thumbnail" | "overview" => Self::Thumbnail,
+            _ => Self::OtherImage,
+        }
+    }
+}
+
+/// An access with the part that was seen. Older coordinators ignore the part, and record a viewing.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DetailedAccess {
+    /// Who has read what.
+    #[serde(flatten)]
+    pub access: MaterialAccess,
+    /// `None` for tiles, regions and the file.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub part: Option<SlidePart>,
+}
+
+impl DetailedAccess {
+    /// The action in the audit log.
+    pub const fn action(&self) -> &'static str {
+        match self.part {
+            None => self.access.kind.action(),
+            Some(SlidePart::Label) => "view_label",
+            Some(SlidePart::Macro) => "view_macro",
+            Some(SlidePart::Thumbnail) => "view_thumbnail",
+            Some(SlidePart::OtherImage) => "view_associated_image",
+            Some(SlidePart::Metadata) => "view_metadata",
+        }
+    }
+}
+
+/// An [`AccessReport`] with the parts that were seen.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DetailedAccessReport {
+    /// At most [`ACCESSES_PER_REPORT_MAX`].
+    pub accesses: Vec<DetailedAccess>,
+}
+
 /// The accesses that have been recorded within the last [`ACCESS_WINDOW_MS`].
 ///
 /// It keeps only keyed hashes, so that the check for each tile allocates nothing.
@@ -66,20 +127,42 @@ pub struct RecentAccesses {
 impl RecentAccesses {
     /// Whether a request at this time belongs to a recorded access.
     pub fn contains(&self, kind: AccessKind, material: &str, by: &str, at: Timestamp) -> bool {
-        let recorded_at = self.recorded_at.get(&self.hasher.hash_one((kind, material, by)));
-        recorded_at.is_some_and(|recorded_at| is_within_window(*recorded_at, at))
+        self.contains_key(self.hasher.hash_one((kind, material, by)), at)
+    }
+
+    /// Like [`Self::contains`]. Each part of a slide counts by itself.
+    pub fn contains_detailed(&self, DetailedAccess { access, part }: &DetailedAccess) -> bool {
+        self.contains_key(self.key(access, *part), access.at)
     }
 
     /// Adds an access. Returns `false` if it belongs to a recorded one.
-    pub fn insert(&mut self, MaterialAccess { material, kind, by, at, .. }: &MaterialAccess) -> bool {
-        if self.contains(*kind, material.as_str(), by, *at) {
+    pub fn insert(&mut self, access: &MaterialAccess) -> bool {
+        self.insert_key(self.key(access, None), access.at)
+    }
+
+    /// Like [`Self::insert`]. Each part of a slide counts by itself.
+    pub fn insert_detailed(&mut self, DetailedAccess { access, part }: &DetailedAccess) -> bool {
+        self.insert_key(self.key(access, *part), access.at)
+    }
+
+    fn key(&self, access: &MaterialAccess, part: Option<SlidePart>) -> u64 {
+        let key = self.hasher.hash_one((access.kind, access.material.as_str(), access.by.as_str()));
+        part.map_or(key, |part| self.hasher.hash_one((key, part)))
+    }
+
+    fn contains_key(&self, key: u64, at: Timestamp) -> bool {
+        self.recorded_at.get(&key).is_some_and(|recorded_at| is_within_window(*recorded_at, at))
+    }
+
+    fn insert_key(&mut self, key: u64, at: Timestamp) -> bool {
+        if self.contains_key(key, at) {
             return false;
         }
         if self.recorded_at.len() == self.recorded_at.capacity() {
-            self.recorded_at.retain(|_, recorded_at| is_within_window(*recorded_at, *at));
+            self.recorded_at.retain(|_, recorded_at| is_within_window(*recorded_at, at));
             self.recorded_at.reserve(self.recorded_at.len());
         }
-        self.recorded_at.insert(self.hasher.hash_one((kind, material.as_str(), by.as_str())), *at);
+        self.recorded_at.insert(key, at);
         true
     }
 }

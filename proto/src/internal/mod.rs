@@ -16,7 +16,7 @@
 //! | coordinator `POST /internal/v1/nodes/{id}/runs/{run}` | [`RunReport`] | 204 |
 //! | coordinator `GET /internal/v1/materials/{id}` | – | [`Located`] |
 //! | coordinator `POST /internal/v1/materials/{id}/reader` | [`Reader`] | 204, or an error |
-//! | coordinator `POST /internal/v1/accesses` | [`AccessReport`] | 204 |
+//! | coordinator `POST /internal/v1/accesses` | [`DetailedAccessReport`] | 204 |
 //! | coordinator `POST /internal/v1/s3` | [`S3Call`] | see [`S3Operation`] |
 //! | coordinator `POST /internal/v1/s3/combined` | [`CombinedCalls`] of the same | a result for each |
 //! | coordinator `POST /internal/v1/shares/resolve` | [`SharedPath`] | [`SharedMaterial`] or null |
@@ -46,7 +46,8 @@ mod upload_reservation;
 
 pub use access_and_location::{ASKED_BY, Located, Reader};
 pub use access_reports::{
-    ACCESS_WINDOW_MS, ACCESSES_PER_REPORT_MAX, AccessKind, AccessReport, MaterialAccess, RecentAccesses,
+    ACCESS_WINDOW_MS, ACCESSES_PER_REPORT_MAX, AccessKind, AccessReport, DetailedAccess, DetailedAccessReport,
+    MaterialAccess, RecentAccesses, SlidePart,
 };
 pub use archive::{ARCHIVE_LEASE_MS, ARCHIVE_SOURCE_PREFIX, ArchiveManifest, ArchiveProgress};
 pub use combined_calls::CombinedCalls;

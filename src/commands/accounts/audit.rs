@@ -1,14 +1,15 @@
 //! `audit`: prints or exports the audit log.
 
+use super::audit_verification::{VerifyArgs, verify};
 use crate::{
     commands::{Context, dates::parse_past, find::parse_variant},
-    terminal::{output_failed, time},
+    terminal::{note, output_failed, time},
 };
-use clap::Args;
+use clap::{Args, Subcommand};
 use comfy_table::Cell;
 use microtome_proto::{
     Timestamp,
-    audit::{AuditFilter, AuditFormat},
+    audit::{AuditFilter, AuditFormat, AuditSearch},
     limits::PAGE_ITEMS_MAX,
     page::PageQuery,
 };
@@ -17,12 +18,17 @@ use std::io::{self, Write as _};
 /// Shows the audit log, newest entry first.
 #[derive(Debug, Args)]
 pub(crate) struct AuditArgs {
+    #[command(subcommand)]
+    command: Option<AuditCommand>,
     /// Only entries of this user (name or ID) or token subject
     #[arg(long)]
     user: Option<String>,
-    /// Only entries about this material or other object
-    #[arg(long, visible_alias = "material", value_name = "ID")]
+    /// Only entries about this file (ID, name or SPACE/KEY, also a former one) or other object
+    #[arg(long, visible_aliases = ["material", "file"], value_name = "ID|NAME")]
     object: Option<String>,
+    /// Only entries about this case (name or ID) and the files that are or were in it
+    #[arg(long)]
+    case: Option<String>,
     /// Only this action, such as view_material, download_material or expire_material
     #[arg(long)]
     action: Option<String>,
@@ -40,11 +46,25 @@ pub(crate) struct AuditArgs {
     limit: u32,
 }
 
+#[derive(Debug, Subcommand)]
+enum AuditCommand {
+    /// Check that no entry was changed, removed or reordered, in the cluster or in an export
+    Verify(VerifyArgs),
+}
+
 pub(crate) async fn audit(context: &Context, options: AuditArgs) -> anyhow::Result<()> {
-    let AuditArgs { user, object, action, from, before, export, limit } = options;
-    let filter = AuditFilter { user, object, action, from, before };
+    let AuditArgs { command, user, object, case, action, from, before, export, limit } = options;
+    let search = AuditSearch::new(AuditFilter { user, object, action, from, before }, case);
+    if let Some(AuditCommand::Verify(options)) = command {
+        let has_options = search != AuditSearch::default() || export.is_some();
+        anyhow::ensure!(
+            !has_options,
+            "'verify' checks the whole log or a whole file: leave out the filters and --export"
+        );
+        return verify(context, options).await;
+    }
     if let Some(format) = export {
-        let mut file = context.client.export_audit(&filter, format).await?;
+        let mut file = context.client.export_audit_search(&search, format).await?;
         while let Some(bytes) = file.chunk().await? {
             io::stdout().lock().write_all(&bytes).map_err(output_failed)?;
         }
@@ -55,7 +75,7 @@ pub(crate) async fn audit(context: &Context, options: AuditArgs) -> anyhow::Resu
     while entries.len() < limit as usize {
         let left = limit - u32::try_from(entries.len()).unwrap_or(limit);
         let query = PageQuery { limit: Some(left.min(PAGE_ITEMS_MAX)), cursor };
-        let page = context.client.filtered_audit(&filter, &query).await?;
+        let page = context.client.search_audit(&search, &query).await?;
         entries.extend(page.items);
         cursor = page.next_cursor;
         if cursor.is_none() {
@@ -68,12 +88,21 @@ pub(crate) async fn audit(context: &Context, options: AuditArgs) -> anyhow::Resu
     let rows = entries.iter().map(|entry| {
         vec![
             Cell::new(time(entry.at)),
-            Cell::new(if entry.by_name.is_empty() { &entry.by } else { &entry.by_name }),
+            Cell::new(with_name(&entry.by, &entry.by_name)),
             Cell::new(&entry.address),
             Cell::new(&entry.act),
-            Cell::new(&entry.object),
+            Cell::new(with_name(&entry.object, &entry.object_name)),
+            Cell::new(&entry.case_name),
             Cell::new(&entry.detail),
         ]
     });
-    context.terminal.table(&["WHEN", "WHO", "FROM", "WHAT", "TO", "MORE"], rows.collect(), &[])
+    context.terminal.table(&["WHEN", "WHO", "FROM", "WHAT", "TO", "CASE", "MORE"], rows.collect(), &[])?;
+    if cursor.is_some() {
+        note(&format!("Only the newest {limit} entries are shown. Use --limit or --export for older ones."));
+    }
+    Ok(())
+}
+
+fn with_name(id: &str, name: &str) -> String {
+    if name.is_empty() { id.to_owned() } else { format!("{name} ({id})") }
 }

@@ -1,6 +1,7 @@
 //! Commands for users, teams, cases and the audit log.
 
 mod audit;
+mod audit_verification;
 mod cases;
 mod login;
 mod teams;

@@ -2,13 +2,13 @@
 
 use super::*;
 
-fn as_admin(cluster: &Cluster, arguments: &[&str]) -> String {
+pub(super) fn as_admin(cluster: &Cluster, arguments: &[&str]) -> String {
     let output = cluster.program(arguments).env("MICROTOME_TOKEN", token(SECRET)).output().unwrap();
     assert!(output.status.success(), "{arguments:?}: {}", String::from_utf8_lossy(&output.stderr));
     String::from_utf8(output.stdout).unwrap()
 }
 
-fn audit(cluster: &Cluster, filter: &[&str]) -> Vec<Value> {
+pub(super) fn audit(cluster: &Cluster, filter: &[&str]) -> Vec<Value> {
     let lines = as_admin(cluster, &[&["audit", "--export", "jsonl"], filter].concat());
     lines.lines().map(|line| serde_json::from_str(line).unwrap()).collect()
 }
@@ -53,7 +53,7 @@ async fn a_viewing_is_one_audit_entry_and_a_held_slide_cannot_be_deleted() {
     assert_eq!(audit(&cluster, &["--user", "eve", "--material", id.as_str()]), [] as [Value; 0]);
     assert_eq!(audit(&cluster, &["--before", "2020-01-01"]), [] as [Value; 0]);
     let csv = as_admin(&cluster, &["audit", "--export", "csv", "--user", "ada", "--action", "view_material"]);
-    assert!(csv.lines().count() == 2 && csv.ends_with(",\"'=1+1, \"\"Ä\"\".svs\"\r\n"), "{csv}");
+    assert!(csv.lines().count() == 2 && csv.contains(",\"'=1+1, \"\"Ä\"\".svs\","), "{csv}");
     assert!(cluster.client.material(&id).await.unwrap().used_at.is_some());
     let url = |path: &str| format!("{}{path}", cluster.coordinators[0].url);
     for path in ["/v1/audit/exports/csv", "/v1/alerts"] {

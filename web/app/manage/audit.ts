@@ -10,25 +10,22 @@ import { saveBlob } from "../live/downloads.ts";
 import type { Actions } from "../tables/action.ts";
 import { Table } from "../tables/table.ts";
 import { type Context, section } from "./layout.ts";
-import { namesOf } from "./user_and_team_lookup.ts";
 
-const COMMON_ACTIONS = ["view", "download", "create", "delete", "expire", "archive", "hold", "release"].map((verb) => `${verb} material`);
+const MATERIAL_VERBS = ["view", "download", "analyse", "annotate", "create", "delete", "expire", "archive", "hold", "release"];
+const COMMON_ACTIONS = [...MATERIAL_VERBS.map((verb) => `${verb} material`), "view label", "publish result", "create share"];
 
 export function auditPart({ api }: Context): Child[] {
   const filters = createFilters(() => void table.reload([]));
   const table = new Table<AuditEntry>({
     label: "Audit trail",
-    source: async (cursor) => {
-      const page = await serverPages<AuditEntry>(api, `/v1/audit${filters.query()}`)(cursor);
-      const names = await namesOf(api, page.items.map(({ object = "" }) => object));
-      return { ...page, items: page.items.map(({ object = "", ...entry }) => ({ ...entry, object: withName(object, names.get(object)) })) };
-    },
+    source: (cursor) => serverPages<AuditEntry>(api, `/v1/audit${filters.query()}`)(cursor),
     key: ({ sequence }) => String(sequence),
     columns: [
       ["Time", ({ at }) => localTime(at, "medium")],
       ["Who", ({ by, by_name: name }) => withName(by, name)],
       ["Action", ({ act }) => act.replaceAll("_", " ")],
-      ["Object", ({ object }) => object],
+      ["Object", ({ object = "", object_name: name }) => withName(object, name)],
+      ["Case", ({ case_name: name }) => name],
       ["Details", ({ detail }) => detail],
       ["From", ({ address }) => address],
     ],
@@ -46,15 +43,17 @@ function withName(id: string, name: string | undefined): string {
 }
 
 function createFilters(onchange: () => void): { element: HTMLElement; query: () => string } {
-  const [user, object, action] = [searchInput("Name or id", onchange), searchInput("m-…", onchange), searchInput("view material", onchange)];
+  const [user, object] = [searchInput("Name or id", onchange), searchInput("File name or id", onchange)];
+  const [caseName, action] = [searchInput("Case number or id", onchange), searchInput("view material", onchange)];
   const [from, to] = [h("input", { type: "date", onchange }), h("input", { type: "date", onchange })];
-  const element = filterRow({ User: user, "File or other object": object, Action: action, "First day": from, "Last day": to });
+  const element = filterRow({ User: user, "File or other object": object, Case: caseName, Action: action, "First day": from, "Last day": to });
   element.append(h("datalist", { id: "audit-actions" }, ...COMMON_ACTIONS.map((value) => h("option", { value }))));
   action.setAttribute("list", "audit-actions");
   const query = (): string => {
     const values = {
       user: user.value.trim(),
       object: object.value.trim(),
+      case: caseName.value.trim(),
       action: action.value.trim().replaceAll(" ", "_"),
       from: new Date(`${from.value}T00:00`).toJSON(),
       before: new Date(`${to.value}T24:00`).toJSON(),

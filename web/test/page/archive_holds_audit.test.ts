@@ -94,6 +94,12 @@ test("the audit trail is filtered by user, action and day, and exported with its
   const lines = readFileSync(await download(page, "Download as JSON lines"), "utf8").trim().split("\n");
   const entries = lines.map((line) => JSON.parse(line) as AuditEntry);
   assert.deepEqual(entries.map(({ act, object }) => [act, object]), [["view_material", cluster.material]]);
+  const { name } = await material();
+  await page.getByLabel("Case", { exact: true }).fill("no such case");
+  await page.getByText("No entry matches.").waitFor();
+  await page.getByLabel("File or other object").fill(name);
+  await page.getByLabel("Case", { exact: true }).fill("");
+  await row(page, `${name} (${cluster.material})`).waitFor();
   await page.getByLabel("Last day").fill("2020-01-01");
   await page.getByText("No entry matches.").waitFor();
   assert.deepEqual(scriptErrors, []);

@@ -3,10 +3,9 @@
 //! Like passwords, invitation tokens appear only as hashes.
 
 use super::records::StoredPasswordHash;
-use crate::core::{audit::events::AuditEvent, outcome::Outcome};
 use microtome_proto::{InvitationId, TeamId, Timestamp, UserId, account::TeamRole, material::Owner};
 use serde::{Deserialize, Serialize};
-use std::{borrow::Cow, ops::Not};
+use std::ops::Not;
 
 /// Serialised as `"do": "account", "account": "people", "people": …`.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -124,39 +123,4 @@ pub struct ProviderUser {
     /// The owner recorded on uploads, if the token names a space.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub owner: Option<Owner>,
-}
-
-impl UserLifecycleCommand {
-    /// Returns the audit log entry for this command.
-    pub fn describe(&self, outcome: &Outcome) -> Option<AuditEvent> {
-        let entry = |action: &'static str, object: String, detail: String| AuditEvent {
-            action: Cow::Borrowed(action),
-            object,
-            detail,
-        };
-        let of_user = |action, user: &UserId| entry(action, user.to_string(), String::new());
-        Some(match self {
-            Self::Add(new_user) => {
-                let Outcome::User { user } = outcome else { return None };
-                let via = match (&new_user.invitation, new_user.by_mail) {
-                    (Some(pass), _) => format!(", by {}", pass.invitation),
-                    (None, true) => ", by e-mail".to_owned(),
-                    (None, false) => String::new(),
-                };
-                entry("create_user", user.to_string(), format!("{}{via}", new_user.name))
-            }
-            Self::UpdateProfile { user, .. } => of_user("update_user", user),
-            Self::ResetPassword { user, .. } => of_user("reset_password", user),
-            Self::Invite { invitation, team, email, .. } => {
-                let to = [team.as_ref().map(ToString::to_string), email.clone()].into_iter().flatten();
-                entry("invite", invitation.to_string(), to.collect::<Vec<_>>().join(", "))
-            }
-            Self::Uninvite { invitation } => entry("delete_invitation", invitation.to_string(), String::new()),
-            Self::Accept { pass, user } => entry("accept_invitation", pass.invitation.to_string(), user.to_string()),
-            Self::RemoveWithMaterials { user } => entry("delete_user", user.to_string(), "with all files".to_owned()),
-            Self::SyncProviderUser(_) | Self::Active { .. } | Self::TrackActivity | Self::ReportedUnused { .. } => {
-                return None;
-            }
-        })
-    }
 }

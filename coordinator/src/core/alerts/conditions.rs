@@ -55,6 +55,7 @@ impl AlertInputs<'_> {
         problems.extend(self.old_backup(&statuses)?);
         problems.extend(self.of_dependencies());
         problems.extend(self.of_archives()?);
+        problems.extend(self.of_audit_log());
         problems.extend(self.of_silent_servers(&statuses));
         let mut keys = BTreeSet::new();
         problems.retain(|problem| keys.insert(alert_key(problem)));
@@ -219,6 +220,14 @@ impl AlertInputs<'_> {
             )
         };
         Ok(errors.into_iter().map(alert).collect())
+    }
+
+    fn of_audit_log(&self) -> Option<Alert> {
+        let error = self.snapshot.observations.archive_transfers.audit_log_error.as_ref()?;
+        let summary = format!("The oldest entries of the audit log cannot be moved to a file: {error}");
+        let remedy = "Start nodes, free disk space, or let the upload check accept audit-*.jsonl. No entry is lost, but \
+                      the cluster state grows.";
+        Some(self.alert(AlertKind::ArchiveFailing, "audit log", summary, remedy))
     }
 
     /// Returns the active alerts about servers that do not respond. Their end cannot be seen.

@@ -2,6 +2,7 @@
 
 use super::commands::ArchiveCommand;
 use crate::core::{
+    audit::files::is_audit_file,
     cluster::records::Meta,
     materials::records::{ArchiveStage, MaterialRecord, Materials},
     state::reader::{StateError, StateReader, TableReader as _},
@@ -66,5 +67,6 @@ fn is_archivable(record: &MaterialRecord) -> bool {
         && record.verified().next().is_some()
         && !record.is_partial()
         && record.package_of.is_none()
+        && !is_audit_file(record)
         && record.trashed_until.is_none()
 }

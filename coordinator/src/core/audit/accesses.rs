@@ -11,13 +11,15 @@ use crate::core::{
     outcome::Outcome,
     state::{reader::TableReader as _, transaction::StateTransaction},
 };
-use microtome_proto::{Timestamp, internal::MaterialAccess};
+use microtome_proto::{Timestamp, internal::DetailedAccess};
 
-pub(crate) fn record(txn: &mut StateTransaction<'_>, at: Timestamp, accesses: &[MaterialAccess]) -> ApplyResult {
-    for access in accesses {
+pub(crate) fn record(txn: &mut StateTransaction<'_>, at: Timestamp, accesses: &[DetailedAccess]) -> ApplyResult {
+    for detailed @ DetailedAccess { access, part } in accesses {
         let accessed_at = access.at.min(at);
-        let mut event = AuditEvent::new(access.kind.action(), &access.material);
-        if let Some(before) = txn.get_record::<Materials>(&access.material)? {
+        let mut event = AuditEvent::new(detailed.action(), &access.material);
+        if part.is_none()
+            && let Some(before) = txn.get_record::<Materials>(&access.material)?
+        {
             event = event.with(&before.spec.name);
             let mut after = before.clone();
             after.accessed_at = after.accessed_at.max(Some(accessed_at));

@@ -1,9 +1,22 @@
-//! Derives the audit event of each command.
+//! Says for each command which entries it gets, or why it is exempt.
+//!
+//! No match here has a wildcard, so a new command does not compile until it is listed.
 
-use super::events::AuditEvent;
+#![deny(clippy::wildcard_enum_match_arm, clippy::match_wildcard_for_single_variants)]
+
+use super::{
+    account_events::of_account,
+    commands::AuditCommand,
+    events::{
+        AuditEvent,
+        Coverage::{self, Entry, Exempt, OldEntry, OldEntryWithNewDetail, OwnEntries, Run, Unchanged},
+        creation, field, join,
+    },
+    run_inputs::RunStep,
+};
 use crate::core::{
-    accounts::commands::{AccountCommand, CaseChanges, NewCase},
     alerts::commands::AlertCommand,
+    annotations::commands::AnnotationEdits,
     archive::commands::ArchiveCommand,
     command::Command,
     materials::{
@@ -15,91 +28,258 @@ use crate::core::{
     recovery::commands::RecoveryCommand,
     retention::commands::RetentionCommand,
     runs::commands::NewRun,
+    s3::commands::S3Command,
     shares::commands::ShareCommand,
     spaces::commands::SpaceCommand,
 };
 use microtome_proto::{MaterialId, hold::PatchHold, node::Scheduling, share::S3Access};
+use serde_json::json;
 
-/// Describes a command. Returns `None` for rejected, insignificant and internal commands.
+/// Describes a command for the server's log, if it has a single entry.
 pub fn describe(command: &Command, outcome: &Outcome) -> Option<AuditEvent> {
+    coverage(command, outcome).event()
+}
+
+pub(super) fn coverage<'a>(command: &'a Command, outcome: &Outcome) -> Coverage<'a> {
     if matches!(outcome, Outcome::Rejected { .. }) {
-        return None;
+        return Unchanged;
     }
-    Some(match command {
+    match command {
+        Command::FoundCluster { .. } | Command::RaiseProtocol { .. } | Command::IndexScopes { .. } => {
+            Exempt("sets up or upgrades the format of the cluster state")
+        }
+        Command::ReconcileInventory { .. }
+        | Command::MoveUpload { .. }
+        | Command::AddReplica { .. }
+        | Command::MoveReplica { .. }
+        | Command::ReplicaVerified { .. }
+        | Command::ReplicaDamaged { .. }
+        | Command::DropReplica { .. }
+        | Command::ReplicaGone { .. } => Exempt("places, verifies or repairs replicas within the cluster"),
+        Command::RecordContents { .. } => Exempt("notes which files are slides"),
+        Command::PurgeAnnotations { .. } => Exempt("finishes a deletion that has its entry"),
+
         Command::CreateMaterial(NewUpload { spec: MaterialSpec { name, terms, .. }, size, .. }) => {
             let location = terms.case.as_ref().map(|case| format!(", {case}"));
             let location =
                 location.or(terms.space.as_ref().map(|space| format!(", space {space}"))).unwrap_or_default();
-            creation_event("create_material", outcome)?.with(format!("{name}, {size} bytes{location}"))
+            creation("create_material", outcome, format!("{name}, {size} bytes{location}"))
         }
         Command::ConcatenateParts(NewConcatenation { spec: MaterialSpec { name, .. }, parts, .. }) => {
-            creation_event("create_material", outcome)?.with(format!("{name}, of {} parts", parts.len()))
+            creation("create_material", outcome, format!("{name}, of {} parts", parts.len()))
         }
-        Command::UpdateMaterial { material, .. } => AuditEvent::new("update_material", material),
-        Command::DeleteMaterial { material } => AuditEvent::new("delete_material", material),
+        Command::ReleaseParts { material, .. } => {
+            Entry(AuditEvent::new("reject_upload", material).with("no node has room"))
+        }
+        Command::UpdateMaterial { material, name, population } => {
+            let detail = join([field("name", name.as_ref()), field("population", *population)]);
+            OldEntryWithNewDetail(AuditEvent::new("update_material", material).with(detail))
+        }
+        Command::DeleteMaterial { material } => OldEntry(AuditEvent::new("delete_material", material)),
+        Command::MoveToCase { material, case } => OldEntry(
+            AuditEvent::new("move_material", material).with(case.as_ref().map_or("no case", |case| case.as_str())),
+        ),
+        Command::TrashMaterial { material } => OldEntry(AuditEvent::new("trash_material", material)),
+        Command::RestoreMaterial { material } => OldEntry(AuditEvent::new("restore_material", material)),
+        Command::SetHold { material, patch } => describe_hold(material, patch).map_or(Unchanged, OldEntry),
+        Command::Annotate(edits) => of_annotations(edits, outcome),
+        Command::RecordAccesses { .. } => OwnEntries,
+        Command::SetCaseStatus { case, patch, .. } => match (json!(patch.state).as_str(), patch.read) {
+            (Some(state), _) => OldEntry(AuditEvent::new("set_case_state", case).with(state)),
+            (None, Some(read)) => Entry(AuditEvent::new("mark_case", case).with(if read { "read" } else { "unread" })),
+            (None, None) => Unchanged,
+        },
+
         Command::CreateRun(NewRun { pipeline, inputs, .. }) => {
             let inputs: Vec<_> = inputs.iter().take(10).map(ToString::to_string).collect();
-            creation_event("create_run", outcome)?.with(format!("{pipeline} on {}", inputs.join(", ")))
+            creation("create_run", outcome, format!("{pipeline} on {}", inputs.join(", ")))
         }
-        Command::MoveToCase { material, case } => {
-            AuditEvent::new("move_material", material).with(case.as_ref().map_or("no case", |case| case.as_str()))
+        Command::AssignRun { run, .. } => Run(run, RunStep::Assigned),
+        Command::RunStarted { run, .. } => Run(run, RunStep::Started),
+        Command::RunDone { run, .. } | Command::RunFailed { run, .. } | Command::RequeueRun { run, .. } => {
+            Run(run, RunStep::Ended)
         }
-        Command::TrashMaterial { material } => AuditEvent::new("trash_material", material),
-        Command::RestoreMaterial { material } => AuditEvent::new("restore_material", material),
-        Command::SetCaseStatus { case, patch, .. } => {
-            AuditEvent::new("set_case_state", case).with(serde_json::json!(patch.state?).as_str()?)
+        Command::CancelRun { run } => OldEntry(AuditEvent::new("cancel_run", run)),
+
+        Command::RegisterNode(registration) => {
+            let Outcome::Node { node } = outcome else { return Unchanged };
+            Entry(AuditEvent::new("register_node", node).with(&registration.url))
         }
-        Command::SetHold { material, patch } => describe_hold(material, patch)?,
-        Command::Archive(ArchiveCommand::Start { material, .. }) => AuditEvent::new("request_archiving", material),
-        Command::Archive(ArchiveCommand::Restore { material }) => AuditEvent::new("unarchive_material", material),
-        Command::Alert(AlertCommand::RecordBackup) => AuditEvent::new("back_up_cluster", ""),
-        Command::Recovery(RecoveryCommand::AdoptArchived { archive, manifests }) => {
-            AuditEvent::new("recover_materials", archive).with(list(manifests.iter().map(|found| &found.material)))
-        }
-        Command::Share(ShareCommand::Create { share, record }) => {
-            let hide = if record.hide.is_nothing() { String::new() } else { format!(", hiding the {}", record.hide) };
-            let kind = match record.s3 {
-                None => "",
-                Some(S3Access::Read) => ", S3 key pair",
-                Some(S3Access::Write) => ", S3 key pair that may write",
-            };
-            AuditEvent::new("create_share", share)
-                .with(format!("{} until {}{kind}{hide}", record.target, record.expires_at))
-        }
-        Command::Share(ShareCommand::Revoke { share }) => AuditEvent::new("revoke_share", share),
-        Command::CancelRun { run } => AuditEvent::new("cancel_run", run),
         Command::ScheduleNode { node, scheduling } => {
             let action = match scheduling {
                 Scheduling::Active => "uncordon_node",
                 Scheduling::Cordoned => "cordon_node",
                 Scheduling::Draining => "drain_node",
             };
-            AuditEvent::new(action, node)
+            OldEntry(AuditEvent::new(action, node))
         }
-        Command::MaintainNode { node, for_ms } => match for_ms {
+        Command::MaintainNode { node, for_ms } => OldEntry(match for_ms {
             Some(ms) => AuditEvent::new("begin_maintenance", node).with(format!("for {} s", ms / 1_000)),
             None => AuditEvent::new("end_maintenance", node),
-        },
+        }),
+        Command::EndMaintenance { node } => Entry(AuditEvent::new("end_maintenance", node)),
         Command::RemoveNode { node, force } => {
-            AuditEvent::new("remove_node", node).with(if *force { "by force" } else { "" })
+            OldEntry(AuditEvent::new("remove_node", node).with(if *force { "by force" } else { "" }))
         }
-        Command::Rebalance { wanted } => AuditEvent::new(if *wanted { "rebalance" } else { "stop_rebalance" }, ""),
-        Command::Account(command) => return describe_account_command(command, outcome),
-        Command::Space(SpaceCommand::Configure { space, .. }) => AuditEvent::new("describe_space", space),
-        Command::Space(SpaceCommand::Delete { space }) => AuditEvent::new("delete_space", space),
-        Command::Space(SpaceCommand::RemoveFile { space, key, material }) => {
-            AuditEvent::new("delete_material", material).with(format!("{key}, space {space}"))
+        Command::Rebalance { wanted } => {
+            OldEntry(AuditEvent::new(if *wanted { "rebalance" } else { "stop_rebalance" }, ""))
         }
-        Command::Retention(RetentionCommand::Set { material, .. }) => AuditEvent::new("update_material", material),
-        Command::Pipeline(command) => return describe_pipeline_command(command, outcome),
-        Command::Recovery(RecoveryCommand::Adopt { materials }) => {
-            AuditEvent::new("recover_materials", "").with(list(materials.iter().map(|found| &found.material)))
+        Command::Alert(AlertCommand::RecordBackup) => OldEntry(AuditEvent::new("back_up_cluster", "")),
+        Command::Alert(
+            AlertCommand::Begin { .. } | AlertCommand::End { .. } | AlertCommand::RecordDiskUsage { .. },
+        ) => Exempt("notes the cluster's health"),
+        Command::Audit(AuditCommand::MoveToFile { file }) => {
+            let detail = format!("entries {} to {}", file.span.first, file.span.last);
+            Entry(AuditEvent::new("store_audit_file", &file.material).with(detail))
         }
-        Command::Recovery(RecoveryCommand::Delete { materials }) => {
-            AuditEvent::new("delete_unknown_materials", "").with(list(materials.iter().map(|(material, _)| material)))
+        Command::Audit(AuditCommand::ChainOlderEntries { .. } | AuditCommand::ContinueFolder) => OwnEntries,
+
+        Command::Account(command) => of_account(command, outcome),
+        Command::Archive(command) => of_archive(command),
+        Command::Pipeline(command) => of_pipeline(command, outcome),
+        Command::Recovery(command) => of_recovery(command),
+        Command::Retention(command) => of_retention(command),
+        Command::S3(command) => of_s3(command),
+        Command::Share(command) => of_share(command),
+        Command::Space(command) => of_space(command),
+    }
+}
+
+/// Counts the edits. Their texts stay out of the log, which outlives the slide.
+fn of_annotations(AnnotationEdits { material, edits, .. }: &AnnotationEdits, outcome: &Outcome) -> Coverage<'static> {
+    let Outcome::Annotated { versions } = outcome else { return Unchanged };
+    let (mut added, mut changed, mut deleted) = (0, 0, 0);
+    for (edit, _) in edits.iter().zip(versions).filter(|(_, version)| version.is_some()) {
+        match (&edit.feature, edit.replaces) {
+            (Some(_), None) => added += 1,
+            (Some(_), Some(_)) => changed += 1,
+            (None, _) => deleted += 1,
         }
-        _ => return None,
-    })
+    }
+    let counts = [("added", added), ("changed", changed), ("deleted", deleted)];
+    let detail = join(counts.map(|(verb, count)| field(verb, (count > 0).then_some(count))));
+    if detail.is_empty() { Unchanged } else { Entry(AuditEvent::new("annotate_material", material).with(detail)) }
+}
+
+fn of_archive(command: &ArchiveCommand) -> Coverage<'static> {
+    match command {
+        ArchiveCommand::Start { material, .. } => OldEntry(AuditEvent::new("request_archiving", material)),
+        ArchiveCommand::Verified { .. } => OwnEntries,
+        ArchiveCommand::Restore { material } => OldEntry(AuditEvent::new("unarchive_material", material)),
+        ArchiveCommand::Deleted { .. } => Exempt("finishes a deletion that has its entry"),
+    }
+}
+
+fn of_pipeline<'a>(command: &'a PipelineCommand, outcome: &Outcome) -> Coverage<'a> {
+    match command {
+        PipelineCommand::Install { package, .. } => creation("install_pipeline", outcome, package.as_str()),
+        PipelineCommand::Uninstall { pipeline } => OldEntry(AuditEvent::new("remove_pipeline", pipeline)),
+        PipelineCommand::Pause { run } => OldEntry(AuditEvent::new("pause_run", run)),
+        PipelineCommand::Resume { run } => OldEntry(AuditEvent::new("resume_run", run)),
+        PipelineCommand::Split { run, .. } => Run(run, RunStep::Split),
+        PipelineCommand::Finalizing { .. } => Exempt("notes the progress of a run, whose start and end have entries"),
+        PipelineCommand::Batch { batch, .. } => {
+            creation("create_batch", outcome, format!("{} on {} materials", batch.pipeline, batch.inputs.len()))
+        }
+        PipelineCommand::CancelBatch { batch } => OldEntry(AuditEvent::new("cancel_batch", batch)),
+        PipelineCommand::Schedule { definition: wanted, .. } => creation(
+            "create_schedule",
+            outcome,
+            format!("{}: {} at {}", wanted.name, wanted.batch.pipeline, wanted.cron),
+        ),
+        PipelineCommand::SetSchedule { schedule, enabled, .. } => {
+            OldEntry(AuditEvent::new("update_schedule", schedule).with(if *enabled { "enabled" } else { "disabled" }))
+        }
+        PipelineCommand::Unschedule { schedule } => OldEntry(AuditEvent::new("delete_schedule", schedule)),
+        PipelineCommand::Fire { schedule, .. } => OldEntry(AuditEvent::new("fire_schedule", schedule)),
+        PipelineCommand::Notify { to, .. } => OldEntry(AuditEvent::new("send_message", "").with(to.join(", "))),
+        PipelineCommand::NotificationSent { .. } | PipelineCommand::NotificationFailed { .. } => {
+            Exempt("maintains the queue of notifications")
+        }
+    }
+}
+
+fn of_recovery(command: &RecoveryCommand) -> Coverage<'static> {
+    match command {
+        RecoveryCommand::AdoptArchived { archive, manifests } => OldEntry(
+            AuditEvent::new("recover_materials", archive).with(list(manifests.iter().map(|found| &found.material))),
+        ),
+        RecoveryCommand::Adopt { materials } => {
+            OldEntry(AuditEvent::new("recover_materials", "").with(list(materials.iter().map(|found| &found.material))))
+        }
+        RecoveryCommand::Delete { materials } => {
+            OldEntry(AuditEvent::new("delete_unknown_materials", "").with(list(materials.iter().map(|(id, _)| id))))
+        }
+        RecoveryCommand::RaiseCounters { .. } => {
+            Exempt("skips numbers after a restore, which the log's own numbers show")
+        }
+    }
+}
+
+fn of_retention(command: &RetentionCommand) -> Coverage<'static> {
+    match command {
+        RetentionCommand::Expire { .. } => OwnEntries,
+        RetentionCommand::Set { material, name, population, expires_at, idle_s } => {
+            OldEntryWithNewDetail(AuditEvent::new("update_material", material).with(join([
+                field("name", name.as_ref()),
+                field("population", *population),
+                field("expires_at", expires_at.map(|at| json!(at))),
+                field("idle_expires_in_s", idle_s.map(|seconds| json!(seconds))),
+            ])))
+        }
+        RetentionCommand::RejectUpload { material, reason, .. } => {
+            Entry(AuditEvent::new("reject_upload", material).with(reason.clone().unwrap_or_default()))
+        }
+        RetentionCommand::RecordReads { .. } => Exempt("restarts idle timers after reads that have their entries"),
+        RetentionCommand::Check { .. } => Exempt("notes that an upload, which has its entry, passed the check"),
+    }
+}
+
+fn of_s3(command: &S3Command) -> Coverage<'static> {
+    match command {
+        S3Command::BeginMultipart { upload, record } => Entry(
+            AuditEvent::new("begin_multipart_upload", upload).with(format!("{}/{}", record.space, record.file.key)),
+        ),
+        S3Command::RecordPart { upload, part } => {
+            Entry(AuditEvent::new("upload_part", upload).with(format!("part {}, {}", part.number, part.material)))
+        }
+        S3Command::EndMultipart { upload } => Entry(AuditEvent::new("end_multipart_upload", upload)),
+        S3Command::MarkFolder { space, key, exists } => {
+            Entry(AuditEvent::new(if *exists { "create_folder" } else { "delete_folder" }, &format!("{space}/{key}")))
+        }
+        S3Command::RecordChecksums { .. } => Exempt("notes the checksums of an upload that has its entry"),
+    }
+}
+
+fn of_share(command: &ShareCommand) -> Coverage<'static> {
+    match command {
+        ShareCommand::Create { share, record } => {
+            let hide = if record.hide.is_nothing() { String::new() } else { format!(", hiding the {}", record.hide) };
+            let kind = match record.s3 {
+                None => "",
+                Some(S3Access::Read) => ", S3 key pair",
+                Some(S3Access::Write) => ", S3 key pair that may write",
+            };
+            let detail = format!("{} until {}{kind}{hide}", record.target, record.expires_at);
+            OldEntry(AuditEvent::new("create_share", share).with(detail))
+        }
+        ShareCommand::Revoke { share } => OldEntry(AuditEvent::new("revoke_share", share)),
+        ShareCommand::RecordUse { .. } => Exempt("notes when a share was last used; its reads have their entries"),
+    }
+}
+
+fn of_space(command: &SpaceCommand) -> Coverage<'static> {
+    match command {
+        SpaceCommand::Configure { space, patch, replace } => {
+            let settings = serde_json::to_string(patch).unwrap_or_default();
+            let detail = format!("{} {settings}", if *replace { "set to" } else { "changed" });
+            OldEntryWithNewDetail(AuditEvent::new("describe_space", space).with(detail))
+        }
+        SpaceCommand::Delete { space } => OldEntry(AuditEvent::new("delete_space", space)),
+        SpaceCommand::RemoveFile { space, key, material } => {
+            OldEntry(AuditEvent::new("delete_material", material).with(format!("{key}, space {space}")))
+        }
+    }
 }
 
 fn describe_hold(material: &MaterialId, patch: &PatchHold) -> Option<AuditEvent> {
@@ -118,97 +298,4 @@ fn list<'a>(materials: impl ExactSizeIterator<Item = &'a MaterialId>) -> String 
     let count = materials.len();
     let first: Vec<_> = materials.take(10).map(ToString::to_string).collect();
     format!("{count}: {}{}", first.join(", "), if count > 10 { ", …" } else { "" })
-}
-
-fn describe_pipeline_command(command: &PipelineCommand, outcome: &Outcome) -> Option<AuditEvent> {
-    Some(match command {
-        PipelineCommand::Install { package, .. } => {
-            creation_event("install_pipeline", outcome)?.with(package.to_string())
-        }
-        PipelineCommand::Uninstall { pipeline } => AuditEvent::new("remove_pipeline", pipeline),
-        PipelineCommand::Pause { run } => AuditEvent::new("pause_run", run),
-        PipelineCommand::Resume { run } => AuditEvent::new("resume_run", run),
-        PipelineCommand::Batch { batch, .. } => creation_event("create_batch", outcome)?.with(format!(
-            "{} on {} materials",
-            batch.pipeline,
-            batch.inputs.len()
-        )),
-        PipelineCommand::CancelBatch { batch } => AuditEvent::new("cancel_batch", batch),
-        PipelineCommand::Schedule { definition: wanted, .. } => creation_event("create_schedule", outcome)?
-            .with(format!("{}: {} at {}", wanted.name, wanted.batch.pipeline, wanted.cron)),
-        PipelineCommand::SetSchedule { schedule, enabled, .. } => {
-            AuditEvent::new("update_schedule", schedule).with(if *enabled { "enabled" } else { "disabled" })
-        }
-        PipelineCommand::Unschedule { schedule } => AuditEvent::new("delete_schedule", schedule),
-        PipelineCommand::Fire { schedule, .. } => AuditEvent::new("fire_schedule", schedule),
-        PipelineCommand::Finalizing { .. }
-        | PipelineCommand::Split { .. }
-        | PipelineCommand::NotificationSent { .. }
-        | PipelineCommand::NotificationFailed { .. } => return None,
-        PipelineCommand::Notify { to, .. } => AuditEvent::new("send_message", "").with(to.join(", ")),
-    })
-}
-
-fn describe_account_command(command: &AccountCommand, outcome: &Outcome) -> Option<AuditEvent> {
-    Some(match command {
-        AccountCommand::FirstUser { name, .. } => creation_event("create_user", outcome)?.with(name),
-        AccountCommand::CreateUser { name, service, administrator, .. } => {
-            let kind = if *service { ", service account" } else { "" };
-            let rank = if *administrator { ", administrator" } else { "" };
-            creation_event("create_user", outcome)?.with(format!("{name}{kind}{rank}"))
-        }
-        AccountCommand::UpdateUser { user, name, password, administrator, disabled } => {
-            let changes = [
-                name.as_ref().map(|name| format!("name {name}")),
-                password.as_ref().map(|_| "password".to_owned()),
-                administrator.map(|value| format!("administrator {value}")),
-                disabled.map(|value| format!("disabled {value}")),
-            ];
-            AuditEvent::new("update_user", user).with(changes.into_iter().flatten().collect::<Vec<_>>().join(", "))
-        }
-        AccountCommand::ChangePassword { user, .. } => AuditEvent::new("change_password", user),
-        AccountCommand::DeleteUser { user } => AuditEvent::new("delete_user", user),
-        AccountCommand::StartSession { session, .. } => AuditEvent::new("login", session),
-        AccountCommand::StartTokenSession { session, user, label, .. } => {
-            AuditEvent::new("create_token", user).with(format!("{label}, {session}"))
-        }
-        AccountCommand::RefreshSession { session, .. } => match outcome {
-            Outcome::RefreshTokenReused { user } => AuditEvent::new("end_session", user)
-                .with(format!("{session}: its refresh token came a second time, and may be stolen")),
-            _ => return None,
-        },
-        AccountCommand::EndSession { user, session } => AuditEvent::new("end_session", user).with(session.to_string()),
-        AccountCommand::RevokeToken { bearer, .. } => AuditEvent::new("revoke_token", bearer),
-        AccountCommand::Audit { act: action, object } => AuditEvent::new(action.clone(), object),
-        AccountCommand::PruneExpired => return None,
-        AccountCommand::CreateTeam { name, .. } => creation_event("create_team", outcome)?.with(name),
-        AccountCommand::UpdateTeam { team, .. } => AuditEvent::new("update_team", team),
-        AccountCommand::DeleteTeam { team } => AuditEvent::new("delete_team", team),
-        AccountCommand::SetMember { team, user, role } => {
-            AuditEvent::new("set_member", team).with(format!("{user}: {role}"))
-        }
-        AccountCommand::RemoveMember { team, user } => AuditEvent::new("remove_member", team).with(user.to_string()),
-        AccountCommand::CreateCase(NewCase { team, name, .. }) => {
-            creation_event("create_case", outcome)?.with(format!("{name}, {team}"))
-        }
-        AccountCommand::UpdateCase(CaseChanges { case, .. }) => AuditEvent::new("update_case", case),
-        AccountCommand::DeleteCase { case } => AuditEvent::new("delete_case", case),
-        AccountCommand::Lifecycle(command) => return command.describe(outcome),
-    })
-}
-
-/// Describes the creation of an object. Returns `None` if the material existed already.
-fn creation_event(action: &'static str, outcome: &Outcome) -> Option<AuditEvent> {
-    Some(match outcome {
-        Outcome::Material { existed: true, .. } => return None,
-        Outcome::Material { material, .. } => AuditEvent::new(action, material),
-        Outcome::Run { run } => AuditEvent::new(action, run),
-        Outcome::Pipeline { pipeline } => AuditEvent::new(action, pipeline),
-        Outcome::Batch { batch } => AuditEvent::new(action, batch),
-        Outcome::Schedule { schedule } => AuditEvent::new(action, schedule),
-        Outcome::User { user } => AuditEvent::new(action, user),
-        Outcome::Team { team } => AuditEvent::new(action, team),
-        Outcome::Case { case } => AuditEvent::new(action, case),
-        _ => return None,
-    })
 }

@@ -1,66 +1,74 @@
-//! Stores the entries of the audit log.
+//! Appends entries to the audit log and to its hash chain.
 
-use super::events::AuditEvent;
+use super::{
+    events::AuditEvent,
+    names::Names,
+    records::{Audit, AuditChain, AuditRecord, ChainRecord},
+};
 use crate::core::{
-    cluster::id_allocation::{meta, next_counter},
+    cluster::{id_allocation::meta, records::Meta},
     command::Actor,
     state::{
-        key_encoding,
-        reader::StateError,
-        tables::{is_default, table},
+        reader::{StateError, TableReader as _},
         transaction::StateTransaction,
     },
 };
-use microtome_proto::{Timestamp, limits::AUDIT_MAX, protocol};
-use serde::{Deserialize, Serialize};
-
-/// An audit log entry.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct AuditRecord {
-    pub at: Timestamp,
-    /// See [`Actor`].
-    pub by: String,
-    /// The client address, if known.
-    #[serde(default, skip_serializing_if = "String::is_empty")]
-    pub address: String,
-    /// The action, such as `delete_material`.
-    pub act: String,
-    /// Id or name of the affected object.
-    #[serde(default, skip_serializing_if = "String::is_empty")]
-    pub object: String,
-    /// Additional information, such as `case case-7, 25 GB`.
-    #[serde(default, skip_serializing_if = "is_default")]
-    pub detail: String,
-}
-table!(
-    /// The audit log, newest first.
-    Audit, b'A', u64 => AuditRecord,
-    |sequence| key_encoding::newest_first(*sequence), |bytes| key_encoding::decode_newest_first(bytes)
-);
+use microtome_proto::{
+    Timestamp,
+    audit::{AuditHead, ChainedEntry},
+    limits::AUDIT_MAX,
+    protocol,
+};
 
 /// The length of the log in version 0.6.0, which applies until all coordinators are upgraded.
 const FORMER_AUDIT_MAX: u64 = 100_000;
-/// The actor of automatic actions.
-const AUTOMATIC: &str = "(automatic)";
 
-/// Appends an entry and removes the oldest one if the log is full.
+/// The actor of what the cluster does by itself.
+pub(super) fn automatic() -> Actor {
+    Actor { name: "(automatic)".to_owned(), address: String::new() }
+}
+
+/// Appends an entry, with the names that its actor and its object have now or had before this command.
 pub(crate) fn append(
     txn: &mut StateTransaction<'_>,
     at: Timestamp,
     by: Actor,
     event: AuditEvent,
 ) -> Result<(), StateError> {
-    let sequence = next_counter(txn, |meta| &mut meta.audit_last)?;
-    let AuditEvent { action, object, detail } = event;
-    txn.put::<Audit>(
-        &sequence,
-        &AuditRecord { at, by: by.name, address: by.address, act: action.into_owned(), object, detail },
-    )?;
-    let is_upgraded = sequence > FORMER_AUDIT_MAX && meta(txn)?.protocol() >= protocol::RECOVERY;
-    if let Some(oldest) = sequence.checked_sub(if is_upgraded { AUDIT_MAX } else { FORMER_AUDIT_MAX }) {
-        txn.remove::<Audit>(&oldest);
+    let mut meta = meta(txn)?;
+    meta.audit_last += 1;
+    txn.put::<Meta>(&(), &meta)?;
+    let (sequence, Actor { name: by, address }, AuditEvent { action, object, detail }) = (meta.audit_last, by, event);
+    let mut entry =
+        ChainedEntry { sequence, at, by, address, act: action.into_owned(), object, detail, ..ChainedEntry::default() };
+    if meta.protocol() >= protocol::GRANTS {
+        Names::during(txn).add_to(&mut entry)?;
+        extend_chain(txn, &mut entry, meta.material_last)?;
+    } else {
+        // Older coordinators drop the oldest entry of a full log, and all must reach the same state.
+        let len_max = if meta.protocol() >= protocol::RECOVERY { AUDIT_MAX } else { FORMER_AUDIT_MAX };
+        if let Some(oldest) = sequence.checked_sub(len_max) {
+            txn.remove::<Audit>(&oldest);
+        }
     }
-    Ok(())
+    txn.put::<Audit>(&sequence, &AuditRecord::of(entry))
+}
+
+fn extend_chain(
+    txn: &mut StateTransaction<'_>,
+    entry: &mut ChainedEntry,
+    material_last: u64,
+) -> Result<(), StateError> {
+    let mut chain = txn.get_record::<AuditChain>(&())?.unwrap_or_else(|| {
+        let lacks_older_entries = txn.scan_keys::<Audit>(&[], None).next().is_some();
+        let last_older_material = if lacks_older_entries { material_last } else { 0 };
+        ChainRecord { lacks_older_entries, last_older_material, ..ChainRecord::default() }
+    });
+    entry.previous = chain.head.hash;
+    entry.hash = entry.compute_hash();
+    chain.head = AuditHead { sequence: entry.sequence, hash: entry.hash.clone() };
+    chain.entries_in_state += 1;
+    txn.put::<AuditChain>(&(), &chain)
 }
 
 /// Appends an entry for an automatic action. Version 0.6.0 has no such entries.
@@ -72,5 +80,5 @@ pub(crate) fn append_automatic(
     if meta(txn)?.protocol() < protocol::RECOVERY {
         return Ok(());
     }
-    append(txn, at, Actor { name: AUTOMATIC.to_owned(), address: String::new() }, event)
+    append(txn, at, automatic(), event)
 }

@@ -1,7 +1,18 @@
 //! The audit log.
+//!
+//! [`command_events`] says what each command adds, [`log`] chains and stores the entries, and [`files`] moves the
+//! oldest ones out of the cluster state.
 
 pub mod accesses;
+mod account_events;
+pub mod apply;
 pub mod command_events;
+pub mod commands;
 pub mod events;
+pub mod files;
 pub mod log;
+mod name_index;
+mod names;
+pub mod records;
+pub mod run_inputs;
 pub mod views;

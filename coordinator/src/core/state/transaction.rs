@@ -38,6 +38,20 @@ impl<'a> StateTransaction<'a> {
         self.changes.insert(key, record);
     }
 
+    /// The state without the changes.
+    pub(crate) fn base(&self) -> &'a dyn StateReader {
+        self.base
+    }
+
+    pub(crate) fn has_changes(&self) -> bool {
+        !self.changes.is_empty()
+    }
+
+    /// The keys of `T` that were written or removed.
+    pub(crate) fn changed_keys<T: Table>(&self) -> Vec<T::Key> {
+        self.changes.keys().filter_map(|key| T::decode(key.strip_prefix(&[T::TAG])?)).collect()
+    }
+
     /// The changes in key order.
     pub(crate) fn into_changes(self) -> Vec<StateChange> {
         self.changes.into_iter().collect()

@@ -12,10 +12,8 @@ use crate::core::{
             StoredPasswordHash, Teams, TeamsOfUser, Users, UsersByName,
         },
     },
-    apply::apply,
-    audit::log::Audit,
     cluster::records::Meta,
-    command::{Actor, Command, Proposal},
+    command::Command,
     materials::{commands::NewUpload, records::Materials, spec::MaterialSpec},
     outcome::Outcome,
     runs::commands::NewRun,
@@ -24,7 +22,7 @@ use crate::core::{
 use microtome_proto::{
     CaseId, Code, MaterialId, NodeId, SessionId, TeamId, Timestamp, UserId,
     account::TeamRole,
-    limits::{AUDIT_MAX, REVOKED_MAX, SESSIONS_MAX},
+    limits::{REVOKED_MAX, SESSIONS_MAX},
     material::{Owner, StorageOptions},
     page::PageQuery,
 };
@@ -424,44 +422,9 @@ fn tokens_are_for_service_accounts_and_revocations_are_pruned_after_expiry() {
 }
 
 #[test]
-fn user_actions_are_audited_and_automatic_ones_are_not() {
-    let mut world = TestCluster::new();
-    let nodes = world.nodes(1);
-    let ada = user(&mut world, "ada");
-    let by = Actor { name: ada.to_string(), address: "10.0.0.7:1".to_owned() };
-    let action = |world: &mut TestCluster, command: Command| {
-        let proposal = Proposal { at: world.at(), by: Some(by.clone()), command };
-        let (changes, outcome) = apply(&world.view, &proposal).unwrap();
-        world.write(changes);
-        outcome
-    };
-    let Outcome::Material { material, .. } = action(&mut world, create(5, 1, &nodes[0])) else { panic!() };
-    action(&mut world, delete(&material));
-    action(&mut world, delete(&"m-none".parse().unwrap()));
-    action(&mut world, change(&ada, Some(true), None));
-    world.accept(create(5, 1, &nodes[0]));
-    let page = world.snapshot().audit(&Default::default(), &PageQuery { limit: Some(2), cursor: None }).unwrap();
-    let logged: Vec<_> =
-        page.items.iter().map(|entry| (entry.act.as_str(), entry.object.as_str(), entry.by.as_str())).collect();
-    assert_eq!(
-        logged,
-        [("update_user", ada.as_str(), ada.as_str()), ("delete_material", material.as_str(), ada.as_str())]
-    );
-    assert_eq!(page.items[0].detail, "administrator true");
-    let rest =
-        world.snapshot().audit(&Default::default(), &PageQuery { limit: None, cursor: page.next_cursor }).unwrap();
-    assert_eq!(rest.items.len(), 1);
-    assert_eq!((rest.items[0].act.as_str(), rest.items[0].address.as_str()), ("create_material", "10.0.0.7:1"));
-    // Password hashes are redacted.
+fn password_hashes_are_not_logged() {
     let text = format!("{:?}", create_user("eve", false));
     assert!(!text.contains("hash of"), "{text}");
-
-    let mut meta = world.view.get_record::<Meta>(&()).unwrap().unwrap();
-    meta.audit_last = AUDIT_MAX;
-    world.put::<Meta>(&(), &meta);
-    action(&mut world, create(5, 1, &nodes[0]));
-    let entries: Vec<_> = world.view.scan_keys::<Audit>(&[], None).map(Result::unwrap).collect();
-    assert_eq!(entries, [AUDIT_MAX + 1, 3, 2], "the oldest one is gone");
 }
 
 #[test]

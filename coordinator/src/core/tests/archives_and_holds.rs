@@ -8,7 +8,7 @@ use crate::core::{
         policy::{ArchivePolicy, find_unused},
         tasks::ArchiveTasks,
     },
-    audit::log::Audit,
+    audit::records::Audit,
     command::Command,
     materials::records::Materials,
     state::reader::TableReader as _,
@@ -16,7 +16,7 @@ use crate::core::{
 use microtome_proto::{
     Code, MaterialId,
     hold::PatchHold,
-    internal::{AccessKind, MaterialAccess, Order},
+    internal::{AccessKind, DetailedAccess, MaterialAccess, Order},
     material::{MaterialState, ReplicaState},
 };
 use proptest::prelude::*;
@@ -42,7 +42,7 @@ fn view(world: &TestCluster, material: &MaterialId) -> Command {
         address: String::new(),
         at: world.at(),
     };
-    Command::RecordAccesses { accesses: vec![access] }
+    Command::RecordAccesses { accesses: vec![DetailedAccess { access, part: None }] }
 }
 
 fn legal_hold(material: &MaterialId, reason: Option<&str>) -> Command {

@@ -7,6 +7,7 @@ mod alerts;
 mod annotations;
 mod api_views;
 mod archives_and_holds;
+mod audit;
 mod batch_inputs_and_outputs;
 mod concatenation;
 mod convergence;

@@ -18,6 +18,7 @@ use microtome_proto::{
     Code, MaterialId, Problem,
     archive::{ArchiveState, ArchiveStatus, Preview},
     hold::PatchHold,
+    internal::SlidePart,
     material::Material,
 };
 use microtome_server::{
@@ -57,6 +58,7 @@ pub(super) async fn unarchive(
 pub(super) async fn preview(
     State(app): Shared,
     Path((id, preview)): Path<(MaterialId, Preview)>,
+    RequestActor(by): RequestActor,
 ) -> Result<Response, Problem> {
     let record = app.require_record(&id).await?;
     let archive =
@@ -68,6 +70,7 @@ pub(super) async fn preview(
             unreadable_archive(&id)
         }
     })?;
+    app.record_viewing(by, id, SlidePart::of_image(preview.as_str())).await?;
     Ok(([(header::CONTENT_TYPE, "image/jpeg"), (header::X_CONTENT_TYPE_OPTIONS, "nosniff")], jpeg).into_response())
 }
 

@@ -1,8 +1,12 @@
 //! Lists and exports the audit log, and receives the nodes' reports of viewings and downloads.
 
 use crate::{
-    core::command::Command,
-    http::{Shared, validate},
+    core::{
+        audit::{records::AuditChain, views::AuditPager},
+        command::{Actor, Command},
+        state::reader::TableReader as _,
+    },
+    http::{App, Shared, validate},
 };
 use axum::{
     body::Body,
@@ -12,40 +16,58 @@ use axum::{
 };
 use futures_util::{StreamExt as _, stream};
 use microtome_proto::{
-    Problem,
-    account::AuditEntry,
-    audit::{AuditFilter, AuditFormat},
-    internal::{ACCESSES_PER_REPORT_MAX, AccessReport},
-    limits::PAGE_ITEMS_MAX,
+    MaterialId, Problem, Timestamp,
+    audit::{AuditFormat, AuditHead, AuditSearch, ChainedEntry, ExportWriter},
+    internal::{ACCESSES_PER_REPORT_MAX, AccessKind, DetailedAccess, DetailedAccessReport, MaterialAccess, SlidePart},
     page::{Page, PageQuery},
+    protocol,
 };
 use microtome_server::extract::{Json, Path, Query};
 use std::sync::Arc;
 
 pub(super) async fn list(
     State(app): Shared,
-    Query(filter): Query<AuditFilter>,
+    Query(search): Query<AuditSearch>,
     Query(query): Query<PageQuery>,
-) -> Result<axum::Json<Page<AuditEntry>>, Problem> {
-    app.read(|snapshot| snapshot.audit(&filter, &query)).await.map(axum::Json)
+) -> Result<axum::Json<Page<ChainedEntry>>, Problem> {
+    let pager = app.read(|snapshot| AuditPager::start(&snapshot, &search, &query)).await?;
+    continue_in_files(&app, pager).await.map(axum::Json)
+}
+
+async fn continue_in_files(app: &App, mut pager: AuditPager) -> Result<Page<ChainedEntry>, Problem> {
+    while let Some(file) = app.read_local(|snapshot| pager.next_file(snapshot.view))? {
+        match app.control.read_audit_file(&file).await {
+            Ok(entries) => app.read_local(|snapshot| pager.add(snapshot.view, entries.into_iter().map(Ok)))?,
+            Err(problem) => return pager.finish_early().ok_or(problem),
+        }
+    }
+    Ok(pager.finish())
+}
+
+pub(super) async fn head(State(app): Shared) -> Result<axum::Json<AuditHead>, Problem> {
+    let chain = app.read(|snapshot| snapshot.view.get_record::<AuditChain>(&())).await?;
+    Ok(axum::Json(chain.unwrap_or_default().head))
 }
 
 pub(super) async fn export(
     State(app): Shared,
     Path(format): Path<AuditFormat>,
-    Query(filter): Query<AuditFilter>,
+    Query(search): Query<AuditSearch>,
 ) -> Result<Response, Problem> {
     app.group.linearize().await?;
-    let page_after = |cursor| PageQuery { limit: Some(PAGE_ITEMS_MAX), cursor };
-    let pages = stream::try_unfold(Some(page_after(None)), move |query| {
-        let (app, filter) = (Arc::clone(&app), filter.clone());
+    let writer = ExportWriter::new(format, search == AuditSearch::default());
+    let first_line = writer.header();
+    let pages = stream::try_unfold(Some((writer, None)), move |next| {
+        let (app, search) = (Arc::clone(&app), search.clone());
         async move {
-            let Some(query) = query else { return Ok::<_, Problem>(None) };
+            let Some((mut writer, cursor)) = next else { return Ok::<_, Problem>(None) };
             // Pages without a match send nothing, so nothing else would let other requests run.
             tokio::task::yield_now().await;
-            let page = app.read_local(|snapshot| snapshot.audit(&filter, &query))?;
-            let text: String = page.items.iter().map(|entry| format.line(entry)).collect();
-            Ok(Some((text, page.next_cursor.map(|cursor| page_after(Some(cursor))))))
+            let query = PageQuery { limit: None, cursor };
+            let pager = app.read_local(|snapshot| AuditPager::start_unlimited(&snapshot, &search, &query))?;
+            let page = continue_in_files(&app, pager).await?;
+            let text = writer.write(page.items, page.next_cursor.is_none());
+            Ok(Some((text, page.next_cursor.map(|cursor| (writer, Some(cursor))))))
         }
     });
     let media_type = match format {
@@ -53,25 +75,46 @@ pub(super) async fn export(
         AuditFormat::Jsonl => "application/x-ndjson",
     };
     let disposition = format!("attachment; filename=\"audit.{}\"", format.as_str());
-    let body = Body::from_stream(stream::iter([Ok(format.header().to_owned())]).chain(pages));
+    let body = Body::from_stream(stream::iter([Ok(first_line.to_owned())]).chain(pages));
     Ok(([(header::CONTENT_TYPE, media_type), (header::CONTENT_DISPOSITION, &disposition)], body).into_response())
 }
 
 /// `POST /internal/v1/accesses`.
 pub(crate) async fn record_accesses(
     State(app): Shared,
-    Json(AccessReport { mut accesses }): Json<AccessReport>,
+    Json(DetailedAccessReport { accesses }): Json<DetailedAccessReport>,
 ) -> Result<StatusCode, Problem> {
     if accesses.len() > ACCESSES_PER_REPORT_MAX {
         return Err(validate::bad_request(format!("a report is limited to {ACCESSES_PER_REPORT_MAX} accesses")));
     }
-    let mut recent = app.recent_accesses.lock().await;
-    accesses.retain(|access| !recent.contains(access.kind, access.material.as_str(), &access.by, access.at));
-    if !accesses.is_empty() {
-        app.group.propose(Command::RecordAccesses { accesses: accesses.clone() }).await?.into_result()?;
+    app.record_accesses(accesses).await.map(|()| StatusCode::NO_CONTENT)
+}
+
+impl App {
+    /// Records that a coordinator gives out a part of a slide itself.
+    pub(in crate::http) async fn record_viewing(
+        &self,
+        by: Option<Actor>,
+        material: MaterialId,
+        part: SlidePart,
+    ) -> Result<(), Problem> {
+        let Some(Actor { name: by, address }) = by else { return Ok(()) };
+        let access = MaterialAccess { material, kind: AccessKind::View, by, address, at: Timestamp::now() };
+        self.record_accesses(vec![DetailedAccess { access, part: Some(part) }]).await
     }
-    for access in &accesses {
-        recent.insert(access);
+
+    async fn record_accesses(&self, mut accesses: Vec<DetailedAccess>) -> Result<(), Problem> {
+        if self.group.protocol() < protocol::GRANTS {
+            accesses.iter_mut().for_each(|access| access.part = None);
+        }
+        let mut recent = self.recent_accesses.lock().await;
+        accesses.retain(|access| !recent.contains_detailed(access));
+        if !accesses.is_empty() {
+            self.group.propose(Command::RecordAccesses { accesses: accesses.clone() }).await?.into_result()?;
+        }
+        for access in &accesses {
+            recent.insert_detailed(access);
+        }
+        Ok(())
     }
-    Ok(StatusCode::NO_CONTENT)
 }

@@ -10,25 +10,29 @@ use crate::http::{
         route_declaration::{ApiTag, Operation, Parameter},
     },
 };
-use microtome_proto::audit::{AuditFilter, AuditFormat};
+use microtome_proto::audit::{AuditFormat, AuditSearch};
 
 pub(crate) fn api_tag() -> ApiTag {
     ApiTag {
         name: "Audit",
-        text: "Who has changed, viewed or downloaded what. The last 1,000,000 entries are kept.",
+        text: "Who has changed, viewed or downloaded what. The entries are chained by hashes.",
         operations: vec![
             Operation::get("/v1/audit", "listAudit", "Lists the audit log, newest first")
                 .handler(Permission::Administrator, handlers::list)
                 .text("With a filter, a page can be short or empty although `next_cursor` leads to more entries.")
-                .with(Parameter::fields_of::<AuditFilter>())
+                .with(Parameter::fields_of::<AuditSearch>())
                 .with(page())
                 .returns(200, "A page.")
                 .links([next("listAudit")]),
+            Operation::get("/v1/audit/head", "getAuditHead", "Returns the newest hash of the audit log")
+                .handler(Permission::Administrator, handlers::head)
+                .text("Keep it outside the cluster. As long as an intact log has it, no earlier entry was rewritten.")
+                .returns(200, "The number and the hash of the newest entry."),
             Operation::get("/v1/audit/exports/{format}", "exportAudit", "Returns all matching entries as one file")
                 .handler(Permission::Administrator, handlers::export)
                 .forwarding(Forwarding::Streaming)
                 .with([Parameter::path("format", "The file format.", SchemaRef::of::<AuditFormat>(), "csv")])
-                .with(Parameter::fields_of::<AuditFilter>())
+                .with(Parameter::fields_of::<AuditSearch>())
                 .returns_bytes(200, "The entries, newest first.", &["text/csv", "application/x-ndjson"]),
         ],
     }

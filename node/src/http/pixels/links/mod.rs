@@ -10,7 +10,7 @@ pub(super) use dicom_frames::try_native_frame;
 
 use super::{ImageRequestError, check_read, open_slide, reply, require_replica};
 use crate::{
-    http::shared_bytes::record_access,
+    http::shared_bytes::{record_access, record_part},
     pixel_route_state::PixelService,
     pixels::{ImageSpec, OpenedSlide},
 };
@@ -21,7 +21,7 @@ use axum::{
 use bytes::Bytes;
 use microtome_proto::{
     Code, Problem,
-    internal::{AccessKind, Representation, SharedMaterial, SharedPath},
+    internal::{AccessKind, Representation, SharedMaterial, SharedPath, SlidePart},
     redaction::Redaction,
 };
 use microtome_server::{ClientAddresses, Scheme};
@@ -50,6 +50,10 @@ pub(in crate::http) async fn respond(context: LinkRequest<'_>, representation: R
     };
     let result = result.map(|mut response| {
         let headers = response.headers_mut();
+        // Images are recorded where they are read. All trees describe their slides in JSON.
+        if headers.get(header::CONTENT_TYPE).is_some_and(|value| value.as_bytes().ends_with(b"json")) {
+            context.record_part(SlidePart::Metadata);
+        }
         if headers.get(header::CACHE_CONTROL).is_none_or(|value| value != "no-store") {
             headers.insert(header::CACHE_CONTROL, CACHE);
         }
@@ -66,8 +70,15 @@ impl LinkRequest<'_> {
     }
 
     async fn render(self, opened: &Arc<OpenedSlide>, image: ImageSpec) -> Result<Bytes, ImageRequestError> {
-        self.record_viewing();
+        match &image {
+            ImageSpec::Associated { name, .. } => self.record_part(SlidePart::of_image(name)),
+            _ => self.record_viewing(),
+        }
         check_read(opened.blob(), self.pixels.engine.image(opened, image, None).await)
+    }
+
+    fn record_part(self, part: SlidePart) {
+        record_part(&self.pixels.store, self.shared, part, &self.request.extensions);
     }
 
     fn record_viewing(self) {

@@ -11,7 +11,7 @@ use axum::{
     http::{HeaderMap, header},
     response::{IntoResponse as _, Response},
 };
-use microtome_proto::{Code, Problem, redaction::Redaction, slide::SlideDescription};
+use microtome_proto::{Code, Problem, internal::SlidePart, redaction::Redaction, slide::SlideDescription};
 use microtome_server::extract::Query;
 use microtome_slide::{Selection, redaction::is_visible};
 use percent_encoding::utf8_percent_encode;
@@ -33,7 +33,9 @@ pub(super) async fn respond(context: LinkRequest<'_>, rest: &str) -> Result<Resp
             Ok(([(header::CACHE_CONTROL, "no-store")], Json(description)).into_response())
         }
         ("icc", "") => info::profile(pixels, id, &selection, headers).await,
-        ("associated", name) if shared.hide.is_nothing() => info::image(pixels, id, name, icc, headers).await,
+        ("associated", name) if shared.hide.is_nothing() => info::image(pixels, id, name, icc, headers)
+            .await
+            .inspect(|_| context.record_part(SlidePart::of_image(name))),
         ("region", "") => {
             let Query(params) = Query::from_request_parts(parts, &()).await?;
             regions::serve_region(pixels, id, params, &selection, headers).await.inspect(|_| context.record_viewing())

@@ -1,0 +1,17 @@
+//! Commands that maintain the audit log. Since [`microtome_proto::protocol::GRANTS`].
+
+use super::records::AuditFile;
+use microtome_proto::audit::OlderEntries;
+use serde::{Deserialize, Serialize};
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(tag = "step", rename_all = "snake_case")]
+pub enum AuditCommand {
+    /// Adds the hash of the entries from before the chain. The leader computes it, because a million entries would
+    /// hold up all other commands.
+    ChainOlderEntries { older: OlderEntries },
+    /// Holds a material that has the oldest entries, and removes them from the state.
+    MoveToFile { file: AuditFile },
+    /// Writes the next entries for the files of a large input folder.
+    ContinueFolder,
+}
