@@ -8,6 +8,7 @@ use super::{
     alerts::commands::AlertCommand,
     annotations::commands::AnnotationEdits,
     archive::commands::ArchiveCommand,
+    audit::commands::AuditCommand,
     materials::{
         commands::{NewConcatenation, NewUpload},
         spec::MaterialSpec,
@@ -26,7 +27,7 @@ use microtome_proto::{
     CaseId, ClusterId, Generation, MaterialId, NodeId, RunId, Timestamp,
     account::PatchCaseStatus,
     hold::PatchHold,
-    internal::{InventoryEntry, MaterialAccess},
+    internal::{DetailedAccess, InventoryEntry},
     material::Content,
     node::Scheduling,
     pipeline::has_new_keys,
@@ -295,8 +296,9 @@ pub enum Command {
     },
     /// Records viewings and downloads.
     RecordAccesses {
-        accesses: Vec<MaterialAccess>,
+        accesses: Vec<DetailedAccess>,
     },
+    Audit(AuditCommand),
     Archive(ArchiveCommand),
     Alert(AlertCommand),
     Share(ShareCommand),
@@ -311,6 +313,10 @@ impl Command {
         let is_new = match self {
             Self::Share(ShareCommand::Create { record, .. }) if record.is_guest_link => return protocol::GRANTS,
             Self::RecordContents { shows_tissue, .. } if !shows_tissue.is_empty() => return protocol::GRANTS,
+            Self::Audit(_) => return protocol::GRANTS,
+            Self::RecordAccesses { accesses } if accesses.iter().any(|access| access.part.is_some()) => {
+                return protocol::GRANTS;
+            }
             Self::MaintainNode { .. }
             | Self::EndMaintenance { .. }
             | Self::IndexScopes { .. }

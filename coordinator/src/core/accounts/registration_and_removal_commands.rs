@@ -2,11 +2,10 @@
 //!
 //! Like passwords, invitation tokens appear only as hashes.
 
-use super::records::StoredPasswordHash;
-use crate::core::{accounts::records::ProviderRights, audit::events::AuditEvent, outcome::Outcome};
+use super::records::{ProviderRights, StoredPasswordHash};
 use microtome_proto::{InvitationId, TeamId, Timestamp, UserId, account::TeamRole, material::Owner};
 use serde::{Deserialize, Serialize};
-use std::{borrow::Cow, ops::Not};
+use std::ops::Not;
 
 /// Serialised as `"do": "account", "account": "people", "people": …`.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -127,39 +126,4 @@ pub struct ProviderUser {
     /// From the user's newest token.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rights: Option<ProviderRights>,
-}
-
-impl UserLifecycleCommand {
-    /// Returns the audit log entry for this command.
-    pub fn describe(&self, outcome: &Outcome) -> Option<AuditEvent> {
-        let entry = |action: &'static str, object: String, detail: String| AuditEvent {
-            action: Cow::Borrowed(action),
-            object,
-            detail,
-        };
-        let of_user = |action, user: &UserId| entry(action, user.to_string(), String::new());
-        Some(match self {
-            Self::Add(new_user) => {
-                let Outcome::User { user } = outcome else { return None };
-                let via = match (&new_user.invitation, new_user.by_mail) {
-                    (Some(pass), _) => format!(", by {}", pass.invitation),
-                    (None, true) => ", by e-mail".to_owned(),
-                    (None, false) => String::new(),
-                };
-                entry("create_user", user.to_string(), format!("{}{via}", new_user.name))
-            }
-            Self::UpdateProfile { user, .. } => of_user("update_user", user),
-            Self::ResetPassword { user, .. } => of_user("reset_password", user),
-            Self::Invite { invitation, team, email, .. } => {
-                let to = [team.as_ref().map(ToString::to_string), email.clone()].into_iter().flatten();
-                entry("invite", invitation.to_string(), to.collect::<Vec<_>>().join(", "))
-            }
-            Self::Uninvite { invitation } => entry("delete_invitation", invitation.to_string(), String::new()),
-            Self::Accept { pass, user } => entry("accept_invitation", pass.invitation.to_string(), user.to_string()),
-            Self::RemoveWithMaterials { user } => entry("delete_user", user.to_string(), "with all files".to_owned()),
-            Self::SyncProviderUser(_) | Self::Active { .. } | Self::TrackActivity | Self::ReportedUnused { .. } => {
-                return None;
-            }
-        })
-    }
 }

@@ -4,9 +4,11 @@ use super::idle_expiry::used_by_runs;
 use crate::core::{
     accounts::cases::check_case_exists,
     apply_error::{ApplyResult, reject},
+    cluster::records::has_grants,
     materials::write_record::{require_complete, store_material},
     outcome::Outcome,
-    state::transaction::StateTransaction,
+    runs::records::Runs,
+    state::{reader::TableReader as _, transaction::StateTransaction},
 };
 use microtome_proto::{Code, MaterialId, Timestamp, hold::PatchHold};
 
@@ -14,7 +16,10 @@ pub(crate) fn set(txn: &mut StateTransaction<'_>, at: Timestamp, id: &MaterialId
     let before = require_complete(txn, id)?;
     check_case_exists(txn, before.spec.terms.case.as_ref())?;
     // A split run cannot end without deleting the outputs of its shards.
-    if before.origin.is_some() && used_by_runs(txn)?.contains(id) {
+    let run = before.origin.as_ref().map_or(Ok(None), |origin| txn.get_record::<Runs>(&origin.run))?;
+    let may_be_intermediate =
+        if has_grants(txn)? { run.is_some_and(|run| run.shard_of().is_some()) } else { before.origin.is_some() };
+    if may_be_intermediate && used_by_runs(txn)?.contains(id) {
         return reject(Code::Conflict, format!("a run uses {id}: wait until it has ended"));
     }
     let mut after = before.clone();

@@ -85,8 +85,8 @@ fn is_triggered_by(request: &CreateSchedule, other: Option<&ScheduleId>, schedul
         || (request.on_arrival && schedule.batch.to.as_ref().is_some_and(arrives))
 }
 
-/// Prepares the input selection for a schedule, or returns why it cannot start. Skips inputs that are deleted, no
-/// longer readable by the owner, or already processed.
+/// Prepares the input selection for a schedule, or returns why it cannot start. Skips inputs that are deleted or
+/// already processed.
 ///
 /// # Errors
 /// Fails if the state cannot be read.
@@ -120,7 +120,7 @@ pub fn prepare(
             return Ok(Err(stopped(refusal)));
         }
     }
-    let (mut inputs, mut refused) = (Vec::new(), None);
+    let mut inputs = Vec::new();
     for input in &request.inputs {
         let Some(material) = view.get_record::<Materials>(input)?.filter(|material| !material.is_deleted()) else {
             continue;
@@ -131,11 +131,8 @@ pub fn prepare(
             && find_previous_run(view, &key)?.is_some_and(|(_, state)| state.is_final());
         match decide(view, &owner, Action::Analyse, Resource::Material(input, &material))? {
             Ok(_) => inputs.extend((!is_done).then(|| input.clone())),
-            Err(refusal) => refused = Some(refusal),
+            Err(refusal) => return Ok(Err(stopped(refusal))),
         }
-    }
-    if let Some(refusal) = refused.filter(|_| inputs.is_empty()) {
-        return Ok(Err(stopped(refusal)));
     }
     request.inputs = inputs;
     Ok(Ok(BatchSelection::new(owner, request, options, pipeline.inputs())))
