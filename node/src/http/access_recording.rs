@@ -22,7 +22,7 @@ const THUMBNAIL_LEVEL: u32 = 8;
 pub(super) async fn record(store: &ReplicaStore, request: Request, next: Next) -> Response {
     let caller = Caller::of(request.extensions()).ok();
     let caller = caller.filter(|caller| caller.bearer().is_none_or(|bearer| bearer.role != Role::Server));
-    let access = classify(request.method(), request.uri()).zip(caller);
+    let access = classify(&super::uploads::method(&request), request.uri()).zip(caller);
     // Most requests continue a viewing, so spare them the copies.
     let access = access.filter(|((material, kind, part), caller)| {
         (*kind, *part) != (AccessKind::View, None) || !store.accesses.has_viewing(material.as_str(), caller.name())
@@ -43,6 +43,9 @@ pub(super) async fn record(store: &ReplicaStore, request: Request, next: Next) -
 fn classify(method: &Method, uri: &Uri) -> Option<(MaterialId, AccessKind, Option<SlidePart>)> {
     // The router decodes the path, so an escaped one must not go unrecorded.
     let path = percent_decode_str(uri.path()).decode_utf8_lossy();
+    if let Some(upload) = path.strip_prefix("/v1/uploads/").filter(|_| method == Method::GET) {
+        return Some((upload.parse().ok()?, AccessKind::Download, None));
+    }
     let material = material_read(method, &path).filter(|_| method == Method::GET)?.parse().ok()?;
     let part = match path.split('/').skip(1).collect::<Vec<_>>()[..] {
         ["v1", "materials", _, "file"] if check_secret(uri.query()).is_some() => return None,
@@ -91,5 +94,6 @@ mod tests {
             assert_eq!(kind(uri), Some((AccessKind::View, Some(part))), "{uri}");
         }
         assert_eq!(kind("/v1/materials/m-1/file?check=x"), None);
+        assert_eq!(kind("/v1/uploads/m-1"), Some((AccessKind::Download, None)));
     }
 }

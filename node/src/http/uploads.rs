@@ -111,7 +111,7 @@ async fn dispatch(
     }
 }
 
-fn method(request: &Request) -> Method {
+pub(super) fn method(request: &Request) -> Method {
     let other = request.headers().get(tus::METHOD_OVERRIDE).filter(|_| request.method() == Method::POST);
     let other = other.and_then(|value| Method::from_bytes(value.as_bytes()).ok());
     other.unwrap_or_else(|| request.method().clone())

@@ -48,6 +48,7 @@ pub(crate) fn record(txn: &mut StateTransaction<'_>, proposal: &Proposal, outcom
         run_inputs::record(txn, *at, run, step)?;
     } else if let Some(event) = coverage.event() {
         if let Command::MoveToCase { material, .. } = command {
+            run_inputs::record_moved_result(txn, *at, &by, material)?;
             for result in txn.changed_keys::<Materials>().iter().filter(|id| *id != material) {
                 append(txn, *at, by.clone(), AuditEvent { object: result.to_string(), ..event.clone() })?;
             }

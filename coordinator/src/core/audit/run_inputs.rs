@@ -20,7 +20,7 @@ use crate::core::{
         transaction::StateTransaction,
     },
 };
-use microtome_proto::{RunId, Timestamp, pipeline::INSTALL, run::RunState};
+use microtome_proto::{MaterialId, RunId, Timestamp, pipeline::INSTALL, run::RunState};
 use std::collections::BTreeSet;
 use unicode_normalization::UnicodeNormalization as _;
 
@@ -76,8 +76,7 @@ pub(super) fn record(
             by.clone(),
             AuditEvent::new(if is_done { "finish_run" } else { "fail_run" }, id).with(&detail),
         )?;
-        let destinations = run.options.to.iter().chain(run.options.task.iter().flat_map(|task| &task.destinations));
-        let spaces: BTreeSet<_> = destinations.map(|to| to.space.as_str()).collect();
+        let spaces = run.options.destination_spaces();
         if !is_done || spaces.is_empty() {
             return Ok(());
         }
@@ -104,6 +103,24 @@ pub(super) fn record(
     let task_files = run.options.task.iter().flat_map(|task| &task.files).map(|(_, material)| material);
     let inputs: BTreeSet<_> = run.inputs.iter().chain(task_files).collect();
     inputs.into_iter().try_for_each(|input| append(txn, at, by.clone(), AuditEvent::new(action, input).with(&detail)))
+}
+
+/// Records that a result was published by moving it.
+pub(super) fn record_moved_result(
+    txn: &mut StateTransaction<'_>,
+    at: Timestamp,
+    by: &Actor,
+    id: &MaterialId,
+) -> Result<(), StateError> {
+    let (before, after) = (txn.base().get_record::<Materials>(id)?, txn.get_record::<Materials>(id)?);
+    let Some((before, after)) = before.zip(after).filter(|(before, after)| after.detached && !before.is_published())
+    else {
+        return Ok(());
+    };
+    let run = before.origin.map_or(Ok(None), |origin| txn.get_record::<Runs>(&origin.run))?;
+    let detail = format!("{id}, to {}", after.spec.terms.case.as_ref().map_or("no case", |case| case.as_str()));
+    let mut inputs = run.into_iter().flat_map(|run| run.inputs);
+    inputs.try_for_each(|input| append(txn, at, by.clone(), AuditEvent::new("publish_result", &input).with(&detail)))
 }
 
 /// Returns for whom a run acts, and its pipeline with the ids of the run, its batch and its schedule.

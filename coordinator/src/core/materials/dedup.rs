@@ -65,6 +65,8 @@ fn satisfies(
         actual.idle_s.is_none_or(|actual| requested.idle_s.is_some_and(|requested| actual >= requested));
     if record.size != query.size
         || record.trashed_until.is_some()
+// It would be deleted with its input.
+|| (record.origin.is_some() && !record.is_published())
         || record.spec.population < query.population
         || record.verified().next().is_none()
         || (&actual.key, &actual.case) != (&requested.key, &requested.case)

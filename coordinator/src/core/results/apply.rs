@@ -37,57 +37,77 @@ pub(crate) fn follow(
     before: &MaterialRecord,
     after: &MaterialRecord,
 ) -> Result<(), ApplyError> {
-    // A run on a folder does not list its files, and this one can no longer be found by its key.
-    for (run_id, run) in dependents::runs_on_folder_of(txn, before)? {
-        if !run.inputs.contains(id) && !run.moved_inputs.contains(id) && !(after.is_deleted() && run.state.is_final()) {
+    keep_in_folder_runs(txn, id, before, after.is_deleted())?;
+    if after.is_deleted() {
+        remember_place(txn, id, before)?;
+    }
+    let Dependents { runs, mut files, .. } = Dependents::of(txn, id, before)?;
+    for (run_id, run) in runs {
+        let results: Vec<_> = run.outputs.iter().filter_map(|output| files.remove_entry(&output.material)).collect();
+        if before.spec.terms.case != after.spec.terms.case {
+            move_to_first_input(txn, at, &run, results)?;
+            continue;
+        }
+        let is_held = |result: &MaterialRecord| result.hold_reason(at).is_some();
+        let other_input_until = trashed_input_until(txn, &run)?;
+        for (result, old) in &results {
+            let with_trash = |trashed_until| MaterialRecord { trashed_until, ..old.clone() };
+            let (new, action) = match (after.is_deleted(), after.trashed_until) {
+                // The input is restored. A result that was trashed by itself stays in the trash.
+                (false, None) if old.trashed_until != before.trashed_until => continue,
+                (false, None) if is_held(old) || other_input_until.is_none() => (with_trash(None), "restore_material"),
+                (false, None) => (with_trash(other_input_until), "trash_material"),
+                _ if is_held(old) => continue,
+                (false, until) => (with_trash(old.trashed_until.or(until)), "trash_material"),
+                (true, _) => {
+                    remember_place(txn, result, old)?;
+                    (MaterialRecord { deleted_at: Some(at), ..old.clone() }, "delete_material")
+                }
+            };
+            if new != *old {
+                append_automatic(txn, at, AuditEvent::new(action, result).with(format!("with its input {id}")))?;
+                store_material_alone(txn, at, result, Some(old), new)?;
+            }
+        }
+        if after.is_deleted() && run.state.is_final() && !results.iter().any(|(_, result)| is_held(result)) {
+            run.shards().iter().chain([&run_id]).try_for_each(|run| erase_results(txn, run))?;
+        }
+    }
+    Ok(())
+}
+
+/// A run on a folder does not list its files, so it has to remember one that can no longer be found by its key.
+fn keep_in_folder_runs(
+    txn: &mut StateTransaction<'_>,
+    id: &MaterialId,
+    file: &MaterialRecord,
+    is_deleted: bool,
+) -> Result<(), ApplyError> {
+    for (run_id, run) in dependents::runs_on_folder_of(txn, file)? {
+        let is_settled = is_deleted && run.state.is_final();
+        if !is_settled && !run.inputs.contains(id) && !run.moved_inputs.contains(id) {
             let moved_inputs = run.moved_inputs.iter().chain([id]).cloned().collect();
             store_run(txn, &run_id, Some(&run), &RunRecord { moved_inputs, ..run.clone() })?;
             scope_index::index_further_input(txn, &run_id, id)?;
         }
     }
-    let Dependents { runs, mut files, .. } = Dependents::of(txn, id, before)?;
-    if after.is_deleted() {
-        remember_place(txn, id, before)?;
-    }
-    for (run_id, run) in runs {
-        let first_input = run.inputs.first().map_or(Ok(None), |input| txn.get_record::<Materials>(input))?;
-        let (trashed_until, mut is_held) = (trashed_input_until(txn, &run)?, false);
-        for (output, old) in run.outputs.iter().filter_map(|output| files.remove_entry(&output.material)) {
-            let mut new = old.clone();
-            let action = if before.spec.terms.case != after.spec.terms.case {
-                let Some(input) = &first_input else { continue };
-                let Place { case, space, .. } = Place::of(input);
-                (new.spec.terms.case, new.spec.terms.space) = (case, space);
-                "move_material"
-            } else if before.trashed_until.is_some() && after.trashed_until.is_none() {
-                // One that was trashed by itself stays there, and so does one with another input in the trash.
-                if old.trashed_until == before.trashed_until {
-                    new.trashed_until = trashed_until.filter(|_| old.hold_reason(at).is_none());
-                }
-                if new.trashed_until.is_some() { "trash_material" } else { "restore_material" }
-            } else if old.hold_reason(at).is_some() {
-                is_held = true;
-                continue;
-            } else if after.is_deleted() {
-                remember_place(txn, &output, &old)?;
-                new.deleted_at = Some(at);
-                "delete_material"
-            } else {
-                new.trashed_until = old.trashed_until.or(after.trashed_until);
-                "trash_material"
-            };
-            if new != old {
-                append_automatic(
-                    txn,
-                    at,
-                    AuditEvent::new(action, &output).with(format!("{}, with its input {id}", old.spec.name)),
-                )?;
-                store_material_alone(txn, at, &output, Some(&old), new)?;
-            }
-        }
-        if after.is_deleted() && !is_held && run.state.is_final() {
-            run.shards().iter().chain([&run_id]).try_for_each(|run| erase_results(txn, run))?;
-        }
+    Ok(())
+}
+
+fn move_to_first_input(
+    txn: &mut StateTransaction<'_>,
+    at: Timestamp,
+    run: &RunRecord,
+    results: Vec<(MaterialId, MaterialRecord)>,
+) -> Result<(), ApplyError> {
+    let first = run.inputs.first().map_or(Ok(None), |input| txn.get_record::<Materials>(input))?;
+    let Some(Place { case, space, .. }) = first.filter(|input| !input.is_deleted()).as_ref().map(Place::of) else {
+        return Ok(());
+    };
+    for (id, old) in results {
+        let mut new = old.clone();
+        (new.spec.terms.case, new.spec.terms.space) = (case.clone(), space.clone());
+        store_material_alone(txn, at, &id, Some(&old), new)?;
     }
     Ok(())
 }

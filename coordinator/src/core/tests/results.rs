@@ -7,6 +7,7 @@ use super::{
 use crate::core::{
     access::{Action, Resource},
     accounts::owners::owner_of,
+    audit::records::Audit,
     command::Command,
     outcome::Outcome,
     pipelines::commands::PipelineCommand,
@@ -14,6 +15,7 @@ use crate::core::{
     retention::commands::RetentionCommand,
     runs::{commands::NewRun, lost_rights::stop_reason, records::RunOptions},
     spaces::commands::SpaceCommand,
+    state::reader::TableReader as _,
 };
 use microtome_proto::{
     Code, MaterialId, NodeId, RunId, UserId,
@@ -172,6 +174,24 @@ fn the_files_of_a_folder_are_inputs_only_if_the_run_has_read_them() {
     assert_eq!(lab.readers(&result), [true, false]);
     lab.world.accept(delete(&small));
     assert!(lab.world.material(&result).is_deleted());
+}
+
+#[test]
+fn a_result_moves_with_its_first_input_until_it_is_published_by_a_move_of_its_own() {
+    let mut lab = Lab::new();
+    let slide = lab.upload("study", "a");
+    let (published, mask) = (lab.result(&[&slide], beside()), lab.result(&[&slide], beside()));
+    let table = lab.result(&[&mask], beside());
+    let team = team(&mut lab.world, &lab.ada);
+    let cases = [(); 2].map(|()| Some(case(&mut lab.world, &team)));
+    for (material, case) in [published.clone(), slide.clone()].into_iter().zip(cases.clone()) {
+        lab.world.accept(Command::MoveToCase { material, case });
+    }
+    assert_eq!([&published, &table].map(|id| lab.world.material(id).spec.terms.case), cases);
+    let entries = lab.world.view.scan_records::<Audit>(&[], None).map(|entry| entry.unwrap().1);
+    assert_eq!(entries.filter(|entry| entry.act == "publish_result" && entry.object == slide.as_str()).count(), 1);
+    lab.world.accept(delete(&slide));
+    assert_eq!([&published, &table].map(|id| lab.world.material(id).is_deleted()), [false, true]);
 }
 
 #[test]

@@ -4,6 +4,7 @@
 use super::handlers::no_run;
 use crate::{
     core::{
+        access::{Action, Resource},
         nodes::records::Nodes,
         results::apply::RESULTS_DELETED,
         runs::records::{RunRecord, Runs},
@@ -12,13 +13,18 @@ use crate::{
     http::{App, Shared, events::UNBUFFERED},
 };
 use axum::{
+    Extension,
     body::Body,
     extract::State,
     http::{HeaderName, HeaderValue, Method, header},
     response::{IntoResponse as _, Response},
 };
+use futures_util::{StreamExt as _, future};
 use microtome_proto::{Code, Problem, RunId, run::LogStream};
-use microtome_server::extract::{Path, Query};
+use microtome_server::{
+    auth::Caller,
+    extract::{Path, Query},
+};
 use serde::Deserialize;
 use std::time::Duration;
 
@@ -39,13 +45,19 @@ pub(crate) struct LogQuery {
 
 pub(crate) async fn show(
     State(app): Shared,
+    Extension(caller): Extension<Caller>,
 
     Path((id, stream)): Path<(RunId, LogStream)>,
     Query(query): Query<LogQuery>,
 ) -> Result<Response, Problem> {
     let record = app.read_state(|view| view.get_record::<Runs>(&id))?.ok_or_else(|| no_run(&id))?;
     if let Some(text) = app.log_at_node(&id, &record, stream, &query).await? {
-        return Ok((text_headers(), text).into_response());
+        // Following a log can last as long as the run.
+        let may_read = move || {
+            app.subject(&caller).and_then(|subject| app.require(&subject, Action::Read, Resource::Run(&record)))
+        };
+        let text = text.into_data_stream().take_while(move |_| future::ready(!query.follow || may_read().is_ok()));
+        return Ok((text_headers(), Body::from_stream(text)).into_response());
     }
     let last = match stream {
         LogStream::Stdout => record.logs.stdout,
