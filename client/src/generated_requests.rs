@@ -14,11 +14,11 @@ pub(crate) fn list_alerts() -> Call { Call::new(Method::GET, "/v1/alerts") }
 /// Lists the audit log, newest first.
 pub(crate) fn list_audit() -> Call { Call::new(Method::GET, "/v1/audit") }
 
-/// Returns the newest hash of the audit log.
-pub(crate) fn get_audit_head() -> Call { Call::new(Method::GET, "/v1/audit/head") }
-
 /// Returns all matching entries as one file.
 pub(crate) fn export_audit(format: impl Display) -> Call { Call::new(Method::GET, format!("/v1/audit/exports/{format}", format = segment(format))) }
+
+/// Returns the newest hash of the audit log.
+pub(crate) fn get_audit_head() -> Call { Call::new(Method::GET, "/v1/audit/head") }
 
 /// Lists the caller's batches, a page at a time.
 pub(crate) fn list_batches() -> Call { Call::new(Method::GET, "/v1/batches") }

@@ -32,8 +32,7 @@ pub(crate) fn record(txn: &mut StateTransaction<'_>, proposal: &Proposal, outcom
     let Proposal { at, by, command } = proposal;
     let coverage = coverage(command, outcome);
     // Servers repeat their commands until they see the result.
-    let is_repeat = by.is_none() && !txn.has_changes();
-    if is_repeat || matches!(coverage, Coverage::Exempt(_) | Coverage::Unchanged) {
+    if matches!(coverage, Coverage::Exempt(_) | Coverage::Unchanged) || (by.is_none() && !txn.has_changes()?) {
         return Ok(());
     }
     if meta(txn)?.protocol() < protocol::GRANTS {

@@ -43,8 +43,14 @@ impl<'a> StateTransaction<'a> {
         self.base
     }
 
-    pub(crate) fn has_changes(&self) -> bool {
-        !self.changes.is_empty()
+    /// Whether any record differs from the base.
+    pub(crate) fn has_changes(&self) -> Result<bool, StateError> {
+        for (key, record) in &self.changes {
+            if self.base.get(key)? != *record {
+                return Ok(true);
+            }
+        }
+        Ok(false)
     }
 
     /// The keys of `T` that were written or removed.
