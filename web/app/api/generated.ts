@@ -736,8 +736,16 @@ export interface AuditEntry {
   at: Timestamp;
   by: string;
   by_name?: string;
+  case?: string;
+  case_name?: string;
   detail?: string;
+  hash?: string;
+  material?: string;
+  material_name?: string;
   object?: string;
+  object_name?: string;
+  path?: string;
+  previous?: string;
   sequence: number;
 }
 export interface BeginMaintenance {
