@@ -15,6 +15,7 @@ mod recording_proxy;
 #[path = "../../node/tests/it/support/small_disk.rs"]
 mod small_disk;
 
+mod access_histories;
 mod accounts;
 mod adding_and_removing_nodes;
 mod alerts;

@@ -1,0 +1,101 @@
+//! Obtains tokens, links and key pairs.
+
+use super::{Driver, Outcome, PASSWORD, SECRET, space_name};
+use crate::cluster::access_histories::{
+    http::{Secret, until_available},
+    world::*,
+};
+use microtome_proto::token::{Claims, Role, Signer, now_s};
+use reqwest::Method;
+use serde_json::json;
+
+impl Driver {
+    pub(super) async fn add_person(&mut self, person: usize) {
+        if person <= SERVICE {
+            let user = json!({
+                "name": PEOPLE[person],
+                "password": (person != SERVICE).then_some(PASSWORD),
+                "service": person == SERVICE,
+                "administrator": person == ADMINISTRATOR,
+            });
+            self.users.push(self.operate(Method::POST, "/v1/users", user).await.text("/id"));
+        }
+        self.log_in(person).await.unwrap_or_else(|answer| panic!("{}", answer.summary()));
+    }
+
+    pub(super) async fn log_in(&mut self, person: usize) -> Outcome {
+        let secret = match person {
+            ANONYMOUS => Secret::None,
+            VISITOR | SCANNER => {
+                let role = if person == VISITOR { Role::Member } else { Role::Uploader };
+                let mut claims = Claims::new(PEOPLE[person], role, now_s(), self.unique_lifetime_s(86_400));
+                claims.space = Some(space_name(TOKEN_SPACE));
+                Secret::Token(Signer::from_secret(SECRET).unwrap().sign(&claims).unwrap())
+            }
+            SERVICE => {
+                let (path, body) = (
+                    format!("/v1/users/{}/tokens", self.users[person]),
+                    json!({"label": "test", "expires_in_s": 86_400}),
+                );
+                Secret::Token(self.operate(Method::POST, &path, body).await.text("/access_token"))
+            }
+            _ => {
+                let login = json!({"name": PEOPLE[person], "password": PASSWORD});
+                Secret::Token(self.call(&Secret::None, Method::POST, "/v1/login", login).await?.text("/access_token"))
+            }
+        };
+        self.secrets.push(secret);
+        Ok(())
+    }
+
+    /// Two tokens with the same claims would be one credential.
+    fn unique_lifetime_s(&self, at_most: u64) -> u64 {
+        at_most - self.secrets.len() as u64
+    }
+
+    pub(super) async fn grant(&mut self, parent: &Secret, scope: Scope) -> Outcome {
+        let space = |space| Target::Place(Place::Space(space));
+        let secret = match scope {
+            Scope::Person => unreachable!("people log in"),
+            Scope::MaterialToken(file) => self.material_token(parent, file, "tokens").await?,
+            Scope::GuestLink(file) => self.material_token(parent, file, "guest-links").await?,
+            Scope::Redirect(file) => self.redirect_token(parent, file).await?,
+            Scope::Link(target, hide) => self.share(parent, Some(target), hide, None).await?,
+            Scope::ReadKey(own, hide) => self.share(parent, own.map(space), hide, Some("read")).await?,
+            Scope::WriteKey(own) => self.share(parent, Some(space(own)), Hide::Nothing, Some("write")).await?,
+        };
+        self.secrets.push(secret);
+        Ok(())
+    }
+
+    async fn material_token(&self, parent: &Secret, file: usize, route: &str) -> Outcome<Secret> {
+        let path = format!("/v1/materials/{}/{route}", self.files[file]);
+        let body = json!({"expires_in_s": self.unique_lifetime_s(900)});
+        Ok(Secret::Token(self.call(parent, Method::POST, &path, body).await?.text("/token")))
+    }
+
+    async fn redirect_token(&self, parent: &Secret, file: usize) -> Outcome<Secret> {
+        let request = self.http.request(Method::GET, &format!("/v1/materials/{}/file", self.files[file]), parent);
+        let request = request.build().unwrap();
+        let answer = until_available(|| self.http.send_once(&request)).await;
+        let token = answer.location().and_then(|url| url.split(['?', '&']).find_map(|it| it.strip_prefix("token=")));
+        token.map(|token| Secret::Token(token.to_owned())).ok_or_else(|| Box::new(answer))
+    }
+
+    async fn share(&self, parent: &Secret, target: Option<Target>, hide: Hide, s3: Option<&str>) -> Outcome<Secret> {
+        let target = match target {
+            Some(Target::Place(Place::Space(space))) => json!({"space": space_name(space)}),
+            Some(Target::Place(Place::Case(case))) => json!({"case": self.cases[case]}),
+            Some(Target::Place(Place::Own(_))) => unreachable!("own files are shared one by one"),
+            Some(Target::File(file)) => json!({"material": self.files[file]}),
+            None => json!("all_spaces"),
+        };
+        let body = json!({"target": target, "hide": hide, "s3": s3, "expires_in_s": 3600});
+        let share = self.call(parent, Method::POST, "/v1/shares", body).await?;
+        let id = share.text("/id");
+        Ok(match s3 {
+            Some(_) => Secret::KeyPair { id, key: share.text("/secret_key") },
+            None => Secret::Link { id, token: share.text("/path").split('/').nth(2).unwrap().to_owned() },
+        })
+    }
+}

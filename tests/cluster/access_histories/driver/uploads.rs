@@ -1,0 +1,90 @@
+//! Uploads a file by each protocol.
+
+use super::{Driver, Outcome, accepted, space_name};
+use crate::{
+    cluster::access_histories::{http::Secret, marked_files, steps::Protocol, world::*},
+    support::harness::eventually,
+};
+use base64::{Engine, engine::general_purpose::STANDARD};
+use reqwest::Method;
+use serde_json::json;
+
+impl Driver {
+    pub(super) async fn upload(&mut self, secret: &Secret, kind: Kind, place: Place, protocol: Protocol) -> Outcome {
+        let file = self.files.len();
+        let (name, key) = (marked_files::name(file, kind), marked_files::key(file, kind));
+        let bytes = marked_files::bytes(file, kind);
+        let mut fields = match place {
+            Place::Space(space) => json!({"space": space_name(space), "key": key, "private": true}),
+            Place::Case(case) => json!({"case": self.cases[case]}),
+            Place::Own(_) => json!({}),
+        };
+        let id = match protocol {
+            Protocol::Rest => {
+                (fields["name"], fields["size"]) = (json!(name), json!(bytes.len()));
+                self.call(secret, Method::POST, "/v1/materials", fields).await?.text("/id")
+            }
+            Protocol::Tus | Protocol::Unfinished => {
+                fields["filename"] = json!(name);
+                let pairs = fields.as_object().unwrap().iter();
+                let pairs =
+                    pairs.map(|(name, it)| format!("{name} {}", STANDARD.encode(it.to_string().trim_matches('"'))));
+                let request = self.http.request(Method::POST, "/v1/uploads", secret);
+                let request = request.header("upload-metadata", pairs.collect::<Vec<_>>().join(","));
+                let created = accepted(self.http.send(request.header("upload-length", bytes.len())).await)?;
+                created.location().unwrap().rsplit('/').next().unwrap().to_owned()
+            }
+            _ => self.put(secret, protocol, fields["space"].as_str().unwrap(), &key, bytes.clone()).await?,
+        };
+        if matches!(protocol, Protocol::Rest | Protocol::Tus) {
+            self.send_bytes(secret, &id, bytes).await?;
+        }
+        if protocol != Protocol::Unfinished {
+            self.wait_until_inspected(&id).await;
+        }
+        self.files.push(id);
+        Ok(())
+    }
+
+    pub(super) async fn finish_upload(&self, secret: &Secret, file: usize, kind: Kind) -> Outcome {
+        self.wait_until_nodes_obey().await;
+        self.send_bytes(secret, &self.files[file], marked_files::bytes(file, kind)).await?;
+        self.wait_until_inspected(&self.files[file]).await;
+        Ok(())
+    }
+
+    /// Returns the material's id.
+    async fn put(
+        &self,
+        secret: &Secret,
+        protocol: Protocol,
+        space: &str,
+        key: &str,
+        bytes: Vec<u8>,
+    ) -> Outcome<String> {
+        let path = match protocol {
+            Protocol::Swift => format!("/swift/v1/{space}/{key}"),
+            Protocol::S3 => {
+                self.wait_until_nodes_obey().await;
+                format!("/{space}/{key}")
+            }
+            _ => format!("/v1/spaces/{space}/files/{key}"),
+        };
+        accepted(self.http.send(self.http.request(Method::PUT, &path, secret).body(bytes)).await)?;
+        Ok(self.look_up(&format!("/v1/spaces/{space}/files?prefix={key}")).await.text("/items/0/material"))
+    }
+
+    async fn send_bytes(&self, secret: &Secret, id: &str, bytes: Vec<u8>) -> Outcome {
+        let request = self.http.request(Method::PATCH, &format!("{}/v1/uploads/{id}", self.http.node), secret);
+        let request = request.header("upload-offset", 0).header("content-type", "application/offset+octet-stream");
+        accepted(self.http.send(request.body(bytes)).await).map(drop)
+    }
+
+    /// Until then, a policy hides even a slide.
+    async fn wait_until_inspected(&self, id: &str) {
+        eventually(&format!("{id} is inspected"), || async {
+            (!self.look_up(&format!("/v1/materials/{id}")).await.json()["content"].is_null()).then_some(())
+        })
+        .await;
+    }
+}
