@@ -146,6 +146,9 @@ pub(crate) fn restore_material(id: impl Display) -> Call { Call::new(Method::POS
 /// Describes the slide in a material.
 pub(crate) fn get_slide(id: impl Display) -> Call { Call::new(Method::GET, format!("/v1/materials/{id}/slide", id = segment(id))) }
 
+/// Counts the results that would go with a material.
+pub(crate) fn count_results(id: impl Display) -> Call { Call::new(Method::GET, format!("/v1/materials/{id}/results", id = segment(id))) }
+
 /// Moves a material to the trash.
 pub(crate) fn trash_material(id: impl Display) -> Call { Call::new(Method::POST, format!("/v1/materials/{id}/trash", id = segment(id))) }
 
@@ -278,6 +281,12 @@ pub(crate) fn create_share(body: &impl Serialize) -> Result<Call, ClientError> {
 /// Revokes a share.
 pub(crate) fn revoke_share(id: impl Display) -> Call { Call::new(Method::DELETE, format!("/v1/shares/{id}", id = segment(id))) }
 
+/// Lists grants, the newest first.
+pub(crate) fn list_grants() -> Call { Call::new(Method::GET, "/v1/grants") }
+
+/// Ends a grant.
+pub(crate) fn end_grant(id: impl Display) -> Call { Call::new(Method::DELETE, format!("/v1/grants/{id}", id = segment(id))) }
+
 /// Lists the spaces that the caller has access to, by name.
 pub(crate) fn list_spaces() -> Call { Call::new(Method::GET, "/v1/spaces") }
 
@@ -343,8 +352,3 @@ pub(crate) fn end_session(id: impl Display, session: impl Display) -> Call { Cal
 
 /// Creates a token for a service account.
 pub(crate) fn create_user_token(id: impl Display, body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::POST, format!("/v1/users/{id}/tokens", id = segment(id))).json(body) }
-
-pub(crate) fn list_grants() -> Call { Call::new(Method::GET, "/v1/grants") }
-pub(crate) fn end_grant(id: impl Display) -> Call { Call::new(Method::DELETE, format!("/v1/grants/{id}", id = segment(id))) }
-pub(crate) fn count_results(id: impl Display) -> Call { Call::new(Method::GET, format!("/v1/materials/{id}/results", id = segment(id))) }
-

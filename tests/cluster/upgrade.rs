@@ -226,6 +226,11 @@ async fn grants_and_results_of_protocol_7_work_within_the_new_rules() {
     assert_eq!(cluster.get(&file("/orphan", made("/member"))).await, b"gone");
     assert_eq!(cluster.get(&file("/joined", &token(secret))).await, b"firstsecond");
     assert_eq!(cluster.get_problem(&file("/joined", made("/member"))).await.0, 403);
+    // A copy would be read by the whole target space.
+    let target = Cluster::start(1, 1).await;
+    cluster.command_json(&["replicate", "study", "--to", &target.coordinators[0].url, "--token", &token(secret)]);
+    let copies = target.client.materials(&PageQuery::default()).await.unwrap().items;
+    assert_eq!(copies.iter().map(|copy| copy.size).sum::<u64>(), "firstgone".len() as u64);
     cluster.client.delete_material(&second).await.unwrap();
     cluster.wait_until_gone(&made("/joined").parse().unwrap()).await;
 }

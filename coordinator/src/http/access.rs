@@ -73,7 +73,7 @@ impl App {
             // An administrator must be able to look at a cluster that has lost its majority.
             Requires::Cluster(_) if !caller.needs_permission_check() => {}
             Requires::Cluster(_) | Requires::Material(_) | Requires::Space(_) => {
-                self.group.linearize_by_lease().await?
+                self.group.linearize_by_lease().await?;
             }
             _ => self.group.linearize().await?,
         }
@@ -92,7 +92,7 @@ impl App {
             Requires::Nothing => {}
             Requires::Cluster(action) => require(action, Resource::Cluster)?,
             Requires::Space(action) => {
-                self.require_in(&subject, action, &self.stored_space(caller, named("space").unwrap_or_default())?)?
+                self.require_in(&subject, action, &self.stored_space(caller, named("space").unwrap_or_default())?)?;
             }
             Requires::Team(action) => require(action, Resource::Team(&parse(id)?))?,
             Requires::Case(action) => require(action, Resource::Case(&parse(id)?))?,
@@ -104,7 +104,7 @@ impl App {
             },
             Requires::Run(action) => drop(self.allowed::<Runs>("run", id, |run| require(action, Resource::Run(run)))?),
             Requires::Batch(action) => {
-                drop(self.allowed::<Batches>("batch", id, |batch| require(action, Resource::Batch(batch)))?)
+                drop(self.allowed::<Batches>("batch", id, |batch| require(action, Resource::Batch(batch)))?);
             }
             Requires::Schedule(action) => drop(self.allowed_schedule(&subject, action, id)?),
         }

@@ -15,7 +15,7 @@ use crate::{
 use anyhow::Context as _;
 use futures_util::{StreamExt as _, stream};
 use microtome_proto::{
-    MaterialId,
+    Code, MaterialId,
     material::{Material, PatchMaterial},
 };
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
@@ -50,12 +50,41 @@ impl Replication<'_> {
             tokio::join!(list_space(self.source, space), list_space(&self.target, self.target_space));
         let (source, target) = (source?, target.context(AT_TARGET)?.unwrap_or_default());
         let exists = source.is_some();
-        let plan = plan(&self.marker, source.unwrap_or_default().files, &target);
+        let mut plan = plan(&self.marker, source.unwrap_or_default().files, &target);
+        self.leave_out_private_results(&mut plan).await?;
         // An implicit space disappears with its last file.
         if must_exist && !exists && plan.copies == 0 {
             return Err(NotFound(format!("there is no space '{space}': 'microtome spaces list' lists them")).into());
         }
         Ok(plan)
+    }
+
+    /// A copy is an ordinary file, which the whole target space reads. So a result stays behind if an input does.
+    async fn leave_out_private_results(&self, plan: &mut Plan) -> anyhow::Result<()> {
+        let mut private = BTreeSet::new();
+        // Inputs are older than their results, and so come first.
+        for MissingFile { file, .. } in &plan.missing {
+            let Some(origin) = file.origin.as_ref().filter(|_| file.terms.key.is_none()) else { continue };
+            let is_private = match self.source.client.run(&origin.run).await {
+                // It is readable without a login.
+                Err(error) if error.code() == Some(Code::Unauthorized) => false,
+                run => if_found(run)?.is_none_or(|run| {
+                    // A result is stored with its first input, even if that has been deleted.
+                    run.inputs.iter().any(|id| private.contains(id))
+                        || run.inputs.iter().skip(1).any(|id| !plan.files.contains(id))
+                }),
+            };
+            if is_private {
+                private.insert(file.id.clone());
+                plan.files.remove(&file.id);
+                plan.bytes -= file.size;
+            }
+        }
+        plan.missing.retain(|missing| !private.contains(&missing.file.id));
+        if !private.is_empty() && !self.options.follow {
+            note(&format!("results left out, because they have inputs outside the space: {}", private.len()));
+        }
+        Ok(())
     }
 
     pub(super) async fn round(&self, is_first: bool) -> anyhow::Result<Round> {

@@ -142,7 +142,7 @@ impl Rules<'_> {
             ),
             Read | Analyse => may(reads, "read in"),
             Upload => may(roles.uploads, "send files to"),
-            Overwrite => may(reads && roles.uploads, "overwrite files in"),
+            Overwrite => may(reads && roles.writes, "overwrite files in"),
             Delegate => may(roles.is_reader, "read in").and(Ok(roles.link_policy)),
             // Those from whom something is hidden read through links.
             Share => allow_if(roles.manages || is_redacted, "that takes the right to manage the space")
@@ -181,24 +181,24 @@ impl Rules<'_> {
     /// The place decides. Having uploaded a file counts only for somebody who still belongs there.
     fn files_in(&self, action: Action, place: &Place) -> Answer {
         let is_uploader = self.subject.owns(place.owner.as_ref());
-        let (reads, uploads, controls, publishes, link_policy);
+        let (reads, uploads, writes, controls, publishes, link_policy);
         match (&place.case, &place.space) {
             (Some(case), _) => {
                 let role = roles::in_case(self.view, self.subject, case)?;
-                (reads, uploads, link_policy) =
-                    (role >= CaseRole::Member, role >= CaseRole::Member, Redaction::Nothing);
+                [reads, uploads, writes] = [role >= CaseRole::Member; 3];
+                link_policy = Redaction::Nothing;
                 controls = role == CaseRole::TeamAdministrator || (is_uploader && reads);
                 publishes = controls || role == CaseRole::Creator;
             }
             (None, Some(space)) => {
                 let roles = roles::in_space(self.view, self.subject, space)?;
-                (uploads, link_policy) = (roles.uploads, roles.link_policy);
+                (uploads, writes, link_policy) = (roles.uploads, roles.writes, roles.link_policy);
                 controls = roles.manages || (is_uploader && roles.is_reading_member);
                 reads = controls || (roles.is_reader && roles.hidden <= self.subject.scope.hides());
                 publishes = roles.manages || (controls && link_policy.is_nothing());
             }
             (None, None) => {
-                [reads, uploads, controls, publishes] = [is_uploader; 4];
+                [reads, uploads, writes, controls, publishes] = [is_uploader; 5];
                 link_policy = Redaction::Nothing;
             }
         }
@@ -206,7 +206,7 @@ impl Rules<'_> {
             See => (reads || (is_uploader && uploads), "those who read its case or space"),
             Read | ReadAnnotations | Analyse | Unarchive | Delegate => (reads, "those who read its case or space"),
             Upload => (is_uploader && uploads, "its uploader, while they may upload to its case or space"),
-            Annotate => (controls || (reads && uploads), "the members of its case and the writers of its space"),
+            Annotate => (controls || (reads && writes), "the members of its case and the writers of its space"),
             Change | Move | Delete | Share => {
                 (controls, "those who manage its case or space, and its uploader while a member")
             }
@@ -247,7 +247,8 @@ impl Rules<'_> {
             Delegate => all([self.sources(Read, &sources), self.sources(Delegate, &sources)]),
             Move | Publish => self.sources(Publish, &sources),
             Share => all([self.sources(Publish, &sources), self.sources(Delegate, &sources)]),
-            Annotate | Upload | Change | Delete | Overwrite | Manage | Administer => {
+            Upload => Ok(allow_if(false, "a result is no upload")),
+            Annotate | Change | Delete | Overwrite | Manage | Administer => {
                 all([self.sources(Read, &sources), self.files_in(action, &place)])
             }
         }

@@ -23,6 +23,8 @@ pub(super) struct SpaceRoles {
     /// As a member or by the space's visibility, perhaps only under a policy.
     pub(super) is_reader: bool,
     pub(super) uploads: bool,
+    /// Uploads, and is more than a dropper.
+    pub(super) writes: bool,
     pub(super) manages: bool,
     /// What is hidden from the subject.
     pub(super) hidden: Redaction,
@@ -48,14 +50,15 @@ pub(super) fn in_space(view: &dyn StateReader, subject: &Subject, name: &str) ->
         Visibility::Public => !subject.is_anonymous(),
         Visibility::Private => false,
     };
-    let mut hidden = if uploads && is_reading_member { Redaction::Nothing } else { settings.hide };
+    let writes = uploads && is_reading_member;
+    let mut hidden = if writes { Redaction::Nothing } else { settings.hide };
     for (member, hide) in &settings.hide_from {
         if !manages && is_subject(member)? {
             hidden = hidden.max(*hide);
         }
     }
     let (is_reader, link_policy) = (is_reading_member || is_visible, hidden.max(settings.hide));
-    Ok(SpaceRoles { is_reading_member, is_reader, uploads, manages, hidden, link_policy })
+    Ok(SpaceRoles { is_reading_member, is_reader, uploads, writes, manages, hidden, link_policy })
 }
 
 /// An administrator of the cluster is one of every team.

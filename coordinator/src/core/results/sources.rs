@@ -98,7 +98,7 @@ impl SourceSearch {
                 Derivation::Independent => self.found.extend([Source::File(place)]),
                 Derivation::ResultOf(run) if !visited.insert(run.clone()) => {}
                 Derivation::ResultOf(run) if let Some(run) = view.get_record::<Runs>(&run)? => {
-                    self.add_inputs(view, &run, Some(&place))?
+                    self.add_inputs(view, &run, Some(&place))?;
                 }
                 Derivation::ResultOf(_) | Derivation::Unknown => self.found.extend([Source::private_to(None)]),
             }

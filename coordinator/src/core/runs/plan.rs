@@ -16,6 +16,7 @@ use crate::core::{
     materials::records::Materials,
     pipelines::commands::PipelineCommand,
     plan_context::PlanContext,
+    runs::records::STOPPED,
     state::{
         key_encoding,
         reader::{StateError, TableReader as _},
@@ -49,7 +50,7 @@ pub(crate) fn plan(ctx: &PlanContext<'_>) -> Result<Vec<Command>, StateError> {
             InputStatus::Deleted(input) => commands.push(Command::RunFailed {
                 run,
                 attempt: NO_ATTEMPT,
-                reason: format!("the required material {input} was deleted before the run could start"),
+                reason: format!("{STOPPED}the required material {input} was deleted before the run could start"),
                 logs: Tails::default(),
             }),
             InputStatus::Available(_) if slots.is_at_limit(&record) => {}

@@ -40,7 +40,9 @@ pub(super) async fn respond(context: LinkRequest<'_>) -> Result<Response, ImageR
         return Err(Problem::new(Code::UnsupportedSlide, detail).into());
     }
     let url = Value::from(format!("{}{}?material={}", context.base_url(), link.url_path("files"), shared.shown_id()));
-    let (start, url, end) = match request.uri.query() {
+    // A coordinator's redirect adds the ETag.
+    let parameter = request.uri.query().and_then(|query| query.split('&').find(|pair| !pair.starts_with("etag=")));
+    let (start, url, end) = match parameter {
         None | Some("version=1") => {
             (format!(r#"{{"version":1,"templates":{{"u":{url}}},"refs":{{"#), r#""{{u}}""#.to_owned(), "}}")
         }
