@@ -142,7 +142,7 @@ impl World {
         }
     }
 
-    /// Without a destination, the file is given to whoever has a link.
+    /// `to` is the destination of a run.
     pub fn publishes(&self, person: usize, file: usize, to: Option<Place>) -> Verdict {
         let publishes_source = |source| {
             let place = self.place(source);
@@ -160,12 +160,11 @@ impl World {
     }
 
     /// Move and share.
-    pub fn gives_out(&self, person: usize, file: usize, to: Option<Place>) -> Verdict {
+    pub fn gives_out(&self, person: usize, file: usize) -> Verdict {
         if self.files[file].inputs.is_empty() {
             allow_if(self.changes(person, file))
         } else {
-            // The table asks for more than rule 4.
-            self.publishes(person, file, to).promised_if(self.publishes(person, file, None) == Allow)
+            self.publishes(person, file, None)
         }
     }
 
@@ -218,7 +217,7 @@ impl World {
             _ if person == ANONYMOUS || person == SCANNER => Refuse,
             Scope::Person | Scope::ReadKey(None, _) => Allow,
             Scope::MaterialToken(file) | Scope::GuestLink(file) => self.reads(person, file),
-            Scope::Link(Target::File(file), _) => self.gives_out(person, file, None),
+            Scope::Link(Target::File(file), _) => self.gives_out(person, file),
             Scope::Link(Target::Place(place), _) => {
                 let needs_link = self.is_reader(person, place) && !self.lists(person, place);
                 allow_if(self.manages(person, place) || self.is_creator(person, place) || needs_link)
@@ -226,6 +225,21 @@ impl World {
             Scope::ReadKey(Some(space), _) | Scope::WriteKey(space) => {
                 allow_if(self.is_reader(person, Place::Space(space)))
             }
+        }
+    }
+
+    /// See and end a link or key pair.
+    pub fn controls_share(&self, person: usize, share: usize) -> Verdict {
+        match self.credentials[share].scope {
+            _ if person == ADMINISTRATOR || person == self.credentials[share].person => Allow,
+            Scope::Link(Target::File(file), _) => self.gives_out(person, file),
+            Scope::Link(Target::Place(place), _) => {
+                allow_if(self.manages(person, place) || self.is_creator(person, place))
+            }
+            Scope::ReadKey(Some(space), _) | Scope::WriteKey(space) => {
+                allow_if(self.manages(person, Place::Space(space)))
+            }
+            _ => Refuse,
         }
     }
 
@@ -244,19 +258,17 @@ impl World {
             Hide::Nothing => self.reads(person, file),
             _ => allow_if(self.files[file].kind == Kind::Slide && self.is_reader(person, place)),
         };
-        // A shared place need not have results without a key.
-        let is_listed = !matches!(self.files[file].kind, Kind::ResultOf(_)) || self.has_key(file);
-        let shared = shared.and(is_stored).promised_if(is_listed || matches!(scope, Scope::Link(Target::File(_), _)));
+        // Results without a key are not part of a shared place. One that was moved to a case is also an ordinary file.
+        let is_listed = !matches!(self.files[file].kind, Kind::ResultOf(_))
+            || self.has_key(file)
+            || matches!(scope, Scope::Link(Target::File(_), _));
+        let shared = shared.and(is_stored && (is_listed || self.files[file].inputs.is_empty())).promised_if(is_listed);
         let verdict = match scope {
             Scope::Person => self.reads(person, file),
             Scope::Redirect(own) => self.reads(person, file).and(own == file),
             Scope::MaterialToken(own) | Scope::GuestLink(own) => self.reads(person, file).and(own == file && is_stored),
             Scope::Link(Target::File(own), _) => shared.and(own == file).min(self.may_grant(person, scope)),
-            Scope::Link(Target::Place(own), _) => {
-                let is_result = !self.files[file].inputs.is_empty();
-                let gives_out = if is_result { self.publishes(person, file, Some(place)) } else { Allow };
-                shared.and(own == place).min(gives_out).min(self.may_grant(person, scope))
-            }
+            Scope::Link(Target::Place(own), _) => shared.and(own == place).min(self.may_grant(person, scope)),
             Scope::ReadKey(None, _) => shared.and(matches!(place, Place::Space(_))),
             Scope::ReadKey(Some(own), _) | Scope::WriteKey(own) => shared.and(place == Place::Space(own)),
         };
@@ -265,7 +277,8 @@ impl World {
 
     pub fn reads_annotations(&self, credential: usize, file: usize) -> Verdict {
         let Credential { person, scope, .. } = self.credentials[credential];
-        let covers = matches!(scope, Scope::Person | Scope::MaterialToken(_) | Scope::GuestLink(_));
+        let covers =
+            matches!(scope, Scope::Person | Scope::MaterialToken(_) | Scope::GuestLink(_) | Scope::Redirect(_));
         self.view(credential, file).0.and(covers && person != ANONYMOUS)
     }
 

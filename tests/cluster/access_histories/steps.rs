@@ -76,7 +76,7 @@ impl World {
             Action::Trash(file) | Action::Delete(file) => {
                 allow_if(self.changes(person, file) && !self.files[file].held)
             }
-            Action::Move(file, to) => self.gives_out(person, file, Some(to)).and(self.uploads(person, to)),
+            Action::Move(file, to) => self.gives_out(person, file).and(self.uploads(person, to)),
             Action::SetSpaceRole(space, ..) | Action::HideFrom(space, ..) => {
                 allow_if(self.manages(person, Place::Space(space)))
             }
@@ -94,15 +94,7 @@ impl World {
                 self.may_grant(person, scope).promised_if(self.writes(person, place) && self.lists(person, place))
             }
             Action::Grant(scope) => self.may_grant(person, scope),
-            Action::Unshare(share) | Action::EndGrant(share) => match self.credentials[share] {
-                Credential { person: creator, .. } if person == creator || person == ADMINISTRATOR => Verdict::Allow,
-                // A reader who needs a link does not thereby control the links of others.
-                Credential { scope: Scope::Link(Target::Place(place), _), .. } if !self.lists(person, place) => {
-                    Verdict::Refuse
-                }
-                Credential { scope: scope @ Scope::Link(..), .. } => self.may_grant(person, scope),
-                _ => Verdict::Refuse,
-            },
+            Action::Unshare(share) | Action::EndGrant(share) => self.controls_share(person, share),
             Action::Hold(..)
             | Action::SetVisibility(..)
             | Action::SetPolicy(..)

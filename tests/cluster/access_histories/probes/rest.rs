@@ -234,11 +234,10 @@ impl Probe<'_> {
         let list = self.get("grants", "/v1/grants", Allow).await;
         for (index, grant) in self.world.credentials.iter().enumerate().filter(|_| list.is_success()) {
             let Some(id) = self.driver.secrets[index].share_id() else { continue };
-            let may_grant = |person| self.world.may_grant(person, grant.scope) == Allow;
             if person == ADMINISTRATOR || person == grant.person {
                 let works = !self.world.files_where(|file| self.world.view(index, file).0 == Allow).is_empty();
                 self.require("grants", &list.request, &list.body, works.then_some(id));
-            } else if list.body.contains(id) && !(matches!(grant.scope, Scope::Link(..)) && may_grant(person)) {
+            } else if list.body.contains(id) && self.world.controls_share(person, index) == Refuse {
                 self.report("wrongly allowed", "grants", &format!("credential {index} in {}", list.request));
             }
         }
