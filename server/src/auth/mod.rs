@@ -175,6 +175,8 @@ impl Auth {
             && let Some(given) = in_query(uri)
             && let Ok(bearer) = state.keys.verify(given, LEEWAY_S).await
             && Self::scope(role, &bearer, method, uri, headers) == Ok(Allowed::Always)
+ // A coordinator needs no stand-in for the token that it has, which may allow more.
+ && (self.1 == UncoveredRequests::Reject || Grantor::of_verified(given).is_none_or(|by| by.parent.token != Some(token_hash(&token))))
         {
             let token = Some(Confidential(given.to_owned()));
             return Ok(Caller { bearer: Some(bearer), token, needs_permission_check: false });

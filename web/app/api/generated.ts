@@ -70,7 +70,8 @@ export type AnySchema =
   | PatchHold
   | CreateShare
   | CreatedShare
-  | Share
+  | Grant
+  | ResultCounts
   | Provenance;
 export type Timestamp = string;
 export type MaterialId = string;
@@ -154,6 +155,7 @@ export type ShareTarget =
     }
   | "all_spaces";
 export type ShareId = string;
+export type GrantKind = "session" | "service_token" | "guest_link" | "share_link" | "s3_key";
 
 export interface AcceptInvitation {
   token: string;
@@ -1043,16 +1045,20 @@ export interface CreatedShare {
   target: ShareTarget;
   used_at?: Timestamp;
 }
-export interface Share {
+export interface Grant {
   created_at: Timestamp;
-  created_by: string;
   expires_at: Timestamp;
-  hide: Redaction;
-  id: ShareId;
+  id: string;
+  kind: GrantKind;
   label?: string;
-  s3?: S3Access;
-  target: ShareTarget;
+  parent: string;
+  scope: string;
+  suspended?: string;
   used_at?: Timestamp;
+}
+export interface ResultCounts {
+  kept: number;
+  removed: number;
 }
 export interface Provenance {
   databases?: RunFile[];

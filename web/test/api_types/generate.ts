@@ -16,7 +16,7 @@ const USED = `
   PutMember Rebalanced Recover RecoveryPage Revoke
   CreateCase FoundCase FoundMaterial MoveMaterial PatchCase PatchCaseStatus PatchMaterial
   AnnotationPage AnnotationVersion ChangedAnnotations FoundCasePage FoundMaterialPage
-  Alerts PatchHold CreateShare CreatedShare Share Provenance
+  Alerts PatchHold CreateShare CreatedShare Grant ResultCounts Provenance
 `.trim().split(/\s+/);
 
 /** Requests in which `null` clears a value. */

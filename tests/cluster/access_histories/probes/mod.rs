@@ -167,6 +167,10 @@ impl<'a> Probe<'a> {
     /// In the short form, the servers take turns.
     fn servers(&self, form: Form, turn: usize) -> Vec<&str> {
         let both = [self.driver.http.coordinator.as_str(), &self.driver.http.node];
+        // Nodes take no request without a token.
+        if self.credential == ANONYMOUS {
+            return both[..1].to_vec();
+        }
         if form == Form::Long { both.to_vec() } else { vec![both[(self.credential + turn) % 2]] }
     }
 
