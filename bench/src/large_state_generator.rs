@@ -252,8 +252,8 @@ fn blake3(sequence: u64) -> String {
 mod tests {
     #![allow(clippy::unwrap_used, clippy::panic)]
     use super::*;
+    use microtome_coordinator::core::audit::records::{Audit, AuditChain};
     use microtome_coordinator::core::materials::commands::NewUpload;
-    use microtome_coordinator::core::state::reader::StateReader as _;
     use rand::SeedableRng as _;
 
     /// Builds the same state from upload and clone commands.
@@ -296,12 +296,20 @@ mod tests {
         view
     }
 
+    /// The generator leaves out the entries for uploads, because the log's size has a limit of its own.
+    fn without_audit_log(mut state: MemoryState) -> (impl PartialEq, MemoryState) {
+        let mut meta = state.get_record::<Meta>(&()).unwrap().unwrap();
+        meta.audit_last = 0;
+        state.retain(|key, _| ![Meta::TAG, Audit::TAG, AuditChain::TAG].contains(&key[0]));
+        (meta, state)
+    }
+
     #[test]
     fn generated_state_equals_the_state_built_by_commands() {
         let (state, nodes) =
             generate(ClusterSize { nodes: 40, materials: 100 }, &mut StdRng::seed_from_u64(1)).unwrap();
         let by_commands = by_commands(&state, 40);
         assert_eq!(nodes.len(), 40);
-        assert!(state.scan(&[], None).map(Result::unwrap).eq(by_commands.scan(&[], None).map(Result::unwrap)));
+        assert!(without_audit_log(state) == without_audit_log(by_commands));
     }
 }

@@ -80,6 +80,12 @@ pub(crate) fn remove_coordinator(id: impl Display) -> Call { Call::new(Method::D
 /// Streams changes.
 pub(crate) fn listen() -> Call { Call::new(Method::GET, "/v1/events") }
 
+/// Lists grants, the newest first.
+pub(crate) fn list_grants() -> Call { Call::new(Method::GET, "/v1/grants") }
+
+/// Ends a grant.
+pub(crate) fn end_grant(id: impl Display) -> Call { Call::new(Method::DELETE, format!("/v1/grants/{id}", id = segment(id))) }
+
 /// Lists the invitations to teams that the caller administers.
 pub(crate) fn list_invitations() -> Call { Call::new(Method::GET, "/v1/invitations") }
 
@@ -143,11 +149,11 @@ pub(crate) fn hold_material(id: impl Display, body: &impl Serialize) -> Result<C
 /// Takes a material out of the trash.
 pub(crate) fn restore_material(id: impl Display) -> Call { Call::new(Method::POST, format!("/v1/materials/{id}/restore", id = segment(id))) }
 
-/// Describes the slide in a material.
-pub(crate) fn get_slide(id: impl Display) -> Call { Call::new(Method::GET, format!("/v1/materials/{id}/slide", id = segment(id))) }
-
 /// Counts the results that would go with a material.
 pub(crate) fn count_results(id: impl Display) -> Call { Call::new(Method::GET, format!("/v1/materials/{id}/results", id = segment(id))) }
+
+/// Describes the slide in a material.
+pub(crate) fn get_slide(id: impl Display) -> Call { Call::new(Method::GET, format!("/v1/materials/{id}/slide", id = segment(id))) }
 
 /// Moves a material to the trash.
 pub(crate) fn trash_material(id: impl Display) -> Call { Call::new(Method::POST, format!("/v1/materials/{id}/trash", id = segment(id))) }
@@ -280,12 +286,6 @@ pub(crate) fn create_share(body: &impl Serialize) -> Result<Call, ClientError> {
 
 /// Revokes a share.
 pub(crate) fn revoke_share(id: impl Display) -> Call { Call::new(Method::DELETE, format!("/v1/shares/{id}", id = segment(id))) }
-
-/// Lists grants, the newest first.
-pub(crate) fn list_grants() -> Call { Call::new(Method::GET, "/v1/grants") }
-
-/// Ends a grant.
-pub(crate) fn end_grant(id: impl Display) -> Call { Call::new(Method::DELETE, format!("/v1/grants/{id}", id = segment(id))) }
 
 /// Lists the spaces that the caller has access to, by name.
 pub(crate) fn list_spaces() -> Call { Call::new(Method::GET, "/v1/spaces") }

@@ -149,9 +149,9 @@ async fn team_members_can_read_its_cases_until_removed() {
     let again = format!("{}/v1/materials/{id}/tokens", cluster.coordinators[0].url);
     let again = cluster.send(&cluster.http.post(again).bearer_auth(&member)).await;
     assert_eq!(status_and_code(again).await, rejection(403, "forbidden"));
-    eventually("the tile's token has expired", || async {
+    eventually("the end of the tile's token", || async {
         let result = url_token_tile().await;
-        assert!(result.0 == 200 || result == rejection(403, "material_token_expired"), "{result:?}");
+        assert!(result.0 == 200 || ["forbidden", "material_token_expired"].contains(&result.1.as_str()), "{result:?}");
         (result.0 == 403).then_some(())
     })
     .await;

@@ -12,6 +12,7 @@ macro_rules! pages {
 
 /// The path and the Markdown of each page.
 const PAGES: &[(&str, &str)] = pages![
+    "access.md",
     "alerts.md",
     "annotations.md",
     "archives.md",

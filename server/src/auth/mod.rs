@@ -47,14 +47,14 @@ const SERVER_TOKEN_REUSE_S: u64 = 60;
 
 /// Checks tokens if the cluster has a secret or key. Clones share state.
 #[derive(Clone, Default)]
-pub struct Auth(Option<Arc<AuthState>>, UncoveredRequests);
+pub struct Auth(Option<Arc<AuthState>>, AnonymousPolicy);
 
-/// How to treat a request that its token does not cover by itself.
+/// How to treat requests without a token.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-enum UncoveredRequests {
+enum AnonymousPolicy {
     #[default]
     Reject,
-    /// Let the cluster state decide.
+    /// Let the cluster state decide on requests that may be anonymous.
     CheckState,
 }
 
@@ -76,17 +76,17 @@ impl Auth {
 
     fn with_intervals(settings: &Settings, intervals: RefreshIntervals) -> Result<Self, InvalidKey> {
         settings.check()?;
-        let Some(signer) = settings.signer()? else { return Ok(Self(None, UncoveredRequests::default())) };
+        let Some(signer) = settings.signer()? else { return Ok(Self(None, AnonymousPolicy::default())) };
         let keys = Arc::new(VerifyingKeys::open(settings, intervals)?);
         let state = AuthState { keys, signer, server_token: Mutex::default() };
-        Ok(Self(Some(Arc::new(state)), UncoveredRequests::default()))
+        Ok(Self(Some(Arc::new(state)), AnonymousPolicy::default()))
     }
 
-    /// Leaves the public API to the routes' own guards, also requests without a token if [`may_be_anonymous`]. Only for
-    /// servers that have the cluster state.
+    /// Lets requests without a token through to the routes' guards if [`may_be_anonymous`]. Only for servers that have the
+    /// cluster state.
     #[must_use]
     pub fn with_cluster_state(self) -> Self {
-        Self(self.0, UncoveredRequests::CheckState)
+        Self(self.0, AnonymousPolicy::CheckState)
     }
 
     /// Whether tokens are checked.
@@ -157,7 +157,7 @@ impl Auth {
             return check_origin(role, method, headers).map(|()| Caller::unrestricted());
         };
         let Some(token) = token(method, uri, headers) else {
-            let allows_anonymous = self.1 == UncoveredRequests::CheckState && role == Role::Administrator;
+            let allows_anonymous = self.1 == AnonymousPolicy::CheckState && role == Role::Administrator;
             return match allows_anonymous && may_be_anonymous(method, uri.path()) {
                 true => Ok(Caller::anonymous()),
                 false => Err(Problem::new(Code::Unauthorized, "the request carries no token")),
@@ -165,18 +165,14 @@ impl Auth {
         };
         let leeway_s = if admits_wrong_clocks(method, uri.path()) { SERVER_LEEWAY_S } else { LEEWAY_S };
         let bearer = state.keys.verify(&token, leeway_s).await?;
-        let needs_permission_check = match Self::scope(role, &bearer, method, uri, headers) {
-            Ok(allowed) => allowed == Allowed::DependsOnState,
-            Err(denied) if denied != Denied::ServersOnly && self.1 == UncoveredRequests::CheckState => true,
-            Err(denied) => return Err(denied.into()),
-        };
+        let needs_permission_check = Self::scope(role, &bearer, method, uri, headers)? == Allowed::DependsOnState;
         // Some redirected clients send their own token along with the material token in the query. Prefer the latter.
         if needs_permission_check
             && let Some(given) = in_query(uri)
             && let Ok(bearer) = state.keys.verify(given, LEEWAY_S).await
             && Self::scope(role, &bearer, method, uri, headers) == Ok(Allowed::Always)
  // A coordinator needs no stand-in for the token that it has, which may allow more.
- && (self.1 == UncoveredRequests::Reject || Grantor::of_verified(given).is_none_or(|by| by.parent.token != Some(token_hash(&token))))
+ && (self.1 == AnonymousPolicy::Reject || Grantor::of_verified(given).is_none_or(|by| by.parent.token != Some(token_hash(&token))))
         {
             let token = Some(Confidential(given.to_owned()));
             return Ok(Caller { bearer: Some(bearer), token, needs_permission_check: false });
@@ -315,11 +311,12 @@ impl Auth {
         let Some(location) = response.headers().get(header::LOCATION).and_then(|value| value.to_str().ok()) else {
             return Ok(());
         };
-        let token = match caller.bearer().zip(caller.token()) {
-            // A copy would survive the revocation of the original.
-            Some((bearer, token)) if bearer.role == Role::Viewer => token.to_owned(),
-            _ => {
-                let by = Grantor { even_in_trash: true, ..caller.grantor() };
+        let is_viewer = caller.bearer().is_some_and(|bearer| bearer.role == Role::Viewer);
+        let token = match caller.token().filter(|token| is_viewer && Grantor::of_verified(token).is_some()) {
+            // It is short-lived already, and a copy would survive its revocation.
+            Some(token) => token.to_owned(),
+            None => {
+                let by = Grantor { even_in_trash: !is_viewer, ..caller.grantor() };
                 self.state()?.viewer(caller.name(), &by, material, MATERIAL_TOKEN_S)?.token
             }
         };

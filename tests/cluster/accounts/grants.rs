@@ -65,8 +65,9 @@ async fn grants_are_listed_and_end_with_their_parents() {
     let end = |time: &Value| serde_json::from_value::<Timestamp>(time.clone()).unwrap();
     assert!(end(&made["expires_at"]).millis_since(end(&made["created_at"])) <= 3_600_000, "{made}");
     let schedule = json!({ "name": "yearly", "cron": "0 0 1 7 *", "batch": { "pipeline": "tissue", "space": "lab" } });
+    let mut schedules = Vec::new();
     for submitter in [scanner, &bob] {
-        call_api(&cluster, submitter, "POST /v1/schedules", schedule.clone()).await;
+        schedules.push(call_api(&cluster, submitter, "POST /v1/schedules", schedule.clone()).await);
     }
     let (of_scanner, of_bob) =
         (on_node(&cluster, scanner, &id, "tokens").await, on_node(&cluster, &bob, &id, "tokens").await);
@@ -79,7 +80,8 @@ async fn grants_are_listed_and_end_with_their_parents() {
         until_refused(url).await;
     }
     until_refused_upload(&cluster, upload["upload_url"].as_str().unwrap(), &bob).await;
-    for (schedule, reason) in [("s-1", "has ended"), ("s-2", "may not read in the space")] {
+    for (schedule, reason) in schedules.iter().zip(["has ended", "may not read in the space"]) {
+        let schedule = schedule["id"].as_str().unwrap();
         let fired = call_api(&cluster, &admin, &format!("POST /v1/schedules/{schedule}/run"), Value::Null).await;
         assert!(fired["last_batch"].is_null() && fired["reason"].as_str().unwrap().contains(reason), "{fired}");
     }
@@ -153,13 +155,15 @@ async fn trash_and_rm_say_how_many_results_go() {
     says(&["run", "--follow", "tissue"]);
     let listed =
         || run(&cluster, &["ls"]).as_array().unwrap().iter().filter(|file| file["state"] != "deleting").count();
+    let results = listed() - 1;
+    assert!(results > 1);
     for (command, text, left) in [
-        (&["rm", "--dry-run"][..], "and 2 of its results", 3),
-        (&["trash"], "2 results of", 0),
-        (&["untrash"], "restored", 3),
-        (&["rm"], "2 results of", 0),
+        (&["rm", "--dry-run"][..], format!("and {results} of its results"), results + 1),
+        (&["trash"], format!("{results} results of"), 0),
+        (&["untrash"], "restored".to_owned(), results + 1),
+        (&["rm"], format!("{results} results of"), 0),
     ] {
-        assert!(says(command).contains(text), "{command:?}");
+        assert!(says(command).contains(&text), "{command:?}");
         assert_eq!(listed(), left, "{command:?}");
     }
 }

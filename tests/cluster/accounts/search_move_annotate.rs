@@ -180,7 +180,7 @@ async fn a_slide_is_moved_with_its_results_and_restored_from_the_trash() {
     assert_eq!(lab.status(bob, "GET", &format!("{path}/file"), Value::Null).await, 404);
     assert_eq!(lab.find(ada, "materials?kind=slide").await + &lab.find(bob, "materials?trashed=true").await, "");
     assert!(!lab.get(ada, "cases/case-1/materials").await.to_string().contains(&id));
-    assert_eq!(lab.command_json(&["find", "--trashed"])["items"][0]["material"]["id"], id);
+    assert_eq!(lab.command_json(&["find", "--trashed", "--kind", "slide"])["items"][0]["material"]["id"], id);
     lab.command_json(&["untrash", &id]);
     assert_eq!(cluster.get(&format!("{}/v1/{path}/file?token={bob}", cluster.coordinators[0].url)).await, *slide);
 }

@@ -260,7 +260,8 @@ test("the server sorts, pages and searches slides, without the outputs of runs",
   await press(ben, "Results");
   await ben.locator(".list .card:visible").first().waitFor();
   await act(ada, B2, "Delete");
-  await ada.getByText("2 results will go with it.").waitFor();
+  const { outputs } = await cluster.call<Run>("GET", `/v1/runs/${id}`);
+  await ada.getByText(`${outputs.length} results will go with it.`).waitFor();
   await screenshot(ada, "76-results-go-with-it");
   await press(ada.getByRole("dialog"), "Cancel");
   await filter(ada, "Sort by").selectOption("Name");

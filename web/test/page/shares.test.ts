@@ -9,6 +9,7 @@ import { launchBrowser } from "./browser.ts";
 import { screenshot } from "./canvas_and_tile_checks.ts";
 import { assertAccessible, press, scriptErrors, submit, visit } from "./shared_steps.ts";
 import { smallSlide } from "./single_tile_slide.ts";
+import { isInL, makeTiff } from "./tiled_slide_generator.ts";
 
 const cluster = new AuthCluster();
 let browser: Browser;
@@ -62,7 +63,7 @@ test("a slide, a case and a space are shared, and a link is revoked", async () =
 test("a space hides identifiers from a reader, who gets a link and an S3 key pair", async () => {
   const bob = await cluster.call<{ id: string }>("POST", "/v1/users", { name: "bob", password: PASSWORD });
   await cluster.call("PUT", "/v1/spaces/teaching", { members: { [`user:${bob.id}`]: "reader" } });
-  await cluster.put("Doe.tif", smallSlide(), "--space", "teaching");
+  await cluster.put("Doe.tif", makeTiff({ isTissue: isInL, mpp: 0.5 }), "--space", "teaching");
   await page.goto(`${cluster.server}/manage/spaces/teaching`);
   await press(page, "Hide: bob");
   await page.getByRole("dialog").getByLabel("Hide").selectOption("identifiers");

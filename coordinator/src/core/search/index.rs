@@ -16,7 +16,7 @@ use crate::core::{
 };
 use indexmap::IndexMap;
 use microtome_proto::{CaseId, MaterialId, TeamId, Timestamp, material::Content, media_type, search::MaterialKind};
-use std::collections::{BTreeMap, HashMap};
+use std::collections::BTreeMap;
 
 /// The tables that the index is derived from.
 pub(crate) const SOURCE_TABLES: [u8; 3] = [Cases::TAG, Materials::TAG, Runs::TAG];
@@ -28,7 +28,7 @@ pub(crate) struct SearchIndex {
     by_access: BTreeMap<Place, usize>,
     by_material: IndexMap<MaterialId, usize>,
     /// For the results of runs with one input, that input.
-    sole_inputs: HashMap<MaterialId, MaterialId>,
+    sole_inputs: IndexMap<MaterialId, MaterialId>,
     /// Names and descriptions are folded.
     cases: BTreeMap<CaseId, CaseRecord>,
 }
@@ -71,7 +71,7 @@ impl SearchIndex {
             if let Some(record) = record.filter(is_listed) {
                 self.insert_material(id, &record);
             } else {
-                self.sole_inputs.remove(&id);
+                self.sole_inputs.swap_remove(&id);
             }
         } else if let Some(bytes) = record.filter(|_| key.starts_with(&[Runs::TAG])) {
             let run = decode_record::<Runs>(key, bytes)?;

@@ -31,7 +31,7 @@ fn users_share_the_slots_equally_however_many_batches_they_have() {
     let mut world = TestCluster::new();
     world.limits.runs_per_node_max = 4;
     let n = world.nodes(1);
-    let all: Vec<_> = (0..5).map(|_| world.stored(5, 1, &[&n[0]])).collect();
+    let all: Vec<_> = (0..5).map(|_| world.stored_in_lab(&n[0])).collect();
     for owner in [None, None, Some(lab())] {
         world.start_batch(NewBatch { owner, force: true, ..batch_over(&all.iter().collect::<Vec<_>>()) });
     }
@@ -60,7 +60,7 @@ fn a_users_priority_orders_only_their_own_runs() {
     let mut world = TestCluster::new();
     world.limits.runs_per_node_max = 4;
     let n = world.nodes(1);
-    let input = world.stored(5, 1, &[&n[0]]);
+    let input = world.stored_in_lab(&n[0]);
     for (owner, priority) in [(None, 0), (Some(lab()), 0), (Some(lab()), 100), (None, 1)] {
         let options = RunOptions { priority, ..RunOptions::default() };
         world.start_batch(NewBatch { owner, options, force: true, ..batch_over(&[&input]) });

@@ -213,7 +213,7 @@ fn runs_start_by_priority_within_the_per_user_limit() {
     world.limits.runs_per_node_max = 3;
     world.limits.runs_per_user_max = 1;
     let n = world.nodes(1);
-    let m = world.stored(5, 1, &[&n[0]]);
+    let m = world.stored_in_lab(&n[0]);
     let mut submit = |priority, owner| {
         let mut command = create_run(None, vec![m.clone()]);
         if let Command::CreateRun(NewRun { options, owner: of_run, .. }) = &mut command {

@@ -268,6 +268,16 @@ impl TestCluster {
         material
     }
 
+    /// Creates a material that [`lab`] may analyse.
+    pub(super) fn stored_in_lab(&mut self, node: &NodeId) -> MaterialId {
+        let Outcome::Material { material, generation, .. } = self.accept(under("lab", "", None, create(5, 1, node)))
+        else {
+            panic!()
+        };
+        self.verify(&material, node, generation);
+        material
+    }
+
     /// Creates a complete partial upload.
     pub(super) fn part(&mut self, size: u64, node: &NodeId) -> MaterialId {
         let Outcome::Material { material, generation, .. } = self.accept(create_part(size, node)) else { panic!() };

@@ -91,7 +91,10 @@ impl App {
         };
         let space = self.stored_space(caller, space)?;
         let subject = self.subject(caller)?;
-        self.require_in(&subject, Action::Overwrite, &space)?;
+        validate::space_name(&space)?;
+        if !self.may(&subject, Action::Overwrite, Resource::Space(&space))? {
+            return Err(forbidden(&format!("you may not install pipelines into the space '{space}'")));
+        }
         self.read_state(|view| check_space_limits(view, Some(&space), None))?.map_err(|reason| forbidden(&reason))?;
         Ok((subject, Some(space)))
     }
