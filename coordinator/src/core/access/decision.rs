@@ -309,7 +309,8 @@ impl Rules<'_> {
             // A user's own program could copy a database into its outputs.
             if pipeline.options.space.is_some() && !(options.databases.is_empty() && options.large_databases.is_empty())
             {
-                answers.push(self.space(Read, DATABASES));
+                let reason = format!("the pipeline reads databases, but you may not read the space '{DATABASES}'");
+                answers.push(Ok(self.space(Read, DATABASES)?.map_err(|_| Refusal::new(Code::BadRun, reason))));
             }
         }
         all(answers.into_iter().chain(inputs.iter().map(|id| {
