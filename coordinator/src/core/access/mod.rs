@@ -1,4 +1,4 @@
-//! Who may do what to which thing. [`decide`] is the only function that answers this, and follows `docs/access.md`.
+//! Authorisation. [`decide`] is the only function that grants access, and follows `docs/access.md`.
 
 mod decision;
 mod question;

@@ -53,7 +53,7 @@ pub enum Resource<'a> {
     /// Any uploaded file in a place.
     FilesIn(&'a Place),
     Run(&'a RunRecord),
-    /// What a run or batch is to read and write.
+    /// The inputs and destinations of a run or batch.
     Work(&'a [MaterialId], &'a RunOptions),
     Batch(&'a BatchRecord),
     Schedule(&'a ScheduleRecord),

@@ -26,9 +26,9 @@ pub(super) struct SpaceRoles {
     /// Uploads, and is more than a dropper.
     pub(super) writes: bool,
     pub(super) manages: bool,
-    /// What is hidden from the subject.
+    /// The policy that applies to the subject.
     pub(super) hidden: Redaction,
-    /// What the subject's links have to hide.
+    /// The policy for the links that the subject makes.
     pub(super) link_policy: Redaction,
 }
 

@@ -1,4 +1,4 @@
-//! Who asks. Every credential becomes a subject in the same way: its parent's present rights, narrowed to its scope.
+//! Every credential becomes a subject in the same way: its parent's present rights, narrowed to its scope.
 
 use crate::core::{
     access::{Action, Refusal, Resource, Scope, decide},

@@ -21,13 +21,13 @@ use std::collections::BTreeSet;
 /// Maximum number of entries examined for one page. The log has no index, and writes wait during the scan.
 const SCANNED_MAX: usize = 10_000;
 
-/// What a filter asks for, and the ids that this name stands for.
-struct Wanted {
+/// The name in a filter, and the ids that it stands for.
+struct NameFilter {
     folded: String,
     ids: BTreeSet<String>,
 }
 
-impl Wanted {
+impl NameFilter {
     fn is_name(&self, name: &str) -> bool {
         !name.is_empty()
             && if name.is_ascii() { name.trim().eq_ignore_ascii_case(&self.folded) } else { fold(name) == self.folded }
@@ -65,9 +65,9 @@ impl Wanted {
 /// Collects one page, newest entry first. The caller fetches the files that it asks for.
 pub(crate) struct AuditPager {
     filter: AuditFilter,
-    user: Option<Wanted>,
-    object: Option<Wanted>,
-    case: Option<Wanted>,
+    user: Option<NameFilter>,
+    object: Option<NameFilter>,
+    case: Option<NameFilter>,
     limit: usize,
     /// The last entry that was examined.
     position: Option<u64>,
@@ -202,6 +202,6 @@ impl AuditPager {
 fn wanted(
     name: Option<&str>,
     ids: impl FnOnce(&str) -> Result<BTreeSet<String>, StateError>,
-) -> Result<Option<Wanted>, StateError> {
-    name.map(|name| Ok(Wanted { folded: fold(name), ids: ids(name)? })).transpose()
+) -> Result<Option<NameFilter>, StateError> {
+    name.map(|name| Ok(NameFilter { folded: fold(name), ids: ids(name)? })).transpose()
 }

@@ -13,7 +13,7 @@ use microtome_proto::{MaterialId, RunId, Timestamp, run::ResultCounts};
 use std::collections::{BTreeMap, BTreeSet};
 use unicode_normalization::UnicodeNormalization as _;
 
-/// What is derived from a file, also through other results.
+/// The runs and results that are derived from a file, also through other results.
 #[derive(Default)]
 pub(crate) struct Dependents {
     /// The runs whose results are not published. A run comes after those that made its inputs.
