@@ -48,7 +48,7 @@ impl ClusterSize {
     }
 }
 
-pub(crate) fn zone(nth: usize) -> String {
+fn zone(nth: usize) -> String {
     format!("zone-{}", nth % ZONES)
 }
 
@@ -62,6 +62,17 @@ pub(crate) fn instance(nth: usize) -> String {
     format!("{nth:032x}")
 }
 
+pub(crate) fn registration(nth: usize, zone: String) -> Command {
+    Command::RegisterNode(NodeRegistration {
+        instance: instance(nth),
+        name: format!("node-{nth}"),
+        url: url(nth),
+        zone: Some(zone),
+        labels: BTreeMap::new(),
+        version: "0.1.0".to_owned(),
+    })
+}
+
 /// Creates a cluster state with nodes and materials. The replicas of a material are in different zones.
 pub(crate) fn generate(size: ClusterSize, rng: &mut StdRng) -> Result<(MemoryState, Vec<NodeId>), StateError> {
     let mut view = MemoryState::new();
@@ -71,15 +82,7 @@ pub(crate) fn generate(size: ClusterSize, rng: &mut StdRng) -> Result<(MemorySta
     (0..4).try_for_each(|_| write(&mut view, Command::IndexScopes { records: 1 }).map(drop))?;
     let mut nodes = Vec::new();
     for nth in 0..size.nodes as usize {
-        let register = Command::RegisterNode(NodeRegistration {
-            instance: instance(nth),
-            name: format!("node-{nth}"),
-            url: url(nth),
-            zone: Some(zone(nth)),
-            labels: BTreeMap::new(),
-            version: "0.1.0".to_owned(),
-        });
-        if let Outcome::Node { node } = write(&mut view, register)? {
+        if let Outcome::Node { node } = write(&mut view, registration(nth, zone(nth)))? {
             nodes.push(node);
         }
     }

@@ -2,7 +2,7 @@
 
 use crate::{ByteStream, Client, ClientError, generated_requests, transport::Call};
 use microtome_proto::{
-    CoordinatorId, NodeId,
+    Code, CoordinatorId, MaterialId, NodeId,
     alert::Alerts,
     cluster::{AddCoordinator, Cluster as ClusterInfo, Coordinator},
     node::{Candidate, Node},
@@ -10,6 +10,7 @@ use microtome_proto::{
         BeginMaintenance, MaintenanceResult, NodeOperationResult, Operation, OperationOptions, RebalanceResult,
     },
     page::{Page, PageQuery},
+    placement::{NodeOperationReport, PlacementExplanation, PlacementStatus, PopulationChange, SetPopulation},
 };
 
 impl Client {
@@ -39,6 +40,19 @@ impl Client {
         operation: Operation,
         options: OperationOptions,
     ) -> Result<NodeOperationResult, ClientError> {
+        Ok(self.operate_with_warnings(id, operation, options).await?.result)
+    }
+
+    /// Like [`Self::operate`], with warnings about the placement of replicas.
+    ///
+    /// # Errors
+    /// See [`Self::operate`].
+    pub async fn operate_with_warnings(
+        &self,
+        id: &NodeId,
+        operation: Operation,
+        options: OperationOptions,
+    ) -> Result<NodeOperationReport, ClientError> {
         let call = match operation {
             Operation::Cordon => generated_requests::cordon_node(id),
             Operation::Uncordon => generated_requests::uncordon_node(id),
@@ -127,6 +141,37 @@ impl Client {
         options: OperationOptions,
     ) -> Result<Vec<Coordinator>, ClientError> {
         self.send_json(&generated_requests::remove_coordinator(id).options(options)).await
+    }
+
+    /// `GET /v1/cluster/placement`. `None` if the coordinators are older than protocol 8.
+    ///
+    /// # Errors
+    /// `forbidden` if the caller is not an administrator.
+    pub async fn placement(&self) -> Result<Option<PlacementStatus>, ClientError> {
+        match self.send_json(&generated_requests::show_placement()).await {
+            Err(error) if error.code() == Some(Code::NotFound) => Ok(None),
+            other => other,
+        }
+    }
+
+    /// `GET /v1/cluster/placement/{id}`.
+    ///
+    /// # Errors
+    /// Error codes include `forbidden` and `not_found`.
+    pub async fn explain_placement(&self, id: &MaterialId) -> Result<PlacementExplanation, ClientError> {
+        self.send_json(&generated_requests::explain_placement(id)).await
+    }
+
+    /// `POST /v1/cluster/population`: handles the next page of materials.
+    ///
+    /// # Errors
+    /// Error codes include `forbidden` and `not_found`.
+    pub async fn set_population(
+        &self,
+        request: &SetPopulation,
+        options: OperationOptions,
+    ) -> Result<PopulationChange, ClientError> {
+        self.send_json(&generated_requests::set_population(request)?.options(options)).await
     }
 
     /// `GET /v1/alerts`.

@@ -65,6 +65,15 @@ pub(crate) fn show_cluster() -> Call { Call::new(Method::GET, "/v1/cluster") }
 /// Returns a backup of the cluster state.
 pub(crate) fn back_up_cluster() -> Call { Call::new(Method::GET, "/v1/cluster/backup") }
 
+/// Shows the losses that materials survive.
+pub(crate) fn show_placement() -> Call { Call::new(Method::GET, "/v1/cluster/placement") }
+
+/// Explains where a material lies.
+pub(crate) fn explain_placement(id: impl Display) -> Call { Call::new(Method::GET, format!("/v1/cluster/placement/{id}", id = segment(id))) }
+
+/// Changes the population of stored materials.
+pub(crate) fn set_population(body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::POST, "/v1/cluster/population").json(body) }
+
 /// Cancels rebalancing.
 pub(crate) fn leave_as_it_is() -> Call { Call::new(Method::DELETE, "/v1/cluster/rebalance") }
 

@@ -3,7 +3,7 @@
 use crate::{ArchiveLocation, CheckConfig, NodeError, ProgramSettings};
 use microtome_proto::{
     limits::{LABELS_MAX, NAME_LEN_MAX},
-    node::MACHINE_LABEL,
+    node::{FILE_SYSTEM_LABEL, MACHINE_LABEL},
     proxy, tls, token,
 };
 use microtome_server::{Auth, Tls, mount_check::RequireMount, traces::TraceSettings};
@@ -106,7 +106,7 @@ impl Config {
     }
 
     /// Runs all configuration checks of a startup, including those of keys, certificates and the listen address. Does
-    /// not access the data folder. May block on a DNS lookup.
+    /// not change the data folder. May block on a DNS lookup.
     ///
     /// # Errors
     /// [`NodeError::Config`], [`NodeError::Exposed`].
@@ -132,17 +132,23 @@ impl Config {
         }
     }
 
-    /// Returns the configured labels plus the built-in ones for the public URL and the machine id.
+    /// Returns the configured labels plus the built-in ones for the public URL, the machine and the file system.
     pub(crate) fn all_labels(&self) -> BTreeMap<String, String> {
         let public = self.proxy.public_url.as_ref().map(|url| url.trim_end_matches('/').to_owned());
         let public = public.map(|url| (proxy::PUBLIC_URL_LABEL.to_owned(), url));
         let mut labels: BTreeMap<_, _> = self.labels.clone().into_iter().chain(public).collect();
-        if labels.len() < LABELS_MAX
-            && let Some(machine) = machine_id()
-        {
-            labels.entry(MACHINE_LABEL.to_owned()).or_insert(machine);
+        for (name, value) in [(MACHINE_LABEL, machine_id()), (FILE_SYSTEM_LABEL, self.file_system_id())] {
+            if labels.len() < LABELS_MAX
+                && let Some(value) = value
+            {
+                labels.entry(name.to_owned()).or_insert(value);
+            }
         }
         labels
+    }
+
+    fn file_system_id(&self) -> Option<String> {
+        Some(format!("{}/{}", machine_id()?, crate::disk::local_file_system_id(&self.data_dir).ok()?))
     }
 
     pub(crate) fn name_or_host(&self) -> String {

@@ -95,6 +95,14 @@ groups:
           summary: "Materials with too few replicas in {{ $labels.job }}: {{ $value }}"
           description: "'microtome cluster' shows the repair. It needs enough nodes with free space."
 
+      - alert: MicrotomeMisplaced
+        expr: max by (job) (microtome_materials_misplaced) > 0
+        for: 1h
+        labels: { severity: warning }
+        annotations:
+          summary: "Materials whose replicas are too close together in {{ $labels.job }}: {{ $value }}"
+          description: "'microtome status' says what their moves wait for."
+
       # Each upload has one replica until it is cloned, so this requires that nothing is being cloned.
       - alert: MicrotomeSingleReplica
         expr: max by (job) (microtome_healing_single_copy) > 0 and max by (job) (microtome_healing_copies) == 0

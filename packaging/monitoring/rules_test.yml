@@ -96,6 +96,7 @@ tests:
     interval: 1m
     input_series:
       - { series: 'microtome_healing_materials{job="microtome", instance="c1"}', values: 5x70 }
+      - { series: 'microtome_materials_misplaced{job="microtome", instance="c1"}', values: 5x70 }
       - { series: 'microtome_healing_single_copy{job="microtome", instance="c1"}', values: 5x70 }
       - { series: 'microtome_healing_copies{job="microtome", instance="c1"}', values: 2x29 0x40 }
       - { series: 'microtome_damaged_copies{job="microtome", instance="n1"}', values: 1x70 }
@@ -105,6 +106,7 @@ tests:
         eval_time: 70m
         exp_samples:
           - { labels: '{alertname="MicrotomeUnderReplicated"}', value: 1 }
+          - { labels: '{alertname="MicrotomeMisplaced"}', value: 1 }
           - { labels: '{alertname="MicrotomeSingleReplica"}', value: 1 }
           - { labels: '{alertname="MicrotomeDamageNotRepaired", instance="n1"}', value: 1 }
 

@@ -16,7 +16,7 @@ pub enum AlertKind {
     NodeDown,
     /// A node has damaged replicas that it could not repair.
     DamagedReplicas,
-    /// Materials have fewer replicas than their population.
+    /// Materials have fewer replicas than their population or, with the subject `placement`, too close together.
     MissingReplicas,
     /// A node's disk usage is above the threshold.
     DiskUsage,

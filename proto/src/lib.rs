@@ -26,6 +26,7 @@ pub mod node;
 pub mod node_operation;
 pub mod page;
 pub mod pipeline;
+pub mod placement;
 pub mod problem;
 pub mod protocol;
 pub mod provenance;

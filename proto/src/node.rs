@@ -6,9 +6,12 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// Label that identifies a node's machine. Set automatically unless the operator sets it. Without zones, replicas are
-/// spread over machines.
+/// Label that identifies a node's machine. Set automatically unless the operator sets it.
 pub const MACHINE_LABEL: &str = "machine";
+
+/// Label that identifies the file system of a node's data folder. Set automatically unless the operator sets it. Nodes
+/// with the same value share their room.
+pub const FILE_SYSTEM_LABEL: &str = "file_system";
 
 /// Whether a node is reachable. Known only to the leader, never stored.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize, JsonSchema)]

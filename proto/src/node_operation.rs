@@ -95,8 +95,8 @@ pub struct Amount {
 impl Amount {
     /// Counts one more replica.
     pub fn add(&mut self, bytes: u64) {
-        self.copies += 1;
-        self.bytes += bytes;
+        self.copies = self.copies.saturating_add(1);
+        self.bytes = self.bytes.saturating_add(bytes);
     }
 }
 

@@ -90,6 +90,8 @@ const GROUPS: &[(&str, &[&str])] = &[
             "drain node-2 --wait",
             "remove node-2 --dry-run",
             "rebalance --dry-run",
+            "placement m-0123456789",
+            "population 3 --space lab --dry-run",
             "coordinators add 4 http://coordinator-4:7400",
         ],
     ),

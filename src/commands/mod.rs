@@ -31,6 +31,8 @@ mod parquet_table;
 mod password_input;
 mod pipeline_install;
 mod pipelines;
+mod placement;
+mod population;
 mod put;
 mod rebalance;
 mod recover;
@@ -184,6 +186,10 @@ enum Command {
     Remove(node_operations::RemoveNodeArgs),
     /// Move replicas to even out disk usage across nodes
     Rebalance(rebalance::RebalanceArgs),
+    /// Explain why a material's replicas lie where they do
+    Placement(placement::PlacementArgs),
+    /// Change the number of replicas of stored materials
+    Population(population::PopulationArgs),
     /// Add or remove coordinators in a running cluster
     #[command(subcommand)]
     Coordinators(coordinators::CoordinatorsCommand),
@@ -389,6 +395,8 @@ pub(crate) async fn run(program: Cli) -> anyhow::Result<()> {
         Command::Drain(action) => node_operations::act(&context, Operation::Drain, action).await,
         Command::Remove(remove) => node_operations::remove(&context, remove).await,
         Command::Rebalance(options) => rebalance::run(&context, options).await,
+        Command::Placement(options) => placement::run(&context, options).await,
+        Command::Population(options) => population::run(&context, options).await,
         Command::Coordinators(command) => coordinators::run(&context, command).await,
         Command::Backup(options) => backup::run(&context, &options).await,
         Command::Restore(options) => restore_coordinator::run(terminal, options),

@@ -78,7 +78,7 @@ fn describe_impact(operated: &NodeOperationResult, impact: &RemovalImpact) -> Ve
 }
 
 /// Lists the replicas that cannot be placed, with the reasons.
-pub(crate) fn unplaced(impact: &RemovalImpact) -> String {
+fn unplaced(impact: &RemovalImpact) -> String {
     let reasons = impact.unplaced.iter().map(|one| format!("{}, because {}", amount(one.amount), one.why));
     reasons.collect::<Vec<_>>().join("; ")
 }

@@ -1,8 +1,8 @@
 //! `cordon`, `uncordon`, `drain` and `remove`: operations on storage nodes.
 
 use super::{
-    Context, fetch_all_pages,
-    node_operation_summary::{self, amount, pluralise, time},
+    Context, fetch_all_pages, node_operation_summary,
+    node_operation_summary::{pluralise, time},
 };
 use crate::{
     failure::NotFound,
@@ -13,10 +13,11 @@ use anyhow::bail;
 use clap::Args;
 use microtome_client::Client;
 use microtome_proto::{
-    MaterialId, NodeId,
+    NodeId,
     cluster::Healing,
-    node::{Availability, Drain, Lifecycle, Node},
+    node::{Drain, Lifecycle, Node},
     node_operation::{NodeOperationResult, Operation, OperationOptions},
+    placement::{PlacementStatus, PlacementWork, WaitEnd},
 };
 use std::{
     collections::BTreeSet,
@@ -67,17 +68,19 @@ async fn execute(context: &Context, operation: Operation, args: NodeOperationArg
     let options = OperationOptions { dry_run: args.dry_run, force };
     // From here on, Ctrl-C stops the wait but not the operation.
     let interrupt = args.wait.then(|| signal(SignalKind::interrupt())).transpose()?;
-    let result = context.client.operate(&node, operation, options).await?;
+    let report = context.client.operate_with_warnings(&node, operation, options).await?;
+    let result = &report.result;
     if context.terminal.json {
-        context.terminal.document(&result)?;
+        context.terminal.document(&report)?;
     } else {
-        context.terminal.lines(node_operation_summary::operated(&result).lines())?;
+        context.terminal.lines(node_operation_summary::operated(result).lines())?;
+        context.terminal.lines(report.warnings.iter().map(|warning| format!("warning: {warning}")))?;
     }
     let Some(mut interrupt) = interrupt else { return Ok(()) };
     tokio::select! {
-        done = wait_until_done(&context.client, &result) => done,
+        done = wait_until_done(&context.client, result) => done,
         _ = interrupt.recv() => {
-            note(&format!("the operation continues in the background: {}", node_operation_summary::background_hint(&result)));
+            note(&format!("the operation continues in the background: {}", node_operation_summary::background_hint(result)));
             Ok(())
         }
     }
@@ -123,10 +126,18 @@ async fn watch_drain(client: &Client, node: &NodeId, name: &str) -> anyhow::Resu
             note(&format!("{name} ({node}) is drained: remove it from the cluster with 'microtome remove {node}'"));
             return Ok(());
         }
-        if last != Some(drain) {
-            (last, changed) = (Some(drain), Instant::now());
+        // The rate is an average, which keeps changing after the last byte.
+        let left = Some((drain.copies, drain.uploads, drain.runs, drain.bytes_left));
+        if last != left {
+            (last, changed) = (left, Instant::now());
         } else if changed.elapsed() >= STUCK_AFTER {
-            diagnose_stall(client, node, name, &mut reported).await?;
+            if let Some(reasons) =
+                report_waits(client, |work| *work == PlacementWork::Drain(node.clone()), &mut reported).await?
+            {
+                bail!(
+                    "{reasons} No data is lost, and the drain resumes by itself. 'microtome uncordon {node}' cancels it"
+                );
+            }
             changed = Instant::now();
         }
         // The total grows when uploads complete during the drain.
@@ -138,64 +149,47 @@ async fn watch_drain(client: &Client, node: &NodeId, name: &str) -> anyhow::Resu
     }
 }
 
-/// Returns an error if waiting is pointless because the remaining replicas cannot be placed. Reports each upload that
-/// blocks the drain once.
-async fn diagnose_stall(
+/// Prints each of the planner's reasons for a stall once. Returns them instead if only an administrator can end it.
+async fn report_waits(
     client: &Client,
-    node: &NodeId,
-    name: &str,
-    reported: &mut BTreeSet<MaterialId>,
-) -> anyhow::Result<()> {
-    let options = OperationOptions { dry_run: true, force: false };
-    let Some(impact) = client.operate(node, Operation::Drain, options).await?.departure else { return Ok(()) };
-    if impact.to_copy.copies == 0
-        && impact.only_here.copies == 0
-        && client.node(node).await?.availability == Availability::Down
-    {
-        bail!(
-            "{name} ({node}) is down, and all its data is replicated elsewhere: remove it with 'microtome remove \
-             {node}'"
-        );
+    concerns: impl Fn(&PlacementWork) -> bool,
+    reported: &mut BTreeSet<String>,
+) -> anyhow::Result<Option<String>> {
+    let Some(PlacementStatus { mut waits, .. }) = client.placement().await? else {
+        return Ok(Some("There is no progress, and the coordinators are too old to say why.".to_owned()));
+    };
+    waits.retain(|wait| concerns(&wait.work));
+    let is_hopeless = !waits.is_empty() && waits.iter().all(|wait| wait.ends == WaitEnd::ByAdministrator);
+    let texts: Vec<_> = waits.into_iter().map(|wait| wait.text).collect();
+    if is_hopeless {
+        return Ok(Some(texts.join(" ")));
     }
-    for id in impact.upload_materials.iter().filter(|id| reported.insert((*id).clone())) {
-        let Ok(upload) = client.material(id).await else { continue };
-        let arrived = upload.replicas.iter().filter_map(|replica| replica.offset).max().unwrap_or(0);
-        note(&format!(
-            "{name} ({node}) is waiting for the upload of '{}' ({id}), {} of {} received: abort it with 'microtome \
-             rm {id}'",
-            upload.name,
-            size(arrived),
-            size(upload.size)
-        ));
-    }
-    if impact.unplaced.is_empty() || impact.to_copy.copies > 0 || impact.uploads > 0 {
-        return Ok(());
-    }
-    bail!(
-        "{name} ({node}) still has {}: {}. No data is lost, and the drain resumes as soon as the replicas can be \
-         placed: add a node, delete materials or lower their population. 'microtome uncordon {node}' cancels it",
-        amount(impact.held),
-        node_operation_summary::unplaced(&impact),
-    )
+    texts.iter().filter(|text| reported.insert((*text).clone())).for_each(|text| note(text));
+    Ok(None)
 }
 
 /// Waits until no material is under-replicated.
 async fn wait_until_repaired(client: &Client, name: &str) -> anyhow::Result<()> {
     let progress = Progress::of_fraction(&format!("replacing the replicas of {name}"));
     let (mut total, mut last, mut changed) = (0, None, Instant::now());
+    let mut reported = BTreeSet::new();
     loop {
-        // Ignore repairs that are deferred for other nodes. A change of their start time is not progress.
-        let healing = Healing { repair_starts_at: None, ..client.cluster().await?.healing };
+        // Ignore repairs that are deferred for other nodes.
+        let healing = client.cluster().await?.healing;
         if healing.materials <= healing.waiting {
             return Ok(());
         }
-        if last.as_ref() != Some(&healing) {
-            (last, changed) = (Some(healing.clone()), Instant::now());
+        let left = Some((healing.materials, healing.bytes_left));
+        if last != left {
+            (last, changed) = (left, Instant::now());
         } else if changed.elapsed() >= STUCK_AFTER {
-            bail!(
-                "{} under-replicated, and repair has stalled: add a node, delete materials or lower their population",
-                pluralise(healing.materials, "material is", "materials are")
-            );
+            if let Some(reasons) = report_waits(client, |work| *work != PlacementWork::Spread, &mut reported).await? {
+                bail!(
+                    "{} under-replicated, and repair has stalled. {reasons}",
+                    pluralise(healing.materials, "material is", "materials are")
+                );
+            }
+            changed = Instant::now();
         }
         total = total.max(healing.bytes_left);
         let done = 1.0 - healing.bytes_left as f64 / total.max(1) as f64;
@@ -229,6 +223,7 @@ pub(crate) fn format_repair_progress(healing: &Healing) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use microtome_proto::node::Availability;
     use microtome_proto::{Timestamp, node::Scheduling};
 
     fn node(id: &str, name: &str, lifecycle: Lifecycle) -> Node {

@@ -1,6 +1,6 @@
 //! `status`: says whether all is well, and if not, what to do.
 
-use super::{Context, fetch_all_pages, node_operations::format_repair_progress};
+use super::{Context, node_operation_summary::pluralise, node_operations::format_repair_progress};
 use crate::{
     failure::{ExitStatus, ItemsFailed},
     terminal::{size, time},
@@ -9,7 +9,7 @@ use anyhow::Context as _;
 use microtome_proto::{
     alert::{Alert, AlertState, Alerts},
     cluster::Cluster,
-    node::{Lifecycle, Node},
+    placement::{PlacementStatus, WaitEnd},
 };
 
 /// Maximum number of problems shown, so that they fit on one screen.
@@ -19,14 +19,15 @@ const SHOWN_MAX: usize = 8;
 pub(super) async fn run(context: &Context) -> anyhow::Result<()> {
     let alerts = context.client.alerts().await.context("cannot get the cluster's status")?;
     let cluster = context.client.cluster().await?;
+    let placement = context.client.placement().await?;
     let problems: Vec<_> = alerts.items.iter().filter(|alert| alert.state != AlertState::Ending).collect();
     if context.terminal.json {
         context
             .terminal
-            .document(&serde_json::json!({ "ok": problems.is_empty(), "alerts": alerts, "cluster": cluster }))?;
+            .document(&serde_json::json!({ "ok": problems.is_empty(), "alerts": alerts, "cluster": cluster, "placement": placement }))?;
     } else {
-        let nodes = fetch_all_pages(async |query| context.client.nodes(&query).await).await?;
-        context.terminal.pairs(&summary(&cluster, &nodes, &alerts))?;
+        context.terminal.pairs(&summary(&cluster, placement.as_ref(), &alerts))?;
+        context.terminal.lines(placement.iter().flat_map(|placement| remarks(placement, &problems)))?;
         context.terminal.lines(describe(&problems))?;
     }
     match problems.len() {
@@ -38,11 +39,10 @@ pub(super) async fn run(context: &Context) -> anyhow::Result<()> {
     }
 }
 
-fn summary(cluster: &Cluster, nodes: &[Node], alerts: &Alerts) -> Vec<(&'static str, String)> {
-    let members = nodes.iter().filter(|node| node.lifecycle == Lifecycle::Member);
-    let reports = members.filter_map(|node| node.report.as_ref());
-    let (free, total) =
-        reports.fold((0, 0), |(free, total), report| (free + report.disk_free, total + report.disk_total));
+fn summary(cluster: &Cluster, placement: Option<&PlacementStatus>, alerts: &Alerts) -> Vec<(&'static str, String)> {
+    let of_placement = |describe: fn(&PlacementStatus) -> String| {
+        placement.map_or_else(|| "not known until the coordinators are upgraded".to_owned(), describe)
+    };
     let live = cluster.coordinators.iter().filter(|coordinator| coordinator.live).count();
     let recipients = match alerts.recipients {
         0 => "none: set them under [alerts] in cluster.toml".to_owned(),
@@ -56,12 +56,21 @@ fn summary(cluster: &Cluster, nodes: &[Node], alerts: &Alerts) -> Vec<(&'static 
         ("cluster", format!("{}, version {}", cluster.name, cluster.version)),
         ("coordinators", format!("{live} of {} up", cluster.coordinators.len())),
         ("nodes", format!("{} of {} up", cluster.nodes_up, cluster.nodes)),
-        ("disks", format!("{} free of {}", size(free), size(total))),
+        ("disks", of_placement(|it| format!("{} free of {}", size(it.room), size(it.disk_total)))),
         ("materials", format!("{}, {}", cluster.materials, size(cluster.bytes))),
         ("replicas", replicas),
+        ("survives", of_placement(|it| it.summary.clone())),
+        ("misplaced", of_placement(|it| pluralise(it.misplaced, "material", "materials"))),
         ("last backup", alerts.backup_at.map_or_else(|| "none".to_owned(), time)),
         ("alert recipients", recipients),
     ]
+}
+
+/// Returns the hints, and the lasting waits that no alert names.
+fn remarks<'a>(placement: &'a PlacementStatus, problems: &[&Alert]) -> Vec<&'a str> {
+    let is_new = |text: &&String| problems.iter().all(|alert| alert.remedy != **text);
+    let waits = placement.waits.iter().filter(|wait| wait.ends != WaitEnd::Soon).map(|wait| &wait.text).filter(is_new);
+    placement.hints.iter().chain(waits.take(SHOWN_MAX)).flat_map(|text| ["", text]).collect()
 }
 
 fn describe(problems: &[&Alert]) -> Vec<String> {

@@ -26,7 +26,7 @@ use std::{
 };
 
 /// Runs a command that must succeed and returns its standard output and standard error.
-fn run_ok(cluster: &Cluster, arguments: &[&str]) -> String {
+pub(super) fn run_ok(cluster: &Cluster, arguments: &[&str]) -> String {
     let output = cluster.command(arguments);
     let (out, err) = (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
     assert!(output.status.success(), "{arguments:?}: {out}{err}");
@@ -34,7 +34,7 @@ fn run_ok(cluster: &Cluster, arguments: &[&str]) -> String {
 }
 
 /// Runs a command that must fail and returns its standard error.
-fn run_failing(cluster: &Cluster, arguments: &[&str]) -> String {
+pub(super) fn run_failing(cluster: &Cluster, arguments: &[&str]) -> String {
     let output = cluster.command(arguments);
     assert!(!output.status.success(), "{arguments:?}: {}", String::from_utf8_lossy(&output.stdout));
     String::from_utf8_lossy(&output.stderr).into_owned()

@@ -39,6 +39,7 @@ mod monitoring;
 mod openapi;
 mod outages_and_clock_skew;
 mod pixels;
+mod placement;
 mod proxies;
 mod redirects;
 mod replaced_systems;

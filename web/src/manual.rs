@@ -45,6 +45,7 @@ const PAGES: &[(&str, &str)] = pages![
     "operations.md",
     "performance.md",
     "pipelines.md",
+    "placement.md",
     "problems.md",
     "proxies.md",
     "python.md",

@@ -23,7 +23,7 @@ use std::{
 
 const USAGE: &str = "\
 cargo xtask test     all checks: format, lints, Rust tests, external validators and clients, the web page in a browser
-cargo xtask soak     the long forms: more chaos, access histories and generated API calls; 10,000 idle connections
+cargo xtask soak     the long forms: more chaos, histories and generated API calls; 10,000 idle connections
 cargo xtask iiif     only the IIIF validators
 cargo xtask tus      only the tus clients
 cargo xtask openapi  only the generated API calls, in the long form; options: --examples N, --seed N
@@ -145,7 +145,8 @@ fn soak() -> Outcome {
     let connections = || step("idle connections", tests().arg("thousands_of_idle").env("MICROTOME_TEST_SOAK", "1"));
     let seeds = (1..=12).map(|seed| seed.to_string()).collect::<Vec<_>>().join(",");
     let histories = || step("access histories", tests().arg("access_histories").env("MICROTOME_HISTORY_SEEDS", &seeds));
-    run_all(1, &[&chaos, &histories, &connections, &|| openapi_conformance::check(&[])])
+    let placement = || step("placement histories", tests().arg("placement_histories").env("PROPTEST_CASES", "300"));
+    run_all(1, &[&chaos, &placement, &histories, &connections, &|| openapi_conformance::check(&[])])
 }
 
 type Check<'a> = &'a (dyn Fn() -> Outcome + Sync);

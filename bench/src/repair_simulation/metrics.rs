@@ -26,6 +26,8 @@ pub(crate) struct Tally {
     /// CPU time of all rounds of planning.
     pub(crate) planning: Duration,
     pub(crate) planning_worst: Duration,
+    /// CPU time of the last round, in which the cluster is quiet.
+    pub(crate) planning_last: Duration,
     pub(crate) broken: Vec<String>,
     /// Number of permanently lost replicas still to replace, by material.
     #[serde(skip)]
@@ -43,6 +45,7 @@ impl Tally {
 
     pub(crate) fn round(&mut self, planning: Duration, commands: usize) {
         self.rounds += 1;
+        self.planning_last = planning;
         self.planning += planning;
         self.planning_worst = self.planning_worst.max(planning);
         self.commands += commands as u64;
@@ -52,7 +55,14 @@ impl Tally {
     pub(crate) fn lost(&mut self, material: MaterialId, size: u64, replicas: usize, others: usize) {
         if others == 0 {
             self.out_of_reach += 1;
-        } else if replicas > 0 && self.lacking.insert(material, replicas).is_none() {
+        } else {
+            self.needs(material, size, replicas);
+        }
+    }
+
+    /// Records the fewest clones that a material needs.
+    pub(crate) fn needs(&mut self, material: MaterialId, size: u64, replicas: usize) {
+        if replicas > 0 && self.lacking.insert(material, replicas).is_none() {
             self.least += replicas as u64 * size;
         }
     }

@@ -79,6 +79,7 @@ const HEADER: &[&str] = &[
     "rounds",
     "CPU of a round ms",
     "worst",
+    "last",
     "commands",
     "heartbeats ms/s",
 ];
@@ -102,6 +103,7 @@ fn row(outcome: &ScenarioResult) -> Vec<String> {
         tally.rounds.to_string(),
         ms(tally.planning / tally.rounds.max(1)),
         ms(tally.planning_worst),
+        ms(tally.planning_last),
         tally.commands.to_string(),
         ms(*heartbeats),
     ]
@@ -142,6 +144,13 @@ mod tests {
     #[test]
     fn a_lost_zone_is_repaired_with_minimal_copying() {
         assert_efficient_repair(FailureScenario::Zone, ClusterSize { nodes: 60, materials: 3_000 }, 1, 120.0);
+    }
+
+    #[test]
+    fn a_drain_and_a_new_zone_move_the_fewest_bytes() {
+        for kind in [FailureScenario::Drain, FailureScenario::NewZone] {
+            assert_efficient_repair(kind, ClusterSize { nodes: 40, materials: 3_000 }, 1, 120.0);
+        }
     }
 
     #[test]

@@ -40,15 +40,24 @@ pub(crate) enum FailureScenario {
     Flap,
     /// A node dies, and every tenth disk is ten times slower than the others
     Slow,
+    /// A node is drained
+    Drain,
+    /// A cluster in one zone, with a tenth of the materials, gets a second zone
+    NewZone,
+    /// Nothing happens
+    Quiet,
 }
 
 impl FailureScenario {
-    pub(crate) const ALL: [FailureScenario; 5] = [
+    pub(crate) const ALL: [FailureScenario; 8] = [
         FailureScenario::Node,
         FailureScenario::Zone,
         FailureScenario::Ten,
         FailureScenario::Flap,
         FailureScenario::Slow,
+        FailureScenario::Drain,
+        FailureScenario::NewZone,
+        FailureScenario::Quiet,
     ];
 }
 
@@ -60,6 +69,9 @@ impl fmt::Display for FailureScenario {
             FailureScenario::Ten => "ten nodes die",
             FailureScenario::Flap => "ten nodes flap",
             FailureScenario::Slow => "a node dies, slow disks",
+            FailureScenario::Drain => "a node is drained",
+            FailureScenario::NewZone => "a second zone",
+            FailureScenario::Quiet => "nothing",
         })
     }
 }
@@ -92,12 +104,15 @@ enum NodeEventKind {
     Silence,
     /// End of an outage.
     Return,
+    Drain,
+    NewZone,
 }
 
 /// Runs a scenario to completion.
 pub(crate) fn simulate(kind: FailureScenario, size: ClusterSize, seed: u64) -> Result<ScenarioResult, StateError> {
     let mut rng = StdRng::seed_from_u64(seed);
-    let mut cluster = SimulatedCluster::new(size, &mut rng)?;
+    let materials = if kind == FailureScenario::NewZone { size.materials / 10 } else { size.materials };
+    let mut cluster = SimulatedCluster::new(ClusterSize { materials, ..size }, &mut rng)?;
     if kind == FailureScenario::Slow {
         let nodes = &mut cluster.nodes;
         nodes.iter_mut().skip(3).step_by(10).for_each(|node| node.bandwidth /= SLOWDOWN);
@@ -111,10 +126,12 @@ pub(crate) fn simulate(kind: FailureScenario, size: ClusterSize, seed: u64) -> R
                 NodeEventKind::Death => cluster.lose(&event.nodes)?,
                 NodeEventKind::Silence => cluster.disconnect(&event.nodes),
                 NodeEventKind::Return => cluster.reconnect(&event.nodes),
+                NodeEventKind::Drain => event.nodes.iter().try_for_each(|nth| cluster.drain(*nth))?,
+                NodeEventKind::NewZone => cluster.add_second_zone()?,
             }
         }
         if cluster.step()? {
-            busy_ms = cluster.now_ms;
+            busy_ms = busy_ms.max(cluster.now_ms);
         }
         if cluster.now_ms == FAULT_MS + HEARTBEATS_MS {
             heartbeats = cluster.second_of_heartbeats()?;
@@ -139,6 +156,9 @@ fn events(kind: FailureScenario, nodes: usize, rng: &mut StdRng) -> Vec<Event> {
         FailureScenario::Node | FailureScenario::Slow => death(pick(1)),
         FailureScenario::Zone => death((0..nodes).step_by(ZONES).collect()),
         FailureScenario::Ten => death(pick(10)),
+        FailureScenario::Drain => vec![Event { at_ms: FAULT_MS, nodes: pick(1), kind: NodeEventKind::Drain }],
+        FailureScenario::NewZone => vec![Event { at_ms: FAULT_MS, nodes: Vec::new(), kind: NodeEventKind::NewZone }],
+        FailureScenario::Quiet => Vec::new(),
         FailureScenario::Flap => {
             let mut events = Vec::new();
             for (nth, node) in pick(10).into_iter().enumerate() {

@@ -13,7 +13,7 @@ use crate::core::{
     materials::{commands::NewConcatenation, records::Materials, spec::MaterialSpec},
     nodes::records::Nodes,
     outcome::Outcome,
-    placement::{NoCandidate, node_preference::NodePreference},
+    placement::{node_preference::NodePreference, upload_target::NoCandidate},
     state::reader::{StateError, TableReader as _},
 };
 use microtome_proto::{Code, Generation, MaterialId, NodeId, Problem, Timestamp, node::Candidate};

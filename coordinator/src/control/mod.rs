@@ -36,7 +36,7 @@ use crate::{
         outcome::Outcome,
         plan::plan,
         plan_context::PlannerLimits,
-        replicas::planner_cache::PlannerCache,
+        replicas::{planner_cache::PlannerCache, totals::PlacementTotals},
         retention::commands::RetentionCommand,
         state::reader::{StateError, StateReader, TableReader as _},
         view_context::ClusterSnapshot,
@@ -78,10 +78,11 @@ struct TermObservations {
 
 /// Result of the last planning round, which saw the log up to `applied`.
 #[derive(Debug, Clone, Default)]
-struct PlannerStatus {
+pub(crate) struct PlannerStatus {
     term: u64,
     applied: u64,
-    healing: Healing,
+    pub(crate) healing: Healing,
+    pub(crate) placement: Arc<PlacementTotals>,
 }
 
 /// The leader's in-memory state and control loop.
@@ -178,7 +179,8 @@ impl Control {
         }
         let observations = self.observations.read();
         let (observed, now_ms, timing) = (&observations.observed, self.now_ms(), &self.timing);
-        self.group.read(|view| read(ClusterSnapshot { view, observations: observed, now_ms, timing }))
+        self.group
+            .read(|view| read(ClusterSnapshot { view, observations: observed, now_ms, timing, limits: &self.limits }))
     }
 
     /// Returns a guard that keeps replica reports out while an inventory page is reconciled.
@@ -284,11 +286,10 @@ impl Control {
         self.observe(|observed| observed.tick(now_ms, &self.timing, self.limits.failure_pause_ms));
         let control = Arc::clone(self);
         let planned = self.scan(move |snapshot| {
-            let ClusterSnapshot { view, observations: observed, now_ms, timing } = snapshot;
+            let ClusterSnapshot { view, observations: observed, now_ms, timing, limits } = snapshot;
             let mut planner_cache = control.planner_cache.lock();
             planner_cache.note(control.group.take_touched());
-            let mut planned =
-                plan(view, &mut planner_cache, observed, (now_ms, Timestamp::now()), timing, &control.limits);
+            let mut planned = plan(view, &mut planner_cache, observed, (now_ms, Timestamp::now()), timing, limits);
             if let (Ok(planned), true) = (&mut planned, control.expiry_paused().is_some()) {
                 planned.retain(|command| !matches!(command, Command::Retention(RetentionCommand::Expire { .. })));
             }
@@ -299,18 +300,23 @@ impl Control {
                 let healing = planner_cache.healing();
                 let changed = control.availability.lock().update(term, &snapshot, &healing)?;
                 control.group.changes().publish(changed.into_iter().map(ChangedObject::Node));
-                control.planner_status.send_replace(PlannerStatus { term, applied, healing });
+                control.planner_status.send_replace(PlannerStatus {
+                    term,
+                    applied,
+                    healing,
+                    placement: Arc::new(planner_cache.totals()),
+                });
             }
             planned
         });
         planned.await
     }
 
-    /// Returns the repair status including all applied writes, or the last known status if the planner lags.
+    /// Returns the planner's status including all applied writes, or the last known status if the planner lags.
     ///
     /// # Errors
     /// Fails until the first planning round of this term has finished.
-    pub(crate) async fn repair_status(&self) -> Result<Healing, Problem> {
+    pub(crate) async fn planner_status(&self) -> Result<PlannerStatus, Problem> {
         let (term, applied) = (self.group.leads_in_term(), *self.group.applied().borrow());
         let is_latest =
             |planner_status: &PlannerStatus| Some(planner_status.term) == term && planner_status.applied >= applied;
@@ -318,13 +324,13 @@ impl Control {
         // On timeout, fall back to the last result.
         let _ = timeout(PLANNER_TIMEOUT, rounds.wait_for(is_latest)).await;
         let not_ready = || Problem::new(Code::NotReady, "this coordinator has only just become the leader");
-        self.last_repair_status().ok_or_else(not_ready)
+        self.last_planner_status().ok_or_else(not_ready)
     }
 
-    /// Returns the last repair status of this term, if any, without waiting.
-    pub(crate) fn last_repair_status(&self) -> Option<Healing> {
+    /// Returns the last status of this term, if any, without waiting.
+    pub(crate) fn last_planner_status(&self) -> Option<PlannerStatus> {
         let planner_status = self.planner_status.borrow();
-        (Some(planner_status.term) == self.group.leads_in_term()).then(|| planner_status.healing.clone())
+        (Some(planner_status.term) == self.group.leads_in_term()).then(|| planner_status.clone())
     }
 
     /// Runs an expensive read on a blocking thread, without holding up heartbeats or writes.
@@ -336,10 +342,9 @@ impl Control {
         let task = tokio::task::spawn_blocking(move || {
             let (observed, now_ms, timing) =
                 (&control.observe(|observed| observed.clone()), control.now_ms(), &control.timing);
-            control
-                .group
-                .state()
-                .read_long(|view| read(ClusterSnapshot { view, observations: observed, now_ms, timing }))
+            control.group.state().read_long(|view| {
+                read(ClusterSnapshot { view, observations: observed, now_ms, timing, limits: &control.limits })
+            })
         });
         task.await.unwrap_or_else(|error| Err(StateError::Store(error.to_string())))
     }

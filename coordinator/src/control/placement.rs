@@ -15,13 +15,15 @@ use crate::core::{
     },
     nodes::records::Nodes,
     outcome::Outcome,
-    placement::{NoCandidate, candidates, candidates_of_part, node_preference::NodePreference},
+    placement::{
+        node_preference::NodePreference,
+        upload_target::{NoCandidate, candidates},
+    },
     replicas::records::IncomingReplicas,
     state::{
         key_encoding,
         reader::{StateError, TableReader as _},
     },
-    view_context::ClusterSnapshot,
 };
 use axum::http::HeaderValue;
 use microtome_proto::{
@@ -276,11 +278,7 @@ impl Control {
     /// Returns the nodes that can take an upload, best first and never empty, or the reason why there are none.
     fn candidates(&self, needs: UploadRequirements<'_>) -> Result<Result<Vec<Candidate>, Problem>, Problem> {
         let UploadRequirements { size, part_from, preference } = needs;
-        let found =
-            self.with_snapshot(|ClusterSnapshot { view, observations: observed, now_ms, timing }| match part_from {
-                Some(sender) => candidates_of_part(view, observed, (size, sender), now_ms, timing),
-                None => candidates(view, observed, size, now_ms, timing),
-            });
+        let found = self.with_snapshot(|snapshot| candidates(&snapshot, size, part_from));
         let found = found.map_err(|error| unreadable(&error))?;
         Ok(found.map_err(|reason| placement_error(reason, size)).and_then(|all| preferred(preference, all)))
     }

@@ -18,11 +18,12 @@ use super::{
         status::NodeStatuses,
     },
     plan_context::{PlanContext, PlannerLimits},
-    rebalancing,
-    replicas::{self, damage, planner_cache::PlannerCache},
+    rebalancing, replicas,
+    replicas::{damage, planner_cache::PlannerCache},
     retention, runs,
     state::reader::{StateError, StateReader, TableReader as _},
 };
+use crate::core::placement::room::Room;
 use microtome_proto::{MaterialId, Timestamp};
 use std::{collections::BTreeSet, mem};
 
@@ -31,7 +32,7 @@ const BACKFILL_BATCH: usize = 2_000;
 
 /// Returns the commands to propose, in order. `now_ms` is monotonic and `at` is wall-clock time.
 ///
-/// The cache must know all changes up to `view`. An empty cache gives the same plan after scanning all unhealthy
+/// The cache must know all changes up to `view`. An empty cache gives the same plan once it has surveyed all
 /// materials.
 ///
 /// # Errors
@@ -62,18 +63,21 @@ pub fn plan(
 
 fn plan_all(ctx: &PlanContext<'_>, cache: &mut PlannerCache) -> Result<Vec<Command>, StateError> {
     let mut commands = damage::plan(ctx)?;
-    let mut copies = replicas::plan::plan(ctx, cache)?;
+    let mut room = Room::load(ctx.view, ctx.statuses)?;
+    let mut copies = replicas::plan::plan(ctx, &mut room, cache)?;
     // Newly reported damage changes the replica count, so delete no replica of that material in this round.
     let damaged: BTreeSet<_> = commands.iter().filter_map(damaged).collect();
     copies.retain(|command| !matches!(command, Command::DropReplica { material, .. } if damaged.contains(material)));
     commands.extend(case_deletion::plan(ctx)?);
     commands.append(&mut copies);
-    commands.extend(concatenation::plan::plan(ctx)?);
-    // Missing replicas take priority, and adding them would invalidate the fill levels.
-    if ctx.is_rebalancing && !commands.iter().any(|command| matches!(command, Command::AddReplica { .. })) {
-        commands.extend(rebalancing::plan::plan(ctx)?);
+    commands.extend(concatenation::plan::plan(ctx, &mut room)?);
+    // Other clones take priority, and change the fill levels.
+    let starts_clones =
+        commands.iter().any(|command| matches!(command, Command::AddReplica { .. } | Command::MoveReplica { .. }));
+    if ctx.is_rebalancing && !starts_clones && !cache.has_clones_in_line() {
+        commands.extend(rebalancing::plan::plan(ctx, &mut room)?);
     }
-    commands.extend(runs::plan::plan(ctx)?);
+    commands.extend(runs::plan::plan(ctx, &mut room)?);
     commands.extend(retention::plan::plan(ctx)?);
     commands.extend(annotations::cleanup::plan(ctx.view)?);
     commands.extend(maintenance_expiry::plan(ctx));

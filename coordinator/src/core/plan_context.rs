@@ -7,6 +7,11 @@ use super::{
     },
     state::reader::StateReader,
 };
+use crate::core::{
+    cluster::records::Meta,
+    state::reader::{StateError, TableReader as _},
+    view_context::ClusterSnapshot,
+};
 use microtome_proto::Timestamp;
 
 /// Limits and delays of the planner.
@@ -28,6 +33,8 @@ pub struct PlannerLimits {
     pub waiting_runs_max: usize,
     /// Commands of one kind in one round.
     pub commands_max: usize,
+    /// Materials that a survey of all of them reads per round.
+    pub surveyed_max: usize,
     /// Expired materials examined per round.
     pub expiry_checks_max: usize,
     /// How long a node is skipped for a replica or run that failed on it.
@@ -47,6 +54,7 @@ impl Default for PlannerLimits {
             copy_inputs_after_ms: 60_000,
             waiting_runs_max: 1_000,
             commands_max: 1_000,
+            surveyed_max: 10_000,
             expiry_checks_max: 1_000,
             failure_pause_ms: 60_000,
             trim_after_ms: 5_000,
@@ -66,4 +74,14 @@ pub(crate) struct PlanContext<'a> {
     pub(crate) limits: &'a PlannerLimits,
     /// Whether rebalancing is in progress.
     pub(crate) is_rebalancing: bool,
+}
+
+impl<'a> PlanContext<'a> {
+    /// Lets a preview or an explanation ask the planner.
+    pub(crate) fn of(snapshot: &ClusterSnapshot<'a>, statuses: &'a NodeStatuses<'a>) -> Result<Self, StateError> {
+        let ClusterSnapshot { view, observations, now_ms, timing, limits } = *snapshot;
+        let at = observations.wall_clock_at(now_ms).unwrap_or(Timestamp::from_millis(0));
+        let is_rebalancing = view.get_record::<Meta>(&())?.is_some_and(|meta| meta.rebalancing_since.is_some());
+        Ok(Self { view, observations, statuses, now_ms, at, timing, limits, is_rebalancing })
+    }
 }

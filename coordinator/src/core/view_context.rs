@@ -7,6 +7,7 @@ use super::{
     nodes::observations::{HeartbeatTimeouts, Observations},
     state::reader::StateReader,
 };
+use crate::core::{nodes::status::NodeStatuses, plan_context::PlannerLimits, state::reader::StateError};
 
 /// Cluster state, heartbeat data and clock at one moment.
 #[derive(Clone, Copy)]
@@ -16,4 +17,11 @@ pub struct ClusterSnapshot<'a> {
     /// The current time on the leader's monotonic clock.
     pub now_ms: u64,
     pub timing: &'a HeartbeatTimeouts,
+    pub limits: &'a PlannerLimits,
+}
+
+impl<'a> ClusterSnapshot<'a> {
+    pub(crate) fn statuses(&self) -> Result<NodeStatuses<'a>, StateError> {
+        NodeStatuses::all(self.view, self.observations, self.now_ms, self.timing)
+    }
 }

@@ -7,7 +7,7 @@ use crate::core::{
     state::reader::StateError,
     view_context::ClusterSnapshot,
 };
-use microtome_proto::{Problem, cluster::Healing};
+use microtome_proto::{Problem, cluster::Healing, placement::PlacementStatus};
 use microtome_server::{Gauges, Metrics};
 use std::sync::Arc;
 
@@ -62,8 +62,12 @@ fn add_cluster(gauges: &mut Gauges<'_>, app: &App) -> Result<(), Problem> {
         ("inspections", pending.inspections),
         ("notifications", pending.notifications),
     ]);
-    if let Some(healing) = app.control.last_repair_status() {
-        add_repair(gauges, &healing);
+    if let Some(planned) = app.control.last_planner_status() {
+        add_repair(gauges, &planned.healing);
+        add_placement(
+            gauges,
+            &app.read_local(|snapshot| snapshot.placement_status(&planned.placement, app.config.population))?,
+        );
     }
     Ok(())
 }
@@ -98,4 +102,26 @@ fn add_repair(gauges: &mut Gauges<'_>, healing: &Healing) {
     gauges.add("healing_waiting", "Materials whose repair waits for a node to return", healing.waiting);
     gauges.add("healing_copies", "Clones in progress", healing.copies);
     gauges.add("healing_bytes_left", "Bytes still to copy", healing.bytes_left);
+}
+
+fn add_placement(gauges: &mut Gauges<'_>, placement: &PlacementStatus) {
+    gauges.add("room_bytes", "Bytes that the nodes that take new data have room for", placement.room);
+    // Counts that are too low would end an alert.
+    if !placement.is_complete {
+        return;
+    }
+    let survived = placement.losses.iter().map(|loss| ([loss.of.as_str()], loss.is_survived));
+    gauges.add_labelled(
+        ("survives_loss", ["of"]),
+        "1 if all materials survive the loss of any one zone, machine or node",
+        survived,
+    );
+    let at_risk = placement.losses.iter().map(|loss| ([loss.of.as_str()], loss.at_risk));
+    gauges.add_labelled(("materials_at_risk", ["of"]), "Materials without a second zone, machine or node", at_risk);
+    gauges.add("materials_misplaced", "Materials whose replicas are closer than the nodes allow", placement.misplaced);
+    gauges.add(
+        "materials_below_default_population",
+        "Materials with a lower population than new ones",
+        placement.below_default_population,
+    );
 }

@@ -15,7 +15,7 @@ use crate::{
         cluster::{create_or_restore::founding, records::Meta},
         command::{Actor, Command, Proposal},
         outcome::Outcome,
-        replicas::planner_cache::ChangedMaterials,
+        replicas::survey::ChangedMaterials,
         state::reader::{StateReader, TableReader as _},
     },
     store::{StoreError, log::Log, snapshot_folder::Snapshots, snapshot_format::Snapshot, state::State},

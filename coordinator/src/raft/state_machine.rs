@@ -3,7 +3,7 @@
 use super::types::{AppliedPosition, Entry, LogId, SnapshotMeta, StoredMembership, TypeConfig};
 use crate::{
     change_broadcast::ChangeBroadcast,
-    core::{apply::apply, outcome::Outcome, replicas::planner_cache::ChangedMaterials},
+    core::{apply::apply, outcome::Outcome, replicas::survey::ChangedMaterials},
     store::{
         snapshot_folder::Snapshots,
         snapshot_format::{Snapshot, SnapshotHeader},
@@ -188,7 +188,7 @@ pub(super) fn apply_entries(
             outcomes.push(match &entry.payload {
                 EntryPayload::Normal(proposal) => writer.apply(|view| {
                     apply(view, proposal).inspect(|(changes, _)| {
-                        touched.lock().note(changes);
+                        touched.lock().note(view, changes);
                         written.extend(broadcast.affected_objects(changes));
                     })
                 })?,

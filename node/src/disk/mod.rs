@@ -21,6 +21,6 @@ pub(crate) use layout::DataLayout;
 pub(crate) use lock::FolderLock;
 pub(crate) use page_cache::read_if_cached;
 pub(crate) use quarantine_and_trash::{empty_trash, entries, quarantine, to_trash};
-pub(crate) use space::{DiskSpace, NoSpace, SpaceReservation};
+pub(crate) use space::{DiskSpace, NoSpace, SpaceReservation, local_file_system_id};
 
 pub(crate) use microtome_server::durable_fs::{rename, sync_folder, write};

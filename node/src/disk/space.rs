@@ -15,7 +15,7 @@ use rustix::fs::{FallocateFlags, fallocate, statfs, statvfs};
 use std::{
     fs::File,
     io,
-    path::PathBuf,
+    path::{Path, PathBuf},
     sync::{
         Arc,
         atomic::{AtomicBool, Ordering},
@@ -181,6 +181,14 @@ impl DiskSpace {
         *reserved = reserved.saturating_add(bytes);
         SpaceReservation::new(self, bytes)
     }
+}
+
+/// Returns a text that is equal for the folders of this machine that share their free space.
+pub(crate) fn local_file_system_id(folder: &Path) -> io::Result<String> {
+    let (device, stat) = (rustix::fs::stat(folder)?.st_dev, statfs(folder)?);
+    // The size tells project quotas on one device apart. That of a copy-on-write file system keeps changing.
+    let blocks = if supports_preallocation(stat.f_type as u64) { stat.f_blocks } else { 0 };
+    Ok(format!("{device:x}-{blocks:x}"))
 }
 
 /// Whether `fallocate` guarantees space on this file system type.

@@ -42,6 +42,9 @@ const NO_NETWORK: &str = "this node cannot restrict a program's network to grant
 const STOP_TIMEOUT: Duration = Duration::from_secs(10);
 /// Interval of the free space check, so that programs are stopped before uploads fail.
 const DISK_CHECK_INTERVAL: Duration = Duration::from_secs(1);
+/// Writes can fail on a disk with fewer free bytes than this.
+const FULL_BELOW: u64 = 1 << 20;
+const DISK_FULL: &str = "this node's disk is full";
 
 pub(super) async fn execute(
     node: &Node,
@@ -125,7 +128,8 @@ pub(super) async fn execute(
                 tails(),
             ));
         }
-        (ended, _) => return Err(AttemptError::Failed(ended.to_string(), tails())),
+        (ended @ ProgramExit::Limit(_), _) => return Err(AttemptError::Failed(ended.to_string(), tails())),
+        (ended, _) => return Err(failure(node, ended.to_string(), tails(), manifest.resources.disk_mb).await),
     }
     handle.set_progress(COMPUTING_FRACTION);
     let (manifest, accepted) = (manifest.clone(), job.details.task.clone());
@@ -247,8 +251,12 @@ async fn supervise(
 ) -> Result<Result<ProgramExit, SandboxError>, AttemptError> {
     let mut execution = Box::pin(sandbox.execute(task, handle.program()));
     let reason = tokio::select! {
-        ended = &mut execution => return Ok(ended),
-        () = wait_for_full_disk(node) => AttemptError::Rejected("this node's disk is full".to_owned()),
+        ended = &mut execution => {
+            // A program can fill the disk between two checks, and can ignore a failed write.
+            let has_filled_disk = free_bytes(node).await < FULL_BELOW;
+            return if has_filled_disk { Err(AttemptError::Rejected(DISK_FULL.to_owned())) } else { Ok(ended) };
+        }
+        () = wait_for_full_disk(node) => AttemptError::Rejected(DISK_FULL.to_owned()),
         () = handle.stopped() => AttemptError::Stopped,
     };
     // The folder can be removed only after all processes have exited.
@@ -260,8 +268,26 @@ async fn supervise(
 async fn wait_for_full_disk(node: &Node) {
     while !node.store.space.is_full() {
         tokio::time::sleep(DISK_CHECK_INTERVAL).await;
-        let space = Arc::clone(&node.store.space);
-        let _ = blocking(move || space.refresh()).await;
+        free_bytes(node).await;
+    }
+}
+
+/// Also updates whether the disk counts as full.
+async fn free_bytes(node: &Node) -> u64 {
+    let space = Arc::clone(&node.store.space);
+    blocking(move || space.refresh()).await.map_or(u64::MAX, |usage| usage.free)
+}
+
+/// Leaves the run to another node if the program lacked disk space that it was entitled to. That space can be free again,
+/// because programs delete their temporary files, and so do the other runs that failed with it.
+async fn failure(node: &Node, reason: String, logs: Tails, disk_mb: u64) -> AttemptError {
+    let names_full_disk =
+        [&logs.stderr, &logs.stdout].iter().any(|log| log.to_lowercase().contains("no space left on device"));
+    let is_scarce = free_bytes(node).await >> 20 < disk_mb.saturating_mul(node.runs.limit() as u64);
+    if (names_full_disk && is_scarce) || node.store.space.is_full() {
+        AttemptError::Rejected(DISK_FULL.to_owned())
+    } else {
+        AttemptError::Failed(reason, logs)
     }
 }
 

@@ -2,16 +2,15 @@
 
 use super::{
     FolderOptions, StorageArgs,
-    existing_files::{SpaceListing, parse_hash},
+    existing_files::{SpaceListing, StoredFile, parse_hash},
     hashed_source::HashedSource,
     keys_from_file_names::name_of,
     local_node::{Linkable, LocalNode},
-    upload::{FileUpload, hash},
+    upload::{FileUpload, hash, raise_population},
     upload_cache::SentFiles,
 };
 use crate::{
-    commands::Context,
-    commands::replication_wait::is_replicated,
+    commands::{Context, replication_wait::is_replicated},
     failure::{Interrupted, OutcomeCounter},
     progress::{FileProgress, TotalProgress},
     terminal::{note, one_line, size},
@@ -19,7 +18,10 @@ use crate::{
 use anyhow::Context as _;
 use futures_util::{Stream, StreamExt as _, future::BoxFuture};
 use microtome_client::{ClientError, FileKey, FileSource, Journal, Source};
-use microtome_proto::material::{CreateMaterial, Material};
+use microtome_proto::{
+    MaterialId,
+    material::{CreateMaterial, Material},
+};
 use serde::Serialize;
 use std::{
     collections::{BTreeMap, HashMap, HashSet},
@@ -191,6 +193,9 @@ impl<'a> Transfer<'a> {
     /// Loads the space's files with this key prefix, so that they are not uploaded again.
     pub(in crate::commands) async fn compare_keys(&mut self, space: &Arc<str>, prefix: &str) -> anyhow::Result<()> {
         let listing = SpaceListing::of_keys(self.context, space, prefix).await?;
+        if listing.is_none() && self.store.population.is_some() {
+            note(&format!("you cannot list {space}, so files that you sent earlier keep their population"));
+        }
         self.listings.insert(Arc::clone(space), listing);
         Ok(())
     }
@@ -292,7 +297,7 @@ impl<'a> Transfer<'a> {
         let target = TransferTarget { transfer: self, space: item.space.as_ref(), key, name: &name };
         if let ItemContent::Remote(remote) = &item.content
             && let Some(version) = remote.version()
-            && target.is_stored(&target.remote_file(&**remote, item.size, version), item.size)
+            && target.reuse_sent(&target.remote_file(&**remote, item.size, version), item.size).await?
         {
             progress.skip();
             return Ok(TransferOutcome::AlreadyStored(item.size));
@@ -311,14 +316,15 @@ impl<'a> Transfer<'a> {
         };
         let size = source.size();
         progress.resize(size);
-        if target.is_stored(&file, size) {
+        if target.reuse_sent(&file, size).await? {
             progress.skip();
             return Ok(TransferOutcome::AlreadyStored(size));
         }
         if matches!(item.content, ItemContent::File(_))
-            && let Some(hash) = target.find_equal(&source, &progress).await?
+            && let Some(stored) = target.find_equal(&source, &progress).await?
         {
-            self.sent.add(&file, Some(hash));
+            self.sent.add(&file, Some(stored.hash));
+            self.reuse(&stored.id).await?;
             progress.skip();
             return Ok(TransferOutcome::AlreadyStored(size));
         }
@@ -367,10 +373,10 @@ impl<'a> Transfer<'a> {
         if key.is_none()
             && let (Some(listing), Some(hash)) = (target.listing(), hash)
         {
-            listing.add_named(&name, (size, hash));
+            listing.add_named(&name, StoredFile { id: stored.material.id.clone(), size, hash });
         }
         if self.wait {
-            self.wait_for_replicas(&stored.material).await?;
+            self.wait_for_replicas(&stored.material.id).await?;
         }
         progress.finish();
         Ok(if stored.already_stored { TransferOutcome::AlreadyStored(size) } else { TransferOutcome::Stored(size) })
@@ -399,9 +405,20 @@ impl<'a> Transfer<'a> {
         None
     }
 
-    async fn wait_for_replicas(&self, material: &Material) -> Result<(), ClientError> {
+    /// Applies `--population` to a file that is already stored.
+    async fn reuse(&self, id: &MaterialId) -> anyhow::Result<()> {
+        raise_population(self.context, id, self.store.population)
+            .await
+            .context("it is stored, but its population cannot be raised")?;
+        if self.wait && self.store.population.is_some() {
+            self.wait_for_replicas(id).await?;
+        }
+        Ok(())
+    }
+
+    async fn wait_for_replicas(&self, id: &MaterialId) -> Result<(), ClientError> {
         loop {
-            let now = self.context.client.material(&material.id).await?;
+            let now = self.context.client.material(id).await?;
             if is_replicated(&now) {
                 return Ok(());
             }
@@ -436,26 +453,29 @@ impl TransferTarget<'_> {
         self.transfer.listings.get(self.space?)?.as_ref()
     }
 
-    /// Whether the file was uploaded earlier and is still stored.
-    fn is_stored(&self, file: &FileKey, size: u64) -> bool {
-        let Some(known) = self.transfer.sent.get(file) else { return false };
+    /// Reuses the file if it was uploaded earlier and is still stored. Returns whether it is.
+    async fn reuse_sent(&self, file: &FileKey, size: u64) -> anyhow::Result<bool> {
+        let Some(known) = self.transfer.sent.get(file) else { return Ok(false) };
         match self.space.map(|space| self.transfer.listings.get(space)) {
             Some(Some(Some(listing))) => {
-                known.is_some_and(|hash| listing.candidates(self.key, self.name, size).contains(&hash))
+                let stored =
+                    listing.candidates(self.key, self.name, size).into_iter().find(|it| Some(it.hash) == known);
+                let Some(stored) = stored else { return Ok(false) };
+                self.transfer.reuse(&stored.id).await.map(|()| true)
             }
             // The user cannot list the space, so trust the cache.
-            Some(Some(None)) => true,
+            Some(Some(None)) => Ok(true),
             // The cluster deduplicates by hash.
-            Some(None) | None => false,
+            Some(None) | None => Ok(false),
         }
     }
 
-    /// Returns the hash of a local file if the destination already has the same content.
+    /// Returns the stored file at the destination that has the content of a local one.
     async fn find_equal(
         &self,
         source: &Arc<dyn Source>,
         progress: &FileProgress,
-    ) -> anyhow::Result<Option<blake3::Hash>> {
+    ) -> anyhow::Result<Option<StoredFile>> {
         let candidates = self.listing().map(|listing| listing.candidates(self.key, self.name, source.size()));
         let Some(candidates) = candidates.filter(|candidates| !candidates.is_empty()) else { return Ok(None) };
         let (read, progress) = (Arc::clone(source), progress.clone());
@@ -465,6 +485,6 @@ impl TransferTarget<'_> {
             hash
         });
         let hash = hashing.await?.with_context(|| format!("cannot read {}", source.name()))?;
-        Ok(Some(hash).filter(|hash| candidates.contains(hash)))
+        Ok(candidates.into_iter().find(|stored| stored.hash == hash))
     }
 }

@@ -2,20 +2,24 @@
 
 use crate::commands::Context;
 use microtome_client::ClientError;
-use microtome_proto::{Code, limits::PAGE_ITEMS_MAX, page::PageQuery, space::FilesQuery};
+use microtome_proto::{Code, MaterialId, limits::PAGE_ITEMS_MAX, page::PageQuery, space::FilesQuery};
 use std::{
     collections::HashMap,
     sync::{Mutex, PoisonError},
 };
 
-/// Size in bytes and content hash of a stored file.
-pub(super) type SizeAndHash = (u64, blake3::Hash);
+#[derive(Debug, Clone)]
+pub(super) struct StoredFile {
+    pub(super) id: MaterialId,
+    pub(super) size: u64,
+    pub(super) hash: blake3::Hash,
+}
 
 /// The files of a space, indexed by key, or by name if they have no key.
 #[derive(Debug, Default)]
 pub(super) struct SpaceListing {
-    by_key: HashMap<String, SizeAndHash>,
-    by_name: Mutex<HashMap<String, Vec<SizeAndHash>>>,
+    by_key: HashMap<String, StoredFile>,
+    by_name: Mutex<HashMap<String, Vec<StoredFile>>>,
 }
 
 impl SpaceListing {
@@ -30,7 +34,9 @@ impl SpaceListing {
                 Ok(page) => page,
             };
             let files = page.items.into_iter();
-            by_key.extend(files.filter_map(|file| Some((file.key, (file.size, parse_hash(&file.etag)?)))));
+            by_key.extend(files.filter_map(|file| {
+                Some((file.key, StoredFile { id: file.material, size: file.size, hash: parse_hash(&file.etag)? }))
+            }));
             if page.next_cursor.is_none() {
                 return Ok(Some(Self { by_key, ..Self::default() }));
             }
@@ -49,7 +55,11 @@ impl SpaceListing {
             };
             for material in page.items.into_iter().filter(|material| material.terms.key.is_none()) {
                 if let Some(hash) = material.blake3.as_deref().and_then(parse_hash) {
-                    by_name.entry(material.name).or_default().push((material.size, hash));
+                    by_name.entry(material.name).or_default().push(StoredFile {
+                        id: material.id,
+                        size: material.size,
+                        hash,
+                    });
                 }
             }
             if page.next_cursor.is_none() {
@@ -59,20 +69,20 @@ impl SpaceListing {
         }
     }
 
-    /// Returns the hashes of stored files with the same size and key, or the same size and name.
-    pub(super) fn candidates(&self, key: Option<&str>, name: &str, size: u64) -> Vec<blake3::Hash> {
-        let has_size = |stored: &&SizeAndHash| stored.0 == size;
+    /// Returns the stored files with the same size and key, or the same size and name.
+    pub(super) fn candidates(&self, key: Option<&str>, name: &str, size: u64) -> Vec<StoredFile> {
+        let has_size = |stored: &&StoredFile| stored.size == size;
         match key {
-            Some(key) => self.by_key.get(key).filter(has_size).map(|(_, hash)| *hash).into_iter().collect(),
+            Some(key) => self.by_key.get(key).filter(has_size).cloned().into_iter().collect(),
             None => {
                 let by_name = self.by_name.lock().unwrap_or_else(PoisonError::into_inner);
-                by_name.get(name).into_iter().flatten().filter(has_size).map(|(_, hash)| *hash).collect()
+                by_name.get(name).into_iter().flatten().filter(has_size).cloned().collect()
             }
         }
     }
 
     /// Records a newly stored file that has no key.
-    pub(super) fn add_named(&self, name: &str, stored: SizeAndHash) {
+    pub(super) fn add_named(&self, name: &str, stored: StoredFile) {
         self.by_name.lock().unwrap_or_else(PoisonError::into_inner).entry(name.to_owned()).or_default().push(stored);
     }
 }

@@ -8,9 +8,9 @@ use std::time::Duration;
 /// Replication, expiry and placement of uploaded files.
 #[derive(Debug, Clone, Default, Args)]
 pub(crate) struct StorageArgs {
-    /// Number of replicas; defaults to the cluster's setting
+    /// Number of replicas; defaults to the cluster's setting. Raises that of files that are already stored
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=i64::from(POPULATION_MAX)))]
-    population: Option<u32>,
+    pub(super) population: Option<u32>,
     /// Delete the files after this time, even if they are in use, such as 30m, 12h or 7d
     #[arg(long, value_name = "TIME", value_parser = parse_duration)]
     expires_in: Option<Duration>,

@@ -4,8 +4,8 @@ use super::local_node::Linkable;
 use crate::{commands::Context, terminal::note};
 use microtome_client::{ClientError, FileKey, Journal, Source};
 use microtome_proto::{
-    Code,
-    material::{CreateMaterial, Material, MaterialState, Replica},
+    Code, MaterialId,
+    material::{CreateMaterial, Material, MaterialState, PatchMaterial, Replica},
 };
 use std::sync::Arc;
 
@@ -36,6 +36,7 @@ impl FileUpload<'_> {
         let sent = |material| UploadedFile { material, already_stored: false };
         self.delete_outdated().await;
         if let Some(material) = self.find_interrupted().await? {
+            raise_population(self.context, &material.id, self.new.population).await?;
             match self.send(&material).await {
                 Err(ClientError::UploadGone { .. }) => {
                     note(&format!("restarting the upload of {} from the beginning", self.new.name));
@@ -163,4 +164,18 @@ pub(super) fn hash(source: &dyn Source, progress: &(dyn Fn(u64) + Sync)) -> std:
             }
         }
     }
+}
+
+/// Gives a material that an earlier command has created at least the population that this one asks for.
+pub(super) async fn raise_population(
+    context: &Context,
+    id: &MaterialId,
+    population: Option<u32>,
+) -> Result<(), ClientError> {
+    if let Some(wanted) = population
+        && context.client.material(id).await?.population < wanted
+    {
+        context.client.patch_material(id, &PatchMaterial { population, ..PatchMaterial::default() }).await?;
+    }
+    Ok(())
 }

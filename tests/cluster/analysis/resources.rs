@@ -1,9 +1,12 @@
-//! Memory, GPUs and databases in placement.
+//! Memory, disks, GPUs and databases in placement.
 
 use super::{
     has_program, has_sandbox, install, install_container, log, printed, start_with_nodes, submit, wait_for_end,
 };
-use crate::support::harness::{Cluster, blake3, eventually};
+use crate::{
+    cluster::small_disk::SmallDisk,
+    support::harness::{Cluster, blake3, eventually, loopback},
+};
 use microtome_proto::run::{CreateRun, Run, RunState};
 use serde_json::json;
 use std::{
@@ -159,5 +162,27 @@ async fn a_database_of_many_files_is_sent_once_and_attracts_later_runs() {
     for _ in 0..3 {
         let later = wait_for_end(&cluster, &start(&cluster, "count").await.id).await;
         assert_eq!((&later.node, later.bytes_moved, &later.logs.stdout), (&first.node, 0, &first.logs.stdout));
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_run_that_fills_a_disk_is_repeated_elsewhere_even_if_it_cleans_up_or_ignores_the_error() {
+    let (folder, mut specs) = (tempfile::tempdir().unwrap(), loopback(3));
+    let Some(_disk) = SmallDisk::mount(folder.path(), 16 << 20).filter(|_| has_sandbox()) else { return };
+    specs[1].data_dir = Some(folder.path().to_owned());
+    specs[1].environment = vec![("MICROTOME_NODE_RESERVE".to_owned(), "2 MiB".to_owned())];
+    let cluster = Cluster::start_at(&specs[..1], &specs[1..], None).await;
+    fs::write(cluster.dir.path().join("input"), "text").unwrap();
+    let input = cluster.command_json(&["put", "input", "--node", "node-1!", "--population", "1"]);
+    for (name, on_error) in [("cleans-up", "rm /outputs/large; exit 1"), ("ignores", "true")] {
+        install(&cluster, name, &format!("head -c 17000000 /dev/zero > /outputs/large || {{ {on_error}; }}"), "");
+        eventually("both nodes have room", || async {
+            cluster.client.candidates(8 << 20).await.ok().filter(|page| page.items.len() == 2)
+        })
+        .await;
+        let run = submit(&cluster, &CreateRun::of(name, vec![input["id"].as_str().unwrap().parse().unwrap()])).await;
+        let run = wait_for_end(&cluster, &run.id).await;
+        assert_eq!((run.state, run.attempts), (RunState::Done, 2), "{run:?}");
+        assert_eq!(cluster.client.material(&run.outputs[0].material).await.unwrap().size, 17_000_000);
     }
 }

@@ -49,6 +49,7 @@ export type AnySchema =
   | PatchSpace
   | PatchTeam
   | PatchUser
+  | PlacementStatus
   | PutMember
   | Rebalanced
   | Recover
@@ -126,6 +127,19 @@ export type SessionId = string;
 export type InvitationId = string;
 export type NoPlace = "no_node" | "no_room" | "no_source";
 export type Operation = "cordon" | "uncordon" | "drain" | "remove";
+export type FailureDomain = "zone" | "machine" | "node";
+export type WaitEnd = "soon" | "later" | "by_administrator";
+export type PlacementWork =
+  | {
+      kind: "repair";
+    }
+  | {
+      kind: "drain";
+      node: NodeId;
+    }
+  | {
+      kind: "spread";
+    };
 export type CaseState = "open" | "in_progress" | "closed";
 export type AlertKind =
   | "no_leader"
@@ -832,6 +846,7 @@ export interface Operated {
   operation: Operation;
   refusal?: string;
   scheduling: Scheduling;
+  warnings?: string[];
 }
 export interface Departure {
   held: Amount;
@@ -879,6 +894,28 @@ export interface PatchUser {
   email?: string | null;
   name?: string | null;
   password?: string | null;
+}
+export interface PlacementStatus {
+  below_default_population: number;
+  disk_total: number;
+  hints: string[];
+  is_complete: boolean;
+  losses: LossImpact[];
+  misplaced: number;
+  room: number;
+  summary: string;
+  waits: PlacementWait[];
+}
+export interface LossImpact {
+  at_risk: number;
+  is_survived: boolean;
+  of: FailureDomain;
+}
+export interface PlacementWait {
+  count: number;
+  ends: WaitEnd;
+  text: string;
+  work: PlacementWork;
 }
 export interface PutMember {
   role: TeamRole;

@@ -79,8 +79,9 @@ async function remove(api: Api, path: string, name: string): Promise<unknown> {
   });
 }
 
-function preview({ departure, refusal }: Operated): Child[] {
+function preview({ departure, refusal, warnings: ofPlacement = [] }: Operated): Child[] {
   const warnings = (departure?.unplaced ?? []).map(({ amount, why }) => `${describeAmount(amount)} cannot be moved: ${NO_PLACE[why]}.`);
+  warnings.push(...ofPlacement.map((warning) => `${warning}.`));
   if (refusal !== undefined) warnings.push(failureText(refusal));
   return [
     departure &&

@@ -8,6 +8,7 @@ import { nodeStatus } from "../panels/node_status.ts";
 import { Table } from "../tables/table.ts";
 import { type Context, section } from "./layout.ts";
 import { nodeActions } from "./node_actions.ts";
+import { placementSection } from "./placement.ts";
 import { rebalanceSection } from "./rebalance.ts";
 
 const AVAILABILITY = { up: ["good", "Up"], unreachable: ["warn", "Not responding"], down: ["bad", "Down"] } as const;
@@ -30,7 +31,8 @@ export function nodesPart(context: Context): Child[] {
   });
   context.repeat(() => table.reload());
   const hint = "Cordon stops new work on a node. Maintenance lets you switch it off for a while. Drain moves its data to other nodes.";
-  return [section("Nodes", [], undefined, h("p", { class: "muted" }, hint), table.element), rebalanceSection(context)];
+  const nodes = section("Nodes", [], undefined, h("p", { class: "muted" }, hint), table.element);
+  return [nodes, placementSection(context), rebalanceSection(context)];
 }
 
 function state(node: StorageNode): Child {

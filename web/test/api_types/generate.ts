@@ -12,7 +12,7 @@ const USED = `
   LoggedIn Login MadeToken Material Me Node Page PatchSchedule Pipeline Refresh Register RegisterByMail Registration
   ResetPassword Run Schedule SlideInfo Space SpaceFiles Team User
   AddCoordinator ArrivalNotice AuditEntry BeginMaintenance ChangePassword CreateAccessToken CreateInvitation CreateTeam
-  CreateUser CreatedAccessToken CreatedInvitation FoundUser Maintained Operated PatchMe PatchSpace PatchTeam PatchUser
+  CreateUser CreatedAccessToken CreatedInvitation FoundUser Maintained Operated PatchMe PatchSpace PatchTeam PatchUser PlacementStatus
   PutMember Rebalanced Recover RecoveryPage Revoke
   CreateCase FoundCase FoundMaterial MoveMaterial PatchCase PatchCaseStatus PatchMaterial
   AnnotationPage AnnotationVersion ChangedAnnotations FoundCasePage FoundMaterialPage

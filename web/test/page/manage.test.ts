@@ -286,6 +286,8 @@ test("a node is cordoned, maintained, drained after a preview, and removed", asy
   assert.equal((await cluster.call<{ scheduling: string }>("GET", "/v1/nodes/n-1")).scheduling, "active");
   await submit(admin);
   await row(admin, "Drained: nothing is left").waitFor();
+  await admin.getByText("without a second node").waitFor();
+  await admin.getByText("stores everything on one machine").waitFor();
   await screenshot(admin, "56-nodes");
   await act(admin, "Remove: storage-1");
   const { replicas } = await cluster.call<Material>("GET", `/v1/materials/${cluster.material}`);

@@ -1,9 +1,10 @@
 //! Planner invariants, checked in every round.
 
 use super::SimulatedCluster;
-use crate::{large_state_generator::zone, repair_simulation::simulated_nodes::VirtualNode};
+use crate::repair_simulation::simulated_nodes::VirtualNode;
 use microtome_coordinator::core::{
     materials::records::{MaterialRecord, Materials},
+    nodes::records::Nodes,
     plan_context::PlannerLimits,
     replicas::records::IncomingReplicas,
     state::reader::{StateError, TableReader as _},
@@ -14,16 +15,33 @@ use std::collections::BTreeMap;
 impl SimulatedCluster {
     /// Checks that the least replicated materials come first and that no zone gets a second replica. Another zone is
     /// always available.
-    pub(super) fn check_placement(&mut self, record: &MaterialRecord, node: &NodeId) {
-        let zone_of = |node: &NodeId| self.node_index.get(node.as_str()).map(|&nth| zone(nth));
-        let counts = |node: &NodeId| self.observed.availability(node, self.now_ms, &self.timing) != Availability::Down;
-        let here: Vec<_> = record.replicas.iter().filter(|replica| counts(&replica.node)).collect();
-        let is_apart = here.iter().all(|replica| zone_of(&replica.node) != zone_of(node));
-        let population = here.len();
+    pub(super) fn check_placement(
+        &mut self,
+        record: &MaterialRecord,
+        node: &NodeId,
+        is_missing: bool,
+    ) -> Result<(), StateError> {
+        let zone_of = |node: &NodeId| Ok(self.view.get_record::<Nodes>(node)?.and_then(|record| record.zone));
+        let counts = |node: &&NodeId| {
+            self.observed.availability(node, self.now_ms, &self.timing) != Availability::Down
+                && !self.draining.contains(node)
+        };
+        let zones = record
+            .replicas
+            .iter()
+            .map(|replica| &replica.node)
+            .filter(counts)
+            .map(zone_of)
+            .collect::<Result<Vec<_>, StateError>>()?;
+        let is_apart = !zones.contains(&zone_of(node)?);
         self.tally.check_invariant(is_apart, || format!("two replicas in the zone of {node}: {record:?}"));
-        let before = std::mem::replace(&mut self.population, population);
-        self.tally
-            .check_invariant(before <= population, || format!("a population of {before} was raised before {record:?}"));
+        if is_missing && self.draining.is_empty() {
+            let before = std::mem::replace(&mut self.population, zones.len());
+            self.tally.check_invariant(before <= zones.len(), || {
+                format!("a population of {before} was raised before {record:?}")
+            });
+        }
+        Ok(())
     }
 
     /// Restarts the priority check when the set of unreachable nodes changes.

@@ -2,12 +2,16 @@
 //! clock.
 
 mod invariants;
+mod operator;
 
 use super::{
     metrics::{DiskUtilisation, Tally},
     simulated_nodes::{BANDWIDTH, CompletedClone, Pull, VirtualNode, advance},
 };
-use crate::large_state_generator::{self, ClusterSize, url};
+use crate::{
+    large_state_generator,
+    large_state_generator::{ClusterSize, url},
+};
 use microtome_coordinator::core::{
     apply::apply,
     command::{Command, Proposal},
@@ -17,12 +21,10 @@ use microtome_coordinator::core::{
         orders::orders,
     },
     outcome::Outcome,
+    placement::room::assigned_bytes,
     plan::plan,
     plan_context::PlannerLimits,
-    replicas::{
-        planner_cache::{ChangedMaterials, PlannerCache},
-        records::ReplicasByNode,
-    },
+    replicas::{planner_cache::PlannerCache, records::ReplicasByNode, survey::ChangedMaterials},
     state::{
         key_encoding,
         reader::{MemoryState, StateError, TableReader as _},
@@ -59,6 +61,7 @@ pub(crate) struct SimulatedCluster {
     unreachable: BTreeSet<NodeId>,
     /// Replica count of the material that last got a clone. Reset when `unreachable` changes.
     population: usize,
+    draining: BTreeSet<NodeId>,
 }
 
 impl SimulatedCluster {
@@ -93,6 +96,7 @@ impl SimulatedCluster {
             tally: Tally::default(),
             unreachable: BTreeSet::new(),
             population: 0,
+            draining: BTreeSet::new(),
         };
         cluster.beat()?;
         Ok(cluster)
@@ -149,8 +153,9 @@ impl SimulatedCluster {
         let commands = plan(&self.view, &mut self.planner_cache, &self.observed, times, &self.timing, &self.limits)?;
         self.tally.round(cpu_time().saturating_sub(start), commands.len());
         self.update_unreachable();
-        let is_busy = moved > 0 || !commands.is_empty();
-        let are_added = commands.iter().any(|command| matches!(command, Command::AddReplica { .. }));
+        let is_busy = moved > 0 || !commands.is_empty() || !self.planner_cache.has_surveyed_all();
+        let are_added =
+            commands.iter().any(|command| matches!(command, Command::AddReplica { .. } | Command::MoveReplica { .. }));
         for command in commands {
             self.check_and_apply(command)?;
         }
@@ -166,14 +171,26 @@ impl SimulatedCluster {
         let beats: Vec<_> = self.nodes.iter().filter(|node| node.is_up).map(|it| (&it.id, it.heartbeat())).collect();
         let start = cpu_time();
         for (node, beat) in &beats {
-            observed.heartbeat(node, self.now_ms, self.at(), beat, &self.timing);
+            observed.heartbeat(
+                node,
+                self.now_ms,
+                self.at(),
+                (beat, assigned_bytes(&self.view, node, beat)?),
+                &self.timing,
+            );
             orders(&self.snapshot(&observed), node)?;
         }
         Ok(cpu_time().saturating_sub(start))
     }
 
     fn snapshot<'a>(&'a self, observed: &'a Observations) -> ClusterSnapshot<'a> {
-        ClusterSnapshot { view: &self.view, observations: observed, now_ms: self.now_ms, timing: &self.timing }
+        ClusterSnapshot {
+            view: &self.view,
+            observations: observed,
+            now_ms: self.now_ms,
+            timing: &self.timing,
+            limits: &self.limits,
+        }
     }
 
     fn at(&self) -> Timestamp {
@@ -182,7 +199,7 @@ impl SimulatedCluster {
 
     fn apply(&mut self, command: Command) -> Result<Outcome, StateError> {
         let (changes, outcome) = apply(&self.view, &Proposal { at: self.at(), by: None, command })?;
-        self.touched.note(&changes);
+        self.touched.note(&self.view, &changes);
         for (key, record) in changes {
             match record {
                 Some(record) => self.view.insert(key, record),
@@ -210,7 +227,13 @@ impl SimulatedCluster {
         for nth in 0..self.nodes.len() {
             if self.nodes[nth].is_up {
                 let (id, beat) = (self.nodes[nth].id.clone(), self.nodes[nth].heartbeat());
-                self.observed.heartbeat(&id, self.now_ms, self.at(), &beat, &self.timing);
+                self.observed.heartbeat(
+                    &id,
+                    self.now_ms,
+                    self.at(),
+                    (&beat, assigned_bytes(&self.view, &id, &beat)?),
+                    &self.timing,
+                );
                 // Orders repeat until they are executed, so only fetch them after a change.
                 if std::mem::take(&mut self.nodes[nth].needs_orders) {
                     let orders = orders(&self.snapshot(&self.observed), &id)?.orders;
@@ -254,9 +277,9 @@ impl SimulatedCluster {
     /// Checks a planned command against the invariants and applies it.
     fn check_and_apply(&mut self, command: Command) -> Result<(), StateError> {
         match &command {
-            Command::AddReplica { material, node } => {
+            Command::AddReplica { material, node } | Command::MoveReplica { material, node, .. } => {
                 let Some(record) = self.view.get_record::<Materials>(material)? else { return Ok(()) };
-                self.check_placement(&record, node);
+                self.check_placement(&record, node, matches!(command, Command::AddReplica { .. }))?;
                 self.mark_needs_orders(node);
             }
             Command::DropReplica { material, node, .. } => {
@@ -266,7 +289,8 @@ impl SimulatedCluster {
                 let left = self.reachable_replicas(&record) - usize::from(is_verified);
                 let holds = !is_verified || left >= record.spec.population as usize;
                 self.tally.check_invariant(holds, || format!("a required replica was deleted: {record:?}"));
-                self.tally.in_vain += 1;
+                let is_moved = record.verified().any(|replica| replica.replaces.as_ref() == Some(node));
+                self.tally.in_vain += u64::from(!is_moved && !self.draining.contains(node));
                 self.mark_needs_orders(node);
             }
             _ => {}

@@ -5,6 +5,7 @@ mod no_leader;
 use super::{Control, leader_timer::LeaderTimer, node_calls::fetch_json, notifications, unreadable};
 use crate::{
     Config,
+    control::PlannerStatus,
     core::{
         accounts::user_queries::administrator_addresses,
         alerts::{
@@ -119,7 +120,7 @@ impl AlertMonitor {
 
     async fn evaluate(&self) -> Result<(Alerts, Vec<AlertCommand>), Problem> {
         let (control, settings) = (&self.control, &self.config.alerts);
-        let healing = control.repair_status().await?;
+        let PlannerStatus { healing, placement, .. } = control.planner_status().await?;
         let coordinators = control.coordinators();
         let to = self.recipients().map_err(|error| unreadable(&error))?;
         let mut state = self.state.lock();
@@ -136,6 +137,7 @@ impl AlertMonitor {
                 at,
                 coordinators: &coordinators,
                 healing: &healing,
+                placement: &placement,
                 health,
                 active: &active,
             };

@@ -10,6 +10,12 @@ use crate::core::{
     cluster::records::Meta,
     materials::records::Materials,
     nodes::status::{NodeStatus, NodeStatuses},
+    placement::{
+        obstacle::{NodeObstacle, Obstacle},
+        room::{NodeRoom, Room},
+        views::describe_waits,
+    },
+    replicas::totals::PlacementTotals,
     state::reader::{StateError, TableReader as _},
     view_context::ClusterSnapshot,
 };
@@ -19,6 +25,7 @@ use microtome_proto::{
     cluster::{Coordinator, Healing},
     internal::ServerHealth,
     node::Availability,
+    placement::{PlacementWork, WaitEnd},
     time::CLOCK_TOLERANCE_MS,
 };
 use std::{
@@ -28,6 +35,8 @@ use std::{
 
 /// A disk alert ends this many percentage points below its threshold.
 const DISK_MARGIN_PERCENT: u64 = 2;
+/// The subject of the alert about misplaced materials. Released clients could not read a new kind of alert.
+const PLACEMENT: &str = "placement";
 const FREE_SPACE: &str = "Delete or archive materials, or add a node and run 'microtome rebalance'.";
 
 /// The leader's observations of the cluster's health.
@@ -37,6 +46,7 @@ pub(crate) struct AlertInputs<'a> {
     pub(crate) at: Timestamp,
     pub(crate) coordinators: &'a [Coordinator],
     pub(crate) healing: &'a Healing,
+    pub(crate) placement: &'a PlacementTotals,
     /// By server, such as `node n-1`.
     pub(crate) health: &'a BTreeMap<String, ServerHealth>,
     pub(crate) active: &'a BTreeMap<String, Alert>,
@@ -45,13 +55,14 @@ pub(crate) struct AlertInputs<'a> {
 impl AlertInputs<'_> {
     /// Returns the current problems as pending alerts.
     pub(crate) fn problems(&self) -> Result<Vec<Alert>, StateError> {
-        let ClusterSnapshot { view, observations, now_ms, timing } = *self.snapshot;
-        let statuses = NodeStatuses::all(view, observations, now_ms, timing)?;
+        let statuses = self.snapshot.statuses()?;
+        let room = Room::load(self.snapshot.view, &statuses)?;
         let mut problems: Vec<_> = self.coordinators.iter().filter_map(|one| self.of_coordinator(one)).collect();
-        for (id, status) in statuses.iter().filter(|(_, status)| status.is_member()) {
-            problems.extend(self.of_node(id, status)?);
+        for node in room.nodes() {
+            problems.extend(self.of_node(node, &room)?);
         }
         problems.extend(self.missing_replicas(&statuses));
+        problems.extend(self.misplaced(&statuses));
         problems.extend(self.old_backup(&statuses)?);
         problems.extend(self.of_dependencies());
         problems.extend(self.of_archives()?);
@@ -74,7 +85,11 @@ impl AlertInputs<'_> {
     }
 
     fn is_active(&self, kind: AlertKind, subject: &str) -> bool {
-        self.active.values().any(|alert| alert.kind == kind && alert.subject == subject)
+        self.active_alert(kind, subject).is_some()
+    }
+
+    fn active_alert(&self, kind: AlertKind, subject: &str) -> Option<&Alert> {
+        self.active.values().find(|alert| alert.kind == kind && alert.subject == subject)
     }
 
     fn of_coordinator(&self, coordinator: &Coordinator) -> Option<Alert> {
@@ -88,7 +103,8 @@ impl AlertInputs<'_> {
         Some(self.alert(AlertKind::CoordinatorDown, &server, summary, remedy))
     }
 
-    fn of_node(&self, id: &NodeId, status: &NodeStatus<'_>) -> Result<Vec<Alert>, StateError> {
+    fn of_node(&self, node: &NodeRoom<'_>, room: &Room<'_>) -> Result<Vec<Alert>, StateError> {
+        let (id, status, disk) = (node.id, node.status, room.disk(node));
         let (server, name) = (format!("node {id}"), &status.record.name);
         let mut problems = Vec::new();
         if self.is_down(id, status) {
@@ -108,14 +124,14 @@ impl AlertInputs<'_> {
                           again. The node's log names them.";
             problems.push(self.alert(AlertKind::DamagedReplicas, &server, summary, remedy));
         }
-        let percent = report.disk_total.saturating_sub(report.disk_free).saturating_mul(100) / report.disk_total.max(1);
+        let percent = disk.total.saturating_sub(disk.free).saturating_mul(100) / disk.total.max(1);
         let margin = if self.is_active(AlertKind::DiskUsage, &server) { DISK_MARGIN_PERCENT } else { 0 };
         if report.disk_full || percent + margin >= self.settings.disk_percent {
             let summary = format!("The disk of node {name} is {percent} % full");
             problems.push(self.alert(AlertKind::DiskUsage, &server, summary, FREE_SPACE));
         }
         let factor = if self.is_active(AlertKind::DiskForecast, &server) { 2 } else { 1 };
-        if let Some(left) = time_until_full(self.snapshot.view, id, status)?
+        if let Some(left) = time_until_full(self.snapshot.view, node, room)?
             && left < self.settings.disk_full_within.saturating_mul(factor)
         {
             let days = left.as_secs_f64() / DAY_S as f64;
@@ -143,7 +159,7 @@ impl AlertInputs<'_> {
 
     fn missing_replicas(&self, statuses: &NodeStatuses<'_>) -> Option<Alert> {
         // Replicas on an unreachable node still count, so the figures cannot show that the problem has ended.
-        if let Some(active) = self.active.values().find(|alert| alert.kind == AlertKind::MissingReplicas)
+        if let Some(active) = self.active_alert(AlertKind::MissingReplicas, "")
             && statuses.iter().any(|(_, status)| status.counts() && !status.is_up())
         {
             return Some(active.clone());
@@ -153,10 +169,34 @@ impl AlertInputs<'_> {
         // A queue of new uploads or restores is no fault while it moves, and neither is a planned maintenance.
         let is_stuck = materials > copies + waiting && (copies == 0 || self.is_active(AlertKind::MissingReplicas, ""));
         let summary = format!("Materials with fewer replicas than wanted: {materials}");
-        let remedy =
-            "Start or add nodes, free disk space, or lower the population. 'microtome cluster' shows the repair.";
+        let remedy = self
+            .main_wait(statuses, |work| *work != PlacementWork::Spread)
+            .unwrap_or_else(|| "They are being cloned. 'microtome cluster' shows the repair.".to_owned());
         (is_stuck || (has_lost_node && materials > 0))
             .then(|| self.alert(AlertKind::MissingReplicas, "", summary, remedy))
+    }
+
+    fn misplaced(&self, statuses: &NodeStatuses<'_>) -> Option<Alert> {
+        let is_planned = |obstacle: &Obstacle| matches!(obstacle, Obstacle::At(_, NodeObstacle::Maintenance));
+        let count =
+            self.placement.waits.sum(|(work, obstacle)| *work == PlacementWork::Spread && !is_planned(obstacle));
+        if count == 0 {
+            // A new leader may not have found them yet.
+            return self
+                .active_alert(AlertKind::MissingReplicas, PLACEMENT)
+                .filter(|_| !self.placement.is_complete)
+                .cloned();
+        }
+        let summary = format!("Materials in fewer zones or on fewer machines than the nodes allow: {count}");
+        let remedy = self
+            .main_wait(statuses, |work| *work == PlacementWork::Spread)
+            .unwrap_or_else(|| "Their replicas are being moved apart. Keep all nodes running until then.".to_owned());
+        Some(self.alert(AlertKind::MissingReplicas, PLACEMENT, summary, remedy))
+    }
+
+    fn main_wait(&self, statuses: &NodeStatuses<'_>, filter: fn(&PlacementWork) -> bool) -> Option<String> {
+        let mut waits = describe_waits(self.placement, statuses).into_iter();
+        waits.find(|wait| wait.ends != WaitEnd::Soon && filter(&wait.work)).map(|wait| wait.text)
     }
 
     fn old_backup(&self, statuses: &NodeStatuses<'_>) -> Result<Option<Alert>, StateError> {

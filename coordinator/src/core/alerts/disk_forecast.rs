@@ -2,11 +2,11 @@
 
 use super::{commands::AlertCommand, records::DiskHistory};
 use crate::core::{
-    nodes::status::{NodeStatus, NodeStatuses},
+    placement::room::{NodeRoom, Room},
     state::reader::{StateError, StateReader, TableReader as _},
     view_context::ClusterSnapshot,
 };
-use microtome_proto::{NodeId, Timestamp};
+use microtome_proto::Timestamp;
 use std::time::Duration;
 
 const SAMPLE_INTERVAL_MS: u64 = 3_600_000;
@@ -17,7 +17,7 @@ const HISTORY_MIN_MS: u64 = 2 * 86_400_000;
 
 /// Returns a sample for each node whose last one is an hour old.
 pub(crate) fn due_samples(snapshot: &ClusterSnapshot<'_>, at: Timestamp) -> Result<Vec<AlertCommand>, StateError> {
-    let statuses = NodeStatuses::all(snapshot.view, snapshot.observations, snapshot.now_ms, snapshot.timing)?;
+    let statuses = snapshot.statuses()?;
     let mut commands = Vec::new();
     for (node, status) in statuses.iter().filter(|(_, status)| status.is_up()) {
         let history = snapshot.view.get_record::<DiskHistory>(node)?.unwrap_or_default();
@@ -38,11 +38,11 @@ pub(crate) fn due_samples(snapshot: &ClusterSnapshot<'_>, at: Timestamp) -> Resu
 /// Returns `None` if the node's disk usage does not grow, or its history is too short.
 pub(crate) fn time_until_full(
     view: &dyn StateReader,
-    node: &NodeId,
-    status: &NodeStatus<'_>,
+    node: &NodeRoom<'_>,
+    room: &Room<'_>,
 ) -> Result<Option<Duration>, StateError> {
-    let history = view.get_record::<DiskHistory>(node)?.unwrap_or_default();
-    Ok(status.observation.and_then(|observation| extrapolate(&history, observation.report.available_bytes())))
+    let history = view.get_record::<DiskHistory>(node.id)?.unwrap_or_default();
+    Ok(node.report().and_then(|_| extrapolate(&history, room.on(node))))
 }
 
 /// Extends the least-squares line through the history.

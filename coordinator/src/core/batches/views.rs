@@ -86,10 +86,7 @@ impl ClusterSnapshot<'_> {
     pub fn runs_of(&self, caller: &Subject, batch: &BatchId, query: &PageQuery) -> Result<Page<Run>, PresentError> {
         let prefix = key_encoding::numbered(batch.as_str());
         let (entries, next_cursor) = filtered_page::<RunsByBatch>(self.view, &prefix, query, |_, ()| Ok(true))?;
-        let mut items = Vec::new();
-        for ((_, run), ()) in entries {
-            items.extend(self.run(caller, &run)?);
-        }
+        let items = self.runs_by_id(caller, entries.into_iter().map(|((_, run), ())| run))?;
         Ok(Page { items, next_cursor })
     }
 }

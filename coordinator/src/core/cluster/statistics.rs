@@ -3,8 +3,9 @@
 use crate::core::{
     alerts::{disk_forecast::time_until_full, records::ActiveAlerts},
     materials::records::PendingInspections,
-    nodes::{records::NodeTotals, status::NodeStatuses},
+    nodes::records::NodeTotals,
     notifications::Notifications,
+    placement::room::Room,
     replicas::records::{DamagedReplicas, IncomingReplicas, ReplicasToDelete},
     runs::records::{RunsOnNode, WaitingRuns},
     state::reader::{StateError, StateReader, Table, TableReader as _},
@@ -49,17 +50,19 @@ impl ClusterSnapshot<'_> {
     /// # Errors
     /// Fails if the state cannot be read.
     pub fn node_statistics(&self) -> Result<Vec<NodeStatistics>, StateError> {
-        let statuses = NodeStatuses::all(self.view, self.observations, self.now_ms, self.timing)?;
-        let members = statuses.iter().filter(|(_, status)| status.is_member());
-        members
-            .map(|(id, status)| {
+        let statuses = self.statuses()?;
+        let room = Room::load(self.view, &statuses)?;
+        room.nodes()
+            .iter()
+            .map(|node| {
+                let (id, status) = (node.id, node.status);
                 Ok(NodeStatistics {
                     id: id.clone(),
                     name: status.record.name.clone(),
                     is_up: status.is_up(),
                     is_in_maintenance: status.is_in_maintenance(),
                     replicas: self.view.get_record::<NodeTotals>(id)?.unwrap_or_default().replicas,
-                    disk_full_in: time_until_full(self.view, id, status)?,
+                    disk_full_in: time_until_full(self.view, node, &room)?,
                 })
             })
             .collect()

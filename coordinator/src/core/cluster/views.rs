@@ -2,7 +2,6 @@
 
 use super::records::Meta;
 use crate::core::{
-    nodes::status::NodeStatuses,
     state::reader::{StateError, TableReader as _},
     view_context::ClusterSnapshot,
 };
@@ -31,7 +30,7 @@ impl ClusterSnapshot<'_> {
     /// # Errors
     /// Fails if the state cannot be read.
     pub fn overview(&self) -> Result<Overview, StateError> {
-        let statuses = NodeStatuses::all(self.view, self.observations, self.now_ms, self.timing)?;
+        let statuses = self.statuses()?;
         let meta = self.view.get_record::<Meta>(&())?.unwrap_or_default();
         let members = || statuses.iter().filter(|(_, status)| status.is_member());
         Ok(Overview {

@@ -8,7 +8,7 @@ use crate::core::{
         observations::{HeartbeatTimeouts, Observations},
         status::NodeStatuses,
     },
-    placement::{NoCandidate, NodeCapacities},
+    placement::{room::Room, upload_target::NoCandidate},
     state::reader::{StateError, StateReader, TableReader as _},
 };
 use microtome_proto::{MaterialId, NodeId, node::Candidate};
@@ -46,14 +46,13 @@ impl UploadParts {
 
     /// Returns the nodes that could concatenate the parts, those missing the fewest bytes first. Each has space for the
     /// result and for its missing parts.
-    pub(crate) fn nodes(&self, nodes: &NodeCapacities, statuses: &NodeStatuses<'_>) -> Vec<Candidate> {
+    pub(crate) fn nodes(&self, room: &Room<'_>, statuses: &NodeStatuses<'_>) -> Vec<Candidate> {
         let size = self.size();
-        let mut eligible: Vec<_> = nodes
-            .iter()
-            .filter(|(node, _)| self.are_available_to(node, statuses))
-            .map(|(node, capacity)| (self.missing_at(node).map(|(_, part)| part.size).sum::<u64>(), node, capacity))
-            .filter(|(missing, _, capacity)| capacity.free_space >= size.saturating_add(*missing))
-            .map(|(missing, node, capacity)| (missing, capacity.candidate(node, size, statuses)))
+        let mut eligible: Vec<_> = room
+            .accepting_work()
+            .filter(|node| self.are_available_to(node.id, statuses))
+            .map(|node| (self.missing_at(node.id).map(|(_, part)| part.size).sum::<u64>(), room.candidate(node, size)))
+            .filter(|(missing, candidate)| candidate.room >= size.saturating_add(*missing))
             .collect();
         eligible.sort_by(|(a_missing, a), (b_missing, b)| {
             a_missing.cmp(b_missing).then_with(|| b.score.total_cmp(&a.score)).then_with(|| a.node.cmp(&b.node))
@@ -76,14 +75,14 @@ pub fn candidates(
 ) -> Result<Option<Result<Vec<Candidate>, NoCandidate>>, StateError> {
     let Some(parts) = UploadParts::read(view, parts)? else { return Ok(None) };
     let statuses = NodeStatuses::all(view, observations, now_ms, timing)?;
-    let capacities = NodeCapacities::load(view, &statuses)?;
-    let candidates = parts.nodes(&capacities, &statuses);
-    let mut eligible = capacities.iter().peekable();
+    let room = Room::load(view, &statuses)?;
+    let candidates = parts.nodes(&room, &statuses);
+    let mut eligible = room.accepting_work().peekable();
     Ok(Some(if !candidates.is_empty() {
         Ok(candidates)
-    } else if eligible.peek().is_some() && !eligible.any(|(node, _)| parts.are_available_to(node, &statuses)) {
+    } else if eligible.peek().is_some() && !eligible.any(|node| parts.are_available_to(node.id, &statuses)) {
         Err(NoCandidate::Unreadable)
     } else {
-        Err(capacities.no_candidate_reason(&statuses))
+        Err(room.no_candidate_reason())
     }))
 }

@@ -7,7 +7,7 @@ use super::node_choice::UploadParts;
 use crate::core::{
     command::Command,
     materials::records::{MaterialRecord, Materials, PendingConcatenations},
-    placement::NodeCapacities,
+    placement::room::Room,
     plan_context::PlanContext,
     state::reader::{StateError, TableReader as _},
 };
@@ -16,9 +16,8 @@ use microtome_proto::{MaterialId, NodeId};
 /// Concatenations examined per round.
 const CONCATENATIONS_PER_ROUND: usize = 100;
 
-pub(crate) fn plan(ctx: &PlanContext<'_>) -> Result<Vec<Command>, StateError> {
+pub(crate) fn plan(ctx: &PlanContext<'_>, room: &mut Room<'_>) -> Result<Vec<Command>, StateError> {
     let mut commands = Vec::new();
-    let mut capacities = None;
     for id in pending_this_round(ctx)? {
         if commands.len() >= ctx.limits.commands_max {
             break;
@@ -33,11 +32,7 @@ pub(crate) fn plan(ctx: &PlanContext<'_>) -> Result<Vec<Command>, StateError> {
             Some(TargetStatus::Usable) => {}
             Some(TargetStatus::MissingParts(node)) => commands.extend(fetch(ctx, &node, &parts)),
             Some(TargetStatus::Unusable) | None => {
-                let capacities = match &mut capacities {
-                    Some(capacities) => capacities,
-                    none => none.insert(NodeCapacities::load(ctx.view, ctx.statuses)?),
-                };
-                commands.extend(assign_node(ctx, capacities, &id, &record, &parts));
+                commands.extend(assign_node(ctx, room, &id, &record, &parts));
             }
         }
     }
@@ -95,15 +90,15 @@ fn fetch(ctx: &PlanContext<'_>, node: &NodeId, parts: &UploadParts) -> Vec<Comma
 /// Chooses a node, skipping those on which the concatenation recently failed.
 fn assign_node(
     ctx: &PlanContext<'_>,
-    capacities: &mut NodeCapacities,
+    room: &mut Room<'_>,
     id: &MaterialId,
     record: &MaterialRecord,
     parts: &UploadParts,
 ) -> Option<Command> {
     let is_free = |node: &NodeId| record.replica(node).is_none() && !ctx.observations.failed_recently(id, node);
-    let node = parts.nodes(capacities, ctx.statuses).into_iter().map(|it| it.node).find(is_free)?;
+    let node = parts.nodes(room, ctx.statuses).into_iter().map(|it| it.node).find(is_free)?;
     let missing: u64 = parts.missing_at(&node).map(|(_, part)| part.size).sum();
-    capacities.reserve(&node, parts.size().saturating_add(missing));
+    room.take(&node, parts.size().saturating_add(missing));
     let material = id.clone();
     Some(match record.receiving() {
         Some(target) => Command::MoveUpload { material, generation: target.generation, node },

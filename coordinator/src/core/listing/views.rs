@@ -122,10 +122,7 @@ impl<'a> ClusterSnapshot<'a> {
             let record = self.view.get_record::<Runs>(id)?;
             record.map_or(Ok(false), |record| caller.may(self.view, Action::See, Resource::Run(&record)))
         })?;
-        let mut items = Vec::with_capacity(ids.len());
-        for id in ids {
-            items.extend(self.run(caller, &id)?);
-        }
+        let items = self.runs_by_id(caller, ids)?;
         Ok(Page { items, next_cursor })
     }
 

@@ -26,8 +26,8 @@ pub struct DedupQuery<'a> {
     pub population: u32,
 }
 
-/// Finds a material with the same content and location, and at least the requested lifetime and population. The caller
-/// must own it or be allowed to read it.
+/// Finds a material with the same content and location, and at least the requested lifetime. The caller must own it or be
+/// allowed to read it, and be allowed to raise its population if that is too low.
 ///
 /// # Errors
 /// Fails if the state cannot be read.
@@ -44,7 +44,11 @@ pub fn find_duplicate(
     for entry in view.scan_keys::<MaterialsByHash>(&prefix, None).take(CANDIDATES_MAX) {
         let (_, _, id) = entry?;
         let Some(record) = view.get_record::<Materials>(&id)? else { continue };
-        if satisfies(view, &id, &record, query)? && is_accessible(view, caller, &id, &record)? {
+        if satisfies(view, &id, &record, query)?
+            && is_accessible(view, caller, &id, &record)?
+            && (record.spec.population >= query.population
+                || caller.may(view, Action::Change, Resource::Material(&id, &record))?)
+        {
             return Ok(Some(id));
         }
     }
@@ -67,7 +71,6 @@ fn satisfies(
         || record.trashed_until.is_some()
 // It would be deleted with its input.
 || (record.origin.is_some() && !record.is_published())
-        || record.spec.population < query.population
         || record.verified().next().is_none()
         || (&actual.key, &actual.case) != (&requested.key, &requested.case)
         || !outlives(actual.expires_at, requested.expires_at)

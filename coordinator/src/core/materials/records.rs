@@ -301,6 +301,11 @@ impl MaterialRecord {
         }
     }
 
+    /// Returns whether this is a complete file that should have its population of replicas.
+    pub(crate) fn belongs_on_nodes(&self) -> bool {
+        self.blake3.is_some() && !self.is_deleted() && !self.is_archived() && !self.is_partial()
+    }
+
     /// Returns whether the material has exactly the target number of replicas, all verified.
     pub fn is_fully_replicated(&self) -> bool {
         !self.is_deleted()

@@ -18,19 +18,15 @@ pub struct ForeignUsage {
 }
 
 impl ForeignUsage {
-    /// Returns the estimate after a report. `arrived` is the bytes of incomplete transfers.
-    pub(super) fn after(self, report: &NodeReport, arrived: u64, now_ms: u64) -> Self {
-        let occupied = report.disk_total.saturating_sub(report.disk_free);
-        let unexplained = occupied.saturating_sub(report.stored).saturating_sub(arrived);
+    /// Returns the estimate after a report. `stored` is the bytes of its complete and incoming replicas.
+    pub(super) fn after(self, report: &NodeReport, stored: u64, now_ms: u64) -> Self {
+        let occupied = report.disk_total.saturating_sub(report.disk_free).saturating_add(report.disk_promised);
+        let unexplained = occupied.saturating_sub(stored);
         let recent = self.freeing.filter(|(_, since_ms)| now_ms.saturating_sub(*since_ms) < FREEING_MS_MAX);
         let (earlier, since_ms) = recent.unwrap_or((0, now_ms));
-        let deleted = earlier.saturating_add(self.stored.saturating_sub(report.stored));
+        let deleted = earlier.saturating_add(self.stored.saturating_sub(stored));
         let freeing = deleted.min(unexplained.saturating_sub(self.bytes));
-        Self {
-            bytes: unexplained - freeing,
-            stored: report.stored,
-            freeing: (freeing > 0).then_some((freeing, since_ms)),
-        }
+        Self { bytes: unexplained - freeing, stored, freeing: (freeing > 0).then_some((freeing, since_ms)) }
     }
 }
 
@@ -42,7 +38,7 @@ mod tests {
     fn estimates(reports: &[(u64, u64, u64)]) -> Vec<u64> {
         let next = |usage: &mut ForeignUsage, &(now_ms, occupied, stored): &(u64, u64, u64)| {
             let report = NodeReport { disk_total: 100, disk_free: 100 - occupied, stored, ..NodeReport::default() };
-            *usage = usage.after(&report, 0, now_ms);
+            *usage = usage.after(&report, stored, now_ms);
             Some(usage.bytes)
         };
         reports.iter().scan(ForeignUsage::default(), next).collect()

@@ -34,6 +34,8 @@ const STABLE_AFTER_MS: u64 = 3_600_000;
 pub(crate) const UPLOAD_REPORT_TIMEOUT_MS: u64 = 60_000;
 /// Maximum number of times that the down timeout doubles.
 const FLAPS_MAX: u32 = 3;
+/// How long a run prefers other nodes to one that has rejected it.
+const REJECTION_MEMORY_MS: u64 = 3_600_000;
 
 impl Default for HeartbeatTimeouts {
     fn default() -> Self {
@@ -72,6 +74,8 @@ pub struct TransferProgress {
     pub generation: Generation,
     /// Bytes that are durable.
     pub offset: u64,
+    /// When the offset last changed.
+    pub advanced_ms: u64,
     /// Transfer rate, smoothed over a few heartbeats.
     pub bytes_per_s: f64,
     /// The check that a fully received upload is waiting for.
@@ -94,6 +98,8 @@ pub struct NodeObservation {
     pub flaps: u32,
     pub report: NodeReport,
     pub foreign_usage: ForeignUsage,
+    /// See [`assigned_bytes`](crate::core::placement::room::assigned_bytes). `None` before the first heartbeat.
+    pub assigned_bytes: Option<u64>,
     /// Clones and uploads in progress.
     pub incoming: BTreeMap<MaterialId, TransferProgress>,
     /// Damaged replicas. `None` before the first heartbeat.
@@ -131,8 +137,8 @@ pub struct Observations {
     /// Start id of each node's most recently admitted process. A process on a copied data folder has the same identity
     /// but a different start id.
     starts: BTreeMap<NodeId, String>,
-    replica_failures: BTreeMap<(MaterialId, NodeId), u64>,
-    run_rejections: BTreeMap<(RunId, NodeId), u64>,
+    replica_failures: Failures<MaterialId>,
+    run_rejections: Failures<RunId>,
     /// Recently reassigned uploads.
     uploads_moved: BTreeMap<MaterialId, u64>,
     /// Inventories in progress, each with the number that its pages must carry.
@@ -177,7 +183,8 @@ impl Observations {
                 up_since_ms: now_ms,
                 flaps,
                 report: report.clone(),
-                foreign_usage: ForeignUsage::default().after(report, 0, now_ms),
+                foreign_usage: ForeignUsage::default().after(report, report.stored, now_ms),
+                assigned_bytes: None,
                 incoming: BTreeMap::new(),
                 damaged: None,
                 runs: BTreeMap::new(),
@@ -214,7 +221,7 @@ impl Observations {
         node: &NodeId,
         now_ms: u64,
         at: Timestamp,
-        heartbeat: &Heartbeat,
+        (heartbeat, assigned_bytes): (&Heartbeat, u64),
         timing: &HeartbeatTimeouts,
     ) {
         let received_ms = self.listening.advance(now_ms, timing);
@@ -238,16 +245,17 @@ impl Observations {
                 });
                 let bytes_per_s =
                     earlier.map_or(0.0, |(arrival, beat_ms)| smoothed_rate(arrival, incoming.offset, now_ms, beat_ms));
+                let unchanged = earlier.filter(|(arrival, _)| arrival.offset == incoming.offset);
                 let arrival = TransferProgress {
                     generation: incoming.generation,
                     offset: incoming.offset,
+                    advanced_ms: unchanged.map_or(now_ms, |(arrival, _)| arrival.advanced_ms),
                     bytes_per_s,
                     check: incoming.check.clone(),
                 };
                 (incoming.material.clone(), arrival)
             })
             .collect();
-        let arrived = heartbeat.incoming.iter().map(|incoming| incoming.offset).fold(0, u64::saturating_add);
         let foreign_usage = before.as_ref().map(|observation| observation.foreign_usage).unwrap_or_default();
         let observation = NodeObservation {
             beat_ms: now_ms,
@@ -256,7 +264,8 @@ impl Observations {
             up_since_ms,
             flaps,
             report: heartbeat.report.clone(),
-            foreign_usage: foreign_usage.after(&heartbeat.report, arrived, now_ms),
+            foreign_usage: foreign_usage.after(&heartbeat.report, assigned_bytes, now_ms),
+            assigned_bytes: Some(assigned_bytes),
             incoming,
             damaged: Some(heartbeat.damaged.iter().cloned().collect()),
             runs: heartbeat.runs.iter().map(|run| (run.run.clone(), run.clone())).collect(),
@@ -308,12 +317,12 @@ impl Observations {
 
     /// Records that a node could not create or keep a replica, so that other nodes are chosen for a while.
     pub fn replica_failed(&mut self, material: &MaterialId, node: &NodeId, now_ms: u64) {
-        self.replica_failures.insert((material.clone(), node.clone()), now_ms);
+        self.replica_failures.entry(material.clone()).or_default().insert(node.clone(), now_ms);
     }
 
     /// Records that a node could not execute a run, so that other nodes are chosen for a while.
     pub fn run_rejected(&mut self, run: &RunId, node: &NodeId, now_ms: u64) {
-        self.run_rejections.insert((run.clone(), node.clone()), now_ms);
+        self.run_rejections.entry(run.clone()).or_default().insert(node.clone(), now_ms);
     }
 
     /// Records that an upload was reassigned.
@@ -326,9 +335,8 @@ impl Observations {
     pub fn tick(&mut self, now_ms: u64, timing: &HeartbeatTimeouts, failure_pause_ms: u64) {
         self.listening.advance(now_ms, timing);
         self.rounds += 1;
-        let recent = |failed_ms: &u64| now_ms.saturating_sub(*failed_ms) < failure_pause_ms;
-        self.replica_failures.retain(|_, failed_ms| recent(failed_ms));
-        self.run_rejections.retain(|_, failed_ms| recent(failed_ms));
+        forget_old(&mut self.replica_failures, now_ms, failure_pause_ms);
+        forget_old(&mut self.run_rejections, now_ms, REJECTION_MEMORY_MS);
         self.uploads_moved.retain(|_, moved_ms| now_ms.saturating_sub(*moved_ms) < UPLOAD_REPORT_TIMEOUT_MS);
     }
 
@@ -375,8 +383,12 @@ impl Observations {
 
     /// Returns whether this replica recently failed on the node.
     pub fn failed_recently(&self, material: &MaterialId, node: &NodeId) -> bool {
-        // Called for every candidate node, so avoid allocating a key in the common case.
-        !self.replica_failures.is_empty() && self.replica_failures.contains_key(&(material.clone(), node.clone()))
+        self.replica_failures.get(material).is_some_and(|nodes| nodes.contains_key(node))
+    }
+
+    /// Returns the nodes on which a replica recently failed.
+    pub(crate) fn failed_on(&self, material: &MaterialId) -> Vec<NodeId> {
+        self.replica_failures.get(material).into_iter().flat_map(BTreeMap::keys).cloned().collect()
     }
 
     /// Returns whether an upload was reassigned so recently that the new node may not have reported it.
@@ -384,9 +396,9 @@ impl Observations {
         self.uploads_moved.contains_key(material)
     }
 
-    /// Returns whether the node recently rejected the run.
-    pub fn rejected_recently(&self, run: &RunId, node: &NodeId) -> bool {
-        self.run_rejections.contains_key(&(run.clone(), node.clone()))
+    /// Returns when the node last rejected the run.
+    pub(crate) fn rejected_at_ms(&self, run: &RunId, node: &NodeId) -> Option<u64> {
+        self.run_rejections.get(run)?.get(node).copied()
     }
 
     /// Returns a node's availability. A node that this leader has never seen gets a full `down_after_ms` before it is
@@ -424,4 +436,14 @@ fn smoothed_rate(arrival: &TransferProgress, offset: u64, now_ms: u64, beat_ms: 
     let moved = offset.saturating_sub(arrival.offset);
     let latest = moved as f64 * 1000.0 / elapsed_ms as f64;
     if arrival.bytes_per_s == 0.0 { latest } else { f64::midpoint(arrival.bytes_per_s, latest) }
+}
+
+/// When something last failed on each node.
+type Failures<K> = BTreeMap<K, BTreeMap<NodeId, u64>>;
+
+fn forget_old<K: Ord>(failures: &mut Failures<K>, now_ms: u64, age_max_ms: u64) {
+    failures.retain(|_, nodes| {
+        nodes.retain(|_, failed_ms| now_ms.saturating_sub(*failed_ms) < age_max_ms);
+        !nodes.is_empty()
+    });
 }

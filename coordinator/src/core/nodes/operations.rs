@@ -13,6 +13,7 @@ use microtome_proto::{
     Code, NodeId, Problem,
     node::{Lifecycle, Scheduling},
     node_operation::{NodeOperationResult, Operation, OperationOptions, RemovalImpact},
+    placement::NodeOperationReport,
 };
 
 /// Returns the command for an operation.
@@ -35,7 +36,7 @@ pub fn preview(
     node: &NodeId,
     operation: Operation,
     options: OperationOptions,
-) -> Result<Option<(NodeOperationResult, Option<Problem>)>, StateError> {
+) -> Result<Option<(NodeOperationReport, Option<Problem>)>, StateError> {
     let Some(record) = snapshot.view.get_record::<Nodes>(node)? else { return Ok(None) };
     let is_member = record.lifecycle == Lifecycle::Member;
     let (scheduling, lifecycle) = match command(node, operation, options) {
@@ -48,7 +49,8 @@ pub fn preview(
         Operation::Remove => Some(RemovalMode::Removed),
         Operation::Cordon | Operation::Uncordon => None,
     };
-    let departure = mode.filter(|_| is_member).map(|mode| preview_removal(snapshot, node, mode)).transpose()?;
+    let (departure, warnings) =
+        mode.filter(|_| is_member).map(|mode| preview_removal(snapshot, node, mode)).transpose()?.unzip();
     let rejection = match &departure {
         _ if !is_member && operation != Operation::Remove => Some(removed_problem(node)),
         Some(departure) if operation == Operation::Remove && departure.loses() && !options.force => {
@@ -67,7 +69,7 @@ pub fn preview(
         departure,
         refusal: rejection.as_ref().map(|rejection| rejection.detail.clone()),
     };
-    Ok(Some((result, rejection)))
+    Ok(Some((NodeOperationReport { result, warnings: warnings.unwrap_or_default() }, rejection)))
 }
 
 fn removed_problem(node: &NodeId) -> Problem {

@@ -163,7 +163,7 @@ fn clone_order(
     material: MaterialId,
     generation: Generation,
 ) -> Result<Option<Order>, StateError> {
-    let ClusterSnapshot { view, observations, now_ms, timing } = *snapshot;
+    let ClusterSnapshot { view, observations, now_ms, timing, .. } = *snapshot;
     let Some(record) = view.get_record::<Materials>(&material)? else { return Ok(None) };
     let holders = record.readable().map(|replica| &replica.node);
     let statuses = NodeStatuses::of(view, observations, now_ms, timing, holders)?;

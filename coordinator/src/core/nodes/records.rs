@@ -3,7 +3,7 @@
 use crate::core::state::{key_encoding, tables::table};
 use microtome_proto::{
     NodeId, Timestamp,
-    node::{Lifecycle, MACHINE_LABEL, Scheduling},
+    node::{Lifecycle, Scheduling},
 };
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -32,13 +32,6 @@ pub struct NodeRecord {
     /// End of the current maintenance, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub maintenance_until: Option<Timestamp>,
-}
-
-impl NodeRecord {
-    /// Returns the node's zone, or its machine if no zone is set.
-    pub fn failure_domain(&self) -> Option<&String> {
-        self.zone.as_ref().or_else(|| self.labels.get(MACHINE_LABEL))
-    }
 }
 
 /// Storage totals of a node.

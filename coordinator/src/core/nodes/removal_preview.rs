@@ -2,11 +2,16 @@
 //!
 //! The preview uses the real placement. It is advisory: `apply` itself rejects a removal that would lose data.
 
-use super::{observations::Observations, status::NodeStatuses};
+use super::status::NodeStatuses;
 use crate::core::{
     materials::records::{MaterialRecord, Materials},
-    placement::{NodeCapacities, PlacementRequest},
-    replicas::{classification::ReplicaSummary, clone_throughput, records::ReplicasByNode},
+    placement::{
+        clone_target::CloneConditions,
+        obstacle::{NodeObstacle, Obstacle},
+        room::Room,
+        views::count_materials,
+    },
+    replicas::{classification::ReplicaSummary, clone_throughput, records::ReplicasByNode, totals::Counts},
     state::{
         key_encoding,
         reader::{StateError, TableReader as _},
@@ -19,6 +24,7 @@ use microtome_proto::{
     material::ReplicaState,
     node::{Lifecycle, Scheduling},
     node_operation::{Amount, RemovalImpact, Unplaced, UnplacedReason},
+    placement::WaitEnd,
 };
 use std::collections::BTreeMap;
 
@@ -31,7 +37,7 @@ pub enum RemovalMode {
     Removed,
 }
 
-/// Returns the impact of `node` leaving now.
+/// Returns the impact of `node` leaving now, and warnings.
 ///
 /// # Errors
 /// Fails if the state cannot be read.
@@ -39,19 +45,23 @@ pub fn preview_removal(
     snapshot: &ClusterSnapshot<'_>,
     node: &NodeId,
     mode: RemovalMode,
-) -> Result<RemovalImpact, StateError> {
-    let mut statuses = NodeStatuses::all(snapshot.view, snapshot.observations, snapshot.now_ms, snapshot.timing)?;
+) -> Result<(RemovalImpact, Vec<String>), StateError> {
+    let statuses_before = snapshot.statuses()?;
+    let mut statuses = statuses_before.clone();
     statuses.override_record(node, |record| match mode {
         RemovalMode::Drained => record.scheduling = Scheduling::Draining,
         RemovalMode::Removed => record.lifecycle = Lifecycle::Removed,
     });
-    let capacities = NodeCapacities::load(snapshot.view, &statuses)?;
-    let free_space = capacities.free_space();
+    let room = Room::load(snapshot.view, &statuses)?;
+    let free_space = room.total();
     let mut scan = RemovalScan {
         node,
         mode,
         statuses: &statuses,
-        capacities,
+        room,
+        before: Room::load(snapshot.view, &statuses_before)?,
+        closer: 0,
+        awaited: Counts::default(),
         impact: RemovalImpact::default(),
         unplaced: BTreeMap::new(),
     };
@@ -61,14 +71,16 @@ pub fn preview_removal(
             scan.visit(&material, &record);
         }
     }
+    let warnings = scan.warnings();
     let RemovalScan { impact, unplaced, .. } = scan;
     let rate = clone_throughput::measure(snapshot.view, snapshot.observations, |_| Ok(true))?;
-    Ok(RemovalImpact {
+    let impact = RemovalImpact {
         room: free_space,
         seconds: rate.seconds(impact.to_copy.bytes),
         unplaced: unplaced.into_iter().map(|(reason, amount)| Unplaced { why: reason, amount }).collect(),
         ..impact
-    })
+    };
+    Ok((impact, warnings))
 }
 
 struct RemovalScan<'a> {
@@ -77,7 +89,12 @@ struct RemovalScan<'a> {
     /// Node statuses after the operation.
     statuses: &'a NodeStatuses<'a>,
     /// The other nodes, including the replicas placed by this preview so far.
-    capacities: NodeCapacities,
+    room: Room<'a>,
+    /// The nodes before the operation.
+    before: Room<'a>,
+    /// Materials that end up in fewer zones or on fewer machines.
+    closer: u64,
+    awaited: Counts<Obstacle>,
     impact: RemovalImpact,
     unplaced: BTreeMap<UnplacedReason, Amount>,
 }
@@ -115,31 +132,47 @@ impl RemovalScan<'_> {
         if summary.counted >= record.spec.population as usize || (summary.shortage(record) == 0 && !is_in_progress) {
             return;
         }
-        match self.place(material, record, &summary) {
+        match self.place(record, &summary) {
             Ok(()) => self.impact.to_copy.add(record.size),
             Err(reason) => self.unplaced.entry(reason).or_default().add(record.size),
         }
     }
 
     /// Finds a node for the replacement replica, unless one is already in progress.
-    fn place(
-        &mut self,
-        material: &MaterialId,
-        record: &MaterialRecord,
-        summary: &ReplicaSummary<'_>,
-    ) -> Result<(), UnplacedReason> {
-        if summary.shortage(record) == 0 {
+    fn place(&mut self, record: &MaterialRecord, summary: &ReplicaSummary<'_>) -> Result<(), UnplacedReason> {
+        let request = summary.clone_request(record, self.statuses, &self.room);
+        if request.missing == 0 {
             return Ok(());
         }
         if summary.up.is_empty() {
             return Err(UnplacedReason::NoSource);
         }
-        let placement_request = PlacementRequest::of(material, record, self.statuses);
-        // Ignore recent failures: those nodes will be eligible again soon.
-        if self.capacities.place_replica(&placement_request, &Observations::default(), usize::MAX).is_some() {
-            return Ok(());
-        }
-        let has_other = self.capacities.iter().any(|(node, _)| !placement_request.taken.contains(node));
-        Err(if has_other { UnplacedReason::NoRoom } else { UnplacedReason::NoNode })
+        let target = match self.room.choose(&request, CloneConditions::for_preview(record.size)) {
+            Ok(target) => target.node.id.clone(),
+            Err(Obstacle::At(_, NodeObstacle::NoRoom)) => return Err(UnplacedReason::NoRoom),
+            Err(Obstacle::At(node, obstacle))
+                if obstacle.ends() != WaitEnd::ByAdministrator && !request.absent.contains(&node) =>
+            {
+                self.awaited.add(Obstacle::At(node.clone(), obstacle), 1);
+                node
+            }
+            Err(_) => return Err(UnplacedReason::NoNode),
+        };
+        let with =
+            |node| self.before.spread(request.population, request.staying.iter().chain(&request.absent).chain([node]));
+        self.closer += u64::from(with(&target) < with(self.node));
+        self.room.take(&target, record.size);
+        self.room.give_back(self.node, record.size);
+        Ok(())
+    }
+
+    fn warnings(&self) -> Vec<String> {
+        let closer = (self.closer > 0).then(|| format!(
+            "{} will be in fewer zones or on fewer machines than now. To keep the replicas apart, add a node with room in \
+             place of this one first", count_materials(self.closer)));
+        let awaited = self.awaited.iter().map(|(obstacle, count)| {
+            format!("{} will wait: {}", count_materials(count), obstacle.describe(self.statuses))
+        });
+        closer.into_iter().chain(awaited).collect()
     }
 }

@@ -170,6 +170,11 @@ impl<'a> NodeStatuses<'a> {
         self.by_id.get(node)
     }
 
+    /// Names a node in a message.
+    pub(crate) fn name_and_id(&self, node: &NodeId) -> String {
+        self.get(node).map_or_else(|| node.to_string(), |status| format!("{} ({node})", status.record.name))
+    }
+
     /// Iterates in lexicographic order of node ids.
     pub fn iter(&self) -> impl Iterator<Item = (&NodeId, &NodeStatus<'a>)> {
         self.by_id.iter()

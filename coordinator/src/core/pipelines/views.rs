@@ -34,7 +34,8 @@ impl ClusterSnapshot<'_> {
 
     fn present_pipeline(&self, id: &PipelineId, record: PipelineRecord) -> Result<Pipeline, StateError> {
         let run = self.view.get_record::<Runs>(&record.run)?;
-        let run = run.map(|run| self.present_run(record.run.clone(), run)).transpose()?;
+        let mut run = run.map(|run| self.present_run(record.run.clone(), run)).transpose()?;
+        self.explain_waits(run.as_mut_slice())?;
         let state = match run.as_ref().map(|run| run.state) {
             _ if record.installed.is_some() => PipelineState::Ready,
             Some(RunState::Waiting) => PipelineState::Initializing,

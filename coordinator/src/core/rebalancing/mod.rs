@@ -1,11 +1,11 @@
-//! Measures how evenly nodes are filled and chooses replicas to move.
+//! Measures how evenly disks are filled and chooses replicas to move.
 //!
-//! A node's level is the fraction of its disk in use once all transfers finish: its recorded and incoming replicas,
+//! A disk's level is the fraction of it that is in use once all transfers finish: its recorded and incoming replicas,
 //! minus those being moved away, plus other data on the disk. A move therefore changes the levels as soon as it is
 //! planned and is never planned twice.
 //!
-//! Replicas move only from nodes above the mean to nodes below it, and only while one of the two deviates by more than
-//! [`TOLERANCE`]. This avoids needless moves. A large replica may reverse the gap between two nodes, but must at least
+//! Replicas move only from disks above the mean to disks below it, and only while one of the two deviates by more than
+//! [`TOLERANCE`]. This avoids needless moves. A large replica may reverse the gap between two disks, but must at least
 //! halve it, so rebalancing terminates.
 //!
 //! A move is a new replica that names the one it replaces, which stays until the new one is verified.
@@ -16,11 +16,10 @@ pub mod views;
 
 use super::{
     materials::records::Materials,
-    nodes::{records::NodeTotals, status::NodeStatuses},
-    placement::{NodeCapacities, NodeCapacity},
     replicas::records::NotFullyReplicated,
     state::reader::{StateError, StateReader, TableReader as _},
 };
+use crate::core::placement::room::{Disk, Room};
 use microtome_proto::{Generation, MaterialId, NodeId, material::ReplicaState};
 use std::collections::BTreeMap;
 
@@ -49,13 +48,10 @@ pub struct ActiveMove {
 
 #[derive(Debug, Clone)]
 struct FillLevel {
-    domain: Option<String>,
     /// Disk size in bytes.
     total: f64,
     /// Bytes in use once all transfers finish.
     used: f64,
-    /// Unreserved bytes.
-    free_space: u64,
     moves_in: usize,
     moves_out: usize,
 }
@@ -69,7 +65,10 @@ impl FillLevel {
 /// The levels of the participating nodes and the moves between them.
 #[derive(Debug, Clone)]
 pub struct Balance {
-    levels: BTreeMap<NodeId, FillLevel>,
+    /// The disk of each node.
+    disks: BTreeMap<NodeId, usize>,
+    /// By disk.
+    levels: BTreeMap<usize, FillLevel>,
     /// The overall level, which moves do not change.
     mean: f64,
     /// Moves in progress.
@@ -85,32 +84,40 @@ impl Balance {
     ///
     /// # Errors
     /// Fails if the state cannot be read.
-    pub fn load(view: &dyn StateReader, statuses: &NodeStatuses<'_>) -> Result<Self, StateError> {
-        let capacities = NodeCapacities::load(view, statuses)?;
-        let mut levels = BTreeMap::new();
-        for (node, capacity) in capacities.iter() {
-            levels.extend(level(view, statuses, node, capacity)?.map(|level| (node.clone(), level)));
+    pub(crate) fn load(view: &dyn StateReader, room: &Room<'_>) -> Result<Self, StateError> {
+        let (mut disks, mut levels) = (BTreeMap::new(), BTreeMap::new());
+        for node in room.accepting_work().filter(|node| room.disk(node).total > 0) {
+            let Disk { total, used_eventually, .. } = room.disk(node);
+            disks.insert(node.id.clone(), node.site.disk);
+            levels.insert(
+                node.site.disk,
+                FillLevel { total: total as f64, used: used_eventually as f64, moves_in: 0, moves_out: 0 },
+            );
         }
         let moving = active_moves(view)?;
         for ActiveMove { planned, is_copying, .. } in &moving {
-            if let Some(from) = levels.get_mut(&planned.from) {
+            if let Some(from) = disks.get(&planned.from).and_then(|disk| levels.get_mut(disk)) {
                 from.used -= planned.size as f64;
                 from.moves_out += usize::from(*is_copying);
             }
-            if let Some(to) = levels.get_mut(&planned.to) {
+            if let Some(to) = disks.get(&planned.to).and_then(|disk| levels.get_mut(disk)) {
                 to.moves_in += usize::from(*is_copying);
             }
         }
         let (used, total) = levels.values().fold((0.0, 0.0), |sum, level| (sum.0 + level.used, sum.1 + level.total));
         let waits_for =
-            statuses.iter().filter(|(_, status)| status.is_expected()).map(|(node, _)| node.clone()).collect();
-        let copying = capacities.iter().map(|(_, capacity)| capacity.copying).sum();
-        Ok(Self { levels, mean: used / f64::max(total, 1.0), moving, copying, waits_for })
+            room.nodes().iter().filter(|node| node.status.is_expected()).map(|node| node.id.clone()).collect();
+        let copying = room.accepting_work().map(|node| node.clones).sum();
+        Ok(Self { disks, levels, mean: used / f64::max(total, 1.0), moving, copying, waits_for })
     }
 
     /// How full each node is, 0 to 1.
     pub fn fractions(&self) -> impl Iterator<Item = (&NodeId, f64)> {
-        self.levels.iter().map(|(node, level)| (node, level.fraction()))
+        self.disks.keys().filter_map(|node| Some((node, self.level(node)?.fraction())))
+    }
+
+    fn level(&self, node: &NodeId) -> Option<&FillLevel> {
+        self.levels.get(self.disks.get(node)?)
     }
 
     /// Whether every node is close enough to the mean.
@@ -141,28 +148,6 @@ impl Balance {
     fn is_worthwhile(&self, from: &FillLevel, to: &FillLevel) -> bool {
         from.fraction() > self.mean && to.fraction() < self.mean && (self.is_over(from) || self.is_under(to))
     }
-}
-
-fn level(
-    view: &dyn StateReader,
-    statuses: &NodeStatuses<'_>,
-    node: &NodeId,
-    capacity: &NodeCapacity,
-) -> Result<Option<FillLevel>, StateError> {
-    let Some(observation) =
-        statuses.get(node).and_then(|status| status.observation).filter(|_| capacity.disk_total > 0)
-    else {
-        return Ok(None);
-    };
-    let totals = view.get_record::<NodeTotals>(node)?.unwrap_or_default();
-    Ok(Some(FillLevel {
-        domain: capacity.domain.clone(),
-        total: capacity.disk_total as f64,
-        used: (observation.foreign_usage.bytes + totals.bytes + capacity.arriving_bytes) as f64,
-        free_space: capacity.free_space,
-        moves_in: 0,
-        moves_out: 0,
-    }))
 }
 
 /// Finds the replicas whose replaced replica still exists.

@@ -3,9 +3,13 @@
 use super::{Balance, FillLevel, ReplicaMove};
 use crate::core::{
     materials::records::{MaterialRecord, Materials},
-    nodes::{observations::Observations, status::NodeStatuses},
-    placement::replicas_in_domain,
-    replicas::{classification::ReplicaSummary, records::ReplicasByNode},
+    nodes::observations::Observations,
+    placement::{
+        obstacle::NodeObstacle,
+        room::{NodeRoom, Room},
+        rule::rate,
+    },
+    replicas::records::ReplicasByNode,
     state::{
         key_encoding,
         reader::{StateError, StateReader, TableReader as _},
@@ -48,7 +52,6 @@ impl MoveLimits {
 pub struct MoveSearch<'a> {
     pub view: &'a dyn StateReader,
     pub observations: &'a Observations,
-    pub statuses: &'a NodeStatuses<'a>,
     pub limits: MoveLimits,
 }
 
@@ -57,7 +60,11 @@ impl Balance {
     ///
     /// # Errors
     /// Fails if the state cannot be read.
-    pub fn moves(&mut self, search: &MoveSearch<'_>) -> Result<Vec<ReplicaMove>, StateError> {
+    pub(crate) fn moves(
+        &mut self,
+        search: &MoveSearch<'_>,
+        room: &mut Room<'_>,
+    ) -> Result<Vec<ReplicaMove>, StateError> {
         let mut moves = BTreeMap::new();
         let mut sources: Vec<_> = self.fractions().filter(|(_, used)| *used > self.mean).collect();
         sources.sort_by(|a, b| b.1.total_cmp(&a.1));
@@ -66,15 +73,16 @@ impl Balance {
             if self.is_even() {
                 break;
             }
-            for (material, record) in self.movable(search, &from)? {
+            for (material, record) in self.movable(search, room, &from)? {
                 if moves.len() >= search.limits.moves_max {
                     break;
                 }
                 if moves.contains_key(&material) {
                     continue;
                 }
-                if let Some(to) = self.target(search, &material, &record, &from) {
+                if let Some(to) = self.target(search, room, &material, &record, &from) {
                     self.record_move(&from, &to, record.size);
+                    room.take(&to, record.size);
                     let size = record.size;
                     moves.insert(material.clone(), ReplicaMove { material, size, from: from.clone(), to });
                 }
@@ -85,9 +93,14 @@ impl Balance {
 
     /// Returns the replicas that could leave a node, largest first to minimise the number of moves. Those that would
     /// take it below the mean come last. Skips the scan if no move can start.
-    fn movable(&self, search: &MoveSearch<'_>, from: &NodeId) -> Result<Vec<(MaterialId, MaterialRecord)>, StateError> {
+    fn movable(
+        &self,
+        search: &MoveSearch<'_>,
+        room: &Room<'_>,
+        from: &NodeId,
+    ) -> Result<Vec<(MaterialId, MaterialRecord)>, StateError> {
         let mut found = Vec::new();
-        let Some(source) = self.levels.get(from) else { return Ok(found) };
+        let Some(source) = self.level(from) else { return Ok(found) };
         if !self.levels.values().any(|level| self.may_start(search, source, level)) {
             return Ok(found);
         }
@@ -96,12 +109,14 @@ impl Balance {
         {
             let (_, material) = entry?;
             let Some(record) = search.view.get_record::<Materials>(&material)? else { continue };
-            let is_up = ReplicaSummary::of(&record, search.statuses).counted_up == record.replicas.len();
+            let is_reliable =
+                |node: &NodeRoom<'_>| !node.status.is_draining() && NodeObstacle::of_holder(node.status).is_none();
+            let is_up = record.replicas.iter().all(|replica| room.node(&replica.node).is_some_and(is_reliable));
             // Partial uploads are short-lived and are expected on their node.
             if record.is_fully_replicated()
                 && !record.is_partial()
                 && is_up
-                && self.target(search, &material, &record, from).is_some()
+                && self.target(search, room, &material, &record, from).is_some()
             {
                 found.push((material, record));
             }
@@ -117,29 +132,30 @@ impl Balance {
         Ok(found)
     }
 
-    /// Returns the emptiest eligible node whose failure domain has no more replicas of the material than the source's.
+    /// Returns the best eligible node on which the replica is at least as safe as now.
     fn target(
         &self,
         search: &MoveSearch<'_>,
+        room: &Room<'_>,
         material: &MaterialId,
         record: &MaterialRecord,
         from: &NodeId,
     ) -> Option<NodeId> {
-        let source = self.levels.get(from).filter(|_| record.size > 0)?;
-        let others = record.replicas.iter().filter(|replica| replica.node != *from);
-        let domain = |node: &NodeId| search.statuses.get(node)?.record.failure_domain().cloned();
-        let domains: Vec<String> = others.filter_map(|replica| domain(&replica.node)).collect();
-        let in_source_domain = replicas_in_domain(source.domain.as_deref(), &domains);
-        let may_take = |(node, level): &(&NodeId, &FillLevel)| {
-            self.may_start(search, source, level)
-                && narrows_gap(source, level, record.size)
-                && level.free_space >= record.size
-                && record.replica(node).is_none()
-                && replicas_in_domain(level.domain.as_deref(), &domains) <= in_source_domain
-                && !search.observations.failed_recently(material, node)
+        let source = self.level(from).filter(|_| record.size > 0)?;
+        let others = room.locations(record.replicas.iter().map(|replica| &replica.node).filter(|node| *node != from));
+        let rating_on = |node| {
+            rate(record.spec.population as usize, others.iter().copied().chain([room.location(node, record.size)]), &[])
         };
-        let targets = self.levels.iter().filter(may_take);
-        targets.min_by(|a, b| a.1.fraction().total_cmp(&b.1.fraction())).map(|(node, _)| node.clone())
+        let may_take = |node: &&NodeRoom<'_>| {
+            self.levels
+                .get(&node.site.disk)
+                .is_some_and(|level| self.may_start(search, source, level) && narrows_gap(source, level, record.size))
+                && room.on(node) >= record.size
+                && record.replica(node.id).is_none()
+                && !search.observations.failed_recently(material, node.id)
+        };
+        let (rating, node) = room.accepting_work().filter(may_take).map(|node| (rating_on(node), node.id)).max()?;
+        (rating.safety >= rating_on(room.node(from)?).safety).then(|| node.clone())
     }
 
     /// Returns whether a move between these nodes is worthwhile and within the limits.
@@ -149,13 +165,12 @@ impl Balance {
     }
 
     fn record_move(&mut self, from: &NodeId, to: &NodeId, size: u64) {
-        if let Some(level) = self.levels.get_mut(from) {
+        if let Some(level) = self.disks.get(from).and_then(|disk| self.levels.get_mut(disk)) {
             level.used -= size as f64;
             level.moves_out += 1;
         }
-        if let Some(level) = self.levels.get_mut(to) {
+        if let Some(level) = self.disks.get(to).and_then(|disk| self.levels.get_mut(disk)) {
             level.used += size as f64;
-            level.free_space = level.free_space.saturating_sub(size);
             level.moves_in += 1;
         }
     }

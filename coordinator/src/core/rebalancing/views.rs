@@ -6,8 +6,8 @@ use super::{
 };
 use crate::core::{
     cluster::records::Meta,
-    nodes::status::NodeStatuses,
-    replicas::clone_throughput::{self, CloneRate},
+    placement::room::Room,
+    replicas::{clone_throughput, clone_throughput::CloneRate},
     state::reader::{StateError, TableReader as _},
     view_context::ClusterSnapshot,
 };
@@ -24,13 +24,14 @@ impl ClusterSnapshot<'_> {
     /// # Errors
     /// Fails if the state cannot be read.
     pub fn rebalance_preview(&self) -> Result<RebalanceResult, StateError> {
-        let statuses = NodeStatuses::all(self.view, self.observations, self.now_ms, self.timing)?;
-        let mut balance = Balance::load(self.view, &statuses)?;
+        let statuses = self.statuses()?;
+        let mut room = Room::load(self.view, &statuses)?;
+        let mut balance = Balance::load(self.view, &room)?;
         let before: BTreeMap<NodeId, f64> = balance.fractions().map(|(node, used)| (node.clone(), used)).collect();
         let mut to_move = Amount::default();
         balance.moving.iter().for_each(|moving| to_move.add(moving.planned.size));
         let (view, observations) = (self.view, self.observations);
-        let moves = balance.moves(&MoveSearch { view, observations, statuses: &statuses, limits: MoveLimits::NONE })?;
+        let moves = balance.moves(&MoveSearch { view, observations, limits: MoveLimits::NONE }, &mut room)?;
         moves.iter().for_each(|one| to_move.add(one.size));
         let nodes = balance.fractions().map(|(node, used_then)| NodeLevel {
             node: node.clone(),
@@ -58,8 +59,8 @@ impl ClusterSnapshot<'_> {
     pub fn rebalance_progress(&self) -> Result<Option<Rebalance>, StateError> {
         let meta = self.view.get_record::<Meta>(&())?.unwrap_or_default();
         let Some(since) = meta.rebalancing_since else { return Ok(None) };
-        let statuses = NodeStatuses::all(self.view, self.observations, self.now_ms, self.timing)?;
-        let balance = Balance::load(self.view, &statuses)?;
+        let statuses = self.statuses()?;
+        let balance = Balance::load(self.view, &Room::load(self.view, &statuses)?)?;
         let (mut rate, mut bytes) = (CloneRate::default(), 0);
         for moving in balance.moving.iter().filter(|moving| moving.is_copying) {
             rate.add(self.observations.arrival(&moving.planned.material, &moving.planned.to, moving.generation));

@@ -4,6 +4,7 @@ use super::records::{NotFullyReplicated, ReplicaRecord, ReplicasByNode};
 use crate::core::{
     materials::records::MaterialRecord,
     nodes::status::{NodeStatus, NodeStatuses},
+    placement::{clone_target::CloneRequest, room::Room},
     state::{
         key_encoding,
         reader::{StateError, StateReader, TableReader as _},
@@ -28,12 +29,8 @@ pub(crate) struct ReplicaSummary<'m> {
     awaited: usize,
     /// Verified, on nodes in maintenance, whether up or not.
     in_maintenance: usize,
-    /// Verified, on nodes that are up, have reported their inventory, and are neither draining nor in maintenance.
-    pub(crate) counted_up: usize,
     /// Being cloned to nodes that count and are not draining.
     pub(crate) cloning: Vec<&'m ReplicaRecord>,
-    /// Clones that replace a replica in `counted_up` and so do not increase the count.
-    pub(crate) moving: usize,
     /// Damaged, on nodes that are up and not draining. They are repaired if another replica is up.
     pub(crate) repairing: Vec<&'m ReplicaRecord>,
     /// Being cloned to nodes that are down or draining. These are abandoned.
@@ -48,9 +45,7 @@ impl<'m> ReplicaSummary<'m> {
             kept: 0,
             awaited: 0,
             in_maintenance: 0,
-            counted_up: 0,
             cloning: Vec::new(),
-            moving: 0,
             repairing: Vec::new(),
             abandoned: Vec::new(),
         };
@@ -67,8 +62,6 @@ impl<'m> ReplicaSummary<'m> {
                     summary.kept += is(|status| status.keeps_replicas());
                     summary.in_maintenance += is(|status| status.is_in_maintenance());
                     summary.awaited += is(|status| status.is_in_repair_delay() && !status.is_in_maintenance());
-                    summary.counted_up +=
-                        is(|status| status.keeps_replicas() && status.is_up() && status.has_reported_inventory());
                 }
                 ReplicaState::Copying if is_kept => summary.cloning.push(replica),
                 ReplicaState::Copying => summary.abandoned.push(replica),
@@ -76,9 +69,6 @@ impl<'m> ReplicaSummary<'m> {
                 ReplicaState::Damaged | ReplicaState::Receiving | ReplicaState::Dropping => {}
             }
         }
-        let is_kept = |node: &NodeId| statuses.is(node, |status| status.is_up() && status.keeps_replicas());
-        let stays = |from: &NodeId| is_kept(from) && summary.up.iter().any(|replica| replica.node == *from);
-        summary.moving = summary.cloning.iter().filter(|moved| moved.replaces.as_ref().is_some_and(stays)).count();
         summary
     }
 
@@ -98,6 +88,29 @@ impl<'m> ReplicaSummary<'m> {
         wanted.saturating_sub(self.awaited).max(wanted.min(IMMEDIATE_REPLICAS)).max(1)
     }
 
+    /// Requests the replicas that are missing now.
+    pub(crate) fn clone_request(
+        &self,
+        record: &MaterialRecord,
+        statuses: &NodeStatuses<'_>,
+        room: &Room<'_>,
+    ) -> CloneRequest {
+        let holders = |test: fn(&NodeStatus<'_>) -> bool| nodes_of(verified_on(record, statuses, test));
+        let kept = verified_on(record, statuses, |status| status.keeps_replicas());
+        let staying = nodes_of(kept.chain(self.cloning.iter().chain(&self.repairing).copied()));
+        let draining = holders(|status| status.counts() && status.is_draining());
+        let population = record.spec.population as usize;
+        CloneRequest {
+            absent: holders(|status| status.is_in_maintenance() || status.is_in_repair_delay()),
+            deleting: nodes_of(record.replicas.iter().filter(|replica| replica.state == ReplicaState::Dropping)),
+            missing: self.shortage(record),
+            draining: draining.len(),
+            spread: room.spread(population, staying.iter().chain(&draining)),
+            staying,
+            population,
+        }
+    }
+
     /// Returns whether repair is delayed because nodes are expected back.
     pub(crate) fn is_repair_delayed(&self, record: &MaterialRecord) -> bool {
         self.awaited + self.in_maintenance > 0
@@ -106,9 +119,25 @@ impl<'m> ReplicaSummary<'m> {
     }
 }
 
+/// Iterates over the verified replicas whose nodes pass the test.
+pub(crate) fn verified_on<'m>(
+    record: &'m MaterialRecord,
+    statuses: &NodeStatuses<'_>,
+    test: fn(&NodeStatus<'_>) -> bool,
+) -> impl Iterator<Item = &'m ReplicaRecord> {
+    record.verified().filter(move |replica| statuses.is(&replica.node, test))
+}
+
+/// Returns the nodes in sorted order.
+pub(crate) fn nodes_of<'m>(replicas: impl Iterator<Item = &'m ReplicaRecord>) -> Vec<NodeId> {
+    let mut nodes: Vec<_> = replicas.map(|replica| replica.node.clone()).collect();
+    nodes.sort_unstable();
+    nodes
+}
+
 /// Returns whether a replica marked for deletion may be the last one: no counted node has a verified replica.
 pub(crate) fn is_last_replica(snapshot: &ClusterSnapshot<'_>, record: &MaterialRecord) -> Result<bool, StateError> {
-    let ClusterSnapshot { view, observations, now_ms, timing } = *snapshot;
+    let ClusterSnapshot { view, observations, now_ms, timing, .. } = *snapshot;
     let statuses =
         NodeStatuses::of(view, observations, now_ms, timing, record.verified().map(|replica| &replica.node))?;
     Ok(!record.is_deleted() && !record.is_archived() && !statuses.iter().any(|(_, status)| status.counts()))

@@ -1,7 +1,8 @@
-//! Replicas: keeps each material at its population.
+//! Replicas: keeps each material at its population, and its replicas apart.
 
 pub mod apply;
 pub mod classification;
+mod clone_queue;
 pub mod clone_throughput;
 pub mod damage;
 pub mod inventory;
@@ -10,3 +11,6 @@ pub mod plan_material;
 pub mod planner_cache;
 pub mod records;
 pub mod repair_progress;
+mod surplus;
+pub mod survey;
+pub(crate) mod totals;

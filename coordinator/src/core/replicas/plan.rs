@@ -1,31 +1,48 @@
-//! Keeps each material at exactly its target number of replicas.
+//! Keeps each material at its population, on the best nodes.
 
 use super::{
-    plan_material::{MaterialActions, RevisitReason, examine},
-    planner_cache::PlannerCache,
+    clone_queue::{CloneGroup, CloneQueue, Turn},
+    plan_material::{MaterialActions, examine},
+    planner_cache::{PlannerCache, RevisitReason},
 };
 use crate::core::{
     command::Command,
     materials::records::Materials,
-    placement::{NodeCapacities, PlacementRequest},
+    placement::{
+        clone_target::{CloneConditions, Urgency},
+        obstacle::Obstacle,
+        room::Room,
+    },
     plan_context::PlanContext,
+    replicas::totals::Waits,
     state::reader::{StateError, TableReader as _},
 };
-use microtome_proto::{MaterialId, NodeId};
-use std::collections::BTreeMap;
+use microtome_proto::{MaterialId, placement::WaitEnd};
+use std::{collections::BTreeMap, sync::Arc};
 
-pub(crate) fn plan(ctx: &PlanContext<'_>, cache: &mut PlannerCache) -> Result<Vec<Command>, StateError> {
-    let copying = cache.refresh(ctx)?;
-    let mut commands = gather(ctx, cache.due(RevisitReason::LostAssignments), |found| found.lost)?;
-    let drops = gather(ctx, cache.due(RevisitReason::Drops), |found| found.drops)?;
-    commands.extend(place_missing(ctx, cache, copying)?);
+/// After this many groups that have to wait, a round skips ahead, by a different amount each time, and tries as many again.
+const WAITING_GROUPS_MAX: usize = 1_000;
+
+pub(crate) fn plan(
+    ctx: &PlanContext<'_>,
+    room: &mut Room<'_>,
+    cache: &mut PlannerCache,
+) -> Result<Vec<Command>, StateError> {
+    let copying = cache.refresh(ctx, room)?;
+    let mut commands = gather(ctx, room, cache.due(RevisitReason::LostAssignments), |found| found.lost)?;
+    let mut drops = gather(ctx, room, cache.due(RevisitReason::Drops), |found| found.drops)?;
+    let clones = start_clones(ctx, room, &cache.clones, copying);
+    drops.extend(gather(ctx, room, clones.given_up.into_iter(), |found| found.postponed_drops)?);
+    commands.extend(clones.commands);
     commands.extend(drops);
+    cache.waiting_clones = clones.waits;
     Ok(commands)
 }
 
 /// Collects commands of one kind in material order, up to the limit per round.
 fn gather<'m>(
     ctx: &PlanContext<'_>,
+    room: &Room<'_>,
     materials: impl Iterator<Item = &'m MaterialId>,
     kind: impl Fn(MaterialActions) -> Vec<Command>,
 ) -> Result<Vec<Command>, StateError> {
@@ -35,48 +52,89 @@ fn gather<'m>(
             break;
         }
         if let Some(record) = ctx.view.get_record::<Materials>(id)? {
-            commands.extend(kind(examine(ctx, id, &record)?));
+            commands.extend(kind(examine(ctx, room, id, &record)?));
         }
     }
     commands.truncate(ctx.limits.commands_max);
     Ok(commands)
 }
 
-/// Places missing replicas within the limits, materials with the fewest replicas first.
-fn place_missing(ctx: &PlanContext<'_>, cache: &mut PlannerCache, copying: usize) -> Result<Vec<Command>, StateError> {
-    let limits = ctx.limits;
-    let budget = limits.copies_max.saturating_sub(copying).min(limits.commands_max);
-    let (mut commands, mut stuck) = (Vec::new(), Vec::new());
-    if budget == 0 || cache.lacking().next().is_none() {
-        return Ok(commands);
-    }
-    let mut capacities = NodeCapacities::load(ctx.view, ctx.statuses)?;
-    let mut placed = BTreeMap::<MaterialId, Vec<NodeId>>::new();
-    let mut free_space_max = capacities.free_space_max(limits.copies_per_node_max);
-    for id in cache.lacking() {
-        if commands.len() >= budget || free_space_max.is_none() {
+#[derive(Default)]
+struct CloneRound<'q> {
+    commands: Vec<Command>,
+    waits: Waits,
+    /// Materials whose drain goes on although they will survive less.
+    given_up: Vec<&'q MaterialId>,
+    /// The next material of each group that has been reached.
+    turns: BTreeMap<(Urgency, &'q MaterialId), Turn<'q>>,
+    waiting_groups: usize,
+}
+
+/// Starts clones within the limits, the most urgent first, and records why the others wait.
+fn start_clones<'q>(
+    ctx: &PlanContext<'_>,
+    room: &mut Room<'_>,
+    queue: &'q CloneQueue,
+    copying: usize,
+) -> CloneRound<'q> {
+    let (mut round, mut groups, mut has_skipped) = (CloneRound::default(), queue.groups(), false);
+    while round.commands.len() < ctx.limits.commands_max && round.waiting_groups < 2 * WAITING_GROUPS_MAX {
+        let mut skipped = 0;
+        if round.waiting_groups == WAITING_GROUPS_MAX && !std::mem::replace(&mut has_skipped, true) {
+            let parts = groups.len().div_ceil(WAITING_GROUPS_MAX).max(1);
+            skipped = ctx.observations.rounds() as usize % parts * WAITING_GROUPS_MAX;
+        }
+        // Groups come in order, so one more for each turn is enough.
+        round.line_up(groups.nth(skipped).and_then(|group| queue.first_of(group)));
+        let Some(((urgency, _), turn)) = round.turns.pop_first() else { break };
+        if copying + round.commands.len() >= urgency.share_of(ctx.limits.copies_max) {
             break;
         }
-        let Some(record) = ctx.view.get_record::<Materials>(id)? else { continue };
-        if free_space_max < Some(record.size) {
-            continue;
-        }
-        let mut placement_request = PlacementRequest::of(id, &record, ctx.statuses);
-        for node in placed.get(id).into_iter().flatten() {
-            placement_request
-                .domains
-                .extend(ctx.statuses.get(node).and_then(|status| status.record.failure_domain().cloned()));
-            placement_request.taken.push(node.clone());
-        }
-        if let Some(node) = capacities.place_replica(&placement_request, ctx.observations, limits.copies_per_node_max) {
-            placed.entry(id.clone()).or_default().push(node.clone());
-            commands.push(Command::AddReplica { material: id.clone(), node });
-            free_space_max = capacities.free_space_max(limits.copies_per_node_max);
-        } else if !placed.contains_key(id) && capacities.iter().all(|(node, _)| placement_request.taken.contains(node))
-        {
-            stuck.push(id.clone());
-        }
+        round.take_turn(ctx, room, turn);
     }
-    cache.mark_stuck(stuck);
-    Ok(commands)
+    for (work, queued) in queue.lengths.iter() {
+        let explained = round.waits.sum(|(other, _)| other == work);
+        round.waits.add((work.clone(), Obstacle::Queue), queued.saturating_sub(explained));
+    }
+    round
+}
+
+impl<'q> CloneRound<'q> {
+    fn line_up(&mut self, turn: Option<Turn<'q>>) {
+        self.turns.extend(turn.map(|turn| (turn.rank(), turn)));
+    }
+
+    fn take_turn(&mut self, ctx: &PlanContext<'_>, room: &mut Room<'_>, turn: Turn<'q>) {
+        let ((size, id), group) = (turn.material, &*turn.group);
+        let failed_on = &ctx.observations.failed_on(id);
+        let clones_per_node_max = group.request.urgency().share_of(ctx.limits.copies_per_node_max);
+        match room.choose(&group.request, CloneConditions { size: *size, clones_per_node_max, failed_on }) {
+            Ok(target) => {
+                let (material, node, replaces) = (id.clone(), target.node.id.clone(), target.replaces.cloned());
+                room.start_clone(&node, *size);
+                let again = group.request.after(&node).map(|request| Arc::new(CloneGroup { request, ..group.clone() }));
+                self.line_up(again.map(|group| Turn { group, material: turn.material, behind: Default::default() }));
+                self.commands.push(match replaces {
+                    Some(from) => Command::MoveReplica { material, from, node },
+                    None => Command::AddReplica { material, node },
+                });
+            }
+            Err(obstacle) if group.has_postponed_drops && obstacle.ends() == WaitEnd::ByAdministrator => {
+                if self.given_up.len() >= ctx.limits.commands_max {
+                    return;
+                }
+                self.given_up.push(id);
+            }
+            Err(obstacle) => {
+                // A failed clone says nothing about the other materials.
+                let count = if failed_on.is_empty() { 1 + turn.behind.len() as u64 } else { 1 };
+                group.work.iter().for_each(|work| self.waits.add((work.clone(), obstacle.clone()), count));
+                if failed_on.is_empty() {
+                    self.waiting_groups += 1;
+                    return;
+                }
+            }
+        }
+        self.line_up(turn.next());
+    }
 }

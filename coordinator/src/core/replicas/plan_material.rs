@@ -1,22 +1,24 @@
-//! Examines one material for lost assignments, surplus replicas and missing replicas.
+//! Examines one material: which of its replicas are lost, surplus, missing or too close, and what that work waits for.
 
-use super::{classification::ReplicaSummary, records::ReplicaRecord, repair_progress::RepairProgress};
 use crate::core::{
     command::Command,
     materials::records::MaterialRecord,
     nodes::status::NodeStatus,
-    plan_context::PlanContext,
-    runs::records::{Runs, RunsOnNode},
-    state::{
-        key_encoding,
-        reader::{StateError, TableReader as _},
+    placement::{
+        clone_target::CloneRequest,
+        obstacle::{NodeObstacle, Obstacle},
+        room::Room,
+        rule::Spread,
     },
+    plan_context::PlanContext,
+    replicas::{
+        classification::{ReplicaSummary, nodes_of, verified_on},
+        records::ReplicaRecord,
+        repair_progress::RepairProgress,
+    },
+    state::reader::StateError,
 };
-use microtome_proto::{MaterialId, NodeId, material::ReplicaState, node::Scheduling};
-use std::{cmp::Reverse, collections::BTreeMap};
-
-/// A disk is nearly full if less than 1/N of it is free.
-const NEARLY_FULL_DIVISOR: u64 = 10;
+use microtome_proto::{MaterialId, NodeId, material::ReplicaState, placement::PlacementWork};
 
 /// The actions that a material needs.
 #[derive(Debug, Default)]
@@ -25,91 +27,131 @@ pub(crate) struct MaterialActions {
     pub(crate) lost: Vec<Command>,
     /// Surplus replicas.
     pub(crate) drops: Vec<Command>,
-    /// Replicas that exist or are being cloned or repaired.
-    population: usize,
-    /// Number of missing replicas.
-    missing: usize,
+    /// The next clone.
+    pub(crate) request: Option<CloneRequest>,
+    /// Replicas on draining nodes that go once no node can be expected to meet the request.
+    pub(crate) postponed_drops: Vec<Command>,
+    /// The unfinished work that the material is a part of.
+    pub(crate) work: Vec<PlacementWork>,
+    /// The cause of the wait, if there is no request.
+    pub(crate) obstacle: Option<Obstacle>,
     /// Clones in progress that have a source.
     pub(crate) copying: usize,
-    /// Whether any clone is in progress.
-    is_copying: bool,
-    /// Whether a surplus replica is kept for a run that reads it.
-    is_used_by_run: bool,
     /// When surplus replicas may be deleted, if not now.
-    stable_at_ms: Option<u64>,
+    pub(crate) stable_at_ms: Option<u64>,
     /// Contribution to the repair totals, if the material is under-replicated.
     pub(crate) progress: Option<RepairProgress>,
-}
-
-impl MaterialActions {
-    /// Returns the reasons to revisit the material even if neither it nor its nodes change.
-    pub(crate) fn revisit_reasons(&self) -> Vec<RevisitReason> {
-        let reasons = [
-            (self.is_copying, RevisitReason::Copying),
-            (!self.lost.is_empty(), RevisitReason::LostAssignments),
-            (!self.drops.is_empty() || self.is_used_by_run, RevisitReason::Drops),
-        ];
-        let missing = (0..self.missing).map(|nth| RevisitReason::Lacks(self.population + nth));
-        let reasons = reasons.into_iter().filter(|(holds, _)| *holds).map(|(_, due)| due);
-        reasons.chain(missing).chain(self.stable_at_ms.map(RevisitReason::At)).collect()
-    }
+    /// The spread of the verified replicas on nodes that are not down.
+    pub(crate) spread: Spread,
 }
 
 pub(crate) fn examine(
     ctx: &PlanContext<'_>,
+    room: &Room<'_>,
     id: &MaterialId,
     record: &MaterialRecord,
 ) -> Result<MaterialActions, StateError> {
     let summary = ReplicaSummary::of(record, ctx.statuses);
-    let is_copying = record.replicas.iter().any(is_copying);
-    let progress = RepairProgress::of(ctx, id, record, &summary);
-    let actions = MaterialActions { is_copying, progress, ..MaterialActions::default() };
-    let mut examiner = MaterialExaminer { ctx, id, record, summary: &summary, actions };
-    examiner.run()?;
+    let actions =
+        MaterialActions { progress: RepairProgress::of(ctx, id, record, &summary), ..MaterialActions::default() };
+    let population = record.spec.population as usize;
+    let mut examiner = MaterialExaminer { ctx, room, id, record, population, summary: &summary, actions };
+    examiner.end_lost_assignments();
+    if record.blake3.is_some() && !record.is_deleted() && !record.is_archived() {
+        examiner.list_work();
+        examiner.plan_work()?;
+    }
     Ok(examiner.actions)
 }
 
-fn is_copying(replica: &ReplicaRecord) -> bool {
-    replica.state == ReplicaState::Copying
-}
-
-struct MaterialExaminer<'a> {
-    ctx: &'a PlanContext<'a>,
-    id: &'a MaterialId,
-    record: &'a MaterialRecord,
-    summary: &'a ReplicaSummary<'a>,
-    actions: MaterialActions,
+pub(super) struct MaterialExaminer<'a> {
+    pub(super) ctx: &'a PlanContext<'a>,
+    pub(super) room: &'a Room<'a>,
+    pub(super) id: &'a MaterialId,
+    pub(super) record: &'a MaterialRecord,
+    pub(super) population: usize,
+    pub(super) summary: &'a ReplicaSummary<'a>,
+    pub(super) actions: MaterialActions,
 }
 
 impl MaterialExaminer<'_> {
-    fn run(&mut self) -> Result<(), StateError> {
-        self.end_lost_assignments();
-        if self.record.is_deleted() || self.record.is_archived() {
-            return Ok(());
+    fn list_work(&mut self) {
+        self.actions.spread = self.room.spread(usize::MAX, &self.holders(|status| status.counts()));
+        if self.actions.spread.replicas < self.population {
+            self.actions.work.push(PlacementWork::Repair);
         }
-        let (statuses, summary) = (self.ctx.statuses, self.summary);
-        let is_counted = |replica: &ReplicaRecord| statuses.is(&replica.node, |status| status.counts());
-        if self.record.verified_archive().is_some() && !self.record.verified().any(is_counted) {
+        let draining = self.holders(|status| status.is_member() && status.is_draining());
+        self.actions.work.extend(draining.into_iter().map(PlacementWork::Drain));
+    }
+
+    fn plan_work(&mut self) -> Result<(), StateError> {
+        let (statuses, record, summary) = (self.ctx.statuses, self.record, self.summary);
+        let request = summary.clone_request(record, statuses, self.room);
+        let cloning =
+            |clones: &[&ReplicaRecord]| Some(Obstacle::At(clones.first()?.node.clone(), NodeObstacle::Cloning));
+        if record.verified_archive().is_some() && self.actions.spread.replicas == 0 {
             // One node reads the archive. The others then clone from that node.
             self.actions.copying = summary.cloning.len();
-            self.actions.missing = usize::from(summary.cloning.is_empty());
+            self.actions.obstacle = cloning(&summary.cloning);
+            self.actions.request = summary.cloning.is_empty().then_some(CloneRequest { missing: 1, ..request });
             return Ok(());
         }
-        if !self.record.readable().any(is_counted) {
-            // No source is expected back soon. Cancel the clones to release their slots; they are planned again when a
-            // source returns.
-            summary.cloning.iter().for_each(|replica| self.drop(replica));
-            return Ok(());
-        }
-        self.trim()?;
+        let better_spread = self.move_request(&request);
+        self.actions.work.extend(better_spread.is_some().then_some(PlacementWork::Spread));
         if summary.up.is_empty() {
-            // No source is reachable at the moment.
+            if !record.readable().any(|replica| statuses.is(&replica.node, |status| status.counts())) {
+                // No source is expected back soon. Cancel the clones to release their slots.
+                summary.cloning.iter().for_each(|replica| self.drop(replica));
+            }
+            self.actions.obstacle = self.unreliable_holder().or(Some(Obstacle::NoSource));
             return Ok(());
         }
         self.actions.copying = summary.cloning.len();
-        self.actions.population = summary.counted + summary.cloning.len() + summary.repairing.len();
-        self.actions.missing = summary.shortage(self.record);
+        // The machine label of a node that has just gone silent may be from before a reboot.
+        let may_move = summary.cloning.is_empty() && self.holders(|it| it.keeps_replicas() && !it.is_up()).is_empty();
+        self.actions.request = if request.missing > 0 { Some(request) } else { better_spread.filter(|_| may_move) };
+        self.actions.obstacle = match record.taken_by() {
+            // Its replicas were cloned for the concatenation, and are deleted with it.
+            Some(whole) => Some(Obstacle::Concatenation(whole.clone())),
+            None => match cloning(&self.cancel_useless_clones()) {
+                None => self.delete_surplus()?,
+                cloning => cloning,
+            },
+        };
+        if self.actions.obstacle.is_none() && self.actions.drops.is_empty() {
+            let damaged = summary.repairing.first().map(|it| Obstacle::At(it.node.clone(), NodeObstacle::Damaged));
+            self.actions.obstacle = damaged.or_else(|| self.unreliable_holder());
+        }
         Ok(())
+    }
+
+    /// Requests a move if the material has its population, and a replica on some other member would survive more.
+    fn move_request(&self, request: &CloneRequest) -> Option<CloneRequest> {
+        let staying = self.holders(|status| status.keeps_replicas() || status.is_in_maintenance());
+        if staying.len() < self.population
+            || self.room.spread(self.population, &staying) >= self.room.layout.widest.up_to(self.population)
+        {
+            return None;
+        }
+        // A damaged replica is surplus now, and has to go before its node can take a new one.
+        let deleting = nodes_of(self.record.replicas.iter().filter(|replica| replica.state != ReplicaState::Verified));
+        let request = CloneRequest { staying, deleting, missing: 0, ..request.clone() };
+        let has_target = self.room.targets(&request, 0).next().is_some();
+        has_target.then_some(request)
+    }
+
+    /// Returns the holder that the work waits for. With enough replicas elsewhere, that is the draining node itself.
+    pub(super) fn unreliable_holder(&self) -> Option<Obstacle> {
+        let is_replaced = self.summary.counted >= self.population;
+        let holders = self.record.verified().filter_map(|replica| self.room.node(&replica.node));
+        let unreliable = holders.filter_map(|node| Some((node, NodeObstacle::of_holder(node.status)?)));
+        let first = unreliable
+            .min_by_key(|(node, obstacle)| (node.status.is_draining() != is_replaced, node.status.is_up(), *obstacle));
+        first.map(|(node, obstacle)| Obstacle::At(node.id.clone(), obstacle))
+    }
+
+    pub(super) fn holders(&self, test: fn(&NodeStatus<'_>) -> bool) -> Vec<NodeId> {
+        nodes_of(verified_on(self.record, self.ctx.statuses, test))
     }
 
     /// Ends clones to lost or draining nodes, and replicas on removed nodes.
@@ -134,124 +176,16 @@ impl MaterialExaminer<'_> {
         }
     }
 
-    /// Deletes surplus replicas. Only nodes that are up and have reported their inventory count, so that a brief outage
-    /// or a restart never costs a replica. These are not surplus:
-    ///
-    /// - the target of a move while rebalancing is on;
-    /// - replicas of a claimed part, which were cloned for the concatenation and are deleted with it;
-    /// - a replica that a run on its node reads.
-    fn trim(&mut self) -> Result<(), StateError> {
-        let (record, summary) = (self.record, self.summary);
-        if record.taken_by().is_some() {
-            return Ok(());
-        }
-        let population = record.spec.population as usize;
-        let mut copying = summary.cloning.clone();
-        copying.sort_by_key(|replica| (self.offset(replica), Reverse(replica.generation)));
-        let moving = if self.ctx.is_rebalancing { summary.moving } else { 0 };
-        let excess = (summary.counted_up + copying.len()).saturating_sub(population + moving);
-        for replica in copying.into_iter().take(excess) {
-            self.drop(replica);
-        }
-        if summary.counted_up < population {
-            return Ok(());
-        }
-        let mut surplus: Vec<_> = record.replicas.iter().filter(|it| it.state == ReplicaState::Damaged).collect();
-        let statuses = self.ctx.statuses;
-        let is_reliable = |status: &NodeStatus<'_>| status.has_reported_inventory() && !status.is_in_maintenance();
-        let reliable = summary.up.iter().filter(|replica| statuses.is(&replica.node, is_reliable));
-        let (draining, mut kept): (Vec<&ReplicaRecord>, Vec<&ReplicaRecord>) =
-            reliable.partition(|replica| statuses.is(&replica.node, |status| status.is_draining()));
-        surplus.extend(draining);
-        while kept.len() > population
-            && let Some(worst) = self.first_to_delete(&kept)
-        {
-            surplus.push(kept.swap_remove(worst));
-        }
-        let stable_at_ms = self.stable_at_ms();
-        if !surplus.is_empty() && stable_at_ms > self.ctx.now_ms {
-            self.actions.stable_at_ms = Some(stable_at_ms);
-            return Ok(());
-        }
-        for replica in surplus {
-            if replica.state == ReplicaState::Verified && self.is_used_by_run(&replica.node)? {
-                self.actions.is_used_by_run = true;
-            } else {
-                self.drop(replica);
-            }
-        }
-        Ok(())
+    pub(super) fn drop_command(&self, replica: &ReplicaRecord) -> Command {
+        Command::DropReplica { material: self.id.clone(), node: replica.node.clone(), generation: replica.generation }
     }
 
-    /// Whether a run on the node has the material as its input.
-    fn is_used_by_run(&self, node: &NodeId) -> Result<bool, StateError> {
-        for entry in self.ctx.view.scan_keys::<RunsOnNode>(&key_encoding::node(node), None) {
-            let run = self.ctx.view.get_record::<Runs>(&entry?.1)?;
-            if run.is_some_and(|run| run.inputs.contains(self.id)) {
-                return Ok(true);
-            }
-        }
-        Ok(false)
-    }
-
-    /// Chooses the replica to delete first. In order: one that was moved, is on a cordoned node, shares its failure
-    /// domain, or is on a nearly full disk. Otherwise the newest, so that a returning node keeps its data and the
-    /// replacement is deleted.
-    fn first_to_delete(&self, replicas: &[&ReplicaRecord]) -> Option<usize> {
-        let mut domains = BTreeMap::<&str, usize>::new();
-        let domain = |node: &NodeId| self.ctx.statuses.get(node)?.record.failure_domain().map(String::as_str);
-        for domain in replicas.iter().filter_map(|replica| domain(&replica.node)) {
-            *domains.entry(domain).or_default() += 1;
-        }
-        let rank = |replica: &ReplicaRecord| {
-            let status = self.ctx.statuses.get(&replica.node);
-            let is_moved = replicas.iter().any(|other| other.replaces.as_ref() == Some(&replica.node));
-            let is_cordoned = status.is_some_and(|status| status.record.scheduling == Scheduling::Cordoned);
-            let is_crowded =
-                domain(&replica.node).is_some_and(|domain| domains.get(domain).is_some_and(|&count| count > 1));
-            let is_nearly_full = status.and_then(|status| status.observation).is_some_and(|observation| {
-                observation.report.available_bytes() < observation.report.disk_total / NEARLY_FULL_DIVISOR
-            });
-            (is_moved, is_cordoned, is_crowded, is_nearly_full, replica.generation)
-        };
-        (0..replicas.len()).max_by_key(|&index| rank(replicas[index]))
-    }
-
-    /// Returns when all holders will have been up for `trim_after_ms`.
-    fn stable_at_ms(&self) -> u64 {
-        let holders = self.summary.up.iter().filter_map(|replica| self.ctx.observations.observation(&replica.node));
-        holders.map(|observation| observation.up_since_ms + self.ctx.limits.trim_after_ms).max().unwrap_or(0)
-    }
-
-    fn offset(&self, replica: &ReplicaRecord) -> u64 {
-        let arrival = self.ctx.observations.arrival(self.id, &replica.node, replica.generation);
-        arrival.map_or(0, |arrival| arrival.offset)
-    }
-
-    fn drop(&mut self, replica: &ReplicaRecord) {
-        let (material, node, generation) = (self.id.clone(), replica.node.clone(), replica.generation);
-        self.actions.drops.push(Command::DropReplica { material, node, generation });
+    pub(super) fn drop(&mut self, replica: &ReplicaRecord) {
+        self.actions.drops.push(self.drop_command(replica));
     }
 
     fn end(&mut self, replica: &ReplicaRecord) {
         let (material, node, generation) = (self.id.clone(), replica.node.clone(), replica.generation);
         self.actions.lost.push(Command::ReplicaGone { material, node, generation });
     }
-}
-
-/// A reason to revisit a material, in processing order.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum RevisitReason {
-    /// It has clones whose progress changes every round.
-    Copying,
-    /// It has assignments on lost nodes.
-    LostAssignments,
-    /// It has replicas to delete.
-    Drops,
-    /// It lacks a replica. The value is the replica count without that one.
-    Lacks(usize),
-    /// It lacks a replica, but every active node already has one. Waits until the set of active nodes changes.
-    Stuck,
-    /// A timer, in monotonic milliseconds.
-    At(u64),
 }

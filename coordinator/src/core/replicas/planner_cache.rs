@@ -8,54 +8,54 @@
 
 use super::{
     classification::materials_needing_attention,
-    plan_material::{RevisitReason, examine},
+    clone_queue::{CloneGroup, CloneQueue},
+    plan_material::examine,
     records::ReplicasByNode,
+    survey::{Survey, may_be_misplaced},
 };
 use crate::core::{
     materials::records::{MaterialRecord, Materials},
     nodes::status::NodeStatus,
+    placement::{
+        layout::Layout,
+        obstacle::{NodeObstacle, Obstacle},
+        room::Room,
+        rule::Spread,
+    },
     plan_context::PlanContext,
+    replicas::{
+        plan_material::MaterialActions,
+        survey::ChangedMaterials,
+        totals::{Counts, PlacementTotals, Waits},
+    },
     state::{
         key_encoding,
-        reader::{StateChange, StateError, Table, TableReader as _},
+        reader::{StateError, TableReader as _},
     },
 };
-use microtome_proto::{MaterialId, NodeId, cluster::Healing, node::Availability};
+use microtome_proto::{
+    MaterialId, NodeId, cluster::Healing, material::ReplicaState, node::Availability, placement::PlacementWork,
+};
 use std::{
     collections::{BTreeMap, BTreeSet},
     mem,
+    sync::Arc,
 };
 
-/// Maximum number of changed materials tracked individually. Beyond it, all are examined again. Limits memory use on
-/// a former leader, which no longer plans.
-const TOUCHED_MAX: usize = 100_000;
 /// Number of cache entries that take about as long to examine as scanning one node's replicas.
 const ENTRIES_PER_NODE: usize = 1_000;
 
-/// Materials changed since the last round. Every write to the state must be recorded here.
-#[derive(Debug, Clone, Default, PartialEq)]
-pub struct ChangedMaterials {
-    materials: BTreeSet<MaterialId>,
-    is_all: bool,
-}
-
-impl ChangedMaterials {
-    /// Marks everything as changed, at the start and after the whole state was replaced.
-    pub fn all() -> Self {
-        Self { materials: BTreeSet::new(), is_all: true }
-    }
-
-    /// Records the materials affected by `changes`.
-    pub fn note(&mut self, changes: &[StateChange]) {
-        if self.is_all {
-            return;
-        }
-        let of_materials = changes.iter().filter(|(key, _)| key.first() == Some(&Materials::TAG));
-        self.materials.extend(of_materials.filter_map(|(key, _)| Materials::decode(&key[1..])));
-        if self.materials.len() > TOUCHED_MAX {
-            *self = Self::all();
-        }
-    }
+/// A reason to revisit a material even if neither it nor its nodes change.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum RevisitReason {
+    /// It has clones whose progress changes, or waits for a run.
+    EveryRound,
+    /// It has assignments on lost nodes.
+    LostAssignments,
+    /// It has replicas to delete.
+    Drops,
+    /// A timer, in monotonic milliseconds.
+    At(u64),
 }
 
 /// The properties of a node that affect how its replicas count.
@@ -66,7 +66,6 @@ struct NodeFlags {
     availability: Availability,
     up_since_ms: Option<u64>,
     has_reported_inventory: bool,
-    accepts_work: bool,
     is_in_repair_delay: bool,
     is_in_maintenance: bool,
 }
@@ -79,7 +78,6 @@ impl NodeFlags {
             availability: status.availability,
             up_since_ms: status.observation.map(|observation| observation.up_since_ms),
             has_reported_inventory: status.has_reported_inventory(),
-            accepts_work: status.accepts_work(),
             is_in_repair_delay: status.is_in_repair_delay(),
             is_in_maintenance: status.is_in_maintenance(),
         }
@@ -97,6 +95,12 @@ struct PlannerEntry {
     reasons: Vec<RevisitReason>,
     /// Its contribution to the repair totals, if it is under-replicated.
     shortfall: Option<Shortfall>,
+    /// Its group in the clone queue, and its size.
+    queued: Option<(Arc<CloneGroup>, u64)>,
+    /// Its unfinished work, if it is not queued.
+    waits: Vec<(PlacementWork, Obstacle)>,
+    /// Its population and spread, if it belongs on nodes.
+    standing: Option<(usize, Spread)>,
 }
 
 /// Details of an under-replicated material.
@@ -113,9 +117,18 @@ pub struct PlannerCache {
     /// Whether all unhealthy materials are in the cache.
     is_complete: bool,
     node_flags: BTreeMap<NodeId, NodeFlags>,
-    touched: BTreeSet<MaterialId>,
+    layout: Layout,
+    survey: Survey,
+    touched: ChangedMaterials,
     entries: BTreeMap<MaterialId, PlannerEntry>,
     queue: BTreeMap<RevisitReason, BTreeSet<MaterialId>>,
+    pub(super) clones: CloneQueue,
+    /// The obstacles that the last round found for `clones`.
+    pub(super) waiting_clones: Waits,
+    /// The sum of the entries' waits.
+    waits: Waits,
+    /// The sum of the entries' standings.
+    standings: Counts<(usize, Spread)>,
     /// Repair totals over all entries, with clone progress from the last round.
     healing: Healing,
 }
@@ -124,20 +137,23 @@ impl PlannerCache {
     /// Records the changes between the last round and the state that the next round reads.
     pub fn note(&mut self, touched: ChangedMaterials) {
         self.is_complete &= !touched.is_all;
-        self.touched.extend(touched.materials);
+        for (material, before) in touched.materials {
+            self.touched.materials.entry(material).or_insert(before);
+        }
     }
 
     /// Updates the cache. Returns the number of clones in progress that have a source.
-    pub(crate) fn refresh(&mut self, ctx: &PlanContext<'_>) -> Result<usize, StateError> {
-        let mut to_examine = mem::take(&mut self.touched);
-        if mem::replace(&mut self.is_complete, true) {
+    pub(crate) fn refresh(&mut self, ctx: &PlanContext<'_>, room: &Room<'_>) -> Result<usize, StateError> {
+        let mut to_examine = BTreeSet::new();
+        if self.is_complete {
+            self.layout_changes(&room.layout, &mut to_examine);
             self.node_changes(ctx, &mut to_examine)?;
         } else {
-            (self.entries, self.queue, self.healing) = Default::default();
+            *self = Self { is_complete: true, layout: room.layout.clone(), ..Self::default() };
             self.node_flags = ctx.statuses.iter().map(|(id, status)| (id.clone(), NodeFlags::of(status))).collect();
             to_examine = materials_needing_attention(ctx.view, ctx.statuses)?;
         }
-        to_examine.extend(self.due(RevisitReason::Copying).cloned());
+        to_examine.extend(self.due(RevisitReason::EveryRound).cloned());
         to_examine.extend(
             self.queue
                 .range(RevisitReason::At(0)..=RevisitReason::At(ctx.now_ms))
@@ -149,8 +165,15 @@ impl PlannerCache {
         self.healing.repair_starts_at =
             ctx.statuses.iter().filter_map(|(_, status)| status.repair_starts_at(ctx.at)).min();
         let mut copying = 0;
-        for material in to_examine {
-            copying += self.examine(ctx, material)?;
+        let touched = mem::take(&mut self.touched).materials;
+        for (material, before) in &touched {
+            let record = ctx.view.get_record::<Materials>(material)?;
+            self.survey.follow(material, before.as_deref(), record.as_ref())?;
+            copying += self.examine(ctx, room, material, record)?;
+        }
+        to_examine.extend(self.survey.advance(ctx, room)?);
+        for material in to_examine.iter().filter(|material| !touched.contains_key(material)) {
+            copying += self.examine(ctx, room, material, ctx.view.get_record::<Materials>(material)?)?;
         }
         Ok(copying)
     }
@@ -164,32 +187,47 @@ impl PlannerCache {
     }
 
     /// Returns the materials queued for a reason, in id order.
-    pub(crate) fn due(&self, due: RevisitReason) -> impl Iterator<Item = &MaterialId> {
+    pub(super) fn due(&self, due: RevisitReason) -> impl Iterator<Item = &MaterialId> {
         self.queue.get(&due).into_iter().flatten()
     }
 
-    /// Yields each material once per missing replica, lowest replica count first.
-    pub(crate) fn lacking(&self) -> impl Iterator<Item = &MaterialId> {
-        self.queue.range(RevisitReason::Lacks(0)..RevisitReason::Stuck).flat_map(|(_, materials)| materials)
-    }
-
-    /// Parks materials whose missing replicas no active node can take.
-    pub(crate) fn mark_stuck(&mut self, materials: Vec<MaterialId>) {
-        for material in materials {
-            let Some(mut entry) = self.remove(&material) else { continue };
-            entry.reasons.retain(|due| !matches!(due, RevisitReason::Lacks(_)));
-            entry.reasons.push(RevisitReason::Stuck);
-            self.insert(material, entry);
+    /// Returns the counts as of the last round.
+    pub(crate) fn totals(&self) -> PlacementTotals {
+        let by_population = self.survey.by_population.clone();
+        let (mut by_spread, mut well_placed) = (Counts::default(), by_population.clone());
+        for ((population, spread), count) in self.standings.iter() {
+            by_spread.add(*spread, count);
+            well_placed.subtract(population, count);
         }
+        well_placed.iter().for_each(|(population, count)| by_spread.add(self.layout.widest.up_to(*population), count));
+        let mut waits = self.waits.clone();
+        self.waiting_clones.iter().for_each(|(wait, count)| waits.add(wait.clone(), count));
+        PlacementTotals { is_complete: self.has_surveyed_all(), by_population, by_spread, waits }
     }
 
-    fn examine(&mut self, ctx: &PlanContext<'_>, material: MaterialId) -> Result<usize, StateError> {
-        self.remove(&material);
-        let Some(record) = ctx.view.get_record::<Materials>(&material)? else { return Ok(0) };
-        if record.is_fully_replicated() && !self.has_replica_at_risk(&record) {
+    /// Whether every material that needs action is known.
+    pub fn has_surveyed_all(&self) -> bool {
+        self.survey.is_complete
+    }
+
+    /// Whether clones wait only for others to complete.
+    pub(crate) fn has_clones_in_line(&self) -> bool {
+        self.waiting_clones.sum(|(_, obstacle)| matches!(obstacle, Obstacle::At(_, NodeObstacle::Busy))) > 0
+    }
+
+    fn examine(
+        &mut self,
+        ctx: &PlanContext<'_>,
+        room: &Room<'_>,
+        material: &MaterialId,
+        record: Option<MaterialRecord>,
+    ) -> Result<usize, StateError> {
+        self.remove(material);
+        let Some(record) = record else { return Ok(0) };
+        if record.is_fully_replicated() && !self.has_replica_at_risk(&record) && !may_be_misplaced(&record, room) {
             return Ok(0);
         }
-        let findings = examine(ctx, &material, &record)?;
+        let findings = examine(ctx, room, material, &record)?;
         if let Some(progress) = &findings.progress {
             self.healing.copies += progress.copies;
             self.healing.bytes_per_s += progress.bytes_per_s;
@@ -199,7 +237,23 @@ impl PlannerCache {
             is_single: progress.is_single,
             is_delayed: progress.is_delayed,
         });
-        self.insert(material, PlannerEntry { reasons: findings.revisit_reasons(), shortfall });
+        let standing = record.belongs_on_nodes().then_some((record.spec.population as usize, findings.spread));
+        let reasons = revisit_reasons(&record, &findings);
+        let mut entry = PlannerEntry { reasons, shortfall, queued: None, waits: Vec::new(), standing };
+        if let Some(request) = findings.request {
+            let has_postponed_drops = !findings.postponed_drops.is_empty();
+            let group = CloneGroup {
+                request,
+                work: findings.work,
+                has_postponed_drops,
+                size_class: record.size.checked_ilog2(),
+            };
+            entry.queued = Some((self.clones.insert(group, (record.size, material.clone())), record.size));
+        } else {
+            let obstacle = findings.obstacle.unwrap_or(Obstacle::Queue);
+            entry.waits = findings.work.into_iter().map(|work| (work, obstacle.clone())).collect();
+        }
+        self.insert(material.clone(), entry);
         Ok(findings.copying)
     }
 
@@ -207,15 +261,26 @@ impl PlannerCache {
         record.replicas.iter().any(|replica| self.node_flags.get(&replica.node).is_some_and(NodeFlags::needs_full_scan))
     }
 
+    /// Collects the materials affected by a change of zones or machines, and starts a survey if healthy ones may be.
+    fn layout_changes(&mut self, layout: &Layout, to_examine: &mut BTreeSet<MaterialId>) {
+        if self.layout == *layout {
+            return;
+        }
+        if self.survey.by_population.iter().any(|(population, _)| layout.may_improve_on(&self.layout, *population)) {
+            self.survey = Survey::default();
+        }
+        to_examine.extend(self.entries.keys().cloned());
+        self.layout.clone_from(layout);
+    }
+
     /// Collects the materials affected by changes in node status.
     fn node_changes(&mut self, ctx: &PlanContext<'_>, to_examine: &mut BTreeSet<MaterialId>) -> Result<(), StateError> {
-        let (mut to_scan, mut flipped, mut active_set_changed) = (Vec::new(), Vec::new(), false);
+        let (mut to_scan, mut flipped) = (Vec::new(), Vec::new());
         for (id, after) in ctx.statuses.iter().map(|(id, status)| (id, NodeFlags::of(status))) {
             let before = self.node_flags.get(id);
             if before == Some(&after) {
                 continue;
             }
-            active_set_changed |= before.is_some_and(|before| before.accepts_work) != after.accepts_work;
             if after.needs_full_scan() || before.is_some_and(NodeFlags::needs_full_scan) {
                 to_scan.push(id);
             } else {
@@ -227,9 +292,6 @@ impl PlannerCache {
             for key in ctx.view.scan_keys::<ReplicasByNode>(&key_encoding::node(id), None) {
                 to_examine.insert(key?.1);
             }
-        }
-        if active_set_changed {
-            to_examine.extend(self.due(RevisitReason::Stuck).cloned());
         }
         // A change in reachability only affects materials that are already unhealthy.
         if self.entries.len() <= flipped.len() * ENTRIES_PER_NODE {
@@ -254,11 +316,15 @@ impl PlannerCache {
             self.healing.single_copy += u64::from(shortfall.is_single);
             self.healing.waiting += u64::from(shortfall.is_delayed);
         }
+        entry.waits.iter().for_each(|wait| self.waits.add(wait.clone(), 1));
+        if let Some(standing) = entry.standing {
+            self.standings.add(standing, 1);
+        }
         self.entries.insert(material, entry);
     }
 
-    fn remove(&mut self, material: &MaterialId) -> Option<PlannerEntry> {
-        let entry = self.entries.remove(material)?;
+    fn remove(&mut self, material: &MaterialId) {
+        let Some(entry) = self.entries.remove(material) else { return };
         for due in &entry.reasons {
             if let Some(materials) = self.queue.get_mut(due)
                 && materials.remove(material)
@@ -273,6 +339,23 @@ impl PlannerCache {
             self.healing.single_copy -= u64::from(shortfall.is_single);
             self.healing.waiting -= u64::from(shortfall.is_delayed);
         }
-        Some(entry)
+        entry.waits.iter().for_each(|wait| self.waits.subtract(wait, 1));
+        if let Some(standing) = &entry.standing {
+            self.standings.subtract(standing, 1);
+        }
+        if let Some((group, size)) = &entry.queued {
+            self.clones.remove(group, &(*size, material.clone()));
+        }
     }
+}
+
+fn revisit_reasons(record: &MaterialRecord, findings: &MaterialActions) -> Vec<RevisitReason> {
+    let is_copying = record.replicas.iter().any(|replica| replica.state == ReplicaState::Copying);
+    let reasons = [
+        (is_copying || matches!(findings.obstacle, Some(Obstacle::Run(_))), RevisitReason::EveryRound),
+        (!findings.lost.is_empty(), RevisitReason::LostAssignments),
+        (!findings.drops.is_empty(), RevisitReason::Drops),
+    ];
+    let reasons = reasons.into_iter().filter(|(holds, _)| *holds).map(|(_, reason)| reason);
+    reasons.chain(findings.stable_at_ms.map(RevisitReason::At)).collect()
 }

@@ -11,7 +11,7 @@ pub struct ReplicaRecord {
     pub node: NodeId,
     pub state: ReplicaState,
     pub generation: Generation,
-    /// For a rebalancing move, the node whose replica this one replaces. Cleared once that replica is gone.
+    /// For a move, the node whose replica this one replaces. Cleared once that replica is gone.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub replaces: Option<NodeId>,
 }

@@ -9,6 +9,7 @@ pub mod needs;
 pub mod pausing;
 pub mod plan;
 pub mod provenance;
+mod readiness;
 pub mod records;
 pub mod shards;
 pub mod slots;

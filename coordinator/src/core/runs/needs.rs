@@ -4,6 +4,7 @@ use super::records::RunOptions;
 use crate::core::{
     nodes::status::{NodeStatus, NodeStatuses},
     pipelines::records::Pipelines,
+    placement::obstacle::NodeObstacle,
     state::reader::{StateError, StateReader, TableReader as _},
 };
 use microtome_proto::{MaterialId, PipelineId, capacity::RunCapacity, pipeline::Kind};
@@ -135,20 +136,27 @@ impl RunNeeds {
     }
 
     /// Returns what a run waits for if no node that takes runs now is suitable.
-    pub(super) fn missing_node(&self, nodes: &NodeStatuses<'_>) -> Option<String> {
-        let available: Vec<_> = run_nodes(nodes).filter(|status| status.accepts_work()).map(capacity_of).collect();
-        if available.iter().any(|capacity| self.suit(*capacity)) {
-            return None;
+    pub(super) fn missing_node(&self, nodes: &NodeStatuses<'_>) -> String {
+        let suits = |status: &NodeStatus<'_>| takes_runs(status) && self.suit(capacity_of(status));
+        if let Some((id, status)) = nodes.iter().find(|(_, status)| suits(status)) {
+            let cause = match NodeObstacle::of_holder(status) {
+                _ if status.is_draining() => format!("is being drained. Add a node, or run 'microtome uncordon {id}'"),
+                obstacle => obstacle.unwrap_or(NodeObstacle::Cordoned).describe(id, status),
+            };
+            return format!("a node that takes runs like this one: {id} {cause}");
         }
+        let available: Vec<_> = run_nodes(nodes).filter(|status| status.accepts_work()).map(capacity_of).collect();
         let is_large_enough = available.iter().flatten().any(|capacity| self.fit_in(capacity));
-        Some(match self.kind {
-            _ if available.is_empty() => "a node that takes runs".to_owned(),
+        match self.kind {
+            _ if available.is_empty() => {
+                "a node that takes runs: an administrator has to start one with runs_max above 0".to_owned()
+            }
             _ if available.iter().all(Option::is_none) => "a node that is newer than version 0.6.0".to_owned(),
             _ if !is_large_enough => format!("a node with {}", self.amounts),
             Some(Kind::Container) => "a node that can run containers, which needs podman".to_owned(),
             Some(Kind::Wasm) => "a node that was built with the feature 'wasm'".to_owned(),
             _ => "a node that can isolate programs, which needs bubblewrap and user namespaces".to_owned(),
-        })
+        }
     }
 }
 
@@ -156,8 +164,11 @@ pub(super) fn capacity_of<'a>(status: &NodeStatus<'a>) -> Option<&'a RunCapacity
     status.observation?.report.programs.as_deref()
 }
 
-/// The members that are not configured to take no runs.
+/// Whether a node is a member that is not configured to take no runs.
+pub(super) fn takes_runs(status: &NodeStatus<'_>) -> bool {
+    status.is_member() && status.observation.is_none_or(|seen| seen.report.runs_max != Some(0))
+}
+
 fn run_nodes<'a, 'b>(nodes: &'a NodeStatuses<'b>) -> impl Iterator<Item = &'a NodeStatus<'b>> {
-    let takes_runs = |status: &NodeStatus<'_>| status.observation.is_none_or(|seen| seen.report.runs_max != Some(0));
-    nodes.iter().map(|(_, status)| status).filter(move |status| status.is_member() && takes_runs(status))
+    nodes.iter().map(|(_, status)| status).filter(|status| takes_runs(status))
 }

@@ -92,29 +92,19 @@ impl<'a> RunSlots<'a> {
         self.by_batch.get(&(run.owner.clone(), run.options.batch.clone())).copied().unwrap_or(0)
     }
 
-    pub(crate) fn accepts_runs(&self, node: &NodeId) -> bool {
-        self.free.contains_key(node)
+    /// Returns whether an eligible node has a slot and the resources for a run now.
+    pub(crate) fn can_start(&self, node: &NodeId, needs: &RunNeeds) -> bool {
+        self.free.get(node).is_some_and(|free| free.slots > 0 && free.amounts.covers(needs.amounts))
     }
 
-    /// Returns whether a node accepts runs, and could execute this one if it were idle.
-    pub(crate) fn suits(&self, node: &NodeId, needs: &RunNeeds) -> bool {
-        self.free.get(node).is_some_and(|free| needs.suit(free.reported))
-    }
-
-    /// Returns whether a run can start on a node now.
-    pub(crate) fn has_room(&self, node: &NodeId, needs: &RunNeeds) -> bool {
-        self.suits(node, needs)
-            && self.free.get(node).is_some_and(|free| free.slots > 0 && free.amounts.covers(needs.amounts))
+    /// Returns whether only the end of a paused run would free enough resources on a node.
+    pub(crate) fn is_held_by_paused_runs(&self, node: &NodeId, needs: &RunNeeds) -> bool {
+        self.free.get(node).is_some_and(|free| !free.when_idle.covers(needs.amounts))
     }
 
     /// Returns the number of free slots on a node.
     pub(crate) fn free(&self, node: &NodeId) -> usize {
         self.free.get(node).map_or(0, |free| free.slots)
-    }
-
-    /// Returns the nodes that accept runs.
-    pub(crate) fn nodes(&self) -> impl Iterator<Item = &NodeId> {
-        self.free.keys()
     }
 
     /// Returns how many of these databases and layers a node has cached.
@@ -133,11 +123,15 @@ impl<'a> RunSlots<'a> {
 
     /// Holds back resources on one of the `eligible` nodes for a run that does not fit now. Otherwise a steady supply of
     /// small runs would keep a large one waiting for ever.
-    pub(crate) fn reserve(&mut self, eligible: impl Fn(&NodeId) -> bool, needs: &RunNeeds) {
-        let will_fit = |free: &FreeCapacity<'_>| needs.suit(free.reported) && free.when_idle.covers(needs.amounts);
-        let first = self.free.iter_mut().find(|(node, free)| !free.has_reservation && eligible(node) && will_fit(free));
-        if let Some((_, free)) = first {
-            (free.amounts, free.has_reservation) = (free.amounts.minus(needs.amounts), true);
+    pub(crate) fn reserve<'n>(&mut self, eligible: impl Iterator<Item = &'n NodeId>, needs: &RunNeeds) {
+        for node in eligible {
+            if let Some(free) = self.free.get_mut(node)
+                && !free.has_reservation
+                && free.when_idle.covers(needs.amounts)
+            {
+                (free.amounts, free.has_reservation) = (free.amounts.minus(needs.amounts), true);
+                return;
+            }
         }
     }
 

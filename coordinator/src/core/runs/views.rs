@@ -1,14 +1,16 @@
 //! API representation of runs.
 
 use super::{
-    needs::RunNeeds,
+    needs::{NeedsCache, RunNeeds},
+    readiness::{NotReady, eligible_nodes},
     records::{RunOptions, RunRecord, Runs},
 };
 use crate::core::{
     access::{Action, Resource, Subject},
     listing::pagination::{PresentError, filtered_page},
-    materials::records::Materials,
-    nodes::status::NodeStatuses,
+    placement::room::Room,
+    plan_context::PlanContext,
+    runs::slots::RunSlots,
     state::reader::{StateError, TableReader as _},
     view_context::ClusterSnapshot,
 };
@@ -25,7 +27,23 @@ impl ClusterSnapshot<'_> {
     /// # Errors
     /// Fails if the state cannot be read.
     pub fn run(&self, caller: &Subject, id: &RunId) -> Result<Option<Run>, StateError> {
-        self.view.get_record::<Runs>(id)?.map(|record| self.present_run_to(caller, id.clone(), record)).transpose()
+        Ok(self.runs_by_id(caller, [id.clone()])?.pop())
+    }
+
+    /// Like [`Self::run`], for several. Skips those that do not exist.
+    pub(crate) fn runs_by_id(
+        &self,
+        caller: &Subject,
+        ids: impl IntoIterator<Item = RunId>,
+    ) -> Result<Vec<Run>, StateError> {
+        let mut runs = Vec::new();
+        for id in ids {
+            runs.extend(
+                self.view.get_record::<Runs>(&id)?.map(|record| self.present_run_to(caller, id, record)).transpose()?,
+            );
+        }
+        self.explain_waits(&mut runs)?;
+        Ok(runs)
     }
 
     fn present_run_to(&self, caller: &Subject, id: RunId, record: RunRecord) -> Result<Run, StateError> {
@@ -48,10 +66,11 @@ impl ClusterSnapshot<'_> {
             Ok(run.shard_of().is_none() && caller.may(self.view, Action::See, Resource::Run(run))?)
         };
         let (entries, next_cursor) = filtered_page::<Runs>(self.view, &[], query, is_visible)?;
-        let items = entries
+        let mut items: Vec<_> = entries
             .into_iter()
             .map(|(id, record)| self.present_run_to(caller, id, record))
             .collect::<Result<_, _>>()?;
+        self.explain_waits(&mut items)?;
         Ok(Page { items, next_cursor })
     }
 
@@ -67,10 +86,6 @@ impl ClusterSnapshot<'_> {
         };
         let part_of = record.shard_of().map(|(parent, _)| parent.clone());
         let parts = record.shards().to_vec();
-        let reason = match record.state {
-            RunState::Waiting => Some(self.wait_reason(&record)?),
-            _ => record.reason,
-        };
         Ok(Run {
             id,
             pipeline: record.pipeline,
@@ -84,7 +99,7 @@ impl ClusterSnapshot<'_> {
             attempts: record.attempts,
             outputs: record.outputs,
             result: record.result,
-            reason,
+            reason: record.reason,
             logs: record.logs,
             priority: record.options.priority,
             parts,
@@ -121,25 +136,41 @@ impl ClusterSnapshot<'_> {
         Ok(Progress { value: sum / count as f64, label: format!("on {count} nodes at once") })
     }
 
-    fn wait_reason(&self, record: &RunRecord) -> Result<String, StateError> {
-        for input in &record.inputs {
-            let material = self.view.get_record::<Materials>(input)?;
-            if material.is_none_or(|material| material.blake3.is_none()) {
-                return Ok(format!("waiting for input {input}, which is still being uploaded"));
-            }
+    /// Sets the reason of the runs that wait, which is what the planner finds for them.
+    pub(crate) fn explain_waits(&self, runs: &mut [Run]) -> Result<(), StateError> {
+        let mut waiting = runs.iter_mut().filter(|run| run.state == RunState::Waiting).peekable();
+        if waiting.peek().is_none() {
+            return Ok(());
         }
-        let mut waits = "waiting for a free slot on a node that holds its inputs".to_owned();
-        if record.options.package.is_some() {
-            let needs = RunNeeds::of(self.view, &record.options)?;
-            waits = match needs.missing_node(&self.all_statuses()?) {
-                Some(node) => format!("waiting for {node}"),
-                None => format!("{waits}, with {}", needs.amounts),
+        let (statuses, mut needs_cache) = (self.statuses()?, NeedsCache::default());
+        let (ctx, room) = (PlanContext::of(self, &statuses)?, Room::load(self.view, &statuses)?);
+        let slots = RunSlots::count(&ctx, &mut needs_cache)?;
+        for run in waiting {
+            let Some(record) = self.view.get_record::<Runs>(&run.id)? else { continue };
+            let needs = needs_cache.get(self.view, &record.options)?;
+            let waits = match eligible_nodes(&ctx, &room, (&run.id, &record), &needs)? {
+                Err(NotReady::Never(reason)) => reason,
+                Err(NotReady::WaitsFor(cause)) => format!("waiting for {cause}"),
+                Ok(_) if slots.is_at_limit(&record) => {
+                    "waiting for another run of the same user to end (runs_per_user_max)".to_owned()
+                }
+                Ok(nodes) if nodes.iter().all(|node| slots.is_held_by_paused_runs(node.id, &needs)) => {
+                    format!("waiting for {}, which paused runs hold: resume or cancel them", needs.amounts)
+                }
+                Ok(nodes) => {
+                    let is_local = nodes.iter().any(|node| node.inputs_missing < record.inputs.len());
+                    let place = if is_local { " on a node that holds its inputs" } else { "" };
+                    let amounts =
+                        record.options.package.map(|_| format!(", with {}", needs.amounts)).unwrap_or_default();
+                    format!("waiting for a free slot{place}{amounts}")
+                }
             };
+            run.reason = Some(match &run.reason {
+                Some(reason) => format!("{waits}; attempt {} ended: {reason}", run.attempts),
+                None => waits,
+            });
         }
-        Ok(match &record.reason {
-            Some(reason) => format!("{waits}; attempt {} ended: {reason}", record.attempts),
-            None => waits,
-        })
+        Ok(())
     }
 
     /// Returns why no node can ever execute a run with these options, if that is known.
@@ -150,11 +181,7 @@ impl ClusterSnapshot<'_> {
         if options.package.is_none() {
             return Ok(None);
         }
-        Ok(RunNeeds::of(self.view, options)?.too_large_for(&self.all_statuses()?))
-    }
-
-    fn all_statuses(&self) -> Result<NodeStatuses<'_>, StateError> {
-        NodeStatuses::all(self.view, self.observations, self.now_ms, self.timing)
+        Ok(RunNeeds::of(self.view, options)?.too_large_for(&self.statuses()?))
     }
 }
 

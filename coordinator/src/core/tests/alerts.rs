@@ -19,7 +19,7 @@ use microtome_proto::{
 use std::collections::BTreeMap;
 
 /// Does what the leader does at each check. Returns the alerts to show.
-fn check(world: &mut TestCluster, delays: &mut AlertDelays) -> Vec<Alert> {
+pub(super) fn check(world: &mut TestCluster, delays: &mut AlertDelays) -> Vec<Alert> {
     let (healing, snapshot) = (world.healing(), world.snapshot());
     let active = world.view.scan_records::<ActiveAlerts>(&[], None).map(Result::unwrap).collect();
     let (settings, health) = (&AlertSettings::default(), &BTreeMap::new());
@@ -29,6 +29,7 @@ fn check(world: &mut TestCluster, delays: &mut AlertDelays) -> Vec<Alert> {
         at: world.at(),
         coordinators: &[],
         healing: &healing,
+        placement: &world.cache.borrow().0.totals(),
         health,
         active: &active,
     };

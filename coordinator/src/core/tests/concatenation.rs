@@ -274,8 +274,7 @@ fn a_senders_parts_go_to_one_node_while_it_has_space() {
     let mut world = TestCluster::new();
     let n = world.nodes(4);
     let of = |world: &TestCluster, size, sender: &str| {
-        let sent = (size, sender);
-        let found = placement::candidates_of_part(&world.view, &world.observations, sent, world.now_ms, &world.timing);
+        let found = placement::upload_target::candidates(&world.snapshot(), size, Some(sender));
         found.unwrap().map(|found| found.into_iter().map(|it| it.node).collect::<Vec<_>>())
     };
     let first = of(&world, 5, "lab|10.0.0.7").unwrap();

@@ -115,3 +115,33 @@ fn small_runs_do_not_keep_a_large_one_waiting() {
     world.finish(&RunId::from_counter(4));
     assert_eq!(start(&mut world), [8]);
 }
+
+#[test]
+fn a_stream_of_single_runs_does_not_stop_a_batch() {
+    let mut world = TestCluster::new();
+    world.limits.runs_per_node_max = 1;
+    let n = world.nodes(1);
+    let all: Vec<_> = (0..3).map(|_| world.stored(5, 1, &[&n[0]])).collect();
+    world.start_batch(batch_over(&all.iter().collect::<Vec<_>>()));
+    for expected in [1, 4, 2, 5, 6, 3] {
+        assert_eq!(start(&mut world), [expected]);
+        world.advance(1, &[&n[0]]);
+        world.submit(&[&all[0]]);
+        world.finish(&RunId::from_counter(expected));
+    }
+}
+
+#[test]
+fn a_run_fails_once_it_is_too_large_for_every_node() {
+    let mut world = TestCluster::new();
+    let n = world.nodes(1);
+    let (options, input) = (install(&mut world, &n[0], 20), world.stored(5, 1, &[&n[0]]));
+    world.start_batch(NewBatch { options, ..batch_over(&[&input]) });
+    let programs = RunCapacity { memory_mb: 10, kinds: vec![Kind::Process], ..RunCapacity::default() };
+    world.beat_as(&n[0], NodeReport { programs: Some(Box::new(programs)), ..report(GIB) });
+    let planned = world.plan();
+    assert!(
+        matches!(&planned[..], [Command::RunFailed { reason, .. }] if reason.contains("needs 20 MiB")),
+        "{planned:?}"
+    );
+}

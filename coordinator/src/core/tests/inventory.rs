@@ -2,8 +2,8 @@
 
 use super::support::*;
 use crate::core::{
-    command::Command, materials::records::Materials, nodes::orders::lacks_assigned_upload, placement::NoCandidate,
-    replicas::inventory::reconcile_inventory, state::reader::TableReader as _,
+    command::Command, materials::records::Materials, nodes::orders::lacks_assigned_upload,
+    placement::upload_target::NoCandidate, replicas::inventory::reconcile_inventory, state::reader::TableReader as _,
 };
 use microtome_proto::{
     Generation, MaterialId,

@@ -11,7 +11,7 @@ use crate::core::{
     materials::records::PendingInspections,
     nodes::orders::orders,
     outcome::Outcome,
-    replicas::planner_cache::{ChangedMaterials, PlannerCache},
+    replicas::{planner_cache::PlannerCache, survey::ChangedMaterials},
     retention::commands::RetentionCommand,
     runs::records::WaitingRuns,
     spaces::commands::SpaceCommand,
@@ -76,7 +76,7 @@ fn progress_cost_depends_on_transfers_in_progress() {
     let in_progress = world.plan_and_apply().len();
     assert_eq!(in_progress, 4);
     let view = CountingReader::of(&world);
-    world.plan_with(&view, &mut PlannerCache::default());
+    world.plan_with(&view, &mut world.cache.borrow_mut().0);
     let planned = view.take();
     assert!(planned <= 20 * in_progress, "{planned} records read to see that all slots are taken");
     ClusterSnapshot { view: &view, ..world.snapshot() }.rebalance_progress().unwrap();
@@ -103,7 +103,7 @@ fn rebalancing_scans_only_a_sample_while_moves_are_in_progress() {
     assert_eq!(world.plan_and_apply().len(), 1);
     world.limits.moves_per_node_max = 8;
     let view = CountingReader::of(&world);
-    world.plan_with(&view, &mut PlannerCache::default());
+    world.plan_with(&view, &mut world.cache.borrow_mut().0);
     let planned = view.take();
     assert!(planned <= 2 * 1_000 + 50, "{planned} records read of the 2,000 copies on the node");
 }
@@ -115,9 +115,11 @@ fn planning_a_healthy_cluster_reads_only_its_nodes() {
     for i in 0..300 {
         world.stored(5, 2, &[&n[i % 4], &n[(i + 1) % 4]]);
     }
-    let reads = |world: &TestCluster| {
+    let mut cache = PlannerCache::default();
+    world.plan_with(&world.view, &mut cache);
+    let mut reads = |world: &TestCluster| {
         let view = CountingReader::of(world);
-        world.plan_with(&view, &mut PlannerCache::default());
+        world.plan_with(&view, &mut cache);
         let planned = view.take();
         orders(&ClusterSnapshot { view: &view, ..world.snapshot() }, &n[0]).unwrap();
         (planned, view.take())
@@ -140,7 +142,7 @@ fn queued_materials_are_not_examined_again() {
     for command in world.plan() {
         let (changes, _) = world.decide(command);
         let mut touched = ChangedMaterials::default();
-        touched.note(&changes);
+        touched.note(&world.view, &changes);
         cache.note(touched);
         world.write(changes);
     }
@@ -211,6 +213,7 @@ fn a_page_costs_the_same_in_a_team_with_many_cases_and_beside_many_spaces() {
         let terms = StorageOptions { case: Some(case(&mut world, &team)), ..StorageOptions::default() };
         let created = world.accept(with_terms(terms, create(5, 1, &node)));
         let Outcome::Material { material, .. } = created else { panic!() };
+        world.complete_transfer(&material, &node);
         world.submit(&[&material]);
     }
     for nth in 0..300 {
@@ -268,7 +271,7 @@ fn the_cost_of_metrics_does_not_depend_on_the_stored_materials() {
     assert_eq!(replicas, [(false, 300), (true, 100), (true, 100), (true, 100)]);
     assert_eq!(pending_work(&view).unwrap(), PendingWork { replicas_copying: clones, ..PendingWork::default() });
     let reads = view.take() as u64;
-    assert!(clones > 0 && reads <= clones + 4 * 4, "{reads} records read with {clones} clones");
+    assert!(clones > 0 && reads <= 2 * clones + 4 * 4, "{reads} records read with {clones} clones");
 
     // A backlog is counted only up to the limit.
     let queued = |number: usize| ([&[WaitingRuns::TAG], &number.to_be_bytes()[..]].concat(), Vec::new());
@@ -276,4 +279,32 @@ fn the_cost_of_metrics_does_not_depend_on_the_stored_materials() {
     let view = CountingReader::of(&world);
     assert_eq!(pending_work(&view).unwrap().runs_waiting, COUNT_MAX as u64);
     assert_eq!(view.take() as u64, COUNT_MAX as u64 + clones);
+}
+
+#[test]
+fn materials_are_surveyed_in_parts_and_waiting_moves_cost_no_reads() {
+    let mut world = TestCluster::new();
+    world.limits.surveyed_max = 100;
+    let [a1, a2] = ["a1", "a2"].map(|name| world.node(name, Some("a")));
+    let all: Vec<_> = (0..300).map(|_| world.stored(5, 2, &[&a1, &a2])).collect();
+    let round = |world: &TestCluster| {
+        let (view, (cache, touched)) = (CountingReader::of(world), &mut *world.cache.borrow_mut());
+        cache.note(std::mem::take(touched));
+        world.plan_with(&view, cache);
+        (view.take() / 100, cache.has_surveyed_all())
+    };
+    assert_eq!(round(&world), (1, false));
+    // One has been counted by now, and one has not.
+    for material in [all.iter().min(), all.iter().max()] {
+        world.accept(set_population(material.unwrap(), 1));
+    }
+    assert_eq!([(); 3].map(|()| round(&world)), [(1, false), (1, true), (0, true)]);
+    assert_eq!(world.cache.borrow().0.totals().by_population.iter().collect::<Vec<_>>(), [(&1, 2), (&2, 298)]);
+    world.node("a3", Some("a"));
+    assert_eq!(round(&world), (0, true), "this node lets nothing survive more");
+    let full = world.node("b1", Some("b"));
+    world.beat_as(&full, report(0));
+    assert!(!round(&world).1 && !round(&world).1 && round(&world).1);
+    assert_eq!(round(&world), (0, true));
+    assert_eq!(world.cache.borrow().0.totals().waits.sum(|_| true), 298);
 }

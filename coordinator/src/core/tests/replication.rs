@@ -1,7 +1,7 @@
 //! Creation of missing replicas.
 
 use super::support::*;
-use crate::core::{command::Command, placement::NoCandidate};
+use crate::core::{command::Command, placement::upload_target::NoCandidate};
 use microtome_proto::{
     NodeId,
     internal::{Incoming, Order},
@@ -160,13 +160,13 @@ fn candidates_are_active_nodes_with_free_space_best_first() {
     schedule(&mut world, &n[3], Scheduling::Cordoned);
     world.accept(remove(&n[4], true));
     world.observations.inventory_started(&n[5], None);
-    assert_eq!(world.candidates(10 * GIB).unwrap(), [n[0].clone(), n[1].clone()]);
+    assert_eq!(world.candidates(10 * GIB).unwrap(), [n[1].clone(), n[0].clone()], "room goes before load");
     world.observations.inventory_reconciled(&n[5]);
     assert_eq!(world.candidates(10 * GIB).unwrap()[0], n[5]);
     for _ in 0..6 {
         world.upload(GIB, 1, &n[5]);
     }
-    assert_eq!(world.candidates(10 * GIB).unwrap()[0], n[0], "uploads in progress lower its score");
+    assert_eq!(world.candidates(10 * GIB).unwrap()[0], n[1], "uploads in progress lower its score");
     world.advance(3, &[]);
     assert_eq!(world.candidates(1), Err(NoCandidate::NoNodeUp));
 }

@@ -173,10 +173,12 @@ fn runs_wait_for_inputs_for_slots_and_after_a_rejection() {
     let attempt = world.run(&first).attempt;
     world.accept(done(&first, attempt, &[]));
     assert_eq!(world.plan_and_apply(), [Command::AssignRun { run: second.clone(), node: node.clone() }]);
-    // A node that rejects the run is skipped for a while.
+    // A node that rejects the run is skipped, and tried again later if there is no other.
     let attempt = world.run(&second).attempt;
     world.observations.run_rejected(&second, &node, world.now_ms);
     world.accept(requeue(&second, attempt));
+    assert_eq!(world.plan(), [Command::AssignRun { run: second.clone(), node: n[1].clone() }]);
+    schedule(&mut world, &n[1], microtome_proto::node::Scheduling::Cordoned);
     assert_eq!(world.plan(), []);
     world.advance(60, &[&n[0], &n[1]]);
     assert_eq!(world.plan_and_apply(), [Command::AssignRun { run: second, node }]);

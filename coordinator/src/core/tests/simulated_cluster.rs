@@ -1,8 +1,9 @@
 //! An in-memory cluster: the real state machine, planner, orders and reconciliation, with virtual nodes.
 
 use super::{
+    placement_checker,
     support::*,
-    virtual_node::{Holders, VirtualNode},
+    virtual_node::{DISK, Hardware, Holders, VirtualNode},
 };
 use crate::core::{
     command::Command,
@@ -15,12 +16,10 @@ use crate::core::{
         observations::Observations,
         orders::NodeOrders,
         records::{NodeRecord, Nodes},
-        status::NodeStatuses,
     },
     outcome::Outcome,
-    placement::candidates_of_part,
+    placement::upload_target::candidates,
     recovery::commands::RecoveryCommand,
-    replicas::classification::ReplicaSummary,
     retention::{commands::RetentionCommand, idle_expiry::touch_before_removal},
     state::reader::{MemoryState, TableReader},
 };
@@ -42,7 +41,7 @@ pub(super) struct Simulation {
     pub(super) acknowledged: BTreeSet<MaterialId>,
     /// Acknowledged uploads whose last replica was on a wiped disk.
     pub(super) lost_with_disks: BTreeSet<MaterialId>,
-    /// Total size of the rebalancing moves started.
+    /// Total size of the moves started.
     pub(super) moved_bytes: u64,
     /// Parts that were uploaded.
     parts: Vec<MaterialId>,
@@ -76,10 +75,14 @@ impl Simulation {
 
     /// A node with an empty disk joins.
     pub(super) fn add_node(&mut self) {
+        self.add_node_on(Hardware { zone: None, machine: self.nodes_created, disk: DISK, runs_max: None });
+    }
+
+    pub(super) fn add_node_on(&mut self, hardware: Hardware) {
         self.nodes_created += 1;
         let name = format!("node-{}", self.nodes_created);
-        let Outcome::Node { node } = self.world.accept(register(&name, None)) else { panic!() };
-        self.nodes.push(VirtualNode::new(name, node));
+        let Outcome::Node { node } = self.world.accept(hardware.registration(&name)) else { panic!() };
+        self.nodes.push(VirtualNode::new(name, node, hardware));
     }
 
     /// Simulates a leader change, which discards all observations.
@@ -189,8 +192,8 @@ impl Simulation {
     /// Starts a partial upload, not always on the same node as the others.
     pub(super) fn upload_part(&mut self, size: u64, nth: usize) {
         let world = &mut self.world;
-        let sent = (size, if nth.is_multiple_of(3) { "another" } else { "sender" });
-        let found = candidates_of_part(&world.view, &world.observations, sent, world.now_ms, &world.timing).unwrap();
+        let sender = if nth.is_multiple_of(3) { "another" } else { "sender" };
+        let found = candidates(&world.snapshot(), size, Some(sender)).unwrap();
         let Ok(candidates) = found else { return };
         let node = &candidates[0].node;
         let Outcome::Material { material, generation, .. } = world.accept(create_part(size, node)) else { panic!() };
@@ -297,18 +300,15 @@ impl Simulation {
         world.observations.tick(world.now_ms, &world.timing, world.limits.failure_pause_ms);
         for command in self.world.plan() {
             let moved = self.moves(&command);
-            let is_whole = self.deletes_verified_replica(&command);
+            placement_checker::check_deletion(self, &command);
             if let Command::Retention(RetentionCommand::Expire { due }) = &command {
                 self.assert_may_expire(due);
             }
             // A rejection is fine: another command may have been applied since planning.
-            if let Outcome::Rejected { .. } = self.world.apply(command.clone()) {
+            if let Outcome::Rejected { .. } = self.world.apply(command) {
                 continue;
             }
             self.moved_bytes += moved;
-            if is_whole {
-                self.assert_enough_replicas(&command);
-            }
         }
         self.assert_nothing_lost();
     }
@@ -321,20 +321,6 @@ impl Simulation {
     fn moves(&self, command: &Command) -> u64 {
         let Command::MoveReplica { material, .. } = command else { return 0 };
         self.world.material(material).size
-    }
-
-    fn deletes_verified_replica(&self, command: &Command) -> bool {
-        let Command::DropReplica { material, node, .. } = command else { return false };
-        self.world.replica(material, node).is_some_and(|(state, _)| state == ReplicaState::Verified)
-    }
-
-    /// Asserts that after a verified replica is deleted, enough remain on nodes that are up and not draining.
-    fn assert_enough_replicas(&self, command: &Command) {
-        let Command::DropReplica { material, .. } = command else { return };
-        let (world, record) = (&self.world, self.world.material(material));
-        let statuses = NodeStatuses::all(&world.view, &world.observations, world.now_ms, &world.timing).unwrap();
-        let summary = ReplicaSummary::of(&record, &statuses);
-        assert!(summary.counted_up >= record.spec.population as usize, "too few of {record:?}");
     }
 
     /// Sets a node's scheduling state.
@@ -374,7 +360,7 @@ impl Simulation {
     fn register(&mut self, nth: usize) {
         let (world, node) = (&mut self.world, &mut self.nodes[nth]);
         node.is_new = false;
-        let Outcome::Node { node: id } = world.accept(register(&node.name, None)) else { panic!() };
+        let Outcome::Node { node: id } = world.accept(node.hardware.registration(&node.name)) else { panic!() };
         // It keeps its id unless the state was restored to before it joined.
         assert!(id == node.id || self.was_restored);
         node.id = id;

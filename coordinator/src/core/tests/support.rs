@@ -23,17 +23,20 @@ use microtome_proto::{
     run::Progress,
 };
 use proptest::prelude::ProptestConfig;
-use std::collections::BTreeMap;
 
 pub(super) const GIB: u64 = 1 << 30;
 
 pub(super) fn register(name: &str, zone: Option<&str>) -> Command {
+    register_labelled(name, zone, &[])
+}
+
+pub(super) fn register_labelled(name: &str, zone: Option<&str>, labels: &[(&str, &str)]) -> Command {
     Command::RegisterNode(NodeRegistration {
         instance: format!("instance of {name}"),
         name: name.to_owned(),
         url: url(name),
         zone: zone.map(str::to_owned),
-        labels: BTreeMap::new(),
+        labels: labels.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect(),
         version: "0.1.0".to_owned(),
     })
 }

@@ -17,13 +17,13 @@ use crate::core::{
         orders::{NodeOrders, orders},
     },
     outcome::Outcome,
-    placement::{NoCandidate, candidates},
+    placement::{
+        room::assigned_bytes,
+        upload_target::{NoCandidate, candidates},
+    },
     plan::plan,
     plan_context::PlannerLimits,
-    replicas::{
-        inventory::reconcile_inventory,
-        planner_cache::{ChangedMaterials, PlannerCache},
-    },
+    replicas::{inventory::reconcile_inventory, planner_cache::PlannerCache, survey::ChangedMaterials},
     retention::idle_expiry::pending_reads,
     runs::records::{RunRecord, Runs},
     state::reader::{MemoryState, StateChange, StateReader, Table, TableReader, stored_key, stored_record},
@@ -35,6 +35,7 @@ use microtome_proto::{
     internal::{Heartbeat, Incoming, Inventory, InventoryResponse, Order, ReadsReport, RunBeat},
     material::ReplicaState,
     node::{Availability, NodeReport},
+    placement::PlacementStatus,
     protocol::{PROTOCOL, RECOVERY},
 };
 use std::{
@@ -129,7 +130,7 @@ impl TestCluster {
     }
 
     pub(super) fn write(&mut self, changes: Vec<StateChange>) {
-        self.cache.get_mut().1.note(&changes);
+        self.cache.get_mut().1.note(&self.view, &changes);
         for (key, record) in changes {
             match record {
                 Some(record) => self.view.insert(key, record),
@@ -206,7 +207,8 @@ impl TestCluster {
     pub(super) fn receive_heartbeat(&mut self, node: &NodeId, beat: &Heartbeat) -> BTreeSet<MaterialId> {
         let due = pending_reads(&self.view, self.at(), &beat.uses).unwrap();
         let again = due.keys().cloned().collect();
-        self.observations.heartbeat(node, self.now_ms, self.at(), beat, &self.timing);
+        let assigned = assigned_bytes(&self.view, node, beat).unwrap();
+        self.observations.heartbeat(node, self.now_ms, self.at(), (beat, assigned), &self.timing);
         self.observations.set_pending_reads(node, due);
         again
     }
@@ -344,7 +346,7 @@ impl TestCluster {
 
     /// Returns the candidates for an upload, best first.
     pub(super) fn candidates(&self, size: u64) -> Result<Vec<NodeId>, NoCandidate> {
-        let found = candidates(&self.view, &self.observations, size, self.now_ms, &self.timing).unwrap();
+        let found = candidates(&self.snapshot(), size, None).unwrap();
         found.map(|found| found.into_iter().map(|candidate| candidate.node).collect())
     }
 
@@ -389,6 +391,7 @@ impl TestCluster {
         let mut fresh = PlannerCache::default();
         assert_eq!(planned, self.plan_with(&self.view, &mut fresh), "the cache changed the plan");
         assert_eq!(cache.healing(), fresh.healing(), "the cache has wrong repair totals");
+        assert_eq!(cache.totals(), fresh.totals(), "the cache has wrong counts");
         planned
     }
 
@@ -396,6 +399,11 @@ impl TestCluster {
     pub(super) fn healing(&self) -> Healing {
         self.plan();
         self.cache.borrow().0.healing()
+    }
+
+    pub(super) fn placement(&self) -> PlacementStatus {
+        self.plan();
+        self.snapshot().placement_status(&self.cache.borrow().0.totals(), 2).unwrap()
     }
 
     pub(super) fn plan_with(&self, view: &dyn StateReader, cache: &mut PlannerCache) -> Vec<Command> {
@@ -426,6 +434,7 @@ impl TestCluster {
             observations: &self.observations,
             now_ms: self.now_ms,
             timing: &self.timing,
+            limits: &self.limits,
         }
     }
 

@@ -38,7 +38,23 @@ impl Transfer {
 /// The materials on each running node, by URL.
 pub(super) type Holders = BTreeMap<String, BTreeSet<MaterialId>>;
 
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Hardware {
+    pub(super) zone: Option<usize>,
+    pub(super) machine: usize,
+    pub(super) disk: u64,
+    pub(super) runs_max: Option<u32>,
+}
+
+impl Hardware {
+    pub(super) fn registration(self, name: &str) -> Command {
+        let zone = self.zone.map(|zone| zone.to_string());
+        register_labelled(name, zone.as_deref(), &[("machine", &self.machine.to_string())])
+    }
+}
+
 pub(super) struct VirtualNode {
+    pub(super) hardware: Hardware,
     pub(super) name: String,
     pub(super) id: NodeId,
     /// Whether the process runs.
@@ -64,8 +80,9 @@ pub(super) struct VirtualNode {
 
 impl VirtualNode {
     /// Creates a newly started node with an empty disk.
-    pub(super) fn new(name: String, id: NodeId) -> Self {
+    pub(super) fn new(name: String, id: NodeId, hardware: Hardware) -> Self {
         Self {
+            hardware,
             name,
             id,
             is_alive: true,
@@ -219,9 +236,10 @@ impl VirtualNode {
         let stored = self.disk.values().map(|held| held.size).sum();
         let arrived = self.incoming.values().map(|transfer| transfer.offset).sum::<u64>();
         NodeReport {
-            disk_total: DISK,
+            disk_total: self.hardware.disk,
+            runs_max: self.hardware.runs_max,
             protocol: PROTOCOL,
-            disk_free: DISK - stored - arrived,
+            disk_free: self.hardware.disk.saturating_sub(stored + arrived),
             disk_promised: self.incoming.values().map(|transfer| transfer.size - transfer.offset).sum(),
             stored,
             ..NodeReport::default()

@@ -23,7 +23,7 @@ use microtome_server::{
 pub(crate) async fn show(State(app): Shared, client: ClientAddresses) -> Result<axum::Json<Cluster>, Problem> {
     let (overview, rebalance) = app.scan(|snapshot| Ok((snapshot.overview()?, snapshot.rebalance_progress()?))).await?;
     let id = overview.id.ok_or_else(|| Problem::new(Code::NotReady, "the cluster is being initialised"))?;
-    let healing = app.control.repair_status().await?;
+    let healing = app.control.planner_status().await?.healing;
     let (term, _) = app.group.position();
     let coordinators = app.control.coordinators();
     let cluster = Cluster {

@@ -2,4 +2,5 @@
 
 pub(super) mod backup;
 pub(super) mod handlers;
+mod placement;
 pub(super) mod routes;

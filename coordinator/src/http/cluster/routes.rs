@@ -1,13 +1,13 @@
 //! `/v1/cluster` and `/v1/coordinators`.
 
-use super::{backup, handlers};
+use super::{backup, handlers, placement};
 use crate::{
     core::access::Action,
     http::{
         access::Requires,
         leader_forwarding::Forwarding,
         openapi::{
-            common::{coordinator, dry_run},
+            common::{coordinator, dry_run, material},
             route_declaration::{ApiTag, Operation},
         },
     },
@@ -35,6 +35,21 @@ pub(crate) fn api_tag() -> ApiTag {
                      contain the files on the nodes.",
                 )
                 .returns_bytes(200, "The backup.", &["application/octet-stream"]),
+            Operation::get("/v1/cluster/placement", "showPlacement", "Shows the losses that materials survive")
+                .handler(Requires::Cluster(Action::Administer), placement::status)
+                .returns(200, "The losses, the room, and what repairs, drains and moves wait for."),
+            Operation::get("/v1/cluster/placement/{id}", "explainPlacement", "Explains where a material lies")
+                .handler(Requires::Cluster(Action::Administer), placement::explain)
+                .with([material()])
+                .returns(200, "The reason for each node.")
+                .errors(&[Code::NotFound]),
+            Operation::post("/v1/cluster/population", "setPopulation", "Changes the population of stored materials")
+                .handler(Requires::Cluster(Action::Administer), placement::set_population)
+                .text("Handles 1,000 materials. While the response has a `next`, send it back as `so_far`.")
+                .with([dry_run()])
+                .example(json!({ "population": 2, "space": "lab" }))
+                .returns(200, "The totals so far.")
+                .errors(&[Code::NotFound]),
             Operation::post("/v1/cluster/rebalance", "rebalance", "Moves replicas until nodes are equally full")
                 .handler(Requires::Cluster(Action::Administer), handlers::rebalance)
                 .text("Rebalancing stops automatically when it is done.")

@@ -8,6 +8,7 @@ use crate::{
         cluster::records::Meta,
         command::Command,
         nodes::orders::{NodeOrders, lacks_assigned_upload, orders},
+        placement::room::assigned_bytes,
         recovery::commands::RecoveryCommand,
         retention::idle_expiry,
         state::reader::TableReader as _,
@@ -48,10 +49,11 @@ pub(in crate::http) async fn heartbeat(
     let timing = *app.control.timing();
     let at = Timestamp::now();
     let due = app.read_state(|view| idle_expiry::pending_reads(view, at, &beat.uses))?;
+    let assigned = app.read_state(|view| assigned_bytes(view, &id, &beat))?;
     app.log_unknown(&id, &beat.report);
     let reads_due = due.keys().cloned().collect();
     app.control.observe(|observed| {
-        observed.heartbeat(&id, now_ms, at, &beat, &timing);
+        observed.heartbeat(&id, now_ms, at, (&beat, assigned), &timing);
         observed.set_pending_reads(&id, due);
     });
     let runs = beat.runs.iter().map(|run| ChangedObject::Run(run.run.clone()));

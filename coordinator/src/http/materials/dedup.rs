@@ -1,7 +1,10 @@
 //! Avoids uploading the same file twice.
 
 use crate::{
-    core::materials::dedup::{DedupQuery, find_duplicate},
+    core::{
+        command::Actor,
+        materials::dedup::{DedupQuery, find_duplicate},
+    },
     http::App,
 };
 use microtome_proto::{
@@ -11,10 +14,12 @@ use microtome_proto::{
 use microtome_server::auth::Caller;
 
 impl App {
-    /// Finds an existing material with the announced hash at the requested location.
+    /// Finds an existing material with the announced hash at the requested location, and raises its population to the
+    /// requested one.
     pub(crate) async fn find_existing(
         &self,
         caller: &Caller,
+        by: Option<&Actor>,
         params: &CreateMaterial,
         terms: &StorageOptions,
     ) -> Result<Option<MaterialId>, Problem> {
@@ -24,6 +29,10 @@ impl App {
         let subject = self.subject(caller)?;
         let population = params.population.unwrap_or(1);
         let query = DedupQuery { terms, size: params.size, blake3: &blake3, population };
-        self.read_state(|view| find_duplicate(view, &subject, &query))
+        let Some(id) = self.read_state(|view| find_duplicate(view, &subject, &query))? else { return Ok(None) };
+        if self.local_material(&id)?.population < population {
+            self.set_population(by.cloned(), &id, population).await?;
+        }
+        Ok(Some(id))
     }
 }

@@ -6,9 +6,11 @@ use crate::{
     core::{
         access::{Action, Subject},
         command::{Actor, Command},
-        materials::spec::MaterialSpec,
+        materials::{records::Materials, spec::MaterialSpec},
         placement::node_preference::NodePreference,
         retention::commands::RetentionCommand,
+        spaces::records::FilesByKey,
+        state::reader::TableReader as _,
     },
     http::{App, Shared, access::RequestActor, response_url_rewriting::json_for, validate},
 };
@@ -131,7 +133,7 @@ pub(crate) async fn create(
         }
         None => (caller.owner(), app.storage_options(&caller, &params, &headers)?),
     };
-    if let Some(id) = app.find_existing(&caller, &params, &terms).await? {
+    if let Some(id) = app.find_existing(&caller, by.as_ref(), &params, &terms).await? {
         let location = [(header::LOCATION, format!("/v1/materials/{id}"))];
         return Ok((StatusCode::OK, location, json_for(&client, app.local_material(&id)?)).into_response());
     }
@@ -278,10 +280,19 @@ impl App {
         }
     }
 
+    /// A file that overwrites another gets at least as many replicas.
+    fn default_population(&self, terms: &StorageOptions) -> Result<u32, Problem> {
+        let Some(key) = terms.space.clone().zip(terms.key.clone()) else { return Ok(self.config.population) };
+        let current = self.read_state(|view| {
+            view.get_record::<FilesByKey>(&key)?.map_or(Ok(None), |id| view.get_record::<Materials>(&id))
+        })?;
+        Ok(current.map_or(0, |record| record.spec.population).max(self.config.population))
+    }
+
     /// Validates the request and applies defaults.
     fn material_spec(&self, params: &CreateMaterial, details: &UploadDetails) -> Result<MaterialSpec, Problem> {
         validate::name("name", &params.name)?;
-        let population = params.population.unwrap_or(self.config.population);
+        let population = params.population.map_or_else(|| self.default_population(&details.terms), Ok)?;
         validate::population(population)?;
         let media_type = params.media_type.clone().unwrap_or_else(|| media_type::of_name(&params.name).to_owned());
         validate::media_type(&media_type)?;

@@ -8,8 +8,9 @@ use axum::extract::State;
 use microtome_proto::{
     Code, NodeId, Problem,
     node::{Candidate, Node},
-    node_operation::{NodeOperationResult, Operation, OperationOptions},
+    node_operation::{Operation, OperationOptions},
     page::{Page, PageQuery},
+    placement::NodeOperationReport,
 };
 use microtome_server::{
     ClientAddresses,
@@ -39,7 +40,7 @@ pub(crate) async fn operate(
     Path((id, action)): Path<(NodeId, String)>,
     Query(options): Query<OperationOptions>,
     RequestActor(by): RequestActor,
-) -> Result<axum::Json<NodeOperationResult>, Problem> {
+) -> Result<axum::Json<NodeOperationReport>, Problem> {
     let known = Operation::ALL.into_iter().find(|operation| operation.as_str() == action);
     let operation = known.ok_or_else(|| {
         let known = Operation::ALL.map(Operation::as_str).join(", ");
@@ -47,22 +48,22 @@ pub(crate) async fn operate(
     })?;
     let node = id.clone();
     let preview = app.scan(move |snapshot| nodes::operations::preview(&snapshot, &node, operation, options)).await?;
-    let (result, rejection) = preview.ok_or_else(|| no_node(&id))?;
+    let (report, rejection) = preview.ok_or_else(|| no_node(&id))?;
     if options.dry_run {
-        return Ok(axum::Json(result));
+        return Ok(axum::Json(report));
     }
     if let Some(rejection) = rejection {
         return Err(rejection);
     }
-    if result.changes {
+    if report.result.changes {
         app.group.propose_by(by, nodes::operations::command(&id, operation, options)).await?.into_result()?;
-        tracing::info!(node = %id, name = result.name, %operation, force = options.force, "node operation applied");
+        tracing::info!(node = %id, name = report.result.name, %operation, force = options.force, "node operation applied");
     }
     if operation == Operation::Drain {
         // Runs in the background because it waits for nodes.
         tokio::spawn(async move { app.control.move_empty_uploads(&id).await });
     }
-    Ok(axum::Json(result))
+    Ok(axum::Json(report))
 }
 
 fn no_node(id: &NodeId) -> Problem {
@@ -83,8 +84,6 @@ pub(crate) async fn candidates(
     Query(query): Query<CandidatesQuery>,
 ) -> Result<axum::Json<Page<Candidate>>, Problem> {
     validate::size(query.size)?;
-    let find = app.read(|snapshot| {
-        placement::candidates(snapshot.view, snapshot.observations, query.size, snapshot.now_ms, snapshot.timing)
-    });
+    let find = app.read(|snapshot| placement::upload_target::candidates(&snapshot, query.size, None));
     Ok(json_for(&client, Page { items: find.await?.unwrap_or_default(), next_cursor: None }))
 }

@@ -56,7 +56,7 @@ async fn set(
     let found = app
         .scan(move |snapshot| {
             let record = snapshot.view.get_record::<Nodes>(&node)?;
-            record.map(|record| Ok((record, preview_removal(&snapshot, &node, RemovalMode::Drained)?))).transpose()
+            record.map(|record| Ok((record, preview_removal(&snapshot, &node, RemovalMode::Drained)?.0))).transpose()
         })
         .await?;
     let (record, impact) = found.ok_or_else(|| Problem::new(Code::NotFound, format!("there is no node {id}")))?;
