@@ -15,6 +15,11 @@ fn write_folder(cluster: &Cluster, name: &str) -> String {
     folder.to_str().unwrap().to_owned()
 }
 
+/// Ignores the exit code, which also depends on how full this machine's disk is.
+fn status_text(cluster: &Cluster) -> String {
+    String::from_utf8(cluster.command(&["status"]).stdout).unwrap()
+}
+
 async fn materials(cluster: &Cluster) -> Vec<Material> {
     cluster.client.materials_in("lab", &PageQuery { limit: Some(1_000), cursor: None }).await.unwrap().items
 }
@@ -42,7 +47,7 @@ async fn each_zone_can_be_lost_after_a_maintenance_a_drain_a_repair_and_a_folder
         run_ok(&cluster, &["maintenance", node, "--for", "1h"]);
     }
     run_ok(&cluster, &["put", &write_folder(&cluster, "first"), "--space", "lab", "--population", "2", "--wait"]);
-    let status = run_ok(&cluster, &["status"]);
+    let status = status_text(&cluster);
     assert!(status.contains("24 materials without a second zone") && status.contains("is in maintenance"), "{status}");
     for node in attic {
         run_ok(&cluster, &["maintenance", node, "--end"]);
@@ -59,7 +64,7 @@ async fn each_zone_can_be_lost_after_a_maintenance_a_drain_a_repair_and_a_folder
 
     let (all, url) = (materials(&cluster).await, cluster.coordinators[0].url.clone());
     assert_eq!(all.len() as u64, 2 * FILES);
-    assert!(run_ok(&cluster, &["status"]).contains("the loss of any one zone or any one machine"));
+    assert!(status_text(&cluster).contains("the loss of any one zone or any one machine"));
     assert!(run_ok(&cluster, &["placement", all[0].id.as_str()]).contains("shares its zone with the replica on node-"));
     let metrics = String::from_utf8(cluster.get(&format!("{url}/metrics")).await).unwrap();
     assert!(
@@ -90,7 +95,7 @@ async fn the_population_is_raised_by_put_or_by_its_command_and_never_lowered_una
     let count =
         async |population| materials(&cluster).await.iter().filter(|it| it.population == population).count() as u64;
     put("1");
-    let status = run_ok(&cluster, &["status"]);
+    let status = status_text(&cluster);
     assert!(status.contains("default population of 2: 24") && status.matches("one machine").count() == 1, "{status}");
     assert!(put("2").contains("24 already present") && put("1").contains("24 already present"));
     assert_eq!(count(2).await, FILES);

@@ -71,7 +71,8 @@ fn assert_plain_names(server: &Server, folder: &Path) {
         let entry = entry.unwrap();
         let name = entry.file_name().into_string().unwrap();
         let plain = name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte));
-        let own = !["passwd", "svs", "slides", "exe", "jndi", "script"].iter().any(|part| name.contains(part));
+        // A random id can contain any three letters.
+        let own = !["passwd", ".svs", "slides", ".exe", "jndi", "script"].iter().any(|part| name.contains(part));
         assert!(plain && own && name.len() < 80, "{}: {}", server.name, entry.path().display());
         if entry.file_type().unwrap().is_dir() {
             assert_plain_names(server, &entry.path());

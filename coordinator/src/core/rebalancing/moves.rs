@@ -69,15 +69,21 @@ impl Balance {
         let mut sources: Vec<_> = self.fractions().filter(|(_, used)| *used > self.mean).collect();
         sources.sort_by(|a, b| b.1.total_cmp(&a.1));
         let sources: Vec<_> = sources.into_iter().map(|(node, _)| node.clone()).collect();
-        for from in sources {
-            if self.is_even() {
+        // A node falls below the tolerance only if no fuller one can give instead, now or once its moves have finished.
+        let turns =
+            [false, true].into_iter().flat_map(|may_fall| sources.iter().map(move |from| (from.clone(), may_fall)));
+        for (from, may_fall) in turns {
+            let is_busy = |level: &FillLevel| level.moves_out >= search.limits.per_node_max;
+            if self.is_even() || (may_fall && self.levels.values().any(is_busy)) {
                 break;
             }
             for (material, record) in self.movable(search, room, &from)? {
                 if moves.len() >= search.limits.moves_max {
                     break;
                 }
-                if moves.contains_key(&material) {
+                let falls =
+                    |level: &FillLevel| self.is_under(&FillLevel { used: level.used - record.size as f64, ..*level });
+                if moves.contains_key(&material) || (!may_fall && self.level(&from).is_some_and(falls)) {
                     continue;
                 }
                 if let Some(to) = self.target(search, room, &material, &record, &from) {

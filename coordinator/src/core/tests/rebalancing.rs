@@ -193,3 +193,15 @@ fn a_new_node_gets_its_share_across_a_leader_change() {
     let moved = simulation.moved_bytes;
     assert!(moved as f64 <= mean, "{moved} bytes moved for {mean} on the new node");
 }
+
+#[test]
+fn a_node_just_above_the_mean_leaves_the_rest_to_a_fuller_one() {
+    let mut world = TestCluster::new();
+    let n = world.nodes(3);
+    for node in &n[..2] {
+        (0..12).for_each(|_| drop(world.stored(3 * GIB, 1, &[node])));
+    }
+    world.stored(1 << 20, 2, &[&n[0], &n[1]]);
+    let preview = world.snapshot().rebalance_preview().unwrap();
+    assert!(preview.evens_out && preview.to_move.bytes / GIB == 24, "{preview:?}");
+}

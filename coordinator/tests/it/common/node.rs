@@ -145,7 +145,9 @@ impl FakeNode {
         incoming: Vec<Incoming>,
         runs: Vec<RunBeat>,
     ) -> HeartbeatResponse {
-        let report = NodeReport { unknown_copies: self.unknown.lock().unwrap().len() as u64, ..report() };
+        let held = self.held.lock().unwrap().values().map(|entry| entry.size).sum();
+        let disk_free = report().disk_free.saturating_sub(held);
+        let report = NodeReport { unknown_copies: self.unknown.lock().unwrap().len() as u64, disk_free, ..report() };
         let beat = Heartbeat { instance: self.instance.clone(), report, incoming, runs, ..Heartbeat::default() };
         let response: HeartbeatResponse =
             post_as_server(coordinator, &format!("/internal/v1/nodes/{}/heartbeat", self.id), &beat).await;

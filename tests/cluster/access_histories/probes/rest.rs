@@ -132,6 +132,7 @@ impl Probe<'_> {
                 let sees = |user| Either.and(is_administrator || self.is(|person| person == user));
                 ("user", ACCOUNTS.map(|user| plain(&driver.users[user], sees(user))).collect())
             }
+            "cluster" => ("file", driver.files.iter().map(|file| plain(file, Either.and(is_administrator))).collect()),
             "nodes" => ("node", vec![plain(&driver.node, Either)]),
             "pipelines" => ("pipeline", vec![plain("copy", Either)]),
             _ => panic!("{route} takes a new kind of id: say here who may read it"),
