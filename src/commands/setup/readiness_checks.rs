@@ -6,7 +6,8 @@ use anyhow::Context as _;
 use microtome_client::{Client, TlsConfig};
 use microtome_coordinator::Tls;
 use microtome_proto::{
-    cluster::AddCoordinator,
+    Code,
+    cluster::{AddCoordinator, Coordinator},
     node::{Availability, Lifecycle},
     node_operation::OperationOptions,
     page::PageQuery,
@@ -21,6 +22,7 @@ pub(super) const FIRST_PASSWORD: &str = "first-password";
 const STEP_TIMEOUT: Duration = Duration::from_secs(90);
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
+const ADD_ATTEMPTS: usize = 3;
 const TOKEN_LIFETIME_S: u64 = 900;
 
 /// Checks that the servers will be able to listen.
@@ -60,7 +62,7 @@ pub(super) async fn complete(machine: &Machine) -> anyhow::Result<(usize, bool)>
         let new = AddCoordinator { id: own.id, url: machine.coordinator_url().to_owned() };
         // The list also contains coordinators that cannot vote yet, so repeat the call unless this is the only one.
         if coordinators.iter().any(|other| other.id != own.id) {
-            coordinators = client.add_coordinator(&new, OperationOptions::default()).await?;
+            coordinators = add_coordinator(&client, &new).await?;
         }
     }
     let url = machine.node.url.clone().unwrap_or_else(|| format!("http://{}", machine.node.listen));
@@ -73,6 +75,17 @@ pub(super) async fn complete(machine: &Machine) -> anyhow::Result<(usize, bool)>
     until("the first user was not created", async || Ok(!client.users(&PageQuery::default()).await?.items.is_empty()))
         .await?;
     Ok((coordinators.len(), coordinators.len() > before))
+}
+
+/// On a busy machine, a coordinator that has just started can miss the leader's first request.
+async fn add_coordinator(client: &Client, new: &AddCoordinator) -> anyhow::Result<Vec<Coordinator>> {
+    for _ in 1..ADD_ATTEMPTS {
+        match client.add_coordinator(new, OperationOptions::default()).await {
+            Err(error) if error.code() == Some(Code::Conflict) => sleep(POLL_INTERVAL).await,
+            result => return Ok(result?),
+        }
+    }
+    Ok(client.add_coordinator(new, OperationOptions::default()).await?)
 }
 
 /// Returns an administrator's client that calls the coordinators as a server does.
