@@ -24,11 +24,21 @@ pub(super) struct CloneGroup {
 
 type SizeAndId = (u64, MaterialId);
 
+/// Urgency, the size relative to its class, and the id, which is ordered by age. It must agree with the order within a group:
+/// otherwise a group's materials start in bursts, and all of them read from the same nodes.
+pub(super) type Rank<Id> = (Urgency, u64, Id);
+
+impl CloneGroup {
+    fn rank<Id>(&self, size: u64, id: Id) -> Rank<Id> {
+        (self.request.urgency(), size.wrapping_shl(size.leading_zeros()), id)
+    }
+}
+
 #[derive(Debug, Clone, Default)]
 pub(super) struct CloneQueue {
     groups: BTreeMap<Arc<CloneGroup>, BTreeSet<SizeAndId>>,
-    /// The first material of each group. Ids are ordered by age.
-    heads: BTreeMap<(Urgency, MaterialId), Arc<CloneGroup>>,
+    /// The first material of each group.
+    heads: BTreeMap<Rank<MaterialId>, Arc<CloneGroup>>,
     /// Number of materials.
     pub(super) lengths: Counts<PlacementWork>,
 }
@@ -41,8 +51,8 @@ pub(super) struct Turn<'q> {
 }
 
 impl<'q> Turn<'q> {
-    pub(super) fn rank(&self) -> (Urgency, &'q MaterialId) {
-        (self.group.request.urgency(), &self.material.1)
+    pub(super) fn rank(&self) -> Rank<&'q MaterialId> {
+        self.group.rank(self.material.0, &self.material.1)
     }
 
     pub(super) fn next(mut self) -> Option<Self> {
@@ -65,7 +75,7 @@ impl CloneQueue {
     }
 
     fn change(&mut self, group: &Arc<CloneGroup>, change: impl FnOnce(&mut BTreeSet<SizeAndId>) -> bool) {
-        let head = |materials: &BTreeSet<SizeAndId>| Some((group.request.urgency(), materials.first()?.1.clone()));
+        let head = |materials: &BTreeSet<SizeAndId>| materials.first().map(|(size, id)| group.rank(*size, id.clone()));
         let materials = self.groups.entry(Arc::clone(group)).or_default();
         if let Some(head) = head(materials) {
             self.heads.remove(&head);

@@ -1,18 +1,14 @@
 //! Keeps each material at its population, on the best nodes.
 
 use super::{
-    clone_queue::{CloneGroup, CloneQueue, Turn},
+    clone_queue::{CloneGroup, CloneQueue, Rank, Turn},
     plan_material::{MaterialActions, examine},
     planner_cache::{PlannerCache, RevisitReason},
 };
 use crate::core::{
     command::Command,
     materials::records::Materials,
-    placement::{
-        clone_target::{CloneConditions, Urgency},
-        obstacle::Obstacle,
-        room::Room,
-    },
+    placement::{clone_target::CloneConditions, obstacle::Obstacle, room::Room},
     plan_context::PlanContext,
     replicas::totals::Waits,
     state::reader::{StateError, TableReader as _},
@@ -66,7 +62,7 @@ struct CloneRound<'q> {
     /// Materials whose drain goes on although they will survive less.
     given_up: Vec<&'q MaterialId>,
     /// The next material of each group that has been reached.
-    turns: BTreeMap<(Urgency, &'q MaterialId), Turn<'q>>,
+    turns: BTreeMap<Rank<&'q MaterialId>, Turn<'q>>,
     waiting_groups: usize,
 }
 
@@ -86,7 +82,7 @@ fn start_clones<'q>(
         }
         // Groups come in order, so one more for each turn is enough.
         round.line_up(groups.nth(skipped).and_then(|group| queue.first_of(group)));
-        let Some(((urgency, _), turn)) = round.turns.pop_first() else { break };
+        let Some(((urgency, ..), turn)) = round.turns.pop_first() else { break };
         if copying + round.commands.len() >= urgency.share_of(ctx.limits.copies_max) {
             break;
         }
