@@ -16,7 +16,7 @@ use crate::core::{
     },
 };
 use microtome_proto::{MaterialId, NodeId};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 
 /// Sample size per node. Ids are unordered, so the first ones are representative.
 const SAMPLE: usize = 1_000;
@@ -68,22 +68,23 @@ impl Balance {
         let mut moves = BTreeMap::new();
         let mut sources: Vec<_> = self.fractions().filter(|(_, used)| *used > self.mean).collect();
         sources.sort_by(|a, b| b.1.total_cmp(&a.1));
-        let sources: Vec<_> = sources.into_iter().map(|(node, _)| node.clone()).collect();
         // A node falls below the tolerance only if no fuller one can give instead, now or once its moves have finished.
-        let turns =
-            [false, true].into_iter().flat_map(|may_fall| sources.iter().map(move |from| (from.clone(), may_fall)));
-        for (from, may_fall) in turns {
+        let mut turns: VecDeque<_> = sources.into_iter().map(|(node, _)| (node.clone(), false)).collect();
+        while let Some((from, may_fall)) = turns.pop_front() {
             let is_busy = |level: &FillLevel| level.moves_out >= search.limits.per_node_max;
             if self.is_even() || (may_fall && self.levels.values().any(is_busy)) {
                 break;
             }
+            let mut has_held_back = false;
             for (material, record) in self.movable(search, room, &from)? {
                 if moves.len() >= search.limits.moves_max {
                     break;
                 }
                 let falls =
                     |level: &FillLevel| self.is_under(&FillLevel { used: level.used - record.size as f64, ..*level });
-                if moves.contains_key(&material) || (!may_fall && self.level(&from).is_some_and(falls)) {
+                let holds_back = !may_fall && self.level(&from).is_some_and(falls);
+                has_held_back |= holds_back;
+                if holds_back || moves.contains_key(&material) {
                     continue;
                 }
                 if let Some(to) = self.target(search, room, &material, &record, &from) {
@@ -93,6 +94,7 @@ impl Balance {
                     moves.insert(material.clone(), ReplicaMove { material, size, from: from.clone(), to });
                 }
             }
+            turns.extend(has_held_back.then_some((from, true)));
         }
         Ok(moves.into_values().collect())
     }
