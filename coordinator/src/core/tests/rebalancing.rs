@@ -202,6 +202,7 @@ fn a_node_just_above_the_mean_leaves_the_rest_to_a_fuller_one() {
         (0..12).for_each(|_| drop(world.stored(3 * GIB, 1, &[node])));
     }
     world.stored(1 << 20, 2, &[&n[0], &n[1]]);
+    n[..2].iter().for_each(|node| world.beat_as(node, report(64 * GIB - (1 << 20))));
     let preview = world.snapshot().rebalance_preview().unwrap();
-    assert!(preview.evens_out, "{preview:?}");
+    assert!(preview.evens_out && preview.to_move.bytes / GIB == 24, "{preview:?}");
 }
