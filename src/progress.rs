@@ -89,14 +89,18 @@ impl Progress {
             return;
         }
         *written = Instant::now();
-        let left = HumanDuration(self.bar.eta());
+        let left = if self.bar.per_sec() < 1.0 {
+            "waiting".to_owned()
+        } else {
+            format!("{} left", HumanDuration(self.bar.eta()))
+        };
         let (name, percent) = (&self.name, self.percent());
         if self.bytes {
             let (done, total) = (size(self.bar.position()), size(self.bar.length().unwrap_or(0)));
             let files = self.bar.message();
             let files = if files.is_empty() { files } else { format!("{files}, ") };
             note(&format!(
-                "{name}: {percent} % ({done} of {total}, {files}{}/s, {left} left)",
+                "{name}: {percent} % ({done} of {total}, {files}{}/s, {left})",
                 size(self.bar.per_sec() as u64)
             ));
         } else {

@@ -43,7 +43,8 @@ impl Terminal {
 
     /// Prints several lines.
     pub(crate) fn lines(&self, lines: impl IntoIterator<Item = impl AsRef<str>>) -> anyhow::Result<()> {
-        print(&lines.into_iter().map(|line| one_line(line.as_ref())).collect::<Vec<_>>().join("\n"))
+        let lines: Vec<_> = lines.into_iter().map(|line| one_line(line.as_ref())).collect();
+        if lines.is_empty() { Ok(()) } else { print(&lines.join("\n")) }
     }
 
     /// Prints a path, a row of CSV or a script, which a program must get unchanged. See [`DataOutput`].
@@ -190,10 +191,12 @@ pub(crate) fn span(seconds: u64) -> String {
 pub(crate) fn state(value: &impl Serialize) -> Cell {
     let name = name_of(value);
     let color = match name.as_str() {
-        "ready" | "up" | "verified" | "done" | "active" | "member" => Some(Color::Green),
-        "degraded" | "receiving" | "copying" | "unreachable" | "running" | "initializing" | "finalizing"
-        | "waiting" | "cordoned" | "draining" | "paused" | "dropping" | "deleting" => Some(Color::Yellow),
-        "unavailable" | "down" | "error" | "removed" | "damaged" => Some(Color::Red),
+        "good" | "ready" | "up" | "verified" | "done" | "active" | "member" => Some(Color::Green),
+        "degraded" | "unknown" | "receiving" | "copying" | "unreachable" | "running" | "initializing"
+        | "finalizing" | "waiting" | "cordoned" | "draining" | "paused" | "dropping" | "deleting" => {
+            Some(Color::Yellow)
+        }
+        "unavailable" | "failed" | "down" | "error" | "removed" | "damaged" => Some(Color::Red),
         _ => None,
     };
     match color {

@@ -218,6 +218,8 @@ impl StateBuilder {
             trashed_until: None,
             detached: false,
             left_key_at: None,
+            description_version: 0,
+            part_versions: BTreeMap::new(),
             accessed_at: None,
             archive: None,
             hold: Default::default(),

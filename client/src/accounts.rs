@@ -117,12 +117,12 @@ impl Client {
         self.page(call, query).await
     }
 
-    /// `POST /v1/invitations`. Not retried, because each request creates an invitation.
+    /// `POST /v1/invitations`. Each server is tried once, because requests are rate-limited.
     ///
     /// # Errors
     /// Error codes include `forbidden` and `conflict`.
     pub async fn invite(&self, request: &CreateInvitation) -> Result<CreatedInvitation, ClientError> {
-        self.send_json(&generated_requests::create_invitation(request)?.once()).await
+        self.send_json(&generated_requests::create_invitation(request)?.idempotent().once()).await
     }
 
     /// `DELETE /v1/invitations/{id}`.
@@ -200,7 +200,7 @@ impl Client {
         id: &UserId,
         request: &CreateAccessToken,
     ) -> Result<CreatedAccessToken, ClientError> {
-        self.send_json(&generated_requests::create_user_token(id, request)?).await
+        self.send_json(&generated_requests::create_user_token(id, request)?.idempotent()).await
     }
 
     /// Fetches a page of `GET /v1/users/{id}/sessions`.

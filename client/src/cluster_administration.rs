@@ -4,7 +4,9 @@ use crate::{ByteStream, Client, ClientError, generated_requests, transport::Call
 use microtome_proto::{
     Code, CoordinatorId, MaterialId, NodeId,
     alert::Alerts,
+    backup::BackupCheck,
     cluster::{AddCoordinator, Cluster as ClusterInfo, Coordinator},
+    evidence::AlertsWithEvidence,
     node::{Candidate, Node},
     node_operation::{
         BeginMaintenance, MaintenanceResult, NodeOperationResult, Operation, OperationOptions, RebalanceResult,
@@ -182,12 +184,28 @@ impl Client {
         self.send_json(&generated_requests::list_alerts()).await
     }
 
+    /// `GET /v1/alerts`, with everything that was checked.
+    ///
+    /// # Errors
+    /// As [`Client::alerts`].
+    pub async fn alerts_with_evidence(&self) -> Result<AlertsWithEvidence, ClientError> {
+        self.send_json(&generated_requests::list_alerts()).await
+    }
+
     /// `GET /v1/cluster/backup`: streams a backup file, which ends with a hash of its contents.
     ///
     /// # Errors
     /// `forbidden` if the caller is not an administrator.
     pub async fn backup(&self) -> Result<ByteStream, ClientError> {
         self.stream(generated_requests::back_up_cluster()).await
+    }
+
+    /// `POST /v1/cluster/backup/check`: reports whether a backup file can be read.
+    ///
+    /// # Errors
+    /// `conflict` if the backup is from another cluster.
+    pub async fn report_backup_check(&self, check: &BackupCheck) -> Result<(), ClientError> {
+        self.send(&generated_requests::report_backup_check(check)?).await.map(drop)
     }
 }
 

@@ -65,6 +65,9 @@ pub(crate) fn show_cluster() -> Call { Call::new(Method::GET, "/v1/cluster") }
 /// Returns a backup of the cluster state.
 pub(crate) fn back_up_cluster() -> Call { Call::new(Method::GET, "/v1/cluster/backup") }
 
+/// Reports whether a backup can be read.
+pub(crate) fn report_backup_check(body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::POST, "/v1/cluster/backup/check").json(body) }
+
 /// Shows the losses that materials survive.
 pub(crate) fn show_placement() -> Call { Call::new(Method::GET, "/v1/cluster/placement") }
 
@@ -236,6 +239,15 @@ pub(crate) fn list_unknown_in_archive(name: impl Display) -> Call { Call::new(Me
 /// Recovers materials from an archive.
 pub(crate) fn recover_from_archive(name: impl Display, body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::POST, format!("/v1/recovery/archives/{name}", name = segment(name))).json(body) }
 
+/// Shows what waits after a restore.
+pub(crate) fn show_review() -> Call { Call::new(Method::GET, "/v1/recovery/review") }
+
+/// Ends the review after a restore.
+pub(crate) fn end_review(body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::POST, "/v1/recovery/review/end").json(body) }
+
+/// Shows whether the cluster was restored.
+pub(crate) fn show_restore_state() -> Call { Call::new(Method::GET, "/v1/recovery/state") }
+
 /// Creates the caller's own account.
 pub(crate) fn register(body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::POST, "/v1/register").json(body) }
 
@@ -295,6 +307,18 @@ pub(crate) fn create_share(body: &impl Serialize) -> Result<Call, ClientError> {
 
 /// Revokes a share.
 pub(crate) fn revoke_share(id: impl Display) -> Call { Call::new(Method::DELETE, format!("/v1/shares/{id}", id = segment(id))) }
+
+/// Lists replications.
+pub(crate) fn list_sites() -> Call { Call::new(Method::GET, "/v1/sites") }
+
+/// Records the result of a round.
+pub(crate) fn report_site(body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::PATCH, "/v1/sites").json(body) }
+
+/// Registers a replication, or changes its settings.
+pub(crate) fn register_site(body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::PUT, "/v1/sites").json(body) }
+
+/// Forgets a replication that was given up.
+pub(crate) fn forget_site(id: impl Display) -> Call { Call::new(Method::DELETE, format!("/v1/sites/{id}", id = segment(id))) }
 
 /// Lists the spaces that the caller has access to, by name.
 pub(crate) fn list_spaces() -> Call { Call::new(Method::GET, "/v1/spaces") }

@@ -5,8 +5,8 @@ use microtome_proto::{
     MaterialId, NodeId, Problem, RunId,
     internal::{
         ASKED_BY, AccessReport, CombinedCalls, DetailedAccessReport, Heartbeat, HeartbeatResponse, Inventory,
-        InventoryResponse, InventoryTicket, Located, Reader, Register, Registered, ReplicaReport, RunReport, S3Call,
-        S3Refusal, SharedMaterial, SharedPath, TokenUse,
+        InventoryResponse, InventoryTicket, Located, MarkedHeartbeat, MarkedHeartbeatResponse, Reader, Register,
+        Registered, ReplicaReport, RunReport, S3Call, S3Refusal, SharedMaterial, SharedPath, TokenUse,
     },
     redaction::Redaction,
 };
@@ -44,6 +44,18 @@ impl Client {
     /// # Errors
     /// `not_found` if the node is unknown.
     pub async fn heartbeat(&self, node: &NodeId, beat: &Heartbeat) -> Result<HeartbeatResponse, ClientError> {
+        self.send_json(&Call::post(format!("/internal/v1/nodes/{node}/heartbeat"), beat)?).await
+    }
+
+    /// Like [`Self::heartbeat`], with what a node knows about restores.
+    ///
+    /// # Errors
+    /// `not_found` if the node is unknown.
+    pub async fn marked_heartbeat(
+        &self,
+        node: &NodeId,
+        beat: &MarkedHeartbeat,
+    ) -> Result<MarkedHeartbeatResponse, ClientError> {
         self.send_json(&Call::post(format!("/internal/v1/nodes/{node}/heartbeat"), beat)?).await
     }
 

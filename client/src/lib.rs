@@ -19,6 +19,7 @@ mod error;
 mod events;
 mod internal_api;
 mod materials;
+mod sites;
 mod slides;
 #[rustfmt::skip]
 mod generated_requests;

@@ -202,12 +202,12 @@ impl Client {
         self.send_json(&generated_requests::update_schedule(id, patch)?).await
     }
 
-    /// `POST /v1/schedules/{id}/run`: starts the schedule's batch now. Not retried, because each request starts one.
+    /// `POST /v1/schedules/{id}/run`: starts the schedule's batch now.
     ///
     /// # Errors
     /// `conflict` if the previous batch is still in progress.
     pub async fn run_schedule(&self, id: &ScheduleId) -> Result<Schedule, ClientError> {
-        self.send_json(&generated_requests::run_schedule(id).once()).await
+        self.send_json(&generated_requests::run_schedule(id).idempotent()).await
     }
 
     /// `DELETE /v1/schedules/{id}`.

@@ -14,7 +14,7 @@ impl Client {
     /// # Errors
     /// Error codes include `forbidden` and `not_found`.
     pub async fn create_share(&self, request: &CreateShare) -> Result<CreatedShare, ClientError> {
-        self.send_json(&generated_requests::create_share(request)?).await
+        self.send_json(&generated_requests::create_share(request)?.idempotent()).await
     }
 
     /// `GET /v1/shares`.

@@ -59,7 +59,7 @@ impl Client {
     /// # Errors
     /// `bad_request` if a recipient is not allowed.
     pub async fn notify_arrival(&self, space: &str, notice: &ArrivalNotice) -> Result<(), ClientError> {
-        self.send(&generated_requests::tell_arrival(space, notice)?).await.map(drop)
+        self.send(&generated_requests::tell_arrival(space, notice)?.idempotent()).await.map(drop)
     }
 
     /// `DELETE /v1/spaces/{space}`.

@@ -42,6 +42,13 @@ pub enum CoordinatorError {
          give this coordinator an id that was never used"
     )]
     LostFolder(CoordinatorId),
+    /// The leader has another entry in the place of one that was applied here.
+    #[error(
+        "this coordinator has applied changes that the leader lacks (log entry {0}), so a majority has run on older \
+         copies of their folders. Keep this folder. Replace this coordinator, or make it the survivor: see 'microtome \
+         help restore'"
+    )]
+    Diverged(u64),
     /// The cluster was upgraded to a newer version.
     #[error("the cluster uses protocol {cluster}, but this version only supports {own}: start the newer version again")]
     TooOld {

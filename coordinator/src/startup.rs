@@ -58,9 +58,10 @@ async fn run_unboxed(
 
     let (path, id, name) = (config.data_dir.clone(), config.id, config.cluster_name.clone());
     let require_mount = config.require_mount.clone();
+    let open_folder = if members.len() > 1 { DataFolder::open_or_refill } else { DataFolder::open };
     let opened = tokio::task::spawn_blocking(move || {
         check_mount(&path, require_mount.as_ref())?;
-        DataFolder::open(&path, id, &name).map_err(CoordinatorError::from)
+        open_folder(&path, id, &name).map_err(CoordinatorError::from)
     });
     let opened = opened.await;
     let (folder, _lock) = opened.map_err(|error| CoordinatorError::Stopped(error.to_string()))??;
@@ -132,7 +133,7 @@ async fn run_unboxed(
         result = join_and_monitor(&group) => result,
     };
     // Transfer leadership while the server still accepts raft messages.
-    group.stop(folder.state()).await;
+    group.stop().await;
     leading.cancel();
     serving.cancel();
     let _ = tokio::join!(
@@ -178,7 +179,8 @@ async fn join_and_monitor(group: &raft::RaftGroup) -> Result<(), CoordinatorErro
         failure = group.failed() => failure,
         never = group.exchange_heartbeats() => match never {},
         never = group.replace_failed_leaders() => match never {},
-        never = group.limit_changes() => match never {},
+        never = group.save_state_regularly() => match never {},
+        Err(unusable) = group.watch_store() => return Err(unusable),
         outgrown = group.wait_until_too_old() => return Err(outgrown),
     };
     Err(match group.fault() {

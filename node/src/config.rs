@@ -1,6 +1,6 @@
 //! Node configuration.
 
-use crate::{ArchiveLocation, CheckConfig, NodeError, ProgramSettings};
+use crate::{ArchiveConfig, CheckConfig, NodeError, ProgramSettings};
 use microtome_proto::{
     limits::{LABELS_MAX, NAME_LEN_MAX},
     node::{FILE_SYSTEM_LABEL, MACHINE_LABEL},
@@ -47,7 +47,7 @@ pub struct Config {
     /// Checks that an upload must pass before it is accepted.
     pub checks: Option<CheckConfig>,
     /// The archives, by name.
-    pub archives: BTreeMap<String, ArchiveLocation>,
+    pub archives: BTreeMap<String, ArchiveConfig>,
     /// Maximum number of concurrent runs. 0 disables runs.
     pub runs_max: usize,
     /// Settings for running package programs.

@@ -7,6 +7,7 @@
 #![cfg_attr(test, allow(clippy::unwrap_used, clippy::expect_used, clippy::panic))]
 
 mod access_log;
+pub mod age;
 mod agent;
 mod archive;
 mod background_repair;
@@ -18,6 +19,7 @@ mod disk;
 mod error;
 mod grant_cache;
 mod hard_link_import;
+mod health;
 mod http;
 mod identity;
 mod incoming;
@@ -38,7 +40,7 @@ mod unknown_replicas;
 mod upload;
 mod upload_check;
 
-pub use archive::{ArchiveLocation, S3Bucket};
+pub use archive::{ArchiveConfig, ArchiveLocation, S3Bucket};
 pub use config::{Config, FolderOptions};
 pub use error::NodeError;
 pub use hard_link_import::DataFolder;

@@ -1,8 +1,8 @@
 //! The components of a running node. Request handlers get only the ones that they use.
 
 use crate::{
-    ReplicaStore, pixel_route_state::PixelService, read_activity::ReadActivity, runs::RunExecutor, scrub::Scrub,
-    unknown_replicas::Recovery,
+    ReplicaStore, health::HealthChecks, pixel_route_state::PixelService, read_activity::ReadActivity,
+    runs::RunExecutor, scrub::Scrub, unknown_replicas::Recovery,
 };
 use microtome_client::Client;
 use microtome_server::{Metrics, Tls};
@@ -28,6 +28,7 @@ pub(crate) struct Node {
     pub(crate) runs: Arc<RunExecutor>,
     /// Progress of the scrub.
     pub(crate) scrub: Scrub,
+    pub(crate) health: HealthChecks,
     /// API client that authenticates with a server token.
     pub(crate) client: Client,
     pub(crate) tls: Tls,

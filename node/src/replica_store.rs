@@ -39,6 +39,8 @@ pub(crate) struct ReplicaStore {
     pub(crate) blobs: Blobs,
     /// Set when the disk differs from the cluster state, so that the inventory is reported again.
     pub(crate) inventory_outdated: AtomicBool,
+    /// Whether the cluster was restored and has not been reviewed.
+    pub(crate) awaits_review: AtomicBool,
     /// Uploads in progress.
     pub(crate) uploads: Uploads,
     /// True once the inventory has been reported. The agent holds the write lock while reporting, and admitting an

@@ -11,6 +11,7 @@ use crate::{
     clone::Clones,
     disk::{DataLayout, DiskSpace, FolderLock},
     grant_cache::GrantCache,
+    health::HealthChecks,
     http,
     identity::Identity,
     incoming::IncomingReplica,
@@ -95,13 +96,12 @@ async fn run_unboxed(
     let (node, interrupted, _lock) = opened.map_err(|error| folder_error(io::Error::other(error)))??;
     Uploads::restore(&node.store, interrupted);
     node.store.blobs.repair_context().repair_source(RemoteReplicas::new(&node.store, Handle::current()));
-    let scrub_settings = scrub::ScrubSettings { bytes_per_s: config.scrub_bytes_per_s, interval: config.scrub_every };
     node.tasks.spawn(node.store.auth.clone().refresh_keys(stop.clone()));
     node.tasks.spawn(node.tls.clone().watch_files(stop.clone()));
     node.tasks.spawn(background_repair::run(Arc::clone(&node.store)));
     node.tasks.spawn(journal_flush::run(Arc::clone(&node.store)));
     node.tasks.spawn(access_log::report(Arc::clone(&node.store)));
-    node.tasks.spawn(scrub::run(Arc::clone(&node), scrub_settings));
+    node.tasks.spawn(scrub::run(Arc::clone(&node), scrub_settings(&config)));
     node.tasks.spawn(scrub::expire_checksums(Arc::clone(&node)));
     node.tasks.spawn(RunExecutor::clean_up(Arc::clone(&node)));
     node.store.empty_trash();
@@ -190,6 +190,7 @@ pub(crate) fn open(
     let runs = RunExecutor::new(&layout, config.runs_max, &config.programs).map_err(folder)?;
     let readers = ReadActivity::open(&layout).map_err(folder)?;
     let scrub = Scrub::open(layout.scrub());
+    let health = HealthChecks::new(&layout, &identity, scrub_settings(config));
     let pixels = PixelEngine::new(&PixelLimits::default());
     pixels.register_metrics(&metrics);
     let (tokens, name) = (auth.clone(), format!("node {}", config.name_or_host()));
@@ -206,6 +207,7 @@ pub(crate) fn open(
         space,
         blobs,
         inventory_outdated: AtomicBool::new(false),
+        awaits_review: AtomicBool::new(false),
         uploads: Uploads::new(config.uploads_expire_after),
         inventory_reported: tokio::sync::RwLock::new(false),
         unreported_failures: Mutex::default(),
@@ -213,7 +215,7 @@ pub(crate) fn open(
         checks: config.checks.clone().map(UploadChecker::new),
         coordinator_protocol: AtomicU32::new(PROTOCOL),
         clones: Clones::default(),
-        archives: Archives::new(config.archives.clone()),
+        archives: Archives::new(config),
         accesses: AccessLog::default(),
         locator,
         client: client.clone(),
@@ -233,6 +235,7 @@ pub(crate) fn open(
         read_activity: Mutex::new(readers),
         recovery: Arc::default(),
         runs: Arc::new(runs),
+        health,
         scrub,
         client,
         tls,
@@ -244,4 +247,8 @@ pub(crate) fn open(
     });
     Clones::restore(&node.store, clones);
     Ok((node, uploads, lock))
+}
+
+fn scrub_settings(config: &Config) -> scrub::ScrubSettings {
+    scrub::ScrubSettings { bytes_per_s: config.scrub_bytes_per_s, interval: config.scrub_every }
 }

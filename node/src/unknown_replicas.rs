@@ -2,12 +2,12 @@
 //!
 //! The coordinators list both in their responses to inventories and heartbeats. Unknown replicas are kept, because the
 //! state may have been restored from an older backup. `microtome recover` recreates their materials from the
-//! description stored with each replica. Outdated descriptions are refreshed in the background.
+//! description stored with each replica. Outdated descriptions are exchanged in the background, and the newer one wins.
 
 use crate::{Node, blobs::Blobs, spawn_helpers::blocking};
 use microtome_proto::{
     MaterialId,
-    recovery::{DESCRIPTIONS_MAX, RECOVERY_PAGE_MAX, UnknownCopies},
+    recovery::{DescriptionExchange, RECOVERY_PAGE_MAX, UnknownCopies, VersionedDescription},
 };
 use parking_lot::Mutex;
 use std::{
@@ -18,6 +18,9 @@ use std::{
         atomic::{AtomicBool, Ordering},
     },
 };
+
+/// Descriptions per request, which must fit its body with the longest names and metadata.
+const EXCHANGED_MAX: usize = 32;
 
 /// Local replicas that the coordinators reported as unknown or outdated.
 #[derive(Debug, Default)]
@@ -45,6 +48,10 @@ impl Recovery {
         self.unknown.lock().len() as u64
     }
 
+    pub(crate) fn compares_descriptions(&self) -> bool {
+        !self.outdated_descriptions.lock().is_empty() || self.is_refreshing.load(Ordering::Relaxed)
+    }
+
     /// Queues these materials for a description refresh.
     pub(crate) fn add_outdated_descriptions(&self, materials: Vec<MaterialId>) {
         self.outdated_descriptions.lock().extend(materials);
@@ -53,11 +60,11 @@ impl Recovery {
     /// Dequeues one batch. A description that changes during the request is queued again.
     fn take_outdated_descriptions(&self) -> Vec<MaterialId> {
         let mut outdated = self.outdated_descriptions.lock();
-        (0..DESCRIPTIONS_MAX).map_while(|_| outdated.pop_first()).collect()
+        (0..EXCHANGED_MAX).map_while(|_| outdated.pop_first()).collect()
     }
 
     /// Returns the page of unknown replicas that follows `after`.
-    pub(crate) fn page(&self, blobs: &Blobs, after: Option<&MaterialId>) -> UnknownCopies {
+    pub(crate) fn page(&self, blobs: &Blobs, after: Option<&MaterialId>) -> UnknownCopies<VersionedDescription> {
         let unknown = self.unknown.lock();
         let start = after.map_or(Bound::Unbounded, Bound::Excluded);
         let rest = unknown.range::<MaterialId, _>((start, Bound::Unbounded));
@@ -92,7 +99,13 @@ async fn refresh_all(node: &Arc<Node>) {
         if batch.is_empty() {
             return;
         }
-        let descriptions = match node.client.descriptions(&id, &batch).await {
+        let stored = batch.iter().filter_map(|id| node.store.blobs.get(id)).map(|blob| blob.recovery_entry());
+        let stored = stored.map(|copy| (copy.held.material, copy.held.blake3, copy.description)).collect();
+        let descriptions = match node
+            .client
+            .exchange_descriptions(&id, &DescriptionExchange { materials: batch.clone(), stored })
+            .await
+        {
             Ok(descriptions) => descriptions,
             Err(error) => {
                 tracing::debug!(%error, "cannot fetch material descriptions; will retry");
@@ -122,10 +135,10 @@ mod tests {
     fn a_description_that_changes_during_the_request_is_fetched_again() {
         let recovery = Recovery::default();
         let id = |nth: usize| format!("m-{nth:04}").parse::<MaterialId>().unwrap();
-        recovery.add_outdated_descriptions((0..=DESCRIPTIONS_MAX).map(id).collect());
-        assert_eq!(recovery.take_outdated_descriptions().len(), DESCRIPTIONS_MAX);
+        recovery.add_outdated_descriptions((0..=EXCHANGED_MAX).map(id).collect());
+        assert_eq!(recovery.take_outdated_descriptions().len(), EXCHANGED_MAX);
         recovery.add_outdated_descriptions(vec![id(0)]);
-        assert_eq!(recovery.take_outdated_descriptions(), [id(0), id(DESCRIPTIONS_MAX)]);
+        assert_eq!(recovery.take_outdated_descriptions(), [id(0), id(EXCHANGED_MAX)]);
         assert!(recovery.take_outdated_descriptions().is_empty());
     }
 }

@@ -187,7 +187,7 @@ pub struct Node {
 /// Progress of a drain. It is complete when `copies`, `uploads` and `runs` are 0.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Drain {
-    /// Verified replicas left on the node.
+    /// Verified replicas left on the node, including those of unknown files.
     pub copies: u64,
     /// Uploads in progress. Each is moved once it is complete.
     pub uploads: u64,

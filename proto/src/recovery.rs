@@ -9,6 +9,10 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::ops::Not;
 
+mod versioned_description;
+
+pub use versioned_description::{DescriptionExchange, DescriptionPart, PartVersions, VersionedDescription};
+
 /// Maximum materials listed or recovered by one request.
 pub const RECOVERY_PAGE_MAX: usize = 250;
 
@@ -44,22 +48,26 @@ impl MaterialDescription {
     /// Returns the FNV-1a hash of the JSON as 16 hexadecimal digits. Nodes include it in their inventory, so that only
     /// changed descriptions are sent to them.
     pub fn fingerprint(&self) -> String {
-        let json = serde_json::to_vec(self).unwrap_or_default();
-        let hash = json
-            .iter()
-            .fold(0xcbf2_9ce4_8422_2325_u64, |hash, byte| (hash ^ u64::from(*byte)).wrapping_mul(0x0100_0000_01b3));
-        format!("{hash:016x}")
+        fingerprint(self)
     }
+}
+
+fn fingerprint(description: &impl Serialize) -> String {
+    let json = serde_json::to_vec(description).unwrap_or_default();
+    let hash = json
+        .iter()
+        .fold(0xcbf2_9ce4_8422_2325_u64, |hash, byte| (hash ^ u64::from(*byte)).wrapping_mul(0x0100_0000_01b3));
+    format!("{hash:016x}")
 }
 
 /// A replica whose material is missing from the cluster state.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct UnknownCopy {
+pub struct UnknownCopy<D = MaterialDescription> {
     /// The replica.
     pub held: InventoryEntry,
     /// The material's description. If `held` has no fingerprint, this has only what older versions stored: name, media
     /// type, owner and the replica's creation time.
-    pub description: MaterialDescription,
+    pub description: D,
     /// Whether it is an upload part that was never concatenated.
     #[serde(default, skip_serializing_if = "Not::not")]
     pub is_part: bool,
@@ -74,17 +82,23 @@ pub struct PageAfter {
 }
 
 /// A page of a node's unknown replicas, sorted by material id.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct UnknownCopies {
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct UnknownCopies<D = MaterialDescription> {
     /// At most [`RECOVERY_PAGE_MAX`].
-    pub copies: Vec<UnknownCopy>,
+    pub copies: Vec<UnknownCopy<D>>,
     /// Whether this is the last page.
     pub last: bool,
 }
 
+impl Default for UnknownCopies {
+    fn default() -> Self {
+        Self { copies: Vec::new(), last: false }
+    }
+}
+
 /// A material to recover or list, with all its replicas.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct FoundMaterial {
+pub struct FoundMaterial<D = MaterialDescription> {
     /// Its id.
     pub material: MaterialId,
     /// Size in bytes.
@@ -92,7 +106,7 @@ pub struct FoundMaterial {
     /// Its BLAKE3.
     pub blake3: String,
     /// The stored description.
-    pub description: MaterialDescription,
+    pub description: D,
     /// Node and generation of each replica.
     pub copies: Vec<(NodeId, Generation)>,
 }

@@ -65,7 +65,10 @@ pub(super) async fn run(context: &Context, command: AnnotationsCommand) -> anyho
     }
 }
 
-async fn fetch_all(context: &Context, id: &MaterialId) -> anyhow::Result<BTreeMap<String, AnnotationVersion>> {
+pub(super) async fn fetch_all(
+    context: &Context,
+    id: &MaterialId,
+) -> anyhow::Result<BTreeMap<String, AnnotationVersion>> {
     let (mut all, mut query) = (BTreeMap::new(), AnnotationQuery::default());
     loop {
         let page = context.client.annotations(id, query).await?;
@@ -96,7 +99,7 @@ async fn import(context: &Context, id: &MaterialId, changes: Vec<AnnotationChang
     }
 }
 
-fn split_into_requests(changes: Vec<AnnotationChange>) -> anyhow::Result<Vec<ChangeAnnotations>> {
+pub(super) fn split_into_requests(changes: Vec<AnnotationChange>) -> anyhow::Result<Vec<ChangeAnnotations>> {
     let (mut requests, mut request_len) = (Vec::<ChangeAnnotations>::new(), 0);
     for change in changes {
         let len = serde_json::to_vec(&change)?.len() + 1;

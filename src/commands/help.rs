@@ -23,6 +23,7 @@ const GROUPS: &[(&str, &[&str])] = &[
             "import s3://slides --space lab",
             "export lab /srv/lab",
             "replicate lab --to https://annex:7400 --follow",
+            "sites",
             "spaces set lab --quota 500GiB",
         ],
     ),
@@ -95,7 +96,10 @@ const GROUPS: &[(&str, &[&str])] = &[
             "coordinators add 4 http://coordinator-4:7400",
         ],
     ),
-    ("Back up and recover", &["backup cluster.backup", "restore cluster.backup --dry-run", "recover --dry-run"]),
+    (
+        "Back up and recover",
+        &["backup cluster.backup", "restore cluster.backup --dry-run", "recover --dry-run", "review"],
+    ),
 ];
 
 /// Returns the text. The summaries are those of `--help`.

@@ -4,6 +4,7 @@ mod accounts;
 mod annotations;
 mod archive;
 mod backup;
+mod backup_file;
 mod batch_table;
 mod batches;
 mod ca;
@@ -41,6 +42,7 @@ mod replicate;
 mod replication_wait;
 mod restore_coordinator;
 mod result_download;
+mod review;
 mod ro_crate;
 mod run_logs;
 mod runs;
@@ -48,8 +50,10 @@ mod schedules;
 mod serve;
 mod setup;
 mod shares;
+mod sites;
 mod slide;
 mod slide_files;
+mod source_restore;
 mod space_file_listing;
 mod spaces;
 mod status;
@@ -133,8 +137,10 @@ enum Command {
     Get(materials::GetArgs),
     /// Export a space to a folder
     Export(export::ExportArgs),
-    /// Copy a space to another cluster, and keep the copy up to date
+    /// Copy a space or a team's cases to another cluster, and keep the copy up to date
     Replicate(replicate::ReplicateArgs),
+    /// List the replications to and from other clusters, or forget one
+    Sites(sites::SitesArgs),
     /// Search materials by name, barcode, case or uploader
     Find(find::FindArgs),
     /// Rename a material
@@ -198,11 +204,13 @@ enum Command {
     /// Recreate a coordinator's data folder after data loss
     Restore(restore_coordinator::RestoreArgs),
     /// Show whether all is well, and if not, what to do
-    Status,
+    Status(status::StatusArgs),
     /// Show the coordinators, the leader and the repair progress
     Cluster,
     /// Recover files that exist on nodes but are missing from the cluster state
     Recover(recover::RecoverArgs),
+    /// Show what waits after a restore, or end that review
+    Review(review::ReviewArgs),
     /// Run a pipeline on the nodes that store the materials
     Run(runs::RunArgs),
     /// List runs, show one, or download its results
@@ -370,6 +378,7 @@ pub(crate) async fn run(program: Cli) -> anyhow::Result<()> {
         Command::Show(show) => materials::show(&context, show).await,
         Command::Get(get) => Box::pin(materials::get(&context, get)).await,
         Command::Export(options) => Box::pin(export::run(&context, options)).await,
+        Command::Sites(options) => Box::pin(sites::run(&context, options)).await,
         Command::Replicate(options) => Box::pin(replicate::run(&context, &options)).await,
         Command::Find(options) => find::materials(&context, options).await,
         Command::Rename(options) => move_and_trash::rename(&context, options).await,
@@ -400,9 +409,10 @@ pub(crate) async fn run(program: Cli) -> anyhow::Result<()> {
         Command::Coordinators(command) => coordinators::run(&context, command).await,
         Command::Backup(options) => backup::run(&context, &options).await,
         Command::Restore(options) => restore_coordinator::run(terminal, options),
-        Command::Status => status::run(&context).await,
+        Command::Status(options) => status::run(&context, &options).await,
         Command::Cluster => nodes_and_cluster_status::cluster(&context).await,
         Command::Recover(options) => recover::run(&context, options).await,
+        Command::Review(options) => review::run(&context, options).await,
         Command::Run(run) => runs::run(&context, run).await,
         Command::Runs { command } => runs::inspect(&context, command).await,
         Command::Logs(logs) => run_logs::show(&context, logs).await,

@@ -20,7 +20,10 @@ pub(super) async fn run(context: &Context, archive: &str, dry_run: bool) -> anyh
         note(&format!("{} unknown files so far", unknown.len()));
     }
     if dry_run {
-        note(&format!("files in '{archive}' that the cluster does not know: {}; nothing was changed", unknown.len()));
+        note(&format!(
+            "files in '{archive}' that are unknown or have a newer description: {}; nothing was changed",
+            unknown.len()
+        ));
         return match context.terminal.json {
             true => context.terminal.document(&unknown),
             false => unknown.iter().try_for_each(|id| context.terminal.line(id.as_str())),

@@ -1,13 +1,13 @@
 //! `microtome restore`: recreates a coordinator's data folder after all or most coordinators were lost.
 
-use super::backup::describe;
+use super::{backup::describe, backup_file::BackupFile};
 use crate::{
     config::{ConfigFlags, ConfigLayers},
     terminal::{Terminal, note},
 };
 use anyhow::Context as _;
 use clap::{ArgGroup, Args};
-use microtome_coordinator::backup::{Backup, RestoreTarget, keep_only, restore, restore_from_nodes};
+use microtome_coordinator::backup::{RestoreTarget, keep_only, restore, restore_from_nodes};
 use microtome_proto::{ClusterId, CoordinatorId};
 use std::{
     fs,
@@ -22,6 +22,9 @@ use std::{
 pub(crate) struct RestoreArgs {
     /// Backup file written by 'microtome backup'
     file: Option<PathBuf>,
+    /// File with the age key of an encrypted backup
+    #[arg(long, value_name = "FILE", requires = "file")]
+    key_file: Option<PathBuf>,
     /// Restore without a backup, using this cluster ID (c-…) from the nodes' logs or node.json
     #[arg(long, value_name = "ID")]
     cluster: Option<ClusterId>,
@@ -47,12 +50,13 @@ pub(crate) struct RestoreArgs {
 
 /// Initialises the data folder and prints the next steps.
 pub(crate) fn run(terminal: Terminal, options: RestoreArgs) -> anyhow::Result<()> {
-    let RestoreArgs { file, cluster, config: path, id, data_dir, write_config, dry_run, .. } = options;
-    let backup = file.as_deref().map(Backup::open).transpose()?;
-    if let Some(backup) = &backup {
+    let RestoreArgs { file, key_file, cluster, config: path, id, data_dir, write_config, dry_run, .. } = options;
+    let opened = file.as_deref().map(|file| BackupFile::open(file, key_file.as_deref())).transpose()?;
+    let backup = opened.as_ref().map(|opened| &opened.backup);
+    if let Some((backup, file)) = backup.zip(file) {
         // With `--json`, print exactly one document: this summary or the result.
         if dry_run || !terminal.json {
-            describe(terminal, &backup.path().display().to_string(), backup)?;
+            describe(terminal, &file.display().to_string(), backup)?;
         }
         if dry_run {
             return Ok(());
@@ -101,7 +105,8 @@ pub(crate) fn run(terminal: Terminal, options: RestoreArgs) -> anyhow::Result<()
     let RestoreTarget { path, id, .. } = &folder;
     note(&format!(
         "{} {done}. Start coordinator {id} with this folder, and the nodes will rejoin. Then run 'microtome recover' \
-         to recover files missing from the cluster state, and 'microtome coordinators add' to add more coordinators",
+         to recover files missing from the cluster state, 'microtome review' to see what is suspended, and \
+         'microtome coordinators add' to add more coordinators",
         path.display()
     ));
     Ok(())

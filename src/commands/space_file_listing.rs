@@ -8,13 +8,15 @@ use microtome_proto::{
 };
 use std::collections::BTreeMap;
 
-/// The materials of a space, without overwritten and deleted ones.
+/// The materials of a space, without deleted ones.
 #[derive(Debug, Default)]
 pub(super) struct SpaceContents {
     /// Complete files, with or without a key.
     pub(super) files: Vec<Material>,
     /// Uploads in progress.
     pub(super) uploads: Vec<Material>,
+    /// Files that have lost their key to a newer one.
+    pub(super) overwritten: Vec<Material>,
 }
 
 /// Returns `None` if there is no such space.
@@ -37,6 +39,9 @@ pub(super) async fn list_space(context: &Context, space: &str) -> Result<Option<
         } else if key.is_some() || material.terms.key.is_none() {
             material.terms.key = key;
             contents.files.push(material);
+        } else {
+            material.terms.key = None;
+            contents.overwritten.push(material);
         }
     }
     Ok(Some(contents))

@@ -3,32 +3,50 @@
 use super::{Context, node_operation_summary::pluralise, node_operations::format_repair_progress};
 use crate::{
     failure::{ExitStatus, ItemsFailed},
-    terminal::{size, time},
+    terminal::{size, state, time},
 };
 use anyhow::Context as _;
+use clap::Args;
+use comfy_table::Cell;
 use microtome_proto::{
+    Timestamp,
     alert::{Alert, AlertState, Alerts},
     cluster::Cluster,
+    evidence::{AlertsWithEvidence, Evidence, EvidenceState, is_all_well},
     placement::{PlacementStatus, WaitEnd},
 };
 
 /// Maximum number of problems shown, so that they fit on one screen.
 const SHOWN_MAX: usize = 8;
 
+#[derive(Debug, Args)]
+pub(crate) struct StatusArgs {
+    /// List everything that was checked, with its age, and the data folders that are not encrypted
+    #[arg(long, short)]
+    verbose: bool,
+}
+
 /// Fails if there is a problem, so that scripts and monitoring systems can use the exit status.
-pub(super) async fn run(context: &Context) -> anyhow::Result<()> {
-    let alerts = context.client.alerts().await.context("cannot get the cluster's status")?;
+pub(super) async fn run(context: &Context, options: &StatusArgs) -> anyhow::Result<()> {
+    let AlertsWithEvidence { alerts, evidence } =
+        context.client.alerts_with_evidence().await.context("cannot get the cluster's status")?;
     let cluster = context.client.cluster().await?;
     let placement = context.client.placement().await?;
     let problems: Vec<_> = alerts.items.iter().filter(|alert| alert.state != AlertState::Ending).collect();
     if context.terminal.json {
-        context
-            .terminal
-            .document(&serde_json::json!({ "ok": problems.is_empty(), "alerts": alerts, "cluster": cluster, "placement": placement }))?;
+        context.terminal.document(&serde_json::json!({
+            "ok": problems.is_empty(), "all_is_well": problems.is_empty() && is_all_well(&evidence),
+            "alerts": alerts, "evidence": evidence, "cluster": cluster, "placement": placement,
+        }))?;
     } else {
         context.terminal.pairs(&summary(&cluster, placement.as_ref(), &alerts))?;
         context.terminal.lines(placement.iter().flat_map(|placement| remarks(placement, &problems)))?;
-        context.terminal.lines(describe(&problems))?;
+        context.terminal.lines(hints(&evidence))?;
+        if options.verbose {
+            context.terminal.line("")?;
+            context.terminal.table(&["TOPIC", "STATE", "AGE", "EVIDENCE"], evidence.iter().map(row).collect(), &[2])?;
+        }
+        context.terminal.lines(if problems.is_empty() { verdict(&evidence) } else { describe(&problems) })?;
     }
     match problems.len() {
         0 => Ok(()),
@@ -73,10 +91,41 @@ fn remarks<'a>(placement: &'a PlacementStatus, problems: &[&Alert]) -> Vec<&'a s
     placement.hints.iter().chain(waits.take(SHOWN_MAX)).flat_map(|text| ["", text]).collect()
 }
 
-fn describe(problems: &[&Alert]) -> Vec<String> {
-    if problems.is_empty() {
-        return vec![String::new(), "All is well.".to_owned()];
+/// Returns what was never set up. Encryption would take a line for each server, so only `--verbose` shows it.
+fn hints(evidence: &[Evidence]) -> impl Iterator<Item = String> {
+    let hints = evidence.iter().filter(|item| item.state == EvidenceState::NotSetUp && item.topic != "encryption");
+    hints.take(SHOWN_MAX).flat_map(|item| [String::new(), format!("{}. {}", item.summary, item.remedy)])
+}
+
+fn row(item: &Evidence) -> Vec<Cell> {
+    let age = item.seen_at.map_or_else(|| "-".to_owned(), age);
+    vec![Cell::new(&item.topic), state(&item.state), Cell::new(age), Cell::new(&item.summary)]
+}
+
+fn age(seen_at: Timestamp) -> String {
+    let seconds = Timestamp::now().millis_since(seen_at) / 1_000;
+    let units = [(86_400, "d"), (3_600, "h"), (60, "min")];
+    let (unit, name) = units.into_iter().find(|(unit, _)| seconds >= 2 * unit).unwrap_or((1, "s"));
+    format!("{} {name}", seconds / unit)
+}
+
+/// Says how much it means that there is no problem.
+fn verdict(evidence: &[Evidence]) -> Vec<String> {
+    let verdict = match evidence {
+        [] => "No problem was found, but the coordinators gather no evidence until they are upgraded.",
+        _ if is_all_well(evidence) => "All is well.",
+        _ => "No problem was found, but not everything is known:",
+    };
+    let unknown = evidence.iter().filter(|item| item.state == EvidenceState::Unknown);
+    let mut lines = vec![String::new(), verdict.to_owned()];
+    lines.extend(unknown.clone().take(SHOWN_MAX).map(|item| format!("  {}.", item.summary)));
+    if unknown.count() > SHOWN_MAX {
+        lines.push("  --verbose lists more.".to_owned());
     }
+    lines
+}
+
+fn describe(problems: &[&Alert]) -> Vec<String> {
     let describe_one = |alert: &&Alert| {
         [String::new(), format!("{} (since {}).", alert.summary, time(alert.since)), format!("  {}", alert.remedy)]
     };

@@ -2,7 +2,8 @@
 
 use super::{ConfigError, ConfigLayers, file::ConfigValue, sizes_and_durations::ConfigDuration, systemd_credentials};
 use microtome_coordinator::ArchivePolicy;
-use microtome_node::{ArchiveLocation, S3Bucket};
+use microtome_node::{ArchiveConfig, ArchiveLocation, S3Bucket};
+use microtome_proto::internal::ArchiveLayout;
 use serde::Deserialize;
 use std::{collections::BTreeMap, path::Path};
 use toml::Spanned;
@@ -20,7 +21,26 @@ pub(crate) struct ArchiveSection {
     endpoint: ConfigValue<String>,
     region: Option<String>,
     access_key_id: Option<String>,
-    pub(super) secret_key_file: ConfigValue<String>,
+    secret_key_file: ConfigValue<String>,
+    checksums: Option<bool>,
+    encryption_key_file: ConfigValue<String>,
+    scrub_every: Option<ConfigDuration>,
+    second_copy: Option<Box<Self>>,
+}
+
+impl ArchiveSection {
+    pub(super) fn secret_files(&self) -> impl Iterator<Item = &ConfigValue<String>> {
+        let second = self.second_copy.as_ref().map(|second| &second.secret_key_file);
+        [&self.secret_key_file, &self.encryption_key_file].into_iter().chain(second)
+    }
+
+    fn is_only_a_location(&self) -> bool {
+        self.after.is_none()
+            && self.spaces.is_empty()
+            && self.encryption_key_file.is_none()
+            && self.scrub_every.is_none()
+            && self.second_copy.is_none()
+    }
 }
 
 impl ConfigLayers {
@@ -29,7 +49,7 @@ impl ConfigLayers {
     }
 
     pub(super) fn archive_policies(&self) -> Result<Vec<ArchivePolicy>, ConfigError> {
-        self.archive_locations()?;
+        self.archive_configs()?;
         let mut policies = Vec::<ArchivePolicy>::new();
         for (name, section) in &self.file.archives {
             let spaces: Vec<String> = section.spaces.iter().map(|space| space.nfc().collect()).collect();
@@ -44,12 +64,21 @@ impl ConfigLayers {
                 );
                 return Err(self.invalid_archive(&section.location, &message));
             }
-            policies.push(ArchivePolicy { name: name.clone(), after: section.after.map(|after| after.0), spaces });
+            let layout = ArchiveLayout {
+                has_second_copy: section.second_copy.is_some(),
+                is_encrypted: section.encryption_key_file.is_some(),
+            };
+            policies.push(ArchivePolicy {
+                name: name.clone(),
+                after: section.after.map(|after| after.0),
+                spaces,
+                layout,
+            });
         }
         Ok(policies)
     }
 
-    pub(super) fn archive_locations(&self) -> Result<BTreeMap<String, ArchiveLocation>, ConfigError> {
+    pub(super) fn archive_configs(&self) -> Result<BTreeMap<String, ArchiveConfig>, ConfigError> {
         let locate = |(name, section): (&String, &ArchiveSection)| {
             let is_plain = name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte));
             if !is_plain || !(1..=NAME_LEN_MAX).contains(&name.len()) {
@@ -57,7 +86,18 @@ impl ConfigLayers {
                     format!("an archive's name must be 1 to {NAME_LEN_MAX} ASCII letters, digits, '-' and '_'");
                 return Err(self.invalid_archive(&section.location, &message));
             }
-            Ok((name.clone(), self.archive_location(section)?))
+            let mut locations = vec![self.archive_location(section)?];
+            if let Some(second) = &section.second_copy {
+                locations.push(self.archive_location(second)?);
+                if !second.is_only_a_location() || locations[0] == locations[1] {
+                    let message = "second_copy needs another location, and takes only the keys for reaching it";
+                    return Err(self.invalid_archive(&second.location, message));
+                }
+            }
+            let encryption_key_file =
+                section.encryption_key_file.as_ref().map(|file| systemd_credentials::resolve(file.get_ref()));
+            let scrub_every = section.scrub_every.map(|every| every.0);
+            Ok((name.clone(), ArchiveConfig { locations, encryption_key_file, scrub_every }))
         };
         self.file.archives.iter().map(locate).collect()
     }
@@ -87,6 +127,7 @@ impl ConfigLayers {
             region: section.region.clone().unwrap_or_else(|| "us-east-1".to_owned()),
             access_key_id: access_key_id.trim().to_owned(),
             secret_key_file: systemd_credentials::resolve(secret_key_file.get_ref()),
+            sends_checksums: section.checksums.unwrap_or(true),
         }))
     }
 }

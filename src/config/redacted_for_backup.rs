@@ -2,6 +2,7 @@
 
 use super::{
     ConfigLayers,
+    archives::ArchiveSection,
     effective::SECRETS,
     file::{ConfigFile, ConfigValue},
 };
@@ -49,7 +50,7 @@ fn without_secrets(file: &ConfigFile) -> SavedConfiguration {
         files
             .into_iter()
             .chain([&alerts.webhook_file, &alerts.slack_file, &alerts.teams_file])
-            .chain(archives.values().map(|archive| &archive.secret_key_file))
+            .chain(archives.values().flat_map(ArchiveSection::secret_files))
             .flatten()
             .map(|file| format!("the file {}", file.get_ref())),
     );

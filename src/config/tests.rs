@@ -426,6 +426,7 @@ fn mistakes_in_archives_and_alerts_name_their_line() {
         ("[archives.a]\nlocation = 'archive'".to_owned(), "line 2: location must be an absolute path"),
         ("[archives.a]\nlocation = 'S3://b'".to_owned(), "line 2: an S3 archive needs"),
         ("[archives.'a/b']\nlocation = '/a'".to_owned(), "line 2: an archive's name"),
+        ("[archives.a]\nlocation = '/a'\nsecond_copy.location = '/a/'".to_owned(), "line 3: second_copy needs"),
         (format!("[archives.a]\n{s3}\nendpoint = 's3.lab.example:9000'"), "line 5: endpoint must be a URL"),
         (format!("[archives.a]\nlocation = '/a'\n[archives.b]\n{s3}"), "line 4: the archives 'a' and 'b'"),
         ("[alerts]\nslack = 'hooks.slack.com/secret'".to_owned(), "line 2: a webhook must be a URL"),

@@ -8,6 +8,7 @@
 //! ```
 //! A seed fixes the faults and their order. Their exact timing depends on the machine.
 
+mod administrators;
 mod faults;
 mod final_checks;
 mod invariants;

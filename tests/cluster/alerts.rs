@@ -119,8 +119,7 @@ async fn certificates_clocks_backups_disks_scanners_and_providers_are_watched() 
         })
         .await;
     };
-    let mut expected =
-        BTreeSet::from([AlertKind::DiskUsage, AlertKind::IdentityProviderUnreachable, AlertKind::BackupTooOld]);
+    let mut expected = BTreeSet::from([AlertKind::DiskUsage, AlertKind::IdentityProviderUnreachable]);
     let repairable = BTreeSet::from([AlertKind::CertificateExpiring, AlertKind::UploadCheckFailing]);
     expected.extend(&repairable);
     if let Some(clocks) = &clocks {
@@ -134,4 +133,5 @@ async fn certificates_clocks_backups_disks_scanners_and_providers_are_watched() 
     assert_eq!(cluster.client.alerts().await.unwrap().backup_at, None);
     assert!(cluster.command(&["backup", "-", "--token", &token(SECRET)]).status.success());
     assert!(cluster.client.alerts().await.unwrap().backup_at.is_some());
+    wait_until(&|kinds| kinds.contains(&AlertKind::BackupTooOld)).await;
 }

@@ -1,7 +1,7 @@
 //! Recovery after losing coordinator data: from a backup, from one survivor, or from the nodes only.
 
-use crate::support::harness::{Cluster, TEST_TIMEOUT, eventually, loopback, noise, token};
-use microtome_proto::{MaterialId, page::PageQuery};
+use crate::support::harness::{Cluster, TEST_TIMEOUT, client, eventually, loopback, noise, token};
+use microtome_proto::{MaterialId, page::PageQuery, review::EndReview};
 use serde_json::{Value, json};
 use std::{
     fs,
@@ -68,6 +68,15 @@ async fn upload(cluster: &Cluster, bytes: &[u8]) -> MaterialId {
     created["id"].as_str().unwrap().parse().unwrap()
 }
 
+/// Tokens from before a restore are suspended, and they carry whole seconds.
+async fn renew_token(cluster: &mut Cluster) {
+    cluster.client = eventually("a new token works", || async {
+        let client = client(vec![cluster.coordinators[0].url.clone()], Some(SECRET));
+        client.review().await.ok()?.state.awaits_review.then_some(client)
+    })
+    .await;
+}
+
 fn mode(path: &Path) -> u32 {
     fs::metadata(path).unwrap().permissions().mode() & 0o777
 }
@@ -112,6 +121,7 @@ async fn a_cluster_is_restored_from_a_backup_and_its_nodes_join_with_their_files
     let config = fs::read_to_string(config).unwrap();
     assert!(config.contains("[[coordinators]]") && config.contains("LEFT OUT") && !config.contains(SECRET), "{config}");
     cluster.coordinators[0].start();
+    renew_token(&mut cluster).await;
     cluster.wait_for_nodes(2).await;
     let after = cluster.client.cluster().await.unwrap();
     assert_eq!((after.id, after.materials, after.coordinators.len()), (before.id, 1, 1));
@@ -181,7 +191,7 @@ async fn the_survivor_of_a_lost_majority_becomes_the_only_coordinator_and_loses_
     assert_eq!(cluster.client.material(&material.id).await.unwrap().blake3, material.blake3);
     let kept = fs::read_dir(&cluster.coordinators[0].data_dir).unwrap().flatten();
     let kept = kept.map(|entry| entry.path()).find(|path| path.to_string_lossy().contains("/replaced-")).unwrap();
-    assert!(kept.join("log.redb").exists());
+    assert!(kept.join("log").exists());
 
     let address = loopback(1).remove(0).address;
     let (first, fourth) = (format!("1={}", cluster.coordinators[0].url), format!("4=http://{address}"));
@@ -206,4 +216,124 @@ async fn the_survivor_of_a_lost_majority_becomes_the_only_coordinator_and_loses_
     assert_eq!(ready.unwrap().status(), 200);
     new.kill().unwrap();
     new.wait().unwrap();
+}
+
+/// Returns whether each of a link, a token and no credential at all reads the file, from the coordinator or the node.
+async fn readers(cluster: &Cluster, link: &str, token: &str, id: &MaterialId) -> [bool; 3] {
+    let mut reads = [false; 3];
+    for server in [&cluster.coordinators[0].url, &cluster.nodes[0].url] {
+        let requests = [
+            cluster.http.get(format!("{link}a")),
+            cluster.http.get(format!("{server}/v1/materials/{id}/file")).bearer_auth(token),
+            cluster.http.get(format!("{server}/v1/spaces/open/files/a")),
+        ];
+        for (reads, request) in reads.iter_mut().zip(requests) {
+            *reads |= cluster.send(&request).await.status().is_success();
+        }
+    }
+    reads
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn earlier_credentials_wait_for_the_review_which_can_revoke_them() {
+    let mut cluster = start_with_auth(1, 1).await;
+    let document = |arguments: &[&str]| -> Value {
+        serde_json::from_slice(&run(&cluster, &[arguments, &["--json"]].concat()).stdout).unwrap()
+    };
+    fs::write(cluster.dir.path().join("a"), "text").unwrap();
+    let [id, _] =
+        ["lab", "open"].map(|space| document(&["put", "a", "--space", space, "--key", "a", "--population", "1"]));
+    let id: MaterialId = id["id"].as_str().unwrap().parse().unwrap();
+    cluster
+        .client
+        .put_space("open", &serde_json::from_value(json!({ "visibility": "anonymous" })).unwrap())
+        .await
+        .unwrap();
+    let (share, old_token) = (document(&["share", "lab"]), token(SECRET));
+    let expect = async |cluster: &Cluster, expected| {
+        let link = share["url"].as_str().unwrap();
+        eventually(&format!("{expected:?}"), || async {
+            (readers(cluster, link, &old_token, &id).await == expected).then_some(())
+        })
+        .await;
+    };
+    expect(&cluster, [true; 3]).await;
+    run(&cluster, &["backup", "cluster.backup"]);
+    tokio::time::sleep(std::time::Duration::from_secs(1)).await;
+
+    for revoke in [false, true] {
+        lose_coordinators(&mut cluster);
+        restore(&cluster, &["cluster.backup"]);
+        cluster.coordinators[0].start();
+        renew_token(&mut cluster).await;
+        cluster.wait_for_nodes(1).await;
+        expect(&cluster, [false; 3]).await;
+        let review = String::from_utf8(run(&cluster, &["review"]).stdout).unwrap();
+        assert!(review.contains(share["id"].as_str().unwrap()) && review.contains("the space 'open'"), "{review}");
+        eventually("the review ends", || async {
+            cluster.client.end_review(&EndReview { revoke, force: false }).await.ok()
+        })
+        .await;
+        expect(&cluster, [!revoke, !revoke, true]).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_only_copy_of_an_unknown_file_blocks_removal_and_keeps_its_hold() {
+    let mut cluster = Cluster::start(1, 2).await;
+    run(&cluster, &["backup", "cluster.backup"]);
+    let id = cluster.put("newer.svs", b"text", 1).await.id;
+    let holder = cluster.nodes.iter().find(|node| Cluster::holds(node, &id)).unwrap().name.clone();
+    hold(&cluster, &id).await;
+    lose_coordinators(&mut cluster);
+    restore(&cluster, &["cluster.backup"]);
+    cluster.coordinators[0].start();
+    eventually("the nodes have reported", || async {
+        (cluster.client.review().await.ok()?.sections.first()?.topic == "unknown").then_some(())
+    })
+    .await;
+
+    assert!(run_failing(&cluster, &["remove", &holder]).contains(id.as_str()));
+    assert!(run_failing(&cluster, &["review", "--end"]).contains("microtome recover"));
+    run_failing(&cluster, &["recover", "--delete", id.as_str()]);
+    run(&cluster, &["recover"]);
+    assert!(run_failing(&cluster, &["rm", id.as_str()]).contains("Claim 17"));
+}
+
+/// Places a legal hold, and waits until it stands beside the only replica.
+async fn hold(cluster: &Cluster, id: &MaterialId) {
+    run(cluster, &["hold", id.as_str(), "--legal", "Claim 17"]);
+    let holder = cluster.nodes.iter().find(|node| Cluster::holds(node, id)).unwrap();
+    eventually("the hold is beside the replica", || async {
+        let mut entries = fs::read_dir(holder.data_dir.join("materials").join(id.as_str())).unwrap().flatten();
+        entries.find(|entry| fs::read_to_string(entry.path()).is_ok_and(|text| text.contains("Claim 17")))
+    })
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_file_is_not_deleted_before_its_node_has_reported_a_newer_hold() {
+    let mut cluster = Cluster::start(1, 1).await;
+    fs::write(cluster.dir.path().join("a.txt"), "text").unwrap();
+    let put = cluster.command_json(&["put", "a.txt", "--space", "lab", "--key", "a.txt", "--population", "1"]);
+    let id: MaterialId = put["id"].as_str().unwrap().parse().unwrap();
+    run(&cluster, &["backup", "cluster.backup"]);
+    hold(&cluster, &id).await;
+    cluster.nodes[0].kill();
+    lose_coordinators(&mut cluster);
+    restore(&cluster, &["cluster.backup"]);
+    cluster.coordinators[0].start();
+
+    assert!(run_failing(&cluster, &["rm", id.as_str()]).contains("may know of a hold"));
+    let by_key = cluster.http.delete(format!("{}/v1/spaces/lab/files/a.txt", cluster.coordinators[0].url));
+    assert!(by_key.send().await.unwrap().text().await.unwrap().contains("may know of a hold"));
+    cluster.nodes[0].start();
+    eventually("the hold is in force again", || async { cluster.client.material(&id).await.ok()?.hold.legal_hold })
+        .await;
+
+    let has_alert = || String::from_utf8_lossy(&cluster.command(&["status"]).stdout).contains("as old as the backup");
+    assert!(has_alert());
+    eventually("the review ends", || async { cluster.command(&["review", "--end"]).status.success().then_some(()) })
+        .await;
+    assert!(!has_alert());
 }

@@ -68,7 +68,7 @@ async fn new_and_existing_data_folders_are_private() {
     let file = folders[1].join("materials").join(material.id.as_str()).join("file");
     let mode = |path| fs::metadata(path).unwrap().permissions().mode() & 0o777;
     assert_eq!([mode(&folders[0]), mode(&folders[1]), mode(&file)], [0o700, 0o700, 0o600]);
-    let log = folders[0].join("log.redb");
+    let log = folders[0].join("coordinator.json");
     fs::set_permissions(&log, fs::Permissions::from_mode(0o644)).unwrap();
     for (server, folder) in cluster.coordinators.iter_mut().chain(&mut cluster.nodes).zip(&folders) {
         server.kill();

@@ -67,7 +67,7 @@ async fn change(client: microtome_client::Client, acks: Arc<AckLog<AckedState>>,
 
 #[tokio::test(flavor = "multi_thread")]
 async fn acknowledged_changes_survive_power_failures_and_io_errors() {
-    for fault in faults(&["read:short:1+2", "write:short:1+2", "sync:5:40+90", "sync:die:30+40"]) {
+    for fault in faults(&["read:short:1+2", "write:short:1+2", "sync:5:60+90", "sync:die:50+40"]) {
         let Some(recorder) = Recorder::new(fault) else { return };
         run_scenario(&recorder).await;
     }

@@ -121,6 +121,8 @@ static int fails(const char *call, const char *path) {
 /* Number of bytes to transfer. An injected fault shortens the call or fails it. */
 static ssize_t allowed(const char *call, const char *path, size_t len) {
     if (!is_struck(call, path)) return len;
+    /* A coordinator overwrites this file within one sector, which no kernel does in two parts. */
+    if (fault.is_short && strstr(path, "log/end")) return len;
     if (fault.is_short) return (len + 1) / 2;
     errno = fault.error;
     return -1;

@@ -28,6 +28,7 @@ const PAGES: &[(&str, &str)] = pages![
     "events/majority-lost.md",
     "events/new-hardware.md",
     "events/restore.md",
+    "events/secret.md",
     "events/server-dead.md",
     "events/upgrade.md",
     "glossary.md",

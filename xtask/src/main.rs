@@ -89,7 +89,7 @@ fn system_tools() {
     // Podman's default runtime, crun, does not work with all cgroup setups.
     let sandbox = [("bwrap", "bubblewrap"), ("podman", "podman"), ("runc", "runc")];
     let slurm = [("/usr/sbin/slurmctld", "slurmctld"), ("/usr/sbin/slurmd", "slurmd")];
-    for (program, package) in sandbox.into_iter().chain(slurm).chain([("fusermount3", "fuse3")]) {
+    for (program, package) in sandbox.into_iter().chain(slurm).chain([("fusermount3", "fuse3"), ("age", "age")]) {
         if has(program) {
             continue;
         }

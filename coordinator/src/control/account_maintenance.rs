@@ -29,7 +29,7 @@ use crate::{
     store::folder::DataFolder,
 };
 use microtome_proto::{Timestamp, UserId, limits::PASSWORD_LEN_MIN, protocol, token::Secret};
-use microtome_server::{Auth, durable_fs};
+use microtome_server::{Auth, auth::ISSUED_BEFORE, durable_fs};
 use std::{fs, io, path::Path, sync::Arc, time::Duration};
 use tokio::time::{MissedTickBehavior, interval, sleep};
 use tokio_util::sync::CancellationToken;
@@ -250,10 +250,12 @@ pub(crate) fn sync_revoked(group: &RaftGroup, auth: &Auth) {
 
 /// Returns the version and contents of the revocation list, unless its version is `known`.
 pub(crate) fn revoked_since(view: &dyn StateReader, known: u64) -> Result<Option<(u64, Vec<String>)>, StateError> {
-    let version = view.get_record::<Meta>(&())?.map_or(0, |meta| meta.revoked_version);
+    let meta = view.get_record::<Meta>(&())?.unwrap_or_default();
+    let version = meta.revoked_version;
     if version == known {
         return Ok(None);
     }
-    let tokens = view.scan_keys::<Revoked>(&[], None).collect::<Result<_, _>>()?;
+    let earlier = meta.credentials_from().map(|at| Ok(format!("{ISSUED_BEFORE}{}", at.as_millis() / 1_000)));
+    let tokens = view.scan_keys::<Revoked>(&[], None).chain(earlier).collect::<Result<_, _>>()?;
     Ok(Some((version, tokens)))
 }

@@ -47,11 +47,10 @@ use crate::{
 use availability_log::AvailabilityLog;
 use clock_skew::Clocks;
 use cluster_init::PendingInit;
-use microtome_proto::{ClusterId, Code, MaterialId, NodeId, Problem, Timestamp, cluster::Healing};
+use microtome_proto::{ClusterId, Code, NodeId, Problem, Timestamp, cluster::Healing};
 use notify_nodes::NodeNotifier;
 use parking_lot::{Mutex, RwLock};
 use std::{
-    collections::{BTreeMap, BTreeSet},
     sync::{Arc, atomic::AtomicBool},
     time::{Duration, Instant},
 };
@@ -105,8 +104,6 @@ pub(crate) struct Control {
     wake: Notify,
     notifier: Arc<NodeNotifier>,
     reserve_combiners: reservations::ReserveCombiners,
-    /// Replicas with a changed description that the node has not fetched yet, by node.
-    outdated_descriptions: Mutex<BTreeMap<NodeId, BTreeSet<MaterialId>>>,
     /// The cluster's protocol version when this coordinator started.
     protocol_at_start: u32,
     /// See [`Control::request_inventories_once`].
@@ -145,7 +142,6 @@ impl Control {
             wake: Notify::new(),
             notifier,
             reserve_combiners: Mutex::default(),
-            outdated_descriptions: Mutex::default(),
             protocol_at_start,
             has_requested_inventories: AtomicBool::new(false),
         }

@@ -5,6 +5,7 @@ use crate::{
     core::{
         command::Command,
         pipelines::commands::{PipelineCommand, ScheduledAction},
+        recovery::review::restore_state,
         runs::lost_rights::stopped,
         schedules::{
             due::{due, is_missed, next, prepare, scheduled_action},
@@ -32,7 +33,12 @@ pub(crate) async fn run(group: Arc<RaftGroup>, stop: CancellationToken) {
 
 async fn fire_due(group: &RaftGroup) -> Result<(), StateError> {
     let at = Timestamp::now();
+    let restore = group.read(restore_state)?;
     for (due, schedule, record) in group.read(|view| due(view, at))? {
+        // It may have been stopped since the backup, and would overwrite newer results.
+        if restore.awaits_review && Some(record.created_at) < restore.restored_at {
+            continue;
+        }
         let action = match is_missed(&record, due, at) {
             true => ScheduledAction::Nothing { reason: format!("no coordinator led at {due}") },
             false => select_action(group, &record).await?,

@@ -21,7 +21,7 @@ use microtome_proto::{
     protocol,
     recovery::{
         FoundMaterial, MaterialDescription, RECOVERY_PAGE_MAX, RecoveryPage, UnknownCopies, UnknownCopy,
-        UnknownMaterial,
+        UnknownMaterial, VersionedDescription,
     },
 };
 use std::{
@@ -30,6 +30,8 @@ use std::{
     time::Duration,
 };
 
+/// Maximum number of files that a message names.
+const NAMED_MAX: usize = 10;
 const LIST_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Action to take on a page of unknown materials.
@@ -43,7 +45,7 @@ pub(crate) enum RecoveryAction {
 /// A merged page of unknown replicas.
 struct UnknownPage {
     /// Each material, with the reason if it cannot be adopted.
-    materials: Vec<(FoundMaterial, Option<&'static str>)>,
+    materials: Vec<(FoundMaterial<VersionedDescription>, Option<&'static str>)>,
     next: Option<MaterialId>,
     unknown_copies: u64,
     silent_nodes: Vec<NodeId>,
@@ -106,6 +108,13 @@ impl Control {
             let listed = self.list_unknown(after.as_ref(), 1).await?;
             for (found, _) in listed.materials {
                 if missing.remove(&found.material) {
+                    let hold = &found.description.hold;
+                    if hold.legal_hold.is_some() || hold.keep_until > Some(Timestamp::now()) {
+                        return Err(Problem::new(
+                            Code::OnHold,
+                            format!("{} is on hold: recover it, and release it first", found.material),
+                        ));
+                    }
                     holders.extend(found.copies.iter().map(|(node, _)| node.clone()));
                     deleted.push((found.material.clone(), found.blake3.clone()));
                     page.items.push(to_unknown_material(found, false, Vec::new()));
@@ -128,58 +137,30 @@ impl Control {
         Ok(page)
     }
 
-    /// Returns the descriptions that the node should store with its replicas of these materials.
-    pub(crate) fn descriptions(
-        &self,
-        node: &NodeId,
-        materials: &[MaterialId],
-    ) -> Result<Vec<(MaterialId, MaterialDescription)>, Problem> {
-        // Clear the marks first, so that a change during the read is sent again.
-        if let Some(outdated) = self.outdated_descriptions.lock().get_mut(node) {
-            for id in materials {
-                outdated.remove(id);
-            }
-        }
-        let found = self.group.read(|view| {
-            let mut descriptions = Vec::new();
-            for id in materials {
-                if let Some(record) = view.get_record::<Materials>(id)? {
-                    descriptions.push((id.clone(), record.description()));
-                }
-            }
-            Ok(descriptions)
-        });
-        found.map_err(|error: StateError| unreadable(&error))
-    }
-
-    /// Marks a material's description as outdated. Its nodes learn this from their next heartbeat response or, if they
-    /// are down or the leader changes, from the response to their inventory.
-    pub(crate) fn description_changed(&self, material: &MaterialId) {
-        let record = self.group.read(|view| view.get_record::<Materials>(material));
-        let Ok(Some(record)) = record else { return };
-        let mut outdated = self.outdated_descriptions.lock();
-        for replica in record.readable() {
-            outdated.entry(replica.node.clone()).or_default().insert(material.clone());
-        }
-    }
-
-    /// Returns the materials whose changed description the node has not fetched yet.
-    pub(crate) fn outdated_descriptions(&self, node: &NodeId) -> Vec<MaterialId> {
-        let outdated = self.outdated_descriptions.lock();
-        outdated.get(node).into_iter().flatten().take(RECOVERY_PAGE_MAX).cloned().collect()
+    /// Names some of a node's unknown files, if it has any and responds.
+    pub(crate) async fn name_unknown(&self, node: &NodeId) -> Result<Option<String>, Problem> {
+        let has_unknown =
+            self.observe(|observed| observed.observation(node).is_some_and(|it| it.report.unknown_copies > 0));
+        let Some((_, url)) = self.nodes_up()?.into_iter().find(|(id, _)| id == node && has_unknown) else {
+            return Ok(None);
+        };
+        let copies = self.fetch_unknown(&url, None).await.map(|page| page.copies).unwrap_or_default();
+        let names: Vec<_> =
+            copies.iter().take(NAMED_MAX).map(|it| format!("{} '{}'", it.held.material, it.description.name)).collect();
+        Ok((!names.is_empty()).then(|| format!("its unknown files include {}", names.join(", "))))
     }
 
     /// Requests new inventories the first time this coordinator leads, if nodes may have replicas newer than the
-    /// cluster state. That is the case after a restore, and after an upgrade to [`protocol::RECOVERY`], before which
-    /// such replicas were ignored.
+    /// cluster state. That is the case after a restore, and after an upgrade to [`protocol::GRANTS`], before which
+    /// descriptions had no holds.
     pub(super) fn request_inventories_once(&self) -> Result<(), StateError> {
-        if self.has_requested_inventories.load(Ordering::Relaxed) || self.group.protocol() < protocol::RECOVERY {
+        if self.has_requested_inventories.load(Ordering::Relaxed) || self.group.protocol() < protocol::GRANTS {
             return Ok(());
         }
         // A new cluster starts with the first protocol.
-        let is_upgraded = self.protocol_at_start > protocol::FIRST && self.protocol_at_start < protocol::RECOVERY;
+        let is_upgraded = self.protocol_at_start > protocol::FIRST && self.protocol_at_start < protocol::GRANTS;
         let meta = self.group.read(|view| view.get_record::<Meta>(&()))?.unwrap_or_default();
-        if is_upgraded || meta.was_restored_recently(Timestamp::now()) {
+        if is_upgraded || meta.awaits_review() || meta.was_restored_recently(Timestamp::now()) {
             self.request_all_inventories()?;
         }
         self.has_requested_inventories.store(true, Ordering::Relaxed);
@@ -198,7 +179,7 @@ impl Control {
         self.observe(|observed| nodes.iter().for_each(|node| observed.inventory_started(node, Some(rand::random()))));
     }
 
-    fn preview_adoption(&self, materials: Vec<FoundMaterial>) -> Result<Vec<Adoption>, Problem> {
+    fn preview_adoption(&self, materials: Vec<FoundMaterial<VersionedDescription>>) -> Result<Vec<Adoption>, Problem> {
         let command = Command::Recovery(RecoveryCommand::Adopt { materials });
         let proposal = Proposal { at: Timestamp::now(), by: None, command };
         let preview = self.group.read(|view| apply(view, &proposal).map(|(_, outcome)| outcome));
@@ -247,7 +228,7 @@ impl Control {
             for (id, copies) in found {
                 // Nodes still list replicas that were only just adopted or deleted.
                 let deleted = view.get_record::<DeletedMaterials>(&id)?;
-                let is_deleted = |(_, copy): &(NodeId, UnknownCopy)| {
+                let is_deleted = |(_, copy): &(NodeId, UnknownCopy<VersionedDescription>)| {
                     let held = &copy.held;
                     deleted.as_ref().is_some_and(|deleted| deleted.covers(&id, &held.blake3, held.generation))
                 };
@@ -261,7 +242,11 @@ impl Control {
         Ok(UnknownPage { materials, next, unknown_copies, silent_nodes, holders })
     }
 
-    async fn fetch_unknown(&self, url: &str, after: Option<&MaterialId>) -> Result<UnknownCopies, String> {
+    async fn fetch_unknown(
+        &self,
+        url: &str,
+        after: Option<&MaterialId>,
+    ) -> Result<UnknownCopies<VersionedDescription>, String> {
         let after = after.map(|after| format!("?after={after}")).unwrap_or_default();
         let url = format!("{url}/internal/v1/copies/unknown{after}");
         let request = self.group.peers().call(reqwest::Method::GET, &url).timeout(LIST_TIMEOUT);
@@ -279,11 +264,14 @@ fn adoptions(outcome: Outcome) -> Result<Vec<Adoption>, Problem> {
 }
 
 /// A material's unknown replicas, by node.
-type NodeReplicas = Vec<(NodeId, UnknownCopy)>;
+type NodeReplicas = Vec<(NodeId, UnknownCopy<VersionedDescription>)>;
 
 /// Merges the id range that all pages cover. Also returns the cursor for the next page.
-fn merge(pages: &[(NodeId, UnknownCopies)]) -> (BTreeMap<MaterialId, NodeReplicas>, Option<MaterialId>) {
-    let last_of = |page: &UnknownCopies| page.copies.last().map(|copy| copy.held.material.clone());
+fn merge(
+    pages: &[(NodeId, UnknownCopies<VersionedDescription>)],
+) -> (BTreeMap<MaterialId, NodeReplicas>, Option<MaterialId>) {
+    let last_of =
+        |page: &UnknownCopies<VersionedDescription>| page.copies.last().map(|copy| copy.held.material.clone());
     let mut end = pages.iter().filter(|(_, page)| !page.last).filter_map(|(_, page)| last_of(page)).min();
     let mut found = BTreeMap::<MaterialId, NodeReplicas>::new();
     for (node, page) in pages {
@@ -300,13 +288,20 @@ fn merge(pages: &[(NodeId, UnknownCopies)]) -> (BTreeMap<MaterialId, NodeReplica
 
 /// Builds a material from the replicas with the same content as the newest one. Older versions could issue an id twice.
 /// The other replicas get new ids once this material is adopted.
-fn found_material(id: MaterialId, mut copies: NodeReplicas, population: u32) -> (FoundMaterial, Option<&'static str>) {
+fn found_material(
+    id: MaterialId,
+    mut copies: NodeReplicas,
+    population: u32,
+) -> (FoundMaterial<VersionedDescription>, Option<&'static str>) {
     copies.sort_by_key(|(_, copy)| (copy.held.description.is_none(), std::cmp::Reverse(copy.held.generation)));
     let (_, newest) = copies[0].clone();
     copies.retain(|(_, copy)| copy.held.blake3 == newest.held.blake3);
     let mut description = newest.description;
     if newest.held.description.is_none() {
         description.population = population;
+    }
+    for (_, copy) in &copies {
+        description.merge(&copy.description);
     }
     let blocker = newest.is_part.then_some(
         "it is a part of a file that was never concatenated: upload the file again, and remove the part with --delete",
@@ -321,9 +316,13 @@ fn found_material(id: MaterialId, mut copies: NodeReplicas, population: u32) -> 
     (found, blocker)
 }
 
-fn to_unknown_material(found: FoundMaterial, recoverable: bool, notes: Vec<String>) -> UnknownMaterial {
+fn to_unknown_material(
+    found: FoundMaterial<VersionedDescription>,
+    recoverable: bool,
+    notes: Vec<String>,
+) -> UnknownMaterial {
     let FoundMaterial { material, size, blake3, description, copies } = found;
-    let MaterialDescription { name, created_at, owner, terms, .. } = description;
+    let MaterialDescription { name, created_at, owner, terms, .. } = description.description;
     UnknownMaterial {
         material,
         name,

@@ -14,14 +14,14 @@ use super::{
     apply_error::{ApplyError, ApplyResult},
     archive, audit, batches, cluster,
     command::{Command, Proposal},
-    concatenation, listing,
+    concatenation, idempotency, last_backup, listing,
     materials::{self, move_and_trash},
     nodes, notifications,
     outcome::Outcome,
     pipelines::{self, commands::PipelineCommand},
     recovery, replicas, retention,
     runs::{self, pausing, shards},
-    s3, schedules, shares, spaces,
+    s3, schedules, second_sites, shares, spaces,
     state::{
         reader::{StateChange, StateError, StateReader},
         transaction::StateTransaction,
@@ -35,7 +35,7 @@ use microtome_proto::Timestamp;
 /// Fails if the state cannot be read. Nothing may be applied until it is rebuilt.
 pub fn apply(view: &dyn StateReader, proposal: &Proposal) -> Result<(Vec<StateChange>, Outcome), StateError> {
     let mut txn = StateTransaction::new(view);
-    match dispatch(&mut txn, proposal) {
+    match dispatch(&mut txn, proposal.at, &proposal.command) {
         Ok(outcome) => {
             audit::apply::record(&mut txn, proposal, &outcome)?;
             Ok((txn.into_changes(), outcome))
@@ -45,9 +45,8 @@ pub fn apply(view: &dyn StateReader, proposal: &Proposal) -> Result<(Vec<StateCh
     }
 }
 
-fn dispatch(txn: &mut StateTransaction<'_>, proposal: &Proposal) -> ApplyResult {
-    let at = proposal.at;
-    match &proposal.command {
+fn dispatch(txn: &mut StateTransaction<'_>, at: Timestamp, command: &Command) -> ApplyResult {
+    match command {
         Command::FoundCluster { cluster, name } => cluster::apply::create_cluster(txn, cluster, name),
         Command::RaiseProtocol { protocol } => cluster::apply::raise_protocol(txn, *protocol),
         Command::IndexScopes { records } => listing::scope_index::backfill(txn, *records),
@@ -112,8 +111,14 @@ fn dispatch(txn: &mut StateTransaction<'_>, proposal: &Proposal) -> ApplyResult 
         Command::SetHold { material, patch } => retention::holds::set(txn, at, material, patch),
         Command::RecordAccesses { accesses } => audit::accesses::record(txn, at, accesses),
         Command::Audit(command) => audit::apply::apply(txn, at, command),
+        Command::RecordBackupCheck { check } => last_backup::record_check(txn, at, check),
         Command::Archive(command) => archive::apply::apply(txn, at, command),
         Command::Alert(command) => alerts::apply::apply(txn, at, command),
+        Command::Site(command) => second_sites::apply::apply(txn, at, command),
+        Command::Once { request, command } => {
+            idempotency::remember(txn, at, request)?;
+            dispatch(txn, at, command)
+        }
         Command::S3(command) => s3::apply::apply(txn, at, command),
         Command::Share(command) => shares::apply::apply(txn, at, command),
         Command::Recovery(command) => recovery::apply::apply(txn, at, command),

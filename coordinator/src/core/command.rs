@@ -9,6 +9,7 @@ use super::{
     annotations::commands::AnnotationEdits,
     archive::commands::ArchiveCommand,
     audit::commands::AuditCommand,
+    idempotency::RecentRequest,
     materials::{
         commands::{NewConcatenation, NewUpload},
         spec::MaterialSpec,
@@ -19,6 +20,7 @@ use super::{
     retention::commands::RetentionCommand,
     runs::commands::NewRun,
     s3::commands::S3Command,
+    second_sites::commands::SiteCommand,
     shares::commands::ShareCommand,
     spaces::commands::SpaceCommand,
     state::tables::is_default,
@@ -26,6 +28,7 @@ use super::{
 use microtome_proto::{
     CaseId, ClusterId, Generation, MaterialId, NodeId, RunId, Timestamp,
     account::PatchCaseStatus,
+    backup::BackupCheck,
     hold::PatchHold,
     internal::{DetailedAccess, InventoryEntry},
     material::Content,
@@ -300,9 +303,19 @@ pub enum Command {
     },
     Audit(AuditCommand),
     Archive(ArchiveCommand),
+    /// Records whether a backup file could be read.
+    RecordBackupCheck {
+        check: BackupCheck,
+    },
     Alert(AlertCommand),
     Share(ShareCommand),
     S3(S3Command),
+    Site(SiteCommand),
+    /// Applies a command unless a request with the same `Idempotency-Key` has done so.
+    Once {
+        request: RecentRequest,
+        command: Box<Self>,
+    },
 }
 
 impl Command {
@@ -311,9 +324,14 @@ impl Command {
     pub fn protocol(&self) -> u32 {
         let is_new_spec = |spec: &MaterialSpec| !spec.terms.metadata.is_empty() || spec.notify.is_some();
         let is_new = match self {
+            Self::Once { command, .. } => return command.protocol().max(protocol::GRANTS),
+            Self::Site(_) => return protocol::GRANTS,
             Self::Share(ShareCommand::Create { record, .. }) if record.is_guest_link => return protocol::GRANTS,
             Self::RecordContents { shows_tissue, .. } if !shows_tissue.is_empty() => return protocol::GRANTS,
-            Self::Audit(_) => return protocol::GRANTS,
+            Self::Audit(_) | Self::Alert(AlertCommand::RecordSecret { .. }) => return protocol::GRANTS,
+            Self::Recovery(command) if command.needs_versions() => return protocol::GRANTS,
+            Self::Archive(command) if command.needs_grants_protocol() => return protocol::GRANTS,
+            Self::RecordBackupCheck { .. } => return protocol::GRANTS,
             Self::RecordAccesses { accesses } if accesses.iter().any(|access| access.part.is_some()) => {
                 return protocol::GRANTS;
             }

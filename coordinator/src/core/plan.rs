@@ -48,7 +48,17 @@ pub fn plan(
     let statuses = NodeStatuses::all(view, observations, now_ms, timing)?;
     let meta = view.get_record::<Meta>(&())?.unwrap_or_default();
     let is_rebalancing = meta.rebalancing_since.is_some();
-    let ctx = PlanContext { view, observations, statuses: &statuses, now_ms, at, timing, limits, is_rebalancing };
+    let ctx = PlanContext {
+        view,
+        observations,
+        statuses: &statuses,
+        now_ms,
+        at,
+        timing,
+        limits,
+        is_rebalancing,
+        awaits_review: meta.awaits_review(),
+    };
     // On error the cache stays empty, so the next round examines everything again.
     let mut working = mem::take(cache);
     let mut commands = plan_all(&ctx, &mut working)?;
@@ -68,7 +78,9 @@ fn plan_all(ctx: &PlanContext<'_>, cache: &mut PlannerCache) -> Result<Vec<Comma
     // Newly reported damage changes the replica count, so delete no replica of that material in this round.
     let damaged: BTreeSet<_> = commands.iter().filter_map(damaged).collect();
     copies.retain(|command| !matches!(command, Command::DropReplica { material, .. } if damaged.contains(material)));
-    commands.extend(case_deletion::plan(ctx)?);
+    if !ctx.awaits_review {
+        commands.extend(case_deletion::plan(ctx)?);
+    }
     commands.append(&mut copies);
     commands.extend(concatenation::plan::plan(ctx, &mut room)?);
     // Other clones take priority, and change the fill levels.

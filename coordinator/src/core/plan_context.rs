@@ -8,7 +8,7 @@ use super::{
     state::reader::StateReader,
 };
 use crate::core::{
-    cluster::records::Meta,
+    cluster::records::{Meta, awaits_review},
     state::reader::{StateError, TableReader as _},
     view_context::ClusterSnapshot,
 };
@@ -74,6 +74,8 @@ pub(crate) struct PlanContext<'a> {
     pub(crate) limits: &'a PlannerLimits,
     /// Whether rebalancing is in progress.
     pub(crate) is_rebalancing: bool,
+    /// See [`MetaRecord::awaits_review`](super::cluster::records::MetaRecord::awaits_review).
+    pub(crate) awaits_review: bool,
 }
 
 impl<'a> PlanContext<'a> {
@@ -82,6 +84,16 @@ impl<'a> PlanContext<'a> {
         let ClusterSnapshot { view, observations, now_ms, timing, limits } = *snapshot;
         let at = observations.wall_clock_at(now_ms).unwrap_or(Timestamp::from_millis(0));
         let is_rebalancing = view.get_record::<Meta>(&())?.is_some_and(|meta| meta.rebalancing_since.is_some());
-        Ok(Self { view, observations, statuses, now_ms, at, timing, limits, is_rebalancing })
+        Ok(Self {
+            view,
+            observations,
+            statuses,
+            now_ms,
+            at,
+            timing,
+            limits,
+            is_rebalancing,
+            awaits_review: awaits_review(view)?,
+        })
     }
 }

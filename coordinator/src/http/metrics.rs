@@ -7,7 +7,12 @@ use crate::core::{
     state::reader::StateError,
     view_context::ClusterSnapshot,
 };
-use microtome_proto::{Problem, cluster::Healing, placement::PlacementStatus};
+use microtome_proto::{
+    Problem, Timestamp,
+    cluster::Healing,
+    evidence::{Evidence, is_all_well},
+    placement::PlacementStatus,
+};
 use microtome_server::{Gauges, Metrics};
 use std::sync::Arc;
 
@@ -56,6 +61,7 @@ fn add_cluster(gauges: &mut Gauges<'_>, app: &App) -> Result<(), Problem> {
     add_nodes(gauges, &nodes);
     add_replicas(gauges, &nodes, &pending);
     gauges.add("alerts", "Active alerts", pending.alerts);
+    add_evidence(gauges, &app.alerts.last_evidence());
     gauges.add("runs_assigned", "Runs that are assigned to a node", pending.runs_assigned);
     gauges.add_queues([
         ("runs", pending.runs_waiting),
@@ -124,4 +130,21 @@ fn add_placement(gauges: &mut Gauges<'_>, placement: &PlacementStatus) {
         "Materials with a lower population than new ones",
         placement.below_default_population,
     );
+}
+
+fn add_evidence(gauges: &mut Gauges<'_>, evidence: &[Evidence]) {
+    gauges.add("all_is_well", "1 if recent evidence has nothing failed or unknown", is_all_well(evidence));
+    // The encoder writes label values as they are.
+    let subject = |item: &Evidence| item.subject.replace('\\', r"\\").replace('"', "\\\"").replace('\n', r"\n");
+    let states = evidence.iter().map(|item| ([item.topic.clone(), subject(item), item.state.as_str().to_owned()], 1));
+    gauges.add_labelled(
+        ("evidence", ["topic", "subject", "state"]),
+        "1 for the state of each item that is checked",
+        states,
+    );
+    let now = Timestamp::now();
+    let ages = evidence
+        .iter()
+        .filter_map(|item| Some(([item.topic.clone(), subject(item)], now.millis_since(item.seen_at?) / 1_000)));
+    gauges.add_labelled(("evidence_age_seconds", ["topic", "subject"]), "Time since the item was seen", ages);
 }

@@ -25,12 +25,14 @@ mod openapi;
 mod pipelines;
 mod public_urls;
 mod recovery;
+mod repeatable_request;
 mod response_url_rewriting;
 mod router;
 mod runs;
 mod s3;
 mod search;
 mod shares;
+mod sites;
 mod spaces;
 mod swift;
 mod teams;
@@ -150,7 +152,8 @@ impl App {
         if !self.group.is_participating() {
             return Err("waiting for the other coordinators to start".to_owned());
         }
-        if let Some(reason) = self.group.no_quorum_reason() {
+        let catching_up = self.group.is_behind().then_some("this coordinator is catching up with the others");
+        if let Some(reason) = self.group.no_quorum_reason().or(catching_up) {
             return Err(reason.to_owned());
         }
         match self.group.peers().cluster() {

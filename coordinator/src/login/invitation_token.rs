@@ -10,9 +10,9 @@ pub(crate) struct InvitationToken {
 }
 
 impl InvitationToken {
-    pub(crate) fn generate() -> Self {
-        let id = InvitationId::from_random(rand::random());
-        let bits = rand::random::<[u128; 2]>();
+    pub(crate) fn generate(mut random: impl FnMut() -> u128) -> Self {
+        let id = InvitationId::from_random(random() as u64);
+        let bits = [random(), random()];
         let text = format!("{id}.{:032x}{:032x}", bits[0], bits[1]);
         let pass = InvitationPass { invitation: id, token: hash(&text) };
         Self { text: Confidential(text), pass }
@@ -36,7 +36,7 @@ mod tests {
 
     #[test]
     fn a_token_round_trips_and_differs_from_its_hash() {
-        let generated = InvitationToken::generate();
+        let generated = InvitationToken::generate(rand::random);
         assert_eq!(InvitationToken::parse(&generated.text.0), Some(generated.pass.clone()));
         assert!(!generated.text.0.contains(&generated.pass.token));
         for other in ["", "i-1", "i-1.", &generated.text.0[1..], "eyJh.eyJz.c2ln"] {

@@ -9,8 +9,11 @@
 //!   entries with its folder, and must not rejoin.
 //!
 //! Only a leader to which it has acknowledged entries can detect that. One elected after the loss lets it in.
+//!
+//! A coordinator whose store was damaged knows of its loss. It waits for a leader that has a majority without it, and then
+//! [catches up](super::catch_up).
 
-use super::RaftGroup;
+use super::{RaftGroup, types::LogId};
 use crate::CoordinatorError;
 use microtome_proto::{ClusterId, CoordinatorId, protocol};
 use openraft::{
@@ -26,7 +29,7 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_millis(700);
 /// Interval between warnings about missing coordinators.
 const WARN_INTERVAL: Duration = Duration::from_secs(10);
 
-/// Response of `GET /internal/v1/raft/standing?of=ID`.
+/// Response of `GET /internal/v1/raft/standing?of=ID`. With `confirm=true`, only a leader that a majority confirms responds.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct RaftStatus {
     /// The responding coordinator.
@@ -49,6 +52,9 @@ pub(crate) struct RaftStatus {
     /// The lineage of its state.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) lineage: Option<String>,
+    /// The last entry that it has applied. Protocols 6 and 7 do not say.
+    #[serde(default)]
+    applied: Option<LogId>,
 }
 
 impl RaftGroup {
@@ -65,34 +71,38 @@ impl RaftGroup {
             id: self.id(),
             cluster: self.peers().cluster(),
             is_member,
-            has_history: metrics.last_log_index.is_some_and(|index| index > 0),
+            has_history: self.folder.is_refilling() || metrics.last_log_index.is_some_and(|index| index > 0),
             leads: metrics.state.is_leader() && applied_term == Some(metrics.current_term),
             knows_caller: matched.is_some_and(Option::is_some),
             protocol: self.peers().protocol,
             lineage: self.lineage().flatten(),
+            applied: metrics.last_applied,
         }
     }
 
     /// Joins or initialises the group. Returns once this coordinator participates.
     pub(crate) async fn bootstrap(&self) -> Result<(), CoordinatorError> {
         let stopped = |error: String| CoordinatorError::Stopped(error);
+        if self.folder.is_refilling() {
+            self.wait_for_confirmed_leader().await;
+            return Ok(());
+        }
         if self.raft().is_initialized().await.map_err(|error| stopped(error.to_string()))? {
+            for status in self.fetch_statuses(false).await.values().filter(|status| self.shares_history(status)) {
+                self.note_committed(status.applied);
+            }
             self.start_participating();
             return Ok(());
         }
         let members = self.peers().configured().clone();
         let mut warned_at = tokio::time::Instant::now();
         loop {
-            let statuses = self.fetch_statuses(&members).await;
+            let statuses = self.fetch_statuses(false).await;
             match decide(self.id(), members.len(), &statuses) {
                 BootstrapAction::Initialise => break,
                 BootstrapAction::Follow => {
-                    // A candidate with an abandoned state must not win this coordinator's vote.
-                    if let Some(leader) = statuses.values().find(|status| status.leads)
-                        && let Some(cluster) = &leader.cluster
-                    {
-                        self.peers().set_cluster(cluster);
-                        self.peers().set_lineage(leader.lineage.clone());
+                    if let Some(leader) = statuses.values().find(|status| status.leads) {
+                        self.adopt_history(leader);
                     }
                     self.start_participating();
                     return Ok(());
@@ -121,10 +131,50 @@ impl RaftGroup {
         }
     }
 
-    async fn fetch_statuses(&self, members: &BTreeMap<CoordinatorId, String>) -> BTreeMap<CoordinatorId, RaftStatus> {
+    async fn wait_for_confirmed_leader(&self) {
+        let mut warned_at = tokio::time::Instant::now();
+        loop {
+            let mut statuses = self.fetch_statuses(true).await.into_values();
+            if let Some(leader) =
+                statuses.find(|status| status.leads && status.applied.is_some() && self.shares_history(status))
+            {
+                self.adopt_history(&leader);
+                return self.start_participating();
+            }
+            if warned_at.elapsed() > WARN_INTERVAL {
+                warned_at = tokio::time::Instant::now();
+                tracing::warn!(
+                    "waiting to be refilled: the other coordinators need a majority without this one, and a leader of \
+                     this version. If they are lost, see 'microtome help restore'"
+                );
+            }
+            tokio::time::sleep(POLL_INTERVAL).await;
+        }
+    }
+
+    /// Whether the other has the same cluster and lineage, as far as this coordinator knows its own.
+    fn shares_history(&self, other: &RaftStatus) -> bool {
+        self.peers().cluster().is_none_or(|own| Some(own) == other.cluster)
+            && self.lineage().is_none_or(|own| own == other.lineage)
+    }
+
+    /// A candidate with an abandoned or older state must not win this coordinator's vote.
+    fn adopt_history(&self, leader: &RaftStatus) {
+        self.note_committed(leader.applied);
+        if let Some(cluster) = &leader.cluster {
+            self.peers().set_cluster(cluster);
+            self.peers().set_lineage(leader.lineage.clone());
+        }
+    }
+
+    /// Asks the coordinators that the folder, the configuration or the log names.
+    async fn fetch_statuses(&self, confirm: bool) -> BTreeMap<CoordinatorId, RaftStatus> {
+        let mut members = self.folder.peers();
+        members.extend(self.peers().configured().clone());
+        members.extend(self.coordinators().into_iter().map(|member| (member.id, member.url)));
         let others = members.iter().filter(|(id, _)| **id != self.id());
         let requests = others.map(|(id, url)| async move {
-            let url = format!("{url}/internal/v1/raft/standing?of={}", self.id());
+            let url = format!("{url}/internal/v1/raft/standing?of={}&confirm={confirm}", self.id());
             let request = self.peers().request(reqwest::Method::GET, &url, *id).timeout(RESPONSE_TIMEOUT);
             let status: RaftStatus = request.send().await.ok()?.error_for_status().ok()?.json().await.ok()?;
             if status.id != *id {
@@ -221,6 +271,7 @@ mod tests {
         let peers = Peers::new(1, members.clone(), None, protocol::PROTOCOL, Default::default()).unwrap();
         let group = open(Arc::new(folder), Arc::new(peers), RaftSettings::default()).await.unwrap();
         let nodes: BTreeMap<_, _> = members.into_iter().map(|(id, url)| (id, BasicNode { addr: url })).collect();
+        group.start_participating();
         group.raft().initialize(nodes).await.unwrap();
         until(&group, |metrics| metrics.state.is_leader()).await;
         assert!(!group.status(2).await.leads);
@@ -237,11 +288,24 @@ mod tests {
         until(&group, |metrics| metrics.state.is_leader() && metrics.current_term > term).await;
         let status = group.status(2).await;
         assert!(!status.leads && !status.knows_caller);
-        group.stop(root.path().join("state")).await;
+        group.stop().await;
     }
 
     fn status(id: u64, is_member: bool, has_history: bool, leads: bool, knows_caller: bool) -> (u64, RaftStatus) {
-        (id, RaftStatus { id, cluster: None, is_member, has_history, leads, knows_caller, protocol: 1, lineage: None })
+        (
+            id,
+            RaftStatus {
+                id,
+                cluster: None,
+                is_member,
+                has_history,
+                leads,
+                knows_caller,
+                protocol: 1,
+                lineage: None,
+                applied: None,
+            },
+        )
     }
 
     #[test]

@@ -2,10 +2,13 @@
 
 use super::{
     Leader, RaftSettings,
+    catch_up::CatchUp,
+    group_startup::OpenStore,
     leader_failure::LEASE,
+    log::RaftLog,
     network::Peers,
     silence_detector::SilenceDetector,
-    state_machine::{CHANGED_BYTES_MAX, StateMachine},
+    state_machine::StateMachine,
     types::{TypeConfig, Vote},
 };
 use crate::{
@@ -18,7 +21,9 @@ use crate::{
         replicas::survey::ChangedMaterials,
         state::reader::{StateReader, TableReader as _},
     },
-    store::{StoreError, log::Log, snapshot_folder::Snapshots, snapshot_format::Snapshot, state::State},
+    store::{
+        StoreError, folder::DataFolder, log::Log, snapshot_folder::Snapshots, snapshot_format::Snapshot, state::State,
+    },
 };
 use futures_util::StreamExt as _;
 use microtome_proto::{Code, CoordinatorId, Problem, Timestamp};
@@ -35,9 +40,7 @@ use openraft::{
 use parking_lot::Mutex;
 use prometheus_client::metrics::histogram::Histogram;
 use std::{
-    convert::Infallible,
     io, mem,
-    path::PathBuf,
     sync::{
         Arc,
         atomic::{AtomicBool, Ordering},
@@ -46,7 +49,7 @@ use std::{
 };
 use tokio::{
     sync::{Notify, watch},
-    time::{sleep, timeout},
+    time::timeout,
 };
 use tokio_util::sync::CancellationToken;
 
@@ -58,7 +61,6 @@ type RpcResult<T> = Result<T, RaftUnavailable>;
 const WRITE_TIMEOUT: Duration = Duration::from_secs(10);
 /// Timeout for confirming leadership with a quorum.
 const READ_TIMEOUT: Duration = Duration::from_secs(3);
-const MEMORY_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The group cannot serve requests at the moment.
 #[derive(Debug, thiserror::Error)]
@@ -71,6 +73,9 @@ pub(crate) enum RaftUnavailable {
     /// The write may have been committed, or may still be.
     #[error("the write was not confirmed in time: it may or may not have taken effect")]
     Unconfirmed,
+    /// A candidate or a former leader lacks committed entries.
+    #[error("a coordinator that lacks committed entries cannot lead")]
+    Behind,
     /// Raft has stopped.
     #[error("this coordinator has stopped: {0}")]
     Stopped(String),
@@ -89,7 +94,10 @@ impl From<RaftUnavailable> for Problem {
 /// This coordinator's handle to the raft group.
 pub(crate) struct RaftGroup {
     raft: Raft,
-    log: Log,
+    pub(super) folder: Arc<DataFolder>,
+    pub(super) log: Log,
+    pub(super) raft_log: RaftLog,
+    pub(super) catch_up: Mutex<CatchUp>,
     state: Arc<State>,
     snapshots: Arc<Snapshots>,
     peers: Arc<Peers>,
@@ -113,16 +121,18 @@ pub(crate) struct RaftGroup {
 impl RaftGroup {
     pub(super) fn new(
         raft: Raft,
-        log: Log,
-        state: Arc<State>,
-        snapshots: Arc<Snapshots>,
+        folder: Arc<DataFolder>,
+        OpenStore { log, raft_log, state, snapshots, .. }: OpenStore,
         peers: Arc<Peers>,
         (applied, touched, changes): (watch::Receiver<u64>, Arc<Mutex<ChangedMaterials>>, ChangeBroadcast),
         settings: RaftSettings,
     ) -> Self {
         Self {
             raft,
+            folder,
             log,
+            raft_log,
+            catch_up: Mutex::default(),
             state,
             snapshots,
             peers,
@@ -263,18 +273,7 @@ impl RaftGroup {
         self.stopped.clone()
     }
 
-    /// Takes a snapshot when a few large entries fill the memory. Raft itself only counts entries.
-    pub(crate) async fn limit_changes(&self) -> Infallible {
-        loop {
-            sleep(MEMORY_CHECK_INTERVAL).await;
-            if self.state.changed_bytes() >= CHANGED_BYTES_MAX {
-                // This fails only if raft has stopped, which is reported elsewhere.
-                let _ = self.raft.trigger().snapshot().await;
-            }
-        }
-    }
-
-    /// Takes the storage error of a failed log write.
+    /// Takes the storage error of a failed read or write of the log.
     pub(crate) fn fault(&self) -> Option<StoreError> {
         self.log.take_fault()
     }
@@ -300,6 +299,7 @@ impl RaftGroup {
 
     pub(super) fn start_participating(&self) {
         self.is_participating.store(true, Ordering::Release);
+        self.update_candidacy();
     }
 
     pub(super) fn raft(&self) -> &Raft {
@@ -311,9 +311,15 @@ impl RaftGroup {
         &self,
         message: AppendEntriesRequest<TypeConfig>,
     ) -> RpcResult<AppendEntriesResponse<TypeConfig>> {
+        self.check_leader(&message)?;
         *self.last_leader_contact.lock() = Some(Instant::now());
         self.silence.lock().message(message.vote.leader_id.term);
-        self.raft.append_entries(message).await.map_err(|error| RaftUnavailable::Stopped(error.to_string()))
+        let response =
+            self.raft.append_entries(message).await.map_err(|error| RaftUnavailable::Stopped(error.to_string()))?;
+        if matches!(response, AppendEntriesResponse::Conflict) || self.is_behind() {
+            self.update_candidacy();
+        }
+        Ok(response)
     }
 
     /// Time without contact after which the leader counts as lost. Includes slack for busy machines.
@@ -328,12 +334,14 @@ impl RaftGroup {
 
     /// Handles a vote request.
     pub(crate) async fn vote(&self, message: VoteRequest<TypeConfig>) -> RpcResult<VoteResponse<TypeConfig>> {
+        self.check_candidate_log(message.last_log_id)?;
         self.raft.vote(message).await.map_err(|error| RaftUnavailable::Stopped(error.to_string()))
     }
 
     /// Handles a pre-vote request.
     pub(crate) async fn pre_vote(&self, message: VoteRequest<TypeConfig>) -> RpcResult<VoteResponse<TypeConfig>> {
         self.release_failed_leader().await;
+        self.check_candidate_log(message.last_log_id)?;
         self.raft.pre_vote(message).await.map_err(|error| RaftUnavailable::Stopped(error.to_string()))
     }
 
@@ -342,6 +350,9 @@ impl RaftGroup {
         &self,
         message: TransferLeaderRequest<TypeConfig>,
     ) -> RpcResult<TransferLeaderResponse<TypeConfig>> {
+        if self.is_behind() && *message.to_node_id() == self.id() {
+            return Err(RaftUnavailable::Behind);
+        }
         self.raft.handle_transfer_leader(message).await.map_err(|fatal| stopped(&fatal))
     }
 
@@ -373,21 +384,14 @@ impl RaftGroup {
         &self.snapshots
     }
 
-    /// Transfers leadership to the most up-to-date follower, stops raft and saves the state in `saved_state`.
-    pub(crate) async fn stop(&self, saved_state: PathBuf) {
+    /// Transfers leadership to the most up-to-date follower, stops raft and closes the store.
+    pub(crate) async fn stop(&self) {
         self.transfer_leadership().await;
         if let Err(error) = self.raft.shutdown().await {
             tracing::warn!(%error, "raft did not shut down cleanly");
         }
         self.stopped.cancel();
-        if let Err(error) = self.log.close_journal().await {
-            tracing::warn!(%error, "cannot close the log's journal; it will be read at the next start");
-        }
-        let (state, snapshots) = (Arc::clone(&self.state), Arc::clone(&self.snapshots));
-        let saved = tokio::task::spawn_blocking(move || state.save(&saved_state, &snapshots)).await;
-        if let Err(error) = saved.unwrap_or_else(|error| Err(error.into())) {
-            tracing::warn!(%error, "cannot save the state; it will be rebuilt from the log");
-        }
+        self.close_store().await;
     }
 }
 

@@ -1,6 +1,6 @@
 //! Opens the data folder and starts raft.
 //!
-//! The state starts as the newest snapshot. What was saved at the last stop is added if it is intact and not ahead of the
+//! The state starts as the newest snapshot. What was saved in sled is added if it is intact and not ahead of the
 //! log. openraft applies the entries after that.
 
 use super::{
@@ -42,12 +42,8 @@ pub(crate) struct OpenStore {
 impl OpenStore {
     /// Opens log, snapshots and state, in this order. Blocks.
     pub(crate) fn open(folder: &DataFolder) -> Result<Self, StoreError> {
-        if folder.cluster().is_some() && !folder.log().exists() {
-            // Votes and acknowledged entries are lost, so it must not rejoin as if it were new.
-            return Err(StoreError::Damaged { path: folder.log(), reason: "it is missing".to_owned() });
-        }
-        let log = Log::open(&folder.log())?;
-        let unreadable = |error: io::Error| StoreError::Damaged { path: folder.log(), reason: error.to_string() };
+        let log = folder.open_log()?;
+        let unreadable = |error| log.take_fault().unwrap_or_else(|| StoreError::reading(&folder.log(), error));
         let raft_log = RaftLog::new(log.clone()).map_err(unreadable)?;
         take_links(&folder.state(), &folder.snapshots()).map_err(|error| StoreError::io(&folder.snapshots(), error))?;
         let snapshots = Snapshots::open(&folder.snapshots())?;
@@ -56,6 +52,15 @@ impl OpenStore {
         }
         let opened = open_state(&folder.state(), &snapshots, raft_log.last().map_err(unreadable)?);
         let (state, position) = opened.map_err(|error| StoreError::io(&folder.state(), error))?;
+        if let Some(purged) = raft_log.purged().filter(|purged| position.applied < Some(*purged)) {
+            return Err(StoreError::damaged(
+                &folder.snapshots(),
+                format!("no intact snapshot has the entries up to {}", purged.index),
+            ));
+        }
+        if folder.must_have_state() && position.applied.is_none() && log.bounds().is_empty() {
+            return Err(StoreError::damaged(folder.path(), "it has neither log entries nor an intact snapshot"));
+        }
         Ok(Self { log, raft_log, state: Arc::new(state), snapshots: Arc::new(snapshots), position })
     }
 }
@@ -106,22 +111,29 @@ pub(crate) async fn open(
     peers: Arc<Peers>,
     settings: RaftSettings,
 ) -> Result<RaftGroup, CoordinatorError> {
-    let opened = tokio::task::spawn_blocking(move || OpenStore::open(&folder)).await;
+    let (opening, has_peers) = (Arc::clone(&folder), peers.configured().len() > 1 || !folder.peers().is_empty());
+    let opened = tokio::task::spawn_blocking(move || match OpenStore::open(&opening) {
+        Err(damage @ StoreError::Damaged { .. }) if has_peers => {
+            opening.begin_refill(&damage).and_then(|()| OpenStore::open(&opening))
+        }
+        opened => opened,
+    })
+    .await;
     let store = opened.map_err(|error| CoordinatorError::Stopped(error.to_string()))??;
     let settings = settings.for_disk(store.log.measure_write().await?);
     let (applied, watched) = watch::channel(0);
-    let machine = StateMachine::new(Arc::clone(&store.state), Arc::clone(&store.snapshots), store.position, applied);
+    let machine =
+        StateMachine::new(Arc::clone(&store.state), Arc::clone(&store.snapshots), store.position.clone(), applied);
     let (touched, changes) = (machine.touched(), machine.broadcast());
     let config = config(settings).map_err(|error| CoordinatorError::Stopped(error.to_string()))?;
     let network = Network(Arc::clone(&peers));
-    let raft = Raft::<TypeConfig, _>::new(peers.id, Arc::new(config), network, store.raft_log, machine);
+    let raft = Raft::<TypeConfig, _>::new(peers.id, Arc::new(config), network, store.raft_log.clone(), machine);
     let raft = raft.await.map_err(|error| match store.log.take_fault() {
         Some(fault) => fault.into(),
         None => CoordinatorError::Unrecoverable(error.to_string()),
     })?;
     tokio::spawn(log_changes(peers.id, raft.server_metrics()));
-    let group =
-        RaftGroup::new(raft, store.log, store.state, store.snapshots, peers, (watched, touched, changes), settings);
+    let group = RaftGroup::new(raft, folder, store, peers, (watched, touched, changes), settings);
     // Load the lineage before the first message from another coordinator.
     group.lineage();
     Ok(group)
@@ -143,6 +155,9 @@ fn config(settings: RaftSettings) -> Result<openraft::Config, openraft::ConfigEr
         enable_pre_vote: Some(true),
         // The commit index is persisted lazily and may be stale after a restart, so require a new election.
         enable_leader_restore: Some(false),
+        // The leader sends entries again that a follower has lost. `catch_up` makes that safe, and enables elections.
+        allow_log_reversion: Some(true),
+        enable_elect: false,
         backoff: "100ms 200ms 400ms ...1s".to_owned(),
         ..openraft::Config::default()
     };

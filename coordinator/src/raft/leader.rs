@@ -161,12 +161,17 @@ impl RaftGroup {
         let is_own = id == self.id();
         let last_ack = metrics.heartbeat.as_ref().and_then(|all| all.get(&id)).and_then(Option::as_ref);
         let matched = metrics.replication.as_ref().and_then(|all| all.get(&id)).and_then(Option::as_ref);
-        let lag = matched.map(|matched| metrics.last_log_index.unwrap_or(0).saturating_sub(matched.index));
+        let live = is_own || last_ack.is_some_and(|last_ack| last_ack.elapsed() < LIVENESS_TIMEOUT);
+        // One that responds and has confirmed no entry may have lost them all.
+        let lag = matched
+            .map(|matched| matched.index)
+            .or(live.then_some(0))
+            .map(|matched| metrics.last_log_index.unwrap_or(0).saturating_sub(matched));
         Coordinator {
             id,
             url: self.peers().url(id, Some(node)).unwrap_or_default(),
             leader: metrics.current_leader == Some(id),
-            live: is_own || last_ack.is_some_and(|last_ack| last_ack.elapsed() < LIVENESS_TIMEOUT),
+            live,
             lag: if is_own { Some(0) } else { lag },
             clock_offset_ms: None,
         }

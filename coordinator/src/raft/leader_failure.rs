@@ -59,6 +59,7 @@ impl RaftGroup {
             // After this time without a new leader, the ordinary elections have taken over.
             while self.leader_silence().is_some_and(|silence| silence < self.contact_timeout())
                 && self.release_failed_leader().await
+                && !self.is_behind()
                 && self.raft().trigger().elect(true).await.is_ok()
             {
                 sleep(RETRY_DELAY).await;

@@ -4,7 +4,7 @@ use super::{
     recent_entries::RecentEntries,
     types::{Entry, LogId, TypeConfig, Vote},
 };
-use crate::store::log::{Log, MetadataKey};
+use crate::store::log::Log;
 use openraft::{
     LogState, OptionalSend, RaftLogReader,
     entry::RaftEntry as _,
@@ -39,10 +39,11 @@ struct LogMetadata {
 
 impl RaftLog {
     pub(crate) fn new(log: Log) -> io::Result<Self> {
+        let stored = log.metadata();
         let metadata = LogMetadata {
-            vote: log.metadata(MetadataKey::Vote)?.as_deref().map(decode).transpose()?,
-            purged: log.metadata(MetadataKey::Purged)?.as_deref().map(decode).transpose()?,
-            committed: log.metadata(MetadataKey::Committed)?.as_deref().map(decode).transpose()?,
+            vote: stored.vote.as_deref().map(decode).transpose()?,
+            purged: stored.purged.as_deref().map(decode).transpose()?,
+            committed: stored.committed.as_deref().map(decode).transpose()?,
         };
         Ok(Self { log, metadata: Arc::new(Mutex::new(metadata)), recent: Arc::default() })
     }
@@ -52,6 +53,10 @@ impl RaftLog {
         let end = self.log.bounds().end;
         let last = self.entries(end.saturating_sub(1)..end, usize::MAX)?.pop();
         Ok(last.map(|entry| entry.log_id()).or(self.metadata.lock().purged))
+    }
+
+    pub(super) fn vote(&self) -> Option<Vote> {
+        self.metadata.lock().vote
     }
 
     /// The id of the last purged entry.

@@ -5,6 +5,7 @@
 
 pub(crate) mod append_stream;
 pub(crate) mod bootstrap;
+mod catch_up;
 mod group;
 mod group_startup;
 pub(crate) mod initial_snapshot;
@@ -20,6 +21,7 @@ mod silence_detector;
 pub(crate) mod state_machine;
 #[cfg(test)]
 mod storage_tests;
+mod store_maintenance;
 pub(crate) mod types;
 mod version_negotiation;
 

@@ -3,20 +3,19 @@
 //! All entries in its log are applied, including uncommitted ones. The group restarts with a snapshot of the result and
 //! an empty log.
 
-use super::{
-    initial_snapshot::write_first_snapshot, log::RaftLog, state_machine::apply_entries, types::AppliedPosition,
-};
+use super::{group_startup::OpenStore, initial_snapshot::write_first_snapshot, state_machine::apply_entries};
 use crate::{
     CoordinatorError,
     change_broadcast::ChangeBroadcast,
     core::state::reader::{StateChange, StateError, StateReader},
-    store::{StoreError, folder::DataFolder, log::Log, snapshot_folder::Snapshots, state::State},
+    store::{StoreError, folder::DataFolder},
 };
 use microtome_proto::CoordinatorId;
 use parking_lot::Mutex;
 use std::{
     io,
     path::{Path, PathBuf},
+    sync::Arc,
 };
 
 /// Bytes of entries that are applied in one go.
@@ -32,12 +31,17 @@ pub(crate) fn keep_only(
         return Err(StoreError::io(path, io::ErrorKind::NotFound.into()).into());
     }
     let (folder, _lock) = DataFolder::open(path, id, cluster_name)?;
-    if !folder.log().exists() {
-        return Err(StoreError::Damaged { path: folder.log(), reason: "it is missing".to_owned() }.into());
+    let store = OpenStore::open(&folder)?;
+    if folder.is_refilling() || store.log.bounds().end == 0 {
+        let reason = format!(
+            "{} is empty, or was damaged and is not yet refilled: choose another survivor, or restore a backup",
+            path.display()
+        );
+        return Err(CoordinatorError::NotInitialised(reason));
     }
-    let state = State::default();
+    let state = Arc::clone(&store.state);
     let unusable = |error: io::Error| CoordinatorError::Unrecoverable(error.to_string());
-    rebuild(&folder, &state).map_err(unusable)?;
+    apply_whole_log(store).map_err(unusable)?;
     // The first snapshot has its own position.
     state.write(|writer| writer.apply(|view| Ok((init(view)?, Vec::new())))).map_err(unusable)?;
     let mut frozen = state.freeze().map_err(unusable)?;
@@ -46,28 +50,13 @@ pub(crate) fn keep_only(
     Ok(replaced)
 }
 
-/// Fills an empty state from the newest snapshot and the log after it.
-fn rebuild(folder: &DataFolder, state: &State) -> io::Result<()> {
-    let log = Log::open(&folder.log()).map_err(io::Error::other)?;
-    let entries = RaftLog::new(log.clone())?;
-    let snapshots = Snapshots::open(&folder.snapshots()).map_err(io::Error::other)?;
-    let mut position = AppliedPosition::default();
-    if let Some(snapshot) = snapshots.newest() {
-        position = serde_json::from_str(&snapshot.header().stamp)?;
-        state.replace(snapshot);
-    }
+fn apply_whole_log(OpenStore { log, raft_log, state, mut position, .. }: OpenStore) -> io::Result<()> {
     let bounds = log.bounds();
     let mut next = position.applied.map_or(0, |applied| applied.index + 1);
-    if next < bounds.start {
-        return Err(io::Error::new(
-            io::ErrorKind::InvalidData,
-            format!("entries {next} to {} are missing", bounds.start),
-        ));
-    }
     let (touched, changes) = (Mutex::default(), ChangeBroadcast::default());
     while next < bounds.end {
-        let chunk = entries.entries(next..bounds.end, ENTRIES_LEN)?;
-        apply_entries(state, (&touched, &changes), &mut position, &chunk)?;
+        let chunk = raft_log.entries(next..bounds.end, ENTRIES_LEN)?;
+        apply_entries(&state, (&touched, &changes), &mut position, &chunk)?;
         next += chunk.len() as u64;
     }
     Ok(())

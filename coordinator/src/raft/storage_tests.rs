@@ -107,7 +107,7 @@ impl Store {
     }
 
     fn save(&self, path: &Path) {
-        self.state.save(&path.join("state"), &self.snapshots).unwrap();
+        self.state.close(&path.join("state"), &self.snapshots).unwrap();
     }
 
     async fn purge(&mut self, index: u64) {
@@ -254,7 +254,7 @@ async fn a_state_that_is_ahead_of_the_log_is_discarded() {
     let path = root.path().join("data");
     let mut store = Store::recover(&path).await.unwrap();
     store.write(0..20).await;
-    let log = ["log.redb", "log.journal"].map(|name| (name, fs::read(path.join(name)).unwrap()));
+    let log = ["log/0000000000.log", "log/end"].map(|name| (name, fs::read(path.join(name)).unwrap()));
     store.write(20..30).await;
     store.save(&path);
     drop(store);
@@ -277,9 +277,32 @@ async fn a_seeded_folder_has_the_state_and_accepts_writes() {
     let records = store.state.read(|view| view.scan(b"", None).collect::<Result<MemoryState, _>>()).unwrap();
     let config = Config { data_dir: here.clone(), cluster_name: "lab".to_owned(), ..Config::default() };
     crate::backup::restore_state(&config.into(), &records).unwrap();
+    let damaged = killed(&here, "damaged");
+    flip_in_the_middle(&newest_snapshot(&damaged));
+    for _ in 0..2 {
+        assert!(Store::recover(&damaged).await.err().unwrap().contains("is damaged"), "it must not count as new");
+    }
     let mut store = Store::recover(&here).await.unwrap();
     assert_eq!(store.nodes(), 1999);
     assert_eq!(store.machine.applied_state().await.unwrap().1.membership().voter_ids().collect::<Vec<_>>(), [1]);
     store.write(2000..2010).await;
     assert_eq!(store.nodes(), 2009);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn after_a_crash_only_the_entries_since_the_last_save_are_applied() {
+    let root = tempfile::tempdir().unwrap();
+    let path = root.path().join("data");
+    let mut store = Store::recover(&path).await.unwrap();
+    for round in 0..4 {
+        if round == 2 {
+            store.snapshot().await;
+        }
+        store.write(round * 10..round * 10 + 7).await;
+        store.state.save(&path.join("state")).unwrap();
+        store.write(round * 10 + 7..round * 10 + 10).await;
+        let copy = killed(&path, &round.to_string());
+        assert_eq!(Store::open(&copy).await.unwrap().nodes(), store.nodes() - 3);
+        assert_eq!(Store::recover(&copy).await.unwrap().nodes(), store.nodes());
+    }
 }

@@ -13,6 +13,15 @@ pub(crate) struct StateDigest {
 impl StateDigest {
     pub(crate) fn add(&mut self, key: &[u8], record: &[u8]) {
         self.records = self.records.wrapping_add(1);
+        self.toggle(key, record);
+    }
+
+    pub(crate) fn remove(&mut self, key: &[u8], record: &[u8]) {
+        self.records = self.records.wrapping_sub(1);
+        self.toggle(key, record);
+    }
+
+    fn toggle(&mut self, key: &[u8], record: &[u8]) {
         let mut hasher = blake3::Hasher::new();
         hasher.update(&(key.len() as u64).to_le_bytes()).update(key).update(record);
         for (have, change) in self.digest.iter_mut().zip(hasher.finalize().as_bytes()) {

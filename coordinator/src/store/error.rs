@@ -45,10 +45,10 @@ pub enum StoreError {
         /// Its format.
         found: u32,
     },
-    /// The vote or log is unreadable. It must never be silently recreated.
+    /// Something that was acknowledged is missing or wrong.
     #[error(
-        "{} is damaged ({reason}). Move the data folder to a safe place, and start a coordinator with an id that was never used \
-         instead; if there are no other coordinators, see 'microtome help restore'", .path.display()
+        "{} is damaged ({reason}). Check the disk. If there are other coordinators, list them in 'coordinators' and start this \
+         one again: they refill it. Otherwise move the data folder to a safe place, and see 'microtome help restore'", .path.display()
     )]
     Damaged {
         /// The file.
@@ -67,6 +67,19 @@ pub enum StoreError {
 }
 
 impl StoreError {
+    pub(crate) fn damaged(path: &Path, reason: impl Into<String>) -> Self {
+        Self::Damaged { path: path.to_owned(), reason: reason.into() }
+    }
+
+    /// Classifies an error in reading a file that must exist.
+    pub(crate) fn reading(path: &Path, source: io::Error) -> Self {
+        match source.kind() {
+            io::ErrorKind::NotFound => Self::damaged(path, "it is missing"),
+            io::ErrorKind::InvalidData | io::ErrorKind::UnexpectedEof => Self::damaged(path, source.to_string()),
+            _ => Self::io(path, source),
+        }
+    }
+
     /// Classifies an I/O error on `path`.
     pub(crate) fn io(path: &Path, source: io::Error) -> Self {
         let path = path.to_owned();

@@ -3,26 +3,30 @@
 //! | name | contents |
 //! |---|---|
 //! | `LOCK` | held by the process that uses the folder |
-//! | `coordinator.json` | coordinator id and cluster |
-//! | `log.redb`, `log.journal` | vote and log, which must not be lost |
-//! | `state/` | the changes since the newest snapshot at the last stop, which can be rebuilt from the log |
+//! | `coordinator.json` | coordinator id, cluster and the other members |
+//! | `log/` | vote and log, which must not be lost |
+//! | `log.redb`, `log.journal` | the same in protocols 6 and 7 |
+//! | `state/` | the changes since the newest snapshot, which can be rebuilt from the log |
 //! | `snapshots/` | the newest two snapshots |
-//! | `replaced-…/` | log, state and snapshots from before this became the sole coordinator |
+//! | `replaced-…/` | log, state and snapshots from before this became the sole coordinator, or was refilled |
 //! | `first-password` | the first user's password, on the coordinator that created the user |
 
-use super::StoreError;
+use super::{StoreError, log::Log, log_segments::SegmentWriter, redb_log};
 use microtome_proto::{ClusterId, CoordinatorId};
 use microtome_server::{durable_fs, private_folders};
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use std::{
+    collections::BTreeMap,
     fs::{self, File, TryLockError},
     io,
     path::{Path, PathBuf},
 };
 
-/// Format version of `coordinator.json`.
-const VERSION: u32 = 1;
+/// Format version of a folder that has `log/`.
+const VERSION: u32 = 2;
+/// Format version of a folder whose log is in redb or not yet created. Protocols 6 and 7 open no other.
+const FIRST_VERSION: u32 = 1;
 
 /// Contents of `coordinator.json`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -33,6 +37,39 @@ struct FolderIdentity {
     /// Set once this coordinator has learned the cluster id.
     #[serde(default)]
     cluster: Option<ClusterId>,
+    /// The folder began with a snapshot, so it is not new even if it knows no cluster.
+    #[serde(default)]
+    is_restored: bool,
+    /// The store was damaged, and the other coordinators have not yet replaced all of it.
+    #[serde(default)]
+    is_refilling: bool,
+    /// The other members' URLs, for when the log is lost. The configuration lacks those that joined later.
+    #[serde(default)]
+    peers: BTreeMap<CoordinatorId, String>,
+    /// Protocols 6 and 7 write none.
+    #[serde(default)]
+    checksum: Option<u32>,
+}
+
+impl FolderIdentity {
+    fn new(id: CoordinatorId, cluster_name: &str) -> Self {
+        Self {
+            version: FIRST_VERSION,
+            id,
+            cluster_name: cluster_name.to_owned(),
+            cluster: None,
+            is_restored: false,
+            is_refilling: false,
+            peers: BTreeMap::new(),
+            checksum: None,
+        }
+    }
+
+    fn with_checksum(&self) -> Self {
+        let Self { version, id, cluster_name, cluster, is_restored, is_refilling, peers, checksum: _ } = self;
+        let fields = serde_json::json!([version, id, cluster_name, cluster, is_restored, is_refilling, peers]);
+        Self { checksum: Some(crc32fast::hash(fields.to_string().as_bytes())), ..self.clone() }
+    }
 }
 
 /// Exclusive lock on the folder. It is separate from [`DataFolder`] so that a single owner controls its release.
@@ -52,9 +89,11 @@ impl DataFolder {
         let lock = lock(path)?;
         finish_replacement(path).map_err(|error| StoreError::io(path, error))?;
         restrict_permissions(path);
-        let expected = FolderIdentity { version: VERSION, id, cluster_name: cluster_name.to_owned(), cluster: None };
+        let expected = FolderIdentity::new(id, cluster_name);
         let identity = match read_identity(&path.join(IDENTITY))? {
-            None if path.join(LOG).exists() => {
+            None if [LOG, REDB_LOG, STATE].iter().any(|name| path.join(name).exists())
+                || has_snapshots(&path.join(SNAPSHOTS)).unwrap_or(false) =>
+            {
                 return Err(StoreError::Damaged { path: path.join(IDENTITY), reason: "it is missing".to_owned() });
             }
             None => {
@@ -90,27 +129,121 @@ impl DataFolder {
         private_folders::private_folder(path).map_err(io)?;
         let _lock = lock(path)?;
         fill(&path.join(SNAPSHOTS))?;
-        write_identity(
-            path,
-            &FolderIdentity { version: VERSION, id, cluster_name: cluster_name.to_owned(), cluster: None },
-        )
+        write_identity(path, &FolderIdentity { is_restored: true, ..FolderIdentity::new(id, cluster_name) })
     }
 
     /// Replaces the folder's contents with the snapshots that `fill` writes. Returns the subfolder that holds the old
     /// contents. The caller must hold the lock and reopen the folder afterwards.
     pub(crate) fn replace(&self, fill: impl FnOnce(&Path) -> Result<(), StoreError>) -> Result<PathBuf, StoreError> {
-        let io = |error| StoreError::io(&self.path, error);
-        let since_epoch = std::time::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs();
-        let prepared = self.path.join(PREPARED);
-        match fs::remove_dir_all(&prepared) {
-            Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(io(error)),
-            _ => durable_fs::create_folder(&prepared).map_err(io)?,
+        let identity =
+            FolderIdentity { cluster: None, is_restored: true, peers: BTreeMap::new(), ..self.identity.lock().clone() };
+        self.replace_with(identity, fill)
+    }
+
+    /// Moves a damaged store to a subfolder, so that the other coordinators can refill this one.
+    pub(crate) fn begin_refill(&self, damage: &StoreError) -> Result<(), StoreError> {
+        let identity = FolderIdentity { is_refilling: true, ..self.identity.lock().clone() };
+        let kept = self.replace_with(identity, |snapshots| {
+            fs::create_dir(snapshots).map_err(|error| StoreError::io(snapshots, error))
+        })?;
+        if let StoreError::Damaged { path, reason } = damage {
+            tracing::error!(path = %path.display(), reason, kept = %kept.display(), "the store is damaged, and the other coordinators will refill it: check the disk");
         }
+        Ok(())
+    }
+
+    /// Like [`DataFolder::open`], but begins a refill if the identity is damaged.
+    pub(crate) fn open_or_refill(
+        path: &Path,
+        id: CoordinatorId,
+        cluster_name: &str,
+    ) -> Result<(Self, Lock), StoreError> {
+        let opened = Self::open(path, id, cluster_name);
+        let Err(damage @ StoreError::Damaged { .. }) = &opened else { return opened };
+        let lock = lock(path)?;
+        let folder = Self { path: path.to_owned(), identity: Mutex::new(FolderIdentity::new(id, cluster_name)) };
+        folder.begin_refill(damage)?;
+        Ok((folder, lock))
+    }
+
+    pub(crate) fn is_refilling(&self) -> bool {
+        self.identity.lock().is_refilling
+    }
+
+    pub(crate) fn peers(&self) -> BTreeMap<CoordinatorId, String> {
+        self.identity.lock().peers.clone()
+    }
+
+    /// Stores the other members, and ends a refill.
+    pub(crate) fn mark_up_to_date(&self, peers: BTreeMap<CoordinatorId, String>) -> Result<(), StoreError> {
+        self.update(|identity| (identity.peers, identity.is_refilling) = (peers, false))
+    }
+
+    /// Whether an empty store would mean that data was lost.
+    pub(crate) fn must_have_state(&self) -> bool {
+        let identity = self.identity.lock();
+        (identity.cluster.is_some() || identity.is_restored) && !identity.is_refilling
+    }
+
+    fn replace_with(
+        &self,
+        identity: FolderIdentity,
+        fill: impl FnOnce(&Path) -> Result<(), StoreError>,
+    ) -> Result<PathBuf, StoreError> {
+        let io = |error| StoreError::io(&self.path, error);
+        let kept = |time| self.path.join(format!("{REPLACED}{time}"));
+        let mut time = std::time::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs();
+        while kept(time).exists() {
+            time += 1;
+        }
+        let (prepared, identity) = (self.path.join(PREPARED), FolderIdentity { version: FIRST_VERSION, ..identity });
+        remove_folder(&prepared).and_then(|()| durable_fs::create_folder(&prepared)).map_err(io)?;
         fill(&prepared.join(SNAPSHOTS))?;
-        write_identity(&prepared, &FolderIdentity { cluster: None, ..self.identity.lock().clone() })?;
-        durable_fs::rename(&prepared, &self.path.join(format!("{REPLACEMENT}{since_epoch}"))).map_err(io)?;
+        write_identity(&prepared, &identity)?;
+        durable_fs::rename(&prepared, &self.path.join(format!("{REPLACEMENT}{time}"))).map_err(io)?;
         finish_replacement(&self.path).map_err(io)?;
-        Ok(self.path.join(format!("{REPLACED}{since_epoch}")))
+        *self.identity.lock() = identity;
+        Ok(kept(time))
+    }
+
+    /// Opens the log. Creates it in a new folder, and converts that of an earlier version.
+    pub(crate) fn open_log(&self) -> Result<Log, StoreError> {
+        let (database, journal) = (self.path.join(REDB_LOG), self.path.join(JOURNAL));
+        let identity = self.identity.lock().clone();
+        if identity.version == FIRST_VERSION {
+            if database.exists() || (identity.cluster.is_some() && !identity.is_refilling) {
+                SegmentWriter::create(&self.log(), |log| redb_log::import(&database, &journal, log))?;
+            } else if !self.log().exists() {
+                SegmentWriter::create(&self.log(), |_| Ok(()))?;
+            }
+            self.update(|identity| identity.version = VERSION)?;
+        }
+        let log = Log::open(&self.log())?;
+        for converted in [database, journal].iter().filter(|path| path.exists()) {
+            durable_fs::remove(converted).map_err(|error| StoreError::io(converted, error))?;
+        }
+        Ok(log)
+    }
+
+    /// Leaves the folder so that protocols 6 and 7 can open it. Nothing may be written to `log` afterwards.
+    pub(crate) fn convert_for_downgrade(&self, log: &Log) -> Result<(), StoreError> {
+        let io = |error| StoreError::io(&self.path, error);
+        redb_log::export(log, &self.path.join(REDB_LOG))
+            .and_then(|()| durable_fs::sync_folder(&self.path))
+            .map_err(io)?;
+        self.update(|identity| identity.version = FIRST_VERSION)?;
+        remove_folder(&self.log()).map_err(io)
+    }
+
+    fn update(&self, change: impl FnOnce(&mut FolderIdentity)) -> Result<(), StoreError> {
+        let mut identity = self.identity.lock();
+        let mut updated = identity.clone();
+        change(&mut updated);
+        if updated != *identity {
+            write_identity(&self.path, &updated)?;
+            *identity = updated;
+        }
+        Ok(())
     }
 
     /// The cluster that the folder belongs to, once that is known.
@@ -120,13 +253,9 @@ impl DataFolder {
 
     /// Stores the cluster id permanently. Messages from other clusters are rejected from then on.
     pub(crate) fn set_cluster(&self, cluster: &ClusterId) -> Result<(), StoreError> {
-        let mut identity = self.identity.lock();
-        if identity.cluster.is_none() {
-            let updated = FolderIdentity { cluster: Some(cluster.clone()), ..identity.clone() };
-            write_identity(&self.path, &updated)?;
-            *identity = updated;
-        }
-        Ok(())
+        self.update(|identity| {
+            identity.cluster.get_or_insert_with(|| cluster.clone());
+        })
     }
 
     pub(crate) fn log(&self) -> PathBuf {
@@ -151,7 +280,8 @@ impl DataFolder {
 }
 
 const IDENTITY: &str = "coordinator.json";
-const LOG: &str = "log.redb";
+const LOG: &str = "log";
+const REDB_LOG: &str = "log.redb";
 const JOURNAL: &str = "log.journal";
 const LOCK: &str = "LOCK";
 const SNAPSHOTS: &str = "snapshots";
@@ -170,9 +300,7 @@ pub fn is_unused(path: &Path) -> io::Result<bool> {
         let entry = entry?;
         let is_left_over = match entry.file_name().to_str() {
             Some(LOCK | "lost+found") => true,
-            Some(SNAPSHOTS) => {
-                !fs::read_dir(entry.path())?.any(|entry| entry.is_ok_and(|entry| entry.path().extension().is_some()))
-            }
+            Some(SNAPSHOTS) => !has_snapshots(&entry.path())?,
             _ => false,
         };
         if !is_left_over {
@@ -180,6 +308,15 @@ pub fn is_unused(path: &Path) -> io::Result<bool> {
         }
     }
     Ok(true)
+}
+
+fn has_snapshots(folder: &Path) -> io::Result<bool> {
+    Ok(fs::read_dir(folder)?.any(|entry| entry.is_ok_and(|entry| entry.path().extension().is_some())))
+}
+
+/// Removes a folder and its contents, if it exists.
+pub(super) fn remove_folder(path: &Path) -> io::Result<()> {
+    fs::remove_dir_all(path).or_else(|error| if error.kind() == io::ErrorKind::NotFound { Ok(()) } else { Err(error) })
 }
 
 /// Staging folder for a replacement.
@@ -200,7 +337,7 @@ fn finish_replacement(path: &Path) -> io::Result<()> {
         let exists = |path: &Path| fs::exists(path);
         // Move the log first, since it must not be used without its snapshots. Files that have a replacement go last.
         if exists(&new.join(SNAPSHOTS))? {
-            for name in [LOG, JOURNAL, STATE, SNAPSHOTS] {
+            for name in [LOG, REDB_LOG, JOURNAL, STATE, SNAPSHOTS] {
                 if exists(&path.join(name))? {
                     durable_fs::rename(&path.join(name), &old.join(name))?;
                 }
@@ -255,12 +392,15 @@ fn read_identity(path: &Path) -> Result<Option<FolderIdentity>, StoreError> {
     if found > VERSION {
         return Err(StoreError::Newer { path: path.to_owned(), found });
     }
-    serde_json::from_slice(&bytes).map(Some).map_err(damaged)
+    let identity: FolderIdentity = serde_json::from_slice(&bytes).map_err(damaged)?;
+    let is_intact = identity == identity.with_checksum() || (found, identity.checksum) == (FIRST_VERSION, None);
+    if is_intact { Ok(Some(identity)) } else { Err(StoreError::damaged(path, "its checksum is wrong")) }
 }
 
 fn write_identity(folder: &Path, identity: &FolderIdentity) -> Result<(), StoreError> {
     let path = folder.join(IDENTITY);
-    let bytes = serde_json::to_vec_pretty(identity).map_err(|error| StoreError::io(&path, error.into()))?;
+    let bytes =
+        serde_json::to_vec_pretty(&identity.with_checksum()).map_err(|error| StoreError::io(&path, error.into()))?;
     durable_fs::write(&path, &bytes).map_err(|error| StoreError::io(&path, error))
 }
 

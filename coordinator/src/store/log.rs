@@ -3,19 +3,17 @@
 //! A single writer thread commits all queued writes together and then acknowledges them in order, so batches grow with
 //! load. Entries are opaque bytes here.
 
-pub(crate) use super::log_database::MetadataKey;
-
 use super::{
     StoreError,
     log_cache::{Bytes, LogTail},
-    log_database::{LogChange, LogDatabase},
-    log_journal::{self, Journal},
+    log_record::{LogRecord, RecordKind},
+    log_segments::{SegmentWriter, Segments, StoredMetadata},
 };
 use parking_lot::Mutex;
 use std::{
     io,
     ops::Range,
-    path::{Path, PathBuf},
+    path::Path,
     sync::Arc,
     thread,
     time::{Duration, Instant},
@@ -29,7 +27,9 @@ const QUEUE_LEN_MAX: usize = 1024;
 pub(crate) type WriteCallback = Box<dyn FnOnce(io::Result<()>) + Send>;
 
 struct Write {
-    change: LogChange,
+    kind: RecordKind,
+    /// The number and the bytes of each record.
+    records: Vec<(u64, Bytes)>,
     done: WriteCallback,
 }
 
@@ -41,23 +41,19 @@ pub(crate) struct Log {
 }
 
 struct Shared {
-    path: PathBuf,
-    db: LogDatabase,
+    segments: Arc<Segments>,
     tail: Mutex<LogTail>,
     committed: Mutex<Option<Vec<u8>>>,
     fault: Mutex<Option<StoreError>>,
 }
 
 impl Log {
-    /// Opens or creates the log.
-    pub(crate) fn open(path: &Path) -> Result<Self, StoreError> {
-        let db = LogDatabase::open(path)?;
-        let journal = Journal::open(&log_journal::path_beside(path), &db)?;
-        let entries =
-            db.bounds().map_err(|error| StoreError::Damaged { path: path.to_owned(), reason: error.to_string() })?;
+    /// Opens and verifies the log in the folder `path`.
+    pub(super) fn open(path: &Path) -> Result<Self, StoreError> {
+        let files = SegmentWriter::open(path)?;
+        let entries = files.segments.bounds();
         let shared = Arc::new(Shared {
-            path: path.to_owned(),
-            db,
+            segments: Arc::clone(&files.segments),
             tail: Mutex::new(LogTail::new(entries.start, entries.end)),
             committed: Mutex::default(),
             fault: Mutex::default(),
@@ -65,14 +61,14 @@ impl Log {
         let (queue, writes) = mpsc::channel(QUEUE_LEN_MAX);
         let writer = Arc::clone(&shared);
         let spawned =
-            thread::Builder::new().name("log-writer".to_owned()).spawn(move || write_all(&writer, journal, writes));
+            thread::Builder::new().name("log-writer".to_owned()).spawn(move || write_all(&writer, files, writes));
         spawned.map_err(|error| StoreError::io(path, error))?;
         Ok(Self { shared, queue })
     }
 
-    /// Reads metadata. The commit index is up to date only after opening.
-    pub(crate) fn metadata(&self, metadata: MetadataKey) -> io::Result<Option<Vec<u8>>> {
-        self.shared.db.metadata(metadata)
+    /// Returns the metadata that is durable.
+    pub(crate) fn metadata(&self) -> StoredMetadata {
+        self.shared.segments.metadata()
     }
 
     /// Returns the half-open range of indexes in the log.
@@ -83,10 +79,16 @@ impl Log {
 
     /// Reads the entries in `range`, up to `len_max` bytes but at least one.
     pub(crate) fn read(&self, range: Range<u64>, len_max: usize) -> io::Result<Vec<(u64, Bytes)>> {
-        // Check memory first. Entries are only evicted once they are in the database.
+        // Check memory first. Entries are only evicted once they are on disk.
         let (from_disk, in_memory) = self.shared.tail.lock().split(range);
         let mut batch = EntryBatch { entries: Vec::new(), len: 0, len_max };
-        if from_disk.is_empty() || self.shared.db.read(from_disk, |index, bytes| batch.take(index, bytes))? {
+        if from_disk.is_empty()
+            || self
+                .shared
+                .segments
+                .read(from_disk, |index, bytes| batch.take(index, bytes))
+                .map_err(|error| self.shared.note_fault(error))?
+        {
             for (index, bytes) in in_memory {
                 if !batch.take(index, bytes) {
                     break;
@@ -104,12 +106,12 @@ impl Log {
                 tail.push(*index, Arc::clone(bytes));
             }
         }
-        self.write(LogChange::Append(entries), done).await
+        self.write(RecordKind::Entry, entries, done).await
     }
 
     /// Saves the vote durably.
     pub(crate) async fn save_vote(&self, value: Vec<u8>) -> io::Result<()> {
-        self.durably(LogChange::Vote(value)).await
+        self.durably(RecordKind::Vote, vec![(0, value.into())]).await
     }
 
     /// Sets the commit index to be saved with the next write.
@@ -120,51 +122,63 @@ impl Log {
     /// Removes the entries from `from` on.
     pub(crate) async fn truncate(&self, from: u64) -> io::Result<()> {
         self.shared.tail.lock().truncate(from);
-        self.durably(LogChange::Truncate(from)).await
+        self.durably(RecordKind::Truncate, vec![(from, Bytes::default())]).await
     }
 
     /// Removes the entries up to and including `upto`, and stores `mark` as the last purged entry.
     pub(crate) async fn purge(&self, upto: u64, mark: Vec<u8>) -> io::Result<()> {
         self.shared.tail.lock().purge(upto);
-        self.durably(LogChange::Purge { upto, mark }).await
+        self.durably(RecordKind::Purge, vec![(upto + 1, mark.into())]).await
     }
 
-    /// Moves all entries to the database, so that version 0.6.0 can open it again. Later writes go there directly.
-    pub(crate) async fn close_journal(&self) -> io::Result<()> {
-        self.durably(LogChange::CloseJournal).await
+    /// Waits until all earlier writes and the commit index are durable.
+    pub(crate) async fn flush(&self) -> io::Result<()> {
+        self.durably(RecordKind::Entry, Vec::new()).await
+    }
+
+    /// Syncs the [end file](super::log_end). Blocks, but does not hold up writes.
+    pub(crate) fn sync_end(&self) -> io::Result<()> {
+        self.shared.segments.end.sync()
     }
 
     /// Measures durable write latency as the slowest of three no-op writes.
     pub(crate) async fn measure_write(&self) -> Result<Duration, StoreError> {
         let mut longest = Duration::ZERO;
         for _ in 0..3 {
-            let (started, end) = (Instant::now(), self.bounds().end);
-            let written = self.truncate(end).await;
-            written.map_err(|error| StoreError::io(&self.shared.path, error))?;
+            let started = Instant::now();
+            self.flush().await.map_err(|error| StoreError::io(&self.shared.segments.folder, error))?;
             longest = longest.max(started.elapsed());
         }
         Ok(longest)
     }
 
-    /// Takes the first write error, for the process's exit message.
+    /// Takes the first error, for the process's exit message.
     pub(crate) fn take_fault(&self) -> Option<StoreError> {
         self.shared.fault.lock().take()
     }
 
-    async fn durably(&self, change: LogChange) -> io::Result<()> {
+    async fn durably(&self, kind: RecordKind, records: Vec<(u64, Bytes)>) -> io::Result<()> {
         let (sender, receiver) = oneshot::channel();
-        self.write(change, Box::new(move |result| drop(sender.send(result)))).await?;
+        self.write(kind, records, Box::new(move |result| drop(sender.send(result)))).await?;
         receiver.await.unwrap_or_else(|_| Err(stopped()))
     }
 
-    async fn write(&self, change: LogChange, done: WriteCallback) -> io::Result<()> {
-        self.queue.send(Write { change, done }).await.map_err(|_| stopped())
+    async fn write(&self, kind: RecordKind, records: Vec<(u64, Bytes)>, done: WriteCallback) -> io::Result<()> {
+        self.queue.send(Write { kind, records, done }).await.map_err(|_| stopped())
+    }
+}
+
+impl Shared {
+    fn note_fault(&self, fault: StoreError) -> io::Error {
+        let error = io::Error::other(fault.to_string());
+        self.fault.lock().get_or_insert(fault);
+        error
     }
 }
 
 /// The writer thread. Exits when all handles are dropped, or on the first failure, because the disk's contents are
 /// unknown after a failed fsync.
-fn write_all(shared: &Shared, mut journal: Journal, mut queue: mpsc::Receiver<Write>) {
+fn write_all(shared: &Shared, mut files: SegmentWriter, mut queue: mpsc::Receiver<Write>) {
     let mut batch = Vec::new();
     while let Some(first) = queue.blocking_recv() {
         // Read before draining the queue. Committed entries were queued earlier, so the commit index never reaches the
@@ -176,18 +190,16 @@ fn write_all(shared: &Shared, mut journal: Journal, mut queue: mpsc::Receiver<Wr
         {
             batch.push(next);
         }
-        let (changes, callbacks): (Vec<_>, Vec<_>) = batch.drain(..).map(|write| (write.change, write.done)).unzip();
-        let result = journal.commit(&shared.db, changes, committed.as_deref());
-        if let Ok(Some(end)) = result {
-            shared.tail.lock().mark_stored(end);
-        }
-        if let Err(error) = &result {
-            tracing::error!(%error, path = %shared.path.display(), "cannot write vote and log");
-            let copy = io::Error::new(error.kind(), error.to_string());
-            *shared.fault.lock() = Some(StoreError::io(&shared.path, copy));
-        }
-        for done in callbacks {
-            done(result.as_ref().map(|_| ()).map_err(|error| io::Error::new(error.kind(), error.to_string())));
+        let records = batch
+            .iter()
+            .flat_map(|write| write.records.iter().map(|(number, bytes)| LogRecord::new(write.kind, *number, bytes)));
+        let committed = committed.as_deref().map(|committed| LogRecord::new(RecordKind::Committed, 0, committed));
+        let result = files.write(records.chain(committed));
+        let result = result.map_err(|error| shared.note_fault(StoreError::io(&shared.segments.folder, error)));
+        let stored = shared.segments.bounds();
+        shared.tail.lock().mark_stored(stored.end);
+        for Write { done, .. } in batch.drain(..) {
+            done(result.as_ref().copied().map_err(|error| io::Error::other(error.to_string())));
         }
         if result.is_err() {
             return;
@@ -228,135 +240,5 @@ fn stopped() -> io::Error {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn entry(index: u64) -> (u64, Bytes) {
-        (index, format!("entry {index}").into_bytes().into())
-    }
-
-    async fn append(log: &Log, indexes: Range<u64>) {
-        let (sender, receiver) = oneshot::channel();
-        let done: WriteCallback = Box::new(move |result| drop(sender.send(result)));
-        log.append(indexes.map(entry).collect(), done).await.unwrap();
-        receiver.await.unwrap().unwrap();
-    }
-
-    fn indexes(log: &Log) -> Vec<u64> {
-        log.read(0..u64::MAX, usize::MAX).unwrap().into_iter().map(|(index, _)| index).collect()
-    }
-
-    /// Opens copies of the files as a crash at this moment would leave them.
-    fn after_crash(path: &Path, damage_journal: impl FnOnce(&mut Vec<u8>)) -> Result<Log, StoreError> {
-        let copy = path.with_file_name(format!("{}.redb", rand::random::<u64>()));
-        std::fs::copy(path, &copy).unwrap();
-        let mut journal = std::fs::read(log_journal::path_beside(path)).unwrap();
-        damage_journal(&mut journal);
-        std::fs::write(log_journal::path_beside(&copy), journal).unwrap();
-        Log::open(&copy)
-    }
-
-    #[tokio::test]
-    async fn the_journal_is_reused_and_only_its_last_frame_may_be_torn() {
-        let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join("log.redb");
-        let log = Log::open(&path).unwrap();
-        // 256 fill the journal, the next goes to the database with them, and three are in the journal again.
-        for index in 0..260_u64 {
-            log.note_committed(Some(index.to_string().into_bytes()));
-            append(&log, index..index + 1).await;
-        }
-        let whole = after_crash(&path, |_| ()).unwrap();
-        assert_eq!(whole.read(0..u64::MAX, usize::MAX).unwrap(), Vec::from_iter((0..260).map(entry)));
-        assert_eq!(whole.metadata(MetadataKey::Committed).unwrap().unwrap(), b"259");
-        assert_eq!(after_crash(&path, |journal| journal[2 * 4096 + 30] ^= 1).unwrap().bounds(), 0..259);
-        assert!(matches!(after_crash(&path, |journal| journal[4096 + 30] ^= 1), Err(StoreError::Damaged { .. })));
-        assert!(matches!(after_crash(&path, Vec::clear), Err(StoreError::Damaged { .. })));
-        log.close_journal().await.unwrap();
-        append(&log, 260..261).await;
-        assert_eq!(after_crash(&path, Vec::clear).unwrap().bounds(), 0..261);
-    }
-
-    #[tokio::test]
-    async fn acknowledged_writes_survive_a_crash() {
-        let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join("log.redb");
-        let log = Log::open(&path).unwrap();
-        log.save_vote(b"vote".to_vec()).await.unwrap();
-        append(&log, 0..10).await;
-        log.note_committed(Some(b"eight".to_vec()));
-        log.truncate(8).await.unwrap();
-        log.purge(2, b"two".to_vec()).await.unwrap();
-        let log = after_crash(&path, |_| ()).unwrap();
-        assert_eq!(indexes(&log), [3, 4, 5, 6, 7]);
-        assert_eq!(log.bounds(), 3..8);
-        assert_eq!(log.metadata(MetadataKey::Vote).unwrap().unwrap(), b"vote");
-        assert_eq!(log.metadata(MetadataKey::Purged).unwrap().unwrap(), b"two");
-        assert_eq!(log.metadata(MetadataKey::Committed).unwrap().unwrap(), b"eight");
-    }
-
-    #[tokio::test]
-    async fn purged_entries_are_deleted_in_steps_and_never_return() {
-        let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join("log.redb");
-        let log = Log::open(&path).unwrap();
-        let stored = || {
-            let mut count = 0;
-            let each = |_, _: &[u8]| {
-                count += 1;
-                true
-            };
-            log.shared.db.read(0..u64::MAX, each).unwrap();
-            count
-        };
-        append(&log, 0..2000).await;
-        log.save_vote(Vec::new()).await.unwrap();
-        log.purge(4999, Vec::new()).await.unwrap();
-        assert_eq!(stored(), 2000 - 256);
-        assert_eq!(after_crash(&path, |_| ()).unwrap().bounds(), 5000..5000);
-        append(&log, 5000..5002).await;
-        assert_eq!(indexes(&after_crash(&path, |_| ()).unwrap()), [5000, 5001]);
-        log.close_journal().await.unwrap();
-        assert_eq!(stored(), 2);
-    }
-
-    #[tokio::test]
-    async fn entries_are_readable_before_they_are_durable_and_writes_complete_in_order() {
-        let folder = tempfile::tempdir().unwrap();
-        let log = Log::open(&folder.path().join("log.redb")).unwrap();
-        let (sender, mut order) = mpsc::channel(200);
-        for index in 0..100 {
-            let sender = sender.clone();
-            let done: WriteCallback = Box::new(move |result| {
-                result.unwrap();
-                sender.try_send(index).unwrap();
-            });
-            log.append(vec![entry(index)], done).await.unwrap();
-            assert_eq!(log.read(index..index + 1, 1).unwrap(), [entry(index)]);
-        }
-        for index in 0..100 {
-            assert_eq!(order.recv().await, Some(index));
-        }
-    }
-
-    #[tokio::test]
-    async fn a_read_respects_the_size_limit_but_returns_at_least_one_entry() {
-        let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join("log.redb");
-        let log = Log::open(&path).unwrap();
-        append(&log, 0..10).await;
-        assert_eq!(log.read(3..10, 1).unwrap(), [entry(3)]);
-        assert_eq!(log.read(0..10, 15).unwrap().len(), 2);
-        drop(log);
-        let log = Log::open(&path).unwrap();
-        assert_eq!(log.read(0..10, 15).unwrap().len(), 2);
-    }
-
-    #[tokio::test]
-    async fn a_damaged_log_is_reported_and_never_recreated() {
-        let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join("log.redb");
-        std::fs::write(&path, vec![7; 8192]).unwrap();
-        assert!(matches!(Log::open(&path), Err(StoreError::Damaged { .. })));
-    }
-}
+#[path = "log_tests.rs"]
+mod tests;

@@ -6,15 +6,15 @@ use std::{collections::BTreeMap, ops::Range, sync::Arc};
 /// An entry's bytes.
 pub(crate) type Bytes = Arc<[u8]>;
 
-/// Entries in the database are kept up to this many bytes. The others are always kept.
-const KEPT_LEN_MAX: usize = 4 << 20;
+/// Entries on disk are kept up to this many bytes. The others are always kept.
+const KEPT_LEN_MAX: usize = 1 << 20;
 
 /// A contiguous suffix of the log.
 #[derive(Debug)]
 pub(crate) struct LogTail {
     entries: BTreeMap<u64, Bytes>,
     len: usize,
-    /// The index after the last entry in the database.
+    /// The index after the last entry on disk.
     stored_end: u64,
     /// The index after the log's last entry.
     end: u64,
@@ -23,7 +23,7 @@ pub(crate) struct LogTail {
 }
 
 impl LogTail {
-    /// Creates an empty cache for a log whose entries `start..end` are in the database.
+    /// Creates an empty cache for a log whose entries `start..end` are on disk.
     pub(crate) fn new(start: u64, end: u64) -> Self {
         Self { entries: BTreeMap::new(), len: 0, stored_end: end, end, start }
     }
@@ -46,7 +46,7 @@ impl LogTail {
         }
     }
 
-    /// Marks the entries before `end` as being in the database, and evicts those over the size limit.
+    /// Marks the entries before `end` as being on disk, and evicts those over the size limit.
     pub(crate) fn mark_stored(&mut self, end: u64) {
         self.stored_end = end;
         while self.len > KEPT_LEN_MAX {
@@ -115,7 +115,7 @@ mod tests {
     fn only_stored_entries_are_evicted() {
         let mut tail = LogTail::new(0, 0);
         for index in 0..20 {
-            tail.push(index, vec![0; 1 << 20].into());
+            tail.push(index, vec![0; KEPT_LEN_MAX / 4].into());
         }
         tail.mark_stored(2);
         assert_eq!(indexes(&tail, 0..20), (0..2, (2..20).collect()));

@@ -4,7 +4,9 @@
 //! - [`log`]: vote and log, durable once acknowledged.
 //! - [`snapshot_folder`]: snapshots of the state.
 //! - [`state`]: the applied state, which is the newest snapshot and the changes since.
-//! - [`saved_state`]: those changes while the coordinator is stopped.
+//! - [`saved_state`]: those changes in sled, so that a start need not apply the log again.
+//!
+//! Everything that is read from the disk is verified with a checksum first.
 //!
 //! This module deals only in indexes, keys and bytes. It must not interpret them.
 //!
@@ -15,13 +17,14 @@ mod change_tracker;
 mod digest;
 mod error;
 pub(crate) mod folder;
-mod force_flush;
 mod gradual_removal;
 pub(crate) mod log;
 mod log_cache;
-mod log_database;
-mod log_journal;
+mod log_end;
+mod log_record;
+mod log_segments;
 mod long_read;
+mod redb_log;
 pub(crate) mod saved_state;
 pub(crate) mod snapshot_folder;
 pub(crate) mod snapshot_format;

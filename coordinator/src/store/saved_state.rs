@@ -1,7 +1,8 @@
-//! The sled database in which a coordinator leaves its changes since the last snapshot when it stops.
+//! The sled database with the state's changes since the last snapshot.
 //!
-//! The next start then need not apply the log again, possibly with another version of the program. sled's flush is not
-//! an fsync, so the database is used only if its records match the digest that is written last.
+//! A running coordinator updates it every few seconds, so a start applies only the last seconds of the log, even after a
+//! crash. Each snapshot empties it. sled's flush is not an fsync, so the database is used only if its records match the
+//! digest that is written last. Otherwise the log has the same changes.
 //!
 //! Version 0.6.0 kept the whole state in this database. That becomes a snapshot at the first start.
 
@@ -27,8 +28,8 @@ const WHOLE_STATE: u8 = 1;
 /// else [`PRESENT`] and the record.
 const CHANGES: u8 = 2;
 const PRESENT: u8 = 1;
-/// sled's page cache, in bytes.
-const CACHE_LEN: u64 = 16 << 20;
+/// sled's page cache, in bytes. It takes several times as much memory.
+const CACHE_LEN: u64 = 1 << 20;
 /// A handle that was just dropped may hold the files a little longer. Other processes are excluded by the folder's
 /// lock.
 const OPEN_TIMEOUT: Duration = Duration::from_secs(60);
@@ -102,19 +103,62 @@ impl SavedChanges {
         let records = u64::from_le_bytes(*records);
         Ok(Self { snapshot_hash: *snapshot_hash, position: position.to_vec(), records, changes })
     }
+}
 
-    pub(super) fn write(self, path: &Path) -> io::Result<()> {
-        SavedState::remove(path)?;
-        let (db, mut digest) = (open(path)?, StateDigest::default());
-        for (key, record) in self.changes {
+/// What has changed since the state was last saved.
+pub(super) struct StateUpdate {
+    pub(super) changed: SavedChanges,
+    /// The keys that are as in the snapshot again. `None` if `changed` replaces everything.
+    pub(super) reverted: Option<Vec<Vec<u8>>>,
+}
+
+/// Keeps the database open between updates.
+#[derive(Debug, Default)]
+pub(super) struct StateDatabase {
+    db: Option<sled::Db>,
+    /// The position that was saved last. sled may silently return to an earlier one when it is opened.
+    position: Vec<u8>,
+}
+
+impl StateDatabase {
+    pub(super) fn at(position: Vec<u8>) -> Self {
+        Self { db: None, position }
+    }
+
+    pub(super) fn close(&mut self) {
+        self.db = None;
+    }
+
+    /// After a failure, the next update must replace everything.
+    pub(super) fn update(&mut self, path: &Path, StateUpdate { changed, reverted }: StateUpdate) -> io::Result<()> {
+        if reverted.is_none() {
+            self.close();
+            SavedState::remove(path)?;
+        }
+        let db = self.db.take().map_or_else(|| open(path), Ok)?;
+        let metadata = db.get(METADATA_KEY)?.filter(|metadata| metadata.ends_with(&self.position));
+        let mut digest = match metadata.and_then(|metadata| metadata.get(1..)?.first_chunk().copied()) {
+            Some(digest) => StateDigest::from_bytes(&digest),
+            None if reverted.is_none() => StateDigest::default(),
+            None => return Err(invalid("it has lost the last update")),
+        };
+        for key in reverted.unwrap_or_default() {
+            if let Some(old) = db.remove(&key)? {
+                digest.remove(&key, &old);
+            }
+        }
+        for (key, record) in changed.changes {
             let value = record.map(|record| [[PRESENT].as_slice(), &record].concat()).unwrap_or_default();
             digest.add(&key, &value);
-            db.insert(key, value)?;
+            if let Some(old) = db.insert(&key, value)? {
+                digest.remove(&key, &old);
+            }
         }
         let metadata: [&[u8]; 5] =
-            [&[CHANGES], &digest.to_bytes(), &self.snapshot_hash, &self.records.to_le_bytes(), &self.position];
+            [&[CHANGES], &digest.to_bytes(), &changed.snapshot_hash, &changed.records.to_le_bytes(), &changed.position];
         db.insert(METADATA_KEY, metadata.concat())?;
         db.flush()?;
+        *self = Self { db: Some(db), position: changed.position };
         Ok(())
     }
 }
@@ -148,8 +192,8 @@ impl VerifiedEntries {
     }
 }
 
-/// sled may panic on damaged files.
-fn catch_panic<T>(read: impl FnOnce() -> io::Result<T>) -> io::Result<T> {
+/// sled and redb may panic on damaged files.
+pub(super) fn catch_panic<T>(read: impl FnOnce() -> io::Result<T>) -> io::Result<T> {
     panic::catch_unwind(AssertUnwindSafe(read)).unwrap_or_else(|_| Err(invalid("it cannot be read")))
 }
 

@@ -12,7 +12,10 @@ use std::{
     io::{self, Read},
     iter,
     os::unix::fs::FileExt as _,
-    sync::Arc,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
 };
 
 /// A block is at most this long, unless it has only one record.
@@ -39,13 +42,15 @@ pub(super) struct SnapshotIndex {
     end: u64,
     /// A block's number decides its slot.
     cache: Vec<Mutex<Option<(usize, BlockBytes)>>>,
+    is_damaged: AtomicBool,
 }
 
 impl SnapshotIndex {
     /// Indexes `count` records, which `records` reads from `offset` of `file` on.
     pub(super) fn build(file: Arc<File>, offset: u64, count: u64, records: &mut impl Read) -> io::Result<Self> {
         let cache = iter::repeat_with(Mutex::default).take(CACHE_SLOTS).collect();
-        let mut index = Self { file, blocks: Vec::new(), keys: Vec::new(), end: offset, cache };
+        let mut index =
+            Self { file, blocks: Vec::new(), keys: Vec::new(), end: offset, cache, is_damaged: AtomicBool::new(false) };
         let (mut block, mut previous) = (Vec::new(), 0);
         for _ in 0..count {
             let start = block.len();
@@ -64,6 +69,10 @@ impl SnapshotIndex {
             index.push(&block)?;
         }
         Ok(index)
+    }
+
+    pub(super) fn is_damaged(&self) -> bool {
+        self.is_damaged.load(Ordering::Relaxed)
     }
 
     fn push(&mut self, block: &[u8]) -> io::Result<()> {
@@ -85,9 +94,9 @@ impl SnapshotIndex {
         let Block { offset, crc, .. } = self.blocks[number];
         let end = self.blocks.get(number + 1).map_or(self.end, |next| next.offset);
         let mut bytes = vec![0; (end - offset) as usize];
-        self.file.read_exact_at(&mut bytes, offset)?;
-        if crc32fast::hash(&bytes) != crc {
-            return Err(damaged(&format!("the snapshot is damaged at byte {offset}: restart this coordinator")));
+        if self.file.read_exact_at(&mut bytes, offset).is_err() || crc32fast::hash(&bytes) != crc {
+            self.is_damaged.store(true, Ordering::Relaxed);
+            return Err(damaged(&format!("the snapshot is damaged at byte {offset}")));
         }
         Ok(Arc::new(bytes))
     }

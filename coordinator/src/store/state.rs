@@ -6,7 +6,7 @@
 use super::{
     change_tracker::ChangeTracker,
     long_read::LongRead,
-    saved_state::SavedChanges,
+    saved_state::{SavedChanges, StateDatabase, StateUpdate, catch_panic},
     snapshot_folder::Snapshots,
     snapshot_format::{Record, Snapshot, SnapshotHeader},
 };
@@ -24,7 +24,7 @@ const CHANGE_OVERHEAD: usize = 100;
 
 /// The applied state. Writes are atomic for readers.
 #[derive(Debug, Default)]
-pub(crate) struct State(RwLock<StateWriter>);
+pub(crate) struct State(RwLock<StateWriter>, Mutex<StateDatabase>);
 
 /// The state while it is locked.
 #[derive(Debug, Default)]
@@ -35,6 +35,8 @@ pub(crate) struct StateWriter {
     /// Estimated memory of the newest changes.
     changed_bytes: usize,
     changed_keys: Mutex<ChangeTracker>,
+    /// The keys that have changed since the state was saved. `None` if all changes have to be saved anew.
+    unsaved: Mutex<Option<BTreeSet<Vec<u8>>>>,
     times_replaced: u64,
     /// Set if a write failed halfway, so that the records may not match the position.
     is_damaged: bool,
@@ -101,27 +103,39 @@ impl State {
 
     /// Adds saved changes if they belong to the state's snapshot. Returns whether they do.
     pub(crate) fn restore(&self, saved: SavedChanges) -> bool {
+        *self.1.lock() = StateDatabase::at(saved.position.clone());
         let mut writer = self.0.write();
         if saved.snapshot_hash != writer.layers.snapshot_hash() {
             return false;
         }
         writer.changed_bytes = saved.changes.iter().map(|(key, record)| memory_of(key, record.as_deref())).sum();
         (writer.layers.newest, writer.position, writer.records) = (saved.changes, saved.position, saved.records);
+        *writer.unsaved.get_mut() = Some(BTreeSet::new());
         true
     }
 
-    /// Saves the changes since the snapshot in the folder `path`. Blocks.
-    pub(crate) fn save(&self, path: &Path, snapshots: &Snapshots) -> io::Result<()> {
-        let FrozenState { layers, position, records, .. } = self.freeze()?;
-        let snapshot_hash = layers.snapshot_hash();
-        let mut changes = layers.frozen.map(Arc::unwrap_or_clone).unwrap_or_default();
-        changes.extend(layers.newest);
-        SavedChanges { snapshot_hash, position, records, changes }.write(path)?;
+    /// Brings the database in the folder `path` up to date. Blocks, but holds up writes only to copy what has changed.
+    pub(crate) fn save(&self, path: &Path) -> io::Result<()> {
+        let mut database = self.1.lock();
+        let Some(update) = self.0.read().take_unsaved()? else { return Ok(()) };
+        catch_panic(|| database.update(path, update)).inspect_err(|_| *self.0.read().unsaved.lock() = None)
+    }
+
+    /// Saves the state and closes its database. Blocks.
+    pub(crate) fn close(&self, path: &Path, snapshots: &Snapshots) -> io::Result<()> {
+        let saved = self.save(path);
+        self.1.lock().close();
         // Makes the folder complete without the snapshots' own. Not every file system has hard links.
-        if let Some(Err(error)) = layers.snapshot.map(|snapshot| snapshots.link(&snapshot, path)) {
+        if let Some(Err(error)) = self.0.read().layers.snapshot.as_ref().map(|snapshot| snapshots.link(snapshot, path))
+        {
             tracing::debug!(%error, "cannot link the snapshot");
         }
-        Ok(())
+        saved
+    }
+
+    /// Whether a read has found damage in the snapshot.
+    pub(crate) fn has_damaged_snapshot(&self) -> bool {
+        self.0.read().layers.snapshot.as_ref().is_some_and(|snapshot| snapshot.index().is_damaged())
     }
 
     /// Returns the state as it is now. Copies the changes since the last snapshot.
@@ -152,6 +166,7 @@ impl State {
         }
         // The old layers are freed with `frozen`, after the lock.
         (writer.layers.frozen, writer.layers.snapshot) = (None, Some(Arc::new(snapshot.share())));
+        *writer.unsaved.get_mut() = None;
         Ok(snapshot)
     }
 }
@@ -165,6 +180,9 @@ impl StateWriter {
         let (changes, result) = decide(&self.layers).map_err(unreadable)?;
         for (key, record) in changes {
             self.changed_keys.get_mut().record(&key);
+            if let Some(unsaved) = self.unsaved.get_mut() {
+                unsaved.insert(key.clone());
+            }
             let replaced = self.layers.newest.remove(&key);
             self.changed_bytes -= replaced.as_ref().map_or(0, |replaced| memory_of(&key, replaced.as_deref()));
             let needs_older = replaced.is_none() || record.is_none();
@@ -180,10 +198,36 @@ impl StateWriter {
         Ok(result)
     }
 
+    fn check_applied(&self) -> io::Result<()> {
+        if self.is_damaged { Err(io::Error::other("a log entry could not be applied")) } else { Ok(()) }
+    }
+
+    fn take_unsaved(&self) -> io::Result<Option<StateUpdate>> {
+        self.check_applied()?;
+        let layers = self.layers.frozen.as_deref().into_iter().chain([&self.layers.newest]);
+        let copy = |(key, record): (&Vec<u8>, &Option<Vec<u8>>)| (key.clone(), record.clone());
+        let mut changes = Changes::new();
+        let reverted = match self.unsaved.lock().replace(BTreeSet::new()) {
+            Some(keys) if keys.is_empty() => return Ok(None),
+            Some(keys) => {
+                changes
+                    .extend(layers.flat_map(|layer| keys.iter().filter_map(|key| layer.get_key_value(key))).map(copy));
+                Some(keys.into_iter().filter(|key| !changes.contains_key(key)).collect())
+            }
+            None => {
+                changes.extend(layers.flatten().map(copy));
+                None
+            }
+        };
+        let (snapshot_hash, position) = (self.layers.snapshot_hash(), self.position.clone());
+        Ok(Some(StateUpdate {
+            changed: SavedChanges { snapshot_hash, position, records: self.records, changes },
+            reverted,
+        }))
+    }
+
     fn freeze(&self) -> io::Result<FrozenState> {
-        if self.is_damaged {
-            return Err(io::Error::other("a log entry could not be applied"));
-        }
+        self.check_applied()?;
         let (layers, position) = (self.layers.clone(), self.position.clone());
         Ok(FrozenState { layers, position, records: self.records, last_key: None, returned: 0 })
     }

@@ -31,7 +31,7 @@ impl Fixture {
 
     fn restart(&mut self) {
         let path = self.folder.path().join("state");
-        self.state.save(&path, &self.snapshots).unwrap();
+        self.state.close(&path, &self.snapshots).unwrap();
         self.state = State::default();
         if let Some(snapshot) = self.snapshots.newest() {
             self.state.replace(snapshot);
@@ -71,8 +71,12 @@ proptest! {
             let (record, before) = (len.map(|len| vec![*choice; len * len]), all(&expected));
             expected.remove(key.as_bytes());
             expected.extend(record.clone().map(|record| (key.clone().into_bytes(), record)));
+            let path = fixture.folder.path().join("state");
             let change = |state: &State| {
                 put(state, key, record);
+                if choice % 8 == 0 {
+                    state.save(&path).unwrap();
+                }
                 compare(state, &expected);
             };
             match choice {
@@ -115,6 +119,7 @@ fn damage_to_the_snapshot_in_use_is_an_error_and_not_a_wrong_record() {
     fs::File::options().write(true).open(path).unwrap().write_all_at(&[8], len / 2).unwrap();
     assert!(fixture.state.read(|view| view.get(b"key")).unwrap_err().to_string().contains("damaged"));
     assert!(fixture.state.freeze().unwrap().next().is_err());
+    assert!(fixture.state.has_damaged_snapshot());
 }
 
 #[test]
@@ -164,7 +169,7 @@ fn a_state_is_not_saved_after_a_failed_write() {
     let fixture = Fixture::new();
     fixture.state.write(|_| Err(io::Error::other("failed"))).unwrap_err();
     put(&fixture.state, "key", None);
-    assert!(fixture.state.save(&fixture.folder.path().join("state"), &fixture.snapshots).is_err());
+    assert!(fixture.state.close(&fixture.folder.path().join("state"), &fixture.snapshots).is_err());
 }
 
 #[test]

@@ -6,6 +6,7 @@ mod common;
 
 mod accounts;
 mod concat;
+mod damaged_folders;
 mod inventory;
 mod limits;
 mod node_operations_and_rebalancing;

@@ -1,6 +1,6 @@
 //! A single coordinator: startup, restart and startup errors.
 
-use crate::common::{FakeNode, Server, alone, code, created_on, eventually, http, small};
+use crate::common::{FakeNode, Server, alone, code, created_on, http, small};
 use microtome_coordinator::{Config, CoordinatorError, StoreError};
 use microtome_proto::{
     cluster::Cluster,
@@ -63,9 +63,7 @@ async fn a_folder_and_a_port_have_one_owner() {
     assert!(error.to_string().contains("belongs to coordinator 1"), "{error}");
     let error = start_with(&|config| config.cluster_name = "other".to_owned()).await.err().unwrap();
     assert!(error.to_string().contains("cluster 'microtome'"), "{error}");
-    // The log's thread may hold the file a little longer.
-    let log = server.config.data_dir.join("log.redb");
-    eventually("the log is closed", || async { redb::Database::open(&log).ok() }).await;
+    let log = server.config.data_dir.join("log/0000000000.log");
     fs::write(&log, b"nonsense").unwrap();
     let error = server.restart().await.unwrap_err();
     assert!(matches!(error, CoordinatorError::Store(StoreError::Damaged { .. })), "{error}");

@@ -86,7 +86,7 @@ async fn nodes_report_once_more_when_all_coordinators_are_upgraded() {
     assert_eq!(settled, InventoryResponse::default());
     assert!(!node.beat(&cluster.servers[0]).await.inventory_wanted);
     cluster.servers[0].stop().await;
-    cluster.servers[0].config.raft = with_protocol(RECOVERY);
+    cluster.servers[0].config.raft = with_protocol(PROTOCOL);
     cluster.servers[0].restart().await.unwrap();
     let unknown = eventually("an inventory request after the upgrade", || async {
         if !node.beat(&cluster.servers[0]).await.inventory_wanted {

@@ -11,17 +11,23 @@ mod clock;
 mod gauges;
 mod heartbeat_stats;
 mod orders;
+mod restore_witness;
 
 use crate::{Node, NodeError, spawn_helpers::blocking, unknown_replicas::Recovery};
 use heartbeat_stats::StatsReporter;
 use microtome_client::ClientError;
 use microtome_proto::{
     Code, Generation, MaterialId, NodeId, Problem, Timestamp,
-    internal::{Heartbeat, HeartbeatResponse, Inventory, InventoryEntry, Register, Registered},
+    internal::{
+        Heartbeat, HeartbeatResponse, Inventory, InventoryEntry, MarkedHeartbeat, MarkedHeartbeatResponse, Register,
+        Registered,
+    },
     limits::{DAMAGED_MAX, INVENTORY_PAGE_SENT},
-    protocol::{self, PROTOCOL},
+    protocol,
+    protocol::PROTOCOL,
 };
 use orders::{DeleteScope, OrderDispatcher};
+use restore_witness::RestoreWitness;
 use std::{
     collections::{BTreeMap, BTreeSet, HashMap},
     sync::{Arc, atomic::Ordering},
@@ -65,6 +71,7 @@ pub(crate) struct Agent {
     inventory_due: bool,
     /// The leader's applied log index at the last heartbeat.
     applied: u64,
+    witness: RestoreWitness,
 }
 
 impl Agent {
@@ -72,6 +79,7 @@ impl Agent {
         let reporter = StatsReporter::new(Arc::clone(&node));
         let orders = OrderDispatcher::new(Arc::clone(&node));
         Self {
+            witness: RestoreWitness::open(node.store.layout.root()),
             node,
             info,
             reporter,
@@ -318,10 +326,20 @@ impl Agent {
             revoked_version: self.node.store.auth.revoked_version(),
             applied: self.applied,
         };
+        let marked = MarkedHeartbeat {
+            heartbeat,
+            last_change: self.witness.last_change,
+            compares_descriptions: self.node.recovery.compares_descriptions(),
+        };
         let sent_at = Timestamp::of_machine();
-        let response = self.node.client.with_deadline(CALL_TIMEOUT).heartbeat(id, &heartbeat).await?;
+        let MarkedHeartbeatResponse { response, last_change, awaits_review } =
+            self.node.client.with_deadline(CALL_TIMEOUT).marked_heartbeat(id, &marked).await?;
+        self.witness.remember(last_change);
+        if !self.node.store.awaits_review.swap(awaits_review, Ordering::Relaxed) && awaits_review {
+            tracing::warn!("the cluster was restored: no upload expires until 'microtome review --end'");
+        }
         clock::synchronise(sent_at, response.at);
-        self.node.read_activity.lock().acknowledge(&heartbeat.uses, &response.reads_due);
+        self.node.read_activity.lock().acknowledge(&marked.heartbeat.uses, &response.reads_due);
         self.handle_response(response).await;
         Ok(())
     }

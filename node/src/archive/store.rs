@@ -1,107 +1,103 @@
-//! Access to the objects of an archive.
+//! Opens the configured archives, and reads from whichever location has what is needed.
 
-use super::config::{ArchiveLocation, S3Bucket};
-use crate::spawn_helpers::blocking;
+use super::{
+    config::{ArchiveConfig, ArchiveLocation, S3Bucket},
+    error::ArchiveError,
+    location::{FILE, LEAVES, LISTED_MAX, Location, Storage, object, preview_object},
+    upload::parts,
+};
+use crate::{Config, ReplicaStore, age::SecretKeys, spawn_helpers::blocking};
 use bytes::Bytes;
-use futures_util::{StreamExt as _, TryStreamExt as _, stream::BoxStream};
+use futures_util::{StreamExt as _, future::join_all, stream, stream::BoxStream};
 use microtome_proto::{
-    Code, MaterialId, Problem,
+    MaterialId,
     archive::{ArchiveListing, Preview},
-    internal::ArchiveManifest,
+    internal::{ARCHIVE_SOURCE_PREFIX, ArchiveDeletion, ExpectedArchive, VersionedManifest},
     text,
 };
 use microtome_server::mount_check::missing_mount;
 use object_store::{
-    ClientOptions, GetResult, GetResultPayload, ObjectStore, ObjectStoreExt as _, RetryConfig, aws::AmazonS3Builder,
-    local::LocalFileSystem, path::Path, prefix::PrefixStore,
+    BackoffConfig, ClientOptions, RetryConfig,
+    aws::{AmazonS3Builder, Checksum},
+    local::LocalFileSystem,
+    prefix::PrefixStore,
 };
 use parking_lot::Mutex;
-use rustix::fs::{Advice, fadvise};
-use std::{collections::BTreeMap, fs, future::ready, io, ops::Range, path::PathBuf, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fs,
+    ops::Range,
+    path::PathBuf,
+    sync::Arc,
+    time::Duration,
+};
 
-pub(super) const FILE: &str = "file";
-pub(super) const LEAVES: &str = "leaves";
-const MANIFEST: &str = "manifest.json";
-/// Maximum size of a manifest or a preview.
-const SMALL_OBJECT_LEN_MAX: u64 = 64 << 20;
-/// Materials per page of a listing.
-const LISTED_MAX: usize = 2_000;
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(300);
-/// Retries of one request. Whole transfers are repeated anyway.
-const RETRIES_MAX: usize = 3;
-/// Maximum length of an error message, which may quote the server's response.
-const ERROR_LEN_MAX: usize = 600;
-
-#[derive(Debug, thiserror::Error)]
-pub(crate) enum ArchiveError {
-    #[error("{0} is missing in the archive")]
-    Missing(String),
-    #[error("{0}")]
-    Failed(String),
-}
-
-impl From<object_store::Error> for ArchiveError {
-    fn from(error: object_store::Error) -> Self {
-        match error {
-            object_store::Error::NotFound { path, .. } => Self::Missing(path),
-            error => {
-                Self::Failed(error.to_string().replace(char::is_control, " ").chars().take(ERROR_LEN_MAX).collect())
-            }
-        }
-    }
-}
-
-impl From<io::Error> for ArchiveError {
-    fn from(error: io::Error) -> Self {
-        Self::Failed(error.to_string())
-    }
-}
-
-impl From<ArchiveError> for Problem {
-    fn from(error: ArchiveError) -> Self {
-        let code = if matches!(error, ArchiveError::Missing(_)) { Code::NotFound } else { Code::ArchiveUnavailable };
-        Self::new(code, error.to_string())
-    }
-}
+/// Retries of one request, which end before the leader stops waiting. Jobs are repeated too.
+const RETRIES: RetryConfig = RetryConfig {
+    backoff: BackoffConfig { init_backoff: Duration::from_millis(200), max_backoff: Duration::from_secs(2), base: 3.0 },
+    max_retries: 30,
+    retry_timeout: Duration::from_secs(6),
+};
+/// Follows an archive's name in a clone's source.
+const SECOND_COPY: &str = " (second copy)";
 
 /// The configured archives, by name.
 pub(crate) struct Archives {
-    locations: BTreeMap<String, ArchiveLocation>,
+    configs: BTreeMap<String, ArchiveConfig>,
     /// S3 clients with their secret keys, kept for their connections.
-    clients: Mutex<BTreeMap<String, (String, Archive)>>,
+    clients: Mutex<BTreeMap<(String, usize), (String, Location)>>,
+    /// Held during a probe, so that a mount that hangs takes only one thread.
+    pub(super) probing: BTreeMap<String, Arc<tokio::sync::Mutex<()>>>,
+    pub(super) scrub_every: Duration,
+    pub(super) scrub_bytes_per_s: u64,
 }
 
-/// An opened archive.
-#[derive(Clone)]
-pub(crate) struct Archive {
-    pub(super) objects: Arc<dyn ObjectStore>,
-    folder: Option<PathBuf>,
+pub(crate) fn is_second_copy(source: &str) -> bool {
+    source.ends_with(SECOND_COPY)
 }
 
 impl Archives {
-    pub(crate) fn new(locations: BTreeMap<String, ArchiveLocation>) -> Arc<Self> {
-        Arc::new(Self { locations, clients: Mutex::default() })
-    }
-
-    pub(crate) async fn open(self: &Arc<Self>, name: &str) -> Result<Archive, ArchiveError> {
-        let (archives, name) = (Arc::clone(self), name.to_owned());
-        blocking(move || {
-            Ok(match archives.locations.get(&name) {
-                Some(ArchiveLocation::Folder(folder)) => open_folder(folder.clone()),
-                Some(ArchiveLocation::S3(bucket)) => archives.open_bucket(name, bucket),
-                None => Err(ArchiveError::Failed(format!("this node's configuration has no [archives.{name}]"))),
-            })
+    pub(crate) fn new(config: &Config) -> Arc<Self> {
+        Arc::new(Self {
+            configs: config.archives.clone(),
+            clients: Mutex::default(),
+            probing: config.archives.keys().map(|name| (name.clone(), Arc::default())).collect(),
+            scrub_every: config.scrub_every,
+            scrub_bytes_per_s: config.scrub_bytes_per_s,
         })
-        .await?
     }
 
-    fn open_bucket(&self, name: String, bucket: &S3Bucket) -> Result<Archive, ArchiveError> {
+    pub(super) fn config(&self, name: &str) -> Result<&ArchiveConfig, ArchiveError> {
+        self.configs
+            .get(name)
+            .ok_or_else(|| ArchiveError::Failed(format!("this node's configuration has no [archives.{name}]")))
+    }
+
+    pub(super) async fn open(self: &Arc<Self>, name: &str, index: usize) -> Result<Location, ArchiveError> {
+        let (archives, name) = (Arc::clone(self), name.to_owned());
+        let open = move || {
+            let config = archives.config(&name)?;
+            let keys = config.encryption_key_file.as_deref().map(SecretKeys::read).transpose()?.map(Arc::new);
+            let location = match config.locations.get(index) {
+                Some(ArchiveLocation::Folder(folder)) => open_folder(folder.clone()),
+                Some(ArchiveLocation::S3(bucket)) => archives.open_bucket((name, index), bucket),
+                None => {
+                    Err(ArchiveError::Failed(format!("this node's configuration has no [archives.{name}.second_copy]")))
+                }
+            };
+            Ok(Location { keys, ..location? })
+        };
+        blocking(move || Ok(open())).await?
+    }
+
+    fn open_bucket(&self, key: (String, usize), bucket: &S3Bucket) -> Result<Location, ArchiveError> {
         let unreadable = |error: String| ArchiveError::Failed(format!("{}: {error}", bucket.secret_key_file.display()));
         let secret = fs::read(&bucket.secret_key_file).map_err(|error| unreadable(error.to_string()))?;
         let secret = text::decode(secret).map_err(|error| unreadable(error.to_string()))?.trim().to_owned();
         let mut clients = self.clients.lock();
-        if let Some((_, archive)) = clients.get(&name).filter(|(used, _)| *used == secret) {
-            return Ok(archive.clone());
+        if let Some((_, location)) = clients.get(&key).filter(|(used, _)| *used == secret) {
+            return Ok(location.clone());
         }
         // Explicit keys keep the library from asking a cloud's metadata service for credentials.
         let mut builder = AmazonS3Builder::new()
@@ -110,149 +106,163 @@ impl Archives {
             .with_access_key_id(&bucket.access_key_id)
             .with_secret_access_key(&secret)
             .with_client_options(ClientOptions::new().with_allow_http(true).with_timeout(REQUEST_TIMEOUT))
-            .with_retry(RetryConfig { max_retries: RETRIES_MAX, ..RetryConfig::default() });
+            .with_retry(RETRIES);
+        if bucket.sends_checksums {
+            builder = builder.with_checksum_algorithm(Checksum::SHA256);
+        }
         if let Some(endpoint) = &bucket.endpoint {
             builder = builder.with_endpoint(endpoint);
         }
         let objects = Arc::new(PrefixStore::new(builder.build()?, bucket.prefix.as_str()));
-        let archive = Archive { objects, folder: None };
-        clients.insert(name, (secret, archive.clone()));
-        Ok(archive)
+        let address = format!("s3://{}/{}", bucket.bucket, bucket.prefix).trim_end_matches('/').to_owned();
+        let location = Location { address, storage: Storage::Bucket(objects.clone()), objects, keys: None };
+        clients.insert(key, (secret, location.clone()));
+        Ok(location)
+    }
+
+    /// Reads from every form of every location. Fails only if none succeeds, and then with damage only if all have it.
+    async fn read_all<T, F: Future<Output = Result<T, ArchiveError>>>(
+        self: &Arc<Self>,
+        name: &str,
+        read: impl Fn(Location) -> F,
+    ) -> Result<Vec<T>, ArchiveError> {
+        let (mut reads, mut found, mut errors) = (Vec::new(), Vec::new(), Vec::new());
+        for index in 0..self.config(name)?.locations.len() {
+            match self.open(name, index).await {
+                Ok(location) => reads.extend(location.forms().into_iter().map(&read)),
+                Err(error) => errors.push(error),
+            }
+        }
+        for result in join_all(reads).await {
+            match result {
+                Ok(value) => found.push(value),
+                Err(error) => errors.push(error),
+            }
+        }
+        errors.into_iter().min_by_key(ArchiveError::is_damage).filter(|_| found.is_empty()).map_or(Ok(found), Err)
+    }
+
+    /// Lists a page of the materials that have a manifest.
+    pub(crate) async fn materials(
+        self: &Arc<Self>,
+        name: &str,
+        after: Option<&MaterialId>,
+    ) -> Result<ArchiveListing, ArchiveError> {
+        let pages = self.read_all(name, |location| async move { location.materials(after.cloned()).await }).await?;
+        let materials: BTreeSet<_> = pages.into_iter().flatten().collect();
+        let materials: Vec<_> = materials.into_iter().take(LISTED_MAX).collect();
+        Ok(ArchiveListing { next: materials.get(LISTED_MAX - 1).cloned(), materials })
+    }
+
+    /// Returns a material's newest manifest.
+    pub(crate) async fn manifest(
+        self: &Arc<Self>,
+        name: &str,
+        id: &MaterialId,
+    ) -> Result<VersionedManifest, ArchiveError> {
+        let found = self.read_all(name, |location| async move { location.manifest(id).await }).await?;
+        let merge = |mut first: VersionedManifest, other: VersionedManifest| {
+            if first.blake3 == other.blake3 {
+                first.description.merge(&other.description);
+            }
+            first
+        };
+        found.into_iter().reduce(merge).ok_or_else(|| ArchiveError::Missing(id.to_string()))
+    }
+
+    /// Checks that this node sees a material in every location.
+    pub(crate) async fn require_copies(self: &Arc<Self>, name: &str, id: &MaterialId) -> Result<(), ArchiveError> {
+        for index in 0..self.config(name)?.locations.len() {
+            self.open(name, index).await?.open_any_form(&object(id, FILE)).await?;
+        }
+        Ok(())
+    }
+
+    pub(crate) async fn preview(
+        self: &Arc<Self>,
+        name: &str,
+        id: &MaterialId,
+        preview: Preview,
+    ) -> Result<Bytes, ArchiveError> {
+        let path = &preview_object(id, preview);
+        let mut found = self.read_all(name, |location| async move { location.read_small(path).await }).await?;
+        found.pop().ok_or_else(|| ArchiveError::Missing(path.clone()))
+    }
+
+    /// Adds the second copies of the archives among a clone's sources.
+    pub(crate) fn with_second_copies(&self, sources: &[String]) -> Vec<String> {
+        let second = |source: &String| {
+            self.configs
+                .get(source.strip_prefix(ARCHIVE_SOURCE_PREFIX)?)?
+                .locations
+                .get(1)
+                .map(|_| format!("{source}{SECOND_COPY}"))
+        };
+        sources.iter().cloned().chain(sources.iter().filter_map(second)).collect()
+    }
+
+    async fn open_source(self: &Arc<Self>, source: &str) -> Result<Location, ArchiveError> {
+        self.open(source.trim_end_matches(SECOND_COPY), usize::from(is_second_copy(source))).await
+    }
+
+    /// Reads a range of a material's file, without verifying it.
+    pub(crate) async fn data(
+        self: &Arc<Self>,
+        source: &str,
+        id: &MaterialId,
+        range: Range<u64>,
+    ) -> Result<Bytes, ArchiveError> {
+        self.open_source(source).await?.open_any_form(&object(id, FILE)).await?.read(range).await
+    }
+
+    /// Streams a material's leaves, without verifying them.
+    pub(crate) async fn leaves(
+        self: &Arc<Self>,
+        source: &str,
+        id: &MaterialId,
+    ) -> Result<BoxStream<'static, Result<Bytes, ArchiveError>>, ArchiveError> {
+        let stored = self.open_source(source).await?.open_any_form(&object(id, LEAVES)).await?;
+        let ranges = stream::iter(parts(stored.len)).zip(stream::repeat(stored));
+        Ok(ranges.then(|(range, stored)| async move { stored.read(range).await }).boxed())
+    }
+}
+
+impl ReplicaStore {
+    /// Deletes all that an archive has of a material.
+    pub(crate) async fn delete_from_archive(
+        &self,
+        name: &str,
+        id: &MaterialId,
+        deletion: ArchiveDeletion,
+    ) -> Result<(), ArchiveError> {
+        let expected = ExpectedArchive { used_locations: deletion.used_locations, ..ExpectedArchive::default() };
+        let locations: Vec<_> =
+            self.identified_locations(name, expected).await?.into_iter().collect::<Result<_, _>>()?;
+        for location in locations {
+            for form in location.forms() {
+                form.delete_copy(id).await?;
+            }
+            for name in [FILE, LEAVES] {
+                location.abort_upload(&object(id, name)).await?;
+            }
+            location.delete_temporary_files(id).await?;
+            if let Storage::Folder(folder) = &location.storage {
+                // It may not exist, or may contain somebody else's files.
+                let _ = tokio::fs::remove_dir(folder.join(id.as_str())).await;
+            }
+        }
+        Ok(())
     }
 }
 
 /// The folder is never created: without its mount, the only copies would go to this node's system disk.
-fn open_folder(folder: PathBuf) -> Result<Archive, ArchiveError> {
+fn open_folder(folder: PathBuf) -> Result<Location, ArchiveError> {
     if let Some(missing) = missing_mount(&folder) {
         return Err(ArchiveError::Failed(missing.to_string()));
     }
     if !folder.is_dir() {
         return Err(ArchiveError::Failed(format!("the folder {} does not exist", folder.display())));
     }
-    Ok(Archive { objects: Arc::new(LocalFileSystem::new_with_prefix(&folder)?.with_fsync(true)), folder: Some(folder) })
-}
-
-fn list_folder(folder: &std::path::Path, after: Option<&MaterialId>) -> io::Result<Vec<MaterialId>> {
-    let mut ids = Vec::<MaterialId>::new();
-    for entry in fs::read_dir(folder)? {
-        let id = entry?.file_name().to_str().and_then(|name| name.parse().ok());
-        ids.extend(id.filter(|id| Some(id) > after));
-    }
-    ids.sort_unstable();
-    Ok(ids.into_iter().filter(|id| folder.join(id.as_str()).join(MANIFEST).exists()).take(LISTED_MAX).collect())
-}
-
-pub(super) fn object(id: &MaterialId, name: &str) -> Path {
-    Path::from_iter([id.as_str(), name])
-}
-
-fn preview_object(id: &MaterialId, preview: Preview) -> Path {
-    object(id, &format!("{}.jpg", preview.as_str()))
-}
-
-impl Archive {
-    /// Lists a page of the materials that have a manifest.
-    pub(crate) async fn materials(&self, after: Option<MaterialId>) -> Result<ArchiveListing, ArchiveError> {
-        let materials: Vec<_> = match self.folder.clone() {
-            // The library would walk the whole tree for each page, and not sort it.
-            Some(folder) => blocking(move || list_folder(&folder, after.as_ref())).await?,
-            None => {
-                let objects = match &after {
-                    Some(after) => self.objects.list_with_offset(None, &object(after, MANIFEST)),
-                    None => self.objects.list(None),
-                };
-                let material = |path: &Path| path.as_ref().strip_suffix(MANIFEST)?.strip_suffix('/')?.parse().ok();
-                let materials = objects.try_filter_map(|found| ready(Ok(material(&found.location))));
-                materials.take(LISTED_MAX).try_collect().await?
-            }
-        };
-        Ok(ArchiveListing { next: materials.get(LISTED_MAX - 1).cloned(), materials })
-    }
-
-    pub(crate) async fn manifest(&self, id: &MaterialId) -> Result<ArchiveManifest, ArchiveError> {
-        let json = self.read_small(&object(id, MANIFEST)).await?;
-        let manifest = serde_json::from_slice(&json).ok().filter(|found: &ArchiveManifest| found.material == *id);
-        manifest.ok_or_else(|| ArchiveError::Failed(format!("{id}/{MANIFEST} in the archive is damaged")))
-    }
-
-    pub(super) async fn put_manifest(&self, manifest: &ArchiveManifest) -> Result<(), ArchiveError> {
-        let json = serde_json::to_vec_pretty(manifest).map_err(io::Error::other)?;
-        self.objects.put(&object(&manifest.material, MANIFEST), json.into()).await?;
-        Ok(())
-    }
-
-    pub(crate) async fn preview(&self, id: &MaterialId, preview: Preview) -> Result<Bytes, ArchiveError> {
-        self.read_small(&preview_object(id, preview)).await
-    }
-
-    pub(super) async fn put_preview(
-        &self,
-        id: &MaterialId,
-        preview: Preview,
-        jpeg: Vec<u8>,
-    ) -> Result<(), ArchiveError> {
-        self.objects.put(&preview_object(id, preview), jpeg.into()).await?;
-        Ok(())
-    }
-
-    async fn read_small(&self, path: &Path) -> Result<Bytes, ArchiveError> {
-        let found = self.objects.get(path).await?;
-        if found.meta.size > SMALL_OBJECT_LEN_MAX {
-            return Err(ArchiveError::Failed(format!(
-                "{path} in the archive is larger than {SMALL_OBJECT_LEN_MAX} bytes"
-            )));
-        }
-        Ok(found.bytes().await?)
-    }
-
-    /// Reads a range of a material's file, without verifying it.
-    pub(crate) async fn data(&self, id: &MaterialId, range: Range<u64>) -> Result<Bytes, ArchiveError> {
-        Ok(self.objects.get_range(&object(id, FILE), range).await?)
-    }
-
-    /// Streams a material's leaves, without verifying them.
-    pub(crate) async fn leaves(
-        &self,
-        id: &MaterialId,
-    ) -> Result<BoxStream<'static, Result<Bytes, ArchiveError>>, ArchiveError> {
-        Ok(self.objects.get(&object(id, LEAVES)).await?.into_stream().map_err(ArchiveError::from).boxed())
-    }
-
-    /// Returns an object's size. For a folder, also evicts it from the page cache, so that reads reach the storage.
-    pub(super) async fn prepare_verification(&self, path: &Path) -> Result<u64, ArchiveError> {
-        if self.folder.is_some()
-            && let GetResult { payload: GetResultPayload::File(file, _), .. } = self.objects.get(path).await?
-        {
-            blocking(move || Ok(fadvise(&file, 0, None, Advice::DontNeed)?)).await?;
-        }
-        Ok(self.objects.head(path).await?.size)
-    }
-
-    /// Deletes the temporary files, such as `file#1`, that a killed node has left in a folder.
-    pub(super) async fn delete_temporary_files(&self, id: &MaterialId) -> Result<(), ArchiveError> {
-        let Some(folder) = self.folder.as_ref().map(|folder| folder.join(id.as_str())) else { return Ok(()) };
-        let delete = move || {
-            let entries = fs::read_dir(folder).into_iter().flatten().flatten();
-            let mut temporary = entries.filter(|entry| entry.file_name().to_string_lossy().contains('#'));
-            temporary.try_for_each(|entry| fs::remove_file(entry.path()))
-        };
-        Ok(blocking(delete).await?)
-    }
-
-    /// Deletes all objects of a material. The manifest goes first, so that a partly deleted copy is never recovered.
-    pub(crate) async fn delete(&self, id: &MaterialId) -> Result<(), ArchiveError> {
-        let previews = Preview::ALL.map(|preview| preview_object(id, preview));
-        for path in [MANIFEST, FILE, LEAVES].map(|name| object(id, name)).iter().chain(&previews) {
-            match self.objects.delete(path).await {
-                Ok(()) | Err(object_store::Error::NotFound { .. }) => {}
-                Err(error) => return Err(error.into()),
-            }
-        }
-        self.delete_temporary_files(id).await?;
-        if let Some(folder) = &self.folder {
-            // It may not exist, or may contain somebody else's files.
-            let _ = tokio::fs::remove_dir(folder.join(id.as_str())).await;
-        }
-        Ok(())
-    }
+    let objects = Arc::new(LocalFileSystem::new_with_prefix(&folder)?.with_fsync(true));
+    Ok(Location { address: folder.display().to_string(), objects, storage: Storage::Folder(folder), keys: None })
 }

@@ -1,6 +1,6 @@
 use super::*;
 use crate::disk::{aligned_buffer::AlignedBuffer, direct};
-use microtome_proto::Timestamp;
+use microtome_proto::{Timestamp, recovery::MaterialDescription};
 use rustix::fs::{Advice, fadvise};
 use std::{
     fs,
@@ -263,8 +263,10 @@ fn a_description_update_persists_and_does_not_disturb_reads() {
     assert_eq!(blob.inventory_entry().description, None);
     blob.read_exact_at(&mut [0; 10], 0).unwrap();
     let description =
-        MaterialDescription { name: "new".to_owned(), population: 3, ..blob.recovery_entry().description };
+        MaterialDescription { name: "new".to_owned(), population: 3, ..blob.recovery_entry().description.description };
+    let description = VersionedDescription { version: 2, ..description.into() };
     blobs.set_description(&id(1), description.clone()).unwrap();
+    blobs.set_description(&id(1), description.description.clone().into()).unwrap();
     blobs.set_description(&id(2), description.clone()).unwrap();
     assert!(blobs.holds(&blob) && blob.non_blocking().is_some(), "open slides and the scrub are not interrupted");
     let adopted = blobs.adopt(&id(1), Generation(9)).unwrap();

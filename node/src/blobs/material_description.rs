@@ -5,18 +5,18 @@ use microtome_proto::{
     Timestamp,
     internal::InventoryEntry,
     material::StorageOptions,
-    recovery::{MaterialDescription, UnknownCopy},
+    recovery::{MaterialDescription, UnknownCopy, VersionedDescription},
 };
 
 /// A description and its fingerprint, which is reported in the inventory.
 #[derive(Debug)]
 pub(super) struct CachedDescription {
-    description: MaterialDescription,
+    description: VersionedDescription,
     fingerprint: String,
 }
 
-impl From<MaterialDescription> for CachedDescription {
-    fn from(description: MaterialDescription) -> Self {
+impl From<VersionedDescription> for CachedDescription {
+    fn from(description: VersionedDescription) -> Self {
         Self { fingerprint: description.fingerprint(), description }
     }
 }
@@ -50,7 +50,7 @@ impl Blob {
     }
 
     /// Returns the replica's entry in the recovery listing.
-    pub(crate) fn recovery_entry(&self) -> UnknownCopy {
+    pub(crate) fn recovery_entry(&self) -> UnknownCopy<VersionedDescription> {
         let Manifest { replica: super::ReplicaSpec { name, media_type, owner, .. }, created_at, .. } = &self.manifest;
         let from_manifest = || MaterialDescription {
             name: name.clone(),
@@ -64,7 +64,7 @@ impl Blob {
         };
         UnknownCopy {
             held: self.inventory_entry(),
-            description: self.description().unwrap_or_else(from_manifest),
+            description: self.description().unwrap_or_else(|| from_manifest().into()),
             is_part: self.manifest.replica.is_partial(),
         }
     }
@@ -76,11 +76,11 @@ impl Blob {
         manifest
     }
 
-    pub(super) fn set_description(&self, description: MaterialDescription) {
+    pub(super) fn set_description(&self, description: VersionedDescription) {
         *self.described.write() = Some(description.into());
     }
 
-    fn description(&self) -> Option<MaterialDescription> {
+    fn description(&self) -> Option<VersionedDescription> {
         self.described.read().as_ref().map(|described| described.description.clone())
     }
 }

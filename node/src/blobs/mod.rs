@@ -21,6 +21,7 @@ mod journal_file;
 mod leaf_verification;
 mod manifest;
 mod material_description;
+mod missing_files;
 mod open_files;
 mod page_checksums;
 mod read_tracking;
@@ -35,17 +36,16 @@ pub(crate) use blob::{Blob, NonBlockingReader, ReadGuard, not_arrived};
 pub(crate) use disk_verifier::DiskVerifier;
 pub(crate) use imported::mark_imported;
 pub(crate) use leaf_verification::{LEAVES, Proof, SPINE};
-pub(crate) use manifest::{MANIFEST_VERSION, Manifest};
-pub(crate) use manifest::{format_hash, parse_hash};
+pub(crate) use manifest::{MANIFEST_VERSION, Manifest, format_hash, parse_hash};
 pub(crate) use read_tracking::ReadTracker;
 pub(crate) use received_ranges::ReceivedRanges;
 pub(crate) use repair::{RepairContext, RepairPiece, RepairSource};
 pub(crate) use replica_spec::ReplicaSpec;
 pub(crate) use uncached_reader::UncachedReader;
 
-use crate::disk::{self, DataLayout};
+use crate::{disk, disk::DataLayout};
 use journal::ReplicaJournal;
-use microtome_proto::{Generation, MaterialId, internal::InventoryEntry, recovery::MaterialDescription};
+use microtome_proto::{Generation, MaterialId, internal::InventoryEntry, recovery::VersionedDescription};
 use open_files::OpenFiles;
 use parking_lot::RwLock;
 use std::{collections::HashMap, io, path::Path, sync::Arc, time::Duration};
@@ -181,12 +181,17 @@ impl Blobs {
         self.insert(manifest, blob.folder())
     }
 
-    /// Updates the stored material description if the replica exists. Blocks.
-    pub(crate) fn set_description(&self, id: &MaterialId, description: MaterialDescription) -> io::Result<()> {
+    /// Updates the stored material description if the replica exists and has no newer one. Blocks.
+    pub(crate) fn set_description(&self, id: &MaterialId, description: VersionedDescription) -> io::Result<()> {
         let _moving = self.lock_for_change(id)?;
         let Some(blob) = self.get(id) else { return Ok(()) };
         let mut manifest = blob.full_manifest();
-        if manifest.replica.description.as_ref() != Some(&description) {
+        if manifest
+            .replica
+            .description
+            .as_ref()
+            .is_none_or(|stored| *stored != description && stored.version <= description.version)
+        {
             manifest.replica.description = Some(description.clone());
             write_manifest(blob.folder(), &manifest)?;
             blob.set_description(description);

@@ -1,6 +1,6 @@
 //! The fields that a replica keeps from the start of its transfer.
 
-use microtome_proto::{Generation, MaterialId, material::Owner, recovery::MaterialDescription, tus};
+use microtome_proto::{Generation, MaterialId, material::Owner, recovery::VersionedDescription, tus};
 use serde::{Deserialize, Serialize};
 
 /// Stored flattened, in `incoming.json` and then in `manifest.json`.
@@ -25,7 +25,7 @@ pub(crate) struct ReplicaSpec {
     /// Allows recovering the material from the replica alone. `None` if an older version created the replica and no
     /// coordinator has sent a description since.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) description: Option<MaterialDescription>,
+    pub(crate) description: Option<VersionedDescription>,
 }
 
 impl ReplicaSpec {

@@ -150,7 +150,7 @@ impl Clones {
             Ok(None) => return,
             Err(error) => return report_failure(store.failure_guard(&id), generation, &error),
         };
-        cloning.sources.offer(sources.iter().filter(|url| **url != store.url));
+        cloning.sources.offer(store.archives.with_second_copies(sources).iter().filter(|url| **url != store.url));
         let Ok(_busy) = cloning.busy.try_lock() else { return };
         if cloning.is_backing_off() {
             return;

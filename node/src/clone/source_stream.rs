@@ -28,7 +28,7 @@ pub(super) enum SourceError {
 
 pub(super) async fn leaves(store: &ReplicaStore, source: &str, id: &MaterialId) -> Result<SourceStream, SourceError> {
     Ok(match source.strip_prefix(ARCHIVE_SOURCE_PREFIX) {
-        Some(name) => store.archives.open(name).await?.leaves(id).await?.err_into().boxed(),
+        Some(name) => store.archives.leaves(name, id).await?.err_into().boxed(),
         None => chunks(store.client.with_deadline(RESPONSE_TIMEOUT).leaves(source, id).await?),
     })
 }
@@ -40,7 +40,7 @@ pub(super) async fn data(
     range: Range<u64>,
 ) -> Result<SourceStream, SourceError> {
     if let Some(name) = source.strip_prefix(ARCHIVE_SOURCE_PREFIX) {
-        return Ok(stream::iter([Ok(store.archives.open(name).await?.data(id, range).await?)]).boxed());
+        return Ok(stream::iter([Ok(store.archives.data(name, id, range).await?)]).boxed());
     }
     let response = store.client.with_deadline(RESPONSE_TIMEOUT).data(source, id, range.clone()).await?;
     if response.offset() == Some(range.start) { Ok(chunks(response)) } else { Err(SourceError::WrongRange) }

@@ -1,5 +1,6 @@
 //! Source selection for a clone. Spreads the load and excludes sources that fail or send invalid data.
 
+use crate::archive::is_second_copy;
 use parking_lot::Mutex;
 use std::collections::HashMap;
 
@@ -39,11 +40,12 @@ impl CloneSources {
         }
     }
 
-    /// Returns the least loaded usable source and counts a request against it.
+    /// Returns the least loaded usable source and counts a request against it. An archive's second copy comes last.
     pub(super) fn take(&self) -> Option<String> {
         let mut sources = self.0.lock();
         let usable = sources.iter_mut().filter(|(_, source)| source.is_usable());
-        let (url, source) = usable.min_by_key(|(url, source)| (source.active, source.failures, (*url).clone()))?;
+        let (url, source) =
+            usable.min_by_key(|(url, source)| (is_second_copy(url), source.active, source.failures, (*url).clone()))?;
         source.active += 1;
         Some(url.clone())
     }

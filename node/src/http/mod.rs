@@ -34,11 +34,11 @@ use axum::{
     routing::{any, get, post},
 };
 use microtome_proto::{
-    internal::{NodeIdentity, SHARE_ROUTE, ServerHealth},
+    internal::{HealthReport, NodeIdentity, SHARE_ROUTE},
     proxy,
 };
 use microtome_server::{
-    ClientAddresses, Scheme, Tls, middleware,
+    ClientAddresses, Scheme, middleware,
     routes::{Ready, assemble, not_found},
 };
 use std::sync::{Arc, atomic::AtomicU32};
@@ -82,7 +82,7 @@ pub(crate) fn router(node: &Arc<Node>) -> Router {
             "/internal/v1/blobs/{id}/shared/{hide}",
             get(shared_bytes::for_node).with_state(Arc::clone(&node.pixels)),
         )
-        .route("/internal/v1/health", get(health).with_state((store(), node.tls.clone())))
+        .route("/internal/v1/health", get(health).with_state(Arc::clone(node)))
         .merge(archives::routes(&node.pixels))
         .layer(middleware::from_fn_with_state(Arc::clone(&node.requests_active), count_active))
         .with_state(store());
@@ -116,12 +116,8 @@ async fn identity(State(store): State<Arc<ReplicaStore>>) -> axum::Json<NodeIden
     axum::Json(store.identity.to_response())
 }
 
-async fn health(State((store, tls)): State<(Arc<ReplicaStore>, Tls)>) -> axum::Json<ServerHealth> {
-    axum::Json(ServerHealth {
-        upload_check_error: store.uploads.check_error(),
-        restore_errors: store.clones.restore_errors(),
-        ..microtome_server::health(&store.auth, &tls)
-    })
+async fn health(State(node): State<Arc<Node>>) -> axum::Json<HealthReport> {
+    axum::Json(crate::health::report(&node).await)
 }
 
 /// Triggers an immediate heartbeat to fetch new orders.

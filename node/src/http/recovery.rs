@@ -2,7 +2,7 @@
 
 use crate::{ReplicaStore, unknown_replicas::Recovery};
 use axum::extract::State;
-use microtome_proto::recovery::{PageAfter, UnknownCopies};
+use microtome_proto::recovery::{PageAfter, UnknownCopies, VersionedDescription};
 use microtome_server::extract::Query;
 use std::sync::Arc;
 
@@ -10,6 +10,6 @@ use std::sync::Arc;
 pub(super) async fn unknown(
     State((store, recovery)): State<(Arc<ReplicaStore>, Arc<Recovery>)>,
     Query(page): Query<PageAfter>,
-) -> axum::Json<UnknownCopies> {
+) -> axum::Json<UnknownCopies<VersionedDescription>> {
     axum::Json(recovery.page(&store.blobs, page.after.as_ref()))
 }

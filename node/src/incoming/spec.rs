@@ -56,7 +56,16 @@ impl TransferSpec {
         Self {
             version: version(size_deferred, has_concat_or_owner),
             kind: TransferKind::Upload,
-            replica: ReplicaSpec { material, generation, name, media_type, concat, owner, metadata, description },
+            replica: ReplicaSpec {
+                material,
+                generation,
+                name,
+                media_type,
+                concat,
+                owner,
+                metadata,
+                description: description.map(Into::into),
+            },
             size: if size_deferred { MATERIAL_SIZE_MAX } else { reserve.size },
             size_deferred,
             blake3: reserve.blake3,

@@ -5,7 +5,7 @@ use super::state::{Upload, WriterState};
 use crate::{ReplicaStore, disk};
 use microtome_proto::{Code, Problem, Timestamp};
 use std::{
-    sync::Arc,
+    sync::{Arc, atomic::Ordering},
     time::{Duration, Instant},
 };
 
@@ -27,9 +27,12 @@ pub(super) async fn run(store: &Arc<ReplicaStore>) {
     let started = Instant::now();
     let (min, max) = POLL_INTERVAL;
     loop {
+        let due_after = after.filter(|after| {
+            started.elapsed() >= *after / GRACE_DIVISOR && !store.awaits_review.load(Ordering::Relaxed)
+        });
         for upload in store.uploads.all() {
             upload.close_idle();
-            let Some(after) = after.filter(|after| started.elapsed() >= *after / GRACE_DIVISOR) else { continue };
+            let Some(after) = due_after else { continue };
             // A concatenation was already acknowledged, and its client has nothing more to send.
             if upload.is_final() {
                 continue;
@@ -38,7 +41,7 @@ pub(super) async fn run(store: &Arc<ReplicaStore>) {
                 tracing::warn!(material = %upload.spec().replica.material, %problem, "cannot expire an idle upload");
             }
         }
-        if let Some(after) = after.filter(|after| started.elapsed() >= *after / GRACE_DIVISOR) {
+        if let Some(after) = due_after {
             expire_parts(store, after).await;
         }
         let pause = tokio::time::sleep(after.map_or(max, |after| (after / 10).clamp(min, max)));

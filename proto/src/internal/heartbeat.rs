@@ -146,3 +146,34 @@ pub struct RevokedTokens {
     /// Hexadecimal BLAKE3 hashes of tokens, or session ids. At most [`crate::limits::REVOKED_MAX`].
     pub tokens: Vec<String>,
 }
+
+/// The number and time of an entry of the audit log. A cluster state that lacks it has gone back in time.
+pub type ChangeMark = (u64, Timestamp);
+
+/// A heartbeat of protocol 8.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+pub struct MarkedHeartbeat {
+    /// The fields of earlier protocols.
+    #[serde(flatten)]
+    pub heartbeat: Heartbeat,
+    /// The last one that the node has received, also before a restart.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub last_change: Option<ChangeMark>,
+    /// Whether it has descriptions that it has yet to compare with the cluster state.
+    #[serde(default, skip_serializing_if = "Not::not")]
+    pub compares_descriptions: bool,
+}
+
+/// The response to [`MarkedHeartbeat`].
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct MarkedHeartbeatResponse {
+    /// The fields of earlier protocols.
+    #[serde(flatten)]
+    pub response: HeartbeatResponse,
+    /// The newest entry of the audit log.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub last_change: Option<ChangeMark>,
+    /// Whether the cluster was restored and has not been reviewed.
+    #[serde(default, skip_serializing_if = "Not::not")]
+    pub awaits_review: bool,
+}

@@ -20,7 +20,7 @@
 //! | coordinator `POST /internal/v1/s3` | [`S3Call`] | see [`S3Operation`] |
 //! | coordinator `POST /internal/v1/s3/combined` | [`CombinedCalls`] of the same | a result for each |
 //! | coordinator `POST /internal/v1/shares/resolve` | [`SharedPath`] | [`SharedMaterial`] or null |
-//! | both `GET /internal/v1/health` | – | [`ServerHealth`] |
+//! | both `GET /internal/v1/health` | – | [`HealthReport`] |
 //! | node `GET /internal/v1/archives/{name}` | – | [`ArchiveListing`](crate::archive::ArchiveListing) |
 //! | node `PUT /internal/v1/archives/{name}/{id}`, repeated | [`ArchiveManifest`] | [`ArchiveProgress`] |
 //! | node `GET`, `DELETE /internal/v1/archives/{name}/{id}` | – | [`ArchiveManifest`], 204 |
@@ -51,9 +51,15 @@ pub use access_reports::{
     ACCESS_WINDOW_MS, ACCESSES_PER_REPORT_MAX, AccessKind, AccessReport, DetailedAccess, DetailedAccessReport,
     MaterialAccess, RecentAccesses, SlidePart,
 };
-pub use archive::{ARCHIVE_LEASE_MS, ARCHIVE_SOURCE_PREFIX, ArchiveManifest, ArchiveProgress};
+pub use archive::{
+    ARCHIVE_LEASE_MS, ARCHIVE_SOURCE_PREFIX, ArchiveDeletion, ArchiveJob, ArchiveJobKind, ArchiveJobState,
+    ArchiveLayout, ArchiveManifest, ArchiveProbe, ArchiveProgress, ExpectedArchive, VersionedManifest,
+};
 pub use combined_calls::CombinedCalls;
-pub use heartbeat::{Heartbeat, HeartbeatResponse, Incoming, Read, ReadsReport, RevokedTokens, RunBeat};
+pub use heartbeat::{
+    ChangeMark, Heartbeat, HeartbeatResponse, Incoming, MarkedHeartbeat, MarkedHeartbeatResponse, Read, ReadsReport,
+    RevokedTokens, RunBeat,
+};
 pub use inspection::Inspection;
 pub use orders::{DatabaseFile, InputFolder, Order, Package, ReplicaReport, RunDetails, RunReport};
 pub use registration_and_inventory::{
@@ -63,7 +69,7 @@ pub use s3::{
     S3Bucket, S3Call, S3Checksums, S3Condition, S3File, S3Listing, S3MultipartUpload, S3Object, S3Operation, S3Part,
     S3Refusal, S3Upload,
 };
-pub use server_health::ServerHealth;
+pub use server_health::{Aged, DiskHealth, HealthReport, ReplicaHealth, SecretsInUse, ServerHealth};
 pub use share_links::{Alias, Representation, SHARE_ROUTE, SharedCase, SharedMaterial, SharedPath, ZarrVersion};
 pub use upload_reservation::{Reserve, SIZE_DEFERRED, UploadContext};
 

@@ -13,12 +13,13 @@
 mod middleware;
 mod request_token;
 mod revoked;
+mod secret_rotation;
 #[cfg(test)]
 mod tests;
 mod verifying_keys;
 
 pub use middleware::{Caller, administrators, server, user};
-pub use revoked::token_hash;
+pub use revoked::{ISSUED_BEFORE, token_hash};
 
 use axum::{
     http::{HeaderMap, HeaderValue, Method, Uri, header},
@@ -27,6 +28,7 @@ use axum::{
 use microtome_proto::{
     Code, MaterialId, Problem, SessionId, Timestamp, UserId,
     account::Confidential,
+    internal::SecretsInUse,
     token::{
         Allowed, Bearer, Claims, Denied, Grantor, InvalidKey, IssuedToken, LEEWAY_S, Link, MATERIAL_TOKEN_S, Purpose,
         Role, SERVER_LEEWAY_S, Settings, Signer, admits_wrong_clocks, material_read, may_be_anonymous, now_s,
@@ -147,6 +149,10 @@ impl Auth {
         self.0.as_ref().map(|state| state.keys.unreachable_providers()).unwrap_or_default()
     }
 
+    pub(crate) fn secrets_in_use(&self) -> Option<SecretsInUse> {
+        Some(self.0.as_ref()?.keys.rotation.as_ref()?.in_use())
+    }
+
     /// Authenticates and authorises a request. `role` is [`Role::Server`] for the internal API. For the public API it
     /// is [`Role::Administrator`], and the bearer's own role decides.
     ///
@@ -164,7 +170,7 @@ impl Auth {
             };
         };
         let leeway_s = if admits_wrong_clocks(method, uri.path()) { SERVER_LEEWAY_S } else { LEEWAY_S };
-        let bearer = state.keys.verify(&token, leeway_s).await?;
+        let bearer = state.keys.verify(&token, leeway_s).await.map_err(|error| state.keys.explain(error))?;
         let needs_permission_check = Self::scope(role, &bearer, method, uri, headers)? == Allowed::DependsOnState;
         // Some redirected clients send their own token along with the material token in the query. Prefer the latter.
         if needs_permission_check

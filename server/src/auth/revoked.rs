@@ -22,6 +22,9 @@ pub fn token_hash(token: &str) -> String {
     blake3::hash(signed.as_bytes()).to_hex().to_string()
 }
 
+/// Begins an entry that ends with a time in Unix seconds, and stands for all tokens from before it.
+pub const ISSUED_BEFORE: &str = "before:";
+
 #[derive(Default)]
 pub(super) struct RevocationList(RwLock<Arc<RevokedSet>>);
 
@@ -30,6 +33,7 @@ struct RevokedSet {
     version: u64,
     tokens: HashSet<String>,
     has_ids: bool,
+    issued_before_s: u64,
 }
 
 impl RevocationList {
@@ -44,7 +48,9 @@ impl RevocationList {
             return false;
         }
         let has_ids = tokens.iter().any(|token| token.parse::<SessionId>().is_ok() || token.parse::<UserId>().is_ok());
-        *current = Arc::new(RevokedSet { version, tokens: tokens.into_iter().collect(), has_ids });
+        let issued_before_s =
+            tokens.iter().find_map(|token| token.strip_prefix(ISSUED_BEFORE)?.parse().ok()).unwrap_or(0);
+        *current = Arc::new(RevokedSet { version, tokens: tokens.into_iter().collect(), has_ids, issued_before_s });
         true
     }
 
@@ -53,15 +59,23 @@ impl RevocationList {
         !current.tokens.is_empty() && current.tokens.contains(&token_hash(token))
     }
 
-    /// Whether the set contains any ids of sessions or users.
-    pub(super) fn has_ids(&self) -> bool {
-        self.current().has_ids
+    /// Returns the time of the restore before which tokens are not accepted, or 0.
+    pub(super) fn issued_before_s(&self) -> u64 {
+        self.current().issued_before_s
     }
 
-    /// Whether the token's session is revoked, or the user who created this material token.
-    pub(super) fn has_id_of(&self, bearer: &Bearer) -> bool {
+    /// Whether the set contains anything but hashes of tokens.
+    pub(super) fn needs_claims(&self) -> bool {
+        self.current().has_ids || self.issued_before_s() > 0
+    }
+
+    /// Whether the token is from before a restore, or its session is revoked, or the user who created this material token.
+    pub(super) fn has_claims_of(&self, bearer: &Bearer) -> bool {
         let revoked = &self.current().tokens;
-        bearer.session.as_ref().is_some_and(|session| revoked.contains(session.as_str()))
+        // Logging in again would not help the users of a provider whose tokens have no time of issue.
+        let is_exempt = bearer.role == Role::Server || (bearer.person.is_some() && bearer.validity.from_s == 0);
+        (bearer.validity.from_s < self.issued_before_s() && !is_exempt)
+            || bearer.session.as_ref().is_some_and(|session| revoked.contains(session.as_str()))
             || (bearer.role == Role::Viewer && revoked.contains(&bearer.name))
     }
 

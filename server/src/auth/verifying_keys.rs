@@ -3,12 +3,15 @@
 //!
 //! If a provider or file cannot be read, its last keys remain in use.
 
-use super::revoked::RevocationList;
+use super::{revoked::RevocationList, secret_rotation::SecretRotation};
 use crate::external_requests;
 use futures_util::future::{join, join_all};
-use microtome_proto::token::{
-    Bearer, Checker, InvalidKey, JWKS_LEN_MAX, Jwks, Key, KeysAt, Link, Provider, Purpose, Role, Settings, TokenError,
-    now_s,
+use microtome_proto::{
+    Problem,
+    token::{
+        Bearer, Checker, InvalidKey, JWKS_LEN_MAX, Jwks, Key, KeysAt, Link, Provider, Purpose, Role, Settings,
+        TokenError, now_s,
+    },
 };
 use std::{
     fs, io, mem,
@@ -51,6 +54,7 @@ pub(super) struct VerifyingKeys {
     providers: Vec<KeySource<Provider>>,
     intervals: RefreshIntervals,
     revoked: RevocationList,
+    pub(super) rotation: Option<SecretRotation>,
 }
 
 /// A file or provider.
@@ -120,6 +124,7 @@ impl VerifyingKeys {
             providers: settings.providers.iter().cloned().map(KeySource::new).collect(),
             intervals,
             revoked: RevocationList::default(),
+            rotation: SecretRotation::new(settings)?,
         };
         keys.read_own()?;
         for (index, source) in keys.providers.iter().enumerate() {
@@ -162,8 +167,12 @@ impl VerifyingKeys {
         if self.revoked.has(token) {
             return Err(TokenError::Revoked);
         }
-        if self.revoked.has_ids() && self.revoked.has_id_of(&checker.ring().check(token, now_s)?) {
+        if self.revoked.needs_claims() && self.revoked.has_claims_of(&checker.ring().check(token, now_s)?) {
             return Err(TokenError::Revoked);
+        }
+        // These stay out of the cache, so that each use is noted.
+        if let Some(bearer) = self.rotation.as_ref().and_then(|rotation| rotation.note_use(token, now_s)) {
+            return Ok(Arc::new(bearer));
         }
         checker.check(token, now_s)
     }
@@ -172,6 +181,16 @@ impl VerifyingKeys {
     pub(super) fn revoke(&self, version: u64, tokens: Vec<String>) {
         if self.revoked.replace(version, tokens) {
             self.change(|checker| Checker::new(checker.ring().clone()));
+        }
+    }
+
+    pub(super) fn explain(&self, error: TokenError) -> Problem {
+        match error {
+            TokenError::Revoked if self.revoked.issued_before_s() > 0 => Problem::new(
+                error.code(),
+                "the token was revoked, or is from before the cluster was restored: log in again, or create a new one",
+            ),
+            error => error.into(),
         }
     }
 
@@ -258,7 +277,8 @@ impl VerifyingKeys {
 
     /// See [`KeyRing::check_link`](microtome_proto::token::KeyRing::check_link).
     pub(super) fn check_link(&self, token: &str, purpose: Purpose) -> Result<Link, TokenError> {
-        self.current_checker().ring().check_link(token, purpose, now_s())
+        let link = self.current_checker().ring().check_link(token, purpose, now_s())?;
+        if link.iat < self.revoked.issued_before_s() { Err(TokenError::Revoked) } else { Ok(link) }
     }
 
     fn current_checker(&self) -> Arc<Checker> {

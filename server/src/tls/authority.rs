@@ -60,11 +60,9 @@ impl Authority {
     fn derived(source: &[u8], signing_key: Option<&PrivatePkcs8KeyDer<'_>>) -> Result<Self, TlsError> {
         let key = key(source)
             .ok_or_else(|| TlsError("cannot derive a key from the secret: choose another secret".to_owned()))?;
-        // Lets people and browsers distinguish the authorities of different clusters.
-        let fingerprint = blake3::hash(key.public_key_raw()).to_hex();
         let mut params = CertificateParams::default();
         params.distinguished_name.remove(DnType::CommonName);
-        params.distinguished_name.push(DnType::CommonName, format!("Microtome cluster {}", &fingerprint[..8]));
+        params.distinguished_name.push(DnType::CommonName, format!("Microtome cluster {}", fingerprint(&key)));
         params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
         params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
         // The same on all servers, whenever they were started.
@@ -99,6 +97,16 @@ impl Authority {
         let chain = [certificate.der()].into_iter().chain(&self.cross_certificate).cloned().collect();
         CertifiedKey::from_der(chain, PrivateKeyDer::from(key), &provider()).map_err(|error| failed(&error))
     }
+}
+
+/// Lets people and browsers distinguish the authorities of different secrets.
+fn fingerprint(key: &KeyPair) -> String {
+    blake3::hash(key.public_key_raw()).to_hex()[..8].to_owned()
+}
+
+/// Names a secret as its authority's certificate does, which is public.
+pub(crate) fn authority_fingerprint(secret: &Secret) -> Option<String> {
+    key(secret.as_str().as_bytes()).as_ref().map(fingerprint)
 }
 
 fn key(source: &[u8]) -> Option<KeyPair> {

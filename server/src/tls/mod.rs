@@ -20,6 +20,7 @@ mod trust;
 
 pub(crate) use accept::AcceptedStream;
 pub use accept::Acceptor;
+pub(crate) use authority::authority_fingerprint;
 pub(crate) use require_tls::require_tls;
 
 use authority::Authority;
@@ -157,12 +158,14 @@ impl Default for Tls {
 }
 
 /// Returns the certificate of the cluster's authority in PEM, for browsers and other clients. `None` without a secret
-/// or key.
+/// or key. That of `previous_secret` follows it, so that clients trust the servers at each step of a rotation.
 ///
 /// # Errors
 /// Fails if the key is invalid.
 pub fn authority_pem(auth: &token::Settings) -> Result<Option<String>, TlsError> {
-    Ok(Authority::all(auth)?.first().map(Authority::pem))
+    let all = Authority::all(auth)?;
+    let previous = all.last().filter(|_| auth.previous_secret.is_some());
+    Ok(all.first().map(|first| [first].into_iter().chain(previous).map(Authority::pem).collect()))
 }
 
 fn provider() -> CryptoProvider {

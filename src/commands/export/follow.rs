@@ -5,7 +5,7 @@
 
 use super::{ExportArgs, space::SpaceTree};
 use crate::{
-    commands::{Context, event_subscription::MaterialEvents},
+    commands::{Context, event_subscription::MaterialEvents, source_restore::SourceRestore},
     failure::{ExitStatus, Interrupted, report},
     terminal::note,
 };
@@ -33,11 +33,14 @@ pub(super) async fn run(context: &Context, options: &ExportArgs) -> anyhow::Resu
 
 async fn follow(context: &Context, options: &ExportArgs) -> anyhow::Result<()> {
     let mut events = MaterialEvents::subscribe(&context.client);
-    let mut trees = BTreeMap::new();
+    let mut trees = BTreeMap::<String, SpaceTree<'_>>::new();
     let mut sync_at: Option<Instant> = None;
     loop {
         let changes = events.next_batch(sync_at).await?;
-        if changes.iter().any(|change| matches!(change, Event::Missed)) {
+        // Only a full synchronisation protects the folders from a restore. It also reports a failure of this request.
+        let restore = SourceRestore::fetch(&context.client).await;
+        let is_safe = restore.is_ok_and(|restore| trees.values().all(|tree| tree.unaccepted(restore).is_none()));
+        if !is_safe || changes.iter().any(|change| matches!(change, Event::Missed)) {
             let all_succeeded = sync_all(context, options, &mut trees).await?;
             sync_at = (!all_succeeded).then(|| Instant::now() + RESYNC_DELAY);
             continue;

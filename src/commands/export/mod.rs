@@ -67,6 +67,9 @@ pub(crate) struct ExportArgs {
     /// Allow --delete to remove more than half of the exported files
     #[arg(long, requires = "delete")]
     force: bool,
+    /// After a restore of the cluster and its review, replace and delete exported files that may be newer
+    #[arg(long, conflicts_with = "follow")]
+    accept_restore: bool,
 }
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, ValueEnum)]

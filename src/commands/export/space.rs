@@ -7,9 +7,10 @@ use super::{
     writer::{ExportOutcome, ExportWriter},
 };
 use crate::{
-    commands::{Context, space_file_listing::list_space},
+    commands::{Context, source_restore::SourceRestore, space_file_listing::list_space},
     failure::{NotFound, Refused},
     progress::TotalProgress,
+    terminal::note,
 };
 use anyhow::Context as _;
 use microtome_proto::{
@@ -60,7 +61,7 @@ impl<'a> SpaceTree<'a> {
     /// Compares the whole folder with the space and applies the differences.
     pub(super) async fn sync(&mut self) -> anyhow::Result<ExportReport> {
         let (space, options) = (&self.space, self.options);
-        let materials = match list_space(self.context, space).await? {
+        let mut materials = match list_space(self.context, space).await? {
             Some(contents) => contents.files,
             // An implicit space disappears with its last file.
             None if self.writer.dir.is_dir() && !self.writer.find_written(space)?.is_empty() => Vec::new(),
@@ -79,7 +80,8 @@ impl<'a> SpaceTree<'a> {
         }
         let written = self.writer.find_written(space)?;
         let current_paths: BTreeSet<&Path> = self.paths.values().map(PathBuf::as_path).collect();
-        let stale: Vec<_> = written.iter().filter(|path| !current_paths.contains(path.as_path())).collect();
+        let mut stale: Vec<_> = written.iter().filter(|path| !current_paths.contains(path.as_path())).collect();
+        let refusal = self.withhold_after_restore(&mut materials, &mut stale).await?;
         if options.delete && !options.force && stale.len() * 2 > written.len() {
             // Checked before any change, because a wrong name or an empty cluster would empty the folder.
             let (removed, written, dir) = (stale.len(), written.len(), self.writer.dir.display());
@@ -114,7 +116,36 @@ impl<'a> SpaceTree<'a> {
             }
             file_progress.skip();
         }
-        Ok(report)
+        refusal.map_or(Ok(report), Err)
+    }
+
+    /// Takes out what must not be replaced or deleted because the cluster was restored, and returns the error for it.
+    async fn withhold_after_restore(
+        &self,
+        materials: &mut Vec<Material>,
+        stale: &mut Vec<&PathBuf>,
+    ) -> anyhow::Result<Option<anyhow::Error>> {
+        let Some(restore) = self.unaccepted(SourceRestore::fetch(&self.context.client).await?) else { return Ok(None) };
+        let replaced = |file: &Material| self.paths.get(&file.id).filter(|path| self.writer.would_replace(path, file));
+        let mut withheld: Vec<_> = materials.iter().filter_map(replaced).collect();
+        if !restore.awaits_review && (self.options.accept_restore || (withheld.is_empty() && stale.is_empty())) {
+            let mark = self.writer.restore_mark(restore.at);
+            std::fs::File::create_new(&mark).with_context(|| format!("cannot create {}", mark.display()))?;
+            return Ok(None);
+        }
+        materials.retain(|file| replaced(file).is_none());
+        if self.options.delete {
+            withheld.extend(std::mem::take(stale));
+        }
+        for path in &withheld {
+            note(&format!("not replaced or deleted: {}", self.writer.dir.join(path).display()));
+        }
+        Ok((!withheld.is_empty()).then(|| restore.refusal(withheld.len())))
+    }
+
+    /// Returns the restore unless the folder has accepted it.
+    pub(super) fn unaccepted(&self, restore: Option<SourceRestore>) -> Option<SourceRestore> {
+        restore.filter(|restore| restore.awaits_review || !self.writer.restore_mark(restore.at).exists())
     }
 
     /// Handles a new or changed material. Returns its path if the file was written.

@@ -8,7 +8,7 @@ use super::{
 };
 use crate::commands::Context;
 use anyhow::{Context as _, bail};
-use microtome_proto::{material::Material, media_type};
+use microtome_proto::{Timestamp, material::Material, media_type};
 use serde::Deserialize;
 use std::{
     collections::HashSet,
@@ -141,6 +141,18 @@ impl ExportWriter {
         fs::rename(&new_info_file, &info_file)?;
         let _ = fs::remove_dir(&staging);
         Ok(if is_folder { ExportOutcome::Copied } else { outcome })
+    }
+
+    /// Whether exporting the material to `path` would replace other content.
+    pub(super) fn would_replace(&self, path: &Path, material: &Material) -> bool {
+        let (file, hash) = (self.dir.join(path), material.blake3.as_deref().unwrap_or_default());
+        file.exists()
+            && read(&self.dir.join(self.info_of(path))).map_or_else(|| !has_hash(&file, hash), |old| old.blake3 != hash)
+    }
+
+    /// Returns the empty file which shows that the folder has accepted the restore at this time.
+    pub(super) fn restore_mark(&self, at: Timestamp) -> PathBuf {
+        self.dir.join(format!(".microtome-restore-{}", at.as_millis()))
     }
 
     /// Whether the material is exported as a folder of its files.

@@ -29,7 +29,8 @@ pub(super) struct RemoteFile {
 
 impl RemoteFile {
     pub(super) fn new(server: Arc<dyn RemoteServer>, url: Url, version: Option<String>) -> Self {
-        Self { server, url, version }
+        // An empty ETag says nothing about the content.
+        Self { server, url, version: version.filter(|version| !version.is_empty()) }
     }
 }
 

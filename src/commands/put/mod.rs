@@ -7,7 +7,7 @@ mod hashed_source;
 mod keys_from_file_names;
 mod local_node;
 mod storage_options;
-mod upload;
+pub(in crate::commands) mod upload;
 mod upload_cache;
 
 pub(in crate::commands) use folder::{FolderOptions, FolderUpload, store_folder};

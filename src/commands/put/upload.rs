@@ -61,10 +61,7 @@ impl FileUpload<'_> {
     }
 
     async fn hash(&self) -> Result<String, ClientError> {
-        let source = Arc::clone(&self.source);
-        let hashing = tokio::task::spawn_blocking(move || hash(&*source, &|_| {}));
-        let hashed = hashing.await.map_err(std::io::Error::other).and_then(|hashed| hashed);
-        let hashed = hashed.map(|hash| hash.to_hex().to_string());
+        let hashed = hash_of_start(Arc::clone(&self.source), u64::MAX).await;
         hashed.map_err(|source| ClientError::Io { doing: format!("read {}", self.new.name), source })
     }
 
@@ -98,11 +95,17 @@ impl FileUpload<'_> {
         }
         let changed = ClientError::SourceChanged { name: self.source.name(), expected: self.source.size() };
         // Keep a material that has a key: it has irreversibly replaced the previous file.
-        let should_delete = self.new.key.is_none() && self.source.has_grown();
+        let should_delete = self.new.key.is_none() && self.source.has_grown() && self.still_begins_with(material).await;
         if !should_delete || self.context.client.delete_material(&material.id).await.is_err() {
             note(&format!("{} contains the file as it was before the change", material.id));
         }
         Err(changed)
+    }
+
+    /// A larger file may be another one that was written over the first.
+    async fn still_begins_with(&self, material: &Material) -> bool {
+        let stored = self.context.client.material(&material.id).await.ok().and_then(|stored| stored.blake3);
+        stored.is_some() && hash_of_start(Arc::clone(&self.source), material.size).await.ok() == stored
     }
 
     /// Deletes interrupted uploads of earlier versions of the file, which can never be resumed. A fully received upload
@@ -153,9 +156,19 @@ fn is_partial(material: &Material) -> bool {
 
 /// Computes a file's BLAKE3 hash. `progress` receives the number of bytes read.
 pub(super) fn hash(source: &dyn Source, progress: &(dyn Fn(u64) + Sync)) -> std::io::Result<blake3::Hash> {
+    hash_up_to(source, u64::MAX, progress)
+}
+
+/// Returns the BLAKE3 hash of a file's first `len` bytes, in hexadecimal.
+pub(in crate::commands) async fn hash_of_start(source: Arc<dyn Source>, len: u64) -> std::io::Result<String> {
+    Ok(tokio::task::spawn_blocking(move || hash_up_to(&*source, len, &|_| {})).await??.to_hex().to_string())
+}
+
+fn hash_up_to(source: &dyn Source, len: u64, progress: &(dyn Fn(u64) + Sync)) -> std::io::Result<blake3::Hash> {
     let (mut hasher, mut buffer, mut offset) = (blake3::Hasher::new(), vec![0; 1 << 20], 0);
     loop {
-        match source.read_at(&mut buffer, offset)? {
+        let wanted = (len - offset).min(buffer.len() as u64) as usize;
+        match source.read_at(&mut buffer[..wanted], offset)? {
             0 => return Ok(hasher.finalize()),
             read => {
                 hasher.update(&buffer[..read]);

@@ -2,6 +2,7 @@
 
 use super::{
     AT_TARGET, Replication,
+    holds_and_annotations::FilePair,
     plan::{MissingFile, normalised},
     remote_source::RemoteMaterial,
 };
@@ -11,6 +12,7 @@ use microtome_client::ClientError;
 use microtome_proto::{
     Code, MaterialId,
     material::{CreateMaterial, Material, MaterialState},
+    site::SiteScope,
 };
 use std::{sync::Arc, time::Duration};
 use tokio::time::{Instant, sleep};
@@ -23,7 +25,7 @@ const RESTORE_RETRY_S: u32 = 5;
 const RESTORE_RETRY_S_MAX: u32 = 300;
 
 pub(super) enum CopyOutcome {
-    Copied,
+    Copied(FilePair),
     /// The file has left the source since it was listed.
     Gone,
     Restoring(PendingRestore),
@@ -83,13 +85,14 @@ impl Replication<'_> {
             };
         }
         self.verify(&file, &upload.id).await.context(AT_TARGET)?;
-        Ok(CopyOutcome::Copied)
+        Ok(CopyOutcome::Copied(FilePair::new(&file, &upload)))
     }
 
-    /// Fetches a file of the source again. Returns `None` if it has left the space.
+    /// Fetches a file of the source again. It keeps the key and case of the plan. Returns `None` if it has left the space.
     async fn current(&self, listed: &Material) -> Result<Option<Material>, ClientError> {
         let file = if_found(self.source.client.material(&listed.id).await)?;
-        Ok(file.filter(|file| is_live(file) && file.terms.space == listed.terms.space))
+        let file = file.filter(|file| is_live(file) && file.terms.space == listed.terms.space);
+        Ok(file.map(|file| Material { terms: listed.terms.clone(), ..file }))
     }
 
     async fn resumable(&self, missing: &MissingFile) -> Result<Option<Material>, ClientError> {
@@ -98,16 +101,18 @@ impl Replication<'_> {
     }
 
     async fn create(&self, file: &Material) -> anyhow::Result<Material> {
+        let target_space = if let SiteScope::Space(name) = self.options.target_scope() { Some(name) } else { None };
         let mut request = CreateMaterial {
             name: file.name.clone(),
             size: file.size,
             media_type: Some(file.media_type.clone()),
             blake3: file.blake3.clone(),
             population: self.options.population,
-            space: Some(self.target_space.to_owned()),
+            space: target_space.clone(),
+            case: file.terms.case.clone(),
             key: file.terms.key.clone(),
             // Otherwise a token for another space would send the file to the public one.
-            private: Some(self.target_space != microtome_proto::space::PUBLIC),
+            private: target_space.as_ref().map(|name| name != microtome_proto::space::PUBLIC),
             metadata: self.marker.metadata_for(file),
             ..CreateMaterial::default()
         };
@@ -119,12 +124,12 @@ impl Replication<'_> {
             upload = self.target.client.create_material(&request).await?;
         }
         let space = upload.terms.space.as_deref().unwrap_or_default();
-        if normalised(space) != normalised(self.target_space) {
+        if let Some(wanted) = target_space.filter(|wanted| normalised(space) != normalised(wanted)) {
             if upload.upload_url.is_some() {
                 // If this fails, the upload has no data and expires.
                 let _ = self.target.client.delete_material(&upload.id).await;
             }
-            let message = format!("the token writes to the space '{space}', not to '{}'", self.target_space);
+            let message = format!("the token writes to the space '{space}', not to '{wanted}'");
             return Err(Refused(message).into());
         }
         Ok(upload)
@@ -149,7 +154,7 @@ impl Replication<'_> {
     }
 }
 
-fn is_live(file: &Material) -> bool {
+pub(super) fn is_live(file: &Material) -> bool {
     file.state != MaterialState::Deleting && file.trashed_until.is_none()
 }
 

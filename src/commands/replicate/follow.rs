@@ -22,7 +22,9 @@ pub(super) async fn run(replication: &Replication<'_>) -> anyhow::Result<()> {
     let (mut deadline, mut retry_delay) = (Instant::now() + RETRY_DELAY_MAX, RETRY_DELAY_MIN);
     loop {
         let batch = events.next_batch(Some(deadline)).await?;
-        if Instant::now() < deadline && !batch.iter().any(|event| concerns(event, &replication.options.space, &files)) {
+        if Instant::now() < deadline
+            && !batch.iter().any(|event| concerns(event, replication.options.space.as_deref(), &files))
+        {
             continue;
         }
         let (outcome, restore) = match replication.round(is_first).await {
@@ -48,11 +50,13 @@ pub(super) async fn run(replication: &Replication<'_>) -> anyhow::Result<()> {
     }
 }
 
-/// Whether an event may change the space, which had `files` in the last round.
-fn concerns(event: &Event, space: &str, files: &BTreeSet<MaterialId>) -> bool {
+/// Whether an event may change the space, which had `files` in the last round. Without a space, any case counts.
+fn concerns(event: &Event, space: Option<&str>, files: &BTreeSet<MaterialId>) -> bool {
     match event {
         Event::Material(file) => {
-            let is_in_space = file.terms.space.as_deref().map(normalised) == Some(normalised(space));
+            let is_in_space = space.map_or(file.terms.case.is_some(), |space| {
+                file.terms.space.as_deref().map(normalised) == Some(normalised(space))
+            });
             files.contains(&file.id) || (is_in_space && file.blake3.is_some())
         }
         Event::MaterialDeleted(id) => files.contains(id),

@@ -1,13 +1,17 @@
-//! `replicate`: copies a space to another cluster.
+//! `replicate`: copies a space, or the cases of a team, to another cluster.
 //!
-//! The command keeps no state of its own. Each [`sync_round`] lists both spaces and copies what the target lacks, so it can
+//! The command keeps no state of its own. Each [`sync_round`] lists both sides and copies what the target lacks, so it can
 //! be killed at any time and repeated on any machine.
 
+mod cases;
+mod comparison;
 mod copy;
 mod follow;
+mod holds_and_annotations;
 mod plan;
 mod remote_source;
 mod replicated_from_marker;
+mod site_reports;
 mod status;
 mod sync_round;
 
@@ -20,9 +24,18 @@ use crate::{
 use anyhow::{Context as _, bail};
 use clap::Args;
 use microtome_client::check_address;
-use microtome_proto::{MaterialId, limits::POPULATION_MAX};
+use microtome_proto::{
+    ClusterId, MaterialId, TeamId,
+    limits::{LIFE_S_MAX, POPULATION_MAX},
+    site::{RoundResult, SiteScope},
+};
 use replicated_from_marker::Marker;
-use std::{cell::RefCell, collections::BTreeSet, path::PathBuf, time::Duration};
+use std::{
+    cell::{Cell, RefCell},
+    collections::BTreeSet,
+    path::PathBuf,
+    time::Duration,
+};
 use tokio::{
     signal::unix::{SignalKind, signal},
     time::{Instant, sleep},
@@ -35,7 +48,14 @@ const AT_TARGET: &str = "at the target (--to, --to-token, --to-ca)";
 #[derive(Debug, Args)]
 pub(crate) struct ReplicateArgs {
     /// Space to copy; --server, --token and --ca select its cluster
-    space: String,
+    #[arg(required_unless_present = "team")]
+    space: Option<String>,
+    /// Copy the cases of this team instead of a space
+    #[arg(long, value_name = "ID", conflicts_with_all = ["space", "to_space"], requires = "to_team")]
+    team: Option<TeamId>,
+    /// Team in the target cluster that gets the cases
+    #[arg(long, value_name = "ID", requires = "team", conflicts_with = "space")]
+    to_team: Option<TeamId>,
     /// URL of the target cluster; separate several with commas
     #[arg(long, value_name = "URL", required = true, value_delimiter = ',', value_parser = check_address)]
     to: Vec<String>,
@@ -54,10 +74,17 @@ pub(crate) struct ReplicateArgs {
     /// Show what is missing and the delay, and change nothing
     #[arg(long, conflicts_with_all = ["follow", "delete", "overwrite"])]
     status: bool,
-    /// With --status, fail if the delay is longer than this, such as 30m or 4h
-    #[arg(long, value_name = "TIME", requires = "status", value_parser = parse_duration)]
+    /// Longest acceptable delay, such as 30m or 4h, for --status and for 'microtome status' [default there: 26h, or 1h
+    /// with --follow]
+    #[arg(long, value_name = "TIME", value_parser = parse_duration)]
     max_delay: Option<Duration>,
-    /// Delete replicated files at the target once they have left the source
+    /// How long the target keeps deleted and overwritten copies in its trash
+    #[arg(long, value_name = "TIME", default_value = "30d", value_parser = parse_keep)]
+    keep: u64,
+    /// After a restore of the source and its review, change and delete copies that may be newer
+    #[arg(long, conflicts_with_all = ["follow", "status"])]
+    accept_restore: bool,
+    /// Move replicated files to the target's trash once they have left the source
     #[arg(long)]
     delete: bool,
     /// Allow --delete to remove more than half of the replicated files
@@ -77,12 +104,41 @@ pub(crate) struct ReplicateArgs {
     restore_timeout: Duration,
 }
 
-/// The two spaces, and the clusters that they are in.
+fn parse_keep(text: &str) -> Result<u64, String> {
+    let seconds = parse_duration(text)?.as_secs();
+    (1..=LIFE_S_MAX).contains(&seconds).then_some(seconds).ok_or_else(|| "expected 1s to 99y".to_owned())
+}
+
+impl ReplicateArgs {
+    fn source_scope(&self) -> SiteScope {
+        self.team.clone().map_or_else(|| SiteScope::Space(self.space.clone().unwrap_or_default()), SiteScope::Team)
+    }
+
+    fn target_scope(&self) -> SiteScope {
+        let named = self.to_team.clone().map(SiteScope::Team).or_else(|| self.to_space.clone().map(SiteScope::Space));
+        named.unwrap_or_else(|| self.source_scope())
+    }
+}
+
+/// The name of a scope in markers and in the output.
+fn scope_name(scope: &SiteScope) -> String {
+    match scope {
+        SiteScope::Space(name) => plan::normalised(name),
+        SiteScope::Team(id) => format!("team:{id}"),
+    }
+}
+
+/// The two spaces or teams, and the clusters that they are in.
 struct Replication<'a> {
     options: &'a ReplicateArgs,
     source: &'a Context,
     target: Context,
-    target_space: &'a str,
+    source_id: ClusterId,
+    target_id: ClusterId,
+    /// The name of the source's space or team.
+    name: String,
+    /// When `--follow` next compares the annotations of all files.
+    annotations_due: Cell<Instant>,
     marker: Marker,
     /// Files that the target's virus scanner has rejected. Later rounds would send all their bytes in vain.
     rejected: RefCell<BTreeSet<MaterialId>>,
@@ -92,7 +148,11 @@ struct Replication<'a> {
 pub(crate) async fn run(context: &Context, options: &ReplicateArgs) -> anyhow::Result<()> {
     let mut interrupt = signal(SignalKind::interrupt())?;
     let work = async {
-        let replication = Replication::connect(context, options).await?;
+        let replication = Replication::connect(context, options).await;
+        if replication.is_err() && !options.status {
+            site_reports::report(context, options.source_link(), RoundResult::Incomplete, Duration::ZERO, None).await;
+        }
+        let replication = replication?;
         match (options.status, options.follow) {
             (true, _) => replication.show_status().await,
             (false, true) => follow::run(&replication).await,
@@ -102,7 +162,7 @@ pub(crate) async fn run(context: &Context, options: &ReplicateArgs) -> anyhow::R
     tokio::select! {
         ended = Box::pin(work) => ended,
         _ = interrupt.recv() => {
-            Err(Interrupted(format!("stopped replicating '{}': run the same command to resume", options.space)).into())
+            Err(Interrupted(format!("stopped replicating {}: run the same command to resume", options.source_scope())).into())
         }
     }
 }
@@ -120,23 +180,27 @@ impl<'a> Replication<'a> {
         }
         let source_id = source.client.cluster().await?.id;
         let target_id = target.client.cluster().await.context(AT_TARGET)?.id;
-        let target_space = options.to_space.as_ref().unwrap_or(&options.space);
-        if source_id == target_id && plan::normalised(target_space) == plan::normalised(&options.space) {
-            let message = "the source and the target are the same space of the same cluster: check --server and --to";
+        let name = scope_name(&options.source_scope());
+        if source_id == target_id && scope_name(&options.target_scope()) == name {
+            let message =
+                "the source and the target are the same space or team of one cluster: check --server and --to";
             return Err(WrongUsage(message.to_owned()).into());
         }
         Ok(Self {
             options,
             source,
             target,
-            target_space,
-            marker: Marker::new(&source_id, &options.space),
+            marker: Marker::new(&source_id, &name),
+            source_id,
+            target_id,
+            name,
+            annotations_due: Cell::new(Instant::now()),
             rejected: RefCell::default(),
         })
     }
 
     async fn show_status(&self) -> anyhow::Result<()> {
-        let status = status::Status::of(&self.options.space, &self.compare(true).await?);
+        let status = status::Status::of(&self.name, &self.compare(self.list(true).await?).await?);
         status.print(self.source.terminal)?;
         if let Some(max) = self.options.max_delay.map(|max| max.as_secs()).filter(|max| status.delay_s > *max) {
             bail!("the delay is longer than {}: check that 'microtome replicate' is running, and its log", span(max));

@@ -3,9 +3,12 @@
 //! A file with a key corresponds to the target's file with that key. A file without one corresponds to its marked copy,
 //! or else to any equal file, so that a target that was filled in another way is not filled again.
 
-use super::replicated_from_marker::{Marker, user_metadata};
+use super::{
+    holds_and_annotations::FilePair,
+    replicated_from_marker::{Marker, copied_from, user_metadata},
+};
 use crate::commands::space_file_listing::SpaceContents;
-use microtome_proto::{MaterialId, material::Material};
+use microtome_proto::{CaseId, MaterialId, material::Material};
 use std::collections::{BTreeMap, BTreeSet};
 use unicode_normalization::UnicodeNormalization as _;
 
@@ -22,6 +25,10 @@ pub(super) struct Plan {
     pub(super) missing: Vec<MissingFile>,
     /// Copies whose original has another name now, with that name.
     pub(super) renames: Vec<(MaterialId, String)>,
+    /// Copies whose original is in another case now, with the copy of that case.
+    pub(super) moves: Vec<(MaterialId, CaseId)>,
+    /// The files that both sides have.
+    pub(super) pairs: Vec<FilePair>,
     /// Copies whose original has left the source.
     pub(super) gone: Vec<Material>,
     /// Interrupted uploads of a file that has been copied or overwritten since.
@@ -35,9 +42,12 @@ pub(super) struct MissingFile {
     pub(super) upload: Option<MaterialId>,
     /// Whether the target has a different file under the key that is not a copy from the source.
     pub(super) replaces_foreign_file: bool,
+    /// Whether the target has any file under the key.
+    pub(super) replaces: bool,
 }
 
-pub(super) fn plan(marker: &Marker, mut files: Vec<Material>, target: &SpaceContents) -> Plan {
+/// With `overwrite`, files that are copied back also rename and move their originals.
+pub(super) fn plan(marker: &Marker, mut files: Vec<Material>, target: &SpaceContents, overwrite: bool) -> Plan {
     files.sort_by_key(|file| file.created_at);
     let mut plan = Plan {
         files: files.iter().map(|file| file.id.clone()).collect(),
@@ -53,31 +63,49 @@ pub(super) fn plan(marker: &Marker, mut files: Vec<Material>, target: &SpaceCont
     for (file, copy) in files.into_iter().zip(counterparts) {
         let is_foreign = copy.is_some_and(|copy| marker.original_of(copy).is_none());
         match copy.filter(|copy| is_equal(copy, &file)) {
-            Some(copy) if copy.name != file.name && !is_foreign => plan.renames.push((copy.id.clone(), file.name)),
-            Some(_) => {}
-            None => plan.missing.push(MissingFile { file, upload: None, replaces_foreign_file: is_foreign }),
+            Some(copy) => {
+                plan.pairs.push(FilePair::new(&file, copy));
+                if !is_foreign || (overwrite && copied_from(&file) == Some(copy.id.as_str())) {
+                    plan.renames.extend((copy.name != file.name).then(|| (copy.id.clone(), file.name)));
+                    let case = file.terms.case.filter(|case| copy.terms.case.as_ref() != Some(case));
+                    plan.moves.extend(case.map(|case| (copy.id.clone(), case)));
+                }
+            }
+            None => plan.missing.push(MissingFile {
+                file,
+                upload: None,
+                replaces_foreign_file: is_foreign,
+                replaces: copy.is_some(),
+            }),
         }
     }
     assign_uploads(&mut plan, marker, &keys, &target.uploads);
     plan
 }
 
-/// Returns the target's file that corresponds to each of `files`. None is returned twice, except under one key.
+/// Returns the target's file that corresponds to each of `files`. One with a key can be returned twice: for
+/// its overwritten original, and for the file that replaces it.
 fn counterparts<'a>(marker: &Marker, files: &[Material], target: &'a [Material]) -> Vec<Option<&'a Material>> {
     let ids: BTreeSet<_> = files.iter().map(|file| file.id.as_str()).collect();
     let (mut by_key, mut by_original) = (BTreeMap::new(), BTreeMap::new());
     let mut by_content: BTreeMap<_, Vec<_>> = BTreeMap::new();
+    let copied_back: BTreeMap<_, _> = files.iter().filter_map(|file| Some((copied_from(file)?, file))).collect();
+    let content = |file: &Material| (file.blake3.clone(), file.name.clone(), file.terms.case.clone());
     for copy in target {
-        match (key_of(copy), marker.original_of(copy).filter(|id| ids.contains(id))) {
-            (Some(key), _) => drop(by_key.insert(key, copy)),
-            (None, Some(id)) => drop(by_original.insert(id, copy)),
-            (None, None) => by_content.entry((copy.blake3.clone(), copy.name.clone())).or_default().push(copy),
+        let returning = copied_back.get(copy.id.as_str()).filter(|file| is_equal(copy, file));
+        let original =
+            marker.original_of(copy).filter(|id| ids.contains(id)).or(returning.map(|file| file.id.as_str()));
+        by_original.extend(original.map(|id| (id, copy)));
+        match key_of(copy) {
+            Some(key) => drop(by_key.insert(key, copy)),
+            None if original.is_none() => by_content.entry(content(copy)).or_default().push(copy),
+            None => {}
         }
     }
     let counterpart = |file: &Material| match key_of(file) {
         Some(key) => by_key.get(&key).copied(),
         None => by_original.get(file.id.as_str()).copied().or_else(|| {
-            let candidates = by_content.get_mut(&(file.blake3.clone(), file.name.clone()))?;
+            let candidates = by_content.get_mut(&content(file))?;
             let index = candidates.iter().position(|copy| is_equal(copy, file))?;
             Some(candidates.swap_remove(index))
         }),
@@ -144,7 +172,12 @@ mod tests {
     }
 
     fn compare(source: &[&Material], files: Vec<Material>, uploads: Vec<Material>) -> Plan {
-        plan(&marker("lab"), source.iter().copied().cloned().collect(), &SpaceContents { files, uploads })
+        plan(
+            &marker("lab"),
+            source.iter().copied().cloned().collect(),
+            &SpaceContents { files, uploads, overwritten: Vec::new() },
+            false,
+        )
     }
 
     fn missing(plan: &Plan) -> Vec<(&str, bool)> {

@@ -7,10 +7,9 @@ use microtome_proto::{
     ClusterId,
     limits::{METADATA_ENTRIES_MAX, METADATA_LEN_MAX},
     material::Material,
+    site::REPLICATED_FROM,
 };
 use std::collections::BTreeMap;
-
-const KEY: &str = "replicated_from";
 
 /// Marks the copies of one space.
 pub(super) struct Marker {
@@ -25,22 +24,27 @@ impl Marker {
     /// Returns the metadata for a copy of `file`. It lacks the marker if that would exceed the limits.
     pub(super) fn metadata_for(&self, file: &Material) -> BTreeMap<String, String> {
         let mut metadata = file.terms.metadata.clone();
-        metadata.insert(KEY.to_owned(), format!("{}/{}", self.prefix, file.id));
+        metadata.insert(REPLICATED_FROM.to_owned(), format!("{}/{}", self.prefix, file.id));
         let len: usize = metadata.iter().map(|(key, value)| key.len() + value.len()).sum();
         if metadata.len() > METADATA_ENTRIES_MAX || len > METADATA_LEN_MAX {
-            metadata.remove(KEY);
+            metadata.remove(REPLICATED_FROM);
         }
         metadata
     }
 
     /// Returns the id of the original, if `copy` was replicated from this space.
     pub(super) fn original_of<'a>(&self, copy: &'a Material) -> Option<&'a str> {
-        let (prefix, id) = copy.terms.metadata.get(KEY)?.rsplit_once('/')?;
+        let (prefix, id) = copy.terms.metadata.get(REPLICATED_FROM)?.rsplit_once('/')?;
         (prefix == self.prefix).then_some(id)
     }
 }
 
 /// Returns a file's metadata without any marker.
 pub(super) fn user_metadata(file: &Material) -> impl Iterator<Item = (&String, &String)> {
-    file.terms.metadata.iter().filter(|(key, _)| *key != KEY)
+    file.terms.metadata.iter().filter(|(key, _)| *key != REPLICATED_FROM)
+}
+
+/// Returns the id of the file, in any cluster, of which `file` is a copy.
+pub(super) fn copied_from(file: &Material) -> Option<&str> {
+    Some(file.terms.metadata.get(REPLICATED_FROM)?.rsplit_once('/')?.1)
 }

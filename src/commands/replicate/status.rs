@@ -1,6 +1,6 @@
 //! How far the target is behind the source.
 
-use super::plan::Plan;
+use super::{holds_and_annotations::is_held, plan::Plan};
 use crate::terminal::{Terminal, size};
 use indicatif::HumanDuration;
 use microtome_proto::{
@@ -26,6 +26,12 @@ pub(super) struct Status {
     pub(super) delay_s: u64,
     /// Copies that are kept although their original has left the source.
     pub(super) gone: usize,
+    /// Holds that the target lacks.
+    pub(super) holds_missing: usize,
+    /// Copies with a hold that their original no longer has, or never had.
+    held_only_at_target: usize,
+    /// Changes that were not made because the source was restored.
+    pub(super) withheld: usize,
     #[serde(flatten)]
     pub(super) changes: Changes,
 }
@@ -36,6 +42,9 @@ pub(super) struct Changes {
     pub(super) copied: usize,
     pub(super) renamed: usize,
     pub(super) deleted: usize,
+    pub(super) moved: usize,
+    pub(super) held: usize,
+    pub(super) annotated: usize,
 }
 
 impl Changes {
@@ -43,6 +52,9 @@ impl Changes {
         self.copied += other.copied;
         self.renamed += other.renamed;
         self.deleted += other.deleted;
+        self.moved += other.moved;
+        self.held += other.held;
+        self.annotated += other.annotated;
     }
 }
 
@@ -51,6 +63,9 @@ impl Status {
         let (files, bytes, gone) = (plan.files.len(), plan.bytes, plan.gone.len());
         let mut status = Self { space: space.to_owned(), files, bytes, gone, ..Self::default() };
         status.count_missing(plan, &BTreeSet::new());
+        status.holds_missing = plan.pairs.iter().filter(|pair| pair.missing_hold.is_some()).count();
+        status.held_only_at_target = plan.pairs.iter().filter(|pair| pair.is_held_only_at_target).count()
+            + plan.gone.iter().filter(|copy| is_held(copy)).count();
         status
     }
 
@@ -77,6 +92,7 @@ impl fmt::Display for Status {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { space, files, missing, changes, .. } = self;
         match missing {
+            0 if self.withheld + self.holds_missing > 0 => write!(f, "{space}: not up to date, {files} files")?,
             0 => write!(f, "{space}: up to date, {files} files ({})", size(self.bytes))?,
             _ => {
                 let (delay, bytes) = (HumanDuration(Duration::from_secs(self.delay_s)), size(self.missing_bytes));
@@ -88,7 +104,13 @@ impl fmt::Display for Status {
             (changes.copied, "copied"),
             (changes.renamed, "renamed"),
             (changes.deleted, "deleted"),
+            (changes.moved, "moved"),
+            (changes.held, "held"),
+            (changes.annotated, "annotated"),
             (self.gone, "only at the target"),
+            (self.held_only_at_target, "held only at the target"),
+            (self.holds_missing, "holds missing"),
+            (self.withheld, "changes withheld"),
         ];
         details.iter().filter(|(count, _)| *count > 0).try_for_each(|(count, what)| write!(f, "; {count} {what}"))
     }

@@ -2,9 +2,11 @@
 //!
 //! The folder is polled, because file system notifications are dropped under load and do not work on network disks.
 
+mod content_comparison;
 mod file_completeness;
 mod folder_scan;
 mod processed_files_log;
+mod reused_folders;
 mod slide_groups;
 mod subfolder_upload;
 mod tiff_length;
@@ -23,7 +25,7 @@ use crate::{
 use anyhow::Context as _;
 use clap::Args;
 use file_completeness::Completeness;
-use folder_scan::{FileVersion, find_files, fingerprint};
+use folder_scan::{FileVersion, find_files};
 use microtome_client::ClientError;
 use microtome_proto::{CaseId, Code, MaterialId, run::CreateRun};
 use processed_files_log::{WatchLog, WatchRecord};
@@ -220,9 +222,16 @@ impl FolderWatcher<'_> {
     fn is_done(&self, item: &WatchItem) -> bool {
         let is_done =
             |record: &WatchRecord| record.replaces.is_none() && (record.run.is_some() || self.options.run.is_none());
-        let is_done = |version| self.records.get(version).is_some_and(is_done);
+        let done = |version: &FileVersion| self.records.get(version).filter(|record| is_done(record));
+        let is_unchanged = |version: &FileVersion| done(version).is_some_and(|record| record.version == *version);
         // Version 0.6.0 uploaded a slide's files one by one.
-        is_done(&item.version) || (!item.parts.is_empty() && item.parts.iter().all(|(_, version)| is_done(version)))
+        let is_part_done = |version: &FileVersion| {
+            is_unchanged(version)
+                || (version.changed <= self.records.written
+                    && done(version).is_some_and(|record| record.version.changed == 0))
+        };
+        is_unchanged(&item.version)
+            || (!item.parts.is_empty() && item.parts.iter().all(|(_, version)| is_part_done(version)))
     }
 
     /// Performs the remaining steps for a file.
@@ -243,8 +252,9 @@ impl FolderWatcher<'_> {
         if let Completeness::Incomplete(reason) = completeness {
             return Ok(WatchOutcome::Incomplete(reason));
         }
-        let (mut record, is_new) = match self.records.get(&item.version) {
-            Some(record) => (record.clone(), false),
+        let (mut record, is_new) = match self.find_uploaded(item).await? {
+            Some(_) if self.is_done(item) => return Ok(WatchOutcome::Done),
+            Some(record) => (record, false),
             None => (self.upload(item, slide).await?, true),
         };
         if let Some(part) = record.replaces.take() {
@@ -282,11 +292,13 @@ impl FolderWatcher<'_> {
     async fn upload(&mut self, item: &WatchItem, slide: Option<SlideFiles>) -> anyhow::Result<WatchRecord> {
         let (path, version) = (item.path.display().to_string(), item.version.clone());
         let (full_path, is_single) = (&self.options.folder.join(&item.path), slide.is_none());
-        let part = if is_single { self.records.find_incomplete(full_path, &path, &version)? } else { None };
-        let part = part.map(|part| part.material.clone());
+        let part = self.find_beginning(item).await?;
         let WatchArgs { space, case, folder, .. } = &self.options;
-        let material = put::upload_file_into(self.context, full_path, slide, space.as_deref(), case.as_ref()).await?.id;
-        let fingerprint = if is_single { fingerprint(full_path, version.size).unwrap_or_default() } else { None };
+        let material = put::upload_file_into(self.context, full_path, slide, space.as_deref(), case.as_ref()).await?;
+        let hash = match &material.blake3 {
+            Some(hash) => Some(hash.clone()),
+            None => self.hash(item, u64::MAX).await.ok(),
+        };
         // `put` only detects changes after it opens the file, so check for earlier ones too.
         let differs = |path: &Path, version| {
             fs::metadata(folder.join(path)).ok().as_ref().map(FileVersion::of).as_ref() != Some(version)
@@ -294,13 +306,22 @@ impl FolderWatcher<'_> {
         if (is_single && differs(&item.path, &item.version))
             || item.parts.iter().any(|(path, version)| differs(path, version))
         {
-            // This fails with an upload-only token.
-            let _ = self.context.client.delete_material(&material).await;
+            // The upload may be a whole scan that was then moved away or overwritten. So it stays, unless the next
+            // version of the file begins with it.
+            let size = if is_single { material.size } else { version.size };
+            self.records.write(WatchRecord {
+                path,
+                version: FileVersion { size, ..version },
+                material: material.id,
+                run: None,
+                fingerprint: material.blake3,
+                replaces: None,
+            })?;
             return Err(
                 ClientError::SourceChanged { name: full_path.display().to_string(), expected: version.size }.into()
             );
         }
-        let record = WatchRecord { path, version, material, run: None, fingerprint, replaces: part };
+        let record = WatchRecord { path, version, material: material.id, run: None, fingerprint: hash, replaces: part };
         self.records.write(record.clone())?;
         Ok(record)
     }
@@ -312,7 +333,11 @@ impl FolderWatcher<'_> {
             let _ = self.context.client.cancel_run(run).await;
         }
         match self.context.client.delete_material(part).await {
-            Err(error) if matches!(error.code(), Some(Code::NotFound | Code::Gone | Code::Forbidden)) => Ok(()),
+            Err(error)
+                if matches!(error.code(), Some(Code::NotFound | Code::Gone | Code::Forbidden | Code::OnHold)) =>
+            {
+                Ok(())
+            }
             other => other,
         }
     }

@@ -1,6 +1,6 @@
 //! Log of processed files, stored in the watched folder so that no step is repeated. It has one JSON line per step.
 
-use super::folder_scan::{FileVersion, fingerprint};
+use super::folder_scan::FileVersion;
 use crate::terminal::note;
 use anyhow::Context as _;
 use microtome_proto::{MaterialId, RunId};
@@ -24,7 +24,7 @@ pub(super) struct WatchRecord {
     pub(super) material: MaterialId,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) run: Option<RunId>,
-    /// Used to recognise the file after it has grown.
+    /// BLAKE3 of the upload. Earlier releases, which did not record `changed`, hashed only samples.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) fingerprint: Option<String>,
     /// An incomplete earlier upload of this file that has yet to be deleted.
@@ -36,6 +36,8 @@ pub(super) struct WatchRecord {
 pub(super) struct WatchLog {
     by_version: HashMap<FileVersion, WatchRecord>,
     file: File,
+    /// When the log was last written before it was opened, in nanoseconds since 1970.
+    pub(super) written: i64,
 }
 
 impl WatchLog {
@@ -45,20 +47,22 @@ impl WatchLog {
         let mut file = File::options().create(true).append(true).open(folder.join(FILE_NAME)).with_context(|| {
             format!("{}: cannot write {FILE_NAME}, which records the processed files", display_path())
         })?;
+        let written = FileVersion::of(&file.metadata()?).modified;
         if is_torn {
             file.write_all(b"\n").context(FILE_NAME)?;
         }
-        Ok(Self { by_version, file })
+        Ok(Self { by_version, file, written })
     }
 
+    /// Unless the record has the same change time, only the content shows whether it is of this file.
     pub(super) fn get(&self, version: &FileVersion) -> Option<&WatchRecord> {
-        self.by_version.get(version)
+        self.by_version.get(&version.without_change_time())
     }
 
     pub(super) fn write(&mut self, record: WatchRecord) -> anyhow::Result<()> {
         let mut line = serde_json::to_vec(&record)?;
         line.push(b'\n');
-        self.by_version.insert(record.version.clone(), record);
+        self.by_version.insert(record.version.without_change_time(), record);
         self.file.write_all(&line).and_then(|()| self.file.sync_data()).context(FILE_NAME)
     }
 
@@ -67,19 +71,12 @@ impl WatchLog {
         self.by_version.values().find(|record| record.material == *material)?.run.as_ref()
     }
 
-    /// Returns the record of an earlier, shorter version of the file whose content is a prefix of this one.
-    pub(super) fn find_incomplete(
-        &self,
-        full_path: &Path,
-        path: &str,
-        version: &FileVersion,
-    ) -> io::Result<Option<&WatchRecord>> {
-        let shorter = |record: &&WatchRecord| record.path == path && record.version.size < version.size;
-        let Some(last) = self.by_version.values().filter(shorter).max_by_key(|record| record.version.modified) else {
-            return Ok(None);
-        };
-        let is_part = last.fingerprint.is_some() && fingerprint(full_path, last.version.size)? == last.fingerprint;
-        Ok(is_part.then_some(last))
+    /// Returns the last upload from this path, if it is shorter.
+    pub(super) fn find_shorter(&self, path: &str, size: u64) -> Option<&WatchRecord> {
+        let uploads = self.by_version.values().filter(|record| record.path == path);
+        uploads
+            .max_by_key(|record| (record.version.changed, record.version.modified))
+            .filter(|last| last.version.size < size)
     }
 }
 
@@ -93,7 +90,7 @@ fn read(folder: &Path) -> io::Result<(HashMap<FileVersion, WatchRecord>, bool)> 
     let (mut records, mut invalid) = (HashMap::new(), 0);
     for line in text.split(|byte| *byte == b'\n').filter(|line| !line.is_empty()) {
         match serde_json::from_slice::<WatchRecord>(line) {
-            Ok(record) => drop(records.insert(record.version.clone(), record)),
+            Ok(record) => drop(records.insert(record.version.without_change_time(), record)),
             Err(_) => invalid += 1,
         }
     }
@@ -127,7 +124,7 @@ mod tests {
             ["a.svs", "scanner/b.svs"]
         );
         // The format written by 0.6.0.
-        let lines = found.iter().map(|(path, FileVersion { inode, size, modified })| {
+        let lines = found.iter().map(|(path, FileVersion { inode, size, modified, .. })| {
             let path = path.display();
             format!("{{\"path\":\"{path}\",\"inode\":{inode},\"size\":{size},\"modified\":{modified},\"material\":\"m-1\"}}\n")
         });

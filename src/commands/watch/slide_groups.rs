@@ -86,6 +86,7 @@ impl SlideGroups {
                 inode: versions().fold(u64::MAX, |sum, version| sum.wrapping_add(version.inode)),
                 size: versions().map(|version| version.size).sum(),
                 modified: versions().map(|version| version.modified).max().unwrap_or(0),
+                changed: versions().map(|version| version.changed).max().unwrap_or(0),
             };
             match self.ordinary.contains(&version) {
                 true => items.extend(parts.into_iter().map(single)),

@@ -1,7 +1,12 @@
 //! `watch --as-folders`: treats each subfolder as a unit, such as a sequencer run. A complete subfolder is uploaded
 //! with its paths as keys, followed by one pipeline run and one notification.
 
-use super::{RETRY_DELAY, SCAN_INTERVAL, WatchArgs, not_ready_message};
+use super::{
+    RETRY_DELAY, SCAN_INTERVAL, WatchArgs,
+    folder_scan::{FileVersion, find_files},
+    not_ready_message,
+    reused_folders::EarlierUpload,
+};
 use crate::{
     commands::{
         Context,
@@ -35,7 +40,10 @@ const QUIET_WITH_MARKER: Duration = Duration::from_secs(10);
 /// Log of processed folders, with one JSON line each.
 const FILE_NAME: &str = ".microtome-taken-folders";
 
-#[derive(Debug, Serialize, Deserialize)]
+/// After looking for changes in the processed folders, it waits this multiple of the time taken.
+const PAUSE_PER_RECHECK: u32 = 20;
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
 struct ProcessedFolder {
     folder: String,
     inode: u64,
@@ -47,6 +55,12 @@ struct ProcessedFolder {
     /// URL of the folder in the web interface.
     #[serde(default)]
     page: String,
+    /// The latest change time of its files. Absent in the logs of earlier releases.
+    #[serde(default)]
+    changed: Option<i64>,
+    /// The number of earlier runs with this name.
+    #[serde(default)]
+    reused: u32,
 }
 
 /// Summary of a folder that changes whenever a file is added, removed or modified.
@@ -54,6 +68,8 @@ struct ProcessedFolder {
 struct FolderState {
     files: u64,
     digest: u64,
+    /// The latest change time of its files.
+    changed: i64,
 }
 
 /// Relative path and inode of a subfolder.
@@ -79,7 +95,7 @@ pub(super) async fn run(context: &Context, options: &WatchArgs) -> anyhow::Resul
         let task_path = root.clone();
         let found = tokio::task::spawn_blocking(move || find_subfolders(&task_path, &ignored)).await?;
         let mut found = found.with_context(|| root.display().to_string())?;
-        found.retain(|unit| !processed.contains(unit));
+        processed.retain_changed(root, &mut found).await?;
         failed.retain(|_, at| options.once || at.elapsed() < RETRY_DELAY);
         changing.retain(|unit, _| found.contains(unit));
         unmarked.retain(|path, _| found.iter().any(|(found, _)| found == path));
@@ -108,12 +124,16 @@ pub(super) async fn run(context: &Context, options: &WatchArgs) -> anyhow::Resul
                 is_waiting = true;
                 continue;
             }
-            match process(context, options, space, &path, &unit, state).await {
-                Ok(Some(record)) => {
+            match process(context, options, space, &unit, state, processed.get(&unit)).await {
+                Ok(FolderOutcome::SameRun(record)) => {
+                    processed.write(&record)?;
+                    tally.count("", Ok(()))?;
+                }
+                Ok(FolderOutcome::Uploaded(record)) => {
                     processed.write(&record)?;
                     tally.count("", print_record(context, &record))?;
                 }
-                Ok(None) => {
+                Ok(FolderOutcome::Changed) => {
                     note(&format!(
                         "{} changed during the upload: the rest will be uploaded once it has settled",
                         path.display()
@@ -163,18 +183,35 @@ fn quiet_time(folder: &Path, options: &WatchArgs) -> Result<Duration, String> {
     Ok(options.settled)
 }
 
-/// Uploads a folder, then starts its run or sends its notification. Returns `None` if the folder changed meanwhile.
+enum FolderOutcome {
+    Uploaded(ProcessedFolder),
+    /// It has changed since it was processed, but does not hold another run.
+    SameRun(ProcessedFolder),
+    /// It has changed during the upload.
+    Changed,
+}
+
+/// Uploads a folder, then starts its run or sends its notification.
 async fn process(
     context: &Context,
     options: &WatchArgs,
     space: &str,
-    path: &Path,
     (relative, inode): &Subfolder,
     state: FolderState,
-) -> anyhow::Result<Option<ProcessedFolder>> {
+    earlier: Option<&ProcessedFolder>,
+) -> anyhow::Result<FolderOutcome> {
+    let (path, changed) = (&options.folder.join(relative), Some(state.changed));
     let (store, folder_options) =
         (StorageArgs::default(), FolderOptions { ignore: options.ignore.clone(), ..FolderOptions::default() });
-    let key = options.key.as_deref();
+    // Each run with the same name gets its own keys, so that it replaces no file of another.
+    let base = options.key.as_ref().map(|key| format!("{}/", key.trim_end_matches('/')));
+    let key_of = |reused| match reused {
+        0 => base.clone(),
+        _ => Some(format!("{}reused-{reused}/", base.as_deref().unwrap_or_default())),
+    };
+    let reused = earlier.map_or(0, |earlier| earlier.reused + 1);
+    let key = key_of(reused);
+    let key = key.as_deref();
     let folder = FolderUpload {
         path,
         space: Some(space),
@@ -184,13 +221,23 @@ async fn process(
         private: false,
         wait: false,
     };
+    if let Some(earlier) = earlier {
+        let prefix = FolderUpload { key: key_of(earlier.reused).as_deref(), ..folder }.prefix()?;
+        let upload =
+            EarlierUpload { space, prefix, changed: earlier.changed.filter(|_| earlier.inode == *inode).unwrap_or(0) };
+        let (task_path, ignored) = (path.clone(), IgnoreList::new(&options.ignore));
+        let files = tokio::task::spawn_blocking(move || find_files(&task_path, &ignored)).await?;
+        if !upload.is_another_run(context, path, &files).await? {
+            return Ok(FolderOutcome::SameRun(ProcessedFolder { inode: *inode, changed, ..earlier.clone() }));
+        }
+    }
     let prefix = folder.prefix()?;
     let report = store_folder(context, &folder, &mut signal(SignalKind::interrupt())?).await?;
     let (files, bytes) = (report.stored + report.already_there, report.all_bytes);
     report.into_result()?;
-    let task_path = path.to_owned();
+    let task_path = path.clone();
     if tokio::task::spawn_blocking(move || state_of(&task_path)).await? != state {
-        return Ok(None);
+        return Ok(FolderOutcome::Changed);
     }
     let stored = || format!("{} is stored in {space} under {prefix}", path.display());
     let notify = options.notify.clone();
@@ -217,7 +264,16 @@ async fn process(
         }
     };
     let page = context.page_url(&format!("/spaces/{}/{}", percent_encoded(space), encode_path(&prefix)));
-    Ok(Some(ProcessedFolder { folder: relative.display().to_string(), inode: *inode, files, bytes, batch, page }))
+    Ok(FolderOutcome::Uploaded(ProcessedFolder {
+        folder: relative.display().to_string(),
+        inode: *inode,
+        files,
+        bytes,
+        batch,
+        page,
+        changed,
+        reused,
+    }))
 }
 
 fn print_record(context: &Context, processed: &ProcessedFolder) -> anyhow::Result<()> {
@@ -248,7 +304,7 @@ fn find_subfolders(root: &Path, ignored: &IgnoreList) -> io::Result<Vec<Subfolde
 
 /// Includes hidden files, because copy tools write to them first. Read errors are left for the upload to report.
 fn state_of(folder: &Path) -> FolderState {
-    let mut state = FolderState { files: 0, digest: 0 };
+    let mut state = FolderState { files: 0, digest: 0, changed: 0 };
     let mut folders = vec![folder.to_owned()];
     while let Some(folder) = folders.pop() {
         for entry in fs::read_dir(folder).into_iter().flatten().flatten() {
@@ -259,6 +315,8 @@ fn state_of(folder: &Path) -> FolderState {
             state.digest = state.digest.wrapping_add(digest(&path, &metadata));
             if metadata.is_dir() {
                 folders.push(path);
+            } else {
+                state.changed = state.changed.max(FileVersion::of(&metadata).changed);
             }
         }
     }
@@ -275,7 +333,10 @@ fn digest(path: &Path, metadata: &Metadata) -> u64 {
 
 /// The log of processed folders.
 struct ProcessedFolders {
-    folders: HashSet<(String, u64)>,
+    folders: HashMap<String, ProcessedFolder>,
+    /// The folders that were unchanged when they were last looked at.
+    unchanged: HashSet<Subfolder>,
+    recheck_at: Instant,
     file: File,
 }
 
@@ -287,7 +348,10 @@ impl ProcessedFolders {
             text => text.with_context(|| path.display().to_string())?,
         };
         let lines = text.lines().filter_map(|line| serde_json::from_str::<ProcessedFolder>(line).ok());
-        let folders = lines.map(|processed| (processed.folder, processed.inode)).collect();
+        let written = fs::metadata(&path).ok().map(|log| FileVersion::of(&log).modified);
+        let folders = lines
+            .map(|line| (line.folder.clone(), ProcessedFolder { changed: line.changed.or(written), ..line }))
+            .collect();
         let mut file = File::options()
             .create(true)
             .append(true)
@@ -296,17 +360,39 @@ impl ProcessedFolders {
         if !text.is_empty() && !text.ends_with('\n') {
             file.write_all(b"\n")?;
         }
-        Ok(Self { folders, file })
+        Ok(Self { folders, unchanged: HashSet::new(), recheck_at: Instant::now(), file })
     }
 
-    fn contains(&self, (path, inode): &Subfolder) -> bool {
-        self.folders.contains(&(path.display().to_string(), *inode))
+    fn get(&self, (path, _): &Subfolder) -> Option<&ProcessedFolder> {
+        self.folders.get(&path.display().to_string())
+    }
+
+    /// Keeps the folders that are new, or have changed since they were processed.
+    async fn retain_changed(&mut self, root: &Path, found: &mut Vec<Subfolder>) -> anyhow::Result<()> {
+        let start = Instant::now();
+        let is_due = start >= self.recheck_at;
+        if is_due {
+            self.unchanged.clear();
+        }
+        for unit in &*found {
+            if let Some(record) = self.get(unit).filter(|it| it.inode == unit.1 && !self.unchanged.contains(unit)) {
+                let path = root.join(&unit.0);
+                if Some(tokio::task::spawn_blocking(move || state_of(&path)).await?.changed) <= record.changed {
+                    self.unchanged.insert(unit.clone());
+                }
+            }
+        }
+        if is_due {
+            self.recheck_at = Instant::now() + start.elapsed() * PAUSE_PER_RECHECK;
+        }
+        found.retain(|unit| !self.unchanged.contains(unit));
+        Ok(())
     }
 
     fn write(&mut self, processed: &ProcessedFolder) -> anyhow::Result<()> {
         let mut line = serde_json::to_vec(processed)?;
         line.push(b'\n');
-        self.folders.insert((processed.folder.clone(), processed.inode));
+        self.folders.insert(processed.folder.clone(), processed.clone());
         self.file.write_all(&line).and_then(|()| self.file.sync_data()).context(FILE_NAME)
     }
 }

@@ -76,6 +76,31 @@ async fn a_file_that_grows_after_it_was_sent_replaces_its_part() {
     .await;
 }
 
+/// A scan with the name, size and date of the last was skipped, and a larger one deleted the last as its "beginning".
+#[tokio::test(flavor = "multi_thread")]
+async fn scans_and_runs_under_a_reused_name_are_all_kept() {
+    let cluster = Cluster::start(1, 1).await;
+    let scan = cluster.dir.path().join("scanner/run/scan.raw");
+    fs::create_dir_all(scan.parent().unwrap()).unwrap();
+    // The second is the first, written again.
+    for (patient, len) in [(1, 900_000), (1, 900_000), (2, 900_000), (3, 990_000)] {
+        let mut bytes = vec![0xff; len];
+        (bytes[100], bytes[30_000]) = (0, patient);
+        fs::write(&scan, bytes).unwrap();
+        File::open(&scan).unwrap().set_modified(std::time::UNIX_EPOCH).unwrap();
+        for more in [&["files"][..], &["runs", "--as-folders"]] {
+            let output =
+                cluster.command(&[&["watch", "scanner", "--settled", "0s", "--once", "--space"], more].concat());
+            assert!(output.status.success(), "{output:?}");
+        }
+    }
+    let files = cluster.client.materials_in("files", &PageQuery::default()).await.unwrap().items;
+    assert_eq!(files.iter().filter(|file| file.population_live == 1).count(), 3, "{files:?}");
+    let keys = cluster.client.files("runs", &FilesQuery::default()).await.unwrap().items;
+    let keys: Vec<_> = keys.into_iter().map(|file| file.key).collect();
+    assert_eq!(keys, ["reused-1/run/scan.raw", "reused-2/run/scan.raw", "run/scan.raw"]);
+}
+
 /// Finished files are uploaded and analysed once. Unfinished files are skipped.
 #[tokio::test(flavor = "multi_thread")]
 async fn each_file_is_uploaded_and_analysed_once() {

@@ -1,5 +1,6 @@
 //! `microtome replicate` between two clusters.
 
+mod second_site;
 mod source_proxy;
 
 use crate::support::harness::{Cluster, TEST_TIMEOUT, eventually, loopback, noise, signal, token};

@@ -8,5 +8,6 @@ mod debian_package;
 mod loopback_machine;
 mod manual_commands;
 mod runbooks;
+mod secret_rotation;
 mod setup;
 mod test_servers;

@@ -141,6 +141,7 @@ export type PlacementWork =
       kind: "spread";
     };
 export type CaseState = "open" | "in_progress" | "closed";
+export type EvidenceState = "failed" | "unknown" | "not_set_up" | "good";
 export type AlertKind =
   | "no_leader"
   | "coordinator_down"
@@ -1047,8 +1048,17 @@ export interface FoundMaterialPage {
 }
 export interface Alerts {
   backup_at?: Timestamp;
+  evidence: Evidence[];
   items: Alert[];
   recipients: number;
+}
+export interface Evidence {
+  remedy: string;
+  seen_at?: Timestamp;
+  state: EvidenceState;
+  subject: string;
+  summary: string;
+  topic: string;
 }
 export interface Alert {
   kind: AlertKind;

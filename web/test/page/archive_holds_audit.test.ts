@@ -57,6 +57,7 @@ test("an archived slide keeps its thumbnail, and shows its overview until it is 
   await page.reload();
   await page.getByRole("link", { name: "1 alert" }).waitFor();
   await row(page, "Check the archive's server").waitFor();
+  await row(page, "The data folder of coordinator 1").filter({ hasText: /took a write.*Good.*(just now|ago)/ }).waitFor();
   await assertAccessible(page);
   await screenshot(page, "alerts");
 

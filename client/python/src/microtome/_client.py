@@ -2,7 +2,6 @@
 
 import io
 import os
-import secrets
 import time
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import contextmanager
@@ -168,7 +167,7 @@ class Client:
             "parameters": dict(parameters or {}),
             "name": name,
         }
-        return Run.from_json(self._transport.post("/v1/runs", fields, secrets.token_hex(16)))
+        return Run.from_json(self._transport.post("/v1/runs", fields))
 
     def run(self, run: str | Run) -> Run:
         """Returns the current state of a run."""

@@ -2,6 +2,7 @@
 
 import json
 import os
+import secrets
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any, NamedTuple, Protocol
@@ -93,12 +94,11 @@ class Transport:
     def get(self, path: str, **query: Any) -> Json:
         return self.send(Request("GET", with_query(path, query))).json()
 
-    def post(self, path: str, fields: Mapping[str, Any], idempotency_key: str | None = None) -> Json:
+    def post(self, path: str, fields: Mapping[str, Any]) -> Json:
         """Leaves out the fields that are None, because older servers reject fields that they do not know."""
         body = json.dumps({name: value for name, value in fields.items() if value is not None}).encode()
         headers = {"Content-Type": "application/json", "Content-Length": str(len(body))}
-        if idempotency_key:
-            headers["Idempotency-Key"] = idempotency_key
+        headers["Idempotency-Key"] = secrets.token_hex(16)
         return self.send(Request("POST", path, headers, lambda: [body])).json()
 
     def items(self, path: str, **query: Any) -> Iterator[Json]:

@@ -3,7 +3,6 @@
 import hashlib
 import json
 import os
-import secrets
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 from functools import partial
@@ -38,7 +37,7 @@ def upload(transport: Transport, path: Path, fields: Json, progress: Progress | 
         journal /= hashlib.sha256(identity.encode()).hexdigest()
         material = _earlier_material(transport, journal)
         if material is None:
-            created = transport.post("/v1/materials", {**fields, "size": size}, secrets.token_hex(16))
+            created = transport.post("/v1/materials", {**fields, "size": size})
             material = Material.from_json(created)
             # Without a writable home folder, only this call can resume.
             with suppress(OSError):

@@ -60,7 +60,7 @@ async fn delete(group: &RaftGroup, user: UserId, materials: Vec<MaterialId>) {
 /// Returns a user who is being removed and the next batch of their files.
 fn next_batch(view: &dyn StateReader, after: Option<&UserId>) -> Result<Option<(UserId, Vec<MaterialId>)>, StateError> {
     let Some(meta) = view.get_record::<Meta>(&())? else { return Ok(None) };
-    if meta.users_removing == 0 || meta.scopes_built != ScopesBuilt::Everything {
+    if meta.users_removing == 0 || meta.awaits_review() || meta.scopes_built != ScopesBuilt::Everything {
         return Ok(None);
     }
     for entry in view.scan_records::<Users>(&[], after).chain(view.scan_records::<Users>(&[], None)) {

@@ -1,15 +1,19 @@
 //! Watches the cluster, and begins and ends alerts.
 
 mod no_leader;
+mod server_health;
 
-use super::{Control, leader_timer::LeaderTimer, node_calls::fetch_json, notifications, unreadable};
+use super::{Control, leader_timer::LeaderTimer, notifications, unreadable};
 use crate::{
     Config,
     control::PlannerStatus,
     core::{
         accounts::user_queries::administrator_addresses,
         alerts::{
-            commands::AlertCommand, conditions::AlertInputs, delays::AlertDelays, disk_forecast::due_samples,
+            commands::AlertCommand,
+            conditions::{AlertInputs, LastHealth, RECENT_MS},
+            delays::AlertDelays,
+            disk_forecast::due_samples,
             records::ActiveAlerts,
         },
         cluster::records::Meta,
@@ -17,21 +21,31 @@ use crate::{
         state::reader::{StateError, TableReader as _},
     },
 };
-use futures_util::{StreamExt as _, stream};
-use microtome_proto::{Problem, Timestamp, alert::Alerts, internal::ServerHealth, protocol};
+use microtome_proto::{
+    Problem, Timestamp,
+    alert::Alerts,
+    evidence::{AlertsWithEvidence, Evidence},
+    protocol,
+};
+use microtome_server::health::FolderCheck;
 use parking_lot::Mutex;
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{
+    collections::BTreeMap,
+    sync::Arc,
+    time::{Duration, Instant},
+};
 use tokio_util::sync::CancellationToken;
 
 /// Bounds of the interval between checks, which is a sixth of the alerts' delay.
 const CHECK_INTERVALS: (Duration, Duration) = (Duration::from_millis(500), Duration::from_secs(10));
-const HEALTH_TIMEOUT: Duration = Duration::from_secs(3);
-const CONCURRENT_CALLS: usize = 32;
 
 pub(crate) struct AlertMonitor {
     control: Arc<Control>,
     config: Config,
     state: Mutex<MonitorState>,
+    folder: Arc<FolderCheck>,
+    /// When the last round of health requests began. Locked during a round.
+    last_round: tokio::sync::Mutex<Instant>,
 }
 
 /// The leader's observations in one term.
@@ -40,12 +54,17 @@ struct MonitorState {
     term: Option<u64>,
     delays: AlertDelays,
     /// By server, such as `node n-1`.
-    health: BTreeMap<String, ServerHealth>,
+    health: BTreeMap<String, LastHealth>,
+    /// The last evidence, with its monotonic time in milliseconds.
+    evidence: (u64, Vec<Evidence>),
 }
 
 impl AlertMonitor {
     pub(crate) fn new(control: Arc<Control>, config: Config) -> Arc<Self> {
-        Arc::new(Self { control, config, state: Mutex::default() })
+        let data = &control.folder;
+        let identity = (data.path().join("coordinator.json"), "id", config.id.into());
+        let folder = FolderCheck::new(data.path(), identity, vec![data.log(), data.snapshots()]);
+        Arc::new(Self { control, config, state: Mutex::default(), folder, last_round: Instant::now().into() })
     }
 
     pub(crate) async fn run(self: Arc<Self>, stop: CancellationToken) {
@@ -66,64 +85,40 @@ impl AlertMonitor {
         }
     }
 
-    async fn check(&self) -> Result<(), Problem> {
+    /// Gathers fresh evidence, and begins and ends the alerts that are due. Only the leader can.
+    pub(crate) async fn check(&self) -> Result<AlertsWithEvidence, Problem> {
         // A leader that has lost its majority hears no heartbeats, and would take all nodes for down.
         self.control.group.linearize_by_lease().await?;
         self.collect_health().await?;
-        let (_, mut commands) = self.evaluate().await?;
+        let (status, mut commands) = self.evaluate().await?;
         let samples = self.control.with_snapshot(|snapshot| due_samples(&snapshot, Timestamp::now()));
         commands.extend(samples.map_err(|error| unreadable(&error))?);
         if commands.is_empty() || self.control.group.protocol() < protocol::RECOVERY {
-            return Ok(());
+            return Ok(status);
         }
         for command in &commands {
             match command {
                 AlertCommand::Begin { alert, .. } => tracing::warn!(remedy = alert.remedy, "alert: {}", alert.summary),
                 AlertCommand::End { key, .. } => tracing::info!(key, "an alert has ended"),
-                AlertCommand::RecordDiskUsage { .. } | AlertCommand::RecordBackup => {}
+                _ => {}
             }
         }
         self.control.propose_planned(commands.into_iter().map(Command::Alert).collect()).await;
-        Ok(())
+        Ok(status)
     }
 
-    async fn collect_health(&self) -> Result<(), Problem> {
-        let group = &self.control.group;
-        let coordinators = group.coordinators().into_iter().filter(|one| one.live);
-        let coordinators = coordinators.map(|one| (format!("coordinator {}", one.id), one.url));
-        let nodes = self.control.nodes_up()?.into_iter().map(|(id, url)| (format!("node {id}"), url));
-        let ask = |(server, url): (String, String)| async move {
-            let request = group.peers().poll(&format!("{url}/internal/v1/health"));
-            (server, fetch_json::<ServerHealth>(request.timeout(HEALTH_TIMEOUT)).await.ok())
-        };
-        let responses: Vec<_> =
-            stream::iter(coordinators.chain(nodes)).map(ask).buffer_unordered(CONCURRENT_CALLS).collect().await;
-        let mut state = self.state.lock();
-        // One slow response must not end an alert.
-        let or_previous = |(server, health): (String, Option<_>)| {
-            health.or_else(|| state.health.remove(&server)).map(|health| (server, health))
-        };
-        state.health = responses.into_iter().filter_map(or_previous).collect();
-        let restore_errors = state.health.iter().flat_map(|(server, health)| {
-            health.restore_errors.iter().map(move |(id, error)| (id.clone(), format!("{server}: {error}")))
-        });
-        let restore_errors = restore_errors.collect();
-        drop(state);
-        self.control.observe(|observed| observed.archive_transfers.restore_errors = restore_errors);
-        Ok(())
+    /// Returns the evidence of the last check, or none if that is not recent.
+    pub(crate) fn last_evidence(&self) -> Vec<Evidence> {
+        let (checked_ms, evidence) = &self.state.lock().evidence;
+        if self.control.now_ms().saturating_sub(*checked_ms) <= RECENT_MS { evidence.clone() } else { Vec::new() }
     }
 
-    /// Returns the current alerts. Only the leader knows them.
-    pub(crate) async fn alerts(&self) -> Result<Alerts, Problem> {
-        Ok(self.evaluate().await?.0)
-    }
-
-    async fn evaluate(&self) -> Result<(Alerts, Vec<AlertCommand>), Problem> {
+    async fn evaluate(&self) -> Result<(AlertsWithEvidence, Vec<AlertCommand>), Problem> {
         let (control, settings) = (&self.control, &self.config.alerts);
         let PlannerStatus { healing, placement, .. } = control.planner_status().await?;
         let coordinators = control.coordinators();
         let to = self.recipients().map_err(|error| unreadable(&error))?;
-        let mut state = self.state.lock();
+        let state = &mut *self.state.lock();
         let term = control.group.leads_in_term();
         if std::mem::replace(&mut state.term, term) != term {
             state.delays = AlertDelays::default();
@@ -141,11 +136,12 @@ impl AlertMonitor {
                 health,
                 active: &active,
             };
-            let problems = inputs.problems()?;
-            let delay_ms = u64::try_from(settings.delay.as_millis()).unwrap_or(u64::MAX);
-            let (items, commands) = state.delays.compare(problems, active, (snapshot.now_ms, delay_ms), &to);
+            let evidence = inputs.evidence()?;
+            let (items, mut commands) = inputs.alerts(&evidence, &mut state.delays, &to);
+            commands.extend(inputs.due_secret_record()?);
+            state.evidence = (snapshot.now_ms, evidence.clone());
             let backup_at = snapshot.view.get_record::<Meta>(&())?.and_then(|meta| meta.backup_at);
-            Ok((Alerts { items, recipients: to.len(), backup_at }, commands))
+            Ok((AlertsWithEvidence { alerts: Alerts { items, recipients: to.len(), backup_at }, evidence }, commands))
         });
         evaluated.map_err(|error| unreadable(&error))
     }

@@ -1,6 +1,10 @@
 //! The leader's work on archives. Only nodes have access to them.
 
+mod jobs;
+mod probes;
 mod reads;
+mod recovery;
+mod scrub;
 mod tasks;
 
 use super::{Control, leader_timer::LeaderTimer};
@@ -8,6 +12,8 @@ use crate::core::{
     archive::policy::{ArchivePolicy, find_unused},
     command::Command,
 };
+use futures_util::future::{join, join_all};
+use jobs::ArchiveKeeper;
 use microtome_proto::{Timestamp, protocol};
 use std::{sync::Arc, time::Duration};
 use tokio_util::sync::CancellationToken;
@@ -17,7 +23,18 @@ const STEP_INTERVAL: Duration = Duration::from_secs(1);
 const SEARCH_PAUSE_MAX: Duration = Duration::from_secs(3_600);
 
 pub(crate) async fn run(control: Arc<Control>, policies: Vec<ArchivePolicy>, stop: CancellationToken) {
-    tokio::join!(archive_unused(&control, &policies, &stop), tasks::execute(&control, &stop));
+    let keeper = ArchiveKeeper::new(&control, &policies, &stop);
+    let watch = |policy| join(keeper.probe_regularly(policy), keeper.scrub_regularly(policy));
+    let all = async {
+        tokio::join!(
+            archive_unused(&control, &policies, &stop),
+            tasks::execute(&keeper),
+            join_all(policies.iter().map(watch)),
+            keeper.recheck_damage(),
+            keeper.watch_removed_archives(),
+        )
+    };
+    stop.run_until_cancelled(Box::pin(all)).await;
 }
 
 async fn archive_unused(control: &Control, policies: &[ArchivePolicy], stop: &CancellationToken) {

@@ -1,18 +1,23 @@
 //! Reads archives through any node.
 
-use crate::control::{
-    Control,
-    node_calls::{fetch_json, no_response, send},
+use crate::{
+    control::{
+        Control,
+        node_calls::{fetch_json, no_response, send},
+        unreadable,
+    },
+    core::state::reader::{Table, TableReader as _},
 };
 use bytes::Bytes;
 use microtome_proto::{
     Code, MaterialId, Problem,
     archive::{ArchiveListing, Preview},
-    internal::ArchiveManifest,
+    internal::VersionedManifest,
     recovery::PageAfter,
 };
 use rand::seq::IndexedRandom as _;
 use reqwest::{Method, RequestBuilder};
+use serde::de::DeserializeOwned;
 use std::time::Duration;
 
 /// Shorter than the time for which a follower waits for the leader.
@@ -21,6 +26,10 @@ const CALL_TIMEOUT: Duration = Duration::from_secs(15);
 impl Control {
     pub(super) fn archive_request(&self, method: Method, node: &str, path: &str) -> RequestBuilder {
         self.group.peers().call(method, &format!("{node}/internal/v1/archives/{path}")).timeout(CALL_TIMEOUT)
+    }
+
+    pub(super) fn stored<T: Table>(&self, key: &T::Key) -> Result<Option<T::Record>, Problem> {
+        self.group.read(|view| view.get_record::<T>(key)).map_err(|error| unreadable(&error))
     }
 
     pub(super) fn any_node(&self) -> Result<String, Problem> {
@@ -32,7 +41,7 @@ impl Control {
         fetch_json(self.archive_request(Method::GET, &self.any_node()?, archive).query(&[("after", &page.after)])).await
     }
 
-    pub(crate) async fn archived_manifest(&self, archive: &str, id: &MaterialId) -> Result<ArchiveManifest, Problem> {
+    pub(crate) async fn archived_manifest(&self, archive: &str, id: &MaterialId) -> Result<VersionedManifest, Problem> {
         fetch_json(self.archive_request(Method::GET, &self.any_node()?, &format!("{archive}/{id}"))).await
     }
 
@@ -45,4 +54,12 @@ impl Control {
         let path = format!("{archive}/{id}/{}", preview.as_str());
         send(self.archive_request(Method::GET, &self.any_node()?, &path)).await?.bytes().await.map_err(no_response)
     }
+}
+
+/// Sends a request for which older nodes have no route. They cause the error `upgrading`.
+pub(super) async fn fetch_if_upgraded<T: DeserializeOwned>(request: RequestBuilder) -> Result<T, Problem> {
+    fetch_json(request).await.map_err(|problem| match problem.code {
+        Code::MethodNotAllowed => Problem::new(Code::Upgrading, "a node has to be upgraded first"),
+        _ => problem,
+    })
 }

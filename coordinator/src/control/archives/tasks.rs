@@ -1,32 +1,28 @@
 //! Has nodes execute the queued writes to archives and deletions from them.
 
+use super::jobs::ArchiveKeeper;
 use crate::{
     change_broadcast::ChangedObject,
-    control::{
-        Control,
-        leader_timer::LeaderTimer,
-        node_calls::{fetch_json, send},
-        unreadable,
-    },
+    control::{Control, leader_timer::LeaderTimer, node_calls::send},
     core::{
         archive::{
             commands::ArchiveCommand,
             tasks::{ArchiveTask, ArchiveTasks},
         },
-        command::Command,
-        materials::records::Materials,
+        cluster::records::Meta,
+        materials::records::{ArchiveRecord, ArchiveStage, Materials},
         state::reader::{StateError, TableReader as _},
     },
 };
 use futures_util::{StreamExt as _, stream::FuturesUnordered};
 use microtome_proto::{
     Code, MaterialId, Problem, Timestamp,
-    internal::{ArchiveManifest, ArchiveProgress},
+    internal::{ArchiveDeletion, ArchiveJobKind},
+    protocol,
 };
 use rand::seq::{IndexedRandom as _, SliceRandom as _};
 use reqwest::Method;
 use std::{collections::BTreeMap, time::Duration};
-use tokio_util::sync::CancellationToken;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// Concurrent tasks per archive.
@@ -36,7 +32,8 @@ const SCANNED_MAX: usize = 1_000;
 /// Initial and maximum pause after a failure. It doubles with each failure in a row, because a retry may send a whole file.
 const RETRY_DELAYS: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(120));
 
-pub(super) async fn execute(control: &Control, stop: &CancellationToken) {
+pub(super) async fn execute(keeper: &ArchiveKeeper<'_>) {
+    let ArchiveKeeper { control, stop, .. } = *keeper;
     let mut timer = LeaderTimer::every(POLL_INTERVAL);
     let (mut running, mut archive_of) = (FuturesUnordered::new(), BTreeMap::<MaterialId, String>::new());
     let mut retry_delays = BTreeMap::<String, Duration>::new();
@@ -56,7 +53,7 @@ pub(super) async fn execute(control: &Control, stop: &CancellationToken) {
         for (id, task) in due.inspect_err(|error| tracing::error!(%error, "cannot read the state")).unwrap_or_default()
         {
             let delay = retry_delays.get(&task.archive).copied().unwrap_or(RETRY_DELAYS.0);
-            running.push(Box::pin(control.attempt_archive_task(id, task, delay)));
+            running.push(Box::pin(keeper.attempt_task(id, task, delay)));
         }
     }
 }
@@ -73,10 +70,15 @@ impl Control {
         })?;
         *cursor = tasks.get(SCANNED_MAX - 1).map(|(id, _)| id.clone());
         tasks.shuffle(&mut rand::rng());
+        let awaits_review =
+            self.group.read(|view| view.get_record::<Meta>(&()))?.is_some_and(|meta| meta.awaits_review());
         let mut due = Vec::new();
         for (id, task) in tasks {
             let has_slot = running.values().filter(|archive| **archive == task.archive).count() < CONCURRENT_TASKS;
-            if has_slot && !running.contains_key(&id) && task.delete_at.is_none_or(|at| at <= Timestamp::now()) {
+            if has_slot
+                && !running.contains_key(&id)
+                && task.delete_at.is_none_or(|at| !awaits_review && at <= Timestamp::now())
+            {
                 running.insert(id.clone(), task.archive.clone());
                 due.push((id, task));
             }
@@ -91,72 +93,69 @@ impl Control {
     fn forget_errors_of_ended_tasks(&self) {
         self.observe(|observed| observed.archive_transfers.task_errors.retain(|id, _| self.archive_task(id).is_some()));
     }
+}
 
+impl ArchiveKeeper<'_> {
     /// Returns the material, and the pause after the archive's next failure.
-    async fn attempt_archive_task(&self, id: MaterialId, task: ArchiveTask, delay: Duration) -> (MaterialId, Duration) {
-        let result = match task.delete_at {
-            Some(_) => self.delete_from_archive(&id, &task).await,
-            None => self.write_to_archive(&id, &task).await,
+    async fn attempt_task(&self, id: MaterialId, task: ArchiveTask, delay: Duration) -> (MaterialId, Duration) {
+        let (control, result) = (self.control, self.execute_task(&id, &task).await);
+        control.observe(|observed| observed.archive_transfers.percent.remove(&id));
+        let Err(Problem { code, detail, .. }) = result else {
+            control.observe(|observed| observed.archive_transfers.task_errors.remove(&id));
+            return (id, RETRY_DELAYS.0);
         };
-        self.observe(|observed| observed.archive_transfers.percent.remove(&id));
-        let Err(Problem { detail, .. }) = result else { return (id, RETRY_DELAYS.0) };
+        if matches!(code, Code::Upgrading | Code::Gone) {
+            tokio::time::sleep(RETRY_DELAYS.0).await;
+            return (id, delay);
+        }
         tracing::warn!(material = %id, archive = task.archive, error = detail, "cannot change an archive; will retry");
-        self.observe(|observed| observed.archive_transfers.record_task_error(&id, detail));
-        self.group.changes().publish([ChangedObject::Material(id.clone())]);
+        control.observe(|observed| observed.archive_transfers.record_task_error(&id, detail));
+        control.group.changes().publish([ChangedObject::Material(id.clone())]);
         tokio::time::sleep(delay).await;
         (id, RETRY_DELAYS.1.min(delay * 2))
     }
 
-    async fn delete_from_archive(&self, id: &MaterialId, task: &ArchiveTask) -> Result<(), Problem> {
-        send(self.archive_request(Method::DELETE, &self.any_node()?, &format!("{}/{id}", task.archive))).await?;
-        self.group.propose(Command::Archive(ArchiveCommand::Deleted { material: id.clone() })).await?.into_result()?;
-        Ok(())
+    async fn execute_task(&self, id: &MaterialId, task: &ArchiveTask) -> Result<(), Problem> {
+        let _lock = self.lock(id).await;
+        if task.delete_at.is_some() {
+            return self.delete(id, task).await;
+        }
+        match self
+            .control
+            .stored::<Materials>(id)?
+            .and_then(|record| Some((record.archive?, record.description_version)))
+        {
+            Some((ArchiveRecord { stage: ArchiveStage::Copying { .. }, .. }, _)) => self.write(id, &task.archive).await,
+            Some((copy, version)) if copy.is_verified && self.control.group.protocol() >= protocol::GRANTS => {
+                match self.run_job(&task.archive, id, ArchiveJobKind::Describe).await? {
+                    Some(_) => self.propose(ArchiveCommand::Described { material: id.clone(), version }).await,
+                    None => Ok(()),
+                }
+            }
+            _ => Ok(()),
+        }
     }
 
-    async fn write_to_archive(&self, id: &MaterialId, task: &ArchiveTask) -> Result<(), Problem> {
-        let (node, manifest) = self.writer_and_manifest(id)?;
-        let path = format!("{}/{id}", task.archive);
-        loop {
-            if self.group.leads_in_term().is_none() || self.archive_task(id).as_ref() != Some(task) {
-                return Ok(());
-            }
-            match fetch_json(self.archive_request(Method::PUT, &node, &path).json(&manifest)).await? {
-                ArchiveProgress::Verified => break,
-                ArchiveProgress::Failed(cause) => {
-                    return Err(Problem::new(Code::ArchiveUnavailable, format!("{node}: {cause}")));
-                }
-                ArchiveProgress::Running(percent) => {
-                    self.observe(|observed| observed.archive_transfers.percent.insert(id.clone(), percent));
-                    self.group.changes().publish([ChangedObject::Material(id.clone())]);
-                }
-            }
-        }
+    async fn delete(&self, id: &MaterialId, task: &ArchiveTask) -> Result<(), Problem> {
+        let (control, archive) = (self.control, &task.archive);
+        let deletion = ArchiveDeletion { used_locations: self.expected(archive)?.used_locations };
+        let request = control.archive_request(Method::DELETE, &control.any_node()?, &format!("{archive}/{id}"));
+        send(request.query(&deletion)).await?;
+        self.propose(ArchiveCommand::Deleted { material: id.clone() }).await
+    }
+
+    async fn write(&self, id: &MaterialId, archive: &str) -> Result<(), Problem> {
+        let Some(node) = self.run_job(archive, id, ArchiveJobKind::Write).await? else { return Ok(()) };
         // A folder that is not shared would be lost together with this node.
-        let others: Vec<_> = self.nodes_up()?.into_iter().filter(|(_, url)| *url != node).collect();
+        let others: Vec<_> = self.control.nodes_up()?.into_iter().filter(|(_, url)| *url != node).collect();
         let other = others.choose(&mut rand::rng()).map(|(_, url)| url.clone());
         if let Some(other) = other
-            && let Err(Problem { detail, .. }) = send(self.archive_request(Method::GET, &other, &path)).await
+            && send(self.control.archive_request(Method::HEAD, &other, &format!("{archive}/{id}"))).await.is_err()
         {
-            let detail = format!("{other} cannot read the copy that {node} has written: {detail}");
+            let detail =
+                format!("{other} cannot read the copy that {node} has written: all nodes must share the archive");
             return Err(Problem::new(Code::ArchiveUnavailable, detail));
         }
-        let verified = ArchiveCommand::Verified { material: id.clone(), archive: task.archive.clone() };
-        self.group.propose(Command::Archive(verified)).await?.into_result()?;
-        Ok(())
-    }
-
-    /// Every leader chooses the same node, and so continues a running write.
-    fn writer_and_manifest(&self, id: &MaterialId) -> Result<(String, ArchiveManifest), Problem> {
-        let found =
-            self.with_snapshot(|snapshot| Ok(snapshot.view.get_record::<Materials>(id)?.zip(snapshot.locate(id)?)));
-        let unavailable = || Problem::new(Code::Unavailable, format!("none of the nodes that hold {id} is reachable"));
-        let (record, mut located) = found.map_err(|error| unreadable(&error))?.ok_or_else(unavailable)?;
-        located.holders.sort_unstable();
-        let node = located.holders.get(record.sequence as usize % located.holders.len().max(1));
-        let (node, blake3) = node.cloned().zip(record.blake3.clone()).ok_or_else(unavailable)?;
-        Ok((
-            node,
-            ArchiveManifest { material: id.clone(), size: record.size, blake3, description: record.description() },
-        ))
+        self.propose(ArchiveCommand::Verified { material: id.clone(), archive: archive.to_owned() }).await
     }
 }

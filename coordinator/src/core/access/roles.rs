@@ -3,6 +3,7 @@
 use crate::core::{
     access::Subject,
     accounts::records::{Cases, Teams, TeamsOfUser},
+    cluster::records::awaits_review,
     spaces::records::space_or_default,
     state::{
         key_encoding,
@@ -46,7 +47,7 @@ pub(super) fn in_space(view: &dyn StateReader, subject: &Subject, name: &str) ->
     let is_reading_member = roles.iter().any(|role| *role != SpaceRole::Dropper);
     let (uploads, manages) = (roles.iter().any(|role| *role != SpaceRole::Reader), roles.contains(&SpaceRole::Manager));
     let is_visible = match settings.visibility {
-        Visibility::Anonymous => true,
+        Visibility::Anonymous => !subject.is_anonymous() || !awaits_review(view)?,
         Visibility::Public => !subject.is_anonymous(),
         Visibility::Private => false,
     };

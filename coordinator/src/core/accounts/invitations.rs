@@ -10,6 +10,7 @@ use crate::core::{
     access::{Action, Decision, Resource, Subject, decide},
     accounts::owners::owner_of,
     apply_error::{ApplyError, ApplyResult, reject},
+    cluster::records::is_from_before_restore,
     outcome::Outcome,
     state::{
         reader::{StateError, StateReader, TableReader as _},
@@ -102,7 +103,7 @@ pub(crate) fn redeem(
     let Some(record) = found.filter(|record| record.token == pass.token && record.ends_at > at) else {
         return reject_invalid();
     };
-    if !may_still_invite(txn, &record)? {
+    if !may_still_invite(txn, &record)? || is_from_before_restore(txn, record.created_at)? {
         return reject_invalid();
     }
     txn.remove::<Invitations>(&pass.invitation);

@@ -7,7 +7,7 @@ use super::{
 };
 use crate::core::{
     apply_error::{ApplyError, ApplyResult, reject},
-    cluster::id_allocation::meta,
+    cluster::{id_allocation::meta, records::is_from_before_restore},
     outcome::Outcome,
     state::{
         key_encoding,
@@ -110,7 +110,7 @@ pub(crate) fn refresh(
 ) -> ApplyResult {
     let expired = || reject(Code::Unauthorized, "the refresh token is no longer valid: log in again");
     let Some(before) = txn.get_record::<Sessions>(session)? else { return expired() };
-    if before.ends_at <= at {
+    if before.ends_at <= at || is_from_before_restore(txn, before.created_at)? {
         return expired();
     }
     let mut after = SessionRecord { refresh: Some(new.to_owned()), ends_at, ..before.clone() };

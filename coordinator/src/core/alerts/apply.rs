@@ -3,7 +3,7 @@
 use super::{
     commands::AlertCommand,
     disk_forecast::HISTORY_MS,
-    records::{ActiveAlerts, DiskHistory, alert_key},
+    records::{ActiveAlerts, CurrentSecret, DiskHistory, SecretRecord, alert_key},
 };
 use crate::core::{
     apply_error::ApplyResult,
@@ -36,6 +36,12 @@ pub(crate) fn apply(txn: &mut StateTransaction<'_>, at: Timestamp, command: &Ale
             if let Some(alert) = txn.get_record::<ActiveAlerts>(key)? {
                 txn.remove::<ActiveAlerts>(key);
                 enqueue(txn, at, to, &NotificationSubject::Alert { cluster: meta.name, alert, ended_at: Some(at) })?;
+            }
+        }
+        AlertCommand::RecordSecret { fingerprint } => {
+            let replaced = txn.get_record::<CurrentSecret>(&())?.map(|record| record.fingerprint);
+            if replaced.as_ref() != Some(fingerprint) {
+                txn.put::<CurrentSecret>(&(), &SecretRecord { fingerprint: fingerprint.clone(), since: at, replaced })?;
             }
         }
         AlertCommand::RecordDiskUsage { node, used } => {

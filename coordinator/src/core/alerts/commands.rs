@@ -16,6 +16,10 @@ pub enum AlertCommand {
         key: String,
         to: Vec<String>,
     },
+    /// Notes the secret that the leader signs with, if it is another one.
+    RecordSecret {
+        fingerprint: String,
+    },
     RecordDiskUsage {
         node: NodeId,
         used: u64,

@@ -3,6 +3,7 @@
 use super::{commands::ArchiveCommand, tasks::ArchiveTasks};
 use crate::core::{
     apply_error::{ApplyError, ApplyResult, reject},
+    archive::health::{ArchiveHealth, ArchiveHealthRecord, DamagedCopies, DamagedCopy},
     audit::{events::AuditEvent, log::append_automatic},
     cluster::id_allocation::meta,
     materials::{
@@ -11,7 +12,10 @@ use crate::core::{
     },
     outcome::Outcome,
     retention::idle_expiry::used_by_runs,
-    state::{reader::TableReader as _, transaction::StateTransaction},
+    state::{
+        reader::{StateError, TableReader as _},
+        transaction::StateTransaction,
+    },
 };
 use microtome_proto::{Code, MaterialId, Timestamp, protocol};
 
@@ -24,8 +28,43 @@ pub(crate) fn apply(txn: &mut StateTransaction<'_>, at: Timestamp, command: &Arc
             keep_on_nodes(txn, at, material)?;
         }
         ArchiveCommand::Deleted { material } => txn.remove::<ArchiveTasks>(material),
+        ArchiveCommand::Described { material, version } => {
+            let record = require_material(txn, material)?;
+            if record.description_version == *version && !matches!(record.archive_stage(), ArchiveStage::Copying { .. })
+            {
+                txn.remove::<ArchiveTasks>(material);
+            }
+        }
+        ArchiveCommand::SetDamage { material, cause } => match require_material(txn, material)?
+            .archive
+            .zip(cause.clone())
+        {
+            Some((copy, cause)) => txn.put::<DamagedCopies>(material, &DamagedCopy { archive: copy.name, cause })?,
+            None => txn.remove::<DamagedCopies>(material),
+        },
+        ArchiveCommand::SetUsedLocations { archive, count } => {
+            change_health(txn, archive, |health| health.used_locations = *count)?;
+        }
+        ArchiveCommand::SetScrub { archive, scrub } => {
+            change_health(txn, archive, |health| health.scrub = scrub.clone())?;
+        }
+        ArchiveCommand::Compared { archive, restored_at, unknown } => change_health(txn, archive, |health| {
+            (health.compared_after, health.unknown) = (Some(*restored_at), unknown.clone());
+            // The copies of materials that were deleted after the backup are gone, which a new scrub finds.
+            (health.scrub.started_at, health.scrub.cursor) = (None, None);
+        })?,
     }
     Ok(Outcome::Done)
+}
+
+fn change_health(
+    txn: &mut StateTransaction<'_>,
+    archive: &String,
+    change: impl FnOnce(&mut ArchiveHealthRecord),
+) -> Result<(), StateError> {
+    let mut health = txn.get_record::<ArchiveHealth>(archive)?.unwrap_or_default();
+    change(&mut health);
+    txn.put::<ArchiveHealth>(archive, &health)
 }
 
 fn start(txn: &mut StateTransaction<'_>, at: Timestamp, id: &MaterialId, archive: &str) -> Result<(), ApplyError> {

@@ -6,6 +6,8 @@
 
 pub mod apply;
 pub mod commands;
+pub mod evidence;
+pub mod health;
 pub mod policy;
 pub mod progress;
 pub mod tasks;

@@ -7,7 +7,7 @@ use crate::core::{
     materials::records::{ArchiveStage, MaterialRecord, Materials},
     state::reader::{StateError, StateReader, TableReader as _},
 };
-use microtome_proto::{MaterialId, Timestamp};
+use microtome_proto::{MaterialId, Timestamp, internal::ArchiveLayout};
 use std::time::Duration;
 
 /// Materials examined in one step of the search for unused ones.
@@ -23,6 +23,7 @@ pub struct ArchivePolicy {
     pub after: Option<Duration>,
     /// Empty means everything for which no other archive is configured.
     pub spaces: Vec<String>,
+    pub layout: ArchiveLayout,
 }
 
 pub(crate) fn policy_for<'a>(policies: &'a [ArchivePolicy], record: &MaterialRecord) -> Option<&'a ArchivePolicy> {
@@ -43,8 +44,13 @@ pub(crate) fn find_unused(
     at: Timestamp,
     cursor: Option<&MaterialId>,
 ) -> Result<(Vec<ArchiveCommand>, Option<MaterialId>), StateError> {
+    let meta = view.get_record::<Meta>(&())?.unwrap_or_default();
+    // A restored state lacks the later uses.
+    if meta.awaits_review() {
+        return Ok((Vec::new(), None));
+    }
     // Use before an upgrade from version 0.6.0 is unknown.
-    let tracked_since = view.get_record::<Meta>(&())?.and_then(|meta| meta.activity_followed_since).unwrap_or(at);
+    let tracked_since = meta.activity_followed_since.unwrap_or(at);
     let mut commands = Vec::new();
     for (scanned, entry) in (1..).zip(view.scan_records::<Materials>(&[], cursor)) {
         let (material, record) = entry?;

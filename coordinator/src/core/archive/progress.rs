@@ -1,6 +1,9 @@
 //! The leader's knowledge of transfers to and from archives. It is never stored.
 
-use microtome_proto::MaterialId;
+use microtome_proto::{
+    MaterialId, Timestamp,
+    internal::{ArchiveLayout, ArchiveProbe},
+};
 use std::collections::BTreeMap;
 
 /// Maximum number of remembered errors. When an archive is unreachable, all its transfers fail alike.
@@ -16,6 +19,16 @@ pub struct ArchiveTransfers {
     pub restore_errors: BTreeMap<MaterialId, String>,
     /// Why the oldest entries of the audit log cannot be moved to a file.
     pub audit_log_error: Option<String>,
+    /// By the archive's name. `None` until a node has responded.
+    pub probes: BTreeMap<String, Option<LatestProbe>>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct LatestProbe {
+    pub at: Timestamp,
+    /// As configured.
+    pub layout: ArchiveLayout,
+    pub result: Result<ArchiveProbe, String>,
 }
 
 impl ArchiveTransfers {

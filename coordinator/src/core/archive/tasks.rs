@@ -1,6 +1,8 @@
-//! The queue of copies to write to archives and to delete from them.
+//! The queue of archived copies to write, to describe anew and to delete.
 
 use crate::core::{
+    archive::health::DamagedCopies,
+    cluster::records::has_grants,
     materials::records::{ArchiveStage, MaterialRecord},
     state::{key_encoding, reader::StateError, tables::table, transaction::StateTransaction},
 };
@@ -10,7 +12,7 @@ use serde::{Deserialize, Serialize};
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ArchiveTask {
     pub archive: String,
-    /// When to delete the copy. `None` if it is to be written.
+    /// When to delete the copy. `None` if it or its description is to be written.
     pub delete_at: Option<Timestamp>,
 }
 table!(
@@ -35,10 +37,22 @@ pub(crate) fn update(
         // A node may still be writing.
         (true, _) => Some(at.plus_millis(2 * ARCHIVE_LEASE_MS)),
         (false, ArchiveStage::Copying { .. }) => None,
+        (false, _) if copy.is_verified && has_grants(txn)? => {
+            // The task of a write stays too, because the description may have changed in the meantime.
+            if before.is_some_and(|before| {
+                before.verified_archive().is_some() && before.description_version == after.description_version
+            }) {
+                return Ok(());
+            }
+            None
+        }
         (false, _) => {
             txn.remove::<ArchiveTasks>(id);
             return Ok(());
         }
     };
+    if after.is_deleted() && has_grants(txn)? {
+        txn.remove::<DamagedCopies>(id);
+    }
     txn.put::<ArchiveTasks>(id, &ArchiveTask { archive: copy.name.clone(), delete_at })
 }

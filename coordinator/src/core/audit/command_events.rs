@@ -29,6 +29,7 @@ use crate::core::{
     retention::commands::RetentionCommand,
     runs::commands::NewRun,
     s3::commands::S3Command,
+    second_sites::commands::SiteCommand,
     shares::commands::ShareCommand,
     spaces::commands::SpaceCommand,
 };
@@ -126,7 +127,10 @@ pub(super) fn coverage<'a>(command: &'a Command, outcome: &Outcome) -> Coverage<
         }
         Command::Alert(AlertCommand::RecordBackup) => OldEntry(AuditEvent::new("back_up_cluster", "")),
         Command::Alert(
-            AlertCommand::Begin { .. } | AlertCommand::End { .. } | AlertCommand::RecordDiskUsage { .. },
+            AlertCommand::Begin { .. }
+            | AlertCommand::End { .. }
+            | AlertCommand::RecordDiskUsage { .. }
+            | AlertCommand::RecordSecret { .. },
         ) => Exempt("notes the cluster's health"),
         Command::Audit(AuditCommand::MoveToFile { file }) => {
             let detail = format!("entries {} to {}", file.span.first, file.span.last);
@@ -135,10 +139,13 @@ pub(super) fn coverage<'a>(command: &'a Command, outcome: &Outcome) -> Coverage<
         Command::Audit(AuditCommand::ChainOlderEntries { .. } | AuditCommand::ContinueFolder) => OwnEntries,
 
         Command::Account(command) => of_account(command, outcome),
+        Command::RecordBackupCheck { .. } => Exempt("reports on a backup that has its entry"),
         Command::Archive(command) => of_archive(command),
         Command::Pipeline(command) => of_pipeline(command, outcome),
         Command::Recovery(command) => of_recovery(command),
         Command::Retention(command) => of_retention(command),
+        Command::Once { command, .. } => coverage(command, outcome),
+        Command::Site(command) => of_site(command),
         Command::S3(command) => of_s3(command),
         Command::Share(command) => of_share(command),
         Command::Space(command) => of_space(command),
@@ -166,6 +173,11 @@ fn of_archive(command: &ArchiveCommand) -> Coverage<'static> {
         ArchiveCommand::Start { material, .. } => OldEntry(AuditEvent::new("request_archiving", material)),
         ArchiveCommand::Verified { .. } => OwnEntries,
         ArchiveCommand::Restore { material } => OldEntry(AuditEvent::new("unarchive_material", material)),
+        ArchiveCommand::Described { .. }
+        | ArchiveCommand::SetDamage { .. }
+        | ArchiveCommand::SetUsedLocations { .. }
+        | ArchiveCommand::SetScrub { .. }
+        | ArchiveCommand::Compared { .. } => Exempt("records what was seen in an archive"),
         ArchiveCommand::Deleted { .. } => Exempt("finishes a deletion that has its entry"),
     }
 }
@@ -210,6 +222,11 @@ fn of_recovery(command: &RecoveryCommand) -> Coverage<'static> {
         RecoveryCommand::Delete { materials } => {
             OldEntry(AuditEvent::new("delete_unknown_materials", "").with(list(materials.iter().map(|(id, _)| id))))
         }
+        RecoveryCommand::EndReview { revoke } => {
+            Entry(AuditEvent::new("end_review", "").with(if *revoke { "revoked earlier credentials" } else { "" }))
+        }
+        RecoveryCommand::MergeDescriptions { .. } => Exempt("writes an entry for each material that changes"),
+        RecoveryCommand::DescriptionsStored { .. } => Exempt("changes no material"),
         RecoveryCommand::RaiseCounters { .. } => {
             Exempt("skips numbers after a restore, which the log's own numbers show")
         }
@@ -265,6 +282,16 @@ fn of_share(command: &ShareCommand) -> Coverage<'static> {
         }
         ShareCommand::Revoke { share } => OldEntry(AuditEvent::new("revoke_share", share)),
         ShareCommand::RecordUse { .. } => Exempt("notes when a share was last used; its reads have their entries"),
+    }
+}
+
+fn of_site(command: &SiteCommand) -> Coverage<'static> {
+    match command {
+        SiteCommand::Register { id, settings } => Entry(
+            AuditEvent::new("register_site", id).with(format!("{}, keeping {} s", settings.link, settings.keep_s)),
+        ),
+        SiteCommand::Report { .. } => Exempt("notes the progress of a replication, whose changes have their entries"),
+        SiteCommand::Forget { id } => Entry(AuditEvent::new("forget_site", id)),
     }
 }
 

@@ -110,9 +110,13 @@ pub fn found_from(
     name.clone_into(&mut meta.name);
     // Only versions that know this record can use such a state, so there is no need to wait for older ones.
     meta.raised_to = meta.raised_to.max(protocol::RECOVERY);
-    meta.restored_at = founding.at;
+    let revoked_version = meta.revoked_version;
     let users_skipped = self::founding(before)?.users_skipped;
     let founding = skip_numbers(&mut meta, FoundingRecord { users_skipped, ..founding }, RESTORE_MARGINS);
+    if let Some(at) = founding.at {
+        meta.revoked_version = revoked_version;
+        meta.begin_review(at);
+    }
     let (meta_key, founding_key) = (stored_key::<Meta>(&()), stored_key::<Founding>(&()));
     let meta = stored_record::<Meta>(&meta_key, &meta)?;
     let founding = stored_record::<Founding>(&founding_key, &founding)?;

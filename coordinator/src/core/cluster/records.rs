@@ -1,6 +1,7 @@
 //! The single record with the cluster's identity and counters.
 
 use crate::core::{
+    last_backup::BackupCheckRecord,
     listing::records::ScopesBuilt,
     state::{
         reader::{StateError, StateReader, TableReader as _},
@@ -55,6 +56,11 @@ pub struct MetaRecord {
     /// When the state was found to have been restored from an older version.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub restored_at: Option<Timestamp>,
+    #[serde(skip_serializing_if = "is_default")]
+    pub review: ReviewStage,
+    /// Credentials from before this time were revoked in a review.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub revoked_before: Option<Timestamp>,
     /// How far the index [`crate::core::listing::records::InScope`] is built.
     #[serde(skip_serializing_if = "is_default")]
     pub scopes_built: ScopesBuilt,
@@ -64,17 +70,48 @@ pub struct MetaRecord {
     /// When the last backup was downloaded.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub backup_at: Option<Timestamp>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub backup_check: Option<BackupCheckRecord>,
     /// Number of users being removed with their files.
     #[serde(skip_serializing_if = "is_default")]
     pub users_removing: u64,
 }
 
-/// How long expiry is suspended after a restore. The state lacks later extensions and reads, and operators need time to
-/// check.
+/// The review of the last restore.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum ReviewStage {
+    /// There was no restore, or one before protocol 8.
+    #[default]
+    Never,
+    Waiting,
+    Ended,
+}
+
+/// How long expiry is suspended after a restore that has no review.
 const EXPIRY_SUSPENSION_MS: u64 = 7 * 86_400_000;
 
 impl MetaRecord {
-    /// Returns whether expiry is suspended because of a recent restore.
+    /// Whether the state has gone back in time, and no administrator has looked at it. Nothing is deleted automatically then.
+    pub fn awaits_review(&self) -> bool {
+        self.review == ReviewStage::Waiting
+    }
+
+    pub(crate) fn begin_review(&mut self, at: Timestamp) {
+        (self.restored_at, self.review) = (Some(at), ReviewStage::Waiting);
+        // Servers ignore a list with a lower version than theirs, which may be from an earlier restore of the same backup.
+        self.revoked_version = at.as_millis().unsigned_abs().max(self.revoked_version + 1);
+    }
+
+    pub(crate) fn suspends_expiry(&self, at: Timestamp) -> bool {
+        self.awaits_review() || (self.review == ReviewStage::Never && self.was_restored_recently(at))
+    }
+
+    /// Returns the time before which links, key pairs, tokens, sessions and invitations do not work.
+    pub(crate) fn credentials_from(&self) -> Option<Timestamp> {
+        self.restored_at.filter(|_| self.awaits_review()).max(self.revoked_before)
+    }
+
     pub fn was_restored_recently(&self, at: Timestamp) -> bool {
         self.restored_at.is_some_and(|restored_at| at < restored_at.plus_millis(EXPIRY_SUSPENSION_MS))
     }
@@ -93,4 +130,17 @@ table!(
 /// Whether all coordinators know [`protocol::GRANTS`], so that the state may change in its ways.
 pub(crate) fn has_grants<V: StateReader + ?Sized>(view: &V) -> Result<bool, StateError> {
     Ok(view.get_record::<Meta>(&())?.is_some_and(|meta| meta.protocol() >= protocol::GRANTS))
+}
+
+/// See [`MetaRecord::awaits_review`].
+pub(crate) fn awaits_review<V: StateReader + ?Sized>(view: &V) -> Result<bool, StateError> {
+    Ok(view.get_record::<Meta>(&())?.is_some_and(|meta| meta.awaits_review()))
+}
+
+/// Whether a credential of this age may have been revoked in the time that a restore has undone.
+pub(crate) fn is_from_before_restore<V: StateReader + ?Sized>(
+    view: &V,
+    created_at: Timestamp,
+) -> Result<bool, StateError> {
+    Ok(Some(created_at) < view.get_record::<Meta>(&())?.and_then(|meta| meta.credentials_from()))
 }

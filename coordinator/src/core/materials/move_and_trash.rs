@@ -15,10 +15,13 @@ use crate::core::{
     outcome::Outcome,
     results,
     runs::records::{RunRecord, Runs},
+    second_sites::records::keep_s,
     spaces::records::FilesByKey,
     state::{key_encoding, reader::TableReader as _, transaction::StateTransaction},
 };
-use microtome_proto::{CaseId, Code, MaterialId, Timestamp, limits::TRASH_KEPT_S, material::StorageOptions};
+use microtome_proto::{
+    CaseId, Code, MaterialId, Timestamp, limits::TRASH_KEPT_S, material::StorageOptions, site::REPLICATED_FROM,
+};
 use std::collections::BTreeMap;
 
 /// Moves a material out of its case or space. Its results move too, so that deleting the former case does not delete
@@ -87,7 +90,9 @@ fn outputs_beside(
 pub(crate) fn trash(txn: &mut StateTransaction<'_>, at: Timestamp, id: &MaterialId) -> ApplyResult {
     let before = require_complete(txn, id)?;
     release_key(txn, id, &before)?;
-    let trashed_until = before.trashed_until.or(Some(at.plus_millis(TRASH_KEPT_S * 1_000)));
+    let is_copy = before.spec.terms.metadata.contains_key(REPLICATED_FROM);
+    let kept_s = keep_s(txn, &before.spec.terms)?.filter(|_| is_copy).unwrap_or(TRASH_KEPT_S);
+    let trashed_until = before.trashed_until.or(Some(at.plus_millis(kept_s * 1_000)));
     let left_key_at = before.left_key_at.or(has_grants(txn)?.then_some(at));
     store_material(
         txn,

@@ -14,7 +14,7 @@ use microtome_proto::{
     internal::{S3Checksums, UploadContext},
     limits::MATERIAL_SIZE_MAX,
     material::{CheckResult, Content, Origin, ReplicaState, StorageOptions},
-    recovery::MaterialDescription,
+    recovery::{MaterialDescription, PartVersions, VersionedDescription},
     tus,
 };
 use serde::{Deserialize, Serialize};
@@ -106,6 +106,11 @@ pub struct MaterialRecord {
     pub archive: Option<ArchiveRecord>,
     #[serde(default, skip_serializing_if = "is_default")]
     pub hold: Hold,
+    /// See [`VersionedDescription::version`].
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub description_version: u64,
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub part_versions: PartVersions,
     /// Result of the upload check.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub check: Option<CheckResult>,
@@ -153,6 +158,8 @@ impl MaterialRecord {
             accessed_at: None,
             archive: None,
             hold: Hold::default(),
+            description_version: 0,
+            part_versions: PartVersions::new(),
             content: None,
             shows_tissue: None,
             s3_checksums: None,
@@ -272,7 +279,7 @@ impl MaterialRecord {
         }
     }
 
-    /// Returns the metadata that is stored with each replica.
+    /// Returns the metadata with which each replica begins.
     pub fn description(&self) -> MaterialDescription {
         MaterialDescription {
             name: self.spec.name.clone(),
@@ -283,6 +290,19 @@ impl MaterialRecord {
             terms: StorageOptions { condition: None, ..self.spec.terms.clone() },
             origin: self.origin.clone(),
             package_of: self.package_of.clone(),
+        }
+    }
+
+    /// Returns the description with all that protects the material.
+    pub fn versioned_description(&self) -> VersionedDescription {
+        VersionedDescription {
+            description: self.description(),
+            version: self.description_version,
+            part_versions: self.part_versions.clone(),
+            hold: self.hold.clone(),
+            trashed_until: self.trashed_until,
+            left_key_at: self.left_key_at,
+            detached: self.detached,
         }
     }
 

@@ -17,6 +17,7 @@ use crate::core::{
     idempotency::{RequestRecord, Requests},
     listing,
     nodes::records::{NodeTotals, TotalsRecord},
+    recovery::descriptions,
     replicas::records::{
         DamagedReplicas, IncomingReplicaRecord, IncomingReplicas, NotFullyReplicated, ReplicasByNode, ReplicasToDelete,
     },
@@ -91,6 +92,7 @@ pub(crate) fn store_material_alone(
         }
     }
     update_idle_timer(at, before, &mut after);
+    descriptions::track(txn, at, id, before, &mut after)?;
     let holders: BTreeSet<_> = after.replicas.iter().map(|replica| replica.node.clone()).collect();
     for replica in &mut after.replicas {
         replica.replaces = replica.replaces.take().filter(|from| holders.contains(from));

@@ -13,7 +13,7 @@ use microtome_proto::{
     internal::{Heartbeat, RunBeat},
     node::{Availability, NodeReport},
 };
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Heartbeat timeouts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -110,6 +110,8 @@ pub struct NodeObservation {
     pub uses: Option<ReportedReads>,
     /// False between registration and the last page of the inventory.
     pub inventory_reported: bool,
+    /// False from an inventory until a later heartbeat says that no description is left to compare.
+    pub descriptions_compared: bool,
 }
 
 impl NodeObservation {
@@ -133,6 +135,8 @@ impl NodeObservation {
 /// The leader's heartbeat data for all nodes.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Observations {
+    /// Nodes whose data folder failed its last check.
+    pub(crate) faulty_disks: BTreeSet<NodeId>,
     nodes: BTreeMap<NodeId, NodeObservation>,
     /// Start id of each node's most recently admitted process. A process on a copied data folder has the same identity
     /// but a different start id.
@@ -190,6 +194,7 @@ impl Observations {
                 runs: BTreeMap::new(),
                 uses: None,
                 inventory_reported: false,
+                descriptions_compared: false,
             },
         );
     }
@@ -270,6 +275,7 @@ impl Observations {
             damaged: Some(heartbeat.damaged.iter().cloned().collect()),
             runs: heartbeat.runs.iter().map(|run| (run.run.clone(), run.clone())).collect(),
             uses: Some(ReportedReads::new(&heartbeat.uses, BTreeMap::new())),
+            descriptions_compared: true,
             inventory_reported: before
                 .map_or(!is_late && !self.inventories.contains_key(node), |observation| observation.inventory_reported),
         };
@@ -280,6 +286,13 @@ impl Observations {
     pub fn set_pending_reads(&mut self, node: &NodeId, due: BTreeMap<MaterialId, Timestamp>) {
         if let Some(reads) = self.nodes.get_mut(node).and_then(|observation| observation.uses.as_mut()) {
             reads.pending = due;
+        }
+    }
+
+    /// Records that the node of the latest heartbeat has descriptions that may be newer than the state.
+    pub(crate) fn compares_descriptions(&mut self, node: &NodeId) {
+        if let Some(observation) = self.nodes.get_mut(node) {
+            observation.descriptions_compared = false;
         }
     }
 
@@ -312,6 +325,7 @@ impl Observations {
         self.inventories.remove(node);
         if let Some(observation) = self.nodes.get_mut(node) {
             observation.inventory_reported = true;
+            observation.descriptions_compared = false;
         }
     }
 

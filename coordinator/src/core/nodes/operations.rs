@@ -5,6 +5,7 @@ use super::{
     removal_preview::{RemovalMode, preview_removal},
 };
 use crate::core::{
+    cluster::records::awaits_review,
     command::Command,
     state::reader::{StateError, TableReader as _},
     view_context::ClusterSnapshot,
@@ -15,6 +16,9 @@ use microtome_proto::{
     node_operation::{NodeOperationResult, Operation, OperationOptions, RemovalImpact},
     placement::NodeOperationReport,
 };
+
+/// Maximum number of materials that a refusal names. A dry run lists more.
+const NAMED_MAX: usize = 10;
 
 /// Returns the command for an operation.
 pub fn command(node: &NodeId, operation: Operation, options: OperationOptions) -> Command {
@@ -51,11 +55,13 @@ pub fn preview(
     };
     let (departure, warnings) =
         mode.filter(|_| is_member).map(|mode| preview_removal(snapshot, node, mode)).transpose()?.unzip();
+    let unaccounted = if mode.is_some() && is_member { unaccounted_files(snapshot, node)? } else { None };
     let rejection = match &departure {
         _ if !is_member && operation != Operation::Remove => Some(removed_problem(node)),
         Some(departure) if operation == Operation::Remove && departure.loses() && !options.force => {
             Some(data_loss_problem(node, &record.name, departure))
         }
+_ if operation == Operation::Remove && !options.force => unaccounted.clone().map(|detail| Problem { way_out: "Run 'microtome recover' while all nodes are up, then drain the node. To remove it now and lose such files, add --force (?force=true).".to_owned(), ..Problem::new(Code::Conflict, detail) }),
         _ => None,
     };
     let result = NodeOperationResult {
@@ -69,7 +75,29 @@ pub fn preview(
         departure,
         refusal: rejection.as_ref().map(|rejection| rejection.detail.clone()),
     };
-    Ok(Some((NodeOperationReport { result, warnings: warnings.unwrap_or_default() }, rejection)))
+    Ok(Some((
+        NodeOperationReport { result, warnings: warnings.into_iter().flatten().chain(unaccounted).collect() },
+        rejection,
+    )))
+}
+
+/// Says why a node may have last copies that its preview cannot show, if so.
+fn unaccounted_files(snapshot: &ClusterSnapshot<'_>, node: &NodeId) -> Result<Option<String>, StateError> {
+    let statuses = snapshot.statuses()?;
+    let (name, unknown) =
+        (statuses.name_and_id(node), statuses.get(node).map_or(0, |status| status.unknown_replicas()));
+    if unknown > 0 {
+        return Ok(Some(format!(
+            "{name} has files that the cluster does not know, and may have their only copies: {unknown}"
+        )));
+    }
+    let is_restored = awaits_review(snapshot.view)?;
+    let silent = statuses.iter().find(|(_, status)| is_restored && status.is_member() && !status.has_told_all());
+    Ok(silent.map(|(silent, _)| {
+        format!(
+            "the cluster was restored and {silent} has not reported since, so {name} may have the only copies of files"
+        )
+    }))
 }
 
 fn removed_problem(node: &NodeId) -> Problem {
@@ -82,7 +110,11 @@ fn data_loss_problem(node: &NodeId, name: &str, departure: &RemovalImpact) -> Pr
     let (copies, bytes) = (departure.only_here.copies, departure.only_here.bytes);
     let mut lost = Vec::new();
     if copies > 0 {
-        lost.push(format!("replicas that exist on no other node ({copies}, {bytes} bytes in total)"));
+        let named: Vec<_> = departure.only_here_materials.iter().map(|id| id.as_str()).take(NAMED_MAX).collect();
+        lost.push(format!(
+            "replicas that exist on no other node ({copies}, {bytes} bytes in total), such as {}",
+            named.join(", ")
+        ));
     }
     if departure.uploads > 0 {
         lost.push(format!("uploads in progress ({})", departure.uploads));

@@ -20,6 +20,8 @@ pub struct NodeStatus<'a> {
     pub repair_in_ms: Option<u64>,
     /// Latest heartbeat data.
     pub observation: Option<&'a NodeObservation>,
+    /// Whether its data folder takes no write, or is not the right one.
+    pub has_faulty_disk: bool,
 }
 
 impl NodeStatus<'_> {
@@ -36,6 +38,16 @@ impl NodeStatus<'_> {
     /// False between the node's start and the end of its inventory.
     pub fn has_reported_inventory(&self) -> bool {
         self.observation.is_some_and(|observation| observation.inventory_reported)
+    }
+
+    /// Whether this leader knows all its replicas and their descriptions.
+    pub(crate) fn has_told_all(&self) -> bool {
+        self.observation.is_some_and(|it| it.inventory_reported && it.descriptions_compared)
+    }
+
+    /// Returns the number of its replicas whose materials the state lacks.
+    pub(crate) fn unknown_replicas(&self) -> u64 {
+        self.observation.map_or(0, |observation| observation.report.unknown_copies)
     }
 
     /// Whether its replicas count. They still do while it is briefly unreachable.
@@ -71,9 +83,9 @@ impl NodeStatus<'_> {
         Some(awaited_until.max(self.record.maintenance_until.unwrap_or(awaited_until)))
     }
 
-    /// Whether the operator allows new work on it.
+    /// Whether the operator and its disk allow new work on it.
     fn is_schedulable(&self) -> bool {
-        self.record.scheduling == Scheduling::Active && !self.is_in_maintenance()
+        self.record.scheduling == Scheduling::Active && !self.is_in_maintenance() && !self.has_faulty_disk
     }
 
     /// Whether it can be given new work now. Requires a complete inventory.
@@ -156,7 +168,8 @@ impl<'a> NodeStatuses<'a> {
     ) {
         let observation = observations.observation(&id);
         let (availability, repair_in_ms) = observations.availability_and_repair_delay(observation, now_ms, timing);
-        self.by_id.insert(id, NodeStatus { record, availability, repair_in_ms, observation });
+        let has_faulty_disk = observations.faulty_disks.contains(&id);
+        self.by_id.insert(id, NodeStatus { record, availability, repair_in_ms, observation, has_faulty_disk });
     }
 
     /// Modifies a node's record locally, for a preview.

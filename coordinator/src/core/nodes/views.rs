@@ -85,7 +85,9 @@ impl ClusterSnapshot<'_> {
         })?;
         let bytes_left = totals.bytes.saturating_sub(outgoing.arrived);
         Ok(Drain {
-            copies: totals.replicas,
+            copies: totals
+                .replicas
+                .saturating_add(self.observations.observation(id).map_or(0, |it| it.report.unknown_copies)),
             uploads,
             runs: runs.len() as u64,
             bytes_left,

@@ -123,6 +123,7 @@ impl Room<'_> {
         let obstacles = [
             (node.status.record.scheduling == Scheduling::Cordoned, NodeObstacle::Cordoned),
             (is_full, NodeObstacle::NoRoom),
+            (node.status.has_faulty_disk, NodeObstacle::FaultyDisk),
             (conditions.failed_on.contains(node.id), NodeObstacle::CloneFailed),
             (request.deleting.contains(node.id), NodeObstacle::Deleting),
             (node.clones >= conditions.clones_per_node_max, NodeObstacle::Busy),

@@ -31,6 +31,7 @@ pub(crate) enum NodeObstacle {
     CloneFailed,
     Maintenance,
     NoRoom,
+    FaultyDisk,
     Cordoned,
     Down,
 }
@@ -50,7 +51,7 @@ impl NodeObstacle {
         match self {
             Self::Cloning | Self::Busy | Self::JustStarted | Self::Deleting => WaitEnd::Soon,
             Self::Damaged | Self::Silent | Self::CloneFailed | Self::Maintenance => WaitEnd::Later,
-            Self::NoRoom | Self::Cordoned | Self::Down => WaitEnd::ByAdministrator,
+            Self::NoRoom | Self::FaultyDisk | Self::Cordoned | Self::Down => WaitEnd::ByAdministrator,
         }
     }
 
@@ -75,6 +76,7 @@ impl NodeObstacle {
                 lower their population"
                     .to_owned()
             }
+            Self::FaultyDisk => "has a faulty disk. 'microtome status' names the fault".to_owned(),
             Self::Cordoned => format!("is cordoned. Run 'microtome uncordon {id}', or add a node"),
             Self::Down => format!("is down. Start it, or remove it with 'microtome remove {id}'"),
         }

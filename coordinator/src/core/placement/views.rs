@@ -3,7 +3,11 @@
 use crate::core::{
     materials::records::Materials,
     nodes::status::NodeStatuses,
-    placement::{obstacle::Obstacle, room::Room, rule::Spread},
+    placement::{
+        obstacle::Obstacle,
+        room::{NodeRoom, Room},
+        rule::Spread,
+    },
     replicas::{
         records::{IncomingReplicaRecord, IncomingReplicas},
         totals::PlacementTotals,
@@ -49,6 +53,7 @@ impl ClusterSnapshot<'_> {
         let mut waits = describe_waits(totals, &statuses);
         for node in room.nodes().iter().filter(|node| node.status.is_draining()) {
             waits.extend(self.work_on_draining_node(node.id, &statuses)?);
+            waits.extend(unknown_files(node, &statuses));
         }
         let mut hints = Vec::new();
         if members.machines == 1 {
@@ -107,6 +112,15 @@ impl ClusterSnapshot<'_> {
         };
         Ok(causes.into_iter().map(wait).collect())
     }
+}
+
+/// A drain cannot move the replicas of materials that the state lacks.
+fn unknown_files(node: &NodeRoom<'_>, statuses: &NodeStatuses<'_>) -> Option<PlacementWait> {
+    let (work, count) = (PlacementWork::Drain(node.id.clone()), node.status.unknown_replicas());
+    let subject = describe_work(&work, statuses);
+    let text =
+        format!("{subject} waits for unknown files ({count}), which may have no other copy. Run 'microtome recover'.");
+    (count > 0).then_some(PlacementWait { work, count, ends: WaitEnd::ByAdministrator, text })
 }
 
 /// Names the losses that are survived, and the smallest one that is not although the cluster is large enough.

@@ -1,6 +1,9 @@
 //! Recovery from an outdated or lost cluster state: raises counters and recreates materials from their replicas.
 
-use super::commands::{Adoption, RecoveryCommand};
+use super::{
+    commands::{Adoption, RecoveryCommand},
+    descriptions, review,
+};
 use crate::core::{
     accounts::records::{Cases, Users},
     apply_error::{ApplyError, ApplyResult, reject},
@@ -13,7 +16,8 @@ use crate::core::{
     materials::{
         records::{ArchiveRecord, ArchiveStage, MaterialRecord, Materials},
         spec::MaterialSpec,
-        tombstones::{self, DeletedMaterials, DeletedRecord},
+        tombstones,
+        tombstones::{DeletedMaterials, DeletedRecord},
         write_record::store_material,
     },
     nodes,
@@ -29,11 +33,11 @@ use crate::core::{
 };
 use microtome_proto::{
     Code, Generation, MaterialId, PipelineId, Timestamp, UserId,
-    hold::Hold,
-    internal::ArchiveManifest,
+    internal::VersionedManifest,
     limits::POPULATION_MAX,
     material::{Owner, ReplicaState},
-    recovery::FoundMaterial,
+    protocol,
+    recovery::{DescriptionPart, FoundMaterial, VersionedDescription},
 };
 use std::collections::BTreeMap;
 
@@ -58,6 +62,12 @@ pub(crate) fn apply(txn: &mut StateTransaction<'_>, at: Timestamp, command: &Rec
             let adopted = manifests.iter().map(|manifest| adopt_archived(txn, at, archive, manifest));
             Ok(Outcome::Adopted { materials: adopted.collect::<Result<_, _>>()? })
         }
+        RecoveryCommand::MergeDescriptions { descriptions } => {
+            descriptions.iter().try_for_each(|(id, blake3, found)| descriptions::merge(txn, at, id, blake3, found))?;
+            Ok(Outcome::Done)
+        }
+        RecoveryCommand::DescriptionsStored { node, versions } => descriptions::confirm(txn, node, versions),
+        RecoveryCommand::EndReview { revoke } => review::end(txn, *revoke),
         RecoveryCommand::Delete { materials } => delete(txn, at, materials),
     }
 }
@@ -79,7 +89,12 @@ fn raise_counters(txn: &mut StateTransaction<'_>, at: Timestamp, generation: Gen
     if after != before {
         txn.put::<Founding>(&(), &after)?;
     }
-    meta.restored_at = Some(at);
+    if !meta.awaits_review() {
+        meta.restored_at = Some(at);
+        if meta.protocol() >= protocol::GRANTS {
+            meta.begin_review(at);
+        }
+    }
     txn.put::<Meta>(&(), &meta)?;
     Ok(Outcome::Done)
 }
@@ -89,9 +104,9 @@ fn adopt_archived(
     txn: &mut StateTransaction<'_>,
     at: Timestamp,
     archive: &str,
-    manifest: &ArchiveManifest,
+    manifest: &VersionedManifest,
 ) -> Result<Adoption, ApplyError> {
-    let ArchiveManifest { material, size, blake3, description } = manifest.clone();
+    let VersionedManifest { material, size, blake3, description } = manifest.clone();
     let not_adopted =
         |note: &str| Ok(Adoption { material: material.clone(), adopted: false, notes: vec![note.to_owned()] });
     let copy = |stage| Some(ArchiveRecord { name: archive.to_owned(), stage, is_verified: true });
@@ -114,7 +129,7 @@ fn adopt_archived(
 fn adopt(
     txn: &mut StateTransaction<'_>,
     at: Timestamp,
-    found: &FoundMaterial,
+    found: &FoundMaterial<VersionedDescription>,
     packages: &BTreeMap<MaterialId, PipelineId>,
     archive: Option<ArchiveRecord>,
 ) -> Result<Adoption, ApplyError> {
@@ -138,7 +153,8 @@ fn adopt(
     if replicas.is_empty() && archive.is_none() {
         return not_adopted("none of its nodes has reported its inventory to this leader yet: try again".to_owned());
     }
-    let description = found.description.clone();
+    let VersionedDescription { description, version, part_versions, hold, trashed_until, left_key_at, detached } =
+        found.description.clone();
     let spec = MaterialSpec {
         name: description.name,
         media_type: description.media_type,
@@ -161,51 +177,42 @@ fn adopt(
         used_at: None,
         accessed_at: None,
         archive,
-        hold: Hold::default(),
+        hold,
+        description_version: version,
+        part_versions,
         content: None,
         shows_tissue: None,
         s3_checksums: None,
-        trashed_until: None,
-        detached: false,
-        left_key_at: None,
+        trashed_until,
+        detached,
+        left_key_at,
         check: None,
         request: None,
         created_at: description.created_at,
         deleted_at: None,
         replicas,
     };
-    let (record, mut notes) = resolve_references(txn, at, record)?;
+    let (mut record, mut notes) = resolve_references(txn, record)?;
+    notes.extend(postpone_deletion(at, &mut record));
+    notes.extend(take_key(txn, at, id, &mut record)?);
     if let (Some(pipeline), None) = (description.package_of, &record.package_of) {
         notes.push(format!("it was the package of {pipeline}, which is not installed: recovered as an ordinary file"));
     }
-    let location = record.spec.terms.space.clone().zip(record.spec.terms.key.clone());
     // The restored state may have recorded the upload as lost.
     tombstones::remove(txn, id)?;
     store_material(txn, at, id, None, record)?;
-    if let Some(location) = location {
-        txn.put::<FilesByKey>(&location, id)?;
-    }
     Ok(Adoption { material: id.clone(), adopted: true, notes })
 }
 
 /// Removes references to objects that the state lacks, and returns a note for each adjustment.
 fn resolve_references(
-    txn: &mut StateTransaction<'_>,
-    at: Timestamp,
+    txn: &StateTransaction<'_>,
     mut record: MaterialRecord,
 ) -> Result<(MaterialRecord, Vec<String>), ApplyError> {
     let mut notes = Vec::new();
     let created_at = record.created_at;
     record.spec.terms.condition = None;
-    if let Some(case) = record.spec.terms.case.take() {
-        // A case newer than the file is a different case with a reused id.
-        match txn.get_record::<Cases>(&case)? {
-            Some(existing) if existing.deleted_at.is_none() && existing.created_at <= created_at => {
-                record.spec.terms.case = Some(case);
-            }
-            _ => notes.push(format!("{case} no longer exists: the file was recovered without a case")),
-        }
-    }
+    notes.extend(resolve_case(txn, &mut record)?);
     if let Some(owner) = record.spec.owner.take() {
         match is_original_owner(txn, &owner, created_at)? {
             true => record.spec.owner = Some(owner),
@@ -222,13 +229,50 @@ fn resolve_references(
             notes.push(format!("{}, which created it, is unknown", origin.run));
         }
     }
-    if let Some(ended_at) = record.spec.terms.expires_at.filter(|expires_at| *expires_at <= at) {
-        let expires_at = at.plus_millis(GRACE_MS);
-        record.spec.terms.expires_at = Some(expires_at);
-        notes.push(format!("it expired at {ended_at}: deletion is postponed until {expires_at}"));
-    }
-    notes.extend(resolve_key_conflict(txn, at, &mut record)?);
     Ok((record, notes))
+}
+
+/// Takes a file out of a case that the state lacks, and returns a note about it.
+pub(super) fn resolve_case(
+    txn: &StateTransaction<'_>,
+    record: &mut MaterialRecord,
+) -> Result<Option<String>, StateError> {
+    let Some(case) = record.spec.terms.case.clone() else { return Ok(None) };
+    let moved_at = record.part_versions.get(&DescriptionPart::Place).map(|ms| Timestamp::default().plus_millis(*ms));
+    // A case that is newer than the file's arrival is a different case with a reused id.
+    if txn
+        .get_record::<Cases>(&case)?
+        .is_some_and(|it| it.deleted_at.is_none() && it.created_at <= moved_at.unwrap_or(record.created_at))
+    {
+        return Ok(None);
+    }
+    record.spec.terms.case = None;
+    Ok(Some(format!("{case} no longer exists: the file was recovered without a case")))
+}
+
+/// Gives a file whose expiry date has passed some more time, and returns a note about it.
+pub(super) fn postpone_deletion(at: Timestamp, record: &mut MaterialRecord) -> Option<String> {
+    let ended_at = record.spec.terms.expires_at.filter(|expires_at| *expires_at <= at)?;
+    let expires_at = at.plus_millis(GRACE_MS);
+    record.spec.terms.expires_at = Some(expires_at);
+    Some(format!("it expired at {ended_at}: deletion is postponed until {expires_at}"))
+}
+
+/// Publishes a file under its key, unless it was trashed or overwritten. Returns a note about a conflict.
+pub(super) fn take_key(
+    txn: &mut StateTransaction<'_>,
+    at: Timestamp,
+    id: &MaterialId,
+    record: &mut MaterialRecord,
+) -> Result<Option<String>, ApplyError> {
+    if record.trashed_until.or(record.left_key_at).is_some() {
+        return Ok(None);
+    }
+    let note = resolve_key_conflict(txn, at, record)?;
+    if let Some(location) = record.spec.terms.space.clone().zip(record.spec.terms.key.clone()) {
+        txn.put::<FilesByKey>(&location, id)?;
+    }
+    Ok(note)
 }
 
 /// The installed pipelines by their packages and layers.

@@ -1,6 +1,10 @@
 //! Commands for recovering from a restored or lost cluster state.
 
-use microtome_proto::{Generation, MaterialId, internal::ArchiveManifest, recovery::FoundMaterial};
+use microtome_proto::{
+    Generation, MaterialId, NodeId,
+    internal::VersionedManifest,
+    recovery::{FoundMaterial, VersionedDescription},
+};
 use serde::{Deserialize, Serialize};
 
 /// A command that brings the cluster state in line with the data on the nodes.
@@ -8,7 +12,7 @@ use serde::{Deserialize, Serialize};
 #[serde(tag = "recovery", rename_all = "snake_case")]
 pub enum RecoveryCommand {
     /// Records copies that were found in an archive.
-    AdoptArchived { archive: String, manifests: Vec<ArchiveManifest> },
+    AdoptArchived { archive: String, manifests: Vec<VersionedManifest> },
     /// Raises all counters so that no id is issued twice. Proposed when a node reports a generation that this state has
     /// not assigned, which shows that the state is outdated.
     RaiseCounters {
@@ -16,12 +20,26 @@ pub enum RecoveryCommand {
         generation: Generation,
     },
     /// Creates materials from unknown replicas.
-    Adopt { materials: Vec<FoundMaterial> },
+    Adopt { materials: Vec<FoundMaterial<VersionedDescription>> },
+    /// Takes what is newer in descriptions that were found beside copies with these hashes.
+    MergeDescriptions { descriptions: Vec<(MaterialId, String, VersionedDescription)> },
+    /// Records that a node has stored these versions of descriptions.
+    DescriptionsStored { node: NodeId, versions: Vec<(MaterialId, u64)> },
+    /// Ends the review of a restore.
+    EndReview { revoke: bool },
     /// Writes tombstones for unknown materials, so that nodes delete their replicas.
     Delete {
         /// Each material with the hash of its replicas.
         materials: Vec<(MaterialId, String)>,
     },
+}
+
+impl RecoveryCommand {
+    pub(crate) fn needs_versions(&self) -> bool {
+        matches!(self, Self::MergeDescriptions { .. } | Self::DescriptionsStored { .. } | Self::EndReview { .. })
+            || matches!(self, Self::AdoptArchived { manifests, .. } if manifests.iter().any(|found| !found.description.is_plain()))
+            || matches!(self, Self::Adopt { materials } if materials.iter().any(|found| !found.description.is_plain()))
+    }
 }
 
 /// The result of adopting one material.

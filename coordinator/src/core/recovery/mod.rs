@@ -1,8 +1,10 @@
 //! Recovery from an outdated or lost cluster state.
 //!
-//! Each replica has its material's description beside it, from which the record can be recreated. Nodes notice from the
-//! number of applied entries that the state has gone back, and report their inventory. Newer generations in it raise
-//! all counters.
+//! Each replica has its material's description beside it, from which the record can be recreated. Nodes remember
+//! the newest change that they have heard of. A state that lacks it has gone back, raises its counters, and awaits a review.
 
 pub mod apply;
 pub mod commands;
+pub mod descriptions;
+pub mod records;
+pub(crate) mod review;

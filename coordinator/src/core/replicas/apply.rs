@@ -5,7 +5,7 @@ use crate::core::{
     apply_error::{ApplyError, ApplyResult, reject},
     cluster::id_allocation::{meta, next_generation},
     materials::{
-        records::{MaterialRecord, Materials},
+        records::{ArchiveStage, MaterialRecord, Materials},
         write_record::{require_material, store_material},
     },
     nodes,
@@ -201,6 +201,10 @@ pub(crate) fn reconcile_inventory(
     for held in held.iter().filter(|held| held.generation <= generation_last) {
         let Some(before) = txn.get_record::<Materials>(&held.material)? else { continue };
         if let Some(mut after) = with_inventory_entry(&before, node, held, protocol) {
+            // It has left its archive since the backup, so the replica is not surplus.
+            if let Some(copy) = after.archive.as_mut().filter(|_| meta.awaits_review() && before.is_archived()) {
+                copy.stage = ArchiveStage::OnNodes;
+            }
             // A rejection deletes the material silently: an inventory has no uploader to respond to.
             spaces::admit_and_publish::complete_upload(txn, at, &held.material, &before, &mut after)?;
             store_material(txn, at, &held.material, Some(&before), after)?;
@@ -235,7 +239,11 @@ pub(crate) fn with_inventory_entry(
                 && (replica.is_some_and(|replica| replica.generation == held.generation) || is_newer())
         }
     };
-    let is_leaving = replica.is_some_and(|replica| replica.state == ReplicaState::Dropping);
+    // A restored state can still have the deletion of a replica that has been cloned there again since.
+    let is_leaving = replica.is_some_and(|replica| {
+        replica.state == ReplicaState::Dropping
+            && (protocol < protocol::GRANTS || replica.generation >= held.generation)
+    });
     if before.is_deleted() || is_leaving || !before.accepts_size(held.size) || !is_match {
         return None;
     }

@@ -166,7 +166,7 @@ impl PageReconciler<'_> {
                 continue;
             };
             if let Some(after) = with_inventory_entry(&before, self.node, held, self.protocol) {
-                if held.description.as_ref() != Some(&after.description().fingerprint()) {
+                if held.description.as_ref() != Some(&after.versioned_description().fingerprint()) {
                     self.response.outdated_descriptions.push(material.clone());
                 }
                 if before != after {

@@ -117,6 +117,7 @@ pub struct PlannerCache {
     /// Whether all unhealthy materials are in the cache.
     is_complete: bool,
     node_flags: BTreeMap<NodeId, NodeFlags>,
+    awaits_review: bool,
     layout: Layout,
     survey: Survey,
     touched: ChangedMaterials,
@@ -145,11 +146,16 @@ impl PlannerCache {
     /// Updates the cache. Returns the number of clones in progress that have a source.
     pub(crate) fn refresh(&mut self, ctx: &PlanContext<'_>, room: &Room<'_>) -> Result<usize, StateError> {
         let mut to_examine = BTreeSet::new();
-        if self.is_complete {
+        if self.is_complete && self.awaits_review == ctx.awaits_review {
             self.layout_changes(&room.layout, &mut to_examine);
             self.node_changes(ctx, &mut to_examine)?;
         } else {
-            *self = Self { is_complete: true, layout: room.layout.clone(), ..Self::default() };
+            *self = Self {
+                is_complete: true,
+                awaits_review: ctx.awaits_review,
+                layout: room.layout.clone(),
+                ..Self::default()
+            };
             self.node_flags = ctx.statuses.iter().map(|(id, status)| (id.clone(), NodeFlags::of(status))).collect();
             to_examine = materials_needing_attention(ctx.view, ctx.statuses)?;
         }

@@ -47,7 +47,11 @@ impl<'a> MaterialExaminer<'a> {
         let mut surplus: Vec<_> = self.record.replicas.iter().filter(|it| it.state == ReplicaState::Damaged).collect();
         surplus
             .extend(verified_on(self.record, self.ctx.statuses, |status| is_confirmed(status) && status.is_draining()));
-        surplus.extend(self.beyond_population(reliable));
+        // A restored state may have too low a population. A move leaves as many replicas as there were.
+        let is_moved =
+            |replica: &ReplicaRecord| self.record.verified().any(|it| it.replaces.as_ref() == Some(&replica.node));
+        surplus
+            .extend(self.beyond_population(reliable).into_iter().filter(|it| !self.ctx.awaits_review || is_moved(it)));
         if let Some((stable_at_ms, node)) = self.last_started_holder().filter(|_| !surplus.is_empty())
             && stable_at_ms > self.ctx.now_ms
         {

@@ -47,7 +47,7 @@ pub(crate) fn apply(txn: &mut StateTransaction<'_>, at: Timestamp, command: &Ret
 /// Deletes expired materials. Skips those extended or read since the command was planned. Deletes nothing after a
 /// recent restore, which may also have been detected since.
 fn expire(txn: &mut StateTransaction<'_>, at: Timestamp, due: &[(MaterialId, Timestamp)]) -> ApplyResult {
-    if meta(txn)?.was_restored_recently(at) {
+    if meta(txn)?.suspends_expiry(at) {
         return Ok(Outcome::Done);
     }
     let in_use = used_by_runs(txn)?;

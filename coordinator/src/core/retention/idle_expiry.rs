@@ -145,6 +145,12 @@ impl ExpiryCheck<'_> {
         self.is_past_expiry_date() || (!is_read && self.is_idle_for(tracked_for_ms))
     }
 
+    /// The reads between a backup and its restore are unknown, so the idle time begins anew.
+    pub(crate) fn is_due_despite(&self, restored_at: Option<Timestamp>) -> bool {
+        self.is_past_expiry_date()
+            || restored_at.is_none_or(|restored_at| self.is_idle_for(self.at.millis_since(restored_at)))
+    }
+
     fn is_past_expiry_date(&self) -> bool {
         [self.record.spec.terms.expires_at, self.record.trashed_until].into_iter().flatten().any(|date| date <= self.at)
     }

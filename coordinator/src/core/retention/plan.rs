@@ -50,11 +50,15 @@ fn reads(ctx: &PlanContext<'_>) -> Result<Vec<(MaterialId, Timestamp)>, StateErr
 
 /// Returns the materials that are due and not in use.
 fn expired(ctx: &PlanContext<'_>) -> Result<Vec<(MaterialId, Timestamp)>, StateError> {
-    if ctx.view.get_record::<Meta>(&())?.is_some_and(|meta| meta.was_restored_recently(ctx.at)) {
+    let meta = ctx.view.get_record::<Meta>(&())?.unwrap_or_default();
+    if meta.suspends_expiry(ctx.at) {
         return Ok(Vec::new());
     }
     let due = due_this_round(ctx)?;
     let in_use = if due.is_empty() { Default::default() } else { used_by_runs(ctx.view)? };
+    // Only a heartbeat can show that the state has gone back, and an archived material has no holder to wait for.
+    let has_heard_a_node =
+        ctx.statuses.iter().any(|(_, status)| status.observation.is_some_and(|it| it.uses.is_some()));
     let mut expired = Vec::new();
     for (deadline, material) in due {
         if in_use.contains(&material) {
@@ -71,7 +75,10 @@ fn expired(ctx: &PlanContext<'_>) -> Result<Vec<(MaterialId, Timestamp)>, StateE
             report_delay_ms: ctx.timing.unreachable_after_ms,
         };
         let mut holders = record.replicas.iter().filter_map(|replica| ctx.statuses.get(&replica.node));
-        if holders.all(|status| check.can_expire(status)) {
+        if (has_heard_a_node || !record.is_archived())
+            && check.is_due_despite(meta.restored_at)
+            && holders.all(|status| check.can_expire(status))
+        {
             expired.push((material, deadline));
         }
     }

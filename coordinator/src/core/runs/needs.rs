@@ -141,6 +141,7 @@ impl RunNeeds {
         if let Some((id, status)) = nodes.iter().find(|(_, status)| suits(status)) {
             let cause = match NodeObstacle::of_holder(status) {
                 _ if status.is_draining() => format!("is being drained. Add a node, or run 'microtome uncordon {id}'"),
+                None if status.has_faulty_disk => NodeObstacle::FaultyDisk.describe(id, status),
                 obstacle => obstacle.unwrap_or(NodeObstacle::Cordoned).describe(id, status),
             };
             return format!("a node that takes runs like this one: {id} {cause}");

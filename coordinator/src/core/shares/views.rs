@@ -4,6 +4,7 @@ use super::records::{ShareRecord, Shares};
 use crate::core::{
     access::{Action, Decision, Refusal, Resource, Scope, Subject, decide},
     accounts::owners::subject_name,
+    cluster::records::is_from_before_restore,
     materials::records::Materials,
     state::reader::{StateError, StateReader, TableReader as _},
 };
@@ -71,6 +72,10 @@ impl ValidShare {
         record: ShareRecord,
         at: Timestamp,
     ) -> Result<Result<Self, Refusal>, StateError> {
+        if is_from_before_restore(view, record.created_at)? {
+            let reason = "it is suspended until an administrator has reviewed the restored cluster".to_owned();
+            return Ok(Err(Refusal { code: Code::TokenRevoked, reason }));
+        }
         Ok(match Subject::of_grant(view, record.owner.as_ref(), &record.parent(), at)? {
             Ok(creator) => policy(view, &creator, &record)?.map(|hide| Self { id: id.clone(), record, creator, hide }),
             Err(refusal) => Err(refusal),

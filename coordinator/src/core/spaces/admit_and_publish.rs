@@ -14,6 +14,7 @@ use crate::core::{
     notifications,
     notifications::NotificationSubject,
     schedules,
+    second_sites::records::keep_s,
     state::{reader::TableReader as _, transaction::StateTransaction},
 };
 use microtome_proto::{
@@ -101,10 +102,16 @@ pub(crate) fn publish(
     if let Some(old) = txn.get_record::<FilesByKey>(&location)?
         && let Some(record) = txn.get_record::<Materials>(&old)?
     {
-        let deadline = at.plus_millis(OVERWRITE_GRACE_MS);
+        let kept_ms = keep_s(txn, terms)?.map(|seconds| seconds * 1_000);
+        let deadline = at.plus_millis(kept_ms.unwrap_or(OVERWRITE_GRACE_MS));
         let mut overwritten = MaterialRecord { left_key_at: has_grants(txn)?.then_some(at), ..record.clone() };
-        overwritten.spec.terms.expires_at =
-            Some(overwritten.spec.terms.expires_at.map_or(deadline, |earlier| earlier.min(deadline)));
+        // A second site keeps it in the trash. A held file cannot go there, and only expires later.
+        if kept_ms.is_some() && record.hold_reason(at).is_none() {
+            (overwritten.trashed_until, overwritten.request) = (Some(deadline), None);
+        } else {
+            overwritten.spec.terms.expires_at =
+                Some(overwritten.spec.terms.expires_at.map_or(deadline, |earlier| earlier.min(deadline)));
+        }
         store_material(txn, at, &old, Some(&record), overwritten)?;
     }
     Ok(txn.put::<FilesByKey>(&location, id)?)

@@ -3,7 +3,10 @@
 use super::support::*;
 use crate::core::{
     alerts::{
-        conditions::AlertInputs, delays::AlertDelays, disk_forecast::due_samples, records::ActiveAlerts,
+        conditions::{AlertInputs, LastHealth},
+        delays::AlertDelays,
+        disk_forecast::due_samples,
+        records::ActiveAlerts,
         settings::AlertSettings,
     },
     command::Command,
@@ -14,15 +17,23 @@ use crate::core::{
 use microtome_proto::{
     NodeId,
     alert::{Alert, AlertKind},
-    node::NodeReport,
+    internal::{Aged, DiskHealth, HealthReport, ReplicaHealth},
+    node::{NodeReport, ScrubReport},
 };
 use std::collections::BTreeMap;
 
 /// Does what the leader does at each check. Returns the alerts to show.
 pub(super) fn check(world: &mut TestCluster, delays: &mut AlertDelays) -> Vec<Alert> {
+    check_with(world, delays, &HealthReport::default())
+}
+
+/// Each node that is up responds with `report`.
+fn check_with(world: &mut TestCluster, delays: &mut AlertDelays, report: &HealthReport) -> Vec<Alert> {
     let (healing, snapshot) = (world.healing(), world.snapshot());
     let active = world.view.scan_records::<ActiveAlerts>(&[], None).map(Result::unwrap).collect();
-    let (settings, health) = (&AlertSettings::default(), &BTreeMap::new());
+    let (settings, statuses) = (&AlertSettings::default(), snapshot.statuses().unwrap());
+    let response = |id| (format!("node {id}"), LastHealth { at: world.at(), is_current: true, report: report.clone() });
+    let health = &statuses.iter().filter(|(_, status)| status.is_up()).map(|(id, _)| response(id)).collect();
     let inputs = AlertInputs {
         snapshot: &snapshot,
         settings,
@@ -33,8 +44,7 @@ pub(super) fn check(world: &mut TestCluster, delays: &mut AlertDelays) -> Vec<Al
         health,
         active: &active,
     };
-    let (alerts, mut commands) =
-        delays.compare(inputs.problems().unwrap(), active, (world.now_ms, 60_000), &["to".to_owned()]);
+    let (alerts, mut commands) = inputs.alerts(&inputs.evidence().unwrap(), delays, &["to".to_owned()]);
     commands.extend(due_samples(&snapshot, world.at()).unwrap());
     for command in commands {
         world.accept(Command::Alert(command));
@@ -96,11 +106,7 @@ fn a_filling_disk_is_forecast_before_it_passes_the_threshold() {
             first_seen.entry(alert.kind).or_insert(hour);
         }
     }
-    let expected = [
-        (AlertKind::DiskUsage, 340),
-        (AlertKind::DiskForecast, 400 - 7 * 24 + 1),
-        (AlertKind::BackupTooOld, 8 * 24 + 1),
-    ];
+    let expected = [(AlertKind::DiskUsage, 340), (AlertKind::DiskForecast, 400 - 7 * 24 + 1)];
     assert_eq!(first_seen, expected.into());
     let left = world.snapshot().node_statistics().unwrap()[0].disk_full_in.unwrap();
     assert_eq!((left.as_secs_f64() / 3_600.0).round(), 51.0);
@@ -118,4 +124,43 @@ fn the_alert_about_a_silent_nodes_damage_does_not_end() {
     world.observations = Observations::new(world.now_ms);
     watch(&mut world, delays, 100, &[]);
     assert_eq!(messages(&world), [(AlertKind::DamagedReplicas, false), (AlertKind::NodeDown, false)]);
+}
+
+#[test]
+fn a_hanging_disk_and_an_overdue_scrub_become_alerts_only_if_they_last() {
+    let mut world = TestCluster::new();
+    let (node, delays) = (world.node("a", None), &mut AlertDelays::default());
+    let scrub = ScrubReport { started_at: world.at(), finished_at: None, read: 0, left: 1, damaged: 0 };
+    world.now_ms += 86_400_000;
+    let health = HealthReport {
+        folder: Some("/data".to_owned()),
+        disk: Some(Aged { age_ms: 31_000, value: DiskHealth::default() }),
+        replicas: Some(ReplicaHealth { scrub_cycle_s: Some(3_600), ..ReplicaHealth::default() }),
+        ..HealthReport::default()
+    };
+    let heartbeat = NodeReport { scrub: Some(scrub), ..report(50 * GIB) };
+    for expected in [&[][..], &[], &["scrub of node n-1", "disk of node n-1"]] {
+        world.now_ms += 60_000;
+        world.beat_as(&node, heartbeat.clone());
+        let subjects: Vec<_> = check_with(&mut world, delays, &health).into_iter().map(|alert| alert.subject).collect();
+        assert_eq!(subjects, expected);
+    }
+}
+
+#[test]
+fn an_upload_whose_clone_is_about_to_start_is_no_problem() {
+    let (mut world, n, _) = TestCluster::replicated(3);
+    world.stored(GIB, 2, &[&n[0]]);
+    assert_eq!(world.healing().materials, 1);
+    assert_eq!(check(&mut world, &mut AlertDelays::default()), []);
+}
+
+#[test]
+fn unknown_files_are_a_problem_until_their_node_reports_none() {
+    let mut world = TestCluster::new();
+    let (node, delays) = (world.node("a", None), &mut AlertDelays::default());
+    for (unknown_copies, expected) in [(2, &["unknown files"][..]), (0, &[])] {
+        world.beat_as(&node, NodeReport { unknown_copies, ..report(50 * GIB) });
+        assert_eq!(check(&mut world, delays).into_iter().map(|alert| alert.subject).collect::<Vec<_>>(), expected);
+    }
 }

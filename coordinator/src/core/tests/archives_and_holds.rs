@@ -103,7 +103,12 @@ fn only_unused_materials_of_the_configured_spaces_are_archived() {
     world.advance(20, &[&n[0], &n[1]]);
     let due = |spaces: &[&str]| {
         let spaces = spaces.iter().map(|space| (*space).to_owned()).collect();
-        let policy = ArchivePolicy { name: "cold".to_owned(), after: Some(Duration::from_secs(60)), spaces };
+        let policy = ArchivePolicy {
+            name: "cold".to_owned(),
+            after: Some(Duration::from_secs(60)),
+            spaces,
+            layout: Default::default(),
+        };
         find_unused(&world.view, &[policy], world.at(), None)
             .unwrap()
             .0

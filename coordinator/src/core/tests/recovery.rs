@@ -20,10 +20,10 @@ use crate::core::{
 use microtome_proto::{
     CaseId, Code, Generation, MaterialId, RunId, UserId,
     material::{Origin, Owner, ReplicaState::*, StorageOptions},
-    recovery::FoundMaterial,
+    recovery::{FoundMaterial, VersionedDescription},
 };
 
-pub(super) fn adopt(world: &mut TestCluster, found: &FoundMaterial) -> Adoption {
+pub(super) fn adopt(world: &mut TestCluster, found: &FoundMaterial<VersionedDescription>) -> Adoption {
     let generation = Generation(200);
     world.accept(Command::Recovery(RecoveryCommand::RaiseCounters { generation }));
     let materials = vec![found.clone()];
@@ -34,7 +34,7 @@ pub(super) fn adopt(world: &mut TestCluster, found: &FoundMaterial) -> Adoption 
 }
 
 /// Returns a material that is on a node but not in the state.
-fn unknown(world: &TestCluster, name: &str, node: &microtome_proto::NodeId) -> FoundMaterial {
+fn unknown(world: &TestCluster, name: &str, node: &microtome_proto::NodeId) -> FoundMaterial<VersionedDescription> {
     let id = MaterialId::from_random(world.at(), name.bytes().fold(0, |sum, byte| sum << 8 | u128::from(byte)));
     let generation = Generation(name.as_bytes()[0].into());
     let mut found = found_material(&inventory_entry(&id, generation, 5));
@@ -184,7 +184,7 @@ fn an_unknown_file_is_recovered_with_its_id_name_and_key() {
     let id = found.material.clone();
     assert_eq!(adopt(&mut world, &found), Adoption { material: id.clone(), adopted: true, notes: vec![] });
     let record = world.material(&id);
-    assert_eq!((record.spec.name.as_str(), record.description()), ("a.svs", found.description.clone()));
+    assert_eq!((record.spec.name.as_str(), record.versioned_description()), ("a.svs", found.description.clone()));
     assert_eq!(world.view.get_record::<FilesByKey>(&("lab".to_owned(), "a".to_owned())).unwrap(), Some(id.clone()));
     assert!(!adopt(&mut world, &found).adopted, "once");
     invariants::check(&world.view);
@@ -314,7 +314,7 @@ fn expiry_waits_for_a_node_that_was_never_seen() {
 
 /// The state lacks the extensions and reads since the backup.
 #[test]
-fn nothing_expires_for_a_week_after_a_restore() {
+fn nothing_expires_after_a_restore_until_its_review_ends() {
     let mut world = TestCluster::new();
     let n = world.nodes(1);
     let command = create(5, 1, &n[0]);
@@ -335,8 +335,10 @@ fn nothing_expires_for_a_week_after_a_restore() {
     assert!(!expires(&world));
     planned.into_iter().for_each(|command| drop(world.apply(command)));
     assert!(!world.material(&material).is_deleted(), "an expiry planned just before has no effect");
-    world.now_ms += 7 * 86_400_000;
+    world.now_ms += 30 * 86_400_000;
     world.advance(20, &[&n[0]]);
+    assert!(!expires(&world));
+    world.accept(Command::Recovery(RecoveryCommand::EndReview { revoke: false }));
     assert!(expires(&world));
 }
 
@@ -357,5 +359,35 @@ fn a_recovered_package_is_linked_to_its_pipeline() {
     found.copies.push((n[0].clone(), Generation(100)));
     assert!(adopt(&mut world, &found).adopted);
     assert_eq!(world.material(&package).package_of, Some(pipeline));
+    invariants::check(&world.view);
+}
+
+#[test]
+fn the_newest_version_of_each_part_of_a_description_wins() {
+    let (mut world, _, m) = TestCluster::replicated(2);
+    let set = |world: &mut TestCluster, name: &str, expires_at| {
+        world.now_ms += 1_000;
+        let (material, name) = (m.clone(), Some(name.to_owned()));
+        world.accept(Command::Retention(RetentionCommand::Set {
+            material,
+            name,
+            population: None,
+            expires_at,
+            idle_s: None,
+        }));
+        world.material(&m).versioned_description()
+    };
+    let tomorrow = world.at().plus_millis(86_400_000);
+    let oldest = set(&mut world, "first", Some(Some(tomorrow)));
+    let backup = world.view.clone();
+    let on_node = set(&mut world, "second", Some(None));
+    world.view = backup;
+    set(&mut world, "third", None);
+    for found in [on_node, oldest] {
+        let descriptions = vec![(m.clone(), hash(&m), found)];
+        world.accept(Command::Recovery(RecoveryCommand::MergeDescriptions { descriptions }));
+        let spec = world.material(&m).spec;
+        assert_eq!((spec.name.as_str(), spec.terms.expires_at), ("third", None));
+    }
     invariants::check(&world.view);
 }

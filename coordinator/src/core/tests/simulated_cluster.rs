@@ -28,7 +28,6 @@ use microtome_proto::{
     internal::InventoryEntry,
     material::ReplicaState,
     node::Scheduling,
-    recovery::FoundMaterial,
     run::{Output, Tails},
 };
 use std::collections::{BTreeMap, BTreeSet};
@@ -107,7 +106,7 @@ impl Simulation {
             view.get_record::<Materials>(id).unwrap().is_some()
                 || deleted.is_some_and(|deleted| deleted.covers(id, &held.blake3, held.generation))
         };
-        let mut found = BTreeMap::<MaterialId, FoundMaterial>::new();
+        let mut found = BTreeMap::<MaterialId, _>::new();
         for node in &self.nodes {
             for held in node.disk.values().filter(|held| !is_known(held)) {
                 let material = found.entry(held.material.clone()).or_insert_with(|| found_material(held));
@@ -119,6 +118,7 @@ impl Simulation {
         let adopted = self.world.accept(Command::Recovery(RecoveryCommand::Adopt { materials }));
         let Outcome::Adopted { materials } = adopted else { panic!("{adopted:?}") };
         assert!(materials.iter().all(|adoption| adoption.adopted), "{materials:?}");
+        self.world.accept(Command::Recovery(RecoveryCommand::EndReview { revoke: false }));
         count
     }
 

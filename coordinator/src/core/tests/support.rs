@@ -19,7 +19,7 @@ use microtome_proto::{
     material::{Condition, Origin, Owner, StorageOptions},
     node::{NodeReport, Scheduling},
     protocol::PROTOCOL,
-    recovery::{FoundMaterial, MaterialDescription},
+    recovery::{FoundMaterial, MaterialDescription, VersionedDescription},
     run::Progress,
 };
 use proptest::prelude::ProptestConfig;
@@ -217,7 +217,7 @@ pub(super) fn replica_gone(material: &MaterialId, node: &NodeId, generation: Gen
 }
 
 /// Builds a recovered material from an inventory entry.
-pub(super) fn found_material(held: &InventoryEntry) -> FoundMaterial {
+pub(super) fn found_material(held: &InventoryEntry) -> FoundMaterial<VersionedDescription> {
     let description = MaterialDescription {
         name: "slide.svs".to_owned(),
         media_type: "image/tiff".to_owned(),
@@ -229,7 +229,7 @@ pub(super) fn found_material(held: &InventoryEntry) -> FoundMaterial {
         package_of: None,
     };
     let InventoryEntry { material, size, blake3, .. } = held.clone();
-    FoundMaterial { material, size, blake3, description, copies: Vec::new() }
+    FoundMaterial { material, size, blake3, description: description.into(), copies: Vec::new() }
 }
 
 pub(super) fn inventory_entry(material: &MaterialId, generation: Generation, size: u64) -> InventoryEntry {

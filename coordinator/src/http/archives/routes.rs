@@ -69,6 +69,7 @@ pub(crate) fn api_tag() -> ApiTag {
                 "Lists the copies in an archive that the cluster does not know",
             )
             .handler(Requires::Cluster(Action::Administer), recovery::list)
+            .text("Also lists those whose description is newer than the cluster's.")
             .with([
                 archive(),
                 Parameter::query("after", "The `next` value of the previous page.", SchemaRef::Inline(text())),
@@ -77,7 +78,7 @@ pub(crate) fn api_tag() -> ApiTag {
             .errors(&[Code::NotFound, Code::ArchiveUnavailable]),
             Operation::post("/v1/recovery/archives/{name}", "recoverFromArchive", "Recovers materials from an archive")
                 .handler(Requires::Cluster(Action::Administer), recovery::recover)
-                .text("They are listed as archived, with the names and places that they had then. Safe to retry.")
+                .text("They are listed as archived, with their newest names, places and holds. Safe to retry.")
                 .with([archive()])
                 .example(json!({ "materials": [] }))
                 .returns(200, "The result for each material.")

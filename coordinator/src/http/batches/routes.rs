@@ -125,6 +125,7 @@ pub(crate) fn schedules() -> ApiTag {
                 .errors(&[Code::NotFound, Code::Upgrading]),
             Operation::post("/v1/schedules/{id}/run", "runSchedule", "Starts a schedule's batch now")
                 .handler(Requires::Schedule(Action::Change), schedules::run)
+                .with([idempotency_key()])
                 .with([schedule()])
                 .returns(200, "The schedule, with the batch that it started.")
                 .errors(&[Code::NotFound, Code::Conflict, Code::Gone, Code::BadRun, Code::Upgrading]),

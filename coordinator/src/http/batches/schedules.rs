@@ -15,7 +15,10 @@ use crate::{
         },
         state::reader::TableReader as _,
     },
-    http::{App, Shared, access::RequestActor, openapi::handler_types::Created, validate},
+    http::{
+        App, Shared, access::RequestActor, openapi::handler_types::Created, repeatable_request::RepeatableRequest,
+        validate,
+    },
 };
 use axum::{
     Extension,
@@ -31,6 +34,7 @@ use microtome_server::{
     auth::Caller,
     extract::{Json, Path},
 };
+use serde_json::json;
 
 pub(crate) async fn list(
     State(app): Shared,
@@ -108,12 +112,15 @@ pub(crate) async fn run(
     Extension(subject): Extension<Subject>,
     RequestActor(by): RequestActor,
     Path(id): Path<ScheduleId>,
+    Extension(caller): Extension<Caller>,
+    headers: HeaderMap,
 ) -> Result<axum::Json<Schedule>, Problem> {
     let record = app.allowed_schedule(&subject, Action::Change, id.as_str())?;
     let action = select_action(&app.group, &record).await.map_err(|error| unreadable(&error))?;
     let (next_at, triggers) = (next(&record, Timestamp::now()), record.triggers);
     let command = PipelineCommand::Fire { schedule: id.clone(), due: None, next_at, triggers, action };
-    app.group.propose_by(by, Command::Pipeline(command)).await?.into_result()?;
+    let request = RepeatableRequest::begin(&app, &caller, &headers, json!(["schedule", id])).await?;
+    request.propose(&app, by, Command::Pipeline(command)).await?;
     app.control.wake();
     app.local_schedule(&id).map(axum::Json)
 }

@@ -1,20 +1,27 @@
-//! `/v1/cluster/backup`: streams the cluster state as one file.
+//! `/v1/cluster/backup`: streams the cluster state as one file, and learns whether that can be read.
 
 use crate::{
-    backup::{self, BackupHeader},
+    backup,
+    backup::BackupHeader,
     core::{alerts::commands::AlertCommand, cluster::records::Meta, command::Command, state::reader::TableReader as _},
     http::{App, Shared, access::RequestActor},
 };
 use axum::{
     body::Body,
     extract::State,
-    http::{HeaderName, HeaderValue, Method, header, request::Parts},
+    http::{HeaderName, HeaderValue, Method, StatusCode, header, request::Parts},
     response::{IntoResponse as _, Response},
 };
 use bytes::Bytes;
-use microtome_proto::{Code, Problem};
+use microtome_proto::{
+    Code, Problem,
+    backup::{BACKUP_CAUSE_LEN_MAX, BackupCheck},
+    protocol,
+};
+use microtome_server::extract::Json;
 use std::{
-    io::{self, BufWriter, Write},
+    io,
+    io::{BufWriter, Write},
     sync::Arc,
 };
 use tokio::{sync::mpsc, task::spawn_blocking};
@@ -55,6 +62,20 @@ pub(crate) async fn show(
         (header::CONTENT_DISPOSITION, HeaderValue::try_from(name).map_err(|_| not_initialised())?),
     ];
     Ok((headers, Body::from_stream(chunks)).into_response())
+}
+
+pub(crate) async fn record_check(
+    State(app): Shared,
+    Json(mut check): Json<BackupCheck>,
+) -> Result<StatusCode, Problem> {
+    if let BackupCheck::Unreadable { cause } = &mut check {
+        *cause = cause.replace(char::is_control, " ").chars().take(BACKUP_CAUSE_LEN_MAX).collect();
+    }
+    // A backup during an upgrade must not wait for its end.
+    if app.group.protocol() >= protocol::GRANTS {
+        app.group.propose(Command::RecordBackupCheck { check }).await?.into_result()?;
+    }
+    Ok(StatusCode::NO_CONTENT)
 }
 
 impl App {

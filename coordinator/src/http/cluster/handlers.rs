@@ -11,8 +11,8 @@ use crate::{
 use axum::{extract::State, http::StatusCode};
 use microtome_proto::{
     Code, CoordinatorId, Problem,
-    alert::Alerts,
     cluster::{AddCoordinator, AuthMode, Cluster, Coordinator},
+    evidence::AlertsWithEvidence,
     node_operation::{OperationOptions, RebalanceResult},
 };
 use microtome_server::{
@@ -46,9 +46,9 @@ pub(crate) async fn show(State(app): Shared, client: ClientAddresses) -> Result<
     Ok(json_for(&client, cluster))
 }
 
-pub(crate) async fn alerts(State(app): Shared) -> Result<axum::Json<Alerts>, Problem> {
+pub(crate) async fn alerts(State(app): Shared) -> Result<axum::Json<AlertsWithEvidence>, Problem> {
     app.group.linearize().await?;
-    app.alerts.alerts().await.map(axum::Json)
+    app.alerts.check().await.map(axum::Json)
 }
 
 /// `POST /v1/coordinators`. Returns the new list of coordinators, or the current one for a dry run.

@@ -72,7 +72,7 @@ impl App {
         let command = Command::UpdateMaterial { material: id.clone(), name: None, population: Some(population) };
         match self.group.propose_by(by, command).await?.into_result() {
             Err(problem) if matches!(problem.code, Code::NotFound | Code::Gone) => Ok(()),
-            outcome => outcome.map(|_| self.control.description_changed(id)),
+            outcome => outcome.map(drop),
         }
     }
 }

@@ -25,7 +25,7 @@ pub(crate) fn api_tag() -> ApiTag {
                 .returns(200, "The cluster."),
             Operation::get("/v1/alerts", "listAlerts", "Lists the problems that need an administrator")
                 .handler(Requires::Cluster(Action::Administer), handlers::alerts)
-                .returns(200, "The alerts, each with its remedy."),
+                .returns(200, "The alerts, each with its remedy, and the evidence from asking all servers."),
             Operation::get("/v1/cluster/backup", "backUpCluster", "Returns a backup of the cluster state")
                 .handler(Requires::Cluster(Action::Administer), backup::show)
                 .forwarding(Forwarding::Streaming)
@@ -35,6 +35,11 @@ pub(crate) fn api_tag() -> ApiTag {
                      contain the files on the nodes.",
                 )
                 .returns_bytes(200, "The backup.", &["application/octet-stream"]),
+            Operation::post("/v1/cluster/backup/check", "reportBackupCheck", "Reports whether a backup can be read")
+                .handler(Requires::Cluster(Action::Administer), backup::record_check)
+                .example(json!({ "result": "unreadable", "cause": "the file is truncated" }))
+                .returns_empty(204, "The alerts take it into account.")
+                .errors(&[Code::Conflict]),
             Operation::get("/v1/cluster/placement", "showPlacement", "Shows the losses that materials survive")
                 .handler(Requires::Cluster(Action::Administer), placement::status)
                 .returns(200, "The losses, the room, and what repairs, drains and moves wait for."),

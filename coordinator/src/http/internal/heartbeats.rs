@@ -3,13 +3,16 @@
 use super::registration_checks::identity_taken;
 use crate::{
     change_broadcast::ChangedObject,
-    control::{account_maintenance::revoked_since, unreadable},
+    control::{
+        account_maintenance::{revoked_since, sync_revoked},
+        unreadable,
+    },
     core::{
-        cluster::records::Meta,
+        cluster::records::{Meta, awaits_review},
         command::Command,
         nodes::orders::{NodeOrders, lacks_assigned_upload, orders},
         placement::room::assigned_bytes,
-        recovery::commands::RecoveryCommand,
+        recovery::{commands::RecoveryCommand, descriptions, review},
         retention::idle_expiry,
         state::reader::TableReader as _,
     },
@@ -18,7 +21,7 @@ use crate::{
 use axum::extract::State;
 use microtome_proto::{
     Code, Generation, NodeId, Problem, Timestamp,
-    internal::{Heartbeat, HeartbeatResponse, RevokedTokens},
+    internal::{ChangeMark, HeartbeatResponse, MarkedHeartbeat, MarkedHeartbeatResponse, RevokedTokens},
     limits::ORDERS_MAX,
     protocol,
 };
@@ -31,8 +34,8 @@ const INCOMING_EVENTS_MAX: usize = 100;
 pub(in crate::http) async fn heartbeat(
     State(app): Shared,
     Path(id): Path<NodeId>,
-    Json(beat): Json<Heartbeat>,
-) -> Result<axum::Json<HeartbeatResponse>, Problem> {
+    Json(MarkedHeartbeat { heartbeat: beat, last_change, compares_descriptions }): Json<MarkedHeartbeat>,
+) -> Result<axum::Json<MarkedHeartbeatResponse>, Problem> {
     app.group.linearize_by_lease().await?;
     if app.group.peers().cluster().is_none() {
         app.control.await_registration();
@@ -44,7 +47,7 @@ pub(in crate::http) async fn heartbeat(
     if !app.control.observe(|observed| observed.admit_process(&id, beat.start.as_deref())) {
         return Err(identity_taken(&record.url));
     }
-    app.detect_rollback(&id, beat.applied).await?;
+    app.detect_rollback(&id, beat.applied, last_change).await?;
     let now_ms = app.control.now_ms();
     let timing = *app.control.timing();
     let at = Timestamp::now();
@@ -55,6 +58,9 @@ pub(in crate::http) async fn heartbeat(
     app.control.observe(|observed| {
         observed.heartbeat(&id, now_ms, at, (&beat, assigned), &timing);
         observed.set_pending_reads(&id, due);
+        if compares_descriptions {
+            observed.compares_descriptions(&id);
+        }
     });
     let runs = beat.runs.iter().map(|run| ChangedObject::Run(run.run.clone()));
     let arriving =
@@ -73,7 +79,10 @@ pub(in crate::http) async fn heartbeat(
     let revoked = revoked.map(|(version, tokens)| RevokedTokens { version, tokens });
     debug_assert!(orders.len() <= ORDERS_MAX);
     let coordinators = app.group.urls();
-    Ok(axum::Json(HeartbeatResponse {
+    let (outdated_descriptions, last_change, awaits_review) = app.read_state(|view| {
+        Ok((descriptions::outdated_on(view, &id)?, review::last_change(view)?, awaits_review(view)?))
+    })?;
+    let response = HeartbeatResponse {
         public: app.public_urls_of(&coordinators),
         coordinators,
         leader: app.group.id(),
@@ -83,25 +92,33 @@ pub(in crate::http) async fn heartbeat(
         orders,
         revoked,
         applied: *app.group.applied().borrow(),
-        outdated_descriptions: app.control.outdated_descriptions(&id),
-    }))
+        outdated_descriptions,
+    };
+    Ok(axum::Json(MarkedHeartbeatResponse { response, last_change, awaits_review }))
 }
 
 impl App {
-    /// Detects that the state was rolled back, because a node has seen a higher log index than exists. Expiry must
-    /// pause and no id may be reissued until the node's inventory shows how much is missing.
-    async fn detect_rollback(&self, node: &NodeId, node_applied: u64) -> Result<(), Problem> {
-        if node_applied <= *self.group.applied().borrow() || self.group.protocol() < protocol::RECOVERY {
-            return Ok(());
-        }
+    /// Begins a review if a node has seen a change, or a log index, that this state lacks.
+    async fn detect_rollback(
+        &self,
+        node: &NodeId,
+        node_applied: u64,
+        last_change: Option<ChangeMark>,
+    ) -> Result<(), Problem> {
         let meta = self.read_state(|view| view.get_record::<Meta>(&()))?.unwrap_or_default();
-        if meta.was_restored_recently(Timestamp::now()) {
+        // A restore begins a new log.
+        let lacks_entries =
+            node_applied > *self.group.applied().borrow() && !meta.was_restored_recently(Timestamp::now());
+        let lacks_change =
+            self.read_state(|view| last_change.map_or(Ok(false), |mark| review::has_gone_back(view, &meta, mark)))?;
+        if !(lacks_entries || lacks_change) || meta.protocol() < protocol::RECOVERY {
             return Ok(());
         }
         tracing::warn!(%node, "a node has seen a newer cluster state: this one was restored from an older copy");
         let generation = Generation(meta.generation_last + 1);
         let command = Command::Recovery(RecoveryCommand::RaiseCounters { generation });
         self.group.propose(command).await?.into_result()?;
+        sync_revoked(&self.group, &self.auth);
         // Nodes that kept running during the restore hold files that this state does not know.
         self.control.request_all_inventories().map_err(|error| unreadable(&error))
     }

@@ -19,14 +19,23 @@ use crate::{
     },
 };
 use axum::extract::State;
-use microtome_proto::{Code, NodeId, Problem, internal::ServerHealth, node::Lifecycle};
+use microtome_proto::{Code, NodeId, Problem, internal::HealthReport, node::Lifecycle};
+use microtome_server::extract::Query;
+use serde::Deserialize;
 
 /// Longest reason that a node may give, in bytes.
 const REASON_LEN_MAX: usize = 4 << 10;
 
+#[derive(Deserialize)]
+pub(super) struct HealthQuery {
+    /// The last log entry that the leader has applied.
+    #[serde(default)]
+    applied: u64,
+}
+
 /// `GET /internal/v1/health`.
-pub(super) async fn health(State(app): Shared) -> axum::Json<ServerHealth> {
-    axum::Json(microtome_server::health(&app.auth, &app.tls))
+pub(super) async fn health(State(app): Shared, Query(query): Query<HealthQuery>) -> axum::Json<HealthReport> {
+    axum::Json(app.alerts.own_health(&app.auth, &app.tls, query.applied).await)
 }
 
 impl App {

@@ -41,10 +41,15 @@ pub(crate) fn routes() -> Router<Arc<App>> {
 #[derive(Debug, Deserialize)]
 struct StatusQuery {
     of: CoordinatorId,
+    #[serde(default)]
+    confirm: bool,
 }
 
-async fn status(State(app): Shared, Query(query): Query<StatusQuery>) -> axum::Json<RaftStatus> {
-    axum::Json(app.group.status(query.of).await)
+async fn status(State(app): Shared, Query(query): Query<StatusQuery>) -> Result<axum::Json<RaftStatus>, Problem> {
+    if query.confirm {
+        app.group.linearize().await?;
+    }
+    Ok(axum::Json(app.group.status(query.of).await))
 }
 
 async fn append(State(app): Shared, request: Request) -> Result<axum::Json<impl Serialize>, Problem> {

@@ -167,7 +167,6 @@ pub(crate) async fn update(
         }
     };
     app.group.propose_by(by, command).await?.into_result()?;
-    app.control.description_changed(&id);
     app.local_material(&id).map(|material| json_for(&client, material))
 }
 
@@ -176,6 +175,7 @@ pub(crate) async fn delete(
     Path(id): Path<MaterialId>,
     RequestActor(by): RequestActor,
 ) -> Result<StatusCode, Problem> {
+    app.require_known_holds(&id)?;
     app.group.propose_by(by, Command::DeleteMaterial { material: id.clone() }).await?.into_result()?;
     if let Ok(Some(deleted)) = app.read_local(|snapshot| snapshot.material(&id)) {
         app.control.notify_nodes(deleted.replicas.iter().map(|replica| &replica.node));

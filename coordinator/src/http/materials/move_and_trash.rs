@@ -43,7 +43,6 @@ pub(super) async fn move_to_case(
         }
     }
     app.group.propose_by(by, Command::MoveToCase { material: id.clone(), case }).await?.into_result()?;
-    app.control.description_changed(&id);
     Ok(json_for(&client, app.local_material(&id)?))
 }
 

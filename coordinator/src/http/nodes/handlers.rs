@@ -48,7 +48,15 @@ pub(crate) async fn operate(
     })?;
     let node = id.clone();
     let preview = app.scan(move |snapshot| nodes::operations::preview(&snapshot, &node, operation, options)).await?;
-    let (report, rejection) = preview.ok_or_else(|| no_node(&id))?;
+    let (mut report, mut rejection) = preview.ok_or_else(|| no_node(&id))?;
+    if operation == Operation::Remove
+        && let Some(names) = app.control.name_unknown(&id).await?
+    {
+        if let Some(problem) = &mut rejection {
+            problem.detail = format!("{}; {names}", problem.detail);
+        }
+        report.warnings.push(names);
+    }
     if options.dry_run {
         return Ok(axum::Json(report));
     }

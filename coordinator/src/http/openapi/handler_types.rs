@@ -59,6 +59,7 @@ impl_handler_types!(A1 A2 A3 A4);
 impl_handler_types!(A1 A2 A3 A4 A5);
 impl_handler_types!(A1 A2 A3 A4 A5 A6);
 impl_handler_types!(A1 A2 A3 A4 A5 A6 A7);
+impl_handler_types!(A1 A2 A3 A4 A5 A6 A7 A8);
 
 impl<T: JsonSchema> JsonBody for Json<T> {
     fn schema() -> Option<SchemaRef> {

@@ -4,7 +4,7 @@ use super::{route_declaration::ApiTag, server_routes};
 use crate::http::{
     accounts, annotations, archives, audit, batches, cluster,
     downloads::{file_routes, image_routes},
-    grants, materials, nodes, pipelines, recovery, runs, search, shares, spaces, teams, uploads, users,
+    grants, materials, nodes, pipelines, recovery, runs, search, shares, sites, spaces, teams, uploads, users,
 };
 
 /// Returns all tags in display order.
@@ -32,6 +32,7 @@ pub(crate) fn all() -> Vec<ApiTag> {
         nodes::routes::api_tag(),
         cluster::routes::api_tag(),
         recovery::routes::api_tag(),
+        sites::routes::api_tag(),
         server_routes::api_tag(),
     ]
 }

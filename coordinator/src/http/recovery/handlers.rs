@@ -1,17 +1,26 @@
-//! `/v1/recovery`: files on nodes that are missing from the cluster state. Also serves the descriptions that nodes
-//! store with their replicas.
+//! `/v1/recovery`: files on nodes that are missing from the cluster state, and the review after a restore. Also serves
+//! the descriptions that nodes store with their replicas.
 
 use crate::{
-    control::unknown_replicas::RecoveryAction,
+    control::{account_maintenance::sync_revoked, unknown_replicas::RecoveryAction},
+    core::{
+        cluster::records::has_grants,
+        command::Command,
+        materials::records::{MaterialRecord, Materials},
+        recovery::{commands::RecoveryCommand, descriptions, review::restore_state},
+        state::reader::{StateError, TableReader as _},
+    },
     http::{App, Shared, access::RequestActor, validate},
 };
 use axum::extract::State;
 use microtome_proto::{
-    MaterialId, NodeId, Problem,
+    Code, MaterialId, NodeId, Problem, Timestamp,
     node::NodeReport,
     recovery::{
-        DESCRIPTIONS_MAX, DescriptionsRequest, MaterialDescription, PageAfter, RECOVERY_PAGE_MAX, Recover, RecoveryPage,
+        DESCRIPTIONS_MAX, DescriptionExchange, PageAfter, RECOVERY_PAGE_MAX, Recover, RecoveryPage,
+        VersionedDescription,
     },
+    review::{EndReview, RestoreState, Review, ReviewSection},
 };
 use microtome_server::extract::{Json, Path, Query};
 
@@ -52,8 +61,9 @@ pub(crate) async fn recover(
 pub(crate) async fn descriptions(
     State(app): Shared,
     Path(node): Path<NodeId>,
-    Json(DescriptionsRequest { materials }): Json<DescriptionsRequest>,
-) -> Result<axum::Json<Vec<(MaterialId, MaterialDescription)>>, Problem> {
+    Json(exchange): Json<DescriptionExchange>,
+) -> Result<axum::Json<Vec<(MaterialId, VersionedDescription)>>, Problem> {
+    let materials = &exchange.materials;
     if materials.len() > DESCRIPTIONS_MAX {
         return Err(validate::bad_request(format!(
             "{} materials: at most {DESCRIPTIONS_MAX} at once",
@@ -61,7 +71,60 @@ pub(crate) async fn descriptions(
         )));
     }
     app.group.linearize_by_lease().await?;
-    app.control.descriptions(&node, &materials).map(axum::Json)
+    for command in app.read_state(|view| descriptions::compare(view, &node, &exchange))? {
+        app.group.propose(Command::Recovery(command)).await?.into_result()?;
+    }
+    let present = app.read_state(|view| {
+        // Without versions, the release of a hold could not outvote the hold.
+        let describe = if has_grants(view)? {
+            MaterialRecord::versioned_description
+        } else {
+            |record: &MaterialRecord| record.description().into()
+        };
+        let found =
+            |id: &MaterialId| Ok(view.get_record::<Materials>(id)?.map(|record| (id.clone(), describe(&record))));
+        materials.iter().filter_map(|id| found(id).transpose()).collect()
+    });
+    present.map(axum::Json)
+}
+
+pub(crate) async fn state(State(app): Shared) -> Result<axum::Json<RestoreState>, Problem> {
+    let (state, is_confirmed) = app
+        .read(|snapshot| {
+            let has_heard_a_node = snapshot.statuses()?.iter().any(|(_, status)| status.has_told_all());
+            Ok::<_, StateError>((restore_state(snapshot.view)?, has_heard_a_node || snapshot.overview()?.nodes == 0))
+        })
+        .await?;
+    if !is_confirmed && !state.awaits_review {
+        return Err(Problem::new(
+            Code::NotReady,
+            "no node has confirmed yet that the cluster state has not gone back in time",
+        ));
+    }
+    Ok(axum::Json(state))
+}
+
+pub(crate) async fn review(State(app): Shared) -> Result<axum::Json<Review>, Problem> {
+    app.scan(|snapshot| snapshot.review(Timestamp::now())).await.map(axum::Json)
+}
+
+pub(crate) async fn end_review(
+    State(app): Shared,
+    RequestActor(by): RequestActor,
+    Json(EndReview { force, revoke }): Json<EndReview>,
+) -> Result<axum::Json<RestoreState>, Problem> {
+    let review = app.scan(|snapshot| snapshot.review(Timestamp::now())).await?;
+    if let Some(ReviewSection { summary, items, .. }) = review.sections.iter().find(|section| section.blocks && !force)
+    {
+        let problem =
+            Problem::new(Code::Conflict, format!("the review cannot end yet. {summary}: {}", items.join(", ")));
+        return Err(Problem { way_out: "See 'microtome review'. --force ends it anyway.".to_owned(), ..problem });
+    }
+    if review.state.awaits_review {
+        app.group.propose_by(by, Command::Recovery(RecoveryCommand::EndReview { revoke })).await?.into_result()?;
+        sync_revoked(&app.group, &app.auth);
+    }
+    app.read_state(restore_state).map(axum::Json)
 }
 
 impl App {
@@ -77,5 +140,18 @@ impl App {
                 "a node holds replicas that belong to no known material; they are kept: 'microtome recover --dry-run' lists them"
             );
         }
+    }
+}
+
+impl App {
+    /// Refuses to delete a material while a hold from after the backup may still come to light.
+    pub(in crate::http) fn require_known_holds(&self, id: &MaterialId) -> Result<(), Problem> {
+        if self.read_local(|snapshot| snapshot.may_lack_hold(id, Timestamp::now()))? {
+            let detail = format!(
+                "the cluster was restored, and a node or archive may know of a hold on {id}: see 'microtome review'"
+            );
+            return Err(Problem::new(Code::OnHold, detail));
+        }
+        Ok(())
     }
 }

@@ -37,7 +37,18 @@ pub(crate) fn api_tag() -> ApiTag {
                     200,
                     "The recovered or deleted files, with notes on anything that could not be restored exactly.",
                 )
-                .errors(&[Code::NotFound, Code::Conflict, Code::Upgrading]),
+                .errors(&[Code::NotFound, Code::Conflict, Code::OnHold, Code::Upgrading]),
+Operation::get("/v1/recovery/state", "showRestoreState", "Shows whether the cluster was restored")
+.handler(Requires::Cluster(Action::See), handlers::state)
+.returns(200, "The state. A program that mirrors the cluster must not overwrite or delete while a review is waiting."),
+Operation::get("/v1/recovery/review", "showReview", "Shows what waits after a restore")
+.handler(Requires::Cluster(Action::Administer), handlers::review)
+.returns(200, "The findings."),
+Operation::post("/v1/recovery/review/end", "endReview", "Ends the review after a restore")
+.handler(Requires::Cluster(Action::Administer), handlers::end_review)
+.example(json!({}))
+.returns(200, "The new state.")
+.errors(&[Code::Conflict, Code::Upgrading]),
         ],
     }
 }

@@ -10,14 +10,20 @@ use crate::{
             records::{ShareRecord, Shares},
             views,
         },
+        state::reader::TableReader as _,
     },
     http::{
         App, Shared,
         access::{RequestActor, forbidden},
+        repeatable_request::{RepeatableRequest, has_ended},
         validate,
     },
 };
-use axum::{Extension, extract::State, http::StatusCode};
+use axum::{
+    Extension,
+    extract::State,
+    http::{HeaderMap, StatusCode},
+};
 use microtome_proto::{
     Code, Problem, ShareId, Timestamp,
     account::Confidential,
@@ -29,6 +35,7 @@ use microtome_server::{
     auth::Caller,
     extract::{Json, Path},
 };
+use serde_json::json;
 
 pub(super) async fn list(
     State(app): Shared,
@@ -43,6 +50,7 @@ pub(super) async fn create(
     Extension(caller): Extension<Caller>,
     Extension(subject): Extension<Subject>,
     RequestActor(by): RequestActor,
+    headers: HeaderMap,
     Json(CreateShare { mut target, expires_in_s, label, hide, s3 }): Json<CreateShare>,
 ) -> Result<(StatusCode, axum::Json<CreatedShare>), Problem> {
     validate::lifetime("expires_in_s", Some(expires_in_s))?;
@@ -63,8 +71,11 @@ pub(super) async fn create(
         }
         _ => {}
     }
-    let share = ShareId::from_random(rand::random());
-    let token = s3.is_none().then(|| format!("{share}.{:032x}", rand::random::<u128>()));
+    let mut request =
+        RepeatableRequest::begin(&app, &caller, &headers, json!(["share", target, expires_in_s, label, hide, s3]))
+            .await?;
+    let share = ShareId::from_random(request.random() as u64);
+    let token = s3.is_none().then(|| format!("{share}.{:032x}", request.random()));
     let record = ShareRecord {
         token_hash: token.as_deref().map(token_hash).unwrap_or_default(),
         hide,
@@ -74,8 +85,9 @@ pub(super) async fn create(
     };
     require_target(&app, &subject, &record).await?;
 
-    let command = ShareCommand::Create { share: share.clone(), record: Box::new(record.clone()) };
-    app.group.propose_by(by, Command::Share(command)).await?.into_result()?;
+    let command = ShareCommand::Create { share: share.clone(), record: Box::new(record) };
+    request.propose(&app, by, Command::Share(command)).await?;
+    let record = app.read_state(|view| view.get_record::<Shares>(&share))?.ok_or_else(has_ended)?;
     let path = token.map(|token| Confidential(format!("/t/{token}/files/")));
     let secret_key = s3.map(|_| record.s3_secret_key());
     let share = app.read_state(|view| views::present(view, share, record))?;

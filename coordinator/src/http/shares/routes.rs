@@ -6,6 +6,7 @@ use crate::{
     http::{
         access::Requires,
         openapi::{
+            common::idempotency_key,
             handler_types::SchemaRef,
             route_declaration::{ApiTag, Operation, Parameter},
         },
@@ -25,6 +26,7 @@ pub(crate) fn api_tag() -> ApiTag {
                 .returns(200, "The shares."),
             Operation::post("/v1/shares", "createShare", "Creates a share")
                 .handler(Requires::Cluster(Action::Delegate), handlers::create)
+.with([idempotency_key()])
                 .text(
                     "A link takes the right to manage the space, to edit the case or to change the material. Those from \
                      whom a space hides something may create links to it too. Every reader may create an S3 key pair.",

@@ -91,6 +91,7 @@ impl App {
                 let hash = record.blake3.unwrap_or_default();
                 return Err(Problem::new(Code::PreconditionFailed, format!("'{key}' has the ETag \"{hash}\"")));
             }
+            self.require_known_holds(&material)?;
             let remove = SpaceCommand::RemoveFile { space: space.to_owned(), key: key.clone(), material };
             match self.group.propose_by(by.clone(), Command::Space(remove)).await? {
                 // The file was just overwritten. Retry with the new version.

@@ -16,13 +16,14 @@ use crate::{
     http::{
         App, Shared,
         access::{RequestActor, forbidden},
+        repeatable_request::RepeatableRequest,
         validate,
     },
 };
 use axum::{
     Extension,
     extract::State,
-    http::StatusCode,
+    http::{HeaderMap, StatusCode},
     response::{IntoResponse as _, Response},
 };
 use microtome_proto::{
@@ -35,6 +36,7 @@ use microtome_server::{
     auth::Caller,
     extract::{Json, Path, Query},
 };
+use serde_json::json;
 
 pub(crate) async fn list(
     State(app): Shared,
@@ -89,6 +91,7 @@ pub(crate) async fn patch(
     app.configure_space(name, patch, false, by).await.map(axum::Json)
 }
 
+#[expect(clippy::too_many_arguments, reason = "they are extractors")]
 pub(crate) async fn notify_arrival(
     State(app): Shared,
     Extension(caller): Extension<Caller>,
@@ -96,6 +99,7 @@ pub(crate) async fn notify_arrival(
     client: ClientAddresses,
     Path(name): Path<String>,
     RequestActor(by): RequestActor,
+    headers: HeaderMap,
     Json(notice): Json<ArrivalNotice>,
 ) -> Result<StatusCode, Problem> {
     validate::file_key(notice.prefix.trim_end_matches('/'))?;
@@ -114,12 +118,10 @@ pub(crate) async fn notify_arrival(
     }
     let address = format!("{}{}", app.own_url(), migrated_url_redirects::page_of(&space, &notice.prefix));
     let address = client.address(&address).into_owned();
+    let request = RepeatableRequest::begin(&app, &caller, &headers, json!(["arrival", space, notice])).await?;
     let ArrivalNotice { prefix, files, bytes, notify } = notice;
     let subject = NotificationSubject::Arrival { space, prefix, files, bytes, address };
-    app.group
-        .propose_by(by, Command::Pipeline(PipelineCommand::Notify { to: notify, subject }))
-        .await?
-        .into_result()?;
+    request.propose(&app, by, Command::Pipeline(PipelineCommand::Notify { to: notify, subject })).await?;
     Ok(StatusCode::ACCEPTED)
 }
 

@@ -7,7 +7,7 @@ use crate::{
         access::Requires,
         leader_forwarding::Forwarding,
         openapi::{
-            common::{conditions, next, page, population, text},
+            common::{conditions, idempotency_key, next, page, population, text},
             handler_types::SchemaRef,
             route_declaration::{ApiTag, Link, Operation, Parameter},
         },
@@ -73,6 +73,7 @@ pub(crate) fn api_tag() -> ApiTag {
                 .errors(&[Code::NotFound, Code::Conflict]),
             Operation::post("/v1/spaces/{space}/arrivals", "tellArrival", "Notifies people that files have arrived")
                 .handler(Requires::Space(Action::Upload), handlers::notify_arrival)
+                .with([idempotency_key()])
                 .text(
                     "Sends one notification for all files under the prefix, with a link to the page that lists \
                        them.",
@@ -83,7 +84,7 @@ pub(crate) fn api_tag() -> ApiTag {
                     "notify": ["mailto:ada@lab.example"]
                 }))
                 .returns_empty(202, "The notifications are queued.")
-                .errors(&[Code::NotFound]),
+                .errors(&[Code::Conflict, Code::NotFound]),
             list_files(),
             read_file(),
             write_file(),

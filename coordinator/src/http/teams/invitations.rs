@@ -3,11 +3,15 @@
 use crate::{
     core::{
         access::Subject,
-        accounts::{invitations::may_invite, registration_and_removal_commands::UserLifecycleCommand},
+        accounts::{
+            commands::AccountCommand, invitations::may_invite, registration_and_removal_commands::UserLifecycleCommand,
+        },
+        command::Command,
     },
     http::{
         Shared,
         access::{RequestActor, forbidden},
+        repeatable_request::{RepeatableRequest, has_ended},
         users::handlers::unexpected,
         validate,
         validate::email,
@@ -17,7 +21,7 @@ use crate::{
 use axum::{
     Extension,
     extract::State,
-    http::{StatusCode, header},
+    http::{HeaderMap, StatusCode, header},
     response::{IntoResponse as _, Response},
 };
 use microtome_proto::{
@@ -33,6 +37,7 @@ use microtome_server::{
     extract::{Json, Path, Query},
 };
 use serde::Deserialize;
+use serde_json::json;
 
 /// The query of [`list`].
 #[derive(Debug, Deserialize)]
@@ -72,6 +77,8 @@ pub(crate) async fn create(
     State(app): Shared,
     Extension(subject): Extension<Subject>,
     RequestActor(by): RequestActor,
+    Extension(caller): Extension<Caller>,
+    headers: HeaderMap,
     Json(params): Json<CreateInvitation>,
 ) -> Result<Response, Problem> {
     let seconds = params.expires_in_s.unwrap_or(INVITATION_S);
@@ -90,10 +97,11 @@ pub(crate) async fn create(
             }
         }
     })?;
+    let mut request = RepeatableRequest::begin(&app, &caller, &headers, json!(["invitation", params])).await?;
     if let Some(address) = &params.email {
         app.count_registration(address, by.as_ref().map_or("", |by| by.address.as_str()))?;
     }
-    let generated = InvitationToken::generate();
+    let generated = InvitationToken::generate(|| request.random());
     let id = generated.pass.invitation.clone();
     let command = UserLifecycleCommand::Invite {
         invitation: id.clone(),
@@ -105,8 +113,8 @@ pub(crate) async fn create(
         invited_by: subject.owner().and(subject.user().cloned()),
         ends_at: Timestamp::now().plus_millis(seconds * 1_000),
     };
-    app.propose_for_people(by, command).await?;
-    let invitation = app.read_local(|snapshot| snapshot.invitation(&id))?.ok_or_else(unexpected)?;
+    request.propose(&app, by, Command::Account(AccountCommand::Lifecycle(command))).await?;
+    let invitation = app.read_local(|snapshot| snapshot.invitation(&id))?.ok_or_else(has_ended)?;
     let url = app.link("invitation", &generated.text.0);
     let created = match &params.email {
         Some(address) => {
@@ -118,6 +126,7 @@ pub(crate) async fn create(
                 app.config.cluster_name,
                 token = generated.text.0,
             );
+            // Also for a repeat, because the first attempt may have ended before this step.
             app.registrations.mailer.send(address, &format!("Invitation to {}", app.config.cluster_name), text);
             // Only the invitee receives the token, which verifies the address.
             CreatedInvitation { invitation, token: None, url: None }

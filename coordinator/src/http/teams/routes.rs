@@ -119,6 +119,7 @@ fn invite() -> Operation {
                 7 days.";
     Operation::post("/v1/invitations", "createInvitation", "Invites a person to a team")
         .handler(Requires::Cluster(Action::See), invitations::create)
+        .with([idempotency_key()])
         .text(text)
         .example(json!({ "team": "t-1", "email": "ada@lab.example" }))
         .returns_json::<CreatedInvitation>(201, "The invitation.")

@@ -9,9 +9,17 @@ use crate::{
         command::Command,
         outcome::Outcome,
     },
-    http::{App, Shared, access::RequestActor, openapi::handler_types::Created, validate, validate::email},
+    http::{
+        App, Shared,
+        access::RequestActor,
+        openapi::handler_types::Created,
+        repeatable_request::{RepeatableRequest, has_ended},
+        validate,
+        validate::email,
+    },
 };
 use axum::{
+    Extension,
     extract::State,
     http::{HeaderMap, StatusCode, header},
     response::{IntoResponse as _, Response},
@@ -22,8 +30,12 @@ use microtome_proto::{
     limits::ACCESS_TOKEN_S_MAX,
     page::{Page, PageQuery},
 };
-use microtome_server::extract::{Json, Path, Query};
+use microtome_server::{
+    auth::Caller,
+    extract::{Json, Path, Query},
+};
 use serde::Deserialize;
+use serde_json::json;
 
 /// The query of [`list`].
 #[derive(Debug, Deserialize)]
@@ -143,6 +155,8 @@ pub(crate) async fn create_token(
     State(app): Shared,
     RequestActor(by): RequestActor,
     Path(id): Path<UserId>,
+    Extension(caller): Extension<Caller>,
+    headers: HeaderMap,
     Json(params): Json<CreateAccessToken>,
 ) -> Result<Response, Problem> {
     app.auth.must_be_on()?;
@@ -151,16 +165,17 @@ pub(crate) async fn create_token(
     if !(1..=ACCESS_TOKEN_S_MAX).contains(&seconds) {
         return Err(validate::bad_request(format!("expires_in_s is {seconds}: it must be 1 to {ACCESS_TOKEN_S_MAX}")));
     }
-    let session = SessionId::from_random(rand::random());
+    let mut request = RepeatableRequest::begin(&app, &caller, &headers, json!(["token", id, params])).await?;
+    let session = SessionId::from_random(request.random());
     let command = AccountCommand::StartTokenSession {
         session: session.clone(),
         user: id.clone(),
         label: params.label,
         ends_at: Timestamp::now().plus_millis(seconds * 1000),
     };
-    app.group.propose_by(by, Command::Account(command)).await?.into_result()?;
+    request.propose(&app, by, Command::Account(command)).await?;
     let access_token = Confidential(app.auth.user_token(&id, &session, seconds)?);
-    let session = app.read_local(|snapshot| snapshot.session(&session))?.ok_or_else(unexpected)?;
+    let session = app.read_local(|snapshot| snapshot.session(&session))?.ok_or_else(has_ended)?;
     let created = CreatedAccessToken { access_token, token_type: "Bearer".to_owned(), session };
     Ok((StatusCode::CREATED, axum::Json(created)).into_response())
 }

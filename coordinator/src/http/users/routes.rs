@@ -98,6 +98,7 @@ fn create() -> Operation {
 fn create_token() -> Operation {
     Operation::post("/v1/users/{id}/tokens", "createUserToken", "Creates a token for a service account")
         .handler(Requires::Cluster(Action::Administer), handlers::create_token)
+        .with([idempotency_key()])
         .text("The token is only shown once. It is valid as long as its session exists.")
         .with([user()])
         .example(json!({ "label": "the scanner's", "expires_in_s": 86_400 }))

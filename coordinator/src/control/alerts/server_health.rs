@@ -1,0 +1,93 @@
+//! Asks all servers for their health, and answers for this coordinator.
+
+use super::AlertMonitor;
+use crate::{
+    control::{node_calls::fetch_json, unreadable},
+    core::{alerts::conditions::LastHealth, state::reader::StateError},
+};
+use futures_util::{StreamExt as _, stream};
+use microtome_proto::{Problem, Timestamp, internal::HealthReport};
+use microtome_server::{Auth, Tls, health};
+use std::time::{Duration, Instant};
+
+/// Longer than a server waits for its disk or for log entries.
+const HEALTH_TIMEOUT: Duration = Duration::from_secs(3);
+const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(2);
+const CONCURRENT_CALLS: usize = 256;
+
+impl AlertMonitor {
+    /// Reports on this coordinator, which should have applied the log up to `wanted`.
+    pub(crate) async fn own_health(&self, auth: &Auth, tls: &Tls, wanted: u64) -> HealthReport {
+        let mut applied = self.control.group.applied();
+        let catch_up = tokio::time::timeout(CATCH_UP_TIMEOUT, async {
+            applied.wait_for(|applied| *applied >= wanted).await.is_ok()
+        });
+        let (report, _) = tokio::join!(health::report(auth, tls, &self.folder), catch_up);
+        let entries_behind = Some(wanted.saturating_sub(*applied.borrow()));
+        HealthReport { entries_behind, ..report }
+    }
+
+    /// Fetches reports that are newer than this call. Concurrent callers share a round of requests.
+    pub(super) async fn collect_health(&self) -> Result<(), Problem> {
+        let called = Instant::now();
+        let mut last_round = self.last_round.lock().await;
+        if *last_round > called {
+            return Ok(());
+        }
+        let (started, group) = (Instant::now(), &self.control.group);
+        let applied = *group.applied().borrow();
+        let fetch = |url: Option<String>| async move {
+            let request = group.peers().poll(&format!("{}/internal/v1/health?applied={applied}", url?));
+            let report = fetch_json(request.timeout(HEALTH_TIMEOUT)).await.ok()?;
+            Some(LastHealth { at: Timestamp::now(), is_current: true, report })
+        };
+        let ask = |(server, url): (String, Option<String>)| async move { (server, fetch(url).await) };
+        let servers = self.servers().map_err(|error| unreadable(&error))?;
+        let responses: Vec<_> = stream::iter(servers).map(ask).buffer_unordered(CONCURRENT_CALLS).collect().await;
+        let mut state = self.state.lock();
+        let or_previous = |(server, health): (String, Option<_>)| {
+            let previous = state.health.remove(&server).map(|last| LastHealth { is_current: false, ..last });
+            Some((server, health.or(previous)?))
+        };
+        state.health = responses.into_iter().filter_map(or_previous).collect();
+        let recent = state.health.iter().filter(|(_, last)| last.is_recent(Timestamp::now()));
+        let faulty_disks = recent.clone().filter(|(_, last)| has_faulty_disk(&last.report));
+        let faulty_disks = faulty_disks.filter_map(|(server, _)| server.strip_prefix("node ")?.parse().ok()).collect();
+        let restore_errors = recent.flat_map(|(server, last)| {
+            last.report
+                .dependencies
+                .restore_errors
+                .iter()
+                .map(move |(id, error)| (id.clone(), format!("{server}: {error}")))
+        });
+        let restore_errors = restore_errors.collect();
+        drop(state);
+        self.control.observe(|observed| {
+            observed.archive_transfers.restore_errors = restore_errors;
+            observed.faulty_disks = faulty_disks;
+        });
+        *last_round = started;
+        Ok(())
+    }
+
+    /// Returns all members. A node that is down has no URL here, so that nobody waits for it.
+    fn servers(&self) -> Result<Vec<(String, Option<String>)>, StateError> {
+        let coordinators = self.control.group.coordinators().into_iter();
+        let coordinators = coordinators.map(|one| (format!("coordinator {}", one.id), Some(one.url)));
+        self.control.with_snapshot(|snapshot| {
+            let statuses = snapshot.statuses()?;
+            let nodes = statuses.iter().filter(|(_, status)| status.is_member());
+            let nodes =
+                nodes.map(|(id, status)| (format!("node {id}"), status.counts().then(|| status.record.url.clone())));
+            Ok(coordinators.chain(nodes).collect())
+        })
+    }
+}
+
+/// A disk that is merely full is left to the account of room, which every heartbeat renews.
+fn has_faulty_disk(report: &HealthReport) -> bool {
+    report
+        .disk
+        .as_ref()
+        .is_some_and(|disk| disk.value.fault.is_some() && (disk.value.free > 0 || disk.value.total == 0))
+}

@@ -1,0 +1,6 @@
+//! Replications to and from other clusters. Clusters never contact each other, so each knows what `replicate` reports.
+
+pub mod apply;
+pub mod commands;
+pub mod evidence;
+pub mod records;

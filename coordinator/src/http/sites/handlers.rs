@@ -1,0 +1,84 @@
+//! Lists, registers and forgets replications, and takes their reports.
+
+use crate::{
+    core::{
+        access::{Action, Resource, Subject},
+        command::Command,
+        second_sites::{
+            commands::SiteCommand,
+            records::{Sites, all_sites, scope_key},
+        },
+        state::reader::TableReader as _,
+    },
+    http::{App, Shared, access::RequestActor, users::handlers::unexpected, validate},
+};
+use axum::{Extension, extract::State, http::StatusCode};
+use microtome_proto::{
+    Problem,
+    page::Page,
+    site::{Site, SiteLink, SiteReport, SiteScope, SiteSettings},
+};
+use microtome_server::{
+    auth::Caller,
+    extract::{Json, Path},
+};
+use serde_json::json;
+
+pub(super) async fn list(State(app): Shared) -> Result<axum::Json<Page<Site>>, Problem> {
+    Ok(axum::Json(Page { items: app.read(|snapshot| all_sites(snapshot.view)).await?, next_cursor: None }))
+}
+
+pub(super) async fn register(
+    State(app): Shared,
+    Extension(caller): Extension<Caller>,
+    Extension(subject): Extension<Subject>,
+    RequestActor(by): RequestActor,
+    Json(mut settings): Json<SiteSettings>,
+) -> Result<axum::Json<Site>, Problem> {
+    validate::lifetime("keep_s", Some(settings.keep_s))?;
+    validate::lifetime("max_delay_s", Some(settings.max_delay_s))?;
+    let id = allowed_id(&app, &caller, &subject, &mut settings.link).await?;
+    let key = (scope_key(&settings.link.scope), id.clone());
+    let stored = || app.read_state(|view| view.get_record::<Sites>(&key));
+    if stored()?.is_none_or(|site| site.settings != settings) {
+        app.group.propose_by(by, Command::Site(SiteCommand::Register { id, settings })).await?.into_result()?;
+    }
+    stored()?.map(axum::Json).ok_or_else(unexpected)
+}
+
+pub(super) async fn report(
+    State(app): Shared,
+    Extension(caller): Extension<Caller>,
+    Extension(subject): Extension<Subject>,
+    RequestActor(by): RequestActor,
+    Json(mut report): Json<SiteReport>,
+) -> Result<StatusCode, Problem> {
+    let id = allowed_id(&app, &caller, &subject, &mut report.link).await?;
+    app.group.propose_by(by, Command::Site(SiteCommand::Report { id, report })).await?.into_result()?;
+    Ok(StatusCode::NO_CONTENT)
+}
+
+pub(super) async fn forget(
+    State(app): Shared,
+    RequestActor(by): RequestActor,
+    Path(id): Path<String>,
+) -> Result<StatusCode, Problem> {
+    app.group.propose_by(by, Command::Site(SiteCommand::Forget { id })).await?.into_result()?;
+    Ok(StatusCode::NO_CONTENT)
+}
+
+/// Checks the caller's right, puts the space's name into its stored form, and returns the replication's id.
+async fn allowed_id(app: &App, caller: &Caller, subject: &Subject, link: &mut SiteLink) -> Result<String, Problem> {
+    validate::name("peer", &link.peer)?;
+    app.group.linearize().await?;
+    match &mut link.scope {
+        SiteScope::Space(name) => {
+            validate::space_name(name)?;
+            *name = app.stored_space(caller, name)?;
+            app.require_in(subject, Action::Overwrite, name)?;
+        }
+        SiteScope::Team(team) => app.require(subject, Action::Manage, Resource::Team(team))?,
+    }
+    let identity = json!([scope_key(&link.scope), link.is_target, link.peer]).to_string();
+    Ok(format!("site-{}", &blake3::hash(identity.as_bytes()).to_hex()[..16]))
+}

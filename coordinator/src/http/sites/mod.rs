@@ -1,0 +1,4 @@
+//! `/v1/sites`.
+
+mod handlers;
+pub(super) mod routes;

@@ -1,0 +1,47 @@
+//! `/v1/sites`.
+
+use super::handlers;
+use crate::{
+    core::access::Action,
+    http::{
+        access::Requires,
+        openapi::{
+            handler_types::SchemaRef,
+            route_declaration::{ApiTag, Operation, Parameter},
+        },
+    },
+};
+use microtome_proto::Code;
+use serde_json::json;
+
+pub(crate) fn api_tag() -> ApiTag {
+    let link = json!({ "scope": { "space": "lab" }, "is_target": false, "peer": "https://annex:7400 lab" });
+    let id =
+        Parameter::path("id", "The site.", SchemaRef::Inline(json!({ "type": "string" })), "site-0123456789abcdef");
+    ApiTag {
+        name: "Sites",
+        text: "Replications to and from other clusters, as `microtome replicate` reports them.",
+        operations: vec![
+            Operation::get("/v1/sites", "listSites", "Lists replications")
+                .handler(Requires::Cluster(Action::Administer), handlers::list)
+                .returns(200, "The replications."),
+            Operation::put("/v1/sites", "registerSite", "Registers a replication, or changes its settings")
+                .handler(Requires::Cluster(Action::See), handlers::register)
+                .text("For the writers of the space, or the administrators of the team.")
+                .example(json!({ "link": link, "keep_s": 2_592_000, "max_delay_s": 93_600 }))
+                .returns(200, "The replication.")
+                .errors(&[Code::NotFound, Code::Conflict, Code::Upgrading]),
+            Operation::patch("/v1/sites", "reportSite", "Records the result of a round")
+                .handler(Requires::Cluster(Action::See), handlers::report)
+                .text("For those who may register the replication.")
+                .example(json!({ "link": link, "result": "complete", "took_s": 4 }))
+                .returns_empty(204, "It is recorded.")
+                .errors(&[Code::NotFound, Code::Upgrading]),
+            Operation::delete("/v1/sites/{id}", "forgetSite", "Forgets a replication that was given up")
+                .handler(Requires::Cluster(Action::Administer), handlers::forget)
+                .with([id])
+                .returns_empty(204, "It is no longer watched. No file is changed.")
+                .errors(&[Code::NotFound, Code::Upgrading]),
+        ],
+    }
+}

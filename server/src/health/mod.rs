@@ -1,0 +1,27 @@
+//! The part of a server's health that coordinators and nodes have in common.
+
+mod data_folder;
+mod disk_encryption;
+mod probe;
+
+use crate::{Auth, Tls};
+use microtome_proto::internal::{HealthReport, ServerHealth};
+use std::sync::Arc;
+
+pub use data_folder::FolderCheck;
+pub use probe::Probe;
+
+/// Checks the data folder afresh, and reports on it and on the server's keys.
+pub async fn report(auth: &Auth, tls: &Tls, folder: &Arc<FolderCheck>) -> HealthReport {
+    HealthReport {
+        dependencies: ServerHealth {
+            certificate_expires_at: tls.certificate_expires_at(),
+            unreachable_providers: auth.unreachable_providers(),
+            ..ServerHealth::default()
+        },
+        folder: Some(folder.path.display().to_string()),
+        disk: folder.run().await,
+        secrets: auth.secrets_in_use(),
+        ..HealthReport::default()
+    }
+}
