@@ -9,7 +9,7 @@ use std::process::ExitCode;
 /// Footer of `microtome help`.
 pub(crate) const HELP: &str = "Exit status: 0 success, 1 failure, 2 invalid usage or configuration, 3 not found, 4 rejected, 5 no server \
      reachable, 6 partial success.\nWith --json, the error is printed as JSON on the last line of standard error.\n\
-     'microtome help' groups the commands by task, with examples.";
+     'microtome help' has examples. 'microtome completions SHELL' and 'microtome man FOLDER' write completions and man pages.";
 
 /// Maximum number of names in a summary.
 const NAMES_MAX: usize = 10;

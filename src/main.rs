@@ -19,10 +19,10 @@ fn main() -> ExitCode {
         return failed(&anyhow::Error::new(microtome_pipeline::confine()).context("cannot confine a program"));
     }
     if std::env::args_os().skip(1).eq(["help"]) {
-        let printed = writeln!(std::io::stdout(), "{}", commands::help::commands_by_task());
+        let printed = writeln!(std::io::stdout(), "{}", commands::help::overview());
         return printed.map_or_else(|error| failed(&terminal::output_failed(error)), |()| ExitCode::SUCCESS);
     }
-    let program = match commands::Cli::try_parse() {
+    let program = match commands::Cli::try_parse_from(commands::compat::expand_alias(std::env::args_os().collect())) {
         Ok(program) => program,
         Err(error) if error.use_stderr() && std::env::args_os().any(|argument| argument == "--json") => {
             return failure::report_usage(&error).into();

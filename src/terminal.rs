@@ -57,6 +57,12 @@ impl Terminal {
         print(&escaping::json(&serde_json::to_string_pretty(value)?))
     }
 
+    /// Confirms a change that has no other result.
+    pub(crate) fn done(&self, text: &str) -> anyhow::Result<()> {
+        note(text);
+        if self.json { self.record(&serde_json::json!({ "done": text })) } else { Ok(()) }
+    }
+
     /// Prints a value as one line of JSON, for commands with several results.
     pub(crate) fn record(&self, value: &impl Serialize) -> anyhow::Result<()> {
         print(&escaping::json(&serde_json::to_string(value)?))

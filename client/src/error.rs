@@ -31,7 +31,7 @@ pub enum ClientError {
     /// A server's certificate could not be verified.
     #[error(
         "the certificate of {server} is not trusted: {cause}. Specify its CA file with --ca or MICROTOME_CA \
-         ('microtome ca' prints the cluster's CA)"
+         ('microtome cluster ca' prints the cluster's CA)"
     )]
     Untrusted {
         /// The server.
@@ -89,7 +89,7 @@ pub enum ClientError {
     /// No replica returned data that matches the material's hash.
     #[error(
         "{name} failed verification on every replica: its BLAKE3 hash is {found}, expected {expected}. Check \
-         'microtome show' and the disks of its nodes"
+         'microtome materials show' and the disks of its nodes"
     )]
     Damaged {
         /// The material's name.

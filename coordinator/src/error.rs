@@ -22,7 +22,7 @@ pub enum CoordinatorError {
     /// Acknowledged writes are missing from the state and cannot be recovered from the snapshot and the log.
     #[error(
         "the state cannot be rebuilt from snapshot and log ({0}). Move the data folder to a safe place, and start a coordinator \
-         with an id that has never been used; if there are no other coordinators, see 'microtome help restore'"
+         with an id that has never been used; if there are no other coordinators, see 'microtome help cluster restore'"
     )]
     Unrecoverable(String),
     /// A backup cannot be restored.

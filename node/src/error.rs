@@ -41,7 +41,7 @@ pub enum NodeError {
     /// An operator removed the node from the cluster.
     #[error(
         "an operator removed this node from the cluster: the files in {0} are untouched, but the cluster no longer \
-         uses them. To join as a new node with these files, start once with 'microtome node --new-identity'"
+         uses them. To join as a new node with these files, start once with 'microtome nodes serve --new-identity'"
     )]
     Removed(PathBuf),
     /// The coordinators rejected the registration.

@@ -1,7 +1,7 @@
 //! Tracks replicas that the cluster state does not know, and replicas with outdated material descriptions.
 //!
 //! The coordinators list both in their responses to inventories and heartbeats. Unknown replicas are kept, because the
-//! state may have been restored from an older backup. `microtome recover` recreates their materials from the
+//! state may have been restored from an older backup. `microtome cluster recover` recreates their materials from the
 //! description stored with each replica. Outdated descriptions are exchanged in the background, and the newer one wins.
 
 use crate::{Node, blobs::Blobs, spawn_helpers::blocking};
@@ -37,7 +37,7 @@ impl Recovery {
         if !unknown.is_empty() && *current != unknown {
             tracing::warn!(
                 copies = unknown.len(),
-                "keeping replicas of materials that the cluster does not know; list them with 'microtome recover \
+                "keeping replicas of materials that the cluster does not know; list them with 'microtome cluster recover \
                  --dry-run'"
             );
         }

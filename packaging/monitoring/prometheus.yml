@@ -12,10 +12,10 @@ scrape_configs:
   - job_name: microtome
     scheme: https
     tls_config:
-      # microtome ca --config cluster.toml > ca.pem
+      # microtome cluster ca --config cluster.toml > ca.pem
       ca_file: ca.pem
     authorization:
-      # microtome token --config cluster.toml --role metrics --expires-in 365d > token
+      # microtome cluster token --config cluster.toml --role metrics --expires-in 365d > token
       credentials_file: token
     static_configs:
       # Every coordinator and every node, at its own address and not through a load balancer.

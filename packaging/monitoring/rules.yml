@@ -36,7 +36,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "Coordinators that are down in {{ $labels.job }}: {{ $value }}"
-          description: "'microtome cluster' shows which. Start or replace them."
+          description: "'microtome cluster show' shows which. Start or replace them."
 
       - alert: MicrotomeNodeDown
         expr: max by (job, node, name) (microtome_node_up + microtome_node_in_maintenance) == 0
@@ -44,7 +44,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "Node {{ $labels.name }} is down"
-          description: "Start it, or remove it with 'microtome remove {{ $labels.node }}'."
+          description: "Start it, or remove it with 'microtome nodes rm {{ $labels.node }}'."
 
       - alert: MicrotomeClocksApart
         expr: >-
@@ -54,7 +54,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "A clock in {{ $labels.job }} is wrong by more than 10 s"
-          description: "'microtome cluster' and 'microtome nodes' show which. Check its time synchronisation."
+          description: "'microtome cluster show' and 'microtome nodes ls' show which. Check its time synchronisation."
 
   - name: microtome-capacity
     rules:
@@ -64,7 +64,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "The disk of {{ $labels.instance }} is {{ $value | humanizePercentage }} full"
-          description: "Delete materials, add a node, or run 'microtome rebalance'."
+          description: "Delete materials, add a node, or run 'microtome nodes rebalance'."
 
       # The last condition keeps a new node, whose first hours are not typical, from firing.
       - alert: MicrotomeDiskFullSoon
@@ -93,7 +93,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "Materials with too few replicas in {{ $labels.job }}: {{ $value }}"
-          description: "'microtome cluster' shows the repair. It needs enough nodes with free space."
+          description: "'microtome cluster show' shows the repair. It needs enough nodes with free space."
 
       - alert: MicrotomeMisplaced
         expr: max by (job) (microtome_materials_misplaced) > 0

@@ -59,7 +59,7 @@ tests:
           - exp_labels: { severity: warning, job: microtome, node: n-1, name: a }
             exp_annotations:
               summary: Node a is down
-              description: Start it, or remove it with 'microtome remove n-1'.
+              description: Start it, or remove it with 'microtome nodes rm n-1'.
 
   - name: a clock that is behind or ahead
     interval: 1m

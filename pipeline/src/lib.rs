@@ -2,7 +2,7 @@
 //!
 //! This crate validates packages ([`unpack`]), builds environments ([`build_layer`]),
 //! limits what a program can do ([`Sandbox`]) and holds the templates for
-//! `microtome pipeline new` ([`new_package`]). It must not know about materials, coordinators or requests: callers pass
+//! `microtome pipelines new` ([`new_package`]). It must not know about materials, coordinators or requests: callers pass
 //! in files, folders and a socket.
 #![cfg_attr(test, allow(clippy::unwrap_used, clippy::expect_used, clippy::panic))]
 

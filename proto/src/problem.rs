@@ -55,10 +55,10 @@ codes! {
         "Correct the part that the detail names and send it again.";
     /// The token is missing or invalid.
     Unauthorized = "unauthorized", 401, "A valid token is needed",
-        "Get a token with 'microtome login' or 'microtome token', and send it as 'Authorization: Bearer …' or '?token=…'.";
+        "Get a token with 'microtome login' or 'microtome cluster token', and send it as 'Authorization: Bearer …' or '?token=…'.";
     /// The token is past its expiry time.
     TokenExpired = "token_expired", 401, "The token has expired",
-        "Get a new one from 'microtome login', POST /v1/login/refresh, 'microtome token' or your identity provider.";
+        "Get a new one from 'microtome login', POST /v1/login/refresh, 'microtome cluster token' or your identity provider.";
     /// The password is wrong, or the user is unknown or disabled. The response does not reveal which.
     WrongLogin = "wrong_login", 401, "Name or password is wrong",
         "Check both. If they are correct, ask an administrator whether the account exists and is enabled.";
@@ -103,7 +103,7 @@ codes! {
         "Check the current state before trying again.";
     /// The material is under a legal hold, or must be kept until a date.
     OnHold = "on_hold", 409, "The material is protected against deletion",
-        "Ask an administrator to release it with 'microtome release'.";
+        "Ask an administrator to release it with 'microtome materials release'.";
     /// The offset of a PATCH differs from the upload's offset.
     OffsetMismatch = "offset_mismatch", 409, "The upload is at a different offset",
         "Get the offset with HEAD and resume from there.";
@@ -112,7 +112,7 @@ codes! {
         "Abandon the work. The next heartbeat response contains the current orders.";
     /// The node belongs to another cluster, or its identity is taken.
     WrongCluster = "wrong_cluster", 409, "The cluster does not accept a node with this data folder",
-        "The files in that folder are kept. Start it with the coordinators of its own cluster, or with another folder (--data-dir). If the coordinators have lost the state of that cluster, restore it with 'microtome restore'.";
+        "The files in that folder are kept. Start it with the coordinators of its own cluster, or with another folder (--data-dir). If the coordinators have lost the state of that cluster, restore it with 'microtome cluster restore'.";
     /// The coordinators could not reach a node at its advertised URL.
     WrongAddress = "wrong_address", 409, "The node is not reachable at its advertised URL",
         "Correct 'url' under [node] (--url), or the port forwarding, firewall or DNS name. The node retries \
@@ -190,10 +190,10 @@ codes! {
         "Upgrade the coordinators that the detail names, or remove those that do not come back ('microtome coordinators').";
     /// None of the nodes that hold the material is reachable.
     Unavailable = "unavailable", 503, "No node that holds the material is reachable",
-        "Start the nodes that hold it ('microtome show ID' lists them), then retry.";
+        "Start the nodes that hold it ('microtome materials show ID' lists them), then retry.";
     /// The material was archived. The request has started to restore it.
     Restoring = "restoring", 503, "The material is being restored from its archive",
-        "Retry later. 'microtome unarchive ID' waits and shows the progress.";
+        "Retry later. 'microtome materials unarchive ID' waits and shows the progress.";
     /// A node cannot read from or write to an archive.
     ArchiveUnavailable = "archive_unavailable", 503, "The archive is not available",
         "Retry later. 'microtome status' shows administrators the cause.";

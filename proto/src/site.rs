@@ -1,4 +1,4 @@
-//! What `microtome replicate` tells the two clusters between which it copies: `/v1/sites`.
+//! What `microtome cluster replicate` tells the two clusters between which it copies: `/v1/sites`.
 
 use crate::{
     TeamId, Timestamp,

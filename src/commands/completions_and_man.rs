@@ -1,7 +1,7 @@
 //! `completions` and `man`: generate shell completions and man pages from the description of the command line.
 
 use super::Cli;
-use crate::terminal::{Terminal, note};
+use crate::terminal::Terminal;
 use anyhow::Context as _;
 use clap::{Args, CommandFactory as _};
 use clap_complete::Shell;
@@ -29,11 +29,10 @@ pub(crate) fn completions(terminal: Terminal, options: &CompletionsArgs) -> anyh
 }
 
 /// Writes one page per command.
-pub(crate) fn man(options: &ManArgs) -> anyhow::Result<()> {
+pub(crate) fn man(terminal: Terminal, options: &ManArgs) -> anyhow::Result<()> {
     let folder = &options.folder;
     fs::create_dir_all(folder)
         .and_then(|()| clap_mangen::generate_to(Cli::command(), folder))
         .with_context(|| format!("cannot write man pages to {}", folder.display()))?;
-    note(&format!("wrote the man pages to {}", folder.display()));
-    Ok(())
+    terminal.done(&format!("wrote the man pages to {}", folder.display()))
 }

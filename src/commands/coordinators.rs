@@ -1,6 +1,6 @@
-//! `coordinators`: changes the raft membership of a running cluster.
+//! `coordinators`: runs a coordinator, and changes the raft membership of a running cluster.
 
-use super::Context;
+use super::{Context, cluster::overview, serve};
 use crate::{failure::NotFound, terminal::note};
 use clap::{Args, Subcommand};
 use microtome_client::check_address;
@@ -10,13 +10,16 @@ use microtome_proto::{
     node_operation::OperationOptions,
 };
 
-/// Adds or removes coordinators in a running cluster. List them with 'microtome cluster'.
 #[derive(Debug, Subcommand)]
 pub(crate) enum CoordinatorsCommand {
+    /// List the coordinators
+    Ls,
+    /// Run a coordinator
+    Serve(Box<serve::CoordinatorArgs>),
     /// Add a coordinator that was started with an empty data folder; it becomes a voter once it has caught up
     Add(AddCoordinatorArgs),
     /// Permanently remove a coordinator; stop its process afterwards
-    Remove(RemoveCoordinatorArgs),
+    Rm(RemoveCoordinatorArgs),
 }
 
 /// See [`CoordinatorsCommand::Add`].
@@ -32,7 +35,7 @@ pub(crate) struct AddCoordinatorArgs {
     dry_run: bool,
 }
 
-/// See [`CoordinatorsCommand::Remove`].
+/// See [`CoordinatorsCommand::Rm`].
 #[derive(Debug, Args)]
 pub(crate) struct RemoveCoordinatorArgs {
     /// Numeric ID of the coordinator
@@ -42,20 +45,22 @@ pub(crate) struct RemoveCoordinatorArgs {
     dry_run: bool,
 }
 
-/// Changes the membership and prints the resulting members.
 pub(crate) async fn run(context: &Context, command: CoordinatorsCommand) -> anyhow::Result<()> {
     let options = |dry_run| OperationOptions { dry_run, force: false };
     let (members, done, dry_run) = match command {
+        CoordinatorsCommand::Ls => return overview::coordinators(context, &context.client.cluster().await?),
+        CoordinatorsCommand::Serve(options) => return Box::pin(serve::coordinator(context.terminal, *options)).await,
         CoordinatorsCommand::Add(AddCoordinatorArgs { id, url, dry_run }) => {
             let members = context.client.add_coordinator(&AddCoordinator { id, url }, options(dry_run)).await?;
             (members, format!("added coordinator {id}: add it to 'coordinators' on every server"), dry_run)
         }
-        CoordinatorsCommand::Remove(RemoveCoordinatorArgs { id, dry_run }) => {
+        CoordinatorsCommand::Rm(RemoveCoordinatorArgs { id, dry_run }) => {
             let current = context.client.cluster().await?.coordinators;
             if !current.iter().any(|coordinator| coordinator.id == id) {
-                return Err(
-                    NotFound(format!("there is no coordinator {id}: list them with 'microtome cluster'")).into()
-                );
+                return Err(NotFound(format!(
+                    "there is no coordinator {id}: list them with 'microtome coordinators ls'"
+                ))
+                .into());
             }
             let members = context.client.remove_coordinator(id, options(dry_run)).await?;
             let done =

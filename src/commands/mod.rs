@@ -1,81 +1,46 @@
-//! Global options and command dispatch. Each group of commands has one module.
+//! Global options and command dispatch. Daily verbs stand alone, and the rest is `microtome NOUN VERB`. Each noun has
+//! one module.
 
-mod accounts;
-mod annotations;
-mod archive;
-mod backup;
-mod backup_file;
-mod batch_table;
+mod account;
+mod arguments;
 mod batches;
-mod ca;
-mod check_config;
+mod cases;
+mod cluster;
+pub(crate) mod compat;
 mod completions_and_man;
 mod coordinators;
-mod dates;
 mod demo;
-mod event_subscription;
-mod export;
-mod find;
-mod grants;
 pub(crate) mod help;
-mod holds;
-mod ignore_rules;
-mod import;
-mod input_pairs;
-mod maintenance;
 mod materials;
-mod move_and_trash;
-mod node_operation_summary;
-mod node_operations;
-mod nodes_and_cluster_status;
-mod parquet_table;
-mod password_input;
-mod pipeline_install;
+mod nodes;
 mod pipelines;
-mod placement;
-mod population;
-mod put;
-mod rebalance;
-mod recover;
-mod recover_archive;
-mod replicate;
-mod replication_wait;
-mod restore_coordinator;
-mod result_download;
-mod review;
-mod ro_crate;
-mod run_logs;
 mod runs;
 mod schedules;
 mod serve;
-mod setup;
 mod shares;
-mod sites;
-mod slide;
-mod slide_files;
-mod source_restore;
-mod space_file_listing;
+mod slides;
 mod spaces;
 mod status;
-mod token;
-mod watch;
+mod teams;
+mod transfer;
+mod users;
 
 use crate::{
     config::find_misspelt_variables,
     failure,
     terminal::{Terminal, note},
 };
+use account::login;
 use clap::{Args, Parser, Subcommand};
+use materials::{daily_verbs, find};
 use microtome_client::{Client, ClientError, Credentials, TlsConfig, check_address};
-use microtome_proto::{
-    node_operation::Operation,
-    page::{Page, PageQuery},
-};
+use microtome_proto::page::{Page, PageQuery};
 use std::{
     path::PathBuf,
     sync::{Arc, PoisonError, RwLock},
     time::Duration,
 };
+use transfer::{put, watch};
 
 /// How long a command retries while the cluster is unavailable, for example during a leader election.
 const DEADLINE: Duration = Duration::from_secs(20);
@@ -104,10 +69,10 @@ struct GlobalArgs {
     #[arg(long, global = true, value_name = "URL", env = "MICROTOME_SERVER", value_delimiter = ',',
           value_parser = check_address, default_value = "http://127.0.0.1:7400")]
     server: Vec<String>,
-    /// Access token (see 'microtome token'); defaults to the one saved by 'microtome login'
+    /// Access token (see 'microtome cluster token'); defaults to the one saved by 'microtome login'
     #[arg(long, global = true, value_name = "TOKEN", env = "MICROTOME_TOKEN", hide_env_values = true)]
     token: Option<String>,
-    /// CA certificates for verifying HTTPS servers (see 'microtome ca'); defaults to the system trust store
+    /// CA certificates for verifying HTTPS servers (see 'microtome cluster ca'); defaults to the system trust store
     #[arg(long, global = true, value_name = "FILE", env = "MICROTOME_CA")]
     ca: Option<PathBuf>,
     /// Print results as JSON on standard output, and errors and notes as JSON lines on standard error
@@ -117,188 +82,95 @@ struct GlobalArgs {
 
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// Start a local demo cluster with a replicated slide, an analysis and the viewer
+    /// Start a local demo cluster with a slide
     Demo(demo::DemoArgs),
-    /// Set up this machine as the first server of a cluster, or join it to one
-    Setup(setup::SetupArgs),
-    /// Run a coordinator
-    Coordinator(serve::CoordinatorArgs),
-    /// Run a storage node
-    Node(serve::NodeArgs),
-    /// Upload files and folders, resuming interrupted uploads
+    /// Log in with a user name and password
+    Login(login::LoginArgs),
+    /// Upload files and folders, or resume
     Put(put::PutArgs),
-    /// Import files from folders, tusd, S3, Swift and web servers
-    Import(import::ImportArgs),
-    /// List materials, or the files in a space
-    Ls(materials::LsArgs),
-    /// Show a material's details, replicas and slide properties
-    Show(materials::ShowArgs),
     /// Download a material
-    Get(materials::GetArgs),
-    /// Export a space to a folder
-    Export(export::ExportArgs),
-    /// Copy a space or a team's cases to another cluster, and keep the copy up to date
-    Replicate(replicate::ReplicateArgs),
-    /// List the replications to and from other clusters, or forget one
-    Sites(sites::SitesArgs),
+    Get(daily_verbs::GetArgs),
+    /// List materials, or the files in a space
+    Ls(daily_verbs::LsArgs),
     /// Search materials by name, barcode, case or uploader
     Find(find::FindArgs),
-    /// Rename a material
-    Rename(move_and_trash::RenameArgs),
-    /// Move materials to a case
-    Mv(move_and_trash::MoveArgs),
-    /// Move materials to the trash, which keeps them for 24 hours
-    Trash(move_and_trash::MaterialIds),
-    /// Restore materials from the trash
-    Untrash(move_and_trash::MaterialIds),
-    /// Move materials to their archive now
-    Archive(archive::ArchiveArgs),
-    /// Restore materials from their archive
-    Unarchive(archive::ArchiveArgs),
-    /// Create a link that lets programs read a space, case or material without a login
-    Share(shares::ShareArgs),
-    /// Create a key pair with which S3 clients use a space as a bucket
-    #[command(name = "s3-key")]
-    S3Key(shares::S3KeyArgs),
-    /// List share links and S3 key pairs, with their last use
-    Shares,
-    /// Revoke a share link or an S3 key pair
-    Unshare(shares::UnshareArgs),
-    /// List or end sessions, service tokens, links and S3 key pairs
-    Grants(grants::GrantsArgs),
-    /// Protect materials against deletion, until a date or by a legal hold
-    Hold(holds::HoldArgs),
-    /// End a legal hold
-    Release(holds::ReleaseArgs),
-    /// Import and export a slide's annotations as GeoJSON
-    #[command(subcommand)]
-    Annotations(annotations::AnnotationsCommand),
     /// Delete materials and all their replicas
-    Rm(materials::RmArgs),
-    /// List storage nodes
-    Nodes,
-    /// Manage spaces, their permissions and their quotas
-    #[command(subcommand)]
-    Spaces(spaces::SpacesCommand),
-    /// Stop placing new data on a node, keeping its existing data
-    Cordon(node_operations::NodeOperationArgs),
-    /// Return a node to service and cancel any drain
-    Uncordon(node_operations::NodeOperationArgs),
-    /// Announce planned downtime of a node, so that its data is not re-replicated
-    Maintenance(maintenance::MaintenanceArgs),
-    /// Move all data off a node
-    Drain(node_operations::NodeOperationArgs),
-    /// Permanently remove a node from the cluster
-    Remove(node_operations::RemoveNodeArgs),
-    /// Move replicas to even out disk usage across nodes
-    Rebalance(rebalance::RebalanceArgs),
-    /// Explain why a material's replicas lie where they do
-    Placement(placement::PlacementArgs),
-    /// Change the number of replicas of stored materials
-    Population(population::PopulationArgs),
-    /// Add or remove coordinators in a running cluster
-    #[command(subcommand)]
-    Coordinators(coordinators::CoordinatorsCommand),
-    /// Back up the cluster state, users and configuration to a file
-    Backup(backup::BackupArgs),
-    /// Recreate a coordinator's data folder after data loss
-    Restore(restore_coordinator::RestoreArgs),
+    Rm(daily_verbs::RmArgs),
+    /// Upload and analyse the new files of a folder
+    Watch(watch::WatchArgs),
+    /// Run a pipeline where the materials are stored
+    Run(runs::RunArgs),
     /// Show whether all is well, and if not, what to do
     Status(status::StatusArgs),
-    /// Show the coordinators, the leader and the repair progress
-    Cluster,
-    /// Recover files that exist on nodes but are missing from the cluster state
-    Recover(recover::RecoverArgs),
-    /// Show what waits after a restore, or end that review
-    Review(review::ReviewArgs),
-    /// Run a pipeline on the nodes that store the materials
-    Run(runs::RunArgs),
-    /// List runs, show one, or download its results
-    Runs {
-        #[command(subcommand)]
-        command: Option<runs::RunsCommand>,
-    },
-    /// Print a run's logs
-    Logs(run_logs::LogsArgs),
-    /// Pause runs
-    Pause(runs::RunIdsArgs),
-    /// Resume paused runs
-    Resume(runs::RunIdsArgs),
-    /// Cancel runs
-    Cancel(runs::RunIdsArgs),
-    /// Create, install and manage pipelines
-    #[command(subcommand, visible_alias = "pipelines")]
-    Pipeline(pipelines::PipelinesCommand),
-    /// Manage batches of runs (start one with 'microtome run --each')
+    /// Show, move, archive, hold and import stored files
+    #[command(subcommand)]
+    Materials(materials::MaterialsCommand),
+    /// Read local slide files, and exchange annotations
+    #[command(subcommand)]
+    Slides(slides::SlidesCommand),
+    /// Group a team's related materials
+    #[command(subcommand)]
+    Cases(cases::CasesCommand),
+    /// Manage and export spaces, with rights and quotas
+    #[command(subcommand)]
+    Spaces(spaces::SpacesCommand),
+    /// Let other programs in, by link or S3 key pair
+    #[command(subcommand)]
+    Shares(shares::SharesCommand),
+    /// Create, install and remove pipelines
+    #[command(subcommand)]
+    Pipelines(pipelines::PipelinesCommand),
+    /// List, follow and control runs
+    #[command(subcommand)]
+    Runs(runs::RunsCommand),
+    /// Follow the runs of a pipeline on many materials
     #[command(subcommand)]
     Batches(batches::BatchesCommand),
-    /// Start batches on a schedule
+    /// Start batches at set times or on events
     #[command(subcommand)]
     Schedules(schedules::SchedulesCommand),
-    /// Watch a folder, upload new files and optionally run a pipeline on them
-    Watch(watch::WatchArgs),
-    /// Run a program in a sandbox (used internally by nodes)
-    #[command(name = microtome_pipeline::CONFINE, hide = true, disable_help_flag = true)]
-    Confine {
-        #[arg(trailing_var_arg = true, allow_hyphen_values = true, hide = true)]
-        _arguments: Vec<std::ffi::OsString>,
-    },
-    /// Read a local slide file, without a cluster
+    /// Manage your own account, or log out
     #[command(subcommand)]
-    Slide(slide::SlideCommand),
-    /// Log in with a user name and password
-    Login(accounts::LoginArgs),
-    /// Create an account, if the cluster allows self-registration
-    Register(accounts::RegisterArgs),
-    /// Log out
-    Logout,
-    /// Show your identity and permissions
-    Whoami,
-    /// Change your password
-    Passwd(accounts::PasswdArgs),
-    /// Manage users
+    Account(account::AccountCommand),
+    /// Manage users and service accounts
     #[command(subcommand)]
-    Users(accounts::UsersCommand),
-    /// Manage teams
+    Users(users::UsersCommand),
+    /// Manage teams, members and invitations
     #[command(subcommand)]
-    Teams(accounts::TeamsCommand),
-    /// Manage cases, which group a team's related materials
+    Teams(teams::TeamsCommand),
+    /// Run, list, drain and remove storage nodes
     #[command(subcommand)]
-    Cases(accounts::CasesCommand),
-    /// Show, export or verify the audit log
-    Audit(accounts::AuditArgs),
-    /// Create a token with the cluster's secret or signing key, or revoke one
-    Token(token::TokenArgs),
-    /// Validate a configuration and print the effective settings
-    Check(check_config::CheckArgs),
-    /// Print the cluster's CA certificate, for --ca and for browsers
-    Ca(ca::CaArgs),
+    Nodes(nodes::NodesCommand),
+    /// Run, list, add and remove coordinators
+    #[command(subcommand)]
+    Coordinators(coordinators::CoordinatorsCommand),
+    /// Set up, audit, back up, restore and replicate
+    #[command(subcommand)]
+    Cluster(cluster::ClusterCommand),
     /// Print a shell completion script
+    #[command(hide = true)]
     Completions(completions_and_man::CompletionsArgs),
     /// Write the man pages to a folder
+    #[command(hide = true)]
     Man(completions_and_man::ManArgs),
 }
 
 impl Command {
     /// Whether the command calls the cluster as the logged-in user.
     fn uses_login(&self) -> bool {
-        !matches!(
-            self,
+        match self {
+            Self::Cluster(command) => command.uses_login(),
             Self::Demo(_)
-                | Self::Setup(_)
-                | Self::Completions(_)
-                | Self::Man(_)
-                | Self::Coordinator(_)
-                | Self::Node(_)
-                | Self::Slide(_)
-                | Self::Pipeline(pipelines::PipelinesCommand::New(_) | pipelines::PipelinesCommand::Pack(_))
-                | Self::Restore(_)
-                | Self::Ca(_)
-                | Self::Check(_)
-                | Self::Login(_)
-                | Self::Register(_)
-                | Self::Token(token::TokenArgs { act: None, .. })
-        )
+            | Self::Login(_)
+            | Self::Completions(_)
+            | Self::Man(_)
+            | Self::Account(account::AccountCommand::Register(_))
+            | Self::Coordinators(coordinators::CoordinatorsCommand::Serve(_))
+            | Self::Nodes(nodes::NodesCommand::Serve(_))
+            | Self::Slides(slides::SlidesCommand::LocalFile(_))
+            | Self::Pipelines(pipelines::PipelinesCommand::New(_) | pipelines::PipelinesCommand::Pack(_)) => false,
+            _ => true,
+        }
     }
 }
 
@@ -364,80 +236,35 @@ pub(crate) async fn run(program: Cli) -> anyhow::Result<()> {
     if !has_token && program.command.uses_login() {
         context = context.with_login().await?;
     }
-    let terminal = context.terminal;
+    let context = &context;
     match program.command {
-        Command::Demo(demo) => Box::pin(demo::run(terminal, demo)).await,
-        Command::Setup(options) => Box::pin(setup::run(terminal, options)).await,
-        Command::Completions(options) => completions_and_man::completions(terminal, &options),
-        Command::Man(options) => completions_and_man::man(&options),
-        Command::Coordinator(options) => Box::pin(serve::coordinator(terminal, options)).await,
-        Command::Node(options) => Box::pin(serve::node(terminal, options)).await,
-        Command::Put(put) => Box::pin(put::run(&context, put)).await,
-        Command::Import(import) => Box::pin(import::run(&context, import)).await,
-        Command::Ls(ls) => materials::list(&context, ls).await,
-        Command::Show(show) => materials::show(&context, show).await,
-        Command::Get(get) => Box::pin(materials::get(&context, get)).await,
-        Command::Export(options) => Box::pin(export::run(&context, options)).await,
-        Command::Sites(options) => Box::pin(sites::run(&context, options)).await,
-        Command::Replicate(options) => Box::pin(replicate::run(&context, &options)).await,
-        Command::Find(options) => find::materials(&context, options).await,
-        Command::Rename(options) => move_and_trash::rename(&context, options).await,
-        Command::Mv(options) => move_and_trash::move_to_case(&context, options).await,
-        Command::Trash(ids) => move_and_trash::trash(&context, ids).await,
-        Command::Untrash(ids) => move_and_trash::untrash(&context, ids).await,
-        Command::Archive(options) => archive::archive(&context, options).await,
-        Command::Unarchive(options) => archive::unarchive(&context, options).await,
-        Command::Share(options) => shares::create(&context, options).await,
-        Command::S3Key(options) => shares::create_s3_key(&context, options).await,
-        Command::Grants(options) => grants::run(&context, options).await,
-        Command::Shares => shares::list(&context).await,
-        Command::Unshare(options) => shares::revoke(&context, options).await,
-        Command::Hold(options) => holds::hold(&context, options).await,
-        Command::Release(options) => holds::release(&context, options).await,
-        Command::Annotations(command) => annotations::run(&context, command).await,
-        Command::Rm(rm) => materials::remove(&context, rm).await,
-        Command::Spaces(command) => spaces::run(&context, command).await,
-        Command::Nodes => nodes_and_cluster_status::nodes(&context).await,
-        Command::Cordon(action) => node_operations::act(&context, Operation::Cordon, action).await,
-        Command::Uncordon(action) => node_operations::act(&context, Operation::Uncordon, action).await,
-        Command::Maintenance(options) => maintenance::maintain(&context, options).await,
-        Command::Drain(action) => node_operations::act(&context, Operation::Drain, action).await,
-        Command::Remove(remove) => node_operations::remove(&context, remove).await,
-        Command::Rebalance(options) => rebalance::run(&context, options).await,
-        Command::Placement(options) => placement::run(&context, options).await,
-        Command::Population(options) => population::run(&context, options).await,
-        Command::Coordinators(command) => coordinators::run(&context, command).await,
-        Command::Backup(options) => backup::run(&context, &options).await,
-        Command::Restore(options) => restore_coordinator::run(terminal, options),
-        Command::Status(options) => status::run(&context, &options).await,
-        Command::Cluster => nodes_and_cluster_status::cluster(&context).await,
-        Command::Recover(options) => recover::run(&context, options).await,
-        Command::Review(options) => review::run(&context, options).await,
-        Command::Run(run) => runs::run(&context, run).await,
-        Command::Runs { command } => runs::inspect(&context, command).await,
-        Command::Logs(logs) => run_logs::show(&context, logs).await,
-        Command::Pause(runs) => runs::act(&context, runs, runs::RunAction::Pause).await,
-        Command::Resume(runs) => runs::act(&context, runs, runs::RunAction::Resume).await,
-        Command::Cancel(runs) => runs::act(&context, runs, runs::RunAction::Cancel).await,
-        Command::Pipeline(command) => Box::pin(pipelines::run(&context, command)).await,
-        Command::Batches(command) => batches::run(&context, command).await,
-        Command::Schedules(command) => schedules::run(&context, command).await,
-        Command::Watch(watch) => Box::pin(watch::run(&context, watch)).await,
-        // Handled in `main`, before the runtime starts.
-        Command::Confine { .. } => Ok(()),
-        Command::Slide(command) => slide::run(terminal, command),
-        Command::Ca(ca) => ca::run(terminal, &ca),
-        Command::Check(check) => check_config::run(terminal, &check),
-        Command::Login(login) => accounts::log_in(&context, login).await,
-        Command::Register(options) => accounts::register(&context, options).await,
-        Command::Logout => accounts::log_out(&context).await,
-        Command::Whoami => accounts::whoami(&context).await,
-        Command::Passwd(options) => accounts::passwd(&context, options).await,
-        Command::Users(command) => accounts::users(&context, command).await,
-        Command::Teams(command) => accounts::teams(&context, command).await,
-        Command::Cases(command) => accounts::cases(&context, command).await,
-        Command::Audit(options) => accounts::audit(&context, options).await,
-        Command::Token(token) => token::run(&context, &token).await,
+        Command::Demo(options) => Box::pin(demo::run(context.terminal, options)).await,
+        Command::Login(options) => login::log_in(context, options).await,
+        Command::Put(options) => Box::pin(put::run(context, options)).await,
+        Command::Get(options) => Box::pin(daily_verbs::get(context, options)).await,
+        Command::Ls(options) => daily_verbs::list(context, options).await,
+        Command::Find(options) => find::materials(context, options).await,
+        Command::Rm(options) => daily_verbs::remove(context, options).await,
+        Command::Watch(options) => Box::pin(watch::run(context, options)).await,
+        Command::Run(options) => runs::run(context, options).await,
+        Command::Status(options) => status::run(context, &options).await,
+        Command::Materials(options) => Box::pin(materials::run(context, options)).await,
+        Command::Slides(options) => Box::pin(slides::run(context, options)).await,
+        Command::Cases(options) => Box::pin(cases::run(context, options)).await,
+        Command::Spaces(options) => Box::pin(spaces::run(context, options)).await,
+        Command::Shares(options) => Box::pin(shares::run(context, options)).await,
+        Command::Pipelines(options) => Box::pin(pipelines::run(context, options)).await,
+        Command::Runs(options) => Box::pin(runs::manage(context, options)).await,
+        Command::Batches(options) => Box::pin(batches::run(context, options)).await,
+        Command::Schedules(options) => Box::pin(schedules::run(context, options)).await,
+        Command::Account(options) => Box::pin(account::run(context, options)).await,
+        Command::Users(options) => Box::pin(users::run(context, options)).await,
+        Command::Teams(options) => Box::pin(teams::run(context, options)).await,
+        Command::Nodes(options) => Box::pin(nodes::run(context, options)).await,
+        Command::Coordinators(options) => Box::pin(coordinators::run(context, options)).await,
+        Command::Cluster(options) => Box::pin(cluster::run(context, options)).await,
+        Command::Completions(options) => completions_and_man::completions(context.terminal, &options),
+        Command::Man(options) => completions_and_man::man(context.terminal, &options),
     }
 }
 
@@ -465,6 +292,19 @@ mod tests {
     #[test]
     fn the_command_line_is_well_formed() {
         Cli::command().debug_assert();
+    }
+
+    /// An argument named like a global option replaces it: `teams accept` sent its invitation as the access token.
+    #[test]
+    fn no_argument_hides_a_global_option() {
+        let cli = Cli::command();
+        let mut commands: Vec<_> = cli.get_subcommands().collect();
+        while let Some(command) = commands.pop() {
+            commands.extend(command.get_subcommands());
+            for argument in command.get_arguments().map(clap::Arg::get_id) {
+                assert!(cli.get_arguments().all(|global| global.get_id() != argument), "{argument} of {command}");
+            }
+        }
     }
 
     #[test]

@@ -1,6 +1,6 @@
 //! `schedules`: starts batches at set times or on events.
 
-use super::{Context, runs::CommonRunArgs};
+use super::{Context, arguments::names, runs::CommonRunArgs};
 use crate::{
     failure::WrongUsage,
     terminal::{name_of, note, time},
@@ -20,23 +20,23 @@ pub(crate) enum SchedulesCommand {
     Add(Box<AddScheduleArgs>),
     /// Start a schedule's batch now
     Run {
-        /// Schedule ID
-        schedule: ScheduleId,
+        /// Schedule name or ID
+        schedule: String,
     },
     /// Stop a schedule from starting batches automatically
     Disable {
-        /// Schedule ID
-        schedule: ScheduleId,
+        /// Schedule name or ID
+        schedule: String,
     },
     /// Enable a disabled schedule
     Enable {
-        /// Schedule ID
-        schedule: ScheduleId,
+        /// Schedule name or ID
+        schedule: String,
     },
     /// Delete a schedule; batches that it has started keep running
     Rm {
-        /// Schedule ID
-        schedule: ScheduleId,
+        /// Schedule name or ID
+        schedule: String,
     },
 }
 
@@ -97,11 +97,18 @@ pub(crate) async fn run(context: &Context, command: SchedulesCommand) -> anyhow:
     let enabled = |enabled| PatchSchedule { enabled: Some(enabled) };
     let schedule = match command {
         SchedulesCommand::Ls => return list(context).await,
-        SchedulesCommand::Rm { schedule } => return Ok(client.delete_schedule(&schedule).await?),
+        SchedulesCommand::Rm { schedule } => {
+            client.delete_schedule(&names::schedule(context, &schedule).await?).await?;
+            return context.terminal.done(&format!("deleted {schedule}"));
+        }
         SchedulesCommand::Add(add) => client.create_schedule(&build_request(context, *add).await?).await?,
-        SchedulesCommand::Run { schedule } => client.run_schedule(&schedule).await?,
-        SchedulesCommand::Disable { schedule } => client.patch_schedule(&schedule, &enabled(false)).await?,
-        SchedulesCommand::Enable { schedule } => client.patch_schedule(&schedule, &enabled(true)).await?,
+        SchedulesCommand::Run { schedule } => client.run_schedule(&names::schedule(context, &schedule).await?).await?,
+        SchedulesCommand::Disable { schedule } => {
+            client.patch_schedule(&names::schedule(context, &schedule).await?, &enabled(false)).await?
+        }
+        SchedulesCommand::Enable { schedule } => {
+            client.patch_schedule(&names::schedule(context, &schedule).await?, &enabled(true)).await?
+        }
     };
     show(context, &schedule)
 }

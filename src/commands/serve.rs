@@ -1,4 +1,4 @@
-//! `microtome coordinator` and `microtome node`: run a server until it receives a stop signal.
+//! `microtome coordinators serve` and `microtome nodes serve`: run a server until it receives a stop signal.
 
 use crate::{
     config::{ConfigError, ConfigFlags, ConfigLayers, parse_pair, unreachable_loopback},

@@ -1,11 +1,11 @@
-//! `share`, `s3-key`, `shares` and `unshare`.
+//! `shares`: links and S3 key pairs.
 
 use super::Context;
 use crate::{
     config::parse_duration,
     terminal::{note, time},
 };
-use clap::Args;
+use clap::{Args, Subcommand};
 use comfy_table::Cell;
 use microtome_proto::{
     Code, ShareId,
@@ -22,7 +22,7 @@ pub(crate) struct ShareArgs {
     /// How long the link works, such as 12h or 30d
     #[arg(long = "for", value_name = "DURATION", default_value = "7d", value_parser = parse_duration)]
     lifetime: Duration,
-    /// Purpose or recipient of the link; shown by 'microtome shares'
+    /// Purpose or recipient of the link; shown by 'microtome shares ls'
     #[arg(long)]
     label: Option<String>,
     /// What to hide: nothing, label (with the macro), or identifiers (also names, barcodes, dates and serial numbers)
@@ -40,7 +40,7 @@ pub(crate) struct S3KeyArgs {
     /// How long the key pair works, such as 12h or 30d
     #[arg(long = "for", value_name = "DURATION", default_value = "90d", value_parser = parse_duration)]
     lifetime: Duration,
-    /// Purpose of the key pair; shown by 'microtome shares'
+    /// Purpose of the key pair; shown by 'microtome shares ls'
     #[arg(long)]
     label: Option<String>,
     /// What to hide: nothing, label or identifiers
@@ -50,14 +50,32 @@ pub(crate) struct S3KeyArgs {
 
 #[derive(Debug, Args)]
 pub(crate) struct UnshareArgs {
-    /// Share ID (see 'microtome shares')
+    /// Share ID (see 'microtome shares ls')
     id: ShareId,
 }
 
-pub(super) async fn create(
-    context: &Context,
-    ShareArgs { target, lifetime, label, hide }: ShareArgs,
-) -> anyhow::Result<()> {
+#[derive(Debug, Subcommand)]
+pub(crate) enum SharesCommand {
+    /// List share links and S3 key pairs, with their last use
+    Ls,
+    /// Create a link that lets programs read a space, case or material without a login
+    Add(ShareArgs),
+    /// Create a key pair with which S3 clients use a space as a bucket
+    AddKey(S3KeyArgs),
+    /// Revoke a share link or an S3 key pair
+    Rm(UnshareArgs),
+}
+
+pub(super) async fn run(context: &Context, command: SharesCommand) -> anyhow::Result<()> {
+    match command {
+        SharesCommand::Ls => list(context).await,
+        SharesCommand::Add(options) => create(context, options).await,
+        SharesCommand::AddKey(options) => create_s3_key(context, options).await,
+        SharesCommand::Rm(options) => revoke(context, options).await,
+    }
+}
+
+async fn create(context: &Context, ShareArgs { target, lifetime, label, hide }: ShareArgs) -> anyhow::Result<()> {
     let by_id = target.parse().map(ShareTarget::Material).or_else(|_| target.parse().map(ShareTarget::Case)).ok();
     let create = async |target| {
         let request = CreateShare { target, expires_in_s: lifetime.as_secs(), label: label.clone(), hide, s3: None };
@@ -90,13 +108,13 @@ pub(super) async fn create(
     };
     note(&format!(
         "anyone with this link can read {files} until {}; it is shown only once, and \
-         'microtome unshare {id}' revokes it",
+         'microtome shares rm {id}' revokes it",
         time(*expires_at)
     ));
     Ok(())
 }
 
-pub(super) async fn create_s3_key(
+async fn create_s3_key(
     context: &Context,
     S3KeyArgs { space, write, lifetime, label, hide }: S3KeyArgs,
 ) -> anyhow::Result<()> {
@@ -118,7 +136,7 @@ pub(super) async fn create_s3_key(
         share.id
     ))?;
     note(&format!(
-        "try 'aws s3 ls s3://{}'; the key pair works until {}, is shown only once, and 'microtome unshare {}' revokes it",
+        "try 'aws s3 ls s3://{}'; the key pair works until {}, is shown only once, and 'microtome shares rm {}' revokes it",
         bucket.unwrap_or_default(),
         time(share.expires_at),
         share.id
@@ -132,13 +150,13 @@ fn note_if_shortened(share: &Share, wanted: Duration) {
     }
 }
 
-pub(super) async fn list(context: &Context) -> anyhow::Result<()> {
+async fn list(context: &Context) -> anyhow::Result<()> {
     let shares = context.client.shares().await?.items;
     if context.terminal.json {
         return context.terminal.document(&shares);
     }
     if shares.is_empty() {
-        note("no shares: create one with 'microtome share SPACE --for 30d'");
+        note("no shares: create one with 'microtome shares add SPACE --for 30d'");
         return Ok(());
     }
     let row = |share: &Share| {
@@ -161,7 +179,7 @@ pub(super) async fn list(context: &Context) -> anyhow::Result<()> {
     context.terminal.table(&header, shares.iter().map(row).collect(), &[])
 }
 
-pub(super) async fn revoke(context: &Context, UnshareArgs { id }: UnshareArgs) -> anyhow::Result<()> {
+async fn revoke(context: &Context, UnshareArgs { id }: UnshareArgs) -> anyhow::Result<()> {
     context.client.revoke_share(&id).await?;
     if context.terminal.json {
         return context.terminal.document(&serde_json::json!({ "revoked": id }));

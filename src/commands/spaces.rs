@@ -1,6 +1,6 @@
 //! `spaces`: manages spaces, their members and their quotas.
 
-use super::{Context, fetch_all_pages};
+use super::{Context, fetch_all_pages, transfer::export};
 use crate::{
     config::{Size, parse_duration},
     failure::WrongUsage,
@@ -20,13 +20,15 @@ use std::time::Duration;
 #[derive(Debug, Subcommand)]
 pub(crate) enum SpacesCommand {
     /// List the spaces that you have access to
-    List,
+    Ls,
     /// Show a space
     Show(SpaceNameArgs),
     /// Create or update a space; omitted settings are left unchanged
     Set(Box<SetSpaceArgs>),
     /// Delete a space, which must be empty
     Rm(SpaceNameArgs),
+    /// Export spaces to a folder
+    Export(Box<export::ExportArgs>),
 }
 
 /// Selects a space by name.
@@ -123,7 +125,7 @@ fn parse_hidden(text: &str) -> Result<(Member, Redaction), String> {
 
 pub(crate) async fn run(context: &Context, command: SpacesCommand) -> anyhow::Result<()> {
     match command {
-        SpacesCommand::List => list(context).await,
+        SpacesCommand::Ls => list(context).await,
         SpacesCommand::Show(SpaceNameArgs { name }) => print_space(context, &context.client.space(&name).await?),
         SpacesCommand::Set(set) => {
             let patch = set.patch()?;
@@ -133,9 +135,10 @@ pub(crate) async fn run(context: &Context, command: SpacesCommand) -> anyhow::Re
             };
             print_space(context, &changed?)
         }
+        SpacesCommand::Export(options) => Box::pin(export::run(context, *options)).await,
         SpacesCommand::Rm(SpaceNameArgs { name }) => {
             context.client.delete_space(&name).await?;
-            context.terminal.line(&format!("deleted the space '{name}'"))
+            context.terminal.done(&format!("deleted the space '{name}'"))
         }
     }
 }

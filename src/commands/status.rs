@@ -1,6 +1,9 @@
 //! `status`: says whether all is well, and if not, what to do.
 
-use super::{Context, node_operation_summary::pluralise, node_operations::format_repair_progress};
+use super::{
+    Context,
+    nodes::{operation_summary::pluralise, operations::format_repair_progress},
+};
 use crate::{
     failure::{ExitStatus, ItemsFailed},
     terminal::{size, state, time},

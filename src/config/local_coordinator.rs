@@ -22,7 +22,7 @@ impl ConfigLayers {
             return Err(ConfigError::at(
                 data_dir.display(),
                 "this data folder is empty, but 'initialised' is set under [coordinator]: mount its disk, restore a \
-                 backup, or join the cluster again with 'microtome setup --join'",
+                 backup, or join the cluster again with 'microtome cluster setup --join'",
             ));
         }
         Ok(())

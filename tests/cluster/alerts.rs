@@ -45,7 +45,7 @@ async fn an_outage_is_reported_once_at_its_beginning_and_end_also_by_another_lea
     wait_for(&webhook, "node_down", false).await;
     let (code, text) = status(&cluster);
     assert!(
-        code == 1 && text.contains("node-1 (n-1) does not respond") && text.contains("microtome remove n-1"),
+        code == 1 && text.contains("node-1 (n-1) does not respond") && text.contains("microtome nodes rm n-1"),
         "{text}"
     );
     // A message is sent again if its leader dies before it has recorded the delivery.

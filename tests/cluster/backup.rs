@@ -294,7 +294,7 @@ async fn the_only_copy_of_an_unknown_file_blocks_removal_and_keeps_its_hold() {
     .await;
 
     assert!(run_failing(&cluster, &["remove", &holder]).contains(id.as_str()));
-    assert!(run_failing(&cluster, &["review", "--end"]).contains("microtome recover"));
+    assert!(run_failing(&cluster, &["review", "--end"]).contains("microtome cluster recover"));
     run_failing(&cluster, &["recover", "--delete", id.as_str()]);
     run(&cluster, &["recover"]);
     assert!(run_failing(&cluster, &["rm", id.as_str()]).contains("Claim 17"));

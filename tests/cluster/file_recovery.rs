@@ -107,7 +107,7 @@ async fn files_that_are_newer_than_a_restored_coordinator_are_kept_and_recovered
 
     let report = unknown_files(&cluster, 2).await;
     assert_eq!(ids(&report["recovered"]), new.iter().map(|(material, _)| material.id.clone()).collect());
-    assert!(cluster.coordinators[0].log().contains("microtome recover"), "the log names the command");
+    assert!(cluster.coordinators[0].log().contains("microtome cluster recover"), "the log names the command");
     for (material, _) in &new {
         let unknown = cluster.client.material(&material.id).await.unwrap_err();
         assert_eq!(unknown.code(), Some(Code::NotFound), "a dry run changes nothing");

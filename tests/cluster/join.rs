@@ -47,7 +47,10 @@ async fn an_eavesdropper_sees_neither_the_secret_nor_the_token() {
     let token = invitation["join"].as_str().unwrap().strip_prefix(&format!("{address}/")).unwrap();
     let output = join(&cluster, &format!("{}/{token}", recorder.address)).await;
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-    assert!(String::from_utf8_lossy(&output.stdout).contains("microtome node --config"), "no service reads this file");
+    assert!(
+        String::from_utf8_lossy(&output.stdout).contains("microtome nodes serve --config"),
+        "no service reads this file"
+    );
     assert_eq!(fs::read_to_string(cluster.dir.path().join("new/secrets/cluster")).unwrap().trim(), SECRET);
     assert!(recorder.contains(b"BEGIN CERTIFICATE"), "the recorder sees plaintext");
     assert!(!recorder.contains(SECRET.as_bytes()) && !recorder.contains(token.as_bytes()));

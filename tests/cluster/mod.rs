@@ -28,6 +28,7 @@ mod command_line;
 mod concat;
 mod cross_cluster_replication;
 mod disk_corruption;
+mod every_command;
 mod evidence;
 mod expiry_and_upload_checks;
 mod failover;

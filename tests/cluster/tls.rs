@@ -29,7 +29,7 @@ fn secret() -> String {
     format!("secret = \"{SECRET}\"\n")
 }
 
-/// Writes the output of `microtome ca` to a file.
+/// Writes the output of `microtome cluster ca` to a file.
 fn authority(cluster: &Cluster) -> PathBuf {
     let printed = cluster.command(&["ca", "--config", "cluster.toml"]);
     assert!(printed.status.success(), "{}", String::from_utf8_lossy(&printed.stderr));

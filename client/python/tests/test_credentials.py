@@ -133,7 +133,7 @@ def test_a_cluster_without_tokens(stored, tmp_path):
 def test_tls_reaches_the_nodes(cluster, client, stored, tmp_path):
     path, _ = stored("rgb.svs")
     url = cluster.url.replace("http:", "https:")
-    with pytest.raises(microtome.MicrotomeError, match="microtome ca"):
+    with pytest.raises(microtome.MicrotomeError, match="microtome cluster ca"):
         list(microtome.Client(url, token=cluster.token).materials())
     (tmp_path / "ca.pem").write_text(cluster.command("ca"))
     secure = microtome.Client(url, token=cluster.token, ca=tmp_path / "ca.pem")

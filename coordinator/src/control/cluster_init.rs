@@ -57,8 +57,8 @@ impl Control {
         }
         let obstacle = format!(
             "not creating a cluster: this coordinator has no cluster state, and the node {} at {} belongs to the cluster {other}. \
-             Mount the disk of the data folder {}, or restore the state: 'microtome restore BACKUP', or without a backup \
-             'microtome restore --cluster {other}'. For a new cluster, stop the nodes of the old one and start this coordinator \
+             Mount the disk of the data folder {}, or restore the state: 'microtome cluster restore BACKUP', or without a backup \
+             'microtome cluster restore --cluster {other}'. For a new cluster, stop the nodes of the old one and start this coordinator \
              again",
             node.name,
             node.url,

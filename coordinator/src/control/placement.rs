@@ -342,7 +342,7 @@ pub(super) fn preferred(preference: &NodePreference, candidates: Vec<Candidate>)
 pub(super) fn placement_error(reason: NoCandidate, size: u64) -> Problem {
     match reason {
         NoCandidate::NoNodeUp => {
-            Problem::new(Code::NotReady, "no storage node is reachable: start one with 'microtome node'")
+            Problem::new(Code::NotReady, "no storage node is reachable: start one with 'microtome nodes serve'")
         }
         NoCandidate::InventoryPending => {
             Problem::new(Code::NotReady, "a storage node has just started or is still reporting its inventory")

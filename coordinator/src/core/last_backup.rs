@@ -56,7 +56,7 @@ pub(crate) fn evidence(
     let MetaRecord { backup_at, backup_check: check, .. } = view.get_record::<Meta>(&())?.unwrap_or_default();
     let age_max = settings.backup_older_than;
     let is_old = |made| !age_max.is_zero() && Duration::from_millis(at.millis_since(made)) > age_max;
-    let back_up = "Run 'microtome backup FILE' daily, and keep the file on another machine.";
+    let back_up = "Run 'microtome cluster backup FILE' daily, and keep the file on another machine.";
     let read = check.as_ref().and_then(|check| check.created_at);
     let (state, summary, remedy) =
         match (check.as_ref().and_then(|check| check.error.as_ref()), read, backup_at.max(read)) {
@@ -66,7 +66,11 @@ pub(crate) fn evidence(
             (.., Some(made)) if is_old(made) => (Failed, format!("The last backup was made at {made}"), back_up),
             (.., Some(made)) => {
                 // Older clients, pipes and browsers report nothing. Without a remedy, this is no alert.
-                (Unknown, format!("The backup of {made} has not been read with 'microtome backup --check FILE'"), "")
+                (
+                    Unknown,
+                    format!("The backup of {made} has not been read with 'microtome cluster backup --check FILE'"),
+                    "",
+                )
             }
         };
     let seen_at = check.map(|check| check.checked_at).or(backup_at);

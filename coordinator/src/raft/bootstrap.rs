@@ -145,7 +145,7 @@ impl RaftGroup {
                 warned_at = tokio::time::Instant::now();
                 tracing::warn!(
                     "waiting to be refilled: the other coordinators need a majority without this one, and a leader of \
-                     this version. If they are lost, see 'microtome help restore'"
+                     this version. If they are lost, see 'microtome help cluster restore'"
                 );
             }
             tokio::time::sleep(POLL_INTERVAL).await;

@@ -48,7 +48,7 @@ pub enum StoreError {
     /// Something that was acknowledged is missing or wrong.
     #[error(
         "{} is damaged ({reason}). Check the disk. If there are other coordinators, list them in 'coordinators' and start this \
-         one again: they refill it. Otherwise move the data folder to a safe place, and see 'microtome help restore'", .path.display()
+         one again: they refill it. Otherwise move the data folder to a safe place, and see 'microtome help cluster restore'", .path.display()
     )]
     Damaged {
         /// The file.

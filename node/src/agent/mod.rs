@@ -336,7 +336,7 @@ impl Agent {
             self.node.client.with_deadline(CALL_TIMEOUT).marked_heartbeat(id, &marked).await?;
         self.witness.remember(last_change);
         if !self.node.store.awaits_review.swap(awaits_review, Ordering::Relaxed) && awaits_review {
-            tracing::warn!("the cluster was restored: no upload expires until 'microtome review --end'");
+            tracing::warn!("the cluster was restored: no upload expires until 'microtome cluster review --end'");
         }
         clock::synchronise(sent_at, response.at);
         self.node.read_activity.lock().acknowledge(&marked.heartbeat.uses, &response.reads_due);

@@ -4,7 +4,7 @@ mod failover_check;
 mod ports;
 mod servers;
 
-use super::{fetch_all_pages, replication_wait, runs};
+use super::{fetch_all_pages, runs, transfer::replication_wait};
 use crate::{
     progress::Progress,
     terminal::{OutputClosed, Terminal, note, size},
@@ -248,7 +248,7 @@ fn print(
         ("data", format!("{}{kept}", folder.display())),
     ])?;
     let server = if base == "http://127.0.0.1:7400" { String::new() } else { format!(" --server {base}") };
-    terminal.lines(["", &format!(" Try: microtome ls{server}, microtome nodes{server}. Stop with Ctrl-C."), ""])
+    terminal.lines(["", &format!(" Try: microtome ls{server}, microtome nodes ls{server}. Stop with Ctrl-C."), ""])
 }
 
 /// Runs forever and reports servers that exit. Users may kill one to watch the failover.

@@ -1,4 +1,4 @@
-//! `microtome replicate` between two clusters.
+//! `microtome cluster replicate` between two clusters.
 
 mod second_site;
 mod source_proxy;

@@ -19,7 +19,7 @@ fn write_slide(server: &Server) {
 }
 
 fn wait_for_tile(server: &Server) {
-    until("the servers are back", || server.try_run("microtome nodes | grep ' up '").status.success());
+    until("the servers are back", || server.try_run("microtome nodes ls | grep ' up '").status.success());
     assert_serves_tile(server);
 }
 
@@ -27,7 +27,7 @@ fn wait_for_tile(server: &Server) {
 fn output_of_probe(server: &Server) -> String {
     let input = server.json("head -c 1000 /dev/zero > upload; microtome put upload");
     server.run(&format!("timeout 60 microtome run probe {} --follow", input["id"]));
-    let output = &server.json("microtome runs")[0]["outputs"][0]["material"];
+    let output = &server.json("microtome runs ls")[0]["outputs"][0]["material"];
     server.run(&format!("microtome get {output} -o -"))
 }
 
@@ -38,7 +38,7 @@ fn the_package_is_installed_upgraded_and_removed_without_losing_data() {
     let server = &site.servers[0];
     write_slide(server);
     let start = Instant::now();
-    assert!(page.run(0, server).contains("microtome setup"));
+    assert!(page.run(0, server).contains("microtome cluster setup"));
     site.form_cluster(1);
     server.run("microtome put slide.svs");
     assert_serves_tile(server);
@@ -62,7 +62,7 @@ fn the_package_is_installed_upgraded_and_removed_without_losing_data() {
     assert!(server.run("apt purge --yes microtome").contains("Keeping /var/lib/microtome"));
     assert_eq!(server.run("find /etc/systemd /usr -name '*microtome*'"), "");
     server.install();
-    server.run("sudo microtome setup");
+    server.run("sudo microtome cluster setup");
     wait_for_tile(server);
 }
 
@@ -100,7 +100,7 @@ fn the_services_are_confined_and_pipelines_run_in_their_sandbox() {
     );
     fs::create_dir(server.home.join("probe")).unwrap();
     fs::write(server.home.join("probe/pipeline.toml"), manifest).unwrap();
-    server.run("microtome pipeline install probe");
+    server.run("microtome pipelines install probe");
     assert_eq!(output_of_probe(server), "nobody\npipeline\n1000\n2\n");
     // The node warns about each restriction that it cannot enforce, such as Landlock.
     let log = server.run("journalctl --unit microtome-node");
@@ -120,7 +120,7 @@ fn container_pipelines_run_once_the_unit_allows_it() {
         podman --root /var/tmp/images --storage-driver vfs save --format oci-archive --output probe/image.tar localhost/probe
         printf '%s\n' "name = 'probe'" "version = '1.0.0'" "description = ''" "kind = 'container'" "image = 'image.tar'" \
             "command = ['/bin/sh', '-c', 'echo /inputs/* > /outputs/seen']" > probe/pipeline.toml
-        microtome pipeline install probe"#,
+        microtome pipelines install probe"#,
     );
     assert_eq!(output_of_probe(server), "/inputs/run.json /inputs/upload\n");
 }
@@ -130,14 +130,16 @@ fn container_pipelines_run_once_the_unit_allows_it() {
 fn the_services_wait_for_the_disk_of_their_data_folder() {
     let site = TestServers::installed(1);
     let server = &site.servers[0];
-    assert!(server.fail("microtome setup --first --data-dir /home/data").contains("cannot write below /home"));
+    assert!(server.fail("microtome cluster setup --first --data-dir /home/data").contains("cannot write below /home"));
     server.run(
         "mkdir -p /disk /srv/slides; echo '/disk /srv/slides none bind,noauto' > /etc/fstab
          systemctl daemon-reload; systemctl start srv-slides.mount
-         microtome setup --first --data-dir '/srv/slides/100% data' --port 7401
+         microtome cluster setup --first --data-dir '/srv/slides/100% data' --port 7401
          systemctl start microtome-backup
          systemctl stop srv-slides.mount",
     );
     server.fail(&format!("systemctl is-active {SERVICES}"));
-    server.run(&format!("systemctl start {SERVICES}; test -e '/srv/slides/100% data/node/node.json'; microtome setup"));
+    server.run(&format!(
+        "systemctl start {SERVICES}; test -e '/srv/slides/100% data/node/node.json'; microtome cluster setup"
+    ));
 }

@@ -29,7 +29,7 @@ fn a_disk_is_full() {
     page.run(3, new);
     page.run(4, first);
     until("the replicas are spread evenly", || {
-        first.json("microtome nodes").as_array().unwrap().iter().all(|node| node["replicas"] == 2)
+        first.json("microtome nodes ls").as_array().unwrap().iter().all(|node| node["replicas"] == 2)
     });
     first.assert_healthy(3, 3, &[&files[1], &files[2], &files[3], &first.put(4, 4 << 20)]);
     page.assert_all_were_run();
@@ -52,19 +52,20 @@ fn a_server_is_dead() {
     site.destroy(1);
     site.replace(1);
     let [first, second, third] = &site.servers[..] else { panic!() };
-    page.set_join(&first.run("sudo microtome setup --invite"));
-    assert!(second.fail(&page.commands(3)).contains("'microtome coordinators remove"), "it must be removed first");
+    page.set_join(&first.run("sudo microtome cluster setup --invite"));
+    assert!(second.fail(&page.commands(3)).contains("'microtome coordinators rm"), "it must be removed first");
     page.set_join(&page.run(2, first));
     page.run(3, second);
     first.assert_healthy(3, 3, &[&file]);
 
     // The first server lists no other coordinator, so it could create a second cluster.
     first.run("systemctl stop microtome-coordinator; rm -r /var/lib/microtome/coordinator/*");
-    for command in ["microtome coordinator --config /etc/microtome/cluster.toml", "sudo microtome setup"] {
+    for command in ["microtome coordinators serve --config /etc/microtome/cluster.toml", "sudo microtome cluster setup"]
+    {
         assert!(first.fail(command).contains("this data folder is empty"));
     }
     third.log_in();
-    page.set_join(&third.run("microtome coordinators remove 1; sudo microtome setup --invite"));
+    page.set_join(&third.run("microtome coordinators rm 1; sudo microtome cluster setup --invite"));
     page.run(4, first);
     first.assert_healthy(3, 3, &[&file]);
     page.assert_all_were_run();
@@ -76,11 +77,11 @@ fn the_majority_is_lost() {
     site.servers[2].log_in();
     let file = site.servers[2].put(1, LEN);
     until("all coordinators have the whole log", || {
-        let cluster = site.servers[2].json("microtome cluster");
+        let cluster = site.servers[2].json("microtome cluster show");
         cluster["coordinators"].as_array().unwrap().iter().all(|one| one["leader"] == true || one["lag"] == 0)
     });
     // The node learns of the last coordinator from the response to a heartbeat. A further heartbeat shows that it has.
-    let last_heartbeat = || site.servers[2].json("microtome nodes")[1]["seen_at"].as_str().map(str::to_owned);
+    let last_heartbeat = || site.servers[2].json("microtome nodes ls")[1]["seen_at"].as_str().map(str::to_owned);
     for _ in 0..2 {
         let before = last_heartbeat();
         until("a heartbeat of the second node", || last_heartbeat() != before);
@@ -168,7 +169,7 @@ fn certificates_are_installed_and_renewed() {
         }
     }
 
-    let join = first.run("sudo microtome setup --invite");
+    let join = first.run("sudo microtome cluster setup --invite");
     // On loopback, the new server inherits the paths of the first one's files.
     first.run("rm /etc/microtome/server-key.pem");
     assert!(new.fail(&join).contains("Copy the files that it names"));

@@ -28,14 +28,14 @@ fn clients_work_after_each_restart_of_a_rotation() {
     first.run("cp /etc/microtome/cluster-ca.pem ca.pem; cp ca.pem old-ca.pem; microtome users add scanner --service");
     page.run(4, first);
     first.run("microtome spaces set lab; microtome put upload --space lab --key a --wait");
-    first.run("microtome share lab > link; microtome s3-key lab > s3-key");
+    first.run("microtome shares add lab > link; microtome shares add-key lab > s3-key");
     let curl = "curl -fsSL --retry 20 --retry-delay 1";
     let post = |path: &str, body: Value| format!("{curl} --cacert ca.pem --json '{body}' {url}{path}");
     let login = serde_json::json!({ "name": "admin", "password": first.run("cat password").trim() });
     let login: Value = serde_json::from_str(&first.run(&post("/v1/login", login))).unwrap();
     let use_tokens = |server: &Server| {
         let url = format!("https://{}", server.address());
-        first.run(&format!("microtome whoami --server {url} --ca ca.pem --token $(cat scanner-token)"));
+        first.run(&format!("microtome account show --server {url} --ca ca.pem --token $(cat scanner-token)"));
         first.run(&format!("{curl} --cacert ca.pem --oauth2-bearer $(cat metrics-token) {url}/metrics"));
     };
     let run_step = |block| {

@@ -1,4 +1,4 @@
-//! `microtome setup`, as docs/install.md describes it.
+//! `microtome cluster setup`, as docs/install.md describes it.
 
 use super::{manual_commands::Page, test_servers::TestServers};
 use crate::support::slides;
@@ -7,7 +7,7 @@ use std::{fs, thread, time::Instant};
 /// Fetches a tile of the only material through the coordinator.
 pub fn assert_serves_tile(server: &super::test_servers::Server) {
     let id = server.json("microtome ls")[0]["id"].as_str().unwrap().to_owned();
-    let token = "$(sudo microtome token --config /etc/microtome/cluster.toml)";
+    let token = "$(sudo microtome cluster token --config /etc/microtome/cluster.toml)";
     let url = format!("https://{}/tiles/{id}/0/0_0.jpg", server.address());
     server.run(&format!("curl -fsSL --cacert /etc/microtome/cluster-ca.pem -o tile \"{url}?token={token}\""));
     assert!(fs::read(server.home.join("tile")).unwrap().starts_with(&[0xff, 0xd8]), "a JPEG");
@@ -44,9 +44,9 @@ fn three_servers_take_five_commands() {
 fn servers_join_at_the_same_time_and_repeating_setup_changes_nothing() {
     let (site, page) = (TestServers::installed(4), Page::read("install.md"));
     let [first, second, third, fourth] = &site.servers[..] else { panic!() };
-    assert!(first.fail("sudo microtome setup").contains("pass --first"));
+    assert!(first.fail("sudo microtome cluster setup").contains("pass --first"));
     let created: serde_json::Value = serde_json::from_str(&page.run(4, first)).unwrap();
-    let join = format!("echo {} | sudo microtome setup --join -", created["join"]);
+    let join = format!("echo {} | sudo microtome cluster setup --join -", created["join"]);
     thread::scope(|scope| {
         for server in [second, third] {
             scope.spawn(|| assert_eq!(server.json(&join)["changed"], true));
@@ -59,8 +59,8 @@ fn servers_join_at_the_same_time_and_repeating_setup_changes_nothing() {
         assert_eq!(server.json(&join)["changed"], false);
         assert_eq!(server.run("cat /etc/microtome/cluster.toml"), before);
     }
-    assert_eq!(first.json("sudo microtome setup --first")["changed"], false);
-    assert!(first.fail("microtome setup --address elsewhere").contains("set up with another address"));
+    assert_eq!(first.json("sudo microtome cluster setup --first")["changed"], false);
+    assert!(first.fail("microtome cluster setup --address elsewhere").contains("set up with another address"));
     site.share_password(&first.run(&format!("cat {}", created["password_file"])));
     first.log_in();
     first.assert_healthy(3, 4, &[]);

@@ -64,10 +64,10 @@ impl TestServers {
     }
 
     pub fn form_cluster(&self, members: usize) {
-        let first = self.servers[0].json("sudo microtome setup --first");
+        let first = self.servers[0].json("sudo microtome cluster setup --first");
         self.share_password(&self.servers[0].run(&format!("cat {}", first["password_file"])));
         for server in &self.servers[1..members] {
-            server.run(&format!("sudo microtome setup --join {}", first["join"]));
+            server.run(&format!("sudo microtome cluster setup --join {}", first["join"]));
         }
         self.servers[0].log_in();
     }
@@ -195,13 +195,15 @@ impl Server {
     /// Waits until exactly these numbers of coordinators and nodes exist and are up, and the files are complete.
     pub fn assert_healthy(&self, coordinators: usize, nodes: usize, files: &[&StoredFile]) {
         until(&format!("{coordinators} coordinators and {nodes} nodes are up"), || {
-            let cluster = self.json("microtome cluster");
+            let cluster = self.json("microtome cluster show");
             let all = cluster["coordinators"].as_array().unwrap();
             let are_up = all.len() == coordinators && all.iter().all(|one| one["live"] == true);
             are_up && cluster["nodes"] == nodes && cluster["nodes_up"] == nodes
         });
         for file in files {
-            until("the file is replicated", || self.json(&format!("microtome show {}", file.id))["state"] == "ready");
+            until("the file is replicated", || {
+                self.json(&format!("microtome materials show {}", file.id))["state"] == "ready"
+            });
             self.run(&format!("rm -f download; microtome get {} -o download", file.id));
             assert!(fs::read(self.home.join("download")).unwrap() == file.bytes, "{} differs", file.id);
         }

@@ -50,7 +50,7 @@ export class PipelinesBoard {
       "p",
       { class: "muted admin-only" },
       "Drop a package here (.zip, .tar.gz, .tar.xz or .tar.zst). ",
-      h("code", {}, "microtome pipeline new"),
+      h("code", {}, "microtome pipelines new"),
       " creates a template.",
     );
     this.element = h(

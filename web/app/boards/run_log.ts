@@ -137,7 +137,7 @@ export class RunLog {
         else this.text.textContent = tail.text;
         if (this.follows) this.text.scrollTop = this.text.scrollHeight;
         this.knownScrollTop = this.text.scrollTop;
-        setText(this.note, tail.truncated ? "Earlier output is hidden. Use 'microtome logs' to see it." : "");
+        setText(this.note, tail.truncated ? "Earlier output is hidden. Use 'microtome runs logs' to see it." : "");
       });
       if (!signal.aborted && tail.text === "") showEmptyNote();
     } catch (thrown) {

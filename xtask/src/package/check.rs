@@ -52,11 +52,11 @@ fn package(work: &Path) -> Outcome {
     let contents = r#"
         for script in DEBIAN/p*; do sh -n $script; done
         usr/bin/microtome --version
-        zgrep -q -e '\\-\\-join' usr/share/man/man1/microtome-setup.1.gz
+        zgrep -q -e '\\-\\-join' usr/share/man/man1/microtome-cluster-setup.1.gz
         zgrep -q 'coordinator' usr/share/man/man1/microtome-coordinators-add.1.gz
         grep -q node-port usr/share/zsh/vendor-completions/_microtome
         grep -q node-port usr/share/fish/vendor_completions.d/microtome.fish
-        bash -c '. usr/share/bash-completion/completions/microtome; COMP_WORDS=(microtome setup --jo); COMP_CWORD=2
+        bash -c '. usr/share/bash-completion/completions/microtome; COMP_WORDS=(microtome cluster setup --jo); COMP_CWORD=3
             _microtome microtome --jo setup; test "$COMPREPLY" = --join'
     "#;
     shell(contents, &root)?;

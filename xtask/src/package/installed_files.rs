@@ -26,7 +26,7 @@ pub(super) fn build(program: &Path, prefix: &Path) -> Outcome {
     for service in SERVICES {
         let drop_ins = units.join(format!("{service}.d"));
         install(&packaging("systemd/common.conf"), &drop_ins.join("10-common.conf"))?;
-        // 'microtome setup' writes the target.
+        // 'microtome cluster setup' writes the target.
         symlink("/etc/microtome/systemd.conf", drop_ins.join("20-setup.conf")).map_err(failed(&drop_ins))?;
     }
     install(&packaging("systemd/containers.conf"), &prefix.join("share/microtome/containers.conf"))?;

@@ -57,7 +57,7 @@ class Connection:
             if context:
                 self._socket = context.wrap_socket(self._socket, server_hostname=url.hostname)
         except ssl.SSLCertVerificationError as error:
-            remedy = "Set MICROTOME_CA or `ca` to the file that 'microtome ca' prints."
+            remedy = "Set MICROTOME_CA or `ca` to the file that 'microtome cluster ca' prints."
             raise MicrotomeError(f"The certificate of {server} is invalid: {error.verify_message}. {remedy}") from None
         except OSError as error:
             raise self._failure(error) from None
@@ -200,5 +200,5 @@ def _tls_context(ca: str | None) -> ssl.SSLContext:
     try:
         return ssl.create_default_context(cafile=ca)
     except OSError as error:
-        remedy = "Use the file that 'microtome ca' prints."
+        remedy = "Use the file that 'microtome cluster ca' prints."
         raise MicrotomeError(f"Cannot load CA certificates from {ca}: {error.strerror}. {remedy}") from None

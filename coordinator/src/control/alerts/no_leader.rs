@@ -22,7 +22,7 @@ impl AlertMonitor {
                 kind: AlertKind::NoLeader,
                 subject: format!("coordinator {}", group.id()),
                 summary: format!("Coordinator {} cannot reach a majority of the coordinators, so nothing can be stored or listed", group.id()),
-                remedy: "Start the other coordinators, or repair the network. If they are lost, see 'microtome help restore'.".to_owned(),
+                remedy: "Start the other coordinators, or repair the network. If they are lost, see 'microtome help cluster restore'.".to_owned(),
                 since,
                 state: AlertState::Active,
             };

@@ -136,7 +136,7 @@ impl Rules<'_> {
             Read | Analyse if is_redacted => allow_if(
                 false,
                 format_args!(
-                    "the space '{name}' hides the {} of its slides from you: 'microtome share' gives you a link to them",
+                    "the space '{name}' hides the {} of its slides from you: 'microtome shares add' gives you a link to them",
                     roles.hidden
                 ),
             ),

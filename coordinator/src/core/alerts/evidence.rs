@@ -34,7 +34,7 @@ impl AlertInputs<'_> {
         }
         let summary = "The cluster was restored and waits for a review. Accounts, passwords and memberships are as old \
                        as the backup";
-        let remedy = "Run 'microtome review', repeat the changes that were lost, and then run 'microtome review --end'. \
+        let remedy = "Run 'microtome cluster review', repeat the changes that were lost, and then run 'microtome cluster review --end'. \
                       Until then nothing is deleted automatically, and older links, keys and tokens are suspended.";
         Ok(check.failed(summary, remedy))
     }

@@ -42,7 +42,7 @@ impl AlertInputs<'_> {
         let is_stuck = materials > copies + waiting && (copies == 0 || active.is_some());
         let summary = format!("Materials with fewer replicas than wanted: {materials}");
         let obstacle = self.main_wait(statuses, |work| *work != PlacementWork::Spread);
-        let remedy = obstacle.as_deref().unwrap_or("They are being cloned. 'microtome cluster' shows the repair.");
+        let remedy = obstacle.as_deref().unwrap_or("They are being cloned. 'microtome cluster show' shows the repair.");
         if has_lost_node || (is_stuck && obstacle.is_some()) {
             check.failed(summary, remedy)
         } else if is_stuck {
@@ -85,7 +85,7 @@ impl AlertInputs<'_> {
             .map(|(id, count)| format!("{count} on {}", statuses.name_and_id(id)))
             .collect();
         if !holders.is_empty() {
-            let remedy = "They may be the only copies. List them with 'microtome recover --dry-run', then recover or \
+            let remedy = "They may be the only copies. List them with 'microtome cluster recover --dry-run', then recover or \
                           delete them.";
             return check
                 .failed(format!("Unknown files, which the cluster does not list: {}", holders.join(", ")), remedy);
@@ -126,7 +126,7 @@ impl AlertInputs<'_> {
         Some(match scrub {
             Some(scrub) if self.at.millis_since(scrub.started_at) / 1_000 > age_max_s => check.unknown(
                 format!("The scrub of {name} is overdue, so its data is not verified"),
-                "'microtome nodes' shows its progress. If there is none, check the disk and the node's log.",
+                "'microtome nodes ls' shows its progress. If there is none, check the disk and the node's log.",
             ),
             Some(scrub) if scrub.finished_at.is_some() => check.good(format!("The last scrub read all data of {name}")),
             _ => check.good(format!("The scrub of {name} is under way")),

@@ -44,7 +44,7 @@ impl AlertInputs<'_> {
         let Some(swapped_at) = swapped_at else {
             let summary =
                 "The secret is being rotated. Swapping the secrets locks out clients that trust only the old CA";
-            let remedy = "Give every client both authorities from 'microtome ca'. Then swap 'secret' and 'previous_secret', \
+            let remedy = "Give every client both authorities from 'microtome cluster ca'. Then swap 'secret' and 'previous_secret', \
                           and replace long-lived tokens. See events/secret.md in the manual.";
             return Ok(Some(check.failed(summary, remedy)));
         };
@@ -55,7 +55,7 @@ impl AlertInputs<'_> {
             list(&tokens),
             list(&self.uses_of_old_tokens()?)
         );
-        let remedy = "Replace them ('microtome users token' and 'users end', or 'microtome token'). Then remove \
+        let remedy = "Replace them ('microtome users token' and 'users end', or 'microtome cluster token'). Then remove \
                       'previous_secret'. See events/secret.md in the manual.";
         Ok(Some(check.failed(summary, remedy)))
     }

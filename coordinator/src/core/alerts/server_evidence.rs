@@ -16,7 +16,7 @@ use std::time::Duration;
 
 /// A disk alert ends this many percentage points below its threshold.
 const DISK_MARGIN_PERCENT: u64 = 2;
-const FREE_SPACE: &str = "Delete or archive materials, or add a node and run 'microtome rebalance'.";
+const FREE_SPACE: &str = "Delete or archive materials, or add a node and run 'microtome nodes rebalance'.";
 const CHECK_NETWORK: &str = "See its log, and check the network between it and the leader in both directions.";
 
 /// A coordinator or a node.
@@ -137,7 +137,7 @@ fn of_log(server: &CheckedServer<'_>) -> Evidence {
 
 fn of_node(server: &CheckedServer<'_>, node: &NodeRoom<'_>) -> Evidence {
     let (check, name) = (server.check("node"), format!("Node {} ({})", node.status.record.name, node.id));
-    let remedy = format!("Start it. If it will not return, run 'microtome remove {}'.", node.id);
+    let remedy = format!("Start it. If it will not return, run 'microtome nodes rm {}'.", node.id);
     match (node.status.availability, server.health().is_some()) {
         (Availability::Up, true) => check.good(format!("{name} responds")),
         _ if node.status.is_in_maintenance() => check.awaited(format!("{name} is away for maintenance")),

@@ -89,7 +89,7 @@ fn after_restore(health: &ArchiveHealthRecord, restored_at: Option<Timestamp>) -
         ));
     }
     let summary = format!("has files that the cluster does not know, such as {}", health.unknown.as_ref()?);
-    Some((Failed, summary, "Run 'microtome recover --archive NAME'."))
+    Some((Failed, summary, "Run 'microtome cluster recover --archive NAME'."))
 }
 
 fn lack_of_room(probe: &ArchiveProbe, settings: &AlertSettings) -> Option<Finding> {

@@ -61,7 +61,7 @@ pub fn preview(
         Some(departure) if operation == Operation::Remove && departure.loses() && !options.force => {
             Some(data_loss_problem(node, &record.name, departure))
         }
-_ if operation == Operation::Remove && !options.force => unaccounted.clone().map(|detail| Problem { way_out: "Run 'microtome recover' while all nodes are up, then drain the node. To remove it now and lose such files, add --force (?force=true).".to_owned(), ..Problem::new(Code::Conflict, detail) }),
+_ if operation == Operation::Remove && !options.force => unaccounted.clone().map(|detail| Problem { way_out: "Run 'microtome cluster recover' while all nodes are up, then drain the node. To remove it now and lose such files, add --force (?force=true).".to_owned(), ..Problem::new(Code::Conflict, detail) }),
         _ => None,
     };
     let result = NodeOperationResult {
@@ -101,7 +101,8 @@ fn unaccounted_files(snapshot: &ClusterSnapshot<'_>, node: &NodeId) -> Result<Op
 }
 
 fn removed_problem(node: &NodeId) -> Problem {
-    let way_out = "Start it once with 'microtome node --new-identity': it keeps its files and joins as a new node.";
+    let way_out =
+        "Start it once with 'microtome nodes serve --new-identity': it keeps its files and joins as a new node.";
     let problem = Problem::new(Code::Gone, format!("node {node} was permanently removed from the cluster"));
     Problem { way_out: way_out.to_owned(), ..problem }
 }
@@ -121,7 +122,7 @@ fn data_loss_problem(node: &NodeId, name: &str, departure: &RemovalImpact) -> Pr
     }
     let detail = format!("removing node {node} ({name}) would lose {}", lost.join(", and "));
     let way_out = format!(
-        "Drain it first ('microtome drain {node} --wait'). To remove it now and lose this data, add --force \
+        "Drain it first ('microtome nodes drain {node} --wait'). To remove it now and lose this data, add --force \
          (?force=true)."
     );
     Problem { way_out, ..Problem::new(Code::Conflict, detail) }

@@ -84,7 +84,7 @@ impl NodePreference {
             let required: Vec<_> = self.required.iter().map(ToString::to_string).collect();
             let required = required.join(" and ");
             return Err(format!(
-                "no node that {required} accepts uploads and has enough free space: see 'microtome nodes'"
+                "no node that {required} accepts uploads and has enough free space: see 'microtome nodes ls'"
             ));
         }
         candidates

@@ -63,13 +63,15 @@ impl NodeObstacle {
             Self::JustStarted => "has only just started, or is reporting its inventory".to_owned(),
             Self::Deleting => "has to delete an earlier replica first. If it does not, its log says why".to_owned(),
             Self::Damaged => "has a damaged replica. If it is not repaired, check the disk".to_owned(),
-            Self::Silent => format!("does not respond. Start it, or run 'microtome remove {id}'"),
+            Self::Silent => format!("does not respond. Start it, or run 'microtome nodes rm {id}'"),
             Self::CloneFailed => {
-                format!("could not store a clone, and will try again. See its log, or run 'microtome cordon {id}'")
+                format!(
+                    "could not store a clone, and will try again. See its log, or run 'microtome nodes cordon {id}'"
+                )
             }
             Self::Maintenance => {
                 let until = status.record.maintenance_until.map(|at| format!(" until {at}")).unwrap_or_default();
-                format!("is in maintenance{until}. Wait, or run 'microtome maintenance {id} --end'")
+                format!("is in maintenance{until}. Wait, or run 'microtome nodes maintenance {id} --end'")
             }
             Self::NoRoom => {
                 "has no room, and no other suitable node has enough free space. Add a node, delete materials or \
@@ -77,8 +79,8 @@ impl NodeObstacle {
                     .to_owned()
             }
             Self::FaultyDisk => "has a faulty disk. 'microtome status' names the fault".to_owned(),
-            Self::Cordoned => format!("is cordoned. Run 'microtome uncordon {id}', or add a node"),
-            Self::Down => format!("is down. Start it, or remove it with 'microtome remove {id}'"),
+            Self::Cordoned => format!("is cordoned. Run 'microtome nodes uncordon {id}', or add a node"),
+            Self::Down => format!("is down. Start it, or remove it with 'microtome nodes rm {id}'"),
         }
     }
 }
@@ -99,12 +101,14 @@ impl Obstacle {
                 let predicate = statuses.get(id).map(|status| obstacle.describe(id, status)).unwrap_or_default();
                 format!("{} {predicate}", statuses.name_and_id(id))
             }
-            Self::NoNode => format!("{}. Add a node, or see 'microtome population --help'", UnplacedReason::NoNode),
+            Self::NoNode => {
+                format!("{}. Add a node, or see 'microtome materials population --help'", UnplacedReason::NoNode)
+            }
             Self::NoSource => {
                 "no node has an intact replica. Bring back a node that has one, or delete the material".to_owned()
             }
             Self::Queue => "other clones go first (copies_max, copies_per_node_max)".to_owned(),
-            Self::Run(run) => format!("the run {run} has not ended. Wait, or run 'microtome cancel {run}'"),
+            Self::Run(run) => format!("the run {run} has not ended. Wait, or run 'microtome runs cancel {run}'"),
             Self::Concatenation(id) => format!("{id} is being joined from its parts. Wait, or run 'microtome rm {id}'"),
         }
     }

@@ -64,7 +64,7 @@ impl ClusterSnapshot<'_> {
         if below_default > 0 {
             hints.push(format!(
                 "Materials with fewer replicas than the default population of {default_population}: {below_default}. \
-                 'microtome population {default_population} --all' raises them."
+                 'microtome materials population {default_population} --all' raises them."
             ));
         }
         Ok(PlacementStatus {
@@ -118,8 +118,9 @@ impl ClusterSnapshot<'_> {
 fn unknown_files(node: &NodeRoom<'_>, statuses: &NodeStatuses<'_>) -> Option<PlacementWait> {
     let (work, count) = (PlacementWork::Drain(node.id.clone()), node.status.unknown_replicas());
     let subject = describe_work(&work, statuses);
-    let text =
-        format!("{subject} waits for unknown files ({count}), which may have no other copy. Run 'microtome recover'.");
+    let text = format!(
+        "{subject} waits for unknown files ({count}), which may have no other copy. Run 'microtome cluster recover'."
+    );
     (count > 0).then_some(PlacementWait { work, count, ends: WaitEnd::ByAdministrator, text })
 }
 

@@ -120,7 +120,7 @@ impl ClusterSnapshot<'_> {
                 "unknown",
                 true,
                 unknown.collect(),
-                "Replicas of files that are newer than the backup. Run 'microtome recover'",
+                "Replicas of files that are newer than the backup. Run 'microtome cluster recover'",
             ),
             (
                 "archives",
@@ -133,7 +133,7 @@ impl ClusterSnapshot<'_> {
                 "missing",
                 false,
                 missing,
-                "Files that were deleted or archived since the backup. Run 'microtome recover --archive NAME', and 'microtome rm' for the rest",
+                "Files that were deleted or archived since the backup. Run 'microtome cluster recover --archive NAME', and 'microtome rm' for the rest",
             ),
             (
                 "due",

@@ -140,7 +140,9 @@ impl RunNeeds {
         let suits = |status: &NodeStatus<'_>| takes_runs(status) && self.suit(capacity_of(status));
         if let Some((id, status)) = nodes.iter().find(|(_, status)| suits(status)) {
             let cause = match NodeObstacle::of_holder(status) {
-                _ if status.is_draining() => format!("is being drained. Add a node, or run 'microtome uncordon {id}'"),
+                _ if status.is_draining() => {
+                    format!("is being drained. Add a node, or run 'microtome nodes uncordon {id}'")
+                }
                 None if status.has_faulty_disk => NodeObstacle::FaultyDisk.describe(id, status),
                 obstacle => obstacle.unwrap_or(NodeObstacle::Cordoned).describe(id, status),
             };

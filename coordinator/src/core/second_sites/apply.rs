@@ -15,14 +15,15 @@ use microtome_proto::{
 };
 
 pub(crate) fn apply(txn: &mut StateTransaction<'_>, at: Timestamp, command: &SiteCommand) -> ApplyResult {
-    let unknown = |id| reject(Code::NotFound, format!("there is no site {id}: 'microtome sites' lists them"));
+    let unknown = |id| reject(Code::NotFound, format!("there is no site {id}: 'microtome cluster sites' lists them"));
     match command {
         SiteCommand::Register { id, settings } => {
             let (key, settings) = ((scope_key(&settings.link.scope), id.clone()), settings.clone());
             let site = match txn.get_record::<Sites>(&key)? {
                 Some(site) => Site { settings, ..site },
                 None if all_sites(txn)?.len() >= SITES_MAX => {
-                    let detail = format!("there are {SITES_MAX} sites: remove some with 'microtome sites --forget'");
+                    let detail =
+                        format!("there are {SITES_MAX} sites: remove some with 'microtome cluster sites --forget'");
                     return reject(Code::Conflict, detail);
                 }
                 None => Site { id: id.clone(), settings, result: None, complete_at: None, accepted_restore: None },

@@ -16,7 +16,7 @@ const TOPIC: &str = "second_site";
 pub(crate) fn evidence(view: &dyn StateReader, at: Timestamp) -> Result<Vec<Evidence>, StateError> {
     let sites = all_sites(view)?;
     if sites.is_empty() {
-        let hint = "To keep a copy in another building, run 'microtome replicate'.";
+        let hint = "To keep a copy in another building, run 'microtome cluster replicate'.";
         return Ok(vec![Check::new(TOPIC, "", None).not_set_up("Nothing is replicated to a second site", hint)]);
     }
     Ok(sites.into_iter().map(|site| of_site(site, at)).collect())
@@ -25,8 +25,8 @@ pub(crate) fn evidence(view: &dyn StateReader, at: Timestamp) -> Result<Vec<Evid
 fn of_site(Site { id, settings, result, complete_at, .. }: Site, at: Timestamp) -> Evidence {
     let is_recent = complete_at.is_some_and(|then| at.millis_since(then) <= settings.max_delay_s * 1_000);
     let remedy = format!(
-        "Check that 'microtome replicate' runs, and read its output. If the other site was given up, run 'microtome \
-         sites --forget {id}'."
+        "Check that 'microtome cluster replicate' runs, and read its output. If the other site was given up, run 'microtome \
+         cluster sites --forget {id}'."
     );
     let check = Check::new(TOPIC, &id, complete_at);
     let summary = |finding| format!("The second site {finding} ({})", settings.link);
@@ -37,7 +37,7 @@ fn of_site(Site { id, settings, result, complete_at, .. }: Site, at: Timestamp) 
         Some(RoundResult::Incomplete) => check.failed(summary("is behind after an incomplete round"), &remedy),
         Some(RoundResult::SourceRestored) => check.failed(
             summary("takes only additions, because the first was restored"),
-            "End the review at the first site, then run 'microtome replicate' and read its output.",
+            "End the review at the first site, then run 'microtome cluster replicate' and read its output.",
         ),
     }
 }

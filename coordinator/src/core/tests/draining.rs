@@ -237,7 +237,7 @@ fn removing_a_node_with_a_sole_replica_requires_force() {
     assert_eq!((rejection.code, Some(&rejection.detail)), (Code::Conflict, impact.result.refusal.as_ref()));
     assert!(
         rejection.detail.contains("on no other node (1, 7 bytes in total)")
-            && rejection.way_out.contains("microtome drain n-1 --wait")
+            && rejection.way_out.contains("microtome nodes drain n-1 --wait")
     );
     assert_eq!(world.rejected(remove(&n[0], false)), Code::Conflict, "even without a preview");
     assert_eq!(action(&world, true).1, None);

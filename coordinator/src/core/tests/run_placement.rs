@@ -69,7 +69,7 @@ fn a_waiting_run_names_the_cause_and_fails_when_its_input_is_lost() {
     world.beat_as(&n[1], report(4));
     assert_reason(&world, &run, "a node with room");
     schedule(&mut world, &n[1], Scheduling::Cordoned);
-    assert_reason(&world, &run, "microtome uncordon n-1");
+    assert_reason(&world, &run, "microtome nodes uncordon n-1");
     assert_eq!(world.run_for(20, &[&n[1]]), []);
     assert_reason(&world, &run, "n-1, which does not respond");
     world.accept(remove(&n[0], true));

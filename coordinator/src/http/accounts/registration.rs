@@ -229,7 +229,7 @@ impl App {
                 let token = self.auth.link_token(&link)?;
                 format!(
                     "To register with this e-mail address, open this link within a day:\n\n{}\n\nor run:\n\n    microtome \
-                     register NAME --with {token}\n\nIf you did not ask for it, ignore this e-mail.\n",
+                     account register NAME --with {token}\n\nIf you did not ask for it, ignore this e-mail.\n",
                     self.link("register", &token)
                 )
             }
@@ -249,7 +249,7 @@ impl App {
             let token = self.auth.link_token(&Link { proof: Some(password_digest(hash).0), ..link })?;
             let text = format!(
                 "To set a new password for the account {}, open this link within an hour:\n\n{}\n\nor run:\n\n    microtome \
-                 passwd --reset {token}\n\nIf you did not ask for it, ignore this e-mail: your password will not change.\n",
+                 account passwd --reset {token}\n\nIf you did not ask for it, ignore this e-mail: your password will not change.\n",
                 user.name,
                 self.link("reset", &token)
             );

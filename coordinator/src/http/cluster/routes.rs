@@ -31,7 +31,7 @@ pub(crate) fn api_tag() -> ApiTag {
                 .forwarding(Forwarding::Streaming)
                 .text(
                     "One file with users, teams, spaces and the rest of the cluster state, including password \
-                     hashes. It ends with a hash, so `microtome restore` rejects incomplete files. It does not \
+                     hashes. It ends with a hash, so `microtome cluster restore` rejects incomplete files. It does not \
                      contain the files on the nodes.",
                 )
                 .returns_bytes(200, "The backup.", &["application/octet-stream"]),

@@ -61,7 +61,7 @@ pub(in crate::http) async fn inventory(
                 node = %id,
                 %generation,
                 "a node has replicas that are newer than the cluster state, which was restored from an older copy. \
-                 Raising all counters; use 'microtome recover' to recover the newer files"
+                 Raising all counters; use 'microtome cluster recover' to recover the newer files"
             );
         }
         app.group.propose(command).await?.into_result()?;

@@ -119,7 +119,7 @@ impl App {
             format!(
                 "this data folder is new, and the node {id} ({} at {}) holds files and is unreachable: if its disk \
                  is just not mounted, stop this node, mount the disk and restart; if it is lost, run 'microtome \
-                 remove {id}'",
+                 nodes rm {id}'",
                 other.name, other.url
             )
         }))
@@ -158,7 +158,7 @@ pub(super) fn identity_taken(url: &str) -> Problem {
     let detail = format!(
         "its identity is taken: another node runs on a copy of the same data folder (a cloned machine, for example), at {url}"
     );
-    let way_out = "Stop one of the two. If both are to stay, start the copy with 'microtome node --new-identity': it keeps its \
+    let way_out = "Stop one of the two. If both are to stay, start the copy with 'microtome nodes serve --new-identity': it keeps its \
                    files and joins as another node.";
     Problem { way_out: way_out.to_owned(), ..Problem::new(Code::WrongCluster, detail) }
 }

@@ -93,7 +93,7 @@ pub(super) fn document(api_tags: &[ApiTag], checks_tokens: bool) -> Value {
                     "type": "http",
                     "scheme": "bearer",
                     "bearerFormat": "JWT",
-                    "description": "A token from 'microtome login', 'microtome token', or your identity provider.",
+                    "description": "A token from 'microtome login', 'microtome cluster token', or your identity provider.",
                 },
                 "query": {
                     "type": "apiKey",

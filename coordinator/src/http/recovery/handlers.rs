@@ -118,7 +118,10 @@ pub(crate) async fn end_review(
     {
         let problem =
             Problem::new(Code::Conflict, format!("the review cannot end yet. {summary}: {}", items.join(", ")));
-        return Err(Problem { way_out: "See 'microtome review'. --force ends it anyway.".to_owned(), ..problem });
+        return Err(Problem {
+            way_out: "See 'microtome cluster review'. --force ends it anyway.".to_owned(),
+            ..problem
+        });
     }
     if review.state.awaits_review {
         app.group.propose_by(by, Command::Recovery(RecoveryCommand::EndReview { revoke })).await?.into_result()?;
@@ -137,7 +140,7 @@ impl App {
             tracing::warn!(
                 %node,
                 copies,
-                "a node holds replicas that belong to no known material; they are kept: 'microtome recover --dry-run' lists them"
+                "a node holds replicas that belong to no known material; they are kept: 'microtome cluster recover --dry-run' lists them"
             );
         }
     }
@@ -148,7 +151,7 @@ impl App {
     pub(in crate::http) fn require_known_holds(&self, id: &MaterialId) -> Result<(), Problem> {
         if self.read_local(|snapshot| snapshot.may_lack_hold(id, Timestamp::now()))? {
             let detail = format!(
-                "the cluster was restored, and a node or archive may know of a hold on {id}: see 'microtome review'"
+                "the cluster was restored, and a node or archive may know of a hold on {id}: see 'microtome cluster review'"
             );
             return Err(Problem::new(Code::OnHold, detail));
         }

@@ -20,7 +20,7 @@ pub(crate) fn api_tag() -> ApiTag {
         Parameter::path("id", "The site.", SchemaRef::Inline(json!({ "type": "string" })), "site-0123456789abcdef");
     ApiTag {
         name: "Sites",
-        text: "Replications to and from other clusters, as `microtome replicate` reports them.",
+        text: "Replications to and from other clusters, as `microtome cluster replicate` reports them.",
         operations: vec![
             Operation::get("/v1/sites", "listSites", "Lists replications")
                 .handler(Requires::Cluster(Action::Administer), handlers::list)

@@ -121,7 +121,7 @@ pub(crate) async fn create(
             let team = invitation.team_name.as_ref().map(|name| format!("the team '{name}' in ")).unwrap_or_default();
             let text = format!(
                 "You are invited to {team}{}. Open this link:\n\n{url}\n\nor run the first command to create an \
-                 account, or the second if you have one:\n\n    microtome register NAME --with {token}\n    \
+                 account, or the second if you have one:\n\n    microtome account register NAME --with {token}\n    \
                  microtome teams accept {token}\n",
                 app.config.cluster_name,
                 token = generated.text.0,

@@ -108,7 +108,7 @@ fn refusal(refusal: S3Refusal) -> S3Error {
         S3Refusal::InvalidAccessKeyId => {
             s3_error!(
                 InvalidAccessKeyId,
-                "the key pair has expired, was revoked or is mistyped: create one with 'microtome s3-key'"
+                "the key pair has expired, was revoked or is mistyped: create one with 'microtome shares add-key'"
             )
         }
         S3Refusal::InvalidPart => s3_error!(InvalidPart, "a listed part has not been uploaded, or has another ETag"),

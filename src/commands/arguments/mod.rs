@@ -1,0 +1,5 @@
+//! Values that several commands take.
+
+pub(super) mod dates;
+pub(super) mod names;
+pub(super) mod password_input;

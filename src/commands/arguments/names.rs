@@ -1,0 +1,76 @@
+//! Finds cases, teams, schedules and users by name as well as by id.
+
+use crate::{
+    commands::{Context, fetch_all_pages},
+    failure::{NotFound, WrongUsage},
+};
+use anyhow::Context as _;
+use microtome_proto::{CaseId, ScheduleId, TeamId, UserId, limits::PAGE_ITEMS_MAX, search::CaseSearch};
+use std::{fmt::Display, str::FromStr};
+use unicode_normalization::UnicodeNormalization as _;
+
+/// Maximum number of ids in an error.
+const NAMED_MAX: usize = 10;
+
+pub(crate) async fn case(context: &Context, text: &str) -> anyhow::Result<CaseId> {
+    let candidates = async {
+        let mut search = CaseSearch { q: Some(text.to_owned()), limit: Some(PAGE_ITEMS_MAX), ..CaseSearch::default() };
+        let mut cases = Vec::new();
+        loop {
+            let page = context.client.search_cases(&search).await?;
+            cases.extend(page.items.into_iter().map(|found| (found.case.id, found.case.name)));
+            search.cursor = page.next_cursor;
+            if search.cursor.is_none() {
+                return Ok(cases);
+            }
+        }
+    };
+    find("case", text, candidates).await
+}
+
+pub(crate) async fn team(context: &Context, text: &str) -> anyhow::Result<TeamId> {
+    let teams = fetch_all_pages(async |query| context.client.teams(&query).await);
+    find("team", text, async { Ok(teams.await?.into_iter().map(|team| (team.id, team.name)).collect()) }).await
+}
+
+pub(crate) async fn schedule(context: &Context, text: &str) -> anyhow::Result<ScheduleId> {
+    let schedules = context.client.schedules();
+    find("schedule", text, async { Ok(schedules.await?.items.into_iter().map(|it| (it.id, it.name)).collect()) }).await
+}
+
+pub(crate) async fn user(context: &Context, text: &str) -> anyhow::Result<UserId> {
+    let users = fetch_all_pages(async |query| context.client.users(&query).await);
+    find("user", text, async { Ok(users.await?.into_iter().map(|user| (user.id, user.name)).collect()) }).await
+}
+
+pub(crate) async fn optional<Id>(
+    context: &Context,
+    text: Option<&str>,
+    look_up: impl AsyncFn(&Context, &str) -> anyhow::Result<Id>,
+) -> anyhow::Result<Option<Id>> {
+    let Some(text) = text else { return Ok(None) };
+    Box::pin(look_up(context, text)).await.map(Some)
+}
+
+/// Refuses to choose among equal names, because a slide in the wrong case belongs to the wrong patient.
+async fn find<Id: FromStr + Display>(
+    noun: &str,
+    text: &str,
+    candidates: impl Future<Output = anyhow::Result<Vec<(Id, String)>>>,
+) -> anyhow::Result<Id> {
+    // These ids end in a number, so 't-cells' is a name.
+    if text.split_once('-').is_some_and(|(_, number)| number.parse::<u64>().is_ok())
+        && let Ok(id) = text.parse()
+    {
+        return Ok(id);
+    }
+    let fold = |name: &str| name.trim().to_lowercase().nfc().collect::<String>();
+    let mut found = candidates.await.with_context(|| format!("cannot look up the {noun} '{text}'"))?;
+    found.retain(|(_, name)| fold(name) == fold(text));
+    if found.len() > 1 {
+        let ids: Vec<_> = found.iter().take(NAMED_MAX).map(|(id, _)| id.to_string()).collect();
+        return Err(WrongUsage(format!("several {noun}s are named '{text}': use the ID, {}", ids.join(" or "))).into());
+    }
+    let missing = || NotFound(format!("there is no {noun} '{text}': list them with 'microtome {noun}s ls'"));
+    Ok(found.pop().ok_or_else(missing)?.0)
+}

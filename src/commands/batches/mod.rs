@@ -1,0 +1,152 @@
+//! `batches`: runs of one pipeline over many materials.
+
+mod parquet_table;
+mod result_table;
+
+use super::{Context, fetch_all_pages, runs::result_download};
+use crate::{
+    progress::Progress,
+    terminal::{name_of, note, state, time},
+};
+use anyhow::bail;
+use clap::Subcommand;
+use comfy_table::Cell;
+use microtome_proto::{
+    BatchId,
+    batch::{Batch, BatchState, Tally},
+};
+use std::{path::PathBuf, time::Duration};
+
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum BatchesCommand {
+    /// List batches
+    Ls,
+    /// Show a batch and its failures
+    Show {
+        /// Batch ID
+        batch: BatchId,
+    },
+    /// Repeat the failed and cancelled runs of a batch, as a new batch that reuses the other results
+    Retry {
+        /// Batch ID
+        batch: BatchId,
+        /// Wait for completion
+        #[arg(long)]
+        follow: bool,
+    },
+    /// Print the results as CSV, one row per input; several batches appear side by side
+    Table {
+        /// Batch IDs
+        #[arg(required = true)]
+        batches: Vec<BatchId>,
+        /// Write a Parquet file instead
+        #[arg(long, value_name = "FILE")]
+        parquet: Option<PathBuf>,
+    },
+    /// Download all output files of a batch, as an RO-Crate
+    Get {
+        /// Batch ID
+        batch: BatchId,
+        /// A new or empty folder
+        folder: PathBuf,
+    },
+    /// Cancel a batch and its runs
+    Cancel {
+        /// Batch ID
+        batch: BatchId,
+    },
+}
+
+pub(crate) async fn run(context: &Context, command: BatchesCommand) -> anyhow::Result<()> {
+    match command {
+        BatchesCommand::Ls => list(context).await,
+        BatchesCommand::Show { batch } => show(context, &context.client.batch(&batch).await?),
+        BatchesCommand::Retry { batch, follow } => {
+            report(context, context.client.retry_batch(&batch).await?, follow).await
+        }
+        BatchesCommand::Table { batches, parquet } => result_table::print(context, &batches, parquet.as_deref()).await,
+        BatchesCommand::Get { batch, folder } => {
+            result_download::download(context, batch.as_str(), result_table::runs_of(context, &batch).await?, &folder)
+                .await
+        }
+        BatchesCommand::Cancel { batch } => show(context, &context.client.cancel_batch(&batch).await?),
+    }
+}
+
+/// Reports a batch that has just started. With `follow`, waits for it to finish first.
+pub(super) async fn report(context: &Context, mut batch: Batch, follow: bool) -> anyhow::Result<()> {
+    if follow {
+        let progress = Progress::of_fraction(&batch.name);
+        while batch.runs.open() > 0 {
+            let Tally { total, failed, .. } = batch.runs;
+            let ended = total - batch.runs.open();
+            progress.set_fraction(f64::from(ended) / f64::from(total), &format!("{ended} of {total}, {failed} failed"));
+            tokio::select! {
+                () = tokio::time::sleep(POLL_INTERVAL) => {}
+                signal = tokio::signal::ctrl_c() => {
+                    signal?;
+                    let id = batch.id;
+                    bail!("stopped following {id}, which is still running: see 'microtome batches show {id}'");
+                }
+            }
+            batch = context.client.batch(&batch.id).await?;
+        }
+    }
+    if !follow && !context.terminal.json {
+        return context.terminal.line(batch.id.as_str());
+    }
+    show(context, &batch)?;
+    match batch.runs {
+        Tally { failed, total, .. } if follow && failed > 0 => bail!("{failed} of {total} failed"),
+        Tally { canceled, total, .. } if follow && canceled > 0 => bail!("{canceled} of {total} were cancelled"),
+        _ => Ok(()),
+    }
+}
+
+fn show(context: &Context, batch: &Batch) -> anyhow::Result<()> {
+    if context.terminal.json {
+        return context.terminal.document(batch);
+    }
+    let Tally { total, done, failed, canceled, earlier } = batch.runs;
+    let mut pairs = vec![
+        ("batch", batch.id.to_string()),
+        ("name", batch.name.clone()),
+        ("pipeline", batch.pipeline.clone()),
+        ("state", name_of(&batch.state)),
+        ("done", format!("{done} of {total}")),
+    ];
+    let counts = [("failed", failed), ("cancelled", canceled), ("done before", earlier)];
+    pairs.extend(counts.iter().filter(|(_, count)| *count > 0).map(|(name, count)| (*name, count.to_string())));
+    for failure in &batch.failures {
+        let name = if failure.name.is_empty() { failure.input.as_str() } else { &failure.name };
+        pairs.push(("", format!("{name} ({}): {}", failure.run, failure.reason)));
+    }
+    context.terminal.pairs(&pairs)
+}
+
+async fn list(context: &Context) -> anyhow::Result<()> {
+    let batches = fetch_all_pages(async |query| context.client.batches(&query).await).await?;
+    if context.terminal.json {
+        return context.terminal.document(&batches);
+    }
+    if batches.is_empty() {
+        note("no batches yet: start one with 'microtome run tissue --each ID…'");
+        return Ok(());
+    }
+    let row = |batch: &Batch| {
+        let state_cell = if batch.state == BatchState::Running { Cell::new("running") } else { state(&batch.state) };
+        vec![
+            Cell::new(&batch.id),
+            Cell::new(&batch.name),
+            Cell::new(&batch.pipeline),
+            state_cell,
+            Cell::new(format!("{} of {}", batch.runs.done, batch.runs.total)),
+            Cell::new(batch.runs.failed),
+            Cell::new(time(batch.created_at)),
+        ]
+    };
+    let header = ["ID", "NAME", "PIPELINE", "STATE", "DONE", "FAILED", "CREATED"];
+    context.terminal.table(&header, batches.iter().map(row).collect(), &[4, 5])
+}

@@ -1,0 +1,158 @@
+//! `cases`: manages a team's cases.
+
+use super::arguments::names;
+use crate::{
+    commands::{
+        Context, fetch_all_pages,
+        materials::{daily_verbs, find},
+    },
+    config::parse_duration,
+    terminal::time,
+};
+use clap::{Args, Subcommand};
+use comfy_table::Cell;
+use microtome_proto::account::{Case, CaseState, CreateCase, PatchCase, PatchCaseStatus};
+use std::time::Duration;
+
+/// Lists, creates, updates and deletes cases.
+#[derive(Debug, Subcommand)]
+pub(crate) enum CasesCommand {
+    /// List the cases of your teams, or the materials of one
+    Ls {
+        /// Case name or ID
+        #[arg(conflicts_with = "team")]
+        case: Option<String>,
+        /// List only this team's cases
+        #[arg(long, value_name = "TEAM")]
+        team: Option<String>,
+    },
+    /// Create a case; upload to it with 'microtome put --case'
+    Add(AddCaseArgs),
+    /// Show a case
+    Show {
+        /// Case name or ID
+        case: String,
+    },
+    /// Change a case's name or description
+    Set {
+        /// Case name or ID
+        case: String,
+        /// New name
+        #[arg(long, value_name = "NAME")]
+        name: Option<String>,
+        /// New description
+        #[arg(long, value_name = "TEXT")]
+        description: Option<String>,
+    },
+    /// Search cases, the latest activity first
+    Find(find::FindCasesArgs),
+    /// Set a case's state, or mark it as read or unread
+    #[command(group = clap::ArgGroup::new("status").required(true).multiple(true))]
+    Mark {
+        /// Case name or ID
+        case: String,
+        /// New state: open, in-progress or closed
+        #[arg(long, group = "status", value_parser = find::parse_variant::<CaseState>)]
+        state: Option<CaseState>,
+        /// Mark it as read by you
+        #[arg(long, group = "status")]
+        read: bool,
+        /// Mark it as not read by you
+        #[arg(long, group = "status", conflicts_with = "read")]
+        unread: bool,
+    },
+    /// Delete a case and all its materials
+    Rm {
+        /// Case name or ID
+        case: String,
+    },
+}
+
+/// See [`CasesCommand::Add`].
+#[derive(Debug, Args)]
+pub(crate) struct AddCaseArgs {
+    /// Name or ID of the team that owns the case
+    team: String,
+    /// Case name
+    name: String,
+    /// Description of the case
+    #[arg(long, value_name = "TEXT", default_value = "")]
+    description: String,
+    /// Delete materials after this time, such as 90s, 30m, 12h or 7d
+    #[arg(long, value_name = "TIME", value_parser = parse_duration)]
+    expires_in: Option<Duration>,
+    /// Delete materials that have not been read for this time
+    #[arg(long, value_name = "TIME", value_parser = parse_duration)]
+    idle_expires_in: Option<Duration>,
+}
+
+pub(crate) async fn run(context: &Context, command: CasesCommand) -> anyhow::Result<()> {
+    let client = &context.client;
+    match command {
+        CasesCommand::Ls { case: None, team } => list(context, team).await,
+        CasesCommand::Add(AddCaseArgs { team, name, description, expires_in, idle_expires_in }) => {
+            let request = CreateCase {
+                team: names::team(context, &team).await?,
+                name,
+                description,
+                expires_in_s: expires_in.map(|time| time.as_secs()),
+                idle_expires_in_s: idle_expires_in.map(|time| time.as_secs()),
+            };
+            print_case(context, &client.create_case(&request).await?)
+        }
+        CasesCommand::Show { case } => print_case(context, &client.case(&names::case(context, &case).await?).await?),
+        CasesCommand::Ls { case: Some(case), .. } => {
+            let case = names::case(context, &case).await?;
+            let all = fetch_all_pages(async |query| client.materials_of_case(&case, &query).await).await?;
+            daily_verbs::show_list(context, &all)
+        }
+        CasesCommand::Set { case, name, description } => {
+            let patch = PatchCase { name, description, ..PatchCase::default() };
+            print_case(context, &client.patch_case(&names::case(context, &case).await?, &patch).await?)
+        }
+        CasesCommand::Find(options) => find::cases(context, options).await,
+        CasesCommand::Mark { case, state, read, unread } => {
+            client
+                .set_case_status(
+                    &names::case(context, &case).await?,
+                    &PatchCaseStatus { state, read: (read || unread).then_some(read) },
+                )
+                .await?;
+            context.terminal.done(&format!("marked {case}"))
+        }
+        CasesCommand::Rm { case } => {
+            client.delete_case(&names::case(context, &case).await?).await?;
+            context.terminal.done(&format!("deleted {case}; its materials are being removed"))
+        }
+    }
+}
+
+async fn list(context: &Context, team: Option<String>) -> anyhow::Result<()> {
+    let team = names::optional(context, team.as_deref(), names::team).await?;
+    let cases = fetch_all_pages(async |query| context.client.cases(team.as_ref(), &query).await).await?;
+    if context.terminal.json {
+        return context.terminal.document(&cases);
+    }
+    let rows = cases.iter().map(|case| {
+        vec![Cell::new(&case.id), Cell::new(&case.team), Cell::new(&case.name), Cell::new(time(case.created_at))]
+    });
+    context.terminal.table(&["ID", "TEAM", "NAME", "SINCE"], rows.collect(), &[])
+}
+
+fn print_case(context: &Context, case: &Case) -> anyhow::Result<()> {
+    if context.terminal.json {
+        return context.terminal.document(case);
+    }
+    let seconds = |seconds: Option<u64>| seconds.map(|seconds| format!("{seconds} s"));
+    let mut pairs = vec![
+        ("case", case.id.to_string()),
+        ("name", case.name.clone()),
+        ("team", case.team.to_string()),
+        ("created by", case.created_by.clone()),
+        ("since", time(case.created_at)),
+    ];
+    pairs.extend(Some(case.description.clone()).filter(|text| !text.is_empty()).map(|text| ("about", text)));
+    pairs.extend(seconds(case.expires_in_s).map(|text| ("materials expire after", text)));
+    pairs.extend(seconds(case.idle_expires_in_s).map(|text| ("idle expiry", text)));
+    context.terminal.pairs(&pairs)
+}

@@ -1,0 +1,108 @@
+//! `audit`: prints or exports the audit log.
+
+use super::audit_verification::{VerifyArgs, verify};
+use crate::{
+    commands::{Context, arguments::dates::parse_past, materials::find::parse_variant},
+    terminal::{DataOutput, note, time},
+};
+use clap::{Args, Subcommand};
+use comfy_table::Cell;
+use microtome_proto::{
+    Timestamp,
+    audit::{AuditFilter, AuditFormat, AuditSearch},
+    limits::PAGE_ITEMS_MAX,
+    page::PageQuery,
+};
+
+/// Shows the audit log, newest entry first.
+#[derive(Debug, Args)]
+pub(crate) struct AuditArgs {
+    #[command(subcommand)]
+    command: Option<AuditCommand>,
+    /// Only entries of this user (name or ID) or token subject
+    #[arg(long)]
+    user: Option<String>,
+    /// Only entries about this file (ID, name or SPACE/KEY, also a former one) or other object
+    #[arg(long, visible_aliases = ["material", "file"], value_name = "ID|NAME")]
+    object: Option<String>,
+    /// Only entries about this case (name or ID) and the files that are or were in it
+    #[arg(long)]
+    case: Option<String>,
+    /// Only this action, such as view_material, download_material or expire_material
+    #[arg(long)]
+    action: Option<String>,
+    /// Only entries from this date (UTC) or time on, or of the last 12h or 30d
+    #[arg(long, value_name = "TIME", value_parser = parse_past)]
+    from: Option<Timestamp>,
+    /// Only entries before this date (UTC) or time
+    #[arg(long, value_name = "TIME", value_parser = parse_past)]
+    before: Option<Timestamp>,
+    /// Write all matching entries to standard output, as csv or jsonl
+    #[arg(long, value_name = "FORMAT", value_parser = parse_variant::<AuditFormat>, conflicts_with = "limit")]
+    export: Option<AuditFormat>,
+    /// Maximum number of entries
+    #[arg(long, value_name = "N", default_value_t = 50, value_parser = clap::value_parser!(u32).range(1..))]
+    limit: u32,
+}
+
+#[derive(Debug, Subcommand)]
+enum AuditCommand {
+    /// Check that no entry was changed, removed or reordered, in the cluster or in an export
+    Verify(VerifyArgs),
+}
+
+pub(crate) async fn audit(context: &Context, options: AuditArgs) -> anyhow::Result<()> {
+    let AuditArgs { command, user, object, case, action, from, before, export, limit } = options;
+    let search = AuditSearch::new(AuditFilter { user, object, action, from, before }, case);
+    if let Some(AuditCommand::Verify(options)) = command {
+        let has_options = search != AuditSearch::default() || export.is_some();
+        anyhow::ensure!(
+            !has_options,
+            "'verify' checks the whole log or a whole file: leave out the filters and --export"
+        );
+        return verify(context, options).await;
+    }
+    if let Some(format) = export {
+        let mut file = context.client.export_audit_search(&search, format).await?;
+        let mut output = DataOutput::new();
+        while let Some(bytes) = file.chunk().await? {
+            output.write(&bytes)?;
+        }
+        return Ok(());
+    }
+    let mut entries = Vec::new();
+    let mut cursor = None;
+    while entries.len() < limit as usize {
+        let left = limit - u32::try_from(entries.len()).unwrap_or(limit);
+        let query = PageQuery { limit: Some(left.min(PAGE_ITEMS_MAX)), cursor };
+        let page = context.client.search_audit(&search, &query).await?;
+        entries.extend(page.items);
+        cursor = page.next_cursor;
+        if cursor.is_none() {
+            break;
+        }
+    }
+    if context.terminal.json {
+        return context.terminal.document(&entries);
+    }
+    let rows = entries.iter().map(|entry| {
+        vec![
+            Cell::new(time(entry.at)),
+            Cell::new(with_name(&entry.by, &entry.by_name)),
+            Cell::new(&entry.address),
+            Cell::new(&entry.act),
+            Cell::new(with_name(&entry.object, &entry.object_name)),
+            Cell::new(&entry.case_name),
+            Cell::new(&entry.detail),
+        ]
+    });
+    context.terminal.table(&["WHEN", "WHO", "FROM", "WHAT", "TO", "CASE", "MORE"], rows.collect(), &[])?;
+    if cursor.is_some() {
+        note(&format!("Only the newest {limit} entries are shown. Use --limit or --export for older ones."));
+    }
+    Ok(())
+}
+
+fn with_name(id: &str, name: &str) -> String {
+    if name.is_empty() { id.to_owned() } else { format!("{name} ({id})") }
+}

@@ -1,0 +1,77 @@
+//! `cluster`: sets up, audits, backs up and restores a cluster.
+
+mod audit;
+mod audit_verification;
+mod backup;
+mod backup_file;
+mod ca;
+mod check_config;
+pub(super) mod overview;
+mod recover;
+mod recover_archive;
+mod restore_coordinator;
+mod review;
+mod setup;
+mod sites;
+mod token;
+
+use super::{Context, transfer::replicate};
+use clap::Subcommand;
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum ClusterCommand {
+    /// Show the coordinators, the leader and the repair progress
+    Show,
+    /// Set up this machine as the first server of a cluster, or join it to one
+    Setup(setup::SetupArgs),
+    /// Validate a configuration and print the effective settings
+    Check(check_config::CheckArgs),
+    /// Print the cluster's CA certificate, for --ca and for browsers
+    Ca(ca::CaArgs),
+    /// Create a token with the cluster's secret or signing key, or revoke one
+    Token(token::TokenArgs),
+    /// Show, export or verify the audit log
+    Audit(audit::AuditArgs),
+    /// Back up the cluster state, users and configuration to a file
+    Backup(backup::BackupArgs),
+    /// Recreate a coordinator's data folder after data loss
+    Restore(restore_coordinator::RestoreArgs),
+    /// Recover files that exist on nodes but are missing from the cluster state
+    Recover(recover::RecoverArgs),
+    /// Show what waits after a restore, or end that review
+    Review(review::ReviewArgs),
+    /// Copy a space or a team's cases to another cluster, and keep the copy up to date
+    Replicate(replicate::ReplicateArgs),
+    /// List the replications to and from other clusters, or forget one
+    Sites(sites::SitesArgs),
+}
+
+impl ClusterCommand {
+    pub(super) fn uses_login(&self) -> bool {
+        !matches!(
+            self,
+            Self::Setup(_)
+                | Self::Check(_)
+                | Self::Ca(_)
+                | Self::Restore(_)
+                | Self::Token(token::TokenArgs { act: None, .. })
+        )
+    }
+}
+
+pub(super) async fn run(context: &Context, command: ClusterCommand) -> anyhow::Result<()> {
+    match command {
+        ClusterCommand::Show => overview::cluster(context).await,
+        ClusterCommand::Setup(options) => Box::pin(setup::run(context.terminal, options)).await,
+        ClusterCommand::Check(options) => check_config::run(context.terminal, &options),
+        ClusterCommand::Ca(options) => ca::run(context.terminal, &options),
+        ClusterCommand::Token(options) => token::run(context, &options).await,
+        ClusterCommand::Audit(options) => audit::audit(context, options).await,
+        ClusterCommand::Backup(options) => backup::run(context, &options).await,
+        ClusterCommand::Restore(options) => restore_coordinator::run(context.terminal, options),
+        ClusterCommand::Recover(options) => recover::run(context, options).await,
+        ClusterCommand::Review(options) => review::run(context, options).await,
+        ClusterCommand::Replicate(options) => Box::pin(replicate::run(context, &options)).await,
+        ClusterCommand::Sites(options) => Box::pin(sites::run(context, options)).await,
+    }
+}

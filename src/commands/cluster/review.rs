@@ -1,0 +1,55 @@
+//! `review`: shows what waits after a restore, and ends that.
+
+use crate::{commands::Context, terminal::time};
+use clap::Args;
+use microtome_proto::{
+    Timestamp,
+    review::{EndReview, Review},
+};
+
+/// Maximum number of items shown per section.
+const SHOWN_MAX: usize = 20;
+
+#[derive(Debug, Args)]
+pub(crate) struct ReviewArgs {
+    /// End the review: files expire again, and earlier links, key pairs and tokens work again
+    #[arg(long)]
+    end: bool,
+    /// Revoke all links, key pairs, tokens and sessions from before the restore instead
+    #[arg(long, requires = "end")]
+    revoke: bool,
+    /// End it even if nodes have not reported, or have unknown files
+    #[arg(long, requires = "end")]
+    force: bool,
+}
+
+pub(crate) async fn run(context: &Context, ReviewArgs { end, revoke, force }: ReviewArgs) -> anyhow::Result<()> {
+    let mut review = context.client.review().await?;
+    let lines = match review.state.restored_at.filter(|_| review.state.awaits_review) {
+        None if revoke => anyhow::bail!("no review is waiting, so nothing was revoked: see 'microtome account grants'"),
+        None => vec!["No review is waiting.".to_owned()],
+        Some(_) if end => {
+            review =
+                Review { state: context.client.end_review(&EndReview { force, revoke }).await?, sections: Vec::new() };
+            let fate = if revoke { "are revoked" } else { "work again" };
+            vec![format!("The review has ended. Links, key pairs and tokens from before the restore {fate}.")]
+        }
+        Some(restored_at) => describe(&review, restored_at),
+    };
+    if context.terminal.json { context.terminal.document(&review) } else { context.terminal.lines(lines) }
+}
+
+fn describe(review: &Review, restored_at: Timestamp) -> Vec<String> {
+    let mut lines = vec![
+        format!("The cluster was restored at {}. Nothing expires or is deleted automatically.", time(restored_at)),
+        "Accounts, passwords and memberships are as old as the backup: repeat what was changed since.".to_owned(),
+    ];
+    for section in &review.sections {
+        lines.extend([String::new(), format!("{}:", section.summary)]);
+        lines.extend(section.items.iter().take(SHOWN_MAX).map(|item| format!("  {item}")));
+        lines.extend((section.items.len() > SHOWN_MAX).then(|| "  and more: --json lists the first 1,000".to_owned()));
+    }
+    let next = "Then run 'microtome cluster review --end'. Add --revoke unless you know which links and tokens were revoked since.";
+    lines.extend([String::new(), next.to_owned()]);
+    lines
+}

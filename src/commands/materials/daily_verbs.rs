@@ -1,0 +1,352 @@
+//! `ls`, `show`, `get`, `rm`: the stored files.
+
+use super::{
+    archive,
+    move_and_trash::{announce_results, describe_hold},
+};
+use crate::{
+    commands::{Context, fetch_all_pages},
+    config::parse_pair,
+    failure::{NotFound, OutcomeCounter, WrongUsage},
+    progress::Progress,
+    terminal::{DataOutput, name_of, note, output_failed, size, span, state, time},
+};
+use anyhow::{Context as _, bail};
+use clap::Args;
+use comfy_table::Cell;
+use microtome_client::ClientError;
+use microtome_proto::{
+    Code, MaterialId,
+    limits::PAGE_ITEMS_MAX,
+    material::{Material, MaterialState},
+    slide::SlideInfo,
+    space::{FilesQuery, SpaceFile},
+};
+use std::{
+    io,
+    os::fd::AsFd as _,
+    path::{Path, PathBuf},
+};
+use tokio::io::AsyncReadExt as _;
+
+/// Lists materials, or a space's files.
+#[derive(Debug, Args)]
+pub(crate) struct LsArgs {
+    /// List only materials in this space
+    #[arg(long, value_name = "NAME")]
+    space: Option<String>,
+    /// List the space's files with this key prefix, sorted by key; '' lists all files that have a key
+    #[arg(long, value_name = "PREFIX", requires = "space")]
+    prefix: Option<String>,
+    /// Filter by upload metadata, for example batch=2412
+    #[arg(long = "where", value_name = "KEY=VALUE", value_parser = parse_pair, conflicts_with = "prefix")]
+    metadata: Vec<(String, String)>,
+}
+
+/// Shows a material.
+#[derive(Debug, Args)]
+pub(crate) struct ShowArgs {
+    /// Material ID (see 'microtome ls')
+    id: MaterialId,
+}
+
+/// Downloads a material.
+#[derive(Debug, Args)]
+pub(crate) struct GetArgs {
+    /// Material ID (see 'microtome ls'), or a file's key if --space is given
+    #[arg(value_name = "ID|KEY")]
+    what: String,
+    /// Space in which to look up the key
+    #[arg(long, value_name = "NAME")]
+    space: Option<String>,
+    /// Output file, or '-' for standard output; defaults to the material's name
+    #[arg(short, long, value_name = "FILE")]
+    output: Option<PathBuf>,
+}
+
+/// Deletes materials.
+#[derive(Debug, Args)]
+pub(crate) struct RmArgs {
+    /// Material IDs (see 'microtome ls')
+    #[arg(required = true)]
+    ids: Vec<MaterialId>,
+    /// Only say how many results would be deleted with them
+    #[arg(long)]
+    dry_run: bool,
+}
+
+/// Lists the materials.
+pub(crate) async fn list(context: &Context, options: LsArgs) -> anyhow::Result<()> {
+    let materials = match (&options.space, &options.prefix) {
+        (Some(space), Some(prefix)) => return files(context, space, prefix).await,
+        (space, _) if !options.metadata.is_empty() => {
+            fetch_all_pages(async |query| {
+                context.client.materials_with(&options.metadata, space.as_deref(), &query).await
+            })
+            .await?
+        }
+        (Some(space), None) => fetch_all_pages(async |query| context.client.materials_in(space, &query).await).await?,
+        (None, _) => fetch_all_pages(async |query| context.client.materials(&query).await).await?,
+    };
+    show_list(context, &materials)
+}
+
+/// Prints one material per line.
+pub(crate) fn show_list(context: &Context, materials: &[Material]) -> anyhow::Result<()> {
+    if context.terminal.json {
+        return context.terminal.document(&materials);
+    }
+    if materials.is_empty() {
+        note("no materials yet: upload one with 'microtome put FILE'");
+        return Ok(());
+    }
+    let row = |material: &Material| {
+        vec![
+            Cell::new(&material.id),
+            Cell::new(&material.name),
+            Cell::new(format_size(material)),
+            state(&material.state),
+            Cell::new(replica_count(material)),
+            Cell::new(time(material.created_at)),
+            Cell::new(expiry(material)),
+            Cell::new(material.owner.as_deref().unwrap_or("-")),
+        ]
+    };
+    let rows = materials.iter().map(row).collect();
+    context.terminal.table(&["ID", "NAME", "SIZE", "STATE", "COPIES", "CREATED", "ENDS", "SENT BY"], rows, &[2, 4])
+}
+
+/// Formats the expiry date and the idle timeout, if set.
+fn expiry(material: &Material) -> String {
+    let idle = material.terms.idle_s.map(|seconds| format!("unread for {}", span(seconds)));
+    let expiry: Vec<_> = material.terms.expires_at.map(time).into_iter().chain(idle).collect();
+    if expiry.is_empty() { "-".to_owned() } else { expiry.join(", or ") }
+}
+
+/// Prints the files in a space whose keys start with `prefix`.
+async fn files(context: &Context, space: &str, prefix: &str) -> anyhow::Result<()> {
+    let files = fetch_all_files(context, space, prefix).await?;
+    if context.terminal.json {
+        return context.terminal.document(&files);
+    }
+    let row = |file: &SpaceFile| {
+        let cells = [Cell::new(&file.key), Cell::new(size(file.size)), Cell::new(time(file.created_at))];
+        cells.into_iter().chain([Cell::new(&file.material)]).collect()
+    };
+    context.terminal.table(&["KEY", "SIZE", "CREATED", "ID"], files.iter().map(row).collect(), &[1])
+}
+
+/// Fetches all files in a space whose keys start with `prefix`.
+pub(crate) async fn fetch_all_files(
+    context: &Context,
+    space: &str,
+    prefix: &str,
+) -> Result<Vec<SpaceFile>, ClientError> {
+    let mut query =
+        FilesQuery { prefix: Some(prefix.to_owned()), limit: Some(PAGE_ITEMS_MAX), ..FilesQuery::default() };
+    let mut all = Vec::new();
+    loop {
+        let page = context.client.files(space, &query).await?;
+        all.extend(page.items);
+        if page.next_cursor.is_none() {
+            return Ok(all);
+        }
+        query.cursor = page.next_cursor;
+    }
+}
+
+fn format_size(material: &Material) -> String {
+    if material.size_unknown { "not known yet".to_owned() } else { size(material.size) }
+}
+
+/// Shows a material.
+pub(crate) async fn show(context: &Context, options: ShowArgs) -> anyhow::Result<()> {
+    let material = context.client.material(&options.id).await?;
+    if context.terminal.json {
+        return context.terminal.document(&material);
+    }
+    let mut pairs = vec![
+        ("id", material.id.to_string()),
+        ("name", material.name.clone()),
+        (
+            "size",
+            match material.size_unknown {
+                true => format_size(&material),
+                false => format!("{} ({} bytes)", size(material.size), material.size),
+            },
+        ),
+        ("media type", material.media_type.clone()),
+        ("state", name_of(&material.state)),
+        ("copies", format!("{} of {} wanted", material.population_live, material.population)),
+        ("created", time(material.created_at)),
+    ];
+    if material.terms.expires_at.is_some() || material.terms.idle_s.is_some() {
+        pairs.push(("ends", expiry(&material)));
+    }
+    pairs.extend(material.archive.as_ref().map(|status| ("archive", archive::describe(status))));
+    pairs.extend(describe_hold(&material).map(|hold| ("hold", hold)));
+    pairs.extend(material.owner.clone().map(|owner| ("sent by", owner)));
+    pairs.extend(material.used_at.map(|used_at| ("last read", time(used_at))));
+    pairs.extend(material.replicas.iter().find_map(|replica| replica.check.clone()).map(|check| ("check", check)));
+    pairs.extend(material.blake3.clone().map(|hash| ("blake3", hash)));
+    pairs.extend(material.terms.space.clone().map(|space| ("space", space)));
+    pairs.extend(material.terms.key.clone().map(|key| ("key", key)));
+    pairs.extend(material.terms.metadata.iter().map(|(key, value)| (key.as_str(), value.clone())));
+    pairs.extend(material.origin.as_ref().map(|origin| ("created by", origin.run.to_string())));
+    pairs.extend(material.upload_url.clone().map(|url| ("upload", url)));
+    match slide_of(context, &material).await? {
+        Some(slide) => {
+            pairs.push(("slide", describe_slide(&slide)));
+            pairs.push(("viewer", context.page_url(&material.view)));
+        }
+        None if material.state == MaterialState::Archived => pairs.push(("viewer", context.page_url(&material.view))),
+        None if material.blake3.is_some() => pairs.push(("slide", "no".to_owned())),
+        None => {}
+    }
+    context.terminal.pairs(&pairs)?;
+    let row = |replica: &microtome_proto::material::Replica| {
+        let live = if replica.live { "yes" } else { "no" };
+        let cells = [Cell::new(&replica.node), state(&replica.state), Cell::new(live), Cell::new(replica.generation)];
+        cells.into_iter().chain([Cell::new(&replica.url)]).collect()
+    };
+    let rows = material.replicas.iter().map(row).collect();
+    context.terminal.line("")?;
+    context.terminal.table(&["NODE", "COPY", "ANSWERS", "GENERATION", "URL"], rows, &[3])
+}
+
+/// Returns the slide properties if the material is a slide and is currently readable.
+async fn slide_of(context: &Context, material: &Material) -> anyhow::Result<Option<SlideInfo>> {
+    if !matches!(material.state, MaterialState::Ready | MaterialState::Degraded) {
+        return Ok(None);
+    }
+    match context.client.slide_info(&material.id).await {
+        Ok(slide) => Ok(Some(slide)),
+        Err(error) => match error.code() {
+            Some(Code::NotASlide | Code::UnsupportedSlide | Code::DamagedSlide | Code::Unavailable) => Ok(None),
+            _ => Err(error.into()),
+        },
+    }
+}
+
+fn describe_slide(slide: &SlideInfo) -> String {
+    let mpp = slide.mpp_x.map(|mpp| format!(", {mpp} µm per pixel")).unwrap_or_default();
+    format!("{}, {} × {} pixels, {} levels{mpp}", slide.vendor, slide.width, slide.height, slide.levels.len())
+}
+
+/// Formats the live and the target replica count.
+fn replica_count(material: &Material) -> String {
+    format!("{}/{}", material.population_live, material.population)
+}
+
+/// Downloads a material.
+pub(crate) async fn get(context: &Context, options: GetArgs) -> anyhow::Result<()> {
+    let id = match &options.space {
+        Some(space) => match context.client.file_under(space, &options.what).await? {
+            Some(file) => file.material,
+            None => {
+                return Err(NotFound(format!("there is no file '{}' in the space '{space}'", options.what)).into());
+            }
+        },
+        None => options.what.parse().map_err(|_| {
+            WrongUsage(
+                "invalid material ID: list IDs with 'microtome ls', or pass --space to download by key".to_owned(),
+            )
+        })?,
+    };
+    let mut material = context.client.material(&id).await?;
+    // Anonymous readers and material tokens may not ask for a restore, but their download starts one.
+    if material.state == MaterialState::Archived
+        && let Ok(restoring) = context.client.unarchive_material(&id).await
+    {
+        material = archive::wait_for_transfer(context, restoring).await?;
+    }
+    if material.state == MaterialState::Deleting {
+        bail!("{} was deleted: its replicas are being removed", material.id);
+    }
+    if options.output.as_deref() == Some(Path::new("-")) {
+        return print_file(context, &material).await;
+    }
+    let to = match options.output {
+        Some(path) => path,
+        None => default_output_path(&material)?,
+    };
+    let progress = Progress::of_bytes(&material.name, material.size);
+    let done = context.client.download(&material, &to, &|bytes| progress.set(bytes)).await?;
+    drop(progress);
+    if context.terminal.json {
+        let result = serde_json::json!({
+            "id": material.id, "path": to, "size": done.size, "resumed_from": done.resumed_from,
+            "blake3": material.blake3,
+        });
+        return context.terminal.document(&result);
+    }
+    context.terminal.data(&to.display().to_string())
+}
+
+async fn print_file(context: &Context, material: &Material) -> anyhow::Result<()> {
+    const PIECE_LEN: usize = 64 << 10;
+    let mut output = DataOutput::new();
+    if output.is_exact() {
+        // The buffer of standard output would search gigabytes for line breaks.
+        let stdout = io::stdout().as_fd().try_clone_to_owned().context("cannot write to standard output")?;
+        return match context.client.fetch(material, None, &mut tokio::fs::File::from_std(stdout.into())).await {
+            Err(ClientError::Io { source, .. }) => Err(output_failed(source)),
+            other => other.map(drop).map_err(Into::into),
+        };
+    }
+    let (mut writer, mut reader) = tokio::io::duplex(PIECE_LEN);
+    let fetch = async move { anyhow::Ok(context.client.fetch(material, None, &mut writer).await?) };
+    let print = async {
+        let mut piece = vec![0; PIECE_LEN];
+        while let len @ 1.. = reader.read(&mut piece).await? {
+            output.write(&piece[..len])?;
+        }
+        Ok(())
+    };
+    tokio::try_join!(fetch, print).map(drop)
+}
+
+/// Derives a local file name from the material's name. The name is untrusted, so it must not escape the current folder
+/// or overwrite a file.
+fn default_output_path(material: &Material) -> anyhow::Result<PathBuf> {
+    let name = material.name.rsplit(['/', '\\']).next().unwrap_or_default();
+    let plain = !name.is_empty() && name != "." && name != ".." && !name.chars().any(char::is_control);
+    let path = PathBuf::from(if plain { name } else { material.id.as_str() });
+    if path.exists() {
+        bail!("{} already exists: choose an output file with -o FILE", path.display());
+    }
+    Ok(path)
+}
+
+/// Deletes materials.
+pub(crate) async fn remove(context: &Context, options: RmArgs) -> anyhow::Result<()> {
+    let [id] = options.ids.as_slice() else {
+        let mut tally = OutcomeCounter::default();
+        for id in &options.ids {
+            tally.count(id.as_str(), delete(context, id, options.dry_run).await)?;
+            if tally.is_cluster_unreachable() {
+                break;
+            }
+        }
+        return tally.finish(options.ids.len(), if options.dry_run { "checked" } else { "deleted" });
+    };
+    delete(context, id, options.dry_run).await
+}
+
+async fn delete(context: &Context, id: &MaterialId, is_dry_run: bool) -> anyhow::Result<()> {
+    if is_dry_run {
+        let results = context.client.result_counts(id).await.with_context(|| format!("cannot delete {id}"))?;
+        return match context.terminal.json {
+            true => context.terminal.record(&serde_json::json!({ "id": id, "deleted": false, "results": results })),
+            false => context
+                .terminal
+                .line(&format!("would delete {id} and {} of its results, and keep {}", results.removed, results.kept)),
+        };
+    }
+    announce_results(context, id, "deleted").await.with_context(|| format!("cannot delete {id}"))?;
+    context.client.delete_material(id).await.with_context(|| format!("cannot delete {id}"))?;
+    match context.terminal.json {
+        true => context.terminal.record(&serde_json::json!({ "id": id, "deleted": true })),
+        false => context.terminal.line(&format!("deleted {id}")),
+    }
+}

@@ -1,0 +1,86 @@
+//! `hold` and `release`.
+
+use super::move_and_trash::change_each;
+use crate::{
+    commands::{
+        Context,
+        arguments::{dates::parse_future, names},
+    },
+    failure::NotFound,
+};
+use clap::{ArgGroup, Args};
+use microtome_proto::{CaseId, MaterialId, Timestamp, hold::PatchHold, limits::PAGE_ITEMS_MAX, search::MaterialSearch};
+
+#[derive(Debug, Args)]
+#[group(required = true, multiple = true)]
+pub(crate) struct Selection {
+    /// Material IDs (see 'microtome find')
+    ids: Vec<MaterialId>,
+    /// All materials that are in this case now, including those in the trash
+    #[arg(long)]
+    case: Option<String>,
+}
+
+#[derive(Debug, Args)]
+#[command(group(ArgGroup::new("kind").required(true).multiple(true)))]
+pub(crate) struct HoldArgs {
+    #[command(flatten)]
+    materials: Selection,
+    /// Keep at least until this date (2036-12-31) or for this long (10y)
+    #[arg(long, group = "kind", value_name = "DATE", value_parser = parse_future)]
+    until: Option<Timestamp>,
+    /// Keep until released. All readers of the material see the reason
+    #[arg(long, group = "kind", value_name = "REASON")]
+    legal: Option<String>,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct ReleaseArgs {
+    #[command(flatten)]
+    materials: Selection,
+    /// Remove the date set with 'hold --until', instead of the legal hold
+    #[arg(long)]
+    date: bool,
+}
+
+pub(crate) async fn hold(context: &Context, HoldArgs { materials, until, legal }: HoldArgs) -> anyhow::Result<()> {
+    change(context, materials, "held", &PatchHold { keep_until: until.map(Some), legal_hold: legal.map(Some) }).await
+}
+
+pub(crate) async fn release(context: &Context, ReleaseArgs { materials, date }: ReleaseArgs) -> anyhow::Result<()> {
+    let patch = PatchHold { keep_until: date.then_some(None), legal_hold: (!date).then_some(None) };
+    change(context, materials, "released", &patch).await
+}
+
+async fn change(
+    context: &Context,
+    Selection { mut ids, case }: Selection,
+    done: &str,
+    patch: &PatchHold,
+) -> anyhow::Result<()> {
+    if let Some(case) = case {
+        ids.extend(materials_of(context, &names::case(context, &case).await?).await?);
+    }
+    change_each(context, &ids, done, async |id| Ok(context.client.patch_hold(id, patch).await?)).await
+}
+
+async fn materials_of(context: &Context, case: &CaseId) -> anyhow::Result<Vec<MaterialId>> {
+    let mut ids = Vec::new();
+    for trashed in [false, true] {
+        let mut search = MaterialSearch {
+            case: Some(case.clone()),
+            trashed: Some(trashed),
+            limit: Some(PAGE_ITEMS_MAX),
+            ..MaterialSearch::default()
+        };
+        loop {
+            let page = context.client.search_materials(&search).await?;
+            ids.extend(page.items.into_iter().map(|found| found.material.id));
+            search.cursor = page.next_cursor;
+            if search.cursor.is_none() {
+                break;
+            }
+        }
+    }
+    if ids.is_empty() { Err(NotFound(format!("{case} does not exist or has no materials")).into()) } else { Ok(ids) }
+}

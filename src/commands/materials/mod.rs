@@ -1,0 +1,57 @@
+//! `materials`: the stored files.
+
+mod archive;
+pub(super) mod daily_verbs;
+pub(super) mod find;
+mod holds;
+mod move_and_trash;
+mod placement;
+mod population;
+
+use super::{Context, transfer::import};
+use clap::Subcommand;
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum MaterialsCommand {
+    /// Show a material's details, replicas and slide properties
+    Show(daily_verbs::ShowArgs),
+    /// Rename a material
+    Rename(move_and_trash::RenameArgs),
+    /// Move materials to a case
+    Mv(move_and_trash::MoveArgs),
+    /// Move materials to the trash, which keeps them for 24 hours
+    Trash(move_and_trash::MaterialIds),
+    /// Restore materials from the trash
+    Untrash(move_and_trash::MaterialIds),
+    /// Move materials to their archive now
+    Archive(archive::ArchiveArgs),
+    /// Restore materials from their archive
+    Unarchive(archive::ArchiveArgs),
+    /// Protect materials against deletion, until a date or by a legal hold
+    Hold(holds::HoldArgs),
+    /// End a legal hold
+    Release(holds::ReleaseArgs),
+    /// Change the number of replicas of stored materials
+    Population(population::PopulationArgs),
+    /// Explain why a material's replicas lie where they do
+    Placement(placement::PlacementArgs),
+    /// Import files from folders, tusd, S3, Swift and web servers
+    Import(Box<import::ImportArgs>),
+}
+
+pub(super) async fn run(context: &Context, command: MaterialsCommand) -> anyhow::Result<()> {
+    match command {
+        MaterialsCommand::Show(options) => daily_verbs::show(context, options).await,
+        MaterialsCommand::Rename(options) => move_and_trash::rename(context, options).await,
+        MaterialsCommand::Mv(options) => move_and_trash::move_to_case(context, options).await,
+        MaterialsCommand::Trash(options) => move_and_trash::trash(context, options).await,
+        MaterialsCommand::Untrash(options) => move_and_trash::untrash(context, options).await,
+        MaterialsCommand::Archive(options) => archive::archive(context, options).await,
+        MaterialsCommand::Unarchive(options) => archive::unarchive(context, options).await,
+        MaterialsCommand::Hold(options) => holds::hold(context, options).await,
+        MaterialsCommand::Release(options) => holds::release(context, options).await,
+        MaterialsCommand::Population(options) => population::run(context, options).await,
+        MaterialsCommand::Placement(options) => placement::run(context, options).await,
+        MaterialsCommand::Import(options) => Box::pin(import::run(context, *options)).await,
+    }
+}

@@ -1,0 +1,145 @@
+//! `rename`, `mv`, `trash` and `untrash`.
+
+use crate::{
+    commands::{Context, arguments::names},
+    failure::OutcomeCounter,
+    terminal::{note, time},
+};
+use anyhow::{Context as _, bail};
+use clap::Args;
+use microtome_proto::{
+    CaseId, Code, MaterialId,
+    material::{Content, Material, MoveMaterial, PatchMaterial},
+    run::ResultCounts,
+    search::CaseSearch,
+};
+use std::collections::BTreeSet;
+
+#[derive(Debug, Args)]
+pub(crate) struct RenameArgs {
+    /// Material ID (see 'microtome find')
+    id: MaterialId,
+    /// New name
+    name: String,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct MaterialIds {
+    /// Material IDs (see 'microtome find')
+    #[arg(required = true)]
+    pub(crate) ids: Vec<MaterialId>,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct MoveArgs {
+    #[command(flatten)]
+    materials: MaterialIds,
+    /// Name or ID of the new case
+    #[arg(long, required_unless_present = "by_name")]
+    case: Option<String>,
+    /// Use the case with whose name the file's name or barcode begins
+    #[arg(long, conflicts_with = "case")]
+    by_name: bool,
+}
+
+pub(crate) async fn rename(context: &Context, RenameArgs { id, name }: RenameArgs) -> anyhow::Result<()> {
+    let patch = PatchMaterial { name: Some(name), ..PatchMaterial::default() };
+    change_each(context, &[id], "renamed", async |id| Ok(context.client.patch_material(id, &patch).await?)).await
+}
+
+pub(crate) async fn move_to_case(context: &Context, options: MoveArgs) -> anyhow::Result<()> {
+    let given = names::optional(context, options.case.as_deref(), names::case).await?;
+    let change = async |id: &MaterialId| {
+        let case = match &given {
+            Some(case) => case.clone(),
+            None => matching_case(context, context.client.material(id).await?).await?,
+        };
+        Ok(context.client.move_material(id, &MoveMaterial { case: Some(case) }).await?)
+    };
+    change_each(context, &options.materials.ids, "moved", change).await
+}
+
+/// Refuses to choose among several cases, because a slide in the wrong case belongs to the wrong patient.
+async fn matching_case(context: &Context, material: Material) -> anyhow::Result<CaseId> {
+    let barcode = if let Some(Content::Slide { barcode }) = material.content { barcode } else { None };
+    let mut cases = BTreeSet::new();
+    for text in barcode.into_iter().chain([material.name.clone()]) {
+        let search = CaseSearch { for_name: Some(text), limit: Some(2), ..CaseSearch::default() };
+        cases.extend(context.client.search_cases(&search).await?.items.into_iter().map(|found| found.case.id));
+    }
+    match (cases.pop_first(), cases.pop_first()) {
+        (Some(case), None) => Ok(case),
+        (Some(one), Some(other)) => bail!("both {one} and {other} match '{}': choose with --case", material.name),
+        _ => bail!("no case matches '{}': create it with 'microtome cases add', or use --case", material.name),
+    }
+}
+
+pub(crate) async fn trash(context: &Context, MaterialIds { ids }: MaterialIds) -> anyhow::Result<()> {
+    let trash = async |id: &MaterialId| {
+        announce_results(context, id, "moved to the trash").await?;
+        Ok(context.client.trash_material(id).await?)
+    };
+    change_each(context, &ids, "trashed", trash).await
+}
+
+/// Says what will become of a material's results.
+pub(crate) async fn announce_results(context: &Context, id: &MaterialId, fate: &str) -> anyhow::Result<()> {
+    let ResultCounts { removed, kept } = match context.client.result_counts(id).await {
+        // An earlier version keeps all results, and an upload's part has none.
+        Err(error) if error.code() == Some(Code::NotFound) => return Ok(()),
+        counts => counts?,
+    };
+    let results = |count: usize| if count == 1 { "1 result".to_owned() } else { format!("{count} results") };
+    if removed > 0 {
+        note(&format!("{} of {id} will be {fate} with it", results(removed)));
+    }
+    if kept > 0 {
+        note(&format!("{} of {id} will stay: published or held", results(kept)));
+    }
+    Ok(())
+}
+
+pub(crate) async fn untrash(context: &Context, MaterialIds { ids }: MaterialIds) -> anyhow::Result<()> {
+    change_each(context, &ids, "restored", async |id| Ok(context.client.restore_material(id).await?)).await
+}
+
+pub(crate) async fn change_each(
+    context: &Context,
+    ids: &[MaterialId],
+    done: &str,
+    change: impl AsyncFn(&MaterialId) -> anyhow::Result<Material>,
+) -> anyhow::Result<()> {
+    let mut outcomes = OutcomeCounter::default();
+    for id in ids {
+        let changed = change(id).await.with_context(|| format!("{id} was not {done}"));
+        let outcome = changed.and_then(|material| print(context, done, &material));
+        if ids.len() == 1 {
+            return outcome;
+        }
+        outcomes.count(id.as_str(), outcome)?;
+        if outcomes.is_cluster_unreachable() {
+            break;
+        }
+    }
+    outcomes.finish(ids.len(), done)
+}
+
+fn print(context: &Context, done: &str, material: &Material) -> anyhow::Result<()> {
+    if context.terminal.json {
+        return context.terminal.record(material);
+    }
+    let place = match (material.trashed_until, &material.terms.case) {
+        (Some(until), _) => format!("; 'microtome materials untrash' restores it until {}", time(until)),
+        (None, Some(case)) => format!(" in {case}"),
+        (None, None) => String::new(),
+    };
+    let hold = describe_hold(material).map(|hold| format!("; {hold}")).unwrap_or_default();
+    context.terminal.line(&format!("{done} {}: {}{place}{hold}", material.id, material.name))
+}
+
+/// Says why a material cannot be deleted, if so.
+pub(crate) fn describe_hold(Material { hold, .. }: &Material) -> Option<String> {
+    let legal = hold.legal_hold.as_ref().map(|reason| format!("legal hold ({reason})"));
+    let date = hold.keep_until.map(|until| format!("kept at least until {}", time(until)));
+    legal.into_iter().chain(date).reduce(|legal, date| format!("{legal}, {date}"))
+}

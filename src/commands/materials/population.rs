@@ -1,0 +1,110 @@
+//! `population`: changes the number of replicas of stored materials.
+
+use crate::{
+    commands::{
+        Context,
+        nodes::operation_summary::{amount, pluralise},
+    },
+    progress::Progress,
+    terminal::size,
+};
+use anyhow::ensure;
+use clap::Args;
+use microtome_proto::{
+    MaterialId,
+    limits::POPULATION_MAX,
+    node_operation::OperationOptions,
+    placement::{PopulationChange, SetPopulation},
+};
+
+#[derive(Debug, Args)]
+pub(crate) struct PopulationArgs {
+    /// Number of replicas
+    #[arg(value_name = "N", value_parser = clap::value_parser!(u32).range(1..=i64::from(POPULATION_MAX)))]
+    population: u32,
+    #[command(flatten)]
+    selection: Selection,
+    /// Also delete replicas of materials that have more, unless they are on hold
+    #[arg(long)]
+    lower: bool,
+    /// Show the room that is needed without changing anything
+    #[arg(long)]
+    dry_run: bool,
+    /// Go ahead even if there are not enough nodes or not enough room
+    #[arg(long)]
+    force: bool,
+}
+
+#[derive(Debug, Args)]
+#[group(required = true, multiple = false)]
+struct Selection {
+    /// Material IDs (see 'microtome find')
+    ids: Vec<MaterialId>,
+    /// All materials that are in this space now
+    #[arg(long)]
+    space: Option<String>,
+    /// All materials
+    #[arg(long)]
+    all: bool,
+}
+
+pub(crate) async fn run(context: &Context, args: PopulationArgs) -> anyhow::Result<()> {
+    let PopulationArgs { population, selection: Selection { ids: materials, space, all }, lower, dry_run, force } =
+        args;
+    if let Some(space) = &space {
+        // A misspelt name must not look like an empty space.
+        context.client.space(space).await?;
+    }
+    let request = SetPopulation { population, materials, space, all, lower, so_far: None };
+    let expected = context.client.cluster().await?.materials;
+    let mut change = send_all_pages(context, request.clone(), true, expected).await?;
+    if !dry_run {
+        ensure!(
+            force || change.unplaced.copies == 0,
+            "nothing was changed: there is no node or no room for {}. Add a node, free space, or use --force",
+            amount(change.unplaced)
+        );
+        let PopulationChange { selected, raised, lowered, kept_higher, .. } =
+            send_all_pages(context, request, false, change.selected).await?;
+        // The room is that of the preview, because the first clones have taken some by now.
+        change = PopulationChange { selected, raised, lowered, kept_higher, ..change };
+    }
+    if context.terminal.json {
+        return context.terminal.document(&change);
+    }
+    context.terminal.lines(describe(&change, population, dry_run, lower))
+}
+
+async fn send_all_pages(
+    context: &Context,
+    mut request: SetPopulation,
+    dry_run: bool,
+    expected: u64,
+) -> anyhow::Result<PopulationChange> {
+    let progress = Progress::of_fraction(if dry_run { "checking the room" } else { "changing the population" });
+    loop {
+        let change = context.client.set_population(&request, OperationOptions { dry_run, force: false }).await?;
+        if change.next.is_none() {
+            return Ok(change);
+        }
+        progress
+            .set_fraction(change.selected as f64 / expected.max(1) as f64, &format!("{} materials", change.selected));
+        request.so_far = Some(change);
+    }
+}
+
+fn describe(change: &PopulationChange, population: u32, dry_run: bool, lower: bool) -> Vec<String> {
+    let PopulationChange { raised, lowered, kept_higher, added, unplaced, deleted, .. } = *change;
+    let (prefix, selected) =
+        (if dry_run { "dry run: " } else { "" }, pluralise(change.selected, "material", "materials"));
+    let why_kept = if lower { "on hold" } else { "--lower deletes their surplus" };
+    let lines = [
+        (true, format!("{prefix}population {population} for {selected}: {raised} raised, {lowered} lowered")),
+        (added.copies > 0, format!("to clone: {}; the nodes have room for {}", amount(added), size(change.room))),
+        (unplaced.copies > 0, format!("no node or no room for: {}", amount(unplaced))),
+        (deleted.copies > 0, format!("to delete: {}", amount(deleted))),
+        (kept_higher > 0, format!("left with a higher population: {kept_higher} ({why_kept})")),
+        (added.copies > 0 && !dry_run, "'microtome status' shows the progress".to_owned()),
+    ];
+    lines.into_iter().filter(|(applies, _)| *applies).map(|(_, line)| line).collect()
+}

@@ -1,0 +1,44 @@
+//! `nodes`: runs, lists and maintains storage nodes.
+
+pub(super) mod listing;
+mod maintenance;
+pub(super) mod operation_summary;
+pub(super) mod operations;
+pub(super) mod rebalance;
+
+use super::{Context, serve};
+use clap::Subcommand;
+use microtome_proto::node_operation::Operation;
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum NodesCommand {
+    /// List storage nodes
+    Ls,
+    /// Run a storage node
+    Serve(Box<serve::NodeArgs>),
+    /// Stop placing new data on a node, keeping its existing data
+    Cordon(operations::NodeOperationArgs),
+    /// Return a node to service and cancel any drain
+    Uncordon(operations::NodeOperationArgs),
+    /// Announce planned downtime of a node, so that its data is not re-replicated
+    Maintenance(maintenance::MaintenanceArgs),
+    /// Move all data off a node
+    Drain(operations::NodeOperationArgs),
+    /// Permanently remove a node from the cluster
+    Rm(operations::RemoveNodeArgs),
+    /// Move replicas to even out disk usage across nodes
+    Rebalance(rebalance::RebalanceArgs),
+}
+
+pub(super) async fn run(context: &Context, command: NodesCommand) -> anyhow::Result<()> {
+    match command {
+        NodesCommand::Ls => listing::nodes(context).await,
+        NodesCommand::Serve(options) => Box::pin(serve::node(context.terminal, *options)).await,
+        NodesCommand::Cordon(options) => operations::act(context, Operation::Cordon, options).await,
+        NodesCommand::Uncordon(options) => operations::act(context, Operation::Uncordon, options).await,
+        NodesCommand::Maintenance(options) => maintenance::maintain(context, options).await,
+        NodesCommand::Drain(options) => operations::act(context, Operation::Drain, options).await,
+        NodesCommand::Rm(options) => operations::remove(context, options).await,
+        NodesCommand::Rebalance(options) => rebalance::run(context, options).await,
+    }
+}

@@ -1,0 +1,356 @@
+//! `run` and `runs`: start and control pipeline runs.
+
+mod input_pairs;
+mod logs;
+pub(super) mod result_download;
+mod ro_crate;
+
+use super::{Context, batches, fetch_all_pages};
+use crate::{
+    config::parse_pair,
+    progress::Progress,
+    terminal::{name_of, note, state, time},
+};
+use anyhow::bail;
+use clap::{Args, Subcommand};
+use comfy_table::Cell;
+use microtome_client::Client;
+use microtome_proto::{
+    MaterialId, RunId,
+    batch::CreateBatch,
+    limits::RUN_PARTS_MAX,
+    provenance::{Provenance, RunFile, RunFolder},
+    run::{CreateRun, Destination, Run as RunInfo, RunState},
+};
+use serde_json::{Map, Value};
+use std::{path::PathBuf, time::Duration};
+
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
+
+/// Runs a pipeline.
+#[derive(Debug, Args)]
+pub(crate) struct RunArgs {
+    /// Pipeline to run: tissue, stain, focus, nuclei, or an installed one (see 'microtome pipelines ls')
+    pipeline: String,
+    /// IDs of the input materials
+    ids: Vec<MaterialId>,
+    #[command(flatten)]
+    how: CommonRunArgs,
+    /// Split the run across at most this many nodes; 1 disables splitting
+    #[arg(long, value_name = "N", conflicts_with = "many", value_parser = clap::value_parser!(u32).range(1..=i64::from(RUN_PARTS_MAX)))]
+    parts: Option<u32>,
+    /// Start one run per material, skipping materials that were already processed
+    #[arg(long, group = "many")]
+    each: bool,
+    /// With --each or --space: also process materials that were already processed
+    #[arg(long, requires = "many")]
+    force: bool,
+    /// Start one run per file in this space, skipping files that were already processed
+    #[arg(long, value_name = "NAME", group = "many", conflicts_with = "ids")]
+    space: Option<String>,
+    /// With --space: process only files with this key prefix
+    #[arg(long, value_name = "KEY", requires = "space", default_value = "")]
+    prefix: String,
+    /// With --space: start a single run over all files instead of one per file
+    #[arg(long, requires = "space")]
+    together: bool,
+    /// With --space: start one run per pair of files whose keys, after the prefix, have the same text in place of '*'
+    #[arg(long, num_args = 2, value_names = ["FIRST", "SECOND"], requires = "space", conflicts_with = "together", value_parser = input_pairs::parse_pattern)]
+    pair: Vec<(String, String)>,
+    /// Wait for completion and print the results
+    #[arg(long)]
+    follow: bool,
+}
+
+/// Options shared by runs and batches.
+#[derive(Debug, Clone, Args)]
+pub(super) struct CommonRunArgs {
+    /// Pipeline parameter; the value is parsed as JSON if possible, otherwise used as a string
+    #[arg(long = "param", value_name = "KEY=VALUE", value_parser = parse_pair)]
+    parameters: Vec<(String, String)>,
+    /// Display name
+    #[arg(long)]
+    pub(super) name: Option<String>,
+    /// Priority from -100 to 100; higher priorities start first
+    #[arg(long, value_name = "N", default_value_t = 0, allow_negative_numbers = true)]
+    pub(super) priority: i8,
+    /// Send a notification on completion to mailto:ADDRESS or a webhook URL
+    #[arg(long, value_name = "RECIPIENT")]
+    pub(super) notify: Vec<String>,
+    /// Space for the output files; by default they are stored with their inputs
+    #[arg(long, value_name = "SPACE", requires = "key")]
+    to: Option<String>,
+    /// Key for the output files, overwriting existing ones; placeholders: {name} {key} {output} {date} {run}
+    #[arg(long, value_name = "PATTERN", requires = "to")]
+    key: Option<String>,
+}
+
+impl CommonRunArgs {
+    /// Returns the destination of the output files.
+    pub(super) fn destination(&self) -> Option<Destination> {
+        Some(Destination { space: self.to.clone()?, key: self.key.clone()? })
+    }
+
+    /// Parses the parameters using the pipeline's parameter schema, so that numeric-looking strings stay strings.
+    pub(super) async fn parameters(&self, context: &Context, pipeline: &str) -> anyhow::Result<Value> {
+        let schema = match self.parameters.is_empty() {
+            true => Value::Null,
+            false => context.client.pipeline(pipeline).await?.form,
+        };
+        let value = |key: &str, text: &String| match schema["properties"][key]["type"] == "string" {
+            true => Value::String(text.clone()),
+            false => serde_json::from_str(text).unwrap_or_else(|_| Value::String(text.clone())),
+        };
+        Ok(Value::Object(self.parameters.iter().map(|(key, text)| (key.clone(), value(key, text))).collect()))
+    }
+}
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum RunsCommand {
+    /// List runs
+    Ls,
+    /// Show a run with its results, parameters, and the hashes of its package, inputs and databases
+    Show {
+        /// Run ID
+        run: RunId,
+    },
+    /// Download the output files of a run, as an RO-Crate
+    Get {
+        /// Run ID
+        run: RunId,
+        /// A new or empty folder
+        folder: PathBuf,
+    },
+    /// Print a run's logs
+    Logs(logs::LogsArgs),
+    /// Pause runs
+    Pause(RunIdsArgs),
+    /// Resume paused runs
+    Resume(RunIdsArgs),
+    /// Cancel runs
+    Cancel(RunIdsArgs),
+}
+
+pub(crate) async fn manage(context: &Context, command: RunsCommand) -> anyhow::Result<()> {
+    match command {
+        RunsCommand::Ls => list(context).await,
+        RunsCommand::Logs(options) => logs::show(context, options).await,
+        RunsCommand::Pause(options) => act(context, options, RunAction::Pause).await,
+        RunsCommand::Resume(options) => act(context, options, RunAction::Resume).await,
+        RunsCommand::Cancel(options) => act(context, options, RunAction::Cancel).await,
+        RunsCommand::Show { run } => show(context, &run).await,
+        RunsCommand::Get { run, folder } => {
+            result_download::download(context, run.as_str(), vec![context.client.run(&run).await?], &folder).await
+        }
+    }
+}
+
+/// Selects runs by ID.
+#[derive(Debug, Args)]
+pub(crate) struct RunIdsArgs {
+    /// Run IDs
+    #[arg(required = true)]
+    runs: Vec<RunId>,
+}
+
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum RunAction {
+    Pause,
+    Resume,
+    Cancel,
+}
+
+/// Pauses, resumes or cancels runs.
+pub(crate) async fn act(context: &Context, RunIdsArgs { runs }: RunIdsArgs, act: RunAction) -> anyhow::Result<()> {
+    for id in &runs {
+        let run = match act {
+            RunAction::Pause => context.client.pause_run(id).await?,
+            RunAction::Resume => context.client.resume_run(id).await?,
+            RunAction::Cancel => context.client.cancel_run(id).await?,
+        };
+        match context.terminal.json {
+            true => context.terminal.record(&run)?,
+            false => context.terminal.line(&format!("{id}  {}", name_of(&run.state)))?,
+        }
+    }
+    Ok(())
+}
+
+/// Starts a run, or a batch of them.
+pub(crate) async fn run(context: &Context, options: RunArgs) -> anyhow::Result<()> {
+    let to = options.how.destination();
+    let CommonRunArgs { name, priority, notify, .. } = options.how.clone();
+    let parameters = options.how.parameters(context, &options.pipeline).await?;
+    if options.each || options.space.is_some() {
+        let mut request = CreateBatch {
+            pipeline: options.pipeline,
+            name,
+            inputs: options.ids,
+            space: options.space,
+            prefix: options.prefix,
+            parameters,
+            priority,
+            force: options.force,
+            notify,
+            notify_failures_only: false,
+            together: options.together,
+            group_size: None,
+            to,
+        };
+        if let Some(space) = request.space.take_if(|_| !options.pair.is_empty()) {
+            request.inputs =
+                input_pairs::find(context, &space, &std::mem::take(&mut request.prefix), &options.pair).await?;
+            request.group_size = Some(options.pair.len());
+        }
+        return batches::report(context, context.client.create_batch(&request).await?, options.follow).await;
+    }
+    let request = CreateRun {
+        pipeline: options.pipeline,
+        name,
+        inputs: options.ids,
+        parameters,
+        priority,
+        parts: options.parts,
+        notify,
+        to,
+    };
+    let mut run = context.client.create_run(&request).await?;
+    if options.follow {
+        run = tokio::select! {
+            run = follow(&context.client, &run.id, &request.pipeline) => run?,
+            signal = tokio::signal::ctrl_c() => {
+                signal?;
+                bail!("stopped following {}, which is still running: see 'microtome runs show {0}'", run.id);
+            }
+        };
+    }
+    if context.terminal.json {
+        context.terminal.document(&run)?;
+    } else if options.follow {
+        print(context, &run, Vec::new())?;
+    } else {
+        context.terminal.line(run.id.as_str())?;
+    }
+    ensure_not_failed(&run)
+}
+
+/// Waits for a run to finish and shows its progress.
+pub(crate) async fn follow(client: &Client, id: &RunId, name: &str) -> anyhow::Result<RunInfo> {
+    let progress = Progress::of_fraction(name);
+    loop {
+        let run = client.run(id).await?;
+        if run.state.is_final() {
+            return Ok(run);
+        }
+        let node = run.node.as_ref().map(|node| format!(" on {node}")).unwrap_or_default();
+        let label = match run.reason.filter(|_| run.state == RunState::Waiting) {
+            Some(reason) => reason,
+            None if run.progress.label.is_empty() => name_of(&run.state),
+            None => run.progress.label,
+        };
+        progress.set_fraction(run.progress.value, &format!("{label}{node}"));
+        tokio::time::sleep(POLL_INTERVAL).await;
+    }
+}
+
+/// Returns an error if the run failed or was cancelled.
+pub(crate) fn ensure_not_failed(run: &RunInfo) -> anyhow::Result<()> {
+    let reason = run.reason.as_deref().unwrap_or("no reason was given");
+    match run.state {
+        RunState::Error if !run.logs.stderr.is_empty() => {
+            bail!(
+                "the run {} failed: {reason}. End of its error output (see 'microtome runs logs {0}' for more):\n{}",
+                run.id,
+                run.logs.stderr
+            )
+        }
+        RunState::Error => bail!("the run {} failed: {reason}", run.id),
+        RunState::Canceled => bail!("the run {} was cancelled", run.id),
+        _ => Ok(()),
+    }
+}
+
+async fn show(context: &Context, id: &RunId) -> anyhow::Result<()> {
+    let (run, provenance) = (context.client.run(id).await?, context.client.provenance(id).await?);
+    if context.terminal.json {
+        return context.terminal.document(&serde_json::json!({ "run": run, "provenance": provenance }));
+    }
+    let Provenance {
+        pipeline,
+        package,
+        layer,
+        microtome_version,
+        parameters,
+        inputs,
+        input_folder,
+        databases,
+        large_databases,
+    } = provenance;
+    let file = |RunFile { material, name, blake3 }| {
+        format!("{name} ({material}), BLAKE3 {}", blake3.as_deref().unwrap_or("unknown"))
+    };
+    let mut details = vec![("pipeline", pipeline)];
+    details.extend(package.map(|package| ("package", file(package))));
+    details.extend(layer.map(|layer| ("environment", file(layer))));
+    details.extend(microtome_version.map(|version| ("Microtome", version)));
+    let parameters = parameters.as_object().into_iter().flatten();
+    details.extend(parameters.map(|(name, value)| ("parameter", format!("{name}={value}"))));
+    details.extend(inputs.into_iter().map(|input| ("input", file(input))));
+    details.extend(databases.into_iter().map(|database| ("database", file(database))));
+    let folder = |RunFolder { name, files, blake3 }| format!("{name} ({files} files), BLAKE3 {blake3}");
+    details.extend(input_folder.map(|input| ("input folder", folder(input))));
+    details.extend(large_databases.into_iter().map(|database| ("database", folder(database))));
+    details.extend(run.reason.clone().map(|reason| ("reason", reason)));
+    print(context, &run, details)
+}
+
+fn print(context: &Context, run: &RunInfo, details: Vec<(&'static str, String)>) -> anyhow::Result<()> {
+    let results = match &run.result {
+        Some(Value::Object(results)) => results.clone(),
+        _ => Map::new(),
+    };
+    let mut pairs = vec![
+        ("run", run.id.to_string()),
+        ("state", name_of(&run.state)),
+        ("node", run.node.as_ref().map_or_else(|| "–".to_owned(), ToString::to_string)),
+        ("attempts", run.attempts.to_string()),
+        ("bytes moved", run.bytes_moved.to_string()),
+    ];
+    if let (Some(start), Some(end)) = (run.started_at, run.ended_at) {
+        pairs.push(("took", format!("{:.1} s", end.millis_since(start) as f64 / 1000.0)));
+    }
+    pairs.extend(details);
+    // Arrays and objects are only printed with `--json`.
+    let scalars = results.iter().filter(|(_, value)| !value.is_array() && !value.is_object());
+    pairs.extend(scalars.map(|(name, value)| (name.as_str(), value.to_string())));
+    let outputs: Vec<_> =
+        run.outputs.iter().map(|output| (output.name.as_str(), output.material.to_string())).collect();
+    pairs.extend(outputs);
+    context.terminal.pairs(&pairs)
+}
+
+/// Lists the runs.
+async fn list(context: &Context) -> anyhow::Result<()> {
+    let runs = fetch_all_pages(async |query| context.client.runs(&query).await).await?;
+    if context.terminal.json {
+        return context.terminal.document(&runs);
+    }
+    if runs.is_empty() {
+        note("no runs yet: start one with 'microtome run tissue ID'");
+        return Ok(());
+    }
+    let row = |run: &RunInfo| {
+        vec![
+            Cell::new(&run.id),
+            Cell::new(&run.pipeline),
+            Cell::new(&run.name),
+            state(&run.state),
+            Cell::new(format!("{:.0} %", run.progress.value * 100.0)),
+            Cell::new(run.node.as_ref().map_or("–", |node| node.as_str())),
+            Cell::new(run.inputs.iter().map(MaterialId::as_str).collect::<Vec<_>>().join(" ")),
+            Cell::new(time(run.created_at)),
+        ]
+    };
+    let header = ["ID", "PIPELINE", "NAME", "STATE", "DONE", "NODE", "INPUTS", "CREATED"];
+    context.terminal.table(&header, runs.iter().map(row).collect(), &[4])
+}

@@ -1,0 +1,141 @@
+//! Sends requests to the server that files are imported from, with retries.
+
+use anyhow::Context as _;
+use futures_util::future::BoxFuture;
+use reqwest::{
+    Client, Request, Response, StatusCode, Url,
+    header::{ACCEPT_ENCODING, HeaderMap, HeaderValue, RANGE, RETRY_AFTER},
+};
+use std::time::Duration;
+
+/// Maximum number of attempts per request.
+pub(super) const ATTEMPTS_MAX: u32 = 6;
+/// Maximum delay between attempts.
+const RETRY_DELAY_MAX: Duration = Duration::from_secs(30);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(20);
+const READ_TIMEOUT: Duration = Duration::from_secs(60);
+/// Maximum number of bytes read from an error response.
+const ERROR_BODY_LEN_MAX: usize = 16 << 10;
+
+/// A server to import files from.
+pub(super) trait RemoteServer: Send + Sync {
+    fn client(&self) -> &Client;
+    /// Returns the URL of the file with this key.
+    fn address(&self, key: &str) -> anyhow::Result<Url>;
+    /// Adds credentials to a request.
+    fn sign<'a>(&'a self, request: &'a mut Request) -> BoxFuture<'a, anyhow::Result<()>>;
+    /// Renews credentials that the server rejected. Returns true if there are new ones.
+    fn renew(&self) -> BoxFuture<'_, anyhow::Result<bool>> {
+        Box::pin(async { Ok(false) })
+    }
+    /// Whether the ETag of this response is the file's MD5.
+    fn has_md5_etag(&self, headers: &HeaderMap) -> bool;
+}
+
+/// Builds the HTTP client for external servers.
+pub(super) fn client() -> anyhow::Result<Client> {
+    let client = Client::builder().connect_timeout(CONNECT_TIMEOUT).read_timeout(READ_TIMEOUT);
+    client.user_agent(concat!("microtome/", env!("CARGO_PKG_VERSION"))).build().context("cannot create an HTTP client")
+}
+
+/// A web server that needs no credentials.
+pub(super) struct WebServer(pub(super) Client);
+
+impl WebServer {
+    pub(super) fn new() -> anyhow::Result<Self> {
+        client().map(Self)
+    }
+}
+
+impl RemoteServer for WebServer {
+    fn client(&self) -> &Client {
+        &self.0
+    }
+
+    fn address(&self, key: &str) -> anyhow::Result<Url> {
+        Url::parse(key).with_context(|| key.to_owned())
+    }
+
+    fn sign<'a>(&'a self, _: &'a mut Request) -> BoxFuture<'a, anyhow::Result<()>> {
+        Box::pin(async { Ok(()) })
+    }
+
+    fn has_md5_etag(&self, _: &HeaderMap) -> bool {
+        false
+    }
+}
+
+/// Sends a GET request and retries temporary failures.
+pub(super) async fn get(server: &dyn RemoteServer, url: &Url, from: u64) -> anyhow::Result<Response> {
+    let (mut attempts, mut renewed) = (0, false);
+    loop {
+        attempts += 1;
+        let mut request = server.client().get(url.clone()).header(ACCEPT_ENCODING, "identity").build()?;
+        if from > 0 {
+            request.headers_mut().insert(RANGE, HeaderValue::try_from(format!("bytes={from}-"))?);
+        }
+        server.sign(&mut request).await?;
+        let (failure, wait) = match server.client().execute(request).await {
+            Ok(response) if response.status().is_success() => return Ok(response),
+            Ok(response) if response.status() == StatusCode::UNAUTHORIZED && !renewed => {
+                renewed = true;
+                if server.renew().await? {
+                    continue;
+                }
+                return Err(response_error(response).await);
+            }
+            Ok(response) => {
+                let status = response.status();
+                let is_retryable = status.is_server_error() && status != StatusCode::NOT_IMPLEMENTED;
+                if !is_retryable && !matches!(status, StatusCode::TOO_MANY_REQUESTS | StatusCode::REQUEST_TIMEOUT) {
+                    return Err(response_error(response).await);
+                }
+                let wait = response.headers().get(RETRY_AFTER).and_then(|value| value.to_str().ok()?.parse().ok());
+                (response_error(response).await, wait.map(Duration::from_secs))
+            }
+            Err(error) => (transport_error(error), None),
+        };
+        if attempts == ATTEMPTS_MAX {
+            return Err(failure);
+        }
+        let wait = wait.unwrap_or(Duration::from_millis(250) * 2_u32.pow(attempts)).min(RETRY_DELAY_MAX);
+        tokio::time::sleep(wait).await;
+    }
+}
+
+/// Strips the URL from an error, because its query may contain a secret.
+pub(super) fn transport_error(error: reqwest::Error) -> anyhow::Error {
+    let host = error.url().and_then(Url::host_str).unwrap_or("the server").to_owned();
+    anyhow::Error::new(error.without_url()).context(format!("cannot read from {host}"))
+}
+
+/// Converts an error response, including the code and message of an S3 error document.
+async fn response_error(mut response: Response) -> anyhow::Error {
+    let (status, headers) = (response.status(), response.headers().clone());
+    let mut body = Vec::new();
+    while let Ok(Some(chunk)) = response.chunk().await
+        && body.len() < ERROR_BODY_LEN_MAX
+    {
+        body.extend_from_slice(&chunk);
+    }
+    let text = String::from_utf8_lossy(&body);
+    let element = |name: &str| {
+        let (_, rest) = text.split_once(&format!("<{name}>"))?;
+        rest.split_once("</").map(|(value, _)| value.to_owned())
+    };
+    let reason = match (element("Code"), element("Message")) {
+        (Some(code), message) => format!(" ({code}: {})", message.unwrap_or_default()),
+        _ => String::new(),
+    };
+    let region = headers.get("x-amz-bucket-region").and_then(|region| region.to_str().ok());
+    let hint = match status {
+        _ if region.is_some() && status != StatusCode::NOT_FOUND && status != StatusCode::FORBIDDEN => {
+            format!(": the bucket is in the region {0}, set AWS_REGION={0}", region.unwrap_or_default())
+        }
+        StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN => {
+            ": check the credentials ('microtome help materials import' lists the environment variables)".to_owned()
+        }
+        _ => String::new(),
+    };
+    anyhow::anyhow!("the server returned {status}{reason}{hint}")
+}
