@@ -44,6 +44,7 @@ const MAY_USE: &[(&str, &[&str])] = &[
         ],
     ),
     ("xtask", &[]),
+    ("test-requirements", &[]),
 ];
 
 /// Dependencies that pure crates must not have.

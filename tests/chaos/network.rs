@@ -5,6 +5,7 @@ use std::{
     process::{self, Command, Stdio},
     sync::atomic::{AtomicU8, Ordering},
 };
+use test_requirements::skip;
 
 const PORT: u16 = 7400;
 
@@ -49,7 +50,7 @@ impl Network {
         if network.build() {
             return Some(network);
         }
-        eprintln!("skipped: network namespaces need root and iproute2");
+        skip("root and iproute2");
         None
     }
 
@@ -86,7 +87,7 @@ impl Network {
         let is_cut = self.change(cut, true);
         assert!(is_cut || matches!(cut, Cut::Slow(_) | Cut::Lossy(_)), "{cut:?}");
         if !is_cut {
-            eprintln!("skipped, not supported by this kernel or tc: {cut:?}");
+            skip("traffic shaping with tc");
         }
         is_cut
     }

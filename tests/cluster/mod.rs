@@ -56,3 +56,8 @@ mod tokens;
 mod traces;
 mod upgrade;
 mod upload;
+
+/// Reports a skip if not.
+fn has_python() -> bool {
+    test_requirements::require(python::is_available(), python::NEED)
+}

@@ -11,6 +11,7 @@ use std::{
     process::{Child, Command, Stdio},
     sync::Arc,
 };
+use test_requirements::has_program;
 
 const SECRET: &str = "a secret for tests of metrics";
 
@@ -120,14 +121,6 @@ async fn a_metrics_token_reads_nothing_else_and_can_be_revoked() {
     }
 }
 
-fn is_installed(program: &str) -> bool {
-    let found = Command::new(program).arg("--version").output().is_ok();
-    if !found {
-        eprintln!("skipped: {program} is not installed");
-    }
-    found
-}
-
 fn promtool(arguments: &[&str], file: &Path) {
     let output = Command::new("promtool").args(arguments).arg(file).output().unwrap();
     let text = [output.stdout, output.stderr].concat();
@@ -141,7 +134,7 @@ fn every_alert_rule_passes_its_promtool_test() {
         assert!(tests.contains(alert), "test {alert}");
         assert!(include_str!("../../docs/metrics.md").contains(alert), "document {alert}");
     }
-    if is_installed("promtool") {
+    if has_program("promtool") {
         promtool(&["check", "rules"], &shipped("rules.yml"));
         promtool(&["test", "rules"], &shipped("rules_test.yml"));
     }
@@ -159,7 +152,7 @@ impl Drop for Prometheus {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn prometheus_scrapes_with_the_example_and_has_data_for_every_panel() {
-    if !is_installed("prometheus") || !is_installed("promtool") {
+    if !has_program("prometheus") || !has_program("promtool") {
         return;
     }
     let (cluster, token) = start().await;

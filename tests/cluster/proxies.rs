@@ -16,6 +16,7 @@ use std::{
     process::{Child, Command, Stdio},
     time::{Duration, Instant},
 };
+use test_requirements::has_program;
 
 const SECRET: &str = "a secret for tests of proxies";
 const PASSWORD: &str = "correct horse battery";
@@ -159,15 +160,6 @@ impl Drop for Proxy {
     }
 }
 
-/// Whether an optional program is installed.
-fn has(program: &str) -> bool {
-    let found = Command::new(program).arg("version").stdout(Stdio::null()).stderr(Stdio::null()).status().is_ok();
-    if !found {
-        eprintln!("skipped: {program} is not installed");
-    }
-    found
-}
-
 /// Starts a program with the page's examples, in which addresses and files are replaced by `changes`.
 fn start(folder: &Path, examples: &[(&str, String)], changes: &[(&str, String)], args: &[&str]) -> Proxy {
     for (name, text) in examples {
@@ -292,7 +284,7 @@ async fn check_proxy(start_proxy: impl FnOnce(&Path, &[(&str, String)]) -> Proxy
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_example_for_nginx_works() {
-    if !has("nginx") {
+    if !has_program("nginx") {
         return;
     }
     check_proxy(|folder, changes| {
@@ -308,7 +300,7 @@ async fn the_example_for_nginx_works() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_example_for_caddy_works() {
-    if !has("caddy") {
+    if !has_program("caddy") {
         return;
     }
     check_proxy(|folder, changes| {
@@ -320,7 +312,7 @@ async fn the_example_for_caddy_works() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_example_for_traefik_works() {
-    if !has("traefik") {
+    if !has_program("traefik") {
         return;
     }
     check_proxy(|folder, changes| {

@@ -1,11 +1,15 @@
 //! Share links with real clients: rclone, OpenSlide on a mount, fsspec, tifffile, Zarr, wsidicom and dicomweb-client.
 
 use super::{python, slides_of_several_files::write_mirax};
-use crate::support::{
-    harness::{Cluster, eventually, signal},
-    slides,
+use crate::{
+    cluster::has_python,
+    support::{
+        harness::{Cluster, eventually, signal},
+        slides,
+    },
 };
 use std::{fs, path::Path, process::Command};
+use test_requirements::{has_program, require};
 
 const PACKAGES: [&str; 11] = [
     "aiohttp==3.14.5",
@@ -47,8 +51,8 @@ fn share(cluster: &Cluster, files: &[&str]) -> String {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn python_reads_files_and_references() {
-    if !python::is_available() {
-        return eprintln!("skipped: needs python3 with its venv module");
+    if !has_python() {
+        return;
     }
     let cluster = Cluster::start(1, 1).await;
     write_slides(&cluster);
@@ -60,8 +64,8 @@ async fn python_reads_files_and_references() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn dicomweb_and_zarr_clients_get_the_pixels_of_the_files() {
-    if !python::is_available() {
-        return eprintln!("skipped: needs python3 with its venv module");
+    if !has_python() {
+        return;
     }
     let cluster = Cluster::start(1, 2).await;
     write_slides(&cluster);
@@ -74,9 +78,8 @@ async fn dicomweb_and_zarr_clients_get_the_pixels_of_the_files() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn rclone_copies_and_mounts_a_link() {
-    let has = |program| Command::new(program).arg("--version").output().is_ok();
-    if !has("rclone") {
-        return eprintln!("skipped: rclone is not installed");
+    if !has_program("rclone") {
+        return;
     }
     let cluster = Cluster::start(1, 1).await;
     let folder = write_slides(&cluster);
@@ -93,8 +96,8 @@ async fn rclone_copies_and_mounts_a_link() {
         assert_eq!(fs::read(copy).unwrap(), fs::read(folder.join(file)).unwrap(), "{file}");
     }
 
-    if !has("fusermount3") || fs::File::open("/dev/fuse").is_err() || !python::is_available() {
-        return eprintln!("skipped the mount: needs FUSE and Python");
+    if !has_program("fusermount3") || !require(fs::File::open("/dev/fuse").is_ok(), "FUSE") || !has_python() {
+        return;
     }
     fs::create_dir(folder.join("mount")).unwrap();
     let options = ["--read-only", "--vfs-cache-mode", "full", "--vfs-read-chunk-size", "1M"];

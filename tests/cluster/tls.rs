@@ -22,6 +22,7 @@ use std::{
     process::Stdio,
     sync::Arc,
 };
+use test_requirements::skip;
 
 const SECRET: &str = "a secret for tests of encryption";
 
@@ -316,7 +317,7 @@ fn create_request(size: u64) -> CreateMaterial {
 #[tokio::test(flavor = "multi_thread")]
 async fn plaintext_internal_requests_from_other_machines_are_rejected() {
     let Some(address) = external_address() else {
-        eprintln!("skipped: this machine has only a loopback address");
+        skip("an address besides loopback");
         return;
     };
     let external =

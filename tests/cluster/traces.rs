@@ -1,9 +1,12 @@
 //! Traces, received by `otlp_receiver.py`. Skipped with a message without Python.
 
 use super::python;
-use crate::support::{
-    harness::{Cluster, TEST_TIMEOUT, eventually, loopback, token},
-    slides,
+use crate::{
+    cluster::has_python,
+    support::{
+        harness::{Cluster, TEST_TIMEOUT, eventually, loopback, token},
+        slides,
+    },
 };
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -39,8 +42,7 @@ struct Receiver {
 
 impl Receiver {
     async fn start() -> Option<Self> {
-        if !python::is_available() {
-            eprintln!("skipped: Python with its venv module is not installed");
+        if !has_python() {
             return None;
         }
         let python = python::venv(&["opentelemetry-proto==1.46.2", "protobuf==7.37.1"]).unwrap();

@@ -11,6 +11,7 @@ use microtome_proto::{
 };
 use serde_json::{Value, json};
 use std::{collections::BTreeMap, env, process::Command};
+use test_requirements::skip;
 
 /// Data of one coordinator and two nodes from version 0.1.0: 5,100 log entries and a snapshot, an image with two
 /// replicas, a text file with one, a run's outputs, and an upload stopped at 65,536 bytes. The coordinator was killed;
@@ -156,7 +157,7 @@ async fn a_cluster_of_0_6_opens_with_its_files_users_and_runs() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_cluster_is_upgraded_one_server_after_the_other() {
     let Some(before) = env::var_os("MICROTOME_BEFORE") else {
-        eprintln!("skipped: set MICROTOME_BEFORE to the binary of the previous version");
+        skip("an earlier version in MICROTOME_BEFORE");
         return;
     };
     let mut specs = loopback(5);

@@ -12,6 +12,7 @@ use std::{
     fs,
     os::unix::fs::{PermissionsExt as _, symlink},
 };
+use test_requirements::skip;
 
 const NAMESPACES: [&str; 7] = ["cgroup", "ipc", "mnt", "net", "pid", "user", "uts"];
 
@@ -21,7 +22,7 @@ async fn forking() -> Option<SandboxHarness> {
     // Ubuntu lets only some programs create user namespaces.
     let is_restricted = fs::read("/proc/sys/kernel/apparmor_restrict_unprivileged_userns").is_ok_and(|is| is != b"0\n");
     if is_restricted {
-        eprintln!("left out: AppArmor restricts user namespaces");
+        skip("user namespaces that AppArmor does not restrict");
         return None;
     }
     assert!(harness.stdout_of("cat /proc/1/cmdline").await.contains("fork-server"));

@@ -18,6 +18,7 @@ use std::{
     time::{Duration, Instant},
 };
 use tempfile::TempDir;
+use test_requirements::{has_program, skip};
 
 const TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -53,7 +54,7 @@ impl SandboxHarness {
         change(&mut settings);
         let sandbox = Sandbox::probe(&settings).await;
         if let Err(reason) = sandbox.check_support(kind) {
-            eprintln!("left out: {reason}");
+            skip(&format!("a sandbox ({reason})"));
             return None;
         }
         let (package, image) =
@@ -170,19 +171,11 @@ impl SandboxHarness {
 }
 
 pub(crate) fn has_python() -> bool {
-    let exists = Path::new("/usr/bin/python3").exists();
-    if !exists {
-        eprintln!("left out: it needs /usr/bin/python3");
-    }
-    exists
+    has_program("/usr/bin/python3")
 }
 
 pub(crate) fn has_curl() -> bool {
-    let exists = Path::new("/usr/bin/curl").exists();
-    if !exists {
-        eprintln!("left out: it needs /usr/bin/curl");
-    }
-    exists
+    has_program("/usr/bin/curl")
 }
 
 /// A mock node socket that responds with 204 and passes on each request.

@@ -1,6 +1,6 @@
 //! Runs well-behaved and hostile programs in the sandbox.
 //!
-//! A test prints a line and is skipped if the machine lacks what it needs.
+//! A test is skipped if the machine lacks what it needs.
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, clippy::print_stderr)]
 
 mod harness;

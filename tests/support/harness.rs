@@ -21,6 +21,7 @@ use std::{
     sync::Mutex,
     time::{Duration, Instant},
 };
+use test_requirements::skip;
 
 /// Timeout for expected events. Generous, because test machines are busy.
 pub const TEST_TIMEOUT: Duration = Duration::from_secs(240);
@@ -514,7 +515,6 @@ pub fn real_slides() -> Option<PathBuf> {
     if needed.iter().all(|file| folder.join(file).is_file()) {
         return Some(folder);
     }
-    let needed = needed.join(" and ");
-    eprintln!("skipped: no {needed} in {} (MICROTOME_TEST_DATA names another folder)", folder.display());
+    skip("real slides in MICROTOME_TEST_DATA");
     None
 }

@@ -1,6 +1,7 @@
 //! `LD_PRELOAD` libraries for faults that cannot be injected through the file system, the network or signals.
 
 use std::{path::Path, process::Command};
+use test_requirements::skip;
 
 /// Compiles `source` into `dir` and returns the environment variable that loads it. Prints a message and returns `None`
 /// without a C compiler or glibc.
@@ -12,15 +13,15 @@ pub fn build(source: &str, dir: &Path) -> Option<(String, String)> {
     compiler.arg(Path::new(env!("CARGO_MANIFEST_DIR")).join(source));
     match compiler.output() {
         _ if !cfg!(all(target_os = "linux", target_env = "gnu")) => {
-            eprintln!("skipped: {source} is for Linux with glibc");
+            skip("a C compiler for Linux with glibc");
             None
         }
         Ok(output) => {
             assert!(output.status.success(), "{source}: {}", String::from_utf8_lossy(&output.stderr));
             Some(("LD_PRELOAD".to_owned(), library.to_str().unwrap().to_owned()))
         }
-        Err(error) => {
-            eprintln!("skipped: {source} needs a C compiler: {error}");
+        Err(_) => {
+            skip("a C compiler for Linux with glibc");
             None
         }
     }

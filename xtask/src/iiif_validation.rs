@@ -5,6 +5,7 @@ use crate::{
     Outcome,
     local_cluster::{READY_TIMEOUT, Server, TempFolder, field, microtome, succeed},
     python, root,
+    skips::skip,
 };
 use std::{
     path::Path,
@@ -24,14 +25,12 @@ const CHECKS: [(&str, u32); 2] = [("3.0", 33), ("2.0", 30)];
 /// Runs both validators. Skipped if Python is missing.
 pub fn check() -> Outcome {
     if !python::is_available() {
-        eprintln!("\n== IIIF validators: skipped; they need python3 with its venv module");
-        return Ok(());
+        return skip("IIIF validators", python::NEED);
     }
     eprintln!("\n== IIIF validators");
     let (validator, ng) = (python::venv(VALIDATOR)?, python::venv(VALIDATOR_NG)?);
     if succeed(Command::new(&validator).args(["-c", "import magic"]), "importing").is_err() {
-        eprintln!("skipped: iiif-validator needs the library libmagic (Debian's libmagic1)");
-        return Ok(());
+        return skip("IIIF validators", "libmagic");
     }
     let folder = TempFolder::new("iiif")?;
     let image = folder.path().join("validator-picture.svs");

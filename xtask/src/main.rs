@@ -8,6 +8,8 @@ mod package;
 mod python;
 mod python_client;
 mod server_downloads;
+mod skips;
+mod system_packages;
 mod tus_client_tests;
 
 use std::{
@@ -41,7 +43,7 @@ const PROCESS_TESTS: [&str; 3] = ["chaos::", "cluster::", "crash::"];
 
 fn main() -> ExitCode {
     let task = env::args().nth(1).unwrap_or_default();
-    let result = match task.as_str() {
+    let run = || match task.as_str() {
         "test" => test(),
         "soak" => soak(),
         "iiif" => program().and_then(|()| iiif_validation::check()),
@@ -57,12 +59,15 @@ fn main() -> ExitCode {
         "debian" => package::debian_install_tests::check(&env::args().skip(2).collect::<Vec<_>>()),
         "generate" => generate(),
         "fix" => fix(),
-        _ => {
-            eprintln!("{USAGE}");
-            return ExitCode::from(2);
-        }
+        _ => Err(format!("there is no such task\n{USAGE}")),
     };
-    match result {
+    if task.is_empty() {
+        eprintln!("{USAGE}");
+        return ExitCode::from(2);
+    }
+    let allowed_skips =
+        || env::args_os().skip_while(|argument| argument != "--allowed-skips").nth(1).map(PathBuf::from);
+    match run_all(1, &[&skips::clear, &run, &|| skips::report(allowed_skips())]) {
         Ok(()) => {
             eprintln!("\n{task}: all good");
             ExitCode::SUCCESS
@@ -84,32 +89,22 @@ fn packages() -> Outcome {
     step("the page's packages and browser", npm().arg("ci").args(["--no-audit", "--no-fund"]))
 }
 
-/// Installs missing tools from Debian. Tests that lack one are skipped.
-fn system_tools() {
-    // Podman's default runtime, crun, does not work with all cgroup setups.
-    let sandbox = [("bwrap", "bubblewrap"), ("podman", "podman"), ("runc", "runc")];
-    let slurm = [("/usr/sbin/slurmctld", "slurmctld"), ("/usr/sbin/slurmd", "slurmd")];
-    for (program, package) in sandbox.into_iter().chain(slurm).chain([("fusermount3", "fuse3"), ("age", "age")]) {
-        if has(program) {
-            continue;
-        }
-        let install = ["install", "--yes", "--no-install-recommends", package];
-        if let Err(reason) = step(package, Command::new("apt-get").args(install)) {
-            eprintln!("\n== {reason}: install {package} to run the tests that need it");
-        }
-    }
-}
-
 /// Runs all checks. A failure does not stop later checks, unless the build fails.
 fn test() -> Outcome {
     let format = || step("format", cargo().args(["fmt", "--all", "--check"]));
     let build = || step("build with lints", tests().arg("--no-run"));
     let tools = || {
-        system_tools();
         server_downloads::fetch();
         packages()
     };
+    eprintln!(
+        "Packages from npm go to web/node_modules, and those from PyPI and conda-forge to {}.",
+        target().display()
+    );
+    server_downloads::announce();
+    system_packages::announce();
     run_all(2, &[&build, &tools])?;
+    system_packages::install();
     let filtered =
         |name, filters: &[String]| step(name, tests().args(["--tests", "--no-fail-fast", "--"]).args(filters));
     let process_tests = || filtered("tests with real processes", &PROCESS_TESTS.map(str::to_owned));
@@ -129,6 +124,7 @@ fn test() -> Outcome {
             &package::check::check,
             &format,
             &licences,
+            &ignored_tests,
         ],
     )
 }
@@ -168,12 +164,21 @@ fn run_all(at_once: usize, checks: &[Check<'_>]) -> Outcome {
 }
 
 fn licences() -> Outcome {
-    if has("cargo-deny") {
-        step("licences and sources", cargo().args(["deny", "--offline", "check", "licenses", "bans", "sources"]))
-    } else {
-        eprintln!("\n== licences and sources: skipped; 'cargo install cargo-deny' installs the tool");
-        Ok(())
+    if !server_downloads::is_available("cargo-deny") {
+        return skips::skip("licences and sources", "cargo-deny");
     }
+    step(
+        "licences and sources",
+        cargo()
+            .args(["deny", "--log-level", "error", "check", "licenses", "bans", "sources"])
+            .env("PATH", server_downloads::path()),
+    )
+}
+
+/// Counts the tests with `#[ignore]` as skipped.
+fn ignored_tests() -> Outcome {
+    let list = local_cluster::succeed(tests().args(["--tests", "--", "--list", "--ignored"]), "listing ignored tests")?;
+    list.lines().filter_map(|line| line.strip_suffix(": test")).try_for_each(|test| skips::skip(test, "--ignored"))
 }
 
 /// `cargo test` with clippy as the compiler.
@@ -243,7 +248,10 @@ fn generate() -> Outcome {
 fn step(name: &str, command: &mut Command) -> Outcome {
     eprintln!("\n== {name}");
     let start = Instant::now();
-    let status = command.status().map_err(|error| format!("{name}: cannot start: {error}"))?;
+    let status = command
+        .env("MICROTOME_SKIPS", skips::file())
+        .status()
+        .map_err(|error| format!("{name}: cannot start: {error}"))?;
     let seconds = start.elapsed().as_secs();
     if !status.success() {
         return Err(format!("{name} failed after {seconds} s ({status})"));

@@ -9,6 +9,7 @@ use crate::{
     Outcome,
     local_cluster::{READY_TIMEOUT, Server, TempFolder, field, microtome, succeed},
     python, root,
+    skips::skip,
 };
 use std::{
     fs,
@@ -67,8 +68,7 @@ pub fn short() -> Outcome {
 
 fn run(options: &FuzzOptions) -> Outcome {
     if !python::is_available() {
-        eprintln!("\n== OpenAPI description: skipped; it needs python3 with its venv module");
-        return Ok(());
+        return skip("OpenAPI description", python::NEED);
     }
     let python = python::venv(TOOLS)?;
     for secret in [None, Some("a secret of this run alone")].into_iter().skip(options.is_short.into()) {

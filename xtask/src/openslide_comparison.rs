@@ -1,6 +1,6 @@
 //! Compares the slide reader with OpenSlide by running `tests/openslide_comparison/compare_with_openslide.py` on generated slides.
 
-use crate::{Outcome, linted, python, root, step, target};
+use crate::{Outcome, linted, python, root, skips::skip, step, target};
 use std::{fs, path::PathBuf, process::Command};
 
 /// The script's PyPI dependencies. The first two are OpenSlide.
@@ -27,8 +27,7 @@ pub fn all(arguments: &[String]) -> Outcome {
 /// Runs a quick subset, with the example that `cargo test` has built. Skipped with a message if Python is missing.
 pub fn short() -> Outcome {
     if !python::is_available() {
-        eprintln!("\n== agreement with OpenSlide: skipped; it needs python3 with its venv module");
-        return Ok(());
+        return skip("agreement with OpenSlide", python::NEED);
     }
     compare(&["--short".to_owned()])
 }
@@ -37,7 +36,7 @@ fn compare(arguments: &[String]) -> Outcome {
     let python = python::venv(PACKAGES)?;
     let generated = target().join("agreement");
     fs::create_dir_all(&generated).map_err(|error| format!("cannot create {}: {error}", generated.display()))?;
-    let files = ["test", "--workspace", "--test", "it", "--locked", "export_generated_files"];
+    let files = ["test", "--workspace", "--test", "it", "--locked", "export_generated_files", "--", "--ignored"];
     step("files of other vendors", linted().args(files).env("MICROTOME_MADE_FILES", &generated))?;
     let mut script = Command::new(python);
     script

@@ -9,6 +9,9 @@ use std::{
     process::{Command, Stdio},
 };
 
+/// What a test lacks unless [`is_available`].
+pub const NEED: &str = "python3 with its venv module";
+
 /// Whether there is a Python that can create virtual environments.
 pub fn is_available() -> bool {
     let python = |arguments: &[&str]| {

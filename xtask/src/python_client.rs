@@ -1,6 +1,6 @@
 //! Builds and checks the Python package in `client/python`.
 
-use crate::{Outcome, local_cluster::TempFolder, python, root, step, target};
+use crate::{Outcome, local_cluster::TempFolder, python, root, skips::skip, step, target};
 use std::{fs, path::Path, process::Command};
 
 const BUILD_BACKEND: &str = "flit-core==4.2.0";
@@ -23,8 +23,7 @@ const PACKAGES: &[&str] = &[
 /// Checks format, lints and types, and tests the wheel against the built program. Skipped if Python is missing.
 pub fn check() -> Outcome {
     if !python::is_available() {
-        eprintln!("\n== Python client: skipped; it needs python3 with its venv module");
-        return Ok(());
+        return skip("Python client", python::NEED);
     }
     let python = python::venv(PACKAGES)?;
     step("Python client: format", module(&python, "ruff").args(["format", "--diff"]))?;
@@ -53,8 +52,7 @@ pub fn fix() -> Outcome {
 /// Builds the wheel into `out`. Skipped if Python is missing.
 pub fn package(out: &Path) -> Outcome {
     if !python::is_available() {
-        eprintln!("\n== Python wheel: skipped; it needs python3 with its venv module");
-        return Ok(());
+        return skip("Python wheel", python::NEED);
     }
     build_wheel(&python::venv(&[BUILD_BACKEND])?, out)
 }

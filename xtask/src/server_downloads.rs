@@ -1,29 +1,42 @@
-//! Programs that the tests run: nginx, Caddy and Prometheus from Debian's packages, Traefik, Garage and rclone from
-//! conda-forge. Nothing is installed outside the target folder, and no service starts.
+//! Programs that the tests run, from Debian's packages and conda-forge.
+//! Nothing is installed outside the target folder, and no service starts.
 
-use crate::{has, step, target};
+use crate::{step, target};
 use std::{env, ffi::OsString, fs, path::PathBuf, process::Command};
 
 /// Downloads a program into the servers folder.
 type Fetch = fn(&str) -> Result<(), String>;
 
 /// Name, subfolder and download function of each program.
-const PROGRAMS: [(&str, &str, Fetch); 6] = [
+const PROGRAMS: [(&str, &str, Fetch); 8] = [
+    ("age", "usr/bin", from_debian),
     ("nginx", "usr/sbin", from_debian),
     ("caddy", "usr/bin", from_debian),
     ("prometheus", "usr/bin", from_debian),
     ("traefik", "traefik/bin", from_conda_forge),
     ("rclone", "rclone/bin", from_conda_forge),
     ("garage", "garage/bin", from_conda_forge),
+    ("cargo-deny", "cargo-deny/bin", from_conda_forge),
 ];
 
-/// Downloads missing servers. Tests of unavailable ones are skipped with a message.
+pub(crate) fn is_available(program: &str) -> bool {
+    env::split_paths(&path()).any(|folder| folder.join(program).is_file())
+}
+
+/// Says what [`fetch`] will do.
+pub(crate) fn announce() {
+    let missing: Vec<_> = PROGRAMS.into_iter().map(|(program, ..)| program).filter(|it| !is_available(it)).collect();
+    if !missing.is_empty() {
+        eprintln!("These programs will be downloaded to {}: {}", folder().display(), missing.join(" "));
+    }
+}
+
+/// Downloads missing programs. Tests of unavailable ones are skipped.
 pub(crate) fn fetch() {
-    for (program, subfolder, fetch) in PROGRAMS {
-        if has(program) || folder().join(subfolder).join(program).is_file() {
-            continue;
-        }
-        if let Err(reason) = fetch(program) {
+    for (program, _, fetch) in PROGRAMS {
+        if !is_available(program)
+            && let Err(reason) = fetch(program)
+        {
             eprintln!("\n== {reason}: install {program} to run the tests that use it");
         }
     }

@@ -6,6 +6,7 @@ use crate::{
     Outcome,
     local_cluster::{READY_TIMEOUT, Server, TempFolder, microtome, succeed},
     python, root,
+    skips::skip,
 };
 use std::{
     fs,
@@ -63,7 +64,7 @@ pub fn check() -> Outcome {
         let modes = &["whole", "pieces", "sums"];
         clients.push(TusClient { name: "tuspy", command: &in_python, modes, in_parts: false });
     } else {
-        eprintln!("tuspy: skipped; it needs python3 with its venv module");
+        skip("tuspy", python::NEED)?;
     }
     for client in clients {
         let sending = |mode: &str| {

@@ -4,9 +4,9 @@ use super::analyse;
 use crate::Analysis;
 use microtome_slide::{FileSource, Slide};
 use std::{path::PathBuf, sync::Arc};
+use test_requirements::skip;
 
 /// Opens the real slide, or prints a notice and returns `None` if it is missing.
-#[allow(clippy::print_stderr, reason = "skipped tests print a notice")]
 pub(crate) fn slide() -> Option<Slide> {
     let default_folder = concat!(env!("CARGO_MANIFEST_DIR"), "/../../shared/data");
     let folder = std::env::var_os("MICROTOME_TEST_DATA").map_or_else(|| PathBuf::from(default_folder), PathBuf::from);
@@ -14,7 +14,7 @@ pub(crate) fn slide() -> Option<Slide> {
     // Also require the ground truth file, to be sure that this is the right slide.
     for needed in [&path, &folder.join("truth/CMU-1-Small-Region.svs.json")] {
         if !needed.is_file() {
-            eprintln!("skipped: {} is missing", needed.display());
+            skip("real slides in MICROTOME_TEST_DATA");
             return None;
         }
     }

@@ -9,6 +9,13 @@ from local_cluster import Cluster
 REAL_SLIDES = Path(os.environ.get("MICROTOME_TEST_DATA") or Path(__file__).parents[4] / "shared/data")
 
 
+def pytest_runtest_logreport(report):
+    """Lets 'cargo xtask test' count a skip, whose reason names what the test needs."""
+    if report.skipped and not hasattr(report, "wasxfail") and "MICROTOME_SKIPS" in os.environ:
+        with Path(os.environ["MICROTOME_SKIPS"]).open("a") as skips:
+            skips.write(f"{report.longrepr[2].removeprefix('Skipped: ')}\t{report.nodeid}\n")
+
+
 @pytest.fixture(scope="session", autouse=True)
 def isolated_session(tmp_path_factory):
     """Keeps the tests from the user's settings and files."""
@@ -50,7 +57,7 @@ def stored(cluster, tmp_path_factory):
         if name in KINDS:
             write_slide(path, **KINDS[name])
         elif not path.exists():
-            pytest.skip(f"there is no {path}")
+            pytest.skip("real slides in MICROTOME_TEST_DATA")
         return path, cluster.store(path)
 
     return store
@@ -59,4 +66,4 @@ def stored(cluster, tmp_path_factory):
 @pytest.fixture
 def current_release(cluster):
     if not cluster.has_route("/v1/shares"):
-        pytest.skip("servers of 0.6.0 lack this")
+        pytest.skip("servers newer than 0.6.0")

@@ -140,7 +140,7 @@ def test_metadata_and_search(client, note, current_release):
 
 def test_an_older_server_is_named_as_the_cause(client, cluster):
     if cluster.has_route("/v1/shares"):
-        pytest.skip("needs a server of 0.6.0")
+        pytest.skip("servers of 0.6.0")
     for call in (lambda: list(client.search("a")), lambda: client.share(space="lab", expires_in=timedelta(1))):
         with pytest.raises(microtome.UnsupportedError, match="Upgrade"):
             call()

@@ -8,6 +8,7 @@ use std::{
     path::PathBuf,
     time::{Duration, Instant},
 };
+use test_requirements::skip;
 
 pub(super) const LEN: usize = 100_000;
 const GROUP: usize = hash_tree::GROUP_LEN as usize;
@@ -311,7 +312,7 @@ fn uncached_reads_do_not_fill_the_page_cache() {
     let blob = publish(&blobs(dir.path(), 8), 1);
     let path = blob.folder().join(FILE);
     if direct::open(fs::File::options().read(true), &path).is_none() {
-        return;
+        return skip("a temporary folder with direct I/O");
     }
     let file = fs::File::open(path).unwrap();
     file.sync_all().unwrap();
@@ -343,7 +344,9 @@ fn concurrent_readers_never_see_corrupted_data() {
     let dir = tempfile::tempdir().unwrap();
     let blobs = blobs(dir.path(), 8);
     let (blob, data) = (publish(&blobs, 1), data(1));
-    let Some(disk) = direct::open(fs::File::options().write(true), &blob.folder().join(FILE)) else { return };
+    let Some(disk) = direct::open(fs::File::options().write(true), &blob.folder().join(FILE)) else {
+        return skip("a temporary folder with direct I/O");
+    };
     fs::File::open(blob.folder().join(FILE)).unwrap().sync_all().unwrap();
     let until = Instant::now() + Duration::from_millis(1500);
     let is_over = || Instant::now() > until;

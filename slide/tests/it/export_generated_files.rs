@@ -11,8 +11,9 @@ use crate::{
 use jpeg_encoder::SamplingFactor;
 
 #[test]
+#[ignore = "'cargo xtask agree' starts this"]
 fn made_files_are_there_for_openslide() {
-    let Some(folder) = std::env::var_os("MICROTOME_MADE_FILES") else { return };
+    let folder = std::env::var_os("MICROTOME_MADE_FILES").unwrap();
     let files = [
         ("ndpi-444.ndpi", ndpi::fixture(SamplingFactor::F_1_1)),
         ("ndpi-422.ndpi", ndpi::fixture(SamplingFactor::F_2_1)),

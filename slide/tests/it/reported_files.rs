@@ -12,7 +12,9 @@ fn corner(slide: &Slide) -> Rgb {
 
 #[test]
 fn reported_files_give_the_right_results() {
-    let Some(folder) = folder().map(|folder| folder.join("reports")).filter(|folder| folder.is_dir()) else { return };
+    let Some(folder) = folder().map(|folder| folder.join("reports")).filter(|folder| folder.is_dir()) else {
+        return test_requirements::skip("real slides in MICROTOME_TEST_DATA");
+    };
     let open = |name: &str| Slide::open(source(&folder.join(name))).unwrap_or_else(|error| panic!("{name}: {error}"));
     assert_eq!(corner(&open("bioformats-jpeg2000.ome.tiff")), corner(&open("source-of-jpeg2000.png")));
     // Bio-Formats has compressed the planes again.

@@ -6,7 +6,7 @@ use super::{
     start_with_auth,
 };
 use crate::{
-    cluster::{python, share_clients::run_script},
+    cluster::{has_python, share_clients::run_script},
     support::{
         harness::{Cluster, Server, eventually, noise, token},
         slides,
@@ -14,6 +14,7 @@ use crate::{
 };
 use serde_json::{Value, json};
 use std::{fs, process::Command};
+use test_requirements::has_program;
 
 fn run_boto3(cluster: &Cluster, function: &str, keys: &Value) {
     let servers: Vec<_> = cluster.coordinators.iter().chain(&cluster.nodes).map(|server| &server.url).collect();
@@ -26,8 +27,8 @@ fn run_boto3(cluster: &Cluster, function: &str, keys: &Value) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn boto3_reads_and_writes_through_every_server() {
-    if !python::is_available() {
-        return eprintln!("skipped: needs python3 with its venv module");
+    if !has_python() {
+        return;
     }
     let cluster = start_with_auth(3, 3).await;
     run(&cluster, &["spaces", "set", "Lab 1"]);
@@ -49,8 +50,8 @@ async fn boto3_reads_and_writes_through_every_server() {
 /// U+FFFF in one key made the whole listing invalid, and XML of more than 4 MiB got a 500.
 #[tokio::test(flavor = "multi_thread")]
 async fn responses_are_valid_xml_and_bad_xml_is_the_fault_of_the_client() {
-    if !python::is_available() {
-        return eprintln!("skipped: needs python3 with its venv module");
+    if !has_python() {
+        return;
     }
     let cluster = start_with_auth(1, 1).await;
     put(&cluster, "a", b"a", &["--space", "lab", "--key", "a", "--metadata", "a(b)=c", "--metadata", "note=a\x1b\nb"]);
@@ -60,8 +61,8 @@ async fn responses_are_valid_xml_and_bad_xml_is_the_fault_of_the_client() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_key_pair_has_the_rights_and_the_policy_of_its_creator() {
-    if !python::is_available() {
-        return eprintln!("skipped: needs python3 with its venv module");
+    if !has_python() {
+        return;
     }
     let cluster = start_with_auth(1, 2).await;
     let slide = slides::generate(cluster.dir.path(), 500, 300).1;
@@ -89,8 +90,8 @@ async fn a_key_pair_has_the_rights_and_the_policy_of_its_creator() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn concurrent_small_uploads_share_requests_between_servers() {
-    if !python::is_available() {
-        return eprintln!("skipped: needs python3 with its venv module");
+    if !has_python() {
+        return;
     }
     let cluster = start_with_auth(1, 1).await;
     run(&cluster, &["spaces", "set", "lab"]);
@@ -111,8 +112,8 @@ async fn concurrent_small_uploads_share_requests_between_servers() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn rclone_synchronises_a_folder() {
-    if Command::new("rclone").arg("--version").output().is_err() {
-        return eprintln!("skipped: rclone is not installed");
+    if !has_program("rclone") {
+        return;
     }
     let cluster = start_with_auth(1, 2).await;
     run(&cluster, &["spaces", "set", "lab"]);

@@ -11,6 +11,7 @@ use std::{
     path::{Path, PathBuf},
     process::{Child, Command, Stdio},
 };
+use test_requirements::skip;
 
 /// An additional server, killed on drop.
 struct ExtraServer {
@@ -184,7 +185,7 @@ async fn a_server_does_not_start_while_the_disk_of_its_data_folder_is_not_mounte
     let (status, log) = ExtraServer::start_with(&cluster, node, &arguments, &required, &[]).wait_for_exit().await;
     assert!(status == Some(1) && log.contains("nothing is mounted there"), "{log}");
     let Some(prefix) = with_fstab(&cluster, &format!("UUID=1 {disk} ext4 defaults 0 2\n")) else {
-        eprintln!("skipped: /etc/fstab can be replaced by root only");
+        skip("root");
         return;
     };
     let (status, log) = ExtraServer::start_with(&cluster, node, &arguments, &[], &prefix).wait_for_exit().await;

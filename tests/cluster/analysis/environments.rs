@@ -2,7 +2,7 @@
 
 use super::{has_program, has_sandbox, printed, write_pipeline};
 use crate::{
-    cluster::python,
+    cluster::{has_python, python},
     support::{
         harness::{Cluster, blake3},
         slides,
@@ -36,7 +36,7 @@ fn resnet18() -> PathBuf {
 /// 20 slides, of which 2 are damaged, go through ResNet-18 and come out as a table and an RO-Crate.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_study_can_be_repeated_from_its_record() {
-    if !has_sandbox() || !has_program("micromamba") || !python::is_available() {
+    if !has_sandbox() || !has_program("micromamba") || !has_python() {
         return;
     }
     let cluster = Cluster::start(1, 1).await;

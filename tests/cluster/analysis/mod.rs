@@ -22,23 +22,11 @@ use microtome_proto::{
     run::{CreateRun, LogStream, Run},
 };
 use std::{fs, path::Path, process::Command};
+use test_requirements::has_program;
 
-/// Whether the sandbox is available. Prints a skip message if not.
+/// Whether the sandbox is available. Reports a skip if not.
 pub(super) fn has_sandbox() -> bool {
-    let available = Command::new("bwrap").arg("--version").output().is_ok_and(|output| output.status.success());
-    if !available {
-        eprintln!("skipped: the sandbox needs bwrap");
-    }
-    available
-}
-
-/// Whether a program is installed. Prints a skip message if not.
-fn has_program(program: &str) -> bool {
-    let available = Command::new(program).arg("--version").output().is_ok_and(|output| output.status.success());
-    if !available {
-        eprintln!("skipped: {program} is not installed");
-    }
-    available
+    has_program("bwrap")
 }
 
 /// Starts a coordinator, and a node for each list of environment variables.

@@ -194,8 +194,7 @@ fn echo_server() -> u16 {
 /// run whose pipeline lacks a grant fails at once and names it.
 #[tokio::test(flavor = "multi_thread")]
 async fn programs_have_the_hosts_and_secrets_that_were_granted() {
-    if !has_sandbox() || !std::path::Path::new("/usr/bin/curl").exists() {
-        eprintln!("skipped: it needs bwrap and /usr/bin/curl");
+    if !has_sandbox() || !super::has_program("/usr/bin/curl") {
         return;
     }
     let (granted, other) = (echo_server(), echo_server());

@@ -2,14 +2,14 @@
 
 use super::{has_program, has_sandbox, install, install_container, printed, write_pipeline};
 use crate::{
-    cluster::{python, share_clients::Mount},
+    cluster::{has_python, python, share_clients::Mount},
     support::harness::{Cluster, eventually, loopback, token},
 };
 use std::{fs, process::Command};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn tasks_read_and_write_files_of_spaces() {
-    if !has_sandbox() || !has_program("podman") || !python::is_available() {
+    if !has_sandbox() || !has_program("podman") || !has_python() {
         return;
     }
     let cluster = Cluster::start(1, 1).await;

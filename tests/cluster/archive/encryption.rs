@@ -10,10 +10,11 @@ use microtome_proto::{
     evidence::EvidenceState::{Failed, Good},
 };
 use std::{fs, path::Path, process::Command};
+use test_requirements::skip;
 
 /// Writes a key file and returns its public key, or `None` if age is not installed.
 pub(super) fn new_key(path: &Path) -> Option<String> {
-    let made = Command::new("age-keygen").output().inspect_err(|_| eprintln!("age is not installed")).ok()?;
+    let made = Command::new("age-keygen").output().inspect_err(|_| skip("age")).ok()?;
     let text = String::from_utf8(made.stdout).unwrap();
     fs::write(path, &text).unwrap();
     Some(text.split_whitespace().find(|word| word.starts_with("age1")).unwrap().to_owned())

@@ -5,6 +5,7 @@ use std::{
     fs,
     process::{Child, Command, Stdio},
 };
+use test_requirements::has_program;
 
 pub const KEY_ID: &str = "GK0123456789abcdef01234567";
 pub const SECRET_KEY: &str = "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef";
@@ -20,8 +21,7 @@ pub struct Garage {
 impl Garage {
     /// Returns `None` if the program is not installed.
     pub async fn new() -> Option<Self> {
-        if Command::new("garage").arg("--version").output().is_err() {
-            eprintln!("skipped: garage is not installed");
+        if !has_program("garage") {
             return None;
         }
         let addresses: Vec<_> = loopback(2).into_iter().map(|spec| spec.address).collect();

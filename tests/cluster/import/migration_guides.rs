@@ -4,6 +4,7 @@ use super::{object_stores::swift_container, tusd_upload};
 use crate::support::harness::{Cluster, loopback, token};
 use serde_json::json;
 use std::{fs, path::Path, process::Command};
+use test_requirements::has_program;
 
 const SECRET: &str = "0123456789abcdef0123456789abcdef";
 /// Root of the other systems' folders in the guides.
@@ -100,8 +101,7 @@ async fn regovar_guide_uploads_and_exports_run_folders() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn pirus_guide_installs_and_runs_a_pipeline() {
-    if !Command::new("bwrap").arg("--version").output().is_ok_and(|output| output.status.success()) {
-        eprintln!("skipped: the sandbox needs bwrap");
+    if !has_program("bwrap") {
         return;
     }
     let cluster = cluster().await;

@@ -1,7 +1,7 @@
 //! Imports from real object stores: moto in place of Amazon S3, and OpenStack Swift.
 
 use crate::{
-    cluster::python,
+    cluster::{has_python, python},
     support::harness::{Cluster, noise},
 };
 use reqwest::Method;
@@ -26,8 +26,7 @@ struct PythonServer {
 impl PythonServer {
     /// Prints a skip message and returns `None` if Python is missing.
     fn start(packages: &[&str], arguments: &[&str], folder: &Path) -> Option<Self> {
-        if !python::is_available() {
-            eprintln!("skipped: {packages:?} needs python3 with its venv module");
+        if !has_python() {
             return None;
         }
         let python = python::venv(packages).unwrap();

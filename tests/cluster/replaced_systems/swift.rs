@@ -2,7 +2,7 @@
 
 use super::{SECRET, token_of};
 use crate::{
-    cluster::python,
+    cluster::{has_python, python},
     support::harness::{Cluster, loopback},
 };
 use microtome_proto::{space::PatchSpace, token::Role};
@@ -10,8 +10,8 @@ use std::process::Command;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn python_swiftclient_works_with_the_leader_and_with_a_follower() {
-    if !python::is_available() {
-        return eprintln!("skipped: python-swiftclient needs python3 with its venv module");
+    if !has_python() {
+        return;
     }
     let python = python::venv(&["python-swiftclient==4.11.0"]).unwrap();
     let hosts = loopback(4);

@@ -9,6 +9,7 @@ use std::{
     path::Path,
     process::Stdio,
 };
+use test_requirements::skip;
 
 async fn put(cluster: &Cluster, key: &str, bytes: &[u8]) {
     let url = address(cluster, 0, "lab", key);
@@ -76,7 +77,7 @@ async fn all_spaces_are_exported_in_the_layout_of_tusd() {
     let cluster = Cluster::start(1, 1).await;
     let tree = cluster.dir.path().join("goup");
     if fs::metadata(cluster.dir.path()).unwrap().uid() != 0 {
-        eprintln!("skipped: changing file owners needs root");
+        skip("root");
         return;
     }
     for (name, space) in [("shared.csv", "public"), ("secret.csv", "user1")] {
@@ -177,7 +178,7 @@ async fn an_export_uses_hard_links_and_is_incremental() {
     let tree = cluster.dir.path().join("tree");
     fs::create_dir(&tree).unwrap();
     if fs::metadata(&tree).unwrap().uid() != 0 {
-        eprintln!("skipped: changing file owners needs root");
+        skip("root");
         return;
     }
     put(&cluster, "P/6/a.pdf", b"first").await;

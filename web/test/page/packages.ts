@@ -1,7 +1,7 @@
 // Test pipelines, created with the command line.
 
 import { execFileSync, spawnSync } from "node:child_process";
-import { readFileSync, writeFileSync } from "node:fs";
+import { appendFileSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { binary } from "./demo.ts";
 
@@ -21,7 +21,10 @@ const ICON = '<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 8 8"><circle 
 
 /** Returns a reason to skip tests if this machine cannot run packages. */
 export function withoutSandbox(): string | undefined {
-  return spawnSync("bwrap", ["--version"]).status === 0 ? undefined : "the sandbox needs bwrap, which is not installed";
+  if (spawnSync("bwrap", ["--version"]).status === 0) return undefined;
+  const skips = process.env["MICROTOME_SKIPS"];
+  if (skips) appendFileSync(skips, "bwrap\tpipelines on the page\n");
+  return "the sandbox needs bwrap, which is not installed";
 }
 
 /** Packs the template from 'pipeline new' and returns the package's path. */

@@ -5,7 +5,9 @@ use super::{debian, failed, installed_files, kubernetes_check, packaging, read, 
 use crate::{
     Outcome, has,
     local_cluster::{TempFolder, succeed},
-    run_all, step, target,
+    run_all,
+    skips::skip,
+    step, target,
 };
 use std::{
     fs,
@@ -23,19 +25,14 @@ pub(crate) fn check() -> Outcome {
     let work = folder.path();
     let with_tools = || match tools() {
         Ok(tools) => run_all(1, &[&|| compose(&tools), &|| kubernetes_check::check(&tools, work)]),
-        Err(reason) => skip("compose file and Kubernetes manifests", &reason),
+        Err(reason) => skip("compose file and Kubernetes manifests", &format!("tools from conda-forge ({reason})")),
     };
     run_all(1, &[&|| package(work), &with_tools])
 }
 
-fn skip(what: &str, reason: &str) -> Outcome {
-    eprintln!("\n== {what}: skipped; {reason}");
-    Ok(())
-}
-
 fn package(work: &Path) -> Outcome {
     if !has("dpkg-deb") {
-        return skip("Debian package", "it needs dpkg-deb");
+        return skip("Debian package", "dpkg-deb");
     }
     installed_files::build(&target().join("debug/microtome"), &work.join("prefix"))?;
     let (package, root) = (debian::build(&work.join("prefix"), work, work, 1, "none")?, work.join("root"));
@@ -65,7 +62,7 @@ fn package(work: &Path) -> Outcome {
 
 fn units(root: &Path) -> Outcome {
     if !has("systemd-analyze") {
-        return skip("systemd units", "they need systemd-analyze");
+        return skip("systemd units", "systemd-analyze");
     }
     let folder = root.join("usr/lib/systemd/system");
     for service in installed_files::SERVICES {

@@ -4,6 +4,7 @@ use std::{
     path::{Path, PathBuf},
     process::{Command, Stdio},
 };
+use test_requirements::skip;
 
 /// Unmounted when dropped.
 pub struct SmallDisk(PathBuf);
@@ -17,7 +18,7 @@ impl SmallDisk {
         if mount.status().is_ok_and(|status| status.success()) {
             return Some(Self(at.to_owned()));
         }
-        eprintln!("skipped: mounting a small disk requires root");
+        skip("root");
         None
     }
 }

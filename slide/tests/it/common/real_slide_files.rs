@@ -7,6 +7,7 @@ use std::{
     path::{Path, PathBuf},
     sync::Arc,
 };
+use test_requirements::skip;
 
 /// Files that identify the test data folder.
 const NEEDED: [&str; 2] = ["CMU-1-Small-Region.svs", "truth/CMU-1-Small-Region.svs.json"];
@@ -18,8 +19,7 @@ pub fn folder() -> Option<PathBuf> {
     if NEEDED.iter().all(|file| folder.join(file).is_file()) {
         return Some(folder);
     }
-    let needed = NEEDED.join(" and ");
-    eprintln!("skipped: no {needed} in {} (set MICROTOME_TEST_DATA to use another folder)", folder.display());
+    skip("real slides in MICROTOME_TEST_DATA");
     None
 }
 

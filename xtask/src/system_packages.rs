@@ -1,0 +1,44 @@
+//! The tools of the tests that work only when they are installed for the whole system.
+
+use crate::{has, step};
+use std::{fs, os::unix::fs::MetadataExt as _, process::Command};
+
+/// Each program with its Debian package.
+const PROGRAMS: [(&str, &str); 8] = [
+    ("bwrap", "bubblewrap"),
+    ("podman", "podman"),
+    // Podman's default runtime, crun, does not work with all cgroup setups.
+    ("runc", "runc"),
+    ("/usr/sbin/slurmctld", "slurmctld"),
+    ("/usr/sbin/slurmd", "slurmd"),
+    ("fusermount3", "fuse3"),
+    ("ip", "iproute2"),
+    // For its library, libmagic.
+    ("file", "file"),
+];
+
+fn missing() -> Vec<&'static str> {
+    PROGRAMS.into_iter().filter(|(program, _)| !has(program)).map(|(_, package)| package).collect()
+}
+
+fn can_install() -> bool {
+    fs::metadata("/proc/self").is_ok_and(|process| process.uid() == 0) && has("apt-get")
+}
+
+/// Says what [`install`] will do.
+pub(crate) fn announce() {
+    match missing().join(" ") {
+        packages if packages.is_empty() => {}
+        packages if can_install() => eprintln!("After the build, apt-get will install for the whole system: {packages}"),
+        packages => eprintln!("Some tests will be skipped unless you run: sudo apt-get install {packages}"),
+    }
+}
+
+pub(crate) fn install() {
+    for package in missing().into_iter().filter(|_| can_install()) {
+        let install = ["install", "--yes", "--no-install-recommends", package];
+        if let Err(reason) = step(package, Command::new("apt-get").args(install)) {
+            eprintln!("\n== {reason}: install {package} to run the tests that need it");
+        }
+    }
+}
