@@ -19,13 +19,18 @@ pub(crate) fn clear() -> Outcome {
 /// Records that a check of this program cannot run.
 pub(crate) fn skip(check: &str, need: &str) -> Outcome {
     let line = format!("{need}\t{check}\n");
-    File::options().create(true).append(true).open(file()).and_then(|mut file| file.write_all(line.as_bytes()))
+    File::options()
+        .create(true)
+        .append(true)
+        .open(file())
+        .and_then(|mut file| file.write_all(line.as_bytes()))
         .map_err(|error| format!("cannot write {}: {error}", file().display()))
 }
 
 /// Prints the counts. With a file of lines `NEED: REASON`, any other need is a failure.
 pub(crate) fn report(allowed: Option<PathBuf>) -> Outcome {
-    let read = |path: PathBuf| fs::read_to_string(&path).map_err(|error| format!("cannot read {}: {error}", path.display()));
+    let read =
+        |path: PathBuf| fs::read_to_string(&path).map_err(|error| format!("cannot read {}: {error}", path.display()));
     let lines = read(file())?;
     let skipped = by_need(&lines);
     if !skipped.is_empty() {

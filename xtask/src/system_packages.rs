@@ -29,7 +29,9 @@ fn can_install() -> bool {
 pub(crate) fn announce() {
     match missing().join(" ") {
         packages if packages.is_empty() => {}
-        packages if can_install() => eprintln!("After the build, apt-get will install for the whole system: {packages}"),
+        packages if can_install() => {
+            eprintln!("After the build, apt-get will install for the whole system: {packages}")
+        }
         packages => eprintln!("Some tests will be skipped unless you run: sudo apt-get install {packages}"),
     }
 }

@@ -10,10 +10,7 @@ use super::{
     archive::commands::ArchiveCommand,
     audit::commands::AuditCommand,
     idempotency::RecentRequest,
-    materials::{
-        commands::{NewConcatenation, NewUpload},
-        spec::MaterialSpec,
-    },
+    materials::commands::{NewConcatenation, NewUpload},
     nodes::commands::NodeRegistration,
     pipelines::commands::PipelineCommand,
     recovery::commands::RecoveryCommand,
@@ -33,8 +30,6 @@ use microtome_proto::{
     internal::{DetailedAccess, InventoryEntry},
     material::Content,
     node::Scheduling,
-    pipeline::has_new_keys,
-    protocol,
     run::{Output, Tails},
 };
 use serde::{Deserialize, Serialize};
@@ -319,59 +314,6 @@ pub enum Command {
 }
 
 impl Command {
-    /// Returns the protocol version that all coordinators must support before this command is proposed. Otherwise their
-    /// states could diverge. Commands that version 0.6.0 knows can always be proposed.
-    pub fn protocol(&self) -> u32 {
-        let is_new_spec = |spec: &MaterialSpec| !spec.terms.metadata.is_empty() || spec.notify.is_some();
-        let is_new = match self {
-            Self::Once { command, .. } => return command.protocol().max(protocol::GRANTS),
-            Self::Site(_) => return protocol::GRANTS,
-            Self::Share(ShareCommand::Create { record, .. }) if record.is_guest_link => return protocol::GRANTS,
-            Self::RecordContents { shows_tissue, .. } if !shows_tissue.is_empty() => return protocol::GRANTS,
-            Self::Audit(_) | Self::Alert(AlertCommand::RecordSecret { .. }) => return protocol::GRANTS,
-            Self::Recovery(command) if command.needs_versions() => return protocol::GRANTS,
-            Self::Archive(command) if command.needs_grants_protocol() => return protocol::GRANTS,
-            Self::RecordBackupCheck { .. } => return protocol::GRANTS,
-            Self::RecordAccesses { accesses } if accesses.iter().any(|access| access.part.is_some()) => {
-                return protocol::GRANTS;
-            }
-            Self::MaintainNode { .. }
-            | Self::EndMaintenance { .. }
-            | Self::IndexScopes { .. }
-            | Self::MoveToCase { .. }
-            | Self::TrashMaterial { .. }
-            | Self::RestoreMaterial { .. }
-            | Self::RecordContents { .. }
-            | Self::SetCaseStatus { .. }
-            | Self::Annotate(_)
-            | Self::PurgeAnnotations { .. }
-            | Self::Recovery(_)
-            | Self::SetHold { .. }
-            | Self::RecordAccesses { .. }
-            | Self::Archive(_)
-            | Self::Alert(_)
-            | Self::Share(_)
-            | Self::S3(_)
-            | Self::Account(AccountCommand::Lifecycle(_))
-            | Self::Retention(
-                RetentionCommand::Check { .. } | RetentionCommand::RejectUpload { reason: Some(_), .. },
-            ) => true,
-            Self::CreateMaterial(new) => new.id.is_some() || new.s3_checksums.is_some() || is_new_spec(&new.spec),
-            Self::ConcatenateParts(new) => new.id.is_some() || is_new_spec(&new.spec),
-            Self::CreateRun(new) => new.options.needs_recovery_protocol() || new.inputs.is_empty(),
-            Self::RunDone { result, .. } => has_new_keys(result),
-            Self::Pipeline(command) => command.needs_recovery_protocol(),
-            Self::Space(SpaceCommand::Configure { patch, .. }) => {
-                patch.former_addresses.is_some()
-                    || patch.hide.is_some()
-                    || !patch.hide_from.is_empty()
-                    || patch.pipelines.is_some()
-            }
-            _ => false,
-        };
-        if is_new { protocol::RECOVERY } else { protocol::FIRST }
-    }
-
     /// Returns the node that gets an order (clone, run or delete) in its next heartbeat response once this command is
     /// applied.
     pub fn target_node(&self) -> Option<&NodeId> {

@@ -25,6 +25,7 @@ pub mod audit;
 pub mod batches;
 pub mod cluster;
 pub mod command;
+mod command_protocol;
 pub mod concatenation;
 pub(crate) mod grants;
 pub mod idempotency;

@@ -19,7 +19,11 @@ pub fn skip(need: &str) {
     let test = thread.name().unwrap_or("a test");
     let recorded = match env::var_os("MICROTOME_SKIPS") {
         // One write, so that concurrent tests do not mix their lines.
-        Some(path) => File::options().create(true).append(true).open(path).and_then(|mut file| file.write_all(format!("{need}\t{test}\n").as_bytes())),
+        Some(path) => File::options()
+            .create(true)
+            .append(true)
+            .open(path)
+            .and_then(|mut file| file.write_all(format!("{need}\t{test}\n").as_bytes())),
         // The test runner would hide the output of `eprintln!`.
         None => writeln!(io::stderr(), "skipped: {test} needs {need}"),
     };

@@ -1,0 +1,119 @@
+//! The protocol version of each command. There is no default, so a new command does not compile without one.
+
+use super::{
+    accounts::commands::AccountCommand, alerts::commands::AlertCommand, command::Command,
+    materials::spec::MaterialSpec, retention::commands::RetentionCommand, shares::commands::ShareCommand,
+    spaces::commands::SpaceCommand,
+};
+use microtome_proto::{
+    pipeline::has_new_keys,
+    protocol::{FIRST, GRANTS, RECOVERY},
+};
+
+impl Command {
+    /// Returns the protocol version that all coordinators must support before this command is proposed. Otherwise their
+    /// states could diverge. Commands that version 0.6.0 knows can always be proposed.
+    pub fn protocol(&self) -> u32 {
+        let is_new_spec = |spec: &MaterialSpec| !spec.terms.metadata.is_empty() || spec.notify.is_some();
+        let recovery_if = |is_new| if is_new { RECOVERY } else { FIRST };
+        match self {
+            Self::Once { command, .. } => command.protocol().max(GRANTS),
+            Self::Site(_)
+            | Self::Audit(_)
+            | Self::Alert(AlertCommand::RecordSecret { .. })
+            | Self::RecordBackupCheck { .. } => GRANTS,
+            Self::Share(ShareCommand::Create { record, .. }) if record.is_guest_link => GRANTS,
+            Self::RecordContents { shows_tissue, .. } if !shows_tissue.is_empty() => GRANTS,
+            Self::Recovery(command) if command.needs_versions() => GRANTS,
+            Self::Archive(command) if command.needs_grants_protocol() => GRANTS,
+            Self::RecordAccesses { accesses } if accesses.iter().any(|access| access.part.is_some()) => GRANTS,
+
+            Self::IndexScopes { .. }
+            | Self::MaintainNode { .. }
+            | Self::EndMaintenance { .. }
+            | Self::MoveToCase { .. }
+            | Self::TrashMaterial { .. }
+            | Self::RestoreMaterial { .. }
+            | Self::RecordContents { .. }
+            | Self::SetCaseStatus { .. }
+            | Self::Annotate(_)
+            | Self::PurgeAnnotations { .. }
+            | Self::Recovery(_)
+            | Self::SetHold { .. }
+            | Self::RecordAccesses { .. }
+            | Self::Archive(_)
+            | Self::Alert(_)
+            | Self::Share(_)
+            | Self::S3(_)
+            | Self::Account(AccountCommand::Lifecycle(_))
+            | Self::Retention(
+                RetentionCommand::Check { .. } | RetentionCommand::RejectUpload { reason: Some(_), .. },
+            ) => RECOVERY,
+            Self::CreateMaterial(new) => {
+                recovery_if(new.id.is_some() || new.s3_checksums.is_some() || is_new_spec(&new.spec))
+            }
+            Self::ConcatenateParts(new) => recovery_if(new.id.is_some() || is_new_spec(&new.spec)),
+            Self::CreateRun(new) => recovery_if(new.options.needs_recovery_protocol() || new.inputs.is_empty()),
+            Self::RunDone { result, .. } => recovery_if(has_new_keys(result)),
+            Self::Pipeline(command) => recovery_if(command.needs_recovery_protocol()),
+            Self::Space(SpaceCommand::Configure { patch, .. }) => recovery_if(
+                patch.former_addresses.is_some()
+                    || patch.hide.is_some()
+                    || !patch.hide_from.is_empty()
+                    || patch.pipelines.is_some(),
+            ),
+
+            Self::FoundCluster { .. }
+            | Self::RaiseProtocol { .. }
+            | Self::RegisterNode(_)
+            | Self::ScheduleNode { .. }
+            | Self::RemoveNode { .. }
+            | Self::Rebalance { .. }
+            | Self::ReconcileInventory { .. }
+            | Self::ReleaseParts { .. }
+            | Self::MoveUpload { .. }
+            | Self::UpdateMaterial { .. }
+            | Self::DeleteMaterial { .. }
+            | Self::AddReplica { .. }
+            | Self::MoveReplica { .. }
+            | Self::ReplicaVerified { .. }
+            | Self::ReplicaDamaged { .. }
+            | Self::DropReplica { .. }
+            | Self::ReplicaGone { .. }
+            | Self::AssignRun { .. }
+            | Self::RequeueRun { .. }
+            | Self::RunStarted { .. }
+            | Self::RunFailed { .. }
+            | Self::CancelRun { .. }
+            | Self::Account(
+                AccountCommand::FirstUser { .. }
+                | AccountCommand::CreateUser { .. }
+                | AccountCommand::UpdateUser { .. }
+                | AccountCommand::ChangePassword { .. }
+                | AccountCommand::DeleteUser { .. }
+                | AccountCommand::StartSession { .. }
+                | AccountCommand::StartTokenSession { .. }
+                | AccountCommand::RefreshSession { .. }
+                | AccountCommand::EndSession { .. }
+                | AccountCommand::RevokeToken { .. }
+                | AccountCommand::PruneExpired
+                | AccountCommand::Audit { .. }
+                | AccountCommand::CreateTeam { .. }
+                | AccountCommand::UpdateTeam { .. }
+                | AccountCommand::DeleteTeam { .. }
+                | AccountCommand::SetMember { .. }
+                | AccountCommand::RemoveMember { .. }
+                | AccountCommand::CreateCase(_)
+                | AccountCommand::UpdateCase(_)
+                | AccountCommand::DeleteCase { .. },
+            )
+            | Self::Space(SpaceCommand::Delete { .. } | SpaceCommand::RemoveFile { .. })
+            | Self::Retention(
+                RetentionCommand::Expire { .. }
+                | RetentionCommand::RecordReads { .. }
+                | RetentionCommand::Set { .. }
+                | RetentionCommand::RejectUpload { .. },
+            ) => FIRST,
+        }
+    }
+}
