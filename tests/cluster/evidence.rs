@@ -211,7 +211,7 @@ async fn a_node_gets_no_uploads_or_clones_while_its_disk_is_faulty() {
     for seed in 0..4 {
         ids.push(cluster.put("a", &noise(1_100_000, seed), 1).await.id);
     }
-    cluster.command_json(&["population", "2", "--all"]);
+    cluster.command_json(&["population", "2", "--all", "--force"]);
     eventually("the wait names the disk", || async {
         let waits = cluster.client.placement().await.ok()??.waits;
         waits.into_iter().find(|wait| wait.text.contains("faulty disk"))
