@@ -45,9 +45,10 @@ impl SlideShard {
     /// Fails if the index is out of range.
     pub(crate) fn check(self) -> Result<(), AnalysisError> {
         let Self { index, count } = self;
-        match index < count {
-            true => Ok(()),
-            false => Err(AnalysisError::Parts(format!("there is no shard {index} of {count}, counted from 0"))),
+        if index < count {
+            Ok(())
+        } else {
+            Err(AnalysisError::Parts(format!("there is no shard {index} of {count}, counted from 0")))
         }
     }
 }
@@ -136,9 +137,8 @@ mod tests {
     fn results_are_in_block_order_and_an_error_stops_the_work() {
         let worker = |fails: usize| {
             move || {
-                move |block: usize| match block == fails {
-                    true => Err(SlideError::Damaged("here".into())),
-                    false => Ok(vec![block as u8]),
+                move |block: usize| {
+                    if block == fails { Err(SlideError::Damaged("here".into())) } else { Ok(vec![block as u8]) }
                 }
             }
         };

@@ -100,10 +100,7 @@ impl<'a> Survey<'a> {
 
     /// Reads a tile. Returns `None` if there is no tissue in or near it.
     pub(crate) fn tile(&self, column: u32, row: u32) -> Result<Option<Rgb>, SlideError> {
-        match self.is_near_tissue(column, row) {
-            true => self.view.tile(self.slide, column, row).map(Some),
-            false => Ok(None),
-        }
+        if self.is_near_tissue(column, row) { self.view.tile(self.slide, column, row).map(Some) } else { Ok(None) }
     }
 
     /// Whether a pixel of the view is tissue in the analysed region.

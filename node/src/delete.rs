@@ -19,9 +19,10 @@ pub(crate) async fn delete_incomplete(
     generation: Generation,
     keeps_upload: bool,
 ) -> io::Result<()> {
-    match keeps_upload {
-        true => Clones::abort(store, material, generation).await?,
-        false => abort_transfers(store, material, generation).await?,
+    if keeps_upload {
+        Clones::abort(store, material, generation).await?;
+    } else {
+        abort_transfers(store, material, generation).await?;
     }
     store.empty_trash();
     Ok(())

@@ -106,9 +106,10 @@ fn check_geometry(geometry: &Value) -> Result<(), String> {
         ("GeometryCollection", Some(parts)) => return parts.iter().try_for_each(check_geometry),
         _ => return Err("it has no GeoJSON geometry".to_owned()),
     };
-    match are_positions(&geometry["coordinates"], depth) {
-        true => Ok(()),
-        false => Err(format!("its coordinates are not those of a {kind}")),
+    if are_positions(&geometry["coordinates"], depth) {
+        Ok(())
+    } else {
+        Err(format!("its coordinates are not those of a {kind}"))
     }
 }
 

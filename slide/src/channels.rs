@@ -115,10 +115,11 @@ impl StoredChannel {
     /// Returns true if the image can be shown as it is stored, provided that it has no other channel.
     pub(crate) fn is_plain(&self, is_rgb: bool) -> bool {
         let stored = self.levels.first().map_or(8, |level| level.sample_format().bits);
-        match is_rgb {
+        if is_rgb {
             // Unscaled, an RGB image that uses 12 of 16 bits would be nearly black.
-            true => stored <= 8 || self.bits() == stored,
-            false => stored <= 8 && self.color.is_none_or(|color| color == WHITE),
+            stored <= 8 || self.bits() == stored
+        } else {
+            stored <= 8 && self.color.is_none_or(|color| color == WHITE)
         }
     }
 

@@ -115,10 +115,7 @@ impl TileWeights {
         let (mut colors, mut alpha) = ([0u8; 3], 0u8);
         for &weights in &self.weights[..self.count] {
             let covers = weighted_mean([255; 4], weights);
-            let factor = match covers == 0.0 {
-                true => 1.0,
-                false => ((1.0 - f32::from(alpha) * UNIT) / covers).clamp(0.0, 1.0),
-            };
+            let factor = if covers == 0.0 { 1.0 } else { ((1.0 - f32::from(alpha) * UNIT) / covers).clamp(0.0, 1.0) };
             let saturated = |existing: u8, mean: f32| quantise((mean * factor + f32::from(existing) * UNIT).min(1.0));
             for (channel, color) in colors.iter_mut().enumerate() {
                 *color = saturated(*color, weighted_mean(four.map(|pixel| pixel[channel]), weights));

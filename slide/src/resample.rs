@@ -88,9 +88,10 @@ fn add_columns(sums: &mut [u32], mut columns: &[u32], first: u32, side: u32) {
 /// Appends each sum divided by `count`, rounded.
 fn push_means(sums: &[u32], count: u32, out: &mut Vec<u8>) {
     let half = count / 2;
-    match count.is_power_of_two() {
-        true => out.extend(sums.iter().map(|sum| ((sum + half) >> count.trailing_zeros()) as u8)),
-        false => out.extend(sums.iter().map(|sum| ((sum + half) / count) as u8)),
+    if count.is_power_of_two() {
+        out.extend(sums.iter().map(|sum| ((sum + half) >> count.trailing_zeros()) as u8));
+    } else {
+        out.extend(sums.iter().map(|sum| ((sum + half) / count) as u8));
     }
 }
 

@@ -70,9 +70,8 @@ impl Slide {
         }
         let [x, y] = [x, y].map(|at| at.clamp(-(1 << 40), 1 << 40));
         let (across, down) = (overlap(x, width, grid.width), overlap(y, height, grid.height));
-        let touched = |pixels: &Range<u32>, side: u32| match pixels.is_empty() {
-            true => 0..0,
-            false => pixels.start / side..pixels.end.div_ceil(side),
+        let touched = |pixels: &Range<u32>, side: u32| {
+            if pixels.is_empty() { 0..0 } else { pixels.start / side..pixels.end.div_ceil(side) }
         };
         let (columns, rows) = (touched(&across, grid.tile_width), touched(&down, grid.tile_height));
         let tile_cost = (u64::from(grid.tile_width) * u64::from(grid.tile_height)).max(TILE_COST_PIXELS);

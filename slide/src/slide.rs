@@ -258,10 +258,8 @@ impl Slide {
     pub fn tile(&self, level: usize, column: u32, row: u32) -> Result<Rgb> {
         let raster = self.raster(level)?;
         let source = self.source.as_ref();
-        let stored = match self.covers_hole(source, level, (column, row))? {
-            true => None,
-            false => raster.pixels(source, column, row)?,
-        };
+        let stored =
+            if self.covers_hole(source, level, (column, row))? { None } else { raster.pixels(source, column, row)? };
         match stored {
             Some(tile) => Ok(tile),
             None => self.fill(level, raster, (column, row), &mut { FILLS_MAX }),

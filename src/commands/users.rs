@@ -151,24 +151,26 @@ pub(crate) async fn run(context: &Context, command: UsersCommand) -> anyhow::Res
             print_invitation(context, &context.client.invite(&request).await?)
         }
         UsersCommand::Add(add) => {
-            let password = match add.service {
-                true => None,
-                false => Some(Confidential(password_input::get_new(
+            let password = if add.service {
+                None
+            } else {
+                Some(Confidential(password_input::get_new(
                     add.password_file.as_deref(),
                     "password for the new user: ",
-                )?)),
+                )?))
             };
             let AddUserArgs { name, administrator, service, display_name, email, .. } = add;
             let request = CreateUser { name, password, service, administrator, display_name, email };
             print_user(context, &context.client.create_user(&request).await?)
         }
         UsersCommand::Set(set) => {
-            let password = match set.password || set.password_file.is_some() {
-                true => Some(Confidential(password_input::get_new(
+            let password = if set.password || set.password_file.is_some() {
+                Some(Confidential(password_input::get_new(
                     set.password_file.as_deref(),
                     "new password for the user: ",
-                )?)),
-                false => None,
+                )?))
+            } else {
+                None
             };
             let id = names::user(context, &set.user).await?;
             let or_none = |text: Option<String>| text.map(|text| Some(text).filter(|text| !text.is_empty()));
@@ -197,9 +199,10 @@ pub(crate) async fn run(context: &Context, command: UsersCommand) -> anyhow::Res
             let id = names::user(context, &token.user).await?;
             let request = CreateAccessToken { label: token.label, expires_in_s: token.expires_in.as_secs() };
             let created = context.client.create_access_token(&id, &request).await?;
-            match context.terminal.json {
-                true => context.terminal.document(&created),
-                false => context.terminal.line(&created.access_token.0),
+            if context.terminal.json {
+                context.terminal.document(&created)
+            } else {
+                context.terminal.line(&created.access_token.0)
             }
         }
         UsersCommand::Sessions { user } => {
@@ -257,8 +260,9 @@ async fn list(context: &Context, unused_for: Option<Duration>) -> anyhow::Result
 }
 
 fn print_user(context: &Context, user: &User) -> anyhow::Result<()> {
-    match context.terminal.json {
-        true => context.terminal.document(user),
-        false => context.terminal.line(&format!("{}  {}", user.id, user.name)),
+    if context.terminal.json {
+        context.terminal.document(user)
+    } else {
+        context.terminal.line(&format!("{}  {}", user.id, user.name))
     }
 }

@@ -156,9 +156,12 @@ impl ConfigLayers {
     }
 
     fn provider(&self, section: &ProviderSection, space_claim: Option<&String>) -> Result<Provider, ConfigError> {
-        let required = |text: &Spanned<String>, key: &str| match text.get_ref().is_empty() {
-            true => Err(self.at(text, format!("{key} is empty"))),
-            false => Ok(text.get_ref().clone()),
+        let required = |text: &Spanned<String>, key: &str| {
+            if text.get_ref().is_empty() {
+                Err(self.at(text, format!("{key} is empty")))
+            } else {
+                Ok(text.get_ref().clone())
+            }
         };
         let setting =
             |value: &Spanned<String>| Setting { value: value.get_ref().clone(), origin: Some(self.file.origin(value)) };

@@ -32,9 +32,10 @@ impl ConfigLayers {
             let host: Result<Endpoint, String> = text.get_ref().parse();
             host.map_err(|reason| self.invalid_grant(text, reason))
         };
-        let secret = |(name, path): (&String, &Spanned<String>)| match Path::new(path.get_ref()).is_absolute() {
-            true => Ok((name.clone(), PathBuf::from(path.get_ref()))),
-            false => {
+        let secret = |(name, path): (&String, &Spanned<String>)| {
+            if Path::new(path.get_ref()).is_absolute() {
+                Ok((name.clone(), PathBuf::from(path.get_ref())))
+            } else {
                 let message =
                     format!("'{}' must be the absolute path of the file that contains the secret", path.get_ref());
                 Err(self.invalid_grant(path, message))

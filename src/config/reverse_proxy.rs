@@ -36,11 +36,9 @@ impl ConfigLayers {
 fn public(url: &Setting<String>) -> Result<String, ConfigError> {
     let address = setting_validation::url(url)?;
     let host = address.split_once("://").map_or(address.as_str(), |(_, host)| host);
-    match host.contains(['/', '?', '#']) {
-        true => {
-            Err(url
-                .invalid(format!("'{}' has a path: a public URL must be https://HOST or https://HOST:PORT", url.value)))
-        }
-        false => Ok(address),
+    if host.contains(['/', '?', '#']) {
+        Err(url.invalid(format!("'{}' has a path: a public URL must be https://HOST or https://HOST:PORT", url.value)))
+    } else {
+        Ok(address)
     }
 }

@@ -117,9 +117,10 @@ pub(super) fn check_program(program: Setting<Vec<String>>) -> Result<Vec<String>
 }
 
 pub(super) fn check_refuse_on(statuses: Setting<Vec<u8>>) -> Result<Vec<u8>, ConfigError> {
-    match statuses.value.contains(&0) {
-        true => Err(statuses.invalid("exit status 0 always accepts the file: use statuses from 1 to 255")),
-        false => Ok(statuses.value),
+    if statuses.value.contains(&0) {
+        Err(statuses.invalid("exit status 0 always accepts the file: use statuses from 1 to 255"))
+    } else {
+        Ok(statuses.value)
     }
 }
 

@@ -46,8 +46,9 @@ fn pem(file: &Setting<String>, kind: &str) -> Result<PathBuf, ConfigError> {
     if fs::metadata(&file.value).map_err(failed)?.len() > FILE_LEN_MAX {
         return Err(file.invalid(format!("{} is longer than {FILE_LEN_MAX} bytes", file.value)));
     }
-    match fs::read_to_string(&file.value).map_err(failed)?.contains(kind) {
-        true => Ok(PathBuf::from(&file.value)),
-        false => Err(file.invalid(format!("{} has no '{kind}' in it: it must be PEM", file.value))),
+    if fs::read_to_string(&file.value).map_err(failed)?.contains(kind) {
+        Ok(PathBuf::from(&file.value))
+    } else {
+        Err(file.invalid(format!("{} has no '{kind}' in it: it must be PEM", file.value)))
     }
 }

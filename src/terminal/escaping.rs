@@ -15,10 +15,7 @@ pub(crate) fn one_line(text: &str) -> String {
 }
 
 fn push_escaped(text: &mut String, character: char) {
-    match is_control(character) {
-        true => text.extend(character.escape_default()),
-        false => text.push(character),
-    }
+    if is_control(character) { text.extend(character.escape_default()) } else { text.push(character) }
 }
 
 /// Marks the lines after the first, so that none passes for a message of its own.

@@ -106,9 +106,10 @@ impl Network {
             Cut::Slow(host) => {
                 let outer = self.outer(host);
                 let limit = ["root", "tbf", "rate", "2mbit", "burst", "32kbit", "latency", "400ms"];
-                let args = match broken {
-                    true => [&["qdisc", "add", "dev", outer.as_str()][..], &limit].concat(),
-                    false => vec!["qdisc", "del", "dev", outer.as_str(), "root"],
+                let args = if broken {
+                    [&["qdisc", "add", "dev", outer.as_str()][..], &limit].concat()
+                } else {
+                    vec!["qdisc", "del", "dev", outer.as_str(), "root"]
                 };
                 succeeds("tc", &args)
             }
@@ -120,10 +121,7 @@ impl Network {
                         ["filter", "add", "dev", &outer, direction, "bpf", "direct-action", "bytecode", DROP_FILTER];
                     succeeds("tc", &args)
                 };
-                match broken {
-                    true => queue("add") && lose("ingress") && lose("egress"),
-                    false => queue("del"),
-                }
+                if broken { queue("add") && lose("ingress") && lose("egress") } else { queue("del") }
             }
         }
     }

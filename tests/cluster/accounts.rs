@@ -239,10 +239,7 @@ async fn accounts_work_from_the_command_line() {
     let run = |program: &mut Command| {
         let output = program.output().unwrap();
         let (out, err) = (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
-        match output.status.success() {
-            true => Ok(out.trim().to_owned()),
-            false => Err(err.trim().to_owned()),
-        }
+        if output.status.success() { Ok(out.trim().to_owned()) } else { Err(err.trim().to_owned()) }
     };
     let as_user = |home: &str, args: &[&str]| {
         let home = cluster.dir.path().join(home);

@@ -139,9 +139,10 @@ impl Tissue {
         for (row, values) in (0..).zip(self.pixels.chunks_mut(self.mask.width as usize)) {
             for (column, value) in (0..).zip(values) {
                 tissue += u64::from(*value != 0);
-                match region.contains(column, row, self.mask.downsample) {
-                    true => inside += 1,
-                    false => *value = 0,
+                if region.contains(column, row, self.mask.downsample) {
+                    inside += 1;
+                } else {
+                    *value = 0;
                 }
                 tissue_inside += u64::from(*value != 0);
             }

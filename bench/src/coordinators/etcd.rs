@@ -142,9 +142,10 @@ impl EtcdClient {
             body.flow_control().release_capacity(chunk.len())?;
         }
         let trailers = body.trailers().await?.unwrap_or_default();
-        match rejected_in_headers || is_rejected(&trailers) || !trailers.contains_key(STATUS) {
-            true => Err(h2::Reason::REFUSED_STREAM.into()),
-            false => Ok(len),
+        if rejected_in_headers || is_rejected(&trailers) || !trailers.contains_key(STATUS) {
+            Err(h2::Reason::REFUSED_STREAM.into())
+        } else {
+            Ok(len)
         }
     }
 }

@@ -76,9 +76,10 @@ pub(crate) async fn run(options: &Runs) -> anyhow::Result<()> {
     let program = options.common.program()?;
     let temporary = options.common.temporary()?;
     let is_selected = |benchmark| options.only.is_empty() || options.only.contains(&benchmark);
-    let python = match is_selected(RunBenchmark::Overhead) || is_selected(RunBenchmark::Analyses) {
-        true => Python::find(options.python.as_deref(), temporary.path()).await?,
-        false => None,
+    let python = if is_selected(RunBenchmark::Overhead) || is_selected(RunBenchmark::Analyses) {
+        Python::find(options.python.as_deref(), temporary.path()).await?
+    } else {
+        None
     };
     let mut report = Report::default();
     // Each benchmark's folder is deleted before the next one needs the disk space.

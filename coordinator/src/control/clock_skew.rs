@@ -177,9 +177,10 @@ impl Control {
     /// Returns the reason why expiry is paused, if it is.
     pub(crate) fn expiry_paused(&self) -> Option<String> {
         let clocks = self.clocks.lock();
-        match clocks.has_jumped(Timestamp::of_machine(), Instant::now()) {
-            true => Some("this coordinator's clock was changed a moment ago".to_owned()),
-            false => clocks.comparison.pauses_expiry.clone(),
+        if clocks.has_jumped(Timestamp::of_machine(), Instant::now()) {
+            Some("this coordinator's clock was changed a moment ago".to_owned())
+        } else {
+            clocks.comparison.pauses_expiry.clone()
         }
     }
 

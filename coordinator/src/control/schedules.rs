@@ -39,9 +39,10 @@ async fn fire_due(group: &RaftGroup) -> Result<(), StateError> {
         if restore.awaits_review && Some(record.created_at) < restore.restored_at {
             continue;
         }
-        let action = match is_missed(&record, due, at) {
-            true => ScheduledAction::Nothing { reason: format!("no coordinator led at {due}") },
-            false => select_action(group, &record).await?,
+        let action = if is_missed(&record, due, at) {
+            ScheduledAction::Nothing { reason: format!("no coordinator led at {due}") }
+        } else {
+            select_action(group, &record).await?
         };
         let (next_at, triggers) = (next(&record, at), record.triggers);
         let command = PipelineCommand::Fire { schedule: schedule.clone(), due: Some(due), next_at, triggers, action };

@@ -75,11 +75,10 @@ pub(crate) fn password(password: &Confidential) -> Result<(), Problem> {
 
 /// Validates a case description.
 pub(crate) fn description(text: &str) -> Result<(), Problem> {
-    match text.len() > DESCRIPTION_LEN_MAX {
-        true => {
-            Err(bad_request(format!("description has {} bytes: at most {DESCRIPTION_LEN_MAX} are allowed", text.len())))
-        }
-        false => Ok(()),
+    if text.len() > DESCRIPTION_LEN_MAX {
+        Err(bad_request(format!("description has {} bytes: at most {DESCRIPTION_LEN_MAX} are allowed", text.len())))
+    } else {
+        Ok(())
     }
 }
 
@@ -165,9 +164,10 @@ pub(crate) fn bad_request(detail: impl Into<String>) -> Problem {
 
 /// Validates an e-mail address.
 pub(crate) fn email(text: &str) -> Result<(), Problem> {
-    match is_email(text) {
-        true => Ok(()),
-        false => Err(bad_request(format!("email must be like ada@lab.example, in at most {EMAIL_LEN_MAX} bytes"))),
+    if is_email(text) {
+        Ok(())
+    } else {
+        Err(bad_request(format!("email must be like ada@lab.example, in at most {EMAIL_LEN_MAX} bytes")))
     }
 }
 

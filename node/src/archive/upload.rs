@@ -131,9 +131,10 @@ impl ObjectUpload<'_> {
                 && sending.len() < CONCURRENT_PARTS
                 && let Some((index, range)) = parts.next()
             {
-                match upload.parts.contains_key(&index) {
-                    true => self.progress.advance(range.end - range.start)?,
-                    false => sending.push(send(index, range, cipher.clone())),
+                if upload.parts.contains_key(&index) {
+                    self.progress.advance(range.end - range.start)?;
+                } else {
+                    sending.push(send(index, range, cipher.clone()));
                 }
                 continue;
             }

@@ -135,9 +135,12 @@ impl Blob {
 
     fn read_verified(&self, buf: &mut [u8], offset: u64) -> io::Result<()> {
         let groups = self.groups(buf.len(), offset)?;
-        let read = self.opened().and_then(|opened| match opened.read_cached(buf, offset) {
-            true => Ok(()),
-            false => self.read_and_verify_groups(&opened, groups, buf, offset),
+        let read = self.opened().and_then(|opened| {
+            if opened.read_cached(buf, offset) {
+                Ok(())
+            } else {
+                self.read_and_verify_groups(&opened, groups, buf, offset)
+            }
         });
         read.map_err(as_damage).inspect_err(|error| self.log_damage(error))
     }
@@ -307,10 +310,11 @@ impl NonBlockingReader<'_> {
     }
 
     fn read(&self, buf: &mut [u8], offset: u64) -> io::Result<()> {
-        match self.opened.read_cached(buf, offset) || self.opened.verify_cached(buf, offset) {
-            true => Ok(()),
+        if self.opened.read_cached(buf, offset) || self.opened.verify_cached(buf, offset) {
+            Ok(())
+        } else {
             // The blocking read diagnoses and reports any failure.
-            false => Err(io::ErrorKind::WouldBlock.into()),
+            Err(io::ErrorKind::WouldBlock.into())
         }
     }
 }

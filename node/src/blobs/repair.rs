@@ -223,9 +223,10 @@ impl DamageList {
 
     fn to_json(&self, groups: &BTreeSet<u64>) -> io::Result<Vec<u8>> {
         let groups = groups.clone();
-        let to_json = match self.is_incomplete.load(Ordering::Relaxed) {
-            true => DamageFile::Some { some: groups },
-            false => DamageFile::All(groups),
+        let to_json = if self.is_incomplete.load(Ordering::Relaxed) {
+            DamageFile::Some { some: groups }
+        } else {
+            DamageFile::All(groups)
         };
         serde_json::to_vec(&to_json).map_err(io::Error::other)
     }

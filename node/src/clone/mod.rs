@@ -170,9 +170,10 @@ impl Clones {
                 let is_restore = sources.iter().any(|source| source.starts_with(internal::ARCHIVE_SOURCE_PREFIX));
                 *cloning.restore_error.lock() = is_restore.then(|| cause.clone());
                 // A material that was just deleted has no source either, but its order is not repeated.
-                match is_repeated {
-                    true => tracing::warn!(material = %id, %error, "clone stalled; will retry"),
-                    false => tracing::debug!(material = %id, %error, "clone stalled; will retry"),
+                if is_repeated {
+                    tracing::warn!(material = %id, %error, "clone stalled; will retry");
+                } else {
+                    tracing::debug!(material = %id, %error, "clone stalled; will retry");
                 }
             }
             Err(error @ (CloneError::NoSpace(_) | CloneError::Disk(_))) => {

@@ -128,13 +128,14 @@ impl DiskSpace {
             return;
         }
         let (folder, reserve) = (self.folder.display(), self.reserve);
-        match full {
-            true => tracing::error!(
+        if full {
+            tracing::error!(
                 %folder, free, reserve,
                 "the disk is full because of data from other processes; rejecting uploads and clones until space is \
                  freed"
-            ),
-            false => tracing::info!(%folder, free, reserve, "the disk has free space again"),
+            );
+        } else {
+            tracing::info!(%folder, free, reserve, "the disk has free space again");
         }
     }
 

@@ -69,9 +69,10 @@ impl IncomingReplica {
     pub(crate) fn create(layout: &DataLayout, spec: TransferSpec) -> io::Result<Self> {
         let incoming = Self::new(layout, spec, true);
         fs::create_dir_all(&incoming.folder)?;
-        match incoming.is_clone() || incoming.spec.replica.is_final() || incoming.size() > SMALL_UPLOAD_MAX {
-            true => incoming.make_durable()?,
-            false => fs::write(incoming.folder.join(PROVISIONAL_SPEC), serde_json::to_vec(&incoming.spec)?)?,
+        if incoming.is_clone() || incoming.spec.replica.is_final() || incoming.size() > SMALL_UPLOAD_MAX {
+            incoming.make_durable()?;
+        } else {
+            fs::write(incoming.folder.join(PROVISIONAL_SPEC), serde_json::to_vec(&incoming.spec)?)?;
         }
         Ok(incoming)
     }

@@ -119,9 +119,10 @@ impl RegionSpec {
             }
             Resolution::Level(_) => {
                 let samples = self.pixel_count() * self.sample_count(slide) as u64;
-                return match self.format.has_samples() && samples > REGION_PIXELS_MAX {
-                    true => too_large(format!("the regions have {samples} samples, more than {REGION_PIXELS_MAX}")),
-                    false => Ok(()),
+                return if self.format.has_samples() && samples > REGION_PIXELS_MAX {
+                    too_large(format!("the regions have {samples} samples, more than {REGION_PIXELS_MAX}"))
+                } else {
+                    Ok(())
                 };
             }
             Resolution::Mpp(bits) => f64::from_bits(bits),
@@ -137,9 +138,10 @@ impl RegionSpec {
             return Err(Problem::new(Code::BadRequest, detail));
         }
         let (level, (across, down)) = slide.level_for_scale(scale);
-        match self.pixel_count() as f64 * across * down > SOURCE_PIXELS_MAX as f64 {
-            true => too_large(format!("the regions cover more than {SOURCE_PIXELS_MAX} pixels of level {level}")),
-            false => Ok(()),
+        if self.pixel_count() as f64 * across * down > SOURCE_PIXELS_MAX as f64 {
+            too_large(format!("the regions cover more than {SOURCE_PIXELS_MAX} pixels of level {level}"))
+        } else {
+            Ok(())
         }
     }
 

@@ -42,11 +42,10 @@ pub(super) async fn execute(
             let part = analysis.measure(&opened, region.as_ref(), shard, &mut step).map_err(attempt_error)?;
             return shard_outputs(&part, &slide, &folder);
         }
-        let found = match parts.is_empty() {
-            true => {
-                vec![analysis.measure(&opened, region.as_ref(), SlideShard::WHOLE, &mut step).map_err(attempt_error)?]
-            }
-            false => parts.iter().map(|part| read_shard_output(part, &slide)).collect::<Result<_, _>>()?,
+        let found = if parts.is_empty() {
+            vec![analysis.measure(&opened, region.as_ref(), SlideShard::WHOLE, &mut step).map_err(attempt_error)?]
+        } else {
+            parts.iter().map(|part| read_shard_output(part, &slide)).collect::<Result<_, _>>()?
         };
         let produced = analysis.merge(&opened, region.as_ref(), found, &folder).map_err(attempt_error)?;
         let files = produced.files.into_iter().map(|file| PendingOutput {

@@ -63,9 +63,12 @@ async fn list(node: &Node, folder: &InputFolder) -> Result<Vec<(String, Material
         let left = files.len();
         return Err(AttemptError::failed(format!("only {left} of the {submitted} files in '{prefix}' are left")));
     }
-    let named = |file: SpaceFile| match media_type::is_slide_archive(&file.media_type) {
-        true => (media_type::unpacked_name(&file.key), file.material),
-        false => (file.key, file.material),
+    let named = |file: SpaceFile| {
+        if media_type::is_slide_archive(&file.media_type) {
+            (media_type::unpacked_name(&file.key), file.material)
+        } else {
+            (file.key, file.material)
+        }
     };
     Ok(files.into_iter().map(named).collect())
 }

@@ -36,9 +36,10 @@ pub(super) fn output_name(input: &str, path: &str) -> String {
     let file = path.replace('/', ".");
     let file = &file[file.ceil_char_boundary(file.len().saturating_sub(NAME_LEN_MAX - 1))..];
     let stem = &stem[..stem.floor_char_boundary(NAME_LEN_MAX - file.len() - 1)];
-    match stem.is_empty() || file.strip_prefix(stem).is_some_and(|rest| rest.starts_with(['.', '_', '-'])) {
-        true => file.to_owned(),
-        false => format!("{stem}.{file}"),
+    if stem.is_empty() || file.strip_prefix(stem).is_some_and(|rest| rest.starts_with(['.', '_', '-'])) {
+        file.to_owned()
+    } else {
+        format!("{stem}.{file}")
     }
 }
 

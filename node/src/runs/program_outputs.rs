@@ -59,12 +59,13 @@ fn files(
             to_output(&name, path, media_type::of_name(&name))
         };
         let files: Vec<_> = files.map(|file| named(&file.path)).collect();
-        return match files.len() > RUN_OUTPUTS_MAX {
-            true => Err(format!(
+        return if files.len() > RUN_OUTPUTS_MAX {
+            Err(format!(
                 "the program wrote {} files, but a run can have at most {RUN_OUTPUTS_MAX} outputs",
                 files.len()
-            )),
-            false => Ok(files),
+            ))
+        } else {
+            Ok(files)
         };
     }
     let mut files = Vec::new();

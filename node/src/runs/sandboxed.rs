@@ -81,13 +81,12 @@ pub(super) async fn execute(
     handle.set_label("running");
 
     let api = RunApi::serve(Arc::clone(&files.inputs), manifest.cpus, folder, handle).map_err(node_error)?;
-    let proxy = match manifest.network.is_empty() {
-        true => None,
-        false => {
-            let (listener, allowed) =
-                (bind(folder, PROXY).map_err(node_error)?, granted_hosts_and_secrets::allowed(manifest, grant));
-            Some(Proxy::serve(listener, allowed, Some(api.socket()), stderr.clone()))
-        }
+    let proxy = if manifest.network.is_empty() {
+        None
+    } else {
+        let (listener, allowed) =
+            (bind(folder, PROXY).map_err(node_error)?, granted_hosts_and_secrets::allowed(manifest, grant));
+        Some(Proxy::serve(listener, allowed, Some(api.socket()), stderr.clone()))
     };
     let notify_url = has_loopback.then(|| format!("http://127.0.0.1:{API_PORT}/notify/{}", api.token()));
     let mut variables = gpu_access.variables.clone();

@@ -98,11 +98,12 @@ impl Upload {
         if let Err(error) = self.discard(store, state).await {
             return disk::problem(&error);
         }
-        guard.report(match self.is_final() {
+        guard.report(if self.is_final() {
             // Any other node would get the same hash. Report it, so that the coordinator rejects it and deletes the
             // material.
-            true => ReplicaReport::Verified { generation, size, blake3 },
-            false => ReplicaReport::Failed { generation, reason: reason.clone() },
+            ReplicaReport::Verified { generation, size, blake3 }
+        } else {
+            ReplicaReport::Failed { generation, reason: reason.clone() }
         });
         Problem::new(Code::HashMismatch, reason)
     }

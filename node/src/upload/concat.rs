@@ -174,9 +174,12 @@ fn concatenate(
         Ok(durable) => upload.set_durable(durable),
         Err(error) => return (None, ended.and(Err(ConcatError::Disk(error)))),
     }
-    let ended = ended.and_then(|()| match writer.is_complete() {
-        true => Ok(()),
-        false => Err(ConcatError::Disk(io::Error::other("the parts are shorter than the declared size"))),
+    let ended = ended.and_then(|()| {
+        if writer.is_complete() {
+            Ok(())
+        } else {
+            Err(ConcatError::Disk(io::Error::other("the parts are shorter than the declared size")))
+        }
     });
     (Some(writer), ended)
 }

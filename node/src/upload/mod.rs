@@ -139,12 +139,13 @@ impl Uploads {
         // Check replicas after uploads: a completing upload is added to the replicas before it is removed from the
         // uploads.
         if let Some(blob) = store.blobs.get(&reserve.material) {
-            return match blob.manifest().replica.generation == reserve.generation {
-                true => Ok(()),
-                false => Err(Problem::new(
+            return if blob.manifest().replica.generation == reserve.generation {
+                Ok(())
+            } else {
+                Err(Problem::new(
                     Code::NotReady,
                     format!("this node has a replica of {} under another assignment", reserve.material),
-                )),
+                ))
             };
         }
         let reported = store.inventory_reported.try_read().ok().filter(|reported| **reported);

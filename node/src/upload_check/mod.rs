@@ -106,9 +106,10 @@ impl UploadChecker {
     /// Waits for a permit and checks the file. Dropping the future cancels the check.
     pub(crate) async fn check(&self, subject: &CheckSubject) -> Result<CheckVerdict, CheckUnavailable> {
         let _permit = self.permits.acquire().await.map_err(|error| CheckUnavailable(error.to_string()))?;
-        let by_program = match self.config.program.is_empty() {
-            true => CheckVerdict::Accepted,
-            false => program::run(&self.config, subject).await?,
+        let by_program = if self.config.program.is_empty() {
+            CheckVerdict::Accepted
+        } else {
+            program::run(&self.config, subject).await?
         };
         match &self.config.url {
             Some(url) if !matches!(by_program, CheckVerdict::Rejected(_)) => {

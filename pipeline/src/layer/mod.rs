@@ -89,20 +89,20 @@ fn environment_of(package: &Package) -> Result<(&str, EnvironmentFormat), Packag
     let name = package.manifest.environment.as_deref().unwrap_or_default();
     let format =
         EnvironmentFormat::of(name).ok_or_else(|| PackageError::entry("pipeline.toml", "it has no 'environment'"))?;
-    match package.folder.join(name).is_file() {
-        true => Ok((name, format)),
-        false => Err(PackageError::entry(name, "pipeline.toml names it as 'environment', but there is no such file")),
+    if package.folder.join(name).is_file() {
+        Ok((name, format))
+    } else {
+        Err(PackageError::entry(name, "pipeline.toml names it as 'environment', but there is no such file"))
     }
 }
 
 fn python_version(folder: &Path) -> Result<String, PackageError> {
     let text = crate::package::read_text(folder, PYTHON_VERSION_FILE)?;
     let version = text.as_deref().and_then(|text| text.split_whitespace().next()).unwrap_or(PYTHON_DEFAULT);
-    match version.split('.').all(|number| number.parse::<u32>().is_ok()) {
-        true => Ok(version.to_owned()),
-        false => {
-            Err(PackageError::entry(PYTHON_VERSION_FILE, format!("it must contain a version such as {PYTHON_DEFAULT}")))
-        }
+    if version.split('.').all(|number| number.parse::<u32>().is_ok()) {
+        Ok(version.to_owned())
+    } else {
+        Err(PackageError::entry(PYTHON_VERSION_FILE, format!("it must contain a version such as {PYTHON_DEFAULT}")))
     }
 }
 

@@ -93,9 +93,10 @@ fn next_header(archive: &mut impl Read) -> io::Result<Option<Header>> {
     }
     // The checksum field itself counts as eight spaces.
     let sum = bytes.iter().enumerate().map(|(at, byte)| if (148..156).contains(&at) { 32 } else { u32::from(*byte) });
-    match header.cksum()? == sum.sum::<u32>() {
-        true => Ok(Some(header)),
-        false => Err(io::Error::other("header checksum mismatch")),
+    if header.cksum()? == sum.sum::<u32>() {
+        Ok(Some(header))
+    } else {
+        Err(io::Error::other("header checksum mismatch"))
     }
 }
 

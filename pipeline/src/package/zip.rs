@@ -87,9 +87,10 @@ pub(super) fn read(package: &Path, staging: &mut Staging<'_>) -> Result<(), Pack
     }
     // Overlapping entries are a known form of ZIP bomb.
     ranges.sort_unstable();
-    match ranges.is_sorted_by(|(_, end), (begin, _)| end <= begin) {
-        true => Ok(()),
-        false => Err(PackageError::Invalid("the .zip has overlapping entries".to_owned())),
+    if ranges.is_sorted_by(|(_, end), (begin, _)| end <= begin) {
+        Ok(())
+    } else {
+        Err(PackageError::Invalid("the .zip has overlapping entries".to_owned()))
     }
 }
 
@@ -120,8 +121,9 @@ fn check_directory(mut archive: BufReader<File>, start: u64, entries: u64) -> Re
             break;
         }
     }
-    match names.len() as u64 == entries {
-        true => Ok(()),
-        false => Err(PackageError::Invalid("the number of entries in the .zip differs from its end record".to_owned())),
+    if names.len() as u64 == entries {
+        Ok(())
+    } else {
+        Err(PackageError::Invalid("the number of entries in the .zip differs from its end record".to_owned()))
     }
 }

@@ -152,12 +152,13 @@ fn package(package: &Package) -> Result<Vec<BindMount>, SandboxError> {
     let names: Option<Vec<_>> =
         names.iter().map(|name| name.to_str().filter(|name| !name.contains([',', '"', ':']))).collect();
     let Some(names) = names.filter(|names| names.len() <= ENTRIES_MAX) else {
-        return match holds_others {
-            false => Ok(whole()),
-            true => Err(SandboxError::Program(format!(
+        return if holds_others {
+            Err(SandboxError::Program(format!(
                 "with 'paths' in {PACKAGE}, a package may have at most {ENTRIES_MAX} top-level files and folders, \
                  and their names must not contain commas, colons or quotes"
-            ))),
+            )))
+        } else {
+            Ok(whole())
         };
     };
     let hidden: Vec<_> = manifest.paths.in_package().collect();

@@ -33,9 +33,10 @@ impl Endpoint {
         };
         // A name whose last part is a number is another way to write an address (URL Standard, "ends in a number").
         let is_number = |label: &str| label.bytes().all(|byte| byte.is_ascii_digit()) || label.starts_with("0x");
-        match host.len() <= HOST_LEN_MAX && host.split('.').all(is_label) && !host.rsplit('.').take(1).any(is_number) {
-            true => Ok(Self { host, port }),
-            false => Err("it must be HOST:PORT, 'api.example.org:443' for example".to_owned()),
+        if host.len() <= HOST_LEN_MAX && host.split('.').all(is_label) && !host.rsplit('.').take(1).any(is_number) {
+            Ok(Self { host, port })
+        } else {
+            Err("it must be HOST:PORT, 'api.example.org:443' for example".to_owned())
         }
     }
 
@@ -75,9 +76,10 @@ impl From<Endpoint> for String {
 
 impl fmt::Display for Endpoint {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self.host.contains(':') {
-            true => write!(f, "[{}]:{}", self.host, self.port),
-            false => write!(f, "{}:{}", self.host, self.port),
+        if self.host.contains(':') {
+            write!(f, "[{}]:{}", self.host, self.port)
+        } else {
+            write!(f, "{}:{}", self.host, self.port)
         }
     }
 }

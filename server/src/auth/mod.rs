@@ -164,9 +164,10 @@ impl Auth {
         };
         let Some(token) = token(method, uri, headers) else {
             let allows_anonymous = self.1 == AnonymousPolicy::CheckState && role == Role::Administrator;
-            return match allows_anonymous && may_be_anonymous(method, uri.path()) {
-                true => Ok(Caller::anonymous()),
-                false => Err(Problem::new(Code::Unauthorized, "the request carries no token")),
+            return if allows_anonymous && may_be_anonymous(method, uri.path()) {
+                Ok(Caller::anonymous())
+            } else {
+                Err(Problem::new(Code::Unauthorized, "the request carries no token"))
             };
         };
         let leeway_s = if admits_wrong_clocks(method, uri.path()) { SERVER_LEEWAY_S } else { LEEWAY_S };

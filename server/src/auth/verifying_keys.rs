@@ -86,9 +86,12 @@ impl<T> KeySource<T> {
         put: impl FnOnce(Vec<Key>),
     ) -> Result<(), InvalidKey> {
         let mut last_read = self.last_read.lock().unwrap_or_else(PoisonError::into_inner);
-        let read = read.and_then(|bytes| match bytes == last_read.bytes && !bytes.is_empty() {
-            true => Ok(None),
-            false => Jwks::read(&bytes).map(|set| Some((bytes, set))).map_err(|error| error.to_string()),
+        let read = read.and_then(|bytes| {
+            if bytes == last_read.bytes && !bytes.is_empty() {
+                Ok(None)
+            } else {
+                Jwks::read(&bytes).map(|set| Some((bytes, set))).map_err(|error| error.to_string())
+            }
         });
         match read {
             Ok(changed) => {

@@ -34,9 +34,10 @@ impl Acceptor {
         let mut first = [0];
         let is_handshake = stream.peek(&mut first).await? == 1 && first == [HANDSHAKE];
         let stream = Lingering::new(stream);
-        match is_handshake {
-            true => self.0.accept(stream).await.map(Box::new).map(AcceptedStream::Encrypted),
-            false => Ok(AcceptedStream::Plain(stream)),
+        if is_handshake {
+            self.0.accept(stream).await.map(Box::new).map(AcceptedStream::Encrypted)
+        } else {
+            Ok(AcceptedStream::Plain(stream))
         }
     }
 }

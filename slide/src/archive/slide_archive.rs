@@ -41,9 +41,10 @@ impl SlideArchive {
             total = total.saturating_add(bytes.end - bytes.start);
             files.insert(parts.join("/"), bytes);
         }
-        match total <= source.len() {
-            true => Ok(Self { files }),
-            false => Err(SlideError::Damaged("the files of the archive overlap".into())),
+        if total <= source.len() {
+            Ok(Self { files })
+        } else {
+            Err(SlideError::Damaged("the files of the archive overlap".into()))
         }
     }
 

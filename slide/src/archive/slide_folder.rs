@@ -51,9 +51,10 @@ impl<'a> SlideFolder<'a> {
     /// Fails with the paths of those files that are missing.
     pub(crate) fn require(&self, paths: impl IntoIterator<Item = impl AsRef<str>>) -> Result<()> {
         let lacking: Vec<_> = paths.into_iter().filter(|path| self.get(path.as_ref()).is_none()).collect();
-        match lacking.is_empty() {
-            true => Ok(()),
-            false => Err(SlideError::Damaged(format!("the slide's folder lacks {}", missing(&lacking)))),
+        if lacking.is_empty() {
+            Ok(())
+        } else {
+            Err(SlideError::Damaged(format!("the slide's folder lacks {}", missing(&lacking))))
         }
     }
 

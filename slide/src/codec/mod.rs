@@ -171,9 +171,10 @@ const PIXELS_PER_BYTE_MAX: usize = 4096;
 /// any size in a few bytes, so this limit is a policy: small tiles are cheap, and larger ones need proportionally more
 /// bytes.
 fn check_expansion(compressed_len: usize, size: TileSize) -> Result<(), String> {
-    match size.count() <= UNCHECKED_PIXELS_MAX.max(compressed_len.saturating_mul(PIXELS_PER_BYTE_MAX)) {
-        true => Ok(()),
-        false => Err(format!("{compressed_len} bytes cannot hold {} × {} pixels", size.width, size.height)),
+    if size.count() <= UNCHECKED_PIXELS_MAX.max(compressed_len.saturating_mul(PIXELS_PER_BYTE_MAX)) {
+        Ok(())
+    } else {
+        Err(format!("{compressed_len} bytes cannot hold {} × {} pixels", size.width, size.height))
     }
 }
 

@@ -161,10 +161,8 @@ impl RenderLevel {
         // Level sizes are rounded to whole pixels. Recover the exact integer factor, which the tiles follow.
         let whole = ((across + down) / 2.0).round();
         let near = |side: f64, top: u32| (side - f64::from(top) / whole).abs() < ROUNDING;
-        let (across, down) = match near(width, top_width) && near(height, top_height) {
-            true => (whole, whole),
-            false => (across, down),
-        };
+        let (across, down) =
+            if near(width, top_width) && near(height, top_height) { (whole, whole) } else { (across, down) };
         Self { level, width, height, across, down }
     }
 

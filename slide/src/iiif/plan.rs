@@ -67,9 +67,10 @@ impl Plan {
     /// Returns the canonical URL path, starting at the region segment.
     pub fn canonical(&self, slide: &Slide, version: Version) -> String {
         let Rectangle { x, y, width, height } = self.region;
-        let region = match (x, y, width, height) == (0, 0, slide_size(slide).0, slide_size(slide).1) {
-            true => "full".to_owned(),
-            false => format!("{x},{y},{width},{height}"),
+        let region = if (x, y, width, height) == (0, 0, slide_size(slide).0, slide_size(slide).1) {
+            "full".to_owned()
+        } else {
+            format!("{x},{y},{width},{height}")
         };
         let region_size = (u64::from(width), u64::from(height));
         let largest = largest(region_size) == (self.width.into(), self.height.into());

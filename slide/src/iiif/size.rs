@@ -66,9 +66,10 @@ impl SizeParameter {
         let wide = |height: u64| mul_div(region_size.0, height, region_size.1).max(1);
         let boxed = |width: u64, height: u64| {
             // Compare the aspect ratios by cross-multiplying.
-            match u128::from(width) * u128::from(region_size.1) <= u128::from(height) * u128::from(region_size.0) {
-                true => (width, tall(width).min(height)),
-                false => (wide(height).min(width), height),
+            if u128::from(width) * u128::from(region_size.1) <= u128::from(height) * u128::from(region_size.0) {
+                (width, tall(width).min(height))
+            } else {
+                (wide(height).min(width), height)
             }
         };
         let (width, height) = match self.fit {

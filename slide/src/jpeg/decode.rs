@@ -19,9 +19,10 @@ pub(crate) fn decode(jpeg: &[u8], frame: &FrameHeader) -> Result<Vec<u8>> {
     check(jpeg, frame)?;
     let (width, height) = (u32::from(frame.width), u32::from(frame.height));
     let mut image = Rgb::white(width, height);
-    match baseline::draw(jpeg, TilePart { x: 0, y: 0, width, height, shrink: 0 }, false, &mut image, (0, 0))? {
-        true => Ok(image.data),
-        false => decode_fallback(jpeg, frame),
+    if baseline::draw(jpeg, TilePart { x: 0, y: 0, width, height, shrink: 0 }, false, &mut image, (0, 0))? {
+        Ok(image.data)
+    } else {
+        decode_fallback(jpeg, frame)
     }
 }
 

@@ -99,9 +99,10 @@ fn decode_unconverted(bytes: &[u8], frame: &jpeg::FrameHeader) -> Result<(Rgb, C
         ColorSpace::YCbCr | ColorSpace::RGB => samples,
         other => return Err(SlideError::Unsupported(format!("a level's JPEG in {other:?}"))),
     };
-    match data.len() == pixels * 3 {
-        true => Ok((Rgb { width, height, data }, color)),
-        false => Err(damaged("its size does not match its header".into())),
+    if data.len() == pixels * 3 {
+        Ok((Rgb { width, height, data }, color))
+    } else {
+        Err(damaged("its size does not match its header".into()))
     }
 }
 

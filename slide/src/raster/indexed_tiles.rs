@@ -72,9 +72,10 @@ impl IndexedTiles {
         let fragments = &rest[..rest.partition_point(|tile| u64::from(tile.number) == number)];
         // An empty fragment costs a read too.
         let len: u64 = fragments.iter().map(|fragment| u64::from(fragment.len.max(64))).sum();
-        match len <= 6 * u64::from(grid.tile_width) * u64::from(grid.tile_height) + OVERHEAD_LEN_MAX {
-            true => Ok(fragments),
-            false => Err(SlideError::Damaged(format!("tile {column}, {row} declares {len} bytes"))),
+        if len <= 6 * u64::from(grid.tile_width) * u64::from(grid.tile_height) + OVERHEAD_LEN_MAX {
+            Ok(fragments)
+        } else {
+            Err(SlideError::Damaged(format!("tile {column}, {row} declares {len} bytes")))
         }
     }
 
@@ -231,12 +232,13 @@ fn assemble(
 ) -> Result<jpeg::FrameHeader> {
     let frame = jpeg::assemble(None, color, total_len(fragments), |bytes| read(source, fragments, bytes), out)?;
     let (width, height) = (u32::from(frame.width), u32::from(frame.height));
-    match (width, height) == (grid.tile_width, grid.tile_height) {
-        true => Ok(frame),
-        false => Err(SlideError::Damaged(format!(
+    if (width, height) == (grid.tile_width, grid.tile_height) {
+        Ok(frame)
+    } else {
+        Err(SlideError::Damaged(format!(
             "a tile of {} × {} pixels contains a JPEG of {width} × {height}",
             grid.tile_width, grid.tile_height
-        ))),
+        )))
     }
 }
 

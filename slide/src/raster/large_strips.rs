@@ -26,12 +26,13 @@ impl LargeStrips {
         };
         let fits = u64::from(width) * u64::from(height) <= pixels_max
             && stored.format.raw_len(width, height) * stored.format.planes() as u64 <= 3 * IMAGE_PIXELS_MAX;
-        match fits {
-            true => Ok(Self { grid, stored }),
-            false => Err(unsupported(&format!(
+        if fits {
+            Ok(Self { grid, stored })
+        } else {
+            Err(unsupported(&format!(
                 "compressed strips of {width} × {height} pixels; the limits are {pixels_max} pixels and {} bytes",
                 3 * IMAGE_PIXELS_MAX
-            ))),
+            )))
         }
     }
 }

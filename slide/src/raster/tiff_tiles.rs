@@ -53,9 +53,10 @@ impl StoredTiles {
         };
         let (width, height) = (side(tags::IMAGE_WIDTH, None)?, side(tags::IMAGE_LENGTH, None)?);
         let striped = !Raster::is_tiled(directory);
-        let (tile_width, tile_height) = match striped {
-            true => (width, side(tags::ROWS_PER_STRIP, Some(height))?.min(height)),
-            false => (side(tags::TILE_WIDTH, None)?, side(tags::TILE_LENGTH, None)?),
+        let (tile_width, tile_height) = if striped {
+            (width, side(tags::ROWS_PER_STRIP, Some(height))?.min(height))
+        } else {
+            (side(tags::TILE_WIDTH, None)?, side(tags::TILE_LENGTH, None)?)
         };
         let is_large = u64::from(tile_width) * u64::from(tile_height) > TILE_PIXELS_MAX;
         if (is_large && !striped) || u64::from(tile_width) > TILE_PIXELS_MAX {
@@ -90,12 +91,11 @@ impl StoredTiles {
                 "strips of {width} × {tile_height} pixels are larger than the file"
             )));
         }
-        let part_height = match has_parts {
+        let part_height = if has_parts {
             // Parts must not span two strips.
-            true => {
-                (1..=STRIP_PART_PIXELS / width).rfind(|rows| grid.rows == 1 || tile_height % rows == 0).unwrap_or(1)
-            }
-            false => tile_height,
+            (1..=STRIP_PART_PIXELS / width).rfind(|rows| grid.rows == 1 || tile_height % rows == 0).unwrap_or(1)
+        } else {
+            tile_height
         };
         let parts = tile_height.div_ceil(part_height);
         Ok((Grid::new(width, height, tile_width, part_height), Self { striped, parts, offsets, lengths, format }))
@@ -189,10 +189,7 @@ impl StoredTiles {
 
     /// Returns the tile height in a row. The last strip may be shorter.
     pub(super) fn height_of(&self, grid: &Grid, row: u32) -> u32 {
-        match self.striped {
-            true => (grid.height - row * grid.tile_height).min(grid.tile_height),
-            false => grid.tile_height,
-        }
+        if self.striped { (grid.height - row * grid.tile_height).min(grid.tile_height) } else { grid.tile_height }
     }
 
     /// Returns the valid JPEG heights for a row. Writers either shorten or pad the last strip.

@@ -150,10 +150,7 @@ impl TileFormat {
         // FillOrder applies only to byte-stream codecs.
         let lsb_first = tag(tags::FILL_ORDER, 1)? == 2 && !decodes_to_8_bits && compression != Compression::Jpeg;
         let layout = TileEncoding { compression, predicted, lsb_first, stored_bits: bits as u32, samples };
-        match planar {
-            true => Ok(Self::Planes { layout, tables: tables(tiff, directory)? }),
-            false => Ok(Self::Samples(layout)),
-        }
+        if planar { Ok(Self::Planes { layout, tables: tables(tiff, directory)? }) } else { Ok(Self::Samples(layout)) }
     }
 
     /// Returns the [`Flip`] to apply to each decoded tile.
@@ -242,8 +239,9 @@ fn uniform_value(tiff: &Tiff<'_>, directory: &Directory, tag: u16, count: u64, d
     let values = tiff.uints(directory, tag, 64)?;
     let values = &values[..values.len().min(count as usize)];
     let first = values.first().copied().unwrap_or(default);
-    match values.iter().all(|&value| value == first) {
-        true => Ok(first),
-        false => Err(unsupported("mixed sample formats in one pixel")),
+    if values.iter().all(|&value| value == first) {
+        Ok(first)
+    } else {
+        Err(unsupported("mixed sample formats in one pixel"))
     }
 }

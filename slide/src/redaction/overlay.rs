@@ -39,9 +39,10 @@ impl Overlay {
             Err(error @ SlideError::Io(_)) => return Err(error),
             opened => opened.ok(),
         };
-        match redacted.is_some_and(|redacted| has_same_image(&original, &redacted)) {
-            true => Ok((overlay, removed)),
-            false => Err(SlideError::Unsupported("it cannot be read in the same way without the hidden parts".into())),
+        if redacted.is_some_and(|redacted| has_same_image(&original, &redacted)) {
+            Ok((overlay, removed))
+        } else {
+            Err(SlideError::Unsupported("it cannot be read in the same way without the hidden parts".into()))
         }
     }
 

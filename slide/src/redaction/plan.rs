@@ -139,9 +139,10 @@ impl Planner<'_> {
         }
         merge(&mut tiles);
         self.plan.kept.extend(tiles);
-        match self.plan.kept.len() as u64 <= REDACTED_TILES_MAX {
-            true => Ok(()),
-            false => Err(unsupported("its tiles are in too many separate places")),
+        if self.plan.kept.len() as u64 <= REDACTED_TILES_MAX {
+            Ok(())
+        } else {
+            Err(unsupported("its tiles are in too many separate places"))
         }
     }
 
@@ -173,9 +174,10 @@ fn is_needed(field: &Field) -> bool {
 
 /// Returns the positions of an image's tiles or strips, without missing ones.
 fn tiles(tiff: &Tiff<'_>, directory: &Directory) -> Result<Vec<Range<u64>>> {
-    let (offsets, lens) = match directory.has(tags::TILE_OFFSETS) {
-        true => (tags::TILE_OFFSETS, tags::TILE_BYTE_COUNTS),
-        false => (tags::STRIP_OFFSETS, tags::STRIP_BYTE_COUNTS),
+    let (offsets, lens) = if directory.has(tags::TILE_OFFSETS) {
+        (tags::TILE_OFFSETS, tags::TILE_BYTE_COUNTS)
+    } else {
+        (tags::STRIP_OFFSETS, tags::STRIP_BYTE_COUNTS)
     };
     let [offsets, lens] = [offsets, lens].map(|tag| tiff.uints(directory, tag, REDACTED_TILES_MAX));
     let (offsets, lens) = (offsets?, lens?);

@@ -61,11 +61,10 @@ impl<'a> Tiff<'a> {
     /// Counts a directory that the slide may keep, and fails if there are too many.
     pub(crate) fn count_raster(&self) -> Result<()> {
         self.rasters_read.update(|count| count + 1);
-        match self.rasters_read.get() <= RASTERS_MAX {
-            true => Ok(()),
-            false => {
-                Err(SlideError::Unsupported(format!("a slide with more than {RASTERS_MAX} levels in all channels")))
-            }
+        if self.rasters_read.get() <= RASTERS_MAX {
+            Ok(())
+        } else {
+            Err(SlideError::Unsupported(format!("a slide with more than {RASTERS_MAX} levels in all channels")))
         }
     }
 
@@ -111,9 +110,10 @@ impl<'a> Tiff<'a> {
 
     /// Like libtiff, also accepts signed types if the value is not negative.
     fn decode_uint(&self, field: &Field, value: &[u8]) -> Option<u64> {
-        match field.is_signed_int() {
-            true => self.layout.order.int(value).try_into().ok(),
-            false => field.is_uint().then(|| self.layout.order.uint(value)),
+        if field.is_signed_int() {
+            self.layout.order.int(value).try_into().ok()
+        } else {
+            field.is_uint().then(|| self.layout.order.uint(value))
         }
     }
 

@@ -62,11 +62,10 @@ impl Tiff<'_> {
         if value.len() < stored_len {
             value.resize(value.len() + terminator_len, 0);
         }
-        match value.len() <= stored_len {
-            true => Ok(value),
-            false => {
-                Err(SlideError::Unsupported(format!("the text in tag {} has no room for its replacement", field.tag)))
-            }
+        if value.len() <= stored_len {
+            Ok(value)
+        } else {
+            Err(SlideError::Unsupported(format!("the text in tag {} has no room for its replacement", field.tag)))
         }
     }
 }

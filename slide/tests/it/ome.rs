@@ -11,9 +11,12 @@ const FILE: crate::common::TiffKind = FILES[0];
 
 /// Builds a file with the first `chained` images in the main chain. The rest become their SubIFDs, one each.
 fn write(images: &[TiffImage], chained: usize) -> Vec<u8> {
-    let with_sub_ifd = |index: usize| match index + chained < images.len() && index < chained {
-        true => images[index].clone().with(330, Value::Long(vec![0])),
-        false => images[index].clone(),
+    let with_sub_ifd = |index: usize| {
+        if index + chained < images.len() && index < chained {
+            images[index].clone().with(330, Value::Long(vec![0]))
+        } else {
+            images[index].clone()
+        }
     };
     let images: Vec<TiffImage> = (0..images.len()).map(with_sub_ifd).collect();
     let mut bytes = FILE.write(&images);

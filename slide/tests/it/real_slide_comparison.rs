@@ -132,9 +132,10 @@ fn real_files_agree_with_other_readers() {
             let inside = [("w", inside("x", size.width, "w")), ("h", inside("y", size.height, "h"))];
             let mut region = region.clone();
             for (len, inside) in inside {
-                match truth["vendor"].is_string() {
-                    true => region[format!("inside_{len}")] = inside.into(),
-                    false => region[len] = inside.into(),
+                if truth["vendor"].is_string() {
+                    region[format!("inside_{len}")] = inside.into();
+                } else {
+                    region[len] = inside.into();
                 }
             }
             let number = |key: &str| region[key].as_i64().unwrap();

@@ -18,9 +18,10 @@ pub(crate) struct GrantsArgs {
 pub(crate) async fn run(context: &Context, options: GrantsArgs) -> anyhow::Result<()> {
     let Some(id) = options.end else { return list(context).await };
     context.client.end_grant(&id).await?;
-    match context.terminal.json {
-        true => context.terminal.document(&serde_json::json!({ "ended": id })),
-        false => context.terminal.line(&format!("ended {id}")),
+    if context.terminal.json {
+        context.terminal.document(&serde_json::json!({ "ended": id }))
+    } else {
+        context.terminal.line(&format!("ended {id}"))
     }
 }
 

@@ -55,9 +55,10 @@ pub(crate) async fn run(context: &Context, options: RecoverArgs) -> anyhow::Resu
     }
     let mut after = None;
     while options.delete.is_empty() {
-        let page = match options.dry_run {
-            true => context.client.unknown_files(after.as_ref()).await?,
-            false => context.client.recover(&Recover { after: after.clone(), delete: Vec::new() }).await?,
+        let page = if options.dry_run {
+            context.client.unknown_files(after.as_ref()).await?
+        } else {
+            context.client.recover(&Recover { after: after.clone(), delete: Vec::new() }).await?
         };
         after = page.next.clone();
         report.add_page(page);
@@ -66,9 +67,10 @@ pub(crate) async fn run(context: &Context, options: RecoverArgs) -> anyhow::Resu
         }
         note(&format!("{} files so far", report.recovered.len() + report.left.len()));
     }
-    match context.terminal.json {
-        true => context.terminal.document(&report)?,
-        false => report.show(context)?,
+    if context.terminal.json {
+        context.terminal.document(&report)?;
+    } else {
+        report.show(context)?;
     }
     report.check_complete()
 }

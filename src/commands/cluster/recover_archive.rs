@@ -24,9 +24,10 @@ pub(crate) async fn run(context: &Context, archive: &str, dry_run: bool) -> anyh
             "files in '{archive}' that are unknown or have a newer description: {}; nothing was changed",
             unknown.len()
         ));
-        return match context.terminal.json {
-            true => context.terminal.document(&unknown),
-            false => unknown.iter().try_for_each(|id| context.terminal.line(id.as_str())),
+        return if context.terminal.json {
+            context.terminal.document(&unknown)
+        } else {
+            unknown.iter().try_for_each(|id| context.terminal.line(id.as_str()))
         };
     }
     let (progress, mut results) = (Progress::of_fraction(archive), Vec::new());

@@ -18,9 +18,10 @@ pub(crate) struct SitesArgs {
 pub(crate) async fn run(context: &Context, options: SitesArgs) -> anyhow::Result<()> {
     let Some(id) = options.forget else { return list(context).await };
     context.client.forget_site(&id).await?;
-    match context.terminal.json {
-        true => context.terminal.document(&serde_json::json!({ "forgotten": id })),
-        false => context.terminal.line(&format!("forgot {id}")),
+    if context.terminal.json {
+        context.terminal.document(&serde_json::json!({ "forgotten": id }))
+    } else {
+        context.terminal.line(&format!("forgot {id}"))
     }
 }
 

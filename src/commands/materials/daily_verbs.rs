@@ -170,9 +170,10 @@ pub(crate) async fn show(context: &Context, options: ShowArgs) -> anyhow::Result
         ("name", material.name.clone()),
         (
             "size",
-            match material.size_unknown {
-                true => format_size(&material),
-                false => format!("{} ({} bytes)", size(material.size), material.size),
+            if material.size_unknown {
+                format_size(&material)
+            } else {
+                format!("{} ({} bytes)", size(material.size), material.size)
             },
         ),
         ("media type", material.media_type.clone()),
@@ -336,17 +337,19 @@ pub(crate) async fn remove(context: &Context, options: RmArgs) -> anyhow::Result
 async fn delete(context: &Context, id: &MaterialId, is_dry_run: bool) -> anyhow::Result<()> {
     if is_dry_run {
         let results = context.client.result_counts(id).await.with_context(|| format!("cannot delete {id}"))?;
-        return match context.terminal.json {
-            true => context.terminal.record(&serde_json::json!({ "id": id, "deleted": false, "results": results })),
-            false => context
+        return if context.terminal.json {
+            context.terminal.record(&serde_json::json!({ "id": id, "deleted": false, "results": results }))
+        } else {
+            context
                 .terminal
-                .line(&format!("would delete {id} and {} of its results, and keep {}", results.removed, results.kept)),
+                .line(&format!("would delete {id} and {} of its results, and keep {}", results.removed, results.kept))
         };
     }
     announce_results(context, id, "deleted").await.with_context(|| format!("cannot delete {id}"))?;
     context.client.delete_material(id).await.with_context(|| format!("cannot delete {id}"))?;
-    match context.terminal.json {
-        true => context.terminal.record(&serde_json::json!({ "id": id, "deleted": true })),
-        false => context.terminal.line(&format!("deleted {id}")),
+    if context.terminal.json {
+        context.terminal.record(&serde_json::json!({ "id": id, "deleted": true }))
+    } else {
+        context.terminal.line(&format!("deleted {id}"))
     }
 }

@@ -69,10 +69,7 @@ pub(crate) async fn install(context: &Context, options: InstallArgs) -> anyhow::
         Ok(pipeline) => wait_until_ready(context, pipeline).await?,
         Err(error) => return Err(discard(context, &uploads, error).await),
     };
-    match context.terminal.json {
-        true => context.terminal.document(&pipeline),
-        false => context.terminal.line(&pipeline.name),
-    }
+    if context.terminal.json { context.terminal.document(&pipeline) } else { context.terminal.line(&pipeline.name) }
 }
 
 /// Asks whether the installation would be refused. Returns a layer that can be reused.

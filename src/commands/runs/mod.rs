@@ -93,13 +93,14 @@ impl CommonRunArgs {
 
     /// Parses the parameters using the pipeline's parameter schema, so that numeric-looking strings stay strings.
     pub(super) async fn parameters(&self, context: &Context, pipeline: &str) -> anyhow::Result<Value> {
-        let schema = match self.parameters.is_empty() {
-            true => Value::Null,
-            false => context.client.pipeline(pipeline).await?.form,
-        };
-        let value = |key: &str, text: &String| match schema["properties"][key]["type"] == "string" {
-            true => Value::String(text.clone()),
-            false => serde_json::from_str(text).unwrap_or_else(|_| Value::String(text.clone())),
+        let schema =
+            if self.parameters.is_empty() { Value::Null } else { context.client.pipeline(pipeline).await?.form };
+        let value = |key: &str, text: &String| {
+            if schema["properties"][key]["type"] == "string" {
+                Value::String(text.clone())
+            } else {
+                serde_json::from_str(text).unwrap_or_else(|_| Value::String(text.clone()))
+            }
         };
         Ok(Value::Object(self.parameters.iter().map(|(key, text)| (key.clone(), value(key, text))).collect()))
     }
@@ -168,9 +169,10 @@ pub(crate) async fn act(context: &Context, RunIdsArgs { runs }: RunIdsArgs, act:
             RunAction::Resume => context.client.resume_run(id).await?,
             RunAction::Cancel => context.client.cancel_run(id).await?,
         };
-        match context.terminal.json {
-            true => context.terminal.record(&run)?,
-            false => context.terminal.line(&format!("{id}  {}", name_of(&run.state)))?,
+        if context.terminal.json {
+            context.terminal.record(&run)?;
+        } else {
+            context.terminal.line(&format!("{id}  {}", name_of(&run.state)))?;
         }
     }
     Ok(())

@@ -62,8 +62,9 @@ pub(crate) async fn download(context: &Context, title: &str, runs: Vec<Run>, fol
         .and_then(|mut file| writeln!(file, "{metadata:#}"))
         .with_context(|| format!("cannot write {}", path.display()))?;
     drop(progress);
-    match context.terminal.json {
-        true => context.terminal.document(&written),
-        false => context.terminal.line(&format!("{} files in {}", written.len(), folder.display())),
+    if context.terminal.json {
+        context.terminal.document(&written)
+    } else {
+        context.terminal.line(&format!("{} files in {}", written.len(), folder.display()))
     }
 }

@@ -94,9 +94,10 @@ async fn import(context: &Context, id: &MaterialId, changes: Vec<AnnotationChang
     drop(progress);
     let skipped = total - stored;
     ensure!(skipped == 0, "{skipped} of {total} annotations differ from stored ones with the same IDs: use --replace");
-    match context.terminal.json {
-        true => context.terminal.record(&json!({ "id": id, "imported": stored })),
-        false => context.terminal.line(&format!("imported {stored} annotations to {id}")),
+    if context.terminal.json {
+        context.terminal.record(&json!({ "id": id, "imported": stored }))
+    } else {
+        context.terminal.line(&format!("imported {stored} annotations to {id}"))
     }
 }
 

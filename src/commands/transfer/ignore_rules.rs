@@ -62,9 +62,12 @@ impl IgnoreList {
         if name.as_encoded_bytes().starts_with(b".") {
             return true;
         }
-        let matches = |pattern: &Pattern| match pattern.as_str().contains('/') {
-            true => pattern.matches_path_with(path, OPTIONS),
-            false => pattern.matches_path_with(Path::new::<OsStr>(name), OPTIONS),
+        let matches = |pattern: &Pattern| {
+            if pattern.as_str().contains('/') {
+                pattern.matches_path_with(path, OPTIONS)
+            } else {
+                pattern.matches_path_with(Path::new::<OsStr>(name), OPTIONS)
+            }
         };
         let last = self.0.iter().rev().find(|rule| matches(&rule.pattern));
         last.is_some_and(|rule| !rule.is_exception)

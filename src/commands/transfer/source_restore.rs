@@ -27,11 +27,10 @@ impl SourceRestore {
 
     /// The error for changes that were not made.
     pub(crate) fn refusal(self, withheld: usize) -> anyhow::Error {
-        let remedy = match self.awaits_review {
-            true => {
-                "Repeat the command after 'microtome cluster recover' and 'microtome cluster review --end' at the source"
-            }
-            false => "Copy back what the source has lost, or run the command once with --accept-restore",
+        let remedy = if self.awaits_review {
+            "Repeat the command after 'microtome cluster recover' and 'microtome cluster review --end' at the source"
+        } else {
+            "Copy back what the source has lost, or run the command once with --accept-restore"
         };
         let at = time(self.at);
         Refused(format!(

@@ -41,9 +41,12 @@ impl Supervisor<'_> {
                 return Err(ModuleExit::Stopped);
             }
             let (runs, since) = (state == DesiredState::Run, Instant::now());
-            let next = std::future::poll_fn(|context| match thread_cpu_time() - cpu_at_start >= cpu_limit {
-                true => Poll::Ready(Err(ModuleExit::Limit(ModuleLimit::Cpu))),
-                false => program.as_mut().poll(context).map(Ok),
+            let next = std::future::poll_fn(|context| {
+                if thread_cpu_time() - cpu_at_start >= cpu_limit {
+                    Poll::Ready(Err(ModuleExit::Limit(ModuleLimit::Cpu)))
+                } else {
+                    program.as_mut().poll(context).map(Ok)
+                }
             });
             tokio::select! {
                 biased;

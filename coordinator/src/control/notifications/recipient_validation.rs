@@ -34,9 +34,10 @@ fn check_one(to: &str, settings: &NotificationSettings) -> Result<(), String> {
         return Err(format!("'{mail}' is not a valid e-mail address"));
     }
     let is_allowed = |domain: &String| mail.to_lowercase().ends_with(&format!("@{}", domain.to_lowercase()));
-    match settings.mail_domains.is_empty() || settings.mail_domains.iter().any(is_allowed) {
-        true => Ok(()),
-        false => Err(format!("e-mail can only be sent to {}, not to '{mail}'", settings.mail_domains.join(", "))),
+    if settings.mail_domains.is_empty() || settings.mail_domains.iter().any(is_allowed) {
+        Ok(())
+    } else {
+        Err(format!("e-mail can only be sent to {}, not to '{mail}'", settings.mail_domains.join(", ")))
     }
 }
 

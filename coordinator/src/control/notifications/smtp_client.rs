@@ -60,9 +60,10 @@ impl SmtpClient {
 /// pending e-mails go out once the operator fixes the configuration.
 fn classify(error: &smtp::Error) -> DeliveryError {
     let text = error.to_string();
-    match error.is_permanent() && !text.contains("(53") {
-        true => DeliveryError::Permanent(text),
-        false => DeliveryError::Transient(text),
+    if error.is_permanent() && !text.contains("(53") {
+        DeliveryError::Permanent(text)
+    } else {
+        DeliveryError::Transient(text)
     }
 }
 
@@ -70,10 +71,7 @@ fn classify(error: &smtp::Error) -> DeliveryError {
 /// name gets the sender's.
 fn hello_name(smtp: &Smtp, from: &Mailbox) -> String {
     let name = smtp.hello.clone().unwrap_or_else(|| rustix::system::uname().nodename().to_string_lossy().into_owned());
-    match name.contains('.') || smtp.hello.is_some() {
-        true => name,
-        false => format!("{name}.{}", from.email.domain()),
-    }
+    if name.contains('.') || smtp.hello.is_some() { name } else { format!("{name}.{}", from.email.domain()) }
 }
 
 #[cfg(test)]

@@ -139,9 +139,8 @@ impl Subject {
     }
 
     pub(super) fn owns(&self, owner: Option<&Owner>) -> bool {
-        owner.is_some_and(|owner| match owner.space.is_empty() {
-            true => self.is_account(&owner.name),
-            false => self.owner.as_ref() == Some(owner),
+        owner.is_some_and(|owner| {
+            if owner.space.is_empty() { self.is_account(&owner.name) } else { self.owner.as_ref() == Some(owner) }
         })
     }
 }

@@ -151,9 +151,10 @@ fn require_case(txn: &StateTransaction<'_>, case: &CaseId) -> Result<CaseRecord,
 }
 
 fn check_description(text: &str) -> Result<(), ApplyError> {
-    match text.len() > DESCRIPTION_LEN_MAX {
-        true => reject(Code::BadRequest, format!("a description must not exceed {DESCRIPTION_LEN_MAX} bytes")),
-        false => Ok(()),
+    if text.len() > DESCRIPTION_LEN_MAX {
+        reject(Code::BadRequest, format!("a description must not exceed {DESCRIPTION_LEN_MAX} bytes"))
+    } else {
+        Ok(())
     }
 }
 

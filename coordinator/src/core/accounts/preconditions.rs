@@ -26,9 +26,10 @@ pub(crate) fn require_user(txn: &StateTransaction<'_>, user: &UserId) -> Result<
 /// Loads a user, or rejects the command if the user is missing or disabled.
 pub(crate) fn require_enabled_user(txn: &StateTransaction<'_>, user: &UserId) -> Result<UserRecord, ApplyError> {
     let record = require_user(txn, user)?;
-    match record.disabled {
-        true => reject(Code::Conflict, format!("{user} is disabled: enable the user first")),
-        false => Ok(record),
+    if record.disabled {
+        reject(Code::Conflict, format!("{user} is disabled: enable the user first"))
+    } else {
+        Ok(record)
     }
 }
 
@@ -38,9 +39,10 @@ pub(crate) fn check_password_unchanged(
     expected_password_digest: &StoredPasswordHash,
 ) -> Result<(), ApplyError> {
     let present = record.password.as_ref().map(|hash| blake3::hash(hash.0.as_bytes()).to_hex());
-    match present.is_some_and(|present| *present == *expected_password_digest.0) {
-        true => Ok(()),
-        false => reject(Code::WrongLogin, "the password was changed a moment ago"),
+    if present.is_some_and(|present| *present == *expected_password_digest.0) {
+        Ok(())
+    } else {
+        reject(Code::WrongLogin, "the password was changed a moment ago")
     }
 }
 

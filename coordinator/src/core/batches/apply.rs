@@ -58,12 +58,11 @@ pub(crate) fn start(
         names.push(materials::write_record::require_material(txn, input)?.spec.name);
     }
     // The inputs and the name of each run.
-    let runs: Vec<(&[MaterialId], String)> = match new.together && count != 1 {
-        true => vec![(&new.inputs, new.name.clone())],
-        false => {
-            let size = new.group_size.unwrap_or(1).max(1);
-            new.inputs.chunks(size).zip(names.into_iter().step_by(size)).collect()
-        }
+    let runs: Vec<(&[MaterialId], String)> = if new.together && count != 1 {
+        vec![(&new.inputs, new.name.clone())]
+    } else {
+        let size = new.group_size.unwrap_or(1).max(1);
+        new.inputs.chunks(size).zip(names.into_iter().step_by(size)).collect()
     };
     let batch = BatchId::from_counter(next_counter(txn, |meta| &mut meta.batch_last)?);
     let mut tally = Tally { total: u32::try_from(runs.len()).unwrap_or(u32::MAX), ..Tally::default() };

@@ -280,11 +280,12 @@ impl BatchSelection {
         }
         let batch = self.into_unchecked_batch(owner);
         let each = serde_json::json!([batch.parameters, batch.options]).to_string().len();
-        match each * runs <= BATCH_LEN_MAX {
-            true => Ok(batch),
-            false => Err(format!(
+        if each * runs <= BATCH_LEN_MAX {
+            Ok(batch)
+        } else {
+            Err(format!(
                 "parameters and databases take {each} bytes per run, which is too much for a batch of {runs} runs"
-            )),
+            ))
         }
     }
 

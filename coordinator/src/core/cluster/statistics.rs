@@ -76,10 +76,7 @@ impl ClusterSnapshot<'_> {
 pub fn pending_work(view: &dyn StateReader) -> Result<PendingWork, StateError> {
     let (mut replicas_receiving, mut replicas_copying) = (0, 0);
     for entry in view.scan_records::<IncomingReplicas>(&[], None).take(COUNT_MAX) {
-        match entry?.1.copying {
-            true => replicas_copying += 1,
-            false => replicas_receiving += 1,
-        }
+        if entry?.1.copying { replicas_copying += 1 } else { replicas_receiving += 1 }
     }
     Ok(PendingWork {
         replicas_receiving,

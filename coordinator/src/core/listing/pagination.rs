@@ -76,9 +76,10 @@ pub(crate) fn filtered_page_scanning<T: Table>(
 /// Validates the page size or returns the default.
 pub(crate) fn limit(requested: Option<u32>) -> Result<usize, PresentError> {
     let limit = requested.unwrap_or(PAGE_ITEMS_DEFAULT);
-    match (1..=PAGE_ITEMS_MAX).contains(&limit) {
-        true => Ok(limit as usize),
-        false => Err(bad_query(format!("limit {limit} is out of range: it must be 1 to {PAGE_ITEMS_MAX}"))),
+    if (1..=PAGE_ITEMS_MAX).contains(&limit) {
+        Ok(limit as usize)
+    } else {
+        Err(bad_query(format!("limit {limit} is out of range: it must be 1 to {PAGE_ITEMS_MAX}")))
     }
 }
 

@@ -190,9 +190,10 @@ pub(crate) fn next_material(
     }
     loop {
         let number = next_counter(txn, |meta| &mut meta.material_last)?;
-        let id = match meta.protocol() >= protocol::CLUSTERED_IDS {
-            true => MaterialId::from_counter(cluster, number),
-            false => MaterialId::from_counter_alone(cluster, number),
+        let id = if meta.protocol() >= protocol::CLUSTERED_IDS {
+            MaterialId::from_counter(cluster, number)
+        } else {
+            MaterialId::from_counter_alone(cluster, number)
         };
         // The id may belong to a material that was recovered after a restore reset the counter.
         if !is_used(txn, &id)? {

@@ -37,9 +37,10 @@ pub(crate) fn move_to_case(
     if record.spec.terms.case.as_ref() == case {
         return Ok(Outcome::Done);
     }
-    let (outputs, detached) = match has_grants(txn)? {
-        true => (BTreeMap::new(), record.origin.is_some()),
-        false => (outputs_beside(txn, id, &record.spec.terms)?, false),
+    let (outputs, detached) = if has_grants(txn)? {
+        (BTreeMap::new(), record.origin.is_some())
+    } else {
+        (outputs_beside(txn, id, &record.spec.terms)?, false)
     };
     for (id, before) in outputs.into_iter().chain([(id.clone(), record)]) {
         release_key(txn, &id, &before)?;

@@ -67,9 +67,10 @@ impl ClusterSnapshot<'_> {
     /// # Errors
     /// Fails if the state cannot be read or the query is invalid.
     pub fn materials_for(&self, caller: &Subject, query: &PageQuery) -> Result<Page<Material>, PresentError> {
-        match !caller.sees_everything() && self.has_scopes()? {
-            true => self.readable_materials(caller, query),
-            false => self.visible_page::<MaterialsByAge>(caller, &[], query),
+        if !caller.sees_everything() && self.has_scopes()? {
+            self.readable_materials(caller, query)
+        } else {
+            self.visible_page::<MaterialsByAge>(caller, &[], query)
         }
     }
 

@@ -14,10 +14,7 @@ pub fn validate(form: &Value, parameters: &Value) -> Result<(), String> {
         .map_err(|error| format!("the pipeline's parameter schema is not valid JSON Schema: {error}"))?;
     let errors: Vec<_> =
         schema.iter_errors(parameters).take(REPORTED_ERRORS_MAX).map(|error| describe_error(&error)).collect();
-    match errors.is_empty() {
-        true => Ok(()),
-        false => Err(errors.join("; ")),
-    }
+    if errors.is_empty() { Ok(()) } else { Err(errors.join("; ")) }
 }
 
 fn describe_error(error: &jsonschema::ValidationError<'_>) -> String {

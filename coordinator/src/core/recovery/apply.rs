@@ -214,11 +214,10 @@ fn resolve_references(
     record.spec.terms.condition = None;
     notes.extend(resolve_case(txn, &mut record)?);
     if let Some(owner) = record.spec.owner.take() {
-        match is_original_owner(txn, &owner, created_at)? {
-            true => record.spec.owner = Some(owner),
-            false => {
-                notes.push(format!("its owner {} is unknown: the file now belongs to the administrators", owner.name));
-            }
+        if is_original_owner(txn, &owner, created_at)? {
+            record.spec.owner = Some(owner);
+        } else {
+            notes.push(format!("its owner {} is unknown: the file now belongs to the administrators", owner.name));
         }
     }
     if let Some(origin) = record.origin.take() {

@@ -129,9 +129,10 @@ pub(crate) fn propagate_end(
                 RunState::Canceled => cancel(txn, at, of).map(drop),
                 _ => {
                     let reason = after.reason.as_deref().unwrap_or_default();
-                    let reason = match after.was_stopped() && has_grants(txn)? {
-                        true => reason.to_owned(),
-                        false => format!("part {} of {}: {reason}", share.index + 1, share.count),
+                    let reason = if after.was_stopped() && has_grants(txn)? {
+                        reason.to_owned()
+                    } else {
+                        format!("part {} of {}: {reason}", share.index + 1, share.count)
                     };
                     let attempts = parent_run.attempts.max(after.attempts);
                     let parent_run = RunRecord { logs: after.logs.clone(), attempts, ..parent_run };

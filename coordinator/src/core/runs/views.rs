@@ -47,10 +47,11 @@ impl ClusterSnapshot<'_> {
     }
 
     fn present_run_to(&self, caller: &Subject, id: RunId, record: RunRecord) -> Result<Run, StateError> {
-        match caller.may(self.view, Action::Read, Resource::Run(&record))? {
-            true => self.present_run(id, record),
+        if caller.may(self.view, Action::Read, Resource::Run(&record))? {
+            self.present_run(id, record)
+        } else {
             // The program writes the label of its progress.
-            false => Ok(Run { progress: Progress::default(), ..self.present_run(id, state_only(record))? }),
+            Ok(Run { progress: Progress::default(), ..self.present_run(id, state_only(record))? })
         }
     }
 

@@ -18,9 +18,10 @@ pub(super) fn fold(text: &str) -> String {
 /// Folds an optional query parameter. The empty result occurs in every text.
 pub(super) fn fold_parameter(text: Option<&str>) -> Result<String, PresentError> {
     let text = text.unwrap_or_default();
-    match text.chars().count() <= NAME_LEN_MAX {
-        true => Ok(fold(text.trim())),
-        false => Err(bad_query(format!("a search text has more than {NAME_LEN_MAX} characters"))),
+    if text.chars().count() <= NAME_LEN_MAX {
+        Ok(fold(text.trim()))
+    } else {
+        Err(bad_query(format!("a search text has more than {NAME_LEN_MAX} characters")))
     }
 }
 
@@ -40,9 +41,10 @@ pub(super) struct SearchWords(Vec<String>);
 impl SearchWords {
     pub(super) fn parse(query: Option<&str>) -> Result<Self, PresentError> {
         let words: Vec<_> = fold_parameter(query)?.split_whitespace().map(str::to_owned).collect();
-        match words.len() <= SEARCH_WORDS_MAX {
-            true => Ok(Self(words)),
-            false => Err(bad_query(format!("a search has at most {SEARCH_WORDS_MAX} words"))),
+        if words.len() <= SEARCH_WORDS_MAX {
+            Ok(Self(words))
+        } else {
+            Err(bad_query(format!("a search has at most {SEARCH_WORDS_MAX} words")))
         }
     }
 

@@ -118,9 +118,12 @@ impl ValidShare {
                 share.derive(&policy, hash.as_bytes()).to_hex().to_string()
             },
             created_at: if is_hidden { HIDDEN_TIME } else { record.created_at },
-            case: case.map(|case| match is_hidden {
-                true => SharedCase { name: format!("case-{:08x}", alias.share as u32), created_at: HIDDEN_TIME },
-                false => SharedCase { name: case.name, created_at: case.created_at },
+            case: case.map(|case| {
+                if is_hidden {
+                    SharedCase { name: format!("case-{:08x}", alias.share as u32), created_at: HIDDEN_TIME }
+                } else {
+                    SharedCase { name: case.name, created_at: case.created_at }
+                }
             }),
         })
     }

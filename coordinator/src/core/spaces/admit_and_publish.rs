@@ -66,9 +66,10 @@ pub(crate) fn complete_upload(
     if before.blake3.is_some() {
         return Ok(None);
     }
-    let fits = match before.lacks_size() {
-        true => check_quota(txn, &after.spec.terms, after.spec.owner.as_ref(), after.size),
-        false => Ok(()),
+    let fits = if before.lacks_size() {
+        check_quota(txn, &after.spec.terms, after.spec.owner.as_ref(), after.size)
+    } else {
+        Ok(())
     };
     match fits.and_then(|()| check_precondition(txn, &after.spec.terms)) {
         Err(ApplyError::Rejected(code, detail)) => {

@@ -77,13 +77,15 @@ fn add<T: Table<Record = TotalsRecord>>(
 ) -> Result<(), StateError> {
     let totals = txn.get_record::<T>(key)?.unwrap_or_default();
     let TotalsRecord { replicas, bytes } = totals;
-    let totals = match is_new {
-        true => TotalsRecord { replicas: replicas + 1, bytes: bytes + size },
-        false => TotalsRecord { replicas: replicas.saturating_sub(1), bytes: bytes.saturating_sub(size) },
+    let totals = if is_new {
+        TotalsRecord { replicas: replicas + 1, bytes: bytes + size }
+    } else {
+        TotalsRecord { replicas: replicas.saturating_sub(1), bytes: bytes.saturating_sub(size) }
     };
-    match totals == TotalsRecord::default() {
-        true => txn.remove::<T>(key),
-        false => txn.put::<T>(key, &totals)?,
+    if totals == TotalsRecord::default() {
+        txn.remove::<T>(key);
+    } else {
+        txn.put::<T>(key, &totals)?;
     }
     Ok(())
 }

@@ -241,10 +241,10 @@ fn a_schedule_fires_after_another_unless_all_its_runs_failed() {
         world.advance(3, &[&n[0]]);
         world.fire_due();
         assert_eq!(world.schedule(&refine).last_batch, None, "the first batch is in progress");
-        world.end_all_runs(&n, |run, attempt| match fails {
-            true => failed(run, attempt, "no table"),
-            false => done(run, attempt, &[]),
-        });
+        world.end_all_runs(
+            &n,
+            |run, attempt| if fails { failed(run, attempt, "no table") } else { done(run, attempt, &[]) },
+        );
         world.advance(1, &[&n[0]]);
         world.fire_due();
         // Same pipeline and files, so the first schedule left nothing to do.

@@ -107,12 +107,13 @@ impl TestCluster {
     pub(super) fn due(&self) -> Vec<Command> {
         let at = self.at();
         let fire = |(due, schedule, record)| {
-            let action = match schedules::due::is_missed(&record, due, at) {
-                true => ScheduledAction::Nothing { reason: "nobody led".to_owned() },
-                false => match schedules::due::prepare(&self.view, &record, at).unwrap() {
+            let action = if schedules::due::is_missed(&record, due, at) {
+                ScheduledAction::Nothing { reason: "nobody led".to_owned() }
+            } else {
+                match schedules::due::prepare(&self.view, &record, at).unwrap() {
                     Err(reason) => ScheduledAction::Nothing { reason },
                     Ok(selection) => schedules::due::scheduled_action(self.selected(selection), &record),
-                },
+                }
             };
             let (next_at, triggers) = (schedules::due::next(&record, at), record.triggers);
             pipeline_command(PipelineCommand::Fire { schedule, due: Some(due), next_at, triggers, action })

@@ -244,9 +244,10 @@ impl Simulation {
         let Some(material) = self.acknowledged.iter().nth(nth % self.acknowledged.len().max(1)).cloned() else {
             return;
         };
-        let (expires_at, idle_s) = match is_idle {
-            true => (None, Some(Some(seconds))),
-            false => (Some(Some(self.world.at().plus_millis(seconds * 1_000))), None),
+        let (expires_at, idle_s) = if is_idle {
+            (None, Some(Some(seconds)))
+        } else {
+            (Some(Some(self.world.at().plus_millis(seconds * 1_000))), None)
         };
         self.world.apply(Command::Retention(RetentionCommand::Set {
             material,

@@ -45,10 +45,7 @@ pub(crate) async fn login(
     let hash = user.as_ref().and_then(|(_, record)| record.password.as_ref());
     let is_outdated = app.verify_password(&params.name, &address, &params.password, hash).await?;
     let Some((user, UserRecord { password: Some(hash), .. })) = user else { return Err(wrong_login()) };
-    let rehashed = match is_outdated {
-        true => Some(app.passwords.hash(&params.password.0).await?),
-        false => None,
-    };
+    let rehashed = if is_outdated { Some(app.passwords.hash(&params.password.0).await?) } else { None };
     let session = SessionId::from_random(rand::random());
     let refresh = RefreshToken::generate(&session);
     let command = AccountCommand::StartSession {

@@ -218,9 +218,12 @@ fn check_groups(params: &CreateBatch) -> Result<(), Problem> {
         return Err(Problem::new(Code::BadRun, detail));
     }
     let mut seen = BTreeSet::new();
-    params.inputs.chunks(size).try_for_each(|group| match seen.insert(group) {
-        true => check_inputs(group),
-        false => Err(Problem::new(Code::BadRun, format!("the group that starts with {} is listed twice", group[0]))),
+    params.inputs.chunks(size).try_for_each(|group| {
+        if seen.insert(group) {
+            check_inputs(group)
+        } else {
+            Err(Problem::new(Code::BadRun, format!("the group that starts with {} is listed twice", group[0])))
+        }
     })
 }
 

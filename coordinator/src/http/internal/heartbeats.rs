@@ -72,10 +72,8 @@ pub(in crate::http) async fn heartbeat(
         let differs = keeps_last || lacks_assigned_upload(snapshot.view, &id, snapshot.observations, Timestamp::now())?;
         Ok::<_, crate::core::state::reader::StateError>((orders, is_reconciled && !differs))
     })?;
-    let revoked = match app.auth.is_on() {
-        true => app.read_state(|view| revoked_since(view, beat.revoked_version))?,
-        false => None,
-    };
+    let revoked =
+        if app.auth.is_on() { app.read_state(|view| revoked_since(view, beat.revoked_version))? } else { None };
     let revoked = revoked.map(|(version, tokens)| RevokedTokens { version, tokens });
     debug_assert!(orders.len() <= ORDERS_MAX);
     let coordinators = app.group.urls();

@@ -101,9 +101,10 @@ fn metadata_filter(query: &str) -> Result<Vec<(String, String)>, Problem> {
         })
     });
     let metadata: BTreeSet<_> = metadata.collect::<Result<_, _>>()?;
-    match metadata.len() <= METADATA_ENTRIES_MAX {
-        true => Ok(metadata.into_iter().collect()),
-        false => Err(validate::bad_request(format!("where is given more than {METADATA_ENTRIES_MAX} times"))),
+    if metadata.len() <= METADATA_ENTRIES_MAX {
+        Ok(metadata.into_iter().collect())
+    } else {
+        Err(validate::bad_request(format!("where is given more than {METADATA_ENTRIES_MAX} times")))
     }
 }
 
@@ -199,9 +200,10 @@ impl App {
 
     /// Reports partial uploads as not found.
     pub(crate) fn require_visible(&self, id: &MaterialId) -> Result<(), Problem> {
-        match self.read_local(|snapshot| snapshot.is_hidden(id))? {
-            true => Err(Problem::new(Code::NotFound, format!("there is no material {id}"))),
-            false => Ok(()),
+        if self.read_local(|snapshot| snapshot.is_hidden(id))? {
+            Err(Problem::new(Code::NotFound, format!("there is no material {id}")))
+        } else {
+            Ok(())
         }
     }
 

@@ -86,9 +86,10 @@ impl App {
             expires_at: params.expires_in_s.or(expires_in_s).map(ends_at),
             idle_s: params.idle_expires_in_s.or(idle_s),
             // Coordinators of the previous version would not store it.
-            metadata: match self.group.protocol() >= protocol::RECOVERY {
-                true => params.metadata.clone(),
-                false => BTreeMap::new(),
+            metadata: if self.group.protocol() >= protocol::RECOVERY {
+                params.metadata.clone()
+            } else {
+                BTreeMap::new()
             },
         })
     }

@@ -79,9 +79,10 @@ impl LazyDocument {
             (header::X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff")),
             (header::CONTENT_SECURITY_POLICY, CONTENT_SECURITY),
         ];
-        match cached {
-            true => (StatusCode::NOT_MODIFIED, headers).into_response(),
-            false => (headers, bytes.clone()).into_response(),
+        if cached {
+            (StatusCode::NOT_MODIFIED, headers).into_response()
+        } else {
+            (headers, bytes.clone()).into_response()
         }
     }
 }

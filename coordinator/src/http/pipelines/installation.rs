@@ -82,11 +82,10 @@ impl App {
     fn require_installer(&self, caller: &Caller, space: Option<&str>) -> Result<(Subject, Option<String>), Problem> {
         let Some(space) = space else {
             let subject = self.subject(caller)?;
-            return match self.may(&subject, Action::Administer, Resource::Cluster)? {
-                true => Ok((subject, None)),
-                false => {
-                    Err(forbidden("only administrators can install a pipeline for everybody: install it into a space"))
-                }
+            return if self.may(&subject, Action::Administer, Resource::Cluster)? {
+                Ok((subject, None))
+            } else {
+                Err(forbidden("only administrators can install a pipeline for everybody: install it into a space"))
             };
         };
         let space = self.stored_space(caller, space)?;
@@ -108,9 +107,10 @@ impl App {
                 && record.origin.is_none()
                 && subject.may(view, Action::Delete, Resource::Material(id, &record))?)
         })?;
-        match is_own {
-            true => Ok(()),
-            false => Err(forbidden(&format!("{id} must be your own upload into the space '{space}', without a key"))),
+        if is_own {
+            Ok(())
+        } else {
+            Err(forbidden(&format!("{id} must be your own upload into the space '{space}', without a key")))
         }
     }
 }

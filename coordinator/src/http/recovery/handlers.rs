@@ -45,12 +45,11 @@ pub(crate) async fn recover(
         )));
     }
     app.group.linearize().await?;
-    let page = match params.delete.is_empty() {
-        true => {
-            let action = RecoveryAction::Adopt(by);
-            app.control.recover(params.after.as_ref(), app.config.population, action).await?
-        }
-        false => app.control.delete_unknown(params.delete, by).await?,
+    let page = if params.delete.is_empty() {
+        let action = RecoveryAction::Adopt(by);
+        app.control.recover(params.after.as_ref(), app.config.population, action).await?
+    } else {
+        app.control.delete_unknown(params.delete, by).await?
     };
     // Adopted materials may need more replicas.
     app.control.wake();

@@ -254,11 +254,10 @@ fn check_run(params: &CreateRun) -> Result<(), Problem> {
 }
 
 pub(crate) fn check_priority(priority: i8) -> Result<(), Problem> {
-    match (-PRIORITY_MAX..=PRIORITY_MAX).contains(&priority) {
-        true => Ok(()),
-        false => {
-            Err(validate::bad_request(format!("priority is {priority}: it must be -{PRIORITY_MAX} to {PRIORITY_MAX}")))
-        }
+    if (-PRIORITY_MAX..=PRIORITY_MAX).contains(&priority) {
+        Ok(())
+    } else {
+        Err(validate::bad_request(format!("priority is {priority}: it must be -{PRIORITY_MAX} to {PRIORITY_MAX}")))
     }
 }
 

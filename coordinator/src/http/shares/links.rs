@@ -46,9 +46,10 @@ pub(in crate::http) async fn serve(
     }
     let is_bytes = representation == Representation::Bytes;
     let Some((shared, record)) = find(&app, &share, &link)? else {
-        return match is_bytes {
-            true => Ok(folder_index::respond(&uri, &link.path, &entries(&app, share, &link).await?)),
-            false => Err(link.not_found()),
+        return if is_bytes {
+            Ok(folder_index::respond(&uri, &link.path, &entries(&app, share, &link).await?))
+        } else {
+            Err(link.not_found())
         };
     };
     // Mounts send HEAD for every file of a folder, which must not restore archived ones. Only a node knows whether a file

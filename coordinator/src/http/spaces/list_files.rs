@@ -20,25 +20,24 @@ impl App {
             self.read_local(|snapshot| snapshot.files(space, &query))
         };
         let is_second = query.cursor.as_ref().is_some_and(|cursor| cursor.starts_with(&nfc_cursor));
-        let mut files = match composed == decomposed || is_second {
-            true => page(composed, query.limit, query.cursor.clone())?,
-            false => {
-                let mut files = page(decomposed, query.limit, query.cursor.clone())?;
-                if files.next_cursor.is_none() {
-                    let count = u32::try_from(files.items.len() + files.prefixes.len()).unwrap_or(u32::MAX);
-                    match query.limit.unwrap_or(PAGE_ITEMS_DEFAULT).saturating_sub(count) {
-                        // The next page starts with the NFC keys.
-                        0 => files.next_cursor = Some(nfc_cursor),
-                        left => {
-                            let more = page(composed, Some(left), None)?;
-                            files.items.extend(more.items);
-                            files.prefixes.extend(more.prefixes);
-                            files.next_cursor = more.next_cursor;
-                        }
+        let mut files = if composed == decomposed || is_second {
+            page(composed, query.limit, query.cursor.clone())?
+        } else {
+            let mut files = page(decomposed, query.limit, query.cursor.clone())?;
+            if files.next_cursor.is_none() {
+                let count = u32::try_from(files.items.len() + files.prefixes.len()).unwrap_or(u32::MAX);
+                match query.limit.unwrap_or(PAGE_ITEMS_DEFAULT).saturating_sub(count) {
+                    // The next page starts with the NFC keys.
+                    0 => files.next_cursor = Some(nfc_cursor),
+                    left => {
+                        let more = page(composed, Some(left), None)?;
+                        files.items.extend(more.items);
+                        files.prefixes.extend(more.prefixes);
+                        files.next_cursor = more.next_cursor;
                     }
                 }
-                files
             }
+            files
         };
         for folder in &mut files.prefixes {
             *folder = nfc(folder);

@@ -64,11 +64,10 @@ pub(crate) fn check(addresses: &mut Vec<String>) -> Result<(), Problem> {
     }
     addresses.sort_unstable();
     addresses.dedup();
-    match addresses.len() <= FORMER_ADDRESSES_MAX {
-        true => Ok(()),
-        false => {
-            Err(Problem::new(Code::TooLarge, format!("a space has at most {FORMER_ADDRESSES_MAX} former addresses")))
-        }
+    if addresses.len() <= FORMER_ADDRESSES_MAX {
+        Ok(())
+    } else {
+        Err(Problem::new(Code::TooLarge, format!("a space has at most {FORMER_ADDRESSES_MAX} former addresses")))
     }
 }
 

@@ -144,9 +144,10 @@ impl App {
         let request = peers.call(Method::GET, &format!("{url}/internal/v1/materials/{id}"));
         let no_leader = |error: reqwest::Error| Problem::new(Code::NoLeader, error.without_url().to_string());
         let response = request.timeout(RESPONSE_TIMEOUT).send().await.map_err(no_leader)?;
-        match response.status().is_success() {
-            true => response.json().await.map_err(no_leader),
-            false => Err(response.json::<Problem>().await.map_err(no_leader)?),
+        if response.status().is_success() {
+            response.json().await.map_err(no_leader)
+        } else {
+            Err(response.json::<Problem>().await.map_err(no_leader)?)
         }
     }
 }

@@ -30,8 +30,11 @@ impl<S: Send + Sync> FromRequestParts<S> for Selected {
 
 /// Extends the `key` of an image for its ETag. The selection is hashed, because it can be long and has commas.
 pub(super) fn with_selection(key: impl fmt::Display, selection: &Selection) -> impl fmt::Display {
-    fmt::from_fn(move |f| match *selection == Selection::default() {
-        true => key.fmt(f),
-        false => write!(f, "{key}-{:.16}", blake3::hash(selection.to_string().as_bytes()).to_hex()),
+    fmt::from_fn(move |f| {
+        if *selection == Selection::default() {
+            key.fmt(f)
+        } else {
+            write!(f, "{key}-{:.16}", blake3::hash(selection.to_string().as_bytes()).to_hex())
+        }
     })
 }

@@ -125,12 +125,13 @@ impl S3 for Operations {
             input.copy_source_if_unmodified_since,
         );
         let (source, content) = session.copy_source(input.copy_source, None, conditions).await?;
-        let file = match input
+        let file = if input
             .metadata_directive
             .is_some_and(|directive| directive.as_str() == dto::MetadataDirective::REPLACE)
         {
-            true => new_file(input.key, input.content_type, input.metadata),
-            false => S3File { key: input.key, ..source.file },
+            new_file(input.key, input.content_type, input.metadata)
+        } else {
+            S3File { key: input.key, ..source.file }
         };
         let e_tag = Some(dto::ETag::Strong(session.put(file, None, content).await?.md5));
         let result = dto::CopyObjectResult { e_tag, last_modified: Some(time(Timestamp::now())), ..Default::default() };

@@ -82,9 +82,10 @@ impl Session {
         if if_match.map_or_else(|| unmodified_since.is_some_and(is_newer), |condition| !matches(condition)) {
             return Err(s3_error!(PreconditionFailed, "the object has been replaced"));
         }
-        match if_none_match.map_or_else(|| modified_since.is_some_and(|since| !is_newer(since)), matches) {
-            true => Err(s3_error!(NotModified)),
-            false => Ok(object),
+        if if_none_match.map_or_else(|| modified_since.is_some_and(|since| !is_newer(since)), matches) {
+            Err(s3_error!(NotModified))
+        } else {
+            Ok(object)
         }
     }
 

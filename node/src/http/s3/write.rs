@@ -59,9 +59,12 @@ impl Content {
     async fn forward(mut self, chunks: mpsc::Sender<Bytes>) -> S3Result<(Bytes, S3Checksums)> {
         let (mut last, mut received) = (Bytes::new(), 0);
         let is_copy = self.is_copy;
-        let incomplete = || match is_copy {
-            true => s3_error!(ServiceUnavailable, "reading the source was interrupted: try again"),
-            false => s3_error!(IncompleteBody, "the body is cut short, too long, or differs from its signed hash"),
+        let incomplete = || {
+            if is_copy {
+                s3_error!(ServiceUnavailable, "reading the source was interrupted: try again")
+            } else {
+                s3_error!(IncompleteBody, "the body is cut short, too long, or differs from its signed hash")
+            }
         };
         let timed_out = |_| s3_error!(RequestTimeout, "no data arrived for {} s", IDLE_TIMEOUT.as_secs());
         while let Some(chunk) = tokio::time::timeout(IDLE_TIMEOUT, self.body.next()).await.map_err(timed_out)? {

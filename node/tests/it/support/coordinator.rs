@@ -220,9 +220,10 @@ async fn locate(State(fake): Fake, Path(id): Path<MaterialId>) -> Response {
 }
 
 async fn read(State(fake): Fake, Path(id): Path<MaterialId>, Json(reader): Json<Reader>) -> Response {
-    match fake.seen().readers.contains(&(id, reader.name)) {
-        true => StatusCode::NO_CONTENT.into_response(),
-        false => Problem::new(Code::Forbidden, "no read permission").into_response(),
+    if fake.seen().readers.contains(&(id, reader.name)) {
+        StatusCode::NO_CONTENT.into_response()
+    } else {
+        Problem::new(Code::Forbidden, "no read permission").into_response()
     }
 }
 

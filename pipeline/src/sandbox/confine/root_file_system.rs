@@ -117,9 +117,10 @@ fn create_folder(path: &Path) -> io::Result<()> {
 fn attach(mount: &OwnedFd, at: &Path) -> io::Result<()> {
     let flags = MoveMountFlags::MOVE_MOUNT_F_EMPTY_PATH | MoveMountFlags::MOVE_MOUNT_T_SYMLINKS;
     if !at.try_exists()? {
-        match rustix::fs::FileType::from_raw_mode(rustix::fs::fstat(mount)?.st_mode).is_dir() {
-            true => create_folder(at)?,
-            false => drop(File::create_new(at)?),
+        if rustix::fs::FileType::from_raw_mode(rustix::fs::fstat(mount)?.st_mode).is_dir() {
+            create_folder(at)?;
+        } else {
+            File::create_new(at)?;
         }
     }
     Ok(move_mount(mount, "", CWD, at, flags)?)

@@ -76,9 +76,10 @@ impl Podman {
         };
         let text = String::from_utf8_lossy(if output.status.success() { &output.stdout } else { &output.stderr });
         let last = text.lines().map(str::trim).rfind(|line| !line.is_empty()).unwrap_or_default().to_owned();
-        match output.status.success() {
-            true => Ok(last),
-            false => Err(SandboxError::Program(format!("its image cannot be loaded: {last}"))),
+        if output.status.success() {
+            Ok(last)
+        } else {
+            Err(SandboxError::Program(format!("its image cannot be loaded: {last}")))
         }
     }
 }

@@ -99,10 +99,7 @@ impl Podman {
         let output = run.output().await.map_err(|error| error.to_string())?;
         let text = last_line(&output.stderr);
         // If podman cannot create cgroups, it prints a warning, ignores the limits and still succeeds.
-        match output.status.success() && (text.is_empty() || !self.has_cgroups) {
-            true => Ok(()),
-            false => Err(text),
-        }
+        if output.status.success() && (text.is_empty() || !self.has_cgroups) { Ok(()) } else { Err(text) }
     }
 
     /// Whether containers get forwarded loopback ports.
@@ -227,8 +224,9 @@ fn make_private(folder: &Path) -> io::Result<()> {
         _ => {}
     }
     let metadata = fs::symlink_metadata(folder)?;
-    match metadata.is_dir() && metadata.uid() == getuid().as_raw() && metadata.permissions().mode() & 0o022 == 0 {
-        true => Ok(()),
-        false => Err(io::Error::other(format!("{} is not a private folder of this user", folder.display()))),
+    if metadata.is_dir() && metadata.uid() == getuid().as_raw() && metadata.permissions().mode() & 0o022 == 0 {
+        Ok(())
+    } else {
+        Err(io::Error::other(format!("{} is not a private folder of this user", folder.display())))
     }
 }

@@ -177,9 +177,10 @@ impl<'a> CodestreamHeader<'a> {
             // Each precinct holds at least part of one block per band.
             overhead += count * (PRECINCT_LEN + 3 * (BLOCK_LEN + layers * LAYER_LEN));
         }
-        match overhead <= OVERHEAD_BASE + samples * OVERHEAD_PER_SAMPLE_MAX {
-            true => Ok(()),
-            false => Err("it has too many precincts and blocks for its size".into()),
+        if overhead <= OVERHEAD_BASE + samples * OVERHEAD_PER_SAMPLE_MAX {
+            Ok(())
+        } else {
+            Err("it has too many precincts and blocks for its size".into())
         }
     }
 }

@@ -230,9 +230,10 @@ impl<'a> ScanDecoder<'a> {
         while self.bits(1)? == 0 {
             high += 1;
         }
-        let code = match high < limit - escape_bits - 1 {
-            true => high << low_bits | self.bits(low_bits)?,
-            false => self.bits(escape_bits)? + 1,
+        let code = if high < limit - escape_bits - 1 {
+            high << low_bits | self.bits(low_bits)?
+        } else {
+            self.bits(escape_bits)? + 1
         };
         (code <= CODE_MAX).then_some(code)
     }

@@ -85,9 +85,10 @@ impl BlockBatch {
         for mcu in 0..mcus {
             for (unit, flat) in units.iter().zip(&mut self.flat) {
                 let (block, last_dc) = (blocks.first_chunk_mut()?, &mut last_dc[unit.component]);
-                match start(&mut bits, &unit.codes, last_dc)? {
-                    true => *flat |= 1 << mcu,
-                    false => read(&mut bits, &unit.codes, block)?,
+                if start(&mut bits, &unit.codes, last_dc)? {
+                    *flat |= 1 << mcu;
+                } else {
+                    read(&mut bits, &unit.codes, block)?;
                 }
                 block[0] = *last_dc as i16;
                 blocks = &mut blocks[64..];

@@ -135,9 +135,10 @@ impl ScanWalker {
         let (&count, rest) = segment.split_first()?;
         let (listed, rest) = rest.split_at_checked(2 * usize::from(count))?;
         let &[start, end, bits] = rest.first_chunk()?;
-        let (band, high, low) = match self.progressive {
-            true => (usize::from(start)..=usize::from(end), bits >> 4, bits & 15),
-            false => (0..=63, 0, 0),
+        let (band, high, low) = if self.progressive {
+            (usize::from(start)..=usize::from(end), bits >> 4, bits & 15)
+        } else {
+            (0..=63, 0, 0)
         };
         // Progressive scans code DC separately, and AC for one component at a time (G.1.1.1).
         let allowed = *band.end() < 64
@@ -202,9 +203,10 @@ impl ScanWalker {
                         (0, true) => value(&mut bits, of(0, dc)?).map(drop),
                         _ => {
                             let nonzero = component.nonzero.get_mut(unit).ok_or_else(inconsistent)?;
-                            match scan.refines {
-                                false => first(&mut bits, of(1, ac)?, &scan.band, &mut eob_run, nonzero),
-                                true => refine(&mut bits, of(1, ac)?, &scan.band, &mut eob_run, nonzero),
+                            if scan.refines {
+                                refine(&mut bits, of(1, ac)?, &scan.band, &mut eob_run, nonzero)
+                            } else {
+                                first(&mut bits, of(1, ac)?, &scan.band, &mut eob_run, nonzero)
                             }
                         }
                     };

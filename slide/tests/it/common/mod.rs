@@ -77,10 +77,7 @@ impl TiffImage {
 
 impl TiffKind {
     fn number(self, value: u64, len: usize) -> Vec<u8> {
-        match self.big_endian {
-            true => value.to_be_bytes()[8 - len..].to_vec(),
-            false => value.to_le_bytes()[..len].to_vec(),
-        }
+        if self.big_endian { value.to_be_bytes()[8 - len..].to_vec() } else { value.to_le_bytes()[..len].to_vec() }
     }
 
     fn offset_len(self) -> usize {
@@ -223,9 +220,10 @@ pub fn image(file: TiffKind, picture: &Rgb, layout: TileLayout) -> TiffImage {
                 let rows = if layout.striped { layout.tile_height.min(picture.height - y) } else { layout.tile_height };
                 let tile = padded_tile(picture, x, y, tile_width, rows);
                 if layout.compression == JPEG {
-                    let (shared, body) = match layout.planar {
-                        true => pixels::jpeg_plane(&tile, plane),
-                        false => pixels::jpeg_tile(&tile, layout.ycbcr),
+                    let (shared, body) = if layout.planar {
+                        pixels::jpeg_plane(&tile, plane)
+                    } else {
+                        pixels::jpeg_tile(&tile, layout.ycbcr)
                     };
                     assert!(tables.is_none() || tables.as_ref() == Some(&shared));
                     tables = Some(shared);
@@ -252,9 +250,10 @@ pub fn image(file: TiffKind, picture: &Rgb, layout: TileLayout) -> TiffImage {
     if layout.planar {
         image = image.with(284, short(2));
     }
-    image = match layout.striped {
-        true => image.with(278, Value::Long(vec![layout.tile_height])),
-        false => image.with(322, Value::Long(vec![tile_width])).with(323, Value::Long(vec![layout.tile_height])),
+    image = if layout.striped {
+        image.with(278, Value::Long(vec![layout.tile_height]))
+    } else {
+        image.with(322, Value::Long(vec![tile_width])).with(323, Value::Long(vec![layout.tile_height]))
     };
     if layout.predictor {
         image = image.with(317, short(2));

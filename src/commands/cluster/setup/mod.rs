@@ -117,17 +117,19 @@ pub(crate) async fn run(terminal: Terminal, options: SetupArgs) -> anyhow::Resul
     let path = std::path::absolute(&options.config)?;
     if options.invite {
         let invitation = Machine::load(&path)?.invite()?;
-        return match terminal.json {
-            true => terminal.document(&invitation_json(&invitation)),
-            false => terminal.line(&invitation.command()),
+        return if terminal.json {
+            terminal.document(&invitation_json(&invitation))
+        } else {
+            terminal.line(&invitation.command())
         };
     }
     files::check_writable(&path)?;
     let services = Services::find(&path);
     let invitation = options.join.as_deref().map(Invitation::from_argument).transpose()?;
-    let is_written = match path.exists() {
-        true => reconfigure(&options, &path, invitation).await?,
-        false => configure(&options, &path, invitation, services.as_ref()).await.map(|()| true)?,
+    let is_written = if path.exists() {
+        reconfigure(&options, &path, invitation).await?
+    } else {
+        configure(&options, &path, invitation, services.as_ref()).await.map(|()| true)?
     };
     let layers = ConfigLayers::load(Some(&path))?;
     let machine = Machine::of(&layers)?;

@@ -140,8 +140,9 @@ async fn apply<'a>(
 }
 
 fn print_change(context: &Context, action: &str, path: &Path) -> anyhow::Result<()> {
-    match context.terminal.json {
-        true => context.terminal.record(&serde_json::json!({ action: path })),
-        false => context.terminal.line(&format!("{action} {}", path.display())),
+    if context.terminal.json {
+        context.terminal.record(&serde_json::json!({ action: path }))
+    } else {
+        context.terminal.line(&format!("{action} {}", path.display()))
     }
 }

@@ -109,12 +109,11 @@ impl ExportWriter {
         let staging = self.dir.join(STAGING_DIR);
         fs::create_dir_all(&staging)?;
         let new = staging.join(material.id.as_str());
-        let outcome = match linkable.is_some_and(|from| fs::hard_link(from, &new).is_ok()) {
-            true => ExportOutcome::Linked,
-            false => {
-                context.client.download(material, &new, progress).await?;
-                ExportOutcome::Copied
-            }
+        let outcome = if linkable.is_some_and(|from| fs::hard_link(from, &new).is_ok()) {
+            ExportOutcome::Linked
+        } else {
+            context.client.download(material, &new, progress).await?;
+            ExportOutcome::Copied
         };
         if is_folder {
             let archive = new.clone();

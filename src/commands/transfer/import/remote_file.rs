@@ -125,9 +125,10 @@ impl RemoteSource {
         let headers = response.headers();
         let text = |name| headers.get(name).and_then(|value: &HeaderValue| value.to_str().ok());
         let is_part = response.status() == StatusCode::PARTIAL_CONTENT;
-        let size = match is_part {
-            true => text(CONTENT_RANGE).and_then(|range| range.rsplit_once('/')?.1.parse().ok()),
-            false => response.content_length(),
+        let size = if is_part {
+            text(CONTENT_RANGE).and_then(|range| range.rsplit_once('/')?.1.parse().ok())
+        } else {
+            response.content_length()
         };
         if (self.etag.is_some() && text(ETAG).map(unquote_etag) != self.etag.as_deref())
             || (self.modified.is_some() && text(LAST_MODIFIED) != self.modified.as_deref())

@@ -162,10 +162,7 @@ fn parse_list(text: &str) -> anyhow::Result<(Vec<ListedObject>, Option<String>)>
     let entries = root.children().filter(|node| node.tag_name().name() == "Contents");
     let objects = entries.map(|node| {
         let key = child(node, "Key").context("an entry has no key")?;
-        let key = match is_encoded {
-            true => percent_decode_str(&key.replace('+', " ")).decode_utf8()?.into_owned(),
-            false => key,
-        };
+        let key = if is_encoded { percent_decode_str(&key.replace('+', " ")).decode_utf8()?.into_owned() } else { key };
         let size = child(node, "Size").and_then(|size| size.parse().ok()).unwrap_or(0);
         let version = child(node, "ETag").unwrap_or_default().trim_matches('"').to_owned();
         Ok(ListedObject { is_marker: key.ends_with('/') && size == 0, key, size, version })

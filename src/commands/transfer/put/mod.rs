@@ -114,9 +114,10 @@ async fn store(context: &Context, options: &PutArgs, path: &Path, interrupt: &mu
             }
         };
     }
-    match context.terminal.json {
-        true => context.terminal.record(&material),
-        false => context.terminal.line(&format!("{}  {}", material.id, context.page_url(&material.view))),
+    if context.terminal.json {
+        context.terminal.record(&material)
+    } else {
+        context.terminal.line(&format!("{}  {}", material.id, context.page_url(&material.view)))
     }
 }
 

@@ -285,9 +285,10 @@ impl FolderWatcher<'_> {
             record.run = Some(run);
             self.records.write(record.clone())?;
         }
-        match self.context.terminal.json {
-            true => self.context.terminal.record(&record)?,
-            false => self.context.terminal.line(&line)?,
+        if self.context.terminal.json {
+            self.context.terminal.record(&record)?;
+        } else {
+            self.context.terminal.line(&line)?;
         }
         Ok(WatchOutcome::Done)
     }

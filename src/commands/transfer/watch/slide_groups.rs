@@ -88,9 +88,10 @@ impl SlideGroups {
                 modified: versions().map(|version| version.modified).max().unwrap_or(0),
                 changed: versions().map(|version| version.changed).max().unwrap_or(0),
             };
-            match self.ordinary.contains(&version) {
-                true => items.extend(parts.into_iter().map(single)),
-                false => items.push(WatchItem { path, version, parts }),
+            if self.ordinary.contains(&version) {
+                items.extend(parts.into_iter().map(single));
+            } else {
+                items.push(WatchItem { path, version, parts });
             }
         }
         items.sort_unstable_by(|one, other| one.path.cmp(&other.path));

@@ -352,9 +352,8 @@ impl Model {
 
     /// Completes a partial upload or a concatenation.
     fn complete_upload(&self, c: u8, is_part: bool) -> Option<Command> {
-        let is_selected = |record: &MaterialRecord| match is_part {
-            true => record.is_partial() && record.receiving().is_some(),
-            false => record.pending_parts().is_some(),
+        let is_selected = |record: &MaterialRecord| {
+            if is_part { record.is_partial() && record.receiving().is_some() } else { record.pending_parts().is_some() }
         };
         let (material, record) = self.one_of(c, is_selected)?;
         Some(match record.receiving() {

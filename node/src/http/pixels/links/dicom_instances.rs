@@ -62,11 +62,11 @@ impl Instance {
             _ => {
                 let index = usize::from(object.checked_sub(object::FIRST_LEVEL)?);
                 let Level { width, height, tile_width, tile_height, .. } = *slide.levels().get(index)?;
-                let (content, frame_size) =
-                    match FRAME_SIDES.contains(&tile_width) && FRAME_SIDES.contains(&tile_height) {
-                        true => (Content::Tiles(index), (tile_width, tile_height)),
-                        false => (Content::Squares(index), (SQUARE_SIDE, SQUARE_SIDE)),
-                    };
+                let (content, frame_size) = if FRAME_SIDES.contains(&tile_width) && FRAME_SIDES.contains(&tile_height) {
+                    (Content::Tiles(index), (tile_width, tile_height))
+                } else {
+                    (Content::Squares(index), (SQUARE_SIDE, SQUARE_SIDE))
+                };
                 Some(Self { object, content, size: (width, height), frame_size })
             }
         }
@@ -154,11 +154,10 @@ async fn metadata(
     let (engine, shared) = (&context.pixels.engine, context.shared);
     let (study, series) = (dicom::study_uid(shared), shared.alias.uid(object::SERIES));
     // A damaged profile must not hide the slide.
-    let profile = engine.icc_profile(opened).await.ok().flatten().and_then(|profile| match is_inline {
-        true => {
+    let profile = engine.icc_profile(opened).await.ok().flatten().and_then(|profile| {
+        if is_inline {
             (profile.len() <= INLINE_PROFILE_LEN_MAX).then(|| ("InlineBinary", BASE64_STANDARD.encode(profile).into()))
-        }
-        false => {
+        } else {
             let url = format!(
                 "{}/t/{}/dicomweb/studies/{study}/series/{series}/icc",
                 context.base_url(),
