@@ -23,7 +23,7 @@ export class AuthCluster {
   private readonly folder = mkdtempSync(join(tmpdir(), "microtome-guarded-"));
   private readonly servers = new Map<string, ChildProcess>();
   /** An administrator token. */
-  readonly token: string;
+  token: string;
   server = "";
   node = "";
   material = "";
@@ -72,6 +72,8 @@ export class AuthCluster {
     writeFileSync(config, `[[coordinators]]\nid = 1\nurl = "${this.server}"\n`);
     this.run("restore", backup, "--data-dir", join(this.folder, "restored"), "--id", "1", "--config", config);
     await this.serve("restored", this.server, ["coordinator"]);
+    // Earlier tokens are suspended until the review ends.
+    this.token = this.run("token");
   }
 
   /** Calls the API as an administrator. */
