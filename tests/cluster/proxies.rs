@@ -1,7 +1,7 @@
 //! Reverse proxies: forwarded headers, and the examples of docs/proxies.md run with the real programs.
 
 use crate::support::{
-    harness::{Cluster, TEST_TIMEOUT, eventually, loopback, noise, token},
+    harness::{Cluster, TEST_TIMEOUT, client, eventually, loopback, noise, token},
     slides,
 };
 use microtome_proto::page::PageQuery;
@@ -58,6 +58,8 @@ async fn restore_coordinator(cluster: &mut Cluster) {
         let output = cluster.program(arguments).env("MICROTOME_TOKEN", token(SECRET)).output().unwrap();
         assert!(output.status.success(), "{arguments:?}: {}", String::from_utf8_lossy(&output.stderr));
     }
+    // Earlier tokens are suspended.
+    cluster.client = client(vec![cluster.coordinators[0].url.clone()], Some(SECRET));
     cluster.coordinators[0].start();
     cluster.wait_for_nodes(1).await;
 }

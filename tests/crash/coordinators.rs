@@ -90,6 +90,8 @@ async fn run_scenario(recorder: &Arc<Recorder>) {
     let injected = recorder.injected();
     let crashes = recorder.crashes(&acks);
     cluster.coordinators[0].without_environment();
+    // It knows the changes after each crash, and would bring them back.
+    cluster.nodes[0].kill();
     let mut checked = 0;
     for crash in &crashes {
         crash.start(&mut cluster.coordinators[0], &cluster.http).await;
