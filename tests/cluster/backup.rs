@@ -346,6 +346,7 @@ async fn a_file_is_not_deleted_before_its_node_has_reported_a_newer_hold() {
 const STOPPED_BY_PROTOCOL_7: &str =
     concat!(env!("CARGO_MANIFEST_DIR"), "/tests/cluster/stored/protocol-7-stopped.tar.gz");
 
+/// The backup also has another address of the node, which the restored cluster kept calling.
 #[tokio::test(flavor = "multi_thread")]
 async fn the_folders_backup_and_archive_of_protocol_7_open_whole() {
     let dir = tempfile::tempdir().unwrap();

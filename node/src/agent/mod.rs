@@ -69,6 +69,8 @@ pub(crate) struct Agent {
     store_failed: bool,
     /// Whether the inventory must be reported.
     inventory_due: bool,
+    /// Whether the cluster state has gone back, and may have an earlier address, zone or labels of this node.
+    registration_due: bool,
     /// The leader's applied log index at the last heartbeat.
     applied: u64,
     witness: RestoreWitness,
@@ -89,7 +91,7 @@ impl Agent {
             was_registered: false,
             store_failed: false,
             inventory_due: true,
-
+            registration_due: false,
             applied: 0,
         }
     }
@@ -288,6 +290,7 @@ impl Agent {
                 Err(error) if error.code() == Some(Code::WrongCluster) => return Ok(()),
                 Err(error) if error.code() == Some(Code::Gone) => return Err(self.handle_removal().await),
                 Err(error) => self.log_failure(&error),
+                Ok(()) if std::mem::take(&mut self.registration_due) => return Ok(()),
                 Ok(()) => {}
             }
         }
@@ -337,6 +340,7 @@ impl Agent {
         self.witness.remember(last_change);
         if !self.node.store.awaits_review.swap(awaits_review, Ordering::Relaxed) && awaits_review {
             tracing::warn!("the cluster was restored: no upload expires until 'microtome cluster review --end'");
+            self.registration_due = self.applied > 0;
         }
         clock::synchronise(sent_at, response.at);
         self.node.read_activity.lock().acknowledge(&marked.heartbeat.uses, &response.reads_due);
@@ -354,8 +358,8 @@ impl Agent {
         self.inventory_due |= response.inventory_wanted;
         // Coordinators of the previous version send 0.
         if (1..self.applied).contains(&response.applied) {
-            tracing::warn!("the cluster state was restored to an earlier point; reporting the inventory again");
-            self.inventory_due = true;
+            tracing::warn!("the cluster state was restored to an earlier point; registering again");
+            self.registration_due = true;
         }
         self.applied = response.applied;
         if let Some(revoked) = response.revoked {
