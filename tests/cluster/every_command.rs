@@ -25,7 +25,8 @@ fn listed_commands(cluster: &Cluster, parent: &[&str]) -> Vec<String> {
 async fn every_command_works_and_prints_json() {
     let (specs, archive) = (loopback(3), tempfile::tempdir().unwrap());
     let settings = format!(
-        "secret = {SECRET:?}\n[alerts]\ndisk_percent = 100\n[archives.cold]\nlocation = {:?}\n",
+        "secret = {SECRET:?}\n[accounts]\nregistration = 'open'\n\
+         [alerts]\ndisk_percent = 100\n[archives.cold]\nlocation = {:?}\n",
         archive.path()
     );
     let cluster = Cluster::start_with(&specs[..1], &specs[1..], &settings, Some(token(SECRET))).await;

@@ -125,7 +125,8 @@ pub(crate) async fn log_out(context: &Context) -> anyhow::Result<()> {
     if let Some(credentials) = Credentials::of_user() {
         credentials.forget(&context.servers)?;
     }
-    result.context("the saved login was removed, but the session may still be active on the cluster")
+    result.context("the saved login was removed, but the session may still be active on the cluster")?;
+    context.terminal.done("logged out")
 }
 
 /// `whoami`.
