@@ -27,7 +27,9 @@ pub(super) enum NameOf {
 
 /// Returns the form in which names are compared.
 pub(super) fn fold(name: &str) -> String {
-    name.trim().to_lowercase().nfc().collect()
+    let lower_case = name.trim().to_lowercase();
+    // Normalising took a tenth of the CPU time of a rename.
+    if lower_case.is_ascii() { lower_case } else { lower_case.nfc().collect() }
 }
 
 fn key(kind: NameOf, name: &str) -> String {
