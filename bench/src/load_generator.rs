@@ -17,7 +17,8 @@ use tokio::net::TcpStream;
 use crate::response::{self, Framing, RESPONSE_MAX};
 use crate::stats::percentile;
 
-const RESPONSE_TIMEOUT: Duration = Duration::from_secs(60);
+/// The first search among ten million materials can take more than a minute.
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(300);
 
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
 pub(crate) struct LoadStats {
