@@ -87,7 +87,7 @@ impl Configuration {
             if let Some((old, _)) = others.iter().find(|(_, other)| **other == url) {
                 return Err(Refused(format!(
                     "the cluster still has coordinator {old} at {url}: if it is lost, run 'microtome coordinators \
-                     remove {old}' on another server first"
+                     rm {old}' on another server first"
                 ))
                 .into());
             }
