@@ -21,7 +21,9 @@ class FixedToken:
     def __init__(self, token: str) -> None:
         self._token = token.strip()
         if not re.fullmatch(r"[!-~]+", self._token):
-            raise ValueError("The token is empty or has invalid characters. Use the output of 'microtome cluster token'.")
+            raise ValueError(
+                "The token is empty or has invalid characters. Use the output of 'microtome cluster token'."
+            )
 
     def token(self, transport: Transport) -> str:
         return self._token
