@@ -249,7 +249,7 @@ fn step(name: &str, command: &mut Command) -> Outcome {
     eprintln!("\n== {name}");
     let start = Instant::now();
     let status = command
-        .env("MICROTOME_SKIPS", skips::file())
+        .env("SKIPPED_TESTS_FILE", skips::file())
         .status()
         .map_err(|error| format!("{name}: cannot start: {error}"))?;
     let seconds = start.elapsed().as_secs();

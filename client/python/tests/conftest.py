@@ -11,8 +11,8 @@ REAL_SLIDES = Path(os.environ.get("MICROTOME_TEST_DATA") or Path(__file__).paren
 
 def pytest_runtest_logreport(report):
     """Lets 'cargo xtask test' count a skip, whose reason names what the test needs."""
-    if report.skipped and not hasattr(report, "wasxfail") and "MICROTOME_SKIPS" in os.environ:
-        with Path(os.environ["MICROTOME_SKIPS"]).open("a") as skips:
+    if report.skipped and not hasattr(report, "wasxfail") and "SKIPPED_TESTS_FILE" in os.environ:
+        with Path(os.environ["SKIPPED_TESTS_FILE"]).open("a") as skips:
             skips.write(f"{report.longrepr[2].removeprefix('Skipped: ')}\t{report.nodeid}\n")
 
 

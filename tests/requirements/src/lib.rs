@@ -1,6 +1,6 @@
 //! Lets a test say that it cannot run, and what it needs. Rust's test runner would count it as passed.
 //!
-//! Each skip is a line `NEED<tab>TEST` in the file that `MICROTOME_SKIPS` names, where `cargo xtask test` counts them.
+//! Each skip is a line `NEED<tab>TEST` in the file that `SKIPPED_TESTS_FILE` names, where `cargo xtask test` counts them.
 
 use std::{
     env,
@@ -17,7 +17,7 @@ use std::{
 pub fn skip(need: &str) {
     let (thread, need) = (thread::current(), need.replace(['\n', '\t'], " "));
     let test = thread.name().unwrap_or("a test");
-    let recorded = match env::var_os("MICROTOME_SKIPS") {
+    let recorded = match env::var_os("SKIPPED_TESTS_FILE") {
         // One write, so that concurrent tests do not mix their lines.
         Some(path) => File::options()
             .create(true)

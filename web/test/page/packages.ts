@@ -22,7 +22,7 @@ const ICON = '<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 8 8"><circle 
 /** Returns a reason to skip tests if this machine cannot run packages. */
 export function withoutSandbox(): string | undefined {
   if (spawnSync("bwrap", ["--version"]).status === 0) return undefined;
-  const skips = process.env["MICROTOME_SKIPS"];
+  const skips = process.env["SKIPPED_TESTS_FILE"];
   if (skips) appendFileSync(skips, "bwrap\tpipelines on the page\n");
   return "the sandbox needs bwrap, which is not installed";
 }
