@@ -17,6 +17,7 @@ use crate::core::{
 use microtome_proto::{
     NodeId,
     alert::{Alert, AlertKind},
+    cluster::Coordinator,
     internal::{Aged, DiskHealth, HealthReport, ReplicaHealth},
     node::{NodeReport, ScrubReport},
 };
@@ -24,21 +25,27 @@ use std::collections::BTreeMap;
 
 /// Does what the leader does at each check. Returns the alerts to show.
 pub(super) fn check(world: &mut TestCluster, delays: &mut AlertDelays) -> Vec<Alert> {
-    check_with(world, delays, &HealthReport::default())
+    check_with(world, delays, &HealthReport::default(), &[])
 }
 
-/// Each node that is up responds with `report`.
-fn check_with(world: &mut TestCluster, delays: &mut AlertDelays, report: &HealthReport) -> Vec<Alert> {
+/// Each coordinator, and each node that is up, responds with `report`.
+fn check_with(
+    world: &mut TestCluster,
+    delays: &mut AlertDelays,
+    report: &HealthReport,
+    coordinators: &[Coordinator],
+) -> Vec<Alert> {
     let (healing, snapshot) = (world.healing(), world.snapshot());
     let active = world.view.scan_records::<ActiveAlerts>(&[], None).map(Result::unwrap).collect();
     let (settings, statuses) = (&AlertSettings::default(), snapshot.statuses().unwrap());
-    let response = |id| (format!("node {id}"), LastHealth { at: world.at(), is_current: true, report: report.clone() });
-    let health = &statuses.iter().filter(|(_, status)| status.is_up()).map(|(id, _)| response(id)).collect();
+    let response = |server| (server, LastHealth { at: world.at(), is_current: true, report: report.clone() });
+    let nodes = statuses.iter().filter(|(_, status)| status.is_up()).map(|(id, _)| format!("node {id}"));
+    let health = &nodes.chain(coordinators.iter().map(|one| format!("coordinator {}", one.id))).map(response).collect();
     let inputs = AlertInputs {
         snapshot: &snapshot,
         settings,
         at: world.at(),
-        coordinators: &[],
+        coordinators,
         healing: &healing,
         placement: &world.cache.borrow().0.totals(),
         health,
@@ -142,7 +149,8 @@ fn a_hanging_disk_and_an_overdue_scrub_become_alerts_only_if_they_last() {
     for expected in [&[][..], &[], &["scrub of node n-1", "disk of node n-1"]] {
         world.now_ms += 60_000;
         world.beat_as(&node, heartbeat.clone());
-        let subjects: Vec<_> = check_with(&mut world, delays, &health).into_iter().map(|alert| alert.subject).collect();
+        let subjects: Vec<_> =
+            check_with(&mut world, delays, &health, &[]).into_iter().map(|alert| alert.subject).collect();
         assert_eq!(subjects, expected);
     }
 }
@@ -162,5 +170,28 @@ fn unknown_files_are_a_problem_until_their_node_reports_none() {
     for (unknown_copies, expected) in [(2, &["unknown files"][..]), (0, &[])] {
         world.beat_as(&node, NodeReport { unknown_copies, ..report(50 * GIB) });
         assert_eq!(check(&mut world, delays).into_iter().map(|alert| alert.subject).collect::<Vec<_>>(), expected);
+    }
+}
+
+#[test]
+fn a_coordinator_that_responds_but_applies_nothing_has_an_alert_until_it_catches_up() {
+    let (mut world, delays) = (TestCluster::new(), &mut AlertDelays::default());
+    let follower = [Coordinator {
+        id: 2,
+        url: "http://b".to_owned(),
+        leader: false,
+        live: true,
+        lag: Some(0),
+        clock_offset_ms: None,
+    }];
+    let (begin, end) = ((AlertKind::CoordinatorDown, false), (AlertKind::CoordinatorDown, true));
+    let node = world.node("a", None);
+    for (behind, expected) in [(0, &[][..]), (7, &[begin]), (0, &[begin, end])] {
+        let health = HealthReport { entries_behind: Some(behind), ..HealthReport::default() };
+        for _ in 0..70 {
+            world.run_for(1, &[&node]);
+            check_with(&mut world, delays, &health, &follower);
+        }
+        assert_eq!(messages(&world), expected);
     }
 }
