@@ -16,7 +16,7 @@ use microtome_client::Client;
 use microtome_proto::{
     NodeId,
     cluster::Healing,
-    node::{Drain, Lifecycle, Node},
+    node::{Availability, Drain, Lifecycle, Node},
     node_operation::{NodeOperationResult, Operation, OperationOptions},
     placement::{PlacementStatus, PlacementWork, WaitEnd},
 };
@@ -124,6 +124,7 @@ async fn watch_drain(client: &Client, node: &NodeId, name: &str) -> anyhow::Resu
         };
         if drain.is_done() {
             drop(progress);
+            wait_for_deletions(client, node, name).await?;
             note(&format!("{name} ({node}) is drained: remove it from the cluster with 'microtome nodes rm {node}'"));
             return Ok(());
         }
@@ -146,6 +147,27 @@ async fn watch_drain(client: &Client, node: &NodeId, name: &str) -> anyhow::Resu
         let bar = progress.get_or_insert_with(|| Progress::of_bytes(&format!("drain of {name}"), total));
         bar.grow(total);
         bar.set(total - drain.bytes_left);
+        tokio::time::sleep(POLL_INTERVAL).await;
+    }
+}
+
+/// A drain is complete before the node has deleted what was moved, and a node that is removed then would keep it.
+async fn wait_for_deletions(client: &Client, node: &NodeId, name: &str) -> anyhow::Result<()> {
+    let (mut last, mut changed) = (0, Instant::now());
+    loop {
+        let Node { report, availability, .. } = client.node(node).await?;
+        let left = report.map_or(0, |report| report.materials);
+        if left == 0 {
+            return Ok(());
+        }
+        if last != left {
+            (last, changed) = (left, Instant::now());
+        }
+        // A failing disk may delete nothing, and must not hold up its replacement.
+        if availability == Availability::Down || changed.elapsed() >= STUCK_AFTER {
+            note(&format!("{name} has not deleted {left} moved replicas: erase its disk before you give it away"));
+            return Ok(());
+        }
         tokio::time::sleep(POLL_INTERVAL).await;
     }
 }
