@@ -7,8 +7,10 @@ mod config;
 mod failure;
 #[cfg(target_env = "gnu")]
 mod freed_memory;
+mod interrupt;
 mod progress;
 mod terminal;
+mod transfer_display;
 
 use clap::Parser as _;
 use std::{io::Write as _, process::ExitCode, time::Duration};
@@ -25,7 +27,7 @@ fn main() -> ExitCode {
     let program = match commands::Cli::try_parse_from(commands::compat::expand_alias(std::env::args_os().collect())) {
         Ok(program) => program,
         Err(error) if error.use_stderr() && std::env::args_os().any(|argument| argument == "--json") => {
-            return failure::report_usage(&error).into();
+            return failure::report_usage(&error);
         }
         Err(error) => error.exit(),
     };
@@ -50,5 +52,5 @@ fn failed(error: &anyhow::Error) -> ExitCode {
     if error.chain().any(|cause| cause.is::<terminal::OutputClosed>()) {
         return ExitCode::SUCCESS;
     }
-    failure::report(error).into()
+    failure::report(error)
 }

@@ -8,6 +8,7 @@ pub(crate) use escaping::one_line;
 
 use bytesize::ByteSize;
 use comfy_table::{Cell, CellAlignment, Color, ContentArrangement, Table, presets};
+use microtome_client::transfer::failure::Interrupted;
 use microtome_proto::Timestamp;
 use serde::Serialize;
 use std::{
@@ -26,7 +27,7 @@ static JSON: AtomicBool = AtomicBool::new(false);
 /// The reader closed standard output.
 #[derive(Debug, thiserror::Error)]
 #[error("standard output was closed")]
-pub(crate) struct OutputClosed;
+pub(crate) struct OutputClosed(#[source] Interrupted);
 
 /// Standard output.
 #[derive(Debug, Clone, Copy)]
@@ -66,6 +67,11 @@ impl Terminal {
     /// Prints a value as one line of JSON, for commands with several results.
     pub(crate) fn record(&self, value: &impl Serialize) -> anyhow::Result<()> {
         print(&escaping::json(&serde_json::to_string(value)?))
+    }
+
+    /// Prints a value as one line of JSON, or else `text`.
+    pub(crate) fn record_or_line(&self, value: &impl Serialize, text: &str) -> anyhow::Result<()> {
+        if self.json { self.record(value) } else { self.line(text) }
     }
 
     /// Prints a table. The columns listed in `right` are right-aligned.
@@ -144,7 +150,7 @@ fn print(escaped: &str) -> anyhow::Result<()> {
 /// Converts an error from writing to standard output. A broken pipe becomes [`OutputClosed`].
 pub(crate) fn output_failed(error: io::Error) -> anyhow::Error {
     if error.kind() == io::ErrorKind::BrokenPipe {
-        return OutputClosed.into();
+        return OutputClosed(Interrupted(error.to_string())).into();
     }
     anyhow::Error::new(error).context("cannot write to standard output")
 }

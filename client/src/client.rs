@@ -76,6 +76,12 @@ impl Client {
         Self { refused_max, ..self.clone() }
     }
 
+    /// Returns the URL of a page of the web interface.
+    pub fn page_url(&self, path: &str) -> String {
+        let base = self.servers().into_iter().next().unwrap_or_default();
+        format!("{base}{path}")
+    }
+
     /// Returns a client that sends the result of `trace_parent` as the W3C header `traceparent` of each API call.
     #[must_use]
     pub fn with_trace_parent(&self, trace_parent: fn() -> Option<HeaderValue>) -> Self {

@@ -3,17 +3,15 @@
 //! They are stored in a private JSON file that is replaced atomically. Refresh tokens are single-use, so the file stays
 //! locked from reading one until its successor is written.
 
-use crate::{Client, ClientError, upload_journal::replace};
+use crate::{Client, ClientError, local_fs, upload_journal::replace};
 use microtome_proto::{
     Code, Timestamp,
     account::{Confidential, LoggedIn},
 };
 use serde::{Deserialize, Serialize};
 use std::{
-    env,
     fs::{self, File},
     io,
-    os::unix::fs::OpenOptionsExt as _,
     path::{Path, PathBuf},
 };
 
@@ -75,9 +73,7 @@ pub struct Credentials {
 impl Credentials {
     /// Uses `$XDG_CONFIG_HOME/microtome` or `~/.config/microtome`. Returns `None` if there is no home folder.
     pub fn of_user() -> Option<Self> {
-        let absolute = |name| env::var_os(name).map(PathBuf::from).filter(|path| path.is_absolute());
-        let config = absolute("XDG_CONFIG_HOME").or_else(|| Some(absolute("HOME")?.join(".config")))?;
-        Some(Self::at(config.join("microtome/credentials.json")))
+        Some(Self::at(local_fs::user_folder("XDG_CONFIG_HOME", ".config")?.join("credentials.json")))
     }
 
     /// Uses the file at `path`.
@@ -172,7 +168,7 @@ impl Credentials {
     fn lock(&self) -> Result<File, ClientError> {
         fs::create_dir_all(self.folder()).map_err(|error| self.failed(error))?;
         let path = self.path.with_extension("lock");
-        let lock = File::options().write(true).create(true).truncate(false).mode(MODE).open(path);
+        let lock = local_fs::write_with_mode(MODE).create(true).truncate(false).open(path);
         let lock = lock.map_err(|error| self.failed(error))?;
         lock.lock().map_err(|error| self.failed(error))?;
         Ok(lock)

@@ -23,6 +23,8 @@ mod sites;
 mod slides;
 #[rustfmt::skip]
 mod generated_requests;
+mod local_fs;
+mod pages;
 mod partial_download;
 mod proxy_errors;
 mod recovery;
@@ -33,6 +35,8 @@ mod server_addresses;
 mod shares;
 mod spaces;
 mod tls;
+#[cfg(feature = "transfer")]
+pub mod transfer;
 mod transport;
 mod upload;
 mod upload_journal;
@@ -43,6 +47,8 @@ pub use credentials::{Credential, Credentials};
 pub use download::Downloaded;
 pub use error::ClientError;
 pub use events::Events;
+pub use local_fs::safe_file_name;
+pub use pages::fetch_all_pages;
 pub use response_body::ByteStream;
 pub use server_addresses::check_address;
 pub use slides::Tile;

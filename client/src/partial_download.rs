@@ -1,6 +1,6 @@
 //! The `.part` file of a download, with a running hash.
 
-use crate::ClientError;
+use crate::{ClientError, local_fs};
 use std::{
     fs::{self, File, OpenOptions},
     io::{Read as _, Seek as _, Write as _},
@@ -60,7 +60,7 @@ impl PartialDownload {
     pub(crate) fn publish(self, to: &Path) -> Result<(), ClientError> {
         let folder = to.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."));
         let published = self.file.sync_all().and_then(|()| fs::rename(&self.path, to));
-        let published = published.and_then(|()| File::open(folder)?.sync_all());
+        let published = published.and_then(|()| local_fs::sync_folder(folder));
         published.map_err(|error| ClientError::io("write", to, error))
     }
 }

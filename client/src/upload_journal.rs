@@ -3,16 +3,14 @@
 //! It is a small JSON file that is replaced atomically. It is only a hint: the node knows the offset.
 
 use crate::{
-    ClientError,
+    ClientError, local_fs,
     upload_source::{FileSource, FileState},
 };
 use microtome_proto::{MaterialId, Timestamp};
 use serde::{Deserialize, Serialize};
 use std::{
-    env,
     fs::{self, File},
     io::{self, Write as _},
-    os::unix::fs::{MetadataExt as _, OpenOptionsExt as _},
     path::{Path, PathBuf},
 };
 
@@ -61,9 +59,7 @@ pub struct Journal {
 /// Returns the user's state folder: `$XDG_STATE_HOME/microtome` or `~/.local/state/microtome`. Returns `None` if there
 /// is no home folder.
 pub fn state_folder() -> Option<PathBuf> {
-    let absolute = |name| env::var_os(name).map(PathBuf::from).filter(|path| path.is_absolute());
-    let state = absolute("XDG_STATE_HOME").or_else(|| Some(absolute("HOME")?.join(".local/state")))?;
-    Some(state.join("microtome"))
+    local_fs::user_folder("XDG_STATE_HOME", ".local/state")
 }
 
 impl FileKey {
@@ -81,17 +77,17 @@ impl FileKey {
     /// Fails if the file is not accessible, or has changed since it was opened.
     pub fn of(source: &FileSource, server: &str) -> Result<Self, ClientError> {
         let path = source.path();
-        let absolute_path = fs::canonicalize(path).map_err(|error| ClientError::io("read", path, error))?;
+        let absolute_path = local_fs::absolute(path).map_err(|error| ClientError::io("read", path, error))?;
         let metadata = source.metadata()?;
         let opened = source.state();
-        if FileState::of(&metadata) != opened {
+        if FileState::of(path, &metadata) != opened {
             return Err(ClientError::SourceChanged { name: path.display().to_string(), expected: opened.size });
         }
         Ok(Self {
             path: absolute_path,
             size: opened.size,
             modified_ns: opened.modified_ns,
-            changed_ns: Some(metadata.ctime().saturating_mul(1_000_000_000).saturating_add(metadata.ctime_nsec())),
+            changed_ns: Some(local_fs::changed_ns(&metadata)),
             server: server.to_owned(),
         })
     }
@@ -227,11 +223,11 @@ pub(crate) fn replace(path: &Path, folder: &Path, bytes: &[u8], mode: u32) -> io
         Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
         _ => {}
     }
-    let mut file = File::options().write(true).create_new(true).mode(mode).open(&temporary)?;
+    let mut file = local_fs::write_with_mode(mode).create_new(true).open(&temporary)?;
     file.write_all(bytes)?;
     file.sync_all()?;
     fs::rename(&temporary, path)?;
-    File::open(folder)?.sync_all()
+    local_fs::sync_folder(folder)
 }
 
 #[cfg(test)]

@@ -1,11 +1,13 @@
 //! Data sources for uploads.
 
-use crate::ClientError;
+use crate::{
+    ClientError,
+    local_fs::{self, FileId, file_id},
+};
 use bytes::Bytes;
 use std::{
     fs::{self, File, Metadata},
     io,
-    os::unix::fs::{FileExt as _, MetadataExt as _},
     path::{Path, PathBuf},
     sync::{
         Arc, Mutex, PoisonError,
@@ -74,21 +76,15 @@ pub struct FileSource {
 /// Identifies one version of a file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct FileState {
-    device: u64,
-    inode: u64,
+    id: FileId,
     pub(crate) size: u64,
     /// Modification time, in nanoseconds since 1970.
     pub(crate) modified_ns: i64,
 }
 
 impl FileState {
-    pub(crate) fn of(metadata: &Metadata) -> Self {
-        Self {
-            device: metadata.dev(),
-            inode: metadata.ino(),
-            size: metadata.len(),
-            modified_ns: metadata.mtime().saturating_mul(1_000_000_000).saturating_add(metadata.mtime_nsec()),
-        }
+    pub(crate) fn of(path: &Path, metadata: &Metadata) -> Self {
+        Self { id: file_id(path, metadata), size: metadata.len(), modified_ns: local_fs::modified_ns(metadata) }
     }
 }
 
@@ -104,7 +100,7 @@ impl FileSource {
             return Err(failed(io::Error::other("it is not a regular file")));
         }
         let file = File::open(path).map_err(failed)?;
-        let state = FileState::of(&file.metadata().map_err(failed)?);
+        let state = FileState::of(path, &file.metadata().map_err(failed)?);
         Ok(Self { file, path: path.to_owned(), state })
     }
 
@@ -131,7 +127,7 @@ impl Source for FileSource {
     }
 
     fn read_at(&self, buf: &mut [u8], offset: u64) -> io::Result<usize> {
-        self.file.read_at(buf, offset)
+        local_fs::read_at(&self.file, buf, offset)
     }
 
     /// Compares device, inode, size and modification time.
@@ -139,12 +135,14 @@ impl Source for FileSource {
         let current = match fs::metadata(&self.path) {
             Ok(found) if !found.is_file() => return Ok(false),
             // Network file systems cache attributes for up to a minute. Opening the file revalidates them.
-            Ok(_) => File::open(&self.path)?.metadata()?,
+            Ok(_) => FileState::of(&self.path, &File::open(&self.path)?.metadata()?),
             // The file was moved or deleted, but the open handle still has its data.
-            Err(error) if error.kind() == io::ErrorKind::NotFound => self.file.metadata()?,
+            Err(error) if error.kind() == io::ErrorKind::NotFound => {
+                FileState { id: self.state.id, ..FileState::of(&self.path, &self.file.metadata()?) }
+            }
             Err(error) => return Err(error),
         };
-        Ok(FileState::of(&current) == self.state)
+        Ok(current == self.state)
     }
 
     fn has_grown(&self) -> bool {

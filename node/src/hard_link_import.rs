@@ -12,6 +12,7 @@ use crate::{
     identity,
     incoming::{LINK_PENDING, LINKED},
 };
+use microtome_client::transfer::put::NodeFolder;
 use microtome_proto::{MaterialId, NodeId};
 use rustix::fs::{Advice, fadvise};
 use std::{
@@ -41,20 +42,14 @@ impl DataFolder {
         let node = identity::read_node_id(&layout.identity())?;
         Ok(Self { layout, node })
     }
+}
 
-    /// The node's id.
-    #[must_use]
-    pub fn node(&self) -> &NodeId {
+impl NodeFolder for DataFolder {
+    fn node(&self) -> &NodeId {
         &self.node
     }
 
-    /// Links `source` into the folder of an upload that has not started. Calls `progress` with the number of bytes
-    /// hashed. Blocks.
-    ///
-    /// # Errors
-    /// Fails if the upload belongs to another node or has started, or if the file is on another file system, is not
-    /// writable or changes during hashing. The caller can then fall back to a normal upload.
-    pub fn link(&self, upload: &MaterialId, source: &Path, progress: &dyn Fn(u64)) -> io::Result<()> {
+    fn link(&self, upload: &MaterialId, source: &Path, progress: &dyn Fn(u64)) -> io::Result<()> {
         let folder = self.layout.incoming_of(upload);
         if !folder.is_dir() {
             return Err(io::Error::other("the upload is assigned to another node"));

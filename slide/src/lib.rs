@@ -8,7 +8,7 @@
 //! which are associated images, `raster` locates a tile, and `jpeg` or `codec` decodes it.
 //!
 //! The crate uses no network, async runtime, clock or other Microtome crate, and reading starts no threads. Threads
-//! share one process-wide `cache` of images that are expensive to decode.
+//! share one process-wide `decoded_piece_cache` of images that are expensive to decode.
 //!
 //! Files are untrusted. Every count, offset and length is checked against the file size or a limit (see `limits`)
 //! before it sizes an allocation. `slide/.fuzz` tests this, and `cargo xtask agree` compares pixels, levels and
@@ -61,4 +61,5 @@ pub use selection::{Axis, ChannelList, Image, Selection};
 pub use slide::Slide;
 pub use source::{FileSource, ReadAt};
 pub use stored_tiles::StoredEncoding;
+pub use tiff::is_tiff_complete;
 pub use vendor::companion_paths;

@@ -3,7 +3,7 @@
 use super::arguments::names;
 use crate::{
     commands::{
-        Context, fetch_all_pages,
+        Context,
         materials::{daily_verbs, find},
     },
     config::parse_duration,
@@ -11,6 +11,7 @@ use crate::{
 };
 use clap::{Args, Subcommand};
 use comfy_table::Cell;
+use microtome_client::fetch_all_pages;
 use microtome_proto::account::{Case, CaseState, CreateCase, PatchCase, PatchCaseStatus};
 use std::time::Duration;
 

@@ -1,9 +1,9 @@
 //! `coordinators`: runs a coordinator, and changes the raft membership of a running cluster.
 
 use super::{Context, cluster::overview, serve};
-use crate::{failure::NotFound, terminal::note};
+use crate::terminal::note;
 use clap::{Args, Subcommand};
-use microtome_client::check_address;
+use microtome_client::{check_address, transfer::failure::NotFound};
 use microtome_proto::{
     CoordinatorId,
     cluster::{AddCoordinator, Coordinator},

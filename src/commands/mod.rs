@@ -22,25 +22,23 @@ mod slides;
 mod spaces;
 mod status;
 mod teams;
-mod transfer;
 mod users;
 
 use crate::{
     config::find_misspelt_variables,
     failure,
     terminal::{Terminal, note},
+    transfer_display::TransferDisplay,
 };
 use account::login;
 use clap::{Args, Parser, Subcommand};
-use materials::{daily_verbs, find};
-use microtome_client::{Client, ClientError, Credentials, TlsConfig, check_address};
-use microtome_proto::page::{Page, PageQuery};
+use materials::{daily_verbs, find, put, watch};
+use microtome_client::{Client, ClientError, Credentials, TlsConfig, check_address, transfer};
 use std::{
     path::PathBuf,
     sync::{Arc, PoisonError, RwLock},
     time::Duration,
 };
-use transfer::{put, watch};
 
 /// How long a command retries while the cluster is unavailable, for example during a leader election.
 const DEADLINE: Duration = Duration::from_secs(20);
@@ -179,9 +177,9 @@ pub(crate) struct Context {
     pub(crate) terminal: Terminal,
     pub(crate) client: Client,
     /// The server list as the user gave it. Identifies the cluster in local state.
-    pub(crate) named_servers: String,
     pub(crate) servers: Vec<String>,
     tls: TlsConfig,
+    display: Arc<TransferDisplay>,
 }
 
 /// How often to check whether the access token needs refreshing.
@@ -189,12 +187,12 @@ const REFRESH_INTERVAL: Duration = Duration::from_secs(20);
 
 impl Context {
     fn new(global: GlobalArgs) -> Result<Self, ClientError> {
-        let (named_servers, servers) = (global.server.join(","), global.server.clone());
+        let servers = global.server.clone();
         let tls = global.ca.as_deref().map_or_else(|| Ok(TlsConfig::by_machine()), TlsConfig::by_file)?;
         let token = global.token;
         let client = Client::encrypted(global.server, Arc::new(move || token.clone()), tls.clone());
         let client = client.with_deadline(DEADLINE).with_refused_max(REFUSED_MAX);
-        Ok(Self { terminal: Terminal { json: global.json }, client, named_servers, servers, tls })
+        Ok(Self { terminal: Terminal { json: global.json }, client, servers, tls, display: Arc::default() })
     }
 
     /// Uses the saved login for these servers, if there is one, and refreshes it in the background.
@@ -219,10 +217,8 @@ impl Context {
         Ok(Self { client, ..self })
     }
 
-    /// Returns the URL of a page of the web interface.
-    pub(crate) fn page_url(&self, path: &str) -> String {
-        let base = self.client.servers().into_iter().next().unwrap_or_default();
-        format!("{base}{path}")
+    fn transfers(&self) -> transfer::Context {
+        transfer::Context::new(self.client.clone(), &self.servers, Arc::clone(&self.display) as _)
     }
 }
 
@@ -265,22 +261,6 @@ pub(crate) async fn run(program: Cli) -> anyhow::Result<()> {
         Command::Cluster(options) => Box::pin(cluster::run(context, options)).await,
         Command::Completions(options) => completions_and_man::completions(context.terminal, &options),
         Command::Man(options) => completions_and_man::man(context.terminal, &options),
-    }
-}
-
-/// Fetches all pages of a list.
-async fn fetch_all_pages<T>(
-    fetch: impl AsyncFn(PageQuery) -> Result<Page<T>, ClientError>,
-) -> Result<Vec<T>, ClientError> {
-    let mut all = Vec::new();
-    let mut query = PageQuery { limit: Some(microtome_proto::limits::PAGE_ITEMS_MAX), cursor: None };
-    loop {
-        let page = fetch(query.clone()).await?;
-        all.extend(page.items);
-        if page.next_cursor.is_none() || page.next_cursor == query.cursor {
-            return Ok(all);
-        }
-        query.cursor = page.next_cursor;
     }
 }
 

@@ -1,12 +1,10 @@
 //! `schedules`: starts batches at set times or on events.
 
 use super::{Context, arguments::names, runs::CommonRunArgs};
-use crate::{
-    failure::WrongUsage,
-    terminal::{name_of, note, time},
-};
+use crate::terminal::{name_of, note, time};
 use clap::{Args, Subcommand, ValueEnum};
 use comfy_table::Cell;
+use microtome_client::transfer::failure::WrongUsage;
 use microtome_proto::{
     MaterialId, ScheduleId,
     batch::{CreateBatch, CreateSchedule, Missed, Overlap, PatchSchedule, Schedule},

@@ -93,7 +93,7 @@ async fn create(context: &Context, ShareArgs { target, lifetime, label, hide }: 
         },
     };
     note_if_shortened(&created.share, lifetime);
-    let url = context.page_url(created.path.as_ref().map_or("", |path| &path.0));
+    let url = context.client.page_url(created.path.as_ref().map_or("", |path| &path.0));
     if context.terminal.json {
         let mut document = serde_json::to_value(&created)?;
         document["url"] = url.into();
@@ -122,7 +122,7 @@ async fn create_s3_key(
     let s3 = Some(if write { S3Access::Write } else { S3Access::Read });
     let created =
         context.client.create_share(&CreateShare { target, expires_in_s: lifetime.as_secs(), label, hide, s3 }).await?;
-    let (CreatedShare { share, secret_key, .. }, endpoint) = (&created, context.page_url(""));
+    let (CreatedShare { share, secret_key, .. }, endpoint) = (&created, context.client.page_url(""));
     note_if_shortened(share, lifetime);
     let bucket = if let ShareTarget::Space(space) = &share.target { Some(bucket_name(space)) } else { None };
     if context.terminal.json {

@@ -4,13 +4,11 @@ use super::{
     Context,
     nodes::{operation_summary::pluralise, operations::format_repair_progress},
 };
-use crate::{
-    failure::{ExitStatus, ItemsFailed},
-    terminal::{size, state, time},
-};
+use crate::terminal::{size, state, time};
 use anyhow::Context as _;
 use clap::Args;
 use comfy_table::Cell;
+use microtome_client::transfer::failure::{FailureKind, ItemsFailed};
 use microtome_proto::{
     Timestamp,
     alert::{Alert, AlertState, Alerts},
@@ -54,7 +52,7 @@ pub(super) async fn run(context: &Context, options: &StatusArgs) -> anyhow::Resu
     match problems.len() {
         0 => Ok(()),
         count => {
-            Err(ItemsFailed { text: format!("problems that need attention: {count}"), status: ExitStatus::Failed }
+            Err(ItemsFailed { text: format!("problems that need attention: {count}"), kind: FailureKind::Failed }
                 .into())
         }
     }

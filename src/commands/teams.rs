@@ -1,13 +1,10 @@
 //! `teams`: manages teams, members and invitations.
 
 use super::arguments::names;
-use crate::{
-    commands::{Context, fetch_all_pages},
-    config::parse_duration,
-    terminal::time,
-};
+use crate::{commands::Context, config::parse_duration, terminal::time};
 use clap::Subcommand;
 use comfy_table::Cell;
+use microtome_client::fetch_all_pages;
 use microtome_proto::{
     InvitationId,
     account::{CreateInvitation, CreateTeam, CreatedInvitation, PatchTeam, Team, TeamRole},

@@ -2,12 +2,13 @@
 
 use super::arguments::names;
 use crate::{
-    commands::{Context, arguments::password_input, fetch_all_pages, teams::print_invitation},
+    commands::{Context, arguments::password_input, teams::print_invitation},
     config::parse_duration,
     terminal::time,
 };
 use clap::{Args, Subcommand};
 use comfy_table::Cell;
+use microtome_client::fetch_all_pages;
 use microtome_proto::{
     SessionId,
     account::{Confidential, CreateAccessToken, CreateInvitation, CreateUser, PatchUser, User},

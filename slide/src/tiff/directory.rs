@@ -14,6 +14,9 @@ pub(super) const DOUBLE: u16 = 12;
 const LONG8: u16 = 16;
 const SLONG8: u16 = 17;
 
+/// Ends the error for a directory that is cut off.
+pub(super) const OUTSIDE: &str = "is outside the file";
+
 /// A directory entry.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Field {
@@ -80,7 +83,7 @@ impl Directory {
 
     /// Reads the directory at `offset`. Also returns the offset of the next one, or 0 if it is the last.
     pub(crate) fn read(source: &dyn ReadAt, layout: TiffLayout, offset: u64) -> Result<(Self, u64)> {
-        let outside = || SlideError::Damaged(format!("the TIFF directory at byte {offset} is outside the file"));
+        let outside = || SlideError::Damaged(format!("the TIFF directory at byte {offset} {OUTSIDE}"));
         let mut count = [0; 8];
         let count = &mut count[..layout.directory_count_len()];
         let start =

@@ -1,12 +1,14 @@
 //! Parses TIFF and BigTIFF directories and field values without interpreting them. No count, offset or length from the
 //! file is trusted.
 
+mod completeness;
 mod directory;
 mod header;
 mod rewrite;
 pub(crate) mod tags;
 mod tile_offsets;
 
+pub use completeness::is_tiff_complete;
 pub(crate) use directory::{ASCII, Directory, Field};
 pub(crate) use header::ByteOrder;
 pub(crate) use rewrite::Patch;

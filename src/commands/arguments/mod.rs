@@ -3,3 +3,4 @@
 pub(super) mod dates;
 pub(super) mod names;
 pub(super) mod password_input;
+pub(crate) mod upload_options;

@@ -1,11 +1,16 @@
 //! Finds cases, teams, schedules and users by name as well as by id.
 
-use crate::{
-    commands::{Context, fetch_all_pages},
-    failure::{NotFound, WrongUsage},
-};
+use crate::commands::Context;
 use anyhow::Context as _;
-use microtome_proto::{CaseId, ScheduleId, TeamId, UserId, limits::PAGE_ITEMS_MAX, search::CaseSearch};
+use microtome_client::{
+    fetch_all_pages,
+    transfer::failure::{NotFound, WrongUsage},
+};
+use microtome_proto::{
+    CaseId, ScheduleId, TeamId, UserId,
+    page::{Page, PageQuery},
+    search::CaseSearch,
+};
 use std::{fmt::Display, str::FromStr};
 use unicode_normalization::UnicodeNormalization as _;
 
@@ -13,19 +18,12 @@ use unicode_normalization::UnicodeNormalization as _;
 const NAMED_MAX: usize = 10;
 
 pub(crate) async fn case(context: &Context, text: &str) -> anyhow::Result<CaseId> {
-    let candidates = async {
-        let mut search = CaseSearch { q: Some(text.to_owned()), limit: Some(PAGE_ITEMS_MAX), ..CaseSearch::default() };
-        let mut cases = Vec::new();
-        loop {
-            let page = context.client.search_cases(&search).await?;
-            cases.extend(page.items.into_iter().map(|found| (found.case.id, found.case.name)));
-            search.cursor = page.next_cursor;
-            if search.cursor.is_none() {
-                return Ok(cases);
-            }
-        }
-    };
-    find("case", text, candidates).await
+    let cases = fetch_all_pages(async |PageQuery { limit, cursor }| {
+        let search = CaseSearch { q: Some(text.to_owned()), limit, cursor, ..CaseSearch::default() };
+        context.client.search_cases(&search).await.map(|page| Page { items: page.items, next_cursor: page.next_cursor })
+    });
+    find("case", text, async { Ok(cases.await?.into_iter().map(|found| (found.case.id, found.case.name)).collect()) })
+        .await
 }
 
 pub(crate) async fn team(context: &Context, text: &str) -> anyhow::Result<TeamId> {
@@ -52,16 +50,18 @@ pub(crate) async fn optional<Id>(
     Box::pin(look_up(context, text)).await.map(Some)
 }
 
+/// These ids end in a number, so `t-cells` is a name.
+pub(crate) fn id<Id: FromStr>(text: &str) -> Option<Id> {
+    text.split_once('-').and_then(|(_, number)| number.parse::<u64>().ok()).and_then(|_| text.parse().ok())
+}
+
 /// Refuses to choose among equal names, because a slide in the wrong case belongs to the wrong patient.
 async fn find<Id: FromStr + Display>(
     noun: &str,
     text: &str,
     candidates: impl Future<Output = anyhow::Result<Vec<(Id, String)>>>,
 ) -> anyhow::Result<Id> {
-    // These ids end in a number, so 't-cells' is a name.
-    if text.split_once('-').is_some_and(|(_, number)| number.parse::<u64>().is_ok())
-        && let Ok(id) = text.parse()
-    {
+    if let Some(id) = id(text) {
         return Ok(id);
     }
     let fold = |name: &str| name.trim().to_lowercase().nfc().collect::<String>();

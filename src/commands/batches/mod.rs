@@ -3,7 +3,7 @@
 mod parquet_table;
 mod result_table;
 
-use super::{Context, fetch_all_pages, runs::result_download};
+use super::{Context, runs::result_download};
 use crate::{
     progress::Progress,
     terminal::{name_of, note, state, time},
@@ -11,6 +11,7 @@ use crate::{
 use anyhow::bail;
 use clap::Subcommand;
 use comfy_table::Cell;
+use microtome_client::fetch_all_pages;
 use microtome_proto::{
     BatchId,
     batch::{Batch, BatchState, Tally},

@@ -1,11 +1,9 @@
 //! `batches table`: the results of whole batches as one table.
 
 use super::parquet_table;
-use crate::{
-    commands::{Context, fetch_all_pages},
-    terminal::name_of,
-};
+use crate::{commands::Context, terminal::name_of};
 use anyhow::Context as _;
+use microtome_client::fetch_all_pages;
 use microtome_proto::{BatchId, MaterialId, audit::csv_field, run::Run};
 use serde_json::{Map, Value};
 use std::{collections::BTreeMap, path::Path};

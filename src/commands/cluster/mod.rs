@@ -9,13 +9,14 @@ mod check_config;
 pub(super) mod overview;
 mod recover;
 mod recover_archive;
+mod replicate;
 mod restore_coordinator;
 mod review;
 mod setup;
 mod sites;
 mod token;
 
-use super::{Context, transfer::replicate};
+use super::Context;
 use clap::Subcommand;
 
 #[derive(Debug, Subcommand)]

@@ -2,11 +2,11 @@
 
 use crate::{
     commands::Context,
-    failure::{ExitStatus, ItemsFailed},
     terminal::{self, note, size},
 };
 use clap::Args;
 use comfy_table::Cell;
+use microtome_client::transfer::failure::{FailureKind, ItemsFailed};
 use microtome_proto::{
     MaterialId, NodeId,
     recovery::{RECOVERY_PAGE_MAX, Recover, RecoveryPage, UnknownMaterial},
@@ -93,7 +93,7 @@ impl RecoveryReport {
              back",
             nodes.join(", ")
         );
-        Err(ItemsFailed { text, status: ExitStatus::PartlyDone }.into())
+        Err(ItemsFailed { text, kind: FailureKind::PartlyDone }.into())
     }
 
     fn show(&self, context: &Context) -> anyhow::Result<()> {

@@ -1,11 +1,7 @@
 //! `recover --archive`: re-registers the files in an archive that are missing from the cluster state.
 
-use crate::{
-    commands::Context,
-    failure::{ExitStatus, ItemsFailed},
-    progress::Progress,
-    terminal::note,
-};
+use crate::{commands::Context, progress::Progress, terminal::note};
+use microtome_client::transfer::failure::{FailureKind, ItemsFailed};
 use microtome_proto::{archive::RecoverFromArchive, limits::ARCHIVE_RECOVERY_BATCH_MAX};
 
 pub(crate) async fn run(context: &Context, archive: &str, dry_run: bool) -> anyhow::Result<()> {
@@ -47,7 +43,7 @@ pub(crate) async fn run(context: &Context, archive: &str, dry_run: bool) -> anyh
     let recovered = results.iter().filter(|result| result.recovered).count();
     let text = format!("recovered {recovered} of {} files", results.len());
     if recovered < results.len() {
-        return Err(ItemsFailed { text, status: ExitStatus::PartlyDone }.into());
+        return Err(ItemsFailed { text, kind: FailureKind::PartlyDone }.into());
     }
     note(&text);
     Ok(())

@@ -3,10 +3,10 @@
 use crate::{
     commands::Context,
     config::{ConfigLayers, parse_duration},
-    failure::WrongUsage,
 };
 use anyhow::Context as _;
 use clap::{Args, Subcommand, ValueEnum};
+use microtome_client::transfer::failure::WrongUsage;
 use microtome_proto::{
     MaterialId, Timestamp,
     token::{Claims, IssuedToken, Role, now_s},

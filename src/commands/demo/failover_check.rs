@@ -1,6 +1,6 @@
 //! `demo --check`: reads tiles like a viewer, kills the node that serves them, and verifies failover and repair.
 
-use super::{super::transfer::replication_wait, DemoSlide, servers::DemoServers};
+use super::{super::materials::replication_wait, DemoSlide, servers::DemoServers};
 use crate::progress::Progress;
 use anyhow::{Context as _, bail, ensure};
 use microtome_client::{Client, Tile};

@@ -4,14 +4,14 @@ mod failover_check;
 mod ports;
 mod servers;
 
-use super::{fetch_all_pages, runs, transfer::replication_wait};
+use super::{materials::replication_wait, runs};
 use crate::{
     progress::Progress,
     terminal::{OutputClosed, Terminal, note, size},
 };
 use anyhow::{Context as _, bail};
 use clap::Args;
-use microtome_client::{Client, FileSource, Source};
+use microtome_client::{Client, FileSource, Source, fetch_all_pages};
 use microtome_proto::{
     material::{CreateMaterial, Material, MaterialState},
     run::{CreateRun, Run},

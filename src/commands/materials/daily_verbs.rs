@@ -5,16 +5,18 @@ use super::{
     move_and_trash::{announce_results, describe_hold},
 };
 use crate::{
-    commands::{Context, fetch_all_pages},
+    commands::Context,
     config::parse_pair,
-    failure::{NotFound, OutcomeCounter, WrongUsage},
     progress::Progress,
     terminal::{DataOutput, name_of, note, output_failed, size, span, state, time},
 };
 use anyhow::{Context as _, bail};
 use clap::Args;
 use comfy_table::Cell;
-use microtome_client::ClientError;
+use microtome_client::{
+    ClientError, fetch_all_pages, safe_file_name,
+    transfer::failure::{NotFound, WrongUsage},
+};
 use microtome_proto::{
     Code, MaterialId,
     limits::PAGE_ITEMS_MAX,
@@ -24,7 +26,6 @@ use microtome_proto::{
 };
 use std::{
     io,
-    os::fd::AsFd as _,
     path::{Path, PathBuf},
 };
 use tokio::io::AsyncReadExt as _;
@@ -125,7 +126,7 @@ fn expiry(material: &Material) -> String {
 
 /// Prints the files in a space whose keys start with `prefix`.
 async fn files(context: &Context, space: &str, prefix: &str) -> anyhow::Result<()> {
-    let files = fetch_all_files(context, space, prefix).await?;
+    let files = context.client.all_files(space, prefix).await?;
     if context.terminal.json {
         return context.terminal.document(&files);
     }
@@ -134,25 +135,6 @@ async fn files(context: &Context, space: &str, prefix: &str) -> anyhow::Result<(
         cells.into_iter().chain([Cell::new(&file.material)]).collect()
     };
     context.terminal.table(&["KEY", "SIZE", "CREATED", "ID"], files.iter().map(row).collect(), &[1])
-}
-
-/// Fetches all files in a space whose keys start with `prefix`.
-pub(crate) async fn fetch_all_files(
-    context: &Context,
-    space: &str,
-    prefix: &str,
-) -> Result<Vec<SpaceFile>, ClientError> {
-    let mut query =
-        FilesQuery { prefix: Some(prefix.to_owned()), limit: Some(PAGE_ITEMS_MAX), ..FilesQuery::default() };
-    let mut all = Vec::new();
-    loop {
-        let page = context.client.files(space, &query).await?;
-        all.extend(page.items);
-        if page.next_cursor.is_none() {
-            return Ok(all);
-        }
-        query.cursor = page.next_cursor;
-    }
 }
 
 fn format_size(material: &Material) -> String {
@@ -198,9 +180,11 @@ pub(crate) async fn show(context: &Context, options: ShowArgs) -> anyhow::Result
     match slide_of(context, &material).await? {
         Some(slide) => {
             pairs.push(("slide", describe_slide(&slide)));
-            pairs.push(("viewer", context.page_url(&material.view)));
+            pairs.push(("viewer", context.client.page_url(&material.view)));
         }
-        None if material.state == MaterialState::Archived => pairs.push(("viewer", context.page_url(&material.view))),
+        None if material.state == MaterialState::Archived => {
+            pairs.push(("viewer", context.client.page_url(&material.view)))
+        }
         None if material.blake3.is_some() => pairs.push(("slide", "no".to_owned())),
         None => {}
     }
@@ -289,7 +273,11 @@ async fn print_file(context: &Context, material: &Material) -> anyhow::Result<()
     let mut output = DataOutput::new();
     if output.is_exact() {
         // The buffer of standard output would search gigabytes for line breaks.
-        let stdout = io::stdout().as_fd().try_clone_to_owned().context("cannot write to standard output")?;
+        #[cfg(unix)]
+        let stdout = std::os::fd::AsFd::as_fd(&io::stdout()).try_clone_to_owned();
+        #[cfg(windows)]
+        let stdout = std::os::windows::io::AsHandle::as_handle(&io::stdout()).try_clone_to_owned();
+        let stdout = stdout.context("cannot write to standard output")?;
         return match context.client.fetch(material, None, &mut tokio::fs::File::from_std(stdout.into())).await {
             Err(ClientError::Io { source, .. }) => Err(output_failed(source)),
             other => other.map(drop).map_err(Into::into),
@@ -312,7 +300,7 @@ async fn print_file(context: &Context, material: &Material) -> anyhow::Result<()
 fn default_output_path(material: &Material) -> anyhow::Result<PathBuf> {
     let name = material.name.rsplit(['/', '\\']).next().unwrap_or_default();
     let plain = !name.is_empty() && name != "." && name != ".." && !name.chars().any(char::is_control);
-    let path = PathBuf::from(if plain { name } else { material.id.as_str() });
+    let path = PathBuf::from(if plain { safe_file_name(name) } else { material.id.to_string() });
     if path.exists() {
         bail!("{} already exists: choose an output file with -o FILE", path.display());
     }
@@ -322,7 +310,7 @@ fn default_output_path(material: &Material) -> anyhow::Result<PathBuf> {
 /// Deletes materials.
 pub(crate) async fn remove(context: &Context, options: RmArgs) -> anyhow::Result<()> {
     let [id] = options.ids.as_slice() else {
-        let mut tally = OutcomeCounter::default();
+        let mut tally = context.transfers().outcome_counter();
         for id in &options.ids {
             tally.count(id.as_str(), delete(context, id, options.dry_run).await)?;
             if tally.is_cluster_unreachable() {

@@ -1,14 +1,12 @@
 //! `hold` and `release`.
 
 use super::move_and_trash::change_each;
-use crate::{
-    commands::{
-        Context,
-        arguments::{dates::parse_future, names},
-    },
-    failure::NotFound,
+use crate::commands::{
+    Context,
+    arguments::{dates::parse_future, names},
 };
 use clap::{ArgGroup, Args};
+use microtome_client::transfer::failure::NotFound;
 use microtome_proto::{CaseId, MaterialId, Timestamp, hold::PatchHold, limits::PAGE_ITEMS_MAX, search::MaterialSearch};
 
 #[derive(Debug, Args)]

@@ -4,11 +4,15 @@ mod archive;
 pub(super) mod daily_verbs;
 pub(super) mod find;
 mod holds;
+mod import;
 mod move_and_trash;
 mod placement;
 mod population;
+pub(super) mod put;
+pub(super) mod replication_wait;
+pub(super) mod watch;
 
-use super::{Context, transfer::import};
+use super::Context;
 use clap::Subcommand;
 
 #[derive(Debug, Subcommand)]

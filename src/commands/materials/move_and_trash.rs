@@ -2,7 +2,6 @@
 
 use crate::{
     commands::{Context, arguments::names},
-    failure::OutcomeCounter,
     terminal::{note, time},
 };
 use anyhow::{Context as _, bail};
@@ -109,7 +108,7 @@ pub(crate) async fn change_each(
     done: &str,
     change: impl AsyncFn(&MaterialId) -> anyhow::Result<Material>,
 ) -> anyhow::Result<()> {
-    let mut outcomes = OutcomeCounter::default();
+    let mut outcomes = context.transfers().outcome_counter();
     for id in ids {
         let changed = change(id).await.with_context(|| format!("{id} was not {done}"));
         let outcome = changed.and_then(|material| print(context, done, &material));

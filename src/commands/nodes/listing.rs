@@ -2,11 +2,11 @@
 
 use super::operations;
 use crate::{
-    commands::{Context, fetch_all_pages},
-    terminal,
-    terminal::{note, size, state},
+    commands::Context,
+    terminal::{self, note, size, state},
 };
 use comfy_table::{Cell, Color};
+use microtome_client::fetch_all_pages;
 use microtome_proto::{
     node::{Lifecycle, Node, NodeReport, Scheduling},
     time::CLOCK_TOLERANCE_MS,

@@ -4,12 +4,9 @@ use super::{
     operation_summary::{amount, pluralise},
     operations::resolve_node,
 };
-use crate::{
-    commands::{Context, fetch_all_pages},
-    config::parse_duration,
-    terminal,
-};
+use crate::{commands::Context, config::parse_duration, terminal};
 use clap::Args;
+use microtome_client::fetch_all_pages;
 use microtome_proto::node_operation::{MaintenanceResult, OperationOptions};
 use std::time::Duration;
 

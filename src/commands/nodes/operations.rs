@@ -1,18 +1,15 @@
 //! `cordon`, `uncordon`, `drain` and `remove`: operations on storage nodes.
 
-use super::{
-    operation_summary,
-    operation_summary::{pluralise, time},
-};
+use super::operation_summary::{self, pluralise, time};
 use crate::{
-    commands::{Context, fetch_all_pages},
-    failure::NotFound,
+    commands::Context,
+    interrupt::Interrupt,
     progress::Progress,
     terminal::{note, size},
 };
 use anyhow::bail;
 use clap::Args;
-use microtome_client::Client;
+use microtome_client::{Client, fetch_all_pages, transfer::failure::NotFound};
 use microtome_proto::{
     NodeId,
     cluster::Healing,
@@ -24,7 +21,6 @@ use std::{
     collections::BTreeSet,
     time::{Duration, Instant},
 };
-use tokio::signal::unix::{SignalKind, signal};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// Time without progress after which the command checks why the operation has stalled.
@@ -68,7 +64,7 @@ async fn execute(context: &Context, operation: Operation, args: NodeOperationArg
     let node = resolve_node(&nodes, &args.node)?;
     let options = OperationOptions { dry_run: args.dry_run, force };
     // From here on, Ctrl-C stops the wait but not the operation.
-    let interrupt = args.wait.then(|| signal(SignalKind::interrupt())).transpose()?;
+    let interrupt = args.wait.then(Interrupt::listen).transpose()?;
     let report = context.client.operate_with_warnings(&node, operation, options).await?;
     let result = &report.result;
     if context.terminal.json {
@@ -80,7 +76,7 @@ async fn execute(context: &Context, operation: Operation, args: NodeOperationArg
     let Some(mut interrupt) = interrupt else { return Ok(()) };
     tokio::select! {
         done = wait_until_done(&context.client, result) => done,
-        _ = interrupt.recv() => {
+        () = interrupt.pressed() => {
             note(&format!("the operation continues in the background: {}", operation_summary::background_hint(result)));
             Ok(())
         }

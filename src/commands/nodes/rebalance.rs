@@ -1,8 +1,9 @@
 //! `rebalance`: evens out disk usage across nodes.
 
-use super::{operation_summary, operation_summary::time};
+use super::operation_summary::{self, time};
 use crate::{
     commands::Context,
+    interrupt::Interrupt,
     progress::Progress,
     terminal::{note, size},
 };
@@ -10,7 +11,6 @@ use clap::Args;
 use microtome_client::Client;
 use microtome_proto::{cluster::Rebalance as RebalanceProgress, node_operation::OperationOptions};
 use std::time::Duration;
-use tokio::signal::unix::{SignalKind, signal};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
@@ -39,12 +39,12 @@ pub(crate) async fn run(context: &Context, options: RebalanceArgs) -> anyhow::Re
         note("rebalancing cancelled; replicas that were already moved stay on their new nodes");
         return Ok(());
     }
-    let mut interrupt = signal(SignalKind::interrupt())?;
+    let mut interrupt = Interrupt::listen()?;
     let reply = context.client.rebalance(OperationOptions { dry_run: options.dry_run, force: false }).await?;
     if options.wait && reply.goes_on {
         tokio::select! {
             ended = wait_until_finished(&context.client) => ended?,
-            _ = interrupt.recv() => {
+            () = interrupt.pressed() => {
                 note("rebalancing continues: monitor it with 'microtome cluster show', stop it with 'microtome nodes rebalance \
                      --cancel'");
                 return Ok(());

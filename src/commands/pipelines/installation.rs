@@ -1,13 +1,16 @@
 //! `pipeline install`: checks a pipeline with the cluster, uploads its package and its layer, and waits for it.
 
 use crate::{
-    commands::{Context, transfer::put},
+    commands::Context,
     progress::Progress,
     terminal::{name_of, note},
 };
 use anyhow::{Context as _, bail};
 use clap::Args;
-use microtome_client::ClientError;
+use microtome_client::{
+    ClientError,
+    transfer::put::{self, PutOptions},
+};
 use microtome_pipeline::{Package, build_layer, pack, source_hash};
 use microtome_proto::{
     Code, MaterialId,
@@ -55,8 +58,8 @@ pub(crate) async fn install(context: &Context, options: InstallArgs) -> anyhow::
         file = temporary.path().join("pipeline.zip");
         pack(&package.folder, &file)?;
     }
-    let upload =
-        async |file: &Path| anyhow::Ok(put::upload_file_into(context, file, None, space.as_deref(), None).await?.id);
+    let (transfers, options) = (context.transfers(), PutOptions { space: space.clone(), ..PutOptions::default() });
+    let upload = async |file: &Path| anyhow::Ok(put::store_file(&transfers, &options, file, None).await?.id);
     let (mut layer, mut uploads) = (known.filter(|_| !rebuild), Vec::new());
     if let (None, Some(package), Some(source_hash)) = (&layer, with_environment, source_hash) {
         let material = upload(&build_layer(package, temporary.path(), note)?).await?;

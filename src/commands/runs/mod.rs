@@ -5,7 +5,7 @@ mod logs;
 pub(super) mod result_download;
 mod ro_crate;
 
-use super::{Context, batches, fetch_all_pages};
+use super::{Context, batches};
 use crate::{
     config::parse_pair,
     progress::Progress,
@@ -14,7 +14,7 @@ use crate::{
 use anyhow::bail;
 use clap::{Args, Subcommand};
 use comfy_table::Cell;
-use microtome_client::Client;
+use microtome_client::{Client, fetch_all_pages};
 use microtome_proto::{
     MaterialId, RunId,
     batch::CreateBatch,

@@ -1,15 +1,9 @@
 //! `runs get` and `batches get`: all output files, with the record of what they were computed from.
 
 use super::ro_crate;
-use crate::{
-    commands::{
-        Context,
-        transfer::export::paths::{ExportEntry, tree},
-    },
-    progress::Progress,
-    terminal::note,
-};
+use crate::{commands::Context, progress::Progress, terminal::note};
 use anyhow::{Context as _, bail};
+use microtome_client::transfer::export::paths::{ExportEntry, tree};
 use microtome_proto::{Code, material::MaterialState, run::Run};
 use std::{fs, io::Write as _, path::Path};
 

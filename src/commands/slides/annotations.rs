@@ -3,15 +3,15 @@
 use crate::{commands::Context, progress::Progress};
 use anyhow::{Context as _, anyhow, bail, ensure};
 use clap::Subcommand;
+use microtome_client::transfer::split_into_requests;
 use microtome_proto::{
     MaterialId,
-    annotation::{AnnotationChange, AnnotationQuery, AnnotationVersion, ChangeAnnotations, check_feature},
-    limits::{ANNOTATION_CHANGES_MAX, ANNOTATIONS_LEN_MAX, CONTROL_BODY_LEN_MAX},
+    annotation::{AnnotationChange, check_feature},
+    limits::ANNOTATIONS_LEN_MAX,
     text,
 };
 use serde_json::{Value, json};
 use std::{
-    collections::BTreeMap,
     fs::File,
     io::Read as _,
     path::{Path, PathBuf},
@@ -19,8 +19,6 @@ use std::{
 
 /// Indentation makes a file several times as large as the stored annotations.
 const FILE_LEN_MAX: u64 = 4 * ANNOTATIONS_LEN_MAX;
-/// Leaves room for the rest of the request.
-const CHANGES_LEN_MAX: usize = CONTROL_BODY_LEN_MAX - 100;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum AnnotationsCommand {
@@ -46,7 +44,7 @@ pub(crate) enum AnnotationsCommand {
 pub(crate) async fn run(context: &Context, command: AnnotationsCommand) -> anyhow::Result<()> {
     match command {
         AnnotationsCommand::Export { id } => {
-            let features = fetch_all(context, &id).await?.into_values().filter_map(|annotation| {
+            let features = context.client.all_annotations(&id).await?.into_values().filter_map(|annotation| {
                 let mut feature = annotation.feature?;
                 feature.insert("id".to_owned(), annotation.id.into());
                 Some(feature)
@@ -56,28 +54,13 @@ pub(crate) async fn run(context: &Context, command: AnnotationsCommand) -> anyho
         AnnotationsCommand::Import { id, file, replace } => {
             let mut changes = read_file(&file).with_context(|| format!("cannot import {}", file.display()))?;
             if replace {
-                let stored = fetch_all(context, &id).await?;
+                let stored = context.client.all_annotations(&id).await?;
                 for change in &mut changes {
                     change.replaces = stored.get(&change.id).map(|stored| stored.version);
                 }
             }
             import(context, &id, changes).await
         }
-    }
-}
-
-pub(crate) async fn fetch_all(
-    context: &Context,
-    id: &MaterialId,
-) -> anyhow::Result<BTreeMap<String, AnnotationVersion>> {
-    let (mut all, mut query) = (BTreeMap::new(), AnnotationQuery::default());
-    loop {
-        let page = context.client.annotations(id, query).await?;
-        all.extend(page.items.into_iter().map(|annotation| (annotation.id.clone(), annotation)));
-        if !page.more {
-            return Ok(all);
-        }
-        query.since = Some(page.version);
     }
 }
 
@@ -99,25 +82,6 @@ async fn import(context: &Context, id: &MaterialId, changes: Vec<AnnotationChang
     } else {
         context.terminal.line(&format!("imported {stored} annotations to {id}"))
     }
-}
-
-pub(crate) fn split_into_requests(changes: Vec<AnnotationChange>) -> anyhow::Result<Vec<ChangeAnnotations>> {
-    let (mut requests, mut request_len) = (Vec::<ChangeAnnotations>::new(), 0);
-    for change in changes {
-        let len = serde_json::to_vec(&change)?.len() + 1;
-        ensure!(len <= CHANGES_LEN_MAX, "the annotation '{}' is larger than 1 MiB: simplify its shape", change.id);
-        request_len += len;
-        match requests.last_mut() {
-            Some(last) if request_len <= CHANGES_LEN_MAX && last.changes.len() < ANNOTATION_CHANGES_MAX => {
-                last.changes.push(change);
-            }
-            _ => {
-                requests.push(ChangeAnnotations { changes: vec![change] });
-                request_len = len;
-            }
-        }
-    }
-    Ok(requests)
 }
 
 /// Reads a feature collection, a list of features, or a single one.

@@ -1,13 +1,10 @@
 //! Reads local slide files without a cluster.
 
-use crate::{
-    commands::transfer::slide_files::SlideFiles,
-    failure::WrongUsage,
-    terminal::{DataOutput, Terminal, note},
-};
+use crate::terminal::{DataOutput, Terminal, note};
 use anyhow::Context as _;
 use clap::{Args, Subcommand, ValueEnum};
 use comfy_table::Cell;
+use microtome_client::transfer::{failure::WrongUsage, slide_files::SlideFiles};
 use microtome_slide::{
     ChannelList, FileSource, ReadAt, Selection, Slide, encode,
     redaction::{self, Identifiers},
@@ -146,7 +143,7 @@ fn open(InputArgs { file, image, z, t, channels }: &InputArgs) -> anyhow::Result
 }
 
 fn source(file: &Path) -> anyhow::Result<Arc<dyn ReadAt>> {
-    Ok(match SlideFiles::find(file)? {
+    Ok(match SlideFiles::find(file, &note)? {
         Some(slide) => slide.for_reading(),
         None => Arc::new(FileSource::open(file).with_context(|| file.display().to_string())?),
     })

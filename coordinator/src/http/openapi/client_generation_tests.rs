@@ -37,8 +37,8 @@ fn the_generated_client_requests_are_up_to_date() {
 
 /// The names that follow `generated_requests::` in the client's source.
 fn used_functions(folder: &Path) -> BTreeSet<String> {
-    let sources: String =
-        fs::read_dir(folder).unwrap().map(|entry| fs::read_to_string(entry.unwrap().path()).unwrap()).collect();
+    let files = fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path()).filter(|path| path.is_file());
+    let sources: String = files.map(|path| fs::read_to_string(path).unwrap()).collect();
     sources.split("generated_requests::").skip(1).filter_map(|rest| Some(rest.split_once('(')?.0.to_owned())).collect()
 }
 

@@ -1,8 +1,8 @@
 //! The choices for a new server: from flags, from questions on the terminal, or from defaults.
 
 use super::{SetupArgs, join::Invitation};
-use crate::failure::{Interrupted, WrongUsage};
 use anyhow::Context as _;
+use microtome_client::transfer::failure::{Interrupted, WrongUsage};
 use microtome_node::Config as NodeConfig;
 use reqwest::Url;
 use std::{

@@ -1,8 +1,8 @@
 //! Composes a server's `cluster.toml`. Comments and the settings that all servers share are kept.
 
 use super::answers::Host;
-use crate::failure::Refused;
 use anyhow::Context as _;
+use microtome_client::transfer::failure::Refused;
 use microtome_proto::{CoordinatorId, text};
 use std::{collections::BTreeMap, fmt, fs, net::SocketAddr, path::Path};
 use toml_edit::{ArrayOfTables, DocumentMut, Item, Table, TableLike, value};

@@ -1,8 +1,8 @@
 //! The new server's side of joining. [`microtome_coordinator::join`] describes the protocol.
 
 use super::answers::read_line;
-use crate::failure::{ExitStatus, ItemsFailed, Refused, WrongUsage};
 use anyhow::Context as _;
+use microtome_client::transfer::failure::{FailureKind, ItemsFailed, Refused, WrongUsage};
 use microtome_coordinator::join::{AUTHORITIES_PATH, JOIN_PATH, JoinGrant, JoinRequest, JoinToken};
 use microtome_proto::{Code, Problem};
 use reqwest::{Certificate, ClientBuilder, RequestBuilder, StatusCode, Url, redirect::Policy};
@@ -85,7 +85,7 @@ impl Invitation {
                 "cannot connect securely to {server} ({cause}): check that its coordinator runs, that this machine \
                  can resolve and reach that address, and that both clocks are correct"
             );
-            ItemsFailed { text, status: ExitStatus::Unreachable }
+            ItemsFailed { text, kind: FailureKind::Unreachable }
         };
         let mut response = request.send().await.map_err(unreachable)?;
         let mut body = Vec::new();

@@ -12,13 +12,13 @@ mod systemd;
 
 use crate::{
     config::{ConfigFlags, ConfigLayers},
-    failure::{Refused, WrongUsage},
     terminal::{Terminal, note, time},
 };
 use anyhow::Context as _;
 use clap::Args;
 use configuration::Configuration;
 use join::Invitation;
+use microtome_client::transfer::failure::{Refused, WrongUsage};
 use microtome_coordinator::{
     Config as CoordinatorConfig,
     backup::is_unused,

@@ -1,9 +1,8 @@
 //! Waits until this machine's servers are part of the cluster.
 
 use super::{Machine, answers::Host};
-use crate::{commands::fetch_all_pages, failure::Refused};
 use anyhow::Context as _;
-use microtome_client::{Client, TlsConfig};
+use microtome_client::{Client, TlsConfig, fetch_all_pages, transfer::failure::Refused};
 use microtome_coordinator::Tls;
 use microtome_proto::{
     Code,

@@ -1,8 +1,8 @@
 //! Prepares and starts the units in `packaging/systemd`.
 
 use super::{Machine, files, readiness_checks::local_url};
-use crate::failure::WrongUsage;
 use anyhow::Context as _;
+use microtome_client::transfer::failure::WrongUsage;
 use std::{
     fs,
     os::unix::fs::MetadataExt as _,

@@ -1,0 +1,106 @@
+//! Ignore rules for folders. By default they cover other programs' private and temporary files.
+
+use glob::{MatchOptions, Pattern};
+use std::{ffi::OsStr, path::Path, str::FromStr};
+
+/// Patterns that are ignored by default.
+const DEFAULTS: [&str; 11] = [
+    "Thumbs.db",
+    "desktop.ini",
+    "~$*",
+    "*~",
+    "*.tmp",
+    "*.temp",
+    "*.part",
+    "*.partial",
+    "*.filepart",
+    "*.crdownload",
+    "*.download",
+];
+
+const OPTIONS: MatchOptions =
+    MatchOptions { case_sensitive: false, require_literal_separator: true, require_literal_leading_dot: false };
+
+/// A glob of files to skip, such as `*.log`. After a leading `!`, of files to include.
+#[derive(Debug, Clone)]
+pub struct IgnoreRule {
+    pattern: Pattern,
+    /// Set by a leading `!`: includes files that an earlier rule ignores.
+    is_exception: bool,
+}
+
+impl FromStr for IgnoreRule {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        let rest = text.strip_prefix('!');
+        let pattern = rest.unwrap_or(text).trim_end_matches('/');
+        if pattern.is_empty() {
+            return Err("the pattern is empty: expected a glob such as *.log".to_owned());
+        }
+        let pattern =
+            Pattern::new(pattern).map_err(|error| format!("'{text}' is not a valid pattern: {}", error.msg))?;
+        Ok(Self { pattern, is_exception: rest.is_some() })
+    }
+}
+
+/// All rules; the last one that matches decides.
+#[derive(Debug)]
+pub(crate) struct IgnoreList(Vec<IgnoreRule>);
+
+impl IgnoreList {
+    /// The defaults, and then `more`.
+    pub(crate) fn new(more: &[IgnoreRule]) -> Self {
+        let defaults = DEFAULTS.iter().filter_map(|text| text.parse().ok());
+        Self(defaults.chain(more.iter().cloned()).collect())
+    }
+
+    /// Whether a relative path is ignored. A pattern with a slash matches the whole path, any other only the name.
+    pub(crate) fn contains(&self, path: &Path) -> bool {
+        let name = path.file_name().unwrap_or_default();
+        // Hidden files are usually incomplete or private to another program.
+        if name.as_encoded_bytes().starts_with(b".") {
+            return true;
+        }
+        let matches = |pattern: &Pattern| {
+            if pattern.as_str().contains('/') {
+                pattern.matches_path_with(path, OPTIONS)
+            } else {
+                pattern.matches_path_with(Path::new::<OsStr>(name), OPTIONS)
+            }
+        };
+        let last = self.0.iter().rev().find(|rule| matches(&rule.pattern));
+        last.is_some_and(|rule| !rule.is_exception)
+    }
+
+    /// Formats the rules for display.
+    pub(crate) fn describe(&self) -> String {
+        let format_rule =
+            |rule: &IgnoreRule| format!("{}{}", if rule.is_exception { "not " } else { "" }, rule.pattern);
+        self.0.iter().map(format_rule).collect::<Vec<_>>().join(" ")
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn default_rules_can_be_extended_and_overridden() {
+        let rules =
+            |texts: &[&str]| IgnoreList::new(&texts.iter().map(|text| text.parse().unwrap()).collect::<Vec<_>>());
+        let defaults = rules(&[]);
+        for name in
+            ["Thumbs.db", "monday/THUMBS.DB", "~$report.docx", "a.svs.partial", ".DS_Store", "x.TMP", "a.crdownload"]
+        {
+            assert!(defaults.contains(Path::new(name)), "{name}");
+        }
+        for name in ["a.svs", "monday", "partial.svs", "thumbs.db.svs"] {
+            assert!(!defaults.contains(Path::new(name)), "{name}");
+        }
+        let custom = rules(&["*.log", "old/*", "!*.tmp"]);
+        assert!(custom.contains(Path::new("x/run.log")) && custom.contains(Path::new("old/a.svs")));
+        assert!(!custom.contains(Path::new("older/a.svs")) && !custom.contains(Path::new("a.tmp")));
+        assert!("a[".parse::<IgnoreRule>().is_err() && "".parse::<IgnoreRule>().is_err());
+    }
+}

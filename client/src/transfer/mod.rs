@@ -1,0 +1,26 @@
+//! Moves many files: [`put`], [`watch`], [`import`], [`export`] and [`replicate`]. It needs the feature `transfer`.
+//!
+//! Each takes a [`Context`] and its options, and prints nothing. Dropping its future stops it, and calling it again
+//! resumes it. [`failure::FailureKind`] classifies its errors, whose advice names options as the command line does.
+//! `examples/put_folder.rs` is a whole program.
+
+mod annotation_requests;
+mod context;
+mod event_subscription;
+pub mod export;
+pub mod failure;
+mod ignore_rules;
+pub mod import;
+mod observer;
+mod progress;
+pub mod put;
+pub mod replicate;
+pub mod slide_files;
+mod source_restore;
+mod space_file_listing;
+pub mod watch;
+
+pub use annotation_requests::split_into_requests;
+pub use context::Context;
+pub use ignore_rules::IgnoreRule;
+pub use observer::{Observer, OnResult, Totals};

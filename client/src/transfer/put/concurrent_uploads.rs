@@ -1,0 +1,441 @@
+//! Uploads many files concurrently, skips those already stored, and reports overall progress and a summary.
+
+use super::{
+    FolderOptions, StorageOptions,
+    existing_files::{SpaceListing, StoredFile, parse_hash},
+    hashed_source::HashedSource,
+    keys_from_file_names::name_of,
+    local_node::{Linkable, LocalNode},
+    report::TransferReport,
+    upload::{FileUpload, hash, is_replicated, raise_population},
+    upload_cache::SentFiles,
+};
+use crate::{
+    ClientError, FileKey, FileSource, Journal, Source,
+    transfer::{
+        Context,
+        progress::{FileProgress, TotalProgress},
+    },
+};
+use anyhow::Context as _;
+use futures_util::{Stream, StreamExt as _, future::BoxFuture};
+use microtome_proto::{
+    MaterialId,
+    material::{CreateMaterial, Material},
+};
+use std::{
+    collections::{BTreeMap, HashMap, HashSet},
+    hash::{DefaultHasher, Hash as _, Hasher as _},
+    path::PathBuf,
+    pin::pin,
+    sync::{Arc, Mutex, PoisonError},
+    time::{Duration, Instant},
+};
+
+/// Minimum size for resumable uploads. Restarting a smaller upload is faster.
+const RESUMABLE_SIZE_MIN: u64 = 8 << 20;
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
+/// Time limit for the coordinators to learn that a node has received a file.
+const HASH_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// A file to be stored.
+pub(crate) struct TransferItem {
+    /// Path or URL of the file, for messages.
+    pub(crate) label: String,
+    /// Target space. Defaults to the space of the user's token.
+    pub(crate) space: Option<Arc<str>>,
+    /// Key in the space, if any.
+    pub(crate) key: Option<String>,
+    /// Size in bytes, if known before the file is opened.
+    pub(crate) size: u64,
+    pub(crate) content: ItemContent,
+    pub(crate) attributes: Option<Box<FileAttributes>>,
+}
+
+/// Optional name, media type and metadata of a file.
+#[derive(Debug, Default)]
+pub(crate) struct FileAttributes {
+    /// Defaults to the last segment of the key.
+    pub(crate) name: Option<String>,
+    pub(crate) media_type: Option<String>,
+    pub(crate) metadata: BTreeMap<String, String>,
+}
+
+/// Where a file's bytes are.
+pub(crate) enum ItemContent {
+    File(PathBuf),
+    Remote(Box<dyn RemoteContent>),
+}
+
+/// A file on another server.
+pub(crate) trait RemoteContent: Send + Sync {
+    fn address(&self) -> &str;
+    /// A value that changes with the content, such as an ETag. `None` if it is only known after opening.
+    fn version(&self) -> Option<&str>;
+    fn open(&self) -> BoxFuture<'_, anyhow::Result<OpenedRemote>>;
+}
+
+/// An open remote file.
+pub(crate) struct OpenedRemote {
+    pub(crate) source: Arc<dyn Source>,
+    pub(crate) version: String,
+    pub(crate) media_type: Option<String>,
+}
+
+/// A result of scanning a source.
+pub(crate) enum SourceEntry {
+    File(TransferItem),
+    /// Label and error of a file that cannot be stored.
+    Failed(String, anyhow::Error),
+    /// A skipped file. Skipped files are counted by reason.
+    Skipped(&'static str),
+}
+
+enum TransferOutcome {
+    Stored(u64),
+    AlreadyStored(u64),
+    Skipped(&'static str),
+}
+
+/// An upload of many files from one source.
+pub(crate) struct Transfer<'a> {
+    context: &'a Context,
+    store: &'a StorageOptions,
+    sent: SentFiles,
+    /// Existing files of each space. `None` if the user cannot list the space.
+    listings: HashMap<Arc<str>, Option<SpaceListing>>,
+    /// Hashes of the keys used so far, to detect duplicates.
+    keys: Mutex<HashSet<u64>>,
+    total: Arc<TotalProgress>,
+    jobs: usize,
+    local_node: Option<LocalNode>,
+    private: bool,
+    wait: bool,
+}
+
+impl<'a> Transfer<'a> {
+    /// `source` identifies the source across invocations: a folder path or a URL.
+    pub(crate) fn new(context: &'a Context, store: &'a StorageOptions, source: &str, name: &str) -> Self {
+        Self {
+            context,
+            store,
+            sent: SentFiles::of_user(context, &format!("{} {source}", context.servers.join(","))),
+            listings: HashMap::new(),
+            keys: Mutex::default(),
+            total: TotalProgress::new(context, name),
+            jobs: 4,
+            local_node: None,
+            private: false,
+            wait: false,
+        }
+    }
+
+    /// Sets the concurrency and the local node for hard links.
+    pub(crate) fn with_options(self, options: &FolderOptions) -> Self {
+        Self {
+            jobs: usize::from(options.jobs.max(1)),
+            local_node: options.local_node.clone().map(LocalNode::new),
+            ..self
+        }
+    }
+
+    /// Makes the files visible only in the uploader's space.
+    pub(crate) fn with_private(self, private: bool) -> Self {
+        Self { private, ..self }
+    }
+
+    /// Waits for each file to be fully replicated.
+    pub(crate) fn with_wait(self, wait: bool) -> Self {
+        Self { wait, ..self }
+    }
+
+    /// Loads the space's files with this key prefix, so that they are not uploaded again.
+    pub(crate) async fn compare_keys(&mut self, space: &Arc<str>, prefix: &str) -> anyhow::Result<()> {
+        let listing = SpaceListing::of_keys(self.context, space, prefix).await?;
+        if listing.is_none() && self.store.population.is_some() {
+            self.context
+                .note(&format!("you cannot list {space}, so files that you sent earlier keep their population"));
+        }
+        self.listings.insert(Arc::clone(space), listing);
+        Ok(())
+    }
+
+    /// Loads the space's files that have no key, so that they are not uploaded again.
+    pub(crate) async fn compare_names(&mut self, space: &Arc<str>) -> anyhow::Result<()> {
+        let listing = SpaceListing::of_names(self.context, space).await?;
+        self.listings.insert(Arc::clone(space), listing);
+        Ok(())
+    }
+
+    /// Sets the progress totals. Without this, they grow as files are found.
+    pub(crate) fn expect(&self, files: usize, bytes: u64) {
+        self.total.expect(files as u64, bytes);
+    }
+
+    /// Uploads all files. Fails if `files` yields an error.
+    pub(crate) async fn run(
+        &self,
+        files: impl Stream<Item = anyhow::Result<SourceEntry>>,
+    ) -> anyhow::Result<TransferReport> {
+        let mut report = TransferReport::default();
+        let mut tally = self.context.outcome_counter();
+        let stored = files.map(|found| -> BoxFuture<'_, _> { Box::pin(self.process(found)) });
+        let mut stored = pin!(stored.buffer_unordered(self.jobs));
+        while let Some(processed) = stored.next().await {
+            let (label, outcome) = processed?;
+            let counted = match outcome {
+                Ok(TransferOutcome::Skipped(reason)) => {
+                    *report.left_out.entry(reason).or_default() += 1;
+                    continue;
+                }
+                Ok(TransferOutcome::Stored(bytes)) => {
+                    report.stored += 1;
+                    report.bytes += bytes;
+                    report.all_bytes += bytes;
+                    Ok(())
+                }
+                Ok(TransferOutcome::AlreadyStored(bytes)) => {
+                    report.already_there += 1;
+                    report.all_bytes += bytes;
+                    Ok(())
+                }
+                Err(error) => {
+                    report.failed += 1;
+                    Err(error)
+                }
+            };
+            tally.count(&label, counted)?;
+            if tally.is_cluster_unreachable() {
+                break;
+            }
+        }
+        let total = tally.counted().max(self.total.files());
+        report.error = tally.finish(total, "stored").err();
+        Ok(report)
+    }
+
+    async fn process(
+        &self,
+        found: anyhow::Result<SourceEntry>,
+    ) -> anyhow::Result<(String, anyhow::Result<TransferOutcome>)> {
+        Ok(match found? {
+            SourceEntry::File(item) => {
+                let label = escape_controls(&item.label);
+                let stored = self.store(item).await;
+                let stored = stored.with_context(|| label.clone());
+                (label, stored)
+            }
+            SourceEntry::Failed(label, error) => {
+                let label = escape_controls(&label);
+                let error = error.context(label.clone());
+                (label, Err(error))
+            }
+            SourceEntry::Skipped(reason) => (String::new(), Ok(TransferOutcome::Skipped(reason))),
+        })
+    }
+
+    async fn store(&self, item: TransferItem) -> anyhow::Result<TransferOutcome> {
+        let progress = self.total.start_file(item.size);
+        let attributes = item.attributes.unwrap_or_default();
+        let key = item.key.as_deref();
+        let name = attributes.name.unwrap_or_else(|| name_of(key.unwrap_or(&item.label)));
+        self.check_key(item.space.as_deref(), key)?;
+        let target = TransferTarget { transfer: self, space: item.space.as_ref(), key, name: &name };
+        if let ItemContent::Remote(remote) = &item.content
+            && let Some(version) = remote.version()
+            && target.reuse_sent(&target.remote_file(&**remote, item.size, version), item.size).await?
+        {
+            progress.skip();
+            return Ok(TransferOutcome::AlreadyStored(item.size));
+        }
+        let (source, file, media_type) = match &item.content {
+            ItemContent::File(path) => {
+                let source = Arc::new(FileSource::open(path)?);
+                let file = FileKey::of(&source, &target.destination())?;
+                (source as Arc<dyn Source>, file, None)
+            }
+            ItemContent::Remote(remote) => {
+                let opened = remote.open().await?;
+                let file = target.remote_file(&**remote, opened.source.size(), &opened.version);
+                (opened.source, file, opened.media_type)
+            }
+        };
+        let size = source.size();
+        progress.resize(size);
+        if target.reuse_sent(&file, size).await? {
+            progress.skip();
+            return Ok(TransferOutcome::AlreadyStored(size));
+        }
+        if matches!(item.content, ItemContent::File(_))
+            && let Some(stored) = target.find_equal(&source, &progress).await?
+        {
+            self.sent.add(&file, Some(stored.hash));
+            self.reuse(&stored.id).await?;
+            progress.skip();
+            return Ok(TransferOutcome::AlreadyStored(size));
+        }
+        let source = Arc::new(HashedSource::new(source));
+        let new = CreateMaterial {
+            name: name.clone(),
+            media_type: attributes.media_type.or(media_type),
+            space: item.space.as_deref().map(str::to_owned),
+            key: item.key.clone(),
+            private: self.private.then_some(true),
+            metadata: attributes.metadata,
+            ..CreateMaterial::default()
+        };
+        let new = self.store.apply(new);
+        let linkable = match (&item.content, &self.local_node) {
+            (ItemContent::File(path), Some(node)) => Some(Linkable { node, path }),
+            _ => None,
+        };
+        let journal = Journal::of_user().filter(|_| size >= RESUMABLE_SIZE_MIN);
+        let upload = FileUpload {
+            context: self.context,
+            new: match &linkable {
+                Some(linkable) => linkable.node.prefer(new),
+                None => new,
+            },
+            // Without a space there is no listing to compare with, so let the cluster deduplicate by hash.
+            once: item.space.is_none() && matches!(item.content, ItemContent::File(_)),
+            source: Arc::clone(&source) as _,
+            unfinished: journal.map(|journal| (journal, file.clone())),
+            linkable,
+            progress: &|sent| progress.set(sent),
+        };
+        let stored = upload.run().await?;
+        // Hard-linking changes the metadata that the file's key is derived from.
+        let file = match &item.content {
+            ItemContent::File(path) if self.local_node.is_some() => {
+                FileKey::of(&FileSource::open(path)?, &target.destination())?
+            }
+            _ => file,
+        };
+        let hash = match source.hash() {
+            Some(hash) => Some(hash),
+            None => self.hash_of(&stored.material).await,
+        };
+        self.sent.add(&file, hash);
+        if key.is_none()
+            && let (Some(listing), Some(hash)) = (target.listing(), hash)
+        {
+            listing.add_named(&name, StoredFile { id: stored.material.id.clone(), size, hash });
+        }
+        if self.wait {
+            self.wait_for_replicas(&stored.material.id).await?;
+        }
+        progress.finish();
+        Ok(if stored.already_stored { TransferOutcome::AlreadyStored(size) } else { TransferOutcome::Stored(size) })
+    }
+
+    /// Rejects a duplicate key, for example from names that differ only in Unicode normalisation.
+    fn check_key(&self, space: Option<&str>, key: Option<&str>) -> anyhow::Result<()> {
+        let Some(key) = key else { return Ok(()) };
+        let mut hasher = DefaultHasher::new();
+        (space, key).hash(&mut hasher);
+        let is_new = self.keys.lock().unwrap_or_else(PoisonError::into_inner).insert(hasher.finish());
+        anyhow::ensure!(is_new, "another file has the same key, {key}: rename one of them");
+        Ok(())
+    }
+
+    /// Fetches the hash from the cluster, for files that this process did not read completely.
+    async fn hash_of(&self, material: &Material) -> Option<blake3::Hash> {
+        let start = Instant::now();
+        while start.elapsed() < HASH_TIMEOUT {
+            let material = self.context.client.material(&material.id).await.ok()?;
+            if let Some(hash) = material.blake3.as_deref().and_then(parse_hash) {
+                return Some(hash);
+            }
+            tokio::time::sleep(POLL_INTERVAL).await;
+        }
+        None
+    }
+
+    /// Applies `--population` to a file that is already stored.
+    async fn reuse(&self, id: &MaterialId) -> anyhow::Result<()> {
+        raise_population(self.context, id, self.store.population)
+            .await
+            .context("it is stored, but its population cannot be raised")?;
+        if self.wait && self.store.population.is_some() {
+            self.wait_for_replicas(id).await?;
+        }
+        Ok(())
+    }
+
+    async fn wait_for_replicas(&self, id: &MaterialId) -> Result<(), ClientError> {
+        loop {
+            let now = self.context.client.material(id).await?;
+            if is_replicated(&now) {
+                return Ok(());
+            }
+            tokio::time::sleep(POLL_INTERVAL).await;
+        }
+    }
+}
+
+/// Destination of a file.
+struct TransferTarget<'a> {
+    transfer: &'a Transfer<'a>,
+    space: Option<&'a Arc<str>>,
+    key: Option<&'a str>,
+    name: &'a str,
+}
+
+impl TransferTarget<'_> {
+    /// Identifies the destination. An upload is only resumed for the same one.
+    fn destination(&self) -> String {
+        let space = self.space.map(|space| &**space).unwrap_or_default();
+        let case = self.transfer.store.case.as_ref().map(|case| format!(" {case}")).unwrap_or_default();
+        let private = if self.transfer.private { " private" } else { "" };
+        let name = self.key.unwrap_or(self.name);
+        format!("{} {space}/{name}{case}{private}", self.transfer.context.servers.join(","))
+    }
+
+    fn remote_file(&self, remote: &dyn RemoteContent, size: u64, version: &str) -> FileKey {
+        FileKey::of_address(remote.address(), size, version, &self.destination())
+    }
+
+    fn listing(&self) -> Option<&SpaceListing> {
+        self.transfer.listings.get(self.space?)?.as_ref()
+    }
+
+    /// Reuses the file if it was uploaded earlier and is still stored. Returns whether it is.
+    async fn reuse_sent(&self, file: &FileKey, size: u64) -> anyhow::Result<bool> {
+        let Some(known) = self.transfer.sent.get(file) else { return Ok(false) };
+        match self.space.map(|space| self.transfer.listings.get(space)) {
+            Some(Some(Some(listing))) => {
+                let stored =
+                    listing.candidates(self.key, self.name, size).into_iter().find(|it| Some(it.hash) == known);
+                let Some(stored) = stored else { return Ok(false) };
+                self.transfer.reuse(&stored.id).await.map(|()| true)
+            }
+            // The user cannot list the space, so trust the cache.
+            Some(Some(None)) => Ok(true),
+            // The cluster deduplicates by hash.
+            Some(None) | None => Ok(false),
+        }
+    }
+
+    /// Returns the stored file at the destination that has the content of a local one.
+    async fn find_equal(
+        &self,
+        source: &Arc<dyn Source>,
+        progress: &FileProgress,
+    ) -> anyhow::Result<Option<StoredFile>> {
+        let candidates = self.listing().map(|listing| listing.candidates(self.key, self.name, source.size()));
+        let Some(candidates) = candidates.filter(|candidates| !candidates.is_empty()) else { return Ok(None) };
+        let (read, progress) = (Arc::clone(source), progress.clone());
+        let hashing = tokio::task::spawn_blocking(move || {
+            let hash = hash(&*read, &|done| progress.set(done));
+            progress.set(0);
+            hash
+        });
+        let hash = hashing.await?.with_context(|| format!("cannot read {}", source.name()))?;
+        Ok(candidates.into_iter().find(|stored| stored.hash == hash))
+    }
+}
+
+/// Keeps a name with a line break on one line of a message.
+fn escape_controls(name: &str) -> String {
+    name.chars().map(|c| if c.is_control() { c.escape_default().to_string() } else { c.into() }).collect()
+}

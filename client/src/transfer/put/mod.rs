@@ -1,0 +1,140 @@
+//! Uploads files and folders directly to nodes, and resumes interrupted uploads.
+
+pub(crate) mod concurrent_uploads;
+mod existing_files;
+mod folder;
+mod hashed_source;
+mod keys_from_file_names;
+mod local_node;
+mod report;
+mod storage_options;
+pub(crate) mod upload;
+mod upload_cache;
+
+pub use folder::FolderOptions;
+pub(crate) use folder::{FolderUpload, store_folder};
+pub(crate) use keys_from_file_names::{clean_key, sanitise_name};
+pub use local_node::NodeFolder;
+pub use report::TransferReport;
+pub use storage_options::StorageOptions;
+pub use upload::is_replicated;
+
+use super::slide_files::SlideFiles;
+use crate::{
+    FileKey, FileSource, Journal, Source,
+    transfer::{Context, progress::TotalProgress},
+};
+use anyhow::Context as _;
+use local_node::{Linkable, LocalNode};
+use microtome_proto::{
+    Code,
+    material::{CreateMaterial, Material},
+    media_type,
+};
+use std::{path::Path, sync::Arc};
+use upload::FileUpload;
+
+/// Where and how to store a file or folder.
+#[derive(Debug, Clone, Default)]
+pub struct PutOptions {
+    /// By default inferred from the name. With it, a file is never grouped with others as a slide.
+    pub media_type: Option<String>,
+    /// The space to upload to. A folder needs a space or a case.
+    pub space: Option<String>,
+    /// The key in the space, or a prefix if it ends in a slash.
+    pub key: Option<String>,
+    /// Whether to use the uploader's own space instead of `public`.
+    pub private: bool,
+    /// Whether to hash a file first, and skip it if it is stored. The files of a folder always are.
+    pub once: bool,
+    /// Whether each file of a folder waits for all its replicas.
+    pub wait: bool,
+    /// Replication, expiry and placement.
+    pub store: StorageOptions,
+    /// How files are found and sent.
+    pub folder: FolderOptions,
+}
+
+/// The result of [`store`].
+#[derive(Debug)]
+pub enum Stored {
+    /// A file, or a slide of several files.
+    File(Box<Material>),
+    /// The files of a folder, some of which may have failed.
+    Folder(TransferReport),
+}
+
+/// Uploads a file, the slide that it belongs to, or a folder.
+pub async fn store(context: &Context, options: &PutOptions, path: &Path) -> anyhow::Result<Stored> {
+    let slide = if options.media_type.is_none() { SlideFiles::find(path, &|text| context.note(text))? } else { None };
+    if slide.is_some() || !path.is_dir() {
+        return Ok(Stored::File(Box::pin(store_file(context, options, path, slide)).await?.into()));
+    }
+    let folder = FolderUpload {
+        path,
+        space: options.space.as_deref(),
+        key: options.key.as_deref(),
+        store: &options.store,
+        options: &options.folder,
+        private: options.private,
+        wait: options.wait,
+    };
+    Box::pin(store_folder(context, &folder)).await.map(Stored::Folder)
+}
+
+/// Uploads `slide` if `path` belongs to one of several files, and otherwise the file itself.
+pub async fn store_file(
+    context: &Context,
+    options: &PutOptions,
+    path: &Path,
+    slide: Option<SlideFiles>,
+) -> anyhow::Result<Material> {
+    let file_name = || path.file_name().unwrap_or_default().to_string_lossy().into_owned();
+    let (name, is_one_file) = (slide.as_ref().map_or_else(file_name, SlideFiles::file_name), slide.is_none());
+    let key = options.key.clone().map(|key| if key.ends_with('/') { format!("{key}{name}") } else { key });
+    // An upload is only resumed for the same destination.
+    let destination = [&options.space, &key].map(|part| part.as_deref().unwrap_or_default());
+    let destination =
+        if destination.concat().is_empty() { String::new() } else { format!(" {}", destination.join("/")) };
+    let private = if options.private { " private" } else { "" };
+    let case = options.store.case.as_ref().map(|case| format!(" {case}")).unwrap_or_default();
+    let destination = format!("{}{destination}{case}{private}", context.servers.join(","));
+    let (file, source): (_, Arc<dyn Source>) = if let Some(slide) = slide {
+        (slide.journal_key(&destination), Arc::new(slide))
+    } else {
+        let source = FileSource::open(path)?;
+        (FileKey::of(&source, &destination)?, Arc::new(source))
+    };
+    let progress = TotalProgress::new(context, &name).start_file(source.size());
+    let new = options.store.apply(CreateMaterial {
+        name: name.clone(),
+        media_type: if is_one_file { options.media_type.clone() } else { Some(media_type::SLIDE_ZIP.to_owned()) },
+        space: options.space.clone(),
+        key,
+        private: options.private.then_some(true),
+        ..CreateMaterial::default()
+    });
+    let local_node = options.folder.local_node.clone().map(LocalNode::new);
+    let upload = FileUpload {
+        context,
+        new: match &local_node {
+            Some(node) => node.prefer(new),
+            None => new,
+        },
+        once: options.once,
+        source,
+        unfinished: Journal::of_user().map(|journal| (journal, file)),
+        linkable: local_node.as_ref().filter(|_| is_one_file).map(|node| Linkable { node, path }),
+        progress: &|sent| progress.set(sent),
+    };
+    let stored = upload.run().await.with_context(|| path.display().to_string())?;
+    if stored.already_stored {
+        context.note(&format!("{name} is already stored as {}: nothing was sent", stored.material.id));
+        return Ok(stored.material);
+    }
+    match context.client.material(&stored.material.id).await {
+        // Upload-only users cannot read their files back.
+        Err(error) if error.code() == Some(Code::Forbidden) => Ok(stored.material),
+        current => current.with_context(|| path.display().to_string()),
+    }
+}

@@ -1,0 +1,166 @@
+//! Copies one file. The target is given the source's hash, and publishes the file only if the received bytes match it.
+
+use super::{
+    AT_TARGET, Replication,
+    holds_and_annotations::FilePair,
+    plan::{MissingFile, normalised},
+    remote_source::RemoteMaterial,
+};
+use crate::{ClientError, transfer::failure::Refused};
+use anyhow::{Context as _, bail};
+use microtome_proto::{
+    Code, MaterialId,
+    material::{CreateMaterial, Material, MaterialState},
+    site::SiteScope,
+};
+use std::{sync::Arc, time::Duration};
+use tokio::time::{Instant, sleep};
+
+/// Time for the target's node to report a finished upload to its coordinators.
+const CONFIRMATION_TIMEOUT: Duration = Duration::from_secs(60);
+const CONFIRMATION_INTERVAL: Duration = Duration::from_millis(100);
+/// Delay before asking for an archived file again, unless the source names one.
+const RESTORE_RETRY_S: u32 = 5;
+const RESTORE_RETRY_S_MAX: u32 = 300;
+
+pub(super) enum CopyOutcome {
+    Copied(FilePair),
+    /// The file has left the source since it was listed.
+    Gone,
+    Restoring(PendingRestore),
+}
+
+/// The source is restoring a file from its archive.
+pub(super) struct PendingRestore {
+    pub(super) retry_after: Duration,
+    /// The source's response.
+    pub(super) reason: String,
+}
+
+impl Replication<'_> {
+    /// `progress` receives the number of bytes that the target has.
+    pub(super) async fn copy(
+        &self,
+        missing: &MissingFile,
+        progress: &(dyn Fn(u64) + Send + Sync),
+    ) -> anyhow::Result<CopyOutcome> {
+        if missing.replaces_foreign_file && !self.options.overwrite {
+            let message = "the target has a different file under this key, which was not replicated from this space: \
+                           add --overwrite to replace it";
+            return Err(Refused(message.to_owned()).into());
+        }
+        if self.rejected.borrow().contains(&missing.file.id) {
+            let message = "the target's upload check has rejected it: restart this command to send it again";
+            return Err(Refused(message.to_owned()).into());
+        }
+        // The listing may be hours old by now.
+        let Some(file) = self.current(&missing.file).await? else { return Ok(CopyOutcome::Gone) };
+        match file.state {
+            // An empty file is copied without reading it.
+            _ if file.size == 0 => {}
+            MaterialState::Unavailable => bail!("no node of the source that holds it is reachable: start one"),
+            MaterialState::Archived => match self.source.client.probe_file(&file.id).await {
+                Err(ClientError::Problem(problem)) if problem.status == 503 => {
+                    let seconds = problem.retry_after_s.unwrap_or(RESTORE_RETRY_S).clamp(1, RESTORE_RETRY_S_MAX);
+                    let retry_after = Duration::from_secs(seconds.into());
+                    return Ok(CopyOutcome::Restoring(PendingRestore { retry_after, reason: problem.detail }));
+                }
+                other => other?,
+            },
+            _ => {}
+        }
+        let upload = match self.resumable(missing).await.context(AT_TARGET)? {
+            Some(upload) => upload,
+            None => self.create(&file).await.context(AT_TARGET)?,
+        };
+        let source = Arc::new(RemoteMaterial::new(&self.source.client, &file));
+        if let Err(error) = self.target.client.upload(&upload, source, &|now| progress(now.sent)).await {
+            if error.code() == Some(Code::RefusedByCheck) {
+                self.rejected.borrow_mut().insert(file.id.clone());
+            }
+            return match self.current(&file).await {
+                Ok(None) => Ok(CopyOutcome::Gone),
+                _ => Err(error.into()),
+            };
+        }
+        self.verify(&file, &upload.id).await.context(AT_TARGET)?;
+        Ok(CopyOutcome::Copied(FilePair::new(&file, &upload)))
+    }
+
+    /// Fetches a file of the source again. It keeps the key and case of the plan. Returns `None` if it has left the space.
+    async fn current(&self, listed: &Material) -> Result<Option<Material>, ClientError> {
+        let file = if_found(self.source.client.material(&listed.id).await)?;
+        let file = file.filter(|file| is_live(file) && file.terms.space == listed.terms.space);
+        Ok(file.map(|file| Material { terms: listed.terms.clone(), ..file }))
+    }
+
+    async fn resumable(&self, missing: &MissingFile) -> Result<Option<Material>, ClientError> {
+        let Some(id) = &missing.upload else { return Ok(None) };
+        Ok(if_found(self.target.client.material(id).await)?.filter(is_live))
+    }
+
+    async fn create(&self, file: &Material) -> anyhow::Result<Material> {
+        let target_space = if let SiteScope::Space(name) = self.options.to.clone() { Some(name) } else { None };
+        let mut request = CreateMaterial {
+            name: file.name.clone(),
+            size: file.size,
+            media_type: Some(file.media_type.clone()),
+            blake3: file.blake3.clone(),
+            population: self.options.population,
+            space: target_space.clone(),
+            case: file.terms.case.clone(),
+            key: file.terms.key.clone(),
+            // Otherwise a token for another space would send the file to the public one.
+            private: target_space.as_ref().map(|name| name != microtome_proto::space::PUBLIC),
+            metadata: self.marker.metadata_for(file),
+            ..CreateMaterial::default()
+        };
+        let mut upload = self.target.client.create_material(&request).await?;
+        let is_new = upload.upload_url.is_some() || self.marker.original_of(&upload) == Some(file.id.as_str());
+        if !is_new {
+            // The target has deduplicated it: another file has the same bytes. `verify` still compares the hashes.
+            request.blake3 = None;
+            upload = self.target.client.create_material(&request).await?;
+        }
+        let space = upload.terms.space.as_deref().unwrap_or_default();
+        if let Some(wanted) = target_space.filter(|wanted| normalised(space) != normalised(wanted)) {
+            if upload.upload_url.is_some() {
+                // If this fails, the upload has no data and expires.
+                let _ = self.target.client.delete_material(&upload.id).await;
+            }
+            let message = format!("the token writes to the space '{space}', not to '{wanted}'");
+            return Err(Refused(message).into());
+        }
+        Ok(upload)
+    }
+
+    /// Waits until the target's coordinators have recorded the copy's hash, and compares it with the original's.
+    async fn verify(&self, file: &Material, copy: &MaterialId) -> anyhow::Result<()> {
+        let deadline = Instant::now() + CONFIRMATION_TIMEOUT;
+        loop {
+            match self.target.client.material(copy).await?.blake3 {
+                Some(hash) if Some(&hash) == file.blake3.as_ref() => return Ok(()),
+                Some(hash) => {
+                    self.target.client.delete_material(copy).await?;
+                    bail!("the copy {copy} had the wrong hash {hash} and was deleted: repeat the command");
+                }
+                None if Instant::now() >= deadline => {
+                    bail!("the copy {copy} was sent, but is not confirmed yet: repeat the command")
+                }
+                None => sleep(CONFIRMATION_INTERVAL).await,
+            }
+        }
+    }
+}
+
+pub(super) fn is_live(file: &Material) -> bool {
+    file.state != MaterialState::Deleting && file.trashed_until.is_none()
+}
+
+/// Turns "not found" into `None`.
+pub(super) fn if_found<T>(result: Result<T, ClientError>) -> Result<Option<T>, ClientError> {
+    match result {
+        Err(error) if matches!(error.code(), Some(Code::NotFound | Code::Gone)) => Ok(None),
+        other => other.map(Some),
+    }
+}

@@ -1,0 +1,188 @@
+//! Copies a space, or the cases of a team, to another cluster.
+//!
+//! It keeps no state of its own. Each round lists both sides and copies what the target lacks, so it can
+//! be killed at any time and repeated on any machine.
+
+mod cases;
+mod comparison;
+mod copy;
+mod follow;
+mod holds_and_annotations;
+mod plan;
+mod remote_source;
+mod replicated_from_marker;
+mod site_reports;
+mod status;
+mod sync_round;
+
+pub use status::Status;
+
+use super::OnResult;
+use crate::transfer::{Context, failure::WrongUsage};
+use anyhow::{Context as _, bail};
+use microtome_proto::{
+    ClusterId, MaterialId, TeamId,
+    site::{RoundResult, SiteScope},
+};
+use replicated_from_marker::Marker;
+use std::{
+    cell::{Cell, RefCell},
+    collections::BTreeSet,
+    time::Duration,
+};
+use tokio::time::{Instant, sleep};
+
+/// Context of the target's errors, whose advice names the options of the source.
+pub const AT_TARGET: &str = "at the target (--to, --to-token, --to-ca)";
+
+/// What to replicate, and how.
+#[derive(Debug, Clone)]
+pub struct ReplicateOptions {
+    /// The space or team at the source.
+    pub from: SiteScope,
+    /// That at the target, of the same kind.
+    pub to: SiteScope,
+    /// Whether to go on, and copy files as they arrive.
+    pub follow: bool,
+    /// The delay above which the clusters raise an alert.
+    pub max_delay: Option<Duration>,
+    /// How long the target keeps deleted and overwritten copies in its trash.
+    pub keep_s: u64,
+    /// Whether to change and delete copies although the source was restored.
+    pub accept_restore: bool,
+    /// Whether copies go to the trash once their original has left the source.
+    pub delete: bool,
+    /// Whether more than half of the copies may be deleted.
+    pub force: bool,
+    /// Whether to replace files at the target that were not replicated from this source.
+    pub overwrite: bool,
+    /// Number of replicas at the target.
+    pub population: Option<u32>,
+    /// Number of files copied concurrently.
+    pub jobs: u8,
+    /// Without `follow`, how long to wait for the next archived file.
+    pub restore_timeout: Duration,
+}
+
+impl ReplicateOptions {
+    fn space(&self) -> Option<&str> {
+        if let SiteScope::Space(name) = &self.from { Some(name) } else { None }
+    }
+
+    fn to_team(&self) -> Option<&TeamId> {
+        if let SiteScope::Team(id) = &self.to { Some(id) } else { None }
+    }
+}
+
+/// The name of a scope in markers and in the output.
+fn scope_name(scope: &SiteScope) -> String {
+    match scope {
+        SiteScope::Space(name) => plan::normalised(name),
+        SiteScope::Team(id) => format!("team:{id}"),
+    }
+}
+
+/// The two spaces or teams, and the clusters that they are in.
+struct Replication<'a> {
+    options: &'a ReplicateOptions,
+    source: &'a Context,
+    target: &'a Context,
+    on_status: OnResult<'a, Status>,
+    source_id: ClusterId,
+    target_id: ClusterId,
+    /// The name of the source's space or team.
+    name: String,
+    /// When `--follow` next compares the annotations of all files.
+    annotations_due: Cell<Instant>,
+    marker: Marker,
+    /// Files that the target's virus scanner has rejected. Later rounds would send all their bytes in vain.
+    rejected: RefCell<BTreeSet<MaterialId>>,
+}
+
+/// Copies what the target lacks. `on_status` gets the final status or, with `follow`, that of each round.
+pub async fn run(
+    source: &Context,
+    target: &Context,
+    options: &ReplicateOptions,
+    on_status: OnResult<'_, Status>,
+) -> anyhow::Result<()> {
+    match Replication::connect(source, target, options, on_status).await {
+        Ok(replication) if options.follow => Box::pin(follow::run(&replication)).await,
+        Ok(replication) => Box::pin(replication.catch_up()).await,
+        Err(error) => {
+            report_failed_start(source, &target.servers, options).await;
+            Err(error)
+        }
+    }
+}
+
+/// Tells the source that the target, whose addresses are `to`, cannot be used, so that its `status` says so at once.
+pub async fn report_failed_start(source: &Context, to: &[String], options: &ReplicateOptions) {
+    site_reports::report(source, options.source_link(to), RoundResult::Incomplete, Duration::ZERO, None).await;
+}
+
+/// Compares both sides, and changes nothing.
+pub async fn status(source: &Context, target: &Context, options: &ReplicateOptions) -> anyhow::Result<Status> {
+    let replication = Replication::connect(source, target, options, &|_| Ok(())).await?;
+    Ok(Status::of(&replication.name, &replication.compare(replication.list(true).await?).await?))
+}
+
+impl<'a> Replication<'a> {
+    async fn connect(
+        source: &'a Context,
+        target: &'a Context,
+        options: &'a ReplicateOptions,
+        on_status: OnResult<'a, Status>,
+    ) -> anyhow::Result<Self> {
+        if options.space().is_some() == options.to_team().is_some() {
+            return Err(WrongUsage("a space is replicated to a space, and a team to a team".to_owned()).into());
+        }
+        let source_id = source.client.cluster().await?.id;
+        let target_id = target.client.cluster().await.context(AT_TARGET)?.id;
+        let name = scope_name(&options.from);
+        if source_id == target_id && scope_name(&options.to) == name {
+            let message =
+                "the source and the target are the same space or team of one cluster: check --server and --to";
+            return Err(WrongUsage(message.to_owned()).into());
+        }
+        Ok(Self {
+            options,
+            source,
+            target,
+            on_status,
+            marker: Marker::new(&source_id, &name),
+            source_id,
+            target_id,
+            name,
+            annotations_due: Cell::new(Instant::now()),
+            rejected: RefCell::default(),
+        })
+    }
+
+    /// Runs one round, and further ones while files are being restored from an archive.
+    async fn catch_up(&self) -> anyhow::Result<()> {
+        let mut round = self.round(true).await?;
+        let mut last_progress = Instant::now();
+        while let Some(restore) = &round.restore
+            && last_progress.elapsed() < self.options.restore_timeout
+        {
+            sleep(restore.retry_after.max(round.pause)).await;
+            let earlier = round.status;
+            round = self.round(false).await?;
+            if round.status.changes.copied > 0 {
+                last_progress = Instant::now();
+            }
+            round.status.changes.add(earlier.changes);
+        }
+        (self.on_status)(&round.status)?;
+        round.outcome?;
+        match round.restore {
+            Some(restore) => bail!(
+                "{} archived files were not restored within --restore-timeout ({}): repeat the command later",
+                round.status.archived,
+                restore.reason
+            ),
+            None => Ok(()),
+        }
+    }
+}

@@ -1,0 +1,114 @@
+//! How far the target is behind the source.
+
+use super::{holds_and_annotations::is_held, plan::Plan};
+use bytesize::ByteSize;
+use indicatif::HumanDuration;
+use microtome_proto::{
+    MaterialId, Timestamp,
+    material::{Material, MaterialState},
+};
+use serde::Serialize;
+use std::{collections::BTreeSet, fmt, time::Duration};
+
+/// The state of the replication, and what was done to reach it.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
+pub struct Status {
+    space: String,
+    /// Files in the source.
+    files: usize,
+    bytes: u64,
+    /// Files that the target lacks.
+    pub missing: usize,
+    missing_bytes: u64,
+    /// Missing files that must be restored from the source's archive first.
+    pub(super) archived: usize,
+    /// Age of the oldest missing file, or 0 if none is missing.
+    pub delay_s: u64,
+    /// Copies that are kept although their original has left the source.
+    pub(super) gone: usize,
+    /// Holds that the target lacks.
+    pub(super) holds_missing: usize,
+    /// Copies with a hold that their original no longer has, or never had.
+    held_only_at_target: usize,
+    /// Changes that were not made because the source was restored.
+    pub(super) withheld: usize,
+    #[serde(flatten)]
+    pub(super) changes: Changes,
+}
+
+/// Numbers of files changed at the target.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize)]
+pub(super) struct Changes {
+    pub(super) copied: usize,
+    pub(super) renamed: usize,
+    pub(super) deleted: usize,
+    pub(super) moved: usize,
+    pub(super) held: usize,
+    pub(super) annotated: usize,
+}
+
+impl Changes {
+    pub(super) fn add(&mut self, other: Self) {
+        self.copied += other.copied;
+        self.renamed += other.renamed;
+        self.deleted += other.deleted;
+        self.moved += other.moved;
+        self.held += other.held;
+        self.annotated += other.annotated;
+    }
+}
+
+impl Status {
+    pub(super) fn of(space: &str, plan: &Plan) -> Self {
+        let (files, bytes, gone) = (plan.files.len(), plan.bytes, plan.gone.len());
+        let mut status = Self { space: space.to_owned(), files, bytes, gone, ..Self::default() };
+        status.count_missing(plan, &BTreeSet::new());
+        status.holds_missing = plan.pairs.iter().filter(|pair| pair.missing_hold.is_some()).count();
+        status.held_only_at_target = plan.pairs.iter().filter(|pair| pair.is_held_only_at_target).count()
+            + plan.gone.iter().filter(|copy| is_held(copy)).count();
+        status
+    }
+
+    /// Counts the plan's missing files again, except for those that are `done`.
+    pub(super) fn count_missing(&mut self, plan: &Plan, done: &BTreeSet<&MaterialId>) {
+        let missing = || plan.missing.iter().map(|missing| &missing.file).filter(|file| !done.contains(&file.id));
+        self.missing = missing().count();
+        self.missing_bytes = missing().map(|file| file.size).sum();
+        self.archived = missing().filter(|file| is_archived(file)).count();
+        let oldest = missing().map(|file| file.created_at).min();
+        self.delay_s = oldest.map_or(0, |oldest| Timestamp::now().millis_since(oldest).div_ceil(1000));
+    }
+}
+
+pub(super) fn is_archived(file: &Material) -> bool {
+    file.state == MaterialState::Archived
+}
+
+impl fmt::Display for Status {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let size = |bytes| ByteSize(bytes).display().iec();
+        let Self { space, files, missing, changes, .. } = self;
+        match missing {
+            0 if self.withheld + self.holds_missing > 0 => write!(f, "{space}: not up to date, {files} files")?,
+            0 => write!(f, "{space}: up to date, {files} files ({})", size(self.bytes))?,
+            _ => {
+                let (delay, bytes) = (HumanDuration(Duration::from_secs(self.delay_s)), size(self.missing_bytes));
+                write!(f, "{space}: {delay} behind, {missing} of {files} files missing ({bytes})")?;
+            }
+        }
+        let details = [
+            (self.archived, "to restore from the archive"),
+            (changes.copied, "copied"),
+            (changes.renamed, "renamed"),
+            (changes.deleted, "deleted"),
+            (changes.moved, "moved"),
+            (changes.held, "held"),
+            (changes.annotated, "annotated"),
+            (self.gone, "only at the target"),
+            (self.held_only_at_target, "held only at the target"),
+            (self.holds_missing, "holds missing"),
+            (self.withheld, "changes withheld"),
+        ];
+        details.iter().filter(|(count, _)| *count > 0).try_for_each(|(count, what)| write!(f, "; {count} {what}"))
+    }
+}

@@ -1,0 +1,204 @@
+//! Presents the files of a slide as one ZIP archive, which is how nodes store it.
+
+mod members;
+
+pub(crate) use members::{Members, parent};
+
+use crate::{
+    FileKey, FileSource, Source,
+    local_fs::{self, changed_ns},
+};
+use anyhow::{Context as _, bail};
+use microtome_slide::{ReadAt, Slide, SlideError, ZipOfFiles};
+use std::{
+    collections::HashSet,
+    fmt::Write as _,
+    fs, io,
+    path::{MAIN_SEPARATOR, Path, PathBuf},
+    sync::Arc,
+};
+
+/// All files stay open, and a process may often open only 1,024.
+const FILES_MAX: usize = 500;
+const DICOM_MAGIC_AT: u64 = 128;
+const NS_PER_S: i64 = 1_000_000_000;
+
+/// A slide of several files.
+pub struct SlideFiles {
+    /// The main file or the DICOM folder, as an absolute path.
+    path: PathBuf,
+    files: Vec<(String, Arc<OpenFile>)>,
+    /// Changes when any of the files does.
+    version: String,
+    zip: ZipOfFiles,
+}
+
+/// The result of looking for a slide at a path.
+pub(crate) enum FoundSlide {
+    /// An ordinary file or folder.
+    None,
+    Whole(Box<SlideFiles>),
+    /// A slide's file without any of the others, or DICOM files that do not form a slide. The text says why.
+    Unusable(SlideError),
+}
+
+impl SlideFiles {
+    /// Returns `None` if `path` is an ordinary file or folder, or has to be treated as one.
+    ///
+    /// # Errors
+    /// Fails if a file cannot be read, or if the slide is incomplete.
+    pub fn find(path: &Path, note: &dyn Fn(&str)) -> anyhow::Result<Option<Self>> {
+        match Self::examine(path).with_context(|| path.display().to_string())? {
+            FoundSlide::Whole(slide) => return Ok(Some(*slide)),
+            FoundSlide::None => {}
+            FoundSlide::Unusable(error) => note(&format!("{} is not taken as a slide: {error}", path.display())),
+        }
+        Ok(None)
+    }
+
+    /// # Errors
+    /// Fails if a file cannot be read, or if some of the slide's files are missing or cut short.
+    pub(crate) fn examine(path: &Path) -> anyhow::Result<FoundSlide> {
+        if path.is_dir() {
+            return Self::dicom_series(path);
+        }
+        let Some(members) = Members::of(path) else { return Ok(FoundSlide::None) };
+        if members.found.is_empty() {
+            let missing = members.missing[..members.missing.len().min(3)].join(", ");
+            return Ok(FoundSlide::Unusable(SlideError::Damaged(format!("it needs {missing} beside it"))));
+        }
+        let (folder, name) = (parent(path), PathBuf::from(file_name(path)));
+        let paths = [name].into_iter().chain(members.files(folder)?);
+        let slide = Self::open(
+            path,
+            paths.map(|path| (path.to_string_lossy().replace(MAIN_SEPARATOR, "/"), folder.join(path))).collect(),
+        )?;
+        match Slide::open(slide.for_reading()) {
+            // A slide that cannot be shown is still stored whole.
+            Ok(_) | Err(SlideError::Unsupported(_) | SlideError::TooLarge(_)) => Ok(FoundSlide::Whole(slide.into())),
+            Err(error) => bail!("{error}. Copy all of its files from the scanner again"),
+        }
+    }
+
+    fn dicom_series(folder: &Path) -> anyhow::Result<FoundSlide> {
+        let names = members::list(folder).unwrap_or_default();
+        if !(1..=FILES_MAX).contains(&names.len()) || !names.iter().all(|name| is_dicom(&folder.join(name))) {
+            return Ok(FoundSlide::None);
+        }
+        let own = file_name(&local_fs::absolute(folder)?);
+        let slide = Self::open(
+            folder,
+            names.iter().map(|name| (format!("{own}/{}", name.display()), folder.join(name))).collect(),
+        )?;
+        Ok(match Slide::open(slide.for_reading()) {
+            Ok(_) => FoundSlide::Whole(slide.into()),
+            Err(SlideError::NotASlide(_)) => FoundSlide::None,
+            Err(error) => FoundSlide::Unusable(error),
+        })
+    }
+
+    fn open(path: &Path, paths: Vec<(String, PathBuf)>) -> anyhow::Result<Self> {
+        if paths.len() > FILES_MAX {
+            bail!("it has more than {FILES_MAX} files: pack them with 'zip -0' and upload that");
+        }
+        let (mut files, mut version) = (Vec::new(), String::new());
+        for (name, path) in paths {
+            let file = FileSource::open(&path)?;
+            let changed = changed_ns(&fs::metadata(&path)?);
+            writeln!(version, "{name} {} {} {}", file.size(), changed / NS_PER_S, changed % NS_PER_S)?;
+            files.push((name, Arc::new(OpenFile(file))));
+        }
+        Ok(Self { path: local_fs::absolute(path)?, zip: zip(&files), files, version })
+    }
+
+    /// Returns the paths in the archive, which begin at the folder that holds the main file or the DICOM folder.
+    pub(crate) fn paths(&self) -> impl Iterator<Item = &str> {
+        self.files.iter().map(|(path, _)| path.as_str())
+    }
+
+    /// The name of the archive.
+    pub(crate) fn file_name(&self) -> String {
+        format!("{}.zip", file_name(&self.path))
+    }
+
+    /// The key for resuming an upload to `destination`.
+    pub(crate) fn journal_key(&self, destination: &str) -> FileKey {
+        FileKey::of_address(&self.path.to_string_lossy(), self.size(), &self.version, destination)
+    }
+
+    /// The archive for the slide reader, which needs no checksums.
+    pub fn for_reading(&self) -> Arc<dyn ReadAt> {
+        Arc::new(zip(&self.files).without_checksums())
+    }
+}
+
+impl Source for SlideFiles {
+    fn name(&self) -> String {
+        self.path.display().to_string()
+    }
+
+    fn size(&self) -> u64 {
+        self.zip.len()
+    }
+
+    fn read_at(&self, buf: &mut [u8], offset: u64) -> io::Result<usize> {
+        let len = self.size().saturating_sub(offset).min(buf.len() as u64) as usize;
+        self.zip.read_exact_at(&mut buf[..len], offset.min(self.size()))?;
+        Ok(len)
+    }
+
+    fn is_unchanged(&self) -> io::Result<bool> {
+        self.files.iter().try_fold(true, |all, (_, file)| Ok(all && file.0.is_unchanged()?))
+    }
+
+    fn has_grown(&self) -> bool {
+        self.files.iter().any(|(_, file)| file.0.has_grown())
+    }
+}
+
+/// Adapts a file of the client to the slide reader.
+struct OpenFile(FileSource);
+
+impl ReadAt for OpenFile {
+    fn len(&self) -> u64 {
+        self.0.size()
+    }
+
+    fn read_exact_at(&self, mut buf: &mut [u8], mut offset: u64) -> io::Result<()> {
+        while !buf.is_empty() {
+            match self.0.read_at(buf, offset)? {
+                0 => return Err(io::ErrorKind::UnexpectedEof.into()),
+                len => (buf, offset) = (&mut buf[len..], offset + len as u64),
+            }
+        }
+        Ok(())
+    }
+}
+
+fn zip(files: &[(String, Arc<OpenFile>)]) -> ZipOfFiles {
+    ZipOfFiles::new(files.iter().map(|(name, file)| (name.clone(), Arc::clone(file) as _)).collect())
+}
+
+/// Leaves out the paths that belong to a slide which another of them is the main file of, as in `put *`.
+pub fn without_members(paths: &[PathBuf]) -> Vec<&PathBuf> {
+    let mut members = HashSet::new();
+    let absolute = |path: &Path| local_fs::absolute(path).unwrap_or_else(|_| path.to_owned());
+    for path in paths {
+        if !members.contains(&absolute(path)) {
+            let found = Members::of(path).unwrap_or_default().found;
+            members.extend(found.iter().map(|member| absolute(&parent(path).join(member))));
+        }
+    }
+    paths.iter().filter(|path| !members.contains(&absolute(path))).collect()
+}
+
+pub(crate) fn is_dicom(path: &Path) -> bool {
+    let mut magic = [0; 4];
+    path.is_file()
+        && FileSource::open(path).is_ok_and(|file| file.read_at(&mut magic, DICOM_MAGIC_AT).is_ok())
+        && &magic == b"DICM"
+}
+
+fn file_name(path: &Path) -> String {
+    path.file_name().unwrap_or_default().to_string_lossy().into_owned()
+}

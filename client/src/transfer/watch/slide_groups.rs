@@ -1,0 +1,127 @@
+//! Groups the scanned files that together are one slide, so that they settle and are uploaded together.
+
+use super::folder_scan::FileVersion;
+use crate::transfer::slide_files::{Members, is_dicom};
+use std::{
+    collections::{BTreeMap, HashMap, HashSet},
+    ffi::OsStr,
+    fs::File,
+    io::Read as _,
+    path::{Path, PathBuf},
+};
+
+/// A file, or a slide of several. Paths are relative to the watched folder.
+#[derive(Debug, Clone)]
+pub(super) struct WatchItem {
+    /// The file, a slide's main file, which may not exist yet, or the folder of a DICOM slide.
+    pub(super) path: PathBuf,
+    pub(super) version: FileVersion,
+    /// The files of a slide. Empty for a single file.
+    pub(super) parts: Vec<(PathBuf, FileVersion)>,
+}
+
+/// The result of inspecting a file.
+#[derive(Debug, Clone)]
+struct FileFacts {
+    members: Option<Members>,
+    is_dicom: bool,
+    is_mirax_part: bool,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct SlideGroups {
+    facts: HashMap<(PathBuf, FileVersion), FileFacts>,
+    /// Groups that turned out not to be slides.
+    ordinary: HashSet<FileVersion>,
+}
+
+impl SlideGroups {
+    pub(super) fn mark_ordinary(&mut self, item: &WatchItem) {
+        self.ordinary.insert(item.version.clone());
+    }
+
+    /// Takes sorted files, and returns sorted items.
+    pub(super) fn group(&mut self, root: &Path, files: Vec<(PathBuf, FileVersion)>) -> Vec<WatchItem> {
+        let mut known = std::mem::take(&mut self.facts);
+        // By file or folder, the main file of its slide.
+        let (mut owners, mut dicom_folders) = (HashMap::<PathBuf, PathBuf>::new(), HashMap::new());
+        for file @ (path, _) in &files {
+            let folder = path.parent().unwrap_or(Path::new(""));
+            let facts = known
+                .remove(file)
+                .filter(|facts| facts.members.as_ref().is_none_or(|members| members.missing.is_empty()));
+            let facts = facts.unwrap_or_else(|| FileFacts::read(&root.join(path)));
+            if let Some(members) = facts.members.as_ref().filter(|_| !owners.contains_key(path)) {
+                owners.extend(
+                    members
+                        .found
+                        .iter()
+                        .map(|member| folder.join(member))
+                        .chain([path.clone()])
+                        .map(|member| (member, path.clone())),
+                );
+            } else if let Some((folder, main)) = expected_main_file(path, &facts) {
+                owners.entry(folder.to_owned()).or_insert(main);
+            }
+            *dicom_folders.entry(folder).or_insert(folder != Path::new("")) &= facts.is_dicom;
+            self.facts.insert(file.clone(), facts);
+        }
+        let dicom_folders =
+            dicom_folders.into_iter().filter(|(_, is_dicom)| *is_dicom).map(|(folder, _)| folder.to_owned());
+        let dicom_folders: HashSet<_> = dicom_folders.collect();
+        let (mut items, mut slides) = (Vec::new(), BTreeMap::<PathBuf, Vec<_>>::new());
+        let single = |(path, version)| WatchItem { path, version, parts: Vec::new() };
+        for file in files {
+            let owner =
+                file.0.ancestors().find_map(|path| owners.get(path)).or_else(|| dicom_folders.get(file.0.parent()?));
+            match owner {
+                Some(main) => slides.entry(main.clone()).or_default().push(file),
+                None => items.push(single(file)),
+            }
+        }
+        for (path, parts) in slides {
+            let versions = || parts.iter().map(|(_, version)| version);
+            let version = FileVersion {
+                // Differs from the version of the main file alone.
+                inode: versions().fold(u64::MAX, |sum, version| sum.wrapping_add(version.inode)),
+                size: versions().map(|version| version.size).sum(),
+                modified: versions().map(|version| version.modified).max().unwrap_or(0),
+                changed: versions().map(|version| version.changed).max().unwrap_or(0),
+            };
+            if self.ordinary.contains(&version) {
+                items.extend(parts.into_iter().map(single));
+            } else {
+                items.push(WatchItem { path, version, parts });
+            }
+        }
+        items.sort_unstable_by(|one, other| one.path.cmp(&other.path));
+        items
+    }
+}
+
+impl FileFacts {
+    fn read(file: &Path) -> Self {
+        let name = file.file_name().unwrap_or_default().to_string_lossy().to_lowercase();
+        // The index and the data files begin with their version.
+        let mut start = [0; 4];
+        let is_data = (name.starts_with("data") || name.starts_with("index")) && name.ends_with(".dat");
+        let has_version =
+            is_data && File::open(file).and_then(|mut file| file.read_exact(&mut start)).is_ok() && &start == b"01.0";
+        Self {
+            members: Members::of(file),
+            is_dicom: is_dicom(file),
+            is_mirax_part: has_version || name == "slidedat.ini",
+        }
+    }
+}
+
+/// Scanners may write a slide's folder before its main file. Returns both, if the file is typical of such a folder.
+fn expected_main_file<'a>(path: &'a Path, facts: &FileFacts) -> Option<(&'a Path, PathBuf)> {
+    if facts.is_mirax_part {
+        let folder = path.parent()?;
+        return Some((folder, folder.with_file_name(format!("{}.mrxs", folder.file_name()?.display()))));
+    }
+    let folder = path.parent().filter(|_| path.extension() == Some(OsStr::new("ets")))?.parent()?;
+    let stem = folder.file_name()?.to_str()?.strip_prefix('_')?.strip_suffix('_')?;
+    Some((folder, folder.with_file_name(format!("{stem}.vsi"))))
+}

@@ -1,0 +1,147 @@
+//! `cluster replicate`: copies a space, or the cases of a team, to another cluster.
+
+use crate::{
+    commands::{Context, GlobalArgs, arguments::names},
+    config::parse_duration,
+    interrupt::Interrupt,
+    terminal::span,
+};
+use anyhow::{Context as _, bail};
+use clap::Args;
+use microtome_client::{
+    check_address,
+    transfer::replicate::{self, AT_TARGET, ReplicateOptions, Status},
+};
+use microtome_proto::{
+    limits::{LIFE_S_MAX, POPULATION_MAX},
+    site::SiteScope,
+};
+use std::{path::PathBuf, time::Duration};
+
+/// Replicates a space.
+#[derive(Debug, Args)]
+pub(crate) struct ReplicateArgs {
+    /// Space to copy; --server, --token and --ca select its cluster
+    #[arg(required_unless_present = "team")]
+    space: Option<String>,
+    /// Copy the cases of this team instead of a space
+    #[arg(long, value_name = "TEAM", conflicts_with_all = ["space", "to_space"], requires = "to_team")]
+    team: Option<String>,
+    /// Team in the target cluster that gets the cases
+    #[arg(long, value_name = "TEAM", requires = "team", conflicts_with = "space")]
+    to_team: Option<String>,
+    /// URL of the target cluster; separate several with commas
+    #[arg(long, value_name = "URL", required = true, value_delimiter = ',', value_parser = check_address)]
+    to: Vec<String>,
+    /// Space in the target cluster [default: the same name]
+    #[arg(long, value_name = "NAME")]
+    to_space: Option<String>,
+    /// Token for the target; defaults to the one saved by 'microtome login --server URL'
+    #[arg(long, value_name = "TOKEN", env = "MICROTOME_TO_TOKEN", hide_env_values = true)]
+    to_token: Option<String>,
+    /// CA certificates for verifying the target; defaults to the system trust store
+    #[arg(long, value_name = "FILE", env = "MICROTOME_TO_CA")]
+    to_ca: Option<PathBuf>,
+    /// Keep running, and copy files as they arrive
+    #[arg(long)]
+    follow: bool,
+    /// Show what is missing and the delay, and change nothing
+    #[arg(long, conflicts_with_all = ["follow", "delete", "overwrite"])]
+    status: bool,
+    /// Longest acceptable delay, such as 30m or 4h, for --status and for 'microtome status' [default there: 26h, or 1h
+    /// with --follow]
+    #[arg(long, value_name = "TIME", value_parser = parse_duration)]
+    max_delay: Option<Duration>,
+    /// How long the target keeps deleted and overwritten copies in its trash
+    #[arg(long, value_name = "TIME", default_value = "30d", value_parser = parse_keep)]
+    keep: u64,
+    /// After a restore of the source and its review, change and delete copies that may be newer
+    #[arg(long, conflicts_with_all = ["follow", "status"])]
+    accept_restore: bool,
+    /// Move replicated files to the target's trash once they have left the source
+    #[arg(long)]
+    delete: bool,
+    /// Allow --delete to remove more than half of the replicated files
+    #[arg(long, requires = "delete")]
+    force: bool,
+    /// Also replace files at the target that were not replicated from this space
+    #[arg(long)]
+    overwrite: bool,
+    /// Number of replicas at the target [default: the target's setting]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=i64::from(POPULATION_MAX)))]
+    population: Option<u32>,
+    /// Number of files copied concurrently
+    #[arg(long, value_name = "N", default_value_t = 4, value_parser = clap::value_parser!(u8).range(1..=32))]
+    jobs: u8,
+    /// Give up if no archived file is restored for this long; --follow waits indefinitely
+    #[arg(long, value_name = "TIME", default_value = "1h", value_parser = parse_duration)]
+    restore_timeout: Duration,
+}
+
+fn parse_keep(text: &str) -> Result<u64, String> {
+    let seconds = parse_duration(text)?.as_secs();
+    (1..=LIFE_S_MAX).contains(&seconds).then_some(seconds).ok_or_else(|| "expected 1s to 99y".to_owned())
+}
+
+/// Runs the command until it is done or interrupted.
+pub(super) async fn run(context: &Context, args: &ReplicateArgs) -> anyhow::Result<()> {
+    let from = names::optional(context, args.team.as_deref(), names::team).await?;
+    let from = from.map_or_else(|| SiteScope::Space(args.space.clone().unwrap_or_default()), SiteScope::Team);
+    let mut to = args.to_space.clone().map_or_else(|| from.clone(), SiteScope::Space);
+    let target = connect_target(context, args).await.context(AT_TARGET);
+    if let Some(team) = &args.to_team {
+        to = SiteScope::Team(match (&target, names::id(team)) {
+            (_, Some(id)) => id,
+            (Ok(target), None) => names::team(target, team).await.context(AT_TARGET)?,
+            (Err(_), None) => return target.map(drop),
+        });
+    }
+    let ReplicateArgs { follow, max_delay, accept_restore, delete, force, overwrite, population, jobs, .. } = *args;
+    let options = ReplicateOptions {
+        from,
+        to,
+        follow,
+        max_delay,
+        keep_s: args.keep,
+        accept_restore,
+        delete,
+        force,
+        overwrite,
+        population,
+        jobs,
+        restore_timeout: args.restore_timeout,
+    };
+    let source = context.transfers();
+    if target.is_err() && !args.status {
+        replicate::report_failed_start(&source, &args.to, &options).await;
+    }
+    let target = target?.transfers();
+    let print =
+        |status: &Status| context.display.suspend(|| context.terminal.record_or_line(status, &status.to_string()));
+    if !args.status {
+        let stopped = || format!("stopped replicating {}: run the same command to resume", options.from);
+        return Interrupt::listen()?.during(replicate::run(&source, &target, &options, &print), stopped).await;
+    }
+    let status = replicate::status(&source, &target, &options).await?;
+    print(&status)?;
+    if let Some(max) = max_delay.map(|max| max.as_secs()).filter(|max| status.delay_s > *max) {
+        bail!(
+            "the delay is longer than {}: check that 'microtome cluster replicate' is running, and its log",
+            span(max)
+        );
+    }
+    Ok(())
+}
+
+/// The target never gets the source's token or trusts its authorities.
+async fn connect_target(source: &Context, args: &ReplicateArgs) -> anyhow::Result<Context> {
+    let token = args.to_token.clone().filter(|token| !token.is_empty());
+    let has_token = token.is_some();
+    let target = Context::new(GlobalArgs {
+        server: args.to.clone(),
+        token,
+        ca: args.to_ca.clone(),
+        json: source.terminal.json,
+    })?;
+    if has_token { Ok(target) } else { target.with_login().await }
+}

@@ -1,0 +1,122 @@
+//! `put`: uploads files and folders.
+
+use super::replication_wait::wait_for_replicas;
+use crate::{
+    commands::{
+        Context,
+        arguments::upload_options::{FolderArgs, StorageArgs},
+    },
+    interrupt::Interrupt,
+    terminal::{note, size},
+};
+use clap::Args;
+use microtome_client::transfer::{
+    failure::WrongUsage,
+    put::{self, PutOptions, Stored, TransferReport},
+    slide_files,
+};
+use std::path::{Path, PathBuf};
+
+/// Uploads files.
+#[derive(Debug, Args)]
+pub(crate) struct PutArgs {
+    /// Files or folders to upload; folders are uploaded recursively and require --space or --case. An MRXS, VSI, VMS,
+    /// VMU or OME-TIFF with its other files, or the folder of a DICOM slide, is stored as one ZIP file
+    #[arg(required = true, value_name = "FILE")]
+    files: Vec<PathBuf>,
+    /// Media type of the files; by default inferred from their names. With it, each file is stored by itself
+    #[arg(long, value_name = "TYPE")]
+    media_type: Option<String>,
+    /// Space to upload to
+    #[arg(long, value_name = "NAME")]
+    space: Option<String>,
+    /// Key of the file in the space, or a prefix for all keys if it ends in a slash; an existing file is replaced once
+    /// the upload is complete
+    #[arg(long, value_name = "KEY")]
+    key: Option<String>,
+    /// Make the files visible only in your own space, not in 'public'
+    #[arg(long)]
+    private: bool,
+    /// Hash the files first and skip those that are already stored; always enabled for folders
+    #[arg(long)]
+    once: bool,
+    #[command(flatten)]
+    store: StorageArgs,
+    /// Wait until all replicas are verified, not only the first
+    #[arg(long)]
+    wait: bool,
+    #[command(flatten)]
+    folder: FolderArgs,
+}
+
+/// Uploads the files, one after the other.
+pub(crate) async fn run(context: &Context, args: PutArgs) -> anyhow::Result<()> {
+    let PutArgs { files, media_type, space, key, private, once, store, wait, folder } = args;
+    let (store, folder) = (store.resolve(context).await?, folder.resolve()?);
+    let options = PutOptions { media_type, space, key, private, once, wait, store, folder };
+    let files: Vec<_> = files.into_iter().flat_map(expand_wildcards).collect();
+    let files =
+        if options.media_type.is_some() { files.iter().collect() } else { slide_files::without_members(&files) };
+    if files.len() > 1 && options.key.as_ref().is_some_and(|key| !key.ends_with('/')) {
+        let message = "a key identifies a single file: end it with a slash to use it as a prefix for several files";
+        return Err(WrongUsage(message.to_owned()).into());
+    }
+    let mut interrupt = Interrupt::listen()?;
+    if let [path] = files.as_slice() {
+        return store_and_print(context, &options, path, &mut interrupt).await;
+    }
+    let mut tally = context.transfers().outcome_counter();
+    for path in &files {
+        tally.count(&path.display().to_string(), store_and_print(context, &options, path, &mut interrupt).await)?;
+        if tally.is_cluster_unreachable() {
+            break;
+        }
+    }
+    tally.finish(files.len(), "stored")
+}
+
+/// The shells of Windows leave `*` and `?` to the program. Brackets are ordinary letters there.
+fn expand_wildcards(path: PathBuf) -> Vec<PathBuf> {
+    let pattern = path.to_str().filter(|_| cfg!(windows) && !path.exists()).map(|text| text.replace('[', "[[]"));
+    let options = glob::MatchOptions { case_sensitive: false, require_literal_leading_dot: true, ..Default::default() };
+    let found =
+        pattern.and_then(|pattern| glob::glob_with(&pattern, options).ok()?.collect::<Result<Vec<_>, _>>().ok());
+    found.filter(|found| !found.is_empty()).unwrap_or_else(|| vec![path])
+}
+
+async fn store_and_print(
+    context: &Context,
+    options: &PutOptions,
+    path: &Path,
+    interrupt: &mut Interrupt,
+) -> anyhow::Result<()> {
+    let transfers = context.transfers();
+    let mut material =
+        match interrupt.during(put::store(&transfers, options, path), || context.display.interrupted(path)).await? {
+            Stored::Folder(report) => return print_report(context, report),
+            Stored::File(material) => *material,
+        };
+    if options.wait {
+        let (path, id) = (path.display(), &material.id);
+        let message = || format!("interrupted: {path} is stored as {id}, and replication continues in the background");
+        material = interrupt.during(wait_for_replicas(&context.client, &material, || Ok(())), message).await?;
+    }
+    context.terminal.record_or_line(&material, &format!("{}  {}", material.id, context.client.page_url(&material.view)))
+}
+
+/// Returns an error if any file failed.
+pub(super) fn print_report(context: &Context, report: TransferReport) -> anyhow::Result<()> {
+    if context.terminal.json {
+        context.terminal.document(&report)?;
+    } else {
+        let TransferReport { stored, bytes, already_there, failed, left_out, .. } = &report;
+        for (reason, count) in left_out {
+            note(&format!("skipped: {count} {reason}"));
+        }
+        let failed = if *failed > 0 { format!(", {failed} failed") } else { String::new() };
+        context
+            .terminal
+            .line(&format!("{stored} stored ({}), {already_there} already present{failed}", size(*bytes)))?;
+    }
+    report.into_result()
+}

@@ -1,0 +1,238 @@
+//! `spaces`: manages spaces, their members and their quotas.
+
+mod export;
+
+use super::Context;
+use crate::{
+    config::{Size, parse_duration},
+    terminal::{name_of, note, size, time},
+};
+use clap::{Args, Subcommand, ValueEnum};
+use comfy_table::Cell;
+use microtome_client::{fetch_all_pages, transfer::failure::WrongUsage};
+use microtome_proto::{
+    Code,
+    pipeline::PipelineLimits,
+    redaction::Redaction,
+    space::{Member, PatchSpace, Space, SpaceRole, Visibility},
+};
+use std::time::Duration;
+
+/// Manages spaces, their permissions and their quotas.
+#[derive(Debug, Subcommand)]
+pub(crate) enum SpacesCommand {
+    /// List the spaces that you have access to
+    Ls,
+    /// Show a space
+    Show(SpaceNameArgs),
+    /// Create or update a space; omitted settings are left unchanged
+    Set(Box<SetSpaceArgs>),
+    /// Delete a space, which must be empty
+    Rm(SpaceNameArgs),
+    /// Export spaces to a folder
+    Export(Box<export::ExportArgs>),
+}
+
+/// Selects a space by name.
+#[derive(Debug, Args)]
+pub(crate) struct SpaceNameArgs {
+    /// Space name
+    name: String,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+enum VisibilityArg {
+    /// Members only
+    Private,
+    /// Anyone with a token that allows reading
+    Public,
+    /// Anyone, without a token
+    Anonymous,
+}
+
+/// See [`SpacesCommand::Set`].
+#[derive(Debug, Args)]
+pub(crate) struct SetSpaceArgs {
+    /// Space name
+    name: String,
+    /// Read access to the space's files
+    #[arg(long, value_enum)]
+    visibility: Option<VisibilityArg>,
+    /// Set a member's role (dropper, reader, writer or manager), such as user:u-7=writer or team:t-2=reader
+    #[arg(long = "member", value_name = "MEMBER=ROLE", value_parser = parse_member)]
+    members: Vec<(Member, SpaceRole)>,
+    /// Remove a member
+    #[arg(long = "no-member", value_name = "MEMBER")]
+    no_members: Vec<Member>,
+    /// What to hide in links, and from those who may only read: nothing, label or identifiers
+    #[arg(long, value_name = "WHAT")]
+    hide: Option<Redaction>,
+    /// What to hide from one user or team, such as user:u-7=identifiers or team:t-2=nothing
+    #[arg(long, value_name = "MEMBER=WHAT", value_parser = parse_hidden)]
+    hide_from: Vec<(Member, Redaction)>,
+    /// Maximum total size, such as 500GiB, or 'none'
+    #[arg(long, value_name = "SIZE", value_parser = or_none::<Size>)]
+    quota: Option<OptionalLimit<Size>>,
+    /// Maximum total size per owner, or 'none'
+    #[arg(long, value_name = "SIZE", value_parser = or_none::<Size>)]
+    quota_per_owner: Option<OptionalLimit<Size>>,
+    /// Delete materials after this time, such as 30m, 12h or 7d, or 'none'
+    #[arg(long, value_name = "TIME", value_parser = span_or_none)]
+    expires_in: Option<OptionalLimit<Duration>>,
+    /// Delete materials that have not been read for this time, or 'none'
+    #[arg(long, value_name = "TIME", value_parser = span_or_none)]
+    idle_expires_in: Option<OptionalLimit<Duration>>,
+    /// URL path at which a previous system served the files, such as /v1/AUTH_lab/reports; requests below it are routed
+    /// to this space; 'none' clears the list
+    #[arg(long = "former-address", value_name = "PATH")]
+    former_addresses: Vec<String>,
+    /// Let the space's writers install pipelines: 'default', limits such as memory_mb=16384,gpus=1, or 'none'
+    #[arg(long, value_name = "LIMITS", value_parser = parse_pipeline_limits)]
+    pipelines: Option<OptionalLimit<PipelineLimits>>,
+}
+
+/// A limit, or `None` if the argument was 'none'.
+#[derive(Debug, Clone, Copy)]
+struct OptionalLimit<T>(Option<T>);
+
+fn or_none<T: std::str::FromStr>(text: &str) -> Result<OptionalLimit<T>, T::Err> {
+    if text == "none" { Ok(OptionalLimit(None)) } else { text.parse().map(|value| OptionalLimit(Some(value))) }
+}
+
+fn span_or_none(text: &str) -> Result<OptionalLimit<Duration>, String> {
+    if text == "none" { Ok(OptionalLimit(None)) } else { parse_duration(text).map(|value| OptionalLimit(Some(value))) }
+}
+
+fn parse_pipeline_limits(text: &str) -> Result<OptionalLimit<PipelineLimits>, String> {
+    match text {
+        "none" => Ok(OptionalLimit(None)),
+        "default" => Ok(OptionalLimit(Some(PipelineLimits::default()))),
+        _ => toml::from_str(&text.replace(',', "\n"))
+            .map(|limits| OptionalLimit(Some(limits)))
+            .map_err(|error| error.message().to_owned()),
+    }
+}
+
+fn parse_member(text: &str) -> Result<(Member, SpaceRole), String> {
+    let (member, role) = text.split_once('=').ok_or("expected MEMBER=ROLE, such as user:u-7=writer")?;
+    let role =
+        serde_json::from_value(role.into()).map_err(|_| "the role must be dropper, reader, writer or manager")?;
+    Ok((member.parse().map_err(|error: microtome_proto::space::InvalidMember| error.to_string())?, role))
+}
+
+fn parse_hidden(text: &str) -> Result<(Member, Redaction), String> {
+    let (member, hide) = text.split_once('=').ok_or("expected MEMBER=WHAT, such as user:u-7=identifiers")?;
+    Ok((member.parse::<Member>().map_err(|error| error.to_string())?, hide.parse()?))
+}
+
+pub(crate) async fn run(context: &Context, command: SpacesCommand) -> anyhow::Result<()> {
+    match command {
+        SpacesCommand::Ls => list(context).await,
+        SpacesCommand::Show(SpaceNameArgs { name }) => print_space(context, &context.client.space(&name).await?),
+        SpacesCommand::Set(set) => {
+            let patch = set.patch()?;
+            let changed = match context.client.patch_space(&set.name, &patch).await {
+                Err(error) if error.code() == Some(Code::NotFound) => context.client.put_space(&set.name, &patch).await,
+                other => other,
+            };
+            print_space(context, &changed?)
+        }
+        SpacesCommand::Export(options) => Box::pin(export::run(context, *options)).await,
+        SpacesCommand::Rm(SpaceNameArgs { name }) => {
+            context.client.delete_space(&name).await?;
+            context.terminal.done(&format!("deleted the space '{name}'"))
+        }
+    }
+}
+
+impl SetSpaceArgs {
+    fn patch(&self) -> Result<PatchSpace, WrongUsage> {
+        let visibility = self.visibility.map(|arg| match arg {
+            VisibilityArg::Private => Visibility::Private,
+            VisibilityArg::Public => Visibility::Public,
+            VisibilityArg::Anonymous => Visibility::Anonymous,
+        });
+        let members = self.members.iter().map(|(member, role)| (member.clone(), Some(*role)));
+        let members = members.chain(self.no_members.iter().map(|member| (member.clone(), None)));
+        let bytes = |limit: Option<OptionalLimit<Size>>| limit.map(|limit| limit.0.map(|size| size.0));
+        let seconds = |limit: Option<OptionalLimit<Duration>>| limit.map(|limit| limit.0.map(|span| span.as_secs()));
+        let patch = PatchSpace {
+            visibility,
+            members: members.collect(),
+            hide: self.hide,
+            pipelines: self.pipelines.map(|limits| limits.0),
+            hide_from: self.hide_from.iter().cloned().collect(),
+            quota_bytes: bytes(self.quota),
+            quota_bytes_per_owner: bytes(self.quota_per_owner),
+            expires_in_s: seconds(self.expires_in),
+            idle_expires_in_s: seconds(self.idle_expires_in),
+            former_addresses: (!self.former_addresses.is_empty())
+                .then(|| self.former_addresses.iter().filter(|address| *address != "none").cloned().collect()),
+        };
+        if patch.members.len() < self.members.len() + self.no_members.len() {
+            return Err(WrongUsage("a member is specified more than once".to_owned()));
+        }
+        Ok(patch)
+    }
+}
+
+async fn list(context: &Context) -> anyhow::Result<()> {
+    let spaces = fetch_all_pages(async |query| context.client.spaces(&query).await).await?;
+    if context.terminal.json {
+        return context.terminal.document(&spaces);
+    }
+    if spaces.is_empty() {
+        note("no spaces yet: create one with 'microtome spaces set NAME'");
+        return Ok(());
+    }
+    let row = |space: &Space| {
+        vec![
+            Cell::new(&space.name),
+            Cell::new(name_of(&space.description.visibility)),
+            Cell::new(space.materials),
+            Cell::new(size(space.bytes)),
+            Cell::new(space.description.quota_bytes.map_or_else(|| "none".to_owned(), size)),
+        ]
+    };
+    let rows = spaces.iter().map(row).collect();
+    context.terminal.table(&["SPACE", "VISIBILITY", "MATERIALS", "SIZE", "QUOTA"], rows, &[2, 3, 4])
+}
+
+fn print_space(context: &Context, space: &Space) -> anyhow::Result<()> {
+    if context.terminal.json {
+        return context.terminal.document(space);
+    }
+    let settings = &space.description;
+    let bytes = |quota: Option<u64>| quota.map_or_else(|| "none".to_owned(), size);
+    let mut pairs = vec![
+        ("space", space.name.clone()),
+        ("visibility", name_of(&settings.visibility)),
+        ("materials", format!("{}, {}", space.materials, size(space.bytes))),
+        ("quota", bytes(settings.quota_bytes)),
+        ("quota per owner", bytes(settings.quota_bytes_per_owner)),
+    ];
+    pairs.extend(settings.expires_in_s.map(|seconds| ("expires in", format!("{seconds} s"))));
+    pairs.extend(settings.idle_expires_in_s.map(|seconds| ("idle expiry", format!("{seconds} s"))));
+    pairs.extend(settings.former_addresses.iter().map(|address| ("former address", address.clone())));
+    pairs.extend((!settings.hide.is_nothing()).then(|| ("hides", settings.hide.to_string())));
+    pairs.extend(settings.hide_from.iter().map(|(member, hide)| ("hides from", format!("{member}  {hide}"))));
+    let limits = settings.pipelines.and_then(|limits| toml::to_string(&limits).ok());
+    pairs.extend(limits.map(|limits| ("pipelines", limits.trim().replace(" = ", "=").replace('\n', ","))));
+    pairs.extend(space.created_at.map(|at| ("described", time(at))));
+    pairs.extend(settings.members.iter().map(|(member, role)| ("member", format!("{member}  {}", name_of(role)))));
+    context.terminal.pairs(&pairs)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn members_and_limits_are_read() {
+        assert_eq!(parse_member("user:u-7=writer").unwrap(), ("user:u-7".parse().unwrap(), SpaceRole::Writer));
+        assert!(["u-7=writer", "user:u-7", "user:u-7=boss"].iter().all(|text| parse_member(text).is_err()));
+        assert_eq!(or_none::<Size>("10 GiB").unwrap().0, Some(Size(10 << 30)));
+        assert!(or_none::<Size>("none").unwrap().0.is_none() && or_none::<Size>("much").is_err());
+        assert_eq!(span_or_none("7d").unwrap().0, Some(Duration::from_secs(7 * 86_400)));
+    }
+}
