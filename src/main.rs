@@ -1,22 +1,27 @@
 //! The `microtome` binary: servers, client commands and the demo.
 
 #![cfg_attr(test, allow(clippy::unwrap_used, clippy::expect_used, clippy::panic))]
+// The full build finds dead code. This one lacks some callers of shared helpers.
+#![cfg_attr(not(servers), allow(dead_code))]
 
 mod commands;
+#[cfg(servers)]
 mod config;
 mod failure;
-#[cfg(target_env = "gnu")]
+#[cfg(all(servers, target_env = "gnu"))]
 mod freed_memory;
 mod interrupt;
 mod progress;
 mod terminal;
 mod transfer_display;
+mod user_input;
 
 use clap::Parser as _;
 use std::{io::Write as _, process::ExitCode, time::Duration};
 
 fn main() -> ExitCode {
     // Must run before any thread starts, so that everything after it inherits the sandbox.
+    #[cfg(servers)]
     if std::env::args_os().nth(1).is_some_and(|command| command == microtome_pipeline::CONFINE) {
         return failed(&anyhow::Error::new(microtome_pipeline::confine()).context("cannot confine a program"));
     }
@@ -28,6 +33,14 @@ fn main() -> ExitCode {
         Ok(program) => program,
         Err(error) if error.use_stderr() && std::env::args_os().any(|argument| argument == "--json") => {
             return failure::report_usage(&error);
+        }
+        #[cfg(not(servers))]
+        Err(error) if error.kind() == clap::error::ErrorKind::InvalidSubcommand => {
+            let _ = error.print();
+            terminal::note(
+                "this build is only a client: servers, their setup, backups and 'pipelines install' need the full build for Linux",
+            );
+            return ExitCode::from(2);
         }
         Err(error) => error.exit(),
     };

@@ -3,6 +3,8 @@
 //! Any text may come from another user, so everything here escapes control characters. Commands write nowhere else.
 
 mod escaping;
+#[cfg(servers)]
+pub(crate) mod log_fields;
 
 pub(crate) use escaping::one_line;
 
@@ -12,13 +14,9 @@ use microtome_client::transfer::failure::Interrupted;
 use microtome_proto::Timestamp;
 use serde::Serialize;
 use std::{
-    env, fmt,
+    env,
     io::{self, IsTerminal as _, Write as _},
     sync::atomic::{AtomicBool, Ordering},
-};
-use tracing_subscriber::{
-    field::RecordFields,
-    fmt::format::{DefaultFields, FormatFields, Writer},
 };
 
 /// Whether messages on standard error are JSON too.
@@ -128,17 +126,6 @@ impl DataOutput {
         out.write_all(escaped.as_ref().map_or(bytes, String::as_bytes))
             .and_then(|()| out.flush())
             .map_err(output_failed)
-    }
-}
-
-/// Formats the fields of a server's log entry, which may quote a request.
-pub(crate) struct LogFields;
-
-impl<'writer> FormatFields<'writer> for LogFields {
-    fn format_fields<R: RecordFields>(&self, mut writer: Writer<'writer>, fields: R) -> fmt::Result {
-        let mut text = String::new();
-        DefaultFields::new().format_fields(Writer::new(&mut text), fields)?;
-        writer.write_str(&escaping::message(&text))
     }
 }
 

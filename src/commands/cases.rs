@@ -6,8 +6,8 @@ use crate::{
         Context,
         materials::{daily_verbs, find},
     },
-    config::parse_duration,
     terminal::time,
+    user_input::values::parse_duration,
 };
 use clap::{Args, Subcommand};
 use comfy_table::Cell;

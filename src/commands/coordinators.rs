@@ -1,6 +1,6 @@
 //! `coordinators`: runs a coordinator, and changes the raft membership of a running cluster.
 
-use super::{Context, cluster::overview, serve};
+use super::{Context, cluster::overview};
 use crate::terminal::note;
 use clap::{Args, Subcommand};
 use microtome_client::{check_address, transfer::failure::NotFound};
@@ -15,7 +15,8 @@ pub(crate) enum CoordinatorsCommand {
     /// List the coordinators
     Ls,
     /// Run a coordinator
-    Serve(Box<serve::CoordinatorArgs>),
+    #[cfg(servers)]
+    Serve(Box<super::serve::CoordinatorArgs>),
     /// Add a coordinator that was started with an empty data folder; it becomes a voter once it has caught up
     Add(AddCoordinatorArgs),
     /// Permanently remove a coordinator; stop its process afterwards
@@ -49,7 +50,10 @@ pub(crate) async fn run(context: &Context, command: CoordinatorsCommand) -> anyh
     let options = |dry_run| OperationOptions { dry_run, force: false };
     let (members, done, dry_run) = match command {
         CoordinatorsCommand::Ls => return overview::coordinators(context, &context.client.cluster().await?),
-        CoordinatorsCommand::Serve(options) => return Box::pin(serve::coordinator(context.terminal, *options)).await,
+        #[cfg(servers)]
+        CoordinatorsCommand::Serve(options) => {
+            return Box::pin(super::serve::coordinator(context.terminal, *options)).await;
+        }
         CoordinatorsCommand::Add(AddCoordinatorArgs { id, url, dry_run }) => {
             let members = context.client.add_coordinator(&AddCoordinator { id, url }, options(dry_run)).await?;
             (members, format!("added coordinator {id}: add it to 'coordinators' on every server"), dry_run)

@@ -28,7 +28,7 @@ const GROUPS: &[(&str, &[&str])] = &[
             "cases add Pathology S26-1202",
             "spaces set lab --quota 500GiB",
             "shares add lab --for 30d",
-            "pipelines new count-cells",
+            "pipelines ls",
             "runs logs r-1",
             "batches ls",
             "schedules run nightly",
@@ -36,8 +36,8 @@ const GROUPS: &[(&str, &[&str])] = &[
             "users add ada",
             "teams add-member Pathology ada",
             "nodes drain node-2 --wait",
-            "coordinators serve",
-            "cluster backup cluster.backup",
+            "coordinators ls",
+            "cluster audit",
         ],
     ),
 ];
@@ -50,8 +50,8 @@ pub(crate) fn overview() -> String {
         lines.push(format!("\n{title}:"));
         for example in *examples {
             let name = example.split(' ').next().unwrap_or_default();
-            let summary =
-                cli.find_subcommand(name).and_then(|command| command.get_about()).cloned().unwrap_or_default();
+            // A build without the servers has no demo.
+            let Some(summary) = cli.find_subcommand(name).and_then(|command| command.get_about()) else { continue };
             lines.push(format!("  {name:14}{:53}{example}", summary.to_string()));
         }
     }

@@ -9,6 +9,7 @@ mod cluster;
 pub(crate) mod compat;
 mod completions_and_man;
 mod coordinators;
+#[cfg(servers)]
 mod demo;
 pub(crate) mod help;
 mod materials;
@@ -16,6 +17,7 @@ mod nodes;
 mod pipelines;
 mod runs;
 mod schedules;
+#[cfg(servers)]
 mod serve;
 mod shares;
 mod slides;
@@ -25,10 +27,10 @@ mod teams;
 mod users;
 
 use crate::{
-    config::find_misspelt_variables,
     failure,
     terminal::{Terminal, note},
     transfer_display::TransferDisplay,
+    user_input::typo_suggestions::find_misspelt_variables,
 };
 use account::login;
 use clap::{Args, Parser, Subcommand};
@@ -81,6 +83,7 @@ struct GlobalArgs {
 #[derive(Debug, Subcommand)]
 enum Command {
     /// Start a local demo cluster with a slide
+    #[cfg(servers)]
     Demo(demo::DemoArgs),
     /// Log in with a user name and password
     Login(login::LoginArgs),
@@ -157,15 +160,17 @@ impl Command {
     /// Whether the command calls the cluster as the logged-in user.
     fn uses_login(&self) -> bool {
         match self {
+            #[cfg(servers)]
             Self::Cluster(command) => command.uses_login(),
-            Self::Demo(_)
-            | Self::Login(_)
+            Self::Login(_)
             | Self::Completions(_)
             | Self::Man(_)
             | Self::Account(account::AccountCommand::Register(_))
+            | Self::Slides(slides::SlidesCommand::LocalFile(_)) => false,
+            #[cfg(servers)]
+            Self::Demo(_)
             | Self::Coordinators(coordinators::CoordinatorsCommand::Serve(_))
             | Self::Nodes(nodes::NodesCommand::Serve(_))
-            | Self::Slides(slides::SlidesCommand::LocalFile(_))
             | Self::Pipelines(pipelines::PipelinesCommand::New(_) | pipelines::PipelinesCommand::Pack(_)) => false,
             _ => true,
         }
@@ -234,6 +239,7 @@ pub(crate) async fn run(program: Cli) -> anyhow::Result<()> {
     }
     let context = &context;
     match program.command {
+        #[cfg(servers)]
         Command::Demo(options) => Box::pin(demo::run(context.terminal, options)).await,
         Command::Login(options) => login::log_in(context, options).await,
         Command::Put(options) => Box::pin(put::run(context, options)).await,

@@ -1,8 +1,9 @@
 //! `microtome coordinators serve` and `microtome nodes serve`: run a server until it receives a stop signal.
 
 use crate::{
-    config::{ConfigError, ConfigFlags, ConfigLayers, parse_pair, unreachable_loopback},
-    terminal::Terminal,
+    config::{ConfigError, ConfigFlags, ConfigLayers, unreachable_loopback},
+    terminal::{Terminal, log_fields::LogFields},
+    user_input::values::parse_pair,
 };
 use anyhow::Context as _;
 use clap::{Args, ValueEnum};
@@ -209,7 +210,7 @@ fn log_to_stderr(format: LogFormat) -> Result<(), ConfigError> {
     let log = tracing_subscriber::fmt().with_env_filter(filter).with_writer(io::stderr);
     match format {
         LogFormat::Text => {
-            log.with_ansi(io::IsTerminal::is_terminal(&io::stderr())).fmt_fields(crate::terminal::LogFields).init();
+            log.with_ansi(io::IsTerminal::is_terminal(&io::stderr())).fmt_fields(LogFields).init();
         }
         LogFormat::Json => log.json().init(),
     }

@@ -2,8 +2,8 @@
 
 use super::Context;
 use crate::{
-    config::parse_duration,
     terminal::{note, time},
+    user_input::values::parse_duration,
 };
 use clap::{Args, Subcommand};
 use comfy_table::Cell;

@@ -1,7 +1,7 @@
 //! `teams`: manages teams, members and invitations.
 
 use super::arguments::names;
-use crate::{commands::Context, config::parse_duration, terminal::time};
+use crate::{commands::Context, terminal::time, user_input::values::parse_duration};
 use clap::Subcommand;
 use comfy_table::Cell;
 use microtome_client::fetch_all_pages;

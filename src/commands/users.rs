@@ -3,8 +3,8 @@
 use super::arguments::names;
 use crate::{
     commands::{Context, arguments::password_input, teams::print_invitation},
-    config::parse_duration,
     terminal::time,
+    user_input::values::parse_duration,
 };
 use clap::{Args, Subcommand};
 use comfy_table::Cell;

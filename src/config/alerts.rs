@@ -1,6 +1,7 @@
 //! `[alerts]` of coordinators.
 
-use super::{ConfigError, ConfigLayers, file::ConfigValue, sizes_and_durations::ConfigDuration};
+use super::{ConfigError, ConfigLayers, file::ConfigValue};
+use crate::user_input::values::ConfigDuration;
 use microtome_coordinator::{AlertSettings, WebhookFormat};
 use microtome_proto::token::Secret;
 use serde::Deserialize;

@@ -1,6 +1,7 @@
 //! `[archives.NAME]`. Coordinators use the policy, and nodes the location.
 
-use super::{ConfigError, ConfigLayers, file::ConfigValue, sizes_and_durations::ConfigDuration, systemd_credentials};
+use super::{ConfigError, ConfigLayers, file::ConfigValue, systemd_credentials};
+use crate::user_input::values::ConfigDuration;
 use microtome_coordinator::ArchivePolicy;
 use microtome_node::{ArchiveConfig, ArchiveLocation, S3Bucket};
 use microtome_proto::internal::ArchiveLayout;

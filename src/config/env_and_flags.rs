@@ -1,7 +1,9 @@
 //! Parses settings from environment variables and flags.
 
-use super::sizes_and_durations::{ConfigDuration, Size};
-use crate::terminal::{size, span};
+use crate::{
+    terminal::{size, span},
+    user_input::values::{ConfigDuration, Size, parse_pair},
+};
 use std::{collections::BTreeMap, fmt::Debug};
 
 /// A setting that can be parsed from a variable or a flag.
@@ -106,12 +108,4 @@ impl FromText for BTreeMap<String, String> {
 
 pub(super) fn comma_list(text: &str) -> Vec<String> {
     text.split(',').map(|part| part.trim().to_owned()).filter(|part| !part.is_empty()).collect()
-}
-
-/// Reads `key=value`.
-pub(crate) fn parse_pair(text: &str) -> Result<(String, String), String> {
-    match text.split_once('=') {
-        Some((key, value)) if !key.trim().is_empty() => Ok((key.trim().to_owned(), value.trim().to_owned())),
-        _ => Err(format!("'{text}' is not of the form key=value")),
-    }
 }

@@ -1,13 +1,10 @@
 //! The structure of `cluster.toml`, with the source position of each value.
 
 use super::{
-    ConfigError, SettingOrigin,
-    alerts::AlertsSection,
-    archives::ArchiveSection,
-    pipeline_programs_and_notifications::GrantSection,
-    require_mount::MountSetting,
-    sizes_and_durations::{ConfigDuration, Size},
+    ConfigError, SettingOrigin, alerts::AlertsSection, archives::ArchiveSection,
+    pipeline_programs_and_notifications::GrantSection, require_mount::MountSetting,
 };
+use crate::user_input::values::{ConfigDuration, Size};
 use microtome_proto::text;
 use serde::Deserialize;
 use std::{collections::BTreeMap, fs, ops::Range, path::Path};
@@ -277,7 +274,7 @@ fn key_before(text: &str, at: usize) -> Option<&str> {
 
 /// Rewrites a serde error in terms of the configuration file.
 fn reword_serde_error(message: &str) -> String {
-    if let Some(described) = super::typo_suggestions::describe_unknown_key(message.trim()) {
+    if let Some(described) = crate::user_input::typo_suggestions::describe_unknown_key(message.trim()) {
         return described;
     }
     let message = message.trim().replace('\n', ", ").replace('`', "'");

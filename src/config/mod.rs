@@ -16,31 +16,24 @@ mod redacted_for_backup;
 mod require_mount;
 mod reverse_proxy;
 mod setting_validation;
-mod sizes_and_durations;
 mod systemd_credentials;
 mod tls;
 mod traces;
-mod typo_suggestions;
-mod variable_names;
 mod whole_config_check;
 
+use crate::user_input::{typo_suggestions::UnknownVariable, variable_names::VARIABLES};
 pub(crate) use effective::EffectiveValue;
 use effective::EffectiveValues;
 use env_and_flags::FromText;
-pub(crate) use env_and_flags::parse_pair;
 use file::{ConfigFile, ConfigValue};
 use microtome_proto::CoordinatorId;
 pub(crate) use setting_validation::unreachable_loopback;
-pub(crate) use sizes_and_durations::{Size, parse_duration};
 use std::{
     collections::{BTreeMap, BTreeSet},
     env, fmt,
     path::Path,
     sync::{Mutex, PoisonError},
 };
-use typo_suggestions::UnknownVariable;
-pub(crate) use typo_suggestions::find_misspelt_variables;
-use variable_names::VARIABLES;
 
 /// An invalid setting. The message names the value and its origin.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]

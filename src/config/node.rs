@@ -1,9 +1,7 @@
 //! Resolves a node's configuration.
 
-use super::{
-    ConfigError, ConfigFlags, ConfigLayers, Setting, SettingOrigin, setting_validation,
-    sizes_and_durations::{ConfigDuration, Size},
-};
+use super::{ConfigError, ConfigFlags, ConfigLayers, Setting, SettingOrigin, setting_validation};
+use crate::user_input::values::{ConfigDuration, Size};
 use microtome_node::{CheckConfig, Config as NodeConfig, FolderOptions};
 use std::{
     collections::BTreeMap,

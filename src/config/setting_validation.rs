@@ -1,8 +1,8 @@
 //! Validation of individual settings, beyond their syntax.
 
-use super::{ConfigError, Setting, coordinator::CoordinatorEntry, sizes_and_durations::ConfigDuration};
-use microtome_node::CheckConfig;
-use microtome_node::Config as NodeConfig;
+use super::{ConfigError, Setting, coordinator::CoordinatorEntry};
+use crate::user_input::values::ConfigDuration;
+use microtome_node::{CheckConfig, Config as NodeConfig};
 use microtome_proto::{
     CoordinatorId,
     limits::{COORDINATORS_MAX, LABELS_MAX, NAME_LEN_MAX, POPULATION_MAX},

@@ -78,6 +78,12 @@ impl SlideArchive {
         let (added, empty) = (self.main_file().filter(|main| !self.files.contains_key(main)), 0..0);
         let (mut chunk, mut written) = (Vec::new(), 0);
         for (path, bytes) in self.files.iter().chain(added.iter().map(|path| (path, &empty))) {
+            // There, these would name a drive, a stream or a parent folder.
+            if cfg!(windows) && path.split('/').any(|part| part.contains(['\\', ':']) || part.ends_with(['.', ' '])) {
+                return Err(io::Error::other(format!(
+                    "Windows does not allow the path {path:?}: download the archive instead"
+                )));
+            }
             let path = folder.join(path);
             path.parent().map_or(Ok(()), fs::create_dir_all)?;
             let mut file = File::create_new(path)?;

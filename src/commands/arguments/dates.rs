@@ -1,6 +1,6 @@
 //! Points in time on the command line.
 
-use crate::config::parse_duration;
+use crate::user_input::values::parse_duration;
 use microtome_proto::Timestamp;
 
 const DAY_MS: i64 = 86_400_000;

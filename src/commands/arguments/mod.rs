@@ -3,4 +3,6 @@
 pub(super) mod dates;
 pub(super) mod names;
 pub(super) mod password_input;
+#[cfg(unix)]
+mod unix_password_prompt;
 pub(crate) mod upload_options;

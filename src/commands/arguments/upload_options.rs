@@ -1,7 +1,7 @@
 //! The options that `put` and `materials import` share.
 
 use super::names;
-use crate::{commands::Context, config::parse_duration};
+use crate::{commands::Context, user_input::values::parse_duration};
 use clap::Args;
 use microtome_client::transfer::{
     IgnoreRule,

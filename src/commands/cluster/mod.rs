@@ -2,18 +2,25 @@
 
 mod audit;
 mod audit_verification;
+#[cfg(servers)]
 mod backup;
+#[cfg(servers)]
 mod backup_file;
+#[cfg(servers)]
 mod ca;
+#[cfg(servers)]
 mod check_config;
 pub(super) mod overview;
 mod recover;
 mod recover_archive;
 mod replicate;
+#[cfg(servers)]
 mod restore_coordinator;
 mod review;
+#[cfg(servers)]
 mod setup;
 mod sites;
+#[cfg(servers)]
 mod token;
 
 use super::Context;
@@ -24,18 +31,24 @@ pub(crate) enum ClusterCommand {
     /// Show the coordinators, the leader and the repair progress
     Show,
     /// Set up this machine as the first server of a cluster, or join it to one
+    #[cfg(servers)]
     Setup(setup::SetupArgs),
     /// Validate a configuration and print the effective settings
+    #[cfg(servers)]
     Check(check_config::CheckArgs),
     /// Print the cluster's CA certificate, for --ca and for browsers
+    #[cfg(servers)]
     Ca(ca::CaArgs),
     /// Create a token with the cluster's secret or signing key, or revoke one
+    #[cfg(servers)]
     Token(token::TokenArgs),
     /// Show, export or verify the audit log
     Audit(audit::AuditArgs),
     /// Back up the cluster state, users and configuration to a file
+    #[cfg(servers)]
     Backup(backup::BackupArgs),
     /// Recreate a coordinator's data folder after data loss
+    #[cfg(servers)]
     Restore(restore_coordinator::RestoreArgs),
     /// Recover files that exist on nodes but are missing from the cluster state
     Recover(recover::RecoverArgs),
@@ -47,6 +60,7 @@ pub(crate) enum ClusterCommand {
     Sites(sites::SitesArgs),
 }
 
+#[cfg(servers)]
 impl ClusterCommand {
     pub(super) fn uses_login(&self) -> bool {
         !matches!(
@@ -63,12 +77,18 @@ impl ClusterCommand {
 pub(super) async fn run(context: &Context, command: ClusterCommand) -> anyhow::Result<()> {
     match command {
         ClusterCommand::Show => overview::cluster(context).await,
+        #[cfg(servers)]
         ClusterCommand::Setup(options) => Box::pin(setup::run(context.terminal, options)).await,
+        #[cfg(servers)]
         ClusterCommand::Check(options) => check_config::run(context.terminal, &options),
+        #[cfg(servers)]
         ClusterCommand::Ca(options) => ca::run(context.terminal, &options),
+        #[cfg(servers)]
         ClusterCommand::Token(options) => token::run(context, &options).await,
         ClusterCommand::Audit(options) => audit::audit(context, options).await,
+        #[cfg(servers)]
         ClusterCommand::Backup(options) => backup::run(context, &options).await,
+        #[cfg(servers)]
         ClusterCommand::Restore(options) => restore_coordinator::run(context.terminal, options),
         ClusterCommand::Recover(options) => recover::run(context, options).await,
         ClusterCommand::Review(options) => review::run(context, options).await,

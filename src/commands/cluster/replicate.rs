@@ -2,9 +2,9 @@
 
 use crate::{
     commands::{Context, GlobalArgs, arguments::names},
-    config::parse_duration,
     interrupt::Interrupt,
     terminal::span,
+    user_input::values::parse_duration,
 };
 use anyhow::{Context as _, bail};
 use clap::Args;

@@ -1,9 +1,6 @@
 //! `microtome cluster token`: creates tokens with the cluster's secret or signing key, and revokes tokens.
 
-use crate::{
-    commands::Context,
-    config::{ConfigLayers, parse_duration},
-};
+use crate::{commands::Context, config::ConfigLayers, user_input::values::parse_duration};
 use anyhow::Context as _;
 use clap::{Args, Subcommand, ValueEnum};
 use microtome_client::transfer::failure::WrongUsage;

@@ -6,9 +6,9 @@ use super::{
 };
 use crate::{
     commands::Context,
-    config::parse_pair,
     progress::Progress,
     terminal::{DataOutput, name_of, note, output_failed, size, span, state, time},
+    user_input::values::parse_pair,
 };
 use anyhow::{Context as _, bail};
 use clap::Args;
@@ -19,10 +19,9 @@ use microtome_client::{
 };
 use microtome_proto::{
     Code, MaterialId,
-    limits::PAGE_ITEMS_MAX,
     material::{Material, MaterialState},
     slide::SlideInfo,
-    space::{FilesQuery, SpaceFile},
+    space::SpaceFile,
 };
 use std::{
     io,
@@ -183,7 +182,7 @@ pub(crate) async fn show(context: &Context, options: ShowArgs) -> anyhow::Result
             pairs.push(("viewer", context.client.page_url(&material.view)));
         }
         None if material.state == MaterialState::Archived => {
-            pairs.push(("viewer", context.client.page_url(&material.view)))
+            pairs.push(("viewer", context.client.page_url(&material.view)));
         }
         None if material.blake3.is_some() => pairs.push(("slide", "no".to_owned())),
         None => {}

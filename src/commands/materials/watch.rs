@@ -2,9 +2,9 @@
 
 use crate::{
     commands::{Context, arguments::names},
-    config::parse_duration,
     interrupt::Interrupt,
     terminal::{note, size},
+    user_input::values::parse_duration,
 };
 use clap::Args;
 use microtome_client::transfer::{

@@ -4,7 +4,7 @@ use super::{
     operation_summary::{amount, pluralise},
     operations::resolve_node,
 };
-use crate::{commands::Context, config::parse_duration, terminal};
+use crate::{commands::Context, terminal, user_input::values::parse_duration};
 use clap::Args;
 use microtome_client::fetch_all_pages;
 use microtome_proto::node_operation::{MaintenanceResult, OperationOptions};

@@ -6,7 +6,7 @@ pub(super) mod operation_summary;
 pub(super) mod operations;
 pub(super) mod rebalance;
 
-use super::{Context, serve};
+use super::Context;
 use clap::Subcommand;
 use microtome_proto::node_operation::Operation;
 
@@ -15,7 +15,8 @@ pub(crate) enum NodesCommand {
     /// List storage nodes
     Ls,
     /// Run a storage node
-    Serve(Box<serve::NodeArgs>),
+    #[cfg(servers)]
+    Serve(Box<super::serve::NodeArgs>),
     /// Stop placing new data on a node, keeping its existing data
     Cordon(operations::NodeOperationArgs),
     /// Return a node to service and cancel any drain
@@ -33,7 +34,8 @@ pub(crate) enum NodesCommand {
 pub(super) async fn run(context: &Context, command: NodesCommand) -> anyhow::Result<()> {
     match command {
         NodesCommand::Ls => listing::nodes(context).await,
-        NodesCommand::Serve(options) => Box::pin(serve::node(context.terminal, *options)).await,
+        #[cfg(servers)]
+        NodesCommand::Serve(options) => Box::pin(super::serve::node(context.terminal, *options)).await,
         NodesCommand::Cordon(options) => operations::act(context, Operation::Cordon, options).await,
         NodesCommand::Uncordon(options) => operations::act(context, Operation::Uncordon, options).await,
         NodesCommand::Maintenance(options) => maintenance::maintain(context, options).await,

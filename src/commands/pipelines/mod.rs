@@ -1,15 +1,15 @@
 //! `pipelines`: creates, packs, installs and removes pipelines.
 
+#[cfg(servers)]
 mod installation;
+#[cfg(servers)]
+mod local_folders;
 
 use super::Context;
-use crate::terminal::{name_of, note, state};
-use clap::{Args, Subcommand, ValueEnum};
+use crate::terminal::{name_of, state};
+use clap::Subcommand;
 use comfy_table::Cell;
-use installation::{InstallArgs, install};
-use microtome_pipeline::{Package, Template, new_package, pack};
 use microtome_proto::pipeline::Pipeline;
-use std::path::{Path, PathBuf};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum PipelinesCommand {
@@ -21,11 +21,14 @@ pub(crate) enum PipelinesCommand {
         pipeline: String,
     },
     /// Create a pipeline folder from a working template
-    New(NewPipelineArgs),
+    #[cfg(servers)]
+    New(local_folders::NewPipelineArgs),
     /// Build a package from a pipeline folder
-    Pack(PackArgs),
+    #[cfg(servers)]
+    Pack(local_folders::PackArgs),
     /// Install a pipeline from a package or a folder
-    Install(InstallArgs),
+    #[cfg(servers)]
+    Install(installation::InstallArgs),
     /// Remove an installed pipeline and its package
     Rm {
         /// NAME@VERSION, NAME for the latest version, or a pipeline ID
@@ -33,85 +36,20 @@ pub(crate) enum PipelinesCommand {
     },
 }
 
-#[derive(Debug, Args)]
-pub(crate) struct NewPipelineArgs {
-    /// Pipeline name: lower-case letters, digits and hyphens
-    name: String,
-    /// Folder to create; defaults to the pipeline name
-    #[arg(long, value_name = "FOLDER")]
-    folder: Option<PathBuf>,
-    /// The example to start from
-    #[arg(long, value_enum, default_value_t)]
-    template: TemplateArg,
-}
-
-#[derive(Debug, Clone, Copy, Default, ValueEnum)]
-enum TemplateArg {
-    /// Measures tissue, with Python's standard library
-    #[default]
-    Python,
-    /// Runs a model on the tiles of the tissue, with ONNX Runtime
-    Onnx,
-    /// A Snakemake workflow over several files
-    Snakemake,
-    /// An R script that summarises a table
-    R,
-}
-
-#[derive(Debug, Args)]
-pub(crate) struct PackArgs {
-    /// Folder that contains pipeline.toml
-    #[arg(default_value = ".")]
-    folder: PathBuf,
-    /// Output file; defaults to NAME-VERSION.zip
-    #[arg(long, short, value_name = "FILE")]
-    output: Option<PathBuf>,
-}
-
 pub(crate) async fn run(context: &Context, command: PipelinesCommand) -> anyhow::Result<()> {
     match command {
         PipelinesCommand::Ls => list(context).await,
         PipelinesCommand::Show { pipeline } => show(context, &context.client.pipeline(&pipeline).await?),
-        PipelinesCommand::New(new) => create(context, new),
-        PipelinesCommand::Pack(options) => pack_folder(context, options),
-        PipelinesCommand::Install(options) => Box::pin(install(context, options)).await,
+        #[cfg(servers)]
+        PipelinesCommand::New(new) => local_folders::create(context, new),
+        #[cfg(servers)]
+        PipelinesCommand::Pack(options) => local_folders::pack_folder(context, options),
+        #[cfg(servers)]
+        PipelinesCommand::Install(options) => Box::pin(installation::install(context, options)).await,
         PipelinesCommand::Rm { pipeline } => {
             context.client.remove_pipeline(&pipeline).await?;
             context.terminal.done(&format!("removed the pipeline {pipeline}"))
         }
-    }
-}
-
-fn create(context: &Context, NewPipelineArgs { name, folder, template }: NewPipelineArgs) -> anyhow::Result<()> {
-    let folder = folder.unwrap_or_else(|| PathBuf::from(&name));
-    let template = match template {
-        TemplateArg::Python => Template::Python,
-        TemplateArg::Onnx => Template::Onnx,
-        TemplateArg::Snakemake => Template::Snakemake,
-        TemplateArg::R => Template::R,
-    };
-    new_package(&folder, &name, template)?;
-    print_path(context, &folder)?;
-    note(&format!("the template works as it is; edit it, then run 'microtome pipelines install {}'", folder.display()));
-    Ok(())
-}
-
-fn pack_folder(context: &Context, PackArgs { folder, output }: PackArgs) -> anyhow::Result<()> {
-    let manifest = Package::open(&folder)?.manifest;
-    let output = output.unwrap_or_else(|| PathBuf::from(format!("{}-{}.zip", manifest.name, manifest.version)));
-    pack(&folder, &output)?;
-    if manifest.environment.is_some() {
-        note("the package does not contain its environment: install the folder instead");
-    }
-    print_path(context, &output)
-}
-
-fn print_path(context: &Context, path: &Path) -> anyhow::Result<()> {
-    let path = path.display().to_string();
-    if context.terminal.json {
-        context.terminal.document(&serde_json::json!({ "path": path }))
-    } else {
-        context.terminal.data(&path)
     }
 }
 

@@ -7,9 +7,9 @@ mod ro_crate;
 
 use super::{Context, batches};
 use crate::{
-    config::parse_pair,
     progress::Progress,
     terminal::{name_of, note, state, time},
+    user_input::values::parse_pair,
 };
 use anyhow::bail;
 use clap::{Args, Subcommand};

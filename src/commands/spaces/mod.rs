@@ -4,8 +4,8 @@ mod export;
 
 use super::Context;
 use crate::{
-    config::{Size, parse_duration},
     terminal::{name_of, note, size, time},
+    user_input::values::{Size, parse_duration},
 };
 use clap::{Args, Subcommand, ValueEnum};
 use comfy_table::Cell;

@@ -1,4 +1,4 @@
-//! Parses human-readable sizes and durations.
+//! Parses human-readable sizes, durations and pairs.
 
 use bytesize::ByteSize;
 use serde::{Deserialize, Deserializer, de};
@@ -75,6 +75,14 @@ pub(crate) fn parse_duration(text: &str) -> Result<Duration, String> {
     };
     let number: u64 = number.parse().map_err(|_| invalid())?;
     number.checked_mul(seconds).map(Duration::from_secs).ok_or_else(invalid)
+}
+
+/// Reads `key=value`.
+pub(crate) fn parse_pair(text: &str) -> Result<(String, String), String> {
+    match text.split_once('=') {
+        Some((key, value)) if !key.trim().is_empty() => Ok((key.trim().to_owned(), value.trim().to_owned())),
+        _ => Err(format!("'{text}' is not of the form key=value")),
+    }
 }
 
 #[cfg(test)]

@@ -1,6 +1,6 @@
 //! Suggests corrections for unknown keys and environment variables.
 
-use super::VARIABLES;
+use super::variable_names::VARIABLES;
 use std::env;
 
 /// Variables that the command line itself reads.
@@ -28,7 +28,7 @@ pub(crate) struct UnknownVariable {
 
 impl UnknownVariable {
     /// Returns `None` if the variable is known or belongs to another program.
-    pub(super) fn of(name: &str) -> Option<Self> {
+    pub(crate) fn of(name: &str) -> Option<Self> {
         let short = name.strip_prefix("MICROTOME_")?;
         let mut known = VARIABLES.iter().chain(&CLI_VARIABLES).copied();
         if known.clone().chain(PROGRAM_VARIABLES).any(|known| known == short) || is_orchestrator_variable(short) {
@@ -69,7 +69,7 @@ pub(crate) fn find_misspelt_variables() -> Vec<UnknownVariable> {
 }
 
 /// Rewrites serde's "unknown field" error, which lists the valid keys, and adds a suggestion.
-pub(super) fn describe_unknown_key(message: &str) -> Option<String> {
+pub(crate) fn describe_unknown_key(message: &str) -> Option<String> {
     let mut quoted = message.strip_prefix("unknown field ")?.split('`').skip(1).step_by(2);
     let (key, known): (_, Vec<_>) = (quoted.next()?, quoted.collect());
     let section = || {

@@ -1,7 +1,7 @@
 //! The environment variables that override settings.
 
 /// Without their prefix `MICROTOME_`.
-pub(super) const VARIABLES: &[&str] = &[
+pub(crate) const VARIABLES: &[&str] = &[
     "CLUSTER_NAME",
     "CLUSTER_POPULATION",
     "CLUSTER_COPIES_MAX",
