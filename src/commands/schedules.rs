@@ -4,7 +4,7 @@ use super::{Context, arguments::names, runs::CommonRunArgs};
 use crate::terminal::{name_of, note, time};
 use clap::{Args, Subcommand, ValueEnum};
 use comfy_table::Cell;
-use microtome_client::transfer::failure::WrongUsage;
+use microtome_client::transfer::failure::{NotFound, WrongUsage};
 use microtome_proto::{
     MaterialId, ScheduleId,
     batch::{CreateBatch, CreateSchedule, Missed, Overlap, PatchSchedule, Schedule},
@@ -44,7 +44,7 @@ const ARRIVAL: &str = "arrival";
 #[derive(Debug, Args)]
 pub(crate) struct AddScheduleArgs {
     /// Trigger: a cron expression in UTC such as '30 2 * * 1-5', 'arrival' for new files in the space, or another
-    /// schedule's ID to start when its batch finishes
+    /// schedule's name or ID to start when its batch finishes
     #[arg(value_name = "WHEN")]
     when: String,
     /// Pipeline to run
@@ -122,8 +122,8 @@ async fn build_request(context: &Context, add: AddScheduleArgs) -> anyhow::Resul
     }
     let parameters = add.how.parameters(context, &add.pipeline).await?;
     let to = add.how.destination();
-    let after = add.when.parse::<ScheduleId>().ok();
     let on_arrival = add.when == ARRIVAL;
+    let after = if on_arrival { None } else { earlier_schedule(context, &add.when).await? };
     Ok(CreateSchedule {
         name: add.how.name.unwrap_or_else(|| add.pipeline.clone()),
         cron: if on_arrival || after.is_some() { String::new() } else { add.when },
@@ -147,6 +147,18 @@ async fn build_request(context: &Context, add: AddScheduleArgs) -> anyhow::Resul
         overlap: add.overlap.into(),
         missed: if add.make_up { Missed::Once } else { Missed::Skip },
     })
+}
+
+/// Returns `None` if `when` is to be read as a cron expression.
+async fn earlier_schedule(context: &Context, when: &str) -> anyhow::Result<Option<ScheduleId>> {
+    // Somebody may have named a schedule after its times.
+    if when.contains(['*', '@']) {
+        return Ok(None);
+    }
+    match names::schedule(context, when).await {
+        Err(error) if error.is::<NotFound>() => Ok(None),
+        found => found.map(Some),
+    }
 }
 
 /// Formats the trigger.

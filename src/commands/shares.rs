@@ -1,6 +1,6 @@
 //! `shares`: links and S3 key pairs.
 
-use super::Context;
+use super::{Context, arguments::names};
 use crate::{
     terminal::{note, time},
     user_input::values::parse_duration,
@@ -17,8 +17,11 @@ use std::time::Duration;
 #[derive(Debug, Args)]
 pub(crate) struct ShareArgs {
     /// Name of a space, or ID of a case or material
-    #[arg(value_name = "SPACE|CASE|MATERIAL")]
-    target: String,
+    #[arg(value_name = "SPACE|CASE|MATERIAL", required_unless_present = "case")]
+    target: Option<String>,
+    /// Share the case with this name or ID instead
+    #[arg(long, conflicts_with = "target")]
+    case: Option<String>,
     /// How long the link works, such as 12h or 30d
     #[arg(long = "for", value_name = "DURATION", default_value = "7d", value_parser = parse_duration)]
     lifetime: Duration,
@@ -75,7 +78,8 @@ pub(super) async fn run(context: &Context, command: SharesCommand) -> anyhow::Re
     }
 }
 
-async fn create(context: &Context, ShareArgs { target, lifetime, label, hide }: ShareArgs) -> anyhow::Result<()> {
+async fn create(context: &Context, ShareArgs { target, case, lifetime, label, hide }: ShareArgs) -> anyhow::Result<()> {
+    let (case, target) = (names::optional(context, case.as_deref(), names::case).await?, target.unwrap_or_default());
     let by_id = target.parse().map(ShareTarget::Material).or_else(|_| target.parse().map(ShareTarget::Case)).ok();
     let create = async |target| {
         let request = CreateShare { target, expires_in_s: lifetime.as_secs(), label: label.clone(), hide, s3: None };
@@ -83,7 +87,7 @@ async fn create(context: &Context, ShareArgs { target, lifetime, label, hide }: 
     };
     let space = ShareTarget::Space(target.clone());
     let created = match by_id {
-        None => create(space).await?,
+        None => create(case.map_or(space, ShareTarget::Case)).await?,
         // The name of a space can look like an id: case-studies.
         Some(by_id) => match create(by_id).await {
             Err(error) if matches!(error.code(), Some(Code::NotFound | Code::Forbidden)) => {

@@ -201,7 +201,7 @@ async fn people_work_on_the_second_site_and_their_work_returns() {
     main.nodes[0].start();
     main.wait_for_nodes(1).await;
     expect(&main, to, &["--delete"], 4, json!({ "copied": 0, "deleted": 0 })).await;
-    exits(&annex, 0, &format!("replicate --team {annex_team} --to {main_url} --to-team {team} --overwrite"));
+    exits(&annex, 0, &format!("replicate --team Pathology --to {main_url} --to-team pathology --overwrite"));
     expect(&annex, &main_url, &["--overwrite"], 0, json!({ "copied": 1 })).await;
     exits(&main, 0, &forwards);
     expect(&main, to, &["--delete"], 0, json!({ "copied": 0 })).await;
