@@ -61,6 +61,8 @@ impl ConfigLayers {
             return Err(folders.invalid(format!("programs that read {path} could read all materials in {data_dir}")));
         }
         let unconfined = self.get_or(&section.unconfined, None, "PROGRAMS_UNCONFINED", false)?;
+        // Still accepted, although bubblewrap creates every sandbox.
+        self.get(&section.bubblewrap_only, None, "PROGRAMS_BUBBLEWRAP_ONLY")?;
         // This binary is also the sandbox launcher.
         let launcher = std::env::current_exe().ok();
         let grants = section.grants.iter().map(|(name, section)| Ok((name.clone(), self.grant(section)?)));
@@ -72,7 +74,6 @@ impl ConfigLayers {
             launcher,
             read,
             unconfined: unconfined.value,
-            bubblewrap_only: self.get_or(&section.bubblewrap_only, None, "PROGRAMS_BUBBLEWRAP_ONLY", false)?.value,
             grants,
             resources: self.program_resources()?,
             slurm,

@@ -7,8 +7,8 @@ mod harness;
 
 mod containers;
 mod escapes;
-mod fork_server;
 mod limits;
+mod namespaces;
 mod network_and_mounts;
 mod pipeline_template;
 mod termination;

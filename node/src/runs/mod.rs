@@ -99,8 +99,6 @@ pub struct ProgramSettings {
     pub read: Vec<PathBuf>,
     /// Whether to run programs even if the machine cannot isolate them.
     pub unconfined: bool,
-    /// Whether bubblewrap creates every sandbox, even where the faster fork server works.
-    pub bubblewrap_only: bool,
     /// Hosts and secrets granted to programs, by pipeline name.
     pub grants: BTreeMap<String, Grant>,
     /// The total resources available to programs.
@@ -152,7 +150,6 @@ impl RunExecutor {
         let settings = SandboxSettings {
             read: programs.read.clone(),
             unconfined: programs.unconfined,
-            bubblewrap_only: programs.bubblewrap_only,
             ..SandboxSettings::new(launcher, images)
         };
         let (memory_mb, cpus) = programs.resources.memory_and_cpus();

@@ -3,49 +3,7 @@
 
 use microtome_proto::pipeline::Resources;
 use serde::{Deserialize, Serialize};
-use std::{ffi::OsString, path::PathBuf};
-
-/// User and group id in the sandbox.
-pub(super) const NOBODY: u32 = 65_534;
-pub(super) const HOSTNAME: &str = "pipeline";
-/// Subcommand of the hidden command.
-pub(super) const FORK_SERVER: &str = "fork-server";
-
-/// The first message to a launcher that a fork server has started. It creates its sandbox itself.
-#[derive(Debug, Serialize, Deserialize)]
-pub(super) struct SandboxRequest {
-    /// The file through which it enters its cgroup.
-    pub(super) cgroup: Option<PathBuf>,
-    pub(super) files: Vec<SandboxFile>,
-}
-
-/// An entry of a sandbox's root, which starts empty. Entries are added in order. Then the root becomes read-only.
-#[derive(Debug, Serialize, Deserialize)]
-pub(super) struct SandboxFile {
-    pub(super) at: OsString,
-    pub(super) source: FileSource,
-}
-
-/// Paths are `OsString`s, because JSON cannot hold every `PathBuf`.
-#[derive(Debug, Serialize, Deserialize)]
-pub(super) enum FileSource {
-    /// A file or folder of the host, with the mounts below it.
-    Host(OsString, HostAccess),
-    Symlink(OsString),
-    Text(String),
-    Folder,
-    /// The usual contents of `/dev`, such as `null`. The folder becomes read-only with the root.
-    Dev,
-    /// The sandbox's processes, with the kernel's settings read-only.
-    Proc,
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) enum HostAccess {
-    Read,
-    Write,
-    Device,
-}
+use std::path::PathBuf;
 
 /// Describes the program to launch.
 #[derive(Debug, Serialize, Deserialize)]
@@ -70,8 +28,8 @@ pub(super) struct LaunchRequest {
 /// A message from the launcher to the node.
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) enum LauncherEvent {
-    /// The launcher is waiting for the launch request. One from a fork server tells its pid on the host.
-    Ready(Option<i32>),
+    /// The launcher is waiting for the launch request.
+    Ready,
     /// The program is running. Lists the restrictions that this machine cannot enforce.
     Started(Vec<String>),
     /// The program cannot be started.

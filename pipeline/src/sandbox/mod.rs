@@ -61,8 +61,6 @@ pub struct SandboxSettings {
     /// Whether to run programs even if namespaces are unavailable. They then see the host's processes, and only
     /// Landlock and file permissions protect its files.
     pub unconfined: bool,
-    /// Whether bubblewrap creates every sandbox, even where the faster fork server works.
-    pub bubblewrap_only: bool,
     /// bubblewrap, by name or path.
     pub bwrap: PathBuf,
     /// podman, by name or path.
@@ -77,7 +75,6 @@ impl SandboxSettings {
             folder,
             read: Vec::new(),
             unconfined: false,
-            bubblewrap_only: false,
             bwrap: PathBuf::from("bwrap"),
             podman: PathBuf::from("podman"),
         }

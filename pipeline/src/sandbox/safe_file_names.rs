@@ -55,7 +55,7 @@ fn numbered(name: &str, number: u32) -> String {
     let (stem, extension) = name.split_at(extension_start);
     let number = if number == 1 { String::new() } else { format!("-{number}") };
     let stem_len_max = NAME_LEN_MAX - extension.len() - number.len();
-    let cut = (0..=stem_len_max.min(stem.len())).rev().find(|at| stem.is_char_boundary(*at)).unwrap_or_default();
+    let cut = stem.floor_char_boundary(stem_len_max);
     format!("{}{number}{extension}", stem.get(..cut).unwrap_or_default())
 }
 

@@ -5,10 +5,7 @@
 //! launcher is not confined, but it takes no commands from the program.
 
 mod file_access;
-pub(super) mod fork_server;
 mod limits;
-mod namespaces;
-mod root_file_system;
 mod syscalls;
 
 pub(super) use limits::{SPARE_DISK_MB, SPARE_PROCESSES};
@@ -16,7 +13,7 @@ pub(super) use syscalls::profile;
 
 use super::{
     find_executable_in,
-    launcher_protocol::{FORK_SERVER, LaunchRequest, LauncherEvent},
+    launcher_protocol::{LaunchRequest, LauncherEvent},
     port_forwarding,
     process_tree::{ProcessTree, send},
     slurm::job_process,
@@ -28,7 +25,6 @@ use rustix::{
         DumpableBehavior, Signal, WaitOptions, getpid, nice, set_child_subreaper, set_dumpable_behavior, setsid, wait,
     },
 };
-use serde::de::DeserializeOwned;
 use std::{
     env,
     ffi::OsStr,
@@ -53,9 +49,8 @@ const NICE: i32 = 5;
 pub fn confine() -> io::Error {
     let served = match port_forwarding::subcommand_args() {
         Some(_) if env::args_os().nth(2).is_some_and(|word| word == job_process::SUBCOMMAND) => job_process::run(),
-        Some(_) if env::args_os().nth(2).is_some_and(|word| word == FORK_SERVER) => fork_server::run(),
         Some(words) => Err(port_forwarding::run_subcommand(words)),
-        None => serve(None),
+        None => serve(),
     };
     match served {
         Ok(()) => process::exit(0),
@@ -64,13 +59,13 @@ pub fn confine() -> io::Error {
 }
 
 /// Returns `None` if the node has closed the socket. The node sends nothing more until it gets an event.
-fn read_request<T: DeserializeOwned>() -> io::Result<Option<T>> {
+fn read_request() -> io::Result<Option<LaunchRequest>> {
     let mut line = String::new();
     io::stdin().lock().take(REQUEST_LEN_MAX).read_line(&mut line)?;
     Ok((!line.is_empty()).then(|| serde_json::from_str(&line)).transpose()?)
 }
 
-fn serve(host_pid: Option<i32>) -> io::Result<()> {
+fn serve() -> io::Result<()> {
     let mut node = UnixStream::from(io::stdin().as_fd().try_clone_to_owned()?);
     // As init of a PID namespace, this process takes all others with it when it exits.
     let is_init = getpid().is_init();
@@ -78,8 +73,8 @@ fn serve(host_pid: Option<i32>) -> io::Result<()> {
         setsid()?;
         set_child_subreaper(Some(getpid()))?;
     }
-    report(&mut node, &LauncherEvent::Ready(host_pid))?;
-    let Some(request) = read_request::<LaunchRequest>()? else { return Ok(()) };
+    report(&mut node, &LauncherEvent::Ready)?;
+    let Some(request) = read_request()? else { return Ok(()) };
 
     let listeners = match port_forwarding::listen(&request.ports) {
         Ok(listeners) => listeners,

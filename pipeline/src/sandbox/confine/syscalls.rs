@@ -2,7 +2,7 @@
 
 use seccompiler::{BpfMap, apply_filter, compile_from_json, sock_filter};
 use serde_json::{Value, json};
-use std::{env::consts::ARCH, io, sync::OnceLock};
+use std::{env::consts::ARCH, io};
 
 /// These fail with `EPERM`.
 const DENIED: &[&str] = &[
@@ -72,18 +72,9 @@ const TERMINAL_INJECTION: &[u64] = &[0x5412, 0x541c];
 const EPERM: u32 = 1;
 const ENOSYS: u32 = 38;
 
-/// The filters without and with a loopback.
-static FILTERS: [OnceLock<Result<BpfMap, String>>; 2] = [const { OnceLock::new() }; 2];
-
-/// Saves each forked launcher the compilation.
-pub(super) fn compile_for_forks() {
-    FILTERS[1].get_or_init(|| filters(true));
-}
-
 /// Restricts this thread and its descendants.
 pub(super) fn restrict(has_loopback: bool) -> io::Result<()> {
-    let filters = FILTERS[usize::from(has_loopback)].get_or_init(|| filters(has_loopback));
-    for filter in filters.as_ref().map_err(|error| io::Error::other(error.clone()))?.values() {
+    for filter in filters(has_loopback).map_err(io::Error::other)?.values() {
         apply_filter(filter).map_err(io::Error::other)?;
     }
     if ARCH == "x86_64" {

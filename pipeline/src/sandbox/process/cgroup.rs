@@ -36,7 +36,7 @@ static IN_USE: Mutex<BTreeSet<PathBuf>> = Mutex::new(BTreeSet::new());
 pub(super) struct Cgroup {
     folder: PathBuf,
     /// A thread enters the cgroup by writing "0" to this file.
-    pub(super) members: PathBuf,
+    members: PathBuf,
 }
 
 impl Drop for Cgroup {
@@ -70,7 +70,7 @@ impl Cgroup {
         })
     }
 
-    pub(super) fn new(processes: u64) -> io::Result<Self> {
+    fn new(processes: u64) -> io::Result<Self> {
         let own = fs::read_to_string("/proc/self/cgroup")?;
         let parent = parent(&own).ok_or(io::ErrorKind::NotFound)?;
         remove_stale(&parent)?;

@@ -1,17 +1,13 @@
 //! The process backend. Programs run in namespaces and see only `/usr` and their mounts. If namespaces are unavailable
 //! and the operator allows it, they run directly on the host.
 //!
-//! A [fork server](super::confine::fork_server) creates the namespaces. bubblewrap does so where that fails, and in Slurm
-//! jobs, whose processes must descend from the job.
-//!
-//! A launcher inside the sandbox starts the program ([`confine`](super::confine)). It kills everything when its control
-//! socket closes, so nothing outlives a killed node. bubblewrap's `--die-with-parent` would not work: it tracks the
-//! spawning thread, and runtime threads come and go.
+//! bubblewrap creates the namespaces, and a launcher inside them starts the program ([`confine`](super::confine)). It
+//! kills everything when its control socket closes, so nothing outlives a killed node. `--die-with-parent` would not
+//! work: it tracks the spawning thread, and runtime threads come and go.
 
 mod activation;
 mod bubblewrap;
 mod cgroup;
-mod fork_server_client;
 mod namespace_init;
 mod visible_host_files;
 
@@ -19,7 +15,7 @@ use super::{
     ExceededLimit, ProgramControl, ProgramExit, SandboxError, SandboxSettings, SandboxTask,
     confine::SPARE_PROCESSES,
     find_executable,
-    launcher_protocol::{CONFINE, LauncherEvent, SandboxRequest},
+    launcher_protocol::{CONFINE, LauncherEvent},
     layout::SandboxLayout,
     log_capture::{OutputCapture, check_final_disk_usage},
     process_tree::ProcessTree,
@@ -29,7 +25,6 @@ use super::{
 };
 use crate::Log;
 use cgroup::Cgroup;
-use fork_server_client::{ForkServerClient, ForkedLauncher};
 use microtome_proto::pipeline::{Paths, Resources};
 use namespace_init::NamespaceInit;
 use rustix::process::Signal;
@@ -52,7 +47,6 @@ pub(super) struct Launcher {
     program: PathBuf,
     /// `None` if namespaces are unavailable.
     bwrap: Option<PathBuf>,
-    fork_server: Option<ForkServerClient>,
     /// Further folders that programs may read.
     read: Vec<PathBuf>,
 }
@@ -75,8 +69,7 @@ impl Invocation<'_> {
 
 struct StartedLauncher<'a> {
     socket: BufReader<UnixStream>,
-    /// `None` if it is a child of the fork server.
-    child: Option<SandboxProcess<'a>>,
+    child: SandboxProcess<'a>,
     outputs: OutputCapture,
     /// `None` if it needs none.
     cgroup: Option<io::Result<Cgroup>>,
@@ -91,8 +84,7 @@ impl Launcher {
         let Some(program) = find_executable(&settings.launcher) else {
             return Err(format!("programs cannot be started: {} was not found", settings.launcher.display()));
         };
-        let mut launcher =
-            Self { program, bwrap: find_executable(&settings.bwrap), fork_server: None, read: settings.read.clone() };
+        let mut launcher = Self { program, bwrap: find_executable(&settings.bwrap), read: settings.read.clone() };
         let result = match &launcher.bwrap {
             Some(bwrap) => launcher.run_probe(settings).await.map_err(|reason| {
                 format!("{} cannot create a sandbox on this machine: {reason}; {NAMESPACES_HINT}", bwrap.display())
@@ -106,21 +98,7 @@ impl Launcher {
                 warnings.insert(0, format!("programs run unconfined, as the configuration allows: {reason}"));
                 Ok((launcher, warnings))
             }
-            Err(reason) => Err(reason),
-            Ok(warnings) => {
-                launcher.probe_fork_server(settings).await;
-                Ok((launcher, warnings))
-            }
-        }
-    }
-
-    /// Uses a fork server from now on if it works.
-    async fn probe_fork_server(&mut self, settings: &SandboxSettings) {
-        let Some(bwrap) = self.bwrap.as_ref().filter(|_| !settings.bubblewrap_only) else { return };
-        self.fork_server = Some(ForkServerClient::new(bwrap, &self.program));
-        if let Err(reason) = self.run_probe(settings).await {
-            tracing::info!(reason, "bubblewrap creates every sandbox, because the fork server cannot");
-            self.fork_server = None;
+            result => Ok((launcher, result?)),
         }
     }
 
@@ -178,19 +156,9 @@ impl Launcher {
         invocation: Invocation<'_>,
         control: &ProgramControl,
     ) -> Result<(ProgramExit, Vec<String>), SandboxError> {
-        let fork_server = self.fork_server.as_ref().filter(|_| invocation.slurm_job.is_none());
-        let StartedLauncher { socket, child, outputs, cgroup } = match fork_server {
-            Some(server) => self.fork(server, &invocation).await?,
-            None => self.spawn(&invocation).await?,
-        };
-        let ended =
-            self.run_in_launcher(socket, child.as_ref().and_then(SandboxProcess::id), &invocation, control).await;
-        if let Some(server) = fork_server {
-            server.prepare_spare().await;
-        }
-        if let Some(mut child) = child {
-            child.wait().await?;
-        }
+        let StartedLauncher { socket, mut child, outputs, cgroup } = self.spawn(&invocation).await?;
+        let ended = self.run_in_launcher(socket, child.id(), &invocation, control).await;
+        child.wait().await?;
         // This removes the cgroup, which is possible only after its processes have exited.
         let cgroup_error = cgroup.and_then(Result::err);
         outputs.drain().await;
@@ -203,30 +171,9 @@ impl Launcher {
         }
     }
 
-    async fn fork(
-        &self,
-        server: &ForkServerClient,
-        invocation: &Invocation<'_>,
-    ) -> io::Result<StartedLauncher<'static>> {
-        let ForkedLauncher { socket, outputs } = server.launcher().await?;
-        let mut socket = buffered(socket)?;
-        let outputs = OutputCapture::of_pipes(outputs, [&invocation.stdout, &invocation.stderr])?;
-        let cgroup = cgroup::is_needed().then(|| Cgroup::new(invocation.processes_max()));
-        let request = SandboxRequest {
-            cgroup: cgroup.as_ref().and_then(|created| Some(created.as_ref().ok()?.members.clone())),
-            files: visible_host_files::sandbox_files(&self.program, &self.read, invocation.layout),
-        };
-        // If the launcher has exited, its log has the reason.
-        let _ = send_request(&mut socket, &request).await;
-        Ok(StartedLauncher { socket, child: None, outputs, cgroup })
-    }
-
     async fn spawn<'a>(&self, invocation: &Invocation<'a>) -> io::Result<StartedLauncher<'a>> {
         let mut command = match &self.bwrap {
-            Some(bwrap) => {
-                let files = visible_host_files::sandbox_files(&self.program, &self.read, invocation.layout);
-                bubblewrap::sandbox(bwrap, &files, invocation.layout)?
-            }
+            Some(bwrap) => bubblewrap::sandbox(bwrap, &self.program, &self.read, invocation.layout)?,
             None => {
                 let mut command = Command::new(&self.program);
                 command.arg(CONFINE);
@@ -247,7 +194,7 @@ impl Launcher {
         let (socket, stdin) = net::UnixStream::pair()?;
         let socket = buffered(socket)?;
         let (child, outputs) = SandboxProcess::spawn(command, stdin.into(), logs, invocation.slurm_job, start).await?;
-        Ok(StartedLauncher { socket, child: Some(child), outputs, cgroup })
+        Ok(StartedLauncher { socket, child, outputs, cgroup })
     }
 
     /// Runs the program, and then kills all its processes. Returns `None` if the launcher exited early; the reason is
@@ -259,8 +206,8 @@ impl Launcher {
         invocation: &Invocation<'_>,
         control: &ProgramControl,
     ) -> Result<Option<(ProgramExit, Vec<String>)>, SandboxError> {
-        let Some(LauncherEvent::Ready(pid)) = read_event(&mut launcher).await? else { return Ok(None) };
-        let Some(pid) = pid.or_else(|| self.launcher_pid(child)) else { return Ok(None) };
+        let Some(LauncherEvent::Ready) = read_event(&mut launcher).await? else { return Ok(None) };
+        let Some(pid) = self.launcher_pid(child) else { return Ok(None) };
         // Without namespaces, killing the launcher would orphan the others. It kills them when its socket closes.
         let init = self.has_namespaces().then(|| NamespaceInit::open(pid)).transpose()?;
         let ended = self.supervise(launcher, pid, invocation, control).await;

@@ -1,76 +1,17 @@
 //! Defines which host files a program can see, through mounts or, without namespaces, Landlock rules.
 
 use super::Invocation;
-use crate::sandbox::{
-    launcher_protocol::{
-        FileSource, HOSTNAME,
-        HostAccess::{Device, Read, Write},
-        LaunchRequest, NOBODY, SandboxFile,
-    },
-    layout::SandboxLayout,
-};
+use crate::sandbox::launcher_protocol::LaunchRequest;
 use microtome_proto::pipeline::{ENVIRONMENT, PACKAGE};
-use std::{
-    ffi::OsStr,
-    fs, io,
-    path::{Path, PathBuf},
-};
+use std::{io, path::PathBuf};
 
-/// Path of the launcher in the sandbox.
-pub(super) const LAUNCHER: &str = "/run/microtome/launcher";
 /// The system's folders.
-const SYSTEM: &[&str] = &["/usr", "/bin", "/sbin", "/lib", "/lib32", "/lib64", "/libx32"];
+pub(super) const SYSTEM: &[&str] = &["/usr", "/bin", "/sbin", "/lib", "/lib32", "/lib64", "/libx32"];
 /// Host configuration that programs need: library cache, alternatives, time zone and fonts.
-const CONFIGURATION: &[&str] = &["/etc/ld.so.cache", "/etc/alternatives", "/etc/localtime", "/etc/fonts"];
+pub(super) const CONFIGURATION: &[&str] = &["/etc/ld.so.cache", "/etc/alternatives", "/etc/localtime", "/etc/fonts"];
 /// Variables that programs expect.
 const DEFAULT_ENVIRONMENT: &[(&str, &str)] =
     &[("PATH", "/usr/local/bin:/usr/bin:/bin"), ("LANG", "C.UTF-8"), ("USER", "nobody")];
-
-/// Returns the entries of a sandbox's root.
-pub(super) fn sandbox_files(launcher: &Path, read: &[PathBuf], layout: &SandboxLayout) -> Vec<SandboxFile> {
-    let mut files = Vec::new();
-    let mut add = |at: &dyn AsRef<OsStr>, source| files.push(SandboxFile { at: at.as_ref().to_owned(), source });
-    let host = |path: &Path, access| FileSource::Host(path.into(), access);
-    // Other errors are reported when the path is mounted.
-    let exists = |path: &Path| path.try_exists().unwrap_or(true);
-    for folder in SYSTEM.iter().map(Path::new) {
-        match fs::read_link(folder) {
-            Ok(target) => add(&folder, FileSource::Symlink(target.into())),
-            Err(_) if exists(folder) => add(&folder, host(folder, Read)),
-            Err(_) => {}
-        }
-    }
-    add(&"/dev", FileSource::Dev);
-    for (device, guest) in &layout.gpus.devices {
-        add(guest, host(device, Device));
-    }
-    if !layout.gpus.devices.is_empty() {
-        // Drivers look for their cards there.
-        add(&"/sys", host(Path::new("/sys"), Read));
-    }
-    for (file, guest) in &layout.gpus.files {
-        if !SYSTEM.iter().any(|folder| Path::new(guest).starts_with(folder)) && exists(file) {
-            add(guest, host(file, Read));
-        }
-    }
-    for path in CONFIGURATION.iter().map(Path::new).filter(|path| path.exists()) {
-        add(&path, host(path, Read));
-    }
-    add(&"/etc/hosts", FileSource::Text(format!("127.0.0.1 localhost {HOSTNAME}\n")));
-    add(&"/etc/passwd", FileSource::Text(format!("nobody:x:{NOBODY}:{NOBODY}:nobody:/tmp:/bin/sh\n")));
-    add(&"/etc/group", FileSource::Text(format!("nogroup:x:{NOBODY}:\n")));
-    for folder in read.iter().filter(|folder| exists(folder)) {
-        add(folder, host(folder, Read));
-    }
-    for (binds, access) in [(&layout.read, Read), (&layout.write, Write), (&layout.nested, Read)] {
-        binds.iter().for_each(|bind| add(&bind.guest, host(&bind.host, access)));
-    }
-    add(&layout.paths.databases, FileSource::Folder);
-    add(&LAUNCHER, host(launcher, Read));
-    // Last, because its links to open files could lead a mount point out of the root.
-    add(&"/proc", FileSource::Proc);
-    files
-}
 
 /// Returns the request for a launcher in namespaces, where everything visible may be read.
 pub(super) fn namespaced_request(invocation: &Invocation<'_>) -> LaunchRequest {
