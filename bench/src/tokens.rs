@@ -77,7 +77,7 @@ fn measure_secret(options: &Tokens) -> anyhow::Result<Cost> {
     claims.as_object_mut().map(|all| all.remove("aud"));
     let token = sign_with_secret(SECRET.as_bytes(), "{\"typ\":\"JWT\",\"alg\":\"HS256\"}", &claims);
     let ring = KeyRing::new(vec![Key::from_secret(SECRET)?], []);
-    measure(options, ("HS256", Algorithm::HS256), &token, ring, &DecodingKey::from_secret(SECRET.as_bytes()))
+    measure(options, "HS256", Algorithm::HS256, &token, ring, &DecodingKey::from_secret(SECRET.as_bytes()))
 }
 
 fn measure_provider(options: &Tokens, kind: Kind) -> anyhow::Result<Cost> {
@@ -91,12 +91,13 @@ fn measure_provider(options: &Tokens, kind: Kind) -> anyhow::Result<Cost> {
     let keys = Jwks::read(forge.jwks().to_string().as_bytes())?.keys;
     let ring = KeyRing::new(Vec::new(), [policy]).with_provider(0, keys);
     let decoding = DecodingKey::from_jwk(&serde_json::from_value::<Jwk>(forge.jwk(kind))?)?;
-    measure(options, (kind.name(), kind.algorithm()), &forge.sign(kind, &claims()), ring, &decoding)
+    measure(options, kind.name(), kind.algorithm(), &forge.sign(kind, &claims()), ring, &decoding)
 }
 
 fn measure(
     options: &Tokens,
-    (name, algorithm): (&'static str, Algorithm),
+    name: &'static str,
+    algorithm: Algorithm,
     token: &str,
     ring: KeyRing,
     decoding: &DecodingKey,

@@ -66,7 +66,7 @@ async fn run_unboxed(
     let opened = opened.await;
     let (folder, _lock) = opened.map_err(|error| CoordinatorError::Stopped(error.to_string()))??;
     let folder = Arc::new(folder);
-    let peers = Peers::new(id, members, folder.cluster(), config.raft.protocol, (auth.clone(), tls.clone()));
+    let peers = Peers::new(id, members, folder.cluster(), config.raft.protocol, auth.clone(), tls.clone());
     let peers = Arc::new(peers.map_err(CoordinatorError::Stopped)?);
     let group = Arc::new(raft::open(Arc::clone(&folder), peers, config.raft).await?);
     group.check_protocol()?;
@@ -82,7 +82,8 @@ async fn run_unboxed(
     let app = App::new(
         Arc::clone(&group),
         Arc::clone(&control),
-        (auth.clone(), tls.clone()),
+        auth.clone(),
+        tls.clone(),
         config.clone(),
         Arc::clone(&passwords),
         Arc::clone(&alerts),
@@ -91,7 +92,7 @@ async fn run_unboxed(
     let router = tracer.instrument(http::router(&app, &metrics, console));
     http::prepare_search_index(app);
     let (serving, leading) = (CancellationToken::new(), CancellationToken::new());
-    let serve = microtome_server::serve(listener, (tls.acceptor(), proxies), None, router, serving.clone());
+    let serve = microtome_server::serve(listener, tls.acceptor(), proxies, None, router, serving.clone());
     let server = tokio::spawn(serve);
     let exporter = tokio::spawn(tracer.export(serving.clone()));
     let leader = tokio::spawn(Arc::clone(&control).run(leading.clone()));

@@ -90,8 +90,8 @@ async fn run_unboxed(
     // Also stop the tasks if this future is dropped or the node fails.
     let stop = stop.child_token();
     let _stopped = stop.clone().drop_guard();
-    let (owned, token, security) = (config.clone(), stop.clone(), (auth, tls));
-    let opened = tokio::task::spawn_blocking(move || open(&owned, url, security, token)).await;
+    let (owned, token) = (config.clone(), stop.clone());
+    let opened = tokio::task::spawn_blocking(move || open(&owned, url, auth, tls, token)).await;
     // The folder stays locked until this function returns.
     let (node, interrupted, _lock) = opened.map_err(|error| folder_error(io::Error::other(error)))??;
     Uploads::restore(&node.store, interrupted);
@@ -119,8 +119,8 @@ async fn run_unboxed(
     node.client.set_servers(coordinators.collect::<Vec<_>>());
     let tracer = Tracer::new(config.traces.as_ref(), "node", &config.name_or_host(), &node.metrics);
     let fast_path = Some(tracer.bypass(http::fast_path(&node.pixels, &node.metrics)));
-    let frontend = (node.tls.acceptor(), Proxies::new(&config.proxy));
-    let serving = serve(listener, frontend, fast_path, tracer.instrument(http::router(&node)), stop.clone());
+    let (tls, proxies) = (node.tls.acceptor(), Proxies::new(&config.proxy));
+    let serving = serve(listener, tls, proxies, fast_path, tracer.instrument(http::router(&node)), stop.clone());
     node.tasks.spawn(tracer.export(stop.clone()));
     let agent = Box::pin(Agent::new(Arc::clone(&node), info).run());
     let ended = async {
@@ -162,7 +162,8 @@ fn check_mount(config: &Config) -> Result<(), NodeError> {
 pub(crate) fn open(
     config: &Config,
     url: String,
-    (auth, tls): (Auth, Tls),
+    auth: Auth,
+    tls: Tls,
     stop: CancellationToken,
 ) -> Result<(Arc<Node>, Vec<IncomingReplica>, FolderLock), NodeError> {
     let folder = |cause: io::Error| NodeError::Folder { folder: config.data_dir.clone(), cause };

@@ -23,7 +23,8 @@ impl Gauges<'_> {
     /// Adds a gauge with one series per row. A row has the values of `labels`, and the gauge's value.
     pub fn add_labelled<L: AsRef<str>, V: TryInto<i64>, const N: usize>(
         &mut self,
-        (name, labels): (&str, [&str; N]),
+        name: &str,
+        labels: [&str; N],
         help: &str,
         rows: impl IntoIterator<Item = ([L; N], V)>,
     ) {
@@ -39,7 +40,7 @@ impl Gauges<'_> {
     /// Adds the lengths of this server's queues, by name.
     pub fn add_queues<V: TryInto<i64>>(&mut self, queues: impl IntoIterator<Item = (&'static str, V)>) {
         let rows = queues.into_iter().map(|(queue, length)| ([queue], length));
-        self.add_labelled(("queue_length", ["queue"]), "Items that wait in a queue", rows);
+        self.add_labelled("queue_length", ["queue"], "Items that wait in a queue", rows);
     }
 }
 

@@ -125,17 +125,19 @@ fn take_passed_listener(address: SocketAddr) -> io::Result<Option<std::net::TcpL
 #[inline(never)]
 pub fn serve(
     listener: TcpListener,
-    frontend: (Option<Acceptor>, Proxies),
+    tls: Option<Acceptor>,
+    proxies: Proxies,
     fast_path: Option<FastPath>,
     router: Router,
     stop: CancellationToken,
 ) -> future::BoxFuture<'static, ()> {
-    Box::pin(serve_unboxed(listener, frontend, fast_path, router, stop))
+    Box::pin(serve_unboxed(listener, tls, proxies, fast_path, router, stop))
 }
 
 async fn serve_unboxed(
     listener: TcpListener,
-    (tls, proxies): (Option<Acceptor>, Proxies),
+    tls: Option<Acceptor>,
+    proxies: Proxies,
     fast_path: Option<FastPath>,
     router: Router,
     stop: CancellationToken,
@@ -354,7 +356,7 @@ mod tests {
             address,
             begun,
             stop: stop.clone(),
-            serving: tokio::spawn(serve(listener, (None, Proxies::default()), fast_path, router, stop)),
+            serving: tokio::spawn(serve(listener, None, Proxies::default(), fast_path, router, stop)),
         }
     }
 

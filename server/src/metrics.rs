@@ -70,7 +70,7 @@ impl Metrics {
     pub fn describe_server(&self, role: &'static str) {
         self.collect(move |gauges| {
             let row = ([role, env!("CARGO_PKG_VERSION")], 1);
-            gauges.add_labelled(("build_info", ["role", "version"]), "The server's role and version", [row]);
+            gauges.add_labelled("build_info", ["role", "version"], "The server's role and version", [row]);
         });
     }
 

@@ -13,15 +13,23 @@ use std::sync::Arc;
 /// Readiness check for `/readyz`.
 pub type Ready = Arc<dyn Fn() -> Result<(), String> + Send + Sync>;
 
-/// Builds a server's router from the public API (`users`), the internal API (`servers`) and routes that need no token
-/// (`open`). Adds `/healthz`, `/readyz` and `/metrics`. `fallback` handles all other paths.
+/// A server's routes, by who may call them.
+pub struct Routes {
+    /// The public API.
+    pub users: Router,
+    /// The internal API.
+    pub servers: Router,
+    /// Routes that need no token.
+    pub open: Router,
+}
+
+/// Builds a server's router. Adds `/healthz`, `/readyz` and `/metrics`. `fallback` handles all other paths.
 pub fn assemble<T: 'static>(
-    (auth, tls): (&Auth, &Tls),
+    auth: &Auth,
+    tls: &Tls,
     metrics: &Metrics,
     ready: Ready,
-    users: Router,
-    servers: Router,
-    open: Router,
+    Routes { users, servers, open }: Routes,
     fallback: impl Handler<T, ()>,
 ) -> Router {
     let own = Router::new().route("/metrics", get(Metrics::render)).with_state(metrics.clone());

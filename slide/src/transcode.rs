@@ -22,7 +22,7 @@ struct NeededRange {
 
 impl NeededRange {
     /// Returns `None` if the window is scaled or exceeds the level, or if the tiles do not consist of whole MCUs.
-    fn new((start, len): (f64, f64), output_len: u32, level_len: u32, tile_len: u32) -> Option<Self> {
+    fn new(start: f64, len: f64, output_len: u32, level_len: u32, tile_len: u32) -> Option<Self> {
         let start = (start * encode::SUBPIXELS as f64).round() as usize;
         let pixels = start / encode::SUBPIXELS..start.div_ceil(encode::SUBPIXELS) + output_len as usize;
         let tile_len = tile_len as usize;
@@ -66,8 +66,8 @@ impl Slide {
     ) -> Result<Option<Vec<u8>>> {
         let raster = self.raster(level)?;
         let grid = &raster.grid;
-        let across = NeededRange::new((window.x, window.width), size.0, grid.width, grid.tile_width);
-        let down = NeededRange::new((window.y, window.height), size.1, grid.height, grid.tile_height);
+        let across = NeededRange::new(window.x, window.width, size.0, grid.width, grid.tile_width);
+        let down = NeededRange::new(window.y, window.height, size.1, grid.height, grid.tile_height);
         let Some((across, down)) = across.zip(down).filter(|_| raster.is_native() && !raster.is_rgb_jpeg) else {
             return Ok(None);
         };

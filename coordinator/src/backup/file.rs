@@ -60,10 +60,12 @@ pub struct BackupHeader {
 impl BackupHeader {
     /// Creates a header with the current time.
     pub(crate) fn new(
-        (cluster, name): (ClusterId, String),
+        cluster: ClusterId,
+        name: String,
         coordinator: CoordinatorId,
         protocol: u32,
-        (configuration, left_out): (String, Vec<String>),
+        configuration: String,
+        left_out: Vec<String>,
     ) -> Self {
         let program = env!("CARGO_PKG_VERSION").to_owned();
         let created_at = Timestamp::now();
@@ -227,8 +229,8 @@ mod tests {
         let meta = MetaRecord { materials: 3, bytes: 30, ..MetaRecord::default() };
         let record = stored_record::<Meta>(&key, &meta).unwrap();
         state.write(|writer| writer.apply(|_| Ok((vec![(key, Some(record))], Vec::new())))).unwrap();
-        let cluster = (ClusterId::from_random(7), "lab".to_owned());
-        let header = BackupHeader::new(cluster, 2, protocol, ("[cluster]".to_owned(), Vec::new()));
+        let (cluster, name) = (ClusterId::from_random(7), "lab".to_owned());
+        let header = BackupHeader::new(cluster, name, 2, protocol, "[cluster]".to_owned(), Vec::new());
         let path = dir.join("backup");
         write(&state, header, &mut File::create(&path).unwrap()).unwrap();
         path

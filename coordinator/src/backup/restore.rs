@@ -41,9 +41,9 @@ impl From<Config> for RestoreTarget {
 /// # Errors
 /// [`CoordinatorError`] if the folder is not empty or cannot be written.
 pub fn restore(folder: &RestoreTarget, backup: &Backup) -> Result<(), CoordinatorError> {
-    let cluster = (&backup.header.cluster, folder.cluster_name.as_str());
-    let changes =
-        found_from(&backup.identity, cluster, founding(FoundingSource::Backup)).map_err(|error| unusable(&error))?;
+    let (cluster, name) = (&backup.header.cluster, folder.cluster_name.as_str());
+    let changes = found_from(&backup.identity, cluster, name, founding(FoundingSource::Backup))
+        .map_err(|error| unusable(&error))?;
     let count = backup.kept + changes.len() as u64;
     let unreadable = |error: io::Error| CoordinatorError::Stopped(error.to_string());
     let kept = backup.records().map_err(unreadable)?;
@@ -62,9 +62,9 @@ pub fn restore(folder: &RestoreTarget, backup: &Backup) -> Result<(), Coordinato
 /// # Errors
 /// [`CoordinatorError`] if the folder is not empty or cannot be written.
 pub fn restore_from_nodes(folder: &RestoreTarget, cluster: &ClusterId) -> Result<(), CoordinatorError> {
-    let cluster = (cluster, folder.cluster_name.as_str());
-    let changes =
-        found_from(&MemoryState::new(), cluster, founding(FoundingSource::Nodes)).map_err(|error| unusable(&error))?;
+    let name = &folder.cluster_name;
+    let changes = found_from(&MemoryState::new(), cluster, name, founding(FoundingSource::Nodes))
+        .map_err(|error| unusable(&error))?;
     restore_state(folder, &new_records(changes).collect())
 }
 
@@ -83,10 +83,10 @@ pub fn restore_state(folder: &RestoreTarget, state: &MemoryState) -> Result<(), 
 /// [`CoordinatorError`] if the folder belongs to another coordinator or is in use, or if the snapshot and log are
 /// incomplete.
 pub fn keep_only(folder: &RestoreTarget) -> Result<PathBuf, CoordinatorError> {
-    raft::keep_only((&folder.path, folder.id, &folder.cluster_name), |view: &dyn StateReader| {
+    raft::keep_only(&folder.path, folder.id, &folder.cluster_name, |view: &dyn StateReader| {
         let meta = view.get_record::<Meta>(&())?.unwrap_or_default();
         let cluster = meta.cluster.ok_or_else(|| StateError::Store("the log contains no cluster id".to_owned()))?;
-        found_from(view, (&cluster, &meta.name), founding(FoundingSource::Survivor))
+        found_from(view, &cluster, &meta.name, founding(FoundingSource::Survivor))
     })
 }
 
@@ -99,7 +99,7 @@ fn write_records(
         let chunk: Vec<_> = records.by_ref().take(CHUNK_LEN).collect::<io::Result<_>>()?;
         Ok((!chunk.is_empty()).then_some(chunk))
     };
-    init_folder((&folder.path, folder.id, &folder.cluster_name), count, next)
+    init_folder(&folder.path, folder.id, &folder.cluster_name, count, next)
 }
 
 fn new_records(changes: Vec<StateChange>) -> impl Iterator<Item = Record> {

@@ -285,7 +285,7 @@ impl Control {
             let ClusterSnapshot { view, observations: observed, now_ms, timing, limits } = snapshot;
             let mut planner_cache = control.planner_cache.lock();
             planner_cache.note(control.group.take_touched());
-            let mut planned = plan(view, &mut planner_cache, observed, (now_ms, Timestamp::now()), timing, limits);
+            let mut planned = plan(view, &mut planner_cache, observed, now_ms, Timestamp::now(), timing, limits);
             if let (Ok(planned), true) = (&mut planned, control.expiry_paused().is_some()) {
                 planned.retain(|command| !matches!(command, Command::Retention(RetentionCommand::Expire { .. })));
             }

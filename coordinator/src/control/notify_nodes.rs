@@ -92,7 +92,7 @@ mod tests {
         let url = format!("http://{}", listener.local_addr().unwrap());
         let router = Router::new().route("/internal/v1/orders/due", orders_due);
         tokio::spawn(async move { axum::serve(listener, router).await.unwrap() });
-        let peers = Peers::new(1, BTreeMap::new(), None, PROTOCOL, Default::default()).unwrap();
+        let peers = Peers::new(1, BTreeMap::new(), None, PROTOCOL, Default::default(), Default::default()).unwrap();
         (NodeNotifier::new(Arc::new(peers)), url, calls)
     }
 

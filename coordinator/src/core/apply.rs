@@ -81,7 +81,7 @@ fn dispatch(txn: &mut StateTransaction<'_>, at: Timestamp, command: &Command) ->
         Command::AddReplica { material, node } => replicas::apply::add(txn, at, material, node, None),
         Command::MoveReplica { material, from, node } => replicas::apply::add(txn, at, material, node, Some(from)),
         Command::ReplicaVerified { material, node, generation, size, blake3 } => {
-            replicas::apply::mark_verified(txn, at, material, node, *generation, (*size, blake3))
+            replicas::apply::mark_verified(txn, at, material, node, *generation, *size, blake3)
         }
         Command::ReplicaDamaged { material, node, generation } => {
             replicas::apply::mark_damaged(txn, at, material, node, *generation)
@@ -101,9 +101,7 @@ fn dispatch(txn: &mut StateTransaction<'_>, at: Timestamp, command: &Command) ->
             let published = runs::apply::RunCompletion { outputs, result, bytes_moved: *bytes_moved, logs };
             runs::apply::done(txn, at, run, *attempt, &published)
         }
-        Command::RunFailed { run, attempt, reason, logs } => {
-            runs::apply::failed(txn, at, run, *attempt, (reason, logs))
-        }
+        Command::RunFailed { run, attempt, reason, logs } => runs::apply::failed(txn, at, run, *attempt, reason, logs),
         Command::CancelRun { run } => runs::ending::cancel(txn, at, run),
         Command::Space(command) => spaces::apply::apply(txn, at, command),
         Command::Retention(command) => retention::apply::apply(txn, at, command),
@@ -196,7 +194,7 @@ fn dispatch_pipeline(txn: &mut StateTransaction<'_>, at: Timestamp, command: &Pi
         PipelineCommand::Batch { request, batch } => batches::apply::create(txn, at, request.as_deref(), batch),
         PipelineCommand::CancelBatch { batch } => batches::apply::cancel(txn, at, batch),
         PipelineCommand::Schedule { request, definition, owner, parent, next_at } => {
-            schedules::apply::create(txn, at, request.as_deref(), definition, (owner.as_ref(), parent), *next_at)
+            schedules::apply::create(txn, at, request.as_deref(), definition, owner.as_ref(), parent, *next_at)
         }
         PipelineCommand::SetSchedule { schedule, enabled, next_at } => {
             schedules::apply::set(txn, at, schedule, *enabled, *next_at)

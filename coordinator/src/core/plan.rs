@@ -41,7 +41,8 @@ pub fn plan(
     view: &dyn StateReader,
     cache: &mut PlannerCache,
     observations: &Observations,
-    (now_ms, at): (u64, Timestamp),
+    now_ms: u64,
+    at: Timestamp,
     timing: &HeartbeatTimeouts,
     limits: &PlannerLimits,
 ) -> Result<Vec<Command>, StateError> {

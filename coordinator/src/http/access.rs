@@ -52,7 +52,7 @@ pub(crate) async fn guard(
     let (subject, material) = Box::pin(app.admit(&mut parts, &caller, required)).await?;
     parts.extensions.insert(subject);
     let needs_token = caller.needs_permission_check()
-        || app.auth.material_needing_token(&caller, (&parts.method, &parts.uri, &parts.headers)).is_some();
+        || app.auth.material_needing_token(&caller, &parts.method, &parts.uri, &parts.headers).is_some();
     let mut response = next.run(Request::from_parts(parts, body)).await;
     if let Some(id) = material.filter(|_| needs_token && response.status() == StatusCode::TEMPORARY_REDIRECT) {
         app.auth.add_redirect_token(&caller, &id, &mut response)?;

@@ -81,12 +81,12 @@ fn add_cluster(gauges: &mut Gauges<'_>, app: &App) -> Result<(), Problem> {
 fn add_nodes(gauges: &mut Gauges<'_>, nodes: &[NodeStatistics]) {
     let mut add = |name, help, value: fn(&NodeStatistics) -> bool| {
         let rows = nodes.iter().map(|node| ([node.id.as_str(), node.name.as_str()], value(node)));
-        gauges.add_labelled((name, ["node", "name"]), help, rows);
+        gauges.add_labelled(name, ["node", "name"], help, rows);
     };
     add("node_up", "1 if the node's heartbeats arrive", |node| node.is_up);
     add("node_in_maintenance", "1 if the node is in maintenance", |node| node.is_in_maintenance);
     let filling = nodes.iter().filter_map(|node| Some(([node.id.as_str(), &node.name], node.disk_full_in?.as_secs())));
-    gauges.add_labelled(("node_disk_full_in_seconds", ["node", "name"]), "Forecast of a filling disk", filling);
+    gauges.add_labelled("node_disk_full_in_seconds", ["node", "name"], "Forecast of a filling disk", filling);
 }
 
 fn add_replicas(gauges: &mut Gauges<'_>, nodes: &[NodeStatistics], pending: &PendingWork) {
@@ -99,7 +99,7 @@ fn add_replicas(gauges: &mut Gauges<'_>, nodes: &[NodeStatistics], pending: &Pen
         (["damaged"], pending.replicas_damaged),
         (["dropping"], pending.replicas_dropping),
     ];
-    gauges.add_labelled(("replicas", ["state"]), "Replicas by state", states);
+    gauges.add_labelled("replicas", ["state"], "Replicas by state", states);
 }
 
 fn add_repair(gauges: &mut Gauges<'_>, healing: &Healing) {
@@ -118,12 +118,13 @@ fn add_placement(gauges: &mut Gauges<'_>, placement: &PlacementStatus) {
     }
     let survived = placement.losses.iter().map(|loss| ([loss.of.as_str()], loss.is_survived));
     gauges.add_labelled(
-        ("survives_loss", ["of"]),
+        "survives_loss",
+        ["of"],
         "1 if all materials survive the loss of any one zone, machine or node",
         survived,
     );
     let at_risk = placement.losses.iter().map(|loss| ([loss.of.as_str()], loss.at_risk));
-    gauges.add_labelled(("materials_at_risk", ["of"]), "Materials without a second zone, machine or node", at_risk);
+    gauges.add_labelled("materials_at_risk", ["of"], "Materials without a second zone, machine or node", at_risk);
     gauges.add("materials_misplaced", "Materials whose replicas are closer than the nodes allow", placement.misplaced);
     gauges.add(
         "materials_below_default_population",
@@ -138,7 +139,8 @@ fn add_evidence(gauges: &mut Gauges<'_>, evidence: &[Evidence]) {
     let subject = |item: &Evidence| item.subject.replace('\\', r"\\").replace('"', "\\\"").replace('\n', r"\n");
     let states = evidence.iter().map(|item| ([item.topic.clone(), subject(item), item.state.as_str().to_owned()], 1));
     gauges.add_labelled(
-        ("evidence", ["topic", "subject", "state"]),
+        "evidence",
+        ["topic", "subject", "state"],
         "1 for the state of each item that is checked",
         states,
     );
@@ -146,5 +148,5 @@ fn add_evidence(gauges: &mut Gauges<'_>, evidence: &[Evidence]) {
     let ages = evidence
         .iter()
         .filter_map(|item| Some(([item.topic.clone(), subject(item)], now.millis_since(item.seen_at?) / 1_000)));
-    gauges.add_labelled(("evidence_age_seconds", ["topic", "subject"]), "Time since the item was seen", ages);
+    gauges.add_labelled("evidence_age_seconds", ["topic", "subject"], "Time since the item was seen", ages);
 }

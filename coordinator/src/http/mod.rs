@@ -91,7 +91,8 @@ impl App {
     pub(crate) fn new(
         group: Arc<RaftGroup>,
         control: Arc<Control>,
-        (auth, tls): (Auth, Tls),
+        auth: Auth,
+        tls: Tls,
         config: Config,
         passwords: Arc<Passwords>,
         alerts: Arc<AlertMonitor>,

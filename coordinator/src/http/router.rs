@@ -1,12 +1,11 @@
 //! Builds the router from the declared operations.
 
 use super::{
-    App, access, audit, internal,
-    internal::raft,
-    leader_forwarding,
-    leader_forwarding::Forwarding,
-    metrics, openapi,
-    openapi::{route_declaration::Operation, tags},
+    App, access, audit,
+    internal::{self, raft},
+    leader_forwarding::{self, Forwarding},
+    metrics,
+    openapi::{self, route_declaration::Operation, tags},
     pipelines, recovery, s3, shares,
     spaces::{migrated_url_redirects, put_file},
     swift, tes, uploads,
@@ -24,7 +23,7 @@ use microtome_proto::internal::SHARE_ROUTE;
 use microtome_server::{
     Metrics,
     middleware::{from_fn, from_fn_with_state},
-    routes::assemble,
+    routes::{Routes, assemble},
 };
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -61,7 +60,8 @@ pub(crate) fn router(app: &Arc<App>, metrics: &Metrics, console: Router) -> Rout
     let ready = Arc::new(move || ready_app.ready());
     let fallback =
         move |method: Method, uri: Uri| migrated_url_redirects::redirect(Arc::clone(&fallback_app), method, uri);
-    let api = assemble((&app.auth, &app.tls), metrics, ready, users, internal_routes(app), open, fallback);
+    let api =
+        assemble(&app.auth, &app.tls, metrics, ready, Routes { users, servers: internal_routes(app), open }, fallback);
     let all = swift::routes(api.clone(), Arc::clone(&app.group)).route_layer(from_fn(no_store)).merge(api);
     all.layer(from_fn_with_state(Arc::clone(app), s3::proxy::to_node))
 }

@@ -268,7 +268,8 @@ mod tests {
         let members = BTreeMap::from([(1, "http://127.0.0.1:1".to_owned()), (2, voter(&agrees).await)]);
         let root = tempfile::tempdir().unwrap();
         let (folder, _lock) = DataFolder::open(root.path(), 1, "lab").unwrap();
-        let peers = Peers::new(1, members.clone(), None, protocol::PROTOCOL, Default::default()).unwrap();
+        let peers =
+            Peers::new(1, members.clone(), None, protocol::PROTOCOL, Default::default(), Default::default()).unwrap();
         let group = open(Arc::new(folder), Arc::new(peers), RaftSettings::default()).await.unwrap();
         let nodes: BTreeMap<_, _> = members.into_iter().map(|(id, url)| (id, BasicNode { addr: url })).collect();
         group.start_participating();

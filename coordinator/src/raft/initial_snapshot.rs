@@ -20,7 +20,9 @@ use std::{
 
 /// Initialises an empty folder for a sole coordinator with the `count` records that `next` yields in key order. Blocks.
 pub(crate) fn init_folder(
-    (path, id, cluster_name): (&Path, CoordinatorId, &str),
+    path: &Path,
+    id: CoordinatorId,
+    cluster_name: &str,
     count: u64,
     next: impl FnMut() -> io::Result<Option<Vec<Record>>>,
 ) -> Result<(), CoordinatorError> {

@@ -145,22 +145,23 @@ impl RaftGroup {
                 format!("no coordinator is reachable at {url}: start it first, on a new data folder ({error})");
             Problem::new(Code::Conflict, detail)
         })?;
-        match () {
-            () if status.id != id => {
-                Err(Problem::new(Code::Conflict, format!("coordinator {} is running at {url}, not {id}", status.id)))
-            }
-            () if status.protocol < self.protocol() => Err(Problem::new(
+        if status.id != id {
+            Err(Problem::new(Code::Conflict, format!("coordinator {} is running at {url}, not {id}", status.id)))
+        } else if status.protocol < self.protocol() {
+            Err(Problem::new(
                 Code::VersionGap,
                 format!("coordinator {id} speaks protocol {}, the cluster uses {}", status.protocol, self.protocol()),
-            )),
-            () if status.is_member => Err(Problem::new(
+            ))
+        } else if status.is_member {
+            Err(Problem::new(
                 Code::Conflict,
                 format!(
                     "coordinator {id} at {url} has the state of a cluster: move its data folder to a safe place, and start it on \
                      a new one"
                 ),
-            )),
-            () => Ok(()),
+            ))
+        } else {
+            Ok(())
         }
     }
 }

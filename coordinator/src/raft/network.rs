@@ -77,7 +77,8 @@ impl Peers {
         urls: BTreeMap<CoordinatorId, String>,
         cluster: Option<ClusterId>,
         protocol: u32,
-        (auth, tls): (Auth, Tls),
+        auth: Auth,
+        tls: Tls,
     ) -> Result<Self, String> {
         let tls_config = tls.client_config().map_err(|error| error.to_string())?;
         let builder = || {

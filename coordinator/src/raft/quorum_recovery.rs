@@ -24,7 +24,9 @@ const ENTRIES_LEN: usize = 4 << 20;
 /// Reinitialises the folder with the state at the end of its log plus the changes from `init`. Returns the path of the
 /// old data. Blocks.
 pub(crate) fn keep_only(
-    (path, id, cluster_name): (&Path, CoordinatorId, &str),
+    path: &Path,
+    id: CoordinatorId,
+    cluster_name: &str,
     init: impl FnOnce(&dyn StateReader) -> Result<Vec<StateChange>, StateError>,
 ) -> Result<PathBuf, CoordinatorError> {
     if !path.is_dir() {
@@ -56,7 +58,7 @@ fn apply_whole_log(OpenStore { log, raft_log, state, mut position, .. }: OpenSto
     let (touched, changes) = (Mutex::default(), ChangeBroadcast::default());
     while next < bounds.end {
         let chunk = raft_log.entries(next..bounds.end, ENTRIES_LEN)?;
-        apply_entries(&state, (&touched, &changes), &mut position, &chunk)?;
+        apply_entries(&state, &touched, &changes, &mut position, &chunk)?;
         next += chunk.len() as u64;
     }
     Ok(())

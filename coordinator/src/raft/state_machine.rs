@@ -96,7 +96,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
             let (touched, broadcast) = (Arc::clone(&self.touched), self.broadcast.clone());
             let is_inline = entries.len() <= INLINE_LEN && state.is_idle();
             let apply = move || {
-                apply_entries(&state, (&touched, &broadcast), &mut position, &entries)
+                apply_entries(&state, &touched, &broadcast, &mut position, &entries)
                     .map(|outcomes| (outcomes, position))
             };
             let outcomes;
@@ -177,7 +177,8 @@ pub(super) fn snapshot_header(position: &[u8], records: u64) -> io::Result<Snaps
 /// Applies entries and returns their outcomes. The applied position advances even if nothing changes.
 pub(super) fn apply_entries(
     state: &State,
-    (touched, broadcast): (&Mutex<ChangedMaterials>, &ChangeBroadcast),
+    touched: &Mutex<ChangedMaterials>,
+    broadcast: &ChangeBroadcast,
     position: &mut AppliedPosition,
     entries: &[Entry],
 ) -> io::Result<Vec<Outcome>> {

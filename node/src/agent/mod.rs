@@ -455,7 +455,8 @@ mod tests {
             folder: Default::default(),
         };
         let url = "http://127.0.0.1:2".to_owned();
-        let (node, _, _lock) = start::open(&config, url, Default::default(), CancellationToken::new()).unwrap();
+        let (node, _, _lock) =
+            start::open(&config, url, Default::default(), Default::default(), CancellationToken::new()).unwrap();
         let replicas = [1, 2].map(|number| publish(&node.store.blobs, number).inventory_entry());
         let info = RegistrationInfo {
             name: "test".to_owned(),

@@ -111,16 +111,18 @@ impl Blobs {
     /// is reused, because that is faster than creating one. Returns `None` if the journal cannot take the replica.
     pub(crate) fn publish_small(
         &self,
-        (from, obsolete): (&Path, &str),
+        from: &Path,
+        obsolete: &str,
         manifest: Manifest,
-        (data, leaves): (&[u8], &[hash_tree::Leaf]),
+        data: &[u8],
+        leaves: &[hash_tree::Leaf],
     ) -> io::Result<Option<Arc<Blob>>> {
         let (_shared, id) = (self.moving.read(), &manifest.replica.material);
         if self.get(id).is_some() || !self.journal.append(&self.layout.journal(), &manifest, data)? {
             return Ok(None);
         }
         fs::rename(from.join(obsolete), from.join(MANIFEST))?;
-        write_unsynced(from, &manifest, (data, leaves))?;
+        write_unsynced(from, &manifest, data, leaves)?;
         let to = self.layout.material(id);
         fs::rename(from, &to)?;
         self.insert(manifest, &to).map(Some)
@@ -201,7 +203,7 @@ impl Blobs {
             if is_wanted(&manifest) {
                 let folder = self.layout.material(&manifest.replica.material);
                 fs::create_dir_all(&folder)?;
-                write_unsynced(&folder, &manifest, (data, &hash_tree::leaves_of(data)))?;
+                write_unsynced(&folder, &manifest, data, &hash_tree::leaves_of(data))?;
                 materials.insert(manifest.replica.material);
             }
             Ok(())
@@ -231,7 +233,7 @@ impl Blobs {
 }
 
 /// Overwrites existing files in place, because they may be open for reading.
-fn write_unsynced(folder: &Path, manifest: &Manifest, (data, leaves): (&[u8], &[hash_tree::Leaf])) -> io::Result<()> {
+fn write_unsynced(folder: &Path, manifest: &Manifest, data: &[u8], leaves: &[hash_tree::Leaf]) -> io::Result<()> {
     let json = serde_json::to_vec_pretty(manifest)?;
     for (name, bytes) in [(FILE, data), (LEAVES, leaves.as_flattened()), (MANIFEST, &json)] {
         let mut file = File::options().write(true).create(true).truncate(false).open(folder.join(name))?;

@@ -11,7 +11,7 @@ fn publish_small(blobs: &Blobs, number: u8) -> Option<Arc<Blob>> {
     let (folder, manifest) = incoming(blobs, number, &data);
     fs::remove_file(folder.join(FILE)).unwrap();
     fs::write(folder.join(LEAVES), [b'x'; 5000]).unwrap();
-    blobs.publish_small((&folder, LEAVES), manifest, (&data, &hash_tree::leaves_of(&data))).unwrap()
+    blobs.publish_small(&folder, LEAVES, manifest, &data, &hash_tree::leaves_of(&data)).unwrap()
 }
 
 fn assert_readable(blobs: &Blobs, number: u8) {

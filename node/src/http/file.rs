@@ -102,7 +102,7 @@ pub(super) async fn range_response(
 ) -> io::Result<Response> {
     let etag = format!("\"{}\"", blob.manifest().blake3);
     let has = |range: &Range<u64>| blob.has(range);
-    respond_with_range((blob.len(), etag), method, headers, has, |range| {
+    respond_with_range(blob.len(), etag, method, headers, has, |range| {
         replica_body::body(Arc::clone(blob), range, reader)
     })
     .await
@@ -110,7 +110,8 @@ pub(super) async fn range_response(
 
 /// Like [`range_response`], for any content with this length and ETag. `has` tells whether a range has arrived.
 pub(super) async fn respond_with_range<F: Future<Output = io::Result<Body>>>(
-    (len, etag): (u64, String),
+    len: u64,
+    etag: String,
     method: &Method,
     headers: &HeaderMap,
     has: impl FnOnce(&Range<u64>) -> bool,

@@ -39,7 +39,7 @@ use microtome_proto::{
 };
 use microtome_server::{
     ClientAddresses, Scheme, middleware,
-    routes::{Ready, assemble, not_found},
+    routes::{Ready, Routes, assemble, not_found},
 };
 use std::sync::{Arc, atomic::AtomicU32};
 use tokio::sync::Notify;
@@ -107,7 +107,7 @@ pub(crate) fn router(node: &Arc<Node>) -> Router {
         None => Err("the node has not reached a coordinator yet".to_owned()),
         Some(_) => Ok(()),
     });
-    let api = assemble((&node.store.auth, &node.tls), &node.metrics, ready, users, servers, open, not_found);
+    let api = assemble(&node.store.auth, &node.tls, &node.metrics, ready, Routes { users, servers, open }, not_found);
     api.layer(middleware::from_fn_with_state(s3::Frontend::new(node), s3::serve))
 }
 

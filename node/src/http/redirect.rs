@@ -85,7 +85,7 @@ pub(super) async fn authorise_with_coordinator<F: Future<Output = Response>>(
         None if caller.needs_permission_check() => return redirect_to_coordinator(store, request.uri()),
         None => {}
     }
-    let needs_token = store.auth.material_needing_token(&caller, (request.method(), request.uri(), request.headers()));
+    let needs_token = store.auth.material_needing_token(&caller, request.method(), request.uri(), request.headers());
     let mut response = serve(request).await;
     if let Some(id) = needs_token
         && (response.status() == StatusCode::TEMPORARY_REDIRECT

@@ -61,7 +61,7 @@ async fn file(
     let mut response = match (&shared.inner_path, store.readable(material)) {
         (_, None) => return Ok(redirect_to_replica(store, material, uri).await),
         (None, Some(blob)) => {
-            match shared_bytes::respond(pixels, blob, (shared.hide, &shared.etag), (method, headers)).await {
+            match shared_bytes::respond(pixels, blob, shared.hide, &shared.etag, method, headers).await {
                 Err(problem) if problem.code == Code::Unavailable => {
                     return Ok(redirect_to_replica(store, material, uri).await);
                 }
@@ -70,7 +70,7 @@ async fn file(
         }
         (Some(inner_path), Some(_)) => match slide_files::open(store, material).await? {
             Some((blob, archive)) if archive.files().contains_key(inner_path) => {
-                slide_files::serve((blob, &archive), inner_path, method, headers).await?
+                slide_files::serve(blob, &archive, inner_path, method, headers).await?
             }
             Some((_, archive)) => {
                 let entries = entries(archive.files().keys(), inner_path);

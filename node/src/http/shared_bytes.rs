@@ -24,13 +24,15 @@ const RECHECK_INTERVAL: Duration = Duration::from_secs(10);
 pub(super) async fn respond(
     pixels: &PixelService,
     blob: Arc<Blob>,
-    (hide, etag): (Redaction, &str),
-    (method, headers): (&Method, &HeaderMap),
+    hide: Redaction,
+    etag: &str,
+    method: &Method,
+    headers: &HeaderMap,
 ) -> Result<Response, Problem> {
     let overlay = pixels.engine.overlay(&blob, hide).await?;
     let has = |range: &Range<u64>| blob.has(range);
     let body = |range| replica_body::shared_body(Arc::clone(&blob), overlay, range);
-    respond_with_range((blob.len(), format!("\"{etag}\"")), method, headers, has, body).await.map_err(|error| {
+    respond_with_range(blob.len(), format!("\"{etag}\""), method, headers, has, body).await.map_err(|error| {
         match error.kind() {
             // Incomplete, damaged or just deleted. Another replica may do.
             std::io::ErrorKind::NotFound | std::io::ErrorKind::InvalidData => {
@@ -48,7 +50,7 @@ pub(super) async fn for_node(
     headers: HeaderMap,
 ) -> Result<Response, Problem> {
     let missing = || Problem::new(Code::NotFound, format!("this node has no replica of {id}"));
-    respond(&pixels, pixels.store.readable(&id).ok_or_else(missing)?, (hide, ""), (&Method::GET, &headers)).await
+    respond(&pixels, pixels.store.readable(&id).ok_or_else(missing)?, hide, "", &Method::GET, &headers).await
 }
 
 pub(super) fn record_access(store: &ReplicaStore, shared: &SharedMaterial, kind: AccessKind, request: &Extensions) {

@@ -45,12 +45,13 @@ pub(super) async fn download(
     let Some((blob, archive)) = open(&store, &id).await? else {
         return Ok(redirect_to_replica(&store, &id, &uri).await);
     };
-    serve((blob, &archive), &path, &method, &headers).await
+    serve(blob, &archive, &path, &method, &headers).await
 }
 
 /// Serves one file of the archive.
 pub(super) async fn serve(
-    (blob, archive): (Arc<Blob>, &SlideArchive),
+    blob: Arc<Blob>,
+    archive: &SlideArchive,
     path: &str,
     method: &Method,
     headers: &HeaderMap,
@@ -61,7 +62,7 @@ pub(super) async fn serve(
     let &Range { start, end } = archive.files().get(path).ok_or_else(missing)?;
     let etag = format!("\"{}-{start}\"", blob.manifest().blake3);
     let body = |range: Range<u64>| replica_body::body(blob, start + range.start..start + range.end, ReaderKind::User);
-    let response = respond_with_range((end - start, etag), method, headers, |_| true, body).await;
+    let response = respond_with_range(end - start, etag, method, headers, |_| true, body).await;
     let response = as_attachment(response, path.rsplit('/').next().unwrap_or_default(), media_type::UNKNOWN)?;
     Ok(([(header::LAST_MODIFIED, modified)], response).into_response())
 }
@@ -77,9 +78,9 @@ pub(super) async fn download_zip(
         return Ok(redirect_to_replica(&store, &id, &uri).await);
     };
     let zip = archive.to_zip(&(Arc::new(BlockingReader(Arc::clone(&blob))) as _));
-    let (name, content) = (blob.name(), (zip.len(), format!("\"{}-zip\"", blob.manifest().blake3)));
+    let (name, len, etag) = (blob.name(), zip.len(), format!("\"{}-zip\"", blob.manifest().blake3));
     let body = |range| replica_body::zip_body(blob, zip, range);
-    let response = respond_with_range(content, &method, &headers, |_| true, body).await;
+    let response = respond_with_range(len, etag, &method, &headers, |_| true, body).await;
     as_attachment(
         response,
         &format!("{}.zip", name.trim_end_matches(".tar").trim_end_matches(".zip")),

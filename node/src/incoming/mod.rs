@@ -183,7 +183,7 @@ impl IncomingReplica {
         if !is_expected || fs::read_dir(&self.folder)?.count() > 1 {
             return Ok(None);
         }
-        blobs.publish_small((&self.folder, PROVISIONAL_SPEC), self.manifest(blake3), (data, &leaves))
+        blobs.publish_small(&self.folder, PROVISIONAL_SPEC, self.manifest(blake3), data, &leaves)
     }
 
     /// Builds the manifest of the finished replica.

@@ -37,7 +37,7 @@ pub(super) async fn mounts(
     let mut mounts = Vec::new();
     for (index, (name, files)) in databases.into_iter().enumerate() {
         let root = work.join("databases").join(index.to_string());
-        build(node, (name, &files), &root, work, handle).await?;
+        build(node, name, &files, &root, work, handle).await?;
         mounts.push(Mount { from: root, name: name.to_owned() });
     }
     Ok(mounts)
@@ -56,7 +56,8 @@ async fn list_unchanged(node: &Node, database: &RunFolder) -> Result<Vec<Databas
 
 async fn build(
     node: &Node,
-    (name, files): (&str, &[DatabaseFile]),
+    name: &str,
+    files: &[DatabaseFile],
     root: &Path,
     work: &Path,
     handle: &AttemptHandle,

@@ -294,7 +294,9 @@ impl Auth {
     pub fn material_needing_token(
         &self,
         caller: &Caller,
-        (method, uri, headers): (&Method, &Uri, &HeaderMap),
+        method: &Method,
+        uri: &Uri,
+        headers: &HeaderMap,
     ) -> Option<MaterialId> {
         let survives_redirect =
             !caller.needs_permission_check() && !headers.contains_key(header::AUTHORIZATION) && in_query(uri).is_some();

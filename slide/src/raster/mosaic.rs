@@ -130,7 +130,7 @@ impl MosaicDecoder<'_> {
                 if !small {
                     self.budget.spend(u64::from(grid.tile_width) * u64::from(grid.tile_height))?;
                     image.draw(self.source, (column, row), part, output, into)?;
-                } else if let Some(tile) = self.cached_tile((index, image), column, row)? {
+                } else if let Some(tile) = self.cached_tile(index, image, column, row)? {
                     part.draw(tile, output, into);
                 }
             }
@@ -139,7 +139,7 @@ impl MosaicDecoder<'_> {
     }
 
     /// Returns a whole tile, decoding it on first use.
-    fn cached_tile(&mut self, (index, image): (usize, &Raster), column: u32, row: u32) -> Result<Option<&Rgb>> {
+    fn cached_tile(&mut self, index: usize, image: &Raster, column: u32, row: u32) -> Result<Option<&Rgb>> {
         let key = (index, column, row);
         if !self.cache.contains_key(&key) {
             let pixels = u64::from(image.grid.tile_width) * u64::from(image.grid.tile_height);

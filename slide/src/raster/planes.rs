@@ -7,7 +7,8 @@ impl StoredTiles {
     /// Decodes a tile from all used planes. Returns `None` if any plane lacks the tile.
     pub(super) fn decode_planes(
         &self,
-        (layout, tables): (&TileEncoding, Option<&jpeg::JpegTables>),
+        layout: &TileEncoding,
+        tables: Option<&jpeg::JpegTables>,
         grid: &Grid,
         source: &dyn ReadAt,
         (column, row): (u32, u32),

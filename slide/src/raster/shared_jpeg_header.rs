@@ -58,7 +58,7 @@ impl JpegPrefix {
                     let (marker, at, frame) = frame.ok_or_else(|| damaged("it has no frame header"))?;
                     let components = segment.first().copied();
                     bytes.truncate(end);
-                    return Self::from_frame(bytes, (marker, at, &frame), components, interval).map(Some);
+                    return Self::from_frame(bytes, marker, at, &frame, components, interval).map(Some);
                 }
                 _ => {}
             }
@@ -69,7 +69,9 @@ impl JpegPrefix {
 
     fn from_frame(
         bytes: Vec<u8>,
-        (marker, at, frame): (u8, usize, &[u8]),
+        marker: u8,
+        at: usize,
+        frame: &[u8],
         scanned: Option<u8>,
         interval: u32,
     ) -> Result<Self> {

@@ -311,7 +311,7 @@ impl TileSource for StoredTiles {
                 (data.map_err(|why| SlideError::Damaged(format!("a tile's old-style JPEG: {why}")))?, height)
             }
             TileFormat::Planes { layout, tables } => {
-                let Some(data) = self.decode_planes((layout, tables.as_ref()), grid, source, (column, row))? else {
+                let Some(data) = self.decode_planes(layout, tables.as_ref(), grid, source, (column, row))? else {
                     return Ok(None);
                 };
                 (data, self.height_of(grid, row))

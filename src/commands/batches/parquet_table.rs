@@ -43,11 +43,14 @@ pub(crate) fn write(path: &Path, names: &[String], rows: &[Map<String, Value>]) 
 fn column_type(cells: &[Option<&Value>]) -> PhysicalType {
     let all =
         |test: fn(&Value) -> bool| cells.iter().any(Option::is_some) && cells.iter().flatten().all(|cell| test(cell));
-    match () {
-        () if all(Value::is_boolean) => PhysicalType::BOOLEAN,
-        () if all(Value::is_i64) => PhysicalType::INT64,
-        () if all(Value::is_number) => PhysicalType::DOUBLE,
-        () => PhysicalType::BYTE_ARRAY,
+    if all(Value::is_boolean) {
+        PhysicalType::BOOLEAN
+    } else if all(Value::is_i64) {
+        PhysicalType::INT64
+    } else if all(Value::is_number) {
+        PhysicalType::DOUBLE
+    } else {
+        PhysicalType::BYTE_ARRAY
     }
 }
 

@@ -149,8 +149,9 @@ impl SimulatedCluster {
         self.observed.tick(self.now_ms, &self.timing, self.limits.failure_pause_ms);
         let start = cpu_time();
         self.planner_cache.note(std::mem::take(&mut self.touched));
-        let times = (self.now_ms, self.at());
-        let commands = plan(&self.view, &mut self.planner_cache, &self.observed, times, &self.timing, &self.limits)?;
+        let (now_ms, at) = (self.now_ms, self.at());
+        let commands =
+            plan(&self.view, &mut self.planner_cache, &self.observed, now_ms, at, &self.timing, &self.limits)?;
         self.tally.round(cpu_time().saturating_sub(start), commands.len());
         self.update_unreachable();
         let is_busy = moved > 0 || !commands.is_empty() || !self.planner_cache.has_surveyed_all();
@@ -175,7 +176,8 @@ impl SimulatedCluster {
                 node,
                 self.now_ms,
                 self.at(),
-                (beat, assigned_bytes(&self.view, node, beat)?),
+                beat,
+                assigned_bytes(&self.view, node, beat)?,
                 &self.timing,
             );
             orders(&self.snapshot(&observed), node)?;
@@ -231,7 +233,8 @@ impl SimulatedCluster {
                     &id,
                     self.now_ms,
                     self.at(),
-                    (&beat, assigned_bytes(&self.view, &id, &beat)?),
+                    &beat,
+                    assigned_bytes(&self.view, &id, &beat)?,
                     &self.timing,
                 );
                 // Orders repeat until they are executed, so only fetch them after a change.

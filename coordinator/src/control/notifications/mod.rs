@@ -110,10 +110,10 @@ fn due(group: &RaftGroup, sending: &BTreeSet<u64>) -> Result<Vec<(u64, Notificat
         for entry in view.scan_records::<Notifications>(&[], None) {
             let (number, message) = entry?;
             let slots = &mut slots[usize::from(is_mail(&message.to))];
-            match sending.contains(&number) {
-                true => *slots = slots.saturating_sub(1),
-                false if message.due_at <= now => due.push((number, message)),
-                false => {}
+            if sending.contains(&number) {
+                *slots = slots.saturating_sub(1);
+            } else if message.due_at <= now {
+                due.push((number, message));
             }
         }
         // Fewest attempts first, so that failing recipients do not block others.

@@ -32,7 +32,7 @@ pub(crate) fn apply(txn: &mut StateTransaction<'_>, at: Timestamp, command: &Use
         UserLifecycleCommand::Add(new_user) => add(txn, at, new_user),
         UserLifecycleCommand::UpdateProfile { user, display_name, email } => {
             let before = preconditions::require_user(txn, user)?;
-            update_profile(txn, user, before, (display_name.as_deref(), email.as_deref()))?;
+            update_profile(txn, user, before, display_name.as_deref(), email.as_deref())?;
             Ok(Outcome::User { user: user.clone() })
         }
         UserLifecycleCommand::SyncProviderUser(person) => sync_provider_user(txn, at, person),
@@ -82,7 +82,7 @@ fn add(txn: &mut StateTransaction<'_>, at: Timestamp, new_user: &NewUser) -> App
     let outcome = users::create(txn, at, &params)?;
     let Outcome::User { user } = &outcome else { return Ok(outcome) };
     let record = preconditions::require_user(txn, user)?;
-    update_profile(txn, user, record, (new_user.display_name.as_deref(), new_user.email.as_deref()))?;
+    update_profile(txn, user, record, new_user.display_name.as_deref(), new_user.email.as_deref())?;
     if let Some(pass) = &new_user.invitation {
         invitations::redeem(txn, at, pass, user)?;
     }
@@ -94,7 +94,8 @@ fn update_profile(
     txn: &mut StateTransaction<'_>,
     user: &UserId,
     mut record: UserRecord,
-    (display_name, email): (Option<&str>, Option<&str>),
+    display_name: Option<&str>,
+    email: Option<&str>,
 ) -> Result<(), ApplyError> {
     if let Some(name) = display_name {
         if name.len() > NAME_LEN_MAX || name.chars().any(char::is_control) {
@@ -161,7 +162,7 @@ fn sync_provider_user(txn: &mut StateTransaction<'_>, at: Timestamp, person: &Pr
     record.last_login_at = Some(at);
     record.last_active_at = Some(at);
     // Attributes that the provider leaves out keep their values.
-    update_profile(txn, user, record, (person.display_name.as_deref(), person.email.as_deref()))?;
+    update_profile(txn, user, record, person.display_name.as_deref(), person.email.as_deref())?;
     Ok(Outcome::User { user: user.clone() })
 }
 

@@ -69,8 +69,7 @@ impl AlertInputs<'_> {
         let mut keys = BTreeSet::new();
         problems.retain(|problem| keys.insert(alert_key(problem)));
         let delay_ms = u64::try_from(self.settings.delay.as_millis()).unwrap_or(u64::MAX);
-        let (mut alerts, commands) =
-            delays.compare(problems, self.active.clone(), (self.snapshot.now_ms, delay_ms), to);
+        let (mut alerts, commands) = delays.compare(problems, self.active.clone(), self.snapshot.now_ms, delay_ms, to);
         // Much is unknown for a moment after a start or an election.
         alerts.retain(|alert| alert.state != AlertState::Pending || failed.contains(&alert_key(alert)));
         (alerts, commands)

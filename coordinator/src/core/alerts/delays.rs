@@ -17,7 +17,8 @@ impl AlertDelays {
         &mut self,
         problems: Vec<Alert>,
         mut active: BTreeMap<String, Alert>,
-        (now_ms, delay_ms): (u64, u64),
+        now_ms: u64,
+        delay_ms: u64,
         to: &[String],
     ) -> (Vec<Alert>, Vec<AlertCommand>) {
         let mut alerts = Vec::new();

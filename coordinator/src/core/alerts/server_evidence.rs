@@ -65,7 +65,8 @@ impl AlertInputs<'_> {
                 let disk = room.disk(node);
                 evidence.push(self.of_room(
                     &server,
-                    (disk.total, if report.disk_full { 0 } else { disk.free }),
+                    disk.total,
+                    if report.disk_full { 0 } else { disk.free },
                     FREE_SPACE,
                 ));
                 evidence.extend(self.of_forecast(&server, time_until_full(self.snapshot.view, node, &room)?));
@@ -80,10 +81,10 @@ impl AlertInputs<'_> {
     fn of_coordinator_room(&self, server: &CheckedServer<'_>) -> Option<Evidence> {
         let disk = &server.health()?.report.disk.as_ref()?.value;
         let remedy = "Free space on that disk, or enlarge it. A coordinator stops when its disk is full.";
-        Some(self.of_room(server, (disk.total, disk.free), remedy))
+        Some(self.of_room(server, disk.total, disk.free, remedy))
     }
 
-    fn of_room(&self, server: &CheckedServer<'_>, (total, free): (u64, u64), remedy: &str) -> Evidence {
+    fn of_room(&self, server: &CheckedServer<'_>, total: u64, free: u64, remedy: &str) -> Evidence {
         let check = server.check("room");
         let Some(percent) = total.saturating_sub(free).saturating_mul(100).checked_div(total) else {
             return check.awaited(format!("The disk of {} does not tell its size", server.name));

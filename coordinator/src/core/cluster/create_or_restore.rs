@@ -102,7 +102,8 @@ pub fn had_users(view: &dyn StateReader) -> Result<bool, StateError> {
 /// Fails if a record cannot be read or encoded.
 pub fn found_from(
     before: &dyn StateReader,
-    (cluster, name): (&ClusterId, &str),
+    cluster: &ClusterId,
+    name: &str,
     founding: FoundingRecord,
 ) -> Result<Vec<StateChange>, StateError> {
     let mut meta = before.get_record::<Meta>(&())?.unwrap_or_default();
@@ -156,7 +157,7 @@ mod tests {
 
     fn found(before: &MemoryState) -> MemoryState {
         let cluster = ClusterId::from_random(7);
-        let changes = found_from(before, (&cluster, "lab"), FoundingRecord::default()).unwrap();
+        let changes = found_from(before, &cluster, "lab", FoundingRecord::default()).unwrap();
         changes.into_iter().map(|(key, record)| (key, record.unwrap())).collect()
     }
 

@@ -226,7 +226,8 @@ impl Observations {
         node: &NodeId,
         now_ms: u64,
         at: Timestamp,
-        (heartbeat, assigned_bytes): (&Heartbeat, u64),
+        heartbeat: &Heartbeat,
+        assigned_bytes: u64,
         timing: &HeartbeatTimeouts,
     ) {
         let received_ms = self.listening.advance(now_ms, timing);

@@ -83,7 +83,8 @@ pub(crate) fn mark_verified(
     material: &MaterialId,
     node: &NodeId,
     generation: Generation,
-    (size, blake3): (u64, &str),
+    size: u64,
+    blake3: &str,
 ) -> ApplyResult {
     let before = require_material(txn, material)?;
     let state = require_assignment(&before, material, node, generation)?.state;

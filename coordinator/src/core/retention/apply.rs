@@ -32,7 +32,7 @@ pub(crate) fn apply(txn: &mut StateTransaction<'_>, at: Timestamp, command: &Ret
             Ok(Outcome::Done)
         }
         RetentionCommand::RejectUpload { material, node, generation, reason } => {
-            reject_upload(txn, at, (material, node, *generation), reason.as_deref())
+            reject_upload(txn, at, material, node, *generation, reason.as_deref())
         }
         RetentionCommand::Check { material, node, generation, result } => {
             let before = require_material(txn, material)?;
@@ -80,7 +80,9 @@ fn record_reads(txn: &mut StateTransaction<'_>, at: Timestamp, reads: &[(Materia
 fn reject_upload(
     txn: &mut StateTransaction<'_>,
     at: Timestamp,
-    (material, node, generation): (&MaterialId, &NodeId, Generation),
+    material: &MaterialId,
+    node: &NodeId,
+    generation: Generation,
     reason: Option<&str>,
 ) -> Result<Outcome, ApplyError> {
     let before = require_material(txn, material)?;

@@ -228,7 +228,8 @@ pub(crate) fn failed(
     at: Timestamp,
     run: &RunId,
     attempt: Generation,
-    (reason, logs): (&str, &Tails),
+    reason: &str,
+    logs: &Tails,
 ) -> ApplyResult {
     let before = require_run(txn, run)?;
     if before.state == RunState::Error && before.attempt == attempt {

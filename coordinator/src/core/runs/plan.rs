@@ -53,7 +53,7 @@ pub(crate) fn plan<'a>(ctx: &PlanContext<'a>, room: &mut Room<'a>) -> Result<Vec
             continue;
         }
         let needs = needs_cache.get(ctx.view, &run.record.options)?;
-        match eligible_nodes(ctx, round.room, (&run.id, &run.record), &needs)? {
+        match eligible_nodes(ctx, round.room, &run.id, &run.record, &needs)? {
             Ok(nodes) => round.take_turn(ReadyRun { run, needs, nodes }),
             Err(NotReady::Never(reason)) => {
                 round.commands.push(Command::RunFailed {

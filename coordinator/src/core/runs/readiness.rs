@@ -39,7 +39,8 @@ pub(super) struct RunNode<'a> {
 pub(super) fn eligible_nodes<'a>(
     ctx: &PlanContext<'_>,
     room: &Room<'a>,
-    (id, run): (&RunId, &RunRecord),
+    id: &RunId,
+    run: &RunRecord,
     needs: &RunNeeds,
 ) -> Result<Result<Vec<RunNode<'a>>, NotReady>, StateError> {
     Ok(read_inputs(ctx, run, needs)?.and_then(|inputs| choose(ctx, room, id, needs, &inputs)))

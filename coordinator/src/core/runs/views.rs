@@ -149,7 +149,7 @@ impl ClusterSnapshot<'_> {
         for run in waiting {
             let Some(record) = self.view.get_record::<Runs>(&run.id)? else { continue };
             let needs = needs_cache.get(self.view, &record.options)?;
-            let waits = match eligible_nodes(&ctx, &room, (&run.id, &record), &needs)? {
+            let waits = match eligible_nodes(&ctx, &room, &run.id, &record, &needs)? {
                 Err(NotReady::Never(reason)) => reason,
                 Err(NotReady::WaitsFor(cause)) => format!("waiting for {cause}"),
                 Ok(_) if slots.is_at_limit(&record) => {

@@ -32,7 +32,8 @@ pub(crate) fn create(
     at: Timestamp,
     request: Option<&str>,
     definition: &CreateSchedule,
-    (owner, parent): (Option<&Owner>, &Parent),
+    owner: Option<&Owner>,
+    parent: &Parent,
     next_at: Option<Timestamp>,
 ) -> ApplyResult {
     if let Some(earlier) = previous_request(txn, request)? {

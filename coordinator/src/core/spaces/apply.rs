@@ -19,7 +19,7 @@ pub(crate) fn apply(txn: &mut StateTransaction<'_>, at: Timestamp, command: &Spa
     match command {
         SpaceCommand::Configure { space, patch, replace } => configure(txn, at, space, patch, *replace),
         SpaceCommand::Delete { space } => delete_space(txn, space),
-        SpaceCommand::RemoveFile { space, key, material } => remove_file(txn, at, (space, key), material),
+        SpaceCommand::RemoveFile { space, key, material } => remove_file(txn, at, space, key, material),
     }
 }
 
@@ -81,7 +81,8 @@ fn delete_space(txn: &mut StateTransaction<'_>, name: &String) -> ApplyResult {
 fn remove_file(
     txn: &mut StateTransaction<'_>,
     at: Timestamp,
-    (space, key): (&String, &String),
+    space: &String,
+    key: &String,
     material: &MaterialId,
 ) -> ApplyResult {
     match txn.get_record::<FilesByKey>(&(space.clone(), key.clone()))? {

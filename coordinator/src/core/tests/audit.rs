@@ -242,7 +242,7 @@ fn an_upgraded_and_restored_log_verifies_until_any_entry_is_changed_removed_or_m
     for _ in 0..2 {
         world.accept(Command::Audit(AuditCommand::ChainOlderEntries { older: older_entries(&world.view).unwrap() }));
     }
-    world.write(found_from(&world.view, (&ClusterId::from_random(7), "lab"), FoundingRecord::default()).unwrap());
+    world.write(found_from(&world.view, &ClusterId::from_random(7), "lab", FoundingRecord::default()).unwrap());
     add_entries(&mut world);
     let result = verify(&world);
     assert_eq!((result.faults, result.entries, result.older_entries, result.restored_before.len()), (vec![], 7, 2, 1));

@@ -173,7 +173,7 @@ fn raise(world: &mut TestCluster) {
 /// Restores the state like a backup from before the upgrade.
 fn restore(world: &mut TestCluster) {
     let cluster = ClusterId::from_random(7);
-    let changes = found_from(&world.view, (&cluster, "lab"), FoundingRecord::default()).unwrap();
+    let changes = found_from(&world.view, &cluster, "lab", FoundingRecord::default()).unwrap();
     world.write(changes);
 }
 

@@ -208,7 +208,7 @@ impl TestCluster {
         let due = pending_reads(&self.view, self.at(), &beat.uses).unwrap();
         let again = due.keys().cloned().collect();
         let assigned = assigned_bytes(&self.view, node, beat).unwrap();
-        self.observations.heartbeat(node, self.now_ms, self.at(), (beat, assigned), &self.timing);
+        self.observations.heartbeat(node, self.now_ms, self.at(), beat, assigned, &self.timing);
         self.observations.set_pending_reads(node, due);
         again
     }
@@ -407,7 +407,7 @@ impl TestCluster {
     }
 
     pub(super) fn plan_with(&self, view: &dyn StateReader, cache: &mut PlannerCache) -> Vec<Command> {
-        plan(view, cache, &self.observations, (self.now_ms, self.at()), &self.timing, &self.limits).unwrap()
+        plan(view, cache, &self.observations, self.now_ms, self.at(), &self.timing, &self.limits).unwrap()
     }
 
     /// Plans, applies, and asserts that nothing is planned twice.

@@ -43,12 +43,12 @@ pub(super) async fn list(
 ) -> Result<axum::Json<AnnotationPage>, Problem> {
     let may_change = app.may(&subject, Action::Annotate, Resource::Material(&id, &annotated_material(&app, &id)?))?;
     let since = query.since.unwrap_or(0);
-    let page = match query.history.unwrap_or(false) {
-        false => views::page::<Annotations>,
-        true if may_change => views::page::<AnnotationHistory>,
-        // A comment that was deleted before sharing a link must stay hidden.
-        true => return Err(forbidden("only those who may change annotations see their earlier versions")),
-    };
+    let wants_history = query.history.unwrap_or(false);
+    // A comment that was deleted before sharing a link must stay hidden.
+    if wants_history && !may_change {
+        return Err(forbidden("only those who may change annotations see their earlier versions"));
+    }
+    let page = if wants_history { views::page::<AnnotationHistory> } else { views::page::<Annotations> };
     app.read_state(|view| page(view, &id, since, may_change)).map(axum::Json)
 }
 

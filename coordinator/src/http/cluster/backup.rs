@@ -84,7 +84,7 @@ impl App {
         let protocol = meta.protocol();
         let cluster = meta.cluster.ok_or_else(not_initialised)?;
         let saved = self.config.configuration.clone();
-        Ok(BackupHeader::new((cluster, meta.name), self.group.id(), protocol, (saved.text, saved.left_out)))
+        Ok(BackupHeader::new(cluster, meta.name, self.group.id(), protocol, saved.text, saved.left_out))
     }
 }
 

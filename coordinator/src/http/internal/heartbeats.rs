@@ -56,7 +56,7 @@ pub(in crate::http) async fn heartbeat(
     app.log_unknown(&id, &beat.report);
     let reads_due = due.keys().cloned().collect();
     app.control.observe(|observed| {
-        observed.heartbeat(&id, now_ms, at, (&beat, assigned), &timing);
+        observed.heartbeat(&id, now_ms, at, &beat, assigned, &timing);
         observed.set_pending_reads(&id, due);
         if compares_descriptions {
             observed.compares_descriptions(&id);

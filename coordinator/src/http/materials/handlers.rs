@@ -250,7 +250,8 @@ impl App {
         &self,
         headers: &HeaderMap,
         params: CreateMaterial,
-        (parts, upload_concat_header): (Vec<MaterialId>, String),
+        parts: Vec<MaterialId>,
+        upload_concat_header: String,
         details: UploadDetails,
     ) -> Result<Material, Problem> {
         let spec = self.material_spec(&params, &details)?;

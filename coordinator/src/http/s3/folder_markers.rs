@@ -34,7 +34,8 @@ impl Bucket<'_> {
     /// Adds up to `count` markers, or the folders that they are in, to a page of files.
     pub(super) fn list_markers(
         &self,
-        (prefix, is_delimited): (&str, bool),
+        prefix: &str,
+        is_delimited: bool,
         after: &str,
         count: usize,
         listing: &mut S3Listing,

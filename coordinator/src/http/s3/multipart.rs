@@ -87,8 +87,12 @@ impl Bucket<'_> {
         let (params, details) = self.new_file(self.multipart(upload)?.file, condition)?;
         // A repeated request gets the same material.
         let key = HeaderValue::try_from(upload).map(|key| (HeaderName::from_static("idempotency-key"), key));
-        let parts = (parts, format!("final;{upload}"));
-        Ok(self.app.concatenate(&HeaderMap::from_iter(key), params, parts, details).await?.id)
+
+        Ok(self
+            .app
+            .concatenate(&HeaderMap::from_iter(key), params, parts, format!("final;{upload}"), details)
+            .await?
+            .id)
     }
 
     pub(super) async fn end_multipart(&self, upload: String) -> S3Result<()> {

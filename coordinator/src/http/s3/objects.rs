@@ -41,7 +41,7 @@ impl Bucket<'_> {
         // One more than the limit shows that there is a next page, so its marker is a name that is listed.
         let describe = |key: &str, found: &Found| self.object(key.to_owned(), found);
         listing.entries.extend(
-            self.app.shared_entries(&self.share, (prefix, delimiter), (after, limit as usize + 1), describe).await?,
+            self.app.shared_entries(&self.share, prefix, delimiter, after, limit as usize + 1, describe).await?,
         );
         if !prefix.contains('/') {
             let share = self.share.clone();
@@ -51,7 +51,7 @@ impl Bucket<'_> {
                 listing.entries.insert(name.clone(), Some(self.object(name, &found)?));
             }
         }
-        self.list_markers((prefix, is_delimited), after, limit as usize + 1, &mut listing)?;
+        self.list_markers(prefix, is_delimited, after, limit as usize + 1, &mut listing)?;
         listing.entries.retain(|name, _| name.as_str() > after);
         if let Some(first_left_out) = listing.entries.keys().nth(limit as usize).cloned() {
             listing.entries.split_off(&first_left_out);
@@ -100,7 +100,7 @@ impl Bucket<'_> {
             let detail = format!("'{key}' has no key of its own: delete it with 'microtome rm {material}'");
             return Err(Problem::new(Code::Forbidden, detail).into());
         }
-        match self.app.delete_file((&self.share.subject(), self.by), (&self.space, key), None).await {
+        match self.app.delete_file(&self.share.subject(), self.by, &self.space, key, None).await {
             Err(problem) if problem.code == Code::NotFound => Ok(()),
             deleted => Ok(deleted?),
         }

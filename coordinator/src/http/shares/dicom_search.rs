@@ -22,7 +22,8 @@ const CONCURRENT_REQUESTS: usize = 8;
 
 pub(super) async fn respond(
     app: &App,
-    (share, link): (ValidShare, &SharedPath),
+    share: ValidShare,
+    link: &SharedPath,
     path: &str,
     uri: &Uri,
 ) -> Result<Response, Problem> {

@@ -35,7 +35,7 @@ pub(in crate::http) async fn redirect(
     request: Request,
     next: Next,
 ) -> Response {
-    let Some((file, path)) = linked_file(&app, (token, &rest), &request) else { return next.run(request).await };
+    let Some((file, path)) = linked_file(&app, token, &rest, &request) else { return next.run(request).await };
     if let Some((node, _)) = app.link_nodes.0.lock().get(&file).filter(|(_, at)| at.elapsed() < REPEAT_FOR) {
         return (StatusCode::TEMPORARY_REDIRECT, [(header::LOCATION, format!("{node}{path}"))]).into_response();
     }
@@ -50,7 +50,7 @@ pub(in crate::http) async fn redirect(
 }
 
 /// Returns the file that a client asks a follower for, and its path on a node.
-fn linked_file(app: &App, (token, rest): (String, &str), request: &Request) -> Option<(LinkedFile, String)> {
+fn linked_file(app: &App, token: String, rest: &str, request: &Request) -> Option<(LinkedFile, String)> {
     if app.group.leader() == Leader::Local
         || request.method() != Method::GET
         || request.headers().contains_key(proxy::ADDRESSES)

@@ -42,7 +42,7 @@ pub(in crate::http) async fn serve(
     let (link, representation) = SharedPath::parse(token, &rest)?;
     let share = valid_share(&app, &link).await?;
     if let Representation::DicomSearch(path) = representation {
-        return dicom_search::respond(&app, (share, &link), path, &uri).await;
+        return dicom_search::respond(&app, share, &link, path, &uri).await;
     }
     let is_bytes = representation == Representation::Bytes;
     let Some((shared, record)) = find(&app, &share, &link)? else {
@@ -136,7 +136,7 @@ async fn entries(app: &App, share: ValidShare, link: &SharedPath) -> Result<BTre
     let last_part = |key: &str| key.split_inclusive('/').next_back().unwrap_or_default().to_owned();
     let describe = |key: &str, (_, record): &Found| Ok(share.entry(&last_part(key), record));
     let keyed =
-        app.shared_entries(&share, (&folder, Some("/".into())), ("", SHARED_FOLDER_ENTRIES_MAX + 1), describe).await?;
+        app.shared_entries(&share, &folder, Some("/".into()), "", SHARED_FOLDER_ENTRIES_MAX + 1, describe).await?;
     if keyed.len() > SHARED_FOLDER_ENTRIES_MAX {
         let detail = format!("the folder has more than {SHARED_FOLDER_ENTRIES_MAX} entries: name its files directly");
         return Err(Problem::new(Code::TooLarge, detail));

@@ -18,8 +18,10 @@ impl App {
     pub(in crate::http) async fn shared_entries<T>(
         &self,
         share: &ValidShare,
-        (prefix, delimiter): (&str, Option<String>),
-        (after, count): (&str, usize),
+        prefix: &str,
+        delimiter: Option<String>,
+        after: &str,
+        count: usize,
         describe: impl Fn(&str, &Found) -> Result<T, Problem>,
     ) -> Result<BTreeMap<String, Option<T>>, Problem> {
         let mut entries = BTreeMap::new();

@@ -73,14 +73,16 @@ pub(crate) async fn delete(
     let condition = condition(&headers)?;
     app.group.linearize().await?;
     let space = app.stored_space(&caller, &space)?;
-    app.delete_file((&subject, by), (&space, &key), condition).await.map(|()| StatusCode::NO_CONTENT)
+    app.delete_file(&subject, by, &space, &key, condition).await.map(|()| StatusCode::NO_CONTENT)
 }
 
 impl App {
     pub(in crate::http) async fn delete_file(
         &self,
-        (subject, by): (&Subject, Option<Actor>),
-        (space, key): (&str, &str),
+        subject: &Subject,
+        by: Option<Actor>,
+        space: &str,
+        key: &str,
         condition: Option<Condition>,
     ) -> Result<(), Problem> {
         for _ in 0..TRIES_MAX {

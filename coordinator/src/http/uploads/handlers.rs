@@ -167,7 +167,7 @@ pub(crate) async fn create(State(app): Shared, request: Parts) -> Result<Respons
                 by,
                 ..upload_details(&request, caller)
             };
-            let material = app.concatenate(headers, params, (parts, concat_header.to_owned()), details).await?;
+            let material = app.concatenate(headers, params, parts, concat_header.to_owned(), details).await?;
             // If no node is assigned yet, any coordinator redirects from this path once there is one.
             let location = upload_url(&material).unwrap_or_else(|_| format!("/v1/uploads/{}", material.id));
             return Ok((StatusCode::CREATED, [(header::LOCATION, location)]).into_response());

@@ -47,7 +47,8 @@ struct IiifService {
 impl IiifService {
     fn find(
         pixels: &PixelService,
-        (version, id): (&str, &str),
+        version: &str,
+        id: &str,
         scheme: Scheme,
         headers: &HeaderMap,
     ) -> Result<Self, ImageRequestError> {
@@ -72,7 +73,7 @@ pub(super) async fn base(
     headers: HeaderMap,
 ) -> Response {
     let result =
-        IiifService::find(&pixels, (&version, &id), scheme, &headers).and_then(|service| to_info(&service, &uri));
+        IiifService::find(&pixels, &version, &id, scheme, &headers).and_then(|service| to_info(&service, &uri));
     reply(&pixels, &uri, result).await
 }
 
@@ -95,7 +96,7 @@ pub(super) async fn info(
     scheme: Scheme,
     headers: HeaderMap,
 ) -> Response {
-    let service = IiifService::find(&pixels, (&version, &id), scheme, &headers);
+    let service = IiifService::find(&pixels, &version, &id, scheme, &headers);
     let result = match service {
         Ok(service) => describe(&pixels, service, &selection, &headers).await,
         Err(error) => Err(error),
@@ -162,7 +163,7 @@ pub(super) async fn image(
     headers: HeaderMap,
 ) -> Response {
     let parts = [&region, &size, &rotation, &last].map(String::as_str);
-    let result = match IiifService::find(&pixels, (&version, &id), scheme, &headers) {
+    let result = match IiifService::find(&pixels, &version, &id, scheme, &headers) {
         Ok(service) => serve_image(&pixels, &service, parts, colours.icc, &selection, &headers).await,
         Err(error) => Err(error),
     };

@@ -29,7 +29,7 @@ impl Session {
     pub(super) async fn list_v1(&self, input: ListObjectsInput) -> S3Result<ListObjectsOutput> {
         let encode = encoder(input.encoding_type.as_ref());
         let (prefix, marker) = (input.prefix.unwrap_or_default(), input.marker.unwrap_or_default());
-        let page = self.page((&prefix, input.delimiter.clone()), marker.clone(), input.max_keys, encode).await?;
+        let page = self.page(&prefix, input.delimiter.clone(), marker.clone(), input.max_keys, encode).await?;
         Ok(ListObjectsOutput {
             name: Some(input.bucket),
             prefix: Some(encode(prefix)),
@@ -53,7 +53,7 @@ impl Session {
         };
         let after =
             after.ok_or_else(|| s3_error!(InvalidArgument, "the continuation token does not come from a listing"))?;
-        let page = self.page((&prefix, input.delimiter.clone()), after, input.max_keys, encode).await?;
+        let page = self.page(&prefix, input.delimiter.clone(), after, input.max_keys, encode).await?;
         Ok(ListObjectsV2Output {
             name: Some(input.bucket),
             prefix: Some(encode(prefix)),
@@ -73,7 +73,8 @@ impl Session {
 
     async fn page(
         &self,
-        (prefix, delimiter): (&str, Option<String>),
+        prefix: &str,
+        delimiter: Option<String>,
         after: String,
         limit: Option<i32>,
         encode: fn(String) -> String,

@@ -176,12 +176,17 @@ async fn wait_while_queued(id: &str, on_wait: impl Fn(&str)) {
             continue;
         };
         let [reason, error] = [&output.stdout, &output.stderr].map(|text| String::from_utf8_lossy(text));
-        match output.status.success() {
-            true if reason.trim().is_empty() => return,
-            true => on_wait(&format!("waiting as Slurm job {id}: {}", reason.trim())),
-            false if error.contains("Invalid job id") => return,
-            false => on_wait(&format!("waiting as Slurm job {id}: slurmctld does not respond")),
+        let reason = if output.status.success() {
+            reason.trim()
+        } else if error.contains("Invalid job id") {
+            ""
+        } else {
+            "slurmctld does not respond"
+        };
+        if reason.is_empty() {
+            return;
         }
+        on_wait(&format!("waiting as Slurm job {id}: {reason}"));
     }
 }
 

@@ -45,7 +45,7 @@ pub(super) fn decode(compressed: &[u8], size: TileSize, count: usize, bits: u32)
                 samples.resize(size.count() * count, 0);
                 decoded = components.end;
                 ScanDecoder::new(&rest[..end], parameters)
-                    .decode(&mut samples, (size.width, count), components, interleave == BY_SAMPLE)
+                    .decode(&mut samples, size.width, count, components, interleave == BY_SAMPLE)
                     .ok_or("a scan is cut short or invalid")?;
                 rest = &rest[end..];
             }

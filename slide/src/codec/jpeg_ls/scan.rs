@@ -111,7 +111,8 @@ impl<'a> ScanDecoder<'a> {
     pub(super) fn decode(
         &mut self,
         image: &mut [u16],
-        (width, count): (usize, usize),
+        width: usize,
+        count: usize,
         components: Range<usize>,
         by_sample: bool,
     ) -> Option<()> {

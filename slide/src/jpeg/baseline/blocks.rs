@@ -113,10 +113,10 @@ impl BlockBatch {
             let at = |mcu: usize| (row * stride + (earlier_mcus + mcu) * unit.columns + column) * side;
             let block = |mcu: usize| &self.blocks[(mcu * units.len() + index) % BLOCKS_MAX];
             for mcu in set_bits(!flat & ((1 << self.mcus) - 1)) {
-                idct::samples(simd, block(mcu), unit.quanta, shrink, samples, (at(mcu), stride));
+                idct::samples(simd, block(mcu), unit.quanta, shrink, samples, at(mcu), stride);
             }
             for mcu in set_bits(flat) {
-                idct::flat(block(mcu)[0], unit.quanta, shrink, samples, (at(mcu), stride));
+                idct::flat(block(mcu)[0], unit.quanta, shrink, samples, at(mcu), stride);
             }
         }
     }

@@ -78,19 +78,20 @@ pub(super) fn samples<S: Simd>(
     quanta: &Quanta,
     shrink: u32,
     plane: &mut [u8],
-    (at, stride): (usize, usize),
+    at: usize,
+    stride: usize,
 ) {
     match shrink {
         0 => full_size(simd, row_pairs(simd, block, quanta), &mut plane[at..], stride),
         1 => half(simd, row_pairs(simd, block, quanta), &mut plane[at..], stride),
         2 => quarter(block, quanta, &mut plane[at..], stride),
-        _ => flat(block[0], quanta, shrink, plane, (at, stride)),
+        _ => flat(block[0], quanta, shrink, plane, at, stride),
     }
 }
 
 /// Fast path for a DC-only block.
 #[inline(always)]
-pub(super) fn flat(dc: i16, quanta: &Quanta, shrink: u32, plane: &mut [u8], (at, stride): (usize, usize)) {
+pub(super) fn flat(dc: i16, quanta: &Quanta, shrink: u32, plane: &mut [u8], at: usize, stride: usize) {
     let dc = dc.wrapping_mul(quanta.0[0]);
     let sample = (((i32::from(dc) + 4) >> 3) + 128).clamp(0, 255) as u8;
     let plane = &mut plane[at..];
@@ -291,7 +292,7 @@ mod tests {
     fn drawn(level: Level, block: &Block, quanta: &Quanta, shrink: u32) -> Vec<u8> {
         let side = 8 >> shrink;
         let mut plane = vec![9; 12 * 8 + 3];
-        dispatch!(level, simd => samples(simd, block, quanta, shrink, &mut plane, (3, 12)));
+        dispatch!(level, simd => samples(simd, block, quanta, shrink, &mut plane,3, 12));
         let rows = plane[3..].chunks_exact(12).take(side);
         rows.flat_map(|row| row[..side].to_vec()).collect()
     }
@@ -344,7 +345,7 @@ mod tests {
             for shrink in 0..=3 {
                 let side = 8 >> shrink;
                 let mut plane = vec![9; 8 * 8];
-                flat(dc, &quanta, shrink, &mut plane, (0, 8));
+                flat(dc, &quanta, shrink, &mut plane, 0, 8);
                 let rows = plane.chunks_exact(8).take(side);
                 let flat: Vec<u8> = rows.flat_map(|row| row[..side].to_vec()).collect();
                 assert_eq!(flat, drawn(Level::new(), &block, &quanta, shrink), "{dc} {shrink}");

@@ -64,10 +64,12 @@ impl ScanDecoder {
             let end_column = if row + 1 == needed_rows.end { needed.end } else { across };
             let mut column = 0;
             while column < end_column {
-                let mut count = match needed.contains(&column) {
-                    true => BlockBatch::mcu_capacity(&units).min(needed.end - column),
-                    false if column < needed.start => needed.start - column,
-                    false => end_column - column,
+                let mut count = if needed.contains(&column) {
+                    BlockBatch::mcu_capacity(&units).min(needed.end - column)
+                } else if column < needed.start {
+                    needed.start - column
+                } else {
+                    end_column - column
                 };
                 if header.restart > 0 {
                     if until_restart == 0 {

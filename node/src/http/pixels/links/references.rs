@@ -55,9 +55,9 @@ pub(super) async fn respond(context: LinkRequest<'_>) -> Result<Response, ImageR
     let rows: Vec<_> = arrays.iter().map(|(level, _)| (*level, opened.slide.levels()[*level].rows)).collect();
     let rows =
         rows.into_iter().enumerate().flat_map(|(array, (level, rows))| (0..rows).map(move |row| (array, level, row)));
-    let tiles = stream::iter(rows).then(move |row| {
+    let tiles = stream::iter(rows).then(move |(array, level, row)| {
         let (opened, url) = (Arc::clone(&opened), url.clone());
-        blocking(move || tile_entries(&opened, row, &url).map_err(io::Error::other))
+        blocking(move || tile_entries(&opened, array, level, row, &url).map_err(io::Error::other))
     });
     let body = stream::iter([Ok(start)]).chain(tiles).chain(stream::iter([Ok(end.to_owned())]));
     let headers = [(header::CONTENT_TYPE, "application/json"), (header::CACHE_CONTROL, "no-store")];
@@ -121,11 +121,7 @@ fn metadata_entries(slide: &Slide, arrays: &[(usize, Value)]) -> String {
     entries.collect::<Vec<_>>().join(",\n")
 }
 
-fn tile_entries(
-    opened: &OpenedSlide,
-    (array, level, row): (usize, usize, u32),
-    url: &str,
-) -> Result<String, SlideError> {
+fn tile_entries(opened: &OpenedSlide, array: usize, level: usize, row: u32, url: &str) -> Result<String, SlideError> {
     let entry = |column| {
         let range = opened.slide.stored_range(level, column, row)?;
         Ok(range.map_or_else(String::new, |range| {

@@ -119,7 +119,7 @@ impl BitPlanes {
                 rows &= rows - 1;
                 window |= 2 << VISITED << row;
                 if self.is_significant(decoder, stripe, window >> row) {
-                    window |= self.decode_sign(decoder, stripe, window, (x, row));
+                    window |= self.decode_sign(decoder, stripe, window, x, row);
                     rows |= 8 << row & insignificant;
                     columns |= 2 << x & existing;
                 }
@@ -161,14 +161,14 @@ impl BitPlanes {
                     continue;
                 }
                 let row = 3 * self.uniform_bits(decoder, 2);
-                window |= self.decode_sign(decoder, stripe, window, (x, row));
+                window |= self.decode_sign(decoder, stripe, window, x, row);
                 rows &= !1 << row;
             }
             while rows != 0 {
                 let row = rows.trailing_zeros();
                 rows &= rows - 1;
                 if self.is_significant(decoder, stripe, window >> row) {
-                    window |= self.decode_sign(decoder, stripe, window, (x, row));
+                    window |= self.decode_sign(decoder, stripe, window, x, row);
                 }
             }
             self.store(stripe, x, window & !(FOUR_ROWS << (VISITED + 1)));
@@ -187,7 +187,8 @@ impl BitPlanes {
         decoder: &mut ArithmeticDecoder<'_>,
         stripe: Stripe,
         window: u64,
-        (x, row): (usize, u32),
+        x: usize,
+        row: u32,
     ) -> u64 {
         let entry = SIGNS[(window >> row & 0xaa | window >> (NEGATIVE + 1) >> row & 0x55) as usize];
         let is_negative = decoder.decide(&mut self.contexts[usize::from(entry & 31)]) ^ (entry & INVERTED != 0);

@@ -49,7 +49,7 @@ pub(super) fn read(parameters: &Parameters<'_>, mut data: &[u8]) -> Option<Vec<P
     let mut precincts = Vec::new();
     for (index, component) in parameters.components.iter().enumerate() {
         for resolution in 0..=parameters.levels {
-            add_precincts(parameters, (index, component), resolution, &mut precincts)?;
+            add_precincts(parameters, index, component, resolution, &mut precincts)?;
         }
     }
     precincts.sort_by_key(|&Precinct { component, resolution, position: (y, x), .. }| match parameters.progression {
@@ -75,7 +75,8 @@ pub(super) fn read(parameters: &Parameters<'_>, mut data: &[u8]) -> Option<Vec<P
 
 fn add_precincts(
     parameters: &Parameters<'_>,
-    (index, component): (usize, &Component<'_>),
+    index: usize,
+    component: &Component<'_>,
     resolution: usize,
     precincts: &mut Vec<Precinct>,
 ) -> Option<()> {
