@@ -16,7 +16,7 @@ const MAY_USE: &[(&str, &[&str])] = &[
     ("microtome-analysis", &["microtome-slide"]),
     ("microtome-wasm", &["microtome-proto"]),
     ("microtome-pipeline", &["microtome-proto", "microtome-wasm"]),
-    ("microtome-client", &["microtome-proto"]),
+    ("microtome-client", &["microtome-proto", "microtome-slide"]),
     ("microtome-server", &["microtome-proto"]),
     ("microtome-coordinator", &["microtome-proto", "microtome-server"]),
     (
@@ -97,6 +97,43 @@ fn dependencies_point_one_way() {
             assert!(allowed.contains(&used.as_str()), "{name} must not use {used}");
         }
     }
+}
+
+/// Reads the order from the table in the crate's documentation, which so cannot become outdated.
+#[test]
+fn the_modules_of_a_node_use_only_earlier_ones() {
+    let source = root().join("node/src");
+    let lib = fs::read_to_string(source.join("lib.rs")).unwrap();
+    let rows: Vec<_> = lib.lines().filter(|line| line.starts_with("//! | `")).collect();
+    let row_of = |module: &str| rows.iter().position(|row| row.contains(&format!("`{module}`"))).expect(module);
+    let mut seen = 0;
+    for path in files(&source, "rs").iter().filter(|path| !path.ends_with("lib.rs")) {
+        let own = path.strip_prefix(&source).unwrap().iter().next().unwrap().to_str().unwrap().trim_end_matches(".rs");
+        let text = fs::read_to_string(path).unwrap();
+        for used in
+            text.split("#[cfg(test)]\nmod tests {").next().unwrap().split("crate::").skip(1).flat_map(first_names)
+        {
+            assert!(used == own || row_of(used) < row_of(own), "{} uses {used}", path.display());
+            seen += 1;
+        }
+    }
+    assert!(seen > 100, "found only {seen} imports");
+}
+
+/// Returns `a` for code that begins with `a::b`, and `a` and `d` for `{a::{b, c}, d}`.
+fn first_names(code: &str) -> Vec<&str> {
+    let name_at = |at: usize| code[at..].trim_start().split(|c: char| !c.is_alphanumeric() && c != '_').next().unwrap();
+    let (mut names, mut depth) = (vec![name_at(0)], 0);
+    for (at, letter) in code.char_indices() {
+        depth += i32::from(letter == '{') - i32::from(letter == '}');
+        match (depth, letter) {
+            (0, _) => break,
+            (1, '{' | ',') => names.push(name_at(at + 1)),
+            _ => {}
+        }
+    }
+    names.retain(|name| !name.is_empty());
+    names
 }
 
 /// Regression test: `cargo install --git URL` failed with "multiple packages with binaries". It reads every manifest

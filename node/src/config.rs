@@ -1,6 +1,6 @@
 //! Node configuration.
 
-use crate::{ArchiveConfig, CheckConfig, NodeError, ProgramSettings};
+use crate::{archive::ArchiveConfig, error::NodeError, runs::ProgramSettings, transfers::upload_check::CheckConfig};
 use microtome_proto::{
     limits::{LABELS_MAX, NAME_LEN_MAX},
     node::{FILE_SYSTEM_LABEL, MACHINE_LABEL},
@@ -148,7 +148,7 @@ impl Config {
     }
 
     fn file_system_id(&self) -> Option<String> {
-        Some(format!("{}/{}", machine_id()?, crate::disk::local_file_system_id(&self.data_dir).ok()?))
+        Some(format!("{}/{}", machine_id()?, crate::storage::disk::local_file_system_id(&self.data_dir).ok()?))
     }
 
     pub(crate) fn name_or_host(&self) -> String {

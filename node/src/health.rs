@@ -1,8 +1,14 @@
 //! The checks that a node makes when the leader asks for its health.
 
-use crate::{disk::DataLayout, identity::Identity, node::Node, scrub::ScrubSettings};
+use crate::{
+    replicas::{scrub::ScrubSettings, store::ReplicaStore},
+    transfers::Transfers,
+};
 use microtome_proto::internal::{Aged, HealthReport, ReplicaHealth};
-use microtome_server::health::{self, FolderCheck, Probe};
+use microtome_server::{
+    Tls,
+    health::{self, FolderCheck, Probe},
+};
 use std::sync::Arc;
 
 /// On a large node, the search for missing files takes 2 % of the time.
@@ -22,19 +28,23 @@ struct FileSearch {
 }
 
 impl HealthChecks {
-    pub(crate) fn new(layout: &DataLayout, identity: &Identity, scrub: ScrubSettings) -> Self {
+    pub(crate) fn new(store: &ReplicaStore, scrub: ScrubSettings) -> Self {
+        let ReplicaStore { layout, identity, .. } = store;
         let identity = (layout.identity(), "instance", identity.instance().into());
         let parts = vec![layout.materials(), layout.incoming(), layout.journal(), layout.trash()];
         Self { folder: FolderCheck::new(layout.root(), identity, parts), files: Probe::new(SEARCH_PAUSE_FACTOR), scrub }
     }
 }
 
-pub(crate) async fn report(node: &Arc<Node>) -> HealthReport {
-    let (store, HealthChecks { folder, files, scrub }, owner) = (&node.store, &node.health, Arc::clone(node));
-    let (mut report, search) =
-        tokio::join!(health::report(&store.auth, &node.tls, folder), files.run(move || search_missing_files(&owner)));
-    report.dependencies.upload_check_error = store.uploads.check_error();
-    report.dependencies.restore_errors = store.clones.restore_errors();
+pub(crate) async fn report(checks: &HealthChecks, transfers: &Transfers, tls: &Tls) -> HealthReport {
+    let (store, HealthChecks { folder, files, scrub }) = (&transfers.store, checks);
+    let (owner, searched) = (Arc::clone(store), Arc::clone(folder));
+    let (mut report, search) = tokio::join!(
+        health::report(&transfers.auth, tls, folder),
+        files.run(move || search_missing_files(&owner, &searched))
+    );
+    report.dependencies.upload_check_error = transfers.uploads.check_error();
+    report.dependencies.restore_errors = transfers.clones.restore_errors();
     let reading_s = store.blobs.totals().1.checked_div(scrub.bytes_per_s);
     report.replicas = Some(ReplicaHealth {
         damaged: store.blobs.damaged().len() as u64 + search.as_ref().map_or(0, |search| search.value.unreadable),
@@ -44,15 +54,15 @@ pub(crate) async fn report(node: &Arc<Node>) -> HealthReport {
     report
 }
 
-fn search_missing_files(node: &Node) -> Option<FileSearch> {
+fn search_missing_files(store: &ReplicaStore, folder: &FolderCheck) -> Option<FileSearch> {
     let mut search = FileSearch::default();
-    for material in node.store.blobs.ids() {
+    for material in store.blobs.ids() {
         // The replicas on a disk that is merely unmounted must not be given up.
-        if node.stop.is_cancelled() || !node.health.folder.is_same_folder() {
+        if store.stop.is_cancelled() || !folder.is_same_folder() {
             return None;
         }
         search.checked += 1;
-        if let Err(error) = node.store.blobs.check_files(&material) {
+        if let Err(error) = store.blobs.check_files(&material) {
             if search.unreadable == 0 {
                 tracing::warn!(%material, %error, "cannot check the files of a replica");
             }

@@ -1,43 +1,58 @@
-//! The components of a running node. Request handlers get only the ones that they use.
+//! The components of a running node. Only `http` and `agent` see all of them.
 
 use crate::{
-    ReplicaStore, health::HealthChecks, pixel_route_state::PixelService, read_activity::ReadActivity,
-    runs::RunExecutor, scrub::Scrub, unknown_replicas::Recovery,
+    access::{access_log::AccessLog, grant_cache::GrantCache},
+    archive::Archives,
+    health::HealthChecks,
+    pixels::PixelEngine,
+    replicas::{scrub::Scrub, store::ReplicaStore, unknown::Recovery},
+    runs::RunExecutor,
+    storage::read_activity::ReadActivity,
+    transfers::Transfers,
 };
-use microtome_client::Client;
-use microtome_server::{Metrics, Tls};
+use microtome_proto::{
+    Problem,
+    internal::{S3Call, S3Refusal, S3Upload},
+};
+use microtome_server::{Auth, CallCombiner, Metrics, Tls};
 use parking_lot::Mutex;
 use std::{
-    sync::{Arc, atomic::AtomicU32},
+    sync::{
+        Arc,
+        atomic::{AtomicU32, AtomicU64},
+    },
     time::Instant,
 };
 use tokio::sync::Notify;
-use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
 /// A running node.
 pub(crate) struct Node {
     pub(crate) store: Arc<ReplicaStore>,
+    pub(crate) transfers: Arc<Transfers>,
+    pub(crate) archives: Arc<Archives>,
     /// Notified when a coordinator has new orders for this node.
     pub(crate) orders_due: Arc<Notify>,
     /// Read activity to report, for idle expiry.
     pub(crate) read_activity: Mutex<ReadActivity>,
     /// Replicas that the cluster state does not know.
     pub(crate) recovery: Arc<Recovery>,
-    pub(crate) pixels: Arc<PixelService>,
+    pub(crate) pixels: Arc<PixelEngine>,
+    /// Number of tiles served since startup.
+    pub(crate) tiles_served: AtomicU64,
+    pub(crate) s3_upload_combiner: CallCombiner<S3Call, Result<Result<S3Upload, S3Refusal>, Problem>>,
     /// Runs in progress.
     pub(crate) runs: Arc<RunExecutor>,
     /// Progress of the scrub.
-    pub(crate) scrub: Scrub,
+    pub(crate) scrub: Arc<Scrub>,
     pub(crate) health: HealthChecks,
-    /// API client that authenticates with a server token.
-    pub(crate) client: Client,
+    /// Viewings and downloads.
+    pub(crate) accesses: Arc<AccessLog>,
+    pub(crate) grants: GrantCache,
+    /// Verifies and issues tokens.
+    pub(crate) auth: Auth,
     pub(crate) tls: Tls,
     pub(crate) metrics: Metrics,
     /// Number of requests in progress.
     pub(crate) requests_active: Arc<AtomicU32>,
     pub(crate) started: Instant,
-    /// Cancelled when the node stops.
-    pub(crate) stop: CancellationToken,
-    /// Background tasks that must finish before the process exits.
-    pub(crate) tasks: TaskTracker,
 }

@@ -1,31 +1,32 @@
 //! Starting and stopping a node.
 
 use crate::{
-    Config, Node, NodeError, ReplicaStore, access_log,
-    access_log::AccessLog,
+    access::{access_log, grant_cache::GrantCache},
     agent::{Agent, RegistrationInfo},
     archive::Archives,
-    background_repair,
-    background_repair::RemoteReplicas,
-    blobs::{Blobs, RepairContext},
-    clone::Clones,
-    disk::{DataLayout, DiskSpace, FolderLock},
-    grant_cache::GrantCache,
+    config::Config,
+    error::NodeError,
     health::HealthChecks,
     http,
-    identity::Identity,
-    incoming::IncomingReplica,
-    journal_flush,
-    material_locator::Locator,
-    pixel_route_state::PixelService,
+    node::Node,
     pixels::{PixelEngine, PixelLimits},
-    read_activity::ReadActivity,
+    replicas::{
+        background_repair::{self, RemoteReplicas},
+        journal_flush,
+        material_locator::Locator,
+        scrub::{self, Scrub},
+        store::ReplicaStore,
+    },
     runs::RunExecutor,
-    scrub,
-    scrub::Scrub,
     spawn_helpers,
-    upload::Uploads,
-    upload_check::UploadChecker,
+    storage::{
+        blobs::{Blobs, RepairContext},
+        disk::{DataLayout, DiskSpace, FolderLock},
+        identity::Identity,
+        incoming::IncomingReplica,
+        read_activity::ReadActivity,
+    },
+    transfers::{Transfers, clone::Clones, upload::Uploads, upload_check::UploadChecker},
 };
 use futures_util::future::BoxFuture;
 use microtome_client::{Client, TlsConfig};
@@ -94,16 +95,16 @@ async fn run_unboxed(
     let opened = tokio::task::spawn_blocking(move || open(&owned, url, auth, tls, token)).await;
     // The folder stays locked until this function returns.
     let (node, interrupted, _lock) = opened.map_err(|error| folder_error(io::Error::other(error)))??;
-    Uploads::restore(&node.store, interrupted);
+    Uploads::restore(&node.transfers, interrupted);
     node.store.blobs.repair_context().repair_source(RemoteReplicas::new(&node.store, Handle::current()));
-    node.tasks.spawn(node.store.auth.clone().refresh_keys(stop.clone()));
-    node.tasks.spawn(node.tls.clone().watch_files(stop.clone()));
-    node.tasks.spawn(background_repair::run(Arc::clone(&node.store)));
-    node.tasks.spawn(journal_flush::run(Arc::clone(&node.store)));
-    node.tasks.spawn(access_log::report(Arc::clone(&node.store)));
-    node.tasks.spawn(scrub::run(Arc::clone(&node), scrub_settings(&config)));
-    node.tasks.spawn(scrub::expire_checksums(Arc::clone(&node)));
-    node.tasks.spawn(RunExecutor::clean_up(Arc::clone(&node)));
+    node.store.tasks.spawn(node.auth.clone().refresh_keys(stop.clone()));
+    node.store.tasks.spawn(node.tls.clone().watch_files(stop.clone()));
+    node.store.tasks.spawn(background_repair::run(Arc::clone(&node.store)));
+    node.store.tasks.spawn(journal_flush::run(Arc::clone(&node.store)));
+    node.store.tasks.spawn(access_log::report(Arc::clone(&node.accesses), Arc::clone(&node.store)));
+    node.store.tasks.spawn(scrub::run(Arc::clone(&node.scrub), scrub_settings(&config)));
+    node.store.tasks.spawn(scrub::expire_checksums(Arc::clone(&node.store)));
+    node.store.tasks.spawn(Arc::clone(&node.runs).clean_up());
     node.store.empty_trash();
 
     let _ = ready.send(address);
@@ -112,16 +113,16 @@ async fn run_unboxed(
         name: config.name_or_host(),
         zone: config.zone.clone(),
         labels: config.all_labels(),
-        coordinators: node.client.servers(),
+        coordinators: node.store.client.servers(),
     };
     // Add the stored coordinators, in case all configured ones are down.
     let coordinators = info.coordinators.iter().cloned().chain(node.store.identity.coordinators());
-    node.client.set_servers(coordinators.collect::<Vec<_>>());
+    node.store.client.set_servers(coordinators.collect::<Vec<_>>());
     let tracer = Tracer::new(config.traces.as_ref(), "node", &config.name_or_host(), &node.metrics);
-    let fast_path = Some(tracer.bypass(http::fast_path(&node.pixels, &node.metrics)));
+    let fast_path = Some(tracer.bypass(http::fast_path(&node, &node.metrics)));
     let (tls, proxies) = (node.tls.acceptor(), Proxies::new(&config.proxy));
     let serving = serve(listener, tls, proxies, fast_path, tracer.instrument(http::router(&node)), stop.clone());
-    node.tasks.spawn(tracer.export(stop.clone()));
+    node.store.tasks.spawn(tracer.export(stop.clone()));
     let agent = Box::pin(Agent::new(Arc::clone(&node), info).run());
     let ended = async {
         let ended = agent.await;
@@ -129,8 +130,8 @@ async fn run_unboxed(
         ended
     };
     let ((), ended) = tokio::join!(serving, ended);
-    node.tasks.close();
-    if tokio::time::timeout(SHUTDOWN_TIMEOUT, node.tasks.wait()).await.is_err() {
+    node.store.tasks.close();
+    if tokio::time::timeout(SHUTDOWN_TIMEOUT, node.store.tasks.wait()).await.is_err() {
         tracing::warn!("some tasks did not finish before the shutdown timeout; they resume at the next start");
     }
     journal_flush::flush(&node.store).await;
@@ -188,10 +189,7 @@ pub(crate) fn open(
     let blobs = Blobs::open(layout.clone(), open_max as usize, damage).map_err(folder)?;
     let interrupted = IncomingReplica::load_interrupted(&layout, &blobs).map_err(folder)?;
     let (clones, uploads) = interrupted.into_iter().partition(IncomingReplica::is_clone);
-    let runs = RunExecutor::new(&layout, config.runs_max, &config.programs).map_err(folder)?;
     let readers = ReadActivity::open(&layout).map_err(folder)?;
-    let scrub = Scrub::open(layout.scrub());
-    let health = HealthChecks::new(&layout, &identity, scrub_settings(config));
     let pixels = PixelEngine::new(&PixelLimits::default());
     pixels.register_metrics(&metrics);
     let (tokens, name) = (auth.clone(), format!("node {}", config.name_or_host()));
@@ -199,54 +197,54 @@ pub(crate) fn open(
     let tls_config = TlsConfig::of_server(tls_config, tls.encrypts());
     let tokens = Arc::new(move || tokens.server_token(&name));
     let client = Client::encrypted(config.coordinators.clone(), tokens, tls_config).with_trace_parent(trace_parent);
-    let (tasks, locator) = (TaskTracker::new(), Locator::new(&client, &url, &config.proxy));
     let store = Arc::new(ReplicaStore {
-        grants: GrantCache::new(&client),
+        locator: Locator::new(&client, &url, &config.proxy),
         identity,
         url,
         layout,
         space,
         blobs,
         inventory_outdated: AtomicBool::new(false),
-        awaits_review: AtomicBool::new(false),
-        uploads: Uploads::new(config.uploads_expire_after),
-        inventory_reported: tokio::sync::RwLock::new(false),
         unreported_failures: Mutex::default(),
         report_combiner: CallCombiner::default(),
-        checks: config.checks.clone().map(UploadChecker::new),
-        coordinator_protocol: AtomicU32::new(PROTOCOL),
+        client,
+        stop,
+        tasks: TaskTracker::new(),
+    });
+    let archives = Archives::new(&store, config.archives.clone(), scrub_settings(config));
+    let transfers = Arc::new(Transfers {
+        store: Arc::clone(&store),
+        archives: Arc::clone(&archives),
+        auth: auth.clone(),
+        uploads: Uploads::new(config.uploads_expire_after),
         clones: Clones::default(),
-        archives: Archives::new(config),
-        accesses: AccessLog::default(),
-        locator,
-        client: client.clone(),
-        auth,
-        stop: stop.clone(),
-        tasks: tasks.clone(),
+        checks: config.checks.clone().map(UploadChecker::new),
+        inventory_reported: tokio::sync::RwLock::new(false),
+        awaits_review: AtomicBool::new(false),
+        coordinator_protocol: AtomicU32::new(PROTOCOL),
     });
     let node = Arc::new(Node {
-        pixels: Arc::new(PixelService {
-            store: Arc::clone(&store),
-            engine: pixels,
-            s3_upload_combiner: CallCombiner::default(),
-            tiles_served: AtomicU64::new(0),
-        }),
-        store,
+        transfers,
+        archives,
+        pixels: Arc::new(pixels),
+        s3_upload_combiner: CallCombiner::default(),
+        tiles_served: AtomicU64::new(0),
         orders_due: Arc::default(),
         read_activity: Mutex::new(readers),
         recovery: Arc::default(),
-        runs: Arc::new(runs),
-        health,
-        scrub,
-        client,
+        runs: Arc::new(RunExecutor::new(&store, config.runs_max, &config.programs).map_err(folder)?),
+        health: HealthChecks::new(&store, scrub_settings(config)),
+        scrub: Arc::new(Scrub::open(&store)),
+        accesses: Arc::default(),
+        grants: GrantCache::new(&store.client),
+        auth,
         tls,
         metrics,
         requests_active: Arc::default(),
         started: Instant::now(),
-        stop,
-        tasks,
+        store,
     });
-    Clones::restore(&node.store, clones);
+    Clones::restore(&node.transfers, clones);
     Ok((node, uploads, lock))
 }
 

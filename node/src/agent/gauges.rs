@@ -1,7 +1,7 @@
 //! The node's gauges. Disk figures come from the last heartbeat, so a scrape neither waits for the disk nor visits the
 //! replicas. docs/metrics.md lists every metric.
 
-use crate::Node;
+use crate::node::Node;
 use microtome_proto::node::NodeReport;
 use microtome_server::Gauges;
 use parking_lot::Mutex;
@@ -42,7 +42,7 @@ fn add_disk(gauges: &mut Gauges<'_>, report: &NodeReport) {
 fn add_load(gauges: &mut Gauges<'_>, node: &Node) {
     gauges.add("requests_active", "Requests in progress", node.requests_active.load(Ordering::Relaxed));
     gauges.add("run_slots", "Maximum number of concurrent runs", node.runs.limit());
-    let (rendering, disk_reads) = node.pixels.engine.queue_lengths();
-    let checks = node.store.uploads.progress().iter().filter(|upload| upload.check.is_some()).count();
+    let (rendering, disk_reads) = node.pixels.queue_lengths();
+    let checks = node.transfers.uploads.progress().iter().filter(|upload| upload.check.is_some()).count();
     gauges.add_queues([("rendering", rendering), ("disk_reads", disk_reads), ("upload_checks", checks)]);
 }

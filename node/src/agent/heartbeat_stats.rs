@@ -1,7 +1,7 @@
 //! Collects the node statistics sent with each heartbeat.
 
 use super::gauges::{self, LastReport};
-use crate::Node;
+use crate::node::Node;
 use microtome_proto::{node::NodeReport, protocol::PROTOCOL};
 use parking_lot::Mutex;
 use std::sync::{Arc, atomic::Ordering};
@@ -59,7 +59,7 @@ fn sample(node: &Node, system: &mut System) -> NodeReport {
         protocol: PROTOCOL,
         runs_max: u32::try_from(node.runs.limit()).ok(),
         programs: Some(Box::new(node.runs.capacity())),
-        tiles_served: node.pixels.tiles_served.load(Ordering::Relaxed),
+        tiles_served: node.tiles_served.load(Ordering::Relaxed),
         uptime_s: node.started.elapsed().as_secs(),
     }
 }

@@ -13,7 +13,7 @@ mod heartbeat_stats;
 mod orders;
 mod restore_witness;
 
-use crate::{Node, NodeError, spawn_helpers::blocking, unknown_replicas::Recovery};
+use crate::{error::NodeError, node::Node, spawn_helpers::blocking};
 use heartbeat_stats::StatsReporter;
 use microtome_client::ClientError;
 use microtome_proto::{
@@ -23,8 +23,7 @@ use microtome_proto::{
         Registered,
     },
     limits::{DAMAGED_MAX, INVENTORY_PAGE_SENT},
-    protocol,
-    protocol::PROTOCOL,
+    protocol::{self, PROTOCOL},
 };
 use orders::{DeleteScope, OrderDispatcher};
 use restore_witness::RestoreWitness;
@@ -103,7 +102,7 @@ impl Agent {
     /// - [`NodeError::Removed`] if the node was removed from the cluster.
     /// - [`NodeError::Folder`] if the node id cannot be stored.
     pub(crate) async fn run(mut self) -> Result<(), NodeError> {
-        let stop = self.node.stop.clone();
+        let stop = self.node.store.stop.clone();
         tokio::select! {
             () = stop.cancelled() => Ok(()),
             failed = self.run_loop() => failed,
@@ -134,7 +133,7 @@ impl Agent {
                 start: Some(self.node.store.identity.process_id().to_owned()),
                 report: self.reporter.report().await,
             };
-            match self.node.client.with_deadline(CALL_TIMEOUT).register(&registration).await {
+            match self.node.store.client.with_deadline(CALL_TIMEOUT).register(&registration).await {
                 Ok(registered) if !protocol::work_together(registered.protocol, PROTOCOL) => {
                     let detail = format!(
                         "the coordinator uses protocol {}, but this node uses protocol {PROTOCOL}",
@@ -155,7 +154,7 @@ impl Agent {
                     self.reached = Some(true);
                     self.was_registered = true;
 
-                    self.node.store.coordinator_protocol.store(registered.protocol, Ordering::Relaxed);
+                    self.node.transfers.coordinator_protocol.store(registered.protocol, Ordering::Relaxed);
                     return Ok(registered);
                 }
                 Err(ClientError::Problem(problem)) if problem.code == Code::WrongCluster => {
@@ -180,7 +179,7 @@ impl Agent {
 
     /// Reports the inventory page by page.
     async fn report_inventory(&mut self, id: &NodeId) -> Result<(), ClientError> {
-        let coordinators = self.node.client.with_deadline(CALL_TIMEOUT);
+        let coordinators = self.node.store.client.with_deadline(CALL_TIMEOUT);
         let count = Some(coordinators.begin_inventory(id).await?.count);
         // List transfers first, so that an upload that completes in between is reported twice instead of never.
         let mut incoming = self.incoming();
@@ -244,7 +243,7 @@ impl Agent {
     }
 
     fn incoming(&self) -> BTreeMap<MaterialId, Generation> {
-        let all = self.node.store.uploads.progress().into_iter().chain(self.node.store.clones.progress());
+        let all = self.node.transfers.uploads.progress().into_iter().chain(self.node.transfers.clones.progress());
         all.map(|incoming| (incoming.material, incoming.generation)).collect()
     }
 
@@ -302,7 +301,7 @@ impl Agent {
         if self.inventory_due {
             let node = Arc::clone(&self.node);
             // Blocks the admission of uploads during the inventory.
-            let mut inventory_reported = node.store.inventory_reported.write().await;
+            let mut inventory_reported = node.transfers.inventory_reported.write().await;
             inventory_result = self.report_inventory(id).await;
             *inventory_reported = inventory_result.is_ok();
         }
@@ -322,11 +321,18 @@ impl Agent {
             instance: self.node.store.identity.instance(),
             start: Some(self.node.store.identity.process_id().to_owned()),
             report: self.reporter.report().await,
-            incoming: self.node.store.uploads.progress().into_iter().chain(self.node.store.clones.progress()).collect(),
+            incoming: self
+                .node
+                .transfers
+                .uploads
+                .progress()
+                .into_iter()
+                .chain(self.node.transfers.clones.progress())
+                .collect(),
             damaged: self.damaged(),
             runs: self.node.runs.statuses(),
             uses: self.node.read_activity.lock().report(self.node.store.blobs.reads()),
-            revoked_version: self.node.store.auth.revoked_version(),
+            revoked_version: self.node.auth.revoked_version(),
             applied: self.applied,
         };
         let marked = MarkedHeartbeat {
@@ -336,9 +342,9 @@ impl Agent {
         };
         let sent_at = Timestamp::of_machine();
         let MarkedHeartbeatResponse { response, last_change, awaits_review } =
-            self.node.client.with_deadline(CALL_TIMEOUT).marked_heartbeat(id, &marked).await?;
+            self.node.store.client.with_deadline(CALL_TIMEOUT).marked_heartbeat(id, &marked).await?;
         self.witness.remember(last_change);
-        if !self.node.store.awaits_review.swap(awaits_review, Ordering::Relaxed) && awaits_review {
+        if !self.node.transfers.awaits_review.swap(awaits_review, Ordering::Relaxed) && awaits_review {
             tracing::warn!("the cluster was restored: no upload expires until 'microtome cluster review --end'");
             self.registration_due = self.applied > 0;
         }
@@ -368,10 +374,10 @@ impl Agent {
                 tokens = revoked.tokens.len(),
                 "updated the list of revoked tokens"
             );
-            self.node.store.auth.revoke(revoked.version, revoked.tokens);
+            self.node.auth.revoke(revoked.version, revoked.tokens);
         }
         self.node.recovery.add_outdated_descriptions(response.outdated_descriptions);
-        Recovery::refresh_descriptions(&self.node);
+        self.node.recovery.refresh_descriptions(&self.node.store);
         for order in response.orders {
             self.orders.dispatch(order);
         }
@@ -382,7 +388,7 @@ impl Agent {
     async fn update_coordinators(&mut self, coordinators: &[String]) {
         let configured = &self.info.coordinators;
         let all = coordinators.iter().chain(configured.iter().filter(|url| !coordinators.contains(url)));
-        self.node.client.set_servers(all.cloned());
+        self.node.store.client.set_servers(all.cloned());
         if !self.node.store.identity.coordinators_differ(coordinators) {
             return;
         }
@@ -410,7 +416,7 @@ impl Agent {
         }
         self.reached = Some(false);
         self.last_rejection = error.code();
-        let servers = self.node.client.servers().join(", ");
+        let servers = self.node.store.client.servers().join(", ");
         match error {
             ClientError::Problem(problem) => {
                 let way_out = &problem.way_out;
@@ -424,7 +430,7 @@ impl Agent {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{Config, blobs::tests::publish, start};
+    use crate::{config::Config, start, storage::blobs::tests::publish};
     use microtome_proto::token::Settings;
     use tokio_util::sync::CancellationToken;
 
@@ -468,13 +474,13 @@ mod tests {
         assert_eq!(agent.inventory(), replicas);
 
         // Stall the deletion halfway.
-        let guard = node.store.clones.lock_changes(&replicas[0].material).await;
+        let guard = node.transfers.clones.lock_changes(&replicas[0].material).await;
         agent.orders.delete(replicas[0].material.clone(), replicas[0].generation, DeleteScope::All { blake3: None });
         assert_eq!(node.store.blobs.inventory(), replicas, "the replica is still on disk");
         assert_eq!(agent.inventory(), replicas[1..]);
         drop(guard);
-        node.tasks.close();
-        node.tasks.wait().await;
+        node.store.tasks.close();
+        node.store.tasks.wait().await;
         assert_eq!(node.store.blobs.inventory(), replicas[1..]);
         assert!(agent.orders.deleting().is_empty());
         assert_eq!(agent.inventory(), replicas[1..]);

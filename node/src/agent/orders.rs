@@ -4,12 +4,14 @@
 //! duplicated. All handlers are therefore idempotent. None blocks the heartbeat loop.
 
 use crate::{
-    Node,
-    clone::Clones,
-    delete::{delete_incomplete, delete_replica},
-    incoming::TransferSpec,
-    runs::{RunExecutor, RunJob},
-    upload::Uploads,
+    node::Node,
+    runs::RunJob,
+    storage::incoming::TransferSpec,
+    transfers::{
+        clone::Clones,
+        delete::{delete_incomplete, delete_replica},
+        upload::Uploads,
+    },
 };
 use microtome_proto::{
     Generation, MaterialId,
@@ -73,12 +75,15 @@ impl OrderDispatcher {
                 };
                 let node = Arc::clone(&self.node);
                 let cloning =
-                    async move { Clones::execute(&node.store, TransferSpec::clone_of(wanted), &sources).await };
-                self.node.tasks.spawn(Box::pin(cloning));
+                    async move { Clones::execute(&node.transfers, TransferSpec::clone_of(wanted), &sources).await };
+                self.node.store.tasks.spawn(Box::pin(cloning));
             }
             Order::Join { wanted, parts } => {
                 let node = Arc::clone(&self.node);
-                self.node.tasks.spawn(Box::pin(async move { Uploads::concatenate(&node.store, wanted, parts).await }));
+                self.node
+                    .store
+                    .tasks
+                    .spawn(Box::pin(async move { Uploads::concatenate(&node.transfers, wanted, parts).await }));
             }
             Order::Drop { material, generation, half: true, keeps_upload, .. } => {
                 self.delete(material, generation, DeleteScope::Incomplete { keeps_upload });
@@ -87,10 +92,7 @@ impl OrderDispatcher {
                 self.delete(material, generation, DeleteScope::All { blake3 });
             }
             Order::Run { run, attempt, pipeline, inputs, parameters, particulars } => {
-                RunExecutor::start(
-                    &self.node,
-                    RunJob { run, attempt, pipeline, inputs, parameters, details: particulars },
-                );
+                self.node.runs.start(RunJob { run, attempt, pipeline, inputs, parameters, details: particulars });
             }
             Order::Hold { run, attempt, hold } => self.node.runs.pause(&run, attempt, hold),
             Order::Stop { run, attempt } => self.node.runs.stop(&run, attempt),
@@ -108,13 +110,13 @@ impl OrderDispatcher {
             return;
         }
         let (node, deleting) = (Arc::clone(&self.node), Arc::clone(&self.deleting));
-        self.node.tasks.spawn(async move {
+        self.node.store.tasks.spawn(async move {
             let deleted = match &scope {
                 DeleteScope::Incomplete { keeps_upload } => {
-                    delete_incomplete(&node.store, &material, generation, *keeps_upload).await
+                    delete_incomplete(&node.transfers, &material, generation, *keeps_upload).await
                 }
                 DeleteScope::All { blake3 } => {
-                    delete_replica(&node.store, &material, generation, blake3.as_deref()).await
+                    delete_replica(&node.transfers, &material, generation, blake3.as_deref()).await
                 }
             };
             match deleted {

@@ -1,7 +1,10 @@
 //! The jobs on archives that are in progress. The leader repeats its request for each one until it has a result.
 
-use super::job::{JobProgress, JobRun};
-use crate::pixel_route_state::PixelService;
+use super::{
+    job::{JobProgress, JobRun},
+    store::Archives,
+};
+use crate::pixels::PixelEngine;
 use microtome_proto::{
     MaterialId,
     internal::{ARCHIVE_LEASE_MS, ArchiveJob, ArchiveJobState},
@@ -25,8 +28,11 @@ const RESULT_WAIT: Duration = Duration::from_secs(1);
 
 type TransferKey = (String, MaterialId);
 
-#[derive(Default)]
-pub(crate) struct ArchiveJobs(Mutex<HashMap<TransferKey, Arc<Transfer>>>);
+pub(crate) struct ArchiveJobs {
+    archives: Arc<Archives>,
+    pixels: Arc<PixelEngine>,
+    active: Mutex<HashMap<TransferKey, Arc<Transfer>>>,
+}
 
 struct Transfer {
     job: ArchiveJob,
@@ -36,30 +42,25 @@ struct Transfer {
 }
 
 impl ArchiveJobs {
+    pub(crate) fn new(archives: &Arc<Archives>, pixels: &Arc<PixelEngine>) -> Arc<Self> {
+        Arc::new(Self { archives: Arc::clone(archives), pixels: Arc::clone(pixels), active: Mutex::default() })
+    }
+
     /// Starts a job unless it is running. Returns its state; a result is returned once.
-    pub(crate) async fn request(
-        self: &Arc<Self>,
-        pixels: &Arc<PixelService>,
-        archive: String,
-        job: ArchiveJob,
-    ) -> ArchiveJobState {
+    pub(crate) async fn request(self: &Arc<Self>, archive: String, job: ArchiveJob) -> ArchiveJobState {
         let key = (archive, job.manifest.material.clone());
         let start = || {
-            let progress = JobProgress { bytes: AtomicU64::new(0), cancel: pixels.store.stop.child_token() };
+            let progress = JobProgress { bytes: AtomicU64::new(0), cancel: self.archives.store.stop.child_token() };
             let transfer = Arc::new(Transfer {
                 job: job.clone(),
                 progress,
                 requested: Notify::new(),
                 result: watch::Sender::default(),
             });
-            pixels.store.tasks.spawn(Box::pin(Arc::clone(self).run(
-                Arc::clone(pixels),
-                key.clone(),
-                Arc::clone(&transfer),
-            )));
+            self.archives.store.tasks.spawn(Box::pin(Arc::clone(self).run(key.clone(), Arc::clone(&transfer))));
             transfer
         };
-        let transfer = Arc::clone(self.0.lock().entry(key.clone()).or_insert_with(start));
+        let transfer = Arc::clone(self.active.lock().entry(key.clone()).or_insert_with(start));
         transfer.requested.notify_one();
         let _ = timeout(RESULT_WAIT, transfer.result.subscribe().wait_for(Option::is_some)).await;
         let result = transfer.result.borrow().clone();
@@ -73,9 +74,15 @@ impl ArchiveJobs {
         result.filter(|_| transfer.job == job).unwrap_or(ArchiveJobState::Running(percent.min(99) as u8))
     }
 
-    async fn run(self: Arc<Self>, pixels: Arc<PixelService>, key: TransferKey, transfer: Arc<Transfer>) {
+    async fn run(self: Arc<Self>, key: TransferKey, transfer: Arc<Transfer>) {
         let cancel = &transfer.progress.cancel;
-        let run = JobRun { pixels: &pixels, archive: &key.0, job: &transfer.job, progress: &transfer.progress };
+        let run = JobRun {
+            archives: &self.archives,
+            pixels: &self.pixels,
+            archive: &key.0,
+            job: &transfer.job,
+            progress: &transfer.progress,
+        };
         let report = async { transfer.result.send_replace(Some(run.run().await)) };
         let expire = async {
             let lease = Duration::from_millis(ARCHIVE_LEASE_MS);
@@ -87,7 +94,7 @@ impl ArchiveJobs {
     }
 
     fn remove(&self, key: &TransferKey, transfer: &Arc<Transfer>) {
-        let mut transfers = self.0.lock();
+        let mut transfers = self.active.lock();
         if transfers.get(key).is_some_and(|current| Arc::ptr_eq(current, transfer)) {
             transfers.remove(key);
         }

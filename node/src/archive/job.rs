@@ -6,12 +6,13 @@ use super::{
     error::{ArchiveError, if_intact},
     location::{Location, StoredObject, object, preview_object},
     object_source::{ObjectKind, ObjectSource},
+    store::Archives,
     upload::{CONCURRENT_PARTS, ObjectUpload, parts},
 };
 use crate::{
-    blobs::{Blob, hash_tree, parse_hash},
-    pixel_route_state::PixelService,
+    pixels::PixelEngine,
     spawn_helpers::blocking,
+    storage::blobs::{Blob, hash_tree, parse_hash},
 };
 use futures_util::{StreamExt as _, stream};
 use microtome_proto::{
@@ -50,7 +51,8 @@ impl JobProgress {
 }
 
 pub(super) struct JobRun<'a> {
-    pub(super) pixels: &'a PixelService,
+    pub(super) pixels: &'a PixelEngine,
+    pub(super) archives: &'a Arc<Archives>,
     pub(super) archive: &'a str,
     pub(super) job: &'a ArchiveJob,
     pub(super) progress: &'a JobProgress,
@@ -81,7 +83,7 @@ impl JobRun<'_> {
     async fn update_all(&self) -> Result<VersionedManifest, ArchiveError> {
         self.progress.advance(0)?;
         let (mut locations, mut errors, mut newest) = (Vec::new(), Vec::new(), self.job.manifest.clone());
-        for location in self.pixels.store.identified_locations(self.archive, self.job.expected).await? {
+        for location in self.archives.identified_locations(self.archive, self.job.expected).await? {
             match location {
                 Ok(location) => locations.push(location),
                 Err(error) => errors.push(error),
@@ -181,7 +183,7 @@ impl JobRun<'_> {
 
     fn replica(&self) -> Option<Arc<Blob>> {
         let VersionedManifest { material, blake3, .. } = &self.job.manifest;
-        self.pixels.store.blobs.get(material).filter(|blob| blob.manifest().blake3 == *blake3)
+        self.archives.store.blobs.get(material).filter(|blob| blob.manifest().blake3 == *blake3)
     }
 
     async fn find_source(&self, forms: &[Location]) -> Result<Option<ObjectSource>, ArchiveError> {
@@ -199,10 +201,10 @@ impl JobRun<'_> {
     async fn write_previews(&self, location: &Location) -> Result<(), ArchiveError> {
         let (id, mut previews) = (&self.job.manifest.material, Vec::new());
         if let Some(blob) = self.replica() {
-            previews = self.pixels.engine.previews(blob).await.map_err(|problem| io::Error::other(problem.detail))?;
+            previews = self.pixels.previews(blob).await.map_err(|problem| io::Error::other(problem.detail))?;
         } else {
             for preview in Preview::ALL {
-                let jpeg = if_intact(self.pixels.store.archives.preview(self.archive, id, preview).await)?;
+                let jpeg = if_intact(self.archives.preview(self.archive, id, preview).await)?;
                 previews.extend(jpeg.map(|jpeg| (preview, jpeg.to_vec())));
             }
         }

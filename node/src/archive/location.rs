@@ -1,10 +1,10 @@
 //! The objects in one folder or bucket, encrypted if the archive has keys.
 
-use super::error::ArchiveError;
-use crate::{
+use super::{
     age::{FileCipher, HEADER_LEN_MAX, SecretKeys},
-    spawn_helpers::blocking,
+    error::ArchiveError,
 };
+use crate::spawn_helpers::blocking;
 use bytes::Bytes;
 use futures_util::{StreamExt as _, TryStreamExt as _};
 use microtome_proto::{MaterialId, archive::Preview};

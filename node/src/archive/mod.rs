@@ -5,6 +5,7 @@
 //! verified. The name of an encrypted object ends in `.age`.
 
 mod active_jobs;
+pub mod age;
 mod config;
 mod error;
 mod job;

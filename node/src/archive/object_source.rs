@@ -5,11 +5,11 @@ use super::{
     location::{FILE, LEAVES, StoredObject},
 };
 use crate::{
-    blobs::{
-        Blob, hash_tree,
-        hash_tree::{BLOCK_GROUPS, GROUP_LEN, LEAF_LEN},
-    },
     spawn_helpers::blocking,
+    storage::blobs::{
+        Blob,
+        hash_tree::{self, BLOCK_GROUPS, GROUP_LEN, LEAF_LEN},
+    },
 };
 use bytes::Bytes;
 use std::{ops::Range, sync::Arc};

@@ -6,8 +6,9 @@
 use super::{
     error::{ArchiveError, if_intact},
     location::{ENCRYPTED_SUFFIX, Location, Storage},
+    store::Archives,
 };
-use crate::{ReplicaStore, spawn_helpers::blocking};
+use crate::spawn_helpers::blocking;
 use microtome_proto::internal::{ArchiveProbe, ExpectedArchive};
 use object_store::ObjectStoreExt as _;
 use std::{io, sync::Arc, time::Duration};
@@ -15,14 +16,14 @@ use std::{io, sync::Arc, time::Duration};
 /// Shorter than the time for which the leader waits.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(12);
 
-impl ReplicaStore {
-    pub(crate) async fn probe_archive(
+impl Archives {
+    pub(crate) async fn probe(
         self: Arc<Self>,
         name: String,
         expected: ExpectedArchive,
     ) -> Result<ArchiveProbe, ArchiveError> {
         let probe = async move {
-            let probing = self.archives.probing.get(&name).cloned().unwrap_or_default().lock_owned().await;
+            let probing = self.probing.get(&name).cloned().unwrap_or_default().lock_owned().await;
             let probe = tokio::spawn(async move {
                 let _probing = probing;
                 self.probe_locations(&name, expected).await
@@ -33,10 +34,14 @@ impl ReplicaStore {
         tokio::time::timeout(PROBE_TIMEOUT, probe).await.map_err(silent)?
     }
 
-    async fn probe_locations(&self, name: &str, expected: ExpectedArchive) -> Result<ArchiveProbe, ArchiveError> {
+    async fn probe_locations(
+        self: &Arc<Self>,
+        name: &str,
+        expected: ExpectedArchive,
+    ) -> Result<ArchiveProbe, ArchiveError> {
         let mut probe = ArchiveProbe {
-            scrub_every: self.archives.config(name)?.scrub_every.unwrap_or(self.archives.scrub_every),
-            scrub_bytes_per_s: self.archives.scrub_bytes_per_s,
+            scrub_every: self.config(name)?.scrub_every.unwrap_or(self.scrub.interval),
+            scrub_bytes_per_s: self.scrub.bytes_per_s,
             ..ArchiveProbe::default()
         };
         let object = format!("{name}.write-probe");
@@ -65,21 +70,22 @@ impl ReplicaStore {
 
     /// Opens each location of an archive for writing.
     pub(super) async fn identified_locations(
-        &self,
+        self: &Arc<Self>,
         name: &str,
         expected: ExpectedArchive,
     ) -> Result<Vec<Result<Location, ArchiveError>>, ArchiveError> {
-        let config = self.archives.config(name)?;
+        let config = self.config(name)?;
         if expected.layout.is_encrypted && config.encryption_key_file.is_none() {
             return Err(ArchiveError::Failed(format!("this node's [archives.{name}] has no 'encryption_key_file'")));
         }
-        let cluster = self.identity.cluster().ok_or_else(|| io::Error::other("this node has not joined a cluster"))?;
+        let cluster =
+            self.store.identity.cluster().ok_or_else(|| io::Error::other("this node has not joined a cluster"))?;
         let count =
             config.locations.len().max(expected.used_locations).max(1 + usize::from(expected.layout.has_second_copy));
         let (file, mut locations) = (id_file(name), Vec::new());
         for index in 0..count.min(2) {
             let open = async {
-                let location = self.archives.open(name, index).await?;
+                let location = self.open(name, index).await?;
                 // Damage of the id file says nothing about a material.
                 location.identify(&file, cluster.as_str(), index, expected).await.map_err(io::Error::other)?;
                 Ok(location)

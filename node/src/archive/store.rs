@@ -1,14 +1,22 @@
 //! Opens the configured archives, and reads from whichever location has what is needed.
 
 use super::{
+    age::SecretKeys,
     config::{ArchiveConfig, ArchiveLocation, S3Bucket},
     error::ArchiveError,
     location::{FILE, LEAVES, LISTED_MAX, Location, Storage, object, preview_object},
     upload::parts,
 };
-use crate::{Config, ReplicaStore, age::SecretKeys, spawn_helpers::blocking};
+use crate::{
+    replicas::{scrub::ScrubSettings, store::ReplicaStore},
+    spawn_helpers::blocking,
+};
 use bytes::Bytes;
-use futures_util::{StreamExt as _, future::join_all, stream, stream::BoxStream};
+use futures_util::{
+    StreamExt as _,
+    future::join_all,
+    stream::{self, BoxStream},
+};
 use microtome_proto::{
     MaterialId,
     archive::{ArchiveListing, Preview},
@@ -44,13 +52,13 @@ const SECOND_COPY: &str = " (second copy)";
 
 /// The configured archives, by name.
 pub(crate) struct Archives {
+    pub(super) store: Arc<ReplicaStore>,
     configs: BTreeMap<String, ArchiveConfig>,
     /// S3 clients with their secret keys, kept for their connections.
     clients: Mutex<BTreeMap<(String, usize), (String, Location)>>,
     /// Held during a probe, so that a mount that hangs takes only one thread.
     pub(super) probing: BTreeMap<String, Arc<tokio::sync::Mutex<()>>>,
-    pub(super) scrub_every: Duration,
-    pub(super) scrub_bytes_per_s: u64,
+    pub(super) scrub: ScrubSettings,
 }
 
 pub(crate) fn is_second_copy(source: &str) -> bool {
@@ -58,14 +66,13 @@ pub(crate) fn is_second_copy(source: &str) -> bool {
 }
 
 impl Archives {
-    pub(crate) fn new(config: &Config) -> Arc<Self> {
-        Arc::new(Self {
-            configs: config.archives.clone(),
-            clients: Mutex::default(),
-            probing: config.archives.keys().map(|name| (name.clone(), Arc::default())).collect(),
-            scrub_every: config.scrub_every,
-            scrub_bytes_per_s: config.scrub_bytes_per_s,
-        })
+    pub(crate) fn new(
+        store: &Arc<ReplicaStore>,
+        configs: BTreeMap<String, ArchiveConfig>,
+        scrub: ScrubSettings,
+    ) -> Arc<Self> {
+        let probing = configs.keys().map(|name| (name.clone(), Arc::default())).collect();
+        Arc::new(Self { store: Arc::clone(store), configs, clients: Mutex::default(), probing, scrub })
     }
 
     pub(super) fn config(&self, name: &str) -> Result<&ArchiveConfig, ArchiveError> {
@@ -225,12 +232,10 @@ impl Archives {
         let ranges = stream::iter(parts(stored.len)).zip(stream::repeat(stored));
         Ok(ranges.then(|(range, stored)| async move { stored.read(range).await }).boxed())
     }
-}
 
-impl ReplicaStore {
     /// Deletes all that an archive has of a material.
-    pub(crate) async fn delete_from_archive(
-        &self,
+    pub(crate) async fn delete(
+        self: &Arc<Self>,
         name: &str,
         id: &MaterialId,
         deletion: ArchiveDeletion,

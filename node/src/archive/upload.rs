@@ -1,12 +1,13 @@
 //! Writes one large object in parts. In a bucket, `NAME.upload` lists the accepted parts, so that any node can resume.
 
 use super::{
+    age::FileCipher,
     error::{ArchiveError, if_intact},
     job::JobProgress,
     location::{Location, Storage},
     object_source::{ObjectKind, ObjectSource},
 };
-use crate::{age::FileCipher, spawn_helpers::blocking};
+use crate::spawn_helpers::blocking;
 use bytes::Bytes;
 use futures_util::{
     StreamExt as _,

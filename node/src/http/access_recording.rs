@@ -1,7 +1,7 @@
 //! Recognises the requests that are viewings or downloads, and records them for the audit log.
 
 use super::file::check_secret;
-use crate::ReplicaStore;
+use crate::node::Node;
 use axum::{
     extract::Request,
     http::{Method, StatusCode, Uri},
@@ -19,13 +19,13 @@ use percent_encoding::percent_decode_str;
 /// The Deep Zoom level of at most 256 pixels, which lists use as a thumbnail.
 const THUMBNAIL_LEVEL: u32 = 8;
 
-pub(super) async fn record(store: &ReplicaStore, request: Request, next: Next) -> Response {
+pub(super) async fn record(node: &Node, request: Request, next: Next) -> Response {
     let caller = Caller::of(request.extensions()).ok();
     let caller = caller.filter(|caller| caller.bearer().is_none_or(|bearer| bearer.role != Role::Server));
     let access = classify(&super::uploads::method(&request), request.uri()).zip(caller);
     // Most requests continue a viewing, so spare them the copies.
     let access = access.filter(|((material, kind, part), caller)| {
-        (*kind, *part) != (AccessKind::View, None) || !store.accesses.has_viewing(material.as_str(), caller.name())
+        (*kind, *part) != (AccessKind::View, None) || !node.accesses.has_viewing(material.as_str(), caller.name())
     });
     let access = access.map(|((material, kind, part), caller)| {
         let address = request.extensions().get().map(|ClientIp(ip)| ip.to_string()).unwrap_or_default();
@@ -35,7 +35,7 @@ pub(super) async fn record(store: &ReplicaStore, request: Request, next: Next) -
     let response = next.run(request).await;
     let is_served = response.status().is_success() || response.status() == StatusCode::NOT_MODIFIED;
     if let Some(access) = access.filter(|_| is_served) {
-        store.accesses.record(access);
+        node.accesses.record(access);
     }
     response
 }

@@ -2,15 +2,16 @@
 
 use super::{
     preconditions::{self, PreconditionOutcome},
-    range,
-    range::RangeRequest,
+    range::{self, RangeRequest},
     redirect_to_replica,
     replica_body::{self, ReaderKind},
 };
 use crate::{
-    ReplicaStore,
-    blobs::{Blob, not_arrived},
-    disk,
+    node::Node,
+    storage::{
+        blobs::{Blob, not_arrived},
+        disk,
+    },
 };
 use axum::{
     body::Body,
@@ -32,17 +33,17 @@ pub(super) const NOSNIFF: (HeaderName, HeaderValue) =
     (header::X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
 
 pub(super) async fn download(
-    State(store): State<Arc<ReplicaStore>>,
+    State(node): State<Arc<Node>>,
     Path(id): Path<MaterialId>,
     method: Method,
     uri: Uri,
     headers: HeaderMap,
 ) -> Response {
     if let Some(secret) = check_secret(uri.query()) {
-        return serve_to_check(&store, &id, secret).await;
+        return serve_to_check(&node, &id, secret).await;
     }
-    let Some(blob) = store.readable(&id) else { return redirect_to_replica(&store, &id, &uri).await };
-    serve(&store, &id, &blob, &method, &uri, &headers).await
+    let Some(blob) = node.transfers.readable(&id) else { return redirect_to_replica(&node, &id, &uri).await };
+    serve(&node, &id, &blob, &method, &uri, &headers).await
 }
 
 /// Extracts the secret from a check service's download URL.
@@ -51,9 +52,11 @@ pub(super) fn check_secret(query: Option<&str>) -> Option<&str> {
 }
 
 /// Serves an upload that has not been accepted yet to its check service.
-async fn serve_to_check(store: &ReplicaStore, id: &MaterialId, secret: &str) -> Response {
+async fn serve_to_check(node: &Node, id: &MaterialId, secret: &str) -> Response {
     let gone = || Problem::new(Code::NotFound, format!("{id} is not being checked")).into_response();
-    let Some(upload) = store.uploads.get(id).filter(|upload| upload.is_checked_by(secret)) else { return gone() };
+    let Some(upload) = node.transfers.uploads.get(id).filter(|upload| upload.is_checked_by(secret)) else {
+        return gone();
+    };
     let file = match tokio::fs::File::open(upload.path()).await {
         Ok(file) => file.take(upload.size()),
         Err(error) => return disk::problem(&error).into_response(),
@@ -70,7 +73,7 @@ async fn serve_to_check(store: &ReplicaStore, id: &MaterialId, secret: &str) -> 
 
 /// Serves the local replica to a user.
 pub(super) async fn serve(
-    store: &ReplicaStore,
+    node: &Node,
     id: &MaterialId,
     blob: &Arc<Blob>,
     method: &Method,
@@ -86,7 +89,7 @@ pub(super) async fn serve(
         }
         // The local data is incomplete, damaged or was just deleted. Try another node.
         Err(error) if matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::InvalidData) => {
-            let response = redirect_to_replica(store, id, uri).await;
+            let response = redirect_to_replica(node, id, uri).await;
             if response.status().is_redirection() { response } else { disk::problem(&error).into_response() }
         }
         Err(error) => disk::problem(&error).into_response(),

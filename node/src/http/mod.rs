@@ -21,9 +21,7 @@ mod uploads;
 pub(crate) use pixels::fast_path;
 pub(crate) use redirect::redirect_to_replica;
 
-pub(crate) use pixels::selection::Selected;
-
-use crate::{Node, ReplicaStore, runs::package_documents};
+use crate::{node::Node, runs::package_documents};
 use active_requests::ActiveRequest;
 use axum::{
     Router,
@@ -46,7 +44,7 @@ use tokio::sync::Notify;
 
 /// Builds the router with all routes of the node.
 pub(crate) fn router(node: &Arc<Node>) -> Router {
-    let store = || Arc::clone(&node.store);
+    let state = || Arc::clone(node);
     let runs = || Arc::clone(&node.runs);
     let users = Router::new()
         .route("/v1/uploads/{id}", any(uploads::serve))
@@ -55,40 +53,27 @@ pub(crate) fn router(node: &Arc<Node>) -> Router {
         .route("/v1/materials/{id}/files.zip", get(slide_files::download_zip))
         .route("/v1/materials/{id}/files/{*path}", get(slide_files::download))
         .route("/v1/{*rest}", any(redirect::to_coordinator))
-        .merge(pixels::routes().with_state(Arc::clone(&node.pixels)))
-        .layer(middleware::from_fn_with_state((store(), Arc::clone(&node.requests_active)), user_middleware))
-        .with_state(store());
+        .merge(pixels::routes())
+        .layer(middleware::from_fn_with_state(state(), user_middleware))
+        .with_state(state());
     let servers = Router::new()
         .route("/internal/v1/uploads", post(reservations_and_replicas::reserve))
         .route("/internal/v1/uploads/combined", post(reservations_and_replicas::reserve_combined))
         .route("/internal/v1/orders/due", post(orders_due).with_state(Arc::clone(&node.orders_due)))
         .route("/internal/v1/runs/{run}/{attempt}/logs/{stream}", get(run_logs::read).with_state(runs()))
-        .route(
-            "/internal/v1/packages/{pipeline}/{material}",
-            get(package_documents::read).with_state((store(), runs())),
-        )
-        .route("/internal/v1/copies/unknown", get(recovery::unknown).with_state((store(), Arc::clone(&node.recovery))))
+        .route("/internal/v1/packages/{pipeline}/{material}", get(package_documents::read).with_state(runs()))
+        .route("/internal/v1/copies/unknown", get(recovery::unknown))
         .route("/internal/v1/blobs/{id}/leaves", get(reservations_and_replicas::leaves))
-        .route(
-            "/internal/v1/blobs/{id}/content",
-            get(reservations_and_replicas::content).with_state(Arc::clone(&node.pixels)),
-        )
-        .route(
-            "/internal/v1/blobs/{id}/inspection",
-            get(reservations_and_replicas::content).with_state(Arc::clone(&node.pixels)),
-        )
+        .route("/internal/v1/blobs/{id}/content", get(reservations_and_replicas::content))
+        .route("/internal/v1/blobs/{id}/inspection", get(reservations_and_replicas::content))
         .route("/internal/v1/blobs/{id}/data", get(reservations_and_replicas::data))
-        .route(
-            "/internal/v1/blobs/{id}/shared/{hide}",
-            get(shared_bytes::for_node).with_state(Arc::clone(&node.pixels)),
-        )
-        .route("/internal/v1/health", get(health).with_state(Arc::clone(node)))
-        .merge(archives::routes(&node.pixels))
+        .route("/internal/v1/blobs/{id}/shared/{hide}", get(shared_bytes::for_node))
+        .route("/internal/v1/health", get(health))
+        .merge(archives::routes(node))
         .layer(middleware::from_fn_with_state(Arc::clone(&node.requests_active), count_active))
-        .with_state(store());
-    let share_links = get(share_links::serve).with_state(Arc::clone(&node.pixels));
+        .with_state(state());
     let share_links =
-        share_links.layer(middleware::from_fn_with_state(Arc::clone(&node.requests_active), count_active));
+        get(share_links::serve).layer(middleware::from_fn_with_state(Arc::clone(&node.requests_active), count_active));
     let open = Router::new()
         .route(SHARE_ROUTE, share_links)
         .route("/", get(redirect::to_coordinator))
@@ -98,26 +83,26 @@ pub(crate) fn router(node: &Arc<Node>) -> Router {
         .route("/openapi.json", get(redirect::to_coordinator))
         .route("/docs", get(redirect::to_coordinator))
         .route("/docs/problems", get(redirect::to_coordinator))
-        .layer(middleware::from_fn_with_state(store(), rewrite_redirects))
+        .layer(middleware::from_fn_with_state(state(), rewrite_redirects))
         .route("/internal/v1/identity", get(identity))
-        .with_state(store());
+        .with_state(state());
     let owner = Arc::clone(node);
     let ready: Ready = Arc::new(move || match owner.store.id() {
-        _ if owner.stop.is_cancelled() => Err("the node is stopping".to_owned()),
+        _ if owner.store.stop.is_cancelled() => Err("the node is stopping".to_owned()),
         None => Err("the node has not reached a coordinator yet".to_owned()),
         Some(_) => Ok(()),
     });
-    let api = assemble(&node.store.auth, &node.tls, &node.metrics, ready, Routes { users, servers, open }, not_found);
+    let api = assemble(&node.auth, &node.tls, &node.metrics, ready, Routes { users, servers, open }, not_found);
     api.layer(middleware::from_fn_with_state(s3::Frontend::new(node), s3::serve))
 }
 
 /// Lets a coordinator verify that the registered address reaches this process.
-async fn identity(State(store): State<Arc<ReplicaStore>>) -> axum::Json<NodeIdentity> {
-    axum::Json(store.identity.to_response())
+async fn identity(State(node): State<Arc<Node>>) -> axum::Json<NodeIdentity> {
+    axum::Json(node.store.identity.to_response())
 }
 
 async fn health(State(node): State<Arc<Node>>) -> axum::Json<HealthReport> {
-    axum::Json(crate::health::report(&node).await)
+    axum::Json(crate::health::report(&node.health, &node.transfers, &node.tls).await)
 }
 
 /// Triggers an immediate heartbeat to fetch new orders.
@@ -128,30 +113,21 @@ async fn orders_due(State(orders_due): State<Arc<Notify>>) -> StatusCode {
 
 /// Counts, authorises and records a public request. These steps share a layer, because axum clones all inner layers for
 /// each request in each layer.
-async fn user_middleware(
-    State((store, count)): State<(Arc<ReplicaStore>, Arc<AtomicU32>)>,
-    scheme: Scheme,
-    request: Request,
-    next: Next,
-) -> Response {
-    let (active, rewrite) = (ActiveRequest::new(count), redirect_rewriter(&store, scheme, &request));
-    let record = |request| access_recording::record(&store, request, next);
-    active.until_sent(rewrite(redirect::authorise_with_coordinator(&store, request, record).await))
+async fn user_middleware(State(node): State<Arc<Node>>, scheme: Scheme, request: Request, next: Next) -> Response {
+    let (active, rewrite) =
+        (ActiveRequest::new(Arc::clone(&node.requests_active)), redirect_rewriter(&node, scheme, &request));
+    let record = |request| access_recording::record(&node, request, next);
+    active.until_sent(rewrite(redirect::authorise_with_coordinator(&node, request, record).await))
 }
 
-async fn rewrite_redirects(
-    State(store): State<Arc<ReplicaStore>>,
-    scheme: Scheme,
-    request: Request,
-    next: Next,
-) -> Response {
-    let rewrite = redirect_rewriter(&store, scheme, &request);
+async fn rewrite_redirects(State(node): State<Arc<Node>>, scheme: Scheme, request: Request, next: Next) -> Response {
+    let rewrite = redirect_rewriter(&node, scheme, &request);
     rewrite(next.run(request).await)
 }
 
 /// Rewrites a redirect to an address that the client can reach. Requests from servers keep the internal addresses.
 fn redirect_rewriter<'a>(
-    store: &'a ReplicaStore,
+    node: &'a Node,
     scheme: Scheme,
     request: &Request,
 ) -> impl FnOnce(Response) -> Response + use<'a> {
@@ -160,7 +136,7 @@ fn redirect_rewriter<'a>(
         if is_internal || !response.headers().contains_key(header::LOCATION) {
             return response;
         }
-        ClientAddresses { scheme, public: store.locator.public_urls(), contacted: None }.rewrite_location(response)
+        ClientAddresses { scheme, public: node.store.locator.public_urls(), contacted: None }.rewrite_location(response)
     }
 }
 

@@ -1,6 +1,6 @@
 //! Lets coordinators list the local replicas that the cluster state does not know.
 
-use crate::{ReplicaStore, unknown_replicas::Recovery};
+use crate::node::Node;
 use axum::extract::State;
 use microtome_proto::recovery::{PageAfter, UnknownCopies, VersionedDescription};
 use microtome_server::extract::Query;
@@ -8,8 +8,8 @@ use std::sync::Arc;
 
 /// `GET /internal/v1/copies/unknown`.
 pub(super) async fn unknown(
-    State((store, recovery)): State<(Arc<ReplicaStore>, Arc<Recovery>)>,
+    State(node): State<Arc<Node>>,
     Query(page): Query<PageAfter>,
 ) -> axum::Json<UnknownCopies<VersionedDescription>> {
-    axum::Json(recovery.page(&store.blobs, page.after.as_ref()))
+    axum::Json(node.recovery.page(&node.store.blobs, page.after.as_ref()))
 }

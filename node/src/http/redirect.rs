@@ -2,7 +2,7 @@
 //!
 //! A redirect carries a token for the material, because clients drop their own credentials when they follow it.
 
-use crate::ReplicaStore;
+use crate::node::Node;
 use axum::{
     extract::{Request, State},
     http::{HeaderValue, StatusCode, Uri, header},
@@ -13,14 +13,14 @@ use microtome_server::auth::Caller;
 use std::sync::Arc;
 
 /// Redirects with 307 to another node that has the material.
-pub(crate) async fn redirect_to_replica(store: &ReplicaStore, id: &MaterialId, uri: &Uri) -> Response {
-    if store.is_upload_part(id) {
+pub(crate) async fn redirect_to_replica(node: &Node, id: &MaterialId, uri: &Uri) -> Response {
+    if node.store.is_upload_part(id) {
         return Problem::new(Code::NotFound, format!("there is no material {id}")).into_response();
     }
-    match &*store.locator.locate(id).await {
+    match &*node.store.locator.locate(id).await {
         // A coordinator starts the restore.
-        Ok(located) if located.archived => redirect_to_coordinator(store, uri),
-        Ok(located) => match located.holders.iter().chain(&located.receiving).find(|url| **url != store.url) {
+        Ok(located) if located.archived => redirect_to_coordinator(node, uri),
+        Ok(located) => match located.holders.iter().chain(&located.receiving).find(|url| **url != node.store.url) {
             Some(holder) => redirect(holder, uri),
             None if located.receiving.is_some() => {
                 Problem::new(Code::Unavailable, format!("the bytes of {id} are still arriving")).into_response()
@@ -34,12 +34,12 @@ pub(crate) async fn redirect_to_replica(store: &ReplicaStore, id: &MaterialId, u
 }
 
 /// Redirects with 307 to the node that receives the upload.
-pub(super) async fn redirect_upload(store: &ReplicaStore, id: &MaterialId, uri: &Uri) -> Response {
+pub(super) async fn redirect_upload(node: &Node, id: &MaterialId, uri: &Uri) -> Response {
     let gone = || Problem::new(Code::NotFound, format!("there is no upload of {id}")).into_response();
-    match &*store.locator.locate(id).await {
+    match &*node.store.locator.locate(id).await {
         Ok(located) => {
             // Any node with a replica can report the upload as complete.
-            let target = located.receiving.iter().chain(&located.holders).find(|url| **url != store.url);
+            let target = located.receiving.iter().chain(&located.holders).find(|url| **url != node.store.url);
             match target {
                 Some(url) => redirect(url, uri),
                 None if located.joining => {
@@ -55,12 +55,12 @@ pub(super) async fn redirect_upload(store: &ReplicaStore, id: &MaterialId, uri: 
 }
 
 /// Redirects to a coordinator.
-pub(super) async fn to_coordinator(State(store): State<Arc<ReplicaStore>>, uri: Uri) -> Response {
-    redirect_to_coordinator(&store, &uri)
+pub(super) async fn to_coordinator(State(node): State<Arc<Node>>, uri: Uri) -> Response {
+    redirect_to_coordinator(&node, &uri)
 }
 
-pub(super) fn redirect_to_coordinator(store: &ReplicaStore, uri: &Uri) -> Response {
-    match store.client.servers().first() {
+pub(super) fn redirect_to_coordinator(node: &Node, uri: &Uri) -> Response {
+    match node.store.client.servers().first() {
         Some(coordinator) => redirect(coordinator, uri),
         None => Problem::new(Code::NoLeader, "this node has no coordinator address").into_response(),
     }
@@ -69,7 +69,7 @@ pub(super) fn redirect_to_coordinator(store: &ReplicaStore, uri: &Uri) -> Respon
 /// Calls `serve` for a read of a material that the caller may read, and for other requests that the token covers by
 /// itself. Redirects all others to a coordinator.
 pub(super) async fn authorise_with_coordinator<F: Future<Output = Response>>(
-    store: &ReplicaStore,
+    node: &Node,
     request: Request,
     serve: impl FnOnce(Request) -> F,
 ) -> Response {
@@ -78,19 +78,19 @@ pub(super) async fn authorise_with_coordinator<F: Future<Output = Response>>(
     let read = material_read(request.method(), request.uri().path()).and_then(|id| id.parse::<MaterialId>().ok());
     match read {
         Some(id) => {
-            if let Err(problem) = store.grants.require_read(&caller, &id).await {
+            if let Err(problem) = node.grants.require_read(&caller, &id).await {
                 return problem.into_response();
             }
         }
-        None if caller.needs_permission_check() => return redirect_to_coordinator(store, request.uri()),
+        None if caller.needs_permission_check() => return redirect_to_coordinator(node, request.uri()),
         None => {}
     }
-    let needs_token = store.auth.material_needing_token(&caller, request.method(), request.uri(), request.headers());
+    let needs_token = node.auth.material_needing_token(&caller, request.method(), request.uri(), request.headers());
     let mut response = serve(request).await;
     if let Some(id) = needs_token
         && (response.status() == StatusCode::TEMPORARY_REDIRECT
             || (caller.needs_permission_check() && response.status().is_redirection()))
-        && let Err(problem) = store.auth.add_redirect_token(&caller, &id, &mut response)
+        && let Err(problem) = node.auth.add_redirect_token(&caller, &id, &mut response)
     {
         return problem.into_response();
     }

@@ -4,9 +4,11 @@
 //! only after it has taken some megabytes, and while memory is plentiful. Thousands of hanging clients then fit the budget.
 
 use crate::{
-    blobs::{Blob, ReadGuard, UncachedReader},
-    disk::aligned_buffer::{AlignedBuffer, PIECE_BYTES},
     spawn_helpers::blocking,
+    storage::{
+        blobs::{Blob, ReadGuard, UncachedReader},
+        disk::aligned_buffer::{AlignedBuffer, PIECE_BYTES},
+    },
 };
 use axum::body::Body;
 use bytes::Bytes;
@@ -204,7 +206,7 @@ fn pieces(range: Range<u64>, reserved_len: u64, budget: Arc<Semaphore>) -> impl 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::blobs::tests::{blobs, incoming};
+    use crate::storage::blobs::tests::{blobs, incoming};
     use http_body_util::BodyExt as _;
 
     #[test]

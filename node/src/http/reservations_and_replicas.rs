@@ -2,12 +2,13 @@
 
 use super::{file, replica_body::ReaderKind, uploads::set_expires};
 use crate::{
-    ReplicaStore,
-    blobs::{Blob, hash_tree},
-    disk,
-    pixel_route_state::PixelService,
+    node::Node,
     spawn_helpers::{blocking, in_task},
-    upload::Uploads,
+    storage::{
+        blobs::{Blob, hash_tree},
+        disk,
+    },
+    transfers::upload::Uploads,
 };
 use axum::{
     body::Body,
@@ -27,12 +28,9 @@ use std::sync::Arc;
 const LEAVES_PER_CHUNK: u64 = (1 << 20) / hash_tree::LEAF_LEN;
 
 /// Reserves disk space for an upload.
-pub(super) async fn reserve(
-    State(store): State<Arc<ReplicaStore>>,
-    Json(reserve): Json<Reserve>,
-) -> Result<Response, Problem> {
-    let owner = Arc::clone(&store);
-    let expires_at = in_task(&store.tasks, async move { reserve_one(&owner, reserve).await }).await?;
+pub(super) async fn reserve(State(node): State<Arc<Node>>, Json(reserve): Json<Reserve>) -> Result<Response, Problem> {
+    let owner = Arc::clone(&node);
+    let expires_at = in_task(&node.store.tasks, async move { reserve_one(&owner, reserve).await }).await?;
     let mut response = StatusCode::NO_CONTENT.into_response();
     set_expires(&mut response, expires_at);
     Ok(response)
@@ -40,35 +38,32 @@ pub(super) async fn reserve(
 
 /// Like [`reserve`], for several uploads.
 pub(super) async fn reserve_combined(
-    State(store): State<Arc<ReplicaStore>>,
+    State(node): State<Arc<Node>>,
     Json(CombinedCalls { calls }): Json<CombinedCalls<Reserve>>,
 ) -> Result<axum::Json<Vec<Result<Option<String>, Problem>>>, Problem> {
-    let owner = Arc::clone(&store);
+    let owner = Arc::clone(&node);
     let reserving = async move { Ok(join_all(calls.into_iter().map(|reserve| reserve_one(&owner, reserve))).await) };
-    let results = in_task(&store.tasks, reserving).await?.into_iter();
+    let results = in_task(&node.store.tasks, reserving).await?.into_iter();
     Ok(axum::Json(results.map(|result| Ok(result?.map(Timestamp::to_http_date))).collect()))
 }
 
 /// Returns when the upload expires.
-async fn reserve_one(store: &Arc<ReplicaStore>, reserve: Reserve) -> Result<Option<Timestamp>, Problem> {
-    if store.stop.is_cancelled() {
+async fn reserve_one(node: &Arc<Node>, reserve: Reserve) -> Result<Option<Timestamp>, Problem> {
+    if node.store.stop.is_cancelled() {
         return Err(Problem::new(Code::NotReady, "the node is stopping"));
     }
-    let is_hash = |hash: &String| crate::blobs::parse_hash(hash).is_some();
+    let is_hash = |hash: &String| crate::storage::blobs::parse_hash(hash).is_some();
     if !reserve.blake3.as_ref().is_none_or(is_hash) {
         return Err(Problem::new(Code::BadRequest, "'blake3' is not 64 hexadecimal digits"));
     }
     let id = reserve.material.clone();
-    Uploads::reserve(store, reserve).await?;
-    Ok(store.uploads.get(&id).and_then(|upload| upload.expires_at(store)))
+    Uploads::reserve(&node.transfers, reserve).await?;
+    Ok(node.transfers.uploads.get(&id).and_then(|upload| upload.expires_at(&node.transfers)))
 }
 
 /// All leaves of the hash tree.
-pub(super) async fn leaves(
-    State(store): State<Arc<ReplicaStore>>,
-    Path(id): Path<MaterialId>,
-) -> Result<Response, Problem> {
-    let blob = require_replica(&store, &id)?;
+pub(super) async fn leaves(State(node): State<Arc<Node>>, Path(id): Path<MaterialId>) -> Result<Response, Problem> {
+    let blob = require_replica(&node, &id)?;
     let count = hash_tree::group_count(blob.len());
     let starts = (0..count).step_by(LEAVES_PER_CHUNK as usize);
     let parts = stream::iter(starts).then(move |start| {
@@ -84,23 +79,23 @@ pub(super) async fn leaves(
 
 /// Serves a range of the file. Never redirects, because the caller wants this node's replica.
 pub(super) async fn data(
-    State(store): State<Arc<ReplicaStore>>,
+    State(node): State<Arc<Node>>,
     Path(id): Path<MaterialId>,
     method: Method,
     headers: HeaderMap,
 ) -> Result<Response, Problem> {
-    let blob = require_replica(&store, &id)?;
+    let blob = require_replica(&node, &id)?;
     file::range_response(&blob, &method, &headers, ReaderKind::Node).await.map_err(|error| disk::problem(&error))
 }
 
 /// Reports whether a replica is a slide that can be shown.
 pub(super) async fn content(
-    State(pixels): State<Arc<PixelService>>,
+    State(node): State<Arc<Node>>,
     Path(id): Path<MaterialId>,
 ) -> Result<axum::Json<Inspection>, Problem> {
-    pixels.engine.inspect(require_replica(&pixels.store, &id)?).await.map(axum::Json)
+    node.pixels.inspect(require_replica(&node, &id)?).await.map(axum::Json)
 }
 
-fn require_replica(store: &ReplicaStore, id: &MaterialId) -> Result<Arc<Blob>, Problem> {
-    store.blobs.get(id).ok_or_else(|| Problem::new(Code::NotFound, format!("this node has no replica of {id}")))
+fn require_replica(node: &Node, id: &MaterialId) -> Result<Arc<Blob>, Problem> {
+    node.store.blobs.get(id).ok_or_else(|| Problem::new(Code::NotFound, format!("this node has no replica of {id}")))
 }

@@ -1,7 +1,7 @@
 //! `/t/{token}/…`: serves the files behind share links. A coordinator checks the link and resolves its path.
 
 use super::{pixels::links, redirect::redirect_to_coordinator, redirect_to_replica, shared_bytes, slide_files};
-use crate::pixel_route_state::PixelService;
+use crate::node::Node;
 use axum::{
     extract::State,
     http::{HeaderValue, Method, header, request::Parts},
@@ -16,11 +16,11 @@ use microtome_server::{extract::Path, folder_index, redacted_errors::redact_resp
 use std::{collections::BTreeSet, sync::Arc};
 
 pub(super) async fn serve(
-    State(pixels): State<Arc<PixelService>>,
+    State(node): State<Arc<Node>>,
     Path((token, rest)): Path<(String, String)>,
     request: Parts,
 ) -> Result<Response, Problem> {
-    let (store, (link, representation)) = (&pixels.store, SharedPath::parse(token, &rest)?);
+    let (link, representation) = SharedPath::parse(token, &rest)?;
     let parameter = |name: &str| request.uri.query()?.split('&').find_map(|pair| pair.strip_prefix(name));
     // A reference file or an open slide would be wrong for another file under the same name.
     let is_same_file =
@@ -30,19 +30,19 @@ pub(super) async fn serve(
         |shared: &SharedMaterial| is_same_file(shared) && parameter("etag=").is_none_or(|etag| etag == shared.etag);
     let shared = match representation {
         Representation::DicomSearch(_) => None,
-        Representation::Bytes | Representation::References => store.grants.resolve_link(&link, is_expected).await?,
-        _ => Some(store.grants.resolve_link(&link, is_expected).await?.ok_or_else(|| link.not_found())?),
+        Representation::Bytes | Representation::References => node.grants.resolve_link(&link, is_expected).await?,
+        _ => Some(node.grants.resolve_link(&link, is_expected).await?.ok_or_else(|| link.not_found())?),
     };
-    let Some(shared) = shared else { return Ok(redirect_to_coordinator(store, &request.uri)) };
+    let Some(shared) = shared else { return Ok(redirect_to_coordinator(&node, &request.uri)) };
     if !is_same_file(&shared) {
         let detail = format!("'{:.200}' has been replaced: open it or download its reference file again", link.path);
         return Err(Problem::new(Code::PreconditionFailed, detail));
     }
     let response = match representation {
-        Representation::Bytes => file(&pixels, &link, &shared, &request).await.into_response(),
+        Representation::Bytes => file(&node, &link, &shared, &request).await.into_response(),
         _ => {
             Box::pin(links::respond(
-                links::LinkRequest { pixels: &pixels, link: &link, shared: &shared, request: &request },
+                links::LinkRequest { node: &node, link: &link, shared: &shared, request: &request },
                 representation,
             ))
             .await
@@ -52,23 +52,23 @@ pub(super) async fn serve(
 }
 
 async fn file(
-    pixels: &PixelService,
+    node: &Node,
     link: &SharedPath,
     shared: &Arc<SharedMaterial>,
     request: &Parts,
 ) -> Result<Response, Problem> {
-    let (store, Parts { method, uri, headers, .. }, material) = (&pixels.store, request, &shared.material);
-    let mut response = match (&shared.inner_path, store.readable(material)) {
-        (_, None) => return Ok(redirect_to_replica(store, material, uri).await),
+    let (Parts { method, uri, headers, .. }, material) = (request, &shared.material);
+    let mut response = match (&shared.inner_path, node.transfers.readable(material)) {
+        (_, None) => return Ok(redirect_to_replica(node, material, uri).await),
         (None, Some(blob)) => {
-            match shared_bytes::respond(pixels, blob, shared.hide, &shared.etag, method, headers).await {
+            match shared_bytes::respond(node, blob, shared.hide, &shared.etag, method, headers).await {
                 Err(problem) if problem.code == Code::Unavailable => {
-                    return Ok(redirect_to_replica(store, material, uri).await);
+                    return Ok(redirect_to_replica(node, material, uri).await);
                 }
                 response => response?,
             }
         }
-        (Some(inner_path), Some(_)) => match slide_files::open(store, material).await? {
+        (Some(inner_path), Some(_)) => match slide_files::open(node, material).await? {
             Some((blob, archive)) if archive.files().contains_key(inner_path) => {
                 slide_files::serve(blob, &archive, inner_path, method, headers).await?
             }
@@ -77,7 +77,7 @@ async fn file(
                 let index = (!entries.is_empty()).then(|| folder_index::respond(uri, &link.path, &entries));
                 return index.ok_or_else(|| link.not_found());
             }
-            None => return Ok(redirect_to_replica(store, material, uri).await),
+            None => return Ok(redirect_to_replica(node, material, uri).await),
         },
     };
     if !response.status().is_success() {
@@ -93,8 +93,8 @@ async fn file(
     if method == Method::HEAD {
         return Ok(response);
     }
-    shared_bytes::record_access(store, shared, AccessKind::Download, &request.extensions);
-    let checked = Arc::new((store.client.clone(), link.clone(), shared.etag.clone()));
+    shared_bytes::record_access(node, shared, AccessKind::Download, &request.extensions);
+    let checked = Arc::new((node.store.client.clone(), link.clone(), shared.etag.clone()));
     let is_revoked = move || {
         let checked = Arc::clone(&checked);
         async move {

@@ -1,7 +1,10 @@
 //! A file's bytes for the user of a share. Links and S3 both read through here, so both obey the share's policy.
 
 use super::{file::respond_with_range, replica_body};
-use crate::{ReplicaStore, blobs::Blob, disk, pixel_route_state::PixelService};
+use crate::{
+    node::Node,
+    storage::{blobs::Blob, disk},
+};
 use axum::{
     body::Body,
     extract::State,
@@ -22,14 +25,14 @@ const RECHECK_INTERVAL: Duration = Duration::from_secs(10);
 
 /// Responds to a request's preconditions and range.
 pub(super) async fn respond(
-    pixels: &PixelService,
+    node: &Node,
     blob: Arc<Blob>,
     hide: Redaction,
     etag: &str,
     method: &Method,
     headers: &HeaderMap,
 ) -> Result<Response, Problem> {
-    let overlay = pixels.engine.overlay(&blob, hide).await?;
+    let overlay = node.pixels.overlay(&blob, hide).await?;
     let has = |range: &Range<u64>| blob.has(range);
     let body = |range| replica_body::shared_body(Arc::clone(&blob), overlay, range);
     respond_with_range(blob.len(), format!("\"{etag}\""), method, headers, has, body).await.map_err(|error| {
@@ -45,36 +48,30 @@ pub(super) async fn respond(
 
 /// `GET /internal/v1/blobs/{id}/shared/{hide}`, for a node that serves an S3 request and has no replica.
 pub(super) async fn for_node(
-    State(pixels): State<Arc<PixelService>>,
+    State(node): State<Arc<Node>>,
     Path((id, hide)): Path<(MaterialId, Redaction)>,
     headers: HeaderMap,
 ) -> Result<Response, Problem> {
     let missing = || Problem::new(Code::NotFound, format!("this node has no replica of {id}"));
-    respond(&pixels, pixels.store.readable(&id).ok_or_else(missing)?, hide, "", &Method::GET, &headers).await
+    respond(&node, node.transfers.readable(&id).ok_or_else(missing)?, hide, "", &Method::GET, &headers).await
 }
 
-pub(super) fn record_access(store: &ReplicaStore, shared: &SharedMaterial, kind: AccessKind, request: &Extensions) {
-    if kind == AccessKind::View && store.accesses.has_viewing(shared.material.as_str(), shared.share.as_str()) {
+pub(super) fn record_access(node: &Node, shared: &SharedMaterial, kind: AccessKind, request: &Extensions) {
+    if kind == AccessKind::View && node.accesses.has_viewing(shared.material.as_str(), shared.share.as_str()) {
         return;
     }
-    record(store, shared, kind, None, request);
+    record(node, shared, kind, None, request);
 }
 
-pub(super) fn record_part(store: &ReplicaStore, shared: &SharedMaterial, part: SlidePart, request: &Extensions) {
-    record(store, shared, AccessKind::View, Some(part), request);
+pub(super) fn record_part(node: &Node, shared: &SharedMaterial, part: SlidePart, request: &Extensions) {
+    record(node, shared, AccessKind::View, Some(part), request);
 }
 
-fn record(
-    store: &ReplicaStore,
-    shared: &SharedMaterial,
-    kind: AccessKind,
-    part: Option<SlidePart>,
-    request: &Extensions,
-) {
+fn record(node: &Node, shared: &SharedMaterial, kind: AccessKind, part: Option<SlidePart>, request: &Extensions) {
     let address = request.get().map(|ClientIp(ip)| ip.to_string()).unwrap_or_default();
     let (material, by) = (shared.material.clone(), shared.share.to_string());
     let access = MaterialAccess { material, kind, by, address, at: Timestamp::now() };
-    store.accesses.record(DetailedAccess { access, part });
+    node.accesses.record(DetailedAccess { access, part });
 }
 
 /// Ends a download when `is_revoked` says so. That must be false while no coordinator is reachable, so that an election

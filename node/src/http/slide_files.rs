@@ -6,11 +6,10 @@ use super::{
     replica_body::{self, ReaderKind},
 };
 use crate::{
-    ReplicaStore,
-    blobs::Blob,
-    disk,
+    node::Node,
     pixels::{self, BlockingReader},
     spawn_helpers::blocking,
+    storage::{blobs::Blob, disk},
 };
 use axum::{
     Json,
@@ -26,24 +25,24 @@ use microtome_server::extract::Path;
 use microtome_slide::{ReadAt, SlideArchive};
 use std::{io, ops::Range, sync::Arc};
 
-type Store = State<Arc<ReplicaStore>>;
+type Store = State<Arc<Node>>;
 
-pub(super) async fn list(State(store): Store, Path(id): Path<MaterialId>, uri: Uri) -> Result<Response, Problem> {
-    let Some((_, archive)) = open(&store, &id).await? else { return Ok(redirect_to_replica(&store, &id, &uri).await) };
+pub(super) async fn list(State(node): Store, Path(id): Path<MaterialId>, uri: Uri) -> Result<Response, Problem> {
+    let Some((_, archive)) = open(&node, &id).await? else { return Ok(redirect_to_replica(&node, &id, &uri).await) };
     let files =
         archive.files().iter().map(|(path, bytes)| SlideFile { path: path.clone(), size: bytes.end - bytes.start });
     Ok(Json(SlideFileList { files: files.collect() }).into_response())
 }
 
 pub(super) async fn download(
-    State(store): Store,
+    State(node): Store,
     Path((id, path)): Path<(MaterialId, String)>,
     method: Method,
     uri: Uri,
     headers: HeaderMap,
 ) -> Result<Response, Problem> {
-    let Some((blob, archive)) = open(&store, &id).await? else {
-        return Ok(redirect_to_replica(&store, &id, &uri).await);
+    let Some((blob, archive)) = open(&node, &id).await? else {
+        return Ok(redirect_to_replica(&node, &id, &uri).await);
     };
     serve(blob, &archive, &path, &method, &headers).await
 }
@@ -68,14 +67,14 @@ pub(super) async fn serve(
 }
 
 pub(super) async fn download_zip(
-    State(store): Store,
+    State(node): Store,
     Path(id): Path<MaterialId>,
     method: Method,
     uri: Uri,
     headers: HeaderMap,
 ) -> Result<Response, Problem> {
-    let Some((blob, archive)) = open(&store, &id).await? else {
-        return Ok(redirect_to_replica(&store, &id, &uri).await);
+    let Some((blob, archive)) = open(&node, &id).await? else {
+        return Ok(redirect_to_replica(&node, &id, &uri).await);
     };
     let zip = archive.to_zip(&(Arc::new(BlockingReader(Arc::clone(&blob))) as _));
     let (name, len, etag) = (blob.name(), zip.len(), format!("\"{}-zip\"", blob.manifest().blake3));
@@ -89,8 +88,8 @@ pub(super) async fn download_zip(
 }
 
 /// Returns `None` unless this node has the whole material.
-pub(super) async fn open(store: &ReplicaStore, id: &MaterialId) -> Result<Option<(Arc<Blob>, SlideArchive)>, Problem> {
-    let Some(blob) = store.blobs.get(id) else { return Ok(None) };
+pub(super) async fn open(node: &Node, id: &MaterialId) -> Result<Option<(Arc<Blob>, SlideArchive)>, Problem> {
+    let Some(blob) = node.store.blobs.get(id) else { return Ok(None) };
     let source = BlockingReader(Arc::clone(&blob));
     let listed = blocking(move || Ok(SlideArchive::open(&source))).await.map_err(|error| disk::problem(&error))?;
     Ok(Some((blob, listed.map_err(|error| pixels::problem(id, &error))?)))

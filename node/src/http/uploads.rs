@@ -6,11 +6,13 @@
 
 use super::{file, redirect::redirect_upload};
 use crate::{
-    ReplicaStore,
-    delete::{delete_incomplete, delete_replica},
-    disk,
+    node::Node,
     spawn_helpers::in_task,
-    upload::{self, AppendParams, Appended, DeclaredChecksum},
+    storage::disk,
+    transfers::{
+        delete::{delete_incomplete, delete_replica},
+        upload::{self, AppendParams, Appended, DeclaredChecksum},
+    },
 };
 use axum::{
     extract::{Request, State},
@@ -27,18 +29,14 @@ use std::sync::Arc;
 const ALLOWED: HeaderValue = HeaderValue::from_static("HEAD, GET, PATCH, DELETE, OPTIONS");
 
 /// Handles all methods, because `X-HTTP-Method-Override` lets clients tunnel them through POST.
-pub(super) async fn serve(
-    State(store): State<Arc<ReplicaStore>>,
-    Path(id): Path<MaterialId>,
-    request: Request,
-) -> Response {
+pub(super) async fn serve(State(node): State<Arc<Node>>, Path(id): Path<MaterialId>, request: Request) -> Response {
     let method = method(&request);
     let is_head = method == Method::HEAD;
     let result = match method {
         method if method == Method::OPTIONS => Ok(options()),
         method => {
-            match check_version(&method, request.headers()).and_then(|()| check_owner(&store, &id, &method, &request)) {
-                Ok(()) => handle(&store, &id, &method, request).await,
+            match check_version(&method, request.headers()).and_then(|()| check_owner(&node, &id, &method, &request)) {
+                Ok(()) => handle(&node, &id, &method, request).await,
                 Err(problem) => Err(problem),
             }
         }
@@ -67,45 +65,38 @@ fn is_transient(status: StatusCode) -> bool {
     status.is_server_error() || matches!(status, StatusCode::REQUEST_TIMEOUT | StatusCode::TOO_MANY_REQUESTS)
 }
 
-async fn handle(
-    store: &Arc<ReplicaStore>,
-    id: &MaterialId,
-    method: &Method,
-    request: Request,
-) -> Result<Response, Problem> {
-    let rejection = || Some(store.checks.as_ref()?.rejections().get(id)?.1);
+async fn handle(node: &Arc<Node>, id: &MaterialId, method: &Method, request: Request) -> Result<Response, Problem> {
+    let rejection = || Some(node.transfers.checks.as_ref()?.rejections().get(id)?.1);
     if let Some(problem) = rejection().filter(|_| *method != Method::DELETE) {
         return Err(problem);
     }
     if *method != Method::GET {
-        let created_at =
-            store.uploads.get(id).and_then(|upload| Some(upload.spec().replica.description.as_ref()?.created_at));
+        let created_at = node
+            .transfers
+            .uploads
+            .get(id)
+            .and_then(|upload| Some(upload.spec().replica.description.as_ref()?.created_at));
         let caller = Caller::of(request.extensions())?;
-        store.grants.require_upload(caller, id, created_at).await?;
+        node.grants.require_upload(caller, id, created_at).await?;
     }
-    match dispatch(store, id, method, request).await {
+    match dispatch(node, id, method, request).await {
         // A check may have rejected the upload while this request was waiting.
         Err(problem) if problem.code == Code::Gone => Err(rejection().unwrap_or(problem)),
         result => result,
     }
 }
 
-async fn dispatch(
-    store: &Arc<ReplicaStore>,
-    id: &MaterialId,
-    method: &Method,
-    request: Request,
-) -> Result<Response, Problem> {
+async fn dispatch(node: &Arc<Node>, id: &MaterialId, method: &Method, request: Request) -> Result<Response, Problem> {
     match *method {
-        Method::HEAD => head(store, id, request.uri()).await,
+        Method::HEAD => head(node, id, request.uri()).await,
         Method::GET => {
             let caller = Caller::of(request.extensions())?;
-            get(store, id, caller, request.uri(), request.headers()).await
+            get(node, id, caller, request.uri(), request.headers()).await
         }
-        Method::PATCH => patch(store, id, request).await,
+        Method::PATCH => patch(node, id, request).await,
         Method::DELETE => {
             let caller = Caller::of(request.extensions())?;
-            delete(store, id, caller, request.uri()).await
+            delete(node, id, caller, request.uri()).await
         }
         _ => Err(Problem::new(Code::MethodNotAllowed, format!("uploads do not support the method {method}"))),
     }
@@ -118,12 +109,12 @@ pub(super) fn method(request: &Request) -> Method {
 }
 
 /// Hides other users' uploads. The uploader may query a completed upload but not terminate it.
-fn check_owner(store: &ReplicaStore, id: &MaterialId, method: &Method, request: &Request) -> Result<(), Problem> {
+fn check_owner(node: &Node, id: &MaterialId, method: &Method, request: &Request) -> Result<(), Problem> {
     let caller = Caller::of(request.extensions())?;
-    let (owner, is_complete) = match (store.uploads.get(id), store.blobs.get(id)) {
+    let (owner, is_complete) = match (node.transfers.uploads.get(id), node.store.blobs.get(id)) {
         (Some(upload), _) => (upload.spec().replica.owner.clone(), false),
         (None, Some(blob)) => (blob.manifest().replica.owner.clone(), true),
-        (None, None) => match store.checks.as_ref().and_then(|checks| checks.rejections().get(id)) {
+        (None, None) => match node.transfers.checks.as_ref().and_then(|checks| checks.rejections().get(id)) {
             Some((owner, _)) => (owner, false),
             None => return Ok(()),
         },
@@ -159,15 +150,15 @@ fn options() -> Response {
     response
 }
 
-async fn head(store: &Arc<ReplicaStore>, id: &MaterialId, uri: &Uri) -> Result<Response, Problem> {
-    let in_progress = match store.uploads.get(id) {
+async fn head(node: &Arc<Node>, id: &MaterialId, uri: &Uri) -> Result<Response, Problem> {
+    let in_progress = match node.transfers.uploads.get(id) {
         Some(upload) => {
             let expected = upload.spec();
             let metadata =
                 metadata(expected.replica.metadata.as_deref(), &expected.replica.name, &expected.replica.media_type);
             let size = (!upload.is_size_deferred()).then(|| upload.size());
-            let owner = Arc::clone(store);
-            let expires_at = upload.expires_at(store);
+            let owner = Arc::clone(node);
+            let expires_at = upload.expires_at(&node.transfers);
             if upload.is_final() {
                 // A concatenation has no offset until its replica exists.
                 return Ok(head_response(UploadHead {
@@ -179,7 +170,7 @@ async fn head(store: &Arc<ReplicaStore>, id: &MaterialId, uri: &Uri) -> Result<R
                 }));
             }
             let concat = expected.replica.concat.clone();
-            match in_task(&store.tasks, async move { upload.offset(&owner).await }).await {
+            match in_task(&node.store.tasks, async move { upload.offset(&owner.transfers).await }).await {
                 // The upload has just completed.
                 Err(problem) if problem.code == Code::Gone => None,
                 offset => Some(UploadHead { offset: Some(offset?), size, metadata, concat, expires_at }),
@@ -188,7 +179,7 @@ async fn head(store: &Arc<ReplicaStore>, id: &MaterialId, uri: &Uri) -> Result<R
         None => None,
     };
     let completed = || {
-        let blob = store.blobs.get(id)?;
+        let blob = node.store.blobs.get(id)?;
         let manifest = blob.manifest();
         Some(UploadHead {
             offset: Some(manifest.size),
@@ -204,7 +195,7 @@ async fn head(store: &Arc<ReplicaStore>, id: &MaterialId, uri: &Uri) -> Result<R
     };
     match in_progress.or_else(completed) {
         Some(upload) => Ok(head_response(upload)),
-        None => Ok(redirect_upload(store, id, uri).await),
+        None => Ok(redirect_upload(node, id, uri).await),
     }
 }
 
@@ -247,28 +238,28 @@ fn head_response(upload: UploadHead) -> Response {
 /// Serves the completed file to the uploader, as other tus servers do. A coordinator checks the permission, because the
 /// file may belong to a team by now.
 async fn get(
-    store: &Arc<ReplicaStore>,
+    node: &Arc<Node>,
     id: &MaterialId,
     caller: &Caller,
     uri: &Uri,
     headers: &HeaderMap,
 ) -> Result<Response, Problem> {
-    match store.blobs.get(id).filter(|blob| !blob.manifest().replica.is_partial()) {
+    match node.store.blobs.get(id).filter(|blob| !blob.manifest().replica.is_partial()) {
         Some(blob) => {
-            store.grants.require_read(caller, id).await?;
+            node.grants.require_read(caller, id).await?;
             blob.record_read();
-            Ok(file::serve(store, id, &blob, &Method::GET, uri, headers).await)
+            Ok(file::serve(node, id, &blob, &Method::GET, uri, headers).await)
         }
-        None if store.uploads.get(id).is_some() => {
+        None if node.transfers.uploads.get(id).is_some() => {
             Err(Problem::new(Code::Unavailable, format!("the bytes of {id} are still arriving")))
         }
-        None => Ok(redirect_upload(store, id, uri).await),
+        None => Ok(redirect_upload(node, id, uri).await),
     }
 }
 
-async fn patch(store: &Arc<ReplicaStore>, id: &MaterialId, request: Request) -> Result<Response, Problem> {
-    let is_concatenated = || store.blobs.get(id).is_some_and(|blob| blob.manifest().replica.is_final());
-    if store.uploads.get(id).map_or_else(is_concatenated, |upload| upload.is_final()) {
+async fn patch(node: &Arc<Node>, id: &MaterialId, request: Request) -> Result<Response, Problem> {
+    let is_concatenated = || node.store.blobs.get(id).is_some_and(|blob| blob.manifest().replica.is_final());
+    if node.transfers.uploads.get(id).map_or_else(is_concatenated, |upload| upload.is_final()) {
         return Err(Problem::new(Code::FinalUpload, format!("{id} is concatenated from parts and cannot be patched")));
     }
     let headers = request.headers();
@@ -280,16 +271,16 @@ async fn patch(store: &Arc<ReplicaStore>, id: &MaterialId, request: Request) -> 
         .ok_or_else(|| Problem::new(Code::BadRequest, "the header 'Upload-Offset' is missing"))?;
     let length = number(headers, header::CONTENT_LENGTH.as_str())?;
     let declared_checksum = declared_checksum(headers)?;
-    let Some(upload) = store.uploads.get(id) else {
-        return match store.blobs.get(id) {
+    let Some(upload) = node.transfers.uploads.get(id) else {
+        return match node.store.blobs.get(id) {
             Some(blob) if offset == blob.len() && length.unwrap_or(0) == 0 => {
-                Ok(with_etag(store, id, appended(offset, None)))
+                Ok(with_etag(node, id, appended(offset, None)))
             }
             Some(blob) => {
                 let detail = format!("the upload of {id} is already complete at offset {}", blob.len());
                 Err(Problem::new(Code::OffsetMismatch, detail))
             }
-            None => Ok(redirect_upload(store, id, request.uri()).await),
+            None => Ok(redirect_upload(node, id, request.uri()).await),
         };
     };
     let declared_size = number(headers, tus::LENGTH)?;
@@ -298,17 +289,18 @@ async fn patch(store: &Arc<ReplicaStore>, id: &MaterialId, request: Request) -> 
         return Err(upload::too_long(size));
     }
     let params = AppendParams { offset, size: declared_size, checksum: declared_checksum };
-    let Appended { offset, is_recorded } = upload.append(store, params, upload::UploadBody::of(request)).await?;
-    let mut response = appended(offset, upload.expires_at(store).filter(|_| offset < upload.size()));
+    let Appended { offset, is_recorded } =
+        upload.append(&node.transfers, params, upload::UploadBody::of(request)).await?;
+    let mut response = appended(offset, upload.expires_at(&node.transfers).filter(|_| offset < upload.size()));
     if is_recorded {
         set(&mut response, tus::RECORDED, HeaderValue::from_static("true"));
     }
-    Ok(with_etag(store, id, response))
+    Ok(with_etag(node, id, response))
 }
 
 /// Adds the ETag if the upload is complete.
-fn with_etag(store: &ReplicaStore, id: &MaterialId, mut response: Response) -> Response {
-    let tag = store.blobs.get(id).map(|blob| HeaderValue::try_from(format!("\"{}\"", blob.manifest().blake3)));
+fn with_etag(node: &Node, id: &MaterialId, mut response: Response) -> Response {
+    let tag = node.store.blobs.get(id).map(|blob| HeaderValue::try_from(format!("\"{}\"", blob.manifest().blake3)));
     if let Some(Ok(tag)) = tag {
         response.headers_mut().insert(header::ETAG, tag);
     }
@@ -343,26 +335,26 @@ pub(super) fn set_expires(response: &mut Response, at: Option<Timestamp>) {
 /// The deletion is committed first, because that alone guarantees that the data is eventually removed. Local data is
 /// then deleted immediately, so that later requests fail. A complete replica is kept if the coordinators do not know
 /// the material, because their state may have been restored from an older backup.
-async fn delete(store: &Arc<ReplicaStore>, id: &MaterialId, caller: &Caller, uri: &Uri) -> Result<Response, Problem> {
-    let is_local = store.uploads.get(id).is_some() || store.blobs.get(id).is_some();
+async fn delete(node: &Arc<Node>, id: &MaterialId, caller: &Caller, uri: &Uri) -> Result<Response, Problem> {
+    let is_local = node.transfers.uploads.get(id).is_some() || node.store.blobs.get(id).is_some();
     // A concatenation that has not started on any node can be terminated here too, unless the caller's ownership would
     // have to be checked against the cluster state.
-    if !is_local && (caller.owner().is_some() || !is_pending_concatenation(store, id).await) {
-        return Ok(redirect_upload(store, id, uri).await);
+    if !is_local && (caller.owner().is_some() || !is_pending_concatenation(node, id).await) {
+        return Ok(redirect_upload(node, id, uri).await);
     }
-    let unknown = match store.client.delete_material_for(id, caller.name()).await.map_err(Problem::from) {
+    let unknown = match node.store.client.delete_material_for(id, caller.name()).await.map_err(Problem::from) {
         Ok(()) => None,
         Err(problem) if matches!(problem.code, Code::NotFound | Code::Gone) => Some(problem),
         Err(problem) => return Err(problem),
     };
-    let (owner, id) = (Arc::clone(store), id.clone());
-    in_task(&store.tasks, async move {
+    let (owner, id) = (Arc::clone(node), id.clone());
+    in_task(&node.store.tasks, async move {
         let deleted = match &unknown {
-            None => delete_replica(&owner, &id, Generation(u64::MAX), None).await,
-            Some(_) => delete_incomplete(&owner, &id, Generation(u64::MAX), false).await,
+            None => delete_replica(&owner.transfers, &id, Generation(u64::MAX), None).await,
+            Some(_) => delete_incomplete(&owner.transfers, &id, Generation(u64::MAX), false).await,
         };
         deleted.map_err(|error| disk::problem(&error))?;
-        match unknown.filter(|_| owner.blobs.get(&id).is_some()) {
+        match unknown.filter(|_| owner.store.blobs.get(&id).is_some()) {
             Some(problem) => Err(problem),
             None => Ok(StatusCode::NO_CONTENT.into_response()),
         }
@@ -370,9 +362,9 @@ async fn delete(store: &Arc<ReplicaStore>, id: &MaterialId, caller: &Caller, uri
     .await
 }
 
-async fn is_pending_concatenation(store: &ReplicaStore, id: &MaterialId) -> bool {
-    match &*store.locator.locate(id).await {
-        Ok(located) => located.joining && located.receiving.as_ref().is_none_or(|url| *url == store.url),
+async fn is_pending_concatenation(node: &Node, id: &MaterialId) -> bool {
+    match &*node.store.locator.locate(id).await {
+        Ok(located) => located.joining && located.receiving.as_ref().is_none_or(|url| *url == node.store.url),
         Err(_) => false,
     }
 }

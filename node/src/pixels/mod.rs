@@ -22,6 +22,7 @@ mod readability_check;
 mod region;
 mod replica_reader;
 pub(crate) mod request_params;
+pub(crate) mod selection;
 mod slide_cache;
 pub(crate) mod slide_info;
 mod square;
@@ -36,7 +37,7 @@ pub(crate) use replica_reader::BlockingReader;
 pub(crate) use slide_cache::OpenedSlide;
 pub(crate) use square::{SQUARE_SIDE, Square, SquareFormat};
 
-use crate::blobs::Blob;
+use crate::storage::blobs::Blob;
 use bytes::Bytes;
 use colour_transform_cache::TransformCache;
 use image_cache::ImageCache;

@@ -1,7 +1,7 @@
 //! Cache of the overlays that redact files.
 
 use super::{BlockingReader, PixelEngine, error};
-use crate::blobs::Blob;
+use crate::storage::blobs::Blob;
 use microtome_proto::{Code, Problem, redaction::Redaction};
 use microtome_slide::{
     Slide, SlideError,

@@ -1,7 +1,7 @@
 //! Renders the images by which people recognise an archived slide.
 
 use super::{ImageEncoding, PixelEngine, error, replica_reader::BlockingReader};
-use crate::blobs::Blob;
+use crate::storage::blobs::Blob;
 use microtome_proto::{Problem, archive::Preview};
 use microtome_slide::{
     Slide, SlideError,

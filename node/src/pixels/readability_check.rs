@@ -1,7 +1,7 @@
 //! Finds out whether a file is a slide that can be shown.
 
 use super::{PixelEngine, error, replica_reader::BlockingReader};
-use crate::blobs::Blob;
+use crate::storage::blobs::Blob;
 use microtome_proto::{Problem, internal::Inspection, limits::NAME_LEN_MAX, material::Content};
 use microtome_slide::{Slide, SlideError};
 use std::{io, sync::Arc};

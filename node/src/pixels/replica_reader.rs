@@ -1,6 +1,6 @@
 //! Adapts replicas to the slide reader's [`ReadAt`] trait.
 
-use crate::blobs::{Blob, NonBlockingReader};
+use crate::storage::blobs::{Blob, NonBlockingReader};
 use microtome_slide::ReadAt;
 use std::{io, sync::Arc};
 

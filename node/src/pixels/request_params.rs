@@ -137,6 +137,6 @@ impl RegionParams {
     }
 }
 
-fn bad_request(detail: impl Into<String>) -> Problem {
+pub(super) fn bad_request(detail: impl Into<String>) -> Problem {
     Problem::new(Code::BadRequest, detail)
 }

@@ -1,7 +1,7 @@
 //! Cache of open slides. A slide is opened on first use, and concurrent requests are coalesced.
 
 use super::{error, replica_reader::BlockingReader, worker_pool::BlockingPool};
-use crate::blobs::Blob;
+use crate::storage::blobs::Blob;
 use futures_util::FutureExt as _;
 use microtome_proto::{MaterialId, Problem};
 use microtome_slide::{ReadAt, Selection, Slide, SlideError, deep_zoom::DeepZoom};

@@ -1,7 +1,7 @@
 //! One attempt of a run, from its order to its report.
 
 use super::{
-    RunJob,
+    RunExecutor, RunJob,
     attempt_state::{AttemptHandle, COMPUTING_FRACTION},
     error::{AttemptError, is_transient},
     input::LocalInput,
@@ -9,7 +9,6 @@ use super::{
     program_kinds::RunProgram,
     publish,
 };
-use crate::Node;
 use microtome_proto::{Code, NodeId, internal::RunReport, run::Output};
 use std::{path::Path, time::Duration};
 
@@ -19,10 +18,10 @@ const RETRY_DELAY: Duration = Duration::from_secs(2);
 const FINAL_REPORT_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Executes `job` and reports the result. Returns whether the coordinators know that the attempt has ended.
-pub(super) async fn execute(node: &Node, job: &RunJob, handle: &AttemptHandle) -> bool {
-    let Some(node_id) = node.store.id() else { return false };
-    let folder = node.runs.folder_of(job);
-    let failure = attempt(node, &node_id, job, handle, &folder).await.err();
+pub(super) async fn execute(runs: &RunExecutor, job: &RunJob, handle: &AttemptHandle) -> bool {
+    let Some(node_id) = runs.store.id() else { return false };
+    let folder = runs.folder_of(job);
+    let failure = attempt(runs, &node_id, job, handle, &folder).await.err();
     let path = folder.clone();
     if let Err(error) = crate::spawn_helpers::blocking(move || microtome_pipeline::remove_tree(&path)).await {
         tracing::warn!(folder = %folder.display(), %error, "cannot remove the working folder of a run");
@@ -36,7 +35,7 @@ pub(super) async fn execute(node: &Node, job: &RunJob, handle: &AttemptHandle) -
         }
         Some(AttemptError::Failed(reason, logs)) => Some(RunReport::Failed { attempt, reason, logs }),
         Some(AttemptError::Rejected(reason)) => Some(RunReport::Refused { attempt, reason }),
-        Some(AttemptError::Stopped) if node.stop.is_cancelled() => {
+        Some(AttemptError::Stopped) if runs.store.stop.is_cancelled() => {
             Some(RunReport::Refused { attempt, reason: "the node is stopping".to_owned() })
         }
         Some(AttemptError::Stopped | AttemptError::Stale | AttemptError::OutputDeleted) => None,
@@ -45,17 +44,17 @@ pub(super) async fn execute(node: &Node, job: &RunJob, handle: &AttemptHandle) -
     // Stopped and withdrawn attempts are not reported.
     let Some(final_report) = final_report else { return is_stale };
     // A stopping node tries only briefly. Its missing heartbeats have the same effect a little later.
-    match tokio::time::timeout(FINAL_REPORT_TIMEOUT, report(node, &node_id, job, &final_report)).await {
+    match tokio::time::timeout(FINAL_REPORT_TIMEOUT, report(runs, &node_id, job, &final_report)).await {
         Ok(reported) => reported.is_ok(),
         Err(_) => handle
-            .unless_stopped(report(node, &node_id, job, &final_report))
+            .unless_stopped(report(runs, &node_id, job, &final_report))
             .await
             .is_some_and(|reported| reported.is_ok()),
     }
 }
 
 async fn attempt(
-    node: &Node,
+    runs: &RunExecutor,
     node_id: &NodeId,
     job: &RunJob,
     handle: &AttemptHandle,
@@ -67,33 +66,33 @@ async fn attempt(
     let path = folder.to_owned();
     let cleared = crate::spawn_helpers::blocking(move || microtome_pipeline::remove_tree(&path)).await;
     cleared.map_err(|error| AttemptError::Rejected(format!("cannot empty the working folder: {error}")))?;
-    let program = RunProgram::resolve(node, job, folder, handle).await?;
-    let inputs = LocalInput::all(&node.store, job, folder, handle).await?;
-    report_unless_stopped(node, node_id, job, handle, &RunReport::Started { attempt: job.attempt }).await?;
+    let program = RunProgram::resolve(runs, job, folder, handle).await?;
+    let inputs = LocalInput::all(&runs.store, job, folder, handle).await?;
+    report_unless_stopped(runs, node_id, job, handle, &RunReport::Started { attempt: job.attempt }).await?;
 
     handle.set_label(program.label());
-    let produced = Box::pin(program.execute(node, job, inputs, folder, handle)).await?;
+    let produced = Box::pin(program.execute(runs, job, inputs, folder, handle)).await?;
 
     handle.set_label("publishing");
-    report_finalizing(node, node_id, job, handle).await?;
+    report_finalizing(runs, node_id, job, handle).await?;
     let outputs = handle
-        .unless_stopped(Box::pin(publish_all(node, job, &produced, handle)))
+        .unless_stopped(Box::pin(publish_all(runs, job, &produced, handle)))
         .await
         .ok_or(AttemptError::Stopped)??;
     let AttemptOutputs { result, logs, .. } = produced;
     let done = RunReport::Done { attempt: job.attempt, outputs, result, bytes_moved: handle.bytes_moved(), logs };
-    report_unless_stopped(node, node_id, job, handle, &done).await
+    report_unless_stopped(runs, node_id, job, handle, &done).await
 }
 
 async fn publish_all(
-    node: &Node,
+    runs: &RunExecutor,
     job: &RunJob,
     produced: &AttemptOutputs,
     handle: &AttemptHandle,
 ) -> Result<Vec<Output>, AttemptError> {
     let mut outputs = Vec::new();
     for (index, file) in produced.files.iter().enumerate() {
-        let material = publish::publish(node, job, file, handle).await?;
+        let material = publish::publish(runs, job, file, handle).await?;
         outputs.push(Output { name: file.output.clone(), material });
         handle.set_progress(
             COMPUTING_FRACTION + (1.0 - COMPUTING_FRACTION) * (index + 1) as f64 / produced.files.len() as f64,
@@ -103,25 +102,27 @@ async fn publish_all(
 }
 
 async fn report_unless_stopped(
-    node: &Node,
+    runs: &RunExecutor,
     node_id: &NodeId,
     job: &RunJob,
     handle: &AttemptHandle,
     message: &RunReport,
 ) -> Result<(), AttemptError> {
-    handle.unless_stopped(report(node, node_id, job, message)).await.ok_or(AttemptError::Stopped)?
+    handle.unless_stopped(report(runs, node_id, job, message)).await.ok_or(AttemptError::Stopped)?
 }
 
 /// Reports that the attempt can no longer be paused. Best effort, because the outputs do not depend on it.
 async fn report_finalizing(
-    node: &Node,
+    runs: &RunExecutor,
     node_id: &NodeId,
     job: &RunJob,
     handle: &AttemptHandle,
 ) -> Result<(), AttemptError> {
     let report = RunReport::Finalizing { attempt: job.attempt };
-    let sent =
-        handle.unless_stopped(node.client.run_report(node_id, &job.run, &report)).await.ok_or(AttemptError::Stopped)?;
+    let sent = handle
+        .unless_stopped(runs.store.client.run_report(node_id, &job.run, &report))
+        .await
+        .ok_or(AttemptError::Stopped)?;
     match sent {
         Err(error) if error.code() == Some(Code::StaleGeneration) => Err(AttemptError::Stale),
         _ => Ok(()),
@@ -129,9 +130,9 @@ async fn report_finalizing(
 }
 
 /// Sends a report, retrying transient errors indefinitely.
-async fn report(node: &Node, node_id: &NodeId, job: &RunJob, report: &RunReport) -> Result<(), AttemptError> {
+async fn report(runs: &RunExecutor, node_id: &NodeId, job: &RunJob, report: &RunReport) -> Result<(), AttemptError> {
     loop {
-        let error = match node.client.run_report(node_id, &job.run, report).await {
+        let error = match runs.store.client.run_report(node_id, &job.run, report).await {
             Ok(()) => return Ok(()),
             Err(error) => error,
         };

@@ -1,13 +1,12 @@
 //! Runs a built-in analysis on a whole slide or on one shard, or merges the results of shards.
 
 use super::{
-    RunJob,
+    RunExecutor, RunJob,
     attempt_state::{AttemptHandle, COMPUTING_FRACTION},
     error::AttemptError,
     input::LocalInput,
     outputs::{AttemptOutputs, PendingOutput, output_name},
 };
-use crate::Node;
 use microtome_analysis::{Analysis, AnalysisError, PartialResult, Region, SlideShard};
 use microtome_proto::run::Tails;
 use std::path::Path;
@@ -18,7 +17,7 @@ const SHARD_OUTPUT: &str = "part";
 const NICENESS: i32 = 10;
 
 pub(super) async fn execute(
-    node: &Node,
+    runs: &RunExecutor,
     job: &RunJob,
     analysis: Analysis,
     inputs: Vec<LocalInput>,
@@ -29,7 +28,7 @@ pub(super) async fn execute(
     let region = job.parameters.get("region").map(Region::from_geojson).transpose().map_err(AttemptError::failed)?;
     let mut parts = Vec::new();
     for produced in job.details.parts.iter().flatten().filter(|produced| produced.name == SHARD_OUTPUT) {
-        parts.push(LocalInput::get(&node.store, &produced.material, folder, handle).await?);
+        parts.push(LocalInput::get(&runs.store, &produced.material, folder, handle).await?);
     }
     let shard = job.details.share.map(|shard| SlideShard { index: shard.index, count: shard.count });
     let (folder, progress) = (folder.to_owned(), handle.clone());

@@ -1,14 +1,14 @@
 //! Keeps the files of databases that this node has no replica of, and links them into the folders of runs.
 
 use super::{
-    RunJob,
+    RunExecutor, RunJob,
     attempt_state::AttemptHandle,
     cache_folder::{self, UNUSED_TTL, mark_used},
     error::AttemptError,
     input::LocalInput,
     input_folder::{CONCURRENT_FETCHES, link, list_files},
 };
-use crate::{Node, spawn_helpers::blocking};
+use crate::spawn_helpers::blocking;
 use futures_util::{FutureExt as _, StreamExt as _, TryStreamExt as _, stream};
 use microtome_pipeline::{Mount, mount_paths};
 use microtome_proto::{MaterialId, internal::DatabaseFile, pipeline::DATABASES, provenance::RunFolder};
@@ -22,7 +22,7 @@ use std::{
 
 /// Builds a tree of hard links for each database of a run.
 pub(super) async fn mounts(
-    node: &Node,
+    runs: &RunExecutor,
     job: &RunJob,
     work: &Path,
     handle: &AttemptHandle,
@@ -32,20 +32,20 @@ pub(super) async fn mounts(
         databases.entry(file.key.split('/').next().unwrap_or_default()).or_default().push(file.clone());
     }
     for database in &job.details.large_databases {
-        databases.insert(&database.name, list_unchanged(node, database).await?);
+        databases.insert(&database.name, list_unchanged(runs, database).await?);
     }
     let mut mounts = Vec::new();
     for (index, (name, files)) in databases.into_iter().enumerate() {
         let root = work.join("databases").join(index.to_string());
-        build(node, name, &files, &root, work, handle).await?;
+        build(runs, name, &files, &root, work, handle).await?;
         mounts.push(Mount { from: root, name: name.to_owned() });
     }
     Ok(mounts)
 }
 
-async fn list_unchanged(node: &Node, database: &RunFolder) -> Result<Vec<DatabaseFile>, AttemptError> {
+async fn list_unchanged(runs: &RunExecutor, database: &RunFolder) -> Result<Vec<DatabaseFile>, AttemptError> {
     let name = &database.name;
-    let files = list_files(node, DATABASES, &format!("{name}/")).await?;
+    let files = list_files(runs, DATABASES, &format!("{name}/")).await?;
     if RunFolder::of(name, files.iter().map(|file| (&*file.key, &*file.etag))) != *database {
         return Err(AttemptError::failed(format!(
             "the database '{name}' has changed since the run was submitted: submit it again"
@@ -55,7 +55,7 @@ async fn list_unchanged(node: &Node, database: &RunFolder) -> Result<Vec<Databas
 }
 
 async fn build(
-    node: &Node,
+    runs: &RunExecutor,
     name: &str,
     files: &[DatabaseFile],
     root: &Path,
@@ -63,7 +63,7 @@ async fn build(
     handle: &AttemptHandle,
 ) -> Result<(), AttemptError> {
     let io_error = |error: io::Error| AttemptError::Rejected(format!("cannot prepare the database '{name}': {error}"));
-    let (cache, lock) = node.runs.databases.entry(name);
+    let (cache, lock) = runs.databases.entry(name);
     // Runs take turns, so that each file is fetched once.
     let _filling = lock.write().await;
     let paths = mount_paths(files.iter().map(|file| file.key.split_once('/').map_or("", |(_, path)| path)));
@@ -84,7 +84,7 @@ async fn build(
         |(index, (id, target))| {
             let cached = cache.join(id.as_str());
             async move {
-                let file = LocalInput::get(&node.store, &id, work, handle).await?;
+                let file = LocalInput::get(&runs.store, &id, work, handle).await?;
                 handle.set_label(&format!("preparing file {} of {total} of the database '{name}'", index + 1));
                 let keeping = blocking(move || {
                     link(file.path(), &target)?;
@@ -102,13 +102,13 @@ async fn build(
 }
 
 /// Removes files that have left their database, and unused databases. Runs keep their own links.
-pub(super) async fn clean_up(node: &Arc<Node>) {
-    let owner = Arc::clone(node);
-    for (name, unused) in blocking(move || Ok(owner.runs.databases.entries())).await.unwrap_or_default() {
-        let (folder, lock) = node.runs.databases.entry(&name);
+pub(super) async fn clean_up(runs: &Arc<RunExecutor>) {
+    let owner = Arc::clone(runs);
+    for (name, unused) in blocking(move || Ok(owner.databases.entries())).await.unwrap_or_default() {
+        let (folder, lock) = runs.databases.entry(&name);
         let Ok(_removing) = lock.try_write() else { continue };
-        let Ok(files) = list_files(node, DATABASES, &format!("{name}/")).await else { continue };
-        if files.is_empty() || unused >= UNUSED_TTL || node.store.space.is_full() {
+        let Ok(files) = list_files(runs, DATABASES, &format!("{name}/")).await else { continue };
+        if files.is_empty() || unused >= UNUSED_TTL || runs.store.space.is_full() {
             cache_folder::remove(folder).await;
             continue;
         }

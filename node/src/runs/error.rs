@@ -1,6 +1,6 @@
 //! Why a run attempt ended without a result.
 
-use crate::replica_reports::is_permanent;
+use crate::replicas::reports::is_permanent;
 use microtome_client::ClientError;
 use microtome_proto::run::Tails;
 

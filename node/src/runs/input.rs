@@ -6,7 +6,12 @@ use super::{
     error::{AttemptError, is_transient},
     unpacked_slide::UnpackedSlide,
 };
-use crate::{ReplicaStore, blobs::Blob, disk::SpaceReservation, pixels, spawn_helpers::blocking};
+use crate::{
+    pixels,
+    replicas::store::ReplicaStore,
+    spawn_helpers::blocking,
+    storage::{blobs::Blob, disk::SpaceReservation},
+};
 use microtome_client::ClientError;
 use microtome_proto::{Code, MaterialId, Problem, material::StorageOptions};
 use microtome_slide::{FileSource, ReadAt, Slide, SlideError};
@@ -49,7 +54,7 @@ impl LocalInput {
         handle: &AttemptHandle,
     ) -> Result<Self, AttemptError> {
         if let Some(blob) = store.blobs.get(id) {
-            let path = link_input(store.layout.material(id).join(crate::blobs::FILE), folder, id).await;
+            let path = link_input(store.layout.material(id).join(crate::storage::blobs::FILE), folder, id).await;
             let path = path.map_err(|error| AttemptError::Rejected(format!("cannot link the input {id}: {error}")))?;
             let manifest = blob.manifest();
             return Ok(Self {

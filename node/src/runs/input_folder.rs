@@ -1,7 +1,9 @@
 //! Builds the input folder of a run: the files under a key prefix, as a tree of hard links.
 
-use super::{attempt_state::AttemptHandle, error::AttemptError, input::LocalInput, unpacked_slide::UnpackedSlide};
-use crate::{Node, spawn_helpers::blocking};
+use super::{
+    RunExecutor, attempt_state::AttemptHandle, error::AttemptError, input::LocalInput, unpacked_slide::UnpackedSlide,
+};
+use crate::spawn_helpers::blocking;
 use futures_util::{FutureExt as _, StreamExt as _, TryStreamExt as _, stream};
 use microtome_pipeline::{Mount, mount_paths};
 use microtome_proto::{
@@ -23,12 +25,12 @@ pub(super) const CONCURRENT_FETCHES: usize = 8;
 
 /// Builds the tree in the attempt's folder. Files without a replica on this node are downloaded.
 pub(super) async fn build(
-    node: &Node,
+    runs: &RunExecutor,
     folder: &InputFolder,
     attempt_folder: &Path,
     handle: &AttemptHandle,
 ) -> Result<Mount, AttemptError> {
-    let files = handle.unless_stopped(list(node, folder).boxed()).await.ok_or(AttemptError::Stopped)??;
+    let files = handle.unless_stopped(list(runs, folder).boxed()).await.ok_or(AttemptError::Stopped)??;
     let paths = mount_paths(files.iter().map(|(key, _)| relative_key(key, &folder.prefix)));
     let root = attempt_folder.join(FOLDER_NAME);
     let total = files.len();
@@ -36,10 +38,10 @@ pub(super) async fn build(
     let linking = numbered.try_for_each_concurrent(CONCURRENT_FETCHES, |(index, ((key, id), path))| {
         let target = root.join(path);
         async move {
-            let input = LocalInput::get(&node.store, &id, attempt_folder, handle).await?;
+            let input = LocalInput::get(&runs.store, &id, attempt_folder, handle).await?;
             handle.set_label(&format!("preparing file {} of {total}", index + 1));
             if media_type::is_slide_archive(&input.media_type) {
-                return UnpackedSlide::write(&node.store, &input, target, handle).await.map(drop);
+                return UnpackedSlide::write(&runs.store, &input, target, handle).await.map(drop);
             }
             blocking(move || link(input.path(), &target)).await.map_err(|error| match error.kind() {
                 ErrorKind::AlreadyExists | ErrorKind::NotADirectory => AttemptError::failed(format!(
@@ -56,9 +58,9 @@ pub(super) async fn build(
 
 /// Returns the key and the material of every file that the folder has now. A slide of several files gets the key
 /// of a folder.
-async fn list(node: &Node, folder: &InputFolder) -> Result<Vec<(String, MaterialId)>, AttemptError> {
+async fn list(runs: &RunExecutor, folder: &InputFolder) -> Result<Vec<(String, MaterialId)>, AttemptError> {
     let InputFolder { space, prefix, files: submitted, .. } = folder;
-    let files = list_files(node, space, prefix).await?;
+    let files = list_files(runs, space, prefix).await?;
     if files.len() < *submitted {
         let left = files.len();
         return Err(AttemptError::failed(format!("only {left} of the {submitted} files in '{prefix}' are left")));
@@ -74,12 +76,12 @@ async fn list(node: &Node, folder: &InputFolder) -> Result<Vec<(String, Material
 }
 
 /// Lists the files under a key prefix, in the order of their keys.
-pub(super) async fn list_files(node: &Node, space: &str, prefix: &str) -> Result<Vec<SpaceFile>, AttemptError> {
+pub(super) async fn list_files(runs: &RunExecutor, space: &str, prefix: &str) -> Result<Vec<SpaceFile>, AttemptError> {
     let mut query =
         FilesQuery { prefix: Some(prefix.to_owned()), limit: Some(PAGE_ITEMS_MAX), ..FilesQuery::default() };
     let mut files = Vec::new();
     loop {
-        let page = node.client.files(space, &query).await;
+        let page = runs.store.client.files(space, &query).await;
         let page =
             page.map_err(|error| AttemptError::Rejected(format!("cannot list '{prefix}' in '{space}': {error}")))?;
         files.extend(page.items);

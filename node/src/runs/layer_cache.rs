@@ -1,13 +1,14 @@
 //! Keeps the layers of pipelines unpacked, so that each is sent to a node only once.
 
 use super::{
+    RunExecutor,
     attempt_state::AttemptHandle,
     cache_folder::{self, UNUSED_TTL, mark_used},
     error::AttemptError,
     input::LocalInput,
     input_folder::link,
 };
-use crate::{Node, spawn_helpers::blocking};
+use crate::spawn_helpers::blocking;
 use microtome_pipeline::{PackageError, UnpackLimits, remove_tree, unpack_layer};
 use microtome_proto::{Code, MaterialId, pipeline::Kind};
 use std::{
@@ -29,7 +30,7 @@ pub(super) struct CachedLayer {
 }
 
 pub(super) async fn get(
-    node: &Node,
+    runs: &RunExecutor,
     id: &MaterialId,
     kind: Kind,
     work: &Path,
@@ -37,7 +38,7 @@ pub(super) async fn get(
 ) -> Result<CachedLayer, AttemptError> {
     let io_error =
         |error: io::Error| AttemptError::Rejected(format!("cannot unpack the environment on this node: {error}"));
-    let (folder, lock) = node.runs.layers.entry(id.as_str());
+    let (folder, lock) = runs.layers.entry(id.as_str());
     let path = folder.join(if kind == Kind::Container { IMAGE } else { ENVIRONMENT });
     let is_cached = async || {
         let (folder, path) = (folder.clone(), path.clone());
@@ -49,14 +50,14 @@ pub(super) async fn get(
     }
     drop(in_use);
     // A run that fills the folder keeps the lock until it ends, so a second one must not queue up as a writer.
-    let _one_at_a_time = node.runs.layer_fetch.lock().await;
+    let _one_at_a_time = runs.layer_fetch.lock().await;
     let in_use = Arc::clone(&lock).read_owned().await;
     if is_cached().await? {
         return Ok(CachedLayer { path, _in_use: in_use });
     }
     drop(in_use);
     let filling = lock.write_owned().await;
-    let source = LocalInput::get(&node.store, id, work, handle).await?;
+    let source = LocalInput::get(&runs.store, id, work, handle).await?;
     handle.set_label("unpacking the environment");
     let target = path.clone();
     // The thread keeps the lock even if the attempt is stopped.
@@ -87,24 +88,25 @@ fn store_image(source: &Path, target: &Path) -> io::Result<()> {
 }
 
 /// Removes layers that were deleted or are unused. If the disk is full, removes all that no run is using.
-pub(super) async fn clean_up(node: &Arc<Node>) {
-    let owner = Arc::clone(node);
-    for (name, unused) in blocking(move || Ok(owner.runs.layers.entries())).await.unwrap_or_default() {
+pub(super) async fn clean_up(runs: &Arc<RunExecutor>) {
+    let owner = Arc::clone(runs);
+    for (name, unused) in blocking(move || Ok(owner.layers.entries())).await.unwrap_or_default() {
         let Ok(id) = name.parse::<MaterialId>() else { continue };
         let is_gone = async || {
-            node.client
+            runs.store
+                .client
                 .material(&id)
                 .await
                 .is_err_and(|error| matches!(error.code(), Some(Code::NotFound | Code::Gone)))
         };
-        if unused < UNUSED_TTL && !node.store.space.is_full() && !is_gone().await {
+        if unused < UNUSED_TTL && !runs.store.space.is_full() && !is_gone().await {
             continue;
         }
-        let (folder, lock) = node.runs.layers.entry(&name);
+        let (folder, lock) = runs.layers.entry(&name);
         let Ok(_removing) = lock.try_write() else { continue };
         let image = folder.join(IMAGE);
         if image.exists()
-            && let Err(error) = node.runs.sandbox(Kind::Container).await.remove_image(&image).await
+            && let Err(error) = runs.sandbox(Kind::Container).await.remove_image(&image).await
         {
             tracing::warn!(%error, folder = %folder.display(), "cannot remove an unused container image");
             continue;

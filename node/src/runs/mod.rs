@@ -33,7 +33,7 @@ mod sandboxed;
 mod tes_task;
 mod unpacked_slide;
 
-use crate::{Node, disk::DataLayout, spawn_helpers::blocking};
+use crate::{replicas::store::ReplicaStore, spawn_helpers::blocking};
 use attempt_state::AttemptHandle;
 use bytes::Bytes;
 use cache_folder::CacheFolder;
@@ -109,6 +109,7 @@ pub struct ProgramSettings {
 
 /// The runs on this node.
 pub(crate) struct RunExecutor {
+    store: Arc<ReplicaStore>,
     folder: PathBuf,
     limit: usize,
     slots: Arc<Semaphore>,
@@ -137,7 +138,8 @@ struct Attempts {
 impl RunExecutor {
     /// Empties the working folder and allows `limit` concurrent runs. With 0 the node gets no new runs, but still
     /// executes, one at a time, those assigned earlier or by 0.1.0 coordinators. Blocks.
-    pub(crate) fn new(layout: &DataLayout, limit: usize, programs: &ProgramSettings) -> io::Result<Self> {
+    pub(crate) fn new(store: &Arc<ReplicaStore>, limit: usize, programs: &ProgramSettings) -> io::Result<Self> {
+        let layout = &store.layout;
         let folder = layout.runs();
         // A leftover process may prevent the removal. That must not keep the node from starting.
         if let Err(error) = remove_tree(&folder) {
@@ -164,6 +166,7 @@ impl RunExecutor {
         };
         Ok(Self {
             folder,
+            store: Arc::clone(store),
             limit,
             slots: Arc::new(Semaphore::new(limit.max(1))),
             attempts: Mutex::default(),
@@ -182,16 +185,16 @@ impl RunExecutor {
     }
 
     /// Starts an attempt unless it is active or has finished. Stops any older attempt of the same run.
-    pub(crate) fn start(node: &Arc<Node>, job: RunJob) {
-        let handle = AttemptHandle::new(&node.stop, &node.runs.slots, job.details.held);
-        if !node.runs.admit(&job, &handle) {
+    pub(crate) fn start(self: &Arc<Self>, job: RunJob) {
+        let handle = AttemptHandle::new(&self.store.stop, &self.slots, job.details.held);
+        if !self.admit(&job, &handle) {
             return;
         }
-        let node = Arc::clone(node);
-        node.tasks.clone().spawn(async move {
-            let is_reported = Box::pin(attempt::execute(&node, &job, &handle)).await;
-            node.runs.logs.end(&job.run, job.attempt);
-            node.runs.end(&job, is_reported);
+        let runs = Arc::clone(self);
+        runs.store.tasks.clone().spawn(async move {
+            let is_reported = Box::pin(attempt::execute(&runs, &job, &handle)).await;
+            runs.logs.end(&job.run, job.attempt);
+            runs.end(&job, is_reported);
         });
     }
 
@@ -225,19 +228,19 @@ impl RunExecutor {
     }
 
     /// Periodically removes unused packages, layers and databases, and old logs.
-    pub(crate) async fn clean_up(node: Arc<Node>) {
+    pub(crate) async fn clean_up(self: Arc<Self>) {
         loop {
-            let owner = Arc::clone(&node);
-            if let Err(error) = blocking(move || owner.runs.logs.clean_up()).await {
+            let owner = Arc::clone(&self);
+            if let Err(error) = blocking(move || owner.logs.clean_up()).await {
                 tracing::warn!(%error, "cannot remove old run logs");
             }
             tokio::select! {
-                () = node.stop.cancelled() => return,
+                () = self.store.stop.cancelled() => return,
                 () = tokio::time::sleep(CLEANUP_INTERVAL) => {}
             }
-            node.runs.packages.clean_up(&node.client, &node.runs).await;
-            layer_cache::clean_up(&node).await;
-            database_cache::clean_up(&node).await;
+            self.packages.clean_up(&self.store.client, &self).await;
+            layer_cache::clean_up(&self).await;
+            database_cache::clean_up(&self).await;
         }
     }
 

@@ -6,7 +6,7 @@ use super::{
     RunExecutor, attempt_state::AttemptHandle, cache_folder::UNUSED_TTL, error::AttemptError, input::LocalInput,
     outputs::AttemptOutputs,
 };
-use crate::{ReplicaStore, spawn_helpers::blocking};
+use crate::{replicas::store::ReplicaStore, spawn_helpers::blocking};
 use microtome_client::Client;
 use microtome_pipeline::{PackageError, UnpackLimits, remove_tree, unpack};
 use microtome_proto::{Code, PipelineId, internal, pipeline::Installed, run::Tails};

@@ -1,7 +1,7 @@
 //! Serves the icons and documents of packages to coordinators.
 
 use super::{RunExecutor, attempt_state::AttemptHandle, error::AttemptError};
-use crate::{ReplicaStore, spawn_helpers::blocking};
+use crate::spawn_helpers::blocking;
 use axum::{body::Body, extract::State};
 use microtome_pipeline::remove_tree;
 use microtome_proto::{Code, MaterialId, PipelineId, Problem, internal};
@@ -18,14 +18,14 @@ pub(crate) struct DocumentParams {
 /// `GET /internal/v1/packages/{pipeline}/{material}?path=…`: returns a file listed in the package's manifest. Unpacks
 /// the package if necessary.
 pub(crate) async fn read(
-    State((store, runs)): State<(Arc<ReplicaStore>, Arc<RunExecutor>)>,
+    State(runs): State<Arc<RunExecutor>>,
     Path((pipeline, material)): Path<(PipelineId, MaterialId)>,
     Query(DocumentParams { path }): Query<DocumentParams>,
 ) -> Result<Body, Problem> {
     let work = runs.folder.join(format!("documents-{:032x}", rand::random::<u128>()));
-    let handle = AttemptHandle::new(&store.stop, &runs.slots, false);
+    let handle = AttemptHandle::new(&runs.store.stop, &runs.slots, false);
     let package = internal::Package { pipeline, material };
-    let package = Box::pin(runs.packages.get(&store, &package, &work, &handle)).await;
+    let package = Box::pin(runs.packages.get(&runs.store, &package, &work, &handle)).await;
     // The archive may have been linked or downloaded into this folder.
     if let Err(error) = blocking(move || remove_tree(&work)).await {
         tracing::warn!(%error, "cannot remove the temporary folder of a package");

@@ -6,10 +6,7 @@ use super::{
     input::LocalInput,
     progress_parsing::ProgressNotice,
 };
-use crate::{
-    http::Selected,
-    pixels::{request_params::RegionParams, slide_info::describe},
-};
+use crate::pixels::{request_params::RegionParams, selection::Selected, slide_info::describe};
 use axum::{
     Router,
     extract::{RawQuery, Request, State},

@@ -1,10 +1,9 @@
 //! The kinds of work a run can execute: a built-in analysis, a package program, or the inspection of a package.
 
 use super::{
-    RunJob, attempt_state::AttemptHandle, built_in_analysis, error::AttemptError, granted_hosts_and_secrets,
-    input::LocalInput, outputs::AttemptOutputs, package_cache, sandboxed,
+    RunExecutor, RunJob, attempt_state::AttemptHandle, built_in_analysis, error::AttemptError,
+    granted_hosts_and_secrets, input::LocalInput, outputs::AttemptOutputs, package_cache, sandboxed,
 };
-use crate::Node;
 use microtome_analysis::Analysis;
 use microtome_pipeline::Package;
 use microtome_proto::pipeline::INSTALL;
@@ -22,20 +21,20 @@ pub(super) enum RunProgram {
 impl RunProgram {
     /// Resolves a job's program and validates its inputs and parameters. Fetches and unpacks the package if necessary.
     pub(super) async fn resolve(
-        node: &Node,
+        runs: &RunExecutor,
         job: &RunJob,
         folder: &Path,
         handle: &AttemptHandle,
     ) -> Result<Self, AttemptError> {
         if let Some(package) = &job.details.package {
-            let getting = Box::pin(node.runs.packages().get(&node.store, package, folder, handle));
+            let getting = Box::pin(runs.packages().get(&runs.store, package, folder, handle));
             let package = handle.unless_stopped(getting).await.ok_or(AttemptError::Stopped)??;
             let name = job.pipeline_name();
-            granted_hosts_and_secrets::check(name, &package.manifest, node.runs.grants.get(name))
+            granted_hosts_and_secrets::check(name, &package.manifest, runs.grants.get(name))
                 .map_err(AttemptError::failed)?;
             // Check this before downloading gigabytes of inputs.
             let sandbox =
-                handle.unless_stopped(node.runs.sandbox(package.manifest.kind)).await.ok_or(AttemptError::Stopped)?;
+                handle.unless_stopped(runs.sandbox(package.manifest.kind)).await.ok_or(AttemptError::Stopped)?;
             sandbox.check_support(package.manifest.kind).map_err(AttemptError::Rejected)?;
             return Ok(Self::Package(package));
         }
@@ -58,15 +57,15 @@ impl RunProgram {
 
     pub(super) async fn execute(
         self,
-        node: &Node,
+        runs: &RunExecutor,
         job: &RunJob,
         inputs: Vec<LocalInput>,
         folder: &Path,
         handle: &AttemptHandle,
     ) -> Result<AttemptOutputs, AttemptError> {
         match self {
-            Self::Analysis(analysis) => built_in_analysis::execute(node, job, analysis, inputs, folder, handle).await,
-            Self::Package(package) => sandboxed::execute(node, job, &package, inputs, folder, handle).await,
+            Self::Analysis(analysis) => built_in_analysis::execute(runs, job, analysis, inputs, folder, handle).await,
+            Self::Package(package) => sandboxed::execute(runs, job, &package, inputs, folder, handle).await,
             Self::Install => package_cache::inspect(inputs, folder).await,
         }
     }

@@ -1,12 +1,12 @@
 //! Publishes a run's output as a material. Retries do not create duplicates.
 
 use super::{
-    RunJob,
+    RunExecutor, RunJob,
     attempt_state::AttemptHandle,
     error::{AttemptError, is_transient},
     outputs::PendingOutput,
 };
-use crate::{Node, spawn_helpers::blocking};
+use crate::spawn_helpers::blocking;
 use microtome_client::{ClientError, FileSource};
 use microtome_proto::{
     Code, MaterialId,
@@ -22,7 +22,7 @@ const LOST_MAX: u32 = 5;
 /// Creates the material and uploads the file. The idempotency key lets a retry find the same material, even after a
 /// restart of the node.
 pub(super) async fn publish(
-    node: &Node,
+    runs: &RunExecutor,
     job: &RunJob,
     file: &PendingOutput,
     handle: &AttemptHandle,
@@ -47,7 +47,7 @@ pub(super) async fn publish(
     };
     let mut retries = PublishRetries::default();
     loop {
-        let error = match send(node, &request, &key, file).await {
+        let error = match send(runs, &request, &key, file).await {
             Ok(material) => return Ok(material),
             Err(error) => error,
         };
@@ -76,14 +76,14 @@ impl PublishRetries {
 }
 
 async fn send(
-    node: &Node,
+    runs: &RunExecutor,
     request: &CreateMaterial,
     key: &str,
     file: &PendingOutput,
 ) -> Result<MaterialId, ClientError> {
-    let material = node.client.create_material_once(request, key).await?;
+    let material = runs.store.client.create_material_once(request, key).await?;
     let source = FileSource::open(&file.path)?;
-    node.client.upload(&material, Arc::new(source), &|_| {}).await?;
+    runs.store.client.upload(&material, Arc::new(source), &|_| {}).await?;
     Ok(material.id)
 }
 

@@ -4,7 +4,7 @@
 //! hosts through an HTTP proxy.
 
 use super::{
-    RunJob,
+    RunExecutor, RunJob,
     attempt_state::{AttemptHandle, COMPUTING_FRACTION},
     database_cache,
     error::AttemptError,
@@ -18,7 +18,7 @@ use super::{
     program_outputs, tes_task,
     unpacked_slide::UnpackedSlide,
 };
-use crate::{Node, spawn_helpers::blocking};
+use crate::spawn_helpers::blocking;
 use microtome_pipeline::{
     API_PORT, ExtraMount, Log, Mount, Package, ProgramExit, Proxy, Sandbox, SandboxError, SandboxTask, SlurmJob,
     SlurmRequest,
@@ -47,7 +47,7 @@ const FULL_BELOW: u64 = 1 << 20;
 const DISK_FULL: &str = "this node's disk is full";
 
 pub(super) async fn execute(
-    node: &Node,
+    runs: &RunExecutor,
     job: &RunJob,
     package: &Package,
     inputs: Vec<LocalInput>,
@@ -59,23 +59,23 @@ pub(super) async fn execute(
         package.manifest = tes_task::manifest(&accepted.task, &package.manifest);
     }
     let (manifest, work) = (&package.manifest, folder.join(WORK));
-    let sandbox = node.runs.sandbox(manifest.kind).await;
+    let sandbox = runs.sandbox(manifest.kind).await;
     let has_loopback = sandbox.has_loopback(manifest.kind);
     if !manifest.network.is_empty() && !has_loopback {
         return Err(AttemptError::Rejected(NO_NETWORK.to_owned()));
     }
-    let grant = node.runs.grants.get(job.pipeline_name());
+    let grant = runs.grants.get(job.pipeline_name());
     let (of, granted) = (manifest.clone(), grant.cloned());
     let secrets =
         blocking(move || Ok(granted_hosts_and_secrets::secrets(&of, granted.as_ref()))).await.map_err(node_error)?;
     let secrets = secrets.map_err(AttemptError::failed)?;
-    let (stdout, stderr) = start_logs(node, job, &work, &secrets).await?;
+    let (stdout, stderr) = start_logs(runs, job, &work, &secrets).await?;
     let tails = || Tails { stdout: stdout.last_lines(), stderr: stderr.last_lines() };
-    let files = Box::pin(ProgramFiles::prepare(node, job, manifest.kind, inputs, folder, handle)).await?;
+    let files = Box::pin(ProgramFiles::prepare(runs, job, manifest.kind, inputs, folder, handle)).await?;
 
-    let slurm_job = handle.unless_stopped(Box::pin(start_slurm_job(node, job, manifest, folder, handle))).await;
+    let slurm_job = handle.unless_stopped(Box::pin(start_slurm_job(runs, job, manifest, folder, handle))).await;
     let slurm_job = slurm_job.ok_or(AttemptError::Stopped)?.map_err(|error| sandbox_error(error, tails()))?;
-    let gpus = handle.unless_stopped(node.runs.gpus.lease(manifest.gpus, slurm_job.as_ref())).await;
+    let gpus = handle.unless_stopped(runs.gpus.lease(manifest.gpus, slurm_job.as_ref())).await;
     let gpus = gpus.ok_or(AttemptError::Stopped)??;
     let gpu_access = gpus.access().await?;
     handle.set_label("running");
@@ -114,7 +114,7 @@ pub(super) async fn execute(
         stdout: stdout.clone(),
         stderr: stderr.clone(),
     };
-    let ended = supervise(node, &sandbox, task, handle).await?;
+    let ended = supervise(runs, &sandbox, task, handle).await?;
     let interrupted_job =
         slurm_job.as_ref().and_then(|job| job.interrupted_id(*ended.as_ref().ok()?)).map(str::to_owned);
     drop((api, proxy, gpus, slurm_job));
@@ -128,7 +128,7 @@ pub(super) async fn execute(
             ));
         }
         (ended @ ProgramExit::Limit(_), _) => return Err(AttemptError::Failed(ended.to_string(), tails())),
-        (ended, _) => return Err(failure(node, ended.to_string(), tails(), manifest.resources.disk_mb).await),
+        (ended, _) => return Err(failure(runs, ended.to_string(), tails(), manifest.resources.disk_mb).await),
     }
     handle.set_progress(COMPUTING_FRACTION);
     let (manifest, accepted) = (manifest.clone(), job.details.task.clone());
@@ -155,7 +155,7 @@ struct ProgramFiles {
 
 impl ProgramFiles {
     async fn prepare(
-        node: &Node,
+        runs: &RunExecutor,
         job: &RunJob,
         kind: Kind,
         inputs: Vec<LocalInput>,
@@ -167,29 +167,29 @@ impl ProgramFiles {
             let mut created = Vec::new();
             for output in shard {
                 created
-                    .push((output.name.clone(), LocalInput::get(&node.store, &output.material, folder, handle).await?));
+                    .push((output.name.clone(), LocalInput::get(&runs.store, &output.material, folder, handle).await?));
             }
             shards.push(created);
         }
-        let databases = handle.unless_stopped(Box::pin(database_cache::mounts(node, job, folder, handle))).await;
+        let databases = handle.unless_stopped(Box::pin(database_cache::mounts(runs, job, folder, handle))).await;
         let databases = databases.ok_or(AttemptError::Stopped)??;
         let layer = match &job.details.layer {
             Some(id) => handle
-                .unless_stopped(Box::pin(layer_cache::get(node, id, kind, folder, handle)))
+                .unless_stopped(Box::pin(layer_cache::get(runs, id, kind, folder, handle)))
                 .await
                 .ok_or(AttemptError::Stopped)?
                 .map(Some)?,
             None => None,
         };
         let (mut inputs, input_folder) = match &job.details.input_folder {
-            Some(source) => (Vec::new(), Some(input_folder::build(node, source, folder, handle).await?)),
+            Some(source) => (Vec::new(), Some(input_folder::build(runs, source, folder, handle).await?)),
             None => (inputs, None),
         };
         let is_unpacked =
             |input: &LocalInput| job.details.task.is_none() && media_type::is_slide_archive(&input.media_type);
         for (index, input) in inputs.iter_mut().enumerate().filter(|(_, input)| is_unpacked(input)) {
             let target = folder.join("unpacked").join(index.to_string());
-            input.unpacked = Some(UnpackedSlide::write(&node.store, input, target, handle).await?);
+            input.unpacked = Some(UnpackedSlide::write(&runs.store, input, target, handle).await?);
         }
         let inputs = Arc::new(inputs);
         let task_mounts = match job.details.task.clone() {
@@ -205,12 +205,12 @@ impl ProgramFiles {
 
 /// Creates the working folder, and the logs of standard output and standard error.
 async fn start_logs(
-    node: &Node,
+    runs: &RunExecutor,
     job: &RunJob,
     work: &Path,
     secrets: &[(String, String)],
 ) -> Result<(Log, Log), AttemptError> {
-    let (work, folder) = (work.to_owned(), node.runs.logs().folder_of(&job.run, job.attempt));
+    let (work, folder) = (work.to_owned(), runs.logs().folder_of(&job.run, job.attempt));
     let redacted: Vec<_> = secrets.iter().map(|(_, value)| value.clone()).collect();
     let logs = blocking(move || {
         fs::create_dir_all(work)?;
@@ -221,20 +221,20 @@ async fn start_logs(
         ))
     });
     let logs = logs.await.map_err(node_error)?;
-    node.runs.logs().start(&job.run, job.attempt, logs.clone());
+    runs.logs().start(&job.run, job.attempt, logs.clone());
     Ok(logs)
 }
 
 /// Waits for a job if this node uses Slurm. WebAssembly modules run inside the node.
 async fn start_slurm_job(
-    node: &Node,
+    runs: &RunExecutor,
     job: &RunJob,
     manifest: &Manifest,
     folder: &Path,
     handle: &AttemptHandle,
 ) -> Result<Option<SlurmJob>, SandboxError> {
-    let Some(options) = node.runs.slurm.as_deref().filter(|_| manifest.kind != Kind::Wasm) else { return Ok(None) };
-    let (name, launcher) = (format!("microtome-{}", job.run), &node.runs.settings.launcher);
+    let Some(options) = runs.slurm.as_deref().filter(|_| manifest.kind != Kind::Wasm) else { return Ok(None) };
+    let (name, launcher) = (format!("microtome-{}", job.run), &runs.settings.launcher);
     handle.set_label("waiting for Slurm");
     SlurmJob::start(&SlurmRequest { name, options, launcher, folder, manifest }, |reason| handle.set_label(reason))
         .await
@@ -243,7 +243,7 @@ async fn start_slurm_job(
 
 /// Runs the program until it exits, the attempt is stopped or the disk is full.
 async fn supervise(
-    node: &Node,
+    runs: &RunExecutor,
     sandbox: &Sandbox,
     task: SandboxTask<'_>,
     handle: &AttemptHandle,
@@ -252,10 +252,10 @@ async fn supervise(
     let reason = tokio::select! {
         ended = &mut execution => {
             // A program can fill the disk between two checks, and can ignore a failed write.
-            let has_filled_disk = free_bytes(node).await < FULL_BELOW;
+            let has_filled_disk = free_bytes(runs).await < FULL_BELOW;
             return if has_filled_disk { Err(AttemptError::Rejected(DISK_FULL.to_owned())) } else { Ok(ended) };
         }
-        () = wait_for_full_disk(node) => AttemptError::Rejected(DISK_FULL.to_owned()),
+        () = wait_for_full_disk(runs) => AttemptError::Rejected(DISK_FULL.to_owned()),
         () = handle.stopped() => AttemptError::Stopped,
     };
     // The folder can be removed only after all processes have exited.
@@ -264,26 +264,26 @@ async fn supervise(
     Err(reason)
 }
 
-async fn wait_for_full_disk(node: &Node) {
-    while !node.store.space.is_full() {
+async fn wait_for_full_disk(runs: &RunExecutor) {
+    while !runs.store.space.is_full() {
         tokio::time::sleep(DISK_CHECK_INTERVAL).await;
-        free_bytes(node).await;
+        free_bytes(runs).await;
     }
 }
 
 /// Also updates whether the disk counts as full.
-async fn free_bytes(node: &Node) -> u64 {
-    let space = Arc::clone(&node.store.space);
+async fn free_bytes(runs: &RunExecutor) -> u64 {
+    let space = Arc::clone(&runs.store.space);
     blocking(move || space.refresh()).await.map_or(u64::MAX, |usage| usage.free)
 }
 
 /// Leaves the run to another node if the program lacked disk space that it was entitled to. That space can be free again,
 /// because programs delete their temporary files, and so do the other runs that failed with it.
-async fn failure(node: &Node, reason: String, logs: Tails, disk_mb: u64) -> AttemptError {
+async fn failure(runs: &RunExecutor, reason: String, logs: Tails, disk_mb: u64) -> AttemptError {
     let names_full_disk =
         [&logs.stderr, &logs.stdout].iter().any(|log| log.to_lowercase().contains("no space left on device"));
-    let is_scarce = free_bytes(node).await >> 20 < disk_mb.saturating_mul(node.runs.limit() as u64);
-    if (names_full_disk && is_scarce) || node.store.space.is_full() {
+    let is_scarce = free_bytes(runs).await >> 20 < disk_mb.saturating_mul(runs.limit() as u64);
+    if (names_full_disk && is_scarce) || runs.store.space.is_full() {
         AttemptError::Rejected(DISK_FULL.to_owned())
     } else {
         AttemptError::Failed(reason, logs)

@@ -1,7 +1,7 @@
 //! Unpacks a slide of several files, so that a program can open it with OpenSlide or Bio-Formats.
 
 use super::{attempt_state::AttemptHandle, error::AttemptError, input::LocalInput};
-use crate::{ReplicaStore, spawn_helpers::blocking};
+use crate::{replicas::store::ReplicaStore, spawn_helpers::blocking};
 use microtome_slide::{SlideArchive, SlideError};
 use std::{fs, io, ops::ControlFlow, path::PathBuf};
 

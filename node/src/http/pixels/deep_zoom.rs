@@ -5,12 +5,15 @@
 use super::{
     ImageRequestError, bad_request, check_read, number, open_slide, reply, require_replica,
     response::{ImageResponder, NATIVE, RENDERED},
-    selection::{Selected, with_selection},
     srgb_transform, tile_name,
 };
 use crate::{
-    pixel_route_state::PixelService,
-    pixels::{ImageEncoding, ImageSpec, request_params::Icc},
+    node::Node,
+    pixels::{
+        ImageEncoding, ImageSpec,
+        request_params::Icc,
+        selection::{Selected, with_selection},
+    },
 };
 use axum::{
     extract::{OriginalUri, State},
@@ -92,18 +95,18 @@ impl<'a> DeepZoomAddress<'a> {
 }
 
 pub(super) async fn descriptor(
-    State(pixels): State<Arc<PixelService>>,
+    State(node): State<Arc<Node>>,
     Path(name): Path<String>,
     Query(grid): Query<DeepZoomParams>,
     Selected(selection): Selected,
     OriginalUri(uri): OriginalUri,
     headers: HeaderMap,
 ) -> Response {
-    reply(&pixels, &uri, describe(&pixels, &name, grid, &selection, &headers).await).await
+    reply(&node, &uri, describe(&node, &name, grid, &selection, &headers).await).await
 }
 
 async fn describe(
-    pixels: &PixelService,
+    node: &Node,
     name: &str,
     grid: DeepZoomParams,
     selection: &Selection,
@@ -112,7 +115,7 @@ async fn describe(
     let id =
         name.strip_suffix(".dzi").ok_or_else(|| Problem::new(Code::NotFound, format!("'{name}' is not ID.dzi")))?;
     let DeepZoomParams { tile_size, overlap, .. } = grid.validated()?;
-    let blob = require_replica(pixels, id)?;
+    let blob = require_replica(node, id)?;
     let tagged = ImageResponder::new(
         &blob.manifest().blake3,
         with_selection(format_args!("dzi-{}-{overlap}", tile_size.unwrap_or(0)), selection),
@@ -121,24 +124,24 @@ async fn describe(
     if let Some(unchanged) = tagged.unchanged() {
         return Ok(unchanged);
     }
-    let slide = open_slide(pixels, &blob, selection).await?;
+    let slide = open_slide(node, &blob, selection).await?;
     let xml = slide.deep_zoom(tile_size, overlap).descriptor("jpg");
     Ok(tagged.image("application/xml", Bytes::from(xml)))
 }
 
 pub(super) async fn tile(
-    State(pixels): State<Arc<PixelService>>,
+    State(node): State<Arc<Node>>,
     Path((name, level, tile)): Path<(String, String, String)>,
     Query(grid): Query<DeepZoomParams>,
     Selected(selection): Selected,
     OriginalUri(uri): OriginalUri,
     headers: HeaderMap,
 ) -> Response {
-    reply(&pixels, &uri, serve_tile(&pixels, [&name, &level, &tile], grid, &selection, &headers).await).await
+    reply(&node, &uri, serve_tile(&node, [&name, &level, &tile], grid, &selection, &headers).await).await
 }
 
 async fn serve_tile(
-    pixels: &PixelService,
+    node: &Node,
     parts: [&str; 3],
     grid: DeepZoomParams,
     selection: &Selection,
@@ -148,14 +151,14 @@ async fn serve_tile(
         || bad_request(format!("'{}' is not ID_files/LEVEL/COLUMN_ROW.jpg (or .jpeg, .png)", parts.join("/")));
     let address = DeepZoomAddress::from_segments(parts).ok_or_else(malformed)?;
     let grid = grid.validated()?;
-    let blob = require_replica(pixels, address.id)?;
+    let blob = require_replica(node, address.id)?;
     let tagged = ImageResponder::new(&blob.manifest().blake3, with_selection(address.name(grid), selection), headers)?;
     if let Some(unchanged) = tagged.unchanged() {
         return Ok(unchanged);
     }
-    let slide = open_slide(pixels, &blob, selection).await?;
-    pixels.tiles_served.fetch_add(1, Ordering::Relaxed);
-    let to_srgb = srgb_transform(pixels, &blob, &slide, grid.icc).await?;
+    let slide = open_slide(node, &blob, selection).await?;
+    node.tiles_served.fetch_add(1, Ordering::Relaxed);
+    let to_srgb = srgb_transform(node, &blob, &slide, grid.icc).await?;
     let (DeepZoomParams { tile_size, overlap, .. }, DeepZoomAddress { level, column, row, format, .. }) =
         (grid, address);
     // Tiles with an overlap are never native, so skip the lookup.
@@ -163,11 +166,11 @@ async fn serve_tile(
         && to_srgb.is_none()
         && overlap == 0
         && let Some((level, column, row)) = slide.deep_zoom(tile_size, overlap).native(level, column, row)
-        && let Some(tile) = check_read(&blob, pixels.engine.native(&slide, level, column, row).await)?
+        && let Some(tile) = check_read(&blob, node.pixels.native(&slide, level, column, row).await)?
     {
         return Ok(tagged.tile(format.media_type(), tile, NATIVE));
     }
     let image = ImageSpec::DeepZoom { tile_size, overlap, level, column, row, format };
-    let tile = check_read(&blob, pixels.engine.image(&slide, image, to_srgb).await)?;
+    let tile = check_read(&blob, node.pixels.image(&slide, image, to_srgb).await)?;
     Ok(tagged.tile(format.media_type(), tile, RENDERED))
 }

@@ -9,7 +9,7 @@ use super::{
     links, response, tiles,
 };
 use crate::{
-    pixel_route_state::PixelService,
+    node::Node,
     pixels::{ImageEncoding, OpenedSlide},
 };
 use axum::http::{HeaderValue, Method, Request, Response, header};
@@ -23,9 +23,9 @@ use std::{
 };
 
 /// Creates the fast path handler.
-pub(crate) fn fast_path(pixels: &Arc<PixelService>, metrics: &Metrics) -> FastPath {
+pub(crate) fn fast_path(node: &Arc<Node>, metrics: &Metrics) -> FastPath {
     let (tiles, zoom) = (metrics.route(tiles::ROUTE), metrics.route(deep_zoom::ROUTE));
-    let (frames, pixels) = (metrics.route(SHARE_ROUTE), Arc::clone(pixels));
+    let (frames, node) = (metrics.route(SHARE_ROUTE), Arc::clone(node));
     Arc::new(move |request| {
         let start = Instant::now();
         if !is_plain(request) {
@@ -33,9 +33,9 @@ pub(crate) fn fast_path(pixels: &Arc<PixelService>, metrics: &Metrics) -> FastPa
         }
         let path = request.uri().path();
         if path.starts_with("/t/") {
-            let (mut headers, frame) = links::try_native_frame(&pixels, request)?;
+            let (mut headers, frame) = links::try_native_frame(&node, request)?;
             cors::allow(&mut headers);
-            pixels.tiles_served.fetch_add(1, Ordering::Relaxed);
+            node.tiles_served.fetch_add(1, Ordering::Relaxed);
             frames.count(start);
             let mut response = Response::new(frame);
             *response.headers_mut() = headers;
@@ -43,19 +43,19 @@ pub(crate) fn fast_path(pixels: &Arc<PixelService>, metrics: &Metrics) -> FastPa
         }
         let (tile, tag, route_metrics) = if let Some(address) = tiles::NativeTileAddress::parse(path) {
             let position = |_: &OpenedSlide| Some((address.level, address.column, address.row));
-            let (tile, tag) = read(&pixels, request, address.id, position, address.name(None))?;
+            let (tile, tag) = read(&node, request, address.id, position, address.name(None))?;
             (tile, tag, &tiles)
         } else {
             let address =
                 deep_zoom::DeepZoomAddress::parse(path).filter(|address| address.format == ImageEncoding::Jpeg)?;
             let position = |opened: &OpenedSlide| opened.zoom.native(address.level, address.column, address.row);
-            let (tile, tag) = read(&pixels, request, address.id, position, address.name(DeepZoomParams::default()))?;
+            let (tile, tag) = read(&node, request, address.id, position, address.name(DeepZoomParams::default()))?;
             (tile, tag, &zoom)
         };
         let mut headers = mem::take(request.headers_mut());
         response::set_native_headers(&mut headers, ImageEncoding::Jpeg.media_type(), tag);
         cors::allow(&mut headers);
-        pixels.tiles_served.fetch_add(1, Ordering::Relaxed);
+        node.tiles_served.fetch_add(1, Ordering::Relaxed);
         route_metrics.count(start);
         let mut response = Response::new(tile);
         *response.headers_mut() = headers;
@@ -73,19 +73,19 @@ fn is_plain<B>(request: &Request<B>) -> bool {
 
 /// Returns a tile of material `id` and its ETag. `position` selects the level, column and row.
 fn read<B>(
-    pixels: &PixelService,
+    node: &Node,
     request: &Request<B>,
     id: &str,
     position: impl Fn(&OpenedSlide) -> Option<(usize, u32, u32)>,
     name: impl fmt::Display,
 ) -> Option<(Bytes, HeaderValue)> {
-    let caller = pixels.store.auth.fast_path_caller(request.method(), request.uri(), request.headers())?;
+    let caller = node.auth.fast_path_caller(request.method(), request.uri(), request.headers())?;
     // The router records the first tile of a viewing, and asks whether a token is still in force.
-    if !pixels.store.accesses.has_viewing(id, caller.name()) || !pixels.store.grants.is_confirmed(&caller) {
+    if !node.accesses.has_viewing(id, caller.name()) || !node.grants.is_confirmed(&caller) {
         return None;
     }
-    let blob = || pixels.store.readable(&id.parse().ok()?);
-    let (tile, hash) = pixels.engine.try_native(id, blob, position)?;
+    let blob = || node.transfers.readable(&id.parse().ok()?);
+    let (tile, hash) = node.pixels.try_native(id, blob, position)?;
     Some((tile, response::tag(&hash, name).ok()?))
 }
 

@@ -6,13 +6,16 @@
 use super::{
     ColourParams, ImageRequestError, base_url, check_read, open_slide, reply, require_replica,
     response::{ImageResponder, NATIVE, RENDERED},
-    selection::{Selected, with_selection},
     srgb_transform,
 };
 use crate::{
-    blobs::Blob,
-    pixel_route_state::PixelService,
-    pixels::{ImageSpec, request_params::Icc},
+    node::Node,
+    pixels::{
+        ImageSpec,
+        request_params::Icc,
+        selection::{Selected, with_selection},
+    },
+    storage::blobs::Blob,
 };
 use axum::{
     body::Body,
@@ -46,7 +49,7 @@ struct IiifService {
 
 impl IiifService {
     fn find(
-        pixels: &PixelService,
+        node: &Node,
         version: &str,
         id: &str,
         scheme: Scheme,
@@ -59,22 +62,21 @@ impl IiifService {
         };
         // The specification requires 404 for an invalid identifier.
         let id: MaterialId = id.parse().map_err(|_| not_found(format!("'{id}' is not a valid material id")))?;
-        let blob = require_replica(pixels, id.as_str())?;
-        let uri = format!("{}/iiif/{name}/{id}", base_url::base(headers, scheme, &pixels.store.url));
+        let blob = require_replica(node, id.as_str())?;
+        let uri = format!("{}/iiif/{name}/{id}", base_url::base(headers, scheme, &node.store.url));
         Ok(Self { version, blob, uri })
     }
 }
 
 pub(super) async fn base(
-    State(pixels): State<Arc<PixelService>>,
+    State(node): State<Arc<Node>>,
     Path((version, id)): Path<(String, String)>,
     OriginalUri(uri): OriginalUri,
     scheme: Scheme,
     headers: HeaderMap,
 ) -> Response {
-    let result =
-        IiifService::find(&pixels, &version, &id, scheme, &headers).and_then(|service| to_info(&service, &uri));
-    reply(&pixels, &uri, result).await
+    let result = IiifService::find(&node, &version, &id, scheme, &headers).and_then(|service| to_info(&service, &uri));
+    reply(&node, &uri, result).await
 }
 
 fn to_info(service: &IiifService, request_uri: &Uri) -> Result<Response, ImageRequestError> {
@@ -89,23 +91,23 @@ fn to_info(service: &IiifService, request_uri: &Uri) -> Result<Response, ImageRe
 }
 
 pub(super) async fn info(
-    State(pixels): State<Arc<PixelService>>,
+    State(node): State<Arc<Node>>,
     Path((version, id)): Path<(String, String)>,
     Selected(selection): Selected,
     OriginalUri(uri): OriginalUri,
     scheme: Scheme,
     headers: HeaderMap,
 ) -> Response {
-    let service = IiifService::find(&pixels, &version, &id, scheme, &headers);
+    let service = IiifService::find(&node, &version, &id, scheme, &headers);
     let result = match service {
-        Ok(service) => describe(&pixels, service, &selection, &headers).await,
+        Ok(service) => describe(&node, service, &selection, &headers).await,
         Err(error) => Err(error),
     };
-    reply(&pixels, &uri, result).await
+    reply(&node, &uri, result).await
 }
 
 async fn describe(
-    pixels: &PixelService,
+    node: &Node,
     IiifService { version, blob, uri }: IiifService,
     selection: &Selection,
     headers: &HeaderMap,
@@ -120,7 +122,7 @@ async fn describe(
     if let Some(unchanged) = tagged.unchanged() {
         return Ok(unchanged);
     }
-    let slide = open_slide(pixels, &blob, selection).await?;
+    let slide = open_slide(node, &blob, selection).await?;
     let mut response = tagged.image(media_type, Bytes::from(info_json(version, &slide.slide, &uri)));
     let headers = response.headers_mut();
     headers.insert(header::VARY, HeaderValue::from_static("accept, host, x-forwarded-proto"));
@@ -154,7 +156,7 @@ fn media_type(version: Version, headers: &HeaderMap) -> &'static str {
 }
 
 pub(super) async fn image(
-    State(pixels): State<Arc<PixelService>>,
+    State(node): State<Arc<Node>>,
     Path((version, id, region, size, rotation, last)): Path<(String, String, String, String, String, String)>,
     Query(colours): Query<ColourParams>,
     Selected(selection): Selected,
@@ -163,15 +165,15 @@ pub(super) async fn image(
     headers: HeaderMap,
 ) -> Response {
     let parts = [&region, &size, &rotation, &last].map(String::as_str);
-    let result = match IiifService::find(&pixels, &version, &id, scheme, &headers) {
-        Ok(service) => serve_image(&pixels, &service, parts, colours.icc, &selection, &headers).await,
+    let result = match IiifService::find(&node, &version, &id, scheme, &headers) {
+        Ok(service) => serve_image(&node, &service, parts, colours.icc, &selection, &headers).await,
         Err(error) => Err(error),
     };
-    reply(&pixels, &uri, result).await
+    reply(&node, &uri, result).await
 }
 
 async fn serve_image(
-    pixels: &PixelService,
+    node: &Node,
     service: &IiifService,
     [region, size, rotation, last]: [&str; 4],
     icc: Option<Icc>,
@@ -180,7 +182,7 @@ async fn serve_image(
 ) -> Result<Response, ImageRequestError> {
     let IiifService { version, blob, uri } = service;
     let request = Request::parse(*version, region, size, rotation, last).map_err(rejected)?;
-    let slide = open_slide(pixels, blob, selection).await?;
+    let slide = open_slide(node, blob, selection).await?;
     let plan = Plan::new(&slide.slide, &request).map_err(rejected)?;
     let canonical = plan.canonical(&slide.slide, *version);
     let suffix = Icc::tag(icc);
@@ -194,15 +196,15 @@ async fn serve_image(
     if let Some(unchanged) = tagged.unchanged() {
         return Ok(unchanged);
     }
-    pixels.tiles_served.fetch_add(1, Ordering::Relaxed);
+    node.tiles_served.fetch_add(1, Ordering::Relaxed);
     let media_type = match plan.format() {
         Format::Jpeg => "image/jpeg",
         Format::Png => "image/png",
     };
-    let to_srgb = srgb_transform(pixels, blob, &slide, icc).await?;
+    let to_srgb = srgb_transform(node, blob, &slide, icc).await?;
     let native = match plan.native(&slide.slide) {
         Some((level, column, row)) if to_srgb.is_none() => {
-            check_read(blob, pixels.engine.native(&slide, level, column, row).await)?
+            check_read(blob, node.pixels.native(&slide, level, column, row).await)?
         }
         _ => None,
     };
@@ -210,7 +212,7 @@ async fn serve_image(
         Some(tile) => tagged.tile(media_type, tile, NATIVE),
         None => tagged.tile(
             media_type,
-            check_read(blob, pixels.engine.image(&slide, ImageSpec::Iiif(plan), to_srgb).await)?,
+            check_read(blob, node.pixels.image(&slide, ImageSpec::Iiif(plan), to_srgb).await)?,
             RENDERED,
         ),
     };

@@ -1,14 +1,16 @@
 //! The slide's description, its ICC profile, and its associated images.
 
 use super::{
-    ImageRequestError, check_read, open_slide, reply, require_replica,
-    response::ImageResponder,
-    selection::{Selected, with_selection},
-    srgb_transform,
+    ImageRequestError, check_read, open_slide, reply, require_replica, response::ImageResponder, srgb_transform,
 };
 use crate::{
-    pixel_route_state::PixelService,
-    pixels::{ImageEncoding, ImageSpec, request_params::Icc, slide_info},
+    node::Node,
+    pixels::{
+        ImageEncoding, ImageSpec,
+        request_params::Icc,
+        selection::{Selected, with_selection},
+        slide_info,
+    },
 };
 use axum::{
     extract::{OriginalUri, State},
@@ -29,26 +31,26 @@ use std::sync::Arc;
 const PROFILED_IMAGE: &str = "thumbnail";
 
 pub(super) async fn slide(
-    State(pixels): State<Arc<PixelService>>,
+    State(node): State<Arc<Node>>,
     Path(id): Path<String>,
     Selected(selection): Selected,
     OriginalUri(uri): OriginalUri,
 ) -> Response {
     // The response contains the material's name, which can change.
     let respond = |info| ([(header::CACHE_CONTROL, "no-cache")], axum::Json(info)).into_response();
-    reply(&pixels, &uri, describe(&pixels, &id, &selection).await.map(respond)).await
+    reply(&node, &uri, describe(&node, &id, &selection).await.map(respond)).await
 }
 
 pub(super) async fn describe(
-    pixels: &PixelService,
+    node: &Node,
     id: &str,
     selection: &Selection,
 ) -> Result<SlideDescription, ImageRequestError> {
-    let blob = require_replica(pixels, id)?;
-    let slide = open_slide(pixels, &blob, selection).await?;
+    let blob = require_replica(node, id)?;
+    let slide = open_slide(node, &blob, selection).await?;
     let mut info = slide_info::describe(&slide.slide, selection, &blob.manifest().replica.material, &blob.name());
     // A damaged profile must not hide the slide. The profile's route reports the error.
-    let profile = match pixels.engine.icc_profile(&slide).await {
+    let profile = match node.pixels.icc_profile(&slide).await {
         Err(problem) if problem.code == Code::DamagedSlide => None,
         profile => check_read(&blob, profile)?,
     };
@@ -65,28 +67,28 @@ pub(super) async fn describe(
 }
 
 pub(super) async fn icc_profile(
-    State(pixels): State<Arc<PixelService>>,
+    State(node): State<Arc<Node>>,
     Path(id): Path<String>,
     Selected(selection): Selected,
     OriginalUri(uri): OriginalUri,
     headers: HeaderMap,
 ) -> Response {
-    reply(&pixels, &uri, profile(&pixels, &id, &selection, &headers).await).await
+    reply(&node, &uri, profile(&node, &id, &selection, &headers).await).await
 }
 
 pub(super) async fn profile(
-    pixels: &PixelService,
+    node: &Node,
     id: &str,
     selection: &Selection,
     headers: &HeaderMap,
 ) -> Result<Response, ImageRequestError> {
-    let blob = require_replica(pixels, id)?;
+    let blob = require_replica(node, id)?;
     let tagged = ImageResponder::new(&blob.manifest().blake3, with_selection("icc", selection), headers)?;
     if let Some(unchanged) = tagged.unchanged() {
         return Ok(unchanged);
     }
-    let slide = open_slide(pixels, &blob, selection).await?;
-    match check_read(&blob, pixels.engine.icc_profile(&slide).await)? {
+    let slide = open_slide(node, &blob, selection).await?;
+    match check_read(&blob, node.pixels.icc_profile(&slide).await)? {
         Some(profile) => Ok(tagged.image("application/vnd.iccprofile", Bytes::from(profile))),
         None => Err(Problem::new(Code::NoIccProfile, format!("{id} has no ICC profile")).into()),
     }
@@ -99,24 +101,24 @@ pub(super) struct AssociatedImageParams {
 }
 
 pub(super) async fn associated(
-    State(pixels): State<Arc<PixelService>>,
+    State(node): State<Arc<Node>>,
     Path((id, name)): Path<(String, String)>,
     Query(colours): Query<AssociatedImageParams>,
     OriginalUri(uri): OriginalUri,
     headers: HeaderMap,
 ) -> Response {
-    reply(&pixels, &uri, image(&pixels, &id, &name, colours.icc, &headers).await).await
+    reply(&node, &uri, image(&node, &id, &name, colours.icc, &headers).await).await
 }
 
 pub(super) async fn image(
-    pixels: &PixelService,
+    node: &Node,
     id: &str,
     name: &str,
     icc: Option<Icc>,
     headers: &HeaderMap,
 ) -> Result<Response, ImageRequestError> {
-    let blob = require_replica(pixels, id)?;
-    let slide = open_slide(pixels, &blob, &Selection::default()).await?;
+    let blob = require_replica(node, id)?;
+    let slide = open_slide(node, &blob, &Selection::default()).await?;
     let by_suffix =
         || name.rsplit_once('.').and_then(|(stem, suffix)| Some((stem, ImageEncoding::from_extension(suffix)?)));
     let index_of = |name: &str| slide.slide.associated().iter().position(|image| image.name == name);
@@ -139,8 +141,8 @@ pub(super) async fn image(
         return Ok(unchanged);
     }
     let spec = ImageSpec::Associated { name: name.to_owned(), format };
-    let to_srgb = srgb_transform(pixels, &blob, &slide, icc).await?;
-    let bytes = check_read(&blob, pixels.engine.image(&slide, spec, to_srgb).await)?;
+    let to_srgb = srgb_transform(node, &blob, &slide, icc).await?;
+    let bytes = check_read(&blob, node.pixels.image(&slide, spec, to_srgb).await)?;
     let mut response = tagged.image(format.media_type(), bytes);
     response.headers_mut().insert(header::VARY, HeaderValue::from_static("accept"));
     Ok(response)

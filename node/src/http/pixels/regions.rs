@@ -1,16 +1,14 @@
 //! `/regions/{id}`: rectangles of a slide, on a level or at a resolution in microns.
 
 use super::{
-    ImageRequestError, check_read, open_slide, reply, require_replica,
-    response::ImageResponder,
-    selection::{Selected, with_selection},
-    srgb_transform,
+    ImageRequestError, check_read, open_slide, reply, require_replica, response::ImageResponder, srgb_transform,
 };
 use crate::{
-    pixel_route_state::PixelService,
+    node::Node,
     pixels::{
         ImageSpec, RegionSpec,
         request_params::{Icc, RegionParams},
+        selection::{Selected, with_selection},
     },
 };
 use axum::{
@@ -28,25 +26,25 @@ const HEIGHT: HeaderName = HeaderName::from_static("microtome-height");
 const SAMPLES: HeaderName = HeaderName::from_static("microtome-samples");
 
 pub(super) async fn region(
-    State(pixels): State<Arc<PixelService>>,
+    State(node): State<Arc<Node>>,
     Path(id): Path<String>,
     Query(params): Query<RegionParams>,
     Selected(selection): Selected,
     OriginalUri(uri): OriginalUri,
     headers: HeaderMap,
 ) -> Response {
-    reply(&pixels, &uri, serve_region(&pixels, &id, params, &selection, &headers).await).await
+    reply(&node, &uri, serve_region(&node, &id, params, &selection, &headers).await).await
 }
 
 pub(super) async fn serve_region(
-    pixels: &PixelService,
+    node: &Node,
     id: &str,
     params: RegionParams,
     selection: &Selection,
     headers: &HeaderMap,
 ) -> Result<Response, ImageRequestError> {
     let region = params.validated()?;
-    let blob = require_replica(pixels, id)?;
+    let blob = require_replica(node, id)?;
     let colours = Icc::tag(params.icc);
     let tagged = ImageResponder::new(
         &blob.manifest().blake3,
@@ -56,12 +54,12 @@ pub(super) async fn serve_region(
     if let Some(unchanged) = tagged.unchanged() {
         return Ok(unchanged);
     }
-    let slide = open_slide(pixels, &blob, selection).await?;
+    let slide = open_slide(node, &blob, selection).await?;
     region.check(&slide.slide, id)?;
     let RegionSpec { width, height, format, .. } = region;
     let samples = region.sample_count(&slide.slide);
-    let to_srgb = srgb_transform(pixels, &blob, &slide, params.icc).await?;
-    let bytes = check_read(&blob, pixels.engine.image(&slide, ImageSpec::Region(region), to_srgb).await)?;
+    let to_srgb = srgb_transform(node, &blob, &slide, params.icc).await?;
+    let bytes = check_read(&blob, node.pixels.image(&slide, ImageSpec::Region(region), to_srgb).await)?;
     let mut response = tagged.image(format.media_type(), bytes);
     response.headers_mut().insert(WIDTH, HeaderValue::from(width));
     response.headers_mut().insert(HEIGHT, HeaderValue::from(height));

@@ -4,12 +4,15 @@
 use super::{
     ColourParams, ImageRequestError, bad_request, check_read, number, open_slide, reply, require_replica,
     response::{ImageResponder, NATIVE, RENDERED},
-    selection::{Selected, with_selection},
     srgb_transform, tile_name,
 };
 use crate::{
-    pixel_route_state::PixelService,
-    pixels::{ImageEncoding, ImageSpec, request_params::Icc},
+    node::Node,
+    pixels::{
+        ImageEncoding, ImageSpec,
+        request_params::Icc,
+        selection::{Selected, with_selection},
+    },
 };
 use axum::{
     extract::{OriginalUri, State},
@@ -51,17 +54,17 @@ impl<'a> NativeTileAddress<'a> {
 }
 
 pub(super) async fn tile(
-    State(pixels): State<Arc<PixelService>>,
+    State(node): State<Arc<Node>>,
     Query(colours): Query<ColourParams>,
     Selected(selection): Selected,
     OriginalUri(uri): OriginalUri,
     headers: HeaderMap,
 ) -> Response {
-    reply(&pixels, &uri, serve_tile(&pixels, uri.path(), colours.icc, &selection, &headers).await).await
+    reply(&node, &uri, serve_tile(&node, uri.path(), colours.icc, &selection, &headers).await).await
 }
 
 pub(super) async fn serve_tile(
-    pixels: &PixelService,
+    node: &Node,
     path: &str,
     icc: Option<Icc>,
     selection: &Selection,
@@ -69,22 +72,22 @@ pub(super) async fn serve_tile(
 ) -> Result<Response, ImageRequestError> {
     let malformed = || bad_request(format!("'{path}' is not /tiles/ID/LEVEL/COLUMN_ROW.jpg"));
     let address = NativeTileAddress::parse(path).ok_or_else(malformed)?;
-    let blob = require_replica(pixels, address.id)?;
+    let blob = require_replica(node, address.id)?;
     let tagged = ImageResponder::new(&blob.manifest().blake3, with_selection(address.name(icc), selection), headers)?;
     if let Some(unchanged) = tagged.unchanged() {
         return Ok(unchanged);
     }
-    let slide = open_slide(pixels, &blob, selection).await?;
-    pixels.tiles_served.fetch_add(1, Ordering::Relaxed);
-    let to_srgb = srgb_transform(pixels, &blob, &slide, icc).await?;
+    let slide = open_slide(node, &blob, selection).await?;
+    node.tiles_served.fetch_add(1, Ordering::Relaxed);
+    let to_srgb = srgb_transform(node, &blob, &slide, icc).await?;
     let NativeTileAddress { level, column, row, .. } = address;
     if to_srgb.is_none()
-        && let Some(tile) = check_read(&blob, pixels.engine.native(&slide, level, column, row).await)?
+        && let Some(tile) = check_read(&blob, node.pixels.native(&slide, level, column, row).await)?
     {
         return Ok(tagged.tile(ImageEncoding::Jpeg.media_type(), tile, NATIVE));
     }
     let image = ImageSpec::Tile { level, column, row };
-    let tile = check_read(&blob, pixels.engine.image(&slide, image, to_srgb).await)?;
+    let tile = check_read(&blob, node.pixels.image(&slide, image, to_srgb).await)?;
     Ok(tagged.tile(ImageEncoding::Jpeg.media_type(), tile, RENDERED))
 }
 

@@ -13,7 +13,7 @@ mod write;
 mod xml;
 
 use super::{active_requests::ActiveRequest, file::NOSNIFF};
-use crate::Node;
+use crate::node::Node;
 use axum::{
     body::Body,
     extract::{Request, State},
@@ -36,14 +36,14 @@ pub(super) struct Frontend {
 }
 
 impl Frontend {
-    pub(super) fn new(node: &Node) -> Self {
+    pub(super) fn new(node: &Arc<Node>) -> Self {
         let mut config = S3Config::default();
         // Uploads by HTML forms are not supported, and would be buffered.
         (config.post_object_max_file_size, config.form_max_fields_size) = (0, 0);
         config.xml_max_body_size = xml::REQUEST_LEN_MAX;
-        let mut builder = S3ServiceBuilder::new(operations::Operations(Arc::clone(&node.pixels)));
+        let mut builder = S3ServiceBuilder::new(operations::Operations(Arc::clone(node)));
         builder.set_config(Arc::new(StaticConfigProvider::new(Arc::new(config))));
-        builder.set_auth(session::SecretKeys::new(Arc::clone(&node.pixels)));
+        builder.set_auth(session::SecretKeys::new(Arc::clone(node)));
         builder.set_validation(AnyName);
         Self { service: builder.build(), requests_active: Arc::clone(&node.requests_active) }
     }

@@ -5,7 +5,7 @@ use super::{
     session::{Session, time},
     write::{Content, condition, new_file},
 };
-use crate::pixel_route_state::PixelService;
+use crate::node::Node;
 use futures_util::{FutureExt as _, StreamExt as _, stream};
 use microtome_proto::{
     Timestamp,
@@ -19,7 +19,7 @@ use std::sync::Arc;
 const REGION: &str = "us-east-1";
 const CONCURRENT_DELETIONS: usize = 16;
 
-pub(super) struct Operations(pub(super) Arc<PixelService>);
+pub(super) struct Operations(pub(super) Arc<Node>);
 
 type Reply<T> = S3Result<S3Response<T>>;
 

@@ -99,7 +99,7 @@ impl Session {
             body => body,
         };
         let body = body.map_err(|problem| error(redact(problem, shared)))?;
-        shared_bytes::record_access(&self.pixels.store, shared, AccessKind::Download, &self.client);
+        shared_bytes::record_access(&self.node, shared, AccessKind::Download, &self.client);
         let session = self.clone();
         Ok(shared_bytes::until_revoked(body, move || {
             let session = session.clone();
@@ -116,14 +116,14 @@ impl Session {
         let unavailable =
             || Problem::new(Code::Unavailable, format!("no intact replica of {} is reachable", shared.material));
         // Not a clone in progress, whose reads fail when it completes.
-        let blob = self.pixels.store.blobs.get(&shared.material).ok_or_else(unavailable)?;
-        let overlay = self.pixels.engine.overlay(&blob, shared.hide).await?;
+        let blob = self.node.store.blobs.get(&shared.material).ok_or_else(unavailable)?;
+        let overlay = self.node.pixels.overlay(&blob, shared.hide).await?;
         replica_body::shared_body(blob, overlay, range).await.map_err(|_| unavailable())
     }
 
     /// Returns `failure` if no other node has the object.
     async fn remote_body(&self, shared: &SharedMaterial, range: Range<u64>, failure: Problem) -> Result<Body, Problem> {
-        let store = &self.pixels.store;
+        let store = &self.node.store;
         let located = Result::clone(&*store.locator.locate(&shared.material).await)?;
         for node in located.holders.iter().chain(&located.receiving).filter(|url| **url != store.url) {
             match store.client.shared_data(node, (&shared.material, shared.hide), range.clone()).await {

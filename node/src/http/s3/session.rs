@@ -1,6 +1,6 @@
 //! Calls the leader on behalf of a key pair, and translates errors for S3 clients.
 
-use crate::pixel_route_state::PixelService;
+use crate::node::Node;
 use axum::http::{Extensions, StatusCode};
 use microtome_proto::{
     Code, Problem, ShareId, Timestamp,
@@ -28,14 +28,14 @@ const UNSUPPORTED_HEADERS: [&str; 3] =
 /// A signed request for one bucket.
 #[derive(Clone)]
 pub(super) struct Session {
-    pub(super) pixels: Arc<PixelService>,
+    pub(super) node: Arc<Node>,
     share: ShareId,
     pub(super) client: Extensions,
     pub(super) bucket: String,
 }
 
 impl Session {
-    pub(super) fn new<T>(pixels: &Arc<PixelService>, request: &S3Request<T>, bucket: &str) -> S3Result<Self> {
+    pub(super) fn new<T>(node: &Arc<Node>, request: &S3Request<T>, bucket: &str) -> S3Result<Self> {
         let is_unsupported = |name: &&str| UNSUPPORTED_HEADERS.iter().any(|start| name.starts_with(start));
         if let Some(name) = request.headers.keys().map(|name| name.as_str()).find(is_unsupported) {
             return Err(s3_error!(NotImplemented, "the header '{name}' is not supported: send the request without it"));
@@ -47,17 +47,17 @@ impl Session {
         }
         let share = request.credentials.as_ref().and_then(|credentials| credentials.access_key.parse().ok());
         let share = share.ok_or_else(|| refusal(S3Refusal::InvalidAccessKeyId))?;
-        Ok(Self { pixels: Arc::clone(pixels), share, client: request.extensions.clone(), bucket: bucket.to_owned() })
+        Ok(Self { node: Arc::clone(node), share, client: request.extensions.clone(), bucket: bucket.to_owned() })
     }
 
     pub(super) async fn call<T: DeserializeOwned>(&self, operation: S3Operation) -> S3Result<T> {
         let call = self.call_for(operation);
-        self.pixels.store.client.with_deadline(CALL_TIMEOUT).s3(&call).await.map_err(error)?.map_err(refusal)
+        self.node.store.client.with_deadline(CALL_TIMEOUT).s3(&call).await.map_err(error)?.map_err(refusal)
     }
 
     /// Like [`Self::call`], in one request with other new uploads.
     pub(super) async fn create_upload(&self, operation: S3Operation) -> S3Result<S3Upload> {
-        let (call, client) = (self.call_for(operation), &self.pixels.store.client.with_deadline(CALL_TIMEOUT));
+        let (call, client) = (self.call_for(operation), &self.node.store.client.with_deadline(CALL_TIMEOUT));
         let alone = async { client.s3(&call).await.map_err(Problem::from) };
         let combined = |calls: Vec<S3Call>| async move {
             let count = calls.len();
@@ -66,7 +66,7 @@ impl Session {
                 results => Some(results.unwrap_or_else(|problem| vec![Err(problem); count])),
             }
         };
-        self.pixels.s3_upload_combiner.call(call.clone(), alone, combined).await.map_err(error)?.map_err(refusal)
+        self.node.s3_upload_combiner.call(call.clone(), alone, combined).await.map_err(error)?.map_err(refusal)
     }
 
     fn call_for(&self, operation: S3Operation) -> S3Call {
@@ -77,13 +77,13 @@ impl Session {
 
 /// A key pair's secret never changes, and the leader checks for each operation that the pair still works.
 pub(super) struct SecretKeys {
-    pixels: Arc<PixelService>,
+    node: Arc<Node>,
     cache: Cache<ShareId, SecretKey>,
 }
 
 impl SecretKeys {
-    pub(super) fn new(pixels: Arc<PixelService>) -> Self {
-        Self { pixels, cache: Cache::new(SECRET_KEYS_MAX) }
+    pub(super) fn new(node: Arc<Node>) -> Self {
+        Self { node, cache: Cache::new(SECRET_KEYS_MAX) }
     }
 }
 
@@ -94,8 +94,7 @@ impl S3Auth for SecretKeys {
         if let Some(secret) = self.cache.get(&share).await {
             return Ok(secret);
         }
-        let session =
-            Session { pixels: Arc::clone(&self.pixels), share, client: Extensions::new(), bucket: String::new() };
+        let session = Session { node: Arc::clone(&self.node), share, client: Extensions::new(), bucket: String::new() };
         let secret = SecretKey::from(session.call::<String>(S3Operation::SecretKey).await?);
         self.cache.insert(session.share, secret.clone()).await;
         Ok(secret)

@@ -5,7 +5,7 @@ use super::{
     read::{Preconditions, select},
     session::{Session, error},
 };
-use crate::upload::{AppendParams, DeclaredChecksum, UploadBody};
+use crate::transfers::upload::{AppendParams, DeclaredChecksum, UploadBody};
 use bytes::Bytes;
 use futures_util::{StreamExt as _, stream};
 use microtome_proto::{
@@ -107,7 +107,7 @@ impl Session {
         }
         let (sender, mut receiver) = mpsc::channel(QUEUE_LEN);
         let S3Upload { material, url } = self.call(create).await?;
-        let client = &self.pixels.store.client;
+        let client = &self.node.store.client;
         let chunks = stream::poll_fn(move |context| receiver.poll_recv(context)).map(Ok::<_, io::Error>);
         let forward = async {
             let sender = sender;
@@ -153,17 +153,22 @@ impl Session {
 
     /// Uploads without a request if the leader has chosen this node. Returns whether the replica is recorded.
     async fn upload(&self, material: &MaterialId, url: &str, body: Vec<u8>) -> S3Result<bool> {
-        let store = &self.pixels.store;
-        match store
+        let node = &self.node;
+        match node
+            .transfers
             .uploads
             .get(material)
-            .filter(|_| url.strip_prefix(&store.url).is_some_and(|path| path.starts_with('/')))
+            .filter(|_| url.strip_prefix(&node.store.url).is_some_and(|path| path.starts_with('/')))
         {
             Some(upload) => {
                 let params = AppendParams { offset: 0, size: None, checksum: DeclaredChecksum::Absent };
-                Ok(upload.append(store, params, UploadBody::Frames(body.into())).await.map_err(error)?.is_recorded)
+                Ok(upload
+                    .append(&node.transfers, params, UploadBody::Frames(body.into()))
+                    .await
+                    .map_err(error)?
+                    .is_recorded)
             }
-            None => store.client.upload_once(url, body.len() as u64, body.into()).await.map_err(error),
+            None => node.store.client.upload_once(url, body.len() as u64, body.into()).await.map_err(error),
         }
     }
 

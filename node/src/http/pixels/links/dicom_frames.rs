@@ -7,7 +7,7 @@ use super::{
 };
 use crate::{
     http::pixels::{ImageRequestError, bad_request, check_read, number},
-    pixel_route_state::PixelService,
+    node::Node,
     pixels::{
         Corners, ImageEncoding, ImageSpec, OpenedSlide, RegionFormat, RegionSpec, Resolution, Square, SquareFormat,
         require_tissue,
@@ -87,7 +87,7 @@ pub(super) async fn frames(
             return Err(Problem::new(Code::TooLarge, detail).into());
         }
     }
-    context.pixels.tiles_served.fetch_add(parts.len() as u64, Ordering::Relaxed);
+    context.node.tiles_served.fetch_add(parts.len() as u64, Ordering::Relaxed);
     Ok(FRAMES.respond(&parts))
 }
 
@@ -100,7 +100,7 @@ async fn frame(
 ) -> Result<Bytes, ImageRequestError> {
     let image = match instance.content {
         Content::Tiles(level) => {
-            match check_read(opened.blob(), context.pixels.engine.native(opened, level, column, row).await)? {
+            match check_read(opened.blob(), context.node.pixels.native(opened, level, column, row).await)? {
                 Some(tile) if has_three_samples(&tile) => {
                     context.record_viewing();
                     return Ok(redact_tile(tile, context.shared.hide));
@@ -126,19 +126,16 @@ async fn frame(
 }
 
 /// For the fast path: returns the headers and body for one frame, if its link is cached and its tile is in memory.
-pub(in crate::http::pixels) fn try_native_frame<B>(
-    pixels: &PixelService,
-    request: &Request<B>,
-) -> Option<(HeaderMap, Bytes)> {
+pub(in crate::http::pixels) fn try_native_frame<B>(node: &Node, request: &Request<B>) -> Option<(HeaderMap, Bytes)> {
     let (token, rest) = request.uri().path().strip_prefix("/t/")?.split_once('/')?;
     let (link, Representation::DicomSeries(rest)) = SharedPath::parse(token.to_owned(), rest).ok()? else {
         return None;
     };
     let (uid, frame) = rest.strip_prefix("instances/")?.split_once("/frames/")?;
-    let ((_, object), frame, shared) = (Alias::of_uid(uid)?, number(frame)?, pixels.store.grants.cached_link(&link)?);
+    let ((_, object), frame, shared) = (Alias::of_uid(uid)?, number(frame)?, node.grants.cached_link(&link)?);
     let id = shared.material.as_str();
     // The router records the first frame of a viewing.
-    if !accepts_jpeg(request.headers()) || !pixels.store.accesses.has_viewing(id, shared.share.as_str()) {
+    if !accepts_jpeg(request.headers()) || !node.accesses.has_viewing(id, shared.share.as_str()) {
         return None;
     }
     let position = |opened: &OpenedSlide| {
@@ -147,7 +144,7 @@ pub(in crate::http::pixels) fn try_native_frame<B>(
         let (Content::Tiles(level), (column, row)) = (instance.content, instance.position(frame)?) else { return None };
         Some((level, column, row))
     };
-    let (tile, _) = pixels.engine.try_native(id, || pixels.store.readable(&shared.material), position)?;
+    let (tile, _) = node.pixels.try_native(id, || node.transfers.readable(&shared.material), position)?;
     let headers =
         HeaderMap::from_iter([(header::CONTENT_TYPE, FRAMES.content_type.clone()), (header::CACHE_CONTROL, CACHE)]);
     has_three_samples(&tile).then(|| (headers, FRAMES.body(&[redact_tile(tile, shared.hide)])))
@@ -176,7 +173,7 @@ pub(super) async fn profile(
     context: LinkRequest<'_>,
     opened: &Arc<OpenedSlide>,
 ) -> Result<Response, ImageRequestError> {
-    let profile = check_read(opened.blob(), context.pixels.engine.icc_profile(opened).await)?;
+    let profile = check_read(opened.blob(), context.node.pixels.icc_profile(opened).await)?;
     Ok(Multipart::new(media_type::UNKNOWN, "").respond(&[profile.ok_or_else(|| not_found("ICC profile"))?.into()]))
 }
 

@@ -151,7 +151,7 @@ async fn metadata(
     instances: Vec<Instance>,
     is_inline: bool,
 ) -> Result<Response, ImageRequestError> {
-    let (engine, shared) = (&context.pixels.engine, context.shared);
+    let (engine, shared) = (&context.node.pixels, context.shared);
     let (study, series) = (dicom::study_uid(shared), shared.alias.uid(object::SERIES));
     // A damaged profile must not hide the slide.
     let profile = engine.icc_profile(opened).await.ok().flatten().and_then(|profile| {

@@ -11,7 +11,7 @@ pub(super) use dicom_frames::try_native_frame;
 use super::{ImageRequestError, check_read, open_slide, reply, require_replica};
 use crate::{
     http::shared_bytes::{record_access, record_part},
-    pixel_route_state::PixelService,
+    node::Node,
     pixels::{ImageSpec, OpenedSlide, require_tissue},
 };
 use axum::{
@@ -34,7 +34,7 @@ const CACHE: HeaderValue = HeaderValue::from_static("private, max-age=50");
 /// A request whose link has been checked.
 #[derive(Clone, Copy)]
 pub(in crate::http) struct LinkRequest<'a> {
-    pub(in crate::http) pixels: &'a PixelService,
+    pub(in crate::http) node: &'a Node,
     pub(in crate::http) link: &'a SharedPath,
     pub(in crate::http) shared: &'a SharedMaterial,
     pub(in crate::http) request: &'a Parts,
@@ -61,14 +61,14 @@ pub(in crate::http) async fn respond(context: LinkRequest<'_>, representation: R
         headers.remove(header::ETAG);
         response
     });
-    reply(context.pixels, &context.request.uri, result).await
+    reply(context.node, &context.request.uri, result).await
 }
 
 impl LinkRequest<'_> {
     /// Fails if the policy does not give out the image.
     async fn open(self, selection: &Selection) -> Result<Arc<OpenedSlide>, ImageRequestError> {
         let opened =
-            open_slide(self.pixels, &require_replica(self.pixels, self.shared.material.as_str())?, selection).await?;
+            open_slide(self.node, &require_replica(self.node, self.shared.material.as_str())?, selection).await?;
         require_tissue(&opened.slide, self.shared.hide)?;
         Ok(opened)
     }
@@ -78,22 +78,22 @@ impl LinkRequest<'_> {
             ImageSpec::Associated { name, .. } => self.record_part(SlidePart::of_image(name)),
             _ => self.record_viewing(),
         }
-        check_read(opened.blob(), self.pixels.engine.image(opened, image, None).await)
+        check_read(opened.blob(), self.node.pixels.image(opened, image, None).await)
     }
 
     fn record_part(self, part: SlidePart) {
-        record_part(&self.pixels.store, self.shared, part, &self.request.extensions);
+        record_part(self.node, self.shared, part, &self.request.extensions);
     }
 
     fn record_viewing(self) {
-        record_access(&self.pixels.store, self.shared, AccessKind::View, &self.request.extensions);
+        record_access(self.node, self.shared, AccessKind::View, &self.request.extensions);
     }
 
     /// Returns this node's address for the client. The `Host` header of dicomweb-client lacks the port.
     fn base_url(self) -> String {
-        let (store, scheme) = (&self.pixels.store, Scheme::of(&self.request.extensions));
-        ClientAddresses { scheme, public: store.locator.public_urls(), contacted: None }
-            .address(&store.url)
+        let (node, scheme) = (&self.node, Scheme::of(&self.request.extensions));
+        ClientAddresses { scheme, public: node.store.locator.public_urls(), contacted: None }
+            .address(&node.store.url)
             .into_owned()
     }
 }

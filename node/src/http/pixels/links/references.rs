@@ -28,9 +28,10 @@ pub(super) async fn respond(context: LinkRequest<'_>) -> Result<Response, ImageR
     let opened = context.open(&Selection::default()).await?;
     let blob = Arc::clone(opened.blob());
     // References are of no use for a file that is given out only as tiles.
-    check_read(&blob, context.pixels.engine.overlay(&blob, shared.hide).await)?;
+    check_read(&blob, context.node.pixels.overlay(&blob, shared.hide).await)?;
     let read = Arc::clone(&opened);
-    let arrays = blocking(move || Ok(arrays(&read.slide))).await.map_err(|error| crate::disk::problem(&error))?;
+    let arrays =
+        blocking(move || Ok(arrays(&read.slide))).await.map_err(|error| crate::storage::disk::problem(&error))?;
     let arrays = check_read(&blob, arrays.map_err(|error| opened.problem(&error)))?;
     if arrays.first().is_none_or(|(level, _)| *level != 0) {
         let detail = format!(

@@ -2,8 +2,8 @@
 
 use super::{LinkRequest, not_found, redact_tile};
 use crate::{
-    http::pixels::{ColourParams, ImageRequestError, info, regions, selection::Selected, tiles},
-    pixels::{hidden, slide_info::PATH_SEGMENT},
+    http::pixels::{ColourParams, ImageRequestError, info, regions, tiles},
+    pixels::{hidden, selection::Selected, slide_info::PATH_SEGMENT},
 };
 use axum::{
     Json,
@@ -17,7 +17,7 @@ use microtome_slide::{Selection, redaction::visible_properties};
 use percent_encoding::utf8_percent_encode;
 
 pub(super) async fn respond(context: LinkRequest<'_>, rest: &str) -> Result<Response, ImageRequestError> {
-    let (LinkRequest { pixels, shared, .. }, parts) = (context, &mut context.request.clone());
+    let (LinkRequest { node, shared, .. }, parts) = (context, &mut context.request.clone());
     let Selected(selection) = Selected::from_request_parts(parts, &()).await?;
     let Query(ColourParams { icc }) = Query::from_request_parts(parts, &()).await?;
     if !shared.hide.is_nothing() && selection.image.is_some_and(|image| image > 0) {
@@ -33,20 +33,20 @@ pub(super) async fn respond(context: LinkRequest<'_>, rest: &str) -> Result<Resp
     let (id, headers) = (shared.material.as_str(), &HeaderMap::from_iter(accept));
     match rest.split_once('/').unwrap_or((rest, "")) {
         ("slide", "") => {
-            let description = describe(context, info::describe(pixels, id, &selection).await?, &selection);
+            let description = describe(context, info::describe(node, id, &selection).await?, &selection);
             Ok(([(header::CACHE_CONTROL, "no-store")], Json(description)).into_response())
         }
-        ("icc", "") => info::profile(pixels, id, &selection, headers).await,
-        ("associated", name) if shared.hide.is_nothing() => info::image(pixels, id, name, icc, headers)
-            .await
-            .inspect(|_| context.record_part(SlidePart::of_image(name))),
+        ("icc", "") => info::profile(node, id, &selection, headers).await,
+        ("associated", name) if shared.hide.is_nothing() => {
+            info::image(node, id, name, icc, headers).await.inspect(|_| context.record_part(SlidePart::of_image(name)))
+        }
         ("region", "") => {
             let Query(params) = Query::from_request_parts(parts, &()).await?;
-            regions::serve_region(pixels, id, params, &selection, headers).await.inspect(|_| context.record_viewing())
+            regions::serve_region(node, id, params, &selection, headers).await.inspect(|_| context.record_viewing())
         }
         ("tiles", tile) => {
             let (parts, body) =
-                tiles::serve_tile(pixels, &format!("/tiles/{id}/{tile}"), icc, &selection, headers).await?.into_parts();
+                tiles::serve_tile(node, &format!("/tiles/{id}/{tile}"), icc, &selection, headers).await?.into_parts();
             let tile = axum::body::to_bytes(body, usize::MAX)
                 .await
                 .map_err(|error| Problem::new(Code::Internal, error.to_string()))?;

@@ -1,0 +1,4 @@
+//! Who may read, as the coordinators have said, and who has read.
+
+pub(crate) mod access_log;
+pub(crate) mod grant_cache;

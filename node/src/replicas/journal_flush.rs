@@ -1,0 +1,26 @@
+//! Flushes the journal of small replicas in the background.
+
+use super::store::ReplicaStore;
+use crate::spawn_helpers::blocking;
+use std::{sync::Arc, time::Duration};
+
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
+const RETRY_DELAY: Duration = Duration::from_secs(10);
+
+/// Flushes the journal when it is due, until the node stops.
+pub(crate) async fn run(store: Arc<ReplicaStore>) {
+    let mut pause = POLL_INTERVAL;
+    while store.stop.run_until_cancelled(tokio::time::sleep(pause)).await.is_some() {
+        let has_failed = store.blobs.is_journal_flush_due() && !flush(&store).await;
+        pause = if has_failed { RETRY_DELAY } else { POLL_INTERVAL };
+    }
+}
+
+/// Returns whether it has succeeded.
+pub(crate) async fn flush(store: &Arc<ReplicaStore>) -> bool {
+    let store = Arc::clone(store);
+    let flushed = blocking(move || store.blobs.flush_journal()).await;
+    flushed
+        .inspect_err(|error| tracing::warn!(%error, "cannot flush the journal; it keeps the new small files"))
+        .is_ok()
+}

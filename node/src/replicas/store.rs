@@ -1,0 +1,60 @@
+//! The node's replicas, and its connection to the coordinators that assign them.
+
+use super::material_locator::Locator;
+use crate::storage::{
+    blobs::Blobs,
+    disk::{self, DataLayout, DiskSpace},
+    identity::Identity,
+};
+use microtome_client::{Client, ClientError};
+use microtome_proto::{MaterialId, NodeId, internal::ReplicaReport};
+use microtome_server::CallCombiner;
+use parking_lot::Mutex;
+use std::{
+    collections::HashSet,
+    sync::{Arc, atomic::AtomicBool},
+};
+use tokio_util::{sync::CancellationToken, task::TaskTracker};
+
+pub(crate) struct ReplicaStore {
+    pub(crate) identity: Identity,
+    /// Base URL for clients and other nodes.
+    pub(crate) url: String,
+    /// Paths in the data folder.
+    pub(crate) layout: DataLayout,
+    /// Free space accounting.
+    pub(crate) space: Arc<DiskSpace>,
+    /// Complete replicas.
+    pub(crate) blobs: Blobs,
+    /// Set when the disk differs from the cluster state, so that the inventory is reported again.
+    pub(crate) inventory_outdated: AtomicBool,
+    /// Failed replicas that have not been reported yet.
+    pub(crate) unreported_failures: Mutex<HashSet<MaterialId>>,
+    pub(crate) report_combiner: CallCombiner<(MaterialId, ReplicaReport), Result<(), ClientError>>,
+    /// Locates materials on other nodes.
+    pub(crate) locator: Locator,
+    /// API client that authenticates with a server token.
+    pub(crate) client: Client,
+    /// Cancelled when the node stops.
+    pub(crate) stop: CancellationToken,
+    /// Background tasks that must finish before the process exits.
+    pub(crate) tasks: TaskTracker,
+}
+
+impl ReplicaStore {
+    /// The node's id; `None` before it was first registered.
+    pub(crate) fn id(&self) -> Option<NodeId> {
+        self.identity.node()
+    }
+
+    /// Whether the local replica is an upload part. Users cannot read parts.
+    pub(crate) fn is_upload_part(&self, id: &MaterialId) -> bool {
+        self.blobs.get(id).is_some_and(|blob| blob.manifest().replica.is_partial())
+    }
+
+    /// Empties the trash in the background.
+    pub(crate) fn empty_trash(&self) {
+        let layout = self.layout.clone();
+        drop(self.tasks.spawn_blocking(move || disk::empty_trash(&layout)));
+    }
+}

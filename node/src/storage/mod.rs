@@ -1,0 +1,8 @@
+//! The data folder: complete and incomplete replicas with their hashes, and free space. It makes no requests.
+
+pub(crate) mod blobs;
+pub(crate) mod disk;
+pub(crate) mod hard_link_import;
+pub(crate) mod identity;
+pub(crate) mod incoming;
+pub(crate) mod read_activity;

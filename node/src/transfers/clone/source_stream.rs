@@ -1,0 +1,52 @@
+//! Reads leaves and data from a clone's source, which is another node or an archive.
+
+use crate::{archive::ArchiveError, transfers::Transfers};
+use bytes::Bytes;
+use futures_util::{
+    StreamExt as _, TryStreamExt as _,
+    stream::{self, BoxStream},
+};
+use microtome_client::{ByteStream, ClientError};
+use microtome_proto::{MaterialId, internal::ARCHIVE_SOURCE_PREFIX};
+use std::{ops::Range, time::Duration};
+
+/// Timeout for the start of a node's response.
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Unverified bytes.
+pub(super) type SourceStream = BoxStream<'static, Result<Bytes, SourceError>>;
+
+#[derive(Debug, thiserror::Error)]
+pub(super) enum SourceError {
+    #[error(transparent)]
+    Node(#[from] ClientError),
+    #[error(transparent)]
+    Archive(#[from] ArchiveError),
+    #[error("the response has the wrong range")]
+    WrongRange,
+}
+
+pub(super) async fn leaves(transfers: &Transfers, source: &str, id: &MaterialId) -> Result<SourceStream, SourceError> {
+    Ok(match source.strip_prefix(ARCHIVE_SOURCE_PREFIX) {
+        Some(name) => transfers.archives.leaves(name, id).await?.err_into().boxed(),
+        None => chunks(transfers.store.client.with_deadline(RESPONSE_TIMEOUT).leaves(source, id).await?),
+    })
+}
+
+pub(super) async fn data(
+    transfers: &Transfers,
+    source: &str,
+    id: &MaterialId,
+    range: Range<u64>,
+) -> Result<SourceStream, SourceError> {
+    if let Some(name) = source.strip_prefix(ARCHIVE_SOURCE_PREFIX) {
+        return Ok(stream::iter([Ok(transfers.archives.data(name, id, range).await?)]).boxed());
+    }
+    let response = transfers.store.client.with_deadline(RESPONSE_TIMEOUT).data(source, id, range.clone()).await?;
+    if response.offset() == Some(range.start) { Ok(chunks(response)) } else { Err(SourceError::WrongRange) }
+}
+
+fn chunks(response: ByteStream) -> SourceStream {
+    stream::try_unfold(response, |mut response| async { Ok(response.chunk().await?.map(|chunk| (chunk, response))) })
+        .boxed()
+}

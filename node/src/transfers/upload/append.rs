@@ -1,0 +1,147 @@
+//! Appends the body of a PATCH request to an upload.
+
+use super::{
+    body::{self, BodyBuffers, UploadBody},
+    checksum::DeclaredChecksum,
+    no_space,
+    state::{Upload, WriterState, taken_over},
+    write_pipeline,
+};
+use crate::{
+    spawn_helpers::{blocking, in_task},
+    storage::disk,
+    transfers::Transfers,
+};
+use microtome_proto::{Code, Problem, limits::MATERIAL_SIZE_MAX};
+use std::sync::Arc;
+
+/// Header values of a PATCH request.
+#[derive(Debug)]
+pub(crate) struct AppendParams {
+    /// `Upload-Offset`.
+    pub(crate) offset: u64,
+    /// `Upload-Length`, if present.
+    pub(crate) size: Option<u64>,
+    /// `Upload-Checksum`.
+    pub(crate) checksum: DeclaredChecksum,
+}
+
+/// The state of an upload after a request.
+#[derive(Debug)]
+pub(crate) struct Appended {
+    /// The number of durable bytes.
+    pub(crate) offset: u64,
+    /// Whether the upload is complete, and the coordinators have recorded its replica.
+    pub(crate) is_recorded: bool,
+}
+
+impl Upload {
+    /// Appends a request body. The data of an interrupted body is kept unless it has a checksum. The last byte completes
+    /// the upload.
+    ///
+    /// # Errors
+    /// - `offset_mismatch` and `checksum_mismatch` leave the upload unchanged.
+    /// - `hash_mismatch` and `refused_by_check` abort it.
+    /// - `locked` if a newer request took over.
+    /// - `too_large`, `not_checked`, `no_space` and other disk errors.
+    pub(crate) async fn append(
+        self: &Arc<Self>,
+        transfers: &Arc<Transfers>,
+        params: AppendParams,
+        body: UploadBody,
+    ) -> Result<Appended, Problem> {
+        let (filler, buffers) = body::buffers(params.offset, params.size.unwrap_or_else(|| self.size()));
+        let (upload, owner) = (Arc::clone(self), Arc::clone(transfers));
+        let writing =
+            in_task(&transfers.store.tasks, async move { upload.write_buffers(&owner, params, buffers).await });
+        tokio::join!(filler.run(body), writing).1
+    }
+
+    async fn write_buffers(
+        self: &Arc<Self>,
+        transfers: &Arc<Transfers>,
+        params: AppendParams,
+        mut buffers: BodyBuffers,
+    ) -> Result<Appended, Problem> {
+        let offset = params.offset;
+        if offset < self.durable() {
+            return Err(self.mismatch(offset, self.durable()));
+        }
+        if !self.wait_for_check().await {
+            let detail = format!("{} was received completely and is being checked", self.spec().replica.material);
+            return Err(Problem::new(Code::Locked, detail));
+        }
+        self.idle.touch();
+        let lease = self.leases.acquire(buffers.last_received(), params.checksum == DeclaredChecksum::Absent);
+        let mut state = self.lock().await?;
+        if lease.is_revoked() {
+            return Err(taken_over());
+        }
+        if matches!(*state, WriterState::Unopened)
+            && self.may_use_journal(transfers, &params)
+            && let Some(blob) = self.receive_small(transfers, &lease, &mut buffers).await
+        {
+            let is_recorded = self.report_published(transfers, &mut state, blob.manifest().blake3.clone()).await?;
+            return Ok(Appended { offset: self.size(), is_recorded });
+        }
+        let current = self.open(&mut state).await?.offset();
+        if offset != current {
+            return Err(self.mismatch(offset, current));
+        }
+        if let Some(size) = params.size {
+            self.set_size(&mut state, size).await?;
+        }
+        self.open(&mut state).await?;
+        let WriterState::Open(writer) = std::mem::replace(&mut *state, WriterState::Unopened) else {
+            return Err(Problem::new(Code::Internal, "the upload is not open"));
+        };
+        let (writer, ended) =
+            write_pipeline::receive(self, &lease, &transfers.store.stop, writer, &params.checksum, buffers).await;
+        self.idle.touch();
+        if self.is_size_deferred() {
+            self.reservation.set_left(0);
+        }
+        if let Some(writer) = writer {
+            *state = WriterState::Open(writer);
+        }
+        ended?;
+        let writer = self.open(&mut state).await?;
+        let offset = writer.offset();
+        if writer.is_complete() {
+            return Ok(Appended { offset, is_recorded: self.complete(transfers, &mut state).await? });
+        }
+        self.make_folder_durable().await?;
+        Ok(Appended { offset, is_recorded: false })
+    }
+
+    /// Sets the size of a deferred-length upload. The writer must be reopened, because hashing depends on the size. All
+    /// received data is durable at this point.
+    async fn set_size(self: &Arc<Self>, state: &mut WriterState, size: u64) -> Result<(), Problem> {
+        let offset = self.open(state).await?.offset();
+        if !self.is_size_deferred() {
+            if size == self.size() {
+                return Ok(());
+            }
+            let detail = format!("the upload's length is {} bytes and cannot be changed to {size}", self.size());
+            return Err(Problem::new(Code::BadRequest, detail));
+        }
+        if size > MATERIAL_SIZE_MAX {
+            return Err(Problem::new(
+                Code::TooLarge,
+                format!("{size} bytes is too large: a material has at most {MATERIAL_SIZE_MAX}"),
+            ));
+        }
+        if size < offset {
+            let detail = format!("Upload-Length is {size}, but {offset} bytes have already been received");
+            return Err(Problem::new(Code::BadRequest, detail));
+        }
+        self.reservation.raise_to(size - offset).map_err(|error| no_space(&error))?;
+        *state = WriterState::Unopened;
+        let upload = Arc::clone(self);
+        let stored = blocking(move || upload.incoming.set_size(size)).await;
+        if stored.is_err() {
+            self.reservation.set_left(0);
+        }
+        stored.map_err(|error| disk::problem(&error))
+    }
+}
