@@ -2,6 +2,8 @@
 //!
 //! It handles failover between servers, retries, redirects, and resumable uploads and downloads. It knows nothing about
 //! placement: any server either handles a request or redirects it.
+//!
+//! [`Client`] has a method for each request. With the feature `transfer`, the module of that name moves many files.
 
 #![warn(missing_docs)]
 #![cfg_attr(test, allow(clippy::unwrap_used, clippy::expect_used, clippy::panic))]
@@ -13,6 +15,7 @@ mod audit;
 mod backoff;
 mod client;
 mod cluster_administration;
+mod compat;
 mod credentials;
 mod download;
 mod error;
@@ -43,6 +46,7 @@ mod upload_journal;
 mod upload_source;
 
 pub use client::{Client, TokenSource};
+pub use compat::*;
 pub use credentials::{Credential, Credentials};
 pub use download::Downloaded;
 pub use error::ClientError;
@@ -56,11 +60,3 @@ pub use tls::TlsConfig;
 pub use upload::{Progress, Upload};
 pub use upload_journal::{FileKey, Journal, state_folder};
 pub use upload_source::{FileSource, Source, WrongHash};
-
-#[doc(hidden)]
-#[deprecated(note = "renamed to `Client`")]
-pub type Cluster = Client;
-
-#[doc(hidden)]
-#[deprecated(note = "renamed to `TlsConfig`")]
-pub type Encryption = TlsConfig;

@@ -26,18 +26,6 @@ impl Client {
         self.send_json(&generated_requests::show_space(name)).await
     }
 
-    #[doc(hidden)]
-    #[deprecated(note = "renamed to `put_space`")]
-    pub async fn describe_space(&self, name: &str, description: &PatchSpace) -> Result<Space, ClientError> {
-        self.put_space(name, description).await
-    }
-
-    #[doc(hidden)]
-    #[deprecated(note = "renamed to `delete_space`")]
-    pub async fn forget_space(&self, name: &str) -> Result<(), ClientError> {
-        self.delete_space(name).await
-    }
-
     /// `PUT /v1/spaces/{space}`: creates a space or replaces its settings.
     ///
     /// # Errors

@@ -2,11 +2,13 @@
 //! cluster towards the desired state.
 //!
 //! From the outside in:
+//! - `startup` puts the parts together, as `config` says.
 //! - `http` serves the API.
 //! - `control` runs the leader's control loop.
 //! - `login` verifies passwords.
-//! - `changes` broadcasts changes to event listeners.
+//! - [`backup`] writes and restores backups, and [`join`] lets a new machine in.
 //! - `raft` replicates commands through the log.
+//! - `change_broadcast` passes the changes to event listeners.
 //! - `store` persists the log, the state and snapshots.
 //! - [`core`] makes all decisions and depends on none of the others.
 

@@ -181,7 +181,7 @@ pub(crate) fn open(
     let damage = RepairContext::default();
     metrics.register(|registry| {
         registry.register("damaged_reads", "Reads that found damaged data", damage.damaged_reads());
-        registry.register("mended_groups", "Damaged 16 KiB groups that were repaired", damage.repaired_groups());
+        registry.register("repaired_groups", "Damaged 16 KiB groups that were repaired", damage.repaired_groups());
     });
     let (min, max) = OPEN_REPLICAS;
     // Replicas get a quarter of the file descriptors, connections get half.

@@ -88,7 +88,7 @@ groups:
   - name: microtome-replicas
     rules:
       - alert: MicrotomeUnderReplicated
-        expr: max by (job) (microtome_healing_materials) > 0
+        expr: max by (job) (microtome_under_replicated_materials) > 0
         for: 1h
         labels: { severity: warning }
         annotations:
@@ -105,7 +105,7 @@ groups:
 
       # Each upload has one replica until it is cloned, so this requires that nothing is being cloned.
       - alert: MicrotomeSingleReplica
-        expr: max by (job) (microtome_healing_single_copy) > 0 and max by (job) (microtome_healing_copies) == 0
+        expr: max by (job) (microtome_single_replica_materials) > 0 and max by (job) (microtome_repair_clones) == 0
         for: 15m
         labels: { severity: critical }
         annotations:
@@ -113,7 +113,7 @@ groups:
           description: "One more failure loses them. Start or add a node with free space."
 
       - alert: MicrotomeDamageNotRepaired
-        expr: microtome_damaged_copies > 0
+        expr: microtome_damaged_replicas > 0
         for: 30m
         labels: { severity: critical }
         annotations:

@@ -95,11 +95,11 @@ tests:
   - name: a repair that makes progress, then stops
     interval: 1m
     input_series:
-      - { series: 'microtome_healing_materials{job="microtome", instance="c1"}', values: 5x70 }
+      - { series: 'microtome_under_replicated_materials{job="microtome", instance="c1"}', values: 5x70 }
       - { series: 'microtome_materials_misplaced{job="microtome", instance="c1"}', values: 5x70 }
-      - { series: 'microtome_healing_single_copy{job="microtome", instance="c1"}', values: 5x70 }
-      - { series: 'microtome_healing_copies{job="microtome", instance="c1"}', values: 2x29 0x40 }
-      - { series: 'microtome_damaged_copies{job="microtome", instance="n1"}', values: 1x70 }
+      - { series: 'microtome_single_replica_materials{job="microtome", instance="c1"}', values: 5x70 }
+      - { series: 'microtome_repair_clones{job="microtome", instance="c1"}', values: 2x29 0x40 }
+      - { series: 'microtome_damaged_replicas{job="microtome", instance="n1"}', values: 1x70 }
     promql_expr_test:
       - { expr: *firing, eval_time: 29m, exp_samples: [] }
       - expr: *firing

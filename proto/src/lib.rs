@@ -15,6 +15,7 @@ pub mod backup;
 pub mod batch;
 pub mod capacity;
 pub mod cluster;
+mod compat;
 pub mod event;
 pub mod evidence;
 pub mod grant;
@@ -49,15 +50,11 @@ pub mod tls;
 pub mod token;
 pub mod tus;
 
+#[expect(deprecated)]
+pub use compat::operation;
 pub use ids::{
     BatchId, CaseId, ClusterId, CoordinatorId, Generation, InvitationId, MaterialId, NodeId, PipelineId, RunId,
     ScheduleId, SessionId, ShareId, TeamId, UserId,
 };
 pub use problem::{Code, Problem};
 pub use time::Timestamp;
-
-#[doc(hidden)]
-#[deprecated(note = "renamed to `node_operation`")]
-pub mod operation {
-    pub use crate::node_operation::*;
-}

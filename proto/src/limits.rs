@@ -1,5 +1,7 @@
 //! Limits on external input. Names include the unit.
 
+pub use crate::compat::limits::*;
+
 /// Longest name of a material, a node or a run, in bytes of UTF-8.
 pub const NAME_LEN_MAX: usize = 255;
 /// Longest key under which a space serves a file, in bytes of UTF-8.
@@ -178,19 +180,3 @@ pub const ANNOTATIONS_MAX: u64 = 500_000;
 pub const ANNOTATIONS_LEN_MAX: u64 = 128 << 20;
 /// Bytes of replaced annotations that are kept for a material. The oldest are dropped first.
 pub const ANNOTATION_HISTORY_LEN_MAX: u64 = 16 << 20;
-
-#[doc(hidden)]
-#[deprecated(note = "renamed to `BATCH_FAILURES_LISTED_MAX`")]
-pub const BATCH_FAILURES_TOLD_MAX: usize = BATCH_FAILURES_LISTED_MAX;
-
-#[doc(hidden)]
-#[deprecated(note = "renamed to `CHECK_STATUSES_MAX`")]
-pub const CHECKS_TOLD_MAX: usize = CHECK_STATUSES_MAX;
-
-#[doc(hidden)]
-#[deprecated(note = "renamed to `CHECK_STATUS_LEN_MAX`")]
-pub const CHECK_TOLD_LEN_MAX: usize = CHECK_STATUS_LEN_MAX;
-
-#[doc(hidden)]
-#[deprecated(note = "renamed to `MATERIALS_LISTED_MAX`")]
-pub const MATERIALS_TOLD_MAX: usize = MATERIALS_LISTED_MAX;

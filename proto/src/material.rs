@@ -1,5 +1,7 @@
 //! Materials (stored files) and their replicas.
 
+pub use crate::compat::material::*;
+
 use crate::limits::{
     FILE_KEY_LEN_MAX, FILE_KEY_PATTERN, LIFE_S_MAX, MATERIAL_SIZE_MAX, MEDIA_TYPE_LEN_MAX, MEDIA_TYPE_PATTERN,
     METADATA_ENTRIES_MAX, NAME_LEN_MAX, NAME_PATTERN, POPULATION_MAX,
@@ -318,16 +320,6 @@ pub struct PatchMaterial {
 /// Fails if the value has the wrong type.
 pub fn deserialize_present<'de, T: Deserialize<'de>, D: Deserializer<'de>>(value: D) -> Result<Option<T>, D::Error> {
     T::deserialize(value).map(Some)
-}
-
-#[doc(hidden)]
-#[deprecated(note = "renamed to `StorageOptions`")]
-pub type Terms = StorageOptions;
-
-#[doc(hidden)]
-#[deprecated(note = "renamed to `deserialize_present`")]
-pub fn given<'de, T: Deserialize<'de>, D: Deserializer<'de>>(value: D) -> Result<Option<T>, D::Error> {
-    deserialize_present(value)
 }
 
 #[cfg(test)]

@@ -121,12 +121,6 @@ pub struct ScrubReport {
 }
 
 impl NodeReport {
-    #[doc(hidden)]
-    #[deprecated(note = "renamed to `available_bytes`")]
-    pub fn room(&self) -> u64 {
-        self.available_bytes()
-    }
-
     /// Returns the bytes available for new replicas.
     pub fn available_bytes(&self) -> u64 {
         if self.disk_full {

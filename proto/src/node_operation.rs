@@ -1,6 +1,8 @@
 //! Administrative operations and their results: `POST /v1/nodes/{id}/{cordon|uncordon|drain|remove}` and `POST
 //! /v1/cluster/rebalance`.
 
+pub use crate::compat::node_operation::*;
+
 use crate::{
     MaterialId, NodeId, Timestamp,
     node::{Lifecycle, Scheduling},
@@ -228,22 +230,6 @@ pub struct NodeLevel {
     pub used_then: f64,
 }
 
-#[doc(hidden)]
-#[deprecated(note = "renamed to `OperationOptions`")]
-pub type How = OperationOptions;
-
-#[doc(hidden)]
-#[deprecated(note = "renamed to `NodeOperationResult`")]
-pub type Operated = NodeOperationResult;
-
-#[doc(hidden)]
-#[deprecated(note = "renamed to `RemovalImpact`")]
-pub type Departure = RemovalImpact;
-
 /// Deprecated name of [`UnplacedReason`]. A re-export, because variants cannot be imported through a type alias.
 #[doc(hidden)]
 pub use UnplacedReason as NoPlace;
-
-#[doc(hidden)]
-#[deprecated(note = "renamed to `RebalanceResult`")]
-pub type Rebalanced = RebalanceResult;

@@ -10,6 +10,7 @@ mod network_endpoint;
 mod sandbox_paths;
 mod space_limits;
 
+pub use crate::compat::pipeline::*;
 pub use environment::{ENVIRONMENT, EnvironmentFormat, Layer, SOURCE_HASH_LEN_MAX};
 pub use installation::{CheckPipeline, InstallPipeline, NewPipeline, PipelineCheck};
 pub use manifest::{
@@ -107,10 +108,6 @@ pub fn has_new_keys(result: &serde_json::Value) -> bool {
 pub fn installed_id(text: &str) -> Option<PipelineId> {
     text.parse().ok()
 }
-
-#[doc(hidden)]
-#[deprecated(note = "renamed to `DeclaredOutput`")]
-pub type MadeFile = DeclaredOutput;
 
 /// Fills in missing parameters with the defaults from the parameter schema.
 pub fn with_defaults(parameters: &serde_json::Value, schema: &serde_json::Value) -> serde_json::Value {

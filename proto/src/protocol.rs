@@ -4,6 +4,8 @@
 //! Adjacent versions are compatible, and so are all that this release supports, which allows rolling upgrades. New kinds
 //! of log entries are not written until all coordinators support them.
 
+pub use crate::compat::protocol::*;
+
 /// The protocol of version 0.1.0. Assumed for servers that do not report one.
 pub const FIRST: u32 = 1;
 /// Adds concatenated uploads.
@@ -39,18 +41,4 @@ pub const fn work_together(one: u32, other: u32) -> bool {
 /// adjacent one. Heartbeats and a coordinator's status have the true version.
 pub const fn for_handshake(own: u32) -> u32 {
     if own == PROTOCOL { OLDEST_SUPPORTED + 1 } else { own }
-}
-
-#[doc(hidden)]
-#[deprecated(note = "renamed to `ACCOUNTS_AND_SPACES`")]
-pub const BELONGING: u32 = ACCOUNTS_AND_SPACES;
-
-#[doc(hidden)]
-#[deprecated(note = "renamed to `CLUSTERED_IDS`")]
-pub const NEIGHBOURS: u32 = CLUSTERED_IDS;
-
-#[doc(hidden)]
-#[deprecated(note = "renamed to `default_version`")]
-pub const fn untold() -> u32 {
-    default_version()
 }

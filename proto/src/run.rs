@@ -1,5 +1,7 @@
 //! Runs: executions of a pipeline on the node that holds the inputs.
 
+pub use crate::compat::run::*;
+
 use crate::limits::{
     FILE_KEY_LEN_MAX, NAME_LEN_MAX, NAME_PATTERN, NOTIFY_MAX, PRIORITY_MAX, RUN_INPUTS_MAX, RUN_PARTS_MAX,
 };
@@ -243,10 +245,6 @@ pub fn empty_object() -> serde_json::Value {
 fn is_default<T: Default + PartialEq>(value: &T) -> bool {
     *value == T::default()
 }
-
-#[doc(hidden)]
-#[deprecated(note = "renamed to `Shard`")]
-pub type Share = Shard;
 
 /// What becomes of a material's results when it is trashed or deleted. Includes the results of results.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]

@@ -1,5 +1,7 @@
 //! Spaces: shared collections of files with access control.
 
+pub use crate::compat::space::*;
+
 use crate::{
     MaterialId, TeamId, Timestamp, UserId,
     ids::ID_LEN_MAX,
@@ -312,10 +314,6 @@ impl Condition {
         }
     }
 }
-
-#[doc(hidden)]
-#[deprecated(note = "renamed to `SpaceSettings`")]
-pub type DescribeSpace = SpaceSettings;
 
 #[cfg(test)]
 mod tests {

@@ -3,6 +3,8 @@
 //! A server with a certificate accepts plain HTTP and TLS on the same port, so any of its URLs can be converted with
 //! [`to_https`].
 
+pub use crate::compat::tls::*;
+
 use std::{borrow::Cow, fmt, path::PathBuf, str::FromStr};
 
 const PLAIN: &str = "http://";
@@ -102,12 +104,6 @@ pub fn to_https(url: &str) -> Cow<'_, str> {
     let has_port = authority.rsplit_once(':').is_some_and(|(_, port)| !port.ends_with(']'));
     let port = if has_port { "" } else { PLAIN_PORT };
     Cow::Owned(format!("https://{authority}{port}{path}"))
-}
-
-#[doc(hidden)]
-#[deprecated(note = "renamed to `to_https`")]
-pub fn lifted(url: &str) -> Cow<'_, str> {
-    to_https(url)
 }
 
 #[cfg(test)]

@@ -19,6 +19,7 @@
 mod archive;
 mod channels;
 mod codec;
+mod compat;
 mod decoded_piece_cache;
 pub mod deep_zoom;
 mod edge_interpolation;

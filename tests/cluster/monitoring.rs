@@ -62,7 +62,8 @@ fn metric_names(text: &str) -> BTreeSet<&str> {
 async fn servers_report_every_metric_that_the_dashboard_and_the_rules_use() {
     let (mut cluster, token) = start().await;
     let (leader, node) = (cluster.coordinators[0].url.clone(), cluster.nodes[0].url.clone());
-    let healthy = [r#"replicas{state="verified"} 2"#, r#"replicas{state="receiving"} 1"#, "healing_materials 0"];
+    let healthy =
+        [r#"replicas{state="verified"} 2"#, r#"replicas{state="receiving"} 1"#, "under_replicated_materials 0"];
     wait_for_samples(&cluster, &leader, &token, &healthy).await;
     wait_for_samples(&cluster, &node, &token, &["stored_bytes 1000", "stored_replicas 1", "run_slots 2"]).await;
 
@@ -86,7 +87,7 @@ async fn servers_report_every_metric_that_the_dashboard_and_the_rules_use() {
     let id = text.split(r#"microtome_node_up{node=""#).find(|rest| rest.lines().next().unwrap().contains("node-1"));
     let down = format!(r#"node_up{{node="{}",name="node-1"}} 0"#, id.unwrap().split('"').next().unwrap());
     let degraded =
-        [&down, r#"replicas{state="verified"} 1"#, r#"replicas{state="offline"} 1"#, "healing_single_copy 1"];
+        [&down, r#"replicas{state="verified"} 1"#, r#"replicas{state="offline"} 1"#, "single_replica_materials 1"];
     wait_for_samples(&cluster, &leader, &token, &degraded).await;
 }
 

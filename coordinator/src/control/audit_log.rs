@@ -14,14 +14,13 @@ use crate::core::{
         records::{AuditFile, EntrySpan, UnfinishedFolders},
     },
     command::Command,
+    compat::since,
     materials::{records::Materials, spec::MaterialSpec},
     nodes::records::Nodes,
     placement::node_preference::NodePreference,
     state::reader::{StateError, StateReader, TableReader as _},
 };
-use microtome_proto::{
-    Code, MaterialId, Problem, audit::ChainedEntry, material::StorageOptions, node::Lifecycle, protocol, tus,
-};
+use microtome_proto::{Code, MaterialId, Problem, audit::ChainedEntry, material::StorageOptions, node::Lifecycle, tus};
 use reqwest::{Method, header};
 use std::{
     sync::Arc,
@@ -72,7 +71,7 @@ impl Control {
     }
 
     async fn add_due_entries(self: &Arc<Self>) -> Result<(), Problem> {
-        if self.group.protocol() >= protocol::GRANTS && self.read_audit(lacks_older_entries)? {
+        if self.group.protocol() >= since::AUDIT_CHAIN && self.read_audit(lacks_older_entries)? {
             let older = self.scan(|snapshot| older_entries(snapshot.view)).await.map_err(|error| unreadable(&error))?;
             self.propose_audit(AuditCommand::ChainOlderEntries { older }).await?;
         }

@@ -7,6 +7,7 @@
 use super::{Control, reservations::ReserveError, unreadable};
 use crate::core::{
     command::{Actor, Command},
+    compat::since,
     idempotency::{RequestRecord, Requests},
     materials::{
         commands::NewUpload,
@@ -31,7 +32,6 @@ use microtome_proto::{
     internal::S3Checksums,
     material::Origin,
     node::{Candidate, Lifecycle},
-    protocol,
 };
 
 /// Maximum number of nodes tried per upload.
@@ -151,7 +151,7 @@ impl Control {
     /// Generates a material id. Returns `None` while coordinators of the previous version, which only support
     /// sequential ids, remain.
     pub(super) fn generate_material_id(&self) -> Option<MaterialId> {
-        let is_supported = self.group.protocol() >= protocol::RECOVERY;
+        let is_supported = self.group.protocol() >= since::RANDOM_IDS;
         is_supported.then(|| MaterialId::from_random(Timestamp::now(), rand::random()))
     }
 

@@ -8,6 +8,7 @@ use crate::core::{
     apply::apply,
     cluster::records::Meta,
     command::{Actor, Command, Proposal},
+    compat::since,
     materials::{records::Materials, tombstones::DeletedMaterials},
     nodes::records::Nodes,
     outcome::Outcome,
@@ -151,14 +152,17 @@ impl Control {
     }
 
     /// Requests new inventories the first time this coordinator leads, if nodes may have replicas newer than the
-    /// cluster state. That is the case after a restore, and after an upgrade to [`protocol::GRANTS`], before which
+    /// cluster state. That is the case after a restore, and after an upgrade to [`since::VERSIONED_DESCRIPTIONS`], before which
     /// descriptions had no holds.
     pub(super) fn request_inventories_once(&self) -> Result<(), StateError> {
-        if self.has_requested_inventories.load(Ordering::Relaxed) || self.group.protocol() < protocol::GRANTS {
+        if self.has_requested_inventories.load(Ordering::Relaxed)
+            || self.group.protocol() < since::VERSIONED_DESCRIPTIONS
+        {
             return Ok(());
         }
         // A new cluster starts with the first protocol.
-        let is_upgraded = self.protocol_at_start > protocol::FIRST && self.protocol_at_start < protocol::GRANTS;
+        let is_upgraded =
+            self.protocol_at_start > protocol::FIRST && self.protocol_at_start < since::VERSIONED_DESCRIPTIONS;
         let meta = self.group.read(|view| view.get_record::<Meta>(&()))?.unwrap_or_default();
         if is_upgraded || meta.awaits_review() || meta.was_restored_recently(Timestamp::now()) {
             self.request_all_inventories()?;

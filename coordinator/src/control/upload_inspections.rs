@@ -3,6 +3,7 @@
 use super::{Control, leader_timer::LeaderTimer};
 use crate::core::{
     command::Command,
+    compat::since,
     materials::{
         pending_inspections::is_pending,
         records::{Materials, PendingInspections},
@@ -10,7 +11,7 @@ use crate::core::{
     state::reader::TableReader as _,
 };
 use futures_util::{StreamExt as _, stream};
-use microtome_proto::{MaterialId, internal::Inspection, protocol};
+use microtome_proto::{MaterialId, internal::Inspection};
 use rand::seq::IndexedRandom as _;
 use std::{sync::Arc, time::Duration};
 use tokio_util::sync::CancellationToken;
@@ -57,7 +58,7 @@ async fn inspect_older_images(control: &Control, stop: &CancellationToken) {
     let mut timer = LeaderTimer::every(POLL_INTERVAL);
     let (mut after, mut has_found_any) = (None, false);
     while timer.tick(&control.group, stop).await {
-        if control.group.protocol() < protocol::GRANTS {
+        if control.group.protocol() < since::TISSUE_INSPECTIONS {
             continue;
         }
         let records = control.group.read(|view| {
@@ -82,7 +83,7 @@ async fn inspect_all(control: &Control, pending: Vec<MaterialId>) {
     let calls = stream::iter(pending).map(|id| inspect(control, id)).buffer_unordered(CONCURRENT_CALLS);
     let (mut contents, mut shows_tissue) = (Vec::new(), Vec::new());
     for (id, inspection) in calls.filter_map(std::future::ready).collect::<Vec<_>>().await {
-        let shows = inspection.shows_tissue.filter(|_| control.group.protocol() >= protocol::GRANTS);
+        let shows = inspection.shows_tissue.filter(|_| control.group.protocol() >= since::TISSUE_INSPECTIONS);
         shows_tissue.extend(shows.map(|shows| (id.clone(), shows)));
         contents.push((id, inspection.content));
     }

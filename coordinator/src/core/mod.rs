@@ -25,7 +25,7 @@ pub mod audit;
 pub mod batches;
 pub mod cluster;
 pub mod command;
-mod command_protocol;
+pub(crate) mod compat;
 pub mod concatenation;
 pub(crate) mod grants;
 pub mod idempotency;

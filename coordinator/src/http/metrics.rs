@@ -103,11 +103,11 @@ fn add_replicas(gauges: &mut Gauges<'_>, nodes: &[NodeStatistics], pending: &Pen
 }
 
 fn add_repair(gauges: &mut Gauges<'_>, healing: &Healing) {
-    gauges.add("healing_materials", "Under-replicated materials", healing.materials);
-    gauges.add("healing_single_copy", "Under-replicated materials with one replica left", healing.single_copy);
-    gauges.add("healing_waiting", "Materials whose repair waits for a node to return", healing.waiting);
-    gauges.add("healing_copies", "Clones in progress", healing.copies);
-    gauges.add("healing_bytes_left", "Bytes still to copy", healing.bytes_left);
+    gauges.add("under_replicated_materials", "Under-replicated materials", healing.materials);
+    gauges.add("single_replica_materials", "Under-replicated materials with one replica left", healing.single_copy);
+    gauges.add("repair_waiting_materials", "Materials whose repair waits for a node to return", healing.waiting);
+    gauges.add("repair_clones", "Clones in progress", healing.copies);
+    gauges.add("repair_left_bytes", "Bytes still to copy", healing.bytes_left);
 }
 
 fn add_placement(gauges: &mut Gauges<'_>, placement: &PlacementStatus) {

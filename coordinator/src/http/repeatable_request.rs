@@ -6,10 +6,11 @@
 use super::{App, validate};
 use crate::core::{
     command::{Actor, Command},
+    compat::since,
     idempotency::{RecentRequest, recent_request},
 };
 use axum::http::HeaderMap;
-use microtome_proto::{Code, Problem, Timestamp, protocol};
+use microtome_proto::{Code, Problem, Timestamp};
 use microtome_server::auth::Caller;
 use serde_json::{Value, json};
 
@@ -28,7 +29,7 @@ impl RepeatableRequest {
         headers: &HeaderMap,
         content: Value,
     ) -> Result<Self, Problem> {
-        let key = validate::idempotency_key(headers)?.filter(|_| app.group.protocol() >= protocol::GRANTS);
+        let key = validate::idempotency_key(headers)?.filter(|_| app.group.protocol() >= since::REPEATABLE_REQUESTS);
         let hash = |value: Value| blake3::hash(value.to_string().as_bytes()).to_hex().to_string();
         let mut record = RecentRequest {
             id: hash(json!([app.recorded_name(caller)?, caller.owner(), key])),

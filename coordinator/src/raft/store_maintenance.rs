@@ -1,8 +1,7 @@
 //! What a running coordinator does for its store apart from writes, and how it closes the store.
 
 use super::{RaftGroup, state_machine::CHANGED_BYTES_MAX};
-use crate::{CoordinatorError, store::StoreError};
-use microtome_proto::protocol;
+use crate::{CoordinatorError, core::compat::since, store::StoreError};
 use std::{convert::Infallible, io, sync::Arc, time::Duration};
 use tokio::{task::spawn_blocking, time::sleep};
 
@@ -65,7 +64,7 @@ impl RaftGroup {
             (self.log.clone(), Arc::clone(self.state()), Arc::clone(self.snapshots()), self.folder.state());
         try_blocking("save the state", move || log.sync_end().and(state.close(&path, &snapshots))).await;
         // Until all coordinators are upgraded, the operator may return to the earlier version.
-        if is_flushed && self.protocol() < protocol::GRANTS && self.folder.must_have_state() {
+        if is_flushed && self.protocol() < since::LOG_SEGMENTS && self.folder.must_have_state() {
             let (log, folder) = (self.log.clone(), Arc::clone(&self.folder));
             try_blocking("convert the log for earlier versions", move || {
                 folder.convert_for_downgrade(&log).map_err(io::Error::other)

@@ -82,7 +82,7 @@ async fn the_repair_status_includes_the_latest_writes() {
         let cluster: Cluster = server.get("/v1/cluster").await;
         let lacking = population - 1;
         assert_eq!((cluster.healing.materials, cluster.healing.bytes_left), (lacking.min(1), lacking * 1000));
-        assert_eq!(server.metric("healing_bytes_left").await, Some(lacking * 1000));
+        assert_eq!(server.metric("repair_left_bytes").await, Some(lacking * 1000));
     }
     server.stop().await;
 }

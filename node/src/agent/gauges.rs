@@ -26,7 +26,7 @@ pub(super) fn register(node: &Arc<Node>, last_report: LastReport) {
 fn add_disk(gauges: &mut Gauges<'_>, report: &NodeReport) {
     let help = "1 while another process has filled the disk and the node accepts no new data";
     gauges.add("disk_full", help, report.disk_full);
-    gauges.add("damaged_copies", "Damaged replicas that have not been repaired yet", report.damaged);
+    gauges.add("damaged_replicas", "Damaged replicas that have not been repaired yet", report.damaged);
     let scrub_left = report.scrub.as_ref().map_or(0, |scrub| scrub.left);
     gauges.add("scrub_left_bytes", "Bytes left to read in the current scrub", scrub_left);
     // The disk has not been measured. Zeros would look like a full disk and distort the forecast.

@@ -141,9 +141,9 @@ impl PixelEngine {
         let PixelCounters { native, fast_path, rendered, regions } = self.counts.clone();
         metrics.register(|registry| {
             registry.register("tiles_native", "Tiles served from the file without re-encoding", native);
-            registry.register("tiles_at_hand", "Native tiles served by the fast path", fast_path);
-            registry.register("pictures_drawn", "Tiles and other small images decoded and encoded", rendered);
-            registry.register("regions_cut", "Large or raw images rendered without caching", regions);
+            registry.register("tiles_fast_path", "Native tiles served by the fast path", fast_path);
+            registry.register("images_rendered", "Tiles and other small images decoded and encoded", rendered);
+            registry.register("images_rendered_uncached", "Large or raw images rendered without caching", regions);
             registry.register_collector(Box::new(self.slides.count()));
         });
     }

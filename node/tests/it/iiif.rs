@@ -99,7 +99,7 @@ async fn whole_tiles_are_native_and_other_images_are_rendered() {
             assert_eq!(tile.bytes().await.unwrap(), own, "{path}");
         }
     }
-    assert_eq!(counter(&node, "pictures_drawn").await, 0);
+    assert_eq!(counter(&node, "images_rendered").await, 0);
     for address in ["10,20,300,200/max/0/color.png", "full/400,/90/default.png", "0,0,1000,900/!300,300/!180/gray.png"]
     {
         let parts: Vec<_> = address.split('/').collect();
@@ -153,7 +153,7 @@ async fn equivalent_concurrent_requests_render_the_image_once() {
         let bytes = response.bytes().await.unwrap();
         assert_eq!(first.get_or_insert(bytes.clone()), &bytes);
     }
-    assert_eq!(counter(&node, "pictures_drawn").await, 1);
+    assert_eq!(counter(&node, "images_rendered").await, 1);
 }
 
 /// Large images would evict small ones from the cache, so they are rendered per request.
@@ -164,7 +164,10 @@ async fn a_large_image_is_not_cached() {
     for cut in 1..3 {
         let image = decoded(&get(&node, &path).await.bytes().await.unwrap());
         assert_eq!((image.width, image.height), (1100, 1500));
-        assert_eq!((counter(&node, "regions_cut").await, counter(&node, "pictures_drawn").await), (cut, 0));
+        assert_eq!(
+            (counter(&node, "images_rendered_uncached").await, counter(&node, "images_rendered").await),
+            (cut, 0)
+        );
     }
 }
 

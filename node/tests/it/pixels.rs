@@ -179,7 +179,7 @@ async fn concurrent_requests_render_a_tile_once() {
     let slide = read(&plain_slide());
     let expected = microtome_slide::encode::jpeg(&slide.tile(0, 1, 2).unwrap(), 85).unwrap();
     assert!(first.unwrap() == expected);
-    assert_eq!(counter(&node, "pictures_drawn").await, 1);
+    assert_eq!(counter(&node, "images_rendered").await, 1);
     assert_eq!(counter(&node, "tiles_native").await, 0);
 }
 
@@ -190,11 +190,11 @@ async fn small_regions_are_cached_but_large_or_raw_ones_are_not() {
     for query in ["w=100&h=90", "w=100&h=90&format=png"] {
         assert_eq!(fetch(query).await, fetch(query).await);
     }
-    assert_eq!((counter(&node, "pictures_drawn").await, counter(&node, "regions_cut").await), (2, 0));
+    assert_eq!((counter(&node, "images_rendered").await, counter(&node, "images_rendered_uncached").await), (2, 0));
     for query in ["w=100&h=90&format=raw", "w=1100&h=1000"] {
         assert_eq!(fetch(query).await, fetch(query).await);
     }
-    assert_eq!((counter(&node, "pictures_drawn").await, counter(&node, "regions_cut").await), (2, 4));
+    assert_eq!((counter(&node, "images_rendered").await, counter(&node, "images_rendered_uncached").await), (2, 4));
 }
 
 #[tokio::test]
@@ -364,9 +364,9 @@ async fn the_fast_path_responds_exactly_like_the_router() {
     let (node, id) = node_with(synthetic_slide()).await;
     for path in [format!("/tiles/{id}/0/1_1.jpg"), format!("/dzi/{id}_files/11/1_1.jpg")] {
         let first = get(&node, &path).await.bytes().await.unwrap();
-        let before = counter(&node, "tiles_at_hand").await;
+        let before = counter(&node, "tiles_fast_path").await;
         let fast = get(&node, &path).await;
-        assert_eq!(counter(&node, "tiles_at_hand").await, before + 1, "{path}");
+        assert_eq!(counter(&node, "tiles_fast_path").await, before + 1, "{path}");
         // HEAD goes through the router.
         let mut heads = [node.request("HEAD", &path).send().await.unwrap(), fast];
         let [routed, own] = heads.each_mut().map(|response| {

@@ -46,6 +46,7 @@ mod server_health;
 mod share_links;
 mod upload_reservation;
 
+pub use crate::compat::internal::*;
 pub use access_and_location::{ASKED_BY, Located, Reader, TokenPurpose, TokenUse};
 pub use access_reports::{
     ACCESS_WINDOW_MS, ACCESSES_PER_REPORT_MAX, AccessKind, AccessReport, DetailedAccess, DetailedAccessReport,
@@ -72,34 +73,6 @@ pub use s3::{
 pub use server_health::{Aged, DiskHealth, HealthReport, ReplicaHealth, SecretsInUse, ServerHealth};
 pub use share_links::{Alias, Representation, SHARE_ROUTE, SharedCase, SharedMaterial, SharedPath, ZarrVersion};
 pub use upload_reservation::{Reserve, SIZE_DEFERRED, UploadContext};
-
-#[doc(hidden)]
-#[deprecated(note = "renamed to `ReadsReport`")]
-pub type Uses = ReadsReport;
-
-#[doc(hidden)]
-#[deprecated(note = "renamed to `HeartbeatResponse`")]
-pub type HeartbeatAnswer = HeartbeatResponse;
-
-#[doc(hidden)]
-#[deprecated(note = "renamed to `RunDetails`")]
-pub type Particulars = RunDetails;
-
-#[doc(hidden)]
-#[deprecated(note = "renamed to `InventoryEntry`")]
-pub type Held = InventoryEntry;
-
-#[doc(hidden)]
-#[deprecated(note = "renamed to `InventoryTicket`")]
-pub type Counting = InventoryTicket;
-
-#[doc(hidden)]
-#[deprecated(note = "renamed to `InventoryResponse`")]
-pub type Settled = InventoryResponse;
-
-#[doc(hidden)]
-#[deprecated(note = "renamed to `UploadContext`")]
-pub type Belonging = UploadContext;
 
 #[cfg(test)]
 mod tests {

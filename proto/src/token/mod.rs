@@ -25,6 +25,7 @@ mod verification_key;
 mod verified_identity;
 mod verifier;
 
+pub use crate::compat::token::*;
 pub use email_link::{Link, Purpose};
 pub use error::TokenError;
 pub use grantor::{Grantor, Parent};
@@ -87,16 +88,6 @@ pub fn now_s() -> u64 {
     u64::try_from(Timestamp::now().as_millis() / 1000).unwrap_or(0)
 }
 
-#[doc(hidden)]
-#[deprecated(note = "renamed to `IssuedToken`")]
-pub type MadeToken = IssuedToken;
-
 /// Deprecated name of [`TokenError`]. A re-export, because variants cannot be imported through a type alias.
 #[doc(hidden)]
 pub use TokenError as Refused;
-
-#[doc(hidden)]
-#[deprecated(note = "renamed to `may_be_anonymous`")]
-pub fn may_be_for_all(method: &http::Method, path: &str) -> bool {
-    may_be_anonymous(method, path)
-}

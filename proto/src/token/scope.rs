@@ -77,17 +77,6 @@ pub enum Allowed {
     DependsOnState,
 }
 
-#[allow(non_upper_case_globals)]
-impl Allowed {
-    #[doc(hidden)]
-    #[deprecated(note = "renamed to `Always`")]
-    pub const Whatever: Self = Self::Always;
-
-    #[doc(hidden)]
-    #[deprecated(note = "renamed to `DependsOnState`")]
-    pub const ByBooks: Self = Self::DependsOnState;
-}
-
 impl From<Denied> for Problem {
     fn from(denied: Denied) -> Self {
         Self::new(Code::Forbidden, denied.to_string())

@@ -13,6 +13,7 @@ mod request;
 mod rotation;
 mod size;
 
+pub use crate::compat::iiif::*;
 pub use info::info;
 pub use plan::Plan;
 pub use request::{Format, Quality, Request};
@@ -59,7 +60,3 @@ pub enum Refused {
 fn bad_request<T>(why: impl Into<String>) -> Result<T, Refused> {
     Err(Refused::Bad(why.into()))
 }
-
-#[doc(hidden)]
-#[deprecated(note = "renamed to `Rotation`")]
-pub type Turn = Rotation;

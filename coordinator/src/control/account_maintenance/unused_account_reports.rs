@@ -14,13 +14,14 @@ use crate::{
         },
         cluster::records::Meta,
         command::Command,
+        compat::since,
         outcome::Outcome,
         state::reader::{StateError, StateReader, TableReader as _},
     },
     login::UnusedAccountPolicy,
     raft::RaftGroup,
 };
-use microtome_proto::{Timestamp, UserId, protocol};
+use microtome_proto::{Timestamp, UserId};
 use std::{fmt::Write as _, time::Duration};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
@@ -36,7 +37,7 @@ pub(super) async fn report(control: &Control, group: &RaftGroup, cleanup: &Accou
     let mut timer = LeaderTimer::every(TICK);
     let mut scanned_at: Option<Instant> = None;
     while timer.tick(group, stop).await {
-        if group.protocol() < protocol::RECOVERY {
+        if group.protocol() < since::ACCOUNT_ACTIVITY {
             continue;
         }
         match group.read(is_activity_tracked) {

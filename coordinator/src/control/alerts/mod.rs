@@ -18,6 +18,7 @@ use crate::{
         },
         cluster::records::Meta,
         command::Command,
+        compat::since,
         state::reader::{StateError, TableReader as _},
     },
 };
@@ -25,7 +26,6 @@ use microtome_proto::{
     Problem, Timestamp,
     alert::Alerts,
     evidence::{AlertsWithEvidence, Evidence},
-    protocol,
 };
 use microtome_server::health::FolderCheck;
 use parking_lot::Mutex;
@@ -93,7 +93,7 @@ impl AlertMonitor {
         let (status, mut commands) = self.evaluate().await?;
         let samples = self.control.with_snapshot(|snapshot| due_samples(&snapshot, Timestamp::now()));
         commands.extend(samples.map_err(|error| unreadable(&error))?);
-        if commands.is_empty() || self.control.group.protocol() < protocol::RECOVERY {
+        if commands.is_empty() || self.control.group.protocol() < since::ALERTS {
             return Ok(status);
         }
         for command in &commands {

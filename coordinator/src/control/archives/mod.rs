@@ -11,10 +11,11 @@ use super::{Control, leader_timer::LeaderTimer};
 use crate::core::{
     archive::policy::{ArchivePolicy, find_unused},
     command::Command,
+    compat::since,
 };
 use futures_util::future::{join, join_all};
 use jobs::ArchiveKeeper;
-use microtome_proto::{Timestamp, protocol};
+use microtome_proto::Timestamp;
 use std::{sync::Arc, time::Duration};
 use tokio_util::sync::CancellationToken;
 
@@ -41,7 +42,7 @@ async fn archive_unused(control: &Control, policies: &[ArchivePolicy], stop: &Ca
     let Some(shortest) = policies.iter().filter_map(|policy| policy.after).min() else { return };
     let (mut timer, mut cursor) = (LeaderTimer::every(STEP_INTERVAL), None);
     while timer.tick(&control.group, stop).await {
-        if control.group.protocol() < protocol::RECOVERY {
+        if control.group.protocol() < since::ARCHIVES {
             continue;
         }
         let found = control.group.read(|view| find_unused(view, policies, Timestamp::now(), cursor.as_ref()));

@@ -10,13 +10,13 @@ use crate::{
             policy::ArchivePolicy,
             progress::LatestProbe,
         },
+        compat::since,
         state::reader::TableReader as _,
     },
 };
 use microtome_proto::{
     Code, MaterialId, Problem, Timestamp,
     internal::{ArchiveLayout, ArchiveProbe, ExpectedArchive},
-    protocol,
 };
 use reqwest::Method;
 use std::{
@@ -65,7 +65,7 @@ impl ArchiveKeeper<'_> {
     pub(super) async fn probe_regularly(&self, policy: &ArchivePolicy) {
         let (mut timer, mut turn, mut due) = (LeaderTimer::every(POLL_INTERVAL), 0, Instant::now());
         while timer.tick(&self.control.group, self.stop).await {
-            if self.control.group.protocol() < protocol::GRANTS
+            if self.control.group.protocol() < since::ARCHIVE_UPKEEP
                 || (Instant::now() < due && self.latest_probe(&policy.name).is_some())
             {
                 continue;

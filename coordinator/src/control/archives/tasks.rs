@@ -10,6 +10,7 @@ use crate::{
             tasks::{ArchiveTask, ArchiveTasks},
         },
         cluster::records::Meta,
+        compat::since,
         materials::records::{ArchiveRecord, ArchiveStage, Materials},
         state::reader::{StateError, TableReader as _},
     },
@@ -18,7 +19,6 @@ use futures_util::{StreamExt as _, stream::FuturesUnordered};
 use microtome_proto::{
     Code, MaterialId, Problem, Timestamp,
     internal::{ArchiveDeletion, ArchiveJobKind},
-    protocol,
 };
 use rand::seq::{IndexedRandom as _, SliceRandom as _};
 use reqwest::Method;
@@ -126,7 +126,7 @@ impl ArchiveKeeper<'_> {
             .and_then(|record| Some((record.archive?, record.description_version)))
         {
             Some((ArchiveRecord { stage: ArchiveStage::Copying { .. }, .. }, _)) => self.write(id, &task.archive).await,
-            Some((copy, version)) if copy.is_verified && self.control.group.protocol() >= protocol::GRANTS => {
+            Some((copy, version)) if copy.is_verified && self.control.group.protocol() >= since::ARCHIVE_UPKEEP => {
                 match self.run_job(&task.archive, id, ArchiveJobKind::Describe).await? {
                     Some(_) => self.propose(ArchiveCommand::Described { material: id.clone(), version }).await,
                     None => Ok(()),

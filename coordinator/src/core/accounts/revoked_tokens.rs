@@ -8,6 +8,7 @@ use super::records::{PRUNED_MAX, Revoked};
 use crate::core::{
     apply_error::{ApplyError, ApplyResult, reject},
     cluster::{id_allocation::meta, records::Meta},
+    compat::since,
     grants,
     outcome::Outcome,
     state::{
@@ -18,7 +19,6 @@ use crate::core::{
 use microtome_proto::{
     Code, SessionId, Timestamp, UserId,
     limits::REVOKED_MAX,
-    protocol,
     token::{LEEWAY_S, MATERIAL_TOKEN_S_MAX},
 };
 
@@ -60,7 +60,7 @@ pub(crate) fn revoke_session(
 
 /// Revokes the material tokens that a user created. If the list is full, they work until they expire.
 pub(crate) fn revoke_user(txn: &mut StateTransaction<'_>, at: Timestamp, user: &UserId) -> Result<(), ApplyError> {
-    if meta(txn)?.protocol() >= protocol::RECOVERY && !is_full(txn) {
+    if meta(txn)?.protocol() >= since::CLEANUP_AFTER_USERS && !is_full(txn) {
         txn.put::<Revoked>(&user.to_string(), &at.plus_millis((MATERIAL_TOKEN_S_MAX + LEEWAY_S) * 1000))?;
         bump_version(txn)?;
     }

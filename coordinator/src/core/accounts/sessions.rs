@@ -8,6 +8,7 @@ use super::{
 use crate::core::{
     apply_error::{ApplyError, ApplyResult, reject},
     cluster::{id_allocation::meta, records::is_from_before_restore},
+    compat::since,
     outcome::Outcome,
     state::{
         key_encoding,
@@ -18,7 +19,6 @@ use crate::core::{
 use microtome_proto::{
     Code, SessionId, Timestamp, UserId,
     limits::SESSIONS_MAX,
-    protocol,
     token::{ACCESS_TOKEN_S, LEEWAY_S},
 };
 
@@ -43,7 +43,7 @@ pub(crate) fn start(
     let owner = preconditions::require_enabled_user(txn, user)?;
     preconditions::check_password_unchanged(&owner, login.expected_password_digest)?;
     // Older coordinators do not record the login time, so write it only once all are upgraded.
-    let tracks_activity = meta(txn)?.protocol() >= protocol::RECOVERY;
+    let tracks_activity = meta(txn)?.protocol() >= since::ACCOUNT_ACTIVITY;
     if tracks_activity || login.rehashed.is_some() {
         let mut after = owner;
         after.password = login.rehashed.cloned().or(after.password);

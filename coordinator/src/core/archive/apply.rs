@@ -6,6 +6,7 @@ use crate::core::{
     archive::health::{ArchiveHealth, ArchiveHealthRecord, DamagedCopies, DamagedCopy},
     audit::{events::AuditEvent, log::append_automatic},
     cluster::id_allocation::meta,
+    compat::since,
     materials::{
         records::{ArchiveRecord, ArchiveStage, MaterialRecord, Materials},
         write_record::{require_complete, require_material, store_material},
@@ -17,7 +18,7 @@ use crate::core::{
         transaction::StateTransaction,
     },
 };
-use microtome_proto::{Code, MaterialId, Timestamp, protocol};
+use microtome_proto::{Code, MaterialId, Timestamp};
 
 pub(crate) fn apply(txn: &mut StateTransaction<'_>, at: Timestamp, command: &ArchiveCommand) -> ApplyResult {
     match command {
@@ -110,7 +111,7 @@ fn mark_verified(
 /// Records that a material is needed now, which restores it or cancels archiving.
 pub(crate) fn keep_on_nodes(txn: &mut StateTransaction<'_>, at: Timestamp, id: &MaterialId) -> Result<(), ApplyError> {
     // Version 0.6.0 applies the submission of a run without this change.
-    if meta(txn)?.protocol() < protocol::RECOVERY {
+    if meta(txn)?.protocol() < since::ARCHIVES {
         return Ok(());
     }
     let Some(before) = txn.get_record::<Materials>(id)? else { return Ok(()) };

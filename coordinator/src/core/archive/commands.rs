@@ -50,9 +50,3 @@ pub enum ArchiveCommand {
         unknown: Option<MaterialId>,
     },
 }
-
-impl ArchiveCommand {
-    pub(crate) fn needs_grants_protocol(&self) -> bool {
-        !matches!(self, Self::Start { .. } | Self::Verified { .. } | Self::Restore { .. } | Self::Deleted { .. })
-    }
-}

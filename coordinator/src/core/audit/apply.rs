@@ -14,6 +14,7 @@ use crate::core::{
     apply_error::ApplyResult,
     cluster::id_allocation::meta,
     command::{Command, Proposal},
+    compat::since,
     materials::records::Materials,
     outcome::Outcome,
     state::{
@@ -24,7 +25,6 @@ use crate::core::{
 use microtome_proto::{
     Timestamp,
     audit::{CHAIN_OLDER_ENTRIES, OlderEntries},
-    protocol,
 };
 
 /// Adds the entries for a command whose changes are in `txn`.
@@ -35,7 +35,7 @@ pub(crate) fn record(txn: &mut StateTransaction<'_>, proposal: &Proposal, outcom
     if matches!(coverage, Coverage::Exempt(_) | Coverage::Unchanged) || (by.is_none() && !txn.has_changes()?) {
         return Ok(());
     }
-    if meta(txn)?.protocol() < protocol::GRANTS {
+    if meta(txn)?.protocol() < since::AUDIT_CHAIN {
         return by
             .clone()
             .zip(coverage.event_before_grants())

@@ -8,6 +8,7 @@ use super::{
 use crate::core::{
     cluster::{id_allocation::meta, records::Meta},
     command::Actor,
+    compat::since,
     state::{
         reader::{StateError, TableReader as _},
         transaction::StateTransaction,
@@ -17,7 +18,6 @@ use microtome_proto::{
     Timestamp,
     audit::{AuditHead, ChainedEntry},
     limits::AUDIT_MAX,
-    protocol,
 };
 
 /// The length of the log in version 0.6.0, which applies until all coordinators are upgraded.
@@ -41,12 +41,12 @@ pub(crate) fn append(
     let (sequence, Actor { name: by, address }, AuditEvent { action, object, detail }) = (meta.audit_last, by, event);
     let mut entry =
         ChainedEntry { sequence, at, by, address, act: action.into_owned(), object, detail, ..ChainedEntry::default() };
-    if meta.protocol() >= protocol::GRANTS {
+    if meta.protocol() >= since::AUDIT_CHAIN {
         Names::during(txn).add_to(&mut entry)?;
         extend_chain(txn, &mut entry, meta.material_last)?;
     } else {
         // Older coordinators drop the oldest entry of a full log, and all must reach the same state.
-        let len_max = if meta.protocol() >= protocol::RECOVERY { AUDIT_MAX } else { FORMER_AUDIT_MAX };
+        let len_max = if meta.protocol() >= since::LONG_AUDIT_LOG { AUDIT_MAX } else { FORMER_AUDIT_MAX };
         if let Some(oldest) = sequence.checked_sub(len_max) {
             txn.remove::<Audit>(&oldest);
         }
@@ -77,7 +77,7 @@ pub(crate) fn append_automatic(
     at: Timestamp,
     event: AuditEvent,
 ) -> Result<(), StateError> {
-    if meta(txn)?.protocol() < protocol::RECOVERY {
+    if meta(txn)?.protocol() < since::AUDIT_OF_AUTOMATIC_ACTIONS {
         return Ok(());
     }
     append(txn, at, automatic(), event)

@@ -4,10 +4,11 @@
 //! counters by a [margin](CounterMargins) larger than the number of ids that can have been issued.
 
 use super::records::{Meta, MetaRecord};
-use crate::core::state::reader::{
-    StateChange, StateError, StateReader, Table, TableReader as _, stored_key, stored_record,
+use crate::core::{
+    compat::since,
+    state::reader::{StateChange, StateError, StateReader, Table, TableReader as _, stored_key, stored_record},
 };
-use microtome_proto::{ClusterId, Timestamp, protocol};
+use microtome_proto::{ClusterId, Timestamp};
 use serde::{Deserialize, Serialize};
 
 /// How many numbers are skipped, so that none is issued twice.
@@ -110,7 +111,7 @@ pub fn found_from(
     meta.cluster = Some(cluster.clone());
     name.clone_into(&mut meta.name);
     // Only versions that know this record can use such a state, so there is no need to wait for older ones.
-    meta.raised_to = meta.raised_to.max(protocol::RECOVERY);
+    meta.raised_to = meta.raised_to.max(since::RESTORES);
     let revoked_version = meta.revoked_version;
     let users_skipped = self::founding(before)?.users_skipped;
     let founding = skip_numbers(&mut meta, FoundingRecord { users_skipped, ..founding }, RESTORE_MARGINS);

@@ -1,6 +1,7 @@
 //! The single record with the cluster's identity and counters.
 
 use crate::core::{
+    compat::since,
     last_backup::BackupCheckRecord,
     listing::records::ScopesBuilt,
     state::{
@@ -127,9 +128,9 @@ table!(
     Meta, b'0', () => MetaRecord, |_key| Vec::new(), |bytes| bytes.is_empty().then_some(())
 );
 
-/// Whether all coordinators know [`protocol::GRANTS`], so that the state may change in its ways.
+/// Whether all coordinators know [`since::GRANTS_WITH_PARENTS`], so that the state may change in its ways.
 pub(crate) fn has_grants<V: StateReader + ?Sized>(view: &V) -> Result<bool, StateError> {
-    Ok(view.get_record::<Meta>(&())?.is_some_and(|meta| meta.protocol() >= protocol::GRANTS))
+    Ok(view.get_record::<Meta>(&())?.is_some_and(|meta| meta.protocol() >= since::GRANTS_WITH_PARENTS))
 }
 
 /// See [`MetaRecord::awaits_review`].

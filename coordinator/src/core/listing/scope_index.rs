@@ -9,6 +9,7 @@ use crate::core::{
         id_allocation::meta,
         records::{Meta, has_grants},
     },
+    compat::since,
     materials::{
         pending_inspections,
         records::{MaterialRecord, Materials},
@@ -22,7 +23,7 @@ use crate::core::{
         transaction::StateTransaction,
     },
 };
-use microtome_proto::{BatchId, CaseId, MaterialId, RunId, TeamId, material::Owner, protocol, space::Visibility};
+use microtome_proto::{BatchId, CaseId, MaterialId, RunId, TeamId, material::Owner, space::Visibility};
 
 /// A key of [`InScope`].
 type ScopeEntry = <InScope as Table>::Key;
@@ -252,5 +253,5 @@ fn add_next<T: Table>(
 }
 
 fn is_enabled(txn: &StateTransaction<'_>) -> Result<bool, StateError> {
-    Ok(meta(txn)?.protocol() >= protocol::RECOVERY)
+    Ok(meta(txn)?.protocol() >= since::SCOPE_INDEX)
 }

@@ -1,9 +1,9 @@
 //! Creates, updates and deletes materials.
 
-use super::spec::MaterialSpec;
 use super::{
     commands::NewUpload,
     records::{ConcatRole, MaterialRecord, Materials},
+    spec::MaterialSpec,
     tombstones::DeletedMaterials,
     write_record::{discard, require_material, store_material},
 };
@@ -11,6 +11,7 @@ use crate::core::{
     accounts::cases,
     apply_error::{ApplyError, ApplyResult, reject},
     cluster::id_allocation::{meta, next_counter, next_generation},
+    compat::since,
     idempotency::{RequestRecord, key_reused, previous_request},
     nodes,
     outcome::Outcome,
@@ -25,7 +26,6 @@ use microtome_proto::{
     Code, Generation, MaterialId, NodeId, Timestamp,
     limits::{MATERIAL_SIZE_MAX, NAME_LEN_MAX, POPULATION_MAX},
     material::ReplicaState,
-    protocol,
 };
 
 pub(crate) fn create(txn: &mut StateTransaction<'_>, at: Timestamp, params: &NewUpload) -> ApplyResult {
@@ -190,7 +190,7 @@ pub(crate) fn next_material(
     }
     loop {
         let number = next_counter(txn, |meta| &mut meta.material_last)?;
-        let id = if meta.protocol() >= protocol::CLUSTERED_IDS {
+        let id = if meta.protocol() >= since::IDS_THAT_SORT_TOGETHER {
             MaterialId::from_counter(cluster, number)
         } else {
             MaterialId::from_counter_alone(cluster, number)

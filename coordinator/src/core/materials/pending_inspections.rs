@@ -4,13 +4,14 @@ use super::records::{MaterialRecord, Materials, PendingInspections};
 use crate::core::{
     apply_error::ApplyResult,
     cluster::id_allocation::meta,
+    compat::since,
     outcome::Outcome,
     state::{
         reader::{StateError, TableReader as _},
         transaction::StateTransaction,
     },
 };
-use microtome_proto::{MaterialId, material::Content, protocol};
+use microtome_proto::{MaterialId, material::Content};
 
 pub(crate) fn update_pending(
     txn: &mut StateTransaction<'_>,
@@ -36,7 +37,7 @@ pub(crate) fn is_pending(record: &MaterialRecord) -> bool {
 
 /// Returns the first protocol in which a pending material is in [`PendingInspections`].
 const fn queued_since(record: &MaterialRecord) -> u32 {
-    if record.content.is_none() { protocol::RECOVERY } else { protocol::GRANTS }
+    if record.content.is_none() { since::INSPECTIONS } else { since::TISSUE_INSPECTIONS }
 }
 
 pub(crate) fn record_contents(
@@ -45,8 +46,9 @@ pub(crate) fn record_contents(
     shows_tissue: &[(MaterialId, bool)],
 ) -> ApplyResult {
     let protocol = meta(txn)?.protocol();
-    let is_awaited =
-        |record: &MaterialRecord| is_pending(record) && (record.content.is_none() || protocol >= protocol::GRANTS);
+    let is_awaited = |record: &MaterialRecord| {
+        is_pending(record) && (record.content.is_none() || protocol >= since::TISSUE_INSPECTIONS)
+    };
     for (id, content) in contents {
         if let Some(record) = txn.get_record::<Materials>(id)?.filter(is_awaited) {
             let shows_tissue = shows_tissue.iter().find_map(|(other, shows)| (other == id).then_some(*shows));

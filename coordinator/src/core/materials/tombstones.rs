@@ -3,6 +3,7 @@
 use super::records::MaterialRecord;
 use crate::core::{
     cluster::id_allocation::meta,
+    compat::since,
     state::{
         key_encoding,
         reader::{StateError, TableReader as _},
@@ -10,7 +11,7 @@ use crate::core::{
         transaction::StateTransaction,
     },
 };
-use microtome_proto::{Generation, MaterialId, Timestamp, protocol};
+use microtome_proto::{Generation, MaterialId, Timestamp};
 use serde::{Deserialize, Serialize};
 
 /// How long a tombstone is kept. A replica that reappears later is kept and listed as unknown.
@@ -84,7 +85,7 @@ pub(crate) fn record_deletion(
 ) -> Result<(), StateError> {
     let is_new = after.is_deleted() && before.is_none_or(|before| !before.is_deleted());
     // Older coordinators write no tombstones, and all must reach the same state.
-    if !is_new || meta(txn)?.protocol() < protocol::RECOVERY {
+    if !is_new || meta(txn)?.protocol() < since::TOMBSTONES {
         return Ok(());
     }
     prune(txn, at)?;

@@ -14,6 +14,7 @@ use crate::core::{
         id_allocation::meta,
         records::{Meta, has_grants},
     },
+    compat::since,
     idempotency::{RequestRecord, Requests},
     listing,
     nodes::records::{NodeTotals, TotalsRecord},
@@ -24,15 +25,17 @@ use crate::core::{
     results,
     retention::records::MaterialsByExpiry,
     runs::records::Runs,
-    spaces,
-    spaces::records::{FilesByKey, MaterialsByHash, MaterialsBySpace},
+    spaces::{
+        self,
+        records::{FilesByKey, MaterialsByHash, MaterialsBySpace},
+    },
     state::{
         index_updates::{IndexEntries, reindex},
         reader::{StateError, Table, TableReader as _},
         transaction::StateTransaction,
     },
 };
-use microtome_proto::{CaseId, Code, MaterialId, NodeId, Timestamp, material::ReplicaState, protocol};
+use microtome_proto::{CaseId, Code, MaterialId, NodeId, Timestamp, material::ReplicaState};
 use std::collections::BTreeSet;
 
 /// Writes a material. Its results follow if it is moved, trashed, restored or deleted.
@@ -121,7 +124,7 @@ pub(crate) fn store_material_alone(
         release_key(txn, id, before)?;
     }
     // A log of version 0.6.0 can begin with entries from before this index, and must replay to the same state.
-    let has_hash_index = meta(txn)?.protocol() >= protocol::ACCOUNTS_AND_SPACES;
+    let has_hash_index = meta(txn)?.protocol() >= since::HASH_INDEX;
     reindex(txn, &material_index(id, before, has_hash_index)?, material_index(id, after.as_ref(), has_hash_index)?);
     listing::scope_index::index_material(txn, id, before, after.as_ref())?;
     update_totals(txn, before, after.as_ref())?;

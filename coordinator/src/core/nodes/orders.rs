@@ -7,6 +7,7 @@ use super::{
     status::NodeStatuses,
 };
 use crate::core::{
+    compat::since,
     concatenation::node_choice::UploadParts,
     materials::{
         records::{MaterialRecord, Materials},
@@ -29,7 +30,6 @@ use microtome_proto::{
     Generation, MaterialId, NodeId, RunId, Timestamp,
     internal::{ARCHIVE_SOURCE_PREFIX, Order, Package, Reserve, RunDetails},
     limits::ORDERS_MAX,
-    protocol,
     run::RunState,
 };
 use std::collections::BTreeSet;
@@ -230,7 +230,9 @@ fn stale_transfer_orders(
         let replica = record.as_ref().and_then(|record| record.replica(node));
         if replica.is_none_or(|replica| replica.generation > arrival.generation) {
             let keeps_upload = record.is_none() && view.get_record::<DeletedMaterials>(material)?.is_none();
-            if keeps_upload && observation.is_some_and(|observation| observation.report.protocol < protocol::RECOVERY) {
+            if keeps_upload
+                && observation.is_some_and(|observation| observation.report.protocol < since::DROPS_THAT_KEEP_UPLOADS)
+            {
                 // An older node ignores `keeps_upload` and would delete the upload.
                 continue;
             }

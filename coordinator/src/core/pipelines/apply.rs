@@ -7,6 +7,7 @@ use super::{
 use crate::core::{
     apply_error::{ApplyError, ApplyResult, reject},
     cluster::id_allocation::{meta, next_counter},
+    compat::since,
     idempotency::{RequestRecord, Requests, key_reused, previous_request},
     materials::{
         self,
@@ -27,7 +28,6 @@ use crate::core::{
 use microtome_proto::{
     Code, MaterialId, PipelineId, RunId, Timestamp,
     pipeline::{INSTALL, Installed},
-    protocol,
     run::empty_object,
 };
 
@@ -156,7 +156,7 @@ pub(crate) fn uninstall(txn: &mut StateTransaction<'_>, at: Timestamp, pipeline:
     }
     if let Some(title) = record.title()
         && let Some(hash) = content_hash(txn, &record)?
-        && meta(txn)?.protocol() >= protocol::RECOVERY
+        && meta(txn)?.protocol() >= since::REMOVED_PIPELINE_VERSIONS
     {
         txn.put::<RemovedVersions>(&title, &hash)?;
     }

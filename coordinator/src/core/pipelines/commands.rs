@@ -4,9 +4,7 @@
 use super::records::InstallOptions;
 use crate::core::{notifications::NotificationSubject, runs::records::RunOptions, state::tables::is_default};
 use microtome_proto::{
-    BatchId, Generation, MaterialId, PipelineId, RunId, ScheduleId, Timestamp,
-    batch::{CreateBatch, CreateSchedule},
-    material::Owner,
+    BatchId, Generation, MaterialId, PipelineId, RunId, ScheduleId, Timestamp, batch::CreateSchedule, material::Owner,
     token::Parent,
 };
 use serde::{Deserialize, Serialize};
@@ -100,39 +98,6 @@ pub enum PipelineCommand {
         /// Earliest time of the next attempt.
         due_at: Timestamp,
     },
-}
-
-impl PipelineCommand {
-    /// See [`Command::protocol`](crate::core::command::Command::protocol).
-    pub(crate) fn needs_recovery_protocol(&self) -> bool {
-        match self {
-            Self::Install { options, .. } => !is_default(options),
-            Self::Batch { batch, .. } => batch.needs_recovery_protocol(),
-            Self::Schedule { definition, .. } => {
-                let CreateBatch { together, notify_failures_only, to, .. } = &definition.batch;
-                definition.on_arrival
-                    || definition.after.is_some()
-                    || *together
-                    || *notify_failures_only
-                    || to.is_some()
-            }
-            Self::Fire { action: ScheduledAction::Batch { batch }, .. } => batch.needs_recovery_protocol(),
-            Self::Fire { triggers, .. } => *triggers > 0,
-            Self::Notify { .. } => true,
-            _ => false,
-        }
-    }
-}
-
-impl NewBatch {
-    /// Returns whether it uses a feature of [`protocol::RECOVERY`].
-    fn needs_recovery_protocol(&self) -> bool {
-        self.together
-            || self.retry_failed
-            || self.notify_failures_only
-            || self.group_size.is_some()
-            || self.options.needs_recovery_protocol()
-    }
 }
 
 /// A batch with its inputs resolved.

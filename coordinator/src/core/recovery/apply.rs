@@ -13,11 +13,11 @@ use crate::core::{
         id_allocation::{meta, next_counter},
         records::Meta,
     },
+    compat::since,
     materials::{
         records::{ArchiveRecord, ArchiveStage, MaterialRecord, Materials},
         spec::MaterialSpec,
-        tombstones,
-        tombstones::{DeletedMaterials, DeletedRecord},
+        tombstones::{self, DeletedMaterials, DeletedRecord},
         write_record::store_material,
     },
     nodes,
@@ -36,7 +36,6 @@ use microtome_proto::{
     internal::VersionedManifest,
     limits::POPULATION_MAX,
     material::{Owner, ReplicaState},
-    protocol,
     recovery::{DescriptionPart, FoundMaterial, VersionedDescription},
 };
 use std::collections::BTreeMap;
@@ -91,7 +90,7 @@ fn raise_counters(txn: &mut StateTransaction<'_>, at: Timestamp, generation: Gen
     }
     if !meta.awaits_review() {
         meta.restored_at = Some(at);
-        if meta.protocol() >= protocol::GRANTS {
+        if meta.protocol() >= since::REVIEWS {
             meta.begin_review(at);
         }
     }

@@ -4,6 +4,7 @@ use super::records::ReplicaRecord;
 use crate::core::{
     apply_error::{ApplyError, ApplyResult, reject},
     cluster::id_allocation::{meta, next_generation},
+    compat::since,
     materials::{
         records::{ArchiveStage, MaterialRecord, Materials},
         write_record::{require_material, store_material},
@@ -14,7 +15,7 @@ use crate::core::{
     state::{reader::TableReader as _, transaction::StateTransaction},
 };
 use microtome_proto::{
-    Code, Generation, MaterialId, NodeId, Timestamp, internal::InventoryEntry, material::ReplicaState, protocol,
+    Code, Generation, MaterialId, NodeId, Timestamp, internal::InventoryEntry, material::ReplicaState,
 };
 
 /// Assigns a new replica, optionally as a replacement for the one on `replaces`.
@@ -229,7 +230,7 @@ pub(crate) fn with_inventory_entry(
     let replica = before.replica(node);
     // A counter-based id may have been reissued to another file.
     let is_newer = || {
-        protocol >= protocol::RECOVERY
+        protocol >= since::RESTORES
             && held.material.is_random()
             && before.replicas.iter().all(|replica| replica.generation < held.generation)
     };
@@ -243,7 +244,7 @@ pub(crate) fn with_inventory_entry(
     // A restored state can still have the deletion of a replica that has been cloned there again since.
     let is_leaving = replica.is_some_and(|replica| {
         replica.state == ReplicaState::Dropping
-            && (protocol < protocol::GRANTS || replica.generation >= held.generation)
+            && (protocol < since::GENERATIONS_OF_DROPS || replica.generation >= held.generation)
     });
     if before.is_deleted() || is_leaving || !before.accepts_size(held.size) || !is_match {
         return None;

@@ -15,6 +15,7 @@ use super::{
 use crate::core::{
     cluster::records::Meta,
     command::Command,
+    compat::since,
     materials::{
         records::{MaterialRecord, Materials},
         tombstones::{DeletedMaterials, DeletedRecord},
@@ -32,7 +33,6 @@ use microtome_proto::{
     internal::{Inventory, InventoryEntry, InventoryResponse},
     limits::INVENTORY_PAGE_MAX,
     material::ReplicaState,
-    protocol,
 };
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -116,7 +116,7 @@ impl PageReconciler<'_> {
     fn raise_counters(&mut self, inventory: &Inventory) -> Option<Command> {
         let held = inventory.held.iter().map(|held| held.generation);
         let generation = held.chain(inventory.incoming.iter().map(|(_, generation)| *generation)).max()?;
-        if generation <= self.generation_last || self.protocol < protocol::RECOVERY {
+        if generation <= self.generation_last || self.protocol < since::RESTORES {
             return None;
         }
         self.generation_last = generation;

@@ -4,6 +4,7 @@ use super::records::{RunProvenances, RunRecord};
 use crate::core::{
     apply_error::ApplyError,
     cluster::id_allocation::meta,
+    compat::since,
     materials::records::Materials,
     nodes::records::Nodes,
     pipelines::records::Pipelines,
@@ -15,13 +16,12 @@ use crate::core::{
 use microtome_proto::{
     MaterialId, RunId,
     pipeline::{INSTALL, with_defaults},
-    protocol,
     provenance::{Provenance, RunFile, RunFolder},
 };
 
 /// Records the provenance of a run that was just assigned or split. Shards have that of their parent.
 pub(super) fn record(txn: &mut StateTransaction<'_>, id: &RunId, run: &RunRecord) -> Result<(), ApplyError> {
-    if run.shard_of().is_some() || run.pipeline == INSTALL || meta(txn)?.protocol() < protocol::RECOVERY {
+    if run.shard_of().is_some() || run.pipeline == INSTALL || meta(txn)?.protocol() < since::PROVENANCE {
         return Ok(());
     }
     let node = run.node.as_ref().map(|node| txn.get_record::<Nodes>(node)).transpose()?.flatten();

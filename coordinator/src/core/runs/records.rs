@@ -66,11 +66,6 @@ impl RunOptions {
     pub(crate) fn destination_spaces(&self) -> BTreeSet<&str> {
         self.to.iter().chain(self.task.iter().flat_map(|task| &task.destinations)).map(|to| to.space.as_str()).collect()
     }
-
-    /// Returns whether it uses a feature of [`microtome_proto::protocol::RECOVERY`].
-    pub(crate) fn needs_recovery_protocol(&self) -> bool {
-        self.to.is_some() || self.task.is_some() || !self.large_databases.is_empty()
-    }
 }
 
 /// A run's role when a slide is processed on several nodes.

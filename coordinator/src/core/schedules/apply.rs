@@ -10,9 +10,9 @@ use super::{
 use crate::core::{
     accounts::owners::user_of,
     apply_error::{ApplyError, ApplyResult, reject},
-    batches,
-    batches::records::Batches,
+    batches::{self, records::Batches},
     cluster::id_allocation::{meta, next_counter},
+    compat::since,
     idempotency::{RequestRecord, Requests, key_reused, previous_request},
     outcome::Outcome,
     pipelines::commands::ScheduledAction,
@@ -23,7 +23,6 @@ use microtome_proto::{
     batch::{BatchState, CreateSchedule, Overlap},
     limits::{BATCH_INPUTS_MAX, SCHEDULES_MAX},
     material::Owner,
-    protocol,
     token::Parent,
 };
 
@@ -88,7 +87,7 @@ pub(crate) fn set(
 /// Disables the schedules of a user who is being deleted.
 pub(crate) fn disable_all_of(txn: &mut StateTransaction<'_>, user: &UserId) -> Result<(), ApplyError> {
     // Older coordinators leave them enabled, and all must reach the same state.
-    if meta(txn)?.protocol() < protocol::RECOVERY {
+    if meta(txn)?.protocol() < since::CLEANUP_AFTER_USERS {
         return Ok(());
     }
     let all = txn.scan_records::<Schedules>(&[], None).collect::<Result<Vec<_>, _>>()?;

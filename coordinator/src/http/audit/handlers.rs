@@ -4,6 +4,7 @@ use crate::{
     core::{
         audit::{records::AuditChain, views::AuditPager},
         command::{Actor, Command},
+        compat::since,
         state::reader::TableReader as _,
     },
     http::{App, Shared, validate},
@@ -20,7 +21,6 @@ use microtome_proto::{
     audit::{AuditFormat, AuditHead, AuditSearch, ChainedEntry, ExportWriter},
     internal::{ACCESSES_PER_REPORT_MAX, AccessKind, DetailedAccess, DetailedAccessReport, MaterialAccess, SlidePart},
     page::{Page, PageQuery},
-    protocol,
 };
 use microtome_server::extract::{Json, Path, Query};
 use std::sync::Arc;
@@ -104,7 +104,7 @@ impl App {
     }
 
     async fn record_accesses(&self, mut accesses: Vec<DetailedAccess>) -> Result<(), Problem> {
-        if self.group.protocol() < protocol::GRANTS {
+        if self.group.protocol() < since::AUDIT_CHAIN {
             accesses.iter_mut().for_each(|access| access.part = None);
         }
         let mut recent = self.recent_accesses.lock().await;

@@ -1,9 +1,11 @@
 //! `/v1/cluster/backup`: streams the cluster state as one file, and learns whether that can be read.
 
 use crate::{
-    backup,
-    backup::BackupHeader,
-    core::{alerts::commands::AlertCommand, cluster::records::Meta, command::Command, state::reader::TableReader as _},
+    backup::{self, BackupHeader},
+    core::{
+        alerts::commands::AlertCommand, cluster::records::Meta, command::Command, compat::since,
+        state::reader::TableReader as _,
+    },
     http::{App, Shared, access::RequestActor},
 };
 use axum::{
@@ -16,12 +18,10 @@ use bytes::Bytes;
 use microtome_proto::{
     Code, Problem,
     backup::{BACKUP_CAUSE_LEN_MAX, BackupCheck},
-    protocol,
 };
 use microtome_server::extract::Json;
 use std::{
-    io,
-    io::{BufWriter, Write},
+    io::{self, BufWriter, Write},
     sync::Arc,
 };
 use tokio::{sync::mpsc, task::spawn_blocking};
@@ -72,7 +72,7 @@ pub(crate) async fn record_check(
         *cause = cause.replace(char::is_control, " ").chars().take(BACKUP_CAUSE_LEN_MAX).collect();
     }
     // A backup during an upgrade must not wait for its end.
-    if app.group.protocol() >= protocol::GRANTS {
+    if app.group.protocol() >= since::BACKUP_CHECKS {
         app.group.propose(Command::RecordBackupCheck { check }).await?.into_result()?;
     }
     Ok(StatusCode::NO_CONTENT)

@@ -10,6 +10,7 @@ use crate::{
     core::{
         cluster::records::{Meta, awaits_review},
         command::Command,
+        compat::since,
         nodes::orders::{NodeOrders, lacks_assigned_upload, orders},
         placement::room::assigned_bytes,
         recovery::{commands::RecoveryCommand, descriptions, review},
@@ -23,7 +24,6 @@ use microtome_proto::{
     Code, Generation, NodeId, Problem, Timestamp,
     internal::{ChangeMark, HeartbeatResponse, MarkedHeartbeat, MarkedHeartbeatResponse, RevokedTokens},
     limits::ORDERS_MAX,
-    protocol,
 };
 use microtome_server::extract::{Json, Path};
 
@@ -109,7 +109,7 @@ impl App {
             node_applied > *self.group.applied().borrow() && !meta.was_restored_recently(Timestamp::now());
         let lacks_change =
             self.read_state(|view| last_change.map_or(Ok(false), |mark| review::has_gone_back(view, &meta, mark)))?;
-        if !(lacks_entries || lacks_change) || meta.protocol() < protocol::RECOVERY {
+        if !(lacks_entries || lacks_change) || meta.protocol() < since::RESTORES {
             return Ok(());
         }
         tracing::warn!(%node, "a node has seen a newer cluster state: this one was restored from an older copy");

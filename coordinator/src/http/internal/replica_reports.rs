@@ -4,6 +4,7 @@ use super::truncate_reason;
 use crate::{
     core::{
         command::Command,
+        compat::since,
         retention::{commands::RetentionCommand, idle_expiry},
     },
     http::{App, Shared, validate},
@@ -14,7 +15,6 @@ use microtome_proto::{
     MaterialId, NodeId, Problem, Timestamp,
     internal::{CombinedCalls, ReplicaReport},
     material::CheckResult,
-    protocol,
 };
 use microtome_server::extract::{Json, Path};
 
@@ -40,7 +40,7 @@ pub(in crate::http) async fn replicas(
 }
 
 async fn record(app: &App, node: NodeId, material: MaterialId, report: ReplicaReport) -> Result<(), Problem> {
-    if matches!(report, ReplicaReport::Checked { .. }) && app.group.protocol() < protocol::RECOVERY {
+    if matches!(report, ReplicaReport::Checked { .. }) && app.group.protocol() < since::CHECK_RESULTS {
         // Not all coordinators support this command yet. After an error the node would retry, and every report restarts
         // its inventory.
         return Ok(());
@@ -70,7 +70,7 @@ async fn record(app: &App, node: NodeId, material: MaterialId, report: ReplicaRe
             let reason = truncate_reason(reason);
             tracing::info!(%material, %node, reason, "a node's check rejected an upload");
             // Coordinators of the previous version do not send this notification.
-            let reason = Some(reason).filter(|_| app.group.protocol() >= protocol::RECOVERY);
+            let reason = Some(reason).filter(|_| app.group.protocol() >= since::REJECTION_NOTICES);
             Command::Retention(RetentionCommand::RejectUpload { material, node, generation, reason })
         }
         ReplicaReport::Checked { generation, result } => {

@@ -6,6 +6,7 @@ use crate::{
     core::{
         access::{Action, Subject},
         command::{Actor, Command},
+        compat::since,
         materials::{records::Materials, spec::MaterialSpec},
         placement::node_preference::NodePreference,
         retention::commands::RetentionCommand,
@@ -27,7 +28,6 @@ use microtome_proto::{
     material::{CreateMaterial, Material, Owner, PatchMaterial, StorageOptions},
     media_type,
     page::{Page, PageQuery},
-    protocol,
 };
 use microtome_server::{
     ClientAddresses,
@@ -210,7 +210,7 @@ impl App {
     /// Returns the notification address in an uploader's token, if it is an allowed recipient.
     pub(crate) fn notification_address(&self, caller: &Caller) -> Option<String> {
         let to = caller.bearer().and_then(|bearer| bearer.email.as_ref()).map(|email| format!("mailto:{email}"))?;
-        let is_supported = self.group.protocol() >= protocol::RECOVERY;
+        let is_supported = self.group.protocol() >= since::REJECTION_NOTICES;
         (is_supported && self.check_notify(std::slice::from_ref(&to)).is_ok()).then_some(to)
     }
 

@@ -4,6 +4,7 @@ use crate::{
     core::{
         access::{Action, Resource, Subject},
         accounts::records::Cases,
+        compat::since,
         materials::records::Materials,
         runs::records::Runs,
         spaces::records::{FilesByKey, space_or_default},
@@ -21,7 +22,6 @@ use microtome_proto::{
     CaseId, Problem, Timestamp,
     limits::{METADATA_ENTRIES_MAX, METADATA_LEN_MAX},
     material::{Condition, CreateMaterial, Origin, Owner, StorageOptions},
-    protocol,
     space::PUBLIC,
 };
 use microtome_server::auth::Caller;
@@ -86,11 +86,7 @@ impl App {
             expires_at: params.expires_in_s.or(expires_in_s).map(ends_at),
             idle_s: params.idle_expires_in_s.or(idle_s),
             // Coordinators of the previous version would not store it.
-            metadata: if self.group.protocol() >= protocol::RECOVERY {
-                params.metadata.clone()
-            } else {
-                BTreeMap::new()
-            },
+            metadata: if self.group.protocol() >= since::METADATA { params.metadata.clone() } else { BTreeMap::new() },
         })
     }
 

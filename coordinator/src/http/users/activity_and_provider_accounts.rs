@@ -9,12 +9,13 @@ use crate::{
             registration_and_removal_commands::{ProviderUser, UserLifecycleCommand},
         },
         command::Command,
+        compat::since,
         state::reader::TableReader as _,
     },
     http::App,
 };
 use microtome_proto::{
-    Problem, Timestamp, UserId, protocol,
+    Problem, Timestamp, UserId,
     token::{Bearer, Person, Role},
 };
 use microtome_server::auth::Caller;
@@ -45,7 +46,7 @@ impl App {
             },
             _ => return Ok(()),
         };
-        if self.group.protocol() < protocol::RECOVERY {
+        if self.group.protocol() < since::ACCOUNT_ACTIVITY {
             return Ok(());
         }
         let record = self.read_state(|view| view.get_record::<Users>(&user))?;
@@ -56,7 +57,7 @@ impl App {
             return Ok(());
         };
         let stored = record.as_ref().and_then(|record| record.identity.as_ref()?.rights.as_ref());
-        let rights = (self.group.protocol() >= protocol::GRANTS).then(|| newest_rights(bearer, stored));
+        let rights = (self.group.protocol() >= since::PROVIDER_RIGHTS).then(|| newest_rights(bearer, stored));
         let has_new_rights = rights.as_ref().map(|new| (new.administrator, &new.space))
             != stored.map(|old| (old.administrator, &old.space));
         let command = || UserLifecycleCommand::SyncProviderUser(Box::new(provider_user(bearer, person, rights)));

@@ -1,11 +1,19 @@
 //! The protocol version of each command. There is no default, so a new command does not compile without one.
 
-use super::{
-    accounts::commands::AccountCommand, alerts::commands::AlertCommand, command::Command,
-    materials::spec::MaterialSpec, retention::commands::RetentionCommand, shares::commands::ShareCommand,
+use crate::core::{
+    accounts::commands::AccountCommand,
+    alerts::commands::AlertCommand,
+    archive::commands::ArchiveCommand,
+    command::Command,
+    materials::spec::MaterialSpec,
+    pipelines::commands::{NewBatch, PipelineCommand, ScheduledAction},
+    retention::commands::RetentionCommand,
+    runs::records::RunOptions,
+    shares::commands::ShareCommand,
     spaces::commands::SpaceCommand,
 };
 use microtome_proto::{
+    batch::CreateBatch,
     pipeline::has_new_keys,
     protocol::{FIRST, GRANTS, RECOVERY},
 };
@@ -115,5 +123,57 @@ impl Command {
                 | RetentionCommand::RejectUpload { .. },
             ) => FIRST,
         }
+    }
+}
+
+impl ArchiveCommand {
+    fn needs_grants_protocol(&self) -> bool {
+        !matches!(self, Self::Start { .. } | Self::Verified { .. } | Self::Restore { .. } | Self::Deleted { .. })
+    }
+}
+
+impl PipelineCommand {
+    fn needs_recovery_protocol(&self) -> bool {
+        match self {
+            Self::Install { options, .. } => *options != Default::default(),
+            Self::Batch { batch, .. } => batch.needs_recovery_protocol(),
+            Self::Schedule { definition, .. } => {
+                let CreateBatch { together, notify_failures_only, to, .. } = &definition.batch;
+                definition.on_arrival
+                    || definition.after.is_some()
+                    || *together
+                    || *notify_failures_only
+                    || to.is_some()
+            }
+            Self::Fire { action: ScheduledAction::Batch { batch }, .. } => batch.needs_recovery_protocol(),
+            Self::Fire { triggers, .. } => *triggers > 0,
+            Self::Notify { .. } => true,
+            Self::Uninstall { .. }
+            | Self::Pause { .. }
+            | Self::Resume { .. }
+            | Self::Finalizing { .. }
+            | Self::Split { .. }
+            | Self::CancelBatch { .. }
+            | Self::SetSchedule { .. }
+            | Self::Unschedule { .. }
+            | Self::NotificationSent { .. }
+            | Self::NotificationFailed { .. } => false,
+        }
+    }
+}
+
+impl NewBatch {
+    fn needs_recovery_protocol(&self) -> bool {
+        self.together
+            || self.retry_failed
+            || self.notify_failures_only
+            || self.group_size.is_some()
+            || self.options.needs_recovery_protocol()
+    }
+}
+
+impl RunOptions {
+    fn needs_recovery_protocol(&self) -> bool {
+        self.to.is_some() || self.task.is_some() || !self.large_databases.is_empty()
     }
 }
