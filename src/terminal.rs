@@ -6,12 +6,12 @@ mod escaping;
 #[cfg(servers)]
 pub(crate) mod log_fields;
 
-pub(crate) use escaping::one_line;
+pub(crate) use microtome_proto::text::one_line;
 
 use bytesize::ByteSize;
 use comfy_table::{Cell, CellAlignment, Color, ContentArrangement, Table, presets};
 use microtome_client::transfer::failure::Interrupted;
-use microtome_proto::Timestamp;
+use microtome_proto::{Timestamp, text::is_control};
 use serde::Serialize;
 use std::{
     env,
@@ -79,7 +79,7 @@ impl Terminal {
             .load_preset(presets::NOTHING)
             .set_header(header.iter().map(|text| Cell::new(one_line(text)).fg(Color::DarkGrey)));
         let escaped = |cell: Cell| match cell.content() {
-            text if text.contains(escaping::is_control) => Cell::new(one_line(&text)),
+            text if text.contains(is_control) => Cell::new(one_line(&text)),
             _ => cell,
         };
         table.add_rows(rows.into_iter().map(|row| row.into_iter().map(escaped)));

@@ -55,6 +55,18 @@ pub fn percent_encoded(text: &str) -> String {
     utf8_percent_encode(text, RESERVED).to_string()
 }
 
+/// C0, DEL and C1, Unicode's line breaks, and the embeddings, overrides and isolates that reorder a line.
+pub fn is_control(character: char) -> bool {
+    character.is_control() || matches!(character, '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
+}
+
+/// Escapes control characters, as `\n` or `\u{1b}`.
+pub fn one_line(text: &str) -> String {
+    let mut line = String::with_capacity(text.len());
+    text.chars().for_each(|c| if is_control(c) { line.extend(c.escape_default()) } else { line.push(c) });
+    line
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

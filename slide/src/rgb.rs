@@ -1,6 +1,7 @@
 //! The RGB image type in which the crate returns all pixels.
 
 use fearless_simd::{Level, dispatch};
+use image::{DynamicImage, RgbImage, metadata::Orientation};
 use std::cell::Cell;
 
 /// Maximum size in bytes of the buffer that a thread keeps for reuse.
@@ -90,6 +91,13 @@ impl Rgb {
         let mut cut = Self::white(width, height);
         cut.paste((0, 0), self, (x, y), (width, height));
         cut
+    }
+
+    /// Turns or mirrors the image.
+    pub(crate) fn oriented(self, orientation: Orientation) -> Self {
+        let mut image = DynamicImage::from(RgbImage::from_raw(self.width, self.height, self.data).unwrap_or_default());
+        image.apply_orientation(orientation);
+        Self { width: image.width(), height: image.height(), data: image.into_bytes() }
     }
 }
 

@@ -1,18 +1,7 @@
 //! Makes the characters visible with which somebody's text could control a terminal or forge a line.
 
+use microtome_proto::text::{is_control, one_line};
 use std::fmt::Write as _;
-
-/// C0, DEL and C1, Unicode's line breaks, and the embeddings, overrides and isolates that reorder a line.
-pub(super) fn is_control(character: char) -> bool {
-    character.is_control() || matches!(character, '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
-}
-
-/// Escapes control characters, as `\n` or `\u{1b}`.
-pub(crate) fn one_line(text: &str) -> String {
-    let mut line = String::with_capacity(text.len());
-    text.chars().for_each(|character| push_escaped(&mut line, character));
-    line
-}
 
 fn push_escaped(text: &mut String, character: char) {
     if is_control(character) { text.extend(character.escape_default()) } else { text.push(character) }

@@ -1,7 +1,7 @@
 //! Whose rights a grant uses, and the credential with which it ends.
 
 use crate::{SessionId, ShareId, Timestamp, UserId, material::Owner};
-use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
+use jsonwebtoken::dangerous::insecure_decode_claims;
 use serde::{Deserialize, Serialize};
 use std::ops::Not;
 
@@ -51,7 +51,6 @@ impl Grantor {
         struct Claims {
             by: Grantor,
         }
-        let claims = URL_SAFE_NO_PAD.decode(token.split('.').nth(1)?).ok()?;
-        serde_json::from_slice::<Claims>(&claims).ok().map(|claims| claims.by)
+        insecure_decode_claims::<Claims>(token).ok().map(|claims| claims.by)
     }
 }

@@ -2,7 +2,7 @@
 
 use super::{Bearer, Key, Link, Policy, Purpose, TOKEN_LEN_MAX, TokenError, Validity, role_mapping};
 use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
-use jsonwebtoken::Algorithm;
+use jsonwebtoken::{Algorithm, dangerous::insecure_decode_claims};
 use serde::Deserialize;
 use serde_json::{Map, Value};
 use std::sync::Arc;
@@ -102,8 +102,11 @@ impl KeyRing {
         }
         let (message, signature) =
             token.rsplit_once('.').ok_or(TokenError::Malformed("it does not have three parts"))?;
-        let (header, payload) = message.split_once('.').ok_or(TokenError::Malformed("it does not have three parts"))?;
-        let header: Header = read(header).ok_or(TokenError::Malformed("its header cannot be read"))?;
+        let (header, _) = message
+            .split_once('.')
+            .filter(|(_, claims)| !claims.contains('.'))
+            .ok_or(TokenError::Malformed("it does not have three parts"))?;
+        let header = read_header(header).ok_or(TokenError::Malformed("its header cannot be read"))?;
         if header.crit.is_some() {
             return Err(TokenError::Malformed("its header has unsupported critical extensions"));
         }
@@ -114,7 +117,9 @@ impl KeyRing {
             "ES256" => Algorithm::ES256,
             _ => return Err(TokenError::Algorithm),
         };
-        let claims: Map<String, Value> = read(payload).ok_or(TokenError::Malformed("its claims cannot be read"))?;
+        // They name the issuer, whose keys verify them below.
+        let claims: Map<String, Value> =
+            insecure_decode_claims(token).map_err(|_| TokenError::Malformed("its claims cannot be read"))?;
         let provider = self.provider(&claims);
         let keys = match provider {
             None => &self.own,
@@ -170,7 +175,7 @@ fn validity(claims: &Map<String, Value>) -> Result<Validity, TokenError> {
     Ok(Validity { from_s: time("iat")?.max(time("nbf")?).unwrap_or(0), until_s })
 }
 
-/// Decodes a token segment: JSON in base64url without padding.
-fn read<T: for<'de> Deserialize<'de>>(part: &str) -> Option<T> {
+/// `jsonwebtoken`'s own header refuses the algorithm name `Ed25519` of RFC 9864.
+fn read_header(part: &str) -> Option<Header> {
     serde_json::from_slice(&URL_SAFE_NO_PAD.decode(part).ok()?).ok()
 }

@@ -2,6 +2,7 @@
 
 use super::{Refused, bad_request, number::decimal};
 use crate::Rgb;
+use image::metadata::Orientation;
 
 /// Mirroring and rotation of an image.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Default)]
@@ -35,28 +36,17 @@ impl Rotation {
 
     /// Mirrors and rotates an image.
     pub(super) fn apply(self, image: Rgb) -> Rgb {
-        if self == Self::default() {
-            return image;
-        }
-        let (width, height) = self.rotated_size((image.width, image.height));
-        let (source_width, source_height) = (image.width as usize, image.height as usize);
-        let mut data = Vec::with_capacity(image.data.len());
-        for row in 0..height as usize {
-            // Source position of the row's first pixel, and the step to the next one.
-            let (mut x, mut y, across, down) = match self.quarters {
-                0 => (0, row, 1, 0),
-                1 => (row, source_height - 1, 0, -1),
-                2 => (source_width - 1, source_height - 1 - row, -1, 0),
-                _ => (source_width - 1 - row, 0, 0, 1),
-            };
-            for _ in 0..width {
-                let column = if self.mirrored { source_width - 1 - x } else { x };
-                let at = (y * source_width + column) * 3;
-                data.extend_from_slice(&image.data[at..at + 3]);
-                (x, y) = (x.wrapping_add_signed(across), y.wrapping_add_signed(down));
-            }
-        }
-        Rgb { width, height, data }
+        // IIIF mirrors first, and `image` last.
+        image.oriented(match (self.mirrored, self.quarters) {
+            (false, 0) => Orientation::NoTransforms,
+            (false, 1) => Orientation::Rotate90,
+            (false, 2) => Orientation::Rotate180,
+            (false, _) => Orientation::Rotate270,
+            (true, 0) => Orientation::FlipHorizontal,
+            (true, 1) => Orientation::Rotate270FlipH,
+            (true, 2) => Orientation::FlipVertical,
+            (true, _) => Orientation::Rotate90FlipH,
+        })
     }
 
     /// Returns the canonical URL segment.

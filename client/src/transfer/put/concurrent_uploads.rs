@@ -22,6 +22,7 @@ use futures_util::{Stream, StreamExt as _, future::BoxFuture};
 use microtome_proto::{
     MaterialId,
     material::{CreateMaterial, Material},
+    text::one_line,
 };
 use std::{
     collections::{BTreeMap, HashMap, HashSet},
@@ -220,13 +221,13 @@ impl<'a> Transfer<'a> {
     ) -> anyhow::Result<(String, anyhow::Result<TransferOutcome>)> {
         Ok(match found? {
             SourceEntry::File(item) => {
-                let label = escape_controls(&item.label);
+                let label = one_line(&item.label);
                 let stored = self.store(item).await;
                 let stored = stored.with_context(|| label.clone());
                 (label, stored)
             }
             SourceEntry::Failed(label, error) => {
-                let label = escape_controls(&label);
+                let label = one_line(&label);
                 let error = error.context(label.clone());
                 (label, Err(error))
             }
@@ -433,9 +434,4 @@ impl TransferTarget<'_> {
         let hash = hashing.await?.with_context(|| format!("cannot read {}", source.name()))?;
         Ok(candidates.into_iter().find(|stored| stored.hash == hash))
     }
-}
-
-/// Keeps a name with a line break on one line of a message.
-fn escape_controls(name: &str) -> String {
-    name.chars().map(|c| if c.is_control() { c.escape_default().to_string() } else { c.into() }).collect()
 }
