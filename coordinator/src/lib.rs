@@ -34,7 +34,12 @@ pub use self::core::{
 pub use config::{Config, NotificationSettings, Smtp};
 pub use error::CoordinatorError;
 pub use login::{AccountSettings, UnusedAccountPolicy};
-pub use microtome_server::{Tls, private_folders::set_private_umask, tls::authority_pem, traces::TraceSettings};
+pub use microtome_server::{
+    Tls,
+    private_folders::set_private_umask,
+    tls::authority_pem,
+    traces::{SPANS, TraceLayer, TraceSettings},
+};
 pub use raft::RaftSettings;
 pub use startup::run;
 pub use store::StoreError;

@@ -1,9 +1,9 @@
 //! Helpers for blocking work and for work that must outlive its caller.
 
 use microtome_proto::{Code, Problem};
-use microtome_server::traces::in_current_trace;
 use std::io;
 use tokio_util::task::TaskTracker;
+use tracing::Instrument as _;
 
 /// Runs `work` on the blocking pool. A panic becomes an error.
 pub(crate) async fn blocking<T: Send + 'static>(
@@ -18,5 +18,5 @@ pub(crate) async fn in_task<T: Send + 'static>(
     tasks: &TaskTracker,
     work: impl Future<Output = Result<T, Problem>> + Send + 'static,
 ) -> Result<T, Problem> {
-    tasks.spawn(in_current_trace(work)).await.map_err(|error| Problem::new(Code::Internal, error.to_string()))?
+    tasks.spawn(work.in_current_span()).await.map_err(|error| Problem::new(Code::Internal, error.to_string()))?
 }

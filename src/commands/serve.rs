@@ -7,7 +7,7 @@ use crate::{
 };
 use anyhow::Context as _;
 use clap::{Args, ValueEnum};
-use microtome_coordinator::{Config as CoordinatorConfig, set_private_umask};
+use microtome_coordinator::{Config as CoordinatorConfig, SPANS, TraceLayer, set_private_umask};
 use microtome_proto::CoordinatorId;
 use std::{env, io, net::SocketAddr, path::PathBuf};
 use tokio::{
@@ -15,7 +15,7 @@ use tokio::{
     sync::oneshot,
 };
 use tokio_util::sync::CancellationToken;
-use tracing_subscriber::EnvFilter;
+use tracing_subscriber::{EnvFilter, layer::SubscriberExt as _, util::SubscriberInitExt as _};
 
 /// Format of the log on standard error.
 #[derive(Debug, Clone, Copy, ValueEnum)]
@@ -207,12 +207,18 @@ fn log_to_stderr(format: LogFormat) -> Result<(), ConfigError> {
         })?,
         _ => EnvFilter::new("info,openraft=error,s3s=off"),
     };
+    // Spans print nothing themselves, and traces need them at any level.
+    let filter = format!("{SPANS}=info").parse().into_iter().fold(filter, EnvFilter::add_directive);
     let log = tracing_subscriber::fmt().with_env_filter(filter).with_writer(io::stderr);
     match format {
         LogFormat::Text => {
-            log.with_ansi(io::IsTerminal::is_terminal(&io::stderr())).fmt_fields(LogFields).init();
+            log.with_ansi(io::IsTerminal::is_terminal(&io::stderr()))
+                .fmt_fields(LogFields)
+                .finish()
+                .with(TraceLayer)
+                .init();
         }
-        LogFormat::Json => log.json().init(),
+        LogFormat::Json => log.json().finish().with(TraceLayer).init(),
     }
     Ok(())
 }

@@ -8,6 +8,7 @@ use crate::{
         slides,
     },
 };
+use microtome_proto::{material::PatchMaterial, run::CreateRun};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use std::{collections::BTreeSet, process::Stdio};
@@ -76,9 +77,14 @@ impl Receiver {
 #[tokio::test(flavor = "multi_thread")]
 async fn one_trace_spans_follower_leader_and_node_without_patient_data() {
     let Some(mut receiver) = Receiver::start().await else { return };
-    let (specs, token) = (loopback(4), token(SECRET));
+    let (mut specs, token) = (loopback(5), token(SECRET));
+    // A quiet log must not end the traces.
+    specs[..3]
+        .iter_mut()
+        .for_each(|spec| spec.environment.push(("MICROTOME_LOG".into(), "warn,openraft=error".into())));
     let config = format!("secret = '{SECRET}'\n[traces]\nurl = '{}'\nsample_percent = 100\n", receiver.url);
     let cluster = Cluster::start_with(&specs[..3], &specs[3..], &config, Some(token.clone())).await;
+    cluster.command_json(&["nodes", "cordon", "node-2", "--token", &token]);
     let (_, slide) = slides::generate(cluster.dir.path(), 512, 512);
     let number = cluster.client.cluster().await.unwrap().leader as usize % 3;
     let (follower, node) = (&cluster.coordinators[number].url, &cluster.nodes[0].url);
@@ -97,6 +103,7 @@ async fn one_trace_spans_follower_leader_and_node_without_patient_data() {
     assert_eq!(receiver.child(&leader, "POST /internal/v1/uploads").await.server, "node-1");
     let upload = receiver.child(&root, "PATCH /v1/uploads/{id}").await;
     assert_eq!(upload.server, "node-1");
+    let upload = receiver.child(&upload, "upload").await;
     receiver.child(&upload, "POST /internal/v1/nodes/{id}/replicas/{material}").await;
 
     // A caller's trace continues across a redirect, and includes a tile that the fast path could serve.
@@ -115,6 +122,28 @@ async fn one_trace_spans_follower_leader_and_node_without_patient_data() {
         receiver.find(server, |span| is_of_caller(span) && span.server == server).await;
     }
     receiver.find("of an unknown method", |span| span.name == "_OTHER").await;
+
+    // A run and a clone are traces of their own. The log has the same spans, with their fields.
+    let run = cluster.client.create_run(&CreateRun::of("tissue", vec![id.clone()])).await.unwrap();
+    let attempt = receiver.find("run", |span| span.name == "run" && span.parent.is_empty()).await;
+    receiver.child(&attempt, "POST /v1/materials").await;
+    let log = eventually("the log of the run", || async {
+        Some(cluster.nodes[0].log()).filter(|log| log.contains("run completed"))
+    })
+    .await;
+    for (span, event) in [
+        (format!("run{{run={} ", run.id), "run completed"),
+        (format!("request{{method=PATCH route=/v1/uploads/{{id}}}}:upload{{material={id} "), "upload completed"),
+    ] {
+        assert!(log.lines().any(|line| line.contains(&span) && line.contains(event)), "{span} in {log}");
+    }
+    cluster.command_json(&["nodes", "uncordon", "node-2", "--token", &token]);
+    cluster
+        .client
+        .patch_material(&id, &PatchMaterial { population: Some(2), ..PatchMaterial::default() })
+        .await
+        .unwrap();
+    receiver.find("clone", |span| span.name == "clone" && span.parent.is_empty()).await;
 
     for span in &receiver.spans {
         assert_ne!(span.trace, format!("{:032x}", 1), "the caller does not record this trace");

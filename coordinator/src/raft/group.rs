@@ -27,7 +27,7 @@ use crate::{
 };
 use futures_util::StreamExt as _;
 use microtome_proto::{Code, CoordinatorId, Problem, Timestamp};
-use microtome_server::{metrics::duration_histogram, traces::Span};
+use microtome_server::{metrics::duration_histogram, traces::SPANS};
 use openraft::{
     LinearizerOption, ReadPolicy,
     async_runtime::watch::WatchReceiver as _,
@@ -207,7 +207,7 @@ impl RaftGroup {
     }
 
     async fn write(&self, proposal: Proposal) -> Result<Outcome, RaftUnavailable> {
-        let (_span, start) = (Span::step("raft commit"), Instant::now());
+        let (_span, start) = (tracing::info_span!(target: SPANS, "raft commit"), Instant::now());
         let written = timeout(WRITE_TIMEOUT, self.raft.client_write(proposal)).await;
         self.commit_seconds.observe(start.elapsed().as_secs_f64());
         match written.map_err(|_| RaftUnavailable::Unconfirmed)? {

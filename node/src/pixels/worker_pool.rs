@@ -4,7 +4,7 @@
 //! starts.
 
 use microtome_proto::{Code, Problem};
-use microtome_server::traces::Span;
+use microtome_server::traces::SPANS;
 use std::{
     sync::{
         Arc,
@@ -43,7 +43,7 @@ impl BlockingPool {
             Ok(permit) => permit,
             Err(_) => self.wait().await?,
         };
-        let _span = Span::step("image work");
+        let _span = tracing::info_span!(target: SPANS, "image work");
         let done = tokio::task::spawn_blocking(move || {
             let done = work();
             drop(permit);
@@ -56,7 +56,7 @@ impl BlockingPool {
     }
 
     async fn wait(&self) -> Result<tokio::sync::OwnedSemaphorePermit, Problem> {
-        let _span = Span::step("image queue");
+        let _span = tracing::info_span!(target: SPANS, "image queue");
         let waiting = QueueGuard::enter(&self.waiting);
         if waiting.before >= self.waiting_max {
             return Err(self.busy());

@@ -3,12 +3,12 @@
 use super::store::ReplicaStore;
 use microtome_client::ClientError;
 use microtome_proto::{Code, Generation, MaterialId, internal::ReplicaReport};
-use microtome_server::traces::in_current_trace;
 use std::{
     sync::{Arc, atomic::Ordering},
     time::Duration,
 };
 use tokio::task::JoinHandle;
+use tracing::Instrument as _;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum ReportOutcome {
@@ -61,13 +61,16 @@ impl ReplicaStore {
     /// next start covers undelivered reports.
     pub(crate) fn report(self: &Arc<Self>, material: MaterialId, report: ReplicaReport) -> JoinHandle<ReportOutcome> {
         let store = Arc::clone(self);
-        self.tasks.spawn(in_current_trace(async move {
-            let stop = store.stop.clone();
-            tokio::select! {
-                () = stop.cancelled() => ReportOutcome::NotSent,
-                outcome = send_report(&store, &material, &report) => outcome,
+        self.tasks.spawn(
+            async move {
+                let stop = store.stop.clone();
+                tokio::select! {
+                    () = stop.cancelled() => ReportOutcome::NotSent,
+                    outcome = send_report(&store, &material, &report) => outcome,
+                }
             }
-        }))
+            .in_current_span(),
+        )
     }
 
     /// Marks a replica as failed until the guard is dropped.

@@ -30,7 +30,7 @@ pub(super) async fn execute(runs: &RunExecutor, job: &RunJob, handle: &AttemptHa
     let is_stale = matches!(failure, Some(AttemptError::Stale));
     let final_report = match failure {
         None => {
-            tracing::info!(run = %job.run, %attempt, "run completed");
+            tracing::info!("run completed");
             return true;
         }
         Some(AttemptError::Failed(reason, logs)) => Some(RunReport::Failed { attempt, reason, logs }),
@@ -40,7 +40,7 @@ pub(super) async fn execute(runs: &RunExecutor, job: &RunJob, handle: &AttemptHa
         }
         Some(AttemptError::Stopped | AttemptError::Stale | AttemptError::OutputDeleted) => None,
     };
-    tracing::info!(run = %job.run, %attempt, report = ?final_report, "attempt ended");
+    tracing::info!(report = ?final_report, "attempt ended");
     // Stopped and withdrawn attempts are not reported.
     let Some(final_report) = final_report else { return is_stale };
     // A stopping node tries only briefly. Its missing heartbeats have the same effect a little later.
@@ -137,14 +137,14 @@ async fn report(runs: &RunExecutor, node_id: &NodeId, job: &RunJob, report: &Run
             Err(error) => error,
         };
         if !is_transient(&error) {
-            tracing::info!(run = %job.run, attempt = %job.attempt, %error, "run report was rejected");
+            tracing::info!(%error, "run report was rejected");
             return Err(match error.code() {
                 Some(Code::StaleGeneration | Code::NotFound | Code::Gone) => AttemptError::Stale,
                 // The attempt is still current, but this report is invalid.
                 _ => AttemptError::failed(format!("the coordinator rejected the run's results: {error}")),
             });
         }
-        tracing::debug!(run = %job.run, %error, "cannot deliver run report; will retry");
+        tracing::debug!(%error, "cannot deliver run report; will retry");
         tokio::time::sleep(RETRY_DELAY).await;
     }
 }

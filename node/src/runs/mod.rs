@@ -50,6 +50,7 @@ use microtome_proto::{
     pipeline::Kind,
     run::LogStream,
 };
+use microtome_server::traces::SPANS;
 use package_cache::PackageCache;
 use parking_lot::Mutex;
 use std::{
@@ -60,6 +61,7 @@ use std::{
     time::{Duration, Instant},
 };
 use tokio::sync::Semaphore;
+use tracing::{Instrument as _, info_span};
 
 /// Maximum number of running and queued attempts. Further orders are ignored until they are repeated.
 const WAITING_MAX: usize = 256;
@@ -192,7 +194,8 @@ impl RunExecutor {
         }
         let runs = Arc::clone(self);
         runs.store.tasks.clone().spawn(async move {
-            let is_reported = Box::pin(attempt::execute(&runs, &job, &handle)).await;
+            let span = info_span!(target: SPANS, parent: None, "run", run = %job.run, attempt = %job.attempt);
+            let is_reported = Box::pin(attempt::execute(&runs, &job, &handle)).instrument(span).await;
             runs.logs.end(&job.run, job.attempt);
             runs.end(&job, is_reported);
         });

@@ -1,12 +1,6 @@
-//! The trace that the current task belongs to, and its form in a header (W3C Trace Context, section 3.2).
+//! A span's place in a trace, and its form in a header (W3C Trace Context, section 3.2).
 
-use super::exporter::SpanQueue;
-use futures_util::future::Either;
 use http::HeaderValue;
-
-tokio::task_local! {
-    static CURRENT: ActiveTrace;
-}
 
 /// Identifies a span. Neither id is 0.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -38,39 +32,9 @@ impl SpanContext {
         is_valid.then_some(Self { trace_id, span_id, is_sampled: flags & 1 == 1 })
     }
 
-    fn to_header(self) -> Option<HeaderValue> {
+    pub(super) fn to_header(self) -> Option<HeaderValue> {
         let Self { trace_id, span_id, is_sampled } = self;
         HeaderValue::try_from(format!("00-{trace_id:032x}-{span_id:016x}-{:02x}", u8::from(is_sampled))).ok()
-    }
-}
-
-/// The span of the request that is being handled.
-#[derive(Clone)]
-pub(super) struct ActiveTrace {
-    pub(super) context: SpanContext,
-    pub(super) queue: SpanQueue,
-}
-
-impl ActiveTrace {
-    pub(super) fn current() -> Option<Self> {
-        CURRENT.try_with(Self::clone).ok()
-    }
-
-    pub(super) fn scope<F: Future>(self, future: F) -> impl Future<Output = F::Output> {
-        CURRENT.scope(self, future)
-    }
-}
-
-/// Returns the `traceparent` for a request to another server of the cluster, if the current task is part of a trace.
-pub fn trace_parent() -> Option<HeaderValue> {
-    CURRENT.try_with(|trace| trace.context).ok()?.to_header()
-}
-
-/// Keeps a future in the current trace when it is spawned as a task.
-pub fn in_current_trace<F: Future>(future: F) -> impl Future<Output = F::Output> {
-    match ActiveTrace::current() {
-        Some(trace) => Either::Left(trace.scope(future)),
-        None => Either::Right(future),
     }
 }
 

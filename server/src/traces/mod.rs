@@ -1,31 +1,34 @@
-//! OpenTelemetry traces: one span per request, linked across servers by the header `traceparent`.
+//! The span of each request, and OpenTelemetry traces, which the header `traceparent` links across servers.
 //!
-//! A span holds only the method, the route's pattern, the status and constants of this program. Paths, queries, headers
-//! and error details can identify a patient or contain a token, so they are never recorded. For the same reason, spans
-//! are not derived from the log.
-//!
-//! Without [`TraceSettings`], neither the middleware nor the exporter is installed.
+//! The log shows the fields of spans. A trace has only their names and a request's method, route pattern and status,
+//! because ids, paths, queries, headers and error details can identify a patient or contain a token.
 
 mod context;
 mod exporter;
+mod layer;
 mod otlp;
 mod span;
 
-pub use context::{in_current_trace, trace_parent};
-pub use span::Span;
+pub use layer::{SPANS, TraceLayer, trace_parent};
 
-use crate::{FastPath, Metrics, external_requests};
+use crate::{FastPath, Metrics, external_requests, middleware::from_fn};
 use axum::{
     Router,
-    extract::{MatchedPath, Request, State},
-    middleware::{Next, from_fn_with_state},
+    extract::{MatchedPath, Request},
+    middleware::Next,
     response::Response,
 };
-use context::{ActiveTrace, SpanContext};
-use exporter::{Exporter, SpanQueue};
+use context::SpanContext;
+use exporter::Exporter;
+use layer::{RECORDER, Recorder, with_recorder};
 use microtome_proto::proxy::TRACE_PARENT;
+use span::Operation;
 use std::sync::Arc;
 use tokio_util::sync::CancellationToken;
+use tracing::{Instrument as _, info_span};
+
+/// Other methods are text from the caller, and are recorded as `_OTHER`.
+const METHODS: [&str; 7] = ["GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "OPTIONS"];
 
 /// Where a server sends its spans, and for which share of the requests.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -49,30 +52,22 @@ impl TraceSettings {
     }
 }
 
-/// Records a server's requests, if traces are configured.
-pub struct Tracer(Option<(Recorder, Exporter)>);
-
-#[derive(Clone)]
-struct Recorder {
-    queue: SpanQueue,
-    sample_percent: u32,
-}
+/// Exports a server's spans, if traces are configured.
+pub struct Tracer(Option<Exporter>);
 
 impl Tracer {
     /// `role` is `coordinator` or `node`, and `instance` is the server's name in the traces.
     pub fn new(settings: Option<&TraceSettings>, role: &str, instance: &str, metrics: &Metrics) -> Self {
         Self(settings.map(|settings| {
             let (queue, exporter) = Exporter::new(&settings.url, otlp::resource(role, instance), metrics);
-            (Recorder { queue, sample_percent: settings.sample_percent }, exporter)
+            RECORDER.get_or_init(|| Recorder { queue, sample_percent: settings.sample_percent });
+            exporter
         }))
     }
 
     /// Adds a span to the requests of all routes.
     pub fn instrument(&self, router: Router) -> Router {
-        match &self.0 {
-            Some((recorder, _)) => router.layer(from_fn_with_state(recorder.clone(), record)),
-            None => router,
-        }
+        router.layer(from_fn(in_span))
     }
 
     /// Passes requests whose caller records a trace to the router, because the fast path has no spans.
@@ -88,25 +83,26 @@ impl Tracer {
 
     /// Sends the spans to the collector until `stop` is cancelled.
     pub async fn export(self, stop: CancellationToken) {
-        if let Some((_, exporter)) = self.0 {
+        if let Some(exporter) = self.0 {
             exporter.run(&stop).await;
         }
     }
 }
 
-async fn record(State(recorder): State<Recorder>, mut request: Request, next: Next) -> Response {
+async fn in_span(mut request: Request, next: Next) -> Response {
     // Removed, so that a forwarded request names this server's span as its parent.
-    let parent = request.headers_mut().remove(TRACE_PARENT).as_ref().and_then(SpanContext::parse);
-    let context = match parent {
-        Some(parent) => parent.child(),
-        None if is_routine(request.uri().path()) => return next.run(request).await,
-        None => SpanContext::root(rand::random_range(0..100) < recorder.sample_percent),
-    };
-    let trace = ActiveTrace { context, queue: recorder.queue };
+    let parent = RECORDER.get().and_then(|_| SpanContext::parse(&request.headers_mut().remove(TRACE_PARENT)?));
+    if parent.is_none() && is_routine(request.uri().path()) {
+        return next.run(request).await;
+    }
+    let method = METHODS.into_iter().find(|known| *known == request.method().as_str()).unwrap_or("_OTHER");
     let route = request.extensions().get::<MatchedPath>().map(MatchedPath::as_str);
-    let mut span = Span::of_request(&trace, parent, request.method(), route);
-    let response = trace.scope(next.run(request)).await;
-    span.set_status(response.status());
+    let span = info_span!(target: SPANS, "request", %method, route = route.map(tracing::field::display));
+    with_recorder(&span, |recorder, span| {
+        recorder.start(span, parent, Operation::Request { method, route: route.map(str::to_owned), status: None });
+    });
+    let response = next.run(request).instrument(span.clone()).await;
+    with_recorder(&span, |recorder, span| recorder.end(span, Some(response.status())));
     response
 }
 

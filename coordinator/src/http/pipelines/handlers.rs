@@ -36,8 +36,9 @@ use microtome_proto::{
     pipeline::{InstallPipeline, Pipeline, installed_id},
     proxy, tus,
 };
-use microtome_server::{auth::Caller, extract::Path, traces::in_current_trace};
+use microtome_server::{auth::Caller, extract::Path};
 use std::{sync::Arc, time::Duration};
+use tracing::Instrument as _;
 
 /// Timeout for creating the upload of a package.
 const CREATE_TIMEOUT: Duration = Duration::from_secs(20);
@@ -246,7 +247,7 @@ where
     let transfer =
         ProxiedUpload { app: Arc::clone(app), url: format!("{upload}{query}"), token, id: id.clone(), length: None };
     // Spawned so that the upload is completed or aborted even if the client disconnects.
-    let sent = tokio::spawn(in_current_trace(transfer.run(bytes))).await;
+    let sent = tokio::spawn(transfer.run(bytes).in_current_span()).await;
     sent.map_err(|_| Problem::new(Code::Internal, "forwarding the upload failed"))??;
     Ok(id)
 }

@@ -29,11 +29,11 @@ use microtome_proto::{
 use microtome_server::{
     auth::Caller,
     extract::{Path, Query},
-    traces::in_current_trace,
 };
 use serde::Deserialize;
 use serde_json::json;
 use std::sync::Arc;
+use tracing::Instrument as _;
 
 /// Set if the key already existed when the upload was created.
 const REPLACES: HeaderName = HeaderName::from_static("microtome-replaces");
@@ -163,7 +163,7 @@ async fn receive(app: &Arc<App>, request: Request, next: Next) -> Result<Respons
     let transfer =
         ProxiedUpload { app: Arc::clone(app), url: format!("{upload}{query}"), token, id: id.clone(), length };
     // Spawned so that the upload is completed or aborted even if the client disconnects.
-    let sent = tokio::spawn(in_current_trace(transfer.run(body.into_data_stream())));
+    let sent = tokio::spawn(transfer.run(body.into_data_stream()).in_current_span());
     let etag = sent.await.map_err(|_| Problem::new(Code::Internal, "forwarding the upload failed"))??;
     let mut response = if is_new { StatusCode::CREATED } else { StatusCode::NO_CONTENT }.into_response();
     let headers = response.headers_mut();

@@ -26,6 +26,7 @@ use microtome_proto::{
     Generation, MaterialId,
     internal::{self, ReplicaReport},
 };
+use microtome_server::traces::SPANS;
 use parking_lot::Mutex;
 use sources::CloneSources;
 use std::{
@@ -39,6 +40,7 @@ use std::{
 };
 use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
+use tracing::{Instrument as _, info_span};
 
 /// Maximum number of clones that transfer data concurrently. Others wait.
 const CONCURRENT_CLONES_MAX: usize = 2;
@@ -157,11 +159,22 @@ impl Clones {
         if cloning.is_backing_off() {
             return;
         }
+        let span = info_span!(target: SPANS, parent: None, "clone", material = %id);
+        Self::run_and_report(transfers, &cloning, generation, sources).instrument(span).await;
+    }
+
+    async fn run_and_report(
+        transfers: &Arc<Transfers>,
+        cloning: &Arc<CloneTask>,
+        generation: Generation,
+        sources: &[String],
+    ) {
+        let id = cloning.spec().replica.material.clone();
         match cloning.run(transfers).await {
             Ok(blob) => {
-                transfers.clones.remove(&cloning);
+                transfers.clones.remove(cloning);
                 let entry = blob.inventory_entry();
-                tracing::info!(material = %id, size = entry.size, "clone completed");
+                tracing::info!(size = entry.size, "clone completed");
                 let (size, blake3) = (entry.size, entry.blake3);
                 drop(transfers.store.report(id, ReplicaReport::Verified { generation, size, blake3 }));
             }
@@ -173,9 +186,9 @@ impl Clones {
                 *cloning.restore_error.lock() = is_restore.then(|| cause.clone());
                 // A material that was just deleted has no source either, but its order is not repeated.
                 if is_repeated {
-                    tracing::warn!(material = %id, %error, "clone stalled; will retry");
+                    tracing::warn!(%error, "clone stalled; will retry");
                 } else {
-                    tracing::debug!(material = %id, %error, "clone stalled; will retry");
+                    tracing::debug!(%error, "clone stalled; will retry");
                 }
             }
             Err(error @ (CloneError::NoSpace(_) | CloneError::Disk(_))) => {
@@ -183,8 +196,8 @@ impl Clones {
                     transfers.store.space.mark_full();
                 }
                 let guard = transfers.store.failure_guard(&id);
-                transfers.clones.remove(&cloning);
-                let discarded = Arc::clone(&cloning);
+                transfers.clones.remove(cloning);
+                let discarded = Arc::clone(cloning);
                 let _ = blocking(move || discarded.incoming.discard()).await;
                 transfers.store.empty_trash();
                 report_failure(guard, generation, &error);

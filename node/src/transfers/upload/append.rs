@@ -13,7 +13,9 @@ use crate::{
     transfers::Transfers,
 };
 use microtome_proto::{Code, Problem, limits::MATERIAL_SIZE_MAX};
+use microtome_server::traces::SPANS;
 use std::sync::Arc;
+use tracing::{Instrument as _, info_span};
 
 /// Header values of a PATCH request.
 #[derive(Debug)]
@@ -52,8 +54,12 @@ impl Upload {
     ) -> Result<Appended, Problem> {
         let (filler, buffers) = body::buffers(params.offset, params.size.unwrap_or_else(|| self.size()));
         let (upload, owner) = (Arc::clone(self), Arc::clone(transfers));
-        let writing =
-            in_task(&transfers.store.tasks, async move { upload.write_buffers(&owner, params, buffers).await });
+        let span =
+            info_span!(target: SPANS, "upload", material = %self.spec().replica.material, offset = params.offset);
+        let writing = in_task(
+            &transfers.store.tasks,
+            async move { upload.write_buffers(&owner, params, buffers).await }.instrument(span),
+        );
         tokio::join!(filler.run(body), writing).1
     }
 
