@@ -4,7 +4,9 @@ use glob::{MatchOptions, Pattern};
 use std::{ffi::OsStr, path::Path, str::FromStr};
 
 /// Patterns that are ignored by default.
-const DEFAULTS: [&str; 11] = [
+const DEFAULTS: [&str; 13] = [
+    "$RECYCLE.BIN",
+    "System Volume Information",
     "Thumbs.db",
     "desktop.ini",
     "~$*",
