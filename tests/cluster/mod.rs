@@ -42,6 +42,7 @@ mod openapi;
 mod outages_and_clock_skew;
 mod pixels;
 mod placement;
+mod portable_client;
 mod proxies;
 mod redirects;
 mod repeated_requests;

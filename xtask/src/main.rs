@@ -7,6 +7,7 @@ mod openslide_comparison;
 mod package;
 mod python;
 mod python_client;
+mod release_check;
 mod server_downloads;
 mod skips;
 mod system_packages;
@@ -18,6 +19,7 @@ use std::{
     fs, iter,
     path::{Path, PathBuf},
     process::{Command, ExitCode, Stdio},
+    slice,
     sync::atomic::{AtomicUsize, Ordering},
     thread,
     time::Instant,
@@ -26,6 +28,8 @@ use std::{
 const USAGE: &str = "\
 cargo xtask test     all checks: format, lints, Rust tests, external validators and clients, the web page in a browser
 cargo xtask soak     the long forms: more chaos, histories and generated API calls; 10,000 idle connections
+cargo xtask release-check
+                     all that CI leaves out, or some of: upgrades clients slow soak debian wasm; option: --program FILE
 cargo xtask iiif     only the IIIF validators
 cargo xtask tus      only the tus clients
 cargo xtask openapi  only the generated API calls, in the long form; options: --examples N, --seed N
@@ -43,20 +47,22 @@ const PROCESS_TESTS: [&str; 3] = ["chaos::", "cluster::", "crash::"];
 
 fn main() -> ExitCode {
     let task = env::args().nth(1).unwrap_or_default();
+    let options: Vec<_> = env::args().skip(2).collect();
     let run = || match task.as_str() {
         "test" => test(),
         "soak" => soak(),
+        "release-check" => release_check::check(&options),
         "iiif" => program().and_then(|()| iiif_validation::check()),
         "tus" => packages().and_then(|()| program()).and_then(|()| tus_client_tests::check()),
-        "openapi" => program().and_then(|()| openapi_conformance::check(&env::args().skip(2).collect::<Vec<_>>())),
+        "openapi" => program().and_then(|()| openapi_conformance::check(&options)),
         "page" => packages().and_then(|()| program()).and_then(|()| page()),
         "python" => program().and_then(|()| {
             env::args().nth(2).map_or_else(python_client::check, |python| python_client::check_libraries(&python))
         }),
-        "agree" => openslide_comparison::all(&env::args().skip(2).collect::<Vec<_>>()),
-        "package" => package::all(&env::args().skip(2).collect::<Vec<_>>()),
+        "agree" => openslide_comparison::all(&options),
+        "package" => package::all(&options),
         "files" => program().and_then(|()| package::check::check()),
-        "debian" => package::debian_install_tests::check(&env::args().skip(2).collect::<Vec<_>>()),
+        "debian" => package::debian_install_tests::check(&options),
         "generate" => generate(),
         "fix" => fix(),
         _ => Err(format!("there is no such task\n{USAGE}")),
@@ -107,14 +113,17 @@ fn test() -> Outcome {
     system_packages::install();
     let filtered =
         |name, filters: &[String]| step(name, tests().args(["--tests", "--no-fail-fast", "--"]).args(filters));
-    let process_tests = || filtered("tests with real processes", &PROCESS_TESTS.map(str::to_owned));
+    let [chaos, others @ ..] = PROCESS_TESTS.map(str::to_owned);
+    let process_tests = || filtered("tests with real processes", &others);
+    // The chaos tests add network interfaces, at which Chromium fails its waiting requests with ERR_NETWORK_CHANGED.
+    let chaos_then_page = || run_all(1, &[&|| filtered("chaos", slice::from_ref(&chaos)), &page]);
     let other_tests = || filtered("other tests", &PROCESS_TESTS.map(|module| format!("--skip={module}")));
     // Each check often waits for servers, so three run at a time. The longest start first.
     run_all(
         3,
         &[
             &process_tests,
-            &page,
+            &chaos_then_page,
             &other_tests,
             &openapi_conformance::short,
             &openslide_comparison::short,

@@ -29,14 +29,20 @@ pub fn check() -> Outcome {
     step("Python client: format", module(&python, "ruff").args(["format", "--diff"]))?;
     step("Python client: lints", module(&python, "ruff").arg("check"))?;
     step("Python client: types", module(&python, "mypy").arg("--strict"))?;
-    test(&python, &python, &[])
+    test(&python, &python, &target().join("debug/microtome"), &[])
+}
+
+/// Tests the wheel against the servers of an earlier version.
+pub fn check_against(program: &Path) -> Outcome {
+    let python = python::venv(PACKAGES)?;
+    test(&python, &python, program, &[])
 }
 
 /// Runs the tests with PyTorch and the pathology libraries that `interpreter` has.
 pub fn check_libraries(interpreter: &str) -> Outcome {
     // Not canonicalised: a virtual environment's interpreter is a symbolic link.
     let interpreter = std::path::absolute(interpreter).map_err(|error| format!("{interpreter}: {error}"))?;
-    test(&python::venv(&[BUILD_BACKEND])?, &interpreter, &["-m", "libraries", "-rs"])
+    test(&python::venv(&[BUILD_BACKEND])?, &interpreter, &target().join("debug/microtome"), &["-m", "libraries", "-rs"])
 }
 
 /// Formats the package and applies ruff's fixes.
@@ -62,7 +68,7 @@ fn build_wheel(python: &Path, out: &Path) -> Outcome {
 }
 
 /// Installs the wheel outside the environments, which are cached, and runs pytest with `interpreter`.
-fn test(builder: &Path, interpreter: &Path, options: &[&str]) -> Outcome {
+fn test(builder: &Path, interpreter: &Path, program: &Path, options: &[&str]) -> Outcome {
     let folder = TempFolder::new("python")?;
     let (wheels, installed) = (folder.path().join("wheels"), folder.path().join("installed"));
     build_wheel(builder, &wheels)?;
@@ -74,7 +80,7 @@ fn test(builder: &Path, interpreter: &Path, options: &[&str]) -> Outcome {
     let path = std::env::join_paths([installed].into_iter().chain(others)).map_err(|error| error.to_string())?;
     let mut pytest = module(interpreter, "pytest");
     pytest.args(["--quiet", "-p", "no:cacheprovider", "--basetemp"]).arg(folder.path().join("tests")).args(options);
-    step("Python client: tests", pytest.env("PYTHONPATH", path).env("MICROTOME_BIN", target().join("debug/microtome")))
+    step("Python client: tests", pytest.env("PYTHONPATH", path).env("MICROTOME_BIN", program))
 }
 
 fn pip(python: &Path, action: &str) -> Command {

@@ -83,6 +83,7 @@ after(async () => {
 async function open(path: string): Promise<Page> {
   const page = await browser.newPage({ viewport: { width: 1_100, height: 600 }, serviceWorkers: "block" });
   page.setDefaultTimeout(TIMEOUT_MS);
+  page.on("requestfailed", (request) => request.url().includes("127.0.0.1") && console.log(`${request.url()}: ${request.failure()?.errorText}`));
   // OHIF's page asks other hosts for fonts.
   await page.route(({ hostname }) => hostname !== "127.0.0.1", (route) => route.abort());
   await page.goto(`http://127.0.0.1:${(server.address() as AddressInfo).port}${path}`);
@@ -115,14 +116,7 @@ test("dicom-microscopy-viewer shows the slide", async () => {
 
 test("OHIF lists the study and shows the slide in its microscopy mode", async () => {
   const page = await open("/");
-  const study = page.getByText("slide.svs").first();
-  // OHIF's list can stay empty under load, for a reason that is not known. The server's own answer must be right.
-  for (let reloads = 0; reloads < 3 && !(await study.waitFor({ timeout: 40_000 }).then(() => true, () => false)); reloads++) {
-    console.log(`OHIF shows no study, and is reloaded. Its text: ${await page.locator("body").innerText()}`);
-    assert.match(await (await fetch(`${dicomweb}/studies`)).text(), /slide\.svs/);
-    await page.reload();
-  }
-  await study.click();
+  await page.getByText("slide.svs").first().click();
   await page.getByRole("button", { name: "Microscopy" }).click();
   await waitForPink(page);
   await screenshot(page, "61-ohif");

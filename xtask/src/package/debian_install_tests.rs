@@ -2,7 +2,7 @@
 //! and install the package. Needs root, debootstrap and systemd-nspawn.
 
 use super::{debian, fresh_folder, installed_files, program, write};
-use crate::{Outcome, cargo, has, step, target};
+use crate::{Outcome, has, step, target, tests};
 use std::process::Command;
 
 const SUITE: &str = "bookworm";
@@ -34,8 +34,8 @@ pub(crate) fn check(arguments: &[String]) -> Outcome {
     let mut tar = Command::new("tar");
     tar.args(["--owner=0", "--group=0", "-czf"]).arg(packages.join("microtome-test-linux.tar.gz"));
     step("archive", tar.arg("-C").arg(&work).arg("microtome"))?;
-    let mut tests = cargo();
-    tests.args(["test", "--workspace", "--locked", "--test", "it"]);
+    let mut tests = tests();
+    tests.args(["--test", "it"]);
     tests.args(["cluster::installed", "--", "--include-ignored", "--nocapture", "--test-threads=1"]);
     step("installation and events", tests.env("MICROTOME_TEST_DEBIAN", folder))
 }
