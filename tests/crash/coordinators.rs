@@ -78,10 +78,10 @@ async fn run_scenario(recorder: &Arc<Recorder>) {
     let acks = AckLog::new(recorder);
     let change = |nth| tokio::spawn(change(cluster.client.clone(), Arc::clone(&acks), nth));
     let changing: Vec<_> = (0..CLIENTS).map(change).collect();
-    recorder.work(&mut cluster.coordinators[0]).await;
+    recorder.work(&mut cluster.coordinators[0], &acks).await;
     recorder.kill(&mut cluster.coordinators[0]);
     cluster.coordinators[0].start();
-    recorder.work(&mut cluster.coordinators[0]).await;
+    recorder.work(&mut cluster.coordinators[0], &acks).await;
     recorder.kill(&mut cluster.coordinators[0]);
     for task in changing {
         task.abort();

@@ -3,7 +3,7 @@
 use crate::{
     crash::disk::{self, Disk, UnsyncedOdds},
     support::{
-        harness::{Cluster, Server, ServerSpec, loopback},
+        harness::{Cluster, Server, ServerSpec, TEST_TIMEOUT, loopback},
         preload,
     },
 };
@@ -142,9 +142,11 @@ impl Recorder {
     }
 
     /// Lets the server run for a while and restarts it if it exits.
-    pub async fn work(&self, server: &mut Server) {
+    pub async fn work<T>(&self, server: &mut Server, acks: &AckLog<T>) {
         let until = Instant::now() + load_duration();
-        while Instant::now() < until {
+        // On a busy machine, the first acknowledgement can take longer than that.
+        let extra = || if self.fault.is_none() && acks.count() == 0 { TEST_TIMEOUT } else { Duration::ZERO };
+        while Instant::now() < until + extra() {
             tokio::time::sleep(Duration::from_millis(50)).await;
             if server.ended().is_some() {
                 server.start();

@@ -141,11 +141,11 @@ async fn run_scenario(recorder: &Arc<Recorder>) {
     let send = |nth| send(cluster.http.clone(), cluster.client.clone(), base.clone(), Arc::clone(&acks), nth);
     let mut sending: Vec<_> = (0..SENDERS).map(|nth| tokio::spawn(send(nth))).collect();
     sending.push(tokio::spawn(send_in_parts(cluster.http.clone(), cluster.coordinators[0].url.clone())));
-    recorder.work(&mut cluster.nodes[0]).await;
+    recorder.work(&mut cluster.nodes[0], &acks).await;
     // A kill is not a power failure. Data that the node finds after this restart must still survive one.
     recorder.kill(&mut cluster.nodes[0]);
     cluster.nodes[0].start();
-    recorder.work(&mut cluster.nodes[0]).await;
+    recorder.work(&mut cluster.nodes[0], &acks).await;
     recorder.kill(&mut cluster.nodes[0]);
     sending.iter().chain([&watching]).for_each(tokio::task::JoinHandle::abort);
     let injected = recorder.injected();

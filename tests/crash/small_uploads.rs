@@ -54,10 +54,10 @@ async fn small_uploads_and_their_deletion_survive_power_failures_and_io_errors()
         let acks = AckLog::new(&recorder);
         let send = |nth| tokio::spawn(send(cluster.http.clone(), cluster.client.clone(), Arc::clone(&acks), nth));
         let sending: Vec<_> = (0..SENDERS).map(send).collect();
-        recorder.work(&mut cluster.nodes[0]).await;
+        recorder.work(&mut cluster.nodes[0], &acks).await;
         recorder.kill(&mut cluster.nodes[0]);
         cluster.nodes[0].start();
-        recorder.work(&mut cluster.nodes[0]).await;
+        recorder.work(&mut cluster.nodes[0], &acks).await;
         recorder.kill(&mut cluster.nodes[0]);
         sending.iter().for_each(tokio::task::JoinHandle::abort);
         cluster.coordinators[0].kill();
