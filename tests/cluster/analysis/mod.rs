@@ -53,7 +53,7 @@ fn write_image(folder: &Path) {
             cp -L "$(command -v $program)" root/bin/
             cp -L --parents $(ldd "$(command -v $program)" | grep -o '/[^ ]*') root
         done
-        tar -C root -cf root.tar .
+        tar --owner=0 --group=0 -C root -cf root.tar .
         store="podman --root $work/s --runroot $work/r"
         $store import --quiet root.tar localhost/shell
         $store save --quiet --format oci-archive --output "$to" localhost/shell

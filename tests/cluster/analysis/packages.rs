@@ -186,7 +186,7 @@ END
 echo '<svg xmlns="http://www.w3.org/2000/svg"><script>alert(1)</script></svg>' > demo/icon.svg
 echo '# How it works' > demo/README.md
 echo '<script>alert(1)</script>' > demo/docs/page.html
-tar -C root -cf root.tar .
+tar --owner=0 --group=0 -C root -cf root.tar .
 podman --root "$PWD/s" --runroot "$PWD/r" import --quiet root.tar localhost/demo > /dev/null
 podman --root "$PWD/s" --runroot "$PWD/r" save --quiet --format oci-archive --output demo/image.tar localhost/demo
 podman --root "$PWD/s" --runroot "$PWD/r" rmi --all --force > /dev/null
