@@ -59,7 +59,7 @@ async fn a_module_reads_an_input() {
 #[tokio::test]
 async fn the_disk_limit_is_enforced() {
     let Some(harness) = SandboxHarness::modules().await else { return };
-    // The folders are those of inputs, outputs, the package and temporary files, in this order.
+    // The folders are those of inputs, logs, outputs, the package and temporary files, from descriptor 3 on.
     let opened = r#"(data (i32.const 64) "large")
         (func $open (param $folder i32) (result i32)
           (call $must (call $path_open (local.get $folder) (i32.const 0) (i32.const 64) (i32.const 5) (i32.const 1)
@@ -67,12 +67,12 @@ async fn the_disk_limit_is_enforced() {
           (i32.load (i32.const 12)))"#;
     for program in [
         r#"(func (export "_start") (local $file i32)
-          (local.set $file (call $open (i32.const 4)))
+          (local.set $file (call $open (i32.const 5)))
           (loop $again (call $write (local.get $file)) (br $again)))"#,
         // The file is unlinked while it grows.
         r#"(func (export "_start") (local $file i32)
-          (local.set $file (call $open (i32.const 6)))
-          (call $must (call $remove (i32.const 6) (i32.const 64) (i32.const 5)))
+          (local.set $file (call $open (i32.const 7)))
+          (call $must (call $remove (i32.const 7) (i32.const 64) (i32.const 5)))
           (loop $again (call $write (local.get $file)) (br $again)))"#,
     ] {
         let command = harness.module(&format!("{opened} {program}"));
