@@ -17,7 +17,7 @@ use crate::{
 use futures_util::{StreamExt as _, stream};
 use microtome_proto::{
     archive::Preview,
-    internal::{ArchiveJob, ArchiveJobKind, ArchiveJobState, VersionedManifest},
+    internal::{ArchiveJob, ArchiveJobKind, ArchiveJobState, ExpectedArchive, VersionedManifest},
 };
 use std::{
     io,
@@ -95,6 +95,13 @@ impl JobRun<'_> {
         }
         for location in &locations {
             errors.extend(self.update(location, &forms, &mut newest).await.err());
+        }
+        // A folder that lost its mount meanwhile was written on another disk, and success would free the replicas.
+        if errors.is_empty() && self.job.kind == ArchiveJobKind::Write {
+            let expected = ExpectedArchive { used_locations: locations.len(), ..self.job.expected };
+            errors.extend(
+                self.archives.identified_locations(self.archive, expected).await?.into_iter().filter_map(Result::err),
+            );
         }
         errors.into_iter().min_by_key(ArchiveError::is_damage).map_or(Ok(newest), Err)
     }

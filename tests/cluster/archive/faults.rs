@@ -96,7 +96,11 @@ async fn a_second_copy_is_added_required_repaired_and_restored_from() {
         }
         wait_until("the copy is repaired", || contents(folder) == intact).await;
     }
+    // A scrub that has opened the folder would write it again, which is in the way of its return.
+    cluster.nodes[0].kill();
     fs::rename(&first, &away).unwrap();
+    cluster.nodes[0].start();
+    cluster.wait_for_nodes(1).await;
     assert!(download(&cluster, &id) == bytes);
     for folder in [&away, &second] {
         flip_bit(&paths(folder)[0]);
