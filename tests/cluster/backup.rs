@@ -308,8 +308,8 @@ async fn hold(cluster: &Cluster, id: &MaterialId) {
 async fn wait_for_stored_hold(cluster: &Cluster, id: &MaterialId) {
     let holder = cluster.nodes.iter().find(|node| Cluster::holds(node, id)).unwrap();
     eventually("the hold is beside the replica", || async {
-        let mut entries = fs::read_dir(holder.data_dir.join("materials").join(id.as_str())).unwrap().flatten();
-        entries.find(|entry| fs::read_to_string(entry.path()).is_ok_and(|text| text.contains("Claim 17")))
+        let manifest = holder.data_dir.join(format!("materials/{id}/manifest.json"));
+        fs::read_to_string(manifest).ok().filter(|text| text.contains("Claim 17"))
     })
     .await;
 }
