@@ -22,6 +22,7 @@ const LISTED_MAX = 50;
 
 export class RunDetails {
   readonly element: HTMLElement;
+  private provenance?: { run: string; element: HTMLElement };
   private readonly title = h("h2", { class: "details-title" });
   private readonly chip = h("span", { class: "chip" });
   private readonly actions: RunActions;
@@ -186,9 +187,15 @@ export class RunDetails {
         parameterRows.length > 0 && h("dl", { class: "facts" }, ...factRows(parameterRows)),
         h("h3", {}, "Run"),
         h("dl", { class: "facts" }, ...rows),
-        provenanceSection(run.id, this.deps.api, this.deps.notices),
+        this.provenanceOf(run.id),
       ];
     });
+  }
+
+  /** Reuses the section, so that it stays open when the facts around it are drawn again. */
+  private provenanceOf(run: string): HTMLElement {
+    if (this.provenance?.run !== run) this.provenance = { run, element: provenanceSection(run, this.deps.api, this.deps.notices) };
+    return this.provenance.element;
   }
 
   private startAnother(): void {
