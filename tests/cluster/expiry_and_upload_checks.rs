@@ -35,7 +35,10 @@ async fn an_expired_material_is_also_deleted_on_a_node_that_returns_later() {
     })
     .await;
     assert!(Cluster::holds(cluster.node_at(&away), &material.id), "the stopped node still has its replica");
-    assert_eq!(cluster.get_response(&format!("{other}/v1/materials/{}/file", material.id)).await.status(), 404);
+    // A node serves a replica until the removal of its folder is durable.
+    let file = format!("{other}/v1/materials/{}/file", material.id);
+    eventually("the file is not found", || async { (cluster.get_response(&file).await.status() == 404).then_some(()) })
+        .await;
     cluster.node_at(&away).start();
     cluster.wait_until_gone(&material.id).await;
 }
