@@ -87,6 +87,18 @@ fn parse_profile(profile: &[u8]) -> Result<ColorProfile> {
         .map_err(|error| SlideError::BadProfile(error.to_string()))
 }
 
+/// Returns sRGB as the profile of an input device, which is the class that DICOM asks for.
+pub fn srgb_input_profile() -> Vec<u8> {
+    let mut profile = ColorProfile::new_srgb();
+    profile.profile_class = moxcms::ProfileClass::InputDevice;
+    let mut bytes = profile.encode().unwrap_or_default();
+    // The encoder writes the current time, but all nodes must give the same bytes.
+    if let Some(created_at) = bytes.get_mut(24..36) {
+        created_at.copy_from_slice([2000, 1, 1, 0, 0, 0].map(u16::to_be_bytes).as_flattened());
+    }
+    bytes
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -31,6 +31,10 @@ pub enum Compression {
     JpegXr,
     /// JPEG-LS.
     JpegLs,
+    /// JPEG XL.
+    JpegXl,
+    /// Blosc, around any of its codecs.
+    Blosc,
 }
 
 impl fmt::Display for Compression {
@@ -48,6 +52,8 @@ impl fmt::Display for Compression {
             Self::Png => "png",
             Self::JpegXr => "jpeg-xr",
             Self::JpegLs => "jpeg-ls",
+            Self::JpegXl => "jpeg-xl",
+            Self::Blosc => "blosc",
         })
     }
 }

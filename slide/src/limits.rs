@@ -100,16 +100,20 @@ pub(crate) const AREAS_MAX: usize = 1000;
 pub(crate) const ENCODED_IMAGE_LEN_MAX: usize = 8 << 20;
 /// Maximum total bytes of property names and values. Further properties are dropped.
 pub(crate) const PROPERTIES_LEN_MAX: usize = 512 << 10;
-/// Maximum number of files in an archive that holds a slide.
-pub(crate) const ARCHIVE_FILES_MAX: usize = 10_000;
-/// Maximum number of bytes read to list the files of an archive.
-pub(crate) const ARCHIVE_LISTING_LEN_MAX: u64 = 16 << 20;
+/// Maximum number of files in an archive that holds a slide. Each chunk of an OME-Zarr may be one.
+pub const ARCHIVE_FILES_MAX: usize = 500_000;
+/// Maximum number of bytes read to list a tar archive, where each file costs 512 of them and a seek.
+pub(crate) const TAR_LISTING_LEN_MAX: u64 = 16 << 20;
+/// Maximum number of bytes read to list a ZIP archive.
+pub(crate) const ZIP_LISTING_LEN_MAX: u64 = 96 << 20;
 /// Maximum number of tiles in the index that an open slide keeps in memory, at 16 bytes each.
 pub(crate) const INDEXED_TILES_MAX: usize = 8 << 20;
 /// Maximum length of an INI file in bytes.
 pub(crate) const INI_LEN_MAX: u64 = 1 << 20;
 /// Maximum number of camera positions of a MIRAX slide.
 pub(crate) const PHOTOS_MAX: u64 = 4 << 20;
+/// Maximum number of files that are searched for a DICOM slide.
+pub(crate) const DICOM_FILES_MAX: usize = 10_000;
 /// Maximum number of data elements in all files of a DICOM slide.
 pub(crate) const DICOM_ELEMENTS_MAX: u64 = 50_000_000;
 /// Maximum number of focal planes in all channels and levels of a DICOM slide.
@@ -124,7 +128,9 @@ pub(crate) const SQLITE_ROW_LEN_MAX: u64 = 64 << 20;
 pub(crate) const SQLITE_SCAN_LEN_MAX: u64 = 512 << 20;
 /// Maximum number of characters in the name of an image or channel.
 pub(crate) const NAME_LEN_MAX: usize = 200;
-/// Maximum length in bytes of a decoded CZI subblock.
+/// Maximum total length in bytes of the JSON files that are read of an OME-Zarr.
+pub(crate) const ZARR_METADATA_LEN_MAX: u64 = 16 << 20;
+/// Maximum length in bytes of a decoded CZI subblock or Zarr chunk.
 pub(crate) const SUBBLOCK_LEN_MAX: u64 = 192 << 20;
 /// Maximum number of tiles in one image of a file that is redacted.
 pub(crate) const REDACTED_TILES_MAX: u64 = 8 << 20;

@@ -6,6 +6,7 @@
 use crate::{
     Associated, Axis, Channel, Image, Level, ReadAt, Rgb, Selection, SlideError,
     channels::Channels,
+    dicom::Instance,
     error::Result,
     grid::{TilePart, Window},
     limits::{FILL_RATIO_MAX, FILLS_MAX, PROPERTIES_LEN_MAX},
@@ -41,6 +42,7 @@ pub struct Slide {
     index_len: usize,
     warnings: Vec<String>,
     doubt: Option<&'static str>,
+    dicom_instances: Vec<Instance>,
 }
 
 impl fmt::Debug for Slide {
@@ -110,6 +112,7 @@ impl Slide {
             index_len: contents.index_len,
             warnings: contents.warnings,
             doubt: contents.doubt,
+            dicom_instances: contents.dicom_instances,
         };
         slide.add_derived_properties();
         Ok(slide)
@@ -170,6 +173,11 @@ impl Slide {
     /// quotes nothing from the file. `None` if the file's format or structure says that it is tissue.
     pub fn doubt_about_tissue(&self) -> Option<&'static str> {
         self.doubt
+    }
+
+    /// Returns all files of a DICOM slide. Other formats have none.
+    pub fn dicom_instances(&self) -> &[Instance] {
+        &self.dicom_instances
     }
 
     /// Returns all images of the file. There is at least one.

@@ -1,6 +1,7 @@
 //! Ignore rules for folders. By default they cover other programs' private and temporary files.
 
 use glob::{MatchOptions, Pattern};
+use microtome_slide::is_zarr_metadata;
 use std::{ffi::OsStr, path::Path, str::FromStr};
 
 /// Patterns that are ignored by default.
@@ -61,9 +62,7 @@ impl IgnoreList {
     pub(crate) fn contains(&self, path: &Path) -> bool {
         let name = path.file_name().unwrap_or_default();
         // Hidden files are usually incomplete or private to another program.
-        if name.as_encoded_bytes().starts_with(b".") {
-            return true;
-        }
+        let is_hidden = name.as_encoded_bytes().starts_with(b".") && !name.to_str().is_some_and(is_zarr_metadata);
         let matches = |pattern: &Pattern| {
             if pattern.as_str().contains('/') {
                 pattern.matches_path_with(path, OPTIONS)
@@ -71,8 +70,16 @@ impl IgnoreList {
                 pattern.matches_path_with(Path::new::<OsStr>(name), OPTIONS)
             }
         };
-        let last = self.0.iter().rev().find(|rule| matches(&rule.pattern));
-        last.is_some_and(|rule| !rule.is_exception)
+        // A wildcard does not bring hidden files back.
+        let applies = |rule: &&IgnoreRule| {
+            !is_hidden || rule.pattern.as_str().rsplit('/').next().is_some_and(|name| name.starts_with('.'))
+        };
+        self.0
+            .iter()
+            .rev()
+            .filter(applies)
+            .find(|rule| matches(&rule.pattern))
+            .map_or(is_hidden, |rule| !rule.is_exception)
     }
 
     /// Formats the rules for display.

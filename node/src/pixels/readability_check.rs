@@ -7,9 +7,9 @@ use microtome_slide::{Slide, SlideError};
 use std::{io, sync::Arc};
 
 /// Files with these extensions are expected to be slides.
-const SLIDE_EXTENSIONS: [&str; 16] = [
-    "avs", "bif", "btf", "czi", "isyntax", "mrxs", "ndpi", "qptiff", "scn", "svs", "svslide", "tif", "tiff", "vms",
-    "vmu", "vsi",
+const SLIDE_EXTENSIONS: [&str; 18] = [
+    "avs", "bif", "btf", "czi", "isyntax", "kfb", "mrxs", "ndpi", "qptiff", "scn", "sdpc", "svs", "svslide", "tif",
+    "tiff", "vms", "vmu", "vsi",
 ];
 
 /// Files that may be a part of a slide.

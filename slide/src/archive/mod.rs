@@ -5,6 +5,7 @@
 
 mod slide_archive;
 mod slide_folder;
+mod zip_listing;
 mod zip_of_files;
 
 pub use slide_archive::SlideArchive;
@@ -14,13 +15,12 @@ pub use zip_of_files::ZipOfFiles;
 use crate::{
     ReadAt, SlideError,
     error::Result,
-    limits::{ARCHIVE_FILES_MAX, ARCHIVE_LISTING_LEN_MAX},
+    limits::{ARCHIVE_FILES_MAX, TAR_LISTING_LEN_MAX, ZIP_LISTING_LEN_MAX},
 };
 use std::{
     io::{self, Read, Seek, SeekFrom},
     ops::Range,
 };
-use zip::{CompressionMethod, ZipArchive, result::ZipError};
 
 const TAR_MAGIC_AT: usize = 257;
 
@@ -44,9 +44,12 @@ impl ArchivedFile {
 pub(crate) fn list(source: &dyn ReadAt) -> Result<Option<Vec<ArchivedFile>>> {
     let mut head = vec![0; source.len().min(512) as usize];
     source.read_exact_at(&mut head, 0)?;
-    let mut reader = LimitedReader { source, at: 0, budget: ARCHIVE_LISTING_LEN_MAX, failure: None };
+    let mut reader = LimitedReader { source, at: 0, budget: TAR_LISTING_LEN_MAX, failure: None };
     let listed = match head.get(TAR_MAGIC_AT..) {
-        _ if head.starts_with(b"PK\x03\x04") => list_zip(&mut reader).map_err(io::Error::from),
+        _ if head.starts_with(b"PK\x03\x04") => {
+            reader.budget = ZIP_LISTING_LEN_MAX;
+            zip_listing::list(&mut reader)
+        }
         Some(magic) if magic.starts_with(b"ustar") => list_tar(&mut reader),
         _ => return Ok(None),
     };
@@ -68,18 +71,6 @@ pub(crate) fn list(source: &dyn ReadAt) -> Result<Option<Vec<ArchivedFile>>> {
     // macOS adds a file `._NAME` with the attributes of each file.
     files.retain(|file| !matches!(file.name().as_bytes(), [] | [b'.', b'_', ..]));
     Ok(Some(files))
-}
-
-fn list_zip(reader: &mut LimitedReader<'_>) -> Result<Vec<ArchivedFile>, ZipError> {
-    let mut archive = ZipArchive::new(reader)?;
-    let mut files = Vec::new();
-    for index in 0..archive.len().min(ARCHIVE_FILES_MAX + 1) {
-        let file = archive.by_index_raw(index)?;
-        let is_plain = file.compression() == CompressionMethod::Stored && !file.encrypted();
-        let bytes = file.data_start().filter(|_| is_plain).map(|start| start..start.saturating_add(file.size()));
-        files.push(ArchivedFile { path: file.name().to_owned(), bytes });
-    }
-    Ok(files)
 }
 
 fn list_tar(reader: &mut LimitedReader<'_>) -> io::Result<Vec<ArchivedFile>> {

@@ -60,8 +60,13 @@ impl SlideArchive {
 
     /// Presents the same files as a ZIP. `source` is the archive.
     pub fn to_zip(&self, source: &Arc<dyn ReadAt>) -> ZipOfFiles {
+        ZipOfFiles::new(self.open_files(source))
+    }
+
+    /// Returns each file with its path. `source` is the archive.
+    pub fn open_files(&self, source: &Arc<dyn ReadAt>) -> Vec<(String, Arc<dyn ReadAt>)> {
         let file = |bytes: &Range<u64>| Arc::new(SharedPart(Arc::clone(source), bytes.clone())) as _;
-        ZipOfFiles::new(self.files.iter().map(|(path, bytes)| (path.clone(), file(bytes))).collect())
+        self.files.iter().map(|(path, bytes)| (path.clone(), file(bytes))).collect()
     }
 
     /// Writes the files into an empty folder. `progress` receives the number of bytes written, and may fail to stop.
@@ -75,7 +80,8 @@ impl SlideArchive {
         mut progress: impl FnMut(u64) -> io::Result<()>,
     ) -> io::Result<()> {
         // OpenSlide needs the `.mrxs` file of a MIRAX slide, but not its content.
-        let (added, empty) = (self.main_file().filter(|main| !self.files.contains_key(main)), 0..0);
+        let (added, empty) =
+            (self.main_file().filter(|main| !self.files.keys().any(|path| Path::new(path).starts_with(main))), 0..0);
         let (mut chunk, mut written) = (Vec::new(), 0);
         for (path, bytes) in self.files.iter().chain(added.iter().map(|path| (path, &empty))) {
             // There, these would name a drive, a stream or a parent folder.

@@ -7,7 +7,7 @@ use crate::ReadAt;
 use flate2::Crc;
 use std::{
     io,
-    sync::{Arc, Mutex, PoisonError},
+    sync::{Arc, Mutex, OnceLock, PoisonError},
 };
 
 /// Version 4.5, flags for UTF-8 names and for checksums after the data, no compression, midnight of 1980-01-01.
@@ -22,6 +22,7 @@ const CHUNK_LEN: u64 = 1 << 20;
 pub struct ZipOfFiles {
     members: Vec<Member>,
     directory_at: u64,
+    directory: OnceLock<Vec<u8>>,
     len: u64,
     has_checksums: bool,
 }
@@ -58,7 +59,7 @@ impl ZipOfFiles {
             at = member.descriptor_at() + DESCRIPTOR_LEN;
             members.push(member);
         }
-        let mut zip = Self { members, directory_at: at, len: 0, has_checksums: false };
+        let mut zip = Self { members, directory_at: at, directory: OnceLock::new(), len: 0, has_checksums: false };
         zip.len = at + zip.directory().map_or(0, |directory| directory.len() as u64);
         Self { has_checksums: true, ..zip }
     }
@@ -66,7 +67,7 @@ impl ZipOfFiles {
     /// Sets all checksums to 0. That is enough to open the slide, and spares reading the files whole.
     #[must_use]
     pub fn without_checksums(self) -> Self {
-        Self { has_checksums: false, ..self }
+        Self { has_checksums: false, directory: OnceLock::new(), ..self }
     }
 
     /// Returns a member's checksum and its two equal sizes, as the descriptor has them.
@@ -107,7 +108,11 @@ impl ZipOfFiles {
             Ok(len)
         };
         if offset >= self.directory_at {
-            return copy(&self.directory()?, self.directory_at);
+            let directory = match self.directory.get() {
+                Some(directory) => directory,
+                None => self.directory().map(|directory| self.directory.get_or_init(|| directory))?,
+            };
+            return copy(directory, self.directory_at);
         }
         let member = &self.members[self.members.partition_point(|member| member.header_at <= offset) - 1];
         if offset < member.data_at() {

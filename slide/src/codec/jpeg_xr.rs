@@ -1,6 +1,5 @@
 //! JPEG XR, as CZI files use it.
 
-use super::{TileSize, check_expansion};
 use crate::{SlideError, error::Result};
 use openreadout_jpegxr::{Error, Image, SampleType};
 use std::panic::catch_unwind;
@@ -14,8 +13,7 @@ pub(crate) fn decode(compressed: &[u8], len_max: usize) -> Result<(Image, u32)> 
     };
     let decode = || {
         let header = openreadout_jpegxr::probe(compressed).map_err(failed)?;
-        let size = TileSize { width: header.width as usize, height: header.height as usize };
-        check_expansion(compressed.len(), size).map_err(damaged)?;
+
         let bits = match header.sample {
             SampleType::U8 => 8,
             SampleType::U16 => 16,

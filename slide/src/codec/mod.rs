@@ -1,12 +1,15 @@
 //! Decodes non-JPEG tiles: decompression, predictor reversal and conversion to RGB.
 //!
 //! A few bytes can declare a huge tile. Before allocating, the declared size is checked against the codec's maximum
-//! expansion ratio (`EXPANSION_MAX`), or by [`check_expansion`] for codecs that have none.
+//! expansion ratio (`EXPANSION_MAX`). Image codecs have none, since a blank tile of any size takes a few bytes. Their
+//! cost is bounded by the limits on the pixels of a tile and of a request.
 
 mod bit_depth;
+pub(crate) mod blosc;
 mod deflate;
 pub(crate) mod jpeg2000;
 mod jpeg_ls;
+mod jpeg_xl;
 pub(crate) mod jpeg_xr;
 mod lzw;
 mod old_jpeg;
@@ -77,6 +80,10 @@ impl TileEncoding {
 
     /// Decodes a tile of `rows` rows of `width` pixels to RGB.
     pub(crate) fn rgb(&self, compressed: Vec<u8>, width: usize, rows: usize) -> Result<Vec<u8>> {
+        if let (ColorModel::Palette(colors), 9..) = (&self.samples.color, self.stored_bits) {
+            let indices = self.unscaled(compressed, width, rows, 1)?.into_iter();
+            return Ok(indices.flat_map(|index| colors.get(usize::from(index)).copied().unwrap_or_default()).collect());
+        }
         let size = TileSize { width, height: rows };
         let raw = self.raw(compressed, size, self.samples.count)?;
         Ok(self.samples.rgb(raw, size))
@@ -119,6 +126,7 @@ impl TileEncoding {
             Compression::WebP => webp::decode(&compressed, size, count).map_err(damaged),
             Compression::Jpeg2000 => jpeg2000::decode(&compressed, size, count).map_err(damaged),
             Compression::JpegLs => jpeg_ls::decode(&compressed, size, count, samples.bits).map_err(damaged),
+            Compression::JpegXl => jpeg_xl::decode(&compressed, size, count, samples.bits).map_err(damaged),
             _ => decompress(compressed, compression, samples.raw_len(size, count)),
         };
         let mut raw = self.catch_panic(decompress)?;
@@ -160,22 +168,6 @@ pub(crate) fn decompress(mut compressed: Vec<u8>, compression: Compression, len:
 
 fn too_short(have: usize, want: usize) -> SlideError {
     SlideError::Damaged(format!("a tile of {have} bytes cannot hold its {want} bytes of samples"))
-}
-
-/// Tiles of up to 1024 × 1024 pixels are accepted regardless of their compressed length.
-const UNCHECKED_PIXELS_MAX: usize = 1 << 20;
-/// Maximum pixels per compressed byte for larger tiles.
-const PIXELS_PER_BYTE_MAX: usize = 4096;
-
-/// Rejects dimensions that are implausible for the compressed length. WebP and JPEG 2000 can encode a uniform image of
-/// any size in a few bytes, so this limit is a policy: small tiles are cheap, and larger ones need proportionally more
-/// bytes.
-fn check_expansion(compressed_len: usize, size: TileSize) -> Result<(), String> {
-    if size.count() <= UNCHECKED_PIXELS_MAX.max(compressed_len.saturating_mul(PIXELS_PER_BYTE_MAX)) {
-        Ok(())
-    } else {
-        Err(format!("{compressed_len} bytes cannot hold {} × {} pixels", size.width, size.height))
-    }
 }
 
 /// Converts from `have` to `count` samples per pixel. Drops extra samples, or adds opaque alpha to RGB.

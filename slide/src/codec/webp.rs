@@ -1,6 +1,6 @@
 //! Lossy and lossless WebP. Each tile is a complete WebP file whose dimensions must match the tile size.
 
-use super::{TileSize, check_expansion, with_count};
+use super::{TileSize, with_count};
 use image_webp::WebPDecoder;
 use std::io::Cursor;
 
@@ -11,7 +11,6 @@ pub(super) fn decode(compressed: &[u8], size: TileSize, count: usize) -> Result<
     if (width as usize, height as usize) != (size.width, size.height) || decoder.is_animated() {
         return Err(format!("an image of {width} × {height} pixels in a tile of {} × {}", size.width, size.height));
     }
-    check_expansion(compressed.len(), size)?;
     let have = if decoder.has_alpha() { 4 } else { 3 };
     let mut samples = vec![0; size.count() * have];
     decoder.read_image(&mut samples).map_err(|error| error.to_string())?;

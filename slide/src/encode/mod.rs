@@ -6,17 +6,40 @@ mod tiff;
 pub(crate) use jpeg::{SUBPIXELS, encode_ycbcr as jpeg_of_ycbcr};
 pub use tiff::tiff_samples;
 
-use crate::{Rgb, Samples, SlideError, error::Result};
+use crate::{Rgb, Samples, SlideError, error::Result, jpeg::APP14_RGB};
 use image::{
     ExtendedColorType, ImageEncoder,
     codecs::png::{CompressionType, FilterType, PngEncoder},
 };
+use jpeg_encoder::{ColorType, Encoder, QuantizationTableType, SamplingFactor};
 
 /// Encodes a baseline JPEG in YCbCr 4:2:0. `quality` is on libjpeg's scale of 1 to 100.
 ///
 /// # Errors
 /// `TooLarge` if the width or height exceeds 65,535 pixels. `Unsupported` if the image is empty.
 pub fn jpeg(image: &Rgb, quality: u8) -> Result<Vec<u8>> {
+    jpeg_size(image).map(|_| jpeg::encode(image, quality))
+}
+
+/// Encodes a baseline JPEG whose components are red, green and blue, like Aperio's tiles.
+///
+/// # Errors
+/// As [`jpeg()`].
+pub fn jpeg_in_rgb(image: &Rgb, quality: u8) -> Result<Vec<u8>> {
+    const JFIF_SEGMENT: std::ops::Range<usize> = 2..20;
+    let ((width, height), mut out) = (jpeg_size(image)?, Vec::new());
+    let mut encoder = Encoder::new(&mut out, quality);
+    encoder.set_sampling_factor(SamplingFactor::F_1_1);
+    encoder.set_quantization_tables(QuantizationTableType::Flat, QuantizationTableType::Flat);
+    // The encoder leaves samples as they are if it takes them for YCbCr.
+    encoder
+        .encode(&image.data, width, height, ColorType::Ycbcr)
+        .map_err(|error| SlideError::Unsupported(error.to_string()))?;
+    out.splice(JFIF_SEGMENT, APP14_RGB.iter().copied());
+    Ok(out)
+}
+
+fn jpeg_size(image: &Rgb) -> Result<(u16, u16)> {
     let side = |side: u32| {
         u16::try_from(side)
             .map_err(|_| SlideError::TooLarge(format!("JPEG dimensions are limited to 65535 pixels, got {side}")))
@@ -28,7 +51,7 @@ pub fn jpeg(image: &Rgb, quality: u8) -> Result<Vec<u8>> {
             image.data.len()
         )));
     }
-    Ok(jpeg::encode(image, quality))
+    Ok((width, height))
 }
 
 /// Encodes a PNG, favouring speed over size.

@@ -17,7 +17,7 @@ pub(crate) use baseline::{ZIGZAG, check_complete, draw_ycbcr};
 use header::{JpegHeader, damaged};
 
 /// Adobe's marker with transform 0: the components are red, green and blue.
-const APP14_RGB: &[u8] = b"\xff\xee\x00\x0eAdobe\x00\x64\x00\x00\x00\x00\x00";
+pub(crate) const APP14_RGB: &[u8] = b"\xff\xee\x00\x0eAdobe\x00\x64\x00\x00\x00\x00\x00";
 
 /// The quantisation and Huffman tables that an image's tiles share (tag 347).
 #[derive(Debug)]

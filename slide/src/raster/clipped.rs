@@ -1,6 +1,6 @@
 //! Clips an image to less than its tagged size. Some writers include the padding of the edge tiles in that size.
 
-use super::{Raster, TileSource};
+use super::{Raster, SampleFormat, TileSource};
 use crate::{
     Compression, ReadAt, Rgb,
     error::Result,
@@ -39,6 +39,14 @@ impl TileSource for Clipped {
 
     fn pixels(&self, _grid: &Grid, source: &dyn ReadAt, column: u32, row: u32) -> Result<Option<Rgb>> {
         self.inner.pixels(source, column, row)
+    }
+
+    fn sample_format(&self) -> Option<SampleFormat> {
+        self.inner.tiles.sample_format()
+    }
+
+    fn samples(&self, _grid: &Grid, source: &dyn ReadAt, column: u32, row: u32) -> Result<Option<Vec<u16>>> {
+        self.inner.samples(source, column, row)
     }
 
     fn draw(

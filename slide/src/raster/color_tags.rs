@@ -77,11 +77,11 @@ pub(crate) fn palette_color(tiff: &Tiff<'_>, directory: &Directory) -> Result<Op
 /// Reads the palette (tag 320): all reds, all greens, then all blues, as 16-bit values. Some writers use only 8 bits.
 /// Like libtiff, assumes this if no value exceeds 255.
 fn palette(tiff: &Tiff<'_>, directory: &Directory, bits: u64) -> Result<Box<[[u8; 3]]>> {
-    if !matches!(bits, 1 | 2 | 4 | 8) {
+    if !matches!(bits, 1 | 2 | 4 | 8 | 12 | 16) {
         return Err(unsupported(&format!("palette colours with indices of {bits} bits")));
     }
     let len = 1 << bits;
-    let map = tiff.uints(directory, tags::COLOR_MAP, 3 << 8)?;
+    let map = tiff.uints(directory, tags::COLOR_MAP, 3 << bits.max(8))?;
     if map.len() < 3 * len {
         return Err(SlideError::Damaged(format!("a palette of {len} colours has only {} values", map.len())));
     }

@@ -1,9 +1,12 @@
 //! Tiles that are located through an index in memory, for formats whose own index cannot be searched in place.
 
-use super::{PieceSource as _, Raster, SampleFormat, StandaloneFormat, StandaloneImage, TileSource};
+use super::{
+    PieceSource as _, Raster, SampleFormat, StandaloneFormat, StandaloneImage, TileSource,
+    short_edge_tiles::{decode_padded, fills_tile, padded, states_size, visible_size},
+};
 use crate::{
     Compression, ReadAt, Rgb, SlideError,
-    codec::{ColorModel, TileEncoding, swap_red_and_blue},
+    codec::{ColorModel, TileEncoding, YCbCr, jpeg2000::ColorCoding, swap_red_and_blue},
     error::Result,
     grid::{Grid, TilePart},
     jpeg,
@@ -26,12 +29,18 @@ pub(crate) struct IndexedTile {
 #[derive(Debug)]
 pub(crate) enum TileCodec {
     Jpeg(jpeg::TaggedColor),
+    /// Three colours of 8 bits. `is_ycbcr` applies to the tiles whose codestream does not tell.
+    Jpeg2000 {
+        is_ycbcr: bool,
+    },
     Png,
     /// Uncompressed, with 24 bits per pixel.
     Bmp,
     Samples(TileEncoding),
     /// Uncompressed, with blue first.
     Bgr(TileEncoding),
+    /// Uncompressed, with one colour after the other.
+    Planar(TileEncoding),
 }
 
 #[derive(Debug)]
@@ -85,6 +94,11 @@ impl IndexedTiles {
         if let TileCodec::Bgr(encoding) = &self.codec {
             swap_red_and_blue(&mut bytes, encoding.stored_bits);
         }
+        if let TileCodec::Planar(encoding) = &self.codec {
+            let (len, plane_len) = (encoding.stored_bits as usize / 8, bytes.len() / 3);
+            let starts = (0..plane_len).step_by(len).flat_map(|at| [at, plane_len + at, 2 * plane_len + at]);
+            bytes = starts.filter_map(|at| bytes.get(at..at + len)).flatten().copied().collect();
+        }
         Ok(bytes)
     }
 
@@ -105,7 +119,10 @@ impl IndexedTiles {
 
     /// Returns the encoding, if its samples are intensities.
     fn unscaled_encoding(&self) -> Option<&TileEncoding> {
-        let (TileCodec::Samples(encoding) | TileCodec::Bgr(encoding)) = &self.codec else { return None };
+        let (TileCodec::Samples(encoding) | TileCodec::Bgr(encoding) | TileCodec::Planar(encoding)) = &self.codec
+        else {
+            return None;
+        };
         matches!(encoding.samples.color, ColorModel::Grey | ColorModel::Rgb).then_some(encoding)
     }
 
@@ -118,8 +135,21 @@ impl IndexedTiles {
         let data = match &self.codec {
             TileCodec::Jpeg(color) => {
                 let mut whole = Vec::new();
-                let frame = assemble(grid, source, fragments, *color, &mut whole)?;
-                jpeg::decode(&whole, &frame)?
+                let frame = assemble(grid, (column, row), source, fragments, *color, &mut whole)?;
+                padded(jpeg::decode(&whole, &frame)?, frame.width.into(), 3, grid, 255)
+            }
+            TileCodec::Jpeg2000 { is_ycbcr } => decode_padded(grid, column, row, 255, |width, height| {
+                let bytes = bytes()?;
+                let color = match (ColorCoding::read(&bytes), is_ycbcr) {
+                    (Some(ColorCoding::Subsampled), _) | (Some(ColorCoding::Unstated), true) => {
+                        ColorModel::YCbCr(Box::new(YCbCr::full()))
+                    }
+                    _ => ColorModel::Rgb,
+                };
+                TileEncoding::little_endian(Compression::Jpeg2000, color, 8).rgb(bytes, width, height)
+            })?,
+            TileCodec::Samples(encoding) if states_size(encoding) => {
+                decode_padded(grid, column, row, 255, |width, height| encoding.rgb(bytes()?, width, height))?
             }
             TileCodec::Png => {
                 StandaloneImage::new(StandaloneFormat::Png, (width, height), first.offset, first.len.into())?
@@ -128,7 +158,7 @@ impl IndexedTiles {
             }
             TileCodec::Bmp => decode_bmp(&bytes()?, width, height)
                 .ok_or_else(|| SlideError::Damaged(format!("a tile is no 24-bit BMP of {width} × {height} pixels")))?,
-            TileCodec::Samples(encoding) | TileCodec::Bgr(encoding) => {
+            TileCodec::Samples(encoding) | TileCodec::Bgr(encoding) | TileCodec::Planar(encoding) => {
                 encoding.rgb(bytes()?, width as usize, height as usize)?
             }
         };
@@ -140,9 +170,12 @@ impl TileSource for IndexedTiles {
     fn compression(&self) -> Compression {
         match &self.codec {
             TileCodec::Jpeg(_) => Compression::Jpeg,
+            TileCodec::Jpeg2000 { .. } => Compression::Jpeg2000,
             TileCodec::Png => Compression::Png,
             TileCodec::Bmp => Compression::None,
-            TileCodec::Samples(encoding) | TileCodec::Bgr(encoding) => encoding.compression,
+            TileCodec::Samples(encoding) | TileCodec::Bgr(encoding) | TileCodec::Planar(encoding) => {
+                encoding.compression
+            }
         }
     }
 
@@ -158,8 +191,8 @@ impl TileSource for IndexedTiles {
             return Ok(false);
         }
         let start = out.len();
-        let assembled = assemble(grid, source, fragments, *color, out);
-        if assembled.as_ref().is_ok_and(jpeg::FrameHeader::is_browser_compatible) {
+        let assembled = assemble(grid, (column, row), source, fragments, *color, out);
+        if assembled.as_ref().is_ok_and(|frame| frame.is_browser_compatible() && fills_tile(frame, grid)) {
             return Ok(true);
         }
         out.truncate(start);
@@ -185,8 +218,13 @@ impl TileSource for IndexedTiles {
         else {
             return Ok(None);
         };
-        let (width, height) = (grid.tile_width as usize, grid.tile_height as usize);
-        encoding.unscaled(self.bytes(source, fragments)?, width, height, encoding.samples.count).map(Some)
+        let decode =
+            |width, height| encoding.unscaled(self.bytes(source, fragments)?, width, height, encoding.samples.count);
+        if states_size(encoding) {
+            decode_padded(grid, column, row, 0, decode).map(Some)
+        } else {
+            decode(grid.tile_width as usize, grid.tile_height as usize).map(Some)
+        }
     }
 
     fn draw(
@@ -200,9 +238,13 @@ impl TileSource for IndexedTiles {
     ) -> Result<bool> {
         if let (TileCodec::Jpeg(color), fragments @ [_, ..]) = (&self.codec, self.fragments(grid, column, row)?) {
             let mut whole = Vec::new();
-            let frame = assemble(grid, source, fragments, *color, &mut whole)?;
-            jpeg::draw(&whole, &frame, false, part, image, at)?;
-        } else if let Some(tile) = self.pixels(grid, source, column, row)? {
+            let frame = assemble(grid, (column, row), source, fragments, *color, &mut whole)?;
+            if fills_tile(&frame, grid) {
+                jpeg::draw(&whole, &frame, false, part, image, at)?;
+                return Ok(true);
+            }
+        }
+        if let Some(tile) = self.pixels(grid, source, column, row)? {
             part.draw(&tile, image, at);
         }
         Ok(true)
@@ -225,6 +267,7 @@ fn read(source: &dyn ReadAt, fragments: &[IndexedTile], mut out: &mut [u8]) -> R
 /// Appends a tile's JPEG to `out`, and checks its size.
 fn assemble(
     grid: &Grid,
+    tile: (u32, u32),
     source: &dyn ReadAt,
     fragments: &[IndexedTile],
     color: jpeg::TaggedColor,
@@ -232,7 +275,8 @@ fn assemble(
 ) -> Result<jpeg::FrameHeader> {
     let frame = jpeg::assemble(None, color, total_len(fragments), |bytes| read(source, fragments, bytes), out)?;
     let (width, height) = (u32::from(frame.width), u32::from(frame.height));
-    if (width, height) == (grid.tile_width, grid.tile_height) {
+    let visible = visible_size(grid, tile.0, tile.1);
+    if (visible.0..=grid.tile_width).contains(&width) && (visible.1..=grid.tile_height).contains(&height) {
         Ok(frame)
     } else {
         Err(SlideError::Damaged(format!(

@@ -22,6 +22,7 @@ mod placed_pieces;
 mod planes;
 mod retiled;
 mod shared_jpeg_header;
+mod short_edge_tiles;
 mod standalone;
 mod tiff_tiles;
 mod tile_format;

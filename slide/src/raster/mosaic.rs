@@ -4,10 +4,10 @@
 //! Positions are rounded to whole pixels, whereas OpenSlide interpolates.
 
 use super::{
-    Raster,
+    Raster, SampleFormat,
     assembled_tiles::{Assembly, DecodingBudget},
 };
-use crate::{Compression, ReadAt, Rgb, error::Result, grid::TilePart, limits::TILE_PIXELS_MAX};
+use crate::{Compression, ReadAt, Rgb, SlideError, error::Result, grid::TilePart, limits::TILE_PIXELS_MAX};
 use std::{collections::HashMap, ops::Range};
 
 /// Minimum cost of a piece in decoded pixels, even if it is not visible.
@@ -29,16 +29,43 @@ pub(crate) struct MosaicArea {
     pub(crate) at: (f64, f64),
 }
 
+impl MosaicArea {
+    /// Places all of the image with the index `image`.
+    fn whole(image: usize, raster: &Raster, at: (f64, f64)) -> Self {
+        let piece = (f64::from(raster.grid.width), f64::from(raster.grid.height));
+        Self { image, columns: 0..1, rows: 0..1, piece, advance: piece, at }
+    }
+}
+
 #[derive(Debug)]
 struct Mosaic {
     images: Vec<Raster>,
     areas: Vec<MosaicArea>,
+    /// Only for a channel, whose areas are whole images.
+    format: Option<SampleFormat>,
 }
 
 impl Raster {
     /// Creates a mosaic. The dimensions must be non-zero and `images` must not be empty.
     pub(crate) fn mosaic(width: u32, height: u32, images: Vec<Self>, areas: Vec<MosaicArea>) -> Self {
-        Self::assembled(width, height, Mosaic { images, areas })
+        Self::assembled(width, height, Mosaic { images, areas, format: None })
+    }
+
+    /// Creates a mosaic of whole images at the given positions. The gaps of a channel have the value 0.
+    pub(crate) fn mosaic_of_images(
+        width: u32,
+        height: u32,
+        placed: Vec<(Self, (f64, f64))>,
+        is_channel: bool,
+    ) -> Result<Self> {
+        let areas =
+            placed.iter().enumerate().map(|(index, (image, at))| MosaicArea::whole(index, image, *at)).collect();
+        let images: Vec<_> = placed.into_iter().map(|(image, _)| image).collect();
+        let format = images.first().filter(|_| is_channel).map(Self::sample_format);
+        if format.is_some_and(|format| images.iter().any(|image| image.sample_format() != format)) {
+            return Err(SlideError::Unsupported("a channel whose areas have different kinds of samples".into()));
+        }
+        Ok(Self::assembled(width, height, Mosaic { images, areas, format }))
     }
 }
 
@@ -71,6 +98,40 @@ impl Assembly for Mosaic {
         }
         Ok(output)
     }
+
+    fn sample_format(&self) -> Option<SampleFormat> {
+        self.format
+    }
+
+    fn samples(&self, source: &dyn ReadAt, across: &Range<u32>, down: &Range<u32>) -> Result<Option<Vec<u16>>> {
+        let Some(SampleFormat { count, .. }) = self.format else { return Ok(None) };
+        let (mut samples, mut budget) = (vec![0; across.len() * down.len() * count], DecodingBudget::new());
+        for (image, area) in self.images.iter().zip(&self.areas).rev() {
+            let grid = &image.grid;
+            for (row, rows, top) in tile_spans(down, area.at.1, grid.height, grid.tile_height) {
+                for (column, columns, left) in tile_spans(across, area.at.0, grid.width, grid.tile_width) {
+                    budget.spend(PIECE_COST.max(u64::from(grid.tile_width) * u64::from(grid.tile_height)))?;
+                    let Some(tile) = image.samples(source, column, row)? else { continue };
+                    let from = tile.chunks_exact(grid.tile_width as usize * count).take(rows.end).skip(rows.start);
+                    for (to, from) in samples.chunks_exact_mut(across.len() * count).skip(top).zip(from) {
+                        to[left * count..][..columns.len() * count]
+                            .copy_from_slice(&from[columns.start * count..columns.end * count]);
+                    }
+                }
+            }
+        }
+        Ok(Some(samples))
+    }
+}
+
+/// Along one axis of an image at `at`, returns each visible tile, its visible pixels and their position in the output.
+fn tile_spans(visible: &Range<u32>, at: f64, side: u32, tile: u32) -> impl Iterator<Item = (u32, Range<usize>, usize)> {
+    let shift = f64::from(visible.start) - at.round();
+    let [start, end] = [shift, shift + visible.len() as f64].map(|pixel| (pixel as u32).min(side));
+    (start / tile..end.div_ceil(tile)).filter(move |_| start < end).map(move |index| {
+        let (corner, first) = (index * tile, start.max(index * tile));
+        (index, (first - corner) as usize..(end - corner).min(tile) as usize, (f64::from(first) - shift) as usize)
+    })
 }
 
 /// Returns a piece's position in the mosaic and its pixel range in the source, along one axis.

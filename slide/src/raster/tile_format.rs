@@ -178,6 +178,7 @@ fn check(color: &ColorModel, compression: Compression, count: u64, bits: u64, pl
     let name = color_name(color);
     let wide = matches!(color, ColorModel::Grey | ColorModel::GreyInverted | ColorModel::Rgb);
     let readable = match (compression, bits) {
+        (_, 12 | 16) if matches!(color, ColorModel::Palette(_)) => count == 1 && compression != Compression::WebP,
         // The decoder scales other depths to 8 bits, which would corrupt palette indices.
         (Compression::Jpeg2000, 1..=16) => bits == 8 || !matches!(color, ColorModel::Palette(_)),
         (Compression::WebP, bits) => bits == 8 && matches!(color, ColorModel::Rgb) && matches!(count, 3 | 4) && !planar,

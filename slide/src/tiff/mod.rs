@@ -78,11 +78,10 @@ impl<'a> Tiff<'a> {
 
     /// Returns true if Aperio's software has written the file.
     pub(crate) fn is_aperio(&self) -> Result<bool> {
-        const START: &[u8] = b"Aperio";
         let description = self.directories.first().and_then(|first| first.field(tags::IMAGE_DESCRIPTION));
         description
             .filter(|field| is_text(field))
-            .map_or(Ok(false), |field| Ok(self.bytes_of(field, START.len() as u64)? == START))
+            .map_or(Ok(false), |field| Ok(is_aperio_description(&self.bytes_of(field, 16)?)))
     }
 
     /// Reads up to [`LEVELS_MAX`] SubIFDs of `directory`. Does not follow their chains or children.
@@ -285,4 +284,9 @@ fn decode_text(mut bytes: Vec<u8>) -> String {
 
 fn invalid_field(field: &Field) -> SlideError {
     SlideError::Damaged(format!("tag {} has {} values of type {}", field.tag, field.count, field.kind))
+}
+
+/// Motic and Mikroscan write Aperio's format under their own names.
+pub(crate) fn is_aperio_description(text: &[u8]) -> bool {
+    ["Aperio", "Motic ", "Mikroscan "].iter().any(|start| text.starts_with(start.as_bytes()))
 }

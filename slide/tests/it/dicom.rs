@@ -248,7 +248,7 @@ fn what_cannot_be_shown_whole_is_named() {
         (cut, "series/2.dcm: it is cut short"),
         (series()[..1].to_vec(), "the files of its levels are missing"),
         (named(&[level.clone(), other.with(0x0020_000e, "UI", "1.8")]), "several DICOM series"),
-        (named(&[DicomFile { syntax: "1.2.840.10008.1.2.4.110", ..level }]), "JPEG XL"),
+        (named(&[DicomFile { syntax: "1.2.840.10008.1.2.4.70", ..level }]), "lossless JPEG"),
     ] {
         assert!(error(&files).contains(reason), "{}", error(&files));
     }

@@ -90,11 +90,11 @@ fn invalid_or_unsupported_collections_are_rejected() {
         let picture = image(FILE, &picture(100, 80), TileLayout::tiles(DEFLATE, 64)).described(&xml(images));
         Slide::open(Arc::new(FILE.write(&[picture])))
     };
-    assert!(matches!(opened(""), Err(SlideError::Unsupported(why)) if why.contains("brightfield")));
+    assert!(matches!(opened(""), Err(SlideError::Unsupported(why)) if why.contains("scanned area")));
     assert!(matches!(opened("<image/>"), Err(SlideError::Damaged(_))));
     assert!(matches!(opened(&xml_image(1, 1, 100, 80, &[(7, 1)])), Err(SlideError::Damaged(_))));
     let dark = xml_image(1, 1, 100, 80, &[(0, 1)]).replace("brightfield", "fluorescence");
-    assert!(matches!(opened(&dark), Err(SlideError::Unsupported(_))));
+    assert_eq!(opened(&dark).unwrap().channels().len(), 1);
     let nowhere = xml_image(1, 1, 100, 80, &[(0, 1)]).replace("offsetX=\"500\"", "offsetX=\"1e300\"");
     assert!(opened(&nowhere).unwrap().region(0, 0, 0, 600, 400).is_ok());
 }

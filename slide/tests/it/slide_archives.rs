@@ -6,8 +6,11 @@ use crate::{
     mirax::{self, Positions},
     ome_sets, vms, vsi,
 };
-use microtome_slide::SlideArchive;
-use std::fs;
+use microtome_slide::{ReadAt, SlideArchive};
+use std::{
+    fs,
+    sync::atomic::{AtomicUsize, Ordering},
+};
 
 #[test]
 fn the_files_are_unpacked_and_the_main_one_is_found() {
@@ -39,4 +42,26 @@ fn paths_cannot_leave_the_folder() {
         assert!(paths(path).is_err(), "{path}");
     }
     assert_eq!(paths("/./etc//a").unwrap(), ["etc/a"]);
+}
+
+#[test]
+fn many_files_are_listed_without_a_read_for_each() {
+    struct Counted(Vec<u8>, AtomicUsize);
+    impl ReadAt for Counted {
+        fn len(&self) -> u64 {
+            ReadAt::len(&self.0)
+        }
+
+        fn read_exact_at(&self, buf: &mut [u8], offset: u64) -> std::io::Result<()> {
+            self.1.fetch_add(1, Ordering::Relaxed);
+            self.0.read_exact_at(buf, offset)
+        }
+    }
+    let source =
+        Counted(zip(&(0..30_000).map(|number| (number.to_string(), number.to_string().into())).collect()), 0.into());
+    let archive = SlideArchive::open(&source).unwrap();
+    assert!(archive.files().len() == 30_000 && source.1.load(Ordering::Relaxed) < 500);
+    for (path, bytes) in archive.files() {
+        assert_eq!(&source.0[bytes.start as usize..bytes.end as usize], path.as_bytes());
+    }
 }

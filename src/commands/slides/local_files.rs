@@ -1,7 +1,7 @@
 //! Reads local slide files without a cluster.
 
 use crate::terminal::{DataOutput, Terminal, note};
-use anyhow::Context as _;
+use anyhow::{Context as _, bail};
 use clap::{Args, Subcommand, ValueEnum};
 use comfy_table::Cell;
 use microtome_client::transfer::{failure::WrongUsage, slide_files::SlideFiles};
@@ -11,6 +11,7 @@ use microtome_slide::{
 };
 use serde_json::json;
 use std::{
+    cell::RefCell,
     fs,
     path::{Path, PathBuf},
     sync::Arc,
@@ -143,10 +144,20 @@ fn open(InputArgs { file, image, z, t, channels }: &InputArgs) -> anyhow::Result
 }
 
 fn source(file: &Path) -> anyhow::Result<Arc<dyn ReadAt>> {
-    Ok(match SlideFiles::find(file, &note)? {
+    let remark = RefCell::new(None);
+    let source: Arc<dyn ReadAt> = match SlideFiles::find(file, &|text| *remark.borrow_mut() = Some(text.to_owned()))? {
         Some(slide) => slide.for_reading(),
+        None if file.is_dir() => bail!(remark.take().unwrap_or_else(|| format!(
+            "{} is a folder, but not that of one DICOM series or OME-Zarr: name a slide inside it",
+            file.display()
+        ))),
         None => Arc::new(FileSource::open(file).with_context(|| file.display().to_string())?),
-    })
+    };
+    // A refusal gives its own reason.
+    if let Some(remark) = remark.take().filter(|_| Slide::open(Arc::clone(&source)).is_ok()) {
+        note(&remark);
+    }
+    Ok(source)
 }
 
 fn identifiers(terminal: Terminal, file: &Path) -> anyhow::Result<()> {

@@ -3,10 +3,15 @@
 import { tar } from "./tar.ts";
 
 export const SLIDE_TAR = "application/vnd.microtome.slide+tar";
-/** A node's limit for the files in an archive. */
+/** A node needs a seek for each file of a tar archive. */
 const FILES_MAX = 10_000;
-/** A VSI in a folder has its tiles two more folders down. */
-const DEPTH_MAX = 3;
+/** More than the masks in a plate of OME-Zarr have. */
+const DEPTH_MAX = 16;
+/** Licences, reports and previews stay with their DICOM series. */
+const STRAY_FILES_MAX = 20;
+const STRAY_LEN_MAX = 16 << 20;
+const OTHER_SLIDE = /\.(avs|bif|czi|ndpi|qptiff|scn|svs|svslide|tiff?)$/i;
+const ZARR_METADATA = /^(\.z(array|attrs|group|metadata)|zarr\.json)$/;
 const DICOM_MAGIC_AT = 128;
 const IGNORED = /^(\..*|thumbs\.db|desktop\.ini)$/i;
 const MAIN_FILE = /\.(mrxs|vsi|vms|vmu)$/i;
@@ -29,8 +34,9 @@ export async function packSlides(dropped: File[], folders: FileSystemDirectoryEn
       if (name) files.add(archive(name, parts));
       else if (parts.some(([path]) => path.endsWith(".ets"))) warn(`Drop ${folder.name} together with its .vsi file.`);
       else warn(`${folder.name} is not the folder of one slide. Drop the files inside instead.`);
-    } catch {
-      warn(`The folder ${folder.name} cannot be read. Check that it still exists and that you may open its files.`);
+    } catch (error) {
+      if (error instanceof RangeError) warn(`${folder.name} has more than ${FILES_MAX} files. Upload it with 'microtome put'.`);
+      else warn(`The folder ${folder.name} cannot be read. Check that it still exists and that you may open its files.`);
     }
   }
   // A companion file comes first, because the others of its set do not name each other.
@@ -48,12 +54,14 @@ export async function packSlides(dropped: File[], folders: FileSystemDirectoryEn
 async function slideName(folder: string, parts: Part[]): Promise<string | undefined> {
   const direct = parts.filter(([path]) => path.split("/").length === 2).map(([, file]) => file);
   if (direct.some(({ name }) => name.toLowerCase() === "slidedat.ini")) return `${folder}.mrxs`;
+  if (direct.some(({ name }) => ZARR_METADATA.test(name))) return folder;
   const [main, ...more] = direct.filter(({ name }) => MAIN_FILE.test(name));
   if (main) return more.length === 0 ? main.name : undefined;
   const set = direct.filter(({ name }) => OME_FILE.test(name));
   const first = set.find(({ name }) => /\.ome$/i.test(name)) ?? set[0];
   if (first) return set.length > 1 && (await namedBy(first, set)).length === set.length - 1 ? first.name : undefined;
-  return direct.length === parts.length && (await areDicom(direct)) ? folder : undefined;
+  const isOneFolder = direct.length === parts.length || direct.some(({ name }) => name.toUpperCase() === "DICOMDIR");
+  return isOneFolder && (await areDicom(parts.map(([, file]) => file))) ? folder : undefined;
 }
 
 /** Returns the other files that a VMS, VMU or OME-XML names. */
@@ -66,28 +74,32 @@ async function namedBy(main: File, files: File[]): Promise<File[]> {
   return files.filter((file) => file !== main && names.has(file.name.toLowerCase()));
 }
 
-/** Returns the files in order. Returns none if there are too many for a slide. */
+/** Returns the files in order. Throws a RangeError if there are too many for a slide. */
 async function filesIn(folder: FileSystemDirectoryEntry, path: string, depth: number): Promise<Part[]> {
   const reader = folder.createReader();
   const entries: FileSystemEntry[] = [];
   for (;;) {
     const batch = await new Promise<FileSystemEntry[]>((resolve, reject) => reader.readEntries(resolve, reject));
     if (batch.length === 0) break;
-    if (entries.push(...batch) > FILES_MAX) return [];
+    if (entries.push(...batch) > FILES_MAX) throw new RangeError();
   }
   const parts: Part[] = [];
-  for (const entry of entries.filter(({ name }) => !IGNORED.test(name)).sort((first, second) => (first.name < second.name ? -1 : 1))) {
+  for (const entry of entries.filter(({ name }) => !IGNORED.test(name) || ZARR_METADATA.test(name)).sort((first, second) => (first.name < second.name ? -1 : 1))) {
     const inner = `${path}/${entry.name}`;
     if (entry.isFile) parts.push([inner, await new Promise<File>((resolve, reject) => (entry as FileSystemFileEntry).file(resolve, reject))]);
     else if (depth > 1) parts.push(...(await filesIn(entry as FileSystemDirectoryEntry, inner, depth - 1)));
-    if (parts.length > FILES_MAX) return [];
+    if (parts.length > FILES_MAX) throw new RangeError();
   }
   return parts;
 }
 
 async function areDicom(files: File[]): Promise<boolean> {
-  for (const file of files) if ((await file.slice(DICOM_MAGIC_AT, DICOM_MAGIC_AT + 4).text()) !== "DICM") return false;
-  return files.length > 0;
+  let strays = 0;
+  for (const file of files) {
+    if ((await file.slice(DICOM_MAGIC_AT, DICOM_MAGIC_AT + 4).text()) === "DICM") continue;
+    if (++strays > STRAY_FILES_MAX || file.size > STRAY_LEN_MAX || OTHER_SLIDE.test(file.name)) return false;
+  }
+  return files.length > strays;
 }
 
 /** The time lets an interrupted upload recognise the same files. */

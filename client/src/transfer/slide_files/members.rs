@@ -1,7 +1,7 @@
 //! Finds the files on disk that belong to a slide's main file.
 
 use crate::transfer::ignore_rules::IgnoreList;
-use microtome_slide::{FileSource, companion_paths};
+use microtome_slide::{ARCHIVE_FILES_MAX, FileSource, companion_paths};
 use std::{
     collections::{BTreeMap, BTreeSet},
     fs, io,
@@ -44,17 +44,26 @@ impl Members {
 
     /// Returns the files, with those inside the folders, in order.
     pub(super) fn files(&self, folder: &Path) -> io::Result<Vec<PathBuf>> {
-        let (mut files, mut rest) = (Vec::new(), Vec::from_iter(self.found.iter().map(|path| (path.clone(), 0))));
-        while let Some((path, depth)) = rest.pop() {
-            if !folder.join(&path).is_dir() {
-                files.push(path);
-            } else if depth < DEPTH_MAX {
-                rest.extend(list(&folder.join(&path))?.into_iter().map(|name| (path.join(name), depth + 1)));
-            }
-        }
-        files.sort();
-        Ok(files)
+        files_below(folder, self.found.iter().cloned(), DEPTH_MAX)
     }
+}
+
+/// Replaces the folders among `paths` with their files, in order. Stops when there are too many for a slide.
+pub(super) fn files_below(
+    folder: &Path,
+    paths: impl Iterator<Item = PathBuf>,
+    depth_max: usize,
+) -> io::Result<Vec<PathBuf>> {
+    let (mut files, mut rest) = (Vec::new(), Vec::from_iter(paths.map(|path| (path, 0))));
+    while let Some((path, depth)) = rest.pop().filter(|_| files.len() <= ARCHIVE_FILES_MAX) {
+        if !folder.join(&path).is_dir() {
+            files.push(path);
+        } else if depth < depth_max {
+            rest.extend(list(&folder.join(&path))?.into_iter().map(|name| (path.join(name), depth + 1)));
+        }
+    }
+    files.sort();
+    Ok(files)
 }
 
 pub(crate) fn parent(path: &Path) -> &Path {

@@ -1,15 +1,18 @@
 //! Presents the files of a slide as one ZIP archive, which is how nodes store it.
 
+mod folders;
 mod members;
 
+pub(crate) use folders::{STRAY_FILES_MAX, STRAY_LEN_MAX, is_dicom};
 pub(crate) use members::{Members, parent};
 
 use crate::{
     FileKey, FileSource, Source,
     local_fs::{self, changed_ns},
+    upload_source::FileState,
 };
 use anyhow::{Context as _, bail};
-use microtome_slide::{ReadAt, Slide, SlideError, ZipOfFiles};
+use microtome_slide::{ARCHIVE_FILES_MAX, ReadAt, Slide, SlideError, ZipOfFiles};
 use std::{
     collections::HashSet,
     fmt::Write as _,
@@ -18,16 +21,13 @@ use std::{
     sync::Arc,
 };
 
-/// All files stay open, and a process may often open only 1,024.
-const FILES_MAX: usize = 500;
-const DICOM_MAGIC_AT: u64 = 128;
 const NS_PER_S: i64 = 1_000_000_000;
 
 /// A slide of several files.
 pub struct SlideFiles {
-    /// The main file or the DICOM folder, as an absolute path.
+    /// The main file or the slide's folder, as an absolute path.
     path: PathBuf,
-    files: Vec<(String, Arc<OpenFile>)>,
+    files: Vec<(String, Arc<MemberFile>)>,
     /// Changes when any of the files does.
     version: String,
     zip: ZipOfFiles,
@@ -49,7 +49,16 @@ impl SlideFiles {
     /// Fails if a file cannot be read, or if the slide is incomplete.
     pub fn find(path: &Path, note: &dyn Fn(&str)) -> anyhow::Result<Option<Self>> {
         match Self::examine(path).with_context(|| path.display().to_string())? {
-            FoundSlide::Whole(slide) => return Ok(Some(*slide)),
+            FoundSlide::Whole(slide) => {
+                if let Some(name) = Members::of(path).unwrap_or_default().missing.first() {
+                    note(&format!("{} is taken without {name}, which is missing", path.display()));
+                }
+                return Ok(Some(*slide));
+            }
+            FoundSlide::None if folders::has_series_beside(path) => note(&format!(
+                "{} is only one file of its DICOM series: name its folder to take all levels and the label",
+                path.display()
+            )),
             FoundSlide::None => {}
             FoundSlide::Unusable(error) => note(&format!("{} is not taken as a slide: {error}", path.display())),
         }
@@ -60,10 +69,16 @@ impl SlideFiles {
     /// Fails if a file cannot be read, or if some of the slide's files are missing or cut short.
     pub(crate) fn examine(path: &Path) -> anyhow::Result<FoundSlide> {
         if path.is_dir() {
-            return Self::dicom_series(path);
+            return Self::of_folder(path);
         }
         let Some(members) = Members::of(path) else { return Ok(FoundSlide::None) };
         if members.found.is_empty() {
+            // One file of a set may hold a whole image.
+            if folders::open(path)
+                .is_some_and(|file| Slide::open(Arc::new(file)).is_ok_and(|slide| slide.vendor() == "ome-tiff"))
+            {
+                return Ok(FoundSlide::None);
+            }
             let missing = members.missing[..members.missing.len().min(3)].join(", ");
             return Ok(FoundSlide::Unusable(SlideError::Damaged(format!("it needs {missing} beside it"))));
         }
@@ -80,15 +95,20 @@ impl SlideFiles {
         }
     }
 
-    fn dicom_series(folder: &Path) -> anyhow::Result<FoundSlide> {
-        let names = members::list(folder).unwrap_or_default();
-        if !(1..=FILES_MAX).contains(&names.len()) || !names.iter().all(|name| is_dicom(&folder.join(name))) {
-            return Ok(FoundSlide::None);
+    fn of_folder(folder: &Path) -> anyhow::Result<FoundSlide> {
+        let Some(names) = folders::files(folder)? else { return Ok(FoundSlide::None) };
+        if names.len() > ARCHIVE_FILES_MAX {
+            return Ok(FoundSlide::Unusable(SlideError::TooLarge(format!(
+                "it has more than {ARCHIVE_FILES_MAX} files; write it with larger chunks or with shards"
+            ))));
         }
         let own = file_name(&local_fs::absolute(folder)?);
         let slide = Self::open(
             folder,
-            names.iter().map(|name| (format!("{own}/{}", name.display()), folder.join(name))).collect(),
+            names
+                .iter()
+                .map(|name| (format!("{own}/{}", name.display()).replace(MAIN_SEPARATOR, "/"), folder.join(name)))
+                .collect(),
         )?;
         Ok(match Slide::open(slide.for_reading()) {
             Ok(_) => FoundSlide::Whole(slide.into()),
@@ -98,20 +118,17 @@ impl SlideFiles {
     }
 
     fn open(path: &Path, paths: Vec<(String, PathBuf)>) -> anyhow::Result<Self> {
-        if paths.len() > FILES_MAX {
-            bail!("it has more than {FILES_MAX} files: pack them with 'zip -0' and upload that");
-        }
         let (mut files, mut version) = (Vec::new(), String::new());
         for (name, path) in paths {
             let file = FileSource::open(&path)?;
             let changed = changed_ns(&fs::metadata(&path)?);
             writeln!(version, "{name} {} {} {}", file.size(), changed / NS_PER_S, changed % NS_PER_S)?;
-            files.push((name, Arc::new(OpenFile(file))));
+            files.push((name, Arc::new(MemberFile { state: file.state(), path })));
         }
         Ok(Self { path: local_fs::absolute(path)?, zip: zip(&files), files, version })
     }
 
-    /// Returns the paths in the archive, which begin at the folder that holds the main file or the DICOM folder.
+    /// Returns the paths in the archive, which begin at the folder that holds the main file or the slide's folder.
     pub(crate) fn paths(&self) -> impl Iterator<Item = &str> {
         self.files.iter().map(|(path, _)| path.as_str())
     }
@@ -148,34 +165,37 @@ impl Source for SlideFiles {
     }
 
     fn is_unchanged(&self) -> io::Result<bool> {
-        self.files.iter().try_fold(true, |all, (_, file)| Ok(all && file.0.is_unchanged()?))
+        self.files.iter().try_fold(true, |all, (_, file)| Ok(all && file.current_state()? == file.state))
     }
 
     fn has_grown(&self) -> bool {
-        self.files.iter().any(|(_, file)| file.0.has_grown())
+        self.files.iter().any(|(_, file)| file.current_state().is_ok_and(|current| current.size > file.state.size))
     }
 }
 
-/// Adapts a file of the client to the slide reader.
-struct OpenFile(FileSource);
+/// Opened for each read, because a slide may have more files than a process may keep open.
+struct MemberFile {
+    path: PathBuf,
+    state: FileState,
+}
 
-impl ReadAt for OpenFile {
+impl MemberFile {
+    fn current_state(&self) -> io::Result<FileState> {
+        Ok(FileSource::open(&self.path).map_err(io::Error::other)?.state())
+    }
+}
+
+impl ReadAt for MemberFile {
     fn len(&self) -> u64 {
-        self.0.size()
+        self.state.size
     }
 
-    fn read_exact_at(&self, mut buf: &mut [u8], mut offset: u64) -> io::Result<()> {
-        while !buf.is_empty() {
-            match self.0.read_at(buf, offset)? {
-                0 => return Err(io::ErrorKind::UnexpectedEof.into()),
-                len => (buf, offset) = (&mut buf[len..], offset + len as u64),
-            }
-        }
-        Ok(())
+    fn read_exact_at(&self, buf: &mut [u8], offset: u64) -> io::Result<()> {
+        microtome_slide::FileSource::open(&self.path)?.read_exact_at(buf, offset)
     }
 }
 
-fn zip(files: &[(String, Arc<OpenFile>)]) -> ZipOfFiles {
+fn zip(files: &[(String, Arc<MemberFile>)]) -> ZipOfFiles {
     ZipOfFiles::new(files.iter().map(|(name, file)| (name.clone(), Arc::clone(file) as _)).collect())
 }
 
@@ -190,13 +210,6 @@ pub fn without_members(paths: &[PathBuf]) -> Vec<&PathBuf> {
         }
     }
     paths.iter().filter(|path| !members.contains(&absolute(path))).collect()
-}
-
-pub(crate) fn is_dicom(path: &Path) -> bool {
-    let mut magic = [0; 4];
-    path.is_file()
-        && FileSource::open(path).is_ok_and(|file| file.read_at(&mut magic, DICOM_MAGIC_AT).is_ok())
-        && &magic == b"DICM"
 }
 
 fn file_name(path: &Path) -> String {

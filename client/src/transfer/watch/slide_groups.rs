@@ -1,7 +1,8 @@
 //! Groups the scanned files that together are one slide, so that they settle and are uploaded together.
 
 use super::folder_scan::FileVersion;
-use crate::transfer::slide_files::{Members, is_dicom};
+use crate::transfer::slide_files::{Members, STRAY_FILES_MAX, STRAY_LEN_MAX, is_dicom};
+use microtome_slide::is_zarr_metadata;
 use std::{
     collections::{BTreeMap, HashMap, HashSet},
     ffi::OsStr,
@@ -13,7 +14,7 @@ use std::{
 /// A file, or a slide of several. Paths are relative to the watched folder.
 #[derive(Debug, Clone)]
 pub(super) struct WatchItem {
-    /// The file, a slide's main file, which may not exist yet, or the folder of a DICOM slide.
+    /// The file, a slide's main file, which may not exist yet, or the folder of a DICOM slide or an OME-Zarr.
     pub(super) path: PathBuf,
     pub(super) version: FileVersion,
     /// The files of a slide. Empty for a single file.
@@ -45,7 +46,10 @@ impl SlideGroups {
         let mut known = std::mem::take(&mut self.facts);
         // By file or folder, the main file of its slide.
         let (mut owners, mut dicom_folders) = (HashMap::<PathBuf, PathBuf>::new(), HashMap::new());
-        for file @ (path, _) in &files {
+        let zarr_folders: HashSet<_> =
+            files.iter().filter_map(|(path, _)| zarr_folder(path)).map(Path::to_owned).collect();
+        let zarr_of = |path: &Path| path.ancestors().filter_map(|folder| zarr_folders.get(folder)).last();
+        for file @ (path, version) in files.iter().filter(|(path, _)| zarr_of(path).is_none()) {
             let folder = path.parent().unwrap_or(Path::new(""));
             let facts = known
                 .remove(file)
@@ -63,18 +67,25 @@ impl SlideGroups {
             } else if let Some((folder, main)) = expected_main_file(path, &facts) {
                 owners.entry(folder.to_owned()).or_insert(main);
             }
-            *dicom_folders.entry(folder).or_insert(folder != Path::new("")) &= facts.is_dicom;
+            let (has_dicom, strays) = dicom_folders.entry(folder).or_insert((false, 0));
+            if facts.is_dicom {
+                *has_dicom = folder != Path::new("");
+            } else {
+                *strays += if version.size <= STRAY_LEN_MAX { 1 } else { STRAY_FILES_MAX + 1 };
+            }
             self.facts.insert(file.clone(), facts);
         }
-        let dicom_folders =
-            dicom_folders.into_iter().filter(|(_, is_dicom)| *is_dicom).map(|(folder, _)| folder.to_owned());
+        let dicom_folders = dicom_folders
+            .into_iter()
+            .filter(|(_, (has_dicom, strays))| *has_dicom && *strays <= STRAY_FILES_MAX)
+            .map(|(folder, _)| folder.to_owned());
         let dicom_folders: HashSet<_> = dicom_folders.collect();
         let (mut items, mut slides) = (Vec::new(), BTreeMap::<PathBuf, Vec<_>>::new());
         let single = |(path, version)| WatchItem { path, version, parts: Vec::new() };
         for file in files {
             let owner =
                 file.0.ancestors().find_map(|path| owners.get(path)).or_else(|| dicom_folders.get(file.0.parent()?));
-            match owner {
+            match zarr_of(&file.0).or(owner) {
                 Some(main) => slides.entry(main.clone()).or_default().push(file),
                 None => items.push(single(file)),
             }
@@ -113,6 +124,13 @@ impl FileFacts {
             is_mirax_part: has_version || name == "slidedat.ini",
         }
     }
+}
+
+/// Writers may add a Zarr's metadata last, so its name counts too.
+fn zarr_folder(file: &Path) -> Option<&Path> {
+    let folder = file.parent().filter(|folder| *folder != Path::new(""))?;
+    let named = folder.ancestors().find(|folder| folder.extension().is_some_and(|extension| extension == "zarr"));
+    named.or(is_zarr_metadata(file.file_name()?.to_str()?).then_some(folder))
 }
 
 /// Scanners may write a slide's folder before its main file. Returns both, if the file is typical of such a folder.

@@ -2,8 +2,10 @@
 //! allocates whatever they declare.
 
 use super::super::TileSize;
+use crate::limits::TILE_PIXELS_MAX;
 
 const SOC: u16 = 0xff4f;
+const CAP: u16 = 0xff50;
 const SIZ: u16 = 0xff51;
 pub(super) const COD: u16 = 0xff52;
 const COC: u16 = 0xff53;
@@ -15,6 +17,8 @@ const EOC: u16 = 0xffd9;
 const TILES_MAX: u64 = 1024;
 const COMPONENTS_MAX: usize = 8;
 const PARTS_MAX: usize = 4096;
+/// The decoder needs about 10 bytes for each.
+const SAMPLES_MAX: u64 = 4 * TILE_PIXELS_MAX;
 /// Decoder memory in bytes per precinct, code-block and code-block layer, rounded up from the sizes of its structs.
 const PRECINCT_LEN: u64 = 600;
 const BLOCK_LEN: u64 = 160;
@@ -109,6 +113,10 @@ impl<'a> CodestreamHeader<'a> {
         }
     }
 
+    pub(super) fn is_high_throughput(&self) -> bool {
+        self.segments.iter().any(|(marker, _)| *marker == CAP)
+    }
+
     fn add_segment(&mut self, marker: u16, body: &'a [u8]) -> Result<(), String> {
         match (marker, body) {
             (COD, &[flags, _, l1, l0, _, ref style @ ..]) => {
@@ -141,6 +149,9 @@ impl<'a> CodestreamHeader<'a> {
             return Err(format!("it has more than {TILES_MAX} tiles"));
         }
         let listed = siz.get(36..).ok_or("its SIZ segment is truncated")?.as_chunks::<3>().0;
+        if (width * height).saturating_mul(listed.len() as u64) > SAMPLES_MAX {
+            return Err(format!("it has more than {SAMPLES_MAX} samples"));
+        }
         // The first component must not be subsampled, or the image would be smaller than declared.
         let starts = [left, top, number(26)?, number(30)?];
         match listed {
@@ -181,6 +192,32 @@ impl<'a> CodestreamHeader<'a> {
             Ok(())
         } else {
             Err("it has too many precincts and blocks for its size".into())
+        }
+    }
+}
+
+/// What a codestream tells about the colours of its three components.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum ColorCoding {
+    /// The decoder reverses a colour transform, which gives RGB.
+    Transformed,
+    /// Only colour differences are subsampled, so these are YCbCr.
+    Subsampled,
+    Unstated,
+}
+
+impl ColorCoding {
+    /// Needs only the main header.
+    pub(crate) fn read(start: &[u8]) -> Option<Self> {
+        let mut rest = &start[start.windows(4).position(|markers| markers == b"\xff\x4f\xff\x51")? + 4..];
+        let components = segment(&mut rest).ok()?.get(36..)?.as_chunks::<3>().0;
+        if components.iter().any(|component| component[1..] != [1, 1]) {
+            return Some(Self::Subsampled);
+        }
+        loop {
+            if let (COD, [_, _, _, _, transform, ..]) = (take_u16(&mut rest).ok()?, segment(&mut rest).ok()?) {
+                return Some(if *transform == 0 { Self::Unstated } else { Self::Transformed });
+            }
         }
     }
 }

@@ -1,18 +1,21 @@
 //! Decodes JPEG 2000 tiles stored as codestreams or JP2 files. The TIFF tags define the colour space.
 //!
-//! [`lossy`] decodes what slide scanners write. `hayro_jpeg2000` decodes all other kinds, and says what is wrong with an invalid
-//! codestream.
+//! [`lossy`] decodes what slide scanners write, and [`high_throughput`] HTJ2K. `hayro_jpeg2000` decodes all other kinds,
+//! and says what is wrong with an invalid codestream.
 //!
 //! Skipping the finest resolutions would make downscaling cheaper, but the wavelet's low band is not the mean of the
 //! pixels. On real tissue it is off by 5/255 at half size, by 10 at quarter size and by up to 80 at edges. Tiles are
 //! therefore always decoded in full.
 
 mod codestream;
+mod high_throughput;
 mod lossy;
 #[cfg(test)]
 mod tests;
 
-use super::{TileSize, check_expansion, with_count};
+pub(crate) use codestream::ColorCoding;
+
+use super::{TileSize, with_count};
 use codestream::CodestreamHeader;
 use hayro_jpeg2000::{DecodeSettings, DecodedImage, DecoderContext, Image};
 
@@ -45,6 +48,11 @@ pub(crate) fn add_end_marker(file: &mut Vec<u8>) {
 /// readers.
 pub(super) fn decode(compressed: &[u8], size: TileSize, count: usize) -> Result<Vec<u8>, String> {
     let (codestream, header) = checked(compressed, size)?;
+    if header.is_high_throughput() {
+        return high_throughput::decode(codestream, &header, count, |value, full| {
+            ((value * 255 + full / 2) / full) as u8
+        });
+    }
     let samples = match lossy::decode(&header) {
         Some(samples) => samples,
         None => with_decoded(codestream, &header, |decoded| {
@@ -59,6 +67,9 @@ pub(super) fn decode(compressed: &[u8], size: TileSize, count: usize) -> Result<
 /// Decodes a tile to `count` samples per pixel at their stored depth.
 pub(super) fn decode_unscaled(compressed: &[u8], size: TileSize, count: usize) -> Result<Vec<u16>, String> {
     let (codestream, header) = checked(compressed, size)?;
+    if header.is_high_throughput() {
+        return high_throughput::decode(codestream, &header, count, |value, _| value as u16);
+    }
     with_decoded(codestream, &header, |decoded| {
         let components = decoded.components().get(..count).ok_or("it has fewer samples than the tags declare")?;
         let mut samples = vec![0; size.count() * count];
@@ -78,7 +89,6 @@ pub(super) fn decode_unscaled(compressed: &[u8], size: TileSize, count: usize) -
 fn checked(compressed: &[u8], size: TileSize) -> Result<(&[u8], CodestreamHeader<'_>), String> {
     let codestream = codestream::find(compressed)?;
     let header = CodestreamHeader::read(codestream, size)?;
-    check_expansion(codestream.len(), size)?;
     Ok((codestream, header))
 }
 

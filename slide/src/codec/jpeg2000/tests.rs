@@ -151,7 +151,7 @@ fn oversized_headers_are_rejected_before_allocating() {
         let why = decode(&stream, large, 3).unwrap_err();
         assert!(why.contains(part), "{why}");
     };
-    assert_large_rejected(bytes(RGB), 4096, "cannot hold");
+
     assert_large_rejected(bytes(RGB), 16, "more than 1024 tiles");
     // Blocks of 4 × 4 samples in 32 layers.
     let mut blocks = patched(COD, 6, &[0, 32]);

@@ -4,7 +4,7 @@
 
 mod scan;
 
-use super::{TileSize, check_expansion};
+use super::TileSize;
 use scan::{Parameters, ScanDecoder};
 
 const FRAME: u8 = 0xf7;
@@ -17,7 +17,6 @@ const BY_SAMPLE: u8 = 2;
 
 /// Decodes a tile to `count` little-endian samples per pixel of `bits` each, which is 8 or 16.
 pub(super) fn decode(compressed: &[u8], size: TileSize, count: usize, bits: u32) -> Result<Vec<u8>, String> {
-    check_expansion(compressed.len(), size)?;
     let mut rest = compressed.strip_prefix(b"\xff\xd8").ok_or("it does not start with SOI")?;
     let (mut precision, mut presets, mut samples, mut decoded) = (None, [0; 5], Vec::new(), 0);
     while decoded < count {

@@ -6,7 +6,7 @@ const UNITS: [&str; 6] = ["x", "X", "×", "um", "µm", "\u{3bc}m"];
 
 /// Parses a number with a decimal point or comma. Surrounding spaces and quotes, a unit such as `x` or `µm`, and
 /// separators between thousands are ignored. An integer may have a fraction of zero.
-pub(super) fn parse<T: FromStr>(text: &str) -> Option<T> {
+pub(crate) fn parse<T: FromStr>(text: &str) -> Option<T> {
     let text = text.trim_matches(|letter: char| letter.is_whitespace() || matches!(letter, '"' | '\'' | '\u{feff}'));
     let text = UNITS.iter().find_map(|unit| text.strip_suffix(unit)).unwrap_or(text).trim_end();
     if let Ok(number) = text.parse() {
@@ -21,8 +21,24 @@ pub(super) fn parse<T: FromStr>(text: &str) -> Option<T> {
 }
 
 /// Parses a size or magnification.
-pub(super) fn positive(text: &str) -> Option<f64> {
+pub(crate) fn positive(text: &str) -> Option<f64> {
     parse(text).filter(|number: &f64| number.is_finite() && *number > 0.0)
+}
+
+/// Returns the micrometres in a unit of length, given by its symbol or name.
+pub(crate) fn micrometres_in(unit: &str) -> Option<f64> {
+    Some(match unit.trim().to_lowercase().replace("metre", "meter").trim_end_matches('s') {
+        // The micro sign, the Greek letter, ImageJ's escape, and the sign in another character set.
+        "µm" | "\u{3bc}m" | "\\u00b5m" | "\\u03bcm" | "\u{fffd}m" | "um" | "micron" | "micrometer" => 1.0,
+        "nm" | "nanometer" => 1e-3,
+        "pm" | "picometer" => 1e-6,
+        "å" | "angstrom" => 1e-4,
+        "mm" | "millimeter" => 1e3,
+        "cm" | "centimeter" => 1e4,
+        "m" | "meter" => 1e6,
+        "in" | "inch" => 25_400.0,
+        _ => return None,
+    })
 }
 
 #[cfg(test)]

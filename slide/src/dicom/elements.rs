@@ -1,11 +1,15 @@
 //! Walks the data elements of a DICOM file (PS3.5), up to its pixel data. Values are read only on request.
 
-use crate::{ReadAt, SlideError, error::Result};
-use std::{cell::Cell, ops::Range};
+use crate::{ReadAt, SlideError, error::Result, limits::DICOM_ELEMENTS_MAX};
+use std::ops::Range;
 
 /// Group and element number.
-pub(super) type Tag = u32;
+pub type Tag = u32;
 
+/// The transfer syntax whose elements do not state their value representation.
+pub const IMPLICIT_SYNTAX: &str = "1.2.840.10008.1.2";
+
+pub(super) const TRANSFER_SYNTAX: Tag = 0x0002_0010;
 const PIXEL_DATA: Tag = 0x7fe0_0010;
 const ITEM: Tag = 0xfffe_e000;
 const ITEM_END: Tag = 0xfffe_e00d;
@@ -19,40 +23,67 @@ const BUFFER_LEN: u64 = 16 << 10;
 /// The preamble and `DICM` come before the first element.
 pub(super) const FIRST_ELEMENT_AT: u64 = 132;
 
-pub(super) struct Element {
-    pub(super) tag: Tag,
+/// A data element, or an item of a sequence.
+#[derive(Debug)]
+pub struct Element {
+    /// Its group and number.
+    pub tag: Tag,
+    /// The value representation, unless it is implicit.
+    pub form: Option<[u8; 2]>,
+    /// The number of sequences and items around it.
+    pub depth: usize,
     /// The outermost sequence that it is in.
-    pub(super) within: Option<Tag>,
+    pub within: Option<Tag>,
     /// The number of the item of that sequence, from 0.
-    pub(super) item: usize,
-    pub(super) value: Range<u64>,
+    pub item: usize,
+    /// `None` for a sequence or an item, whose content follows.
+    pub value: Option<Range<u64>>,
 }
 
-pub(super) enum PixelData {
+/// What follows the other elements.
+#[derive(Debug)]
+pub enum PixelData {
+    /// Nothing.
+    Missing,
     /// All frames, uncompressed.
     Plain(Range<u64>),
     /// Items follow from here: a table of offsets, and the fragments of the frames.
     Encapsulated,
 }
 
-/// Reads one file in explicit little-endian form.
-pub(super) struct ElementReader<'a> {
+/// Reads a little-endian data set.
+pub struct ElementReader<'a> {
     source: &'a dyn ReadAt,
     at: u64,
     end: u64,
     buffer: Vec<u8>,
     buffer_at: u64,
     /// Elements that may still be read, in all files of the slide.
-    budget: &'a Cell<u64>,
+    pub(super) budget: u64,
+    is_implicit: bool,
 }
 
 impl<'a> ElementReader<'a> {
-    pub(super) fn new(source: &'a dyn ReadAt, file: &Range<u64>, budget: &'a Cell<u64>) -> Self {
-        Self { source, at: file.start + FIRST_ELEMENT_AT, end: file.end, buffer: Vec::new(), buffer_at: 0, budget }
+    /// Reads a file, which states its own transfer syntax.
+    pub fn of_file(source: &'a dyn ReadAt, file: &Range<u64>) -> Self {
+        Self { at: file.start + FIRST_ELEMENT_AT, end: file.end, ..Self::of_message(source, false) }
     }
 
-    /// Calls `visit` with each element that is not a sequence, and stops at the image's pixel data.
-    pub(super) fn walk(&mut self, mut visit: impl FnMut(&mut Self, &Element) -> Result<()>) -> Result<PixelData> {
+    /// Reads a data set without a file's header.
+    pub fn of_message(source: &'a dyn ReadAt, is_implicit: bool) -> Self {
+        Self {
+            source,
+            at: 0,
+            end: source.len(),
+            buffer: Vec::new(),
+            buffer_at: 0,
+            budget: DICOM_ELEMENTS_MAX,
+            is_implicit,
+        }
+    }
+
+    /// Calls `visit` with each element and item, and stops at the image's pixel data.
+    pub fn walk(&mut self, mut visit: impl FnMut(&mut Self, &Element) -> Result<()>) -> Result<PixelData> {
         // The end of each open sequence or item, if it is known, and whether its content is in implicit form.
         let mut open = Vec::<(Option<u64>, bool)>::new();
         let (mut within, mut items) = (0, 0usize);
@@ -60,9 +91,14 @@ impl<'a> ElementReader<'a> {
             while open.last().is_some_and(|(end, _)| end.is_some_and(|end| self.at >= end)) {
                 open.pop();
             }
-            let is_implicit = open.last().is_some_and(|(_, is_implicit)| *is_implicit);
+            if open.is_empty() && self.at == self.end {
+                return Ok(PixelData::Missing);
+            }
+            let is_implicit = open.last().map_or(self.is_implicit, |(_, is_implicit)| *is_implicit);
             let (tag, form, len) = self.header(is_implicit)?;
             let end = (len != UNDEFINED_LEN).then(|| self.at + u64::from(len));
+            let (depth, item) = (open.len(), items.saturating_sub(1));
+            let element = Element { tag, form, depth, within: (depth > 0).then_some(within), item, value: None };
             match tag {
                 PIXEL_DATA if open.is_empty() => {
                     return Ok(match end {
@@ -73,23 +109,37 @@ impl<'a> ElementReader<'a> {
                 // An icon.
                 PIXEL_DATA if end.is_none() => while self.fragment()?.is_some() {},
                 ITEM_END | SEQUENCE_END => drop(open.pop()),
-                _ if tag == ITEM || form == Some(*b"SQ") || end.is_none() => {
+                _ if tag == ITEM
+                    || form == Some(*b"SQ")
+                    || end.is_none()
+                    || self.is_unmarked_sequence(&element, len)? =>
+                {
                     match open.len() {
                         0 => (within, items) = (tag, 0),
                         1 => items += 1,
                         DEPTH_MAX => return Err(SlideError::Damaged("its sequences are nested too deeply".into())),
                         _ => {}
                     }
+                    visit(self, &element)?;
                     // A sequence of an unknown type has the implicit form.
                     open.push((end, is_implicit || form == Some(*b"UN")));
                 }
                 _ => {
-                    let (within, item) = ((!open.is_empty()).then_some(within), items.saturating_sub(1));
-                    let element = Element { tag, within, item, value: self.skip(len)? };
-                    visit(self, &element)?;
+                    let value = self.skip(len)?;
+                    if tag == TRANSFER_SYNTAX && depth == 0 && len <= 64 {
+                        self.is_implicit = text(self.bytes(value.clone())?) == IMPLICIT_SYNTAX;
+                    }
+                    visit(self, &Element { value: Some(value), ..element })?;
                 }
             }
         }
+    }
+
+    /// Without a dictionary, only its first item shows a sequence. A private element may hold anything.
+    fn is_unmarked_sequence(&mut self, element: &Element, len: u32) -> Result<bool> {
+        let may_be =
+            element.form.is_none_or(|form| form == *b"UN") && element.tag & 0x1_0000 == 0 && element.tag != PIXEL_DATA;
+        Ok(may_be && len >= 8 && self.bytes(self.at..self.at + 4)? == b"\xfe\xff\x00\xe0")
     }
 
     /// Returns the next item of encapsulated pixel data, or `None` after the last.
@@ -102,7 +152,7 @@ impl<'a> ElementReader<'a> {
     }
 
     /// Reads bytes of the file, which must be few enough to keep in memory.
-    pub(super) fn bytes(&mut self, range: Range<u64>) -> Result<&[u8]> {
+    pub fn bytes(&mut self, range: Range<u64>) -> Result<&[u8]> {
         if range.end > self.end {
             return Err(cut_short());
         }
@@ -119,13 +169,17 @@ impl<'a> ElementReader<'a> {
 
     /// Reads an element's tag, value representation and length.
     fn header(&mut self, is_implicit: bool) -> Result<(Tag, Option<[u8; 2]>, u32)> {
-        let rest = self.budget.get().checked_sub(1);
-        self.budget
-            .set(rest.ok_or_else(|| SlideError::Unsupported("a DICOM slide with too many data elements".into()))?);
+        self.budget = self
+            .budget
+            .checked_sub(1)
+            .ok_or_else(|| SlideError::Unsupported("a DICOM slide with too many data elements".into()))?;
         let [g0, g1, e0, e1, a, b, c, d] = self.take()?;
         let tag = u32::from_be_bytes([g1, g0, e1, e0]);
         Ok(match [a, b] {
-            _ if is_implicit || tag >> 16 == ITEM >> 16 => (tag, None, u32::from_le_bytes([a, b, c, d])),
+            // A file's header is always explicit.
+            _ if (is_implicit && tag >> 16 != 2) || tag >> 16 == ITEM >> 16 => {
+                (tag, None, u32::from_le_bytes([a, b, c, d]))
+            }
             form if LONG_FORMS.contains(&&form) => (tag, Some(form), u32::from_le_bytes(self.take()?)),
             form => (tag, Some(form), u16::from_le_bytes([c, d]).into()),
         })
@@ -145,4 +199,9 @@ impl<'a> ElementReader<'a> {
 
 fn cut_short() -> SlideError {
     SlideError::Damaged("it is cut short".into())
+}
+
+/// Decodes ASCII or UTF-8, without its padding.
+pub fn text(bytes: &[u8]) -> String {
+    String::from_utf8_lossy(bytes).trim_matches([' ', '\0']).to_owned()
 }
