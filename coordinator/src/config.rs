@@ -102,7 +102,7 @@ pub struct NotificationSettings {
 /// A mail server.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Smtp {
-    /// `smtp://[USER:PASSWORD@]HOST:PORT`. Use `smtps://` for implicit TLS, or append `?tls=required` for STARTTLS.
+    /// `smtp://[USER:PASSWORD@]HOST:PORT`. A password needs STARTTLS, `smtps://` for implicit TLS, or `?tls=none`.
     pub url: token::Secret,
     /// Sender address.
     pub from: String,

@@ -22,6 +22,8 @@ pub const TASK_LEN_MAX: usize = 512 << 10;
 pub const TASK_LIST_MAX: usize = 1000;
 /// Name of the folder in which a workflow engine's machine has spaces mounted.
 const MOUNT_FOLDER: &str = "microtome-spaces";
+/// In the reason of a failed task, comes before the exit codes of the executors that did not end it.
+pub const EARLIER_EXIT_CODES: &str = "; earlier executors ended with ";
 
 /// `tesTask`, without the fields that the server sets. Unknown fields are ignored.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -215,6 +217,14 @@ impl Task {
         }
         if let Some(name) = self.executors.iter().flat_map(|of| of.env.keys()).find(|name| !is_variable_name(name)) {
             return Err(format!("'env': '{}' is not a valid variable name", name.escape_debug()));
+        }
+        if let Some(output) =
+            self.outputs.iter().find(|output| output.path.contains(['*', '?']) && !output.has_wildcards())
+        {
+            return Err(format!(
+                "the output '{}' has a wildcard, and so needs 'path_prefix'",
+                output.path.escape_debug()
+            ));
         }
         if self.resources.backend_parameters_strict && !self.resources.backend_parameters.is_empty() {
             return Err("'backend_parameters' are not supported".to_owned());

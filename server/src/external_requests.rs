@@ -1,7 +1,7 @@
 //! Requests to servers outside the cluster, such as identity providers.
 //!
 //! Each has limits on time and size, and follows no redirect. `https` URLs are verified against the machine's root
-//! certificates.
+//! certificates, and obey `HTTPS_PROXY` and `NO_PROXY`.
 
 use crate::tls::files::machine_roots;
 use axum::http::{StatusCode, Uri, header};
@@ -9,7 +9,7 @@ use http_body_util::{BodyExt as _, Limited};
 use microtome_proto::token::{JWKS_LEN_MAX, KeysAt};
 use reqwest::{Client, redirect::Policy};
 use rustls::{ClientConfig, RootCertStore, crypto::aws_lc_rs};
-use std::{error::Error, iter, sync::Arc, time::Duration};
+use std::{error::Error, iter, net::IpAddr, sync::Arc, time::Duration};
 
 /// Fetches a provider's key set.
 pub(crate) async fn get(url: &str, timeout: Duration) -> Result<Vec<u8>, String> {
@@ -81,7 +81,11 @@ async fn client(uri: &Uri) -> Result<Client, axum::BoxError> {
         .with_safe_default_protocol_versions()?
         .with_root_certificates(roots)
         .with_no_client_auth();
-    let builder = Client::builder().tls_backend_preconfigured(tls).no_proxy().redirect(Policy::none());
+    let builder = Client::builder().tls_backend_preconfigured(tls).redirect(Policy::none());
+    // Plain HTTP is for services in the same network, which a proxy for the internet does not reach.
+    let host = uri.host().unwrap_or_default().trim_matches(['[', ']']);
+    let is_local = host == "localhost" || host.parse().is_ok_and(|address: IpAddr| address.is_loopback());
+    let builder = if is_local || uri.scheme_str() == Some("http") { builder.no_proxy() } else { builder };
     Ok(builder.user_agent(concat!("microtome/", env!("CARGO_PKG_VERSION"))).build()?)
 }
 

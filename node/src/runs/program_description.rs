@@ -82,7 +82,9 @@ pub(super) fn pirus_config(
             *value = json!(main_file(input, name));
         }
     }
-    let config = json!({ "run": parameters, "pirus": { "notify_url": notify_url, "run_id": job.run } });
+    // Pirus has renamed runs to jobs, and packages read either name.
+    let pirus = json!({ "notify_url": notify_url, "run_id": job.run, "job_name": job.run });
+    let config = json!({ "job": parameters, "run": parameters, "pirus": pirus });
     serde_json::to_vec_pretty(&config).unwrap_or_default()
 }
 

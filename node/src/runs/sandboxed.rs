@@ -27,6 +27,7 @@ use microtome_proto::{
     media_type,
     pipeline::{Kind, Manifest, with_defaults},
     run::Tails,
+    tes::EARLIER_EXIT_CODES,
 };
 use serde_json::json;
 use std::{fs, io, path::Path, sync::Arc, time::Duration};
@@ -118,6 +119,12 @@ pub(super) async fn execute(
     let interrupted_job =
         slurm_job.as_ref().and_then(|job| job.interrupted_id(*ended.as_ref().ok()?)).map(str::to_owned);
     drop((api, proxy, gpus, slurm_job));
+    let exit_codes = match job.details.task.as_ref().map(|_| work.clone()) {
+        Some(work) => blocking(move || Ok(tes_task::exit_codes(&work))).await.map_err(node_error)?,
+        None => Vec::new(),
+    };
+    let earlier =
+        if exit_codes.is_empty() { String::new() } else { format!("{EARLIER_EXIT_CODES}{}", json!(exit_codes)) };
     match (ended.map_err(|error| sandbox_error(error, tails()))?, interrupted_job) {
         (ProgramExit::Code(0), _) => {}
         (ProgramExit::Stopped, _) => return Err(AttemptError::Stopped),
@@ -127,19 +134,21 @@ pub(super) async fn execute(
                 tails(),
             ));
         }
-        (ended @ ProgramExit::Limit(_), _) => return Err(AttemptError::Failed(ended.to_string(), tails())),
-        (ended, _) => return Err(failure(runs, ended.to_string(), tails(), manifest.resources.disk_mb).await),
+        (ended @ ProgramExit::Limit(_), _) => return Err(AttemptError::Failed(format!("{ended}{earlier}"), tails())),
+        (ended, _) => return Err(failure(runs, format!("{ended}{earlier}"), tails(), manifest.resources.disk_mb).await),
     }
     handle.set_progress(COMPUTING_FRACTION);
     let (manifest, accepted) = (manifest.clone(), job.details.task.clone());
     let input_name = inputs.first().map(|input| input.name.clone()).unwrap_or_default();
-    let found = blocking(move || match accepted {
-        Some(accepted) => Ok(tes_task::outputs(&accepted, &manifest, &work)?.map(|files| (json!({}), files))),
-        None => program_outputs::collect(&work.join("outputs"), &manifest, &input_name),
-    });
+    let found =
+        blocking(move || match accepted {
+            Some(accepted) => Ok(tes_task::outputs(&accepted, &manifest, &work)?
+                .map(|files| (json!({ "exit_codes": exit_codes }), files))),
+            None => program_outputs::collect(&work.join("outputs"), &manifest, &input_name),
+        });
     match found.await.map_err(node_error)? {
         Ok((result, files)) => Ok(AttemptOutputs { result, files, logs: tails() }),
-        Err(reason) => Err(AttemptError::Failed(reason, tails())),
+        Err(reason) => Err(AttemptError::Failed(reason + &earlier, tails())),
     }
 }
 

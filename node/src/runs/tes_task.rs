@@ -7,7 +7,7 @@ use microtome_proto::{
     limits::RUN_OUTPUTS_MAX,
     media_type,
     pipeline::{Manifest, Paths},
-    tes::{AcceptedTask, Executor, Task, TaskFile},
+    tes::{AcceptedTask, Executor, TASK_LIST_MAX, Task, TaskFile},
 };
 use std::{
     collections::{BTreeSet, HashSet},
@@ -16,6 +16,7 @@ use std::{
 };
 
 const SCRIPT: &str = "/run/microtome/task.sh";
+const EXIT_CODES: &str = "exit-codes";
 
 /// Returns the pipeline's manifest with the task's command and resources. Tasks often use `/inputs` and `/outputs` for
 /// their own files, so these folders move out of the way.
@@ -83,7 +84,8 @@ fn script(task: &Task) -> String {
         words
             .extend(streams.filter(|(_, path)| !path.is_empty()).map(|(sign, path)| format!("{sign}{}", quoted(path))));
         words.extend((stderr == stdout && !stderr.is_empty()).then(|| "2>&1".to_owned()));
-        words.push(if *ignore_error { ") || true\n" } else { ") || exit\n" }.to_owned());
+        words.push(if *ignore_error { ");" } else { ") || exit;" }.to_owned());
+        words.push(format!("echo $? >>/run/microtome/logs/{EXIT_CODES}\n"));
         words.join(" ")
     };
     task.executors.iter().map(line).collect()
@@ -91,6 +93,15 @@ fn script(task: &Task) -> String {
 
 fn quoted(text: &str) -> String {
     format!("'{}'", text.replace('\'', r"'\''"))
+}
+
+/// Returns the exit codes of the executors that did not end the task. Blocks.
+pub(super) fn exit_codes(work: &Path) -> Vec<u8> {
+    let path = work.join("logs").join(EXIT_CODES);
+    // The task may have replaced the file.
+    let is_plain = path.symlink_metadata().is_ok_and(|file| file.is_file() && file.len() <= 4 * TASK_LIST_MAX as u64);
+    let text = is_plain.then(|| fs::read_to_string(path).ok()).flatten().unwrap_or_default();
+    text.lines().map_while(|code| code.parse().ok()).collect()
 }
 
 /// Returns the files that the task's outputs name. The inner error is a message for the user. Blocks.

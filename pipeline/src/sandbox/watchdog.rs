@@ -26,6 +26,11 @@ const FIRST_INTERVAL: Duration = Duration::from_millis(10);
 pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(100);
 pub(super) const POLL_INTERVAL_MAX: Duration = Duration::from_secs(5);
 
+/// Returns the limit for a cgroup, which also counts files in the page cache and the kernel's own memory.
+pub(super) const fn kernel_memory_mb(memory_mb: u64) -> u64 {
+    memory_mb.saturating_add(memory_mb / 2).saturating_add(256)
+}
+
 /// The first process of a program.
 #[derive(Debug, Clone)]
 pub(super) enum RootProcess {

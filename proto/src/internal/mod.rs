@@ -67,8 +67,8 @@ pub use registration_and_inventory::{
     Inventory, InventoryEntry, InventoryResponse, InventoryTicket, NodeIdentity, Register, Registered,
 };
 pub use s3::{
-    S3Bucket, S3Call, S3Checksums, S3Condition, S3File, S3Listing, S3MultipartUpload, S3Object, S3Operation, S3Part,
-    S3Refusal, S3Upload,
+    S3Bucket, S3Call, S3Checksums, S3Condition, S3File, S3ListedPart, S3Listing, S3MultipartUpload, S3Object,
+    S3Operation, S3Part, S3Refusal, S3Upload,
 };
 pub use server_health::{Aged, DiskHealth, HealthReport, ReplicaHealth, SecretsInUse, ServerHealth};
 pub use share_links::{Alias, Representation, SHARE_ROUTE, SharedCase, SharedMaterial, SharedPath, ZarrVersion};

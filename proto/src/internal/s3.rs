@@ -82,7 +82,7 @@ pub enum S3Operation {
         upload: String,
         part: S3Part,
     },
-    /// A list of [`S3Part`].
+    /// A list of [`S3ListedPart`].
     ListParts {
         upload: String,
     },
@@ -207,4 +207,14 @@ pub struct S3Part {
     pub md5: String,
     /// When it arrived.
     pub created_at: Timestamp,
+}
+
+/// A part with what was verified of it.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct S3ListedPart {
+    /// The part.
+    #[serde(flatten)]
+    pub part: S3Part,
+    /// Servers before protocol 8 do not keep them.
+    pub checksums: Option<S3Checksums>,
 }

@@ -55,6 +55,9 @@ impl Policy {
             Some(_) if is_member => Role::Member,
             Some(_) => Role::Uploader,
             None if is_member && person.is_some() => Role::Member,
+            None if is_member => {
+                return Err(TokenError::NoRights("a member needs the claim 'sub': have the provider send it"));
+            }
             None if self.lacks_groups(claims) => return Err(TokenError::NoRights(GROUPS_LEFT_OUT)),
             None => {
                 return Err(TokenError::NoRights(

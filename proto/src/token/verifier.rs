@@ -32,6 +32,8 @@ struct Issuer {
 struct Header {
     alg: String,
     kid: Option<String>,
+    /// Older versions of AD FS send only this. They publish the same value as the id of the key.
+    x5t: Option<String>,
     crit: Option<Value>,
 }
 
@@ -125,7 +127,10 @@ impl KeyRing {
             None => &self.own,
             Some((index, issuer)) => issuer.keys.as_ref().ok_or(TokenError::KeysNotThere { provider: index })?,
         };
-        let candidates = candidates(keys, algorithm, header.kid.as_deref());
+        let candidates = match candidates(keys, algorithm, header.kid.as_deref()) {
+            none if none.is_empty() && header.kid.is_none() => candidates(keys, algorithm, header.x5t.as_deref()),
+            found => found,
+        };
         if candidates.is_empty() {
             return Err(match provider {
                 None if claims.contains_key("iss") => TokenError::UnknownIssuer,

@@ -29,6 +29,8 @@ pub(super) fn build(program: &Path, prefix: &Path) -> Outcome {
         // 'microtome cluster setup' writes the target.
         symlink("/etc/microtome/systemd.conf", drop_ins.join("20-setup.conf")).map_err(failed(&drop_ins))?;
     }
+    install(&packaging("systemd/cgroups.conf"), &units.join("microtome-node.service.d/15-cgroups.conf"))?;
+    install(&packaging("apparmor/microtome"), &prefix.join("share/microtome/apparmor-profile"))?;
     install(&packaging("systemd/containers.conf"), &prefix.join("share/microtome/containers.conf"))?;
     for kind in ["sysusers", "tmpfiles"] {
         install(&packaging(&format!("systemd/{kind}.conf")), &prefix.join(format!("lib/{kind}.d/microtome.conf")))?;

@@ -76,7 +76,7 @@ impl<'a> SpaceTree<'a> {
         self.writer.prepare()?;
         if let Some(store) = &self.store {
             std::fs::create_dir_all(store).with_context(|| format!("cannot create {}", store.display()))?;
-            self.writer.set_folder_ownership(store)?;
+            self.writer.set_shared_folder_ownership(store, options)?;
         }
         let written = self.writer.find_written(space)?;
         let current_paths: BTreeSet<&Path> = self.paths.values().map(PathBuf::as_path).collect();

@@ -2,7 +2,7 @@
 //! files are left alone.
 
 use super::{
-    ExportLayout, InfoFile,
+    ExportLayout, ExportOptions, InfoFile,
     ownership::ExportOwnership,
     paths::{INFO_SUFFIX, STAGING_DIR},
     slide_folder, tusd,
@@ -193,9 +193,17 @@ impl ExportWriter {
     }
 
     /// Sets a folder's owner, group and mode, once per folder.
-    pub(super) fn set_folder_ownership(&self, folder: &Path) -> anyhow::Result<()> {
+    fn set_folder_ownership(&self, folder: &Path) -> anyhow::Result<()> {
         let is_new = self.checked.lock().unwrap_or_else(PoisonError::into_inner).insert(folder.to_owned());
         if is_new { self.ownership.apply(folder, self.ownership.folder_mode) } else { Ok(()) }
+    }
+
+    /// For a folder with the files of all spaces, which must not belong to the user or group of one.
+    pub(super) fn set_shared_folder_ownership(&self, folder: &Path, options: &ExportOptions) -> anyhow::Result<()> {
+        let is_common = |name: &Option<String>| name.as_ref().is_some_and(|name| !name.contains("{space}"));
+        let ExportOwnership { owner, group, folder_mode, .. } = self.ownership;
+        let (owner, group) = (owner.filter(|_| is_common(&options.owner)), group.filter(|_| is_common(&options.group)));
+        ExportOwnership { owner, group, ..self.ownership }.apply(folder, folder_mode)
     }
 
     /// Returns the path of a file's `.info` file.

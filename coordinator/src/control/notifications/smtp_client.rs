@@ -5,7 +5,11 @@ use crate::config::{NotificationSettings, Smtp};
 use lettre::{
     AsyncSmtpTransport, AsyncTransport as _, Message, Tokio1Executor,
     message::{Mailbox, header::ContentType},
-    transport::smtp::{self, extension::ClientId},
+    transport::smtp::{
+        self, AsyncSmtpTransportBuilder,
+        client::{Tls, TlsParameters},
+        extension::ClientId,
+    },
 };
 use std::time::Duration;
 
@@ -34,8 +38,7 @@ impl SmtpClient {
         let Some(smtp) = &settings.smtp else { return Ok(None) };
         let from: Mailbox = smtp.from.parse().map_err(|error| format!("smtp_from: {error}"))?;
         let host = hello_name(smtp, &from);
-        let transport = AsyncSmtpTransport::<Tokio1Executor>::from_url(smtp.url.as_str());
-        let transport = transport.map_err(|error| format!("smtp: {error}"))?;
+        let transport = transport(smtp.url.as_str()).map_err(|error| format!("smtp: {error}"))?;
         let transport = transport.hello_name(ClientId::Domain(host.clone())).timeout(Some(CONNECT_TIMEOUT)).build();
         Ok(Some(Self { transport, from, host }))
     }
@@ -72,6 +75,27 @@ fn classify(error: &smtp::Error) -> DeliveryError {
 fn hello_name(smtp: &Smtp, from: &Mailbox) -> String {
     let name = smtp.hello.clone().unwrap_or_else(|| rustix::system::uname().nodename().to_string_lossy().into_owned());
     if name.contains('.') || smtp.hello.is_some() { name } else { format!("{name}.{}", from.email.domain()) }
+}
+
+/// Uses STARTTLS where it is offered, and requires it for a password, unless the URL says otherwise.
+fn transport(url: &str) -> Result<AsyncSmtpTransportBuilder, Box<dyn std::error::Error>> {
+    let (from_url, mut url) = (AsyncSmtpTransport::<Tokio1Executor>::from_url, reqwest::Url::parse(url)?);
+    match url.query_pairs().find(|(name, _)| name == "tls").map(|(_, choice)| choice == "none") {
+        Some(true) => url.set_query(None),
+        None if url.scheme() == "smtp" => {
+            let (host, has_password) =
+                (url.host_str().unwrap_or_default().trim_matches(['[', ']']), url.password().is_some());
+            // Relays often sign their own certificate. Unverified encryption is still better than none (RFC 7435).
+            let tls = TlsParameters::builder(host.to_owned()).dangerous_accept_invalid_certs(!has_password).build()?;
+            return Ok(from_url(url.as_str())?.tls(if has_password {
+                Tls::Required(tls)
+            } else {
+                Tls::Opportunistic(tls)
+            }));
+        }
+        _ => {}
+    }
+    Ok(from_url(url.as_str())?)
 }
 
 #[cfg(test)]

@@ -35,4 +35,5 @@ pub(crate) const PROVIDER_RIGHTS: u32 = GRANTS;
 pub(crate) const REPEATABLE_REQUESTS: u32 = GRANTS;
 pub(crate) const REVIEWS: u32 = GRANTS;
 pub(crate) const TISSUE_INSPECTIONS: u32 = GRANTS;
+pub(crate) const UNUSED_TASK_FIELDS: u32 = GRANTS;
 pub(crate) const VERSIONED_DESCRIPTIONS: u32 = GRANTS;

@@ -56,6 +56,9 @@ pub struct RunOptions {
     /// Set for a TES task.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub task: Option<Box<AcceptedTask>>,
+    /// The fields of the task that have no effect, by their JSON pointer.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub unused_task_fields: Vec<(String, serde_json::Value)>,
     /// The submitter's credential, with which the run ends.
     #[serde(skip_serializing_if = "is_default")]
     pub parent: Box<Parent>,

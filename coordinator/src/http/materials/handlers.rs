@@ -126,11 +126,11 @@ pub(crate) async fn create(
     headers: HeaderMap,
     Json(params): Json<CreateMaterial>,
 ) -> Result<Response, Problem> {
-    let params = app.with_stored_names(&caller, params)?;
-    let (owner, terms) = match &params.origin {
+    let mut params = app.with_stored_names(&caller, params)?;
+    let (owner, terms) = match params.origin.clone() {
         Some(origin) => {
             caller.must_be_server()?;
-            app.output_options(origin, &params)?
+            app.output_options(&origin, &mut params)?
         }
         None => (caller.owner(), app.storage_options(&caller, &params, &headers)?),
     };

@@ -13,7 +13,7 @@ use crate::{
     http::{
         App,
         access::forbidden,
-        spaces::preconditions::condition,
+        spaces::{preconditions::condition, put_file::name_of},
         validate::{bad_request, file_key, lifetime},
     },
 };
@@ -60,6 +60,7 @@ impl App {
             Some(_) => None,
             None => space(subject, params),
         };
+        let metadata = with_sender(params.metadata.clone(), subject, space.as_deref());
         let ((expires_in_s, idle_s), is_write_only) = match (&params.case, &space) {
             (Some(case), _) => (self.require_case_member(subject, case)?, false),
             (None, Some(space)) => self.require_write_in(subject, space)?,
@@ -86,7 +87,7 @@ impl App {
             expires_at: params.expires_in_s.or(expires_in_s).map(ends_at),
             idle_s: params.idle_expires_in_s.or(idle_s),
             // Coordinators of the previous version would not store it.
-            metadata: if self.group.protocol() >= since::METADATA { params.metadata.clone() } else { BTreeMap::new() },
+            metadata: if self.group.protocol() >= since::METADATA { metadata } else { BTreeMap::new() },
         })
     }
 
@@ -95,7 +96,7 @@ impl App {
     pub(crate) fn output_options(
         &self,
         origin: &Origin,
-        output: &CreateMaterial,
+        output: &mut CreateMaterial,
     ) -> Result<(Option<Owner>, StorageOptions), Problem> {
         let Some(run) = self.read_state(|view| view.get_record::<Runs>(&origin.run))? else {
             return Ok(Default::default());
@@ -106,7 +107,12 @@ impl App {
             return Ok((run.owner.clone(), self.options_under_key(&to)?));
         }
         if let Some(to) = &run.options.to {
-            return Ok((run.owner.clone(), self.destination_options((&origin.run, &run), to, output)?));
+            let options = self.destination_options((&origin.run, &run), to, output)?;
+            // The node names an output after the first input, which would pass for its only one.
+            if let Some(key) = options.key.as_ref().filter(|_| run.inputs.len() > 1) {
+                output.name = name_of(key);
+            }
+            return Ok((run.owner.clone(), options));
         }
         self.read_state(|view| {
             let Some(id) = run.inputs.into_iter().next() else { return Ok((run.owner, StorageOptions::default())) };
@@ -136,6 +142,21 @@ impl App {
             !self.may(subject, Action::Overwrite, Resource::Space(name))?,
         ))
     }
+}
+
+/// As in goup, `goup-path` tells who has sent a file, so it comes from the token.  Others may import it.
+fn with_sender(
+    mut metadata: BTreeMap<String, String>,
+    subject: &Subject,
+    space: Option<&str>,
+) -> BTreeMap<String, String> {
+    const KEY: &str = "goup-path";
+    if subject.token_space().is_some() {
+        let was_sent = metadata.extract_if(.., |key, _| key.eq_ignore_ascii_case(KEY)).count() > 0;
+        let sender = subject.token_space().filter(|_| was_sent || space == Some(PUBLIC));
+        metadata.extend(sender.map(|sender| (KEY.to_owned(), sender.to_owned())));
+    }
+    metadata
 }
 
 /// Limits metadata, which is stored in every material's record.

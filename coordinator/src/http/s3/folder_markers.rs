@@ -6,7 +6,7 @@ use crate::{
         s3::{commands::S3Command, records::FolderMarkers},
         state::{key_encoding, reader::TableReader as _},
     },
-    http::{spaces::unicode::nfc, validate},
+    http::validate,
 };
 use microtome_proto::{
     Code, Problem, Timestamp,
@@ -19,7 +19,7 @@ const ETAG: &str = "d41d8cd98f00b204e9800998ecf8427e";
 impl Bucket<'_> {
     pub(super) async fn mark_folder(&self, key: &str, exists: bool) -> S3Result<()> {
         validate::file_key(key.strip_suffix('/').unwrap_or_default())?;
-        self.propose(S3Command::MarkFolder { space: self.space.clone(), key: nfc(key), exists }).await
+        self.propose(S3Command::MarkFolder { space: self.space.clone(), key: key.to_owned(), exists }).await
     }
 
     pub(super) fn find_marker(&self, key: &str) -> Result<Option<S3Object>, Problem> {
@@ -27,7 +27,7 @@ impl Bucket<'_> {
             return Ok(None);
         }
         let created_at =
-            self.app.read_state(|view| view.get_record::<FolderMarkers>(&(self.space.clone(), nfc(key))))?;
+            self.app.read_state(|view| view.get_record::<FolderMarkers>(&(self.space.clone(), key.to_owned())))?;
         created_at.map(|at| self.marker(key.to_owned(), at)).transpose()
     }
 

@@ -3,6 +3,7 @@
 use super::{Bucket, S3Result};
 use crate::{
     core::{
+        materials::records::Materials,
         s3::{
             commands::S3Command,
             records::{MultipartParts, MultipartRecord, MultipartUploads},
@@ -14,7 +15,7 @@ use crate::{
 use axum::http::{HeaderMap, HeaderName, HeaderValue};
 use microtome_proto::{
     MaterialId, Timestamp,
-    internal::{S3Condition, S3File, S3MultipartUpload, S3Part, S3Refusal, S3Upload},
+    internal::{S3Condition, S3File, S3ListedPart, S3MultipartUpload, S3Part, S3Refusal, S3Upload},
     material::CreateMaterial,
 };
 use std::collections::HashMap;
@@ -63,11 +64,16 @@ impl Bucket<'_> {
         self.propose(S3Command::RecordPart { upload, part }).await
     }
 
-    pub(super) fn parts(&self, upload: &String) -> S3Result<Vec<S3Part>> {
+    pub(super) fn parts(&self, upload: &String) -> S3Result<Vec<S3ListedPart>> {
         self.multipart(upload)?;
         let prefix = key_encoding::text(upload);
         Ok(self.app.read_state(|view| {
-            view.scan_records::<MultipartParts>(&prefix, None).map(|entry| Ok(entry?.1)).collect()
+            let listed = |part: S3Part| {
+                let checksums =
+                    view.get_record::<Materials>(&part.material)?.and_then(|record| Some(*record.s3_checksums?));
+                Ok(S3ListedPart { part, checksums })
+            };
+            view.scan_records::<MultipartParts>(&prefix, None).map(|entry| listed(entry?.1)).collect()
         })?)
     }
 
@@ -77,8 +83,11 @@ impl Bucket<'_> {
         listed: &[(u32, String)],
         condition: Option<S3Condition>,
     ) -> S3Result<MaterialId> {
-        let stored: HashMap<_, _> =
-            self.parts(upload)?.into_iter().map(|part| ((part.number, part.md5), part.material)).collect();
+        let stored: HashMap<_, _> = self
+            .parts(upload)?
+            .into_iter()
+            .map(|S3ListedPart { part, .. }| ((part.number, part.md5), part.material))
+            .collect();
         if !listed.is_sorted_by(|before, after| before.0 < after.0) {
             return Err(S3Refusal::InvalidPartOrder.into());
         }

@@ -77,6 +77,11 @@ impl Bucket<'_> {
         self.app.read_state(|view| self.share.material_at(view, &key))
     }
 
+    /// For changes. To S3 clients, the two Unicode forms of a key are two objects, and a sync deletes the other one.
+    fn find_exact(&self, key: &str) -> Result<Option<Found>, Problem> {
+        Ok(self.find(key)?.filter(|(_, record)| record.spec.terms.key.as_ref().is_none_or(|own| own == key)))
+    }
+
     fn object(&self, key: String, found @ (_, record): &Found) -> Result<S3Object, Problem> {
         let shared = self.app.read_state(|view| self.share.show(view, found))?;
         let checksums = record.s3_checksums.as_deref().filter(|_| shared.hide.is_nothing());
@@ -95,7 +100,7 @@ impl Bucket<'_> {
         if self.find_marker(key)?.is_some() {
             return self.mark_folder(key, false).await;
         }
-        let Some((material, record)) = self.find(key)? else { return Ok(()) };
+        let Some((material, record)) = self.find_exact(key)? else { return Ok(()) };
         if record.spec.terms.key.is_none() {
             let detail = format!("'{key}' has no key of its own: delete it with 'microtome rm {material}'");
             return Err(Problem::new(Code::Forbidden, detail).into());
@@ -133,7 +138,7 @@ impl Bucket<'_> {
             None => None,
             Some(S3Condition::Absent) => Some(Condition::Nothing),
             Some(S3Condition::Present(expected)) => {
-                let (_, record) = self.find(&file.key)?.ok_or(S3Refusal::NoSuchKey)?;
+                let (_, record) = self.find_exact(&file.key)?.ok_or(S3Refusal::NoSuchKey)?;
                 let is_expected = expected.is_none_or(|expected| expected == stored_etag(&record));
                 Some(Condition::AnyOf(record.blake3.into_iter().filter(|_| is_expected).collect()))
             }
@@ -142,7 +147,7 @@ impl Bucket<'_> {
             name: name_of(&nfc(&file.key)),
             media_type: file.media_type,
             space: Some(self.space.clone()),
-            key: Some(self.app.stored_key(&self.space, &file.key)?),
+            key: Some(file.key),
             metadata: file.metadata,
             ..CreateMaterial::default()
         };

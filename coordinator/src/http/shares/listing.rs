@@ -31,7 +31,11 @@ impl App {
         let mut query = FilesQuery { prefix: Some(prefix.to_owned()), delimiter, limit: None, cursor };
         loop {
             query.limit = u32::try_from((count - entries.len()).clamp(PAGE_ITEMS_MIN, PAGE_ITEMS_MAX as usize)).ok();
-            let page = self.files(space, &query)?;
+            let page = match share.record.s3 {
+                // S3 does not merge the Unicode forms of a name.
+                Some(_) => self.read_local(|snapshot| snapshot.files(space, &query))?,
+                None => self.files(space, &query)?,
+            };
             let folders = self.shared_folders(share, space, page.prefixes).await?;
             entries.extend(folders.into_iter().filter(|folder| folder.as_str() > after).map(|folder| (folder, None)));
             for file in page.items.into_iter().filter(|file| file.key.as_str() > after) {

@@ -5,6 +5,7 @@ use crate::{
     core::{
         access::{Action, Resource, Subject},
         command::Command,
+        compat::since,
         outcome::Outcome,
         pipelines::{
             admission::check_space_limits,
@@ -14,7 +15,11 @@ use crate::{
         spaces::records::FilesByKey,
         state::{key_encoding, reader::TableReader as _},
     },
-    http::{App, Shared, access::RequestActor, validate, validate::bad_request},
+    http::{
+        App, Shared,
+        access::RequestActor,
+        validate::{self, bad_request},
+    },
 };
 use axum::{Extension, extract::State};
 use microtome_proto::{
@@ -35,7 +40,10 @@ pub(super) async fn create(
     Json(body): Json<Value>,
 ) -> JsonResult {
     // Generated clients send null for fields that are not set.
-    let task = serde_json::from_value::<Task>(super::views::without_nulls(body));
+    let body = super::views::without_nulls(body);
+    let unused_task_fields =
+        if app.group.protocol() >= since::UNUSED_TASK_FIELDS { unused_fields(&body) } else { Vec::new() };
+    let task = serde_json::from_value::<Task>(body);
     let task = task.map_err(|error| bad_request(format!("this is not a task: {error}")))?;
     task.check().map_err(bad_request)?;
     app.group.linearize().await?;
@@ -53,7 +61,12 @@ pub(super) async fn create(
     let name = if validate::name("name", &task.name).is_ok() { task.name.clone() } else { "TES task".to_owned() };
     let accepted = AcceptedTask { task, files, destinations };
     accepted.check_nesting().map_err(bad_request)?;
-    let options = RunOptions { task: Some(Box::new(accepted)), parent: app.stored_parent(&caller)?, ..options };
+    let options = RunOptions {
+        task: Some(Box::new(accepted)),
+        unused_task_fields,
+        parent: app.stored_parent(&caller)?,
+        ..options
+    };
     app.require(&subject, Action::Analyse, Resource::Work(&inputs, &options))?;
     app.require_fit(&pipeline, &options)?;
     let new =
@@ -63,6 +76,14 @@ pub(super) async fn create(
     };
     app.control.wake();
     Ok(axum::Json(json!({ "id": run })))
+}
+
+fn unused_fields(task: &Value) -> Vec<(String, Value)> {
+    let mut pointers = ["backend_parameters", "preemptible", "zones"].map(|name| format!("/resources/{name}")).to_vec();
+    for (list, name) in [("inputs", "description"), ("inputs", "streamable"), ("outputs", "description")] {
+        pointers.extend((0..task[list].as_array().map_or(0, Vec::len)).map(|index| format!("/{list}/{index}/{name}")));
+    }
+    pointers.into_iter().filter_map(|pointer| task.pointer(&pointer).map(|value| (pointer, value.clone()))).collect()
 }
 
 impl App {

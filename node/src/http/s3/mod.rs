@@ -17,7 +17,7 @@ use crate::node::Node;
 use axum::{
     body::Body,
     extract::{Request, State},
-    http::{HeaderValue, StatusCode, header},
+    http::{HeaderValue, Method, StatusCode, header},
     middleware::Next,
     response::{IntoResponse as _, Response},
 };
@@ -66,6 +66,7 @@ pub(super) async fn serve(State(frontend): State<Frontend>, request: Request, ne
     let Frontend { service, requests_active } = frontend;
     let active = ActiveRequest::new(requests_active);
     let request_body = xml::RequestBody::of(request.method(), request.headers());
+    let request = if request.method() == Method::POST { checksums::SharedVerifier::attach(request) } else { request };
     // Hashing must not run on a connection thread, and an upload is cleaned up even if its client disconnects.
     let served = tokio::spawn(async move { Box::pin(service.call(request.map(s3s::Body::http_body_unsync))).await });
     let Ok(Ok(response)) = served.await else { return StatusCode::INTERNAL_SERVER_ERROR.into_response() };

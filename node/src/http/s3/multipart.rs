@@ -1,13 +1,15 @@
 //! Stores, lists and concatenates the parts of multipart uploads.
 
 use super::{
+    checksums::{PREFIX, verify_whole},
     listing::encoder,
     session::{Session, time},
     write::{Content, condition},
 };
+use axum::http::HeaderMap;
 use microtome_proto::{
     MaterialId, Timestamp,
-    internal::{S3Checksums, S3MultipartUpload, S3Operation, S3Part},
+    internal::{S3Checksums, S3ListedPart, S3MultipartUpload, S3Operation, S3Part},
     limits::{PAGE_ITEMS_MAX, S3_PARTS_MAX},
 };
 use s3s::{
@@ -26,12 +28,19 @@ impl Session {
         let size = content.size;
         let (material, checksums) =
             self.store(S3Operation::CreatePart { upload: upload.clone(), size }, content).await?;
+        self.call::<()>(S3Operation::RecordChecksums { material: material.clone(), checksums: checksums.clone() })
+            .await?;
         let part = S3Part { number, material, size, md5: checksums.md5.clone(), created_at: Timestamp::now() };
         self.call(S3Operation::RecordPart { upload, part }).await.map(|()| checksums)
     }
 
     /// The response starts at once and is kept alive with spaces, because concatenating takes as long as a copy.
-    pub(super) async fn complete(self, input: CompleteMultipartUploadInput) -> S3Result<CompleteMultipartUploadOutput> {
+    pub(super) async fn complete(
+        self,
+        input: CompleteMultipartUploadInput,
+        headers: &HeaderMap,
+    ) -> S3Result<CompleteMultipartUploadOutput> {
+        self.verify_parts(&input, headers).await?;
         let listed = |part: CompletedPart| {
             (part.part_number.unwrap_or(0).max(0).unsigned_abs(), part.e_tag.map(ETag::into_value).unwrap_or_default())
         };
@@ -51,6 +60,42 @@ impl Session {
             })
         };
         Ok(CompleteMultipartUploadOutput { future: Some(Box::pin(finish)), ..Default::default() })
+    }
+
+    /// Checks the size and checksums in a request to complete an upload.
+    async fn verify_parts(&self, input: &CompleteMultipartUploadInput, headers: &HeaderMap) -> S3Result<()> {
+        let stored: Vec<S3ListedPart> = self.call(S3Operation::ListParts { upload: input.upload_id.clone() }).await?;
+        let mut parts = Vec::new();
+        for listed in input.multipart_upload.iter().flat_map(|upload| upload.parts.iter().flatten()) {
+            let number = listed.part_number.unwrap_or(0);
+            let sums = [
+                ("crc32", &listed.checksum_crc32),
+                ("crc32c", &listed.checksum_crc32c),
+                ("crc64nvme", &listed.checksum_crc64nvme),
+                ("sha1", &listed.checksum_sha1),
+                ("sha256", &listed.checksum_sha256),
+            ];
+            let mut sums = sums.into_iter().filter_map(|(name, sum)| {
+                Some((format!("{PREFIX}{name}"), sum.clone().filter(|sum| !sum.is_empty())?))
+            });
+            let part = stored
+                .binary_search_by_key(&number, |stored| stored.part.number as i32)
+                .ok()
+                .map(|index| &stored[index]);
+            let part =
+                part.filter(|part| part.checksums.as_ref().is_none_or(|own| sums.all(|sum| own.header == Some(sum))));
+            parts.push(part.ok_or_else(|| {
+                s3_error!(InvalidPart, "part {number} has not been uploaded, or has another checksum")
+            })?);
+        }
+        let size: u64 = parts.iter().map(|listed| listed.part.size).sum();
+        if input.mpu_object_size.is_some_and(|stated| stated as u64 != size) {
+            return Err(s3_error!(
+                InvalidRequest,
+                "the parts have {size} bytes, which differs from x-amz-mp-object-size"
+            ));
+        }
+        verify_whole(headers, &parts)
     }
 
     pub(super) async fn list_parts(&self, input: ListPartsInput) -> S3Result<ListPartsOutput> {

@@ -1,12 +1,12 @@
 //! The S3 operations that are supported. All others get `NotImplemented`.
 
 use super::{
-    checksums::{Verifier, to_headers},
+    checksums::{Hasher, SharedVerifier, Verifier, to_headers},
     session::{Session, time},
     write::{Content, condition, new_file},
 };
 use crate::node::Node;
-use futures_util::{FutureExt as _, StreamExt as _, stream};
+use futures_util::{StreamExt as _, stream};
 use microtome_proto::{
     Timestamp,
     internal::{S3Bucket, S3File, S3Operation},
@@ -107,7 +107,7 @@ impl S3 for Operations {
 
     async fn put_object(&self, request: S3Request<dto::PutObjectInput>) -> Reply<dto::PutObjectOutput> {
         let session = Session::new(&self.0, &request, &request.input.bucket)?;
-        let (verifier, input) = (Verifier::of(&request), request.input);
+        let (verifier, input) = (Verifier::new(&request.headers, request.trailing_headers)?, request.input);
         let content = Content::of_request(input.body, input.content_length, verifier)?;
         let file = new_file(input.key, input.content_type, input.metadata);
         let stored = session.put(file, condition(input.if_match, input.if_none_match)?, content).await?;
@@ -117,6 +117,12 @@ impl S3 for Operations {
 
     async fn copy_object(&self, request: S3Request<dto::CopyObjectInput>) -> Reply<dto::CopyObjectOutput> {
         let session = Session::new(&self.0, &request, &request.input.bucket)?;
+        // The library does not parse these for a copy.
+        let [if_match, if_none_match] = ["if-match", "if-none-match"].map(|name| {
+            let parsed = request.headers.get(name).map(|value| dto::ETagCondition::parse_http_header(value.as_bytes()));
+            parsed.transpose().map_err(|_| s3_error!(InvalidArgument, "{name} must be one ETag or *"))
+        });
+        let condition = condition(if_match?, if_none_match?)?;
         let input = request.input;
         let conditions = (
             input.copy_source_if_match,
@@ -133,7 +139,7 @@ impl S3 for Operations {
         } else {
             S3File { key: input.key, ..source.file }
         };
-        let e_tag = Some(dto::ETag::Strong(session.put(file, None, content).await?.md5));
+        let e_tag = Some(dto::ETag::Strong(session.put(file, condition, content).await?.md5));
         let result = dto::CopyObjectResult { e_tag, last_modified: Some(time(Timestamp::now())), ..Default::default() };
         reply(dto::CopyObjectOutput { copy_object_result: Some(result), ..Default::default() })
     }
@@ -153,10 +159,21 @@ impl S3 for Operations {
             return Err(s3_error!(MalformedXML, "one request deletes at most {PAGE_ITEMS_MAX} objects"));
         }
         session.call::<()>(S3Operation::HeadBucket).await?;
-        let delete = |key: String| {
-            session.call::<()>(S3Operation::Delete { key: key.clone() }).map(|result| (Some(key), result))
+        if let Some(verifier) = request.extensions.get::<SharedVerifier>() {
+            verifier.finish()?;
+        }
+        let session = &session;
+        let delete = |object: dto::ObjectIdentifier| async move {
+            let result = if object.e_tag.is_some() || object.size.is_some() || object.last_modified_time.is_some() {
+                Err(s3_error!(NotImplemented, "a deletion cannot have a condition"))
+            } else if object.version_id.is_some_and(|version| version != "null") {
+                Err(s3_error!(NoSuchVersion, "objects have no versions"))
+            } else {
+                session.call::<()>(S3Operation::Delete { key: object.key.clone() }).await
+            };
+            (Some(object.key), result)
         };
-        let deletions: Vec<_> = objects.into_iter().map(|object| delete(object.key)).collect();
+        let deletions: Vec<_> = objects.into_iter().map(delete).collect();
         let (mut deleted, mut errors) = (Vec::new(), Vec::new());
         for (key, result) in stream::iter(deletions).buffered(CONCURRENT_DELETIONS).collect::<Vec<_>>().await {
             match result {
@@ -178,6 +195,7 @@ impl S3 for Operations {
     ) -> Reply<dto::CreateMultipartUploadOutput> {
         let session = Session::new(&self.0, &request, &request.input.bucket)?;
         let input = request.input;
+        input.checksum_algorithm.map(|name| Hasher::new(name.as_str())).transpose()?;
         let file = new_file(input.key.clone(), input.content_type, input.metadata);
         let upload_id = Some(session.call(S3Operation::BeginMultipart { file }).await?);
         reply(dto::CreateMultipartUploadOutput {
@@ -190,7 +208,7 @@ impl S3 for Operations {
 
     async fn upload_part(&self, request: S3Request<dto::UploadPartInput>) -> Reply<dto::UploadPartOutput> {
         let session = Session::new(&self.0, &request, &request.input.bucket)?;
-        let (verifier, input) = (Verifier::of(&request), request.input);
+        let (verifier, input) = (Verifier::new(&request.headers, request.trailing_headers)?, request.input);
         let content = Content::of_request(input.body, input.content_length, verifier)?;
         let stored = session.put_part(input.upload_id, input.part_number, content).await?;
         let output = dto::UploadPartOutput { e_tag: Some(dto::ETag::Strong(stored.md5)), ..Default::default() };
@@ -219,7 +237,7 @@ impl S3 for Operations {
         request: S3Request<dto::CompleteMultipartUploadInput>,
     ) -> Reply<dto::CompleteMultipartUploadOutput> {
         let session = Session::new(&self.0, &request, &request.input.bucket)?;
-        reply(session.complete(request.input).await?)
+        reply(session.complete(request.input, &request.headers).await?)
     }
 
     async fn abort_multipart_upload(

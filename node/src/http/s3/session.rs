@@ -1,7 +1,7 @@
 //! Calls the leader on behalf of a key pair, and translates errors for S3 clients.
 
 use crate::node::Node;
-use axum::http::{Extensions, StatusCode};
+use axum::http::{Extensions, HeaderName, HeaderValue, StatusCode};
 use microtome_proto::{
     Code, Problem, ShareId, Timestamp,
     internal::{S3Call, S3Operation, S3Refusal, S3Upload},
@@ -21,9 +21,22 @@ use std::{
 
 const CALL_TIMEOUT: Duration = Duration::from_secs(20);
 const SECRET_KEYS_MAX: u64 = 10_000;
-/// Ignoring these headers would leave data less protected than its owner thinks, or corrupt it.
-const UNSUPPORTED_HEADERS: [&str; 3] =
-    ["x-amz-object-lock-", "x-amz-server-side-encryption", "x-amz-write-offset-bytes"];
+/// The starts of headers that ask for what is not supported, each with the values that ask for nothing.
+const UNSUPPORTED_HEADERS: [(&str, &[&str]); 13] = [
+    ("x-amz-acl", &["private", "bucket-owner-full-control", "bucket-owner-read"]),
+    ("x-amz-bucket-object-lock-", &["false"]),
+    ("x-amz-copy-source-server-side-encryption", &[]),
+    ("x-amz-expected-bucket-owner", &[]),
+    ("x-amz-grant-", &[]),
+    ("x-amz-if-match-", &[]),
+    ("x-amz-object-lock-", &[]),
+    ("x-amz-server-side-encryption", &[]),
+    ("x-amz-source-expected-bucket-owner", &[]),
+    ("x-amz-storage-class", &["standard"]),
+    ("x-amz-tagging", &["copy", "replace"]),
+    ("x-amz-website-", &[]),
+    ("x-amz-write-offset-bytes", &[]),
+];
 
 /// A signed request for one bucket.
 #[derive(Clone)]
@@ -36,8 +49,14 @@ pub(super) struct Session {
 
 impl Session {
     pub(super) fn new<T>(node: &Arc<Node>, request: &S3Request<T>, bucket: &str) -> S3Result<Self> {
-        let is_unsupported = |name: &&str| UNSUPPORTED_HEADERS.iter().any(|start| name.starts_with(start));
-        if let Some(name) = request.headers.keys().map(|name| name.as_str()).find(is_unsupported) {
+        let is_unsupported = |(name, value): &(&HeaderName, &HeaderValue)| {
+            let is_value = |text: &&str| value.as_bytes().eq_ignore_ascii_case(text.as_bytes());
+            !value.is_empty()
+                && UNSUPPORTED_HEADERS
+                    .iter()
+                    .any(|(start, harmless)| name.as_str().starts_with(start) && !harmless.iter().any(is_value))
+        };
+        if let Some((name, _)) = request.headers.iter().find(is_unsupported) {
             return Err(s3_error!(NotImplemented, "the header '{name}' is not supported: send the request without it"));
         }
         if request.uri.query().is_some_and(|query| {

@@ -15,7 +15,7 @@ use super::{
     log_capture::check_final_disk_usage,
     port_forwarding,
     spawn::SandboxProcess,
-    watchdog::{RootProcess, Watchdog},
+    watchdog::{RootProcess, Watchdog, kernel_memory_mb},
 };
 use microtome_proto::pipeline::Resources;
 use rustix::process::{Pid, PidfdFlags, Resource, Signal, getrlimit, pidfd_open, pidfd_send_signal};
@@ -149,7 +149,7 @@ impl Podman {
         args.extend(limits.map(|(name, max)| format!("--ulimit={name}={max}:{max}").into()));
         if self.has_cgroups {
             args.push(format!("--pids-limit={}", u64::from(processes) + SPARE_PROCESSES).into());
-            args.push(format!("--memory={}m", memory_mb.saturating_add(memory_mb / 2).saturating_add(256)).into());
+            args.push(format!("--memory={}m", kernel_memory_mb(memory_mb)).into());
         }
         if let Some(profile) = &self.profile {
             let mut arg = OsString::from("--security-opt=seccomp=");

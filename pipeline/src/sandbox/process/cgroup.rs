@@ -1,7 +1,6 @@
-//! Limits a program's process count with a cgroup.
+//! Has the kernel limit a program's processes and memory, where the node may create cgroups.
 //!
-//! `RLIMIT_NPROC` does not apply to root, and a fork bomb can starve the machine so badly that it cannot be killed. A
-//! node that runs as root therefore creates a child cgroup if it can.
+//! `RLIMIT_NPROC` does not apply to root, and a program can exhaust the memory between two checks of the watchdog.
 
 use parking_lot::Mutex;
 use rustix::process::getuid;
@@ -11,7 +10,10 @@ use std::{
     panic::resume_unwind,
     path::{Path, PathBuf},
     process,
-    sync::atomic::{AtomicU64, Ordering},
+    sync::{
+        LazyLock,
+        atomic::{AtomicU64, Ordering},
+    },
     thread,
 };
 use tokio::{
@@ -23,20 +25,20 @@ const CGROUP_ROOT: &str = "/sys/fs/cgroup";
 /// Prefix of our cgroup names. The node's pid and a counter follow.
 const PREFIX: &str = "microtome-";
 
-/// Warning shown if no cgroup can be created.
-pub(super) const NO_CGROUP_WARNING: &str = "this node runs as root and cannot create control groups, so a program can start thousands of processes before \
-     it is terminated";
+const NO_PROCESS_LIMIT: &str = "this node runs as root and cannot create control groups, so a program can start thousands of processes before it is terminated";
+/// The node's own cgroup of version 2, if it is the node's to divide.
+static DELEGATED: LazyLock<Option<PathBuf>> = LazyLock::new(|| take_over_own().ok());
 
+/// The kernel refuses a higher limit.
+const PIDS_MAX: u64 = 4 << 20;
 /// Counter for cgroup names.
 static COUNTER: AtomicU64 = AtomicU64::new(0);
 /// This node's cgroups that have not been dropped. A new, empty one would otherwise look stale.
 static IN_USE: Mutex<BTreeSet<PathBuf>> = Mutex::new(BTreeSet::new());
 
-/// A cgroup. Removed on drop if it is empty, otherwise when the next one is created.
-pub(super) struct Cgroup {
+/// Removed on drop if it is empty, otherwise when the next one is created.
+struct Cgroup {
     folder: PathBuf,
-    /// A thread enters the cgroup by writing "0" to this file.
-    members: PathBuf,
 }
 
 impl Drop for Cgroup {
@@ -46,21 +48,68 @@ impl Drop for Cgroup {
     }
 }
 
-/// Whether the node runs as root, whose processes only a cgroup can limit.
-pub(super) fn is_needed() -> bool {
-    getuid().is_root()
+impl Cgroup {
+    fn create(parent: &Path) -> io::Result<Self> {
+        remove_stale(parent)?;
+        let folder = parent.join(format!("{PREFIX}{}-{}", process::id(), COUNTER.fetch_add(1, Ordering::Relaxed)));
+        IN_USE.lock().insert(folder.clone());
+        let group = Self { folder };
+        fs::create_dir(&group.folder).map(|()| group)
+    }
+
+    fn set(&self, file: &str, value: impl std::fmt::Display) -> io::Result<()> {
+        fs::write(self.folder.join(file), value.to_string())
+    }
+
+    /// Moves this thread into a new cgroup that limits processes.
+    fn enter_for_processes(max: u64) -> io::Result<Self> {
+        let parent = own("pids")?;
+        let (group, is_of_version_2) = (Self::create(&parent)?, parent.join("cgroup.subtree_control").exists());
+        if is_of_version_2 {
+            fs::write(parent.join("cgroup.subtree_control"), "+pids")?;
+            // The parent cgroup contains the node, so it can only have threaded children.
+            group.set("cgroup.type", "threaded")?;
+        }
+        group.set("pids.max", max)?;
+        group.set(if is_of_version_2 { "cgroup.threads" } else { "tasks" }, 0).map(|()| group)
+    }
+
+    /// Moves this thread into a new cgroup of version 1 that limits memory.
+    fn enter_for_memory(bytes: u64) -> io::Result<Self> {
+        let group = Self::create(&own("memory")?)?;
+        group.set("memory.limit_in_bytes", bytes)?;
+        // Missing if the kernel does not count swap.
+        let _ = group.set("memory.memsw.limit_in_bytes", bytes);
+        group.set("tasks", 0).map(|()| group)
+    }
 }
 
-impl Cgroup {
-    /// Starts `command` in a new cgroup, or without one if cgroups are missing, read-only or owned by another user.
+/// The cgroups of one program.
+#[derive(Default)]
+pub(super) struct KernelLimits {
+    processes: Option<io::Result<Cgroup>>,
+    memory: Option<Cgroup>,
+}
+
+impl KernelLimits {
+    /// Starts `command` under the limits that can be had.
     ///
-    /// A new thread enters the cgroup and starts the process. Moving a process would wait 10 ms for a lock of the kernel.
-    pub(super) fn spawn_in_new(command: &mut Command, processes: u64) -> io::Result<(Child, io::Result<Self>)> {
-        let runtime = Handle::current();
+    /// A new thread enters the cgroups and starts the process. Moving a process waits 10 ms for a lock of the kernel, but
+    /// for memory, version 2 has no other way: see [`adopt`](Self::adopt).
+    pub(super) fn spawn(&mut self, command: &mut Command, processes: u64, memory_mb: u64) -> io::Result<Child> {
+        let (runtime, bytes) = (Handle::current(), memory_mb.saturating_mul(1 << 20));
+        if let Some(parent) = &*DELEGATED {
+            let group = self.memory.insert(Cgroup::create(parent)?);
+            group.set("pids.max", processes.min(PIDS_MAX))?;
+            group.set("memory.max", bytes)?;
+            let _ = group.set("memory.swap.max", 0);
+            return command.spawn();
+        }
         let enter_and_spawn = || {
-            let (group, _runtime) = (Self::new(processes), runtime.enter());
-            let group = group.and_then(|group| fs::write(&group.members, "0").map(|()| group));
-            Ok((command.spawn()?, group))
+            let _runtime = runtime.enter();
+            self.processes = getuid().is_root().then(|| Cgroup::enter_for_processes(processes));
+            self.memory = Cgroup::enter_for_memory(bytes).ok();
+            command.spawn()
         };
         thread::scope(|scope| {
             thread::Builder::new()
@@ -70,32 +119,52 @@ impl Cgroup {
         })
     }
 
-    fn new(processes: u64) -> io::Result<Self> {
-        let own = fs::read_to_string("/proc/self/cgroup")?;
-        let parent = parent(&own).ok_or(io::ErrorKind::NotFound)?;
-        remove_stale(&parent)?;
-        let is_of_version_2 = parent.join("cgroup.subtree_control").exists();
-        if is_of_version_2 {
-            fs::write(parent.join("cgroup.subtree_control"), "+pids")?;
-        }
-        let folder = parent.join(format!("{PREFIX}{}-{}", process::id(), COUNTER.fetch_add(1, Ordering::Relaxed)));
-        IN_USE.lock().insert(folder.clone());
-        let group = Self { members: folder.join(if is_of_version_2 { "cgroup.threads" } else { "tasks" }), folder };
-        fs::create_dir(&group.folder)?;
-        if is_of_version_2 {
-            // The parent cgroup contains the node, so it can only have threaded children.
-            fs::write(group.folder.join("cgroup.type"), "threaded")?;
-        }
-        fs::write(group.folder.join("pids.max"), processes.to_string())?;
-        Ok(group)
+    /// Takes the launcher, before it starts the program.
+    pub(super) async fn adopt(&self, launcher: i32) -> io::Result<()> {
+        let Some(group) = self.memory.as_ref().filter(|_| DELEGATED.is_some()) else { return Ok(()) };
+        tokio::fs::write(group.folder.join("cgroup.procs"), launcher.to_string()).await
+    }
+
+    pub(super) fn has_killed_for_memory(&self) -> bool {
+        let files = self
+            .memory
+            .iter()
+            .flat_map(|group| ["memory.events", "memory.oom_control"].map(|name| group.folder.join(name)));
+        let counters: String = files.filter_map(|file| fs::read_to_string(file).ok()).collect();
+        counters.lines().any(|line| line.strip_prefix("oom_kill ").is_some_and(|count| count != "0"))
+    }
+
+    pub(super) fn warning(&self) -> Option<String> {
+        self.processes.as_ref()?.as_ref().err().map(|error| format!("{NO_PROCESS_LIMIT}: {error}"))
     }
 }
 
-/// Returns this process's cgroup for the `pids` controller. Version 1 has a separate hierarchy for it, version 2 a
+/// Version 2 limits memory only below a cgroup without processes, so the node moves into a child of its own.
+fn take_over_own() -> io::Result<PathBuf> {
+    let own = own("memory")?;
+    let (controllers, members) =
+        (fs::read_to_string(own.join("cgroup.controllers"))?, fs::read_to_string(own.join("cgroup.procs"))?);
+    let is_service = own.file_name().is_some_and(|name| name.as_encoded_bytes().starts_with(b"microtome-node"));
+    if !controllers.contains("memory") || (!is_service && members.lines().count() > 1) {
+        return Err(io::ErrorKind::Unsupported.into());
+    }
+    fs::create_dir_all(own.join("node"))?;
+    for member in members.lines() {
+        // It may have exited.
+        let _ = fs::write(own.join("node/cgroup.procs"), member);
+    }
+    fs::write(own.join("cgroup.subtree_control"), "+memory +pids").map(|()| own)
+}
+
+fn own(controller: &str) -> io::Result<PathBuf> {
+    Ok(parent(&fs::read_to_string("/proc/self/cgroup")?, controller).ok_or(io::ErrorKind::NotFound)?)
+}
+
+/// Returns this process's cgroup for a controller. Version 1 has a separate hierarchy for it, version 2 a
 /// unified one (cgroups(7), "/proc/PID/cgroup").
-fn parent(own: &str) -> Option<PathBuf> {
+fn parent(own: &str, wanted: &str) -> Option<PathBuf> {
     let groups = || own.lines().filter_map(|line| line.split_once(':')?.1.split_once(':'));
-    let counted = groups().find(|(controllers, _)| controllers.split(',').any(|controller| controller == "pids"));
+    let counted = groups().find(|(controllers, _)| controllers.split(',').any(|controller| controller == wanted));
     let (controllers, path) = counted.or_else(|| groups().find(|(controllers, _)| controllers.is_empty()))?;
     Some(Path::new(CGROUP_ROOT).join(controllers).join(path.trim_start_matches('/')))
 }
@@ -122,9 +191,9 @@ mod tests {
     #[test]
     fn the_pids_cgroup_is_found_in_both_versions() {
         let first = "9:name=systemd:/\n8:pids:/a\n4:memory:/b\n0::/c\n";
-        assert_eq!(parent(first), Some("/sys/fs/cgroup/pids/a".into()));
+        assert_eq!(parent(first, "pids"), Some("/sys/fs/cgroup/pids/a".into()));
         let second = "0::/system.slice/microtome.service\n";
-        assert_eq!(parent(second), Some("/sys/fs/cgroup/system.slice/microtome.service".into()));
-        assert_eq!(parent(""), None);
+        assert_eq!(parent(second, "pids"), Some("/sys/fs/cgroup/system.slice/microtome.service".into()));
+        assert_eq!(parent("", "pids"), None);
     }
 }

@@ -21,10 +21,10 @@ use super::{
     process_tree::ProcessTree,
     slurm::SlurmJob,
     spawn::SandboxProcess,
-    watchdog::{RootProcess, Watchdog},
+    watchdog::{RootProcess, Watchdog, kernel_memory_mb},
 };
 use crate::Log;
-use cgroup::Cgroup;
+use cgroup::KernelLimits;
 use microtome_proto::pipeline::{Paths, Resources};
 use namespace_init::NamespaceInit;
 use rustix::process::Signal;
@@ -37,8 +37,8 @@ use tokio::{
 };
 
 /// Hint shown when namespaces are unavailable.
-const NAMESPACES_HINT: &str = "it needs user namespaces: use 'sysctl' to set user.max_user_namespaces above 0 and, if they exist, \
-     kernel.unprivileged_userns_clone=1 and kernel.apparmor_restrict_unprivileged_userns=0; if the node runs in a \
+const NAMESPACES_HINT: &str = "it needs user namespaces: use 'sysctl' to set user.max_user_namespaces above 0 and, if it exists, \
+     kernel.unprivileged_userns_clone=1; on Ubuntu, install the AppArmor profile (docs/install.md); if the node runs in a \
      container, allow the container to create namespaces";
 
 /// Starts programs.
@@ -71,8 +71,7 @@ struct StartedLauncher<'a> {
     socket: BufReader<UnixStream>,
     child: SandboxProcess<'a>,
     outputs: OutputCapture,
-    /// `None` if it needs none.
-    cgroup: Option<io::Result<Cgroup>>,
+    limits: KernelLimits,
 }
 
 impl Launcher {
@@ -156,15 +155,20 @@ impl Launcher {
         invocation: Invocation<'_>,
         control: &ProgramControl,
     ) -> Result<(ProgramExit, Vec<String>), SandboxError> {
-        let StartedLauncher { socket, mut child, outputs, cgroup } = self.spawn(&invocation).await?;
-        let ended = self.run_in_launcher(socket, child.id(), &invocation, control).await;
+        let StartedLauncher { socket, mut child, outputs, limits } = self.spawn(&invocation).await?;
+        let ended = self.run_in_launcher(socket, child.id(), &limits, &invocation, control).await;
         child.wait().await?;
-        // This removes the cgroup, which is possible only after its processes have exited.
-        let cgroup_error = cgroup.and_then(Result::err);
+
         outputs.drain().await;
         match ended? {
             Some((ended, mut missing)) => {
-                missing.extend(cgroup_error.map(|error| format!("{}: {error}", cgroup::NO_CGROUP_WARNING)));
+                missing.extend(limits.warning());
+                let is_killed = ended != ProgramExit::Stopped && limits.has_killed_for_memory();
+                let ended = if is_killed {
+                    ProgramExit::Limit(ExceededLimit::Memory(invocation.resources.memory_mb))
+                } else {
+                    ended
+                };
                 Ok((check_final_disk_usage(ended, invocation.layout, invocation.resources.disk_mb).await?, missing))
             }
             None => Err(io::Error::other(invocation.stderr.last_lines()).into()),
@@ -181,20 +185,15 @@ impl Launcher {
             }
         };
         command.env_clear();
-        let (logs, mut cgroup) = ([&invocation.stdout, &invocation.stderr], None);
+        let (logs, mut limits) = ([&invocation.stdout, &invocation.stderr], KernelLimits::default());
         // Not called for a job, whose processes must stay in Slurm's cgroup.
         let start = |command: &mut Command| {
-            if !cgroup::is_needed() {
-                return command.spawn();
-            }
-            let (child, created) = Cgroup::spawn_in_new(command, invocation.processes_max())?;
-            cgroup = Some(created);
-            Ok(child)
+            limits.spawn(command, invocation.processes_max(), kernel_memory_mb(invocation.resources.memory_mb))
         };
         let (socket, stdin) = net::UnixStream::pair()?;
         let socket = buffered(socket)?;
         let (child, outputs) = SandboxProcess::spawn(command, stdin.into(), logs, invocation.slurm_job, start).await?;
-        Ok(StartedLauncher { socket, child, outputs, cgroup })
+        Ok(StartedLauncher { socket, child, outputs, limits })
     }
 
     /// Runs the program, and then kills all its processes. Returns `None` if the launcher exited early; the reason is
@@ -203,11 +202,13 @@ impl Launcher {
         &self,
         mut launcher: BufReader<UnixStream>,
         child: Option<u32>,
+        limits: &KernelLimits,
         invocation: &Invocation<'_>,
         control: &ProgramControl,
     ) -> Result<Option<(ProgramExit, Vec<String>)>, SandboxError> {
         let Some(LauncherEvent::Ready) = read_event(&mut launcher).await? else { return Ok(None) };
         let Some(pid) = self.launcher_pid(child) else { return Ok(None) };
+        limits.adopt(pid).await?;
         // Without namespaces, killing the launcher would orphan the others. It kills them when its socket closes.
         let init = self.has_namespaces().then(|| NamespaceInit::open(pid)).transpose()?;
         let ended = self.supervise(launcher, pid, invocation, control).await;
