@@ -8,6 +8,8 @@ pub type Tag = u32;
 
 /// The transfer syntax whose elements do not state their value representation.
 pub const IMPLICIT_SYNTAX: &str = "1.2.840.10008.1.2";
+/// The same with value representations.
+pub const EXPLICIT_SYNTAX: &str = "1.2.840.10008.1.2.1";
 
 pub(super) const TRANSFER_SYNTAX: Tag = 0x0002_0010;
 const PIXEL_DATA: Tag = 0x7fe0_0010;
@@ -126,7 +128,7 @@ impl<'a> ElementReader<'a> {
                 }
                 _ => {
                     let value = self.skip(len)?;
-                    if tag == TRANSFER_SYNTAX && depth == 0 && len <= 64 {
+                    if tag == TRANSFER_SYNTAX && depth == 0 && form.is_some() && len <= 64 {
                         self.is_implicit = text(self.bytes(value.clone())?) == IMPLICIT_SYNTAX;
                     }
                     visit(self, &Element { value: Some(value), ..element })?;
@@ -176,8 +178,8 @@ impl<'a> ElementReader<'a> {
         let [g0, g1, e0, e1, a, b, c, d] = self.take()?;
         let tag = u32::from_be_bytes([g1, g0, e1, e0]);
         Ok(match [a, b] {
-            // A file's header is always explicit.
-            _ if (is_implicit && tag >> 16 != 2) || tag >> 16 == ITEM >> 16 => {
+            // A file's header is explicit, but some senders repeat it in implicit form.
+            _ if (is_implicit && (tag >> 16 != 2 || !b.is_ascii_uppercase())) || tag >> 16 == ITEM >> 16 => {
                 (tag, None, u32::from_le_bytes([a, b, c, d]))
             }
             form if LONG_FORMS.contains(&&form) => (tag, Some(form), u32::from_le_bytes(self.take()?)),

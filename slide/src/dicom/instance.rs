@@ -105,17 +105,23 @@ pub fn is_slide_image(source: &dyn ReadAt, file: &Range<u64>) -> Result<bool> {
         && after_preamble.windows(SLIDE_CLASS.len()).any(|part| part == SLIDE_CLASS.as_bytes()))
 }
 
-/// Returns the UID of a file's series, if the file is an image of a slide. Reads only its start.
-pub fn series_of(source: &dyn ReadAt) -> Option<String> {
-    let (start, mut series) = (0..source.len().min(1 << 20), None);
-    is_slide_image(source, &start).ok()?.then_some(())?;
-    let _cut_short = ElementReader::of_file(source, &start).walk(|reader, element| {
-        if let (SERIES, 0, Some(value)) = (element.tag, element.depth, &element.value) {
-            series = Some(text(reader.bytes(value.clone())?));
+/// Returns short attributes from the start of a file, whose rest may be missing. Those not found are empty.
+pub fn first_texts<const COUNT: usize>(source: &dyn ReadAt, tags: [Tag; COUNT]) -> [String; COUNT] {
+    let mut texts = tags.map(|_| String::new());
+    let _cut_short = ElementReader::of_file(source, &(0..source.len().min(1 << 20))).walk(|reader, element| {
+        if let (Some(index), 0, Some(value)) =
+            (tags.iter().position(|tag| *tag == element.tag), element.depth, &element.value)
+        {
+            texts[index] = text(reader.bytes(value.clone())?);
         }
         Ok(())
     });
-    series
+    texts
+}
+
+/// Returns the UID of a file's series, if the file is an image of a slide.
+pub fn series_of(source: &dyn ReadAt) -> Option<String> {
+    is_slide_image(source, &(0..source.len())).ok()?.then(|| first_texts(source, [SERIES]).concat())
 }
 
 impl Instance {

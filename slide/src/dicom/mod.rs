@@ -7,5 +7,5 @@ mod elements;
 pub(crate) mod instance;
 
 pub use codec::transfer_syntaxes;
-pub use elements::{Element, ElementReader, IMPLICIT_SYNTAX, PixelData, Tag, text};
-pub use instance::{Instance, SLIDE_CLASS, is_slide_image, series_of};
+pub use elements::{EXPLICIT_SYNTAX, Element, ElementReader, IMPLICIT_SYNTAX, PixelData, Tag, text};
+pub use instance::{Instance, SLIDE_CLASS, first_texts, is_slide_image, series_of};

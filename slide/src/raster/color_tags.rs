@@ -28,12 +28,14 @@ pub(super) enum StoredColor {
 impl StoredColor {
     /// Decides from the compression and the photometric tag, which writers do not use alike. The first matching rule
     /// applies. A JPEG's own markers can still overrule RGB (see `jpeg::assemble`).
-    pub(super) fn of(compression: u64, photometric: u64, is_planar: bool, is_aperio: bool) -> Result<Self> {
+    pub(super) fn of(compression: u64, photometric: u64, is_planar: bool, tiff: &Tiff<'_>) -> Result<Self> {
+        let is_aperio = tiff.is_aperio()?;
         Ok(match (compression, photometric) {
             // Aperio states the colours by the compression number, and tags both as RGB.
             (APERIO_YCBCR, _) if is_aperio => Self::UpsampledYCbCr,
             (APERIO_RGB, _) if is_aperio => Self::Rgb,
             (APERIO_RGB, 6) => Self::Rgb,
+            (33004, 2) if tiff.has_jpeg_2000_of_libvips() => Self::UpsampledYCbCr,
             // Other writers use 33003 for any JPEG 2000.
             (33003 | 33004 | 34712, 6) => Self::UpsampledYCbCr,
             // Bio-Formats tags all colour JPEGs as YCbCr, also if it compresses red, green and blue separately.

@@ -97,10 +97,13 @@ impl TileFormat {
         }
         let photometric = tag(tags::PHOTOMETRIC, if count < 3 { 1 } else { 2 })?;
         let planar = tag(tags::PLANAR_CONFIGURATION, 1)? == 2 && count > 1;
+        if planar && tag(tags::IMAGE_DEPTH, 1)? > 1 {
+            return Err(unsupported("a volume with colours in separate planes"));
+        }
         if compression == Compression::OldJpeg {
             return old_jpeg_header::read(tiff, directory, photometric, count, bits, tile_width).map(Self::Old);
         }
-        let stored_color = StoredColor::of(method, photometric, planar, tiff.is_aperio()?)?;
+        let stored_color = StoredColor::of(method, photometric, planar, tiff)?;
         if compression == Compression::Jpeg {
             if bits != 8 {
                 return Err(unsupported(&format!("JPEG of {bits} bits")));

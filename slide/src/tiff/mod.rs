@@ -84,6 +84,19 @@ impl<'a> Tiff<'a> {
             .map_or(Ok(false), |field| Ok(is_aperio_description(&self.bytes_of(field, 16)?)))
     }
 
+    /// libvips converts JPEG 2000 tiles to YCbCr and tags them as RGB. Versions 8.14 and 8.18 convert each smaller level
+    /// once more. Unlike other writers of this compression number, it states an orientation and does not name itself.
+    pub(crate) fn has_jpeg_2000_of_libvips(&self) -> bool {
+        self.directories.first().is_some_and(|first| {
+            let has = |tag, value| self.uint(first, tag).ok() == Some(Some(value));
+            has(tags::COMPRESSION, 33004)
+                && has(tags::PHOTOMETRIC, 2)
+                && has(tags::SAMPLES_PER_PIXEL, 3)
+                && first.field(tags::ORIENTATION).is_some()
+                && first.field(tags::SOFTWARE).is_none()
+        })
+    }
+
     /// Reads up to [`LEVELS_MAX`] SubIFDs of `directory`. Does not follow their chains or children.
     pub(crate) fn children(&self, directory: &Directory) -> Result<Vec<Directory>> {
         let Some(offsets) = self.table(directory, tags::SUB_IFDS)? else { return Ok(Vec::new()) };

@@ -263,3 +263,13 @@ fn the_filters_of_a_fluorescence_scan_are_channels() {
     assert_eq!(slide.samples(20, 30, 0, 1, 1).unwrap().data, [red.into(), blue.into()] as [u16; 2]);
     assert!(open(zip(&fluorescent(&[0, 1, 2, 0]))).warnings()[0].ends_with("The scan has 1 more."));
 }
+
+#[test]
+fn further_focal_planes_cause_a_warning() {
+    for count in [1, 2] {
+        let layer = format!("HIER_COUNT = 2\nHIER_1_NAME = Microscope focus level\nHIER_1_COUNT = {count}");
+        let mut files = files(Positions::Plain, "PNG");
+        files[4].1 = settings(Positions::Plain, "PNG").replace("HIER_COUNT = 1", &layer).into();
+        assert_eq!(open(zip(&files)).warnings().len(), count - 1);
+    }
+}

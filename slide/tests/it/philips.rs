@@ -112,3 +112,9 @@ fn inconsistent_xml_is_damage_and_a_broken_label_is_ignored() {
     let error = Slide::open(Arc::new(FILE.write(&none))).unwrap_err().to_string();
     assert!(error.contains("Philips"), "{error}");
 }
+
+#[test]
+fn a_rounded_spacing_causes_a_warning() {
+    let file = FILE.write(&images(&picture(600, 420), &xml(&SPACINGS, "").replace("454545", "4")));
+    assert!(Slide::open(Arc::new(file)).unwrap().warnings()[0].contains("misplaced"));
+}

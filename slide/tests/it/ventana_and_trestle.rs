@@ -150,3 +150,11 @@ fn joints_of_a_bif_may_point_in_any_direction() {
     let swapped = reversed.replace("Tile1", "Other").replace("Tile2", "Tile1").replace("Other", "Tile2");
     assert_eq!(pixels(&swapped), pixels(&joints()));
 }
+
+#[test]
+fn uneven_overlaps_cause_a_warning() {
+    let warnings =
+        |joints: &str| Slide::open(Arc::new(FILE.write(&images(&stitching(joints))))).unwrap().warnings().concat();
+    assert_eq!(warnings(&joints()), "");
+    assert!(warnings(&joints().replacen("X=\"4", "X=\"24", 1)).contains("unevenly"));
+}

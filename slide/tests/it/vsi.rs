@@ -220,3 +220,10 @@ fn a_label_without_a_scan_is_not_tissue() {
     let file = zip(&vsi(&[Stack::colour("Label", &picture(30, 20), RAW, 0)]));
     assert!(microtome_slide::Slide::open(std::sync::Arc::new(file)).unwrap().doubt_about_tissue().is_some());
 }
+
+#[test]
+fn a_second_tile_file_causes_a_warning() {
+    let mut files = brightfield();
+    files.push(("_a_/stack3/frame_t_1.ets".into(), files[3].1.clone()));
+    assert!(open(&files, &Selection::default()).warnings()[0].contains("several tile files"));
+}
