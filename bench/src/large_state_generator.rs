@@ -214,6 +214,7 @@ impl StateBuilder {
             used_at: None,
             content: Some(CONTENT),
             shows_tissue: Some(true),
+            dicom: None,
             s3_checksums: None,
             trashed_until: None,
             detached: false,
@@ -295,7 +296,7 @@ mod tests {
                 let contents = vec![(material.clone(), CONTENT)];
                 let shows_tissue = vec![(material.clone(), true)];
                 write(&mut view, Command::ReplicaVerified { material, node, generation, size, blake3 }).unwrap();
-                write(&mut view, Command::RecordContents { contents, shows_tissue }).unwrap();
+                write(&mut view, Command::RecordContents { contents, shows_tissue, dicom: Vec::new() }).unwrap();
             }
         }
         view

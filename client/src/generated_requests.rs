@@ -152,8 +152,17 @@ pub(crate) fn archive_material(id: impl Display) -> Call { Call::new(Method::POS
 /// Moves a material to another case.
 pub(crate) fn move_material(id: impl Display, body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::PUT, format!("/v1/materials/{id}/case", id = segment(id))).json(body) }
 
+/// Lists the DICOM instances of a slide of any format.
+pub(crate) fn list_dicom_instances(id: impl Display) -> Call { Call::new(Method::GET, format!("/v1/materials/{id}/dicom", id = segment(id))) }
+
+/// Downloads an instance as a DICOM file.
+pub(crate) fn get_dicom_instance(id: impl Display, uid: impl Display) -> Call { Call::new(Method::GET, format!("/v1/materials/{id}/dicom/{uid}", id = segment(id), uid = segment(uid))) }
+
 /// Downloads the original file or a range of it.
 pub(crate) fn get_file(id: impl Display) -> Call { Call::new(Method::GET, format!("/v1/materials/{id}/file", id = segment(id))) }
+
+/// Lists the files of a slide that has several.
+pub(crate) fn list_slide_files(id: impl Display) -> Call { Call::new(Method::GET, format!("/v1/materials/{id}/files", id = segment(id))) }
 
 /// Protects a material against deletion, or releases it.
 pub(crate) fn hold_material(id: impl Display, body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::PATCH, format!("/v1/materials/{id}/hold", id = segment(id))).json(body) }

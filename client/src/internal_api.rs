@@ -8,6 +8,7 @@ use microtome_proto::{
         InventoryResponse, InventoryTicket, Located, MarkedHeartbeat, MarkedHeartbeatResponse, Reader, Register,
         Registered, ReplicaReport, RunReport, S3Call, S3Refusal, SharedMaterial, SharedPath, TokenUse,
     },
+    material::{CreateMaterial, Material},
     redaction::Redaction,
 };
 use reqwest::header::{HeaderName, HeaderValue};
@@ -123,6 +124,27 @@ impl Client {
     /// Error codes include `token_revoked`.
     pub async fn resolve_share(&self, link: &SharedPath) -> Result<Option<SharedMaterial>, ClientError> {
         self.send_json(&Call::post("/internal/v1/shares/resolve", link)?).await
+    }
+
+    /// Creates a file of a space on behalf of `sender`. Its key must be free, or have a file with the hash `replaced`.
+    ///
+    /// # Errors
+    /// Error codes include `precondition_failed`.
+    pub async fn create_material_for(
+        &self,
+        sender: &str,
+        request: &CreateMaterial,
+        replaced: Option<&str>,
+    ) -> Result<Material, ClientError> {
+        let condition = replaced.map_or(("if-none-match", "*".to_owned()), |hash| ("if-match", format!("\"{hash}\"")));
+        let mut call = generated_requests::create_material(request)?.idempotent();
+        for (name, value) in [condition, (ASKED_BY, sender.to_owned())] {
+            call = call.header(
+                HeaderName::from_static(name),
+                HeaderValue::try_from(value).unwrap_or(HeaderValue::from_static("?")),
+            );
+        }
+        self.send_json(&call).await
     }
 
     /// Executes an S3 operation on the leader.

@@ -1,6 +1,9 @@
 //! Node configuration.
 
-use crate::{archive::ArchiveConfig, error::NodeError, runs::ProgramSettings, transfers::upload_check::CheckConfig};
+use crate::{
+    archive::ArchiveConfig, dicom_receiver::DicomConfig, error::NodeError, runs::ProgramSettings,
+    transfers::upload_check::CheckConfig,
+};
 use microtome_proto::{
     limits::{LABELS_MAX, NAME_LEN_MAX},
     node::{FILE_SYSTEM_LABEL, MACHINE_LABEL},
@@ -46,6 +49,8 @@ pub struct Config {
     pub uploads_expire_after: Option<Duration>,
     /// Checks that an upload must pass before it is accepted.
     pub checks: Option<CheckConfig>,
+    /// DICOM senders.
+    pub dicom: DicomConfig,
     /// The archives, by name.
     pub archives: BTreeMap<String, ArchiveConfig>,
     /// Maximum number of concurrent runs. 0 disables runs.
@@ -183,6 +188,7 @@ mod tests {
             reserve_bytes: None,
             uploads_expire_after: None,
             checks: None,
+            dicom: DicomConfig::default(),
             archives: Default::default(),
             runs_max: 2,
             programs: ProgramSettings::default(),

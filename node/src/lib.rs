@@ -8,11 +8,11 @@
 //!
 //! | modules | job |
 //! |---|---|
-//! | `error`, `spawn_helpers` | shared by all |
+//! | `dicom_json`, `error`, `spawn_helpers` | shared by all |
 //! | `storage` | the data folder, and verified reads |
 //! | `replicas`, `pixels` | reports, repair and scrub; tiles and regions |
 //! | `access`, `archive`, `runs` | grants and the record of reads; copies in archives; analyses |
-//! | `transfers` | uploads, clones and deletion |
+//! | `transfers`, `dicom_receiver` | uploads, clones and deletion; slides from DICOM senders |
 //! | `config`, `health` | settings; checks for the leader |
 //! | `node` | all components |
 //! | `agent`, `http` | heartbeats and orders; the routes |
@@ -24,6 +24,8 @@ mod access;
 mod agent;
 mod archive;
 mod config;
+mod dicom_json;
+mod dicom_receiver;
 mod error;
 mod health;
 mod http;
@@ -38,6 +40,7 @@ mod transfers;
 
 pub use archive::{ArchiveConfig, ArchiveLocation, S3Bucket, age};
 pub use config::{Config, FolderOptions};
+pub use dicom_receiver::{DicomConfig, DicomSender};
 pub use error::NodeError;
 pub use microtome_server::mount_check::RequireMount;
 pub use runs::{Grant, ProgramResources, ProgramSettings};

@@ -3,6 +3,7 @@
 use crate::{
     access::{access_log::AccessLog, grant_cache::GrantCache},
     archive::Archives,
+    dicom_receiver::Inbox,
     health::HealthChecks,
     pixels::PixelEngine,
     replicas::{scrub::Scrub, store::ReplicaStore, unknown::Recovery},
@@ -29,6 +30,7 @@ use tokio::sync::Notify;
 pub(crate) struct Node {
     pub(crate) store: Arc<ReplicaStore>,
     pub(crate) transfers: Arc<Transfers>,
+    pub(crate) dicom: Arc<Inbox>,
     pub(crate) archives: Arc<Archives>,
     /// Notified when a coordinator has new orders for this node.
     pub(crate) orders_due: Arc<Notify>,

@@ -5,6 +5,7 @@ use crate::{
     agent::{Agent, RegistrationInfo},
     archive::Archives,
     config::Config,
+    dicom_receiver::{self, Inbox},
     error::NodeError,
     health::HealthChecks,
     http,
@@ -95,6 +96,14 @@ async fn run_unboxed(
     let opened = tokio::task::spawn_blocking(move || open(&owned, url, auth, tls, token)).await;
     // The folder stays locked until this function returns.
     let (node, interrupted, _lock) = opened.map_err(|error| folder_error(io::Error::other(error)))??;
+    if let Some(address) = &config.dicom.listen {
+        let listener = listen(address).await?;
+        let address = listener.local_addr().map_err(folder_error)?;
+        node.auth.check_address(address.ip()).map_err(NodeError::Exposed)?;
+        tracing::info!(%address, "receiving DICOM");
+        node.store.tasks.spawn(dicom_receiver::listen(listener, Arc::clone(&node.dicom), node.tls.clone()));
+    }
+    node.store.tasks.spawn(dicom_receiver::publish_settled(Arc::clone(&node.dicom)));
     Uploads::restore(&node.transfers, interrupted);
     node.store.blobs.repair_context().repair_source(RemoteReplicas::new(&node.store, Handle::current()));
     node.store.tasks.spawn(node.auth.clone().refresh_keys(stop.clone()));
@@ -226,6 +235,7 @@ pub(crate) fn open(
     let node = Arc::new(Node {
         transfers,
         archives,
+        dicom: Inbox::open(&store, config.dicom.clone()).map_err(folder)?,
         pixels: Arc::new(pixels),
         s3_upload_combiner: CallCombiner::default(),
         tiles_served: AtomicU64::new(0),

@@ -12,6 +12,15 @@ pub struct SlideFileList {
     pub files: Vec<SlideFile>,
 }
 
+/// A slide as a DICOM series.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct DicomInstanceList {
+    /// The SOP Instance UIDs.
+    pub instances: Vec<String>,
+    /// Whether the slide has further images, planes or time points, or channels that are blended.
+    pub is_partial: bool,
+}
+
 /// One of a slide's files.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct SlideFile {

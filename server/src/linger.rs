@@ -28,7 +28,7 @@ struct LingerTimeouts {
 }
 
 /// A TCP stream with a lingering close.
-pub(crate) struct Lingering {
+pub struct Lingering {
     stream: TcpStream,
     timeouts: LingerTimeouts,
     closing: Option<Closing>,

@@ -29,6 +29,7 @@ pub(crate) struct ConfigFile {
     pub(crate) coordinators: Vec<CoordinatorSection>,
     pub(crate) node: NodeSection,
     pub(crate) checks: ChecksSection,
+    pub(crate) dicom: super::dicom::DicomSection,
     pub(crate) programs: ProgramsSection,
     pub(crate) messages: MessagesSection,
     pub(crate) alerts: AlertsSection,

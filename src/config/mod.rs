@@ -6,6 +6,7 @@ mod alerts;
 mod archives;
 mod auth;
 mod coordinator;
+mod dicom;
 mod effective;
 mod env_and_flags;
 mod file;

@@ -54,6 +54,7 @@ impl ConfigLayers {
             proxy: self.proxy(&node.public_url, flags.public_url.as_deref(), "NODE_PUBLIC_URL")?,
             reserve_bytes: reserve.map(|size: Setting<Size>| size.value.0),
             checks: self.checks()?,
+            dicom: self.dicom()?,
             archives: self.archive_configs()?,
             uploads_expire_after: Some(expire_after.value.0).filter(|after| !after.is_zero()),
             runs_max: setting_validation::runs_max(&runs_max)?,

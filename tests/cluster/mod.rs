@@ -39,6 +39,7 @@ mod installed;
 mod join;
 mod monitoring;
 mod openapi;
+mod other_programs;
 mod outages_and_clock_skew;
 mod pixels;
 mod placement;

@@ -14,7 +14,7 @@ from wsidicom import WsiDicom, WsiDicomWebClient
 
 FOLDER = "M%C3%A4rz%202026"
 STACK = numpy.random.default_rng(1).integers(0, 65536, (2, 3, 2, 40, 600), dtype="uint16")
-PROFILE = b"a colour profile" * 4
+PROFILE = b"a colour profileRGB " * 50  # The colour space is at byte 16.
 
 
 def write_images():
@@ -66,7 +66,7 @@ def open_series(url, series):
 def read_dicomweb(url):
     client = DICOMwebClient(url)
     studies = client.search_for_studies(search_filters={"ModalitiesInStudy": "SM"}, limit=3, get_remaining=True)
-    assert sorted(study["00100020"]["Value"][0] for study in studies) == ["a.mrxs.zip", "slide.svs", "stack.ome.tif", "strips.tif"]
+    assert sorted(study["00081030"]["Value"][0] for study in studies) == ["a.mrxs.zip", "slide.svs", "stack.ome.tif", "strips.tif"]
     named = lambda name: client.search_for_series(search_filters={"SeriesDescription": name})[0]
 
     remote, (study, series) = open_series(url, named("slide.*"))

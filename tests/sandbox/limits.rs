@@ -123,3 +123,19 @@ async fn a_pause_does_not_count_towards_the_time_limit() {
     assert_eq!(outcome.unwrap().ended, ProgramExit::Code(0));
     assert_eq!(list_written_files(&harness.outputs()).unwrap().len(), 2);
 }
+
+/// Files in memory belong to no process, so only the kernel counts them.
+#[tokio::test]
+async fn the_kernel_limits_memory_that_the_watchdog_misses() {
+    let Some(harness) = SandboxHarness::new().await else { return };
+    let has_cgroups = std::fs::File::options().write(true).open("/sys/fs/cgroup/memory/tasks").is_ok();
+    if !has_python() || !test_requirements::require(has_cgroups, "writable cgroups of version 1") {
+        return;
+    }
+    let script = "import os, socket\npair = socket.socketpair()\nfor _ in range(150):\n file = os.memfd_create('')\n \
+                  os.write(file, bytes(8 << 20)); socket.send_fds(pair[0], [b'.'], [file]); os.close(file)";
+    assert_eq!(
+        harness.python(script, Resources { files: 1024, ..LOW_LIMITS }).await.ended,
+        ProgramExit::Limit(ExceededLimit::Memory(200))
+    );
+}

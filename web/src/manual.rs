@@ -22,6 +22,7 @@ const PAGES: &[(&str, &str)] = pages![
     "command-line.md",
     "configuration.md",
     "console.md",
+    "dicom.md",
     "dicomweb.md",
     "events/certificate.md",
     "events/disk-full.md",

@@ -1,10 +1,10 @@
 //! The tools of the tests that work only when they are installed for the whole system.
 
 use crate::{has, step};
-use std::{fs, os::unix::fs::MetadataExt as _, process::Command};
+use std::{fs, os::unix::fs::MetadataExt as _, path::Path, process::Command};
 
-/// Each program with its Debian package.
-const PROGRAMS: [(&str, &str); 8] = [
+/// Each program or plugin with its Debian package.
+const PROGRAMS: [(&str, &str); 14] = [
     ("bwrap", "bubblewrap"),
     ("podman", "podman"),
     // Podman's default runtime, crun, does not work with all cgroup setups.
@@ -15,10 +15,20 @@ const PROGRAMS: [(&str, &str); 8] = [
     ("ip", "iproute2"),
     // For its library, libmagic.
     ("file", "file"),
+    ("vips", "libvips-tools"),
+    ("storescu", "dcmtk"),
+    ("dciodvfy", "dicom3tools"),
+    ("/usr/sbin/Orthanc", "orthanc"),
+    ("OrthancWSIDicomizer", "orthanc-wsi"),
+    ("/usr/share/orthanc/plugins/libOrthancDicomWeb.so", "orthanc-dicomweb"),
 ];
 
 fn missing() -> Vec<&'static str> {
-    PROGRAMS.into_iter().filter(|(program, _)| !has(program)).map(|(_, package)| package).collect()
+    PROGRAMS
+        .into_iter()
+        .filter(|(program, _)| !(has(program) || program.starts_with('/') && Path::new(program).exists()))
+        .map(|(_, package)| package)
+        .collect()
 }
 
 fn can_install() -> bool {

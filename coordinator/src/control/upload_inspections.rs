@@ -81,14 +81,15 @@ async fn inspect_older_images(control: &Control, stop: &CancellationToken) {
 
 async fn inspect_all(control: &Control, pending: Vec<MaterialId>) {
     let calls = stream::iter(pending).map(|id| inspect(control, id)).buffer_unordered(CONCURRENT_CALLS);
-    let (mut contents, mut shows_tissue) = (Vec::new(), Vec::new());
+    let (mut contents, mut shows_tissue, mut dicom) = (Vec::new(), Vec::new(), Vec::new());
     for (id, inspection) in calls.filter_map(std::future::ready).collect::<Vec<_>>().await {
         let shows = inspection.shows_tissue.filter(|_| control.group.protocol() >= since::TISSUE_INSPECTIONS);
         shows_tissue.extend(shows.map(|shows| (id.clone(), shows)));
+        dicom.extend(shows.and(inspection.dicom).map(|series| (id.clone(), series)));
         contents.push((id, inspection.content));
     }
     if !contents.is_empty()
-        && let Err(error) = control.group.propose(Command::RecordContents { contents, shows_tissue }).await
+        && let Err(error) = control.group.propose(Command::RecordContents { contents, shows_tissue, dicom }).await
     {
         tracing::debug!(%error, "cannot record the contents of files; will retry");
     }

@@ -72,8 +72,8 @@ fn dispatch(txn: &mut StateTransaction<'_>, at: Timestamp, command: &Command) ->
         Command::MoveToCase { material, case } => move_and_trash::move_to_case(txn, at, material, case.as_ref()),
         Command::TrashMaterial { material } => move_and_trash::trash(txn, at, material),
         Command::RestoreMaterial { material } => move_and_trash::restore(txn, at, material),
-        Command::RecordContents { contents, shows_tissue } => {
-            materials::pending_inspections::record_contents(txn, contents, shows_tissue)
+        Command::RecordContents { contents, shows_tissue, dicom } => {
+            materials::pending_inspections::record_contents(txn, contents, shows_tissue, dicom)
         }
         Command::SetCaseStatus { case, reader, patch } => cases::set_status(txn, case, reader, patch),
         Command::Annotate(edits) => annotations::apply::edit(txn, at, edits),

@@ -27,7 +27,7 @@ use microtome_proto::{
     account::PatchCaseStatus,
     backup::BackupCheck,
     hold::PatchHold,
-    internal::{DetailedAccess, InventoryEntry},
+    internal::{DetailedAccess, DicomSeries, InventoryEntry},
     material::Content,
     node::Scheduling,
     run::{Output, Tails},
@@ -166,6 +166,8 @@ pub enum Command {
         /// For images, whether they are known to be tissue.
         #[serde(default, skip_serializing_if = "Vec::is_empty")]
         shows_tissue: Vec<(MaterialId, bool)>,
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        dicom: Vec<(MaterialId, DicomSeries)>,
     },
     /// Sets a case's state, or whether the token subject `reader` has read it.
     SetCaseStatus {

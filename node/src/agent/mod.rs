@@ -453,6 +453,7 @@ mod tests {
             reserve_bytes: Some(0),
             uploads_expire_after: None,
             checks: None,
+            dicom: crate::DicomConfig::default(),
             archives: Default::default(),
             programs: Default::default(),
             runs_max: 1,

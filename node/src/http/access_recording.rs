@@ -49,7 +49,7 @@ fn classify(method: &Method, uri: &Uri) -> Option<(MaterialId, AccessKind, Optio
     let material = material_read(method, &path).filter(|_| method == Method::GET)?.parse().ok()?;
     let part = match path.split('/').skip(1).collect::<Vec<_>>()[..] {
         ["v1", "materials", _, "file"] if check_secret(uri.query()).is_some() => return None,
-        ["v1", "materials", _, "file" | "files.zip"] | ["v1", "materials", _, "files", _, ..] => {
+        ["v1", "materials", _, "file" | "files.zip"] | ["v1", "materials", _, "files" | "dicom", _, ..] => {
             return Some((material, AccessKind::Download, None));
         }
         ["v1", "materials", _, "associated", name, ..] => Some(SlidePart::of_image(name)),
@@ -79,7 +79,7 @@ mod tests {
         ] {
             assert_eq!(kind(uri), Some((AccessKind::View, None)), "{uri}");
         }
-        for path in ["file", "files.zip", "files/a/Index.dat"] {
+        for path in ["file", "files.zip", "files/a/Index.dat", "dicom/1.2"] {
             assert_eq!(kind(&format!("/v1/materials/m-1/{path}")), Some((AccessKind::Download, None)));
         }
         for (uri, part) in [

@@ -3,6 +3,7 @@
 mod access_recording;
 mod active_requests;
 mod archives;
+mod dicom_store;
 mod file;
 mod pixels;
 mod preconditions;
@@ -84,6 +85,8 @@ pub(crate) fn router(node: &Arc<Node>) -> Router {
         .route("/docs", get(redirect::to_coordinator))
         .route("/docs/problems", get(redirect::to_coordinator))
         .layer(middleware::from_fn_with_state(state(), rewrite_redirects))
+        .route("/dicomweb/{sender}/studies", post(dicom_store::store))
+        .route("/dicomweb/{sender}/studies/{study}", post(dicom_store::store))
         .route("/internal/v1/identity", get(identity))
         .with_state(state());
     let owner = Arc::clone(node);
@@ -102,7 +105,10 @@ async fn identity(State(node): State<Arc<Node>>) -> axum::Json<NodeIdentity> {
 }
 
 async fn health(State(node): State<Arc<Node>>) -> axum::Json<HealthReport> {
-    axum::Json(crate::health::report(&node.health, &node.transfers, &node.tls).await)
+    axum::Json(HealthReport {
+        dicom: node.dicom.backlog(),
+        ..crate::health::report(&node.health, &node.transfers, &node.tls).await
+    })
 }
 
 /// Triggers an immediate heartbeat to fetch new orders.

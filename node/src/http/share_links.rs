@@ -4,12 +4,12 @@ use super::{pixels::links, redirect::redirect_to_coordinator, redirect_to_replic
 use crate::node::Node;
 use axum::{
     extract::State,
-    http::{HeaderValue, Method, header, request::Parts},
+    http::{HeaderValue, header, request::Parts},
     response::{IntoResponse as _, Response},
 };
 use microtome_proto::{
     Code, Problem,
-    internal::{AccessKind, Representation, SharedMaterial, SharedPath},
+    internal::{Representation, SharedMaterial, SharedPath},
     media_type,
 };
 use microtome_server::{extract::Path, folder_index, redacted_errors::redact_response};
@@ -90,24 +90,7 @@ async fn file(
     headers.insert(header::CACHE_CONTROL, HeaderValue::from_static("private, no-cache"));
     headers.extend([super::file::NOSNIFF]);
     headers.extend(HeaderValue::try_from(shared.created_at.to_http_date()).map(|date| (header::LAST_MODIFIED, date)));
-    if method == Method::HEAD {
-        return Ok(response);
-    }
-    shared_bytes::record_access(node, shared, AccessKind::Download, &request.extensions);
-    let checked = Arc::new((node.store.client.clone(), link.clone(), shared.etag.clone()));
-    let is_revoked = move || {
-        let checked = Arc::clone(&checked);
-        async move {
-            let (client, link, etag) = &*checked;
-            // The ETag changes with the file and with the policy.
-            let found = client.resolve_share(link).await;
-            found.map_or_else(
-                |error| error.code() == Some(Code::TokenRevoked),
-                |found| found.is_none_or(|found| found.etag != *etag),
-            )
-        }
-    };
-    Ok(response.map(|body| shared_bytes::until_revoked(body, is_revoked)))
+    Ok(shared_bytes::download_by_link(node, link, shared, request, response))
 }
 
 /// Returns the files and folders directly in `folder`.

@@ -8,13 +8,13 @@ use crate::{
 use axum::{
     body::Body,
     extract::State,
-    http::{Extensions, HeaderMap, Method},
+    http::{Extensions, HeaderMap, Method, request::Parts},
     response::Response,
 };
-use futures_util::StreamExt as _;
+use futures_util::{StreamExt as _, stream};
 use microtome_proto::{
     Code, MaterialId, Problem, Timestamp,
-    internal::{AccessKind, DetailedAccess, MaterialAccess, SharedMaterial, SlidePart},
+    internal::{AccessKind, DetailedAccess, MaterialAccess, SharedMaterial, SharedPath, SlidePart},
     redaction::Redaction,
 };
 use microtome_server::{ClientIp, extract::Path};
@@ -74,6 +74,34 @@ fn record(node: &Node, shared: &SharedMaterial, kind: AccessKind, part: Option<S
     node.accesses.record(DetailedAccess { access, part });
 }
 
+/// Records a download, and ends it if its link ends.
+pub(super) fn download_by_link(
+    node: &Node,
+    link: &SharedPath,
+    shared: &SharedMaterial,
+    request: &Parts,
+    response: Response,
+) -> Response {
+    if request.method == Method::HEAD {
+        return response;
+    }
+    record_access(node, shared, AccessKind::Download, &request.extensions);
+    let checked = Arc::new((node.store.client.clone(), link.clone(), shared.etag.clone()));
+    let is_revoked = move || {
+        let checked = Arc::clone(&checked);
+        async move {
+            let (client, link, etag) = &*checked;
+            // The ETag changes with the file and with the policy.
+            let found = client.resolve_share(link).await;
+            found.map_or_else(
+                |error| error.code() == Some(Code::TokenRevoked),
+                |found| found.is_none_or(|found| found.etag != *etag),
+            )
+        }
+    };
+    response.map(|body| until_revoked(body, is_revoked))
+}
+
 /// Ends a download when `is_revoked` says so. That must be false while no coordinator is reachable, so that an election
 /// does not end downloads.
 pub(super) fn until_revoked<F: Future<Output = bool> + Send>(
@@ -89,5 +117,11 @@ pub(super) fn until_revoked<F: Future<Output = bool> + Send>(
             }
         }
     };
-    Body::from_stream(body.into_data_stream().take_until(revoked))
+    let mut chunks = body.into_data_stream().take_until(Box::pin(revoked));
+    // Without an error, a body of unknown length would pass for complete.
+    Body::from_stream(stream::poll_fn(move |context| {
+        chunks
+            .poll_next_unpin(context)
+            .map(|chunk| chunk.or_else(|| chunks.take_result().map(|()| Err(axum::Error::new("the share has ended")))))
+    }))
 }

@@ -58,6 +58,8 @@ impl ImageEncoding {
 pub(crate) enum ImageSpec {
     /// A tile of the file's own grid, as JPEG.
     Tile { level: usize, column: u32, row: u32 },
+    /// The same as a JPEG in RGB, to go with native tiles that are.
+    RgbTile { level: usize, column: u32, row: u32 },
     /// A tile of a Deep Zoom pyramid.
     DeepZoom { tile_size: Option<u32>, overlap: u32, level: usize, column: u32, row: u32, format: ImageEncoding },
     /// An IIIF image.
@@ -85,6 +87,9 @@ impl ImageSpec {
         match self {
             Self::Tile { level, column, row } => {
                 ImageEncoding::Jpeg.encode(coloured(slide.tile(*level, *column, *row)?)?)
+            }
+            Self::RgbTile { level, column, row } => {
+                encode::jpeg_in_rgb(&slide.tile(*level, *column, *row)?, JPEG_QUALITY)
             }
             Self::DeepZoom { tile_size, overlap, level, column, row, format } => {
                 let pyramid = opened.deep_zoom(*tile_size, *overlap);

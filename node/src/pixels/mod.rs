@@ -43,7 +43,7 @@ use colour_transform_cache::TransformCache;
 use image_cache::ImageCache;
 use microtome_proto::Problem;
 use microtome_server::Metrics;
-use microtome_slide::{Selection, SlideError, icc::ToSrgb};
+use microtome_slide::{JpegColor, Selection, SlideError, icc::ToSrgb};
 use overlay_cache::OverlayCache;
 use prometheus_client::metrics::counter::Counter;
 use slide_cache::SlideCache;
@@ -246,6 +246,33 @@ impl PixelEngine {
             uncached_rendering::render(opened, image, bytes, to_srgb, &self.region_budget, &self.processors).await?;
         self.counts.regions.inc();
         Ok(rendered)
+    }
+
+    /// Runs `read` on the pool for the disk.
+    pub(crate) async fn read<T: Send + 'static>(
+        &self,
+        opened: &Arc<OpenedSlide>,
+        read: impl FnOnce(&OpenedSlide) -> Result<T, SlideError> + Send + 'static,
+    ) -> Result<T, Problem> {
+        let opened = Arc::clone(opened);
+        self.disk.run(move || read(&opened).map_err(|error| opened.problem(&error))).await?
+    }
+
+    /// Renders images that are needed only once, so that they do not displace others from the cache.
+    pub(crate) async fn render_once(&self, opened: &Arc<OpenedSlide>, image: ImageSpec) -> Result<Bytes, Problem> {
+        let opened = Arc::clone(opened);
+        self.processors
+            .run(move || image.render(&opened, None).map(Bytes::from).map_err(|error| opened.problem(&error)))
+            .await?
+    }
+
+    /// Returns the colour space of a level's native tiles, and remembers it.
+    pub(crate) async fn native_color(&self, opened: &Arc<OpenedSlide>, level: usize) -> Result<JpegColor, Problem> {
+        if let Some(color) = opened.native_colors[level].get() {
+            return Ok(*color);
+        }
+        let color = self.read(opened, move |opened| opened.slide.native_color(level)).await?;
+        Ok(*opened.native_colors[level].get_or_init(|| color))
     }
 
     /// Returns the slide's embedded ICC profile.

@@ -1,7 +1,7 @@
 //! Finds out whether a file is a slide that can be shown.
 
 use super::{PixelEngine, error, replica_reader::BlockingReader};
-use crate::storage::blobs::Blob;
+use crate::{dicom_json, storage::blobs::Blob};
 use microtome_proto::{Problem, internal::Inspection, limits::NAME_LEN_MAX, material::Content};
 use microtome_slide::{Slide, SlideError};
 use std::{io, sync::Arc};
@@ -36,7 +36,7 @@ impl PixelEngine {
 }
 
 const fn without_image(content: Content) -> Inspection {
-    Inspection { content, shows_tissue: None }
+    Inspection { content, shows_tissue: None, dicom: None }
 }
 
 /// Decodes the middle and the last tile of each level. A file that was cut short lacks one of the last.
@@ -53,7 +53,11 @@ fn sample(slide: &Slide) -> Result<Inspection, SlideError> {
         || properties.iter().find(|(key, _)| key.to_ascii_lowercase().ends_with(".barcode")).map(|(_, value)| value);
     let barcode = properties.get("openslide.barcode").or_else(of_vendor).map(|barcode| printable(barcode));
     let content = Content::Slide { barcode: barcode.filter(|barcode| !barcode.is_empty()) };
-    Ok(Inspection { content, shows_tissue: Some(slide.doubt_about_tissue().is_none()) })
+    Ok(Inspection {
+        content,
+        shows_tissue: Some(slide.doubt_about_tissue().is_none()),
+        dicom: dicom_json::series(slide),
+    })
 }
 
 /// Returns `None` if the error is not caused by the file's content.

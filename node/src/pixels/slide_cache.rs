@@ -4,7 +4,7 @@ use super::{error, replica_reader::BlockingReader, worker_pool::BlockingPool};
 use crate::storage::blobs::Blob;
 use futures_util::FutureExt as _;
 use microtome_proto::{MaterialId, Problem};
-use microtome_slide::{ReadAt, Selection, Slide, SlideError, deep_zoom::DeepZoom};
+use microtome_slide::{JpegColor, ReadAt, Selection, Slide, SlideError, deep_zoom::DeepZoom};
 use moka::{Expiry, future::Cache};
 use prometheus_client::{
     collector::Collector,
@@ -15,7 +15,7 @@ use std::{
     borrow::Cow,
     fmt, io,
     sync::{
-        Arc,
+        Arc, OnceLock,
         atomic::{AtomicU64, Ordering},
     },
     time::{Duration, Instant},
@@ -34,6 +34,8 @@ pub(crate) struct OpenedSlide {
     /// Unique within the process, and never 0.
     pub(super) number: u64,
     pub(crate) slide: Slide,
+    /// By level.
+    pub(crate) native_colors: Box<[OnceLock<JpegColor>]>,
     /// Deep Zoom pyramid with the file's tile size.
     pub(crate) zoom: DeepZoom,
     source: Arc<BlockingReader>,
@@ -49,7 +51,15 @@ impl OpenedSlide {
         let number = NEXT_NUMBER.fetch_add(1, Ordering::Relaxed);
         let hash = blob.manifest().blake3.as_str();
         let (content_hash, cache_key) = (hash.into(), format!("{hash}{selection}").into());
-        Ok(Self { number, slide, zoom, source, content_hash, cache_key })
+        Ok(Self {
+            native_colors: vec![OnceLock::new(); slide.levels().len()].into(),
+            number,
+            slide,
+            zoom,
+            source,
+            content_hash,
+            cache_key,
+        })
     }
 
     pub(crate) fn blob(&self) -> &Arc<Blob> {

@@ -37,7 +37,11 @@ pub(super) fn uncached_memory(opened: &OpenedSlide, image: &ImageSpec) -> Option
             let (width, height) = plan.size();
             (u64::from(width) * u64::from(height), BYTES_PER_PIXEL + ROTATION_BYTES_PER_PIXEL, true)
         }
-        ImageSpec::Tile { .. } | ImageSpec::DeepZoom { .. } | ImageSpec::Square(_) | ImageSpec::Associated { .. } => {
+        ImageSpec::Tile { .. }
+        | ImageSpec::RgbTile { .. }
+        | ImageSpec::DeepZoom { .. }
+        | ImageSpec::Square(_)
+        | ImageSpec::Associated { .. } => {
             return None;
         }
     };

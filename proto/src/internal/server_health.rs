@@ -35,6 +35,19 @@ pub struct HealthReport {
     pub replicas: Option<ReplicaHealth>,
     /// Absent if the cluster has no secret.
     pub secrets: Option<SecretsInUse>,
+    /// On a node that receives DICOM.
+    pub dicom: Option<DicomBacklog>,
+}
+
+/// What DICOM senders have begun and is not a slide yet.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DicomBacklog {
+    /// Series that only this node has.
+    pub waiting: usize,
+    /// Instances that were refused or broken off, and series that could not be stored.
+    pub fault_count: usize,
+    /// The first few of them.
+    pub faults: Vec<String>,
 }
 
 /// A result with its age, which unlike a time does not depend on the server's clock.

@@ -13,7 +13,7 @@ pub const SHARE_ROUTE: &str = "/t/{token}/{*rest}";
 pub struct SharedPath {
     /// The link's token.
     pub token: Confidential,
-    /// The decoded path below `files/`. That of a folder is empty or ends with a slash.
+    /// The decoded path below `files/`. That of a folder is empty or ends with a slash. With an alias, a series UID.
     pub path: String,
     /// [`Alias::slide`], which DICOMweb uses instead of a path.
     pub alias: Option<u64>,
@@ -61,7 +61,11 @@ impl SharedPath {
             "zarr" => zarr(ZarrVersion::V2),
             "zarr3" => zarr(ZarrVersion::V3),
             "dicomweb" => Some(match dicom_series(rest) {
-                Some((alias, rest)) => ("", Some(alias), Representation::DicomSeries(rest)),
+                Some((uid, rest)) => (
+                    uid,
+                    Some(Alias::of_uid(uid).map_or(0, |(alias, _)| alias.slide)),
+                    Representation::DicomSeries(rest),
+                ),
                 None => ("", None, Representation::DicomSearch(rest)),
             }),
             _ => None,
@@ -87,10 +91,9 @@ impl SharedPath {
     }
 }
 
-fn dicom_series(path: &str) -> Option<(u64, &str)> {
+fn dicom_series(path: &str) -> Option<(&str, &str)> {
     let (_, series) = path.strip_prefix("studies/")?.split_once("/series/")?;
-    let (uid, rest) = series.split_once('/').unwrap_or((series, ""));
-    Some((Alias::of_uid(uid)?.0.slide, rest))
+    Some(series.split_once('/').unwrap_or((series, ""))).filter(|(uid, _)| !uid.is_empty())
 }
 
 /// Names a material in one share. It reveals nothing about the material, and differs between shares.

@@ -137,12 +137,13 @@ impl<'a> PathKind<'a> {
                     Self::Upload
                 }
             }
-            ("files", "") => Self::UploadCreation,
+            ("files", "") | ("dicomweb", _) => Self::UploadCreation,
             ("v1", "materials") => match (next(), next()) {
                 ("", _) => Self::UploadCreation,
                 (
                     id,
-                    "" | "file" | "files" | "files.zip" | "slide" | "icc" | "associated" | "annotations" | "previews",
+                    "" | "file" | "files" | "files.zip" | "dicom" | "slide" | "icc" | "associated" | "annotations"
+                    | "previews",
                 ) => Self::material(id),
                 _ => Self::Other,
             },

@@ -11,6 +11,13 @@ pub struct Attribute {
     pub(super) vr: &'static str,
 }
 
+impl Attribute {
+    /// Returns the group and element number.
+    pub fn number(self) -> u32 {
+        u32::from_str_radix(self.tag, 16).unwrap_or_default()
+    }
+}
+
 macro_rules! attributes {
     ($($keyword:ident = $tag:literal $vr:ident,)*) => {
         $(pub const $keyword: Attribute = Attribute { keyword: stringify!($keyword), tag: $tag, vr: stringify!($vr) };)*
@@ -19,6 +26,25 @@ macro_rules! attributes {
 }
 
 attributes! {
+    CommandGroupLength = "00000000" UL,
+    AffectedSOPClassUID = "00000002" UI,
+    RequestedSOPClassUID = "00000003" UI,
+    CommandField = "00000100" US,
+    MessageID = "00000110" US,
+    MessageIDBeingRespondedTo = "00000120" US,
+    CommandDataSetType = "00000800" US,
+    Status = "00000900" US,
+    ErrorComment = "00000902" LO,
+    AffectedSOPInstanceUID = "00001000" UI,
+    RequestedSOPInstanceUID = "00001001" UI,
+    EventTypeID = "00001002" US,
+    ActionTypeID = "00001008" US,
+    FileMetaInformationGroupLength = "00020000" UL,
+    FileMetaInformationVersion = "00020001" OB,
+    MediaStorageSOPClassUID = "00020002" UI,
+    MediaStorageSOPInstanceUID = "00020003" UI,
+    TransferSyntaxUID = "00020010" UI,
+    ImplementationClassUID = "00020012" UI,
     SpecificCharacterSet = "00080005" CS,
     ImageType = "00080008" CS,
     SOPClassUID = "00080016" UI,
@@ -32,6 +58,7 @@ attributes! {
     SeriesTime = "00080031" TM,
     ContentTime = "00080033" TM,
     AccessionNumber = "00080050" SH,
+    InstanceAvailability = "00080056" CS,
     Modality = "00080060" CS,
     ModalitiesInStudy = "00080061" CS,
     Manufacturer = "00080070" LO,
@@ -41,15 +68,28 @@ attributes! {
     CodeMeaning = "00080104" LO,
     StudyDescription = "00081030" LO,
     SeriesDescription = "0008103E" LO,
+    ManufacturerModelName = "00081090" LO,
+    ReferencedSOPClassUID = "00081150" UI,
+    ReferencedSOPInstanceUID = "00081155" UI,
+    RetrieveURL = "00081190" UR,
+    TransactionUID = "00081195" UI,
+    FailureReason = "00081197" US,
+    FailedSOPSequence = "00081198" SQ,
+    ReferencedSOPSequence = "00081199" SQ,
+    OtherFailuresSequence = "0008119A" SQ,
     AvailableTransferSyntaxUID = "00083002" UI,
     FrameType = "00089007" CS,
     VolumetricProperties = "00089206" CS,
     PatientName = "00100010" PN,
     PatientID = "00100020" LO,
+    IssuerOfPatientID = "00100021" LO,
     PatientBirthDate = "00100030" DA,
     PatientSex = "00100040" CS,
     PatientIdentityRemoved = "00120062" CS,
+    DeidentificationMethod = "00120063" LO,
     SliceThickness = "00180050" DS,
+    DeviceSerialNumber = "00181000" LO,
+    SoftwareVersions = "00181020" LO,
     StudyInstanceUID = "0020000D" UI,
     SeriesInstanceUID = "0020000E" UI,
     StudyID = "00200010" SH,
@@ -77,12 +117,17 @@ attributes! {
     BurnedInAnnotation = "00280301" CS,
     ICCProfile = "00282000" OB,
     LossyImageCompression = "00282110" CS,
+    LossyImageCompressionRatio = "00282112" DS,
     LossyImageCompressionMethod = "00282114" CS,
     PixelMeasuresSequence = "00289110" SQ,
     ContainerIdentifier = "00400512" LO,
+    IssuerOfTheContainerIdentifierSequence = "00400513" SQ,
+    ContainerTypeCodeSequence = "00400518" SQ,
     SpecimenIdentifier = "00400551" LO,
     SpecimenUID = "00400554" UI,
+    AcquisitionContextSequence = "00400555" SQ,
     SpecimenDescriptionSequence = "00400560" SQ,
+    IssuerOfTheSpecimenIdentifierSequence = "00400562" SQ,
     SpecimenPreparationSequence = "00400610" SQ,
     WholeSlideMicroscopyImageFrameTypeSequence = "00400710" SQ,
     XOffsetInSlideCoordinateSystem = "0040072A" DS,
@@ -101,7 +146,10 @@ attributes! {
     OpticalPathIdentifier = "00480106" SH,
     IlluminationColorCodeSequence = "00480108" SQ,
     ObjectiveLensPower = "00480112" DS,
+    OpticalPathIdentificationSequence = "00480207" SQ,
     NumberOfOpticalPaths = "00480302" UL,
     TotalPixelMatrixFocalPlanes = "00480303" UL,
+    LabelText = "22000002" UT,
+    BarcodeValue = "22000005" LT,
     SharedFunctionalGroupsSequence = "52009229" SQ,
 }

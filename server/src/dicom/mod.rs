@@ -1,21 +1,30 @@
 //! The part of DICOMweb that coordinators and nodes share.
 //!
 //! A slide is a series, and each of its levels an instance. A shared case is one study. In other shares, each slide has a
-//! study of its own. Coordinators know the studies and series, and only nodes know the instances.
+//! study of its own. Coordinators know the studies and series, and only nodes know the instances. A slide that arrived
+//! as DICOM keeps its own, unless a policy applies.
 
 pub mod attributes;
+mod binary;
 mod dataset;
+mod multipart;
 mod search;
 
-pub use dataset::{Dataset, respond};
+pub use binary::{IMPLEMENTATION_CLASS, file_header, write_item};
+pub use dataset::{Dataset, JSON_HEADERS, respond};
+pub use multipart::{INSTANCE_TYPE, Multipart, require_accepted};
 pub use search::Search;
 
 use attributes as tag;
+use attributes::Attribute;
 use microtome_proto::{
     Timestamp,
-    internal::{Alias, SharedMaterial},
+    internal::{Alias, SharedCase, SharedMaterial},
     redaction::Redaction,
 };
+
+/// The query with which a coordinator asks a node over TLS for metadata whose URLs suit a client without TLS.
+pub const FOR_PLAIN_HTTP: &str = "scheme=http";
 
 /// The numbers that tell a slide's UIDs apart, see [`Alias::uid`].
 #[allow(missing_docs, reason = "these are DICOM's names")]
@@ -34,32 +43,97 @@ pub mod object {
     pub const FIRST_LEVEL: u16 = 16;
 }
 
+/// What a search for studies returns of a slide that arrived as DICOM.
+pub const STUDY_ATTRIBUTES: [Attribute; 12] = [
+    tag::StudyDate,
+    tag::StudyTime,
+    tag::AccessionNumber,
+    tag::ReferringPhysicianName,
+    tag::StudyDescription,
+    tag::PatientName,
+    tag::PatientID,
+    tag::IssuerOfPatientID,
+    tag::PatientBirthDate,
+    tag::PatientSex,
+    tag::StudyInstanceUID,
+    tag::StudyID,
+];
+/// What a search for series adds.
+pub const SERIES_ATTRIBUTES: [Attribute; 7] = [
+    tag::SeriesDate,
+    tag::SeriesTime,
+    tag::Modality,
+    tag::SeriesDescription,
+    tag::SeriesInstanceUID,
+    tag::SeriesNumber,
+    tag::ContainerIdentifier,
+];
+
+/// What the UIDs, names and dates of a converted slide are made from.
+#[derive(Debug, Clone)]
+#[allow(missing_docs, reason = "as in `SharedMaterial`")]
+pub struct SlideNames {
+    pub alias: Alias,
+    pub name: String,
+    pub created_at: Timestamp,
+    pub case: Option<SharedCase>,
+    pub hide: Redaction,
+}
+
+impl From<&SharedMaterial> for SlideNames {
+    fn from(shared: &SharedMaterial) -> Self {
+        Self {
+            alias: shared.alias,
+            name: shared.name.clone(),
+            created_at: shared.created_at,
+            case: shared.case.clone(),
+            hide: shared.hide,
+        }
+    }
+}
+
+/// Returns whether a text has the form of a UID, and so is safe in a URL or a file's name.
+pub fn is_uid(text: &str) -> bool {
+    text.len() <= 64 && text.split('.').all(|part| !part.is_empty() && part.bytes().all(|byte| byte.is_ascii_digit()))
+}
+
 /// Returns the UID of a slide's study.
-pub fn study_uid(slide: &SharedMaterial) -> String {
+pub fn study_uid(slide: &SlideNames) -> String {
     match slide.case {
         Some(_) => Alias { slide: 0, ..slide.alias }.uid(object::CASE_STUDY),
         None => slide.alias.uid(object::STUDY),
     }
 }
 
-/// Returns the attributes of a slide's study. Microtome knows no patient, so the study's name stands in for the id.
-pub fn study(slide: &SharedMaterial) -> Dataset {
+/// Returns the attributes of a slide's study. Microtome knows no patient, so each study gets an id of its own.
+pub fn study(slide: &SlideNames) -> Dataset {
     let (name, at) = slide.case.as_ref().map_or((&slide.name, slide.created_at), |case| (&case.name, case.created_at));
     let (date, time) = date_and_time(at);
-    let dataset = Dataset::default()
+    // Archives merge patients by their id alone, and names such as `HE.svs` recur.
+    let patient = format!(
+        "{}-{:.20}",
+        &name[..name.floor_char_boundary(43)],
+        blake3::hash(study_uid(slide).as_bytes()).to_hex().as_str()
+    );
+    // Cut to its limit, it could be another case's number.
+    let accession = slide.case.as_ref().map(|case| dataset::long_string(&case.name)).filter(|name| name.len() <= 16);
+    let mut dataset = Dataset::default()
         .with(tag::StudyInstanceUID, study_uid(slide))
         .with(tag::StudyDate, date)
         .with(tag::StudyTime, time)
         .with(tag::StudyDescription, name)
-        .with(tag::PatientID, name)
-        .with(tag::AccessionNumber, slide.case.as_ref().map(|case| &case.name))
+        .with(tag::PatientID, patient)
+        .with(tag::AccessionNumber, accession)
         .with(tag::PatientIdentityRemoved, if slide.hide == Redaction::Identifiers { "YES" } else { "NO" });
+    if slide.hide == Redaction::Identifiers {
+        dataset = dataset.with(tag::DeidentificationMethod, "Only tissue pixels and their geometry are kept");
+    }
     let unknown = [tag::StudyID, tag::PatientName, tag::PatientBirthDate, tag::PatientSex, tag::ReferringPhysicianName];
     unknown.into_iter().fold(dataset, |dataset, attribute| dataset.with(attribute, ()))
 }
 
 /// Returns the attributes of a slide's study and series.
-pub fn series(slide: &SharedMaterial) -> Dataset {
+pub fn series(slide: &SlideNames) -> Dataset {
     let (date, time) = date_and_time(slide.created_at);
     study(slide)
         .with(tag::SeriesInstanceUID, slide.alias.uid(object::SERIES))

@@ -15,8 +15,11 @@ const HANDSHAKE: u8 = 0x16;
 #[derive(Clone)]
 pub struct Acceptor(TlsAcceptor);
 
-pub(crate) enum AcceptedStream {
+/// An accepted connection.
+pub enum AcceptedStream {
+    /// Without TLS.
     Plain(Lingering),
+    /// After the handshake.
     Encrypted(Box<TlsStream<Lingering>>),
 }
 
@@ -30,7 +33,7 @@ impl Acceptor {
     }
 
     /// Waits for the first byte and, for TLS, completes the handshake.
-    pub(crate) async fn open(&self, stream: TcpStream) -> io::Result<AcceptedStream> {
+    pub async fn open(&self, stream: TcpStream) -> io::Result<AcceptedStream> {
         let mut first = [0];
         let is_handshake = stream.peek(&mut first).await? == 1 && first == [HANDSHAKE];
         let stream = Lingering::new(stream);

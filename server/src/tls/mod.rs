@@ -18,8 +18,7 @@ mod resolver;
 mod tests;
 mod trust;
 
-pub(crate) use accept::AcceptedStream;
-pub use accept::Acceptor;
+pub use accept::{AcceptedStream, Acceptor};
 pub(crate) use authority::authority_fingerprint;
 pub(crate) use require_tls::require_tls;
 

@@ -1,7 +1,7 @@
 //! `ls`, `show`, `get`, `rm`: the stored files.
 
 use super::{
-    archive,
+    archive, dicom_download,
     move_and_trash::{announce_results, describe_hold},
 };
 use crate::{
@@ -62,6 +62,9 @@ pub(crate) struct GetArgs {
     /// Output file, or '-' for standard output; defaults to the material's name
     #[arg(short, long, value_name = "FILE")]
     output: Option<PathBuf>,
+    /// Save a slide of any format as a new folder of DICOM files
+    #[arg(long = "as", value_name = "FORMAT", value_parser = ["dicom"], ignore_case = true)]
+    format: Option<String>,
 }
 
 /// Deletes materials.
@@ -246,6 +249,15 @@ pub(crate) async fn get(context: &Context, options: GetArgs) -> anyhow::Result<(
     }
     if material.state == MaterialState::Deleting {
         bail!("{} was deleted: its replicas are being removed", material.id);
+    }
+    if options.format.is_some() {
+        let named = Material { name: format!("{}-dicom", material.name), ..material.clone() };
+        return dicom_download::save(
+            context,
+            &material,
+            &options.output.map_or_else(|| default_output_path(&named), Ok)?,
+        )
+        .await;
     }
     if options.output.as_deref() == Some(Path::new("-")) {
         return print_file(context, &material).await;

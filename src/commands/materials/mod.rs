@@ -2,6 +2,7 @@
 
 mod archive;
 pub(super) mod daily_verbs;
+mod dicom_download;
 pub(super) mod find;
 mod holds;
 mod import;

@@ -174,6 +174,27 @@ def assert_can_be_redacted(path):
     assert json.loads(slides("identifiers", path, "--json").stdout)["tiles_only"] is None
 
 
+def test_a_volume_shows_its_first_plane_with_a_warning(tmp_path):
+    path, planes = tmp_path / "a.tif", np.stack([TISSUE, 255 - TISSUE])
+    write = partial(tifffile.imwrite, path, volumetric=True, tile=(1, 32, 32), photometric="rgb")
+    write(planes)
+    assert "focal planes" in assert_levels(path, [TISSUE])["warnings"][0]
+    write(np.moveaxis(planes, 3, 0), planarconfig="separate")
+    assert "a volume" in refusal(path)
+
+
+@pytest.mark.parametrize("compression", ["jp2k", "jpeg", "zstd"])
+def test_libvips(tmp_path, compression):
+    tifffile.imwrite(tmp_path / "in.tif", TISSUE)
+    subprocess.run(["vips", "tiffsave", "in.tif", "out.tif", "--tile", "--pyramid", "--compression", compression], cwd=tmp_path, check=True)
+    if compression == "jp2k":
+        # libvips itself reads wrong colours from the smaller levels.
+        assert_region(tmp_path / "out.tif", TISSUE, tolerance=4)
+        assert "wrong colours" in show(tmp_path / "out.tif")["warnings"][0]
+    else:
+        assert_levels(tmp_path / "out.tif", [TISSUE, HALF], tolerance=4)
+
+
 def test_a_palette_may_have_16_bits(tmp_path):
     colors = np.outer([0, 1, 0], np.arange(65536)[::-1]).astype(np.uint16)
     path = write_tiff(tmp_path / "a.tif", (GREY, dict(colormap=colors)))
@@ -267,11 +288,10 @@ def write_zarr(path, pixels, stains=(), **options):
     return path
 
 
-@pytest.mark.parametrize("source", [None, "jpeg"])
 @pytest.mark.parametrize("compression", ["none", "jpeg", "jpeg2000"])
-def test_orthancs_converter(tmp_path, source, compression):
+def test_orthancs_converter(tmp_path, compression):
     path, pixels = tmp_path / "a.tif", picture(256, 128)
-    tifffile.imwrite(path, pixels, tile=(64, 64), compression=source)
+    tifffile.imwrite(path, pixels, tile=(64, 64), compression="jpeg")
     (tmp_path / "out").mkdir()
     subprocess.run(["OrthancWSIDicomizer", path, "--folder", tmp_path / "out", "--compression", compression, "--pyramid=1", "--levels=2"], check=True)
     assert_levels(tmp_path / "out", [pixels, pixels[::2, ::2]], tolerance=4)

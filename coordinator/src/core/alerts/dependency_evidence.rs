@@ -1,4 +1,4 @@
-//! Evidence about certificates, upload checks, identity providers and transfers to and from archives.
+//! Evidence about certificates, upload checks, DICOM senders, identity providers and transfers to and from archives.
 
 use super::{check::Check, conditions::AlertInputs};
 use crate::core::{
@@ -6,7 +6,7 @@ use crate::core::{
     materials::records::Materials,
     state::reader::{StateError, TableReader as _},
 };
-use microtome_proto::evidence::Evidence;
+use microtome_proto::{evidence::Evidence, internal::DicomBacklog};
 use std::{collections::BTreeMap, time::Duration};
 
 impl AlertInputs<'_> {
@@ -31,6 +31,7 @@ impl AlertInputs<'_> {
                 let remedy = "Start the virus scanner or service named under [checks]. Uploads wait for it.";
                 evidence.push(check("upload_check").failed(summary, remedy));
             }
+            evidence.extend(last.report.dicom.as_ref().map(|backlog| of_dicom(check("dicom"), server, backlog)));
             health.unreachable_providers.iter().for_each(|issuer| providers.entry(issuer).or_default().push(server));
         }
         for (issuer, servers) in providers {
@@ -68,4 +69,13 @@ impl AlertInputs<'_> {
                       the cluster state grows.";
         Some(Check::new("audit_log", "", self.at).failed(summary, remedy))
     }
+}
+
+fn of_dicom(check: Check<'_>, server: &str, DicomBacklog { waiting, fault_count, faults }: &DicomBacklog) -> Evidence {
+    if *fault_count == 0 {
+        return check.good(format!("DICOM series that are still arriving on {server}: {waiting}"));
+    }
+    let remedy =
+        "Remove the cause, and have the scanner send these slides again. The node keeps what it has acknowledged.";
+    check.failed(format!("Incomplete DICOM transfers to {server}: {fault_count}. {}", faults.join(". ")), remedy)
 }

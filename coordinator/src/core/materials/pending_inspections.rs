@@ -1,6 +1,6 @@
 //! Tracks which uploads a node has yet to read, and records what they contain.
 
-use super::records::{MaterialRecord, Materials, PendingInspections};
+use super::records::{MaterialRecord, Materials, MaterialsBySeries, PendingInspections};
 use crate::core::{
     apply_error::ApplyResult,
     cluster::id_allocation::meta,
@@ -11,7 +11,7 @@ use crate::core::{
         transaction::StateTransaction,
     },
 };
-use microtome_proto::{MaterialId, material::Content};
+use microtome_proto::{MaterialId, internal::DicomSeries, material::Content};
 
 pub(crate) fn update_pending(
     txn: &mut StateTransaction<'_>,
@@ -19,6 +19,11 @@ pub(crate) fn update_pending(
     before: Option<&MaterialRecord>,
     after: Option<&MaterialRecord>,
 ) -> Result<(), StateError> {
+    if let Some(series) =
+        before.and_then(|record| record.dicom.as_ref()).filter(|_| after.is_none_or(|record| record.dicom.is_none()))
+    {
+        txn.remove::<MaterialsBySeries>(&(series.uid.clone(), id.clone()));
+    }
     match (before.is_some_and(is_pending), after.is_some_and(is_pending)) {
         (false, true) if Some(meta(txn)?.protocol()) >= after.map(queued_since) => {
             txn.put::<PendingInspections>(id, &())?;
@@ -44,6 +49,7 @@ pub(crate) fn record_contents(
     txn: &mut StateTransaction<'_>,
     contents: &[(MaterialId, Content)],
     shows_tissue: &[(MaterialId, bool)],
+    dicom: &[(MaterialId, DicomSeries)],
 ) -> ApplyResult {
     let protocol = meta(txn)?.protocol();
     let is_awaited = |record: &MaterialRecord| {
@@ -52,7 +58,11 @@ pub(crate) fn record_contents(
     for (id, content) in contents {
         if let Some(record) = txn.get_record::<Materials>(id)?.filter(is_awaited) {
             let shows_tissue = shows_tissue.iter().find_map(|(other, shows)| (other == id).then_some(*shows));
-            let record = MaterialRecord { content: Some(content.clone()), shows_tissue, ..record };
+            let dicom = dicom.iter().find(|(other, _)| other == id).map(|(_, series)| Box::new(series.clone()));
+            if let Some(series) = &dicom {
+                txn.put::<MaterialsBySeries>(&(series.uid.clone(), id.clone()), &())?;
+            }
+            let record = MaterialRecord { content: Some(content.clone()), shows_tissue, dicom, ..record };
             // No other index depends on the content.
             txn.put::<Materials>(id, &record)?;
             if !is_awaited(&record) {

@@ -11,7 +11,7 @@ use crate::core::{
 use microtome_proto::{
     MaterialId, NodeId, PipelineId, Timestamp,
     hold::Hold,
-    internal::{S3Checksums, UploadContext},
+    internal::{DicomSeries, S3Checksums, UploadContext},
     limits::MATERIAL_SIZE_MAX,
     material::{CheckResult, Content, Origin, ReplicaState, StorageOptions},
     recovery::{MaterialDescription, PartVersions, VersionedDescription},
@@ -120,6 +120,9 @@ pub struct MaterialRecord {
     /// Whether the image is known to be tissue. Absent for other files, and after an inspection before protocol 8.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub shows_tissue: Option<bool>,
+    /// Set for a slide that arrived as DICOM.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub dicom: Option<Box<DicomSeries>>,
     /// Set if it was uploaded by S3 in one request.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub s3_checksums: Option<Box<S3Checksums>>,
@@ -162,6 +165,7 @@ impl MaterialRecord {
             part_versions: PartVersions::new(),
             content: None,
             shows_tissue: None,
+            dicom: None,
             s3_checksums: None,
             trashed_until: None,
             check: None,
@@ -352,4 +356,11 @@ table!(
     /// Index: complete uploads whose content is not known yet.
     PendingInspections, b'?', MaterialId => (),
     |id| key_encoding::material(id), |bytes| key_encoding::exact(key_encoding::take_material(bytes))
+);
+
+table!(
+    /// DICOM slides by the UID of their series.
+    MaterialsBySeries, b'G', (String, MaterialId) => (),
+    |key| [key_encoding::text(&key.0), key_encoding::material(&key.1)].concat(),
+    |bytes| key_encoding::take_text(bytes).and_then(|(uid, rest)| Some((uid, key_encoding::exact(key_encoding::take_material(rest))?)))
 );

@@ -181,6 +181,7 @@ fn adopt(
         part_versions,
         content: None,
         shows_tissue: None,
+        dicom: None,
         s3_checksums: None,
         trashed_until,
         detached,

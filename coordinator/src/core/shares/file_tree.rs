@@ -8,7 +8,7 @@ use super::{pseudonyms, slide_detection::is_slide, views::ValidShare};
 use crate::core::{
     access::{Action, Resource},
     accounts::records::MaterialsByCase,
-    materials::records::{MaterialRecord, Materials, MaterialsByAge},
+    materials::records::{MaterialRecord, Materials, MaterialsByAge, MaterialsBySeries},
     spaces::records::{FilesByKey, MaterialsBySpace},
     state::{
         key_encoding,
@@ -22,6 +22,9 @@ use microtome_proto::{
 use std::collections::{BTreeMap, BTreeSet};
 use unicode_normalization::UnicodeNormalization as _;
 
+/// Materials with the same series UID that are compared.
+const COPIES_OF_SERIES_MAX: usize = 100;
+
 pub(crate) type Found = (MaterialId, MaterialRecord);
 
 impl ValidShare {
@@ -32,7 +35,9 @@ impl ValidShare {
         SharedPath { path, alias, .. }: &SharedPath,
     ) -> Result<Option<(Found, Option<String>)>, StateError> {
         if let Some(alias) = alias {
-            return Ok(self.by_alias(view, *alias)?.map(|found| (found, None)));
+            let found =
+                self.by_alias(view, *alias)?.map_or_else(|| self.by_series(view, path), |found| Ok(Some(found)))?;
+            return Ok(found.map(|found| (found, None)));
         }
         for end in path.match_indices('/').map(|(at, _)| at).chain([path.len()]) {
             match self.material_at(view, &path[..end])? {
@@ -67,6 +72,17 @@ impl ValidShare {
 
     fn by_alias(&self, view: &dyn StateReader, alias: u64) -> Result<Option<Found>, StateError> {
         view.get_record::<MaterialsByAge>(&self.record.sequence_of(alias))?.map_or(Ok(None), |id| self.shared(view, id))
+    }
+
+    /// Returns the slide that appears under a series UID of its own. Of several, that is the largest. Policies hide these.
+    pub(crate) fn by_series(&self, view: &dyn StateReader, uid: &str) -> Result<Option<Found>, StateError> {
+        let mut copies = Vec::new();
+        if self.hide.is_nothing() {
+            for key in view.scan_keys::<MaterialsBySeries>(&key_encoding::text(uid), None).take(COPIES_OF_SERIES_MAX) {
+                copies.extend(self.shared(view, key?.1)?);
+            }
+        }
+        Ok(copies.into_iter().max_by_key(|(_, record)| record.size))
     }
 
     /// Returns the slides, the newest first, or only the one with this alias.

@@ -9,7 +9,11 @@ use microtome_proto::{MaterialId, material::Content, protocol};
 
 fn found_image(id: &MaterialId, shows_tissue: Option<bool>) -> Command {
     let shows_tissue = Vec::from_iter(shows_tissue.map(|shows| (id.clone(), shows)));
-    Command::RecordContents { contents: vec![(id.clone(), Content::Slide { barcode: None })], shows_tissue }
+    Command::RecordContents {
+        contents: vec![(id.clone(), Content::Slide { barcode: None })],
+        shows_tissue,
+        dicom: Vec::new(),
+    }
 }
 
 fn is_queued(world: &TestCluster, id: &MaterialId) -> bool {

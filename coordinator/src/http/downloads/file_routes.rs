@@ -17,7 +17,7 @@ use crate::{
 };
 use microtome_proto::{
     Code,
-    slide::{SlideDescription, SlideFileList},
+    slide::{DicomInstanceList, SlideDescription, SlideFileList},
 };
 use serde_json::json;
 
@@ -31,6 +31,8 @@ pub(crate) fn api_tag() -> ApiTag {
             slide_files(),
             slide_file(),
             slide_zip(),
+            dicom_instances(),
+            dicom_instance(),
             slide("/v1/materials/{id}/slide", "getSlide", "Describes the slide in a material"),
             slide("/tiles/{id}/tiles.json", "getTilesDescription", "Returns the same description under the tile path")
                 .handler(Requires::Material(Action::Read), redirects::tile)
@@ -119,6 +121,29 @@ fn slide_zip() -> Operation {
         .returns_bytes(206, "The requested range.", &["application/zip"])
         .returns_bytes(200, "The entire ZIP.", &["application/zip"]);
     with_ranges(operation).errors(SLIDE_ERRORS)
+}
+
+fn dicom_instances() -> Operation {
+    Operation::get(
+        "/v1/materials/{id}/dicom",
+        "listDicomInstances",
+        "Lists the DICOM instances of a slide of any format",
+    )
+    .handler(Requires::Material(Action::Read), redirects::material)
+    .with([material()])
+    .returns_json::<DicomInstanceList>(200, "The levels, the label and the overview.")
+    .on_nodes()
+    .errors(SLIDE_ERRORS)
+}
+
+fn dicom_instance() -> Operation {
+    let uid = SchemaRef::Inline(json!({ "type": "string", "pattern": "^[0-9][0-9.]*$" }));
+    Operation::get("/v1/materials/{id}/dicom/{uid}", "getDicomInstance", "Downloads an instance as a DICOM file")
+        .handler(Requires::Material(Action::Read), redirects::material_part)
+        .with([material(), Parameter::path("uid", "As listed.", uid, "2.25.1")])
+        .returns_bytes(200, "The original file, or one with JPEG frames.", &["application/dicom"])
+        .on_nodes()
+        .errors(SLIDE_ERRORS)
 }
 
 fn slide(path: &'static str, id: &'static str, summary: &'static str) -> Operation {

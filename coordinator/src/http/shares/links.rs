@@ -24,6 +24,7 @@ use microtome_proto::{
     media_type,
 };
 use microtome_server::{
+    Scheme, dicom,
     extract::{Json, Path},
     folder_index, redacted_errors,
 };
@@ -37,12 +38,13 @@ pub(in crate::http) async fn serve(
     Path((token, rest)): Path<(String, String)>,
     OriginalUri(uri): OriginalUri,
     method: Method,
+    scheme: Scheme,
     headers: HeaderMap,
 ) -> Result<Response, Problem> {
     let (link, representation) = SharedPath::parse(token, &rest)?;
     let share = valid_share(&app, &link).await?;
     if let Representation::DicomSearch(path) = representation {
-        return dicom_search::respond(&app, share, &link, path, &uri).await;
+        return Box::pin(dicom_search::respond(&app, share, &link, path, &uri, scheme, &headers)).await;
     }
     let is_bytes = representation == Representation::Bytes;
     let Some((shared, record)) = find(&app, &share, &link)? else {
@@ -52,6 +54,11 @@ pub(in crate::http) async fn serve(
             Err(link.not_found())
         };
     };
+    // A search must not restore a slide.
+    if matches!(representation, Representation::DicomSeries("instances" | "instances/")) && record.is_only_in_archive()
+    {
+        return Ok(dicom::respond(&[]));
+    }
     // Mounts send HEAD for every file of a folder, which must not restore archived ones. Only a node knows whether a file
     // can be redacted.
     let is_conditional = headers.contains_key(header::IF_MATCH) || headers.contains_key(header::IF_NONE_MATCH);

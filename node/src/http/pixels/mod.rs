@@ -2,6 +2,7 @@
 
 mod base_url;
 mod deep_zoom;
+mod dicom;
 mod fast_path;
 mod iiif;
 mod info;
@@ -23,8 +24,9 @@ use axum::{
     response::{IntoResponse as _, Response},
     routing::get,
 };
-use microtome_proto::{Code, MaterialId, Problem};
-use microtome_slide::{Selection, icc::ToSrgb};
+use bytes::Bytes;
+use microtome_proto::{Code, MaterialId, Problem, redaction::Redaction};
+use microtome_slide::{Selection, icc::ToSrgb, redaction};
 use serde::Deserialize;
 use std::sync::Arc;
 
@@ -39,6 +41,8 @@ pub(crate) fn routes() -> Router<Arc<Node>> {
         .route("/iiif/{version}/{id}/{region}/{size}/{rotation}/{picture}", get(iiif::image))
         .route("/regions/{id}", get(regions::region))
         .route("/v1/materials/{id}/slide", get(info::slide))
+        .route("/v1/materials/{id}/dicom", get(dicom::downloads::list))
+        .route("/v1/materials/{id}/dicom/{uid}", get(dicom::downloads::instance))
         .route("/v1/materials/{id}/icc", get(info::icc_profile))
         .route("/v1/materials/{id}/associated/{name}", get(info::associated))
 }
@@ -127,6 +131,11 @@ fn tile_name(text: &str) -> Option<(u32, u32, &str)> {
     let (position, suffix) = text.rsplit_once('.')?;
     let (column, row) = position.split_once('_')?;
     Some((number(column)?, number(row)?, suffix))
+}
+
+fn redact_tile(tile: Bytes, policy: Redaction) -> Bytes {
+    let redacted = (!policy.is_nothing()).then(|| redaction::without_comments(&tile));
+    redacted.flatten().map_or(tile, Bytes::from)
 }
 
 #[cfg(test)]

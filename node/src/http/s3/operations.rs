@@ -195,10 +195,11 @@ impl S3 for Operations {
     ) -> Reply<dto::CreateMultipartUploadOutput> {
         let session = Session::new(&self.0, &request, &request.input.bucket)?;
         let input = request.input;
-        input.checksum_algorithm.map(|name| Hasher::new(name.as_str())).transpose()?;
+        input.checksum_algorithm.as_ref().map(|name| Hasher::new(name.as_str())).transpose()?;
         let file = new_file(input.key.clone(), input.content_type, input.metadata);
         let upload_id = Some(session.call(S3Operation::BeginMultipart { file }).await?);
         reply(dto::CreateMultipartUploadOutput {
+            checksum_algorithm: input.checksum_algorithm,
             bucket: Some(input.bucket),
             key: Some(input.key),
             upload_id,

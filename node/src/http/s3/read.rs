@@ -5,7 +5,10 @@ use super::{
     session::{Session, error, time},
 };
 use crate::http::{replica_body, shared_bytes};
-use axum::{body::Body, http::HeaderName};
+use axum::{
+    body::Body,
+    http::{HeaderName, header},
+};
 use futures_util::stream;
 use microtome_proto::{
     Code, Problem,
@@ -83,7 +86,11 @@ impl Session {
             return Err(s3_error!(PreconditionFailed, "the object has been replaced"));
         }
         if if_none_match.map_or_else(|| modified_since.is_some_and(|since| !is_newer(since)), matches) {
-            Err(s3_error!(NotModified))
+            let mut unchanged = s3_error!(NotModified);
+            unchanged.set_headers(
+                format!("\"{}\"", object.etag).parse().into_iter().map(|etag| (header::ETAG, etag)).collect(),
+            );
+            Err(unchanged)
         } else {
             Ok(object)
         }

@@ -197,6 +197,10 @@ impl Session {
             s3s::S3ErrorCode::NotModified => s3_error!(PreconditionFailed, "the source has not been replaced"),
             _ => error,
         })?;
+        // Unlike a download, a copy does not tell that its range was cut.
+        if matches!(range, Some(RangeHeader::Int { last: Some(last), .. }) if last >= object.size) {
+            return Err(s3_error!(InvalidRange, "the source has only {} bytes", object.size));
+        }
         let (range, _) = select(&object, range, None)?;
         let body = s3s::Body::http_body_unsync(session.body(&object.shared, range.clone()).await?);
         Ok((object, Content { body, size: range.end - range.start, verifier: Verifier::default(), is_copy: true }))

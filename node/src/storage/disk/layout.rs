@@ -19,6 +19,7 @@ use std::{
 /// | `incoming/<id>/` | an upload or clone in progress: `file`, `leaves`, `incoming.json` |
 /// | | uploads add `tail.json`, small ones start with `reserved.json`, imports add `linked`, clones add `leaves.gathered` and `ranges.json` |
 /// | `journal/` | small replicas whose folders are not durable yet |
+/// | `dicom/` | received instances that are not part of a slide yet |
 /// | `runs/` | working folders of runs |
 /// | `packages/` | unpacked pipelines and container images |
 /// | `logs/` | output of run programs |
@@ -120,6 +121,11 @@ impl DataLayout {
     /// Folder of the journal's files.
     pub(crate) fn journal(&self) -> PathBuf {
         self.root.join("journal")
+    }
+
+    /// The inbox for DICOM.
+    pub(crate) fn dicom(&self) -> PathBuf {
+        self.root.join("dicom")
     }
 
     /// Working folders of runs. Emptied at startup.

@@ -55,6 +55,7 @@ pub fn config(folder: &Path, coordinator: &str) -> Config {
         reserve_bytes: Some(0),
         uploads_expire_after: None,
         checks: None,
+        dicom: Default::default(),
         archives: Default::default(),
         programs: ProgramSettings::default(),
         runs_max: 1,

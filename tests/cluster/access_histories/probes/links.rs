@@ -112,6 +112,7 @@ impl Probe<'_> {
             let metadata = get(&format!("{path}/metadata"), Allow).await;
             labels += usize::from(metadata.body.contains("\"LABEL\""));
             get(&format!("{path}/frames/1"), Allow).await;
+            get(&path, Allow).await;
             if metadata.body.contains("\"VOLUME\"") {
                 get(&format!("{path}/rendered"), Allow).await;
                 get(&format!("studies/{study}/metadata"), Allow).await;

@@ -1,85 +1,147 @@
-//! The pixels of DICOM instances: frames, which are always JPEG, and rendered images.
+//! `dicomweb/studies/UID/series/UID/…`: the instances of one slide.
 
-use super::{
-    CACHE, LinkRequest,
-    dicom_instances::{Content, Instance, JPEG_BASELINE},
-    not_found, redact_tile,
-};
+use super::{CACHE, LinkRequest, not_found, redact_tile};
 use crate::{
-    http::pixels::{ImageRequestError, bad_request, check_read, number},
-    node::Node,
-    pixels::{
-        Corners, ImageEncoding, ImageSpec, OpenedSlide, RegionFormat, RegionSpec, Resolution, Square, SquareFormat,
-        require_tissue,
+    http::{
+        pixels::{
+            ImageRequestError, bad_request, check_read,
+            dicom::{
+                converted::{Content, Instance, JPEG_BASELINE},
+                series::{Member, RESPONSE_LEN_MAX, Series},
+            },
+            number,
+        },
+        shared_bytes,
     },
+    node::Node,
+    pixels::{ImageEncoding, ImageSpec, OpenedSlide, require_tissue},
 };
 use axum::{
-    http::{HeaderMap, HeaderValue, Request, StatusCode, header},
+    http::{HeaderMap, Request, header},
     response::{IntoResponse as _, Response},
 };
 use bytes::Bytes;
+use futures_util::{StreamExt as _, stream};
 use microtome_proto::{
     Code, Problem,
-    internal::{Alias, Representation, SharedPath},
+    internal::{Alias, Representation, SharedPath, SlidePart},
     media_type,
 };
-use microtome_slide::{JpegColor, iiif};
-use std::sync::{Arc, LazyLock, atomic::Ordering};
+use microtome_server::dicom::{self, INSTANCE_TYPE, Multipart, Search, attributes as tag, require_accepted};
+use microtome_slide::{
+    JpegColor, Selection,
+    dicom::{EXPLICIT_SYNTAX, transfer_syntaxes},
+    iiif,
+};
+use std::{
+    cell::Cell,
+    sync::{Arc, LazyLock, atomic::Ordering},
+};
 
 const FRAMES_PER_REQUEST_MAX: usize = 1000;
-const RESPONSE_LEN_MAX: usize = 256 << 20;
 const RENDERED_SIDE_DEFAULT: u64 = 512;
 const RENDERED_SIDE_MAX: u64 = 4096;
 
-/// The texts around the parts of a `multipart/related` response.
-struct Multipart {
-    content_type: HeaderValue,
-    part_start: String,
-    end: String,
-}
+static FRAMES: LazyLock<Multipart> = LazyLock::new(|| Multipart::new("image/jpeg", Some(JPEG_BASELINE)));
 
-static FRAMES: LazyLock<Multipart> =
-    LazyLock::new(|| Multipart::new("image/jpeg", &format!("; transfer-syntax={JPEG_BASELINE}")));
-
-impl Multipart {
-    fn new(media_type: &str, parameters: &str) -> Self {
-        // Clients find the parts by searching for it.
-        let boundary = format!("{:032x}", rand::random::<u128>());
-        let content_type =
-            HeaderValue::try_from(format!("multipart/related; type=\"{media_type}\"; boundary={boundary}"));
-        Self {
-            content_type: content_type.unwrap_or(HeaderValue::from_static("multipart/related")),
-            part_start: format!("--{boundary}\r\nContent-Type: {media_type}{parameters}\r\n\r\n"),
-            end: format!("--{boundary}--"),
+pub(super) async fn respond(context: LinkRequest<'_>, rest: &str) -> Result<Response, ImageRequestError> {
+    let (shared, opened) = (context.shared, &context.open(&Selection::default()).await?);
+    let own_uid = opened.slide.dicom_instances().first().map(|file| file.text(tag::SeriesInstanceUID.number()));
+    let is_original = shared.hide.is_nothing() && own_uid.as_ref() == Some(&context.link.path);
+    let series = Arc::new(Series {
+        engine: Arc::clone(&context.node.pixels),
+        opened: Arc::clone(opened),
+        names: shared.into(),
+        is_original,
+    });
+    let missing = || not_found(&format!("DICOMweb resource '{rest}'"));
+    let bulk_data = |bytes| {
+        Ok(Multipart::new(media_type::UNKNOWN, None)
+            .respond(&[check_read::<Option<Bytes>>(opened.blob(), bytes)?.ok_or_else(missing)?]))
+    };
+    match rest.trim_end_matches('/').split('/').collect::<Vec<_>>()[..] {
+        [""] => files(context, &series, series.members()).await,
+        ["instances"] => {
+            let summaries = series.members().into_iter().map(|member| series.summary(member));
+            Ok(dicom::respond(&Search::parse(&context.request.uri)?.page(summaries)))
         }
-    }
-
-    fn body(&self, parts: &[Bytes]) -> Bytes {
-        let pieces = parts.iter().flat_map(|part| [self.part_start.as_bytes(), part, b"\r\n"]);
-        pieces.chain([self.end.as_bytes()]).collect::<Vec<_>>().concat().into()
-    }
-
-    fn respond(&self, parts: &[Bytes]) -> Response {
-        ([(header::CONTENT_TYPE, self.content_type.clone())], self.body(parts)).into_response()
+        ["instances", uid] => files(context, &series, vec![series.find(uid)?]).await,
+        ["metadata"] => metadata(context, &series, series.members(), false).await,
+        // wsidicom asks for single instances, and does not follow the URL of a profile.
+        ["instances", uid, "metadata"] => metadata(context, &series, vec![series.find(uid)?], true).await,
+        ["instances", uid, "frames", list] => frames(context, &series, series.find(uid)?, list).await,
+        ["instances", uid, "bulk", at, len] => {
+            let (at, len) = number(at).zip(number(len)).ok_or_else(missing)?;
+            context.record_part(SlidePart::Metadata);
+            bulk_data(series.bulk_data(series.find(uid)?, at, len).await)
+        }
+        ["icc"] => bulk_data(context.node.pixels.icc_profile(opened).await.map(|profile| profile.map(Bytes::from))),
+        ["rendered" | "thumbnail"] => rendered(context, opened, None).await,
+        ["instances", uid, "rendered" | "thumbnail"] | ["instances", uid, "frames", "1", "thumbnail"] => {
+            rendered(context, opened, series.associated_name(series.find(uid)?)).await
+        }
+        _ => Err(missing()),
     }
 }
 
-pub(super) async fn frames(
+async fn metadata(
     context: LinkRequest<'_>,
-    opened: &Arc<OpenedSlide>,
-    instance: Instance,
+    series: &Series,
+    members: Vec<Member>,
+    is_inline: bool,
+) -> Result<Response, ImageRequestError> {
+    let (study, _) = context.request.uri.path().split_once("/series/").unwrap_or_default();
+    let url = format!("{}{study}/series/{}", context.base_url(), context.link.path);
+    Ok((dicom::JSON_HEADERS, check_read(series.opened.blob(), series.metadata(members, &url, is_inline).await)?)
+        .into_response())
+}
+
+async fn files(
+    context: LinkRequest<'_>,
+    series: &Arc<Series>,
+    members: Vec<Member>,
+) -> Result<Response, ImageRequestError> {
+    let (LinkRequest { node, link, shared, request }, owner) = (context, Arc::clone(series));
+    for member in &members {
+        require_accepted(&request.headers, INSTANCE_TYPE, &series.transfer_syntax(*member))?;
+    }
+    let is_plain = request
+        .headers
+        .get(header::ACCEPT)
+        .is_some_and(|accept| accept.as_bytes().starts_with(INSTANCE_TYPE.as_bytes()));
+    let response = match members[..] {
+        [only] if is_plain => {
+            ([(header::CONTENT_TYPE, INSTANCE_TYPE)], check_read(series.opened.blob(), owner.file(only).await)?)
+                .into_response()
+        }
+        _ => Multipart::new(INSTANCE_TYPE, None)
+            .stream(stream::iter(members).then(move |member| Arc::clone(&owner).file(member))),
+    };
+    Ok(shared_bytes::download_by_link(node, link, shared, request, response))
+}
+
+async fn frames(
+    context: LinkRequest<'_>,
+    series: &Series,
+    member: Member,
     list: &str,
 ) -> Result<Response, ImageRequestError> {
-    if !accepts_jpeg(&context.request.headers) {
-        return Err(not_acceptable(&format!("frames have the transfer syntax {JPEG_BASELINE}")).into());
-    }
+    let stored = series.transfer_syntax(member);
+    let (syntax, media_type) =
+        transfer_syntaxes().find(|(uid, _)| *uid == stored).unwrap_or((EXPLICIT_SYNTAX, media_type::UNKNOWN));
+    // Uncompressed frames are the same in all syntaxes.
+    let is_accepted = |syntax| require_accepted(&context.request.headers, media_type, syntax);
+    let syntax = if media_type == media_type::UNKNOWN && is_accepted(EXPLICIT_SYNTAX).is_ok() {
+        EXPLICIT_SYNTAX
+    } else {
+        syntax
+    };
+    is_accepted(syntax)?;
     let (mut parts, mut len) = (Vec::new(), 0);
     for text in list.split(',') {
-        let (column, row) = number(text)
-            .and_then(|frame| instance.position(frame))
-            .ok_or_else(|| not_found(&format!("frame '{text}'")))?;
-        let frame = frame(context, opened, instance, column, row).await?;
-        len += frame.len();
+        let frame = check_read(series.opened.blob(), series.frame(member, number(text).unwrap_or(0)).await)?;
+        let frame = frame.ok_or_else(|| not_found(&format!("frame '{text}'")))?;
+        len += frame.len() as u64;
         parts.push(frame);
         if parts.len() > FRAMES_PER_REQUEST_MAX || len > RESPONSE_LEN_MAX {
             let detail =
@@ -87,42 +149,16 @@ pub(super) async fn frames(
             return Err(Problem::new(Code::TooLarge, detail).into());
         }
     }
+    match series.associated_name(member) {
+        Some(name) => context.record_part(SlidePart::of_image(name)),
+        None => context.record_viewing(),
+    }
     context.node.tiles_served.fetch_add(parts.len() as u64, Ordering::Relaxed);
-    Ok(FRAMES.respond(&parts))
-}
-
-async fn frame(
-    context: LinkRequest<'_>,
-    opened: &Arc<OpenedSlide>,
-    instance: Instance,
-    column: u32,
-    row: u32,
-) -> Result<Bytes, ImageRequestError> {
-    let image = match instance.content {
-        Content::Tiles(level) => {
-            match check_read(opened.blob(), context.node.pixels.native(opened, level, column, row).await)? {
-                Some(tile) if has_three_samples(&tile) => {
-                    context.record_viewing();
-                    return Ok(redact_tile(tile, context.shared.hide));
-                }
-                _ => ImageSpec::Tile { level, column, row },
-            }
-        }
-        Content::Squares(level) => ImageSpec::Square(Square { level, column, row, format: SquareFormat::Jpeg }),
-        Content::Associated(name) => ImageSpec::Associated { name: name.to_owned(), format: ImageEncoding::Jpeg },
-        Content::Thumbnail => {
-            let (level, (width, height)) =
-                (opened.slide.levels().len() - 1, (instance.size.0 as u32, instance.size.1 as u32));
-            ImageSpec::Region(RegionSpec {
-                corners: Corners::One((0, 0)),
-                resolution: Resolution::Level(level),
-                width,
-                height,
-                format: RegionFormat::Image(ImageEncoding::Jpeg),
-            })
-        }
-    };
-    context.render(opened, image).await
+    Ok(if syntax == JPEG_BASELINE {
+        FRAMES.respond(&parts)
+    } else {
+        Multipart::new(media_type, Some(syntax)).respond(&parts)
+    })
 }
 
 /// For the fast path: returns the headers and body for one frame, if its link is cached and its tile is in memory.
@@ -132,56 +168,34 @@ pub(in crate::http::pixels) fn try_native_frame<B>(node: &Node, request: &Reques
         return None;
     };
     let (uid, frame) = rest.strip_prefix("instances/")?.split_once("/frames/")?;
-    let ((_, object), frame, shared) = (Alias::of_uid(uid)?, number(frame)?, node.grants.cached_link(&link)?);
+    let ((alias, object), frame, shared) = (Alias::of_uid(uid)?, number(frame)?, node.grants.cached_link(&link)?);
     let id = shared.material.as_str();
     // The router records the first frame of a viewing.
-    if !accepts_jpeg(request.headers()) || !node.accesses.has_viewing(id, shared.share.as_str()) {
+    if alias != shared.alias
+        || require_accepted(request.headers(), "image/jpeg", JPEG_BASELINE).is_err()
+        || !node.accesses.has_viewing(id, shared.share.as_str())
+    {
         return None;
     }
+    let color = Cell::new(JpegColor::Grey);
     let position = |opened: &OpenedSlide| {
         require_tissue(&opened.slide, shared.hide).ok()?;
-        let instance = Instance::find(&opened.slide, &shared, object)?;
+        let instance = Instance::find(&opened.slide, shared.hide, object)?;
         let (Content::Tiles(level), (column, row)) = (instance.content, instance.position(frame)?) else { return None };
+        color.set(*opened.native_colors[level].get().filter(|color| **color != JpegColor::Grey)?);
         Some((level, column, row))
     };
     let (tile, _) = node.pixels.try_native(id, || node.transfers.readable(&shared.material), position)?;
     let headers =
         HeaderMap::from_iter([(header::CONTENT_TYPE, FRAMES.content_type.clone()), (header::CACHE_CONTROL, CACHE)]);
-    has_three_samples(&tile).then(|| (headers, FRAMES.body(&[redact_tile(tile, shared.hide)])))
-}
-
-fn has_three_samples(tile: &[u8]) -> bool {
-    matches!(JpegColor::of(tile), Some(JpegColor::Rgb | JpegColor::YCbCr))
-}
-
-/// Clients take 406 as the sign to try their next transfer syntax.
-fn accepts_jpeg(headers: &HeaderMap) -> bool {
-    let Some(accept) = headers.get(header::ACCEPT).and_then(|accept| accept.to_str().ok()) else { return true };
-    accept.split(',').any(|range| match range.split_once("transfer-syntax=") {
-        Some((_, syntax)) => {
-            [JPEG_BASELINE, "*"].contains(&syntax.split(';').next().unwrap_or_default().trim_matches(['"', ' ']))
-        }
-        None => !range.contains("image/") || range.contains("image/jpeg") || range.contains("image/*"),
-    })
-}
-
-pub(super) fn not_acceptable(detail: &str) -> Problem {
-    Problem { status: StatusCode::NOT_ACCEPTABLE.as_u16(), ..Problem::new(Code::UnsupportedMediaType, detail) }
-}
-
-pub(super) async fn profile(
-    context: LinkRequest<'_>,
-    opened: &Arc<OpenedSlide>,
-) -> Result<Response, ImageRequestError> {
-    let profile = check_read(opened.blob(), context.node.pixels.icc_profile(opened).await)?;
-    Ok(Multipart::new(media_type::UNKNOWN, "").respond(&[profile.ok_or_else(|| not_found("ICC profile"))?.into()]))
+    (JpegColor::of(&tile) == Some(color.get())).then(|| (headers, FRAMES.body(&[redact_tile(tile, shared.hide)])))
 }
 
 /// Renders an associated image in its own size, or the whole slide within the `viewport`.
-pub(super) async fn rendered(
+async fn rendered(
     context: LinkRequest<'_>,
     opened: &Arc<OpenedSlide>,
-    instance: Option<Instance>,
+    associated: Option<&str>,
 ) -> Result<Response, ImageRequestError> {
     let accept =
         context.request.headers.get(header::ACCEPT).and_then(|accept| accept.to_str().ok()).unwrap_or_default();
@@ -190,7 +204,7 @@ pub(super) async fn rendered(
     } else {
         ImageEncoding::Jpeg
     };
-    let image = if let Some(Content::Associated(name)) = instance.map(|instance| instance.content) {
+    let image = if let Some(name) = associated {
         ImageSpec::Associated { name: name.to_owned(), format }
     } else {
         let viewport = context

@@ -1,14 +1,13 @@
 //! The slides behind share links in all forms but their bytes.
 
-mod dicom_frames;
-mod dicom_instances;
+mod dicomweb;
 mod references;
 mod slide_api;
 mod zarr;
 
-pub(super) use dicom_frames::try_native_frame;
+pub(super) use dicomweb::try_native_frame;
 
-use super::{ImageRequestError, check_read, open_slide, reply, require_replica};
+use super::{ImageRequestError, check_read, open_slide, redact_tile, reply, require_replica};
 use crate::{
     http::shared_bytes::{record_access, record_part},
     node::Node,
@@ -22,10 +21,9 @@ use bytes::Bytes;
 use microtome_proto::{
     Code, Problem,
     internal::{AccessKind, Representation, SharedMaterial, SharedPath, SlidePart},
-    redaction::Redaction,
 };
-use microtome_server::{ClientAddresses, Scheme};
-use microtome_slide::{Selection, redaction};
+use microtome_server::{ClientAddresses, Scheme, dicom::FOR_PLAIN_HTTP};
+use microtome_slide::Selection;
 use std::sync::Arc;
 
 /// Short, so that browsers obey a revocation or a new policy within a minute.
@@ -45,7 +43,7 @@ pub(in crate::http) async fn respond(context: LinkRequest<'_>, representation: R
         Representation::References => references::respond(context).await,
         Representation::Slide(rest) => slide_api::respond(context, rest).await,
         Representation::Zarr(version, key) => zarr::respond(context, version, key).await,
-        Representation::DicomSeries(rest) => dicom_instances::respond(context, rest).await,
+        Representation::DicomSeries(rest) => dicomweb::respond(context, rest).await,
         Representation::Bytes | Representation::DicomSearch(_) => Err(context.link.not_found().into()),
     };
     let result = result.map(|mut response| {
@@ -91,16 +89,12 @@ impl LinkRequest<'_> {
 
     /// Returns this node's address for the client. The `Host` header of dicomweb-client lacks the port.
     fn base_url(self) -> String {
-        let (node, scheme) = (&self.node, Scheme::of(&self.request.extensions));
+        let (node, is_plain) = (&self.node, self.request.uri.query() == Some(FOR_PLAIN_HTTP));
+        let scheme = if is_plain { Scheme::Http } else { Scheme::of(&self.request.extensions) };
         ClientAddresses { scheme, public: node.store.locator.public_urls(), contacted: None }
             .address(&node.store.url)
             .into_owned()
     }
-}
-
-fn redact_tile(tile: Bytes, policy: Redaction) -> Bytes {
-    let redacted = (!policy.is_nothing()).then(|| redaction::without_comments(&tile));
-    redacted.flatten().map_or(tile, Bytes::from)
 }
 
 fn not_found(what: &str) -> ImageRequestError {

@@ -1,0 +1,206 @@
+//! Uploads a series from the inbox as one slide, together with the instances that have arrived earlier.
+
+use super::inbox::{Destination, Inbox, WaitingSeries, instances_in};
+use crate::{pixels::BlockingReader, spawn_helpers::blocking};
+use anyhow::{Context as _, ensure};
+use futures_util::{StreamExt as _, stream::FuturesUnordered};
+use microtome_client::{Client, ClientError, Source};
+use microtome_proto::{
+    hold::Hold,
+    limits::PAGE_ITEMS_MAX,
+    material::{CreateMaterial, Material, MaterialState},
+    media_type,
+    space::FilesQuery,
+};
+use microtome_slide::{FileSource, ReadAt, Slide, SlideArchive, SlideError, ZipOfFiles};
+use std::{
+    collections::{BTreeMap, HashSet},
+    io,
+    path::{Path, PathBuf},
+    sync::Arc,
+    time::{Duration, Instant},
+};
+
+pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(250);
+const CONCURRENT_UPLOADS: usize = 2;
+/// After this, a series that does not open is stored as it is, so that it has replicas.
+const INCOMPLETE_WAIT: Duration = Duration::from_secs(3600);
+const RETRY_PAUSE_MIN: Duration = Duration::from_secs(2);
+const RETRY_PAUSE_MAX: Duration = Duration::from_secs(1800);
+const CONFIRMATION_TIMEOUT: Duration = Duration::from_secs(60);
+const CLEANING_INTERVAL: Duration = Duration::from_secs(86_400);
+
+type Files = BTreeMap<String, Arc<dyn ReadAt>>;
+
+/// Runs until the node stops.
+pub(crate) async fn publish_settled(inbox: Arc<Inbox>) {
+    let (mut uploads, mut busy) = (FuturesUnordered::new(), HashSet::new());
+    let mut cleaning = tokio::time::interval(CLEANING_INTERVAL);
+    while !inbox.config.senders.is_empty() || !inbox.waiting.lock().is_empty() {
+        if let Some((folder, series)) = next_due(&inbox, &busy).filter(|_| busy.len() < CONCURRENT_UPLOADS) {
+            busy.insert(folder.clone());
+            uploads.push(Box::pin(attempt(&inbox, folder, series)));
+        }
+        tokio::select! {
+            Some(folder) = uploads.next() => drop(busy.remove(&folder)),
+            _ = cleaning.tick() => {
+                let inbox = Arc::clone(&inbox);
+                tokio::task::spawn_blocking(move || inbox.remove_old_receipts());
+            }
+            () = tokio::time::sleep(POLL_INTERVAL) => {}
+            () = inbox.store.stop.cancelled() => return,
+        }
+    }
+}
+
+fn next_due(inbox: &Inbox, busy: &HashSet<PathBuf>) -> Option<(PathBuf, WaitingSeries)> {
+    let (arriving, now): (HashSet<_>, _) = (inbox.arriving.lock().values().cloned().collect(), Instant::now());
+    let waiting = inbox.waiting.lock();
+    let due = waiting.iter().filter(|(folder, series)| {
+        series.due_at <= now && !busy.contains(*folder) && !arriving.contains(&series.destination.series)
+    });
+    due.min_by_key(|(_, series)| series.due_at).map(|(folder, series)| (folder.clone(), series.clone()))
+}
+
+async fn attempt(inbox: &Arc<Inbox>, folder: PathBuf, series: WaitingSeries) -> PathBuf {
+    let waited = series.changed_at.elapsed();
+    if let Err(error) = Box::pin(publish(inbox, &folder, &series.destination, waited)).await {
+        let Destination { series: uid, sender, .. } = &series.destination;
+        tracing::warn!(series = uid, sender, error = format!("{error:#}"), "cannot store a DICOM series; will retry");
+        if let Some(current) =
+            inbox.waiting.lock().get_mut(&folder).filter(|current| current.changed_at == series.changed_at)
+        {
+            current.fault = Some(format!("Series {uid} from {sender} waits in {}: {error:#}", folder.display()));
+            current.due_at = Instant::now() + (waited / 4).clamp(RETRY_PAUSE_MIN, RETRY_PAUSE_MAX);
+        }
+    }
+    folder
+}
+
+/// Returns the number and the material of the most complete slide of a series.
+pub(super) async fn stored_slide(client: &Client, to: &Destination) -> Result<Option<(u32, Material)>, ClientError> {
+    let query =
+        FilesQuery { prefix: Some(to.key_prefix.clone()), limit: Some(PAGE_ITEMS_MAX), ..FilesQuery::default() };
+    let number = |key: &str| key.strip_prefix(&to.key_prefix)?.strip_suffix(".zip")?.parse::<u16>().ok();
+    match client
+        .files(&to.space, &query)
+        .await?
+        .items
+        .into_iter()
+        .filter_map(|file| Some((number(&file.key)?, file.material)))
+        .max()
+    {
+        Some((number, id)) => Ok(Some((number.into(), client.material(&id).await?))),
+        None => Ok(None),
+    }
+}
+
+async fn publish(inbox: &Arc<Inbox>, folder: &Path, to: &Destination, waited: Duration) -> anyhow::Result<()> {
+    let (client, owned) = (&inbox.store.client, folder.to_owned());
+    let open = |path: PathBuf| {
+        Ok((
+            path.file_name().unwrap_or_default().to_string_lossy().into_owned(),
+            Arc::new(FileSource::open(path)?) as _,
+        ))
+    };
+    let mut files: Files = blocking(move || instances_in(&owned)?.into_iter().map(open).collect()).await?;
+    let paths: Vec<_> = files.keys().map(|name| folder.join(name)).collect();
+    let earlier = stored_slide(client, to).await?;
+    if let Some((_, material)) = &earlier {
+        for stored in client.slide_files(&material.id).await?.files {
+            files.remove(&stored.path);
+        }
+        if !files.is_empty() {
+            files.extend(Box::pin(files_of(inbox, material)).await?);
+        }
+    }
+    if !files.is_empty() {
+        let zip = || ZipOfFiles::new(files.clone().into_iter().collect());
+        let source = Arc::new(zip().without_checksums());
+        let opens = match blocking(move || Ok(Slide::open(source).map(drop))).await? {
+            Err(error @ SlideError::Damaged(_)) if waited < INCOMPLETE_WAIT => return Err(error.into()),
+            opened => opened.is_ok(),
+        };
+        // Replacing a slide would lose its annotations, whose coordinates a finer level changes anyway.
+        let (number, replaced) = match earlier {
+            Some((number, old))
+                if opens && old.hold == Hold::default() && client.all_annotations(&old.id).await?.is_empty() =>
+            {
+                (number, old.blake3)
+            }
+            Some((number, _)) => (number + 1, None),
+            None => (1, None),
+        };
+        Box::pin(upload(client, to, format!("{}{number}.zip", to.key_prefix), replaced, zip())).await?;
+    }
+    let (inbox, folder) = (Arc::clone(inbox), folder.to_owned());
+    Ok(blocking(move || inbox.remove(&folder, &paths)).await?)
+}
+
+async fn files_of(inbox: &Inbox, material: &Material) -> anyhow::Result<Vec<(String, Arc<dyn ReadAt>)>> {
+    let source: Arc<dyn ReadAt> = if let Some(blob) = inbox.store.blobs.get(&material.id) {
+        Arc::new(BlockingReader(blob))
+    } else {
+        let (path, _room) = (inbox.partial_file(material.id.as_str()), inbox.store.space.try_reserve(material.size)?);
+        inbox.store.client.download(material, &path, &|_| {}).await?;
+        // The file lasts while it is open.
+        Arc::new(
+            blocking(move || FileSource::open(&path).and_then(|file| std::fs::remove_file(path).map(|()| file)))
+                .await?,
+        )
+    };
+    Ok(blocking(move || Ok(SlideArchive::open(&*source).map(|archive| archive.open_files(&source)))).await??)
+}
+
+/// Fails if another node has stored a part of the series meanwhile, so that the next attempt includes it.
+async fn upload(
+    client: &Client,
+    to: &Destination,
+    key: String,
+    replaced: Option<String>,
+    zip: ZipOfFiles,
+) -> anyhow::Result<()> {
+    let request = CreateMaterial {
+        name: to.name.clone(),
+        size: zip.len(),
+        media_type: Some(media_type::SLIDE_ZIP.to_owned()),
+        space: Some(to.space.clone()),
+        key: Some(key.clone()),
+        ..CreateMaterial::default()
+    };
+    let material = client.create_material_for(&format!("DICOM {}", to.sender), &request, replaced.as_deref()).await?;
+    if let Err(error) = client.upload(&material, Arc::new(SeriesSource(zip)), &|_| {}).await {
+        if client.material(&material.id).await.is_ok_and(|current| current.state == MaterialState::Receiving) {
+            client.delete_material(&material.id).await?;
+        }
+        return Err(error.into());
+    }
+    let start = Instant::now();
+    while client.file_under(&to.space, &key).await?.is_none_or(|file| file.material != material.id) {
+        let state = client.material(&material.id).await.context("its upload was rejected")?.state;
+        ensure!(
+            state != MaterialState::Deleting && start.elapsed() < CONFIRMATION_TIMEOUT,
+            "its upload is not confirmed"
+        );
+        tokio::time::sleep(POLL_INTERVAL).await;
+    }
+    tracing::info!(material = %material.id, sender = to.sender, "stored a DICOM series");
+    Ok(())
+}
+
+struct SeriesSource(ZipOfFiles);
+
+impl Source for SeriesSource {
+    fn name(&self) -> String {
+        "the DICOM series".to_owned()
+    }
+
+    fn size(&self) -> u64 {
+        self.0.len()
+    }
+
+    fn read_at(&self, buf: &mut [u8], offset: u64) -> io::Result<usize> {
+        let len = self.size().saturating_sub(offset).min(buf.len() as u64) as usize;
+        self.0.read_exact_at(&mut buf[..len], offset.min(self.size())).map(|()| len)
+    }
+}

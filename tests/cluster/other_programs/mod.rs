@@ -1,0 +1,53 @@
+//! Runs the pytest files of this folder, which try formats and protocols with other people's programs.
+
+use super::{has_python, python};
+use std::process::Command;
+use test_requirements::has_program;
+
+const PACKAGES: [&str; 12] = [
+    "awscrt==0.38.3",
+    "boto3==1.45.8",
+    "highdicom==0.28.2",
+    "imagecodecs==2026.3.6",
+    "openslide-bin==4.0.1.2",
+    "openslide-python==1.4.7",
+    "pydicom==3.0.2",
+    "pynetdicom==3.0.4",
+    "pytest==9.2.0",
+    "tifffile==2026.3.3",
+    "wsidicom==0.36.1",
+    "zarr==3.1.6",
+];
+
+fn pytest(file: &str, programs: &[&str]) {
+    if !has_python() || !programs.iter().all(|program| has_program(program)) {
+        return;
+    }
+    let (mut command, folder) = (Command::new(python::venv(&PACKAGES).unwrap()), tempfile::tempdir().unwrap());
+    command
+        .args(["-B", "-m", "pytest", "-q", "--tb=short", "-p", "no:cacheprovider", file, "--basetemp"])
+        .arg(folder.path());
+    command.current_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/cluster/other_programs"));
+    let output = command.env("MICROTOME", env!("CARGO_BIN_EXE_microtome")).output().unwrap();
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&[output.stdout, output.stderr].concat()));
+}
+
+#[test]
+fn slides_of_other_writers_have_their_pixels() {
+    pytest("test_other_writers.py", &["OrthancWSIDicomizer", "vips"]);
+}
+
+#[test]
+fn dicom_goes_out() {
+    pytest("test_dicom_out.py", &["dciodvfy", "/usr/sbin/Orthanc"]);
+}
+
+#[test]
+fn dicom_comes_in() {
+    pytest("test_dicom_in.py", &["storescu", "/usr/sbin/Orthanc"]);
+}
+
+#[test]
+fn other_protocols_follow_their_specifications() {
+    pytest("test_specifications.py", &["bwrap", "openssl"]);
+}

@@ -1,0 +1,108 @@
+"""Starts a cluster with authentication, and Orthanc."""
+
+import contextlib
+import json
+import os
+import random
+import socket
+import subprocess
+import time
+
+import requests
+
+
+def free_port():
+    """Below the ports of the Rust tests and of outgoing connections, so that it is still free after a restart."""
+    while True:
+        with socket.socket() as probe, contextlib.suppress(OSError):
+            probe.bind(("127.0.0.1", random.randrange(2048, 7000)))
+            return probe.getsockname()[1]
+
+
+def eventually(poll):
+    deadline = time.monotonic() + 120
+    while time.monotonic() < deadline:
+        with contextlib.suppress(requests.ConnectionError):
+            if found := poll():
+                return found
+        time.sleep(0.1)
+    raise TimeoutError
+
+
+class Cluster:
+    def __init__(self, folder, settings="", nodes=1, **environment):
+        self.folder, self.url, self.processes = folder, f"http://127.0.0.1:{free_port()}", {}
+        self.ports = [(free_port(), free_port()) for _ in range(nodes)]
+        self.has_dicom = "dicom" in settings
+        own = f'[cluster]\nheartbeat_ms = 200\npopulation = {nodes}\n[[coordinators]]\nid = 1\nurl = "{self.url}"\n[auth]\nsecret = "{os.urandom(20).hex()}"\n'
+        (folder / "cluster.toml").write_text(own + settings)
+        self.environment = os.environ | environment | {
+            "MICROTOME_CONFIG": str(folder / "cluster.toml"), "MICROTOME_SERVER": self.url, "MICROTOME_NODE_RESERVE": "16 MiB", "HOME": str(folder),
+        }
+        self.token = self.environment["MICROTOME_TOKEN"] = self.run("cluster", "token")
+
+    def __enter__(self):
+        with contextlib.ExitStack() as on_failure:
+            on_failure.push(self)
+            self.start("coordinator", "coordinators", "serve", "--id", "1")
+            for node in range(len(self.ports)):
+                self.start_node(node)
+            on_failure.pop_all()
+        return self
+
+    def __exit__(self, *_):
+        for name in list(self.processes):
+            self.kill(name)
+            print(name, (self.folder / f"{name}.log").read_text()[-3000:])
+
+    def start(self, name, *words, **environment):
+        with open(self.folder / f"{name}.log", "a") as log:
+            command = [os.environ["MICROTOME"], *words, "--data-dir", self.folder / str(name)]
+            self.processes[name] = subprocess.Popen(command, env=self.environment | environment, stdout=log, stderr=log)
+
+    def start_node(self, node, **environment):
+        http, dicom = (f"127.0.0.1:{port}" for port in self.ports[node])
+        self.start(node, "nodes", "serve", "--name", f"node-{node}", "--listen", http, MICROTOME_DICOM_LISTEN=dicom * self.has_dicom, **environment)
+        eventually(lambda: requests.get(f"http://{http}/readyz").ok)
+
+    def kill(self, name):
+        self.processes[name].kill()
+        self.processes.pop(name).wait()
+
+    def run(self, *words, check=True):
+        done = subprocess.run([os.environ["MICROTOME"], *map(str, words)], env=self.environment, cwd=self.folder, capture_output=True, text=True)
+        assert done.returncode == 0 or not check, done.stderr
+        return done.stdout.strip()
+
+    def json(self, *words):
+        return json.loads(self.run(*words, "--json"))
+
+    def request(self, path, method="GET", token=None, **more):
+        return requests.request(method, self.url + path, headers={"Authorization": f"Bearer {token or self.token}"}, **more)
+
+    def files(self, space, prefix=""):
+        return self.request(f"/v1/spaces/{space}/files", params={"prefix": prefix}).json()["items"]
+
+    def put(self, path, *flags):
+        """Returns the id once the file has been inspected."""
+        material = self.json("put", path, *flags)["id"]
+        eventually(lambda: self.request(f"/v1/materials/{material}").json().get("content"))
+        return material
+
+    def dicomweb(self, *target):
+        return self.json("shares", "add", *target)["url"].replace("/files/", "/dicomweb")
+
+
+@contextlib.contextmanager
+def orthanc(folder, **settings):
+    """Yields the address of its REST API."""
+    port = free_port()
+    plugins = ["/usr/share/orthanc/plugins/libOrthancDicomWeb.so"]
+    own = dict(HttpPort=port, DicomServerEnabled="DicomPort" in settings, StorageDirectory=str(folder / "orthanc"), Plugins=plugins)
+    (folder / "orthanc.json").write_text(json.dumps(own | settings))
+    with subprocess.Popen(["/usr/sbin/Orthanc", folder / "orthanc.json"]) as process:
+        try:
+            eventually(lambda: requests.get(f"http://127.0.0.1:{port}/system").ok)
+            yield f"http://127.0.0.1:{port}"
+        finally:
+            process.kill()
