@@ -75,9 +75,10 @@ async fn every_route_is_described() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     let routes: BTreeSet<_> = SOURCES.iter().flat_map(|folder| routes(&root.join(folder))).collect();
     assert!(routes.len() > 20, "{routes:?}");
-    // OpenStack specifies the Swift API.
+    // OpenStack specifies the Swift API, and DICOM STOW-RS.
     for route in routes.iter().filter(|route| {
-        !route.starts_with("/internal/") && !route.starts_with("/swift/") && !PAGES.contains(&route.as_str())
+        !["/internal/", "/swift/", "/dicomweb/"].iter().any(|start| route.starts_with(start))
+            && !PAGES.contains(&route.as_str())
     }) {
         assert!(paths.iter().any(|path| matches_route(path, route)), "{route} is served and not described");
     }

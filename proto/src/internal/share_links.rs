@@ -172,7 +172,7 @@ mod tests {
             ("slides/a/-/b.svs/-/tiles/0/1_2.jpg", "a/-/b.svs", None, Representation::Slide("tiles/0/1_2.jpg")),
             ("zarr3/a.zarr/b.svs.zarr/0/c/0", "a.zarr/b.svs", None, Representation::Zarr(ZarrVersion::V3, "0/c/0")),
             ("dicomweb/studies/1/series", "", None, Representation::DicomSearch("studies/1/series")),
-            (&frame, "", Some(alias.slide), Representation::DicomSeries("instances/2/frames/3")),
+            (&frame, &alias.uid(2), Some(alias.slide), Representation::DicomSeries("instances/2/frames/3")),
         ] {
             let (link, parsed) = SharedPath::parse(String::new(), rest).unwrap();
             assert_eq!((&*link.path, link.alias, parsed), (path, slide, representation));

@@ -73,7 +73,9 @@ impl<R: Read> Read for DirectoryReader<'_, R> {
 
 impl<R: Seek> Seek for DirectoryReader<'_, R> {
     fn seek(&mut self, to: SeekFrom) -> io::Result<u64> {
-        self.reader.seek(to)
+        // The library seeks to where it is after each entry, which would empty the buffer.
+        let at = self.reader.stream_position()?;
+        if to == SeekFrom::Start(at) { Ok(at) } else { self.reader.seek(to) }
     }
 
     fn stream_position(&mut self) -> io::Result<u64> {

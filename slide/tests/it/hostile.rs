@@ -220,7 +220,8 @@ fn implausible_tile_offsets_and_sizes_are_rejected() {
             let sof = tile.windows(2).position(|marker| marker == [0xff, 0xc0]).unwrap();
             tile[sof + 5..sof + 9].copy_from_slice(&[16, 0, 16, 0]);
         }
-        assert_rejected(&FILE.write(&[image]), "cannot hold");
+        // A blank WebP of any size has a few bytes.
+        assert_rejected(&FILE.write(&[image]), if compression == WEBP { "webp data" } else { "cannot hold" });
     }
 }
 

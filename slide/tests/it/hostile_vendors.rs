@@ -43,7 +43,7 @@ fn scn(images: usize, levels: usize) -> Vec<u8> {
 #[test]
 fn an_scn_with_too_many_images_is_rejected() {
     for (images, levels, part) in
-        [(1, 20_000, "20000 levels"), (600, 2, "600 brightfield"), (900, 60, "900 brightfield")]
+        [(1, 20_000, "more than 64 levels"), (600, 2, "600 brightfield"), (900, 60, "900 brightfield")]
     {
         let error = open(scn(images, levels)).unwrap_err().to_string();
         assert!(error.contains(part), "{error}");

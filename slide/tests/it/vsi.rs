@@ -224,6 +224,6 @@ fn a_label_without_a_scan_is_not_tissue() {
 #[test]
 fn a_second_tile_file_causes_a_warning() {
     let mut files = brightfield();
-    files.push(("_a_/stack3/frame_t_1.ets".into(), files[3].1.clone()));
+    files.push(("_a_/stack2/frame_t_1.ets".into(), files[3].1.clone()));
     assert!(open(&files, &Selection::default()).warnings()[0].contains("several tile files"));
 }

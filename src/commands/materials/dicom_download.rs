@@ -1,8 +1,8 @@
 //! `get --as dicom`: saves a slide as a folder of DICOM files.
 
 use crate::{commands::Context, progress::Progress, terminal::note};
-use anyhow::{Context as _, bail};
-use microtome_client::transfer::failure::WrongUsage;
+use anyhow::{Context as _, anyhow, bail};
+use microtome_client::{ClientError, transfer::failure::WrongUsage};
 use microtome_proto::material::Material;
 use std::{fs, path::Path};
 use tokio::{
@@ -28,7 +28,7 @@ pub(super) async fn save(context: &Context, material: &Material, to: &Path) -> a
         let mut download = context.client.dicom_instance(&material.id, uid).await.with_context(failed)?;
         let mut file =
             BufWriter::with_capacity(1 << 20, File::create(partial.path().join(format!("{index}.dcm"))).await?);
-        while let Some(chunk) = download.chunk().await.with_context(failed)? {
+        while let Some(chunk) = download.chunk().await.map_err(broke_off).with_context(failed)? {
             file.write_all(&chunk).await.with_context(failed)?;
             size += chunk.len() as u64;
             progress.set(size.min(material.size));
@@ -47,4 +47,14 @@ pub(super) async fn save(context: &Context, material: &Material, to: &Path) -> a
         );
     }
     context.terminal.data(&to.display().to_string())
+}
+
+/// A node that meets a damaged tile can only end its response.
+fn broke_off(error: ClientError) -> anyhow::Error {
+    match error {
+        ClientError::Unreachable { servers, cause } => anyhow!(
+            "the transfer from {servers} broke off ({cause}). Try again; if a tile is damaged, the node's log says so"
+        ),
+        error => error.into(),
+    }
 }
