@@ -1,4 +1,4 @@
-//! Who may send DICOM, and where their slides go.
+//! The DICOM receiver's settings: allowed senders and their spaces.
 
 use microtome_proto::proxy::TrustedProxies;
 use std::{net::IpAddr, time::Duration};

@@ -18,7 +18,7 @@ pub struct Inspection {
     pub dicom: Option<DicomSeries>,
 }
 
-/// What searches return of a slide that arrived as DICOM.
+/// The searchable attributes of a slide that arrived as DICOM.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DicomSeries {
     /// The Series Instance UID.

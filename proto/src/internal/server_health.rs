@@ -39,7 +39,7 @@ pub struct HealthReport {
     pub dicom: Option<DicomBacklog>,
 }
 
-/// What DICOM senders have begun and is not a slide yet.
+/// A node's pending DICOM series and failed transfers.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DicomBacklog {
     /// Series that only this node has.

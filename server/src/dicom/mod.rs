@@ -43,7 +43,7 @@ pub mod object {
     pub const FIRST_LEVEL: u16 = 16;
 }
 
-/// What a search for studies returns of a slide that arrived as DICOM.
+/// The study-level attributes in search results for an original DICOM slide.
 pub const STUDY_ATTRIBUTES: [Attribute; 12] = [
     tag::StudyDate,
     tag::StudyTime,
@@ -58,7 +58,7 @@ pub const STUDY_ATTRIBUTES: [Attribute; 12] = [
     tag::StudyInstanceUID,
     tag::StudyID,
 ];
-/// What a search for series adds.
+/// The series-level attributes in search results.
 pub const SERIES_ATTRIBUTES: [Attribute; 7] = [
     tag::SeriesDate,
     tag::SeriesTime,
@@ -69,7 +69,7 @@ pub const SERIES_ATTRIBUTES: [Attribute; 7] = [
     tag::ContainerIdentifier,
 ];
 
-/// What the UIDs, names and dates of a converted slide are made from.
+/// The source of a converted slide's UIDs, names and dates.
 #[derive(Debug, Clone)]
 #[allow(missing_docs, reason = "as in `SharedMaterial`")]
 pub struct SlideNames {

@@ -42,7 +42,7 @@ pub struct Element {
     pub value: Option<Range<u64>>,
 }
 
-/// What follows the other elements.
+/// The form and position of a data set's pixel data.
 #[derive(Debug)]
 pub enum PixelData {
     /// Nothing.

@@ -30,7 +30,8 @@ SETTINGS += SENDER("ELSEWHERE", "127.0.0.9", "") + SENDER("ORTHANC", "127.0.0.1"
 
 @pytest.fixture(scope="module")
 def cluster(tmp_path_factory):
-    with Cluster(tmp_path_factory.mktemp("cluster"), SETTINGS, nodes=2) as started:
+    archive = f'[archives.cold]\nlocation = "{tmp_path_factory.mktemp("cold")}"\n'
+    with Cluster(tmp_path_factory.mktemp("cluster"), SETTINGS + archive, nodes=2) as started:
         yield started
 
 
@@ -158,6 +159,16 @@ def test_an_annotated_slide_is_not_replaced_and_patients_are_not_mixed(cluster, 
     series[2].PatientID = "2"
     send(cluster, series[0], series[2])
     assert first in wait_for_slides(cluster, series, (1, 0), (1, 0), (2, 0))
+
+
+@pytest.mark.parametrize("action, shapes", [("hold --legal Claim", [(1, 0), (2, 0)]), ("archive", [(2, 0)]), ("trash", [(1, 0)])])
+def test_a_late_level_of_a_held_archived_or_trashed_slide(cluster, series, action, shapes):
+    send(cluster, series[1])
+    [first] = wait_for_slides(cluster, series, (1, 0))
+    cluster.run("materials", *action.split(), first)
+    send(cluster, series[0])
+    assert commit(cluster, series[0].SOPInstanceUID, series[1].SOPInstanceUID) == [0, 0x112 if action == "trash" else 0]
+    assert (first in wait_for_slides(cluster, series, *shapes)) == action.startswith("hold")
 
 
 def test_what_was_acknowledged_outlives_a_kill_and_a_full_disk_is_reported(cluster, series):

@@ -11,7 +11,7 @@ import pytest
 import requests
 import tifffile
 from dicomweb_client import DICOMwebClient
-from servers import Cluster, orthanc
+from servers import Cluster, eventually, orthanc
 from slide_writing import instance, item, picture, save, tiles
 from wsidicom import WsiDicom, WsiDicomWebClient
 
@@ -63,6 +63,17 @@ def test_get_saves_valid_files_with_the_scanners_tiles(cluster, svs, tmp_path):
     expected[64:128, 64:128] = 255
     assert np.abs(np.asarray(slide.read_region((0, 0), 0, (192, 192)))[..., :3] - expected).max() < 8
     assert (slide.level_count, sorted(slide.associated_images)) == (2, ["label", "macro"])
+
+
+def test_an_instance_needs_the_right_to_download_and_is_audited(cluster, svs):
+    material = cluster.put(svs, "--space", "guarded")
+    path = f"/v1/materials/{material}/dicom"
+    url = f"http://127.0.0.1:{cluster.ports[0][0]}{path}/{cluster.request(path).json()['instances'][0]}"
+    uploader = cluster.run("cluster", "token", "--space", "guarded")
+    assert requests.get(url).status_code == 401
+    assert requests.get(url, headers={"Authorization": f"Bearer {uploader}"}).status_code in (403, 404)
+    assert requests.get(url, headers={"Authorization": f"Bearer {cluster.token}"}).content[128:132] == b"DICM"
+    eventually(lambda: any(material in line and "download" in line for line in cluster.run("cluster", "audit").splitlines()))
 
 
 def test_a_de_identified_study_is_valid_and_has_no_label(cluster, svs, tmp_path):

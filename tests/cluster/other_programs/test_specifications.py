@@ -4,10 +4,12 @@ import base64
 import hashlib
 import json
 import os
+import re
 import socket
 import subprocess
 import time
 import zlib
+from pathlib import Path
 
 import boto3
 import pytest
@@ -131,6 +133,11 @@ def test_a_pirus_package_gets_its_parameters_and_a_combined_result_the_name_of_i
     response = cluster.request("/v1/spaces/results/files/all.json")
     assert response.json()["job"] == {"depth": 20} and response.json()["pirus"]["job_name"]
     assert '"all.json"' in response.headers["Content-Disposition"]
+
+
+def test_the_manual_names_a_schedule_by_a_real_id(cluster):
+    manual = (Path(__file__).parents[3] / "docs/pipelines.md").read_text()
+    assert re.findall(r"schedules add (\S+) refine", manual) == [cluster.json("schedules", "add", "arrival", "tissue", "--space", "drops")["id"]]
 
 
 def test_goup_path_is_the_tokens_and_no_partner_gets_the_shared_folder(cluster, tmp_path):

@@ -196,7 +196,7 @@ impl<'a> CodestreamHeader<'a> {
     }
 }
 
-/// What a codestream tells about the colours of its three components.
+/// The colour coding that a codestream of three components declares.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum ColorCoding {
     /// The decoder reverses a colour transform, which gives RGB.
