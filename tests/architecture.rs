@@ -13,12 +13,13 @@ const MAY_USE: &[(&str, &[&str])] = &[
     ("microtome-proto", &[]),
     ("microtome-slide", &[]),
     ("microtome-web", &[]),
-    ("microtome-analysis", &["microtome-slide"]),
+    ("microtome-annotation", &["microtome-proto"]),
+    ("microtome-analysis", &["microtome-annotation", "microtome-slide"]),
     ("microtome-wasm", &["microtome-proto"]),
     ("microtome-pipeline", &["microtome-proto", "microtome-wasm"]),
     ("microtome-client", &["microtome-proto", "microtome-slide"]),
     ("microtome-server", &["microtome-proto"]),
-    ("microtome-coordinator", &["microtome-proto", "microtome-server"]),
+    ("microtome-coordinator", &["microtome-annotation", "microtome-proto", "microtome-server"]),
     (
         "microtome-node",
         &[
@@ -159,7 +160,7 @@ fn only_the_program_has_a_binary() {
 #[test]
 fn pure_crates_have_no_async_or_network_dependencies() {
     let found = dependencies();
-    for name in ["microtome-proto", "microtome-slide", "microtome-analysis"] {
+    for name in ["microtome-proto", "microtome-annotation", "microtome-slide", "microtome-analysis"] {
         for forbidden in ASYNC_OR_NETWORK {
             assert!(!found[name].contains(*forbidden), "{name} must not use {forbidden}");
         }

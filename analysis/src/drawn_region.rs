@@ -1,14 +1,17 @@
 //! A drawn region to which an analysis is limited.
 
-use serde_json::Value;
+use microtome_annotation::{Geometry, ReadError};
+use microtome_slide::Slide;
 use std::ops::Range;
 
-/// Edges are sorted into this many horizontal bands, so that a test looks at few of them.
-const BANDS: usize = 512;
+/// Edges are sorted into horizontal bands, so that a test looks at few of them.
+const BANDS_MAX: f64 = 4096.0;
+/// A tall edge is in many bands. With many of those there are fewer bands.
+const BAND_ENTRIES_MAX: f64 = 2e6;
 
 type Point = [f64; 2];
 
-/// The inside of a polygon or several, in pixels of level 0. Holes follow the even-odd rule.
+/// The inside of a polygon or several, in pixels of level 0.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Region {
     min: Point,
@@ -17,33 +20,26 @@ pub struct Region {
 }
 
 impl Region {
-    /// Reads a GeoJSON `Polygon` or `MultiPolygon`.
+    /// The area that a geometry encloses.
     ///
     /// # Errors
-    /// Says why the geometry encloses no area.
-    pub fn from_geojson(geometry: &Value) -> Result<Self, String> {
-        let coordinates = match geometry["type"].as_str() {
-            Some("Polygon") => Value::Array(vec![geometry["coordinates"].clone()]),
-            Some("MultiPolygon") => geometry["coordinates"].clone(),
-            _ => return Err("the region must be a GeoJSON Polygon or MultiPolygon".to_owned()),
+    /// Fails if it covers nothing of the slide.
+    pub fn new(geometry: &Geometry, slide: &Slide) -> Result<Self, ReadError> {
+        let top = &slide.levels()[0];
+        let borders = geometry.borders_on_slide(top.width, top.height)?;
+        let edges: Vec<_> = borders
+            .iter()
+            .flat_map(|ring| ring.array_windows())
+            .map(|[from, to]| ([from.x, from.y], [to.x, to.y]))
+            .collect();
+        let [min, max] = [f64::min, f64::max]
+            .map(|pick| [0, 1].map(|axis| edges.iter().map(|(point, _)| point[axis]).reduce(pick).unwrap_or(0.0)));
+        let edges_per_row = edges.iter().map(|(from, to)| (to[1] - from[1]).abs()).sum::<f64>() / (max[1] - min[1]);
+        let mut region = Self {
+            min,
+            max,
+            bands: vec![Vec::new(); (BAND_ENTRIES_MAX / edges_per_row).clamp(1.0, BANDS_MAX) as usize],
         };
-        let polygons: Vec<Vec<Vec<Vec<f64>>>> = serde_json::from_value(coordinates)
-            .map_err(|error| format!("the region's coordinates are not valid: {error}"))?;
-        let mut edges = Vec::new();
-        for ring in polygons.iter().flatten() {
-            let points: Option<Vec<Point>> = ring.iter().map(|position| position.first_chunk().copied()).collect();
-            let points = points
-                .filter(|points| points.len() >= 3)
-                .ok_or("each ring of the region needs three points with x and y")?;
-            edges.extend(points.iter().copied().zip(points.iter().copied().cycle().skip(1)));
-        }
-        let corner = |pick: fn(f64, f64) -> f64| {
-            [0, 1].map(|axis| edges.iter().map(|(point, _)| point[axis]).reduce(pick).unwrap_or(0.0))
-        };
-        let mut region = Self { min: corner(f64::min), max: corner(f64::max), bands: vec![Vec::new(); BANDS] };
-        if region.min[0] >= region.max[0] || region.min[1] >= region.max[1] {
-            return Err("the region is empty".to_owned());
-        }
         for (from, to) in edges {
             for band in region.band(from[1].min(to[1]))..=region.band(from[1].max(to[1])) {
                 region.bands[band].push((from, to));
@@ -53,7 +49,7 @@ impl Region {
     }
 
     fn band(&self, y: f64) -> usize {
-        (((y - self.min[1]) / (self.max[1] - self.min[1]) * BANDS as f64) as usize).min(BANDS - 1)
+        (((y - self.min[1]) / (self.max[1] - self.min[1]) * self.bands.len() as f64) as usize).min(self.bands.len() - 1)
     }
 
     /// Whether the centre of a pixel is inside, in an image whose pixels are `scale` pixels of level 0 wide.

@@ -1,6 +1,6 @@
 //! The built-in slide analyses: tissue, stains, sharpness and nuclei.
 //!
-//! They are pure functions of a slide. Within the project, this crate depends only on the slide reader.
+//! They are pure functions of a slide.
 //!
 //! Several machines that hold the same slide can split the work. The slide is divided into blocks in a fixed order.
 //! [`measure`] processes one [`SlideShard`] of them and returns a [`PartialResult`]. [`merge`] combines all partial
@@ -30,6 +30,7 @@ mod tissue_tile_scan;
 mod varint;
 
 pub use drawn_region::Region;
+pub use microtome_annotation::Geometry;
 pub use output::{AnalysisFile, AnalysisOutput};
 pub use partial_result::PartialResult;
 pub use sharding::SlideShard;

@@ -1,10 +1,14 @@
 //! API methods for the annotations of a slide.
 
-use crate::{Client, ClientError, generated_requests};
+use crate::{ByteStream, Client, ClientError, file_body::FileBody, generated_requests, transport::RESPONSE_LEN_MAX};
 use microtome_proto::{
-    MaterialId,
+    Code, MaterialId, Problem,
     annotation::{AnnotationPage, AnnotationQuery, ChangeAnnotations, ChangedAnnotations},
+    annotation_files::{AnnotationOrigin, BOUNDS_OFFSET_HEADER, ImportEvent, ImportOptions, ImportReport},
+    limits::ANNOTATION_FILE_WITHIN_S,
 };
+use std::{path::Path, pin::pin, time::Duration};
+use tokio::sync::watch;
 
 impl Client {
     /// `GET /v1/materials/{id}/annotations`.
@@ -27,4 +31,77 @@ impl Client {
     ) -> Result<ChangedAnnotations, ClientError> {
         self.send_json(&generated_requests::change_annotations(id, changes)?).await
     }
+
+    /// `POST /v1/materials/{id}/annotations/import` with a regular file. `progress` gets the step's name and the part of
+    /// it that is done.
+    ///
+    /// # Errors
+    /// Error codes include `bad_request`, `conflict` and `too_large`. With these, nothing was stored.
+    pub async fn import_annotations(
+        &self,
+        id: &MaterialId,
+        file: &Path,
+        options: ImportOptions,
+        progress: &(dyn Fn(&str, f64) + Sync),
+    ) -> Result<ImportReport, ClientError> {
+        // A refusal during the upload would look like a lost connection.
+        if !self.annotations(id, AnnotationQuery { since: Some(u64::MAX), history: None }).await?.may_change {
+            return Err(ClientError::Problem(Problem::new(Code::Forbidden, format!("you may not annotate {id}"))));
+        }
+        let (sent, mut watcher) = watch::channel(0.0);
+        let body = FileBody { path: file.to_owned(), timeout: Duration::from_secs(ANNOTATION_FILE_WITHIN_S), sent };
+        let call = generated_requests::import_annotations(id)
+            .query("origin", options.origin)
+            .query("replace", options.replace)
+            .query("dry_run", options.dry_run)
+            .query("progress", Some(true));
+        let mut sending = pin!(self.stream(call.file(body)));
+        loop {
+            tokio::select! {
+                            events = &mut sending => return follow_import(events?, progress).await,
+                            Ok(()) = watcher.changed() => progress("sending", *watcher.borrow()),
+            }
+        }
+    }
+
+    /// `GET /v1/materials/{id}/annotations/export`. Also returns the corner of the slide's bounds, unless it is 0, 0.
+    ///
+    /// # Errors
+    /// Error codes include `not_found`.
+    pub async fn export_annotations(
+        &self,
+        id: &MaterialId,
+        origin: Option<AnnotationOrigin>,
+    ) -> Result<(ByteStream, Option<[i64; 2]>), ClientError> {
+        let geojson = self.stream(generated_requests::export_annotations(id).query("origin", origin)).await?;
+        let corner = geojson
+            .header(BOUNDS_OFFSET_HEADER)
+            .and_then(|text| text.split_once(','))
+            .and_then(|(x, y)| Some([x.parse().ok()?, y.parse().ok()?]));
+        Ok((geojson, corner))
+    }
+}
+
+async fn follow_import(
+    mut events: ByteStream,
+    progress: &(dyn Fn(&str, f64) + Sync),
+) -> Result<ImportReport, ClientError> {
+    let mut line = Vec::new();
+    while line.len() < RESPONSE_LEN_MAX
+        && let Some(chunk) = events.chunk().await?
+    {
+        for piece in chunk.split_inclusive(|byte| *byte == b'\n') {
+            line.extend_from_slice(piece);
+            if piece.ends_with(b"\n") {
+                match serde_json::from_slice(&std::mem::take(&mut line)) {
+                    Ok(ImportEvent::Progress(done)) => progress("storing", done),
+                    Ok(ImportEvent::Report(report)) => return Ok(report),
+                    Ok(ImportEvent::Problem(problem)) => return Err(ClientError::Problem(problem)),
+                    // A later version may have further events.
+                    Err(_) => {}
+                }
+            }
+        }
+    }
+    Err(ClientError::protocol(events.server(), "an import without a report".to_owned()))
 }

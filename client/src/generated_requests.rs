@@ -146,6 +146,12 @@ pub(crate) fn list_annotations(id: impl Display) -> Call { Call::new(Method::GET
 /// Creates, replaces and deletes annotations.
 pub(crate) fn change_annotations(id: impl Display, body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::POST, format!("/v1/materials/{id}/annotations", id = segment(id))).json(body) }
 
+/// Exports the annotations as GeoJSON.
+pub(crate) fn export_annotations(id: impl Display) -> Call { Call::new(Method::GET, format!("/v1/materials/{id}/annotations/export", id = segment(id))) }
+
+/// Imports a file of annotations.
+pub(crate) fn import_annotations(id: impl Display) -> Call { Call::new(Method::POST, format!("/v1/materials/{id}/annotations/import", id = segment(id))) }
+
 /// Starts to archive a material now.
 pub(crate) fn archive_material(id: impl Display) -> Call { Call::new(Method::POST, format!("/v1/materials/{id}/archive", id = segment(id))) }
 

@@ -20,6 +20,7 @@ mod credentials;
 mod download;
 mod error;
 mod events;
+mod file_body;
 mod internal_api;
 mod materials;
 mod sites;

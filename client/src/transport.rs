@@ -6,6 +6,7 @@ use crate::{
     ByteStream, Client, ClientError,
     backoff::Backoff,
     error::{cause, innermost, tls_error},
+    file_body::FileBody,
     proxy_errors,
 };
 use bytes::Bytes;
@@ -34,7 +35,7 @@ const HEADER_TIMEOUT: Duration = Duration::from_secs(15);
 /// Upper limit for a retry delay requested by a server.
 const RETRY_AFTER_MAX: Duration = Duration::from_secs(10);
 /// Maximum size of a buffered response, in bytes.
-const RESPONSE_LEN_MAX: usize = 64 << 20;
+pub(crate) const RESPONSE_LEN_MAX: usize = 64 << 20;
 /// Number of internal server errors after which a request fails.
 const INTERNAL_TRIES_MAX: u32 = 3;
 
@@ -46,6 +47,7 @@ pub(crate) struct Call {
     query: Vec<(String, String)>,
     headers: HeaderMap,
     body: Option<Bytes>,
+    file: Option<FileBody>,
     at: Option<String>,
     streamed: bool,
     once: bool,
@@ -84,6 +86,7 @@ impl Call {
             query: Vec::new(),
             headers: HeaderMap::new(),
             body: None,
+            file: None,
             at: None,
             streamed: false,
             once: false,
@@ -103,6 +106,10 @@ impl Call {
             .map_err(|error| ClientError::Io { doing: "write the request as JSON".to_owned(), source: error.into() })?;
         self.body = Some(bytes.into());
         Ok(self.header(reqwest::header::CONTENT_TYPE, HeaderValue::from_static("application/json")))
+    }
+
+    pub(crate) fn file(self, file: FileBody) -> Self {
+        Self { file: Some(file), ..self }
     }
 
     pub(crate) fn header(mut self, name: HeaderName, value: HeaderValue) -> Self {
@@ -262,8 +269,13 @@ impl Client {
             if let Some(body) = &call.body {
                 request = request.body(body.clone());
             }
+            let mut head_timeout = time_left.min(HEADER_TIMEOUT);
+            if let Some(file) = &call.file {
+                request = file.attach(request).await.map_err(FailedAttempt::permanent)?;
+                head_timeout = file.timeout;
+            }
             let origin = origin(&url);
-            let head = tokio::time::timeout(time_left.min(HEADER_TIMEOUT), request.send()).await;
+            let head = tokio::time::timeout(head_timeout, request.send()).await;
             let response = match head {
                 Ok(Ok(response)) => response,
                 Ok(Err(error)) => return Err(FailedAttempt::connection(&origin, &error, hop == 0)),

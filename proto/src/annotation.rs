@@ -1,4 +1,4 @@
-//! Annotations of a slide: GeoJSON features with coordinates in pixels of level 0, as QuPath uses them.
+//! Annotations of a slide: GeoJSON features with coordinates in pixels of level 0, from the whole slide's corner.
 //!
 //! Every change gets the next version number of its material. A client that knows the last version fetches only what
 //! has changed since.

@@ -9,6 +9,7 @@
 pub mod account;
 pub mod alert;
 pub mod annotation;
+pub mod annotation_files;
 pub mod archive;
 pub mod audit;
 pub mod backup;

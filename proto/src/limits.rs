@@ -98,8 +98,10 @@ pub const LOG_TAIL_LEN_MAX: usize = 2 << 10;
 pub const RUNS_WAITING_MAX: usize = 10_000;
 /// Maximum outputs of one run attempt.
 pub const RUN_OUTPUTS_MAX: usize = 1000;
-/// Largest parameters of a run as JSON, in bytes.
+/// Largest parameters of a run as JSON, in bytes, without the coordinates of regions.
 pub const RUN_PARAMETERS_LEN_MAX: usize = 64 << 10;
+/// The same with those coordinates. Repairing a stored outline can make it larger.
+pub const RUN_REGIONS_LEN_MAX: usize = 2 * CONTROL_BODY_LEN_MAX;
 /// Maximum nesting depth of a run's parameters and result.
 pub const RUN_PARAMETERS_DEPTH_MAX: usize = 32;
 /// Maximum replicas accepted in one page of a node's inventory.
@@ -180,3 +182,8 @@ pub const ANNOTATIONS_MAX: u64 = 500_000;
 pub const ANNOTATIONS_LEN_MAX: u64 = 128 << 20;
 /// Bytes of replaced annotations that are kept for a material. The oldest are dropped first.
 pub const ANNOTATION_HISTORY_LEN_MAX: u64 = 16 << 20;
+
+/// Largest imported file of annotations, also after unpacking, in bytes.
+pub const ANNOTATION_FILE_LEN_MAX: u64 = 4 * ANNOTATIONS_LEN_MAX;
+/// Timeout for sending such a file, in seconds.
+pub const ANNOTATION_FILE_WITHIN_S: u64 = 30 * 60;

@@ -15,6 +15,7 @@ const PACKAGES: &[&str] = &[
     "openslide-bin==4.0.1.2",
     "imagecodecs==2026.3.6",
     "tifffile==2026.3.3",
+    "pandas==3.1.2",
     "mypy==2.5.0",
     "pytest==9.2.0",
     "ruff==0.17.8",

@@ -1,13 +1,14 @@
 //! Analyses that are limited to a drawn region.
 
 use super::{analyse, synthetic_slide};
-use crate::{Analysis, Region, SlideShard, test_slides};
+use crate::{Analysis, Geometry, Region, SlideShard, test_slides};
 use microtome_slide::Slide;
 use serde_json::{Value, json};
 use std::ops::ControlFlow;
 
 fn analyse_in(analysis: Analysis, slide: &Slide, rings: &Value) -> Value {
-    let region = Region::from_geojson(&json!({ "type": "Polygon", "coordinates": rings })).unwrap();
+    let region =
+        Region::new(&Geometry::from_json(&json!({ "type": "Polygon", "coordinates": rings })).unwrap(), slide).unwrap();
     let measure = |index| {
         analysis
             .measure(slide, Some(&region), SlideShard { index, count: 2 }, &mut |_| ControlFlow::Continue(()))
@@ -51,14 +52,16 @@ fn two_halves_add_up_to_the_whole_slide() {
 
 #[test]
 fn a_geometry_without_an_area_is_rejected() {
+    let slide = test_slides::slide(&[(64, 64)], |_, _| [0; 3]);
     for (kind, coordinates, reason) in [
         ("Point", json!([1, 2]), "Polygon"),
         ("Polygon", json!([]), "empty"),
-        ("Polygon", json!([[[1, 2], [3], [5, 6]]]), "three points"),
+        ("Polygon", json!([[[1, 2], [3], [5, 6]]]), "x and y"),
+        ("Polygon", json!([[[-9, 5], [5, -9], [-9, -9]]]), "outside the slide"),
         ("MultiPolygon", json!([[[1, 2]]]), "not valid"),
     ] {
-        assert!(
-            Region::from_geojson(&json!({ "type": kind, "coordinates": coordinates })).unwrap_err().contains(reason)
-        );
+        let region = Geometry::from_json(&json!({ "type": kind, "coordinates": coordinates }))
+            .and_then(|geometry| Region::new(&geometry, &slide));
+        assert!(region.unwrap_err().to_string().contains(reason));
     }
 }

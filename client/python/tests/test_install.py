@@ -27,6 +27,17 @@ for name in sys.argv[1:]:
         assert isinstance(slide, OpenSlide) and slide.dimensions == (1920, 1440)
     assert OpenSlide.detect_format(name) == "aperio"
     print(type(slide).__name__)
+
+class Halved(OpenSlide):
+    def __init__(self, factor, path):
+        self.factor = factor
+        super().__init__(path)
+
+    def read_region(self, *where):
+        return super().read_region(*where).reduce(self.factor)
+
+regions = [Halved(2, name).read_region((0, 0), 0, (8, 8)) for name in sys.argv[1:]]
+assert regions[0].size == (4, 4) and len({region.tobytes() for region in regions}) == 1
 """
     kinds = run_python("-c", script, material.id, f"{cluster.url}/view/{material.id}", pointer, path)
     assert kinds == ["Slide", "Slide", "Slide", "OpenSlide"]

@@ -148,7 +148,11 @@ impl EventListener {
                     Some(run) => caller.may(view, Action::See, Resource::Run(&run)),
                     None => Ok(false),
                 })?;
-                let run = if can_read { app.read_local(|snapshot| snapshot.run(caller, &id))? } else { None };
+                let run = if can_read {
+                    app.read_local(|snapshot| snapshot.runs_by_id(caller, [id.clone()]))?.pop()
+                } else {
+                    None
+                };
                 run.map(|run| Event::Run(Box::new(run)))
             }
             ChangedObject::Batch(id) => {

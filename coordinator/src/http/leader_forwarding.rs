@@ -20,7 +20,7 @@ use tokio::time::Instant;
 pub(crate) enum Forwarding {
     /// Request and response are small, and are passed whole.
     Buffered,
-    /// The response is passed on as it arrives.
+    /// Request and response are passed on as they arrive.
     Streaming,
     /// The response is a redirect, and the body is meant for its target.
     WithoutBody,
@@ -124,7 +124,7 @@ fn no_response() -> Problem {
     Problem::new(Code::NoLeader, "the leader did not respond: the request may or may not have taken effect")
 }
 
-/// Like [`forward_to_leader`], but streams the response.
+/// Like [`forward_to_leader`], but streams both bodies.
 pub(super) async fn forward_stream(State(app): Shared, request: Request, next: Next) -> Response {
     let leader = app.group.leader_after(&Leader::Unknown, Instant::now() + LEADER_TIMEOUT).await;
     match leader {
@@ -133,10 +133,19 @@ pub(super) async fn forward_stream(State(app): Shared, request: Request, next: N
         Leader::Other(..) if was_forwarded(request.headers()) => {
             Problem::new(Code::NoLeader, "this coordinator is no longer the leader").into_response()
         }
-        Leader::Other(_, url) => {
-            let (parts, _) = request.into_parts();
-            let pending = leader_request(&app, &url, &parts).await.send();
-            match tokio::time::timeout(RESPONSE_TIMEOUT, pending).await {
+        Leader::Other(_, ref url) => {
+            let (parts, body) = request.into_parts();
+            let request = leader_request(&app, url, &parts).await;
+            let sent = if parts.method == Method::POST {
+                // The leader limits the body's size and time.
+                tokio::select! {
+                    sent = request.body(reqwest::Body::wrap_stream(body.into_data_stream())).send() => Ok(sent),
+                    () = until_replaced(&app, &leader) => return no_response().into_response(),
+                }
+            } else {
+                tokio::time::timeout(RESPONSE_TIMEOUT, request.send()).await
+            };
+            match sent {
                 Ok(Ok(mut upstream)) => {
                     let (status, headers) = (upstream.status(), end_to_end(&std::mem::take(upstream.headers_mut())));
                     let mut response = Response::new(Body::from_stream(upstream.bytes_stream()));

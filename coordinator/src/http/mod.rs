@@ -77,6 +77,7 @@ pub(crate) struct App {
     public_urls: public_urls::PublicUrls,
     alerts: Arc<AlertMonitor>,
     s3_node: s3::proxy::ReadyNode,
+    annotation_spool: annotations::spool::Spool,
     link_nodes: shares::follower_redirects::LinkNodes,
     /// Several nodes report the same viewing. Locked while a report is committed.
     recent_accesses: tokio::sync::Mutex<RecentAccesses>,
@@ -112,6 +113,7 @@ impl App {
             public_urls: public_urls::PublicUrls::default(),
             alerts,
             s3_node: s3::proxy::ReadyNode::default(),
+            annotation_spool: Default::default(),
             link_nodes: Default::default(),
             recent_accesses: tokio::sync::Mutex::default(),
             search_index: Arc::default(),

@@ -7,8 +7,9 @@ use super::{
     input::LocalInput,
     outputs::{AttemptOutputs, PendingOutput, output_name},
 };
-use microtome_analysis::{Analysis, AnalysisError, PartialResult, Region, SlideShard};
+use microtome_analysis::{Analysis, AnalysisError, Geometry, PartialResult, Region, SlideShard};
 use microtome_proto::run::Tails;
+use microtome_slide::{Selection, Slide, SlideError};
 use std::path::Path;
 
 /// Name of a shard's output, which the merge reads.
@@ -25,7 +26,8 @@ pub(super) async fn execute(
     handle: &AttemptHandle,
 ) -> Result<AttemptOutputs, AttemptError> {
     let slide = inputs.into_iter().next().ok_or_else(|| AttemptError::failed("the run has no input"))?;
-    let region = job.parameters.get("region").map(Region::from_geojson).transpose().map_err(AttemptError::failed)?;
+    let unusable = |error| AttemptError::failed(format!("the region cannot be analysed: {error}"));
+    let geometry = job.parameters.get("region").map(Geometry::from_json).transpose().map_err(unusable)?;
     let mut parts = Vec::new();
     for produced in job.details.parts.iter().flatten().filter(|produced| produced.name == SHARD_OUTPUT) {
         parts.push(LocalInput::get(&runs.store, &produced.material, folder, handle).await?);
@@ -35,7 +37,8 @@ pub(super) async fn execute(
     let work = move || {
         std::fs::create_dir_all(&folder).map_err(|error| write_error(&error))?;
         let mut step = |value: f64| progress.step(value * COMPUTING_FRACTION);
-        let opened = slide.slide().map_err(|error| slide.attempt_error(&error))?;
+        let opened = open_plane(&slide, geometry.as_ref()).map_err(|error| slide.attempt_error(&error))?;
+        let region = geometry.map(|geometry| Region::new(&geometry, &opened)).transpose().map_err(unusable)?;
         let attempt_error = |error: AnalysisError| attempt_error(&slide, error);
         if let Some(shard) = shard {
             let part = analysis.measure(&opened, region.as_ref(), shard, &mut step).map_err(attempt_error)?;
@@ -57,6 +60,11 @@ pub(super) async fn execute(
         Ok(AttemptOutputs { result: produced.result, files: files.collect(), logs: Tails::default() })
     };
     run_on_thread(job, work).await
+}
+
+fn open_plane(slide: &LocalInput, region: Option<&Geometry>) -> Result<Slide, SlideError> {
+    let Some([z, t]) = region.and_then(Geometry::plane) else { return slide.slide() };
+    Slide::open_selection(slide.source()?, &Selection { z: Some(z), t: Some(t), ..Selection::default() })
 }
 
 /// Turns `tissue mask.png` into `tissue.png`. Each output of an analysis has another extension.

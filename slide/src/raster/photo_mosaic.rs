@@ -53,6 +53,18 @@ impl PhotoLayout {
         Self { counts, divisions, image, positions: positions.into(), advance, deviation }
     }
 
+    /// The corner of a stored image of the scan, if its photo was taken.
+    pub(crate) fn corner_of_image(&self, image: [u32; 2]) -> Option<[f64; 2]> {
+        let [column, row] = image.map(|nth| nth / self.divisions);
+        let photo = (column < self.counts[0] && row < self.counts[1])
+            .then(|| self.positions[(row * self.counts[0] + column) as usize])??;
+        Some(
+            [0, 1].map(|axis| {
+                f64::from(photo[axis]) + f64::from(image[axis] % self.divisions) * f64::from(self.image[axis])
+            }),
+        )
+    }
+
     /// Returns its memory in bytes.
     pub(crate) fn index_len(&self) -> usize {
         size_of_val(&*self.positions)

@@ -25,7 +25,7 @@ use std::{cell::Cell, collections::HashSet};
 
 /// A parsed TIFF, used while a slide is opened.
 pub(crate) struct Tiff<'a> {
-    source: &'a dyn ReadAt,
+    pub(crate) source: &'a dyn ReadAt,
     layout: TiffLayout,
     /// The images of the main chain, in the file's order; there is at least one.
     pub(crate) directories: Vec<Directory>,

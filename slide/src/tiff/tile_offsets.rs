@@ -30,7 +30,7 @@ impl TagTable {
     }
 
     /// Reads entries that the table has.
-    pub(super) fn get_all(&self, source: &dyn ReadAt, indices: &Range<u64>) -> Result<Vec<u64>> {
+    pub(crate) fn get_all(&self, source: &dyn ReadAt, indices: &Range<u64>) -> Result<Vec<u64>> {
         let mut bytes = vec![0; (indices.end - indices.start) as usize * usize::from(self.value_len)];
         source.read_exact_at(&mut bytes, self.at + indices.start * u64::from(self.value_len))?;
         Ok(bytes.chunks_exact(self.value_len.into()).map(|value| self.order.uint(value)).collect())

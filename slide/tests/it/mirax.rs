@@ -179,6 +179,22 @@ fn photos_are_stitched_at_their_positions() {
 }
 
 #[test]
+fn the_bounds_are_the_rectangle_around_the_photos() {
+    let mut files = files(Positions::Nominal, "PNG");
+    let bounds = |files: &Files| {
+        ["x", "y", "width", "height"]
+            .map(|name| open(zip(files)).properties().get(&format!("openslide.bounds-{name}")).cloned())
+    };
+    assert_eq!(bounds(&files), [const { None }; 4]);
+    // Further rows of photos, which were not taken.
+    let rows = |count| format!("IMAGENUMBER_Y = {count}");
+    let whole = open(zip(&files)).levels()[0].clone();
+    let (_, text) = files.iter_mut().find(|(name, _)| name.ends_with("Slidedat.ini")).unwrap();
+    *text = String::from_utf8_lossy(text).replace(&rows(IMAGES.1), &rows(2 * IMAGES.1)).into_bytes();
+    assert_eq!(bounds(&files), [0, 0, whole.width, whole.height].map(|value| Some(value.to_string())));
+}
+
+#[test]
 fn jpeg_images_without_overlaps_are_served_unchanged() {
     let bytes = zip(&files(Positions::Grid, "JPEG"));
     let (slide, mut tile) = (open(bytes.clone()), Vec::new());

@@ -1,24 +1,27 @@
-//! Exchanges a slide's annotations with GeoJSON files, such as QuPath's.
+//! Exchanges a slide's annotations with the files of other programs.
 
-use crate::{commands::Context, progress::Progress};
-use anyhow::{Context as _, anyhow, bail, ensure};
+use crate::{
+    commands::Context,
+    progress::Progress,
+    terminal::{DataOutput, note},
+};
+use anyhow::{Context as _, ensure};
 use clap::Subcommand;
-use microtome_client::transfer::split_into_requests;
 use microtome_proto::{
     MaterialId,
-    annotation::{AnnotationChange, check_feature},
-    limits::ANNOTATIONS_LEN_MAX,
-    text,
+    annotation_files::{AnnotationOrigin, ImportOptions, ImportReport},
+    limits::ANNOTATION_FILE_LEN_MAX,
 };
-use serde_json::{Value, json};
+use serde_json::json;
 use std::{
     fs::File,
-    io::Read as _,
+    io::{self, Read as _},
     path::{Path, PathBuf},
 };
+use tempfile::NamedTempFile;
 
-/// Indentation makes a file several times as large as the stored annotations.
-const FILE_LEN_MAX: u64 = 4 * ANNOTATIONS_LEN_MAX;
+const ORIGIN_HELP: &str =
+    "Count from the corner of the whole 'slide' (the default), or of its scanned 'bounds' as QuPath does";
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum AnnotationsCommand {
@@ -27,89 +30,97 @@ pub(crate) enum AnnotationsCommand {
     Export {
         /// Material ID
         id: MaterialId,
+        #[arg(long, help = ORIGIN_HELP)]
+        origin: Option<AnnotationOrigin>,
     },
-    /// Add the annotations of a GeoJSON file to a slide
+    /// Add the annotations of a file to a slide
     #[command(name = "import-annotations")]
     Import {
         /// Material ID
         id: MaterialId,
-        /// GeoJSON with coordinates in pixels of level 0
+        /// GeoJSON, or the XML of ImageScope, ASAP or NDP.view; also in gzip or ZIP
         file: PathBuf,
-        /// Replace stored annotations that have the same IDs
+        #[arg(long, help = ORIGIN_HELP)]
+        origin: Option<AnnotationOrigin>,
+        /// Replace stored annotations that the file has with other content
         #[arg(long)]
         replace: bool,
+        /// Only report what would happen
+        #[arg(long)]
+        dry_run: bool,
     },
 }
 
 pub(crate) async fn run(context: &Context, command: AnnotationsCommand) -> anyhow::Result<()> {
     match command {
-        AnnotationsCommand::Export { id } => {
-            let features = context.client.all_annotations(&id).await?.into_values().filter_map(|annotation| {
-                let mut feature = annotation.feature?;
-                feature.insert("id".to_owned(), annotation.id.into());
-                Some(feature)
-            });
-            context.terminal.record(&json!({ "type": "FeatureCollection", "features": features.collect::<Vec<_>>() }))
-        }
-        AnnotationsCommand::Import { id, file, replace } => {
-            let mut changes = read_file(&file).with_context(|| format!("cannot import {}", file.display()))?;
-            if replace {
-                let stored = context.client.all_annotations(&id).await?;
-                for change in &mut changes {
-                    change.replaces = stored.get(&change.id).map(|stored| stored.version);
-                }
+        AnnotationsCommand::Export { id, origin } => {
+            let ((mut geojson, bounds_offset), mut output) =
+                (context.client.export_annotations(&id, origin).await?, DataOutput::new());
+            while let Some(chunk) = geojson.chunk().await? {
+                output.write(&chunk)?;
             }
-            import(context, &id, changes).await
+            warn_of_origin(origin, bounds_offset, "For QuPath, export with --origin bounds");
+        }
+        AnnotationsCommand::Import { id, file, origin, replace, dry_run } => {
+            let mut options = ImportOptions::default();
+            (options.origin, options.replace, options.dry_run) = (origin, Some(replace), Some(dry_run));
+            let report = import(context, &id, &file, options)
+                .await
+                .with_context(|| format!("cannot import {}", file.display()))?;
+            print_report(context, &id, &report, dry_run)?;
+            warn_of_origin(
+                origin,
+                report.bounds_offset,
+                "If the file is from QuPath, import it again with --origin bounds --replace",
+            );
         }
     }
+    Ok(())
 }
 
-async fn import(context: &Context, id: &MaterialId, changes: Vec<AnnotationChange>) -> anyhow::Result<()> {
-    let (total, requests) = (changes.len(), split_into_requests(changes)?);
-    let progress = Progress::of_fraction("importing");
-    let mut stored = 0;
-    for (sent, request) in requests.iter().enumerate() {
-        progress.set_fraction(sent as f64 / requests.len() as f64, "");
-        let changed = context.client.change_annotations(id, request).await;
-        let changed = changed.with_context(|| format!("only {stored} of {total} annotations were imported"))?;
-        stored += changed.versions.iter().flatten().count();
-    }
-    drop(progress);
-    let skipped = total - stored;
-    ensure!(skipped == 0, "{skipped} of {total} annotations differ from stored ones with the same IDs: use --replace");
-    if context.terminal.json {
-        context.terminal.record(&json!({ "id": id, "imported": stored }))
+async fn import(
+    context: &Context,
+    id: &MaterialId,
+    file: &Path,
+    options: ImportOptions,
+) -> anyhow::Result<ImportReport> {
+    let mut copy;
+    // A pipe could not be sent again after a failure.
+    let file = if file.metadata()?.is_file() {
+        file
     } else {
-        context.terminal.line(&format!("imported {stored} annotations to {id}"))
+        copy = NamedTempFile::new()?;
+        io::copy(&mut File::open(file)?.take(ANNOTATION_FILE_LEN_MAX + 1), &mut copy)?;
+        copy.path()
+    };
+    ensure!(
+        file.metadata()?.len() <= ANNOTATION_FILE_LEN_MAX,
+        "it is larger than {} MiB",
+        ANNOTATION_FILE_LEN_MAX >> 20
+    );
+    let progress = Progress::of_fraction("importing");
+    Ok(context.client.import_annotations(id, file, options, &|step, done| progress.set_fraction(done, step)).await?)
+}
+
+fn print_report(context: &Context, id: &MaterialId, report: &ImportReport, dry_run: bool) -> anyhow::Result<()> {
+    let ImportReport { added, replaced, unchanged, notes, .. } = report;
+    let imported = added + replaced + unchanged;
+    if context.terminal.json {
+        let mut record = json!(report);
+        (record["id"], record["imported"]) = (json!(id), json!(imported));
+        return context.terminal.record(&record);
     }
+    let verb = if dry_run { "would import" } else { "imported" };
+    context.terminal.line(&format!(
+        "{verb} {imported} annotations to {id}: {added} added, {replaced} replaced, {unchanged} unchanged"
+    ))?;
+    context.terminal.lines(notes.iter().map(|(reason, count)| format!("{count} {reason}")))
 }
 
-/// Reads a feature collection, a list of features, or a single one.
-fn read_file(path: &Path) -> anyhow::Result<Vec<AnnotationChange>> {
-    let mut bytes = Vec::new();
-    File::open(path)?.take(FILE_LEN_MAX + 1).read_to_end(&mut bytes)?;
-    ensure!(bytes.len() as u64 <= FILE_LEN_MAX, "it is larger than {} MiB", FILE_LEN_MAX >> 20);
-    let mut document: Value = serde_json::from_str(&text::decode(bytes)?).context("it is not JSON")?;
-    let features = match document.get_mut("features").map(Value::take).unwrap_or(document) {
-        Value::Array(features) => features,
-        feature => vec![feature],
-    };
-    let change = |(number, feature): (u64, Value)| {
-        let id = id_of(&feature);
-        let Value::Object(mut feature) = feature else { bail!("entry {number} is not a GeoJSON feature") };
-        check_feature(&feature).map_err(|reason| anyhow!("feature {number} is not valid: {reason}"))?;
-        feature.insert("id".to_owned(), id.clone().into());
-        Ok(AnnotationChange { id, replaces: None, feature: Some(feature) })
-    };
-    (1..).zip(features).map(change).collect()
-}
-
-/// Keeps a UUID. Other ids are not unique across files, so one is derived from the content: importing a file twice then
-/// adds nothing.
-fn id_of(feature: &Value) -> String {
-    let is_uuid = |id: &&str| id.split('-').map(str::len).eq([8, 4, 4, 4, 12]);
-    feature["id"].as_str().filter(is_uuid).map(str::to_owned).unwrap_or_else(|| {
-        let hash = blake3::hash(feature.to_string().as_bytes()).to_hex();
-        [0..8, 8..12, 12..16, 16..20, 20..32].map(|digits| &hash[digits]).join("-")
-    })
+fn warn_of_origin(chosen: Option<AnnotationOrigin>, bounds_offset: Option<[i64; 2]>, remedy: &str) {
+    if let (None, Some([x, y])) = (chosen, bounds_offset) {
+        note(&format!(
+            "warning: coordinates were counted from the whole slide (--origin slide), but its scanned area has the offset {x}, {y}. {remedy}."
+        ));
+    }
 }

@@ -4,9 +4,10 @@ use super::{has_python, python};
 use std::process::Command;
 use test_requirements::has_program;
 
-const PACKAGES: [&str; 12] = [
+const PACKAGES: [&str; 14] = [
     "awscrt==0.38.3",
     "boto3==1.45.8",
+    "geopandas==1.2.1",
     "highdicom==0.28.2",
     "imagecodecs==2026.3.6",
     "openslide-bin==4.0.1.2",
@@ -14,6 +15,7 @@ const PACKAGES: [&str; 12] = [
     "pydicom==3.0.2",
     "pynetdicom==3.0.4",
     "pytest==9.2.0",
+    "shapely==2.2.0",
     "tifffile==2026.3.3",
     "wsidicom==0.36.1",
     "zarr==3.1.6",
@@ -50,4 +52,14 @@ fn dicom_comes_in() {
 #[test]
 fn other_protocols_follow_their_specifications() {
     pytest("test_specifications.py", &["bwrap", "openssl"]);
+}
+
+#[test]
+fn annotation_files_are_imported() {
+    pytest("test_annotation_files.py", &[]);
+}
+
+#[test]
+fn shapes_have_one_meaning_and_one_origin() {
+    pytest("test_annotation_shapes.py", &[]);
 }

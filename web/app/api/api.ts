@@ -91,6 +91,11 @@ export class Api {
     return this.call("GET", path, async ({ body }) => body ?? new Blob().stream(), { signal });
   }
 
+  /** Posts a file, without a timeout, and opens the streaming response. */
+  async postFile(path: string, body: Blob): Promise<ReadableStream<BufferSource>> {
+    return this.call("POST", path, async (response) => response.body ?? new Blob().stream(), { body });
+  }
+
   /** Only reads report a rejected token. For a write, the same errors can refer to a password or token in the body. */
   private async read(path: string): Promise<string> {
     const used = token();
@@ -106,7 +111,7 @@ export class Api {
   private async call<T>(method: string, path: string, readBody: (response: Response) => Promise<T>, options: CallOptions = {}): Promise<T> {
     const { body, key, signal, bearer } = options;
     const headers: Record<string, string> = { Accept: "application/json, */*;q=0.5", ...authorization(bearer) };
-    if (body !== undefined) headers["Content-Type"] = "application/json";
+    if (body !== undefined) headers["Content-Type"] = body instanceof Blob ? "application/octet-stream" : "application/json";
     if (key !== undefined) headers["Idempotency-Key"] = key;
     let lastProblem = new Problem(0, "unreachable", "No server available", "no coordinator is known", "Reload the page.");
     const startSequence = this.sequence;
@@ -115,12 +120,12 @@ export class Api {
       signal?.throwIfAborted();
       failed.set(server, "silent");
       const timeout = new AbortController();
-      const timer = setTimeout(() => timeout.abort(new DOMException("", "TimeoutError")), RESPONSE_TIMEOUT_MS);
+      const timer = body instanceof Blob ? undefined : setTimeout(() => timeout.abort(new DOMException("", "TimeoutError")), RESPONSE_TIMEOUT_MS);
       try {
         const response = await this.send(server + path, {
           method,
           headers,
-          body: body === undefined ? null : JSON.stringify(body),
+          body: body === undefined ? null : body instanceof Blob ? body : JSON.stringify(body),
           signal: signal ? AbortSignal.any([signal, timeout.signal]) : timeout.signal,
         });
         failed.set(server, "refused");

@@ -65,6 +65,7 @@ export type AnySchema =
   | AnnotationPage
   | AnnotationVersion
   | ChangedAnnotations
+  | ImportReport
   | FoundCasePage
   | FoundMaterialPage
   | Alerts
@@ -1035,6 +1036,20 @@ export interface AnnotationVersion {
 }
 export interface ChangedAnnotations {
   versions: (number | null)[];
+}
+export interface ImportReport {
+  added: number;
+  bounds_offset?: number[];
+  notes: {
+    [k: string]: number;
+  };
+  outside: number;
+  preview?: number[][][];
+  repaired: number;
+  replaced: number;
+  skipped: number;
+  unchanged: number;
+  versions: number[][];
 }
 export interface FoundCasePage {
   items: FoundCase[];

@@ -3,7 +3,7 @@
 import { type Run, isFinal } from "../api/analysis_types.ts";
 import { type Child, h, renderIfChanged, setVisible, setText } from "../dom.ts";
 import { bytes, duration, localTime, plural } from "../format.ts";
-import { describeRegion, isRegion } from "../forms/region_parameter.ts";
+import { describeRegion, isRegion, isAbridged } from "../forms/region_parameter.ts";
 import { icon } from "../icons.ts";
 import { findings, resultTitle } from "../panels/run_result_format.ts";
 import { showBar } from "../panels/material_card.ts";
@@ -198,15 +198,15 @@ export class RunDetails {
     return this.provenance.element;
   }
 
-  private startAnother(): void {
-    const { run } = this;
-    if (run)
-      this.deps.submit({
-        pipeline: run.pipeline,
-        inputs: run.inputs,
-        parameters: run.parameters,
-        priority: run.priority,
-      });
+  private async startAnother(): Promise<void> {
+    const { run, deps } = this;
+    if (!run) return;
+    try {
+      const { pipeline, inputs, parameters, priority } = Object.values(run.parameters).some(isAbridged) ? await deps.api.get<Run>(`/v1/runs/${run.id}`) : run;
+      deps.submit({ pipeline, inputs, parameters, priority });
+    } catch (thrown) {
+      deps.notices.showError(thrown);
+    }
   }
 }
 

@@ -22,7 +22,13 @@ export function regionOf(parameters: Values | undefined): unknown {
   return Object.values(parameters ?? {}).find(isRegion);
 }
 
+/** Lists of runs leave out the coordinates of a large region. */
+export function isAbridged(value: unknown): boolean {
+  return isRegion(value) && (value as { coordinates?: unknown[] }).coordinates?.length === 0;
+}
+
 export function describeRegion(value: unknown): string {
+  if (isAbridged(value)) return "Region with a detailed outline";
   try {
     const [shape] = readFeatures(structuredClone(value));
     if (!shape) return "Empty region";

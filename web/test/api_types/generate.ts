@@ -15,7 +15,7 @@ const USED = `
   CreateUser CreatedAccessToken CreatedInvitation FoundUser Maintained Operated PatchMe PatchSpace PatchTeam PatchUser PlacementStatus
   PutMember Rebalanced Recover RecoveryPage Revoke
   CreateCase FoundCase FoundMaterial MoveMaterial PatchCase PatchCaseStatus PatchMaterial
-  AnnotationPage AnnotationVersion ChangedAnnotations FoundCasePage FoundMaterialPage
+  AnnotationPage AnnotationVersion ChangedAnnotations ImportReport FoundCasePage FoundMaterialPage
   Alerts PatchHold CreateShare CreatedShare Grant ResultCounts Provenance
 `.trim().split(/\s+/);
 

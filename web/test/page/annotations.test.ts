@@ -153,7 +153,7 @@ test("unsent changes and typed text are sent after an ended login is renewed", a
   await expectStored(slide, 4);
 });
 
-test("an import is sent in several requests with progress, and loaded in pages", async () => {
+test("an import is loaded in pages, doubles nothing, and is undone in several requests with progress", async () => {
   const { page } = bob;
   await page.goto(`${cluster.server}/view/${second}`);
   await openPanel(bob);
@@ -162,13 +162,38 @@ test("an import is sent in several requests with progress, and loaded in pages",
     progress.add((await page.locator(".save-status").innerText()).replace(/\s/g, " "));
     await route.continue();
   });
-  await bob.import(JSON.stringify(Array.from({ length: 2_001 }, (_, at) => ({ type: "Point", coordinates: [at / 2, 9] }))));
-  await bob.expectTexts(".save-status, .annotation-total", ["Saved", "2 001 annotations"]);
+  for (const report of [/Imported 2.001 annotations\./, /0 added, 0 replaced, 2.001 unchanged/]) {
+    await bob.import(JSON.stringify(Array.from({ length: 2_001 }, (_, at) => ({ type: "Point", coordinates: [at / 2, 9] }))));
+    await page.locator(".notice", { hasText: report }).waitFor();
+    await bob.expectTexts(".save-status, .annotation-total", ["Saved", "2 001 annotations"]);
+  }
+  await bob.button("Undo").click();
+  await eventually(() => assert.equal(progress.size, 3));
+  await bob.expectTexts(".save-status", ["Saved"]);
   assert.deepEqual([...progress], ["0", "1 000", "2 000"].map((sent) => `Saving: ${sent} of 2 001`));
-  await page.reload();
-  await openPanel(bob);
-  await bob.expectTexts(".annotation-total", ["2 001 annotations"]);
+  await expectStored(second, 0);
   await page.close();
+});
+
+test("on a slide with bounds, import shows both origins, and export asks for one", async () => {
+  const id = await cluster.put("partly.tif", makeTiff({ isTissue: isInL, scannedFrom: 256 }), "--space", "lab");
+  const view = await open(id + POSITION, "ada");
+  const geometry = { type: "Polygon", coordinates: [[[256, 100], [300, 100], [300, 400], [256, 400], [256, 100]]] };
+  await view.import(JSON.stringify(geometry));
+  await view.expectColour(".shape-overlay canvas", [10, 100, 255]);
+  await view.expectAccessible("annotations-origin");
+  await expectStored(id, 0);
+  await press(view.page, "From the scanned area, as QuPath");
+  await view.expectTexts(ROWS, ["Region 13 200 px²"]);
+  for (const [choice, corner] of [["From the whole slide", [512, 356]], ["From the scanned area, as QuPath", [256, 100]]] as const) {
+    await press(view.page, "Export");
+    assert.deepEqual(JSON.parse(String((await view.download(choice)).bytes)).features[0].geometry.coordinates[0][0], corner);
+  }
+
+  const crossed = { type: "Polygon", coordinates: [[[0, 0], [100, 100], [100, 0], [0, 100], [0, 0]]] };
+  await cluster.call("POST", `/v1/materials/${id}/annotations`, { changes: [{ id: "crossed", feature: { type: "Feature", geometry: crossed } }] });
+  await view.expectTexts(".annotation-value", ["5 000 px²", "13 200 px²"]);
+  await view.page.close();
 });
 
 test("a drawn region is analysed, and stays when the run is changed", async () => {

@@ -16,6 +16,8 @@ export interface TestSlide {
   /** Needs `mpp`. */
   barcode?: string;
   profile?: Buffer;
+  /** Tiles left of or above this position are missing. */
+  scannedFrom?: number;
 }
 
 /** An L with arms of unequal length, which fits itself in only one way. It covers the slide's centre. */
@@ -28,7 +30,7 @@ export function isInTurnedL(x: number, y: number): boolean {
   return isInL(y, SIDE + 40 - x);
 }
 
-export function makeTiff({ isTissue, colour = TISSUE, mpp, barcode, profile }: TestSlide): Buffer {
+export function makeTiff({ isTissue, colour = TISSUE, mpp, barcode, profile, scannedFrom = 0 }: TestSlide): Buffer {
   const header = Buffer.from("II*\0\0\0\0\0");
   const parts: Buffer[] = [header];
   let end = header.length;
@@ -44,7 +46,7 @@ export function makeTiff({ isTissue, colour = TISSUE, mpp, barcode, profile }: T
       for (let at = 0; at < TILE * TILE; at += 1) {
         pixels.set(isTissue(left + (at % TILE) + 0.5, top + Math.floor(at / TILE) + 0.5) ? colour : GLASS, 3 * at);
       }
-      tiles.push(deflateSync(pixels));
+      tiles.push(Math.min(left, top) < scannedFrom ? Buffer.alloc(0) : deflateSync(pixels));
     }
   }
   const entry = (tag: number, type: number, values: Uint8Array | Uint16Array | Uint32Array): Buffer => {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ANNOTATIONS_MAX, readFeatures, readGeoJson, writeGeoJson } from "../../app/viewer/annotations/geojson.ts";
+import { ANNOTATIONS_MAX, parse, readFeatures, writeGeoJson } from "../../app/viewer/annotations/geojson.ts";
 import { classOf, colourOf } from "../../app/viewer/annotations/annotation.ts";
 
 const POINT = { type: "Point", coordinates: [1.5, 2] };
@@ -13,28 +13,23 @@ const CELL = {
   properties: { objectType: "cell", name: "Größe", classification: { names: ["Tumor", "Positive"], color: [1, 2, 3] }, isLocked: true, measurements: { Area: 4 } },
 };
 
-test("a cell is written as it was read, in any encoding", () => {
-  const collection = { type: "FeatureCollection", features: [CELL] };
-  const text = `\ufeff${JSON.stringify(collection)}`;
-  for (const bytes of [Buffer.from(text), Buffer.from(text, "utf16le"), Buffer.from(text, "utf16le").swap16()]) {
-    assert.deepEqual(JSON.parse(writeGeoJson(readGeoJson(bytes))), collection);
-  }
+test("a cell is written as it was read", () => {
+  assert.deepEqual(JSON.parse(writeGeoJson(readFeatures(structuredClone(CELL)))), { type: "FeatureCollection", features: [{ ...CELL, id: "1" }] });
   assert.deepEqual(readFeatures(CELL).map(classOf), ["Tumor: Positive"]);
 });
 
-test("old types and colours are converted, and every annotation gets a UUID of its own", () => {
+test("old types and colours are converted", () => {
   const old = { id: "PathDetectionObject", geometry: POINT, properties: { classification: { name: "Tumor", colorRGB: -3670016 } } };
   const annotations = readFeatures([old, { geometry: POINT, properties: { object_type: "tile" } }, CELL, CELL]);
   assert.deepEqual(annotations.map(({ properties }) => properties.objectType), ["detection", "tile", "cell", "cell"]);
   assert.equal(annotations.map(colourOf)[0], "#c80000");
-  for (const { id } of annotations) assert.match(id, /^\w{8}-\w{4}-4\w{3}-[89ab]\w{3}-\w{12}$/);
 });
 
 test("children, collections of geometries, open rings and NaN are read", () => {
   const geometry = { type: "GeometryCollection", geometries: [POINT, { type: "Polygon", coordinates: [RING.slice(0, 3)] }] };
   const root = { geometry: {}, properties: { objectType: "root", childObjects: [{ geometry, properties: null }] } };
   assert.deepEqual(readFeatures(root).map((annotation) => annotation.geometry.coordinates), [POINT.coordinates, [RING]]);
-  const [annotation] = readGeoJson(Buffer.from(`{"geometry":${JSON.stringify(POINT)},"properties":{"name":"a \\" NaN","measurements":{"b":NaN}}}`));
+  const [annotation] = readFeatures(parse(`{"geometry":${JSON.stringify(POINT)},"properties":{"name":"a \\" NaN","measurements":{"b":NaN}}}`));
   assert.deepEqual([annotation?.properties.name, annotation?.properties["measurements"]], ['a " NaN', { b: "NaN" }]);
 });
 
@@ -42,7 +37,7 @@ test("unusable files are refused with the reason", () => {
   for (const coordinates of [[1], ["1", "2"], [1e30, 0], [[1, 2]], null]) {
     assert.throws(() => readFeatures([POINT, { type: "Point", coordinates }]), /shape 2 is not/);
   }
-  assert.throws(() => readGeoJson(Buffer.from("")), /not JSON/);
-  assert.throws(() => readGeoJson(Buffer.from("[".repeat(100) + "]".repeat(100))), /nested/);
+  assert.throws(() => readFeatures(parse("")), /not JSON/);
+  assert.throws(() => readFeatures(parse("[".repeat(100) + "]".repeat(100))), /nested/);
   assert.throws(() => readFeatures(Array(ANNOTATIONS_MAX + 1).fill(POINT)), /more than 250.000 shapes/);
 });

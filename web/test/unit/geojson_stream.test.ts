@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { readGeoJson } from "../../app/viewer/annotations/geojson.ts";
+import { readFeatures } from "../../app/viewer/annotations/geojson.ts";
 import { streamGeoJson } from "../../app/viewer/annotations/geojson_stream.ts";
 
 const feature = (x: number) => ({ type: "Feature", geometry: { type: "Point", coordinates: [x, 2] }, properties: { name: `ä "],[{ \\${x}\\` } });
@@ -17,7 +17,7 @@ test("pieces of any size give the same shapes as the whole file", async () => {
   for (const json of [collection, features, features[0], { features: [] }, [collection, collection]]) {
     const text = JSON.stringify(json, null, 1);
     for (const bytes of [Buffer.from(text), Buffer.from(`\ufeff${text}`), Buffer.from(`\ufeff${text}`, "utf16le")]) {
-      const expected = readGeoJson(bytes).map((shape, index) => ({ ...shape, id: String(index + 1) }));
+      const expected = readFeatures(JSON.parse(text));
       for (const pieceBytes of [1, 7, 200, 1e6]) assert.deepEqual(await read(bytes, pieceBytes), expected);
     }
   }

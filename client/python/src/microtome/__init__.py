@@ -1,5 +1,6 @@
 """Client for Microtome clusters, with the interface of OpenSlide for their slides."""
 
+from ._annotations import ImportReport
 from ._client import Client
 from ._dataset import TileDataset
 from ._errors import ApiError, MicrotomeError, RunFailedError, UnreachableError, UnsupportedError
@@ -13,6 +14,7 @@ __version__ = "0.6.0"
 __all__ = [
     "ApiError",
     "Client",
+    "ImportReport",
     "Material",
     "MicrotomeError",
     "Run",

@@ -9,8 +9,9 @@ from datetime import timedelta
 from pathlib import Path
 from typing import Any, Literal
 
-from . import _download, _upload
+from . import _annotations, _download, _upload
 from ._addresses import segment, server_list
+from ._annotations import ImportReport, Origin
 from ._credentials import FixedToken, SavedLogin, default_credentials
 from ._errors import ApiError, RunFailedError, UnsupportedError
 from ._files import distinct_names, safe_name
@@ -58,7 +59,7 @@ class Client:
 
     def materials(self, *, space: str | None = None, where: Mapping[str, str] | None = None) -> Iterator[Material]:
         """Yields the materials that the caller may read, the newest first. `where` is metadata that they must have."""
-        pairs = (where or {}).items()
+        pairs = _texts(where).items()
         items = self._transport.items("/v1/materials", space=space, where=[f"{key}={value}" for key, value in pairs])
         # Servers of 0.6.0 ignore the filter.
         return (material for material in map(Material.from_json, items) if pairs <= material.metadata.items())
@@ -104,9 +105,9 @@ class Client:
             "space": space,
             "key": key,
             "case": case,
-            "metadata": dict(metadata) if metadata else None,
+            "metadata": _texts(metadata) or None,
             "media_type": media_type,
-            "population": population,
+            "population": None if population is None else int(population),
             "expires_in_s": None if expires_in is None else round(expires_in.total_seconds()),
         }
         return _upload.upload(self._transport, Path(path), fields, progress)
@@ -153,6 +154,30 @@ class Client:
             write_pointer(path, SlideAddress(tuple(self._transport.servers), material))
         return paths
 
+    def import_annotations(
+        self,
+        material: MaterialRef,
+        source: object,
+        *,
+        origin: Origin | None = None,
+        replace: bool = False,
+        dry_run: bool = False,
+        progress: Callable[[float], object] | None = None,
+    ) -> ImportReport:
+        """Adds the annotations of a file, of its content, of GeoJSON objects, or of those of shapely and geopandas.
+
+        QuPath counts from the slide's `"bounds"`. `progress` is called with the part that is done.
+        """
+        options = {"origin": origin, "replace": "true" if replace else None, "dry_run": "true" if dry_run else None}
+        with self._needs_route("/v1/materials/{id}/annotations/import", "import of annotations"):
+            path = f"{_material_path(material)}/annotations/import"
+            return _annotations.import_from(self._transport, path, source, options, progress)
+
+    def export_annotations(self, material: MaterialRef, *, origin: Origin | None = None) -> dict[str, Any]:
+        """Returns a slide's annotations as a GeoJSON collection."""
+        with self._needs_route("/v1/materials/{id}/annotations/export", "export of annotations"):
+            return _annotations.export(self._transport, f"{_material_path(material)}/annotations/export", origin)
+
     def start_run(
         self,
         pipeline: str,
@@ -164,7 +189,7 @@ class Client:
         fields = {
             "pipeline": pipeline,
             "inputs": [id_of(material) for material in inputs],
-            "parameters": dict(parameters or {}),
+            "parameters": {} if parameters is None else dict(parameters),
             "name": name,
         }
         return Run.from_json(self._transport.post("/v1/runs", fields))
@@ -259,6 +284,11 @@ class Client:
                 server = self._transport.preferred_server
                 raise UnsupportedError(f"The version of {server} has no {feature}. Upgrade the cluster.") from None
             raise
+
+
+def _texts(metadata: Mapping[str, object] | None) -> dict[str, str]:
+    """Also takes the row of a table, with its numbers."""
+    return {} if metadata is None else {str(key): str(value) for key, value in metadata.items()}
 
 
 def _material_path(material: MaterialRef) -> str:

@@ -1,5 +1,7 @@
 """`install`: makes openslide-python, and the libraries that use it, open slides in a cluster."""
 
+import functools
+import inspect
 from abc import ABCMeta
 from typing import TYPE_CHECKING, Any
 
@@ -30,13 +32,31 @@ def install(client: "Client | None" = None) -> None:
             return Slide(filename, client=client)
         return object.__new__(cls)
 
+    open_local = inspect.unwrap(local.__init__)
+
+    @functools.wraps(open_local)
+    def init(self: Any, filename: Any) -> None:
+        if find_address(filename):
+            self.__class__ = _remote_subclass(type(self), local)
+            Slide.__init__(self, filename, client=client)
+        else:
+            open_local(self, filename)
+
     def detect_format(cls: type, filename: Any) -> str | None:
         if find_address(filename):
             return Slide.detect_format(filename, client=client)
         return openslide.lowlevel.detect_vendor(filename)
 
     local.__new__ = staticmethod(new)
+    local.__init__ = init
     local.detect_format = classmethod(detect_format)
     # For `isinstance`. Older versions of openslide-python have no abstract base class.
     if isinstance(local, ABCMeta):
         local.register(Slide)
+
+
+@functools.cache
+def _remote_subclass(subclass: type, local: type) -> type:
+    """Puts `Slide` between `OpenSlide` and a user's subclass of it, whose own methods stay in force."""
+    behind = type("RemoteSlide", (Slide, local), {})
+    return type(subclass.__name__, (subclass, behind), {})

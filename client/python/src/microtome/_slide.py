@@ -5,7 +5,7 @@ import json
 import os
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from types import MappingProxyType
-from typing import TYPE_CHECKING, Literal, SupportsInt
+from typing import TYPE_CHECKING, Any, Literal, SupportsInt
 
 import numpy as np
 from PIL import Image
@@ -20,6 +20,7 @@ from ._slide_address import find_address
 from ._slide_source import paths_of, transport_for
 from ._tile_cache import Pixels
 from ._transparency import to_rgba
+from ._user_values import by_position
 
 if TYPE_CHECKING:
     from PIL.ImageCms import ImageCmsProfile
@@ -160,7 +161,7 @@ class Slide:
         if not (0 <= level < len(self._levels) and width and height):
             return self._with_profile(Image.new("RGBA", (width, height)))
         pixels = self.read_array((x, y), (width, height), level=level)
-        return self._with_profile(to_rgba(pixels, x, y, self._levels[level]))
+        return self._with_profile(to_rgba(pixels, x, y, self._levels[int(level)]))
 
     def get_thumbnail(self, size: Pair) -> Image.Image:
         """Returns the whole slide in RGB, at most as large as `size`."""
@@ -201,8 +202,8 @@ class Slide:
         reduced by a whole factor with a box filter. Other resolutions are scaled bilinearly from the next finer level.
         """
         self._check_open()
-        corners, (width, height) = [_pair(location) for location in locations], _size(size)
-        number, factors = self._choose_level(level, mpp, tolerance)
+        corners, (width, height) = [_pair(location) for location in by_position(locations)], _size(size)
+        number, factors = self._choose_level(level, None if mpp is None else float(mpp), float(tolerance))
         regions = np.empty((len(corners), height, width, 3), np.uint8)
         if factors == (1, 1) or not regions.size:
             self._reader.read(corners, number, regions)
@@ -215,7 +216,7 @@ class Slide:
         if mpp is None:
             if not 0 <= (level or 0) < len(self._levels):
                 raise ValueError(f"{self._filename} has no level {level}. Use 0 to {len(self._levels) - 1}.")
-            return level or 0, (1, 1)
+            return int(level or 0), (1, 1)
         if level is not None or not mpp > 0 or not 0 <= tolerance < 1:
             raise ValueError("Give either `level`, or a positive `mpp` with a `tolerance` from 0 to below 1.")
         if self._mpp is None:
@@ -290,7 +291,8 @@ def _pair(pair: Pair) -> tuple[int, int]:
 
 
 def _size(size: int | Pair) -> tuple[int, int]:
-    width, height = _pair(size if isinstance(size, Iterable) else (size, size))
+    sides: Any = size
+    width, height = _pair(sides if isinstance(size, Iterable) and getattr(size, "ndim", 1) else (sides, sides))
     if width < 0 or height < 0:
         raise MicrotomeError(f"Cannot read a region of {width} by {height} pixels. Give a size that is not negative.")
     return width, height

@@ -12,6 +12,7 @@ from ._addresses import redirect_target
 from ._connection import READ_TIMEOUT_S, Connection, Head, StaleConnectionError, connect
 from ._errors import ApiError, MicrotomeError, UnreachableError, error_of_response
 from ._retries import Retries, is_temporary
+from ._user_values import to_json
 
 REDIRECTS = (307, 308)
 REDIRECTS_MAX = 5
@@ -96,7 +97,7 @@ class Transport:
 
     def post(self, path: str, fields: Mapping[str, Any]) -> Json:
         """Leaves out the fields that are None, because older servers reject fields that they do not know."""
-        body = json.dumps({name: value for name, value in fields.items() if value is not None}).encode()
+        body = to_json({name: value for name, value in fields.items() if value is not None}).encode()
         headers = {"Content-Type": "application/json", "Content-Length": str(len(body))}
         headers["Idempotency-Key"] = secrets.token_hex(16)
         return self.send(Request("POST", path, headers, lambda: [body])).json()

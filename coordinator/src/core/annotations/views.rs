@@ -1,6 +1,6 @@
 //! Lists the changes of a material's annotations.
 
-use super::records::{AnnotationRecord, AnnotationTotals};
+use super::records::{AnnotationRecord, AnnotationTotals, Annotations, AnnotationsById};
 use crate::core::state::{
     key_encoding,
     reader::{StateError, StateReader, Table, TableReader as _},
@@ -35,4 +35,33 @@ pub(crate) fn page<T: Table<Key = (MaterialId, u64), Record = AnnotationRecord>>
     }
     let version = view.get_record::<AnnotationTotals>(material)?.unwrap_or_default().version;
     Ok(AnnotationPage { items, version, more: false, may_change })
+}
+
+/// Returns the current version, which may be a deletion.
+pub(crate) fn current(
+    view: &dyn StateReader,
+    material: &MaterialId,
+    id: &str,
+) -> Result<Option<AnnotationRecord>, StateError> {
+    let version = view.get_record::<AnnotationsById>(&(material.clone(), id.to_owned()))?;
+    version.map_or(Ok(None), |version| view.get_record::<Annotations>(&(material.clone(), version)))
+}
+
+/// Returns the next current versions by their ids. In this order, one that changes between two pages is listed once.
+pub(crate) fn page_by_id(
+    view: &dyn StateReader,
+    material: &MaterialId,
+    after: Option<String>,
+) -> Result<Vec<AnnotationRecord>, StateError> {
+    let (mut records, mut bytes, after) = (Vec::new(), 0, after.map(|id| (material.clone(), id)));
+    for entry in
+        view.scan_records::<AnnotationsById>(&key_encoding::material(material), after.as_ref()).take(PAGE_ITEMS)
+    {
+        let record = view.get_record::<Annotations>(&(material.clone(), entry?.1))?;
+        records.extend(record.inspect(|record| bytes += record.feature_len()));
+        if bytes >= PAGE_BYTES {
+            break;
+        }
+    }
+    Ok(records)
 }

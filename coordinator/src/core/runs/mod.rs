@@ -4,6 +4,7 @@ pub mod apply;
 pub mod commands;
 pub mod ending;
 mod fair_queue;
+pub(crate) mod large_regions;
 pub(crate) mod lost_rights;
 pub mod needs;
 pub mod pausing;

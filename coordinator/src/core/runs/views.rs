@@ -1,6 +1,7 @@
 //! API representation of runs.
 
 use super::{
+    large_regions::without_large_regions,
     needs::{NeedsCache, RunNeeds},
     readiness::{NotReady, eligible_nodes},
     records::{RunOptions, RunRecord, Runs},
@@ -27,10 +28,13 @@ impl ClusterSnapshot<'_> {
     /// # Errors
     /// Fails if the state cannot be read.
     pub fn run(&self, caller: &Subject, id: &RunId) -> Result<Option<Run>, StateError> {
-        Ok(self.runs_by_id(caller, [id.clone()])?.pop())
+        let Some(record) = self.view.get_record::<Runs>(id)? else { return Ok(None) };
+        let mut run = self.present_run_to(caller, id.clone(), record)?;
+        self.explain_waits(std::slice::from_mut(&mut run))?;
+        Ok(Some(run))
     }
 
-    /// Like [`Self::run`], for several. Skips those that do not exist.
+    /// Like [`Self::run`], for a list. Skips those that do not exist.
     pub(crate) fn runs_by_id(
         &self,
         caller: &Subject,
@@ -39,11 +43,18 @@ impl ClusterSnapshot<'_> {
         let mut runs = Vec::new();
         for id in ids {
             runs.extend(
-                self.view.get_record::<Runs>(&id)?.map(|record| self.present_run_to(caller, id, record)).transpose()?,
+                self.view
+                    .get_record::<Runs>(&id)?
+                    .map(|record| self.present_in_list(caller, id, record))
+                    .transpose()?,
             );
         }
         self.explain_waits(&mut runs)?;
         Ok(runs)
+    }
+
+    fn present_in_list(&self, caller: &Subject, id: RunId, record: RunRecord) -> Result<Run, StateError> {
+        self.present_run_to(caller, id, RunRecord { parameters: without_large_regions(record.parameters), ..record })
     }
 
     fn present_run_to(&self, caller: &Subject, id: RunId, record: RunRecord) -> Result<Run, StateError> {
@@ -69,7 +80,7 @@ impl ClusterSnapshot<'_> {
         let (entries, next_cursor) = filtered_page::<Runs>(self.view, &[], query, is_visible)?;
         let mut items: Vec<_> = entries
             .into_iter()
-            .map(|(id, record)| self.present_run_to(caller, id, record))
+            .map(|(id, record)| self.present_in_list(caller, id, record))
             .collect::<Result<_, _>>()?;
         self.explain_waits(&mut items)?;
         Ok(Page { items, next_cursor })

@@ -9,7 +9,7 @@ use crate::{
             records::{AnnotationHistory, Annotations},
             views,
         },
-        command::Command,
+        command::{Actor, Command},
         materials::records::{MaterialRecord, Materials},
         outcome::Outcome,
         state::reader::TableReader as _,
@@ -22,6 +22,7 @@ use crate::{
     },
 };
 use axum::{Extension, extract::State};
+use microtome_annotation::repair_stored;
 use microtome_proto::{
     Code, MaterialId, Problem,
     annotation::{
@@ -33,13 +34,22 @@ use microtome_server::{
     auth::Caller,
     extract::{Json, Path, Query},
 };
+use schemars::JsonSchema;
+use serde::Deserialize;
 use serde_json::Value;
+
+#[derive(Deserialize, JsonSchema)]
+pub(super) struct RepairQuery {
+    /// Replaces outlines that cross or overlap by the area that analyses take.
+    repaired: Option<bool>,
+}
 
 pub(super) async fn list(
     State(app): Shared,
     Extension(subject): Extension<Subject>,
     Path(id): Path<MaterialId>,
     Query(query): Query<AnnotationQuery>,
+    Query(RepairQuery { repaired }): Query<RepairQuery>,
 ) -> Result<axum::Json<AnnotationPage>, Problem> {
     let may_change = app.may(&subject, Action::Annotate, Resource::Material(&id, &annotated_material(&app, &id)?))?;
     let since = query.since.unwrap_or(0);
@@ -49,7 +59,15 @@ pub(super) async fn list(
         return Err(forbidden("only those who may change annotations see their earlier versions"));
     }
     let page = if wants_history { views::page::<AnnotationHistory> } else { views::page::<Annotations> };
-    app.read_state(|view| page(view, &id, since, may_change)).map(axum::Json)
+    let mut page = app.read_state(|view| page(view, &id, since, may_change))?;
+    if repaired != Some(true) || page.items.is_empty() {
+        return Ok(axum::Json(page));
+    }
+    compute(move || {
+        page.items.iter_mut().filter_map(|item| item.feature.as_mut()).for_each(repair_stored);
+        Ok(axum::Json(page))
+    })
+    .await
 }
 
 pub(super) async fn change(
@@ -64,17 +82,29 @@ pub(super) async fn change(
     }
     annotated_material(&app, &id)?;
     let edits = changes.into_iter().map(validated).collect::<Result<_, _>>()?;
-    let name = app.recorded_name(&caller)?;
-    let author = app.read_state(|view| subject_name(view, &name))?;
-    match app
-        .group
-        .propose_by(by, Command::Annotate(AnnotationEdits { material: id, author, edits }))
-        .await?
-        .into_result()?
-    {
-        Outcome::Annotated { versions } => Ok(axum::Json(ChangedAnnotations { versions })),
+    let versions = propose(&app, by, AnnotationEdits { material: id, author: author(&app, &caller)?, edits }).await?;
+    Ok(axum::Json(ChangedAnnotations { versions }))
+}
+
+pub(super) fn author(app: &App, caller: &Caller) -> Result<String, Problem> {
+    let name = app.recorded_name(caller)?;
+    app.read_state(|view| subject_name(view, &name))
+}
+
+pub(super) async fn propose(app: &App, by: Option<Actor>, edits: AnnotationEdits) -> Result<Vec<Option<u64>>, Problem> {
+    match app.group.propose_by(by, Command::Annotate(edits)).await?.into_result()? {
+        Outcome::Annotated { versions } => Ok(versions),
         _ => Err(unexpected()),
     }
+}
+
+/// Geometry can take seconds, for which raft's tasks must not wait.
+pub(super) async fn compute<T: Send + 'static>(
+    work: impl FnOnce() -> Result<T, Problem> + Send + 'static,
+) -> Result<T, Problem> {
+    tokio::task::spawn_blocking(work)
+        .await
+        .map_err(|error| Problem::new(Code::Internal, format!("cannot process the shapes: {error}")))?
 }
 
 fn validated(AnnotationChange { id, replaces, feature }: AnnotationChange) -> Result<AnnotationEdit, Problem> {
@@ -85,7 +115,7 @@ fn validated(AnnotationChange { id, replaces, feature }: AnnotationChange) -> Re
     Ok(AnnotationEdit { id, replaces, feature: feature.map(|feature| Value::Object(feature).to_string()) })
 }
 
-fn annotated_material(app: &App, id: &MaterialId) -> Result<MaterialRecord, Problem> {
+pub(super) fn annotated_material(app: &App, id: &MaterialId) -> Result<MaterialRecord, Problem> {
     let record = app
         .read_state(|view| view.get_record::<Materials>(id))?
         .filter(|record| !record.is_deleted() && !record.is_partial());

@@ -1,4 +1,9 @@
 //! `/v1/materials/{id}/annotations`.
 
+mod export;
 mod handlers;
+mod import;
 pub(super) mod routes;
+mod run_regions;
+mod slide_lookup;
+pub(super) mod spool;

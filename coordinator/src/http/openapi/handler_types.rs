@@ -3,6 +3,7 @@
 use crate::http::access::RequestActor;
 use axum::{
     Extension,
+    body::Body,
     extract::{OriginalUri, RawQuery, State},
     http::{HeaderMap, HeaderName, StatusCode, request::Parts},
     response::Response,
@@ -103,6 +104,7 @@ impl<T> JsonBody for Extension<T> {}
 impl<T> JsonBody for Path<T> {}
 impl<T> JsonBody for Query<T> {}
 impl<T> JsonBody for State<T> {}
+impl JsonBody for Body {}
 impl JsonBody for ClientAddresses {}
 impl JsonBody for HeaderMap {}
 impl JsonBody for OriginalUri {}

@@ -14,6 +14,7 @@ use crate::{
         },
         runs::{
             commands::NewRun,
+            large_regions::without_large_regions,
             provenance::provenance_of,
             records::{RunOptions, Runs, WaitingRuns},
         },
@@ -28,7 +29,10 @@ use axum::{
 };
 use microtome_proto::{
     Code, MaterialId, Problem, RunId,
-    limits::{PRIORITY_MAX, RUN_PARAMETERS_DEPTH_MAX, RUN_PARAMETERS_LEN_MAX, RUN_PARTS_MAX, RUNS_WAITING_MAX},
+    limits::{
+        PRIORITY_MAX, RUN_PARAMETERS_DEPTH_MAX, RUN_PARAMETERS_LEN_MAX, RUN_PARTS_MAX, RUN_REGIONS_LEN_MAX,
+        RUNS_WAITING_MAX,
+    },
     page::{Page, PageQuery},
     pipeline::Inputs,
     provenance::Provenance,
@@ -76,9 +80,10 @@ pub(crate) async fn create(
     Extension(subject): Extension<Subject>,
     RequestActor(by): RequestActor,
     headers: HeaderMap,
-    Json(params): Json<CreateRun>,
+    Json(mut params): Json<CreateRun>,
 ) -> Result<Created<Run>, Problem> {
     check_run(&params)?;
+    app.resolve_regions(&subject, &mut params).await?;
     app.check_notify(&params.notify)?;
     let to = params.to.as_ref().map(|to| app.destination(&caller, to)).transpose()?;
     let request = validate::idempotency_key(&headers)?;
@@ -272,7 +277,8 @@ pub(crate) fn check_inputs(inputs: &[MaterialId]) -> Result<(), Problem> {
 
 /// Validates a client's JSON object before it is stored in the cluster state.
 pub(crate) fn check_object(what: &str, value: &serde_json::Value) -> Result<(), Problem> {
-    check_sized(what, value, RUN_PARAMETERS_LEN_MAX)
+    check_sized(what, value, RUN_REGIONS_LEN_MAX)?;
+    check_sized(what, &without_large_regions(value.clone()), RUN_PARAMETERS_LEN_MAX)
 }
 
 /// Like [`check_object`], with a custom size limit in bytes.

@@ -139,7 +139,15 @@ impl Driver {
                     "geometry": {"type": "Point", "coordinates": [1, 1]},
                     "properties": {"name": Marker(Part::Annotation, file).to_string()},
                 });
-                (Method::POST, material(file, "/annotations"), json!({"changes": [{"id": "a", "feature": feature}]}))
+                if file % 2 == 0 {
+                    (Method::POST, material(file, "/annotations/import"), feature)
+                } else {
+                    (
+                        Method::POST,
+                        material(file, "/annotations"),
+                        json!({"changes": [{"id": "a", "feature": feature}]}),
+                    )
+                }
             }
             Action::Rename(file) => {
                 let name = format!("new-{}", marked_files::name(file, world.files[file].kind));

@@ -157,10 +157,10 @@ impl Probe<'_> {
         let annotations = world.reads_annotations(self.credential, file);
         let verdict = match route.trim_start_matches("/v1/materials/{id}") {
             "/file" => return (reads, world.markers_in_bytes(file)),
-            "/annotations" if world.files[file].annotated => {
+            "/annotations" | "/annotations/export" if world.files[file].annotated => {
                 return (annotations, vec![Marker(Part::Annotation, file)]);
             }
-            "/annotations" => annotations,
+            "/annotations" | "/annotations/export" => annotations,
             "/annotations?history=true" => annotations
                 .and(self.is(|person| world.annotates(person, file)))
                 .promised_if(world.state(file) == State::Stored),

@@ -3,7 +3,7 @@
 import { type Rgb, toHex } from "../../pixels/adjustment.ts";
 import type { Point } from "../position_encoding.ts";
 
-export type Geometry = { isEllipse?: boolean } & (
+export type Geometry = { isEllipse?: boolean; plane?: { z?: number; t?: number } } & (
   | { type: "Point"; coordinates: Point }
   | { type: "MultiPoint"; coordinates: Point[] }
   | { type: "LineString"; coordinates: Point[] }

@@ -9,7 +9,9 @@ import type { ViewerLayout } from "../viewer_layout.ts";
 import { createAnalyseButton } from "./analyse_button.ts";
 import { createClassTable } from "./class_table.ts";
 import { AnnotationEditor } from "./editor.ts";
-import { createFileButtons } from "./import_export.ts";
+import { createExportButton } from "./export_file.ts";
+import { FileImport } from "./import_file.ts";
+import { OriginChoice } from "./origin_choice.ts";
 import { createAnnotationForm } from "./form.ts";
 import { createHistory } from "./version_history.ts";
 import { AnnotationLayer } from "./layer.ts";
@@ -67,11 +69,13 @@ function addPanel(editor: AnnotationEditor, storage: AnnotationStorage, deps: Vi
       update();
     });
   });
-  const actions = controlRow(undo, redo, eye, createFileButtons(model, deps));
+  const origins = new OriginChoice(layout.viewer);
+  const importer = new FileImport(model, storage, origins, deps);
+  const actions = controlRow(undo, redo, eye, controlRow(importer.button, createExportButton(model, origins, layout), importer.chooser));
   const history = createHistory(editor, storage, deps);
   const form = createAnnotationForm(editor, layout.viewer, [history.selected, createAnalyseButton(editor, deps)]);
   const status = createSaveStatus(storage, model, layout);
-  const content = [createTools(editor, layout), actions, status, noScale, classes.element, form, list.element, history.deleted];
+  const content = [createTools(editor, layout), actions, origins.element, importer.status, status, noScale, classes.element, form, list.element, history.deleted];
   layout.addPanel({ title: "Measure and annotate", icon: "pencil", key: "K", content, onOpen: update });
 }
 

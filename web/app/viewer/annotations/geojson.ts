@@ -1,16 +1,14 @@
-// Reads and writes the GeoJSON of QuPath, including the forms of its older versions.
+// Turns stored features and the outputs of runs into shapes that can be drawn. Imported files are read by the server.
 
 import { count } from "../../format.ts";
 import { type Rgb, fromHex, unpackRgb } from "../../pixels/adjustment.ts";
 import type { Point } from "../position_encoding.ts";
 import { distance, isArea, isPoints, pathsOf } from "./geometry.ts";
-import { type Classification, type Geometry, type Annotation, newId } from "./annotation.ts";
+import { type Classification, type Geometry, type Annotation } from "./annotation.ts";
 
-export const FILE_BYTES_MAX = 200e6;
 export const ANNOTATIONS_MAX = 250_000;
 const COORDINATE_MAX = 1e9;
 const NESTING_MAX = 64;
-const UUID = /^[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}$/i;
 /** How many arrays enclose a position. */
 const DEPTHS = new Map<unknown, number>(Object.entries({ Point: 0, MultiPoint: 1, LineString: 1, MultiLineString: 2, Polygon: 2, MultiPolygon: 3 }));
 /** QuPath 0.2 wrote the object's type as its id. */
@@ -24,11 +22,6 @@ export function writeGeoJson(annotations: readonly Annotation[]): string {
   return `{"type":"FeatureCollection","features":[\n${annotations.map((annotation) => JSON.stringify(annotation)).join(",\n")}\n]}\n`;
 }
 
-/** Throws an error with the reason if any part of the file is unusable. */
-export function readGeoJson(bytes: Uint8Array): Annotation[] {
-  return readFeatures(parse(decoderFor(bytes).decode(bytes)));
-}
-
 /** Chooses the encoding by the byte-order mark at the start of a file. */
 export function decoderFor(start: Uint8Array): TextDecoder {
   return new TextDecoder(start[0] === 0xff ? "utf-16le" : start[0] === 0xfe ? "utf-16be" : "utf-8");
@@ -36,14 +29,10 @@ export function decoderFor(start: Uint8Array): TextDecoder {
 
 /**
  * Accepts a collection, a feature, a geometry or an array of these. Child objects become annotations of their own.
- * With `numberFrom`, ids are consecutive numbers.
+ * Ids are the numbers after `numberFrom`.
  */
-export function readFeatures(json: unknown, numberFrom?: number): Annotation[] {
-  const annotations = new Map<string, Annotation>();
-  const uuidOf = (feature: Json): string => {
-    const given = asText(feature["id"])?.toLowerCase() ?? "";
-    return UUID.test(given) && !annotations.has(given) ? given : newId();
-  };
+export function readFeatures(json: unknown, numberFrom = 0): Annotation[] {
+  const annotations: Annotation[] = [];
   const visit = (value: unknown, depth: number): void => {
     if (depth > NESTING_MAX) throw new Error(`its objects are nested more than ${NESTING_MAX} deep`);
     const object = asObject(value) ?? {};
@@ -56,16 +45,16 @@ export function readFeatures(json: unknown, numberFrom?: number): Annotation[] {
     if (Array.isArray(parts)) {
       visit(parts.map((geometry: unknown) => ({ geometry, properties })), depth + 1);
     } else if (objectType !== "root" && feature["geometry"] !== null) {
-      if (annotations.size === ANNOTATIONS_MAX) throw new Error(`it has more than ${count(ANNOTATIONS_MAX)} shapes`);
-      const number = (numberFrom ?? 0) + annotations.size + 1;
-      const annotation = readAnnotation(numberFrom === undefined ? uuidOf(feature) : String(number), objectType, feature, properties);
+      if (annotations.length === ANNOTATIONS_MAX) throw new Error(`it has more than ${count(ANNOTATIONS_MAX)} shapes`);
+      const number = numberFrom + annotations.length + 1;
+      const annotation = readAnnotation(String(number), objectType, feature, properties);
       if (!annotation) throw new Error(`shape ${number} is not a point, line or polygon with valid coordinates`);
-      annotations.set(annotation.id, annotation);
+      annotations.push(annotation);
     }
     if (Array.isArray(childObjects)) visit(childObjects, depth + 1);
   };
   visit(json, 0);
-  return [...annotations.values()];
+  return annotations;
 }
 
 export function parse(text: string): unknown {

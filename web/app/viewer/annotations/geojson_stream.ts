@@ -6,7 +6,7 @@ import { decoderFor, parse, readFeatures } from "./geojson.ts";
 const PIECE_BYTES = 1 << 19;
 const [QUOTE, BACKSLASH, COMMA, OPEN_LIST, CLOSE_LIST, OPEN_OBJECT, CLOSE_OBJECT] = Array.from('"\\,[]{}', (sign) => sign.charCodeAt(0));
 
-/** Yields the file's shapes in groups. They get numbers as ids, which is quicker than UUIDs. */
+/** Yields the file's shapes in groups.  */
 export async function* streamGeoJson(file: Blob, pieceBytes = PIECE_BYTES): AsyncGenerator<Annotation[]> {
   const splitter = new FeatureSplitter();
   let shapes = 0;

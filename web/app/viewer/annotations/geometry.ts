@@ -68,3 +68,8 @@ export function mapPoints(geometry: Geometry, change: (point: Point) => Point): 
   const map = (nested: unknown[]): unknown => (typeof nested[0] === "number" ? change(nested as Point) : (nested as unknown[][]).map(map));
   return { ...geometry, coordinates: map(geometry.coordinates) } as Geometry;
 }
+
+/** Rounds as the server does, so that 0.1 comes back as 0.1. */
+export function shifted(geometry: Geometry, [across, down]: Point): Geometry {
+  return mapPoints(geometry, ([x, y, ...rest]) => [Math.round((x + across) * 1e8) / 1e8, Math.round((y + down) * 1e8) / 1e8, ...rest]);
+}

@@ -34,7 +34,7 @@ export function createAnnotationList(editor: AnnotationEditor, viewer: SlideView
     found = wanted === "" ? all : all.filter(matches);
     list.show(found.slice(-limit).reverse());
     const total = `${wanted === "" ? "" : `${count(found.length)} of `}${plural(all.length, "annotation")}`;
-    setText(summary, all.length === 0 ? "No annotations yet. Choose a tool above, or import a GeoJSON file." : total);
+    setText(summary, all.length === 0 ? "No annotations yet. Choose a tool above, or import a file." : total);
     setText(remove, `Delete these ${count(found.length)}`);
     setVisible(remove, wanted !== "" && found.length > 1 && !found.some(({ id }) => editor.model.isLocked(id)));
     setVisible(more, found.length > limit);

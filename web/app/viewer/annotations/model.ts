@@ -101,11 +101,19 @@ export class AnnotationModel {
     const step = this.withoutUnchanged(stepOf(change));
     if (step.size === 0) return;
     for (const earlier of [...this.undoSteps, ...this.redoSteps]) {
-      for (const id of earlier.keys()) if (step.has(id)) earlier.delete(id);
+      for (const id of step.keys()) earlier.delete(id);
     }
     this.undoSteps = this.undoSteps.filter(({ size }) => size > 0);
     this.redoSteps = this.redoSteps.filter(({ size }) => size > 0);
     this.apply(step);
+  }
+
+  /** Lets this user undo a change that the server has made for them. `before` has the annotations as they were. */
+  addUndoStep(before: Step): void {
+    if (before.size === 0) return;
+    this.undoSteps = [...this.undoSteps, before].slice(-UNDO_STEPS_MAX);
+    this.redoSteps = [];
+    this.apply(new Map());
   }
 
   undo(): void {

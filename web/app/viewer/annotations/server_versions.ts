@@ -32,7 +32,7 @@ export function storedIdOf(shapeId: string): string {
 export async function loadHistory(api: AnnotationApi, slideId: string, isWanted: (id: string) => boolean): Promise<AnnotationVersion[]> {
   const found: AnnotationVersion[] = [];
   for (let since = 0; ; ) {
-    const page = await api.get<AnnotationPage>(`${annotationsPath(slideId)}?history=true&since=${since}`);
+    const page = await api.get<AnnotationPage>(`${annotationsPath(slideId)}?history=true&repaired=true&since=${since}`);
     found.push(...page.items.filter(({ id, feature }) => feature && isWanted(id)));
     if (!page.more) return found.reverse();
     since = page.version;

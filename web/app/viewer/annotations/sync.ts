@@ -53,6 +53,11 @@ export class AnnotationSync {
     return this.stored.get(storedIdOf(id));
   }
 
+  /** The annotations whose current version is in one of the ranges. */
+  changedIn(versions: number[][]): string[] {
+    return [...this.stored].filter(([, { version = 0 }]) => versions.some(([first = 0, last = 0]) => first <= version && version <= last)).map(([id]) => id);
+  }
+
   /** Saving one shape of a group would delete the others. */
   isLocked(id: string): boolean {
     return (this.storedVersion(id)?.shapes.length ?? 0) > (this.mayChange ? 1 : 0);
@@ -149,7 +154,7 @@ export class AnnotationSync {
   private async read(): Promise<boolean> {
     let page;
     try {
-      page = await this.api.get<AnnotationPage>(`${annotationsPath(this.slideId)}?since=${this.version}`);
+      page = await this.api.get<AnnotationPage>(`${annotationsPath(this.slideId)}?repaired=true&since=${this.version}`);
     } catch (thrown) {
       this.readProblem = asProblem(thrown, "the cluster");
       if (this.readProblem.status === 401 && this.mayChange === undefined) this.setMayChange(false);

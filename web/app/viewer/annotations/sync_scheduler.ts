@@ -4,7 +4,7 @@ import { isRestarting } from "../../api/session.ts";
 import { token } from "../../api/credential_storage.ts";
 import { plural } from "../../format.ts";
 import type { ViewerDeps } from "../deps.ts";
-import { saveAnnotations } from "./import_export.ts";
+import { saveAnnotations } from "./export_file.ts";
 import type { Conflict, AnnotationModel } from "./model.ts";
 import { AnnotationSync } from "./sync.ts";
 import { keepUnsent, takeUnsent } from "./outbox_persistence.ts";
@@ -81,7 +81,7 @@ export class AnnotationStorage {
       user = me.user?.id ?? me.name;
       const { slides, lost } = takeUnsent(user);
       for (const [id, edits] of slides) if (edits.length > 0) this.syncOf(id).resume(edits);
-      if (lost > 0) this.deps.notices.show(`The browser had no room to keep ${plural(lost, "unsaved annotation")}. Import the file again.`, "warn");
+      if (lost > 0) this.deps.notices.show(`The browser had no room to keep ${plural(lost, "unsaved annotation")}. `, "warn");
     });
     window.addEventListener("beforeunload", (event) => {
       this.model.finishInput();

@@ -1,0 +1,153 @@
+//! Unpacks a file and finds its format, by its content.
+
+mod asap;
+mod drawing;
+pub(crate) mod geojson;
+mod imagescope;
+pub(crate) mod json_objects;
+mod ndp_view;
+mod xml_elements;
+
+use crate::{
+    SeekRead, SlideFrame,
+    collector::Collector,
+    error::{ReadError, Result},
+};
+use encoding_rs::{UTF_16BE, UTF_16LE, WINDOWS_1252};
+use encoding_rs_io::DecodeReaderBytesBuilder;
+use flate2::read::MultiGzDecoder;
+use geojson::{GeoJsonReader, OwnId};
+use microtome_proto::limits::ANNOTATION_FILE_LEN_MAX;
+use std::{
+    borrow::Cow,
+    io::{self, BufRead, BufReader, Read},
+};
+use xml_elements::XmlElements;
+use zip::ZipArchive;
+
+const BUFFER_LEN: usize = 64 << 10;
+const NESTING_MAX: usize = 64;
+/// Positions that are held in memory at a time.
+const POINTS_MAX: usize = 12_000_000;
+const EXTENSIONS: [&str; 6] = ["geojson", "json", "geojsonl", "ndjson", "xml", "ndpa"];
+
+pub(crate) fn read(
+    file: &mut dyn SeekRead,
+    slide: Option<&SlideFrame>,
+    own_id: OwnId<'_>,
+    collector: &mut Collector,
+) -> Result<()> {
+    let start = first_bytes(file)?;
+    file.rewind()?;
+    let mut archive;
+    let unpacked: Box<dyn Read> = match &start[..] {
+        [0x1f, 0x8b] => Box::new(MultiGzDecoder::new(file)),
+        b"PK" => {
+            archive = ZipArchive::new(file).map_err(io::Error::from)?;
+            let name = only_annotation_file(archive.file_names())?;
+            Box::new(
+                archive
+                    .by_name(&name)
+                    .map_err(|error| ReadError::invalid(format!("'{name}' cannot be unpacked ({error})")))?,
+            )
+        }
+        [0xac, 0xed] => {
+            return Err(ReadError::invalid("it seems to be QuPath's own data file: export the objects as GeoJSON"));
+        }
+        _ => Box::new(file),
+    };
+    let mut limited = unpacked.take(ANNOTATION_FILE_LEN_MAX + 1);
+    let outcome = read_text(&mut limited, slide, own_id, collector);
+    if limited.limit() == 0 {
+        return Err(ReadError::too_large(format!(
+            "it is larger than {} MiB when unpacked",
+            ANNOTATION_FILE_LEN_MAX >> 20
+        )));
+    }
+    outcome
+}
+
+fn first_bytes(file: &mut dyn Read) -> io::Result<Vec<u8>> {
+    let mut start = Vec::new();
+    file.take(2).read_to_end(&mut start)?;
+    Ok(start)
+}
+
+/// Several files usually belong to several slides.
+fn only_annotation_file<'a>(names: impl Iterator<Item = &'a str>) -> Result<String> {
+    let mut files: Vec<_> = names
+        .filter(|name| name.rsplit(['/', '\\']).next().is_some_and(|last| !last.is_empty() && !last.starts_with('.')))
+        .collect();
+    if files.len() > 1 {
+        files.retain(|name| {
+            name.rsplit_once('.').is_some_and(|(_, end)| EXTENSIONS.contains(&end.to_lowercase().as_str()))
+        });
+    }
+    match files[..] {
+        [] => Err(ReadError::invalid("the ZIP archive has no GeoJSON or XML file")),
+        [only] => Ok(only.to_owned()),
+        [first, second, ..] => Err(ReadError::invalid(format!(
+            "the ZIP archive has several files, such as '{first}' and '{second}': unpack it, and import those of this slide"
+        ))),
+    }
+}
+
+fn read_text(
+    file: &mut dyn Read,
+    slide: Option<&SlideFrame>,
+    own_id: OwnId<'_>,
+    collector: &mut Collector,
+) -> Result<()> {
+    let start = first_bytes(file)?;
+    let unmarked = match start[..] {
+        [1..=255, 0] => Some(UTF_16LE),
+        [0, 1..=255] => Some(UTF_16BE),
+        _ => None,
+    };
+    let decoded =
+        DecodeReaderBytesBuilder::new().encoding(unmarked).utf8_passthru(true).strip_bom(true).build(start.chain(file));
+    let mut text = BufReader::with_capacity(BUFFER_LEN, decoded);
+    match next_sign(&mut text)? {
+        Some(b'{' | b'[') => GeoJsonReader { own_id, collector }.read_file(&mut text),
+        Some(b'<') => {
+            let (root, elements) = XmlElements::open(&mut text)?;
+            match root.name.as_str() {
+                "ASAP_Annotations" => asap::read(elements, collector),
+                "Annotations" => imagescope::read(&root, elements, slide, collector),
+                "annotations" => ndp_view::read(elements, slide, collector),
+                _ => Err(unknown_format()),
+            }
+        }
+        Some(_) => Err(unknown_format()),
+        None => Err(ReadError::invalid("it is empty")),
+    }
+}
+
+fn unknown_format() -> ReadError {
+    ReadError::invalid("it is neither GeoJSON nor the XML of ImageScope, ASAP or NDP.view")
+}
+
+/// Skips white space and the separator of JSON sequences. Returns the next byte, which stays unread.
+fn next_sign(text: &mut dyn BufRead) -> io::Result<Option<u8>> {
+    loop {
+        let buffer = text.fill_buf()?;
+        let blanks = buffer.iter().take_while(|byte| byte.is_ascii_whitespace() || **byte == 0x1e).count();
+        if blanks == 0 {
+            return Ok(buffer.first().copied());
+        }
+        text.consume(blanks);
+    }
+}
+
+/// Programs on Windows write its Western code page without saying so.
+fn decode(bytes: &[u8]) -> Cow<'_, str> {
+    str::from_utf8(bytes).map_or_else(|_| WINDOWS_1252.decode_without_bom_handling(bytes).0, Cow::Borrowed)
+}
+
+fn check_nesting(depth: usize) -> Result<()> {
+    if depth > NESTING_MAX {
+        Err(ReadError::invalid(format!("it is nested more than {NESTING_MAX} deep")))
+    } else {
+        Ok(())
+    }
+}

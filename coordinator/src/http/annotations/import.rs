@@ -1,0 +1,172 @@
+//! Imports a file of annotations. All of it is read and checked before the first change.
+
+use super::{
+    handlers::{annotated_material, author, compute, propose},
+    slide_lookup::frame_for,
+    spool::SpooledFile,
+};
+use crate::{
+    core::{
+        access::Action,
+        annotations::{
+            commands::{AnnotationEdit, AnnotationEdits},
+            views,
+        },
+        command::Actor,
+    },
+    http::{App, Shared, access::RequestActor},
+};
+use axum::{
+    Extension,
+    body::Body,
+    extract::State,
+    http::{StatusCode, header},
+    response::{IntoResponse as _, Response},
+};
+use futures_util::{FutureExt as _, future::BoxFuture, stream};
+use microtome_annotation::{ImportPlan, PlannedEdit, StoredAnnotation, plan_import};
+use microtome_proto::{
+    Code, MaterialId, Problem,
+    annotation_files::{ImportEvent, ImportOptions, ImportReport},
+    limits::{ANNOTATION_CHANGES_MAX, CONTROL_BODY_LEN_MAX},
+};
+use microtome_server::{
+    auth::Caller,
+    extract::{Path, Query},
+};
+use schemars::JsonSchema;
+use serde::Deserialize;
+use std::{io::BufReader, sync::Arc, time::Duration};
+use tokio::{sync::watch, time::timeout};
+
+pub(super) const JSON_LINES: &str = "application/x-ndjson";
+const PROGRESS_INTERVAL: Duration = Duration::from_millis(500);
+
+#[derive(Deserialize, JsonSchema)]
+pub(super) struct ProgressQuery {
+    /// Responds at once with 202, and then with lines of JSON.
+    progress: Option<bool>,
+}
+
+pub(super) async fn import(
+    State(app): Shared,
+    Extension(caller): Extension<Caller>,
+    Path(id): Path<MaterialId>,
+    RequestActor(by): RequestActor,
+    Query(options): Query<ImportOptions>,
+    Query(query): Query<ProgressQuery>,
+    body: Body,
+) -> Result<Response, Problem> {
+    annotated_material(&app, &id)?;
+    let (progress, watcher) = watch::channel(0.0);
+    let file = app.annotation_spool.receive(body, &app.config.data_dir, progress.clone()).await?;
+    // A task, so that a lost connection does not leave half of the file stored.
+    let task = tokio::spawn(Import { app, caller, id, by, options, progress }.run(file));
+    let outcome = task.map(|joined| {
+        joined.map_err(|error| Problem::new(Code::Internal, format!("the import has failed: {error}")))?
+    });
+    if query.progress == Some(true) {
+        let headers = [(header::CONTENT_TYPE.as_str(), JSON_LINES), ("x-accel-buffering", "no")];
+        return Ok((StatusCode::ACCEPTED, headers, events(outcome.boxed(), watcher)).into_response());
+    }
+    Ok(axum::Json(outcome.await?).into_response())
+}
+
+fn events(outcome: BoxFuture<'static, Result<ImportReport, Problem>>, watcher: watch::Receiver<f64>) -> Body {
+    Body::from_stream(stream::unfold(Some((outcome, watcher)), async |running| {
+        let (mut outcome, watcher) = running?;
+        let ended = timeout(PROGRESS_INTERVAL, &mut outcome).await;
+        let done = *watcher.borrow();
+        let (event, running) = match ended {
+            Ok(result) => (result.map_or_else(ImportEvent::Problem, ImportEvent::Report), None),
+            Err(_) => (ImportEvent::Progress(done), Some((outcome, watcher))),
+        };
+        Some((serde_json::to_string(&event).map(|line| line + "\n"), running))
+    }))
+}
+
+struct Import {
+    app: Arc<App>,
+    caller: Caller,
+    id: MaterialId,
+    by: Option<Actor>,
+    options: ImportOptions,
+    progress: watch::Sender<f64>,
+}
+
+impl Import {
+    async fn run(self, file: SpooledFile) -> Result<ImportReport, Problem> {
+        let (app, id, options) = (Arc::clone(&self.app), self.id.clone(), self.options);
+        let slide = frame_for(&app, &id, options.origin).await?;
+        let _turn = self.app.annotation_spool.turn.lock().await;
+        let planning = move || Ok(plan_import(&mut BufReader::new(file), stored(&app, &id)?, slide.as_ref(), options)?);
+        let ImportPlan { edits, mut report } = compute(planning).await?;
+        if options.dry_run != Some(true) {
+            // Sending and waiting may have taken minutes.
+            self.app.require_on(&self.app.subject(&self.caller)?, Action::Annotate, &self.id)?;
+            self.store(edits, &mut report).await?;
+        }
+        Ok(report)
+    }
+
+    async fn store(&self, edits: Vec<PlannedEdit>, report: &mut ImportReport) -> Result<(), Problem> {
+        let (total, mut done, author) = (edits.len(), 0, author(&self.app, &self.caller)?);
+        for edits in log_entries(edits) {
+            let are_new: Vec<_> = edits.iter().map(|edit| edit.replaces.is_none()).collect();
+            let command = AnnotationEdits { material: self.id.clone(), author: author.clone(), edits };
+            let versions = propose(&self.app, self.by.clone(), command).await.map_err(|problem| Problem {
+                detail: format!("after {done} of {total} annotations, {}", problem.detail),
+                way_out: format!("{} Importing the file again stores the rest.", problem.way_out),
+                ..problem
+            })?;
+            done += versions.len();
+            versions.into_iter().zip(are_new).for_each(|(version, is_new)| record(report, version, is_new));
+            self.progress.send_replace(0.5 + done as f64 / total as f64 / 2.0);
+        }
+        Ok(())
+    }
+}
+
+fn stored(app: &App, id: &MaterialId) -> Result<Vec<StoredAnnotation>, Problem> {
+    let mut all = Vec::<StoredAnnotation>::new();
+    loop {
+        let page = app.read_state(|view| views::page_by_id(view, id, all.last().map(|last| last.id.clone())))?;
+        if page.is_empty() {
+            return Ok(all);
+        }
+        all.extend(page.into_iter().map(|record| StoredAnnotation {
+            id: record.id,
+            version: record.version,
+            feature: record.feature,
+        }));
+    }
+}
+
+/// Each is no larger than a request for changes, so that other writes wait no longer than for one of those.
+fn log_entries(edits: Vec<PlannedEdit>) -> Vec<Vec<AnnotationEdit>> {
+    let (mut entries, mut entry_len) = (Vec::<Vec<_>>::new(), 0);
+    for PlannedEdit { id, replaces, feature } in edits {
+        let (len, edit) = (id.len() + feature.len(), AnnotationEdit { id, replaces, feature: Some(feature) });
+        entry_len += len;
+        match entries.last_mut() {
+            Some(last) if entry_len <= CONTROL_BODY_LEN_MAX && last.len() < ANNOTATION_CHANGES_MAX => last.push(edit),
+            _ => {
+                entries.push(vec![edit]);
+                entry_len = len;
+            }
+        }
+    }
+    entries
+}
+
+fn record(report: &mut ImportReport, version: Option<u64>, is_new: bool) {
+    match (version, report.versions.last_mut()) {
+        (Some(version), Some([_, last])) if *last + 1 == version => *last = version,
+        (Some(version), _) => report.versions.push([version; 2]),
+        (None, _) => {
+            let count = if is_new { &mut report.added } else { &mut report.replaced };
+            *count = count.saturating_sub(1);
+            report.skip("somebody changed the annotation during the import");
+        }
+    }
+}

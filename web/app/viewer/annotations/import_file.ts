@@ -1,0 +1,116 @@
+// Sends a file of annotations to the server, which reads it, and shows the report.
+
+import type { Api } from "../../api/api.ts";
+import type { ImportReport } from "../../api/generated.ts";
+import { asProblem, inputProblem, problemFrom } from "../../api/problem.ts";
+import { h, setText, setVisible } from "../../dom.ts";
+import { count, percent, plural } from "../../format.ts";
+import type { ViewerDeps } from "../deps.ts";
+import { textButton } from "../panel_widgets.ts";
+import type { Point } from "../position_encoding.ts";
+import type { AnnotationModel } from "./model.ts";
+import { type OriginChoice, boundsOffset } from "./origin_choice.ts";
+import { annotationsPath } from "./server_versions.ts";
+import type { AnnotationSync } from "./sync.ts";
+import type { AnnotationStorage } from "./sync_scheduler.ts";
+
+const FILE_MIB_MAX = 512;
+
+interface ImportEvent {
+  progress?: number;
+  report?: ImportReport;
+  problem?: { status: number };
+}
+
+export class FileImport {
+  readonly chooser = h("input", { type: "file", accept: ".geojson,.json,.geojsonl,.ndjson,.xml,.ndpa,.gz,.zip", hidden: true });
+  readonly button = textButton("Import", () => this.chooser.click());
+  /** The progress, and then the report, which may be too long for the time of a notice. */
+  readonly status = h("p", { class: "muted import-status", hidden: true });
+
+  constructor(
+    private readonly model: AnnotationModel,
+    private readonly storage: AnnotationStorage,
+    private readonly origins: OriginChoice,
+    private readonly deps: ViewerDeps,
+  ) {
+    this.chooser.onchange = () => {
+      const file = this.chooser.files?.[0];
+      if (file) void this.importAndReport(file);
+      this.chooser.value = "";
+    };
+    model.onOpen(() => this.show(""));
+  }
+
+  private show(text: string, slideId = this.model.slideId): void {
+    if (slideId !== this.model.slideId) return;
+    setText(this.status, text);
+    setVisible(this.status, text !== "");
+  }
+
+  private async importAndReport(file: File): Promise<void> {
+    const sync = this.storage.current;
+    const tell = (text: string, isWarning: boolean): void => {
+      this.deps.notices.show(text, isWarning ? "warn" : "plain", "import");
+      this.show(isWarning ? text : "", sync?.slideId);
+    };
+    try {
+      if (!sync) throw inputProblem("Not imported", "annotations belong to the file's first image", "Open that image.");
+      if (sync.mayChange === false) throw inputProblem("Not imported", "you may not annotate this slide", "Ask a member of its case.");
+      if (file.size > FILE_MIB_MAX * 2 ** 20) throw inputProblem("Too large", `it is larger than ${FILE_MIB_MAX} MiB`, "Export fewer objects.");
+      const report = await this.import(file, sync);
+      if (report) tell(describe(report), Object.keys(report.notes).length > 0);
+    } catch (thrown) {
+      const { status, detail, remedy } = asProblem(thrown, "the cluster");
+      tell(`${file.name} was not imported: ${detail}. ${status === 0 ? "Import it again: nothing is doubled." : remedy}`, true);
+    }
+  }
+
+  private async import(file: File, sync: AnnotationSync): Promise<ImportReport | undefined> {
+    const { model, deps } = this;
+    const isOpen = (): boolean => model.slideId === sync.slideId;
+    const send = (query: string, verb: string): Promise<ImportReport> => {
+      this.show(`Sending ${file.name}`, sync.slideId);
+      const path = `${annotationsPath(sync.slideId)}/import?progress=true&replace=true&${query}`;
+      return post(deps.api, path, file, (done) => this.show(`${verb} ${file.name}: ${percent(done)}`, sync.slideId));
+    };
+    const trial = boundsOffset(deps.layout.viewer.slide) && (await send("dry_run=true", "Reading"));
+    if (!isOpen()) return undefined;
+    this.show("");
+    const origin = trial?.bounds_offset ? await this.origins.ask("The file's outlines are shown in two places. Which fit the tissue?", trial.bounds_offset as Point, trial.preview as Point[][]) : "slide";
+    if (!origin) return undefined;
+    await catchUp(sync);
+    const before = new Map(model.all().map((annotation) => [annotation.id, annotation]));
+    const report = await send(`origin=${origin}`, "Importing");
+    await catchUp(sync);
+    if (isOpen()) model.addUndoStep(new Map(sync.changedIn(report.versions).map((id) => [id, before.get(id)])));
+    return report;
+  }
+}
+
+/** An exchange that is under way may have read before the last change. */
+async function catchUp(sync: AnnotationSync): Promise<void> {
+  await sync.exchange();
+  await sync.exchange();
+}
+
+async function post(api: Api, path: string, file: File, onProgress: (done: number) => void): Promise<ImportReport> {
+  const reader = (await api.postFile(path, file)).pipeThrough(new TextDecoderStream()).getReader();
+  for (let rest = ""; ; ) {
+    const { done, value } = await reader.read();
+    if (done) throw new Error("the response has no report");
+    const lines = (rest + value).split("\n");
+    rest = lines.pop() ?? "";
+    for (const { progress, report, problem } of lines.map((line) => JSON.parse(line) as ImportEvent)) {
+      if (report) return report;
+      if (problem) throw await problemFrom(new Response(JSON.stringify(problem), { status: problem.status }));
+      onProgress(progress ?? 0);
+    }
+  }
+}
+
+function describe({ added, replaced, unchanged, notes }: ImportReport): string {
+  const kinds = replaced + unchanged > 0 ? `: ${count(added)} added, ${count(replaced)} replaced, ${count(unchanged)} unchanged` : "";
+  const sentences = Object.entries(notes).map(([reason, objects]) => ` ${count(objects ?? 0)} ${reason}.`);
+  return `Imported ${plural(added + replaced + unchanged, "annotation")}${kinds}.${sentences.join("")}`;
+}
