@@ -52,6 +52,7 @@ impl ObjectSource {
         let read = move || match kind {
             ObjectKind::File => {
                 let mut bytes = vec![0; (range.end - range.start) as usize];
+                blob.give_way();
                 blob.read_exact_at(&mut bytes, range.start).map(|()| bytes)
             }
             ObjectKind::Leaves => blob.leaves(groups),

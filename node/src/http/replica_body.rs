@@ -153,7 +153,13 @@ impl BodySource {
         let mut memory = AlignedBuffer::default();
         let len = (piece.end - piece.start) as usize;
         match &self.method {
-            ReadMethod::Blob(blob) => blob.read_exact_at(memory.prefix_mut(len), piece.start),
+            ReadMethod::Blob(blob) => {
+                // Short ranges are the tiles of viewers that read the file themselves.
+                if len as u64 > 2 * SMALL_PIECE_BYTES {
+                    blob.give_way();
+                }
+                blob.read_exact_at(memory.prefix_mut(len), piece.start)
+            }
             ReadMethod::Zip(zip) => zip.read_exact_at(memory.prefix_mut(len), piece.start),
             ReadMethod::Uncached(uncached) => uncached.read(&mut memory, len, piece.start),
         }?;

@@ -33,7 +33,7 @@ pub(crate) use error::problem;
 pub(crate) use image_cache::{ImageEncoding, ImageSpec};
 pub(crate) use overlay_cache::{hidden, require_tissue};
 pub(crate) use region::{Corners, RegionFormat, RegionSpec, Resolution};
-pub(crate) use replica_reader::BlockingReader;
+pub(crate) use replica_reader::{BlockingReader, TileReader};
 pub(crate) use slide_cache::OpenedSlide;
 pub(crate) use square::{SQUARE_SIDE, Square, SquareFormat};
 

@@ -1,6 +1,6 @@
 //! Adapts replicas to the slide reader's [`ReadAt`] trait.
 
-use crate::storage::blobs::{Blob, NonBlockingReader};
+use crate::storage::blobs::{Blob, NonBlockingReader, Urgency};
 use microtome_slide::ReadAt;
 use std::{io, sync::Arc};
 
@@ -14,6 +14,19 @@ impl ReadAt for BlockingReader {
 
     fn read_exact_at(&self, buf: &mut [u8], offset: u64) -> io::Result<()> {
         self.0.read_exact_at(buf, offset)
+    }
+}
+
+/// A blocking reader for many tiles.
+pub(crate) struct TileReader(pub(crate) Arc<Blob>, pub(crate) Urgency);
+
+impl ReadAt for TileReader {
+    fn len(&self) -> u64 {
+        self.0.len()
+    }
+
+    fn read_exact_at(&self, buf: &mut [u8], offset: u64) -> io::Result<()> {
+        self.0.read_with_neighbours(buf, offset, self.1)
     }
 }
 

@@ -1,7 +1,7 @@
 //! Cache of open slides. A slide is opened on first use, and concurrent requests are coalesced.
 
-use super::{error, replica_reader::BlockingReader, worker_pool::BlockingPool};
-use crate::storage::blobs::Blob;
+use super::{error, replica_reader::TileReader, worker_pool::BlockingPool};
+use crate::storage::blobs::{Blob, Urgency};
 use futures_util::FutureExt as _;
 use microtome_proto::{MaterialId, Problem};
 use microtome_slide::{JpegColor, ReadAt, Selection, Slide, SlideError, deep_zoom::DeepZoom};
@@ -38,14 +38,14 @@ pub(crate) struct OpenedSlide {
     pub(crate) native_colors: Box<[OnceLock<JpegColor>]>,
     /// Deep Zoom pyramid with the file's tile size.
     pub(crate) zoom: DeepZoom,
-    source: Arc<BlockingReader>,
+    source: Arc<TileReader>,
     content_hash: Arc<str>,
     cache_key: Arc<str>,
 }
 
 impl OpenedSlide {
     fn open(blob: &Arc<Blob>, selection: &Selection) -> Result<Self, SlideError> {
-        let source = Arc::new(BlockingReader(Arc::clone(blob)));
+        let source = Arc::new(TileReader(Arc::clone(blob), Urgency::Viewer));
         let slide = Slide::open_selection(Arc::clone(&source) as Arc<dyn ReadAt>, selection)?;
         let zoom = DeepZoom::new(&slide, None, 0);
         let number = NEXT_NUMBER.fetch_add(1, Ordering::Relaxed);

@@ -10,7 +10,10 @@ use crate::{
     pixels,
     replicas::store::ReplicaStore,
     spawn_helpers::blocking,
-    storage::{blobs::Blob, disk::SpaceReservation},
+    storage::{
+        blobs::{Blob, Urgency},
+        disk::SpaceReservation,
+    },
 };
 use microtome_client::ClientError;
 use microtome_proto::{Code, MaterialId, Problem, material::StorageOptions};
@@ -156,6 +159,7 @@ impl LocalInput {
         let mut buffer = vec![0; BUFFER_LEN];
         for offset in (0..blob.len()).step_by(BUFFER_LEN) {
             let len = usize::try_from(blob.len() - offset).map_or(BUFFER_LEN, |left| left.min(BUFFER_LEN));
+            blob.give_way();
             blob.read_exact_at(&mut buffer[..len], offset)?;
         }
         Ok(())
@@ -168,7 +172,7 @@ impl LocalInput {
 
     pub(super) fn source(&self) -> std::io::Result<Arc<dyn ReadAt>> {
         Ok(match &self.location {
-            InputLocation::Replica { blob, .. } => Arc::new(pixels::BlockingReader(Arc::clone(blob))),
+            InputLocation::Replica { blob, .. } => Arc::new(pixels::TileReader(Arc::clone(blob), Urgency::Background)),
             InputLocation::Fetched { path, .. } => Arc::new(FileSource::open(path)?),
         })
     }

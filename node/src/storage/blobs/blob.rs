@@ -22,6 +22,15 @@ use std::{
 
 /// Reads of up to this many bytes are treated as table lookups.
 const LOOK_UP_LEN_MAX: usize = 8;
+/// A smaller file fits into a disk's own cache.
+const READ_AROUND_FILE_MIN: u64 = 8 << 20;
+
+/// Whether somebody waits for a read.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Urgency {
+    Viewer,
+    Background,
+}
 
 /// A complete replica, or the received ranges of a clone in progress.
 ///
@@ -121,6 +130,36 @@ impl Blob {
             _ => error,
         })?;
         self.read_verified(buf, offset)
+    }
+
+    /// Like [`Self::read_exact_at`], for a part of a slide whose neighbours will probably be read too.
+    pub(crate) fn read_with_neighbours(&self, buf: &mut [u8], offset: u64, urgency: Urgency) -> io::Result<()> {
+        let Some(opened) = self.reads_around().then(|| self.opened().ok()).flatten() else {
+            return self.read_exact_at(buf, offset);
+        };
+        let reader = NonBlockingReader { blob: self, opened };
+        match reader.read_exact_at(buf, offset) {
+            Err(error) if error.kind() == io::ErrorKind::WouldBlock => {}
+            from_memory => return from_memory,
+        }
+        let mut read = || {
+            reader.opened.read_around(&(offset..offset + buf.len().max(1) as u64));
+            self.read_exact_at(buf, offset)
+        };
+        if urgency == Urgency::Viewer {
+            return self.open_files.right_of_way.go_first(read);
+        }
+        self.give_way();
+        read()
+    }
+
+    /// Blocks while viewers use the disk. Long work calls it before each read.
+    pub(crate) fn give_way(&self) {
+        self.open_files.right_of_way.give_way();
+    }
+
+    fn reads_around(&self) -> bool {
+        self.open_files.is_rotational && self.len() >= READ_AROUND_FILE_MIN && self.arrived.is_none()
     }
 
     /// Like [`Self::read_exact_at`], but only records damage for a later repair. Used for requests from other nodes, so
@@ -310,7 +349,9 @@ impl NonBlockingReader<'_> {
     }
 
     fn read(&self, buf: &mut [u8], offset: u64) -> io::Result<()> {
-        if self.opened.read_cached(buf, offset) || self.opened.verify_cached(buf, offset) {
+        let wanted = offset..offset + buf.len() as u64;
+        let may_try = || !(self.blob.reads_around() && self.opened.must_read_around(&wanted));
+        if self.opened.read_cached(buf, offset) || (may_try() && self.opened.verify_cached(buf, offset)) {
             Ok(())
         } else {
             // The blocking read diagnoses and reports any failure.

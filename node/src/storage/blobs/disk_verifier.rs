@@ -37,6 +37,7 @@ impl DiskVerifier {
     /// # Errors
     /// `InvalidData` if the hash tree is damaged.
     pub(crate) fn damaged_groups(&mut self, groups: Range<u64>) -> io::Result<Vec<u64>> {
+        self.blob.give_way();
         let size = self.blob.len();
         let leaves = self.proof.leaves(groups.clone())?;
         let start = groups.start * GROUP_LEN;

@@ -23,6 +23,9 @@ pub(crate) const LEAVES: &str = "leaves";
 /// Name of the spine file. Files with a single block have none.
 pub(crate) const SPINE: &str = "spine";
 
+/// Leaves that are read at once from a spinning disk. They cover 256 MiB.
+const READ_AHEAD_LEN: u64 = 512 << 10;
+
 /// A replica's hash tree on disk.
 #[derive(Debug)]
 pub(crate) struct Proof {
@@ -74,6 +77,11 @@ impl Proof {
     /// matches no data.
     pub(crate) fn leaves(&self, groups: Range<u64>) -> io::Result<Vec<Leaf>> {
         self.read(groups, true)
+    }
+
+    pub(super) fn read_ahead(&self, group: u64) {
+        let start = group * LEAF_LEN / READ_AHEAD_LEN * READ_AHEAD_LEN;
+        disk::start_reading(&self.leaves, &(start..start + READ_AHEAD_LEN));
     }
 
     /// Fills `leaves` from the group `first` on, if their blocks are verified and they are in the page cache.

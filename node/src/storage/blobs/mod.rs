@@ -24,6 +24,7 @@ mod material_description;
 mod missing_files;
 mod open_files;
 mod page_checksums;
+mod read_ahead;
 mod read_tracking;
 mod received_ranges;
 mod repair;
@@ -32,7 +33,7 @@ mod small_read_cache;
 mod startup_scan;
 mod uncached_reader;
 
-pub(crate) use blob::{Blob, NonBlockingReader, ReadGuard, not_arrived};
+pub(crate) use blob::{Blob, NonBlockingReader, ReadGuard, Urgency, not_arrived};
 pub(crate) use disk_verifier::DiskVerifier;
 pub(crate) use imported::mark_imported;
 pub(crate) use leaf_verification::{LEAVES, Proof, SPINE};
@@ -87,12 +88,13 @@ impl Blobs {
     /// # Errors
     /// Fails if the folder cannot be read or modified.
     pub(crate) fn open(layout: DataLayout, open_max: usize, repair_context: RepairContext) -> io::Result<Self> {
+        let open_files = Arc::new(OpenFiles::new(open_max, disk::is_rotational(layout.root())));
         let blobs = Self {
             layout,
             replicas: RwLock::default(),
             moving: RwLock::default(),
             journal: ReplicaJournal::default(),
-            open_files: Arc::new(OpenFiles::new(open_max)),
+            open_files,
             repair_context,
         };
         blobs.replay_journal()?;

@@ -5,16 +5,18 @@ use super::{
     hash_tree::{self, GROUP_LEN, Leaf},
     leaf_verification::{Proof, damaged},
     page_checksums::{PAGE_LEN, PageChecksums},
+    read_ahead::ReadAhead,
     read_tracking::ReadTracker,
     small_read_cache::LookupCache,
 };
-use crate::storage::disk;
+use crate::storage::disk::{self, RightOfWay};
 use parking_lot::{Mutex, RwLock};
 use rustix::fs::{Advice, fadvise};
 use std::{
     cell::RefCell,
     fs::File,
     io::{self, IoSliceMut},
+    ops::Range,
     path::Path,
     sync::{
         Arc,
@@ -43,6 +45,7 @@ pub(super) struct OpenReplica {
     pub(super) checksums: PageChecksums,
     size: u64,
     opened_at: Instant,
+    read_ahead: Mutex<ReadAhead>,
 }
 
 impl OpenReplica {
@@ -85,6 +88,22 @@ impl OpenReplica {
             })
     }
 
+    /// Starts reading the stretch around `wanted` and its leaves, unless that is under way. Blocks.
+    pub(super) fn read_around(&self, wanted: &Range<u64>) {
+        // Held to the end, because a neighbour's own small read would cut the stretch in two.
+        let mut ahead = self.read_ahead.lock();
+        if let Some(stretch) = ahead.plan(wanted, Instant::now()) {
+            self.proof.read_ahead(wanted.start / GROUP_LEN);
+            disk::start_reading(&self.file, &stretch);
+            ahead.started(stretch, Instant::now());
+        }
+    }
+
+    /// Whether [`Self::read_around`] has to come first. Even a read that does not wait starts a request to the disk.
+    pub(super) fn must_read_around(&self, wanted: &Range<u64>) -> bool {
+        self.read_ahead.try_lock().is_none_or(|mut ahead| ahead.plan(wanted, Instant::now()).is_some())
+    }
+
     /// Checks a group against its leaf, and keeps the checksums of its pages if it matches.
     pub(super) fn verify_group(&self, index: u64, bytes: &[u8], leaf: &Leaf) -> bool {
         let is_valid = hash_tree::leaf(self.size, index, bytes) == *leaf;
@@ -100,10 +119,18 @@ impl OpenReplica {
             io::ErrorKind::NotFound if folder.join(MANIFEST).exists() => damaged("the file is missing"),
             _ => error,
         })?;
-        // Tile reads are scattered, so readahead rarely helps.
+        // The kernel's readahead goes only forward, and does not know when tiles are scattered.
         let _ = fadvise(&file, 0, None, Advice::Random);
         let checksums = PageChecksums::new(size);
-        Ok(Self { number, file, proof: Proof::open(folder, size, root)?, checksums, size, opened_at: Instant::now() })
+        Ok(Self {
+            number,
+            file,
+            proof: Proof::open(folder, size, root)?,
+            checksums,
+            size,
+            opened_at: Instant::now(),
+            read_ahead: Mutex::default(),
+        })
     }
 }
 
@@ -123,16 +150,20 @@ pub(super) struct OpenFiles {
     open: Mutex<Vec<Arc<OpenFileSlot>>>,
     pub(super) pages: LookupCache,
     pub(super) reads: ReadTracker,
+    pub(super) is_rotational: bool,
+    pub(super) right_of_way: RightOfWay,
 }
 
 impl OpenFiles {
-    pub(super) fn new(max: usize) -> Self {
+    pub(super) fn new(max: usize, is_rotational: bool) -> Self {
         Self {
             max: max.max(1),
             clock: AtomicU64::new(1),
             open: Mutex::default(),
             pages: LookupCache::default(),
             reads: ReadTracker::default(),
+            is_rotational,
+            right_of_way: RightOfWay::default(),
         }
     }
 

@@ -32,6 +32,7 @@ impl UncachedReader {
 
     /// Reads `len` bytes at `offset` into `memory`, like [`Blob::read_without_repair`]. Blocks.
     pub(crate) fn read(&self, memory: &mut AlignedBuffer, len: usize, offset: u64) -> io::Result<()> {
+        self.blob.give_way();
         match self.read_groups(memory, len, offset) {
             Ok(true) => Ok(()),
             // The buffered read diagnoses and reports any failure.

@@ -12,6 +12,8 @@ mod layout;
 mod lock;
 mod page_cache;
 mod quarantine_and_trash;
+mod right_of_way;
+mod rotation;
 mod space;
 
 pub(crate) use bulk_writer::{BulkWriter, LARGE_FILE_MIN};
@@ -19,8 +21,10 @@ pub(crate) use error::{is_lost, problem};
 pub(crate) use group_sync::GroupSync;
 pub(crate) use layout::DataLayout;
 pub(crate) use lock::FolderLock;
-pub(crate) use page_cache::read_if_cached;
+pub(crate) use page_cache::{read_if_cached, start_reading};
 pub(crate) use quarantine_and_trash::{empty_trash, entries, quarantine, to_trash};
+pub(crate) use right_of_way::RightOfWay;
+pub(crate) use rotation::is_rotational;
 pub(crate) use space::{DiskSpace, NoSpace, SpaceReservation, local_file_system_id};
 
 pub(crate) use microtome_server::durable_fs::{rename, sync_folder, write};
