@@ -21,6 +21,7 @@ pub mod forwarded_headers;
 mod gauges;
 mod header_timer;
 pub mod health;
+mod http2;
 mod linger;
 pub mod listen;
 pub mod metrics;

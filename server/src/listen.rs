@@ -5,6 +5,7 @@ use crate::{
     direct_body::{SharedStream, StreamHandle},
     forwarded_headers::Proxies,
     header_timer::ReusableTimer,
+    http2,
     linger::Lingering,
     open_file_limit::raise_open_files_max,
     problem_rewriter::{HEAD_LEN_MAX, ProblemRewriter, RequestParsed},
@@ -209,6 +210,13 @@ async fn connection(
             AcceptedStream::Plain(stream) => serve_http(stream, dispatcher, watcher).await,
             AcceptedStream::Encrypted(stream) => {
                 dispatcher.scheme = Scheme::Https;
+                if stream.get_ref().1.alpn_protocol() == Some(http2::ALPN) {
+                    let (respond, stall_timeout) = (
+                        move |request| dispatcher.dispatch(request, None),
+                        Duration::from_millis(STALL_TIMEOUT_MS.into()),
+                    );
+                    return Ok(Box::pin(http2::serve(stream, respond, watcher, stall_timeout)).await?);
+                }
                 Box::pin(serve_http(stream, dispatcher, watcher)).await
             }
         },
@@ -222,7 +230,7 @@ async fn serve_http(
     watcher: Watcher,
 ) -> Result<(), Box<dyn Error + Send + Sync>> {
     let (stream, handle) = SharedStream::new(ProblemRewriter::new(stream, dispatcher.parsed.clone()));
-    let (stream, service) = (TokioIo::new(stream), service_fn(|request| dispatcher.dispatch(request, &handle)));
+    let (stream, service) = (TokioIo::new(stream), service_fn(|request| dispatcher.dispatch(request, Some(&handle))));
     let mut builder = http1::Builder::new();
     builder.timer(ReusableTimer::default()).header_read_timeout(HEADER_TIMEOUT);
     builder.max_buf_size(BUFFER_LEN_MAX).max_header_size(HEAD_LEN_MAX);
@@ -245,18 +253,18 @@ struct Dispatcher {
 }
 
 impl Dispatcher {
-    /// Tries the fast path, then the router.
+    /// Tries the fast path, then the router. `stream` is the connection, if the request has it to itself.
     fn dispatch(
         &self,
         mut request: Request<Incoming>,
-        stream: &StreamHandle,
+        stream: Option<&StreamHandle>,
     ) -> impl Future<Output = DispatchResult> + Send + use<> {
         self.parsed.set();
         match self.fast_path.as_ref().and_then(|fast_path| fast_path(&mut request)) {
             Some(ready) => future::ready(Ok(ready.map(|bytes| Either::Left(Full::new(bytes))))).left_future(),
             None => {
                 self.proxies.resolve(self.peer, self.scheme, &mut request);
-                let stream = is_large(request.body()).then(|| stream.clone());
+                let stream = stream.filter(|_| is_large(request.body())).cloned();
                 if let Some(stream) = &stream {
                     request.extensions_mut().insert(stream.clone());
                 }

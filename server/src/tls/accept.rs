@@ -2,7 +2,7 @@
 //! handshake and encryption run on the connection thread.
 
 use super::{TlsError, provider, resolver::CertificateResolver};
-use crate::linger::Lingering;
+use crate::{http2, linger::Lingering};
 use rustls::ServerConfig;
 use std::{io, sync::Arc};
 use tokio::net::TcpStream;
@@ -28,7 +28,7 @@ impl Acceptor {
         let versions = ServerConfig::builder_with_provider(Arc::new(provider())).with_safe_default_protocol_versions();
         let versions = versions.map_err(|error| TlsError(error.to_string()))?;
         let mut config = versions.with_no_client_auth().with_cert_resolver(resolver);
-        config.alpn_protocols = vec![b"http/1.1".to_vec()];
+        config.alpn_protocols = vec![http2::ALPN.to_vec(), b"http/1.1".to_vec()];
         Ok(Self(TlsAcceptor::from(Arc::new(config))))
     }
 
