@@ -12,11 +12,16 @@ const CROSSINGS_MAX: usize = 500_000;
 /// Pairs of edges that are compared. Takes a few seconds.
 const PAIRS_MAX: usize = 2_000_000_000;
 
-pub(crate) fn check<'a>(rings: impl Iterator<Item = &'a Ring> + Clone) -> Result<()> {
-    let corners: usize = rings.clone().map(Vec::len).sum();
+pub(crate) fn check_corners(corners: usize) -> Result<()> {
     if corners > CORNERS_MAX {
         return Err(ReadError::too_large(format!("a shape has more than {CORNERS_MAX} corners: simplify it")));
     }
+    Ok(())
+}
+
+pub(crate) fn check<'a>(rings: impl Iterator<Item = &'a Ring> + Clone) -> Result<()> {
+    let corners: usize = rings.clone().map(Vec::len).sum();
+    check_corners(corners)?;
     let allowed = (CROSSINGS_ALWAYS_ALLOWED + CROSSINGS_PER_CORNER_MAX * corners).min(CROSSINGS_MAX);
     if corners * corners / 2 <= allowed {
         return Ok(());

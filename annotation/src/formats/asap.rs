@@ -6,6 +6,7 @@ use super::{
 };
 use crate::{
     collector::Collector,
+    crossing_limit::check_corners,
     error::Result,
     geometry::{Extent, Point, Shape},
     properties::colour_of_text,
@@ -23,6 +24,7 @@ pub(super) fn read(mut elements: XmlElements<'_>, collector: &mut Collector) -> 
     let (mut drawings, mut budget) = (Vec::new(), DrawingBudget::default());
     let (mut coordinates, mut group_colours) = (Vec::new(), HashMap::new());
     while let Some(element) = elements.next()? {
+        check_corners(coordinates.len())?;
         let (name, colour) = (element.attribute("Name").to_owned(), colour_of_text(element.attribute("Color")));
         match element.name.as_str() {
             "Coordinate" => coordinates.push((element.attribute("Order").parse::<u32>().ok(), element.position()?)),

@@ -8,6 +8,7 @@ use super::{
 use crate::{
     SlideFrame,
     collector::Collector,
+    crossing_limit::check_corners,
     error::Result,
     geometry::{Extent, Geometry, Point, Shape},
     properties::unpack_colour,
@@ -34,6 +35,7 @@ pub(super) fn read(
     let (mut layer, mut budget) = (Layer::default(), DrawingBudget::default());
     let (mut vertices, mut comment) = (Vec::new(), String::new());
     while let Some(element) = elements.next()? {
+        check_corners(vertices.len())?;
         match element.name.as_str() {
             // HALO writes `V`.
             "Vertex" | "V" if elements.is_inside("Region") => vertices.push(element.position()?),

@@ -7,6 +7,7 @@ mod imagescope;
 pub(crate) mod json_objects;
 mod ndp_view;
 mod xml_elements;
+mod zip_member;
 
 use crate::{
     SeekRead, SlideFrame,
@@ -23,13 +24,11 @@ use std::{
     io::{self, BufRead, BufReader, Read},
 };
 use xml_elements::XmlElements;
-use zip::ZipArchive;
 
 const BUFFER_LEN: usize = 64 << 10;
 const NESTING_MAX: usize = 64;
 /// Positions that are held in memory at a time.
 const POINTS_MAX: usize = 12_000_000;
-const EXTENSIONS: [&str; 6] = ["geojson", "json", "geojsonl", "ndjson", "xml", "ndpa"];
 
 pub(crate) fn read(
     file: &mut dyn SeekRead,
@@ -43,8 +42,8 @@ pub(crate) fn read(
     let unpacked: Box<dyn Read> = match &start[..] {
         [0x1f, 0x8b] => Box::new(MultiGzDecoder::new(file)),
         b"PK" => {
-            archive = ZipArchive::new(file).map_err(io::Error::from)?;
-            let name = only_annotation_file(archive.file_names())?;
+            let name;
+            (archive, name) = zip_member::find(file)?;
             Box::new(
                 archive
                     .by_name(&name)
@@ -71,25 +70,6 @@ fn first_bytes(file: &mut dyn Read) -> io::Result<Vec<u8>> {
     let mut start = Vec::new();
     file.take(2).read_to_end(&mut start)?;
     Ok(start)
-}
-
-/// Several files usually belong to several slides.
-fn only_annotation_file<'a>(names: impl Iterator<Item = &'a str>) -> Result<String> {
-    let mut files: Vec<_> = names
-        .filter(|name| name.rsplit(['/', '\\']).next().is_some_and(|last| !last.is_empty() && !last.starts_with('.')))
-        .collect();
-    if files.len() > 1 {
-        files.retain(|name| {
-            name.rsplit_once('.').is_some_and(|(_, end)| EXTENSIONS.contains(&end.to_lowercase().as_str()))
-        });
-    }
-    match files[..] {
-        [] => Err(ReadError::invalid("the ZIP archive has no GeoJSON or XML file")),
-        [only] => Ok(only.to_owned()),
-        [first, second, ..] => Err(ReadError::invalid(format!(
-            "the ZIP archive has several files, such as '{first}' and '{second}': unpack it, and import those of this slide"
-        ))),
-    }
 }
 
 fn read_text(

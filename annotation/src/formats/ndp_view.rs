@@ -8,6 +8,7 @@ use super::{
 use crate::{
     SlideFrame,
     collector::Collector,
+    crossing_limit::check_corners,
     error::{ReadError, Result},
     geometry::{Extent, Geometry, Point, Shape},
     properties::colour_of_text,
@@ -31,6 +32,7 @@ pub(super) fn read(mut elements: XmlElements<'_>, slide: Option<&SlideFrame>, co
     (collector.offset, collector.report.bounds_offset) = ([0; 2], None);
     let mut view = ViewState::default();
     while let Some(element) = elements.next()? {
+        check_corners(view.xs.len())?;
         let text = element.text.trim();
         match element.name.as_str() {
             "annotations" => {}

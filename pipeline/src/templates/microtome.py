@@ -53,12 +53,19 @@ def progress(fraction, label, status=None):
         notice["status"] = status
     # http+unix://SOCKET/PATH, the socket's path with %2F for each slash.
     where = urlsplit(os.environ["MICROTOME_NOTIFY"])
-    _ask("POST", where.path, json.dumps(notice), unquote(where.netloc))
+    _ask("POST", where.path, json.dumps(notice, default=_plain), unquote(where.netloc))
+
+
+def _plain(value: object) -> object:
+    """For the numbers, arrays and columns of numpy and pandas."""
+    if not hasattr(value, "tolist"):
+        raise TypeError(f"A {type(value).__name__} cannot be written as JSON.")
+    return value.tolist()
 
 
 def write(name, value):
     """Writes an output as JSON."""
-    (OUTPUTS / name).write_text(json.dumps(value, indent=1), encoding="utf-8")
+    (OUTPUTS / name).write_text(json.dumps(value, indent=1, default=_plain), encoding="utf-8")
 
 
 def of_part(part, name):
