@@ -2,6 +2,7 @@
 
 use crate::core::{
     accounts::records::{Cases, MaterialsByCase},
+    annotations::records::AnnotationTotals,
     batches::records::Batches,
     materials::records::Materials,
     nodes::records::Nodes,
@@ -23,6 +24,7 @@ pub(crate) enum ChangedObject {
     Material(MaterialId),
     Node(NodeId),
     Case(CaseId),
+    Annotations(MaterialId),
 }
 
 /// Broadcasts changes. Clones share the same listeners.
@@ -68,6 +70,7 @@ fn changed(key: &[u8], record: Option<&[u8]>) -> Option<ChangedObject> {
         Materials::TAG => Materials::decode(rest).map(ChangedObject::Material),
         Nodes::TAG => Nodes::decode(rest).map(ChangedObject::Node),
         Cases::TAG => Cases::decode(rest).map(ChangedObject::Case),
+        AnnotationTotals::TAG => AnnotationTotals::decode(rest).map(ChangedObject::Annotations),
         // The team may no longer read a material that has left its case.
         MaterialsByCase::TAG if record.is_none() => {
             MaterialsByCase::decode(rest).map(|(case, _)| ChangedObject::Case(case))

@@ -18,8 +18,8 @@ use axum::{
     extract::State,
     http::{HeaderName, HeaderValue},
     response::{
-        IntoResponse, Response, sse,
-        sse::{KeepAlive, Sse},
+        IntoResponse, Response,
+        sse::{self, KeepAlive, Sse},
     },
 };
 use microtome_proto::{Problem, event::Event};
@@ -27,6 +27,7 @@ use microtome_server::{ClientAddresses, auth::Caller};
 use std::{
     collections::{BTreeSet, VecDeque},
     convert::Infallible,
+    fmt::Display,
     sync::Arc,
     time::Duration,
 };
@@ -89,6 +90,11 @@ fn to_sse(event: &Event) -> sse::Event {
     sse::Event::default().event(json["event"].as_str().unwrap_or_default()).data(data)
 }
 
+/// For kinds that are no variants of [`Event`], because programs match on that exhaustively.
+fn with_id(kind: &str, id: &dyn Display) -> sse::Event {
+    sse::Event::default().event(kind).data(format!("\"{id}\""))
+}
+
 impl EventListener {
     /// Returns the next event, or `None` once this coordinator is no longer the leader or the session has ended.
     async fn next(&mut self) -> Option<sse::Event> {
@@ -135,8 +141,12 @@ impl EventListener {
                     Some(case) => caller.may(view, Action::See, Resource::Team(&case.team)),
                     None => Ok(false),
                 })?;
-                // Not a variant of `Event`, because programs match on that exhaustively.
-                return Ok(can_read.then(|| sse::Event::default().event("case").data(format!("\"{id}\""))));
+                return Ok(can_read.then(|| with_id("case", &id)));
+            }
+            ChangedObject::Annotations(id) => {
+                let Some(record) = app.read_state(|view| view.get_record::<Materials>(&id))? else { return Ok(None) };
+                let can_read = app.may(caller, Action::ReadAnnotations, Resource::Material(&id, &record))?;
+                return Ok(can_read.then(|| with_id("annotations", &id)));
             }
             ChangedObject::Run(id) => {
                 // For a shard, report the split run, whose progress depends on it.

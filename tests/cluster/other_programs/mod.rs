@@ -51,7 +51,7 @@ fn dicom_comes_in() {
 
 #[test]
 fn other_protocols_follow_their_specifications() {
-    pytest("test_specifications.py", &["bwrap", "openssl"]);
+    pytest("test_specifications.py", &["bwrap", "curl", "openssl"]);
 }
 
 #[test]

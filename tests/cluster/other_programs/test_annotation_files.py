@@ -70,6 +70,7 @@ def test_a_refused_file_changes_nothing(slide):
         ("<annotations><image/></annotations>", 400, "neither"),
         ("<ASAP_Annotations><Annotations>", 400, "cut short"),
         (zipped(**{"a.xml": "", "b.xml": ""}), 400, "several files"),
+        (zipped(**{f"{n:0200}": "" for n in range(9000)}), 400, "list of files"),
     ]:
         assert reason in slide.load(file, status)["detail"]
     assert slide.counts(good[:3], dry_run="true") == {"added": 3}
@@ -80,6 +81,17 @@ def test_imports_at_the_same_time_double_nothing(slide):
     with ThreadPoolExecutor(6) as pool:
         reports = pool.map(slide.load, [feature(SQUARE, id) for id in range(6)])
     assert sum(report["added"] for report in reports) == len(slide.export()) == 1
+
+
+def test_only_readers_hear_of_a_change(cluster, slide):
+    login = {"name": "outsider", "password": "of some length"}
+    cluster.request("/v1/users", "POST", json=login).raise_for_status()
+    token = cluster.request("/v1/login", "POST", json=login).json()["access_token"]
+    own, others = (cluster.request("/v1/events", token=each, stream=True).iter_lines() for each in (None, token))
+    slide.load(feature(SQUARE))
+    assert b"event: annotations" in own and slide.id.encode() in next(own)
+    cluster.run("rm", slide.id)
+    assert next(line for line in others if line in (b"event: annotations", b"event: material_deleted")) == b"event: material_deleted"
 
 
 def random_feature(rng, id):

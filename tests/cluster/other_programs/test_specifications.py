@@ -186,3 +186,14 @@ def test_identity_providers_behind_a_proxy_and_ad_fs(tmp_path):
         assert proxy.accept()[0].recv(100).startswith(b"CONNECT cloud.invalid:443")
         assert cluster.request("/v1/teams", token=token(sub="one")).ok
         assert "'sub'" in cluster.request("/v1/teams", token=token()).json()["detail"]
+
+
+def test_curl_uploads_and_downloads_with_http2(cluster, tmp_path):
+    content = os.urandom(20 << 20)
+    (tmp_path / "file").write_bytes(content)
+    cluster.request("/v1/spaces/two", "PUT", json={}).raise_for_status()
+    curl = ["curl", "-sfk", "--noproxy", "*", "--location-trusted", "--oauth2-bearer", cluster.token, "-w", "%{http_version}", "-o", "out"]
+    for flags in ["-T", "file"], ["--head"], []:
+        url = cluster.url.replace("http:", "https:") + "/v1/spaces/two/files/a%20b"
+        assert subprocess.check_output([*curl, *flags, url], cwd=tmp_path) == b"2"
+    assert (tmp_path / "out").read_bytes() == content

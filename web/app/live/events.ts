@@ -19,6 +19,8 @@ export type ClusterEvent =
   | { kind: "material_deleted"; data: string }
   /** The id of a case that was created, changed or deleted, or has lost a file. */
   | { kind: "case"; data: string }
+  /** The id of a slide whose annotations have changed. */
+  | { kind: "annotations"; data: string }
   /** Some events were dropped. */
   | { kind: "missed" };
 
@@ -28,7 +30,7 @@ export interface EventHandlers {
   onLiveChange: (live: boolean) => void;
 }
 
-const KINDS = new Set<string>(["run", "batch", "material", "material_deleted", "case", "missed"] satisfies ClusterEvent["kind"][]);
+const KINDS = new Set<string>(["run", "batch", "material", "material_deleted", "case", "annotations", "missed"] satisfies ClusterEvent["kind"][]);
 
 export function subscribeToEvents(api: Api, handlers: EventHandlers): void {
   void keepListening(api, handlers);

@@ -50,6 +50,7 @@ export class OpenMaterial {
     const known = this.store.state.materials?.find((material) => material.id === id);
     const tokenProvider = this.tokens.of(id);
     this.source = new MaterialSource(this.health, tokenProvider);
+    void tokenProvider.credentials(); // Beside the request for the material, which saves a round trip.
     this.store.patch({ openId: id, material: known });
     const everyMs = (): number => (this.store.state.slide ? OPEN_EVERY_MS : OPENING_EVERY_MS);
     this.poll = poll(() => this.refresh(id, tokenProvider, abort.signal), everyMs);

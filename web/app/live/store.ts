@@ -29,6 +29,8 @@ export interface State {
   openId: string | undefined;
   material: Material | undefined;
   slide: SlideInfo | undefined;
+  /** Rises when the annotations of the open material may have changed. */
+  annotationEvents: number;
   /** Why the material cannot be shown. */
   problem: Problem | undefined;
   /** Newest first; undefined until loaded. */
@@ -59,6 +61,7 @@ export const EMPTY: State = {
   openId: undefined,
   material: undefined,
   slide: undefined,
+  annotationEvents: 0,
   problem: undefined,
   runs: undefined,
   runsTruncated: false,

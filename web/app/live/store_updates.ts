@@ -75,7 +75,10 @@ export function startFeeds(api: Api, store: Store<State>, runs: Runs, batches: B
     else if (event.kind === "material") searches.applyChange(event.data);
     else if (event.kind === "material_deleted") searches.applyDeletion(event.data);
     else if (event.kind === "case") searches.refresh("soon");
-    else refreshAll();
+    else if (event.kind === "missed") refreshAll();
+    if (event.kind === "missed" || (event.kind === "annotations" && event.data === store.state.openId)) {
+      store.patch({ annotationEvents: store.state.annotationEvents + 1 });
+    }
     const changed = event.kind === "material" ? event.data.id : event.kind === "material_deleted" && event.data;
     if (changed === store.state.openId) open.refreshNow();
   };

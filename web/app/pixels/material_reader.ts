@@ -64,7 +64,8 @@ export class MaterialSource {
     signal: AbortSignal,
     timeouts: Timeouts,
   ): Promise<T> {
-    const urls = replicaOrder(this.replicas, this.health, path, Date.now(), true);
+    // A row of tiles goes to one node, whose disk reads it at once.
+    const urls = replicaOrder(this.replicas, this.health, path.replace(/\/\d+_(?=\d+\.jpg)/, "/"), Date.now(), true);
     if (urls.length === 0) {
       throw new Problem(
         503,

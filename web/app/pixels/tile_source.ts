@@ -11,7 +11,15 @@ import { RENDER_TIMEOUTS, type MaterialSource, DEFAULT_TIMEOUTS } from "./materi
 /** Message prefix of tile failures that should not be retried. */
 export const FINAL = "final";
 
+export interface TileRequest {
+  /** Resolves to a function that hands the tile, or its failure, to OpenSeadragon. */
+  start(): Promise<() => void>;
+  /** OpenSeadragon asks again when it needs the tile. */
+  cancel(): void;
+}
+
 export class SlideTileSource extends OpenSeadragon.TileSource {
+  schedule = (_: OpenSeadragon.Tile, request: TileRequest): void => void request.start().then((handOver) => handOver());
   private readonly pyramid: readonly PyramidLevel[];
   private readonly grid: Grid;
 
@@ -82,20 +90,36 @@ export class SlideTileSource extends OpenSeadragon.TileSource {
   override downloadTileStart(job: OpenSeadragon.ImageJob): void {
     const abort = new AbortController();
     job.userData.abort = abort;
-    const isSlow = this.pyramid[this.apiLevel(job.tile.level)]?.isSlow;
-    this.source.bitmap(job.src, abort.signal, isSlow ? RENDER_TIMEOUTS : DEFAULT_TIMEOUTS).then(
-      (image) => job.finish(image, null, "imageBitmap"),
-      (thrown: unknown) => {
-        if (abort.signal.aborted) return;
-        const final = thrown instanceof Problem && !thrown.retryable;
-        job.fail(`${final ? FINAL : "later"}: ${String(thrown)}`, null);
-        if (final && thrown.code === "bad_icc_profile") this.onUnusableProfile();
+    clearTimeout(job.jobId ?? undefined); // The request may wait, and has timeouts of its own.
+    const succeed = (image: ImageBitmap): void => (abort.signal.aborted ? image.close() : job.finish(image, null, "imageBitmap"));
+    const fail = (thrown: unknown): void => {
+      if (abort.signal.aborted) return;
+      const final = thrown instanceof Problem && !thrown.retryable;
+      job.fail(`${final ? FINAL : "later"}: ${String(thrown)}`, null);
+      if (final && thrown.code === "bad_icc_profile") this.onUnusableProfile();
+    };
+    const timeouts = this.isSlow(job.tile.level) ? RENDER_TIMEOUTS : DEFAULT_TIMEOUTS;
+    this.schedule(job.tile, {
+      start: () => this.source.bitmap(job.src, abort.signal, timeouts).then((image) => () => succeed(image), (thrown) => () => fail(thrown)),
+      // `job.abort` would count as a failure, after which the tile stays empty.
+      cancel: () => {
+        abort.abort();
+        job.tile.loading = false;
       },
-    );
+    });
   }
 
   override downloadTileAbort(job: OpenSeadragon.ImageJob): void {
     (job.userData.abort as AbortController | undefined)?.abort();
+  }
+
+  /** Brings a tile into the browser's cache. A failure shows when the tile is needed. */
+  prefetch(level: number, x: number, y: number, signal: AbortSignal): void {
+    if (!this.isSlow(level)) this.source.blob(this.getTileUrl(level, x, y), signal).catch(() => undefined);
+  }
+
+  private isSlow(level: number): boolean {
+    return this.pyramid[this.apiLevel(level)]?.isSlow === true;
   }
 
   private apiLevel(level: number): number {

@@ -10,6 +10,7 @@ import { Gestures } from "./gestures.ts";
 import type { Position } from "./position_encoding.ts";
 import { SlideColours } from "./slide_colours.ts";
 import { TileRetry } from "./tile_retry.ts";
+import { TileScheduler } from "./tile_scheduler.ts";
 
 /** Number of decoded tiles cached. A large screen shows up to 500. */
 const TILES_CACHED_MAX = 1_200;
@@ -18,10 +19,10 @@ const TILES_CACHED_MAX = 1_200;
  * tiles as the screen can show.
  */
 const PIXEL_RATIO_MIN = 0.55;
-/** Concurrent requests. Browsers allow six per node. */
-const TILES_LOADING_MAX = 18;
-/** Longer than trying three replicas, so that the page's own timeouts fire first. */
-const TILE_TIMEOUT_MS = 90_000;
+/** More than any screen has, because `TileScheduler` chooses among them. */
+const TILES_OFFERED_MAX = 1_000;
+/** For overlays. Requests for tiles have their own timeouts. */
+const IMAGE_TIMEOUT_MS = 90_000;
 /** Zoom limits, unless a magnification button lies beyond them: a share of the whole slide's zoom, and screen pixels. */
 const HOME_SHARE_MIN = 0.7;
 const ZOOM_MAX = 4;
@@ -65,11 +66,11 @@ export class SlideViewer {
       navigatorAutoFade: false,
       navigatorRotate: false,
       showNavigationControl: false,
-      imageLoaderLimit: TILES_LOADING_MAX,
+      immediateRender: true,
       maxImageCacheCount: TILES_CACHED_MAX,
-      maxTilesPerFrame: 4, // More arrive together, and make single frames long.
+      maxTilesPerFrame: TILES_OFFERED_MAX,
       minPixelRatio: PIXEL_RATIO_MIN,
-      timeout: TILE_TIMEOUT_MS,
+      timeout: IMAGE_TIMEOUT_MS,
       animationTime: matchMedia("(prefers-reduced-motion: reduce)").matches ? 0 : 0.6,
       springStiffness: 9,
       zoomPerScroll: 1.3,
@@ -94,6 +95,7 @@ export class SlideViewer {
     const interpolate = (isOn: boolean): void => void (this.osd.drawer.getType() === "canvas" && this.osd.drawer.setImageSmoothingEnabled(isOn));
     this.osd.addHandler("animation-start", () => interpolate(false));
     this.osd.addHandler("animation-finish", () => interpolate(true));
+    new TileScheduler(this.osd);
     this.retry = new TileRetry(this.osd);
     this.colours = new SlideColours(this.osd);
     this.gestures = new Gestures(this.osd, () => this.slide?.width ?? 1);

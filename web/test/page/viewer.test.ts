@@ -115,6 +115,26 @@ test("zooming in loads the tiles of the largest level", async () => {
   await screenshot(page, "2-zoomed");
 });
 
+test("a jump cancels the old tiles, skips the levels between, and is followed by the ring", async () => {
+  const other = await (await browser.newContext({ viewport: { width: 1440, height: 900 }, reducedMotion: "reduce" })).newPage();
+  const at = (x: number): string => `#x=${Math.round(slide.width * x)}&y=${Math.round(slide.height * 0.6)}&zoom=1`;
+  const [log, levels, sharp] = [new TileLog(other), new Set<string>(), /\/tiles\/[^/]+\/0\//];
+  let isHolding = true;
+  await other.route(sharp, (route) => isHolding || route.continue());
+  other.on("request", (request) => /_\d+\.jpg/.test(request.url()) && !request.url().includes("/0_0") && levels.add(new URL(".", request.url()).pathname));
+  const held = other.waitForRequest(sharp, { timeout: TIMEOUT_MS });
+  await other.goto(demo.viewer + at(0.25), { timeout: TIMEOUT_MS });
+  const first = await held;
+  await waitForTissue(other, CANVAS, 0.05);
+  isHolding = false;
+  await other.evaluate((there) => (location.hash = there), at(0.75));
+  await eventually(() => assert.equal(first.failure()?.errorText, "net::ERR_ABORTED"));
+  const inView = await tilesInView(other, slide);
+  await log.waitFor(other, inView.map((tile) => tile.replace(/\d+(?=_)/, (column) => String(Number(column) - 1))));
+  assert.ok(levels.size <= 2, [...levels].join());
+  await other.context().close();
+});
+
 test("tiles fail over to another node without a reload", async () => {
   const [served] = [...tiles.tiles.values()].slice(-1);
   assert.ok(served);

@@ -180,6 +180,17 @@ test("a length is drawn and changed by keyboard alone", async () => {
   await deleteAllAnnotations();
 });
 
+test("every coordinator imports and exports a file above the limit of other requests", async () => {
+  const { coordinators } = (await (await fetch(`${demo.server}/v1/cluster`)).json()) as { coordinators: { url: string }[] };
+  assert.equal(coordinators.length, 3);
+  for (const [nth, { url }] of coordinators.entries()) {
+    const path = `${url}/v1/materials/${ids["damaged"]}/annotations`;
+    const body = JSON.stringify({ type: "Point", coordinates: [nth, 0] }).padStart(3e6);
+    assert.equal((await fetch(`${path}/import`, { method: "POST", body })).status, 200);
+    assert.equal(((await (await fetch(`${path}/export`)).json()) as { features: unknown[] }).features.length, nth + 1);
+  }
+});
+
 test("QuPath's GeoJSON is imported, and the link's annotation is selected when it arrives", async () => {
   await open("he", `zoom=1&annotation=${ID}`);
   await view.press("k");

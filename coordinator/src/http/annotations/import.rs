@@ -14,7 +14,7 @@ use crate::{
         },
         command::Actor,
     },
-    http::{App, Shared, access::RequestActor},
+    http::{App, Shared, access::RequestActor, events::UNBUFFERED},
 };
 use axum::{
     Extension,
@@ -66,7 +66,7 @@ pub(super) async fn import(
         joined.map_err(|error| Problem::new(Code::Internal, format!("the import has failed: {error}")))?
     });
     if query.progress == Some(true) {
-        let headers = [(header::CONTENT_TYPE.as_str(), JSON_LINES), ("x-accel-buffering", "no")];
+        let headers = [(header::CONTENT_TYPE, JSON_LINES), (UNBUFFERED, "no")];
         return Ok((StatusCode::ACCEPTED, headers, events(outcome.boxed(), watcher)).into_response());
     }
     Ok(axum::Json(outcome.await?).into_response())

@@ -401,3 +401,20 @@ fn concurrent_readers_never_see_corrupted_data() {
         }
     });
 }
+
+#[test]
+fn what_was_read_ahead_is_verified_when_it_is_used() {
+    let (dir, content) = (tempfile::tempdir().unwrap(), data(1).repeat(90));
+    let mut blobs = blobs(dir.path(), 8);
+    blobs.open_files = Arc::new(OpenFiles::new(8, true));
+    let (folder, manifest) = incoming(&blobs, 1, &content);
+    let (blob, mut read) = (blobs.publish(&folder, &manifest).unwrap(), vec![0; GROUP]);
+    flip(&blob, 5);
+    for urgency in [Urgency::Viewer, Urgency::Background] {
+        for start in [GROUP + 7, content.len() - GROUP] {
+            blob.read_with_neighbours(&mut read, start as u64, urgency).unwrap();
+            assert!(read == content[start..][..GROUP]);
+        }
+        assert_eq!(blob.read_with_neighbours(&mut read, 0, urgency).unwrap_err().kind(), io::ErrorKind::InvalidData);
+    }
+}

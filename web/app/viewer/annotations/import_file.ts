@@ -79,19 +79,13 @@ export class FileImport {
     this.show("");
     const origin = trial?.bounds_offset ? await this.origins.ask("The file's outlines are shown in two places. Which fit the tissue?", trial.bounds_offset as Point, trial.preview as Point[][]) : "slide";
     if (!origin) return undefined;
-    await catchUp(sync);
+    await sync.catchUp();
     const before = new Map(model.all().map((annotation) => [annotation.id, annotation]));
     const report = await send(`origin=${origin}`, "Importing");
-    await catchUp(sync);
+    await sync.catchUp();
     if (isOpen()) model.addUndoStep(new Map(sync.changedIn(report.versions).map((id) => [id, before.get(id)])));
     return report;
   }
-}
-
-/** An exchange that is under way may have read before the last change. */
-async function catchUp(sync: AnnotationSync): Promise<void> {
-  await sync.exchange();
-  await sync.exchange();
 }
 
 async function post(api: Api, path: string, file: File, onProgress: (done: number) => void): Promise<ImportReport> {

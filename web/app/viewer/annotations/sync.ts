@@ -102,6 +102,12 @@ export class AnnotationSync {
     return (this.running ??= this.run().finally(() => (this.running = undefined)));
   }
 
+  /** Like `exchange`, but one that is under way may have read before the last change. */
+  async catchUp(): Promise<void> {
+    await this.running;
+    await this.exchange();
+  }
+
   private async run(): Promise<void> {
     const maySend = (): boolean => this.unsaved > 0 && !this.refused && (this.wasWriter || this.readProblem !== undefined);
     for (let again = true; again; ) {

@@ -10,6 +10,8 @@ import { AnnotationSync } from "./sync.ts";
 import { keepUnsent, takeUnsent } from "./outbox_persistence.ts";
 
 const EXCHANGE_EVERY_MS = 1_000;
+/** While events announce the changes. There is none for a change of rights. */
+const READ_ANYWAY_EVERY = 15;
 
 export class AnnotationStorage {
   /** Of the open slide. */
@@ -33,7 +35,9 @@ export class AnnotationStorage {
       this.current?.add(change);
       this.exchange();
     });
-    setInterval(() => this.exchange(), EXCHANGE_EVERY_MS);
+    let ticks = 0;
+    setInterval(() => this.exchange(!deps.store.state.live || (ticks += 1) % READ_ANYWAY_EVERY === 0), EXCHANGE_EVERY_MS);
+    deps.store.watch(["annotationEvents", "live"], ({ live }) => void (live && !isRestarting() && this.current?.catchUp()));
     this.protectUnsent();
   }
 
@@ -63,10 +67,10 @@ export class AnnotationStorage {
     return sync;
   }
 
-  private exchange(): void {
+  private exchange(mustRead = true): void {
     if (isRestarting()) return; // The token may already be somebody else's.
     for (const sync of this.slides.values()) {
-      const watched = sync === this.current && !document.hidden && !this.needsLogin;
+      const watched = sync === this.current && !document.hidden && !this.needsLogin && (mustRead || !sync.loaded || sync.readProblem !== undefined);
       if (watched || (sync.unsaved > 0 && !sync.refused)) void sync.exchange();
       else if (sync === this.current) continue;
       else if (sync.finished) this.slides.delete(sync.slideId);
