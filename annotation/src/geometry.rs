@@ -9,7 +9,7 @@ use serde::{
     de::{Error as _, IgnoredAny, SeqAccess, Visitor},
     ser::SerializeSeq as _,
 };
-use serde_json::{Map, Value};
+use serde_json::{Map, Number, Value};
 use std::{f64::consts::TAU, fmt, slice};
 
 const COORDINATE_MAX: f64 = 1e9;
@@ -26,11 +26,13 @@ pub struct Point {
     pub y: f64,
     /// Only passed on. NaN if there is none.
     z: f64,
+    /// So that `5` and `5.0` are written as they were read.
+    has_decimals: [bool; 3],
 }
 
 impl Point {
     pub(crate) const fn new(x: f64, y: f64) -> Self {
-        Self { x, y, z: f64::NAN }
+        Self { x, y, z: f64::NAN, has_decimals: [false; 3] }
     }
 
     /// For computed positions, whose further digits would only take room.
@@ -57,8 +59,8 @@ impl Point {
 impl Serialize for Point {
     fn serialize<S: Serializer>(&self, serializer: S) -> std::result::Result<S::Ok, S::Error> {
         let mut list = serializer.serialize_seq(None)?;
-        for value in [self.x, self.y, self.z] {
-            if value as i64 as f64 == value {
+        for (value, has_decimals) in [self.x, self.y, self.z].into_iter().zip(self.has_decimals) {
+            if !has_decimals && value as i64 as f64 == value {
                 list.serialize_element(&(value as i64))?;
             } else if !value.is_nan() {
                 list.serialize_element(&value)?;
@@ -85,10 +87,11 @@ impl<'de> Visitor<'de> for PointVisitor {
 
     fn visit_seq<A: SeqAccess<'de>>(self, mut list: A) -> std::result::Result<Point, A::Error> {
         let mut next = || list.next_element()?.ok_or_else(|| A::Error::custom("a position needs x and y"));
-        let (x, y) = (next()?, next()?);
-        let z = list.next_element::<Option<f64>>()?.flatten().unwrap_or(f64::NAN);
+        let numbers: [Option<Number>; 3] = [Some(next()?), Some(next()?), list.next_element()?.flatten()];
+        let has_decimals = numbers.each_ref().map(|number| number.as_ref().is_some_and(Number::is_f64));
+        let [x, y, z] = numbers.map(|number| number.as_ref().and_then(Number::as_f64).unwrap_or(f64::NAN));
         while list.next_element::<IgnoredAny>()?.is_some() {}
-        Point { x, y, z }.checked().map_err(A::Error::custom)
+        Point { x, y, z, has_decimals }.checked().map_err(A::Error::custom)
     }
 }
 

@@ -26,7 +26,7 @@ class Server {
   }
 
   async get<T>(path: string): Promise<T> {
-    const later = this.items.filter(({ version }) => version > Number(path.split("=")[1]));
+    const later = this.items.filter(({ version }) => version > Number(new URLSearchParams(path.split("?")[1]).get("since")));
     return { items: later.slice(0, 2), version: later[1]?.version ?? this.version, more: later.length > 2, may_change: this.mayChange } as T;
   }
 

@@ -37,7 +37,7 @@ def install(client: "Client | None" = None) -> None:
     @functools.wraps(open_local)
     def init(self: Any, filename: Any) -> None:
         if find_address(filename):
-            self.__class__ = _remote_subclass(type(self), local)
+            self.__class__ = _remote_subclass(self.__class__, local)
             Slide.__init__(self, filename, client=client)
         else:
             open_local(self, filename)

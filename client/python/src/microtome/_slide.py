@@ -292,7 +292,7 @@ def _pair(pair: Pair) -> tuple[int, int]:
 
 def _size(size: int | Pair) -> tuple[int, int]:
     sides: Any = size
-    width, height = _pair(sides if isinstance(size, Iterable) and getattr(size, "ndim", 1) else (sides, sides))
+    width, height = _pair(sides if isinstance(size, Iterable) and getattr(size, "ndim", 1) > 0 else (sides, sides))
     if width < 0 or height < 0:
         raise MicrotomeError(f"Cannot read a region of {width} by {height} pixels. Give a size that is not negative.")
     return width, height
