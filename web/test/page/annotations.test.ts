@@ -180,7 +180,7 @@ test("on a slide with bounds, import shows both origins, and export asks for one
   const view = await open(id + POSITION, "ada");
   const geometry = { type: "Polygon", coordinates: [[[256, 100], [300, 100], [300, 400], [256, 400], [256, 100]]] };
   await view.import(JSON.stringify(geometry));
-  await view.expectColour(".shape-overlay canvas", [10, 100, 255]);
+  await view.expectColour(".shape-overlay canvas:first-child", [10, 100, 255]);
   await view.expectAccessible("annotations-origin");
   await expectStored(id, 0);
   await press(view.page, "From the scanned area, as QuPath");
