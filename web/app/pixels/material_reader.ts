@@ -39,6 +39,13 @@ export class MaterialSource {
     return first === undefined ? undefined : withToken(first + path, this.tokenProvider.token());
   }
 
+  /** Has every node read a slide's overview from its disk. Fetching tiles ahead would enter the audit log as a viewing. */
+  async prepareOverview(id: string): Promise<void> {
+    const { token, headers } = await this.tokenProvider.credentials();
+    const urls = replicaOrder(this.replicas, this.health, id, Date.now(), false);
+    await Promise.allSettled(urls.map((url) => fetch(withToken(`${url}/v1/materials/${id}/slide`, token), { method: "HEAD", headers })));
+  }
+
   async json<T>(path: string, signal: AbortSignal): Promise<T> {
     return this.read(path, (response) => response.json() as Promise<T>, signal, DEFAULT_TIMEOUTS);
   }

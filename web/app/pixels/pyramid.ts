@@ -14,8 +14,10 @@ const SMALLEST_TILES_MAX = 256;
 const OPENED_TILES_MAX = 4_096;
 /** In pixels. At the largest downsample a tile covers 4096 × 4096 source pixels, which a node renders quickly. */
 const RENDERED_TILE_SIZE = 256;
-/** Native tile sizes that rendered levels keep, so that four whole tiles make one. */
+/** Native tile sizes on whose grid rendered levels stay, so that whole tiles make one. */
 const KEPT_TILE_SIZES = { min: 200, max: 512 };
+/** An overview with more tiles comes sooner if a node joins them. */
+const OVERVIEW_TILES_MAX = 48;
 /** Maximum halvings below a native level (a downsample of 16). Nodes reject much larger source regions. */
 const HALVINGS_MAX = 4;
 /** A rendered level is left out if a native one has at least this share of its width. */
@@ -41,12 +43,22 @@ export function pyramid(slide: SlideInfo): PyramidLevel[] {
     const halved = Math.floor(Math.log2(native.downsample) + 0.01);
     for (let below = 1; below <= HALVINGS_MAX; below += 1) {
       const keepsSize = below === 1 && native.tile_width >= KEPT_TILE_SIZES.min && native.tile_width <= KEPT_TILE_SIZES.max;
-      const level = renderedLevel(slide, halved + below, keepsSize ? native.tile_width : RENDERED_TILE_SIZE);
+      const level = renderedLevel(slide, halved + below, keepsSize ? joinedTileSize(native) : RENDERED_TILE_SIZE);
       if (next ? next.width >= CLOSE_SHARE * level.width : smallestTiles(levels) <= SMALLEST_TILES_MAX) break;
       levels.push({ ...level, isSlow: below > 1 });
     }
   }
+  const overview = slide.levels.at(-1);
+  if (overview && slide.levels.length > 1 && overview.width === levels.at(-1)?.width && smallestTiles(levels) > OVERVIEW_TILES_MAX) {
+    const joined = renderedLevel(slide, Math.round(Math.log2(overview.downsample)), joinedTileSize(overview));
+    if (joined.tile_width > overview.tile_width && Math.abs(joined.width - overview.width) <= 1) levels.splice(-1, 1, { ...joined, isSlow: false });
+  }
   return levels;
+}
+
+/** A request costs the browser more than the pixels of a small tile do. */
+function joinedTileSize({ tile_width: size }: GridLevel): number {
+  return size >= KEPT_TILE_SIZES.min && 2 * size <= KEPT_TILE_SIZES.max ? 2 * size : size;
 }
 
 /** Returns a problem if the slide's smallest level is too large to open. */

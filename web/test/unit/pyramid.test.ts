@@ -30,21 +30,26 @@ test("gaps between native levels are filled", () => {
   assert.deepEqual(pyramid(aperio)[1], {
     width: 23_000,
     height: 16_457,
-    tile_width: 240,
-    tile_height: 240,
-    columns: 96,
-    rows: 69,
+    tile_width: 480,
+    tile_height: 480,
+    columns: 48,
+    rows: 35,
     // Level 16 is the whole slide: 2 ** 16 is the first power of two that is no less than 46,000.
-    tiles: "/dzi/m-1_files/15/{col}_{row}.jpg?tile_size=240&overlap=0",
+    tiles: "/dzi/m-1_files/15/{col}_{row}.jpg?tile_size=480&overlap=0",
     isSlow: false,
   });
   assert.deepEqual(widths(slide(9_000, 9_000, [1, 3, 9])), [9_000, 4_500, 3_000, 2_250, 1_000]);
 });
 
+test("an overview of many small tiles is fetched in larger ones", () => {
+  assert.equal(pyramid(slide(46_000, 32_914, [1, 4, 16], 240)).at(-1)?.tiles, "/dzi/m-1_files/12/{col}_{row}.jpg?tile_size=480&overlap=0");
+  assert.equal(pyramid(slide(46_000, 32_914, [1, 4, 32], 240)).at(-1)?.tiles, "/tiles/m-1/2/{col}_{row}.jpg");
+});
+
 // Regression: a flat file of 50,000 × 50,000 pixels made the browser load and keep 38,000 tiles.
 test("a flat slide gets rendered levels down to one with few tiles", () => {
   const flat = slide(50_000, 50_000, [1]);
-  assert.deepEqual(pyramid(flat).map(({ columns, isSlow }) => [columns, isSlow]), [[196, false], [98, false], [49, true], [25, true], [13, true]]);
+  assert.deepEqual(pyramid(flat).map(({ columns, isSlow }) => [columns, isSlow]), [[196, false], [49, false], [49, true], [25, true], [13, true]]);
   assert.equal(checkPyramid(flat), undefined);
 });
 
