@@ -123,7 +123,7 @@ impl ScaledSlide {
         tiles.start.saturating_mul(self.tile).min(side)..tiles.end.saturating_mul(self.tile).min(side)
     }
 
-    /// Returns all blocks in column-major order, so that the previous block is usually the one above.
+    /// Returns all blocks, lane by lane, as partial results list them.
     pub(crate) fn blocks(&self) -> Vec<TileBlock> {
         let width = (BLOCK_WIDTH / self.tile).max(1);
         let lanes = (0..self.columns.div_ceil(width)).map(|lane| lane * width..((lane + 1) * width).min(self.columns));

@@ -12,7 +12,10 @@ use crate::{
     tissue::Tissue,
 };
 use microtome_slide::{Rgb, Slide, SlideError};
-use std::ops::{ControlFlow, Range};
+use std::{
+    collections::BTreeMap,
+    ops::{ControlFlow, Range},
+};
 
 /// Tiles within this many view pixels of tissue are read too.
 const MARGIN: u32 = 32;
@@ -20,6 +23,8 @@ const MARGIN: u32 = 32;
 const TISSUE_COST: u64 = 64;
 /// Fraction of the progress assigned to tissue detection.
 const DETECTION_FRACTION: f64 = 0.1;
+/// Lanes of blocks that a thread follows side by side. At 1 µm, they span a whole glass slide.
+const LANES_AT_ONCE: usize = 8;
 
 /// A slide being analysed, with its tissue mask.
 #[derive(Debug)]
@@ -39,7 +44,7 @@ pub(crate) trait BlockCounter<const N: usize> {
     fn count_block(&mut self, survey: &Survey<'_>, block: &TileBlock) -> Result<CellCounts<N>, SlideError>;
 }
 
-/// Measures one shard. Each thread calls `new_counter` to get its own [`BlockCounter`].
+/// Measures one shard. Each thread calls `new_counter` to get a [`BlockCounter`] for each lane.
 pub(crate) fn measure<const N: usize, L: BlockCounter<N>>(
     analysis: Analysis,
     slide: &Slide,
@@ -56,11 +61,26 @@ pub(crate) fn measure<const N: usize, L: BlockCounter<N>>(
     let costs: Vec<u64> = blocks.iter().map(|block| survey.cost(block)).collect();
     let range = shard.block_range(&costs);
     let mut step = |done: f64| step(DETECTION_FRACTION + (1.0 - DETECTION_FRACTION) * done);
-    let results = sharding::map_blocks(range.clone(), &costs, &mut step, || {
-        let (mut counter, survey, blocks) = (new_counter(&survey.view), &survey, &blocks);
-        move |block| Ok(counter.count_block(survey, &blocks[block])?.to_bytes())
+    let rows = survey.view.rows as usize;
+    let order = in_file_order(range.clone(), rows);
+    let costs: Vec<_> = order.iter().map(|block| costs[*block]).collect();
+    let found = sharding::map_blocks(0..order.len(), &costs, &mut step, || {
+        let (mut counters, new_counter, survey, blocks, order) =
+            ([const { None }; LANES_AT_ONCE], &new_counter, &survey, &blocks, &order);
+        move |nth| {
+            let counter = counters[order[nth] / rows % LANES_AT_ONCE].get_or_insert_with(|| new_counter(&survey.view));
+            Ok(counter.count_block(survey, &blocks[order[nth]])?.to_bytes())
+        }
     })?;
+    let results: Vec<_> = BTreeMap::from_iter(order.into_iter().zip(found)).into_values().collect();
     Ok(PartialResult::new(analysis, slide, blocks.len(), range.start, &results))
+}
+
+/// Files have their tiles row by row.
+fn in_file_order(blocks: Range<usize>, rows: usize) -> Vec<usize> {
+    let mut order = Vec::from_iter(blocks);
+    order.sort_by_key(|block| (block / rows / LANES_AT_ONCE, block % rows));
+    order
 }
 
 /// Sums the counts of all blocks.
@@ -149,4 +169,12 @@ impl<'a> Survey<'a> {
 pub(crate) fn mm2(slide: &Slide, view: &ScaledSlide, pixels: u64) -> Option<f64> {
     let side = view.scale as f64 / 1e3;
     slide.mpp().map(|(x, y)| pixels as f64 * side * x * side * y)
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn a_shard_reads_its_blocks_row_by_row() {
+        assert_eq!(super::in_file_order(1..8, 3), [3, 6, 1, 4, 7, 2, 5]);
+    }
 }

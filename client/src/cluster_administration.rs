@@ -5,7 +5,7 @@ use microtome_proto::{
     Code, CoordinatorId, MaterialId, NodeId,
     alert::Alerts,
     backup::BackupCheck,
-    cluster::{AddCoordinator, Cluster as ClusterInfo, Coordinator},
+    cluster::{AddCoordinator, Bandwidth, Cluster as ClusterInfo, Coordinator},
     evidence::AlertsWithEvidence,
     node::{Candidate, Node},
     node_operation::{
@@ -103,6 +103,22 @@ impl Client {
     /// Fails if no server is reachable.
     pub async fn stop_rebalance(&self) -> Result<(), ClientError> {
         self.send(&generated_requests::leave_as_it_is()).await.map(|_| ())
+    }
+
+    /// Returns the limits on background transfers.
+    ///
+    /// # Errors
+    /// `not_found` from versions that have none.
+    pub async fn bandwidth(&self) -> Result<Bandwidth, ClientError> {
+        self.send_json(&generated_requests::show_bandwidth()).await
+    }
+
+    /// Replaces them.
+    ///
+    /// # Errors
+    /// `bad_request` for a limit below [`Bandwidth::MIN`].
+    pub async fn set_bandwidth(&self, limits: &Bandwidth) -> Result<Bandwidth, ClientError> {
+        self.send_json(&generated_requests::set_bandwidth(limits)?).await
     }
 
     /// Returns the candidate nodes for an upload of `size` bytes, best first.

@@ -68,6 +68,12 @@ pub(crate) fn back_up_cluster() -> Call { Call::new(Method::GET, "/v1/cluster/ba
 /// Reports whether a backup can be read.
 pub(crate) fn report_backup_check(body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::POST, "/v1/cluster/backup/check").json(body) }
 
+/// Shows the limits on background transfers.
+pub(crate) fn show_bandwidth() -> Call { Call::new(Method::GET, "/v1/cluster/bandwidth") }
+
+/// Replaces the limits on background transfers.
+pub(crate) fn set_bandwidth(body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::PUT, "/v1/cluster/bandwidth").json(body) }
+
 /// Shows the losses that materials survive.
 pub(crate) fn show_placement() -> Call { Call::new(Method::GET, "/v1/cluster/placement") }
 

@@ -13,6 +13,7 @@ mod annotations;
 mod archives;
 mod audit;
 mod backoff;
+mod bandwidth_limit;
 mod client;
 mod cluster_administration;
 mod compat;
@@ -46,6 +47,7 @@ mod upload;
 mod upload_journal;
 mod upload_source;
 
+pub use bandwidth_limit::BandwidthLimit;
 pub use client::{Client, TokenSource};
 pub use compat::*;
 pub use credentials::{Credential, Credentials};

@@ -13,11 +13,14 @@ use std::{
         Arc, Mutex, PoisonError,
         atomic::{AtomicU64, Ordering},
     },
+    time::{Duration, Instant},
 };
 use tokio::sync::mpsc;
 
 /// Size of one read, in bytes.
 const CHUNK_LEN: usize = 1 << 20;
+/// A slow source gives shorter chunks, so that the upload does not seem to stall.
+const CHUNK_WAIT_MAX: Duration = Duration::from_secs(1);
 /// Number of chunks read ahead of the connection.
 const CHUNKS_AHEAD: usize = 2;
 
@@ -238,8 +241,8 @@ fn read_chunks(source: &dyn Source, from: u64, chunks: &mpsc::Sender<io::Result<
     while offset < source.size() {
         let len = usize::try_from(source.size() - offset).unwrap_or(CHUNK_LEN).min(CHUNK_LEN);
         let mut chunk = vec![0; len];
-        let mut filled = 0;
-        while filled < len {
+        let (mut filled, started) = (0, Instant::now());
+        while filled == 0 || (filled < len && started.elapsed() < CHUNK_WAIT_MAX) {
             match source.read_at(&mut chunk[filled..], offset + filled as u64) {
                 Ok(0) => return Err(io::ErrorKind::UnexpectedEof.into()),
                 Ok(read) => filled += read,
@@ -247,7 +250,8 @@ fn read_chunks(source: &dyn Source, from: u64, chunks: &mpsc::Sender<io::Result<
                 Err(error) => return Err(error),
             }
         }
-        offset += len as u64;
+        chunk.truncate(filled);
+        offset += filled as u64;
         // The last chunk completes the upload, so check the source first.
         if offset >= source.size() && !source.is_unchanged()? {
             return Err(io::Error::other(ChangedDuringRead));

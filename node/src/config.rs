@@ -25,7 +25,7 @@ pub struct Config {
     pub listen: String,
     /// Base URL for clients and other nodes. Defaults to the listen address.
     pub url: Option<String>,
-    /// The data folder.
+    /// The first data folder.
     pub data_dir: PathBuf,
     /// Base URLs of coordinators. One reachable coordinator is enough.
     pub coordinators: Vec<String>,
@@ -61,13 +61,17 @@ pub struct Config {
     pub scrub_bytes_per_s: u64,
     /// Interval between scrubs.
     pub scrub_every: Duration,
-    /// Startup options for the data folder.
+    /// Options for the data folders.
     pub folder: FolderOptions,
 }
 
-/// Startup options for the data folder.
+/// Options for the data folders.
 #[derive(Debug, Clone, Default)]
 pub struct FolderOptions {
+    /// The data folders after the first.
+    pub others: Vec<PathBuf>,
+    /// Gets all data folders whenever the operator reloads the configuration.
+    pub reloads: Option<tokio::sync::watch::Receiver<Vec<PathBuf>>>,
     /// Gives the folder a new node identity and keeps its files. Takes effect only once.
     pub new_identity: bool,
     /// The disk that must be mounted. Defaults to the one that the system is configured to mount there, if any.
@@ -152,8 +156,17 @@ impl Config {
         labels
     }
 
+    /// Returns all data folders.
+    pub fn data_folders(&self) -> Vec<PathBuf> {
+        [&self.data_dir].into_iter().chain(&self.folder.others).cloned().collect()
+    }
+
+    /// Returns `None` if there are several.
     fn file_system_id(&self) -> Option<String> {
-        Some(format!("{}/{}", machine_id()?, crate::storage::disk::local_file_system_id(&self.data_dir).ok()?))
+        let of = |folder: &PathBuf| crate::storage::disk::local_file_system_id(folder).ok();
+        let id =
+            of(&self.data_dir).filter(|id| self.folder.others.iter().all(|other| of(other).as_ref() == Some(id)))?;
+        Some(format!("{}/{id}", machine_id()?))
     }
 
     pub(crate) fn name_or_host(&self) -> String {

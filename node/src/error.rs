@@ -38,6 +38,9 @@ pub enum NodeError {
         /// The underlying error.
         cause: io::Error,
     },
+    /// The folder with the node's working files has failed or is drained. A new start goes on with the other folders.
+    #[error("the node has to start again without the data folder {0}")]
+    HomeGone(PathBuf),
     /// An operator removed the node from the cluster.
     #[error(
         "an operator removed this node from the cluster: the files in {0} are untouched, but the cluster no longer \

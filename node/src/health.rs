@@ -2,9 +2,11 @@
 
 use crate::{
     replicas::{scrub::ScrubSettings, store::ReplicaStore},
+    storage::disk_set::Disk,
     transfers::Transfers,
 };
-use microtome_proto::internal::{Aged, HealthReport, ReplicaHealth};
+use futures_util::future::join_all;
+use microtome_proto::internal::{Aged, DiskState, HealthReport, NodeDisk, ReplicaHealth};
 use microtome_server::{
     Tls,
     health::{self, FolderCheck, Probe},
@@ -28,21 +30,20 @@ struct FileSearch {
 }
 
 impl HealthChecks {
-    pub(crate) fn new(store: &ReplicaStore, scrub: ScrubSettings) -> Self {
-        let ReplicaStore { layout, identity, .. } = store;
-        let identity = (layout.identity(), "instance", identity.instance().into());
-        let parts = vec![layout.materials(), layout.incoming(), layout.journal(), layout.trash()];
-        Self { folder: FolderCheck::new(layout.root(), identity, parts), files: Probe::new(SEARCH_PAUSE_FACTOR), scrub }
+    pub(crate) fn new(home: &Disk, scrub: ScrubSettings) -> Self {
+        Self { folder: Arc::clone(&home.check), files: Probe::new(SEARCH_PAUSE_FACTOR), scrub }
     }
 }
 
 pub(crate) async fn report(checks: &HealthChecks, transfers: &Transfers, tls: &Tls) -> HealthReport {
     let (store, HealthChecks { folder, files, scrub }) = (&transfers.store, checks);
-    let (owner, searched) = (Arc::clone(store), Arc::clone(folder));
-    let (mut report, search) = tokio::join!(
+    let owner = Arc::clone(store);
+    let (mut report, search, disks) = tokio::join!(
         health::report(&transfers.auth, tls, folder),
-        files.run(move || search_missing_files(&owner, &searched))
+        files.run(move || search_missing_files(&owner)),
+        disk_reports(store)
     );
+    report.disks = disks;
     report.dependencies.upload_check_error = transfers.uploads.check_error();
     report.dependencies.restore_errors = transfers.clones.restore_errors();
     let reading_s = store.blobs.totals().1.checked_div(scrub.bytes_per_s);
@@ -54,20 +55,51 @@ pub(crate) async fn report(checks: &HealthChecks, transfers: &Transfers, tls: &T
     report
 }
 
-fn search_missing_files(store: &ReplicaStore, folder: &FolderCheck) -> Option<FileSearch> {
+fn search_missing_files(store: &ReplicaStore) -> Option<FileSearch> {
     let mut search = FileSearch::default();
-    for material in store.blobs.ids() {
-        // The replicas on a disk that is merely unmounted must not be given up.
-        if store.stop.is_cancelled() || !folder.is_same_folder() {
-            return None;
-        }
-        search.checked += 1;
-        if let Err(error) = store.blobs.check_files(&material) {
-            if search.unreadable == 0 {
-                tracing::warn!(%material, %error, "cannot check the files of a replica");
+    for disk in store.blobs.disks() {
+        for blob in disk.blobs.matching(|_| true) {
+            let material = &blob.manifest().replica.material;
+            // The replicas on a disk that is merely unmounted must not be given up.
+            if store.stop.is_cancelled() || !disk.check.is_same_folder() {
+                return None;
             }
-            search.unreadable += 1;
+            search.checked += 1;
+            if let Err(error) = disk.blobs.check_files(material) {
+                if search.unreadable == 0 {
+                    tracing::warn!(%material, %error, "cannot check the files of a replica");
+                }
+                search.unreadable += 1;
+            }
         }
     }
     Some(search)
+}
+
+/// Returns none for a node with one folder.
+async fn disk_reports(store: &ReplicaStore) -> Vec<NodeDisk> {
+    let (disks, failed) = (store.blobs.disks(), store.folders.failed.lock().clone());
+    if disks.len() + failed.len() == 1 {
+        return Vec::new();
+    }
+    let in_use = disks.iter().map(async |disk| {
+        let (health, (replicas, _)) = (disk.check.run().await, disk.blobs.totals());
+        let state = if disk.is_draining() {
+            DiskState::Draining {
+                transfers: disk.space.reservations(),
+                obstacle: store.folders.drain_obstacle.lock().clone(),
+            }
+        } else {
+            DiskState::InUse
+        };
+        NodeDisk { folder: disk.layout.root().display().to_string(), health, replicas, state }
+    });
+    let mut reports = join_all(in_use).await;
+    reports.extend(failed.into_iter().map(|(folder, cause)| NodeDisk {
+        folder: folder.display().to_string(),
+        health: None,
+        replicas: 0,
+        state: DiskState::Failed { cause },
+    }));
+    reports
 }

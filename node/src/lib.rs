@@ -9,13 +9,13 @@
 //! | modules | job |
 //! |---|---|
 //! | `dicom_json`, `error`, `spawn_helpers` | shared by all |
-//! | `storage` | the data folder, and verified reads |
+//! | `storage` | the data folders, and verified reads |
 //! | `replicas`, `pixels` | reports, repair and scrub; tiles and regions |
 //! | `access`, `archive`, `runs` | grants and the record of reads; copies in archives; analyses |
 //! | `transfers`, `dicom_receiver` | uploads, clones and deletion; slides from DICOM senders |
 //! | `config`, `health` | settings; checks for the leader |
 //! | `node` | all components |
-//! | `agent`, `http` | heartbeats and orders; the routes |
+//! | `agent`, `http` | heartbeats, orders and changes of disks; the routes |
 //! | `start` | start and stop |
 
 #![cfg_attr(test, allow(clippy::unwrap_used, clippy::expect_used, clippy::panic))]

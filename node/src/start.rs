@@ -2,7 +2,7 @@
 
 use crate::{
     access::{access_log, grant_cache::GrantCache},
-    agent::{Agent, RegistrationInfo},
+    agent::{Agent, RegistrationInfo, disk_care},
     archive::Archives,
     config::Config,
     dicom_receiver::{self, Inbox},
@@ -21,21 +21,19 @@ use crate::{
     runs::RunExecutor,
     spawn_helpers,
     storage::{
-        blobs::{Blobs, RepairContext},
-        disk::{DataLayout, DiskSpace, FolderLock},
-        identity::Identity,
+        blobs::RepairContext,
+        data_folders::{DataFolders, OpenedFolders},
+        disk_set::Blobs,
         incoming::IncomingReplica,
         read_activity::ReadActivity,
     },
     transfers::{Transfers, clone::Clones, upload::Uploads, upload_check::UploadChecker},
 };
 use futures_util::future::BoxFuture;
-use microtome_client::{Client, TlsConfig};
+use microtome_client::{BandwidthLimit, Client, TlsConfig};
 use microtome_proto::protocol::PROTOCOL;
 use microtome_server::{
-    Auth, CallCombiner, Metrics, Proxies, Tls, listen,
-    mount_check::missing_mount,
-    raise_open_files_max, serve,
+    Auth, CallCombiner, Metrics, Proxies, Tls, listen, raise_open_files_max, serve,
     traces::{Tracer, trace_parent},
 };
 use parking_lot::Mutex;
@@ -94,7 +92,7 @@ async fn run_unboxed(
     let _stopped = stop.clone().drop_guard();
     let (owned, token) = (config.clone(), stop.clone());
     let opened = tokio::task::spawn_blocking(move || open(&owned, url, auth, tls, token)).await;
-    // The folder stays locked until this function returns.
+    // The folders stay locked until this function returns.
     let (node, interrupted, _lock) = opened.map_err(|error| folder_error(io::Error::other(error)))??;
     if let Some(address) = &config.dicom.listen {
         let listener = listen(address).await?;
@@ -134,7 +132,10 @@ async fn run_unboxed(
     node.store.tasks.spawn(tracer.export(stop.clone()));
     let agent = Box::pin(Agent::new(Arc::clone(&node), info).run());
     let ended = async {
-        let ended = agent.await;
+        let ended = tokio::select! {
+            ended = agent => ended,
+            restart = Box::pin(disk_care::run(&node, config.folder.reloads.clone())) => Err(restart),
+        };
         stop.cancel();
         ended
     };
@@ -143,7 +144,10 @@ async fn run_unboxed(
     if tokio::time::timeout(SHUTDOWN_TIMEOUT, node.store.tasks.wait()).await.is_err() {
         tracing::warn!("some tasks did not finish before the shutdown timeout; they resume at the next start");
     }
-    journal_flush::flush(&node.store).await;
+    journal_flush::flush(&node.store, |_| true).await;
+    if node.store.layout.is_detached() {
+        return ended;
+    }
     // The server has stopped, so no further reads can occur.
     let saved =
         spawn_helpers::blocking(move || node.read_activity.lock().save(node.store.blobs.reads(), &node.store.layout))
@@ -154,38 +158,14 @@ async fn run_unboxed(
     ended
 }
 
-/// Rejects a data folder whose disk is not mounted, because the node would join as a new node and fill the system disk.
-/// A node that already ran on the system disk may continue there, unless a mount is required.
-fn check_mount(config: &Config) -> Result<(), NodeError> {
-    if let Some(required) = &config.folder.require_mount {
-        return required.check(&config.data_dir).map_err(NodeError::Config);
-    }
-    match missing_mount(&config.data_dir) {
-        Some(missing) if !DataLayout::has_identity(&config.data_dir) => {
-            Err(NodeError::NotMounted { folder: config.data_dir.clone(), missing })
-        }
-        _ => Ok(()),
-    }
-}
-
-/// Opens the data folder. Blocks.
+/// Opens the data folders. Blocks.
 pub(crate) fn open(
     config: &Config,
     url: String,
     auth: Auth,
     tls: Tls,
     stop: CancellationToken,
-) -> Result<(Arc<Node>, Vec<IncomingReplica>, FolderLock), NodeError> {
-    let folder = |cause: io::Error| NodeError::Folder { folder: config.data_dir.clone(), cause };
-    check_mount(config)?;
-    let layout = DataLayout::create(&config.data_dir).map_err(folder)?;
-    let lock = FolderLock::take(&layout.lock()).map_err(folder)?;
-    let lock = lock.ok_or_else(|| NodeError::FolderInUse(config.data_dir.clone()))?;
-    let identity = Identity::open(&layout.identity()).map_err(folder)?;
-    if config.folder.new_identity && identity.renew().map_err(folder)? {
-        tracing::info!("assigned a new node identity to the data folder");
-    }
-    let space = DiskSpace::new(layout.root().to_owned(), config.reserve_bytes).map_err(folder)?;
+) -> Result<(Arc<Node>, Vec<IncomingReplica>, UnlockOnDrop), NodeError> {
     let metrics = Metrics::default();
     let damage = RepairContext::default();
     metrics.register(|registry| {
@@ -195,8 +175,12 @@ pub(crate) fn open(
     let (min, max) = OPEN_REPLICAS;
     // Replicas get a quarter of the file descriptors, connections get half.
     let open_max = (raise_open_files_max() / 4 / FILES_PER_REPLICA).clamp(min, max);
-    let blobs = Blobs::open(layout.clone(), open_max as usize, damage).map_err(folder)?;
-    let interrupted = IncomingReplica::load_interrupted(&layout, &blobs).map_err(folder)?;
+    let blobs = Blobs::new(open_max as usize, config.reserve_bytes, damage);
+    let folders = DataFolders::new(config.folder.require_mount.clone());
+    let OpenedFolders { identity, home, interrupted } =
+        folders.open(&config.data_folders(), config.folder.new_identity, &blobs)?;
+    let (layout, space) = (home.layout.clone(), Arc::clone(&home.space));
+    let folder = |cause: io::Error| NodeError::Folder { folder: home.layout.root().to_owned(), cause };
     let (clones, uploads) = interrupted.into_iter().partition(IncomingReplica::is_clone);
     let readers = ReadActivity::open(&layout).map_err(folder)?;
     let pixels = PixelEngine::new(&PixelLimits::default());
@@ -213,6 +197,9 @@ pub(crate) fn open(
         layout,
         space,
         blobs,
+        folders,
+        clone_limit: BandwidthLimit::default(),
+        archive_limit: Arc::default(),
         inventory_outdated: AtomicBool::new(false),
         unreported_failures: Mutex::default(),
         report_combiner: CallCombiner::default(),
@@ -243,7 +230,7 @@ pub(crate) fn open(
         read_activity: Mutex::new(readers),
         recovery: Arc::default(),
         runs: Arc::new(RunExecutor::new(&store, config.runs_max, &config.programs).map_err(folder)?),
-        health: HealthChecks::new(&store, scrub_settings(config)),
+        health: HealthChecks::new(&home, scrub_settings(config)),
         scrub: Arc::new(Scrub::open(&store)),
         accesses: Arc::default(),
         grants: GrantCache::new(&store.client),
@@ -255,9 +242,19 @@ pub(crate) fn open(
         store,
     });
     Clones::restore(&node.transfers, clones);
+    let lock = UnlockOnDrop(Arc::clone(&node.store));
     Ok((node, uploads, lock))
 }
 
 fn scrub_settings(config: &Config) -> scrub::ScrubSettings {
     scrub::ScrubSettings { bytes_per_s: config.scrub_bytes_per_s, interval: config.scrub_every }
+}
+
+/// Unlocks the data folders, although a task may still refer to the node.
+pub(crate) struct UnlockOnDrop(Arc<ReplicaStore>);
+
+impl Drop for UnlockOnDrop {
+    fn drop(&mut self) {
+        self.0.blobs.disks().iter().for_each(|disk| disk.unlock());
+    }
 }

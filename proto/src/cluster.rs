@@ -134,3 +134,30 @@ pub struct Cluster {
 /// Deprecated name of [`AuthMode`]. A re-export, because variants cannot be imported through a type alias.
 #[doc(hidden)]
 pub use AuthMode as Checks;
+
+/// Limits on background transfers, in bytes per second. An absent one means no limit.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct Bandwidth {
+    /// For what each node receives in clones: repair, drains, rebalancing and restores from archives.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = Bandwidth::MIN))]
+    pub clones: Option<u64>,
+    /// For what each node writes to archives and reads to verify them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = Bandwidth::MIN))]
+    pub archives: Option<u64>,
+    /// For each `replicate` that reads from this cluster.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = Bandwidth::MIN))]
+    pub replicate: Option<u64>,
+}
+
+impl Bandwidth {
+    /// The lowest limit. A lower one probably lacks its unit, and would let connections time out.
+    pub const MIN: u64 = 100_000;
+
+    /// Returns the limits with their names.
+    pub fn by_name(self) -> [(&'static str, Option<u64>); 3] {
+        [("clones", self.clones), ("archives", self.archives), ("replicate", self.replicate)]
+    }
+}

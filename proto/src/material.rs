@@ -77,7 +77,7 @@ pub struct Origin {
 }
 
 /// Owner of an upload. Tokens with this space and name have access to it, as do administrators.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema)]
 pub struct Owner {
     /// The token's space. Empty for a local user.
     pub space: String,

@@ -197,3 +197,13 @@ pub struct PopulationChange {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub next: Option<u64>,
 }
+
+/// Rates a disk for a replica; greater is better. `room` is the fraction that is left with the replica on it, and `load` the number
+/// of transfers. Coordinators choose among equally safe nodes by it, and a node among its disks.
+pub fn room_less_load(room: f64, load: f64) -> f64 {
+    /// The most room that load can outweigh. Without it, a burst would go to a single disk.
+    const LOAD_WEIGHT_MAX: f64 = 0.1;
+    /// The load that has half of that weight.
+    const HALF_LOAD: f64 = 4.0;
+    room - LOAD_WEIGHT_MAX * load / (load + HALF_LOAD)
+}

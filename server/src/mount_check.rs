@@ -151,7 +151,10 @@ fn unescape(text: &str) -> PathBuf {
 }
 
 /// Canonicalises the part of the path that exists.
-fn resolve(path: &Path) -> io::Result<PathBuf> {
+///
+/// # Errors
+/// Fails if that part cannot be read.
+pub fn resolve(path: &Path) -> io::Result<PathBuf> {
     let path = std::path::absolute(path)?;
     for existing in path.ancestors() {
         match existing.canonicalize() {

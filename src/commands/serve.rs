@@ -8,11 +8,12 @@ use crate::{
 use anyhow::Context as _;
 use clap::{Args, ValueEnum};
 use microtome_coordinator::{Config as CoordinatorConfig, SPANS, TraceLayer, set_private_umask};
+use microtome_node::NodeError;
 use microtome_proto::CoordinatorId;
-use std::{env, io, net::SocketAddr, path::PathBuf};
+use std::{env, io, net::SocketAddr, os::unix::process::CommandExt as _, path::PathBuf, process::Command};
 use tokio::{
     signal::unix::{SignalKind, signal},
-    sync::oneshot,
+    sync::{oneshot, watch},
 };
 use tokio_util::sync::CancellationToken;
 use tracing_subscriber::{EnvFilter, layer::SubscriberExt as _, util::SubscriberInitExt as _};
@@ -39,9 +40,7 @@ struct ServerArgs {
     /// URL given to clients when this server is behind a reverse proxy
     #[arg(long, value_name = "URL")]
     public_url: Option<String>,
-    /// Data folder
-    #[arg(long, value_name = "FOLDER")]
-    data_dir: Option<String>,
+
     /// Log format; set the log filter with MICROTOME_LOG (info, debug, microtome_node=debug, …)
     #[arg(long, value_enum, default_value = "text")]
     log_format: LogFormat,
@@ -59,6 +58,9 @@ pub(crate) struct CoordinatorArgs {
     /// Repeat for every coordinator, including this one; overrides the configuration
     #[arg(long, value_name = "ID=URL")]
     coordinator: Vec<String>,
+    /// Data folder
+    #[arg(long, value_name = "FOLDER")]
+    data_dir: Option<String>,
     #[command(flatten)]
     common: ServerArgs,
 }
@@ -82,6 +84,9 @@ pub(crate) struct NodeArgs {
     /// folder whose original is still in use
     #[arg(long)]
     new_identity: bool,
+    /// Data folder; repeat it for each disk
+    #[arg(long, value_name = "FOLDER")]
+    data_dir: Vec<String>,
     #[command(flatten)]
     common: ServerArgs,
 }
@@ -90,7 +95,12 @@ pub(crate) struct NodeArgs {
 pub(crate) async fn coordinator(terminal: Terminal, options: CoordinatorArgs) -> anyhow::Result<()> {
     let layers = prepare(&options.common)?;
     let saved = layers.saved();
-    let flags = ConfigFlags { id: options.id, coordinators: options.coordinator, ..options.common.into_flags() };
+    let flags = ConfigFlags {
+        id: options.id,
+        data_dir: options.data_dir,
+        coordinators: options.coordinator,
+        ..options.common.into_flags()
+    };
     let config = CoordinatorConfig { configuration: saved, ..layers.coordinator(&flags)? };
     layers.check_not_lost(&config.data_dir)?;
     if config.coordinators.len().is_multiple_of(2) && !config.coordinators.is_empty() {
@@ -110,7 +120,12 @@ pub(crate) async fn coordinator(terminal: Terminal, options: CoordinatorArgs) ->
 /// Runs a node until SIGTERM or SIGINT.
 pub(crate) async fn node(terminal: Terminal, options: NodeArgs) -> anyhow::Result<()> {
     let layers = prepare(&options.common)?;
+    let file = options.common.config.clone();
     let flags = ConfigFlags {
+        data_dir: match &options.data_dir[..] {
+            [] | [_] => options.data_dir.first().cloned(),
+            several => Some(serde_json::to_string(several)?),
+        },
         name: options.name,
         zone: options.zone,
         labels: options.labels,
@@ -118,7 +133,9 @@ pub(crate) async fn node(terminal: Terminal, options: NodeArgs) -> anyhow::Resul
         new_identity: options.new_identity,
         ..options.common.into_flags()
     };
-    let config = layers.node(&flags)?;
+    let mut config = layers.node(&flags)?;
+    config.folder.reloads =
+        (file.is_some() || !config.folder.others.is_empty()).then(|| reload_on_hangup(file, flags)).transpose()?;
     if let Some((address, coordinator)) = unreachable_loopback(&config) {
         tracing::warn!(
             address,
@@ -132,18 +149,35 @@ pub(crate) async fn node(terminal: Terminal, options: NodeArgs) -> anyhow::Resul
     let (ready, listening) = oneshot::channel();
     let served = microtome_node::run(config, stop_on_signal()?, ready);
     let (served, ()) = tokio::join!(served, announce(terminal, "node", url, listening));
+    if let Err(gone @ NodeError::HomeGone(_)) = &served {
+        tracing::warn!("{gone}");
+        // An upgrade may have replaced the file.
+        let program = env::current_exe().ok().filter(|path| path.exists()).unwrap_or_else(|| "/proc/self/exe".into());
+        return Err(Command::new(program).args(env::args_os().skip(1)).exec()).context("cannot start the node again");
+    }
     served.context("node")
+}
+
+/// Reads the list of data folders again on SIGHUP.
+fn reload_on_hangup(file: Option<PathBuf>, flags: ConfigFlags) -> io::Result<watch::Receiver<Vec<PathBuf>>> {
+    let (mut hangup, (folders, reloads)) = (signal(SignalKind::hangup())?, watch::channel(Vec::new()));
+    tokio::spawn(async move {
+        while hangup.recv().await.is_some() {
+            match ConfigLayers::load(file.as_deref()).and_then(|layers| layers.node(&flags)) {
+                Ok(config) => {
+                    tracing::info!(folders = ?config.data_folders(), "reloaded data_dir; other settings need a restart");
+                    folders.send_replace(config.data_folders());
+                }
+                Err(error) => tracing::error!(%error, "cannot reload the configuration; nothing has changed"),
+            }
+        }
+    });
+    Ok(reloads)
 }
 
 impl ServerArgs {
     fn into_flags(self) -> ConfigFlags {
-        ConfigFlags {
-            listen: self.listen,
-            url: self.url,
-            public_url: self.public_url,
-            data_dir: self.data_dir,
-            ..ConfigFlags::default()
-        }
+        ConfigFlags { listen: self.listen, url: self.url, public_url: self.public_url, ..ConfigFlags::default() }
     }
 }
 

@@ -1,7 +1,7 @@
 //! The structure of `cluster.toml`, with the source position of each value.
 
 use super::{
-    ConfigError, SettingOrigin, alerts::AlertsSection, archives::ArchiveSection,
+    ConfigError, SettingOrigin, alerts::AlertsSection, archives::ArchiveSection, folder_list::FolderList,
     pipeline_programs_and_notifications::GrantSection, require_mount::MountSetting,
 };
 use crate::user_input::values::{ConfigDuration, Size};
@@ -150,7 +150,7 @@ pub(crate) struct NodeSection {
     pub(crate) listen: ConfigValue<String>,
     pub(crate) url: ConfigValue<String>,
     pub(crate) public_url: ConfigValue<String>,
-    pub(crate) data_dir: ConfigValue<String>,
+    pub(crate) data_dir: ConfigValue<FolderList>,
     pub(crate) name: ConfigValue<String>,
     pub(crate) require_mount: ConfigValue<MountSetting>,
     pub(crate) zone: ConfigValue<String>,

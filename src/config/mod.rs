@@ -10,6 +10,7 @@ mod dicom;
 mod effective;
 mod env_and_flags;
 mod file;
+mod folder_list;
 mod local_coordinator;
 mod node;
 mod pipeline_programs_and_notifications;

@@ -1,13 +1,11 @@
 //! Resolves a node's configuration.
 
-use super::{ConfigError, ConfigFlags, ConfigLayers, Setting, SettingOrigin, setting_validation};
+use super::{
+    ConfigError, ConfigFlags, ConfigLayers, Setting, SettingOrigin, folder_list::FolderList, setting_validation,
+};
 use crate::user_input::values::{ConfigDuration, Size};
 use microtome_node::{CheckConfig, Config as NodeConfig, FolderOptions};
-use std::{
-    collections::BTreeMap,
-    path::{Path, PathBuf},
-    time::Duration,
-};
+use std::{collections::BTreeMap, time::Duration};
 
 /// Long enough to resume an upload after a weekend.
 const UPLOADS_EXPIRE_AFTER: Duration = Duration::from_secs(3 * 86_400);
@@ -24,8 +22,13 @@ impl ConfigLayers {
         let node = &self.file.node;
         let listen = self.get_or(&node.listen, flags.listen.as_deref(), "NODE_LISTEN", "127.0.0.1:7500".to_owned())?;
         let url = self.get(&node.url, flags.url.as_deref(), "NODE_URL")?;
-        let data_dir =
-            self.get_or(&node.data_dir, flags.data_dir.as_deref(), "NODE_DATA_DIR", "microtome-data/node".to_owned())?;
+        let data_dir = self.get_or(
+            &node.data_dir,
+            flags.data_dir.as_deref(),
+            "NODE_DATA_DIR",
+            FolderList::One("microtome-data/node".to_owned()),
+        )?;
+        let folders = data_dir.folders()?;
         let require_mount = self.get(&node.require_mount, None, "NODE_REQUIRE_MOUNT")?;
         let name = self.get(&node.name, flags.name.as_deref(), "NODE_NAME")?;
         let zone = self.get(&node.zone, flags.zone.as_deref(), "NODE_ZONE")?;
@@ -43,7 +46,7 @@ impl ConfigLayers {
         Ok(NodeConfig {
             listen: setting_validation::listen(listen)?,
             url: url.as_ref().map(setting_validation::url).transpose()?,
-            data_dir: PathBuf::from(&data_dir.value),
+            data_dir: folders[0].clone(),
             coordinators: self.coordinators_of_node(&flags.coordinators)?,
             name: name.map(setting_validation::name).transpose()?,
             zone: zone.map(setting_validation::name).transpose()?,
@@ -58,10 +61,12 @@ impl ConfigLayers {
             archives: self.archive_configs()?,
             uploads_expire_after: Some(expire_after.value.0).filter(|after| !after.is_zero()),
             runs_max: setting_validation::runs_max(&runs_max)?,
-            programs: self.programs(Path::new(&data_dir.value))?,
+            programs: self.programs(&folders)?,
             scrub_bytes_per_s: scrub_rate.value.0,
             scrub_every: scrub_every.value.0,
             folder: FolderOptions {
+                others: folders[1..].to_vec(),
+                reloads: None,
                 new_identity: flags.new_identity,
                 require_mount: require_mount.map(|setting| setting.value.into()),
             },

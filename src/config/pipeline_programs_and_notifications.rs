@@ -48,17 +48,21 @@ impl ConfigLayers {
     }
 
     /// Resolves the sandbox settings for pipeline programs.
-    pub(super) fn programs(&self, data_dir: &Path) -> Result<ProgramSettings, ConfigError> {
+    pub(super) fn programs(&self, data_dirs: &[PathBuf]) -> Result<ProgramSettings, ConfigError> {
         let section = &self.file.programs;
         let folders = self.get_or(&section.read, None, "PROGRAMS_READ", Vec::new())?;
         let read: Vec<_> = folders.value.iter().map(PathBuf::from).collect();
         if let Some(path) = read.iter().find(|path| !path.is_absolute()) {
             return Err(folders.invalid(format!("'{}' is not an absolute path", path.display())));
         }
-        let data_dir = std::path::absolute(data_dir).unwrap_or_else(|_| data_dir.to_owned());
-        if let Some(path) = read.iter().find(|path| data_dir.starts_with(path) || path.starts_with(&data_dir)) {
-            let (path, data_dir) = (path.display(), data_dir.display());
-            return Err(folders.invalid(format!("programs that read {path} could read all materials in {data_dir}")));
+        for data_dir in data_dirs {
+            let data_dir = std::path::absolute(data_dir).unwrap_or_else(|_| data_dir.to_owned());
+            if let Some(path) = read.iter().find(|path| data_dir.starts_with(path) || path.starts_with(&data_dir)) {
+                let (path, data_dir) = (path.display(), data_dir.display());
+                return Err(
+                    folders.invalid(format!("programs that read {path} could read all materials in {data_dir}"))
+                );
+            }
         }
         let unconfined = self.get_or(&section.unconfined, None, "PROGRAMS_UNCONFINED", false)?;
         // Still accepted, although bubblewrap creates every sandbox.

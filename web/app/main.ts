@@ -27,6 +27,7 @@ import { createFrame } from "./page_layout.ts";
 import type { LibraryDeps } from "./library/deps.ts";
 import { restore } from "./library/file_actions.ts";
 import { Library } from "./library/library.ts";
+import { prepareNextSlide } from "./library/next_slide.ts";
 import { Sidebar } from "./library/sidebar.ts";
 import { Batches } from "./live/batches.ts";
 import { Downloads } from "./live/downloads.ts";
@@ -109,6 +110,7 @@ const choose = (caseId?: string): void => {
   chooser.click();
 };
 const libraryDeps: LibraryDeps = { api, store, searches, openCase, thumbnails, labels, notices, navigate, choose };
+prepareNextSlide(libraryDeps, open);
 const summary = new UploadSummary(libraryDeps);
 const uploads = new Uploads(api, store, {
   show: (material) => navigate(`/view/${material}`),

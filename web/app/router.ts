@@ -47,7 +47,8 @@ export function decodeSegment(segment: string): string {
 
 /** Handles internal links and history navigation without reloading the page. */
 export function startRouter(show: (route: Route) => void): { navigate: (path: string) => void } {
-  const showCurrent = (): void => show(parseRoute(location.pathname) ?? {});
+  let shown = location.pathname;
+  const showCurrent = (): void => show(parseRoute((shown = location.pathname)) ?? {});
   const navigate = (path: string): void => {
     if (path === location.pathname) return;
     history.pushState(null, "", path);
@@ -61,6 +62,7 @@ export function startRouter(show: (route: Route) => void): { navigate: (path: st
     event.preventDefault();
     navigate(link.pathname);
   });
-  window.addEventListener("popstate", showCurrent);
+  // A jump within the open slide changes only the fragment.
+  window.addEventListener("popstate", () => (location.pathname === shown && VIEW.test(shown) ? undefined : showCurrent()));
   return { navigate };
 }

@@ -65,6 +65,9 @@ pub(super) struct LargeStateReport {
     pub(super) disk_alone: LoadStats,
     /// Heartbeats during writes and snapshots.
     pub(super) beats_beside: HeartbeatStats,
+    /// Writes and heartbeats in the minute after a third of the nodes has gone silent.
+    pub(super) writes_in_outage: LoadStats,
+    pub(super) beats_in_outage: HeartbeatStats,
     /// Peak memory over the whole measurement.
     pub(super) peak_mb: f64,
     /// Memory at the end.
@@ -104,6 +107,7 @@ pub(super) async fn measure(program: &Path, folder: &Path, size: ClusterSize) ->
 
     note("measuring writes");
     let (since, address, snapshots) = (Instant::now(), server.address()?, data.join("snapshots"));
+    let requests = rename_requests(&materials);
     let written = tokio::task::spawn_blocking(move || write(address, &materials, snapshots)).await?;
     let (samples, intervals) = written?;
     let beats_beside = heartbeat_load.take(since);
@@ -117,10 +121,18 @@ pub(super) async fn measure(program: &Path, folder: &Path, size: ClusterSize) ->
 
     note("restarting the coordinator");
     let (server, second_start) = start(program, folder, size).await?;
+    let heartbeat_load = HeartbeatLoad::start(server.address()?, &nodes, size.disk_total())?;
     let (started, address) = (Instant::now(), server.address()?);
     let request = b"GET /v1/search/materials?q=slide HTTP/1.1\r\nHost: bench\r\n\r\n";
     tokio::task::spawn_blocking(move || load_generator::once(address, request)).await??;
     let first_search = startup_stats(&server, started)?;
+    note("measuring writes while a third of the nodes fails");
+    drop(heartbeat_load);
+    let (since, heartbeat_load) =
+        (Instant::now(), HeartbeatLoad::start(address, &nodes[..nodes.len() * 2 / 3], size.disk_total())?);
+    let writing = move || load_generator::samples(address, &requests, 0..usize::MAX, 1, WRITE_FOR);
+    let writes_in_outage = LoadStats::of(&tokio::task::spawn_blocking(writing).await??);
+    let beats_in_outage = heartbeat_load.take(since);
     drop(server);
     let (during, rest) = split_by_snapshot(&samples, &intervals);
     Ok(LargeStateReport {
@@ -136,6 +148,8 @@ pub(super) async fn measure(program: &Path, folder: &Path, size: ClusterSize) ->
         writes_else: rest,
         disk_alone,
         beats_beside,
+        writes_in_outage,
+        beats_in_outage,
         peak_mb: peak as f64 / 1e6,
         resident_mb: usage.resident_bytes as f64 / 1e6,
     })

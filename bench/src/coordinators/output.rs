@@ -126,6 +126,8 @@ fn large(large: &LargeStateReport) -> anyhow::Result<()> {
         beats("heartbeats during writes", &large.beats_beside),
         vec!["memory MB at the end (peak)".to_owned(), format!("{:.0} ({:.0})", large.resident_mb, large.peak_mb)],
         start("first search, which builds its index", &large.first_search),
+        stats("writes while a third of the nodes fails", &Some(large.writes_in_outage)),
+        beats("heartbeats meanwhile", &large.beats_in_outage),
     ];
     let header = format!("{} nodes, {} materials", large.nodes, large.materials);
     report::table(&[&header, ""], rows)

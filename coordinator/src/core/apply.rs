@@ -55,6 +55,7 @@ fn dispatch(txn: &mut StateTransaction<'_>, at: Timestamp, command: &Command) ->
         Command::MaintainNode { node, for_ms } => nodes::apply::maintain(txn, at, node, *for_ms),
         Command::EndMaintenance { node } => nodes::apply::end_maintenance(txn, at, node),
         Command::RemoveNode { node, force } => nodes::apply::remove(txn, node, *force),
+        Command::SetBandwidth { limits } => cluster::apply::set_bandwidth(txn, *limits),
         Command::Rebalance { wanted } => nodes::apply::rebalance(txn, at, *wanted),
         Command::ReconcileInventory { node, lost, held } => {
             replicas::apply::reconcile_inventory(txn, at, node, lost, held)

@@ -26,6 +26,7 @@ use microtome_proto::{
     CaseId, ClusterId, Generation, MaterialId, NodeId, RunId, Timestamp,
     account::PatchCaseStatus,
     backup::BackupCheck,
+    cluster::Bandwidth,
     hold::PatchHold,
     internal::{DetailedAccess, DicomSeries, InventoryEntry},
     material::Content,
@@ -101,6 +102,9 @@ pub enum Command {
         /// Remove the node even if data is lost.
         #[serde(default)]
         force: bool,
+    },
+    SetBandwidth {
+        limits: Bandwidth,
     },
     /// Starts or stops rebalancing.
     Rebalance {

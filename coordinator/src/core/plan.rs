@@ -87,7 +87,7 @@ fn plan_all(ctx: &PlanContext<'_>, cache: &mut PlannerCache) -> Result<Vec<Comma
     // Other clones take priority, and change the fill levels.
     let starts_clones =
         commands.iter().any(|command| matches!(command, Command::AddReplica { .. } | Command::MoveReplica { .. }));
-    if ctx.is_rebalancing && !starts_clones && !cache.has_clones_in_line() {
+    if ctx.is_rebalancing && !starts_clones && !cache.has_clones_in_line() && !cache.backlog.may_hide_losses() {
         commands.extend(rebalancing::plan::plan(ctx, &mut room)?);
     }
     commands.extend(runs::plan::plan(ctx, &mut room)?);

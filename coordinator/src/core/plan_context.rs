@@ -35,6 +35,8 @@ pub struct PlannerLimits {
     pub commands_max: usize,
     /// Materials that a survey of all of them reads per round.
     pub surveyed_max: usize,
+    /// Materials examined per round because their nodes have changed, and as many because their timers have expired.
+    pub examined_max: usize,
     /// Expired materials examined per round.
     pub expiry_checks_max: usize,
     /// How long a node is skipped for a replica or run that failed on it.
@@ -55,6 +57,7 @@ impl Default for PlannerLimits {
             waiting_runs_max: 1_000,
             commands_max: 1_000,
             surveyed_max: 10_000,
+            examined_max: 10_000,
             expiry_checks_max: 1_000,
             failure_pause_ms: 60_000,
             trim_after_ms: 5_000,

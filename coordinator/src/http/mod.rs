@@ -47,10 +47,7 @@ pub(crate) use search::prepare_search_index;
 use crate::{
     Config,
     control::{Control, alerts::AlertMonitor, unreadable},
-    core::{
-        listing::pagination::PresentError, search::index::SearchIndex, state::reader::StateError,
-        view_context::ClusterSnapshot,
-    },
+    core::{listing::pagination::PresentError, state::reader::StateError, view_context::ClusterSnapshot},
     login::{AttemptLimiter, Passwords},
     raft::RaftGroup,
 };
@@ -82,7 +79,7 @@ pub(crate) struct App {
     /// Several nodes report the same viewing. Locked while a report is committed.
     recent_accesses: tokio::sync::Mutex<RecentAccesses>,
     /// Built at the start or by the first search.
-    search_index: Arc<tokio::sync::Mutex<Option<SearchIndex>>>,
+    search_index: search::SharedIndex,
 }
 
 /// Extractor for [`App`].
@@ -116,7 +113,7 @@ impl App {
             annotation_spool: Default::default(),
             link_nodes: Default::default(),
             recent_accesses: tokio::sync::Mutex::default(),
-            search_index: Arc::default(),
+            search_index: search::SharedIndex::default(),
         }
     }
 

@@ -1,10 +1,13 @@
 //! Collects the node statistics sent with each heartbeat.
 
 use super::gauges::{self, LastReport};
-use crate::node::Node;
+use crate::{node::Node, storage::disk_set::Blobs};
 use microtome_proto::{node::NodeReport, protocol::PROTOCOL};
 use parking_lot::Mutex;
-use std::sync::{Arc, atomic::Ordering};
+use std::{
+    collections::BTreeSet,
+    sync::{Arc, atomic::Ordering},
+};
 use sysinfo::System;
 
 /// Samples system statistics. CPU usage is averaged since the previous sample.
@@ -34,17 +37,8 @@ impl StatsReporter {
 fn sample(node: &Node, system: &mut System) -> NodeReport {
     system.refresh_cpu_usage();
     system.refresh_memory();
-    let usage = node.store.space.refresh();
-    if let Err(error) = &usage {
-        tracing::warn!(%error, "cannot determine the free space of the data folder");
-    }
     let (materials, stored) = node.store.blobs.totals();
     NodeReport {
-        disk_total: usage.as_ref().map_or(0, |usage| usage.total),
-        disk_free: usage.as_ref().map_or(0, |usage| usage.free),
-        disk_reserve: node.store.space.reserve(),
-        disk_promised: node.store.space.reserved_for_transfers(),
-        disk_full: node.store.space.is_full(),
         stored,
         materials,
         damaged: node.store.blobs.damaged().len() as u64,
@@ -61,5 +55,28 @@ fn sample(node: &Node, system: &mut System) -> NodeReport {
         programs: Some(Box::new(node.runs.capacity())),
         tiles_served: node.tiles_served.load(Ordering::Relaxed),
         uptime_s: node.started.elapsed().as_secs(),
+        ..disk_figures(&node.store.blobs)
     }
+}
+
+/// Adds up the disks that take new data. A file system counts once.
+fn disk_figures(blobs: &Blobs) -> NodeReport {
+    let (mut sum, mut counted) = (NodeReport { disk_full: true, ..NodeReport::default() }, BTreeSet::new());
+    for disk in blobs.disks() {
+        if disk.is_draining() {
+            sum.disk_promised += disk.blobs.totals().1;
+        } else if counted.insert(disk.space.file_system.clone()) {
+            match disk.space.refresh() {
+                Ok(usage) => {
+                    sum.disk_total += usage.total;
+                    sum.disk_free += usage.free;
+                }
+                Err(error) => tracing::warn!(%error, "cannot determine the free space of a data folder"),
+            }
+            sum.disk_reserve = sum.disk_reserve.saturating_add(disk.space.reserve());
+            sum.disk_promised = sum.disk_promised.saturating_add(disk.space.reserved_for_transfers());
+            sum.disk_full &= disk.space.is_full();
+        }
+    }
+    sum
 }

@@ -8,6 +8,7 @@
 //! If no coordinator is reachable, the node keeps serving its replicas and the agent keeps retrying.
 
 mod clock;
+pub(crate) mod disk_care;
 mod gauges;
 mod heartbeat_stats;
 mod orders;
@@ -80,7 +81,7 @@ impl Agent {
         let reporter = StatsReporter::new(Arc::clone(&node));
         let orders = OrderDispatcher::new(Arc::clone(&node));
         Self {
-            witness: RestoreWitness::open(node.store.layout.root()),
+            witness: RestoreWitness::open(node.store.layout.last_change()),
             node,
             info,
             reporter,
@@ -341,9 +342,11 @@ impl Agent {
             compares_descriptions: self.node.recovery.compares_descriptions(),
         };
         let sent_at = Timestamp::of_machine();
-        let MarkedHeartbeatResponse { response, last_change, awaits_review } =
+        let MarkedHeartbeatResponse { response, last_change, awaits_review, bandwidth } =
             self.node.store.client.with_deadline(CALL_TIMEOUT).marked_heartbeat(id, &marked).await?;
         self.witness.remember(last_change);
+        self.node.store.clone_limit.set(bandwidth.clones);
+        self.node.store.archive_limit.set(bandwidth.archives);
         if !self.node.transfers.awaits_review.swap(awaits_review, Ordering::Relaxed) && awaits_review {
             tracing::warn!("the cluster was restored: no upload expires until 'microtome cluster review --end'");
             self.registration_due = self.applied > 0;
@@ -464,7 +467,7 @@ mod tests {
         let url = "http://127.0.0.1:2".to_owned();
         let (node, _, _lock) =
             start::open(&config, url, Default::default(), Default::default(), CancellationToken::new()).unwrap();
-        let replicas = [1, 2].map(|number| publish(&node.store.blobs, number).inventory_entry());
+        let replicas = [1, 2].map(|number| publish(&node.store.blobs.disks()[0].blobs, number).inventory_entry());
         let info = RegistrationInfo {
             name: "test".to_owned(),
             zone: None,

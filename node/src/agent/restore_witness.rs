@@ -3,12 +3,11 @@
 use microtome_proto::internal::ChangeMark;
 use std::{
     fs,
-    path::{Path, PathBuf},
+    path::PathBuf,
     time::{Duration, Instant},
 };
 use tokio::task::{JoinHandle, spawn_blocking};
 
-const FILE: &str = "last-change.json";
 const WRITE_INTERVAL: Duration = Duration::from_secs(1);
 
 pub(super) struct RestoreWitness {
@@ -19,8 +18,7 @@ pub(super) struct RestoreWitness {
 }
 
 impl RestoreWitness {
-    pub(super) fn open(folder: &Path) -> Self {
-        let path = folder.join(FILE);
+    pub(super) fn open(path: PathBuf) -> Self {
         let written = fs::read(&path).ok().and_then(|bytes| serde_json::from_slice(&bytes).ok());
         Self { path, last_change: written, written, last_write: None }
     }
@@ -38,7 +36,7 @@ impl RestoreWitness {
             if let Err(error) =
                 fs::write(&new, serde_json::json!(last_change).to_string()).and_then(|()| fs::rename(new, path))
             {
-                tracing::debug!(%error, "cannot write {FILE}");
+                tracing::debug!(%error, "cannot write last-change.json");
             }
         });
         self.last_write = Some((Instant::now(), task));

@@ -50,7 +50,11 @@ impl ArchiveJobs {
     pub(crate) async fn request(self: &Arc<Self>, archive: String, job: ArchiveJob) -> ArchiveJobState {
         let key = (archive, job.manifest.material.clone());
         let start = || {
-            let progress = JobProgress { bytes: AtomicU64::new(0), cancel: self.archives.store.stop.child_token() };
+            let progress = JobProgress {
+                bytes: AtomicU64::new(0),
+                cancel: self.archives.store.stop.child_token(),
+                limit: Arc::clone(&self.archives.store.archive_limit),
+            };
             let transfer = Arc::new(Transfer {
                 job: job.clone(),
                 progress,

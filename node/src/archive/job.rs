@@ -15,6 +15,7 @@ use crate::{
     storage::blobs::{Blob, hash_tree, parse_hash},
 };
 use futures_util::{StreamExt as _, stream};
+use microtome_client::BandwidthLimit;
 use microtome_proto::{
     archive::Preview,
     internal::{ArchiveJob, ArchiveJobKind, ArchiveJobState, ExpectedArchive, VersionedManifest},
@@ -37,9 +38,16 @@ pub(super) struct JobProgress {
     /// Bytes written plus bytes verified.
     pub(super) bytes: AtomicU64,
     pub(super) cancel: CancellationToken,
+    pub(super) limit: Arc<BandwidthLimit>,
 }
 
 impl JobProgress {
+    /// Like [`Self::advance`], once the bandwidth limit allows it.
+    pub(super) async fn transfer(&self, bytes: u64) -> Result<(), ArchiveError> {
+        self.cancel.run_until_cancelled(self.limit.pass(bytes)).await;
+        self.advance(bytes)
+    }
+
     pub(super) fn advance(&self, bytes: u64) -> Result<(), ArchiveError> {
         self.bytes.fetch_add(bytes, Ordering::Relaxed);
         if self.cancel.is_cancelled() {
@@ -236,10 +244,14 @@ impl JobRun<'_> {
     async fn verify(&self, location: &Location, kind: ObjectKind) -> Result<StoredObject, ArchiveError> {
         let (stored, manifest) = (self.open(location, kind).await?, &self.job.manifest);
         location.evict(&object(&manifest.material, kind.name())).await?;
-        let mut reads = stream::iter(parts(stored.len)).map(|range| stored.read(range)).buffered(CONCURRENT_PARTS);
+        let (progress, source) = (self.progress, &stored);
+        let read = |range: std::ops::Range<u64>| async move {
+            progress.transfer(range.end - range.start).await?;
+            source.read(range).await
+        };
+        let mut reads = stream::iter(parts(stored.len)).map(read).buffered(CONCURRENT_PARTS);
         let (mut file, mut spine) = (Box::new(blake3::Hasher::new()), hash_tree::SpineBuilder::new(manifest.size));
         while let Some(bytes) = reads.next().await.transpose()? {
-            self.progress.advance(bytes.len() as u64)?;
             (file, spine) = blocking(move || {
                 match kind {
                     ObjectKind::File => _ = file.update(&bytes),

@@ -96,7 +96,7 @@ impl ObjectUpload<'_> {
 
     /// Returns a range of the object as it is stored.
     async fn read(&self, cipher: Encryption, range: Range<u64>) -> Result<Bytes, ArchiveError> {
-        self.progress.advance(range.end - range.start)?;
+        self.progress.transfer(range.end - range.start).await?;
         let Some(cipher) = cipher else { return self.source.read(self.kind, range).await };
         let len = self.kind.len(self.manifest.size);
         let plain = self.source.read(self.kind, cipher.plain_range(&range, len)).await?;

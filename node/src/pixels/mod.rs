@@ -16,6 +16,7 @@ mod image_cache;
 mod native_tile_buffers;
 mod native_tile_cache;
 mod overlay_cache;
+pub(crate) mod overview;
 mod per_thread_slide_cache;
 mod previews;
 mod readability_check;

@@ -9,6 +9,9 @@ use std::{cell::RefCell, io};
 /// A power of two, because vizarr rounds its tile size down to one.
 pub(crate) const SQUARE_SIDE: u32 = 512;
 const WINDOW_BITS: u8 = 15;
+/// A sample takes this many bytes from each stride, which is no multiple of a row.
+const SAMPLE_LEN: usize = 512;
+const SAMPLE_STRIDE: usize = 33_000;
 
 thread_local! {
     // Clearing and growing new buffers would take a third as long as decoding.
@@ -49,15 +52,22 @@ impl Square {
     }
 }
 
-/// These are the codecs that all readers have.
+/// Tissue takes several times longer to compress than to decode, and hardly shrinks. Glass and dark fields shrink quickly.
 fn compress(bytes: &[u8], version: ZarrVersion) -> io::Result<Vec<u8>> {
+    let sample = bytes.chunks(SAMPLE_STRIDE).filter_map(|stride| stride.get(..SAMPLE_LEN)).collect::<Vec<_>>().concat();
+    let pays_off = deflate(&sample, version, Compression::fast())?.len() < sample.len() / 2;
+    deflate(bytes, version, if pays_off { Compression::fast() } else { Compression::none() })
+}
+
+/// These are the codecs that all readers have.
+fn deflate(bytes: &[u8], version: ZarrVersion, level: Compression) -> io::Result<Vec<u8>> {
     let mut compressor = match version {
-        ZarrVersion::V2 => Compress::new(Compression::fast(), true),
-        ZarrVersion::V3 => Compress::new_gzip(Compression::fast(), WINDOW_BITS),
+        ZarrVersion::V2 => Compress::new(level, true),
+        ZarrVersion::V3 => Compress::new_gzip(level, WINDOW_BITS),
     };
     COMPRESSED.with_borrow_mut(|compressed| {
         // Deflate needs at most nine bits for a byte.
-        compressed.resize(bytes.len() + bytes.len() / 4, 0);
+        compressed.resize(compressed.len().max(bytes.len() + bytes.len() / 4), 0);
         match compressor.compress(bytes, compressed, FlushCompress::Finish)? {
             Status::StreamEnd => Ok(compressed[..compressor.total_out() as usize].to_vec()),
             _ => Err(io::Error::other("a compressed chunk is longer than its buffer")),

@@ -2,11 +2,12 @@
 
 use super::material_locator::Locator;
 use crate::storage::{
-    blobs::Blobs,
+    data_folders::DataFolders,
     disk::{self, DataLayout, DiskSpace},
+    disk_set::{Blobs, Disk},
     identity::Identity,
 };
-use microtome_client::{Client, ClientError};
+use microtome_client::{BandwidthLimit, Client, ClientError};
 use microtome_proto::{MaterialId, NodeId, internal::ReplicaReport};
 use microtome_server::CallCombiner;
 use parking_lot::Mutex;
@@ -20,12 +21,15 @@ pub(crate) struct ReplicaStore {
     pub(crate) identity: Identity,
     /// Base URL for clients and other nodes.
     pub(crate) url: String,
-    /// Paths in the data folder.
+    /// Paths in the [home](crate::storage::data_folders).
     pub(crate) layout: DataLayout,
-    /// Free space accounting.
+    /// Its free space.
     pub(crate) space: Arc<DiskSpace>,
     /// Complete replicas.
     pub(crate) blobs: Blobs,
+    pub(crate) folders: DataFolders,
+    pub(crate) clone_limit: BandwidthLimit,
+    pub(crate) archive_limit: Arc<BandwidthLimit>,
     /// Set when the disk differs from the cluster state, so that the inventory is reported again.
     pub(crate) inventory_outdated: AtomicBool,
     /// Failed replicas that have not been reported yet.
@@ -54,7 +58,12 @@ impl ReplicaStore {
 
     /// Empties the trash in the background.
     pub(crate) fn empty_trash(&self) {
-        let layout = self.layout.clone();
-        drop(self.tasks.spawn_blocking(move || disk::empty_trash(&layout)));
+        for disk in self.blobs.disks() {
+            drop(self.tasks.spawn_blocking(move || disk::empty_trash(&disk.layout)));
+        }
+    }
+
+    pub(crate) fn is_home(&self, disk: &Disk) -> bool {
+        disk.layout.root() == self.layout.root()
     }
 }

@@ -5,7 +5,7 @@
 //! description stored with each replica. Outdated descriptions are exchanged in the background, and the newer one wins.
 
 use super::store::ReplicaStore;
-use crate::{spawn_helpers::blocking, storage::blobs::Blobs};
+use crate::{spawn_helpers::blocking, storage::disk_set::Blobs};
 use microtome_proto::{
     MaterialId,
     recovery::{DescriptionExchange, RECOVERY_PAGE_MAX, UnknownCopies, VersionedDescription},

@@ -57,7 +57,7 @@ impl LocalInput {
         handle: &AttemptHandle,
     ) -> Result<Self, AttemptError> {
         if let Some(blob) = store.blobs.get(id) {
-            let path = link_input(store.layout.material(id).join(crate::storage::blobs::FILE), folder, id).await;
+            let path = link_input(blob.folder().join(crate::storage::blobs::FILE), folder, id).await;
             let path = path.map_err(|error| AttemptError::Rejected(format!("cannot link the input {id}: {error}")))?;
             let manifest = blob.manifest();
             return Ok(Self {
@@ -202,7 +202,7 @@ async fn link_input(file: PathBuf, folder: &Path, id: &MaterialId) -> std::io::R
         match std::fs::hard_link(&file, &link) {
             Ok(()) => Ok(link),
             Err(error) if error.kind() == std::io::ErrorKind::AlreadyExists => Ok(link),
-            // Some file systems have no hard links. Use the original path then.
+            // It is on another disk, or the file system has no hard links. Use the original path then.
             Err(_) if file.exists() => Ok(file),
             Err(error) => Err(error),
         }

@@ -52,7 +52,7 @@ impl NodeFolder for DataFolder {
     fn link(&self, upload: &MaterialId, source: &Path, progress: &dyn Fn(u64)) -> io::Result<()> {
         let folder = self.layout.incoming_of(upload);
         if !folder.is_dir() {
-            return Err(io::Error::other("the upload is assigned to another node"));
+            return Err(io::Error::other("the upload is assigned to another node or disk"));
         }
         if folder.join(FILE).exists() {
             return Err(io::Error::other("the upload has already started"));

@@ -1,6 +1,6 @@
-//! The node's identity, stored as `node.json` in the data folder.
+//! The node's identity, stored as `node.json` in each of its data folders.
 //!
-//! A wiped disk therefore means a new node id. A data folder belongs to one cluster for life.
+//! Wiping all of them therefore means a new node id. A data folder belongs to one cluster for life.
 
 use super::disk;
 use microtome_proto::{
@@ -11,6 +11,7 @@ use parking_lot::RwLock;
 use rand::Rng as _;
 use serde::{Deserialize, Serialize};
 use std::{
+    collections::BTreeSet,
     io,
     path::{Path, PathBuf},
     sync::atomic::{AtomicBool, Ordering},
@@ -34,6 +35,9 @@ struct IdentityFile {
     /// in a service's command line from creating a new node on every start.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     is_renewed: bool,
+    /// The data folders, if there are several.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    folders: BTreeSet<PathBuf>,
 }
 
 /// A random instance id, generated once per data folder, and the node id that the cluster assigned to it.
@@ -63,6 +67,7 @@ impl Identity {
                     node: None,
                     cluster: None,
                     coordinators: Vec::new(),
+                    folders: BTreeSet::new(),
                     is_renewed: false,
                 };
                 store(path, &stored)?;
@@ -149,6 +154,28 @@ impl Identity {
     /// Stores the list of coordinators. Blocks.
     pub(crate) fn store_coordinators(&self, coordinators: &[String]) -> io::Result<()> {
         self.change(|stored| IdentityFile { coordinators: sorted(coordinators), ..stored })
+    }
+
+    /// The data folders that the node has used and not given up, if there are several. A copy of one has none.
+    pub(crate) fn folders(&self) -> BTreeSet<PathBuf> {
+        let folders = self.stored.read().folders.clone();
+        if self.path.parent().is_some_and(|own| folders.contains(own)) { folders } else { BTreeSet::new() }
+    }
+
+    /// Blocks.
+    pub(crate) fn store_folders(&self, folders: BTreeSet<PathBuf>) -> io::Result<()> {
+        let folders = if folders.len() > 1 { folders } else { BTreeSet::new() };
+        self.change(|stored| IdentityFile { folders, ..stored })
+    }
+
+    /// Brings the file of another data folder up to date. Blocks.
+    pub(crate) fn copy_to(&self, path: &Path) -> io::Result<()> {
+        let stored = self.stored.read().clone();
+        if std::fs::read(path).is_ok_and(|bytes| read(&bytes).as_ref() == Ok(&stored)) {
+            Ok(())
+        } else {
+            store(path, &stored)
+        }
     }
 
     fn change(&self, change: impl FnOnce(IdentityFile) -> IdentityFile) -> io::Result<()> {

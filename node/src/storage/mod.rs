@@ -1,7 +1,9 @@
-//! The data folder: complete and incomplete replicas with their hashes, and free space. It makes no requests.
+//! The data folders: complete and incomplete replicas with their hashes, and free space. It makes no requests.
 
 pub(crate) mod blobs;
+pub(crate) mod data_folders;
 pub(crate) mod disk;
+pub(crate) mod disk_set;
 pub(crate) mod hard_link_import;
 pub(crate) mod identity;
 pub(crate) mod incoming;

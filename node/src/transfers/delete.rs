@@ -54,3 +54,12 @@ async fn abort_transfers(transfers: &Arc<Transfers>, material: &MaterialId, gene
     Uploads::abort(transfers, material, generation).await?;
     Clones::abort(transfers, material, generation).await
 }
+
+/// Ends the transfers to failed disks. The coordinators learn of it from the inventory, and assign them again.
+pub(crate) async fn abort_on_detached_disks(transfers: Arc<Transfers>) {
+    for lost in transfers.uploads.on_detached_disks().into_iter().chain(transfers.clones.on_detached_disks()) {
+        // It does not touch the disk.
+        let _ = abort_transfers(&transfers, &lost.material, lost.generation).await;
+    }
+    transfers.store.inventory_outdated.store(true, Ordering::Relaxed);
+}

@@ -176,4 +176,7 @@ pub struct MarkedHeartbeatResponse {
     /// Whether the cluster was restored and has not been reviewed.
     #[serde(default, skip_serializing_if = "Not::not")]
     pub awaits_review: bool,
+    /// The operator's limits.
+    #[serde(default)]
+    pub bandwidth: crate::cluster::Bandwidth,
 }

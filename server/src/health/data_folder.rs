@@ -38,7 +38,18 @@ impl FolderCheck {
         device_and_inode(&self.path) == self.lock
     }
 
-    pub(super) async fn run(self: &Arc<Self>) -> Option<Aged<DiskHealth>> {
+    /// Returns the fault, unless there is none or the disk is merely full. Blocks.
+    pub fn failure(&self) -> Option<String> {
+        let is_full =
+            |error: io::Error| matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded);
+        self.check()
+            .err()
+            .filter(|_| !(self.is_same_folder() && self.write().is_err_and(is_full)))
+            .and_then(|_| self.check().err())
+    }
+
+    /// Checks the folder afresh, or returns the last result if that takes too long.
+    pub async fn run(self: &Arc<Self>) -> Option<Aged<DiskHealth>> {
         let folder = Arc::clone(self);
         self.probe.run(move || Some(folder.inspect())).await
     }
@@ -77,7 +88,7 @@ impl FolderCheck {
         access(&self.path, Access::WRITE_OK)?;
         let stat = statvfs(&self.path)?;
         if stat.f_files > 0 && stat.f_favail == 0 {
-            return Err(io::Error::other("its file system has no free inodes"));
+            return Err(io::Error::new(io::ErrorKind::StorageFull, "its file system has no free inodes"));
         }
         let mut file =
             File::options().write(true).create(true).truncate(true).mode(0o600).open(self.path.join(WRITE_PROBE))?;

@@ -6,6 +6,7 @@ mod audit_verification;
 mod backup;
 #[cfg(servers)]
 mod backup_file;
+mod bandwidth;
 #[cfg(servers)]
 mod ca;
 #[cfg(servers)]
@@ -42,6 +43,8 @@ pub(crate) enum ClusterCommand {
     /// Create a token with the cluster's secret or signing key, or revoke one
     #[cfg(servers)]
     Token(token::TokenArgs),
+    /// Show or change the limits on clones, archiving and replication
+    Bandwidth(bandwidth::BandwidthArgs),
     /// Show, export or verify the audit log
     Audit(audit::AuditArgs),
     /// Back up the cluster state, users and configuration to a file
@@ -85,6 +88,7 @@ pub(super) async fn run(context: &Context, command: ClusterCommand) -> anyhow::R
         ClusterCommand::Ca(options) => ca::run(context.terminal, &options),
         #[cfg(servers)]
         ClusterCommand::Token(options) => token::run(context, &options).await,
+        ClusterCommand::Bandwidth(options) => bandwidth::run(context, options).await,
         ClusterCommand::Audit(options) => audit::audit(context, options).await,
         #[cfg(servers)]
         ClusterCommand::Backup(options) => backup::run(context, &options).await,

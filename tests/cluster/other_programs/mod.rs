@@ -63,3 +63,13 @@ fn annotation_files_are_imported() {
 fn shapes_have_one_meaning_and_one_origin() {
     pytest("test_annotation_shapes.py", &[]);
 }
+
+#[test]
+fn a_node_takes_several_disks() {
+    pytest("test_disks.py", &[]);
+}
+
+#[test]
+fn background_transfers_obey_their_limits() {
+    pytest("test_bandwidth.py", &[]);
+}

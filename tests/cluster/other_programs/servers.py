@@ -57,8 +57,11 @@ class Cluster:
 
     def start(self, name, *words, **environment):
         with open(self.folder / f"{name}.log", "a") as log:
-            command = [os.environ["MICROTOME"], *words, "--data-dir", self.folder / str(name)]
+            command = [os.environ["MICROTOME"], *words, *self.folder_flags(name)]
             self.processes[name] = subprocess.Popen(command, env=self.environment | environment, stdout=log, stderr=log)
+
+    def folder_flags(self, name):
+        return ["--data-dir", self.folder / str(name)]
 
     def start_node(self, node, **environment):
         http, dicom = (f"127.0.0.1:{port}" for port in self.ports[node])

@@ -56,6 +56,13 @@ export class OpenMaterial {
     this.poll = poll(() => this.refresh(id, tokenProvider, abort.signal), everyMs);
   }
 
+  /** Gets a slide ready that will probably be opened next. */
+  prepare({ id, replicas }: Material): void {
+    const source = new MaterialSource(this.health, this.tokens.of(id));
+    source.update(replicas);
+    source.prepareOverview(id).catch(() => undefined);
+  }
+
   close(): void {
     this.poll?.stop();
     this.abort.abort();

@@ -13,7 +13,7 @@ import { TileRetry } from "./tile_retry.ts";
 import { TileScheduler } from "./tile_scheduler.ts";
 
 /** Number of decoded tiles cached. A large screen shows up to 500. */
-const TILES_CACHED_MAX = 1_200;
+const TILES_CACHED_MAX = 800;
 /**
  * Smallest size of a level's pixel on the screen. With the default of 0.5, a power of two could load four times as many
  * tiles as the screen can show.

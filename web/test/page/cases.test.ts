@@ -180,13 +180,16 @@ test("the home page groups cases by day, and fits a tablet and a phone", async (
 });
 
 test("next and previous stay within the case, in natural order", async () => {
+  const prepared = ben.waitForResponse((response) => response.request().method() === "HEAD" && response.ok());
   await card(ben, B2).getByRole("link").press("Enter");
   await ben.getByText("1 of 2").waitFor();
+  const next = /materials\/(.+)\/slide/.exec((await prepared).url())?.[1];
   for (const [key, name] of [["[", B2], ["]", B10], ["]", B10]] as const) {
     await ben.keyboard.press(key);
     assert.equal(await ben.locator(".list [aria-current] .card-name").innerText(), name);
   }
   await waitForTissue(ben, CANVAS, 0.02);
+  assert.ok(ben.url().includes(`/view/${next}`), "the next slide was made ready");
   await screenshot(ben, "73-slide-in-case");
   await assertAccessible(ben);
   await press(ben, "Previous slide");

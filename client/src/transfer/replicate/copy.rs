@@ -73,7 +73,7 @@ impl Replication<'_> {
             Some(upload) => upload,
             None => self.create(&file).await.context(AT_TARGET)?,
         };
-        let source = Arc::new(RemoteMaterial::new(&self.source.client, &file));
+        let source = Arc::new(RemoteMaterial::new(&self.source.client, &file, Arc::clone(&self.limit)));
         if let Err(error) = self.target.client.upload(&upload, source, &|now| progress(now.sent)).await {
             if error.code() == Some(Code::RefusedByCheck) {
                 self.rejected.borrow_mut().insert(file.id.clone());

@@ -18,7 +18,10 @@ mod sync_round;
 pub use status::Status;
 
 use super::OnResult;
-use crate::transfer::{Context, failure::WrongUsage};
+use crate::{
+    BandwidthLimit, Client,
+    transfer::{Context, failure::WrongUsage},
+};
 use anyhow::{Context as _, bail};
 use microtome_proto::{
     ClusterId, MaterialId, TeamId,
@@ -28,12 +31,17 @@ use replicated_from_marker::Marker;
 use std::{
     cell::{Cell, RefCell},
     collections::BTreeSet,
+    sync::Arc,
     time::Duration,
 };
 use tokio::time::{Instant, sleep};
+use tokio_util::task::AbortOnDropHandle;
 
 /// Context of the target's errors, whose advice names the options of the source.
 pub const AT_TARGET: &str = "at the target (--to, --to-token, --to-ca)";
+
+/// How often the source is asked for its bandwidth limit.
+const LIMIT_INTERVAL: Duration = Duration::from_secs(3);
 
 /// What to replicate, and how.
 #[derive(Debug, Clone)]
@@ -95,6 +103,7 @@ struct Replication<'a> {
     /// When `--follow` next compares the annotations of all files.
     annotations_due: Cell<Instant>,
     marker: Marker,
+    limit: Arc<BandwidthLimit>,
     /// Files that the target's virus scanner has rejected. Later rounds would send all their bytes in vain.
     rejected: RefCell<BTreeSet<MaterialId>>,
 }
@@ -107,12 +116,32 @@ pub async fn run(
     on_status: OnResult<'_, Status>,
 ) -> anyhow::Result<()> {
     match Replication::connect(source, target, options, on_status).await {
-        Ok(replication) if options.follow => Box::pin(follow::run(&replication)).await,
-        Ok(replication) => Box::pin(replication.catch_up()).await,
+        Ok(replication) => {
+            let (client, limit) = (source.client.clone(), Arc::clone(&replication.limit));
+            update_limit(&client, &limit).await;
+            let _updates = AbortOnDropHandle::new(tokio::spawn(async move {
+                loop {
+                    sleep(LIMIT_INTERVAL).await;
+                    update_limit(&client, &limit).await;
+                }
+            }));
+            if options.follow {
+                Box::pin(follow::run(&replication)).await
+            } else {
+                Box::pin(replication.catch_up()).await
+            }
+        }
         Err(error) => {
             report_failed_start(source, &target.servers, options).await;
             Err(error)
         }
+    }
+}
+
+/// Keeps the last limit if the source does not tell it.
+async fn update_limit(source: &Client, limit: &BandwidthLimit) {
+    if let Ok(bandwidth) = source.bandwidth().await {
+        limit.set(bandwidth.replicate);
     }
 }
 
@@ -156,6 +185,7 @@ impl<'a> Replication<'a> {
             name,
             annotations_due: Cell::new(Instant::now()),
             rejected: RefCell::default(),
+            limit: Arc::default(),
         })
     }
 

@@ -1,10 +1,10 @@
 //! A material of another cluster as the source of an upload. The bytes pass through a small buffer in memory.
 
-use crate::{Client, ClientError, Source};
+use crate::{BandwidthLimit, Client, ClientError, Source};
 use microtome_proto::material::Material;
 use std::{
     io,
-    sync::{Mutex, PoisonError},
+    sync::{Arc, Mutex, PoisonError},
 };
 use tokio::{
     io::{AsyncReadExt as _, DuplexStream, duplex},
@@ -14,11 +14,14 @@ use tokio_util::task::AbortOnDropHandle;
 
 /// Bytes that the download may be ahead of the upload.
 const BUFFER_LEN: usize = 1 << 20;
+/// Under a bandwidth limit, so that each of many copies soon has its turn.
+const READS_PER_S: u64 = 20;
 
 pub(super) struct RemoteMaterial {
     client: Client,
     material: Material,
     runtime: Handle,
+    limit: Arc<BandwidthLimit>,
     download: Mutex<Option<Download>>,
 }
 
@@ -31,9 +34,9 @@ struct Download {
 }
 
 impl RemoteMaterial {
-    pub(super) fn new(client: &Client, material: &Material) -> Self {
+    pub(super) fn new(client: &Client, material: &Material, limit: Arc<BandwidthLimit>) -> Self {
         let (client, material) = (client.clone(), material.clone());
-        Self { client, material, runtime: Handle::current(), download: Mutex::default() }
+        Self { client, material, limit, runtime: Handle::current(), download: Mutex::default() }
     }
 
     fn start_at(&self, position: u64) -> Download {
@@ -57,7 +60,9 @@ impl Source for RemoteMaterial {
         let mut slot = self.download.lock().unwrap_or_else(PoisonError::into_inner);
         let reusable = slot.take().filter(|download| download.position == offset);
         let mut download = reusable.unwrap_or_else(|| self.start_at(offset));
-        let len = self.runtime.block_on(download.pipe.read(buf))?;
+        let wanted = self.limit.get().map_or(buf.len(), |rate| buf.len().min((rate / READS_PER_S) as usize + 1));
+        let len = self.runtime.block_on(download.pipe.read(&mut buf[..wanted]))?;
+        self.runtime.block_on(self.limit.pass(len as u64));
         if len == 0 {
             // The download has ended, perhaps with an error.
             return self.runtime.block_on(download.task)?.map(|_| 0).map_err(io::Error::other);

@@ -93,6 +93,7 @@ impl AlertInputs<'_> {
         let silent: BTreeSet<_> = evidence.iter().filter(is_silent).map(|item| item.subject.as_str()).collect();
         self.active.values().filter(move |alert| {
             let server = alert.subject.split_once(" of ").map_or(&*alert.subject, |(_, server)| server);
+            let server = server.split_once(" /").map_or(server, |(server, _folder)| server);
             alert.kind != AlertKind::NodeDown && silent.contains(server)
         })
     }

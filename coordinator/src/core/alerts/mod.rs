@@ -7,6 +7,7 @@ pub mod commands;
 pub mod conditions;
 pub mod delays;
 mod dependency_evidence;
+mod disk_evidence;
 pub mod disk_forecast;
 pub mod evidence;
 pub mod records;

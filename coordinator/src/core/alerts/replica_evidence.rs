@@ -33,6 +33,9 @@ impl AlertInputs<'_> {
                 Some((id, _)) => {
                     check.awaited(format!("The replicas on {} are not confirmed", statuses.name_and_id(id)))
                 }
+                None if self.placement.may_hide_losses => {
+                    check.awaited("The leader is still looking for missing replicas")
+                }
                 None => check.good("Every material on the nodes has all its verified replicas"),
             };
         }

@@ -2,7 +2,8 @@
 
 use super::{
     check::Check,
-    conditions::{AlertInputs, LastHealth, RECENT_MS},
+    conditions::{AlertInputs, LastHealth},
+    disk_evidence::{of_disks, of_encryption},
     disk_forecast::time_until_full,
     settings::DAY_S,
 };
@@ -25,7 +26,7 @@ pub(super) struct CheckedServer<'a> {
     pub(super) subject: String,
     /// Such as `node slides-1`.
     pub(super) name: String,
-    last: Option<&'a LastHealth>,
+    pub(super) last: Option<&'a LastHealth>,
 }
 
 impl CheckedServer<'_> {
@@ -33,7 +34,7 @@ impl CheckedServer<'_> {
         self.last.filter(|last| last.is_current)
     }
 
-    fn check(&self, topic: &'static str) -> Check<'_> {
+    pub(super) fn check(&self, topic: &'static str) -> Check<'_> {
         Check::new(topic, &self.subject, self.last.map(|last| last.at))
     }
 
@@ -51,7 +52,8 @@ impl AlertInputs<'_> {
         for coordinator in self.coordinators {
             let name = format!("coordinator {}", coordinator.id);
             let server = server(name.clone(), name);
-            evidence.extend([of_coordinator(&server, coordinator), of_log(&server), of_disk(&server)]);
+            evidence.extend([of_coordinator(&server, coordinator), of_log(&server)]);
+            evidence.extend(of_disks(&server));
             evidence.extend(self.of_coordinator_room(&server));
             evidence.extend(of_encryption(&server));
             evidence.extend(self.of_clock(&server, coordinator.clock_offset_ms.filter(|_| coordinator.live)));
@@ -59,7 +61,8 @@ impl AlertInputs<'_> {
         let room = Room::load(self.snapshot.view, statuses)?;
         for node in room.nodes() {
             let server = server(format!("node {}", node.id), format!("node {}", node.status.record.name));
-            evidence.extend([of_node(&server, node), of_disk(&server)]);
+            evidence.push(of_node(&server, node));
+            evidence.extend(of_disks(&server));
             evidence.extend(of_encryption(&server));
             if let Some(report) = node.report().filter(|_| node.status.is_up()) {
                 let disk = room.disk(node);
@@ -148,29 +151,4 @@ fn of_node(server: &CheckedServer<'_>, node: &NodeRoom<'_>) -> Evidence {
         (Availability::Up, false) => check.unknown(format!("{name} does not respond"), &remedy),
         _ => check.failed(format!("{name} does not respond"), &remedy),
     }
-}
-
-fn of_disk(server: &CheckedServer<'_>) -> Evidence {
-    let Some((health, path)) = server.health().and_then(|health| Some((health, health.report.folder.as_ref()?))) else {
-        return server.unreported("disk");
-    };
-    let (disk, folder) = (health.report.disk.as_ref(), format!("The data folder of {} ({path})", server.name));
-    let check = Check::new("disk", &server.subject, disk.map(|disk| health.time_of(disk.age_ms)));
-    let remedy = "Check its mount and the kernel's log (dmesg). Repair or replace the disk, and restart the server.";
-    match disk.filter(|disk| disk.age_ms <= RECENT_MS).map(|disk| &disk.value.fault) {
-        None => check.unknown(format!("{folder} has not finished a write in time"), remedy),
-        Some(Some(fault)) => check.failed(format!("{folder} {fault}"), remedy),
-        Some(None) => check.good(format!("{folder} is its own and took a write")),
-    }
-}
-
-fn of_encryption(server: &CheckedServer<'_>) -> Option<Evidence> {
-    let (check, report) = (server.check("encryption"), &server.last?.report);
-    let folder = format!("data folder of {} ({})", server.name, report.folder.as_ref()?);
-    let remedy = "See 'Encrypting disks' in the manual's security.md.";
-    Some(match report.disk.as_ref()?.value.is_encrypted {
-        Some(true) => check.good(format!("The {folder} is encrypted")),
-        Some(false) => check.not_set_up(format!("The {folder} is not encrypted with LUKS"), remedy),
-        None => check.not_set_up(format!("It is unknown whether the {folder} is encrypted"), remedy),
-    })
 }

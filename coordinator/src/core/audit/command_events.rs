@@ -122,6 +122,9 @@ pub(super) fn coverage<'a>(command: &'a Command, outcome: &Outcome) -> Coverage<
         Command::RemoveNode { node, force } => {
             OldEntry(AuditEvent::new("remove_node", node).with(if *force { "by force" } else { "" }))
         }
+        Command::SetBandwidth { limits } => Entry(
+            AuditEvent::new("set_bandwidth", "").with(join(limits.by_name().map(|(name, limit)| field(name, limit)))),
+        ),
         Command::Rebalance { wanted } => {
             OldEntry(AuditEvent::new(if *wanted { "rebalance" } else { "stop_rebalance" }, ""))
         }

@@ -1,10 +1,13 @@
-//! Creates the cluster and raises its protocol version.
+//! Creates the cluster, raises its protocol version and sets its limits.
 
-use super::{id_allocation::meta, records::Meta};
+use super::{
+    id_allocation::meta,
+    records::{Meta, MetaRecord},
+};
 use crate::core::{
     apply_error::ApplyResult, listing::records::ScopesBuilt, outcome::Outcome, state::transaction::StateTransaction,
 };
-use microtome_proto::{ClusterId, protocol::GRANTS};
+use microtome_proto::{ClusterId, cluster::Bandwidth, protocol::GRANTS};
 
 pub(crate) fn create_cluster(txn: &mut StateTransaction<'_>, cluster: &ClusterId, name: &str) -> ApplyResult {
     let mut meta = meta(txn)?;
@@ -26,5 +29,11 @@ pub(crate) fn raise_protocol(txn: &mut StateTransaction<'_>, protocol: u32) -> A
         meta.raised_to = protocol;
         txn.put::<Meta>(&(), &meta)?;
     }
+    Ok(Outcome::Done)
+}
+
+pub(crate) fn set_bandwidth(txn: &mut StateTransaction<'_>, bandwidth: Bandwidth) -> ApplyResult {
+    let meta = MetaRecord { bandwidth, ..meta(txn)? };
+    txn.put::<Meta>(&(), &meta)?;
     Ok(Outcome::Done)
 }

@@ -9,7 +9,7 @@ use crate::core::{
         tables::{is_default, table},
     },
 };
-use microtome_proto::{ClusterId, Timestamp, protocol};
+use microtome_proto::{ClusterId, Timestamp, cluster::Bandwidth, protocol};
 use serde::{Deserialize, Serialize};
 
 /// The cluster's identity, id counters and totals. There is one such record.
@@ -76,6 +76,8 @@ pub struct MetaRecord {
     /// Number of users being removed with their files.
     #[serde(skip_serializing_if = "is_default")]
     pub users_removing: u64,
+    #[serde(skip_serializing_if = "is_default")]
+    pub bandwidth: Bandwidth,
 }
 
 /// The review of the last restore.
@@ -144,4 +146,8 @@ pub(crate) fn is_from_before_restore<V: StateReader + ?Sized>(
     created_at: Timestamp,
 ) -> Result<bool, StateError> {
     Ok(Some(created_at) < view.get_record::<Meta>(&())?.and_then(|meta| meta.credentials_from()))
+}
+
+pub(crate) fn bandwidth<V: StateReader + ?Sized>(view: &V) -> Result<Bandwidth, StateError> {
+    Ok(view.get_record::<Meta>(&())?.unwrap_or_default().bandwidth)
 }

@@ -27,6 +27,7 @@ impl Command {
         match self {
             Self::Once { command, .. } => command.protocol().max(GRANTS),
             Self::Site(_)
+            | Self::SetBandwidth { .. }
             | Self::Audit(_)
             | Self::Alert(AlertCommand::RecordSecret { .. })
             | Self::RecordBackupCheck { .. } => GRANTS,

@@ -1,6 +1,6 @@
 //! The one rule for where a material belongs. Everything that adds, moves or deletes a replica compares [`Rating`]s.
 
-use microtome_proto::placement::FailureDomain;
+use microtome_proto::placement::{FailureDomain, room_less_load};
 use std::cmp::Reverse;
 
 /// The failure domains of a replica. Equal numbers mean the same zone, machine or disk.
@@ -20,11 +20,6 @@ pub(crate) struct Location {
     /// Transfers in progress. A fully used processor counts as one.
     pub(crate) load: f64,
 }
-
-/// The most room that load can outweigh, as a fraction of a disk. Without it, a burst would go to a single disk.
-const LOAD_WEIGHT_MAX: f64 = 0.1;
-/// The load that has half of that weight.
-const HALF_LOAD: f64 = 4.0;
 
 /// The number of different nodes, zones and machines that have a replica.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -84,7 +79,7 @@ impl Rating {
 pub(crate) fn rate(population: usize, present: impl Iterator<Item = Location> + Clone, absent: &[Location]) -> Rating {
     let (spread, pairs) = count_domains(present.clone());
     let later = if absent.is_empty() { spread } else { count_domains(present.clone().chain(absent.iter().copied())).0 };
-    let score = |at: Location| ((at.room - LOAD_WEIGHT_MAX * at.load / (at.load + HALF_LOAD)) * SCORE_SCALE) as i64;
+    let score = |at: Location| (room_less_load(at.room, at.load) * SCORE_SCALE) as i64;
     Rating {
         safety: Safety {
             spread: spread.up_to(population),

@@ -1,18 +1,14 @@
 //! Classifies a material's replicas by their state and the status of their nodes.
 
-use super::records::{NotFullyReplicated, ReplicaRecord, ReplicasByNode};
+use super::records::ReplicaRecord;
 use crate::core::{
     materials::records::MaterialRecord,
     nodes::status::{NodeStatus, NodeStatuses},
     placement::{clone_target::CloneRequest, room::Room},
-    state::{
-        key_encoding,
-        reader::{StateError, StateReader, TableReader as _},
-    },
+    state::reader::StateError,
     view_context::ClusterSnapshot,
 };
-use microtome_proto::{MaterialId, NodeId, material::ReplicaState};
-use std::collections::BTreeSet;
+use microtome_proto::{NodeId, material::ReplicaState};
 
 /// Number of replicas restored immediately, even during a repair delay.
 const IMMEDIATE_REPLICAS: usize = 2;
@@ -141,19 +137,4 @@ pub(crate) fn is_last_replica(snapshot: &ClusterSnapshot<'_>, record: &MaterialR
     let statuses =
         NodeStatuses::of(view, observations, now_ms, timing, record.verified().map(|replica| &replica.node))?;
     Ok(!record.is_deleted() && !record.is_archived() && !statuses.iter().any(|(_, status)| status.counts()))
-}
-
-/// Returns the materials that may need action: those not fully replicated, and those with a replica on a node that is
-/// down, in maintenance, draining or removed.
-pub(crate) fn materials_needing_attention(
-    view: &dyn StateReader,
-    statuses: &NodeStatuses<'_>,
-) -> Result<BTreeSet<MaterialId>, StateError> {
-    let mut materials = view.scan_keys::<NotFullyReplicated>(&[], None).collect::<Result<BTreeSet<_>, _>>()?;
-    for (id, _) in statuses.iter().filter(|(_, status)| !status.is_member() || !status.keeps_replicas()) {
-        for entry in view.scan_keys::<ReplicasByNode>(&key_encoding::node(id), None) {
-            materials.insert(entry?.1);
-        }
-    }
-    Ok(materials)
 }

@@ -1,6 +1,7 @@
 //! Replicas: keeps each material at its population, and its replicas apart.
 
 pub mod apply;
+pub(crate) mod backlog;
 pub mod classification;
 mod clone_queue;
 pub mod clone_throughput;

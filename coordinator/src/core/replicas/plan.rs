@@ -1,20 +1,27 @@
 //! Keeps each material at its population, on the best nodes.
 
 use super::{
-    clone_queue::{CloneGroup, CloneQueue, Rank, Turn},
+    clone_queue::{CloneGroup, Rank, Turn},
     plan_material::{MaterialActions, examine},
     planner_cache::{PlannerCache, RevisitReason},
 };
 use crate::core::{
     command::Command,
     materials::records::Materials,
-    placement::{clone_target::CloneConditions, obstacle::Obstacle, room::Room},
+    placement::{
+        clone_target::{CloneConditions, Urgency},
+        obstacle::Obstacle,
+        room::Room,
+    },
     plan_context::PlanContext,
     replicas::totals::Waits,
     state::reader::{StateError, TableReader as _},
 };
 use microtome_proto::{MaterialId, placement::WaitEnd};
-use std::{collections::BTreeMap, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 /// After this many groups that have to wait, a round skips ahead, by a different amount each time, and tries as many again.
 const WAITING_GROUPS_MAX: usize = 1_000;
@@ -27,12 +34,29 @@ pub(crate) fn plan(
     let copying = cache.refresh(ctx, room)?;
     let mut commands = gather(ctx, room, cache.due(RevisitReason::LostAssignments), |found| found.lost)?;
     let mut drops = gather(ctx, room, cache.due(RevisitReason::Drops), |found| found.drops)?;
-    let clones = start_clones(ctx, room, &cache.clones, copying);
-    drops.extend(gather(ctx, room, clones.given_up.into_iter(), |found| found.postponed_drops)?);
-    commands.extend(clones.commands);
+    let CloneRound { commands: mut clones, waits, given_up, .. } = start_clones(ctx, room, cache, copying);
+    if cache.backlog.is_empty() {
+        drops.extend(gather(ctx, room, given_up.into_iter(), |found| found.postponed_drops)?);
+    } else {
+        let mut outdated = BTreeSet::new();
+        for material in clones.iter().filter_map(cloned_material) {
+            if !cache.confirm_request(ctx, room, material)? {
+                outdated.insert(material.clone());
+            }
+        }
+        clones.retain(|clone| cloned_material(clone).is_some_and(|material| !outdated.contains(material)));
+    }
+    commands.extend(clones);
     commands.extend(drops);
-    cache.waiting_clones = clones.waits;
+    cache.waiting_clones = waits;
     Ok(commands)
+}
+
+fn cloned_material(command: &Command) -> Option<&MaterialId> {
+    match command {
+        Command::AddReplica { material, .. } | Command::MoveReplica { material, .. } => Some(material),
+        _ => None,
+    }
 }
 
 /// Collects commands of one kind in material order, up to the limit per round.
@@ -43,7 +67,7 @@ fn gather<'m>(
     kind: impl Fn(MaterialActions) -> Vec<Command>,
 ) -> Result<Vec<Command>, StateError> {
     let mut commands = Vec::new();
-    for id in materials {
+    for id in materials.take(ctx.limits.examined_max) {
         if commands.len() >= ctx.limits.commands_max {
             break;
         }
@@ -70,9 +94,10 @@ struct CloneRound<'q> {
 fn start_clones<'q>(
     ctx: &PlanContext<'_>,
     room: &mut Room<'_>,
-    queue: &'q CloneQueue,
+    cache: &'q PlannerCache,
     copying: usize,
 ) -> CloneRound<'q> {
+    let queue = &cache.clones;
     let (mut round, mut groups, mut has_skipped) = (CloneRound::default(), queue.groups(), false);
     while round.commands.len() < ctx.limits.commands_max && round.waiting_groups < 2 * WAITING_GROUPS_MAX {
         let mut skipped = 0;
@@ -83,7 +108,9 @@ fn start_clones<'q>(
         // Groups come in order, so one more for each turn is enough.
         round.line_up(groups.nth(skipped).and_then(|group| queue.first_of(group)));
         let Some(((urgency, ..), turn)) = round.turns.pop_first() else { break };
-        if copying + round.commands.len() >= urgency.share_of(ctx.limits.copies_max) {
+        // A material that is down to one replica may not have been found yet.
+        let must_wait = urgency > Urgency::Short(1) && cache.backlog.may_hide_losses();
+        if must_wait || copying + round.commands.len() >= urgency.share_of(ctx.limits.copies_max) {
             break;
         }
         round.take_turn(ctx, room, turn);

@@ -3,14 +3,13 @@
 //!
 //! After a zone is lost, a tenth of all materials are unhealthy for hours, and most can only wait. The cache lists each
 //! material that may need action, with the reasons to revisit it. It is examined again when its record changes, when
-//! the status of one of its nodes changes, or when a timer expires. An empty cache gives the same plan, which the tests
-//! check for every plan. The cache is local to the leader and never stored.
+//! the status of one of its nodes changes, or when a timer expires. An empty cache gives the same plan once its
+//! [`Backlog`] is done, which the tests check for every plan. The cache is local to the leader and never stored.
 
 use super::{
-    classification::materials_needing_attention,
+    backlog::{Backlog, Sweep},
     clone_queue::{CloneGroup, CloneQueue},
     plan_material::examine,
-    records::ReplicasByNode,
     survey::{Survey, may_be_misplaced},
 };
 use crate::core::{
@@ -28,10 +27,7 @@ use crate::core::{
         survey::ChangedMaterials,
         totals::{Counts, PlacementTotals, Waits},
     },
-    state::{
-        key_encoding,
-        reader::{StateError, TableReader as _},
-    },
+    state::reader::{StateError, TableReader as _},
 };
 use microtome_proto::{
     MaterialId, NodeId, cluster::Healing, material::ReplicaState, node::Availability, placement::PlacementWork,
@@ -83,7 +79,7 @@ impl NodeFlags {
         }
     }
 
-    /// Returns whether all of the node's replicas must be examined, see [`materials_needing_attention`].
+    /// Returns whether all of the node's replicas must be examined.
     fn needs_full_scan(&self) -> bool {
         !self.is_member || self.is_draining || self.is_in_maintenance || self.availability == Availability::Down
     }
@@ -114,12 +110,13 @@ struct Shortfall {
 /// Materials that may need action, and the last known status of the nodes.
 #[derive(Debug, Clone, Default)]
 pub struct PlannerCache {
-    /// Whether all unhealthy materials are in the cache.
+    /// Whether all unhealthy materials are in the cache or the backlog.
     is_complete: bool,
     node_flags: BTreeMap<NodeId, NodeFlags>,
     awaits_review: bool,
     layout: Layout,
     survey: Survey,
+    pub(crate) backlog: Backlog,
     touched: ChangedMaterials,
     entries: BTreeMap<MaterialId, PlannerEntry>,
     queue: BTreeMap<RevisitReason, BTreeSet<MaterialId>>,
@@ -145,10 +142,9 @@ impl PlannerCache {
 
     /// Updates the cache. Returns the number of clones in progress that have a source.
     pub(crate) fn refresh(&mut self, ctx: &PlanContext<'_>, room: &Room<'_>) -> Result<usize, StateError> {
-        let mut to_examine = BTreeSet::new();
         if self.is_complete && self.awaits_review == ctx.awaits_review {
-            self.layout_changes(&room.layout, &mut to_examine);
-            self.node_changes(ctx, &mut to_examine)?;
+            self.layout_changes(&room.layout);
+            self.node_changes(ctx);
         } else {
             *self = Self {
                 is_complete: true,
@@ -157,13 +153,20 @@ impl PlannerCache {
                 ..Self::default()
             };
             self.node_flags = ctx.statuses.iter().map(|(id, status)| (id.clone(), NodeFlags::of(status))).collect();
-            to_examine = materials_needing_attention(ctx.view, ctx.statuses)?;
+            self.backlog.add(Sweep::NotFullyReplicated);
+            for (id, status) in
+                ctx.statuses.iter().filter(|(_, status)| !status.is_member() || !status.keeps_replicas())
+            {
+                self.backlog.add(sweep_of(id, status));
+            }
         }
+        let mut to_examine = self.backlog.take(ctx.view, &self.entries, ctx.limits.examined_max)?;
         to_examine.extend(self.due(RevisitReason::EveryRound).cloned());
         to_examine.extend(
             self.queue
                 .range(RevisitReason::At(0)..=RevisitReason::At(ctx.now_ms))
                 .flat_map(|(_, materials)| materials)
+                .take(ctx.limits.examined_max)
                 .cloned(),
         );
         // Recomputed below, since every material with clones is examined.
@@ -177,7 +180,9 @@ impl PlannerCache {
             self.survey.follow(material, before.as_deref(), record.as_ref())?;
             copying += self.examine(ctx, room, material, record)?;
         }
-        to_examine.extend(self.survey.advance(ctx, room)?);
+        if !self.backlog.may_hide_losses() {
+            to_examine.extend(self.survey.advance(ctx, room)?);
+        }
         for material in to_examine.iter().filter(|material| !touched.contains_key(material)) {
             copying += self.examine(ctx, room, material, ctx.view.get_record::<Materials>(material)?)?;
         }
@@ -208,17 +213,39 @@ impl PlannerCache {
         well_placed.iter().for_each(|(population, count)| by_spread.add(self.layout.widest.up_to(*population), count));
         let mut waits = self.waits.clone();
         self.waiting_clones.iter().for_each(|(wait, count)| waits.add(wait.clone(), count));
-        PlacementTotals { is_complete: self.has_surveyed_all(), by_population, by_spread, waits }
+        PlacementTotals {
+            is_complete: self.has_surveyed_all(),
+            may_hide_losses: self.backlog.may_hide_losses(),
+            by_population,
+            by_spread,
+            waits,
+        }
     }
 
     /// Whether every material that needs action is known.
     pub fn has_surveyed_all(&self) -> bool {
-        self.survey.is_complete
+        self.survey.is_complete && self.backlog.is_empty()
     }
 
     /// Whether clones wait only for others to complete.
     pub(crate) fn has_clones_in_line(&self) -> bool {
         self.waiting_clones.sum(|(_, obstacle)| matches!(obstacle, Obstacle::At(_, NodeObstacle::Busy))) > 0
+    }
+
+    /// Examines a material that may be in the backlog. Returns whether it still needs the clone that it was queued for.
+    pub(super) fn confirm_request(
+        &mut self,
+        ctx: &PlanContext<'_>,
+        room: &Room<'_>,
+        material: &MaterialId,
+    ) -> Result<bool, StateError> {
+        let Some(entry) = self.entries.get(material) else { return Ok(false) };
+        if entry.reasons.contains(&RevisitReason::EveryRound) {
+            return Ok(true);
+        }
+        let before = entry.queued.clone();
+        self.examine(ctx, room, material, ctx.view.get_record::<Materials>(material)?)?;
+        Ok(self.entries.get(material).is_some_and(|entry| entry.queued == before))
     }
 
     fn examine(
@@ -268,48 +295,38 @@ impl PlannerCache {
     }
 
     /// Collects the materials affected by a change of zones or machines, and starts a survey if healthy ones may be.
-    fn layout_changes(&mut self, layout: &Layout, to_examine: &mut BTreeSet<MaterialId>) {
+    fn layout_changes(&mut self, layout: &Layout) {
         if self.layout == *layout {
             return;
         }
         if self.survey.by_population.iter().any(|(population, _)| layout.may_improve_on(&self.layout, *population)) {
             self.survey = Survey::default();
         }
-        to_examine.extend(self.entries.keys().cloned());
+        self.backlog.add(Sweep::Cached);
         self.layout.clone_from(layout);
     }
 
     /// Collects the materials affected by changes in node status.
-    fn node_changes(&mut self, ctx: &PlanContext<'_>, to_examine: &mut BTreeSet<MaterialId>) -> Result<(), StateError> {
-        let (mut to_scan, mut flipped) = (Vec::new(), Vec::new());
-        for (id, after) in ctx.statuses.iter().map(|(id, status)| (id, NodeFlags::of(status))) {
-            let before = self.node_flags.get(id);
+    fn node_changes(&mut self, ctx: &PlanContext<'_>) {
+        let mut flipped = Vec::new();
+        for (id, status) in ctx.statuses.iter() {
+            let (before, after) = (self.node_flags.get(id), NodeFlags::of(status));
             if before == Some(&after) {
                 continue;
             }
             if after.needs_full_scan() || before.is_some_and(NodeFlags::needs_full_scan) {
-                to_scan.push(id);
+                self.backlog.add(sweep_of(id, status));
             } else {
                 flipped.push(id);
             }
             self.node_flags.insert(id.clone(), after);
         }
-        for id in to_scan {
-            for key in ctx.view.scan_keys::<ReplicasByNode>(&key_encoding::node(id), None) {
-                to_examine.insert(key?.1);
-            }
-        }
         // A change in reachability only affects materials that are already unhealthy.
-        if self.entries.len() <= flipped.len() * ENTRIES_PER_NODE {
-            to_examine.extend(self.entries.keys().cloned());
-            return Ok(());
+        if self.entries.len() < flipped.len() * ENTRIES_PER_NODE {
+            self.backlog.add(Sweep::Cached);
+        } else {
+            flipped.into_iter().for_each(|id| self.backlog.add(Sweep::CachedOn(id.clone())));
         }
-        for id in flipped {
-            for key in ctx.view.scan_keys::<ReplicasByNode>(&key_encoding::node(id), None) {
-                to_examine.extend(Some(key?.1).filter(|material| self.entries.contains_key(material)));
-            }
-        }
-        Ok(())
     }
 
     fn insert(&mut self, material: MaterialId, entry: PlannerEntry) {
@@ -364,4 +381,8 @@ fn revisit_reasons(record: &MaterialRecord, findings: &MaterialActions) -> Vec<R
     ];
     let reasons = reasons.into_iter().filter(|(holds, _)| *holds).map(|(_, reason)| reason);
     reasons.chain(findings.stable_at_ms.map(RevisitReason::At)).collect()
+}
+
+fn sweep_of(id: &NodeId, status: &NodeStatus<'_>) -> Sweep {
+    if status.counts() { Sweep::On(id.clone()) } else { Sweep::LostOn(id.clone()) }
 }

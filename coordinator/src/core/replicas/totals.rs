@@ -45,6 +45,8 @@ pub(crate) type Waits = Counts<(PlacementWork, Obstacle)>;
 pub(crate) struct PlacementTotals {
     /// Whether all materials have been counted.
     pub(crate) is_complete: bool,
+    /// Whether more materials may lack replicas than the planner has found yet.
+    pub(crate) may_hide_losses: bool,
     pub(crate) by_population: Counts<usize>,
     /// By the spread of their replicas on nodes that are not down.
     pub(crate) by_spread: Counts<Spread>,

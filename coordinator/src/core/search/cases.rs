@@ -1,9 +1,10 @@
 //! Searches cases by their own fields and those of their slides.
 
 use super::{
-    index::{VisibleCase, VisibleIndex, is_in_period},
+    index::{IndexedCase, is_in_period},
     materials,
     ranking::Ranking,
+    visible::VisibleIndex,
     word_matching::{MissingWords, SearchWords, begins_with_case, fold_parameter},
 };
 use crate::core::{
@@ -17,7 +18,7 @@ use crate::core::{
     view_context::ClusterSnapshot,
 };
 use microtome_proto::{
-    CaseId, MaterialId, Timestamp,
+    CaseId, Timestamp,
     limits::CASE_PREVIEW_SLIDES_MAX,
     search::{CaseSearch, FoundCase, SearchPage},
 };
@@ -25,7 +26,7 @@ use microtome_proto::{
 pub(crate) struct MatchingCase<'a> {
     id: &'a CaseId,
     active_at: Timestamp,
-    slides: SearchPage<&'a MaterialId>,
+    slides: SearchPage<u64>,
 }
 
 /// A case whose slides decide whether it matches.
@@ -42,64 +43,66 @@ pub(crate) fn find<'a>(
     is_read: impl Fn(&CaseId) -> Result<bool, StateError>,
 ) -> Result<SearchPage<MatchingCase<'a>>, PresentError> {
     let mut ranking = Ranking::new(limit(search.limit)?, search.cursor.as_deref())?;
-    for (position, candidate) in candidates(index, search)?.into_iter().enumerate() {
+    for (position, candidate) in candidates(index, search)?.into_iter().enumerate().rev() {
         let Some(Candidate { missing: 0, has_person: true, is_in_period: true, active_at }) = candidate else {
             continue;
         };
-        let id = index.cases[position].id;
+        let Some((id, _)) = index.cases[position] else { continue };
         if search.read.is_none() || search.read == Some(is_read(id)?) {
             let number: u64 = id.as_str().rsplit('-').next().and_then(|number| number.parse().ok()).unwrap_or(0);
             let age = u128::from(active_at.as_millis().cast_unsigned()) << 64 | u128::from(number);
-            ranking.add(("", !age), (position, active_at));
+            ranking.add(("", !age), (position, id, active_at));
         }
     }
     let SearchPage { items, total, next_cursor } = ranking.into_page();
     let mut place_on_page = vec![None; index.cases.len()];
     let mut previews = Vec::with_capacity(items.len());
-    for (position, _) in &items {
+    for (position, ..) in &items {
         place_on_page[*position] = Some(previews.len());
         previews.push(Ranking::new(CASE_PREVIEW_SLIDES_MAX, None)?);
     }
-    for group in &index.groups {
+    for (group, _) in &index.groups {
         let Some(place) = group.case.and_then(|case| place_on_page[case]) else { continue };
-        for (id, slide) in group.members.slides() {
-            previews[place].add((&slide.text, slide.sequence.into()), id);
+        for (slide, text) in group.members.slides() {
+            previews[place].add((text, slide.sequence.into()), slide.sequence);
         }
     }
-    let items = items.into_iter().zip(previews).map(|((position, active_at), preview)| MatchingCase {
-        id: index.cases[position].id,
+    let items = items.into_iter().zip(previews).map(|((_, id, active_at), preview)| MatchingCase {
+        id,
         active_at,
         slides: preview.into_page(),
     });
     Ok(SearchPage { items: items.collect(), total, next_cursor })
 }
 
-/// Returns one entry for each visible case: `None` if its own fields rule it out.
+/// Returns one entry for each case: `None` if it is hidden or its own fields rule it out.
 fn candidates(index: &VisibleIndex<'_>, search: &CaseSearch) -> Result<Vec<Option<Candidate>>, PresentError> {
     let words = SearchWords::parse(search.q.as_deref())?;
     let (person, file) = (fold_parameter(search.person.as_deref())?, fold_parameter(search.for_name.as_deref())?);
-    let candidate = |VisibleCase { id, folded: case, creator, .. }: &VisibleCase<'_>| {
-        let is_possible = search.id.as_ref().is_none_or(|wanted| wanted == *id)
+    let candidate = |(id, indexed): (&CaseId, &IndexedCase)| {
+        let case = &indexed.folded;
+        let is_possible = search.id.as_ref().is_none_or(|wanted| wanted == id)
             && search.team.as_ref().is_none_or(|team| *team == case.team)
             && search.state.is_none_or(|state| state == case.state)
             && (search.for_name.is_none() || begins_with_case(&file, &case.name));
         is_possible.then(|| Candidate {
             missing: words.missing_in(&case.description, words.missing_in(&case.name, words.all())),
-            has_person: creator.contains(&person),
+            has_person: index.creator(indexed).contains(&person),
             is_in_period: is_in_period(case.created_at, search.from, search.before),
             active_at: case.created_at,
         })
     };
-    let mut candidates: Vec<_> = index.cases.iter().map(candidate).collect();
-    for group in &index.groups {
+    let mut candidates: Vec<_> = index.cases.iter().map(|case| case.and_then(candidate)).collect();
+    for (group, _) in &index.groups {
         if let Some(candidate) = group.case.and_then(|case| candidates[case].as_mut())
-            && let Some(slides) = group.members.summary()
+            && let Some(newest) = group.members.newest_slide()
         {
-            candidate.missing = words.missing_in(&slides.texts, candidate.missing);
-            candidate.has_person |= group.sender.contains(&person);
+            let has = |word| group.members.with_words(&words, word).flatten().any(|(material, _)| material.is_slide());
+            candidate.missing = words.each(candidate.missing).filter(|word| !has(*word)).sum();
+            candidate.has_person |= index.sender(group).contains(&person);
             candidate.is_in_period = candidate.is_in_period
-                || group.members.slides().any(|(_, slide)| is_in_period(slide.created_at, search.from, search.before));
-            candidate.active_at = candidate.active_at.max(slides.newest);
+                || group.members.slides().any(|(slide, _)| is_in_period(slide.created_at, search.from, search.before));
+            candidate.active_at = candidate.active_at.max(newest);
         }
     }
     Ok(candidates)

@@ -37,8 +37,28 @@ impl<'a, T> Ranking<'a, T> {
 
     pub(super) fn add(&mut self, key: SortKey<'a>, item: T) {
         self.total += 1;
+        self.offer(key, item);
+    }
+
+    /// Whether neither this key nor a later one can get onto the page.
+    pub(super) fn is_beyond(&self, key: SortKey<'_>) -> bool {
+        self.beyond.is_some_and(|beyond| compare(key, beyond).is_ge())
+    }
+
+    /// Adds `count` results that come in order, and looks at no more of them than needed.
+    pub(super) fn add_sorted(&mut self, count: u64, results: impl Iterator<Item = (SortKey<'a>, T)>) {
+        self.total += count;
+        for (key, item) in results {
+            if self.is_beyond(key) {
+                return;
+            }
+            self.offer(key, item);
+        }
+    }
+
+    fn offer(&mut self, key: SortKey<'a>, item: T) {
         let is_earlier = self.after.as_ref().is_some_and(|(text, number)| compare(key, (text, *number)).is_le());
-        if !is_earlier && self.beyond.is_none_or(|beyond| compare(key, beyond).is_lt()) {
+        if !is_earlier && !self.is_beyond(key) {
             self.best.push((key, item));
             if self.best.len() > 2 * self.limit {
                 self.keep_one_page();

@@ -1,6 +1,7 @@
 //! Compares search words with names.
 
 use crate::core::listing::pagination::{PresentError, bad_query};
+use memchr::memmem::Finder;
 use microtome_proto::limits::{NAME_LEN_MAX, SEARCH_WORDS_MAX};
 use unicode_normalization::{UnicodeNormalization as _, char::is_combining_mark};
 
@@ -36,11 +37,12 @@ pub(super) fn begins_with_case(file: &str, case: &str) -> bool {
 /// The words of a search that have not been found yet, one bit for each.
 pub(super) type MissingWords = u32;
 
-pub(super) struct SearchWords(Vec<String>);
+pub(super) struct SearchWords(Vec<Finder<'static>>);
 
 impl SearchWords {
     pub(super) fn parse(query: Option<&str>) -> Result<Self, PresentError> {
-        let words: Vec<_> = fold_parameter(query)?.split_whitespace().map(str::to_owned).collect();
+        let words: Vec<_> =
+            fold_parameter(query)?.split_whitespace().map(|word| Finder::new(word).into_owned()).collect();
         if words.len() <= SEARCH_WORDS_MAX {
             Ok(Self(words))
         } else {
@@ -54,8 +56,16 @@ impl SearchWords {
 
     /// Returns those of `missing` that do not occur in the folded `text` either.
     pub(super) fn missing_in(&self, text: &str, missing: MissingWords) -> MissingWords {
-        let words = self.0.iter().enumerate().map(|(nth, word)| (1 << nth, word));
-        words.filter(|(bit, word)| missing & bit != 0 && !text.contains(word.as_str())).map(|(bit, _)| bit).sum()
+        self.each(missing).filter(|word| self.find_first(text, *word).is_none()).sum()
+    }
+
+    pub(super) fn each(&self, words: MissingWords) -> impl Iterator<Item = MissingWords> {
+        (0..self.0.len()).map(|nth| 1 << nth).filter(move |word| words & word != 0)
+    }
+
+    /// Returns where the first of `words` occurs, or 0 if there are none.
+    pub(super) fn find_first(&self, text: &str, words: MissingWords) -> Option<usize> {
+        self.0.get(words.trailing_zeros() as usize).map_or(Some(0), |word| word.find(text.as_bytes()))
     }
 }
 

@@ -4,7 +4,7 @@
 //! [`TableReader`] add typed access. Key encodings preserve order. A record is its table's version byte followed by
 //! JSON.
 
-use serde::{Serialize, de::DeserializeOwned};
+use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use std::{collections::BTreeMap, ops::Bound};
 
 /// The stored state cannot be read: the store has to be rebuilt from snapshot and log.
@@ -112,6 +112,14 @@ pub fn stored_record<T: Table>(key: &[u8], record: &T::Record) -> Result<Vec<u8>
 /// # Errors
 /// Fails if it is malformed or has another version.
 pub fn decode_record<T: Table>(key: &[u8], bytes: &[u8]) -> Result<T::Record, StateError> {
+    decode_part::<T, _>(key, bytes)
+}
+
+/// Like [`decode_record`], into a type with only some of the fields.
+pub(crate) fn decode_part<'a, T: Table, Part: Deserialize<'a>>(
+    key: &[u8],
+    bytes: &'a [u8],
+) -> Result<Part, StateError> {
     match bytes.split_first() {
         Some((&version, json)) if version == T::VERSION => {
             // Checking the whole text is faster than serde_json's check of each string.

@@ -308,3 +308,40 @@ fn materials_are_surveyed_in_parts_and_waiting_moves_cost_no_reads() {
     assert_eq!(round(&world), (0, true));
     assert_eq!(world.cache.borrow().0.totals().waits.sum(|_| true), 298);
 }
+
+/// Returns the commands of a round that may leave a backlog, and its reads.
+fn bounded_round(world: &TestCluster) -> (Vec<Command>, usize) {
+    let (view, (cache, touched)) = (CountingReader::of(world), &mut *world.cache.borrow_mut());
+    cache.note(std::mem::take(touched));
+    (world.plan_with(&view, cache), view.take())
+}
+
+#[test]
+fn a_large_loss_is_examined_in_parts_and_single_replicas_go_first() {
+    let mut world = TestCluster::new();
+    let n = world.nodes(5);
+    (0..400).for_each(|_| drop(world.stored(5, 3, &[&n[0], &n[2], &n[3]])));
+    let single = world.stored(5, 2, &[&n[1], &n[2]]);
+    world.plan();
+    world.limits.examined_max = 30;
+    world.advance(10, &[&n[2], &n[3], &n[4]]);
+    let rounds: Vec<_> = (0..14).map(|_| bounded_round(&world)).collect();
+    assert!(rounds.iter().all(|(_, reads)| *reads < 100), "{rounds:?}");
+    let first = rounds.iter().flat_map(|(commands, _)| commands).next();
+    assert!(matches!(first, Some(Command::AddReplica { material, .. }) if *material == single), "{first:?}");
+    world.limits.examined_max = 10_000;
+    assert_eq!(world.healing().materials, 401);
+}
+
+#[test]
+fn nothing_is_cloned_for_a_node_that_is_back_while_its_replicas_are_examined() {
+    let mut world = TestCluster::new();
+    let n = world.nodes(3);
+    (0..300).for_each(|_| drop(world.stored(5, 2, &[&n[0], &n[1]])));
+    world.advance(10, &[&n[1], &n[2]]);
+    assert_ne!(world.plan(), []);
+    world.limits.examined_max = 30;
+    world.advance(1, &[&n[0], &n[1], &n[2]]);
+    (0..11).for_each(|_| assert_eq!(bounded_round(&world).0, []));
+    assert_eq!(world.healing().materials, 0);
+}

@@ -3,6 +3,7 @@
 use crate::{
     core::{
         accounts::commands::AccountCommand,
+        cluster::records::bandwidth,
         command::{Actor, Command},
         outcome::Outcome,
     },
@@ -11,7 +12,7 @@ use crate::{
 use axum::{extract::State, http::StatusCode};
 use microtome_proto::{
     Code, CoordinatorId, Problem,
-    cluster::{AddCoordinator, AuthMode, Cluster, Coordinator},
+    cluster::{AddCoordinator, AuthMode, Bandwidth, Cluster, Coordinator},
     evidence::AlertsWithEvidence,
     node_operation::{OperationOptions, RebalanceResult},
 };
@@ -122,4 +123,28 @@ impl App {
             Err(error) => tracing::warn!(target: "audit", act, %error, "cannot write to the audit log"),
         }
     }
+}
+
+/// `GET /v1/cluster/bandwidth`.
+pub(crate) async fn show_bandwidth(State(app): Shared) -> Result<axum::Json<Bandwidth>, Problem> {
+    app.group.linearize().await?;
+    app.read_state(|view| bandwidth(view)).map(axum::Json)
+}
+
+/// `PUT /v1/cluster/bandwidth`.
+pub(crate) async fn set_bandwidth(
+    State(app): Shared,
+    RequestActor(by): RequestActor,
+    Json(limits): Json<Bandwidth>,
+) -> Result<axum::Json<Bandwidth>, Problem> {
+    for (name, limit) in limits.by_name() {
+        if let Some(limit @ ..Bandwidth::MIN) = limit {
+            return Err(validate::bad_request(format!(
+                "the limit for {name} is {limit} bytes a second: it must be at least {}",
+                Bandwidth::MIN
+            )));
+        }
+    }
+    app.group.propose_by(by, Command::SetBandwidth { limits }).await?.into_result()?;
+    Ok(axum::Json(limits))
 }

@@ -55,6 +55,14 @@ pub(crate) fn api_tag() -> ApiTag {
                 .example(json!({ "population": 2, "space": "lab" }))
                 .returns(200, "The totals so far.")
                 .errors(&[Code::NotFound]),
+            Operation::get("/v1/cluster/bandwidth", "showBandwidth", "Shows the limits on background transfers")
+                .handler(Requires::Cluster(Action::See), handlers::show_bandwidth)
+                .returns(200, "The limits."),
+            Operation::put("/v1/cluster/bandwidth", "setBandwidth", "Replaces the limits on background transfers")
+                .handler(Requires::Cluster(Action::Administer), handlers::set_bandwidth)
+                .example(json!({ "clones": 50_000_000 }))
+                .returns(200, "The limits. Running transfers follow them within seconds.")
+                .errors(&[Code::Conflict]),
             Operation::post("/v1/cluster/rebalance", "rebalance", "Moves replicas until nodes are equally full")
                 .handler(Requires::Cluster(Action::Administer), handlers::rebalance)
                 .text("Rebalancing stops automatically when it is done.")

@@ -8,7 +8,7 @@ use crate::{
         unreadable,
     },
     core::{
-        cluster::records::{Meta, awaits_review},
+        cluster::records::{Meta, awaits_review, bandwidth},
         command::Command,
         compat::since,
         nodes::orders::{NodeOrders, lacks_assigned_upload, orders},
@@ -77,8 +77,8 @@ pub(in crate::http) async fn heartbeat(
     let revoked = revoked.map(|(version, tokens)| RevokedTokens { version, tokens });
     debug_assert!(orders.len() <= ORDERS_MAX);
     let coordinators = app.group.urls();
-    let (outdated_descriptions, last_change, awaits_review) = app.read_state(|view| {
-        Ok((descriptions::outdated_on(view, &id)?, review::last_change(view)?, awaits_review(view)?))
+    let (outdated_descriptions, last_change, awaits_review, bandwidth) = app.read_state(|view| {
+        Ok((descriptions::outdated_on(view, &id)?, review::last_change(view)?, awaits_review(view)?, bandwidth(view)?))
     })?;
     let response = HeartbeatResponse {
         public: app.public_urls_of(&coordinators),
@@ -92,7 +92,7 @@ pub(in crate::http) async fn heartbeat(
         applied: *app.group.applied().borrow(),
         outdated_descriptions,
     };
-    Ok(axum::Json(MarkedHeartbeatResponse { response, last_change, awaits_review }))
+    Ok(axum::Json(MarkedHeartbeatResponse { response, last_change, awaits_review, bandwidth }))
 }
 
 impl App {

@@ -1,11 +1,12 @@
-//! Runs searches, one at a time and outside the threads that serve requests.
+//! Runs searches, side by side and outside the threads that serve requests.
 
-use super::index_updates::refresh;
 use crate::{
     core::{
         access::Subject,
         listing::{material_filter::MaterialFilter, pagination::PresentError},
-        search::{cases, index::VisibleIndex, materials},
+        materials::records::MaterialsByAge,
+        search::{cases, materials, visible::VisibleIndex},
+        state::reader::TableReader as _,
     },
     http::{App, Shared, list_problem, response_url_rewriting::json_for},
 };
@@ -15,7 +16,7 @@ use microtome_proto::{
     search::{CaseSearch, FoundCase, FoundMaterial, MaterialSearch, SearchPage},
 };
 use microtome_server::{ClientAddresses, auth::Caller, extract::Query};
-use std::sync::Arc;
+use std::{sync::Arc, time::Instant};
 
 pub(super) async fn materials(
     State(app): Shared,
@@ -25,8 +26,11 @@ pub(super) async fn materials(
 ) -> Result<axum::Json<SearchPage<FoundMaterial>>, Problem> {
     let page = with_index(app, &caller, move |app, subject, index| {
         let mut filter = MaterialFilter::new(subject);
-        let SearchPage { items, total, next_cursor } =
-            materials::find(index, &search, |id| app.group.read(|view| filter.is_visible(view, id)))?;
+        let SearchPage { items, total, next_cursor } = materials::find(index, &search, |sequence| {
+            app.group.read(|view| {
+                view.get_record::<MaterialsByAge>(&sequence)?.map_or(Ok(false), |id| filter.is_visible(view, &id))
+            })
+        })?;
         let items = app.control.with_snapshot(|snapshot| materials::present(&snapshot, subject, &items))?;
         Ok(SearchPage { items, total, next_cursor })
     });
@@ -58,11 +62,12 @@ async fn with_index<T: Send + 'static>(
 ) -> Result<T, Problem> {
     app.group.linearize().await?;
     let subject = app.subject(caller)?;
-    let mut slot = Arc::clone(&app.search_index).lock_owned().await;
+    let asked_at = Instant::now();
+    // A request that is given up while it waits here costs nothing.
+    let turn = Arc::clone(&app.search_index.turns).acquire_owned().await;
     let searching = tokio::task::spawn_blocking(move || {
-        let index = refresh(slot.take(), app.group.state())?;
-        let index = &*slot.insert(index);
-        search(&app, &subject, &app.group.read(|view| index.visible_to(view, &subject))?)
+        let (_turn, index) = (turn, app.search_index.as_of(asked_at, app.group.state())?);
+        search(&app, &subject, &app.group.read(|view| VisibleIndex::new(&index, view, &subject))?)
     });
     let found = searching.await.map_err(|error| Problem::new(Code::Internal, format!("the search failed: {error}")))?;
     found.map_err(list_problem)

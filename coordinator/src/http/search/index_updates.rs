@@ -3,51 +3,112 @@
 use crate::{
     core::{
         accounts::records::Cases,
-        search::index::{SOURCE_TABLES, SearchIndex},
-        state::reader::{StateError, TableReader as _},
+        materials::records::Materials,
+        runs::records::Runs,
+        search::{
+            index::{SOURCE_TABLES, SearchIndex},
+            searched_fields::SearchedFields,
+        },
+        state::reader::{StateError, Table as _, TableReader as _},
     },
     http::App,
-    store::state::State,
+    store::{snapshot_format::Record, state::State},
 };
-use std::sync::Arc;
+use parking_lot::{Mutex, RwLock, RwLockReadGuard};
+use std::{iter, sync::Arc, thread, time::Instant};
+use tokio::sync::Semaphore;
 
 /// Records read at a time. Writes wait only for one such read.
-const CHUNK_LEN: usize = 1_000;
+const CHUNK_LEN: usize = 4_096;
+/// Searches at once. More than there are cores, so that a quick one need not wait for slow ones.
+const SEARCHES_MAX: usize = 16;
+/// More would only wait for each other.
+const BUILD_THREADS_MAX: usize = 4;
+
+pub(crate) struct SharedIndex {
+    index: RwLock<SearchIndex>,
+    /// When the last update began. `None` if the index has to be built.
+    updated_at: Mutex<Option<Instant>>,
+    pub(super) turns: Arc<Semaphore>,
+}
+
+impl Default for SharedIndex {
+    fn default() -> Self {
+        Self { index: RwLock::default(), updated_at: Mutex::default(), turns: Arc::new(Semaphore::new(SEARCHES_MAX)) }
+    }
+}
 
 /// Builds the index in the background if the cluster has cases, because the list of cases is a search. Other clusters
 /// may never need the index, so they leave it to the first search.
 pub(crate) fn prepare_search_index(app: Arc<App>) {
     // Unlike a task on the blocking pool, a thread does not delay the process's exit.
-    std::thread::spawn(move || {
+    thread::spawn(move || {
         if app.group.read(|view| view.scan_keys::<Cases>(&[], None).next().is_some()) {
-            let mut slot = app.search_index.blocking_lock();
             // After an error, the first search tries again and reports it.
-            *slot = refresh(slot.take(), app.group.state()).ok();
+            drop(app.search_index.as_of(Instant::now(), app.group.state()));
         }
     });
 }
 
-/// Updates `index`, or builds a new one. Blocks.
-pub(super) fn refresh(index: Option<SearchIndex>, state: &State) -> Result<SearchIndex, StateError> {
-    let Some((mut index, changed)) = index.zip(state.take_changed_keys(&SOURCE_TABLES)) else { return build(state) };
-    for key in changed {
-        index.update(&key, state.read(|view| view.get(&key))?.as_deref())?;
+impl SharedIndex {
+    /// Returns the index with all changes before `time`. Searches that have waited together share one update. Blocks.
+    pub(super) fn as_of(&self, time: Instant, state: &State) -> Result<RwLockReadGuard<'_, SearchIndex>, StateError> {
+        let mut updated_at = self.updated_at.lock();
+        if *updated_at <= Some(time) {
+            let started = Instant::now();
+            if let Some((_, changed)) = updated_at.take().zip(state.take_changed_keys(&SOURCE_TABLES)) {
+                for key in changed {
+                    self.update(state, &key)?;
+                }
+            } else {
+                self.build(state)?;
+            }
+            *updated_at = Some(started);
+        }
+        Ok(self.index.read())
     }
-    Ok(index)
+
+    fn update(&self, state: &State, key: &[u8]) -> Result<(), StateError> {
+        // Searches lock the index before the state too.
+        let mut index = self.index.write();
+        state.read(|view| index.update(view, key, view.get(key)?.as_deref()))
+    }
+
+    /// Records that change meanwhile are tracked, and read again at the next search.
+    fn build(&self, state: &State) -> Result<(), StateError> {
+        *self.index.write() = SearchIndex::default();
+        for chunk in chunks(state, Cases::TAG).chain(chunks(state, Runs::TAG)) {
+            chunk?.iter().try_for_each(|(key, _)| self.update(state, key))?;
+        }
+        let materials = Mutex::new(chunks(state, Materials::TAG).fuse());
+        let work = || {
+            for chunk in iter::from_fn(|| materials.lock().next()) {
+                let fields = chunk?
+                    .into_iter()
+                    .map(|(key, record)| SearchedFields::decode(&key, &record))
+                    .collect::<Result<_, _>>()?;
+                self.index.write().update_materials(fields);
+            }
+            Ok(())
+        };
+        let count = thread::available_parallelism().map_or(1, usize::from).min(BUILD_THREADS_MAX);
+        thread::scope(|scope| {
+            let threads: Vec<_> = (0..count).map(|_| scope.spawn(work)).collect();
+            threads
+                .into_iter()
+                .try_for_each(|thread| thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)))
+        })
+    }
 }
 
-/// Records that change meanwhile are tracked, and read again at the next search.
-fn build(state: &State) -> Result<SearchIndex, StateError> {
-    let mut index = SearchIndex::default();
-    for table in SOURCE_TABLES {
-        let mut after: Option<Vec<u8>> = None;
-        loop {
-            let mut chunk: Vec<_> =
-                state.read(|view| view.scan(&[table], after.as_deref()).take(CHUNK_LEN).collect::<Result<_, _>>())?;
-            chunk.iter().try_for_each(|(key, record)| index.update(key, Some(record)))?;
-            let Some((last, _)) = chunk.pop() else { break };
-            after = Some(last);
+fn chunks(state: &State, table: u8) -> impl Iterator<Item = Result<Vec<Record>, StateError>> {
+    let mut after: Option<Vec<u8>> = None;
+    iter::from_fn(move || {
+        let chunk: Result<Vec<_>, _> =
+            state.read(|view| view.scan(&[table], after.as_deref()).take(CHUNK_LEN).collect());
+        if let Ok(chunk) = &chunk {
+            after = Some(chunk.last()?.0.clone());
         }
-    }
-    Ok(index)
+        Some(chunk)
+    })
 }

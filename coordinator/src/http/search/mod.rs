@@ -4,4 +4,4 @@ mod handlers;
 mod index_updates;
 pub(super) mod routes;
 
-pub(crate) use index_updates::prepare_search_index;
+pub(crate) use index_updates::{SharedIndex, prepare_search_index};

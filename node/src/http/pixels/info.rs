@@ -6,7 +6,7 @@ use super::{
 use crate::{
     node::Node,
     pixels::{
-        ImageEncoding, ImageSpec,
+        ImageEncoding, ImageSpec, overview,
         request_params::Icc,
         selection::{Selected, with_selection},
         slide_info,
@@ -14,7 +14,7 @@ use crate::{
 };
 use axum::{
     extract::{OriginalUri, State},
-    http::{HeaderMap, HeaderValue, header},
+    http::{HeaderMap, HeaderValue, Method, header},
     response::{IntoResponse as _, Response},
 };
 use bytes::Bytes;
@@ -35,7 +35,15 @@ pub(super) async fn slide(
     Path(id): Path<String>,
     Selected(selection): Selected,
     OriginalUri(uri): OriginalUri,
+    method: Method,
 ) -> Response {
+    // It reveals nothing of the slide, so it is no viewing.
+    if method == Method::HEAD
+        && let Ok(blob) = require_replica(&node, &id)
+    {
+        overview::prepare(&blob);
+    }
+
     // The response contains the material's name, which can change.
     let respond = |info| ([(header::CACHE_CONTROL, "no-cache")], axum::Json(info)).into_response();
     reply(&node, &uri, describe(&node, &id, &selection).await.map(respond)).await

@@ -9,6 +9,7 @@ use super::{
     repair::DamageList,
     small_read_cache::PAGE_LEN,
 };
+use crate::storage::disk::RightOfWay;
 use microtome_proto::MaterialId;
 use parking_lot::RwLock;
 use rustix::io::Errno;
@@ -17,7 +18,7 @@ use std::{
     ops::Range,
     os::unix::fs::FileExt as _,
     path::{Path, PathBuf},
-    sync::{Arc, atomic::AtomicU32},
+    sync::{Arc, OnceLock, atomic::AtomicU32},
 };
 
 /// Reads of up to this many bytes are treated as table lookups.
@@ -46,12 +47,15 @@ pub(crate) struct Blob {
     pub(super) folder: PathBuf,
     slot: Arc<OpenFileSlot>,
     open_files: Arc<OpenFiles>,
+    right_of_way: Arc<RightOfWay>,
     pub(super) repair_context: RepairContext,
     pub(super) damage_list: DamageList,
     /// See [`ReadTracker`](super::ReadTracker).
     last_read_period: AtomicU32,
     /// `None` if the replica is complete.
     arrived: Option<Arc<ReceivedRanges>>,
+    /// The same replica on another disk, where readers go on.
+    pub(super) moved_to: OnceLock<Arc<Self>>,
 }
 
 impl Blob {
@@ -60,6 +64,7 @@ impl Blob {
         mut manifest: Manifest,
         folder: PathBuf,
         open_files: Arc<OpenFiles>,
+        right_of_way: Arc<RightOfWay>,
         repair_context: RepairContext,
     ) -> Option<Self> {
         let root = manifest.root()?;
@@ -73,6 +78,8 @@ impl Blob {
             folder,
             slot,
             open_files,
+            right_of_way,
+            moved_to: OnceLock::new(),
             repair_context,
             damage_list,
             last_read_period,
@@ -110,7 +117,7 @@ impl Blob {
         start(groups.end) - start(groups.start)
     }
 
-    pub(super) fn folder(&self) -> &Path {
+    pub(crate) fn folder(&self) -> &Path {
         &self.folder
     }
 
@@ -147,7 +154,7 @@ impl Blob {
             self.read_exact_at(buf, offset)
         };
         if urgency == Urgency::Viewer {
-            return self.open_files.right_of_way.go_first(read);
+            return self.right_of_way.go_first(read);
         }
         self.give_way();
         read()
@@ -155,11 +162,11 @@ impl Blob {
 
     /// Blocks while viewers use the disk. Long work calls it before each read.
     pub(crate) fn give_way(&self) {
-        self.open_files.right_of_way.give_way();
+        self.right_of_way.give_way();
     }
 
     fn reads_around(&self) -> bool {
-        self.open_files.is_rotational && self.len() >= READ_AROUND_FILE_MIN && self.arrived.is_none()
+        self.right_of_way.is_rotational && self.len() >= READ_AROUND_FILE_MIN && self.arrived.is_none()
     }
 
     /// Like [`Self::read_exact_at`], but only records damage for a later repair. Used for requests from other nodes, so
@@ -220,7 +227,8 @@ impl Blob {
     }
 
     pub(super) fn opened(&self) -> io::Result<Arc<OpenReplica>> {
-        self.open_files.get_or_open(&self.slot, &self.folder, self.len(), &self.root)
+        let here = self.open_files.get_or_open(&self.slot, &self.folder, self.len(), &self.root);
+        here.or_else(|error| self.moved_to.get().map_or(Err(error), |moved| moved.opened()))
     }
 
     /// Returns the groups that cover a byte range. Fails if the range is not available.

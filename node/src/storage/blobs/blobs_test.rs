@@ -22,13 +22,13 @@ pub(super) fn id(number: u8) -> MaterialId {
 }
 
 /// Publishes the file with [`data`] of `number`.
-pub(crate) fn publish(blobs: &Blobs, number: u8) -> Arc<Blob> {
+pub(crate) fn publish(blobs: &DiskBlobs, number: u8) -> Arc<Blob> {
     let (folder, manifest) = incoming(blobs, number, &data(number));
     blobs.publish(&folder, &manifest).unwrap()
 }
 
 /// Creates a complete incoming folder and returns it with its manifest.
-pub(crate) fn incoming(blobs: &Blobs, number: u8, data: &[u8]) -> (PathBuf, Manifest) {
+pub(crate) fn incoming(blobs: &DiskBlobs, number: u8, data: &[u8]) -> (PathBuf, Manifest) {
     let folder = blobs.layout.incoming_of(&id(number));
     fs::create_dir_all(&folder).unwrap();
     let (mut leaves, mut spine) = (Vec::new(), hash_tree::SpineBuilder::new(data.len() as u64));
@@ -62,8 +62,19 @@ pub(crate) fn incoming(blobs: &Blobs, number: u8, data: &[u8]) -> (PathBuf, Mani
     (folder, manifest)
 }
 
-pub(crate) fn blobs(folder: &Path, open_max: usize) -> Blobs {
-    Blobs::open(DataLayout::create(folder).unwrap(), open_max, RepairContext::default()).unwrap()
+pub(crate) fn blobs(folder: &Path, open_max: usize) -> DiskBlobs {
+    DiskBlobs::open(DataLayout::create(folder).unwrap(), Arc::new(OpenFiles::new(open_max)), RepairContext::default())
+        .unwrap()
+}
+
+fn inventory(blobs: &DiskBlobs) -> Vec<microtome_proto::internal::InventoryEntry> {
+    let mut all: Vec<_> = blobs.matching(|_| true).iter().map(|blob| blob.inventory_entry()).collect();
+    all.sort_by_key(|entry| entry.material.clone());
+    all
+}
+
+pub(super) fn ids(blobs: &DiskBlobs) -> Vec<MaterialId> {
+    inventory(blobs).into_iter().map(|entry| entry.material).collect()
 }
 
 pub(super) fn flip(blob: &Blob, offset: u64) {
@@ -202,7 +213,7 @@ fn a_replica_with_another_materials_id_moves_to_a_fallback_id() {
     // Another file arrives under the same id.
     let (folder, manifest) = incoming(&blobs, 1, &data(2));
     blobs.publish(&folder, &manifest).unwrap();
-    let fallback = blobs.inventory().into_iter().find(|held| held.material != id(1)).unwrap();
+    let fallback = inventory(&blobs).into_iter().find(|held| held.material != id(1)).unwrap();
     assert_eq!((blobs.totals().0, &fallback.blake3, fallback.material.is_random()), (2, &blake3, true));
     drop(blobs);
 
@@ -233,7 +244,7 @@ fn an_interrupted_move_to_the_fallback_id_can_be_retried() {
     let fallback = blob.manifest().fallback_id();
     fs::rename(blob.folder(), blobs.layout.material(&fallback)).unwrap();
     assert_eq!(blobs.rename_misnamed(&id(1), &blob.manifest().blake3).unwrap(), Some(fallback.clone()));
-    assert_eq!(blobs.ids(), [fallback]);
+    assert_eq!(ids(&blobs), [fallback]);
 }
 
 #[test]
@@ -251,7 +262,7 @@ fn a_damaged_duplicate_is_replaced_and_an_intact_one_is_kept() {
         let kept = blobs.get(&fallback).unwrap();
         let mut read = vec![0; LEN];
         kept.read_exact_at(&mut read, 0).unwrap();
-        assert!(read == data(1) && !kept.is_damaged() && blobs.ids() == [fallback.clone()]);
+        assert!(read == data(1) && !kept.is_damaged() && ids(&blobs) == [fallback.clone()]);
     }
     assert_eq!(fs::read_dir(blobs.layout.quarantine()).unwrap().count(), 1);
 }
@@ -295,10 +306,10 @@ fn replicas_are_loaded_after_a_restart() {
     let first = blobs(dir.path(), 8);
     publish(&first, 2);
     publish(&first, 1);
-    let held = first.inventory();
+    let held = inventory(&first);
     drop(first);
     let again = blobs(dir.path(), 8);
-    assert_eq!(again.inventory(), held);
+    assert_eq!(inventory(&again), held);
     assert_eq!(again.totals(), (2, 2 * LEN as u64));
     let mut buf = vec![0; LEN];
     again.get(&id(2)).unwrap().read_exact_at(&mut buf, 0).unwrap();
@@ -406,7 +417,7 @@ fn concurrent_readers_never_see_corrupted_data() {
 fn what_was_read_ahead_is_verified_when_it_is_used() {
     let (dir, content) = (tempfile::tempdir().unwrap(), data(1).repeat(90));
     let mut blobs = blobs(dir.path(), 8);
-    blobs.open_files = Arc::new(OpenFiles::new(8, true));
+    blobs.right_of_way = Arc::new(RightOfWay::new(true));
     let (folder, manifest) = incoming(&blobs, 1, &content);
     let (blob, mut read) = (blobs.publish(&folder, &manifest).unwrap(), vec![0; GROUP]);
     flip(&blob, 5);

@@ -2,7 +2,7 @@
 //! restored. Such a replica moves to a new id that is derived from the replica alone, so that all nodes choose the same
 //! one.
 
-use super::{Blob, Blobs, Manifest, write_manifest};
+use super::{Blob, DiskBlobs, Manifest, write_manifest};
 use crate::storage::disk;
 use microtome_proto::{MaterialId, Timestamp};
 use std::{io, sync::Arc};
@@ -21,7 +21,7 @@ impl Manifest {
     }
 }
 
-impl Blobs {
+impl DiskBlobs {
     /// Moves a replica to its fallback id if its hash is still `blake3`: it may have been replaced since the inventory.
     /// Returns the new id, or `None` if there is no such replica. Blocks.
     pub(crate) fn rename_misnamed(&self, id: &MaterialId, blake3: &str) -> io::Result<Option<MaterialId>> {

@@ -4,10 +4,10 @@
 //! concurrent uploads share one sync, and its folder is written without any. A *flush* later syncs many folders at once
 //! and deletes the journal. After a crash, the folders are written again from the journal.
 //!
-//! So a folder must not change while its replica is in the journal. [`Blobs::lock_for_change`] flushes first.
+//! So a folder must not change while its replica is in the journal. [`DiskBlobs::lock_for_change`] flushes first.
 
 use super::{
-    Blob, Blobs, FILE, LEAVES, MANIFEST, Manifest, hash_tree,
+    Blob, DiskBlobs, FILE, LEAVES, MANIFEST, Manifest, hash_tree,
     journal_file::{self, JournalWriter},
 };
 use crate::storage::disk;
@@ -106,7 +106,7 @@ impl ReplicaJournal {
     }
 }
 
-impl Blobs {
+impl DiskBlobs {
     /// Turns the folder `from` in `incoming/` into a replica of `data`, which has these `leaves`. Its only file, `obsolete`,
     /// is reused, because that is faster than creating one. Returns `None` if the journal cannot take the replica.
     pub(crate) fn publish_small(

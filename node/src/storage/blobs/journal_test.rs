@@ -1,12 +1,12 @@
 use super::*;
 use crate::storage::blobs::{
     RemoveOutcome,
-    tests::{LEN, blobs, data, id, incoming},
+    tests::{LEN, blobs, data, id, ids, incoming},
 };
 use microtome_proto::Generation;
 
 /// Publishes the file with [`data`] of `number` through the journal.
-fn publish_small(blobs: &Blobs, number: u8) -> Option<Arc<Blob>> {
+fn publish_small(blobs: &DiskBlobs, number: u8) -> Option<Arc<Blob>> {
     let data = data(number);
     let (folder, manifest) = incoming(blobs, number, &data);
     fs::remove_file(folder.join(FILE)).unwrap();
@@ -14,13 +14,13 @@ fn publish_small(blobs: &Blobs, number: u8) -> Option<Arc<Blob>> {
     blobs.publish_small(&folder, LEAVES, manifest, &data, &hash_tree::leaves_of(&data)).unwrap()
 }
 
-fn assert_readable(blobs: &Blobs, number: u8) {
+fn assert_readable(blobs: &DiskBlobs, number: u8) {
     let mut bytes = vec![0; LEN];
     blobs.get(&id(number)).unwrap().read_exact_at(&mut bytes, 0).unwrap();
     assert!(bytes == data(number), "{number}");
 }
 
-fn journal_files(blobs: &Blobs) -> Vec<PathBuf> {
+fn journal_files(blobs: &DiskBlobs) -> Vec<PathBuf> {
     fs::read_dir(blobs.layout.journal()).unwrap().map(|entry| entry.unwrap().path()).collect()
 }
 
@@ -54,7 +54,7 @@ fn a_torn_record_is_ignored_and_earlier_ones_are_kept() {
             fs::remove_dir_all(before.layout.materials()).unwrap();
             fs::write(&path, torn).unwrap();
             let after = blobs(dir.path(), 8);
-            assert_eq!(after.ids(), [id(1)], "{at}");
+            assert_eq!(ids(&after), [id(1)], "{at}");
             assert_readable(&after, 1);
         }
     }
@@ -70,7 +70,7 @@ fn a_restart_undoes_no_deletion_and_no_change() {
     before.adopt(&id(2), Generation(9)).unwrap();
 
     let after = blobs(dir.path(), 8);
-    assert_eq!(after.ids(), [id(2)]);
+    assert_eq!(ids(&after), [id(2)]);
     assert_eq!(after.get(&id(2)).unwrap().manifest().replica.generation, Generation(9));
 }
 

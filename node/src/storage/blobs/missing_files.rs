@@ -1,12 +1,12 @@
 //! Finds the files of replicas that were deleted or cut short while the node runs. It reads no data, so it can run far
 //! more often than the scrub.
 
-use super::{Blob, Blobs, FILE, LEAVES, MANIFEST, write_manifest};
+use super::{Blob, DiskBlobs, FILE, LEAVES, MANIFEST, write_manifest};
 use crate::storage::disk::is_lost;
 use microtome_proto::MaterialId;
 use std::{fs, io};
 
-impl Blobs {
+impl DiskBlobs {
     /// Records a replica's missing data as damage, which is then repaired, and rewrites a missing manifest. Blocks.
     pub(crate) fn check_files(&self, id: &MaterialId) -> io::Result<()> {
         let Some(blob) = self.get(id).filter(|blob| !blob.is_damaged()) else { return Ok(()) };

@@ -1,4 +1,4 @@
-//! Complete, verified replicas on this node's disk.
+//! Complete, verified replicas on one disk.
 //!
 //! This module owns `materials/`. Everything in it has the hash in its manifest, and is durable there or in the
 //! [`journal`]. A replica is added or removed with a single rename. The module must not depend on how data is transferred
@@ -12,6 +12,7 @@
 
 mod bit_set;
 mod blob;
+mod disk_move;
 mod disk_verifier;
 pub(crate) mod hash_tree;
 mod id_conflicts;
@@ -38,25 +39,25 @@ pub(crate) use disk_verifier::DiskVerifier;
 pub(crate) use imported::mark_imported;
 pub(crate) use leaf_verification::{LEAVES, Proof, SPINE};
 pub(crate) use manifest::{MANIFEST_VERSION, Manifest, format_hash, parse_hash};
+pub(crate) use open_files::OpenFiles;
 pub(crate) use read_tracking::ReadTracker;
 pub(crate) use received_ranges::ReceivedRanges;
 pub(crate) use repair::{RepairContext, RepairPiece, RepairSource};
 pub(crate) use replica_spec::ReplicaSpec;
 pub(crate) use uncached_reader::UncachedReader;
 
-use super::disk::{self, DataLayout};
+use super::disk::{self, DataLayout, RightOfWay};
 use journal::ReplicaJournal;
-use microtome_proto::{Generation, MaterialId, internal::InventoryEntry, recovery::VersionedDescription};
-use open_files::OpenFiles;
+use microtome_proto::{Generation, MaterialId, recovery::VersionedDescription};
 use parking_lot::RwLock;
-use std::{collections::HashMap, io, path::Path, sync::Arc, time::Duration};
+use std::{collections::HashMap, io, path::Path, sync::Arc};
 
 /// Name of the data file in a replica's folder.
 pub(crate) const FILE: &str = "file";
 /// Name of the manifest in a replica's folder.
 pub(crate) const MANIFEST: &str = "manifest.json";
 
-/// Result of [`Blobs::remove`].
+/// Result of [`DiskBlobs::remove`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum RemoveOutcome {
     /// The replica was deleted.
@@ -69,27 +70,32 @@ pub(crate) enum RemoveOutcome {
     HashMismatch,
 }
 
-/// All complete replicas on this node.
+/// The complete replicas in one data folder.
 #[derive(Debug)]
-pub(crate) struct Blobs {
+pub(crate) struct DiskBlobs {
     layout: DataLayout,
     replicas: RwLock<HashMap<MaterialId, Arc<Blob>>>,
     /// Exclusive for changes to replica folders. New replicas share it, because a material has only one transfer.
     moving: RwLock<()>,
     journal: ReplicaJournal,
     open_files: Arc<OpenFiles>,
+    right_of_way: Arc<RightOfWay>,
     repair_context: RepairContext,
 }
 
-impl Blobs {
+impl DiskBlobs {
     /// Loads all manifests without reading file data. Quarantines invalid folders and marks truncated replicas as
-    /// damaged. Keeps at most `open_max` replicas open.
+    /// damaged.
     ///
     /// # Errors
     /// Fails if the folder cannot be read or modified.
-    pub(crate) fn open(layout: DataLayout, open_max: usize, repair_context: RepairContext) -> io::Result<Self> {
-        let open_files = Arc::new(OpenFiles::new(open_max, disk::is_rotational(layout.root())));
+    pub(crate) fn open(
+        layout: DataLayout,
+        open_files: Arc<OpenFiles>,
+        repair_context: RepairContext,
+    ) -> io::Result<Self> {
         let blobs = Self {
+            right_of_way: Arc::new(RightOfWay::new(disk::is_rotational(layout.root()))),
             layout,
             replicas: RwLock::default(),
             moving: RwLock::default(),
@@ -124,11 +130,8 @@ impl Blobs {
         (replicas.len() as u64, replicas.values().map(|blob| blob.len()).sum())
     }
 
-    /// Lists all replicas, sorted by material id.
-    pub(crate) fn inventory(&self) -> Vec<InventoryEntry> {
-        let mut all: Vec<_> = self.replicas.read().values().map(|blob| blob.inventory_entry()).collect();
-        all.sort_unstable_by(|a, b| a.material.cmp(&b.material));
-        all
+    pub(crate) fn matching(&self, filter: impl Fn(&Blob) -> bool) -> Vec<Arc<Blob>> {
+        self.replicas.read().values().filter(|blob| filter(blob)).cloned().collect()
     }
 
     /// Turns the folder `from` in `incoming/` into a replica. Its file, leaves and spine must be complete and durable. Blocks.
@@ -201,16 +204,6 @@ impl Blobs {
         Ok(())
     }
 
-    /// Lists replicas with known damage.
-    pub(crate) fn damaged(&self) -> Vec<Arc<Blob>> {
-        self.replicas.read().values().filter(|blob| blob.is_damaged()).cloned().collect()
-    }
-
-    /// Lists upload parts.
-    pub(crate) fn parts(&self) -> Vec<Arc<Blob>> {
-        self.replicas.read().values().filter(|blob| blob.manifest().replica.is_partial()).cloned().collect()
-    }
-
     /// Moves a replica to the trash if its generation is at most `generation`. If `blake3` is given and differs, moves
     /// it to a new id instead. Blocks.
     pub(crate) fn remove(
@@ -258,26 +251,6 @@ impl Blobs {
         Ok(true)
     }
 
-    /// Returns the sorted material ids of all replicas.
-    pub(crate) fn ids(&self) -> Vec<MaterialId> {
-        let mut ids: Vec<_> = self.replicas.read().keys().cloned().collect();
-        ids.sort_unstable();
-        ids
-    }
-
-    /// Closes replicas opened more than `age` ago, so that later reads verify them again.
-    pub(crate) fn close_opened_before(&self, age: Duration) {
-        self.open_files.close_opened_before(age);
-    }
-
-    pub(crate) fn reads(&self) -> &ReadTracker {
-        &self.open_files.reads
-    }
-
-    pub(crate) fn repair_context(&self) -> &RepairContext {
-        &self.repair_context
-    }
-
     fn insert(&self, manifest: Manifest, folder: &Path) -> io::Result<Arc<Blob>> {
         let id = manifest.replica.material.clone();
         let blob = Arc::new(self.blob(manifest, folder).map_err(io::Error::other)?);
@@ -290,8 +263,14 @@ impl Blobs {
     }
 
     fn blob(&self, manifest: Manifest, folder: &Path) -> Result<Blob, String> {
-        Blob::new(manifest, folder.to_owned(), Arc::clone(&self.open_files), self.repair_context.clone())
-            .ok_or_else(|| "the manifest has no valid BLAKE3 hash".to_owned())
+        Blob::new(
+            manifest,
+            folder.to_owned(),
+            Arc::clone(&self.open_files),
+            Arc::clone(&self.right_of_way),
+            self.repair_context.clone(),
+        )
+        .ok_or_else(|| "the manifest has no valid BLAKE3 hash".to_owned())
     }
 }
 

@@ -9,7 +9,7 @@ use super::{
     read_tracking::ReadTracker,
     small_read_cache::LookupCache,
 };
-use crate::storage::disk::{self, RightOfWay};
+use crate::storage::disk;
 use parking_lot::{Mutex, RwLock};
 use rustix::fs::{Advice, fadvise};
 use std::{
@@ -144,26 +144,22 @@ pub(super) struct OpenFileSlot {
 /// The open replicas. The least recently used are closed at the limit. Closing frees a replica's checksums, so it is
 /// verified again after reopening.
 #[derive(Debug)]
-pub(super) struct OpenFiles {
+pub(crate) struct OpenFiles {
     max: usize,
     clock: AtomicU64,
     open: Mutex<Vec<Arc<OpenFileSlot>>>,
     pub(super) pages: LookupCache,
-    pub(super) reads: ReadTracker,
-    pub(super) is_rotational: bool,
-    pub(super) right_of_way: RightOfWay,
+    pub(crate) reads: ReadTracker,
 }
 
 impl OpenFiles {
-    pub(super) fn new(max: usize, is_rotational: bool) -> Self {
+    pub(crate) fn new(max: usize) -> Self {
         Self {
             max: max.max(1),
             clock: AtomicU64::new(1),
             open: Mutex::default(),
             pages: LookupCache::default(),
             reads: ReadTracker::default(),
-            is_rotational,
-            right_of_way: RightOfWay::default(),
         }
     }
 
@@ -208,7 +204,7 @@ impl OpenFiles {
     }
 
     /// Closes replicas opened more than `age` ago.
-    pub(super) fn close_opened_before(&self, age: Duration) {
+    pub(crate) fn close_opened_before(&self, age: Duration) {
         self.open.lock().retain(|slot| {
             let mut opened = slot.opened.write();
             if opened.as_ref().is_some_and(|opened| opened.opened_at.elapsed() > age) {

@@ -39,13 +39,13 @@ impl RepairSource for &'static FakeReplica {
 }
 
 /// Creates a local replica and a fake remote one.
-fn replicas(folder: &Path, is_corrupt: bool) -> (Blobs, Arc<Blob>, &'static FakeReplica) {
+fn replicas(folder: &Path, is_corrupt: bool) -> (DiskBlobs, Arc<Blob>, &'static FakeReplica) {
     let blobs = blobs(folder, 8);
     let blob = publish(&blobs, 1);
     let leaves = fs::read(blob.folder().join(LEAVES)).unwrap();
     let other: &'static FakeReplica =
         Box::leak(Box::new(FakeReplica { leaves, is_corrupt, fetched: Mutex::default() }));
-    blobs.repair_context().repair_source(other);
+    blobs.repair_context.repair_source(other);
     (blobs, blob, other)
 }
 
@@ -58,8 +58,8 @@ fn on_disk(blob: &Blob) -> Vec<u8> {
     fs::read(blob.folder().join(FILE)).unwrap()
 }
 
-fn repaired(blobs: &Blobs) -> u64 {
-    blobs.repair_context().repaired_groups().get()
+fn repaired(blobs: &DiskBlobs) -> u64 {
+    blobs.repair_context.repaired_groups().get()
 }
 
 #[test]
@@ -72,7 +72,7 @@ fn a_read_repairs_damaged_groups_from_another_replica() {
     assert!(on_disk(&blob) == data(1), "the file on disk is repaired");
     let last = LEN as u64 / GROUP_LEN * GROUP_LEN..LEN as u64;
     assert_eq!(*other.fetched.lock(), [GROUP_LEN..2 * GROUP_LEN, last], "only damaged groups are fetched");
-    assert_eq!((repaired(&blobs), blobs.repair_context().damaged_reads().get(), blob.is_damaged()), (2, 1, false));
+    assert_eq!((repaired(&blobs), blobs.repair_context.damaged_reads().get(), blob.is_damaged()), (2, 1, false));
 }
 
 #[test]
@@ -101,14 +101,14 @@ fn unrepairable_damage_is_an_error_and_stays_recorded_until_repaired() {
     // The record survives a restart.
     let again = blobs(dir.path(), 8);
     let blob = again.get(&id(1)).unwrap();
-    assert_eq!((blob.damaged_groups(), again.damaged().len()), (vec![2], 1));
+    assert_eq!((blob.damaged_groups(), again.matching(Blob::is_damaged).len()), (vec![2], 1));
     let leaves = fs::read(blob.folder().join(LEAVES)).unwrap();
     let other: &'static FakeReplica =
         Box::leak(Box::new(FakeReplica { leaves, is_corrupt: false, fetched: Mutex::default() }));
-    again.repair_context().repair_source(other);
+    again.repair_context.repair_source(other);
     blob.repair(2..3, false).unwrap();
     assert!(on_disk(&blob) == data(1) && !blob.is_damaged());
-    assert!(blobs(dir.path(), 8).damaged().is_empty());
+    assert!(blobs(dir.path(), 8).matching(Blob::is_damaged).is_empty());
 }
 
 #[test]
@@ -199,22 +199,22 @@ fn a_replica_is_quarantined_only_once() {
 fn damage_found_during_a_clone_is_signalled_on_publication() {
     let dir = tempfile::tempdir().unwrap();
     let blobs = blobs(dir.path(), 8);
-    let is_signalled = || blobs.repair_context().damage_recorded().now_or_never().is_some();
+    let is_signalled = || blobs.repair_context.damage_recorded().now_or_never().is_some();
     let (folder, manifest) = incoming(&blobs, 1, &data(1));
     let arrived = Arc::new(ReceivedRanges::new(LEN as u64, LEN as u64));
     arrived.insert(0);
     let clone = blobs.arriving(manifest.clone(), &folder, arrived).unwrap();
     flip(&clone, 40_000);
     assert_eq!(read(&clone).unwrap_err().kind(), io::ErrorKind::InvalidData);
-    assert!(is_signalled() && !is_signalled() && blobs.damaged().is_empty());
+    assert!(is_signalled() && !is_signalled() && blobs.matching(Blob::is_damaged).is_empty());
 
     let replica = blobs.publish(&folder, &manifest).unwrap();
     assert!(is_signalled() && !is_signalled());
-    assert_eq!((blobs.damaged().len(), replica.damaged_groups()), (1, vec![2]));
+    assert_eq!((blobs.matching(Blob::is_damaged).len(), replica.damaged_groups()), (1, vec![2]));
     // The same applies when the generation is raised.
     let replica = blobs.adopt(&id(1), Generation(4)).unwrap();
     assert!(is_signalled() && !is_signalled());
-    assert_eq!((blobs.damaged().len(), replica.damaged_groups()), (1, vec![2]));
+    assert_eq!((blobs.matching(Blob::is_damaged).len(), replica.damaged_groups()), (1, vec![2]));
 
     publish(&blobs, 2);
     assert!(!is_signalled(), "nothing is wrong with this one");

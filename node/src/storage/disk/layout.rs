@@ -6,7 +6,10 @@ use microtome_server::{durable_fs::sync_folder, private_folders::private_folder}
 use std::{
     fs, io,
     path::{Path, PathBuf},
-    sync::Arc,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
 };
 
 /// The layout of a data folder:
@@ -15,9 +18,11 @@ use std::{
 /// |---|---|
 /// | `LOCK` | locked by the running node |
 /// | `node.json` | node identity |
+/// | `last-change.json` | the newest change of the cluster state that the node has heard of |
 /// | `materials/<id>/` | a replica: `file`, `leaves`, `manifest.json`, and possibly `spine` and `damaged.json` |
 /// | `incoming/<id>/` | an upload or clone in progress: `file`, `leaves`, `incoming.json` |
 /// | | uploads add `tail.json`, small ones start with `reserved.json`, imports add `linked`, clones add `leaves.gathered` and `ranges.json` |
+/// | `moving/` | a replica that is coming from another disk of the node |
 /// | `journal/` | small replicas whose folders are not durable yet |
 /// | `dicom/` | received instances that are not part of a slide yet |
 /// | `runs/` | working folders of runs |
@@ -32,6 +37,7 @@ pub(crate) struct DataLayout {
     root: PathBuf,
     incoming_sync: Arc<GroupSync>,
     materials_sync: Arc<GroupSync>,
+    is_detached: Arc<AtomicBool>,
 }
 
 /// The file with the node's identity.
@@ -65,7 +71,12 @@ impl DataLayout {
 
     /// Opens an existing data folder.
     pub(crate) fn existing(root: &Path) -> io::Result<Self> {
-        Ok(Self { root: root.canonicalize()?, incoming_sync: Arc::default(), materials_sync: Arc::default() })
+        Ok(Self {
+            root: root.canonicalize()?,
+            incoming_sync: Arc::default(),
+            materials_sync: Arc::default(),
+            is_detached: Arc::default(),
+        })
     }
 
     /// Viewings and downloads that wait for a coordinator. Created when it is first needed.
@@ -145,6 +156,23 @@ impl DataLayout {
 
     pub(crate) fn trash(&self) -> PathBuf {
         self.root.join("trash")
+    }
+
+    pub(crate) fn moving(&self) -> PathBuf {
+        self.root.join("moving")
+    }
+
+    pub(crate) fn last_change(&self) -> PathBuf {
+        self.root.join("last-change.json")
+    }
+
+    /// Whether the node no longer uses the folder, because it has failed or was drained.
+    pub(crate) fn is_detached(&self) -> bool {
+        self.is_detached.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn mark_detached(&self) {
+        self.is_detached.store(true, Ordering::Relaxed);
     }
 
     /// The scrub's progress file.

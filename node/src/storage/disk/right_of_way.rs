@@ -14,8 +14,12 @@ const GAP: Duration = Duration::from_millis(60);
 const PAUSE_MAX: Duration = Duration::from_secs(1);
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
-#[derive(Debug, Default)]
-pub(crate) struct RightOfWay(Mutex<Traffic>);
+#[derive(Debug)]
+pub(crate) struct RightOfWay {
+    /// Whether the disk seeks.
+    pub(crate) is_rotational: bool,
+    traffic: Mutex<Traffic>,
+}
 
 #[derive(Debug, Default)]
 struct Traffic {
@@ -41,11 +45,15 @@ impl Traffic {
 }
 
 impl RightOfWay {
+    pub(crate) fn new(is_rotational: bool) -> Self {
+        Self { is_rotational, traffic: Mutex::default() }
+    }
+
     /// Runs a viewer's read.
     pub(crate) fn go_first<T>(&self, read: impl FnOnce() -> T) -> T {
-        self.0.lock().viewers_reading += 1;
+        self.traffic.lock().viewers_reading += 1;
         let (start, result) = (Instant::now(), read());
-        let mut traffic = self.0.lock();
+        let mut traffic = self.traffic.lock();
         traffic.viewers_reading -= 1;
         if start.elapsed() >= DISK_WAIT_MIN {
             traffic.expects_viewer_until = Some(Instant::now() + GAP);
@@ -55,7 +63,7 @@ impl RightOfWay {
 
     /// Blocks while viewers use the disk.
     pub(crate) fn give_way(&self) {
-        while self.0.lock().must_pause(Instant::now()) {
+        while self.traffic.lock().must_pause(Instant::now()) {
             thread::sleep(POLL_INTERVAL);
         }
     }
@@ -80,7 +88,7 @@ mod tests {
 
     #[test]
     fn the_disk_stays_free_between_the_reads_of_a_screen() {
-        let (way, start) = (RightOfWay::default(), Instant::now());
+        let (way, start) = (RightOfWay::new(true), Instant::now());
         way.go_first(|| thread::sleep(DISK_WAIT_MIN));
         way.give_way();
         assert!(start.elapsed() >= GAP);

@@ -18,7 +18,7 @@ use std::{
     path::{Path, PathBuf},
     sync::{
         Arc,
-        atomic::{AtomicBool, Ordering},
+        atomic::{AtomicBool, AtomicUsize, Ordering},
     },
     time::{Duration, Instant},
 };
@@ -64,6 +64,8 @@ pub(crate) enum NoSpace {
         /// Bytes kept free for deletions and repairs.
         reserve: u64,
     },
+    #[error("all working disks of this node are being drained")]
+    NoDisk,
     /// `statvfs` failed.
     #[error("cannot determine the free space of {0}: {1}")]
     Unknown(PathBuf, io::Error),
@@ -76,21 +78,29 @@ pub(crate) struct DiskSpace {
     reserve: u64,
     /// Whether `fallocate` guarantees the space.
     can_preallocate: bool,
-    reserved: Mutex<u64>,
+    pub(crate) file_system: String,
+    /// Shared by the folders of one file system.
+    reserved: Arc<Mutex<u64>>,
+    reservations: AtomicUsize,
     full: AtomicBool,
     /// When a write last failed for lack of space.
     write_failed_at: Mutex<Option<Instant>>,
 }
 
 impl DiskSpace {
-    /// Tracks the space at `folder` and keeps `reserve` bytes free, by default 2% of the file system.
-    pub(crate) fn new(folder: PathBuf, reserve: Option<u64>) -> io::Result<Arc<Self>> {
+    /// Tracks the space at `folder` and keeps `reserve` bytes free, by default 2% of the file system. `others` are the node's
+    /// other folders.
+    pub(crate) fn new(folder: PathBuf, reserve: Option<u64>, others: &[Arc<Self>]) -> io::Result<Arc<Self>> {
+        let file_system = local_file_system_id(&folder)?;
+        let shared = others.iter().find(|other| other.file_system == file_system);
         let can_preallocate = supports_preallocation(statfs(&folder)?.f_type as u64);
         let mut space = Self {
             folder,
             reserve: 0,
             can_preallocate,
-            reserved: Mutex::new(0),
+            file_system,
+            reserved: shared.map(|other| Arc::clone(&other.reserved)).unwrap_or_default(),
+            reservations: AtomicUsize::new(0),
             full: AtomicBool::new(false),
             write_failed_at: Mutex::default(),
         };
@@ -157,6 +167,11 @@ impl DiskSpace {
         *self.reserved.lock()
     }
 
+    /// The number of transfers to this folder.
+    pub(crate) fn reservations(&self) -> usize {
+        self.reservations.load(Ordering::Relaxed)
+    }
+
     /// Reserves `bytes` if they are available.
     pub(crate) fn try_reserve(self: &Arc<Self>, bytes: u64) -> Result<SpaceReservation, NoSpace> {
         self.take(bytes)?;
@@ -210,6 +225,7 @@ pub(crate) struct SpaceReservation {
 impl SpaceReservation {
     /// `bytes` must already be included in the reserved total.
     fn new(space: &Arc<DiskSpace>, bytes: u64) -> Self {
+        space.reservations.fetch_add(1, Ordering::Relaxed);
         Self { space: Arc::clone(space), left: Mutex::new(bytes), is_preallocated: AtomicBool::new(false) }
     }
 
@@ -222,7 +238,7 @@ impl SpaceReservation {
         }
     }
 
-    pub(crate) fn space(&self) -> &DiskSpace {
+    pub(crate) fn space(&self) -> &Arc<DiskSpace> {
         &self.space
     }
 
@@ -259,6 +275,7 @@ impl SpaceReservation {
 
 impl Drop for SpaceReservation {
     fn drop(&mut self) {
+        self.space.reservations.fetch_sub(1, Ordering::Relaxed);
         self.set_left(0);
     }
 }
@@ -271,7 +288,7 @@ mod tests {
     #[test]
     fn reservations_add_up_and_are_released() {
         let dir = tempfile::tempdir().unwrap();
-        let space = DiskSpace::new(dir.path().to_owned(), Some(0)).unwrap();
+        let space = DiskSpace::new(dir.path().to_owned(), Some(0), &[]).unwrap();
         let free = space.usage().unwrap().free;
         let first = space.try_reserve(free / 2).unwrap();
         assert!(matches!(space.try_reserve(free / 4 * 3), Err(NoSpace::Full { .. })));
@@ -292,7 +309,7 @@ mod tests {
     #[test]
     fn a_preallocated_file_needs_no_reservation() {
         let dir = tempfile::tempdir().unwrap();
-        let space = DiskSpace::new(dir.path().to_owned(), Some(0)).unwrap();
+        let space = DiskSpace::new(dir.path().to_owned(), Some(0), &[]).unwrap();
         let (path, size) = (dir.path().join("file"), 1 << 20);
         let reservation = space.try_reserve(size).unwrap();
         reservation.preallocate(&File::create(&path).unwrap(), size);
@@ -331,7 +348,7 @@ mod tests {
         {
             return;
         }
-        let space = DiskSpace::new(folder.clone(), Some(0)).unwrap();
+        let space = DiskSpace::new(folder.clone(), Some(0), &[]).unwrap();
         let (size, file) = (1 << 20, File::create(folder.join("file")).unwrap());
         let reservation = space.try_reserve(size).unwrap();
         reservation.preallocate(&file, size);
@@ -344,7 +361,7 @@ mod tests {
     #[test]
     fn a_disk_is_full_from_half_the_reserve_until_all_of_it_is_free_again() {
         let dir = tempfile::tempdir().unwrap();
-        let mut space = DiskSpace::new(dir.path().to_owned(), Some(0)).unwrap();
+        let mut space = DiskSpace::new(dir.path().to_owned(), Some(0), &[]).unwrap();
         let free = space.usage().unwrap().free;
         let full_with = |space: &mut Arc<DiskSpace>, reserve: u64| {
             Arc::get_mut(space).unwrap().reserve = reserve;
@@ -366,7 +383,7 @@ mod tests {
     #[test]
     fn a_failed_write_blocks_new_reservations_for_a_while() {
         let dir = tempfile::tempdir().unwrap();
-        let space = DiskSpace::new(dir.path().to_owned(), Some(0)).unwrap();
+        let space = DiskSpace::new(dir.path().to_owned(), Some(0), &[]).unwrap();
         let before = space.try_reserve(100).unwrap();
         space.mark_full();
         let write_failed_at = space.write_failed_at.lock().unwrap();
@@ -389,7 +406,7 @@ mod tests {
     #[test]
     fn transfers_cannot_use_the_reserve() {
         let dir = tempfile::tempdir().unwrap();
-        let space = DiskSpace::new(dir.path().to_owned(), Some(u64::MAX)).unwrap();
+        let space = DiskSpace::new(dir.path().to_owned(), Some(u64::MAX), &[]).unwrap();
         assert!(space.try_reserve(1).is_err());
         assert!(space.try_reserve(0).is_ok(), "an empty file always fits");
     }

@@ -10,7 +10,7 @@
 mod spec;
 
 use super::{
-    blobs::{self, Blob, Blobs, FILE, LEAVES, MANIFEST_VERSION, Manifest, SPINE, hash_tree},
+    blobs::{self, Blob, DiskBlobs, FILE, LEAVES, MANIFEST_VERSION, Manifest, SPINE, hash_tree},
     disk::{self, BulkWriter, DataLayout, LARGE_FILE_MIN},
 };
 use microtome_proto::{MaterialId, Timestamp, limits::SMALL_UPLOAD_MAX};
@@ -87,7 +87,7 @@ impl IncomingReplica {
 
     /// Returns the resumable transfers from before a restart. Moves partly created folders and those of complete
     /// replicas to the trash, and quarantines invalid ones. Blocks.
-    pub(crate) fn load_interrupted(layout: &DataLayout, blobs: &Blobs) -> io::Result<Vec<Self>> {
+    pub(crate) fn load_interrupted(layout: &DataLayout, blobs: &DiskBlobs) -> io::Result<Vec<Self>> {
         let mut found = Vec::new();
         for (id, folder) in disk::entries(layout, &layout.incoming())? {
             if blobs.get(&id).is_some() {
@@ -152,6 +152,10 @@ impl IncomingReplica {
         &self.folder
     }
 
+    pub(crate) fn layout(&self) -> &DataLayout {
+        &self.layout
+    }
+
     /// Durably moves the transfer to a new assignment. Blocks.
     pub(crate) fn reassigned(&self, spec: TransferSpec) -> io::Result<Self> {
         let incoming = Self::new(&self.layout, spec, true);
@@ -160,7 +164,7 @@ impl IncomingReplica {
     }
 
     /// Publishes the folder as a replica. The file and leaves must be complete and durable, and match `spine`. Blocks.
-    pub(crate) fn publish(&self, blobs: &Blobs, spine: &[hash_tree::Leaf]) -> io::Result<Arc<Blob>> {
+    pub(crate) fn publish(&self, blobs: &DiskBlobs, spine: &[hash_tree::Leaf]) -> io::Result<Arc<Blob>> {
         if spine.len() > 1 {
             disk::write(&self.folder.join(SPINE), &hash_tree::to_bytes(spine))?;
         }
@@ -174,7 +178,7 @@ impl IncomingReplica {
 
     /// Publishes a provisional folder that has no data yet as a replica of `data`, through the journal. Returns `None` if
     /// that is not possible, or the data does not have the expected hash. Blocks.
-    pub(crate) fn publish_small(&self, blobs: &Blobs, data: &[u8]) -> io::Result<Option<Arc<Blob>>> {
+    pub(crate) fn publish_small(&self, blobs: &DiskBlobs, data: &[u8]) -> io::Result<Option<Arc<Blob>>> {
         let leaves = hash_tree::leaves_of(data);
         let blake3 = blobs::format_hash(&hash_tree::root(&leaves));
         let is_expected = self.spec.blake3.as_ref().is_none_or(|expected| expected.eq_ignore_ascii_case(&blake3));
@@ -198,6 +202,9 @@ impl IncomingReplica {
 
     /// Moves the folder to the trash. Blocks.
     pub(crate) fn discard(&self) -> io::Result<()> {
+        if self.layout.is_detached() {
+            return Ok(());
+        }
         match disk::to_trash(&self.layout, &self.folder) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
             other => other,

@@ -13,10 +13,11 @@ mod sources;
 
 use super::{Transfers, material_locks::MaterialLocks, upload::Uploads};
 use crate::{
+    pixels::overview,
     replicas::reports::FailureGuard,
     spawn_helpers::blocking,
     storage::{
-        blobs::{Blob, ReceivedRanges},
+        blobs::{Blob, ReceivedRanges, ReplicaSpec},
         disk::{NoSpace, SpaceReservation},
         incoming::{IncomingReplica, TransferSpec},
     },
@@ -113,6 +114,15 @@ impl Clones {
         self.clones.lock().values().map(progress).collect()
     }
 
+    pub(super) fn on_detached_disks(&self) -> Vec<ReplicaSpec> {
+        self.clones
+            .lock()
+            .values()
+            .filter(|cloning| cloning.incoming.layout().is_detached())
+            .map(|cloning| cloning.spec().replica.clone())
+            .collect()
+    }
+
     pub(crate) fn restore_errors(&self) -> Vec<(MaterialId, String)> {
         let clones = self.clones.lock();
         clones.iter().filter_map(|(id, cloning)| Some((id.clone(), cloning.restore_error.lock().clone()?))).collect()
@@ -122,7 +132,8 @@ impl Clones {
     pub(crate) fn restore(transfers: &Transfers, interrupted: Vec<IncomingReplica>) {
         for incoming in interrupted {
             let durable = DurableRanges::read(incoming.folder(), incoming.spec().size);
-            let reservation = transfers.store.space.restore_reservation(incoming.space_needed());
+            let Ok(target) = transfers.store.blobs.disk_of(&incoming) else { continue };
+            let reservation = target.space.restore_reservation(incoming.space_needed());
             transfers.clones.insert(CloneTask::new(transfers, incoming, reservation, &durable));
         }
     }
@@ -173,6 +184,9 @@ impl Clones {
         match cloning.run(transfers).await {
             Ok(blob) => {
                 transfers.clones.remove(cloning);
+                if let Some(described) = &cloning.spec().replica.description {
+                    overview::prepare_if_new(&blob, described.description.created_at);
+                }
                 let entry = blob.inventory_entry();
                 tracing::info!(size = entry.size, "clone completed");
                 let (size, blake3) = (entry.size, entry.blake3);
@@ -193,7 +207,7 @@ impl Clones {
             }
             Err(error @ (CloneError::NoSpace(_) | CloneError::Disk(_))) => {
                 if matches!(&error, CloneError::Disk(cause) if cause.kind() == io::ErrorKind::StorageFull) {
-                    transfers.store.space.mark_full();
+                    cloning.reservation.space().mark_full();
                 }
                 let guard = transfers.store.failure_guard(&id);
                 transfers.clones.remove(cloning);
@@ -235,7 +249,8 @@ impl Clones {
                     Ok((incoming, durable))
                 })
                 .await?;
-                let reservation = transfers.store.space.restore_reservation(incoming.space_needed());
+                let reservation =
+                    transfers.store.blobs.disk_of(&incoming)?.space.restore_reservation(incoming.space_needed());
                 return Ok(Some(transfers.clones.insert(CloneTask::new(transfers, incoming, reservation, &durable))));
             }
             blocking(move || existing.incoming.discard()).await?;
@@ -246,9 +261,9 @@ impl Clones {
         if Uploads::abort(transfers, &spec.replica.material, spec.replica.generation).await? {
             tracing::info!(material = %spec.replica.material, "replacing an upload with a clone");
         }
-        let reservation = transfers.store.space.try_reserve(spec.size)?;
-        let layout = transfers.store.layout.clone();
-        let incoming = blocking(move || IncomingReplica::create(&layout, spec)).await?;
+        let (target, reservation) = transfers.store.blobs.reserve(spec.size)?;
+
+        let incoming = blocking(move || IncomingReplica::create(&target.layout, spec)).await?;
         let none = DurableRanges::empty(incoming.spec().size);
         Ok(Some(transfers.clones.insert(CloneTask::new(transfers, incoming, reservation, &none))))
     }
@@ -299,7 +314,13 @@ impl CloneTask {
     ) -> Self {
         let arrived = durable.arrived();
         let manifest = incoming.spec().blake3.clone().map(|hash| incoming.manifest(hash));
-        let arriving = |manifest| transfers.store.blobs.arriving(manifest, incoming.folder(), Arc::clone(&arrived));
+        let arriving = |manifest| {
+            transfers.store.blobs.disk_of(&incoming).ok()?.blobs.arriving(
+                manifest,
+                incoming.folder(),
+                Arc::clone(&arrived),
+            )
+        };
         Self {
             written: AtomicU64::new(durable.bytes()),
             readable: manifest.and_then(arriving),

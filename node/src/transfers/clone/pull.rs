@@ -102,7 +102,10 @@ pub(super) async fn pull(transfers: &Arc<Transfers>, cloning: &Arc<CloneTask>) -
     results.into_iter().collect::<Result<(), _>>()?;
     checkpointed?;
     let (cloning, transfers, proof) = (Arc::clone(cloning), Arc::clone(transfers), pull.proof);
-    Ok(blocking(move || cloning.incoming.publish(&transfers.store.blobs, proof.spine())).await?)
+    Ok(blocking(move || {
+        cloning.incoming.publish(&transfers.store.blobs.disk_of(&cloning.incoming)?.blobs, proof.spine())
+    })
+    .await?)
 }
 
 impl Pull {
@@ -131,6 +134,8 @@ impl Pull {
 
     /// Fetches one range, trying the sources in turn.
     async fn fetch_from_any(&self, index: u64) -> Result<(), CloneError> {
+        let range = durable_ranges::range(self.cloning.spec().size, index);
+        self.transfers.store.clone_limit.pass(range.end - range.start).await;
         let sources = &self.cloning.sources;
         let mut last_error = "no usable source is left".to_owned();
         loop {

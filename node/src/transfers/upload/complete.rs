@@ -4,6 +4,7 @@
 
 use super::state::{Upload, WriterState};
 use crate::{
+    pixels::overview,
     replicas::reports::ReportOutcome,
     spawn_helpers::blocking,
     storage::{
@@ -12,7 +13,7 @@ use crate::{
     },
     transfers::{Transfers, upload_check::CheckVerdict},
 };
-use microtome_proto::{Code, Problem, internal::ReplicaReport};
+use microtome_proto::{Code, Problem, Timestamp, internal::ReplicaReport};
 use std::{io, sync::Arc, time::Duration};
 
 /// How long the response waits for the report. The replica is already durable, and reporting continues after the
@@ -51,8 +52,10 @@ impl Upload {
         blake3: String,
     ) -> Result<bool, Problem> {
         let (upload, owner) = (Arc::clone(self), Arc::clone(transfers));
-        let published = blocking(move || upload.incoming.publish(&owner.store.blobs, &spine)).await;
-        published.map_err(|error| disk::problem(&error))?;
+        let published =
+            blocking(move || upload.incoming.publish(&owner.store.blobs.disk_of(&upload.incoming)?.blobs, &spine))
+                .await;
+        overview::prepare_if_new(&published.map_err(|error| disk::problem(&error))?, Timestamp::now());
         self.report_published(transfers, state, blake3).await
     }
 

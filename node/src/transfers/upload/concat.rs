@@ -138,7 +138,7 @@ impl Upload {
                 *self.concat_failed_at.lock() = Some(Instant::now());
             }
             ConcatError::Disk(error) if error.kind() == io::ErrorKind::StorageFull => {
-                transfers.store.space.mark_full();
+                self.reservation.space().mark_full();
                 tracing::warn!(material = %id, "concatenation is waiting for free disk space");
                 *self.concat_failed_at.lock() = Some(Instant::now());
             }

@@ -170,7 +170,7 @@ mod tests {
         };
         let incoming = IncomingReplica::create(&layout, TransferSpec::upload(reserve)).unwrap();
         let folder = incoming.folder().to_owned();
-        let reservation = DiskSpace::new(layout.root().to_owned(), Some(0)).unwrap().try_reserve(100_000).unwrap();
+        let reservation = DiskSpace::new(layout.root().to_owned(), Some(0), &[]).unwrap().try_reserve(100_000).unwrap();
         let upload = Arc::new(Upload::new(incoming, reservation, Duration::ZERO));
         {
             let mut state = upload.state.lock().await;

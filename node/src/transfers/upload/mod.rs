@@ -37,6 +37,7 @@ use super::Transfers;
 use crate::{
     spawn_helpers::blocking,
     storage::{
+        blobs::ReplicaSpec,
         disk::{self, NoSpace},
         incoming::{IncomingReplica, TransferSpec},
     },
@@ -97,6 +98,15 @@ impl Uploads {
             }),
         };
         self.uploads.read().values().map(progress).collect()
+    }
+
+    pub(super) fn on_detached_disks(&self) -> Vec<ReplicaSpec> {
+        self.uploads
+            .read()
+            .values()
+            .filter(|upload| upload.incoming.layout().is_detached())
+            .map(|upload| upload.spec().replica.clone())
+            .collect()
     }
 
     /// Returns why an upload is waiting for its check, if one is.
@@ -169,13 +179,13 @@ impl Uploads {
         // Without a size, require enough space for one checkpoint.
         let is_deferred = reserve.size == SIZE_DEFERRED;
         let size = if is_deferred { CHECKPOINT_BYTES } else { reserve.size };
-        let reservation = transfers.store.space.try_reserve(size).map_err(|error| no_space(&error))?;
+        let (target, reservation) = transfers.store.blobs.reserve(size).map_err(|error| no_space(&error))?;
         if is_deferred {
             reservation.set_left(0);
         }
-        let layout = transfers.store.layout.clone();
+
         let material = reserve.material.clone();
-        let created = blocking(move || IncomingReplica::create(&layout, TransferSpec::upload(reserve))).await;
+        let created = blocking(move || IncomingReplica::create(&target.layout, TransferSpec::upload(reserve))).await;
         let created = created.map_err(|error| disk::problem(&error))?;
         let upload = Arc::new(Upload::new(created, reservation, Duration::ZERO));
         transfers.uploads.uploads.write().insert(material, Arc::clone(&upload));
@@ -189,7 +199,8 @@ impl Uploads {
     /// have all their data, and then runs the expiry and check retry loops.
     pub(crate) fn restore(transfers: &Arc<Transfers>, interrupted: Vec<IncomingReplica>) {
         for incoming in interrupted {
-            let reservation = transfers.store.space.restore_reservation(incoming.space_needed());
+            let Ok(target) = transfers.store.blobs.disk_of(&incoming) else { continue };
+            let reservation = target.space.restore_reservation(incoming.space_needed());
             let id = incoming.spec().replica.material.clone();
             let idle = incoming.idle_time();
             transfers.uploads.uploads.write().insert(id, Arc::new(Upload::new(incoming, reservation, idle)));

@@ -57,11 +57,13 @@ impl Upload {
             return None;
         };
         // The journal has a second copy.
-        let _space = transfers.store.space.try_reserve(self.size()).ok().filter(|_| *len as u64 == self.size())?;
-        self.incoming.publish_small(&transfers.store.blobs, memory.filled(*len)).unwrap_or_else(|error| {
-            let material = &self.spec().replica.material;
-            tracing::warn!(%material, %error, "cannot store an upload through the journal; storing it directly");
-            None
-        })
+        let _space = self.reservation.space().try_reserve(self.size()).ok().filter(|_| *len as u64 == self.size())?;
+        self.incoming
+            .publish_small(&transfers.store.blobs.disk_of(&self.incoming).ok()?.blobs, memory.filled(*len))
+            .unwrap_or_else(|error| {
+                let material = &self.spec().replica.material;
+                tracing::warn!(%material, %error, "cannot store an upload through the journal; storing it directly");
+                None
+            })
     }
 }

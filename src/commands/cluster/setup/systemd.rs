@@ -44,8 +44,9 @@ impl Services {
 
     /// Enables and starts this machine's units. Returns whether any of them was not running.
     pub(super) fn start(&self, config: &Path, machine: &Machine) -> anyhow::Result<bool> {
-        let folders = machine.coordinator.iter().map(|own| &*own.data_dir).chain([&*machine.node.data_dir]);
-        let folders: Vec<_> = folders.collect();
+        let of_node = machine.node.data_folders();
+        let mut folders: Vec<_> =
+            machine.coordinator.iter().map(|own| &own.data_dir).chain(&of_node).map(|folder| &**folder).collect();
         if let Some(user) = &self.user {
             run(Command::new("chgrp").arg(user).arg(config))?;
             let id = run(Command::new("id").args(["-u", user]))?;
@@ -53,10 +54,14 @@ impl Services {
                 run(Command::new("install").args(["-d", "-m", "700"]).arg(folder))?;
                 // Root may have restored a coordinator's files. A node's are many, and may be hard links to other
                 // users' files, so they change only if the whole folder is new or was copied here.
-                if **folder != machine.node.data_dir || fs::metadata(folder)?.uid().to_string() != id {
+                if of_node.iter().all(|own| own != folder) || fs::metadata(folder)?.uid().to_string() != id {
                     run(Command::new("chown").args(["-R", "-h", &format!("{user}:")]).arg(folder))?;
                 }
             }
+        }
+        if of_node.len() > 1 {
+            // systemd would stop the node with any one of its disks.
+            folders.truncate(folders.len() - of_node.len());
         }
         let (path, text) = (config.with_file_name(DROP_IN), drop_in(&folders, machine));
         if fs::read_to_string(&path).ok().as_ref() != Some(&text) {

@@ -24,6 +24,7 @@ use crate::core::{
 use microtome_proto::{
     CaseId, Generation, MaterialId, NodeId, SessionId, TeamId, Timestamp, UserId,
     account::TeamRole,
+    cluster::Bandwidth,
     material::{CheckResult, Condition, Origin, StorageOptions},
     node::Scheduling,
     run::{Output, Tails},
@@ -162,6 +163,9 @@ impl Model {
             39 if c % 64 == 0 => Command::RemoveNode { node, force: c % 128 == 0 },
             40 => Command::MoveReplica { material, from: node, node: self.nodes[pick(c, self.nodes.len())].clone() },
             41 if c % 5 == 0 => Command::MaintainNode { node, for_ms: (c % 2 == 0).then_some(5_000) },
+            41 if c % 7 == 0 => Command::SetBandwidth {
+                limits: Bandwidth { clones: (c % 2 == 0).then_some(Bandwidth::MIN), ..Bandwidth::default() },
+            },
             41 => Command::Rebalance { wanted: c % 2 == 0 },
             42..=43 => Command::CreateMaterial(NewUpload {
                 id: None,

@@ -1,0 +1,294 @@
+//! The replicas on all disks of a node. The cluster sees one node, which has at most one replica of a material.
+//!
+//! Each disk has its own journal and locks, so one that hangs holds up no other. Two disks have the same material only during a
+//! move, or when a failed disk returns. The higher generation counts then.
+
+use super::{
+    blobs::{Blob, DiskBlobs, OpenFiles, ReadTracker, RemoveOutcome, RepairContext},
+    disk::{DataLayout, DiskSpace, FolderLock, NoSpace, SpaceReservation},
+    incoming::IncomingReplica,
+};
+use microtome_proto::{
+    Generation, MaterialId, internal::InventoryEntry, placement::room_less_load, recovery::VersionedDescription,
+};
+use microtome_server::health::FolderCheck;
+use parking_lot::{Mutex, RwLock};
+use std::{
+    cmp::Reverse,
+    io,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, AtomicUsize, Ordering},
+    },
+    time::Duration,
+};
+
+/// A data folder in use.
+pub(crate) struct Disk {
+    pub(crate) layout: DataLayout,
+    pub(crate) space: Arc<DiskSpace>,
+    pub(crate) blobs: DiskBlobs,
+    pub(crate) check: Arc<FolderCheck>,
+    pub(super) is_draining: AtomicBool,
+    /// Exclusive while a replica changes over to another disk.
+    handover: RwLock<()>,
+    lock: Mutex<Option<FolderLock>>,
+}
+
+impl Disk {
+    pub(crate) fn is_draining(&self) -> bool {
+        self.is_draining.load(Ordering::Relaxed)
+    }
+
+    /// Lets another process have the folder.
+    pub(crate) fn unlock(&self) {
+        self.lock.lock().take();
+    }
+
+    fn rating(&self, size: u64) -> f64 {
+        // A disk that has lost its mount is given up only at its next check.
+        let (true, Ok(usage)) = (self.check.is_same_folder(), self.space.usage()) else { return f64::MIN };
+        let taken = self.space.reserve() as f64 + self.space.reserved_for_transfers() as f64 + size as f64;
+        room_less_load((usage.free as f64 - taken) / usage.total.max(1) as f64, self.space.reservations() as f64)
+    }
+}
+
+/// All complete replicas on this node. The methods that change one are those of [`DiskBlobs`].
+pub(crate) struct Blobs {
+    disks: RwLock<Vec<Arc<Disk>>>,
+    /// Makes equally good disks take turns.
+    turn: AtomicUsize,
+    reserve: Option<u64>,
+    open_files: Arc<OpenFiles>,
+    repair_context: RepairContext,
+}
+
+impl Blobs {
+    /// Keeps at most `open_max` replicas open, and `reserve` bytes of each disk free.
+    pub(crate) fn new(open_max: usize, reserve: Option<u64>, repair_context: RepairContext) -> Self {
+        Self {
+            disks: RwLock::default(),
+            turn: AtomicUsize::new(0),
+            reserve,
+            open_files: Arc::new(OpenFiles::new(open_max)),
+            repair_context,
+        }
+    }
+
+    /// Starts to use a folder. Returns its interrupted transfers too. Blocks.
+    pub(super) fn attach(
+        &self,
+        layout: DataLayout,
+        lock: FolderLock,
+        check: Arc<FolderCheck>,
+    ) -> io::Result<(Arc<Disk>, Vec<IncomingReplica>)> {
+        let others: Vec<_> = self.disks().iter().map(|disk| Arc::clone(&disk.space)).collect();
+        let space = DiskSpace::new(layout.root().to_owned(), self.reserve, &others)?;
+        let blobs = DiskBlobs::open(layout.clone(), Arc::clone(&self.open_files), self.repair_context.clone())?;
+        blobs.discard_copy();
+        let interrupted = IncomingReplica::load_interrupted(&layout, &blobs)?;
+        let disk = Arc::new(Disk {
+            layout,
+            space,
+            blobs,
+            check,
+            is_draining: AtomicBool::new(false),
+            handover: RwLock::default(),
+            lock: Mutex::new(Some(lock)),
+        });
+        self.disks.write().push(Arc::clone(&disk));
+        if let Err(error) = self.remove_duplicates() {
+            tracing::warn!(%error, "cannot delete a replica that another disk of the node has too");
+        }
+        Ok((disk, interrupted))
+    }
+
+    fn remove_duplicates(&self) -> io::Result<()> {
+        for disk in self.disks() {
+            // No move from this disk is half done.
+            let _no_move = disk.handover.read();
+            for blob in disk.blobs.matching(|_| true) {
+                let replica = &blob.manifest().replica;
+                if let Some((other, kept)) = self.find(&replica.material)
+                    && !Arc::ptr_eq(&other, &disk)
+                    && let Some(_no_move) = other.handover.try_read()
+                    && other.blobs.holds(&kept)
+                    && !kept.is_damaged()
+                {
+                    disk.blobs.remove(&replica.material, replica.generation, Some(&kept.manifest().blake3))?;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Forgets a disk's replicas, and leaves their files alone.
+    pub(super) fn detach(&self, disk: &Arc<Disk>) {
+        self.disks.write().retain(|other| !Arc::ptr_eq(other, disk));
+        disk.layout.mark_detached();
+        disk.unlock();
+        disk.blobs.matching(|_| true).iter().for_each(|blob| blob.close());
+    }
+
+    pub(crate) fn disks(&self) -> Vec<Arc<Disk>> {
+        self.disks.read().clone()
+    }
+
+    pub(crate) fn disk_of(&self, incoming: &IncomingReplica) -> io::Result<Arc<Disk>> {
+        let layout = incoming.layout();
+        let disk =
+            self.disks.read().iter().find(|disk| disk.layout.root() == layout.root() && !layout.is_detached()).cloned();
+        disk.ok_or_else(|| io::Error::other(format!("{} is no longer in use", layout.root().display())))
+    }
+
+    /// Reserves room on the best disk that has it.
+    pub(crate) fn reserve(&self, size: u64) -> Result<(Arc<Disk>, SpaceReservation), NoSpace> {
+        let mut disks: Vec<_> =
+            self.disks().into_iter().filter(|disk| !disk.is_draining()).map(|disk| (0.0, disk)).collect();
+        if let count @ 2.. = disks.len() {
+            disks.rotate_left(self.turn.fetch_add(1, Ordering::Relaxed) % count);
+            disks.iter_mut().for_each(|(rating, disk)| *rating = disk.rating(size));
+            disks.sort_by(|a, b| b.0.total_cmp(&a.0));
+        }
+        let mut refusal = None;
+        for (_, disk) in disks {
+            match disk.space.try_reserve(size) {
+                // Its drain may have begun, and found no reservation.
+                Ok(_) if disk.is_draining() => {}
+                Ok(room) => return Ok((disk, room)),
+                Err(error) => refusal = refusal.or(Some(error)),
+            }
+        }
+        Err(refusal.unwrap_or(NoSpace::NoDisk))
+    }
+
+    /// Moves a replica to the best other disk, unless it is deleted or replaced meanwhile. One move at a time. Blocks.
+    pub(crate) fn move_off(
+        &self,
+        from: &Disk,
+        blob: &Arc<Blob>,
+        pace: impl Fn(u64) -> io::Result<()>,
+    ) -> io::Result<()> {
+        let (to, room) = self.reserve(blob.len()).map_err(io::Error::other)?;
+        let moved = to.blobs.copy_from(blob, &room, pace).and_then(|()| {
+            let (_handover, replica) = (from.handover.write(), &blob.manifest().replica);
+            if from.blobs.holds(blob) && !std::ptr::eq(from, &raw const *to) && !to.layout.is_detached() {
+                to.blobs.publish_copy(blob)?;
+                // Waits for lookups that have passed the new disk, and must still find the old replica.
+                drop(self.disks.write());
+                from.blobs.remove(&replica.material, replica.generation, None)?;
+            }
+            Ok(())
+        });
+        to.blobs.discard_copy();
+        if from.blobs.holds(blob) { moved } else { Ok(()) }
+    }
+
+    fn find(&self, id: &MaterialId) -> Option<(Arc<Disk>, Arc<Blob>)> {
+        let disks = self.disks.read();
+        let found = disks.iter().filter_map(|disk| Some((disk, disk.blobs.get(id)?)));
+        found
+            .min_by_key(|(_, blob)| Reverse(blob.manifest().replica.generation))
+            .map(|(disk, blob)| (Arc::clone(disk), blob))
+    }
+
+    pub(crate) fn get(&self, id: &MaterialId) -> Option<Arc<Blob>> {
+        self.find(id).map(|(_, blob)| blob)
+    }
+
+    /// Whether `blob` is still the current replica of its material.
+    pub(crate) fn holds(&self, blob: &Arc<Blob>) -> bool {
+        self.disks.read().iter().any(|disk| disk.blobs.holds(blob))
+    }
+
+    /// Sorted by material id.
+    fn matching(&self, filter: impl Fn(&Blob) -> bool) -> Vec<Arc<Blob>> {
+        fn key(blob: &Blob) -> (&MaterialId, Reverse<Generation>) {
+            (&blob.manifest().replica.material, Reverse(blob.manifest().replica.generation))
+        }
+        let mut all: Vec<_> = self.disks.read().iter().flat_map(|disk| disk.blobs.matching(&filter)).collect();
+        all.sort_unstable_by(|a, b| key(a).cmp(&key(b)));
+        all.dedup_by(|a, b| key(a).0 == key(b).0);
+        all
+    }
+
+    /// Lists all replicas, sorted by material id.
+    pub(crate) fn inventory(&self) -> Vec<InventoryEntry> {
+        self.matching(|_| true).iter().map(|blob| blob.inventory_entry()).collect()
+    }
+
+    /// Returns the sorted material ids of all replicas.
+    pub(crate) fn ids(&self) -> Vec<MaterialId> {
+        self.matching(|_| true).iter().map(|blob| blob.manifest().replica.material.clone()).collect()
+    }
+
+    /// Lists replicas with known damage.
+    pub(crate) fn damaged(&self) -> Vec<Arc<Blob>> {
+        self.matching(Blob::is_damaged)
+    }
+
+    /// Lists upload parts.
+    pub(crate) fn parts(&self) -> Vec<Arc<Blob>> {
+        self.matching(|blob| blob.manifest().replica.is_partial())
+    }
+
+    /// Returns the number of replicas and their total size in bytes.
+    pub(crate) fn totals(&self) -> (u64, u64) {
+        self.disks().iter().map(|disk| disk.blobs.totals()).fold((0, 0), |sum, one| (sum.0 + one.0, sum.1 + one.1))
+    }
+
+    /// Runs `change` on the replica's disk, where it stays meanwhile. Returns `None` if there is no replica.
+    fn change<T>(&self, id: &MaterialId, change: impl FnOnce(&DiskBlobs) -> io::Result<T>) -> io::Result<Option<T>> {
+        while let Some((disk, blob)) = self.find(id) {
+            let _no_move = disk.handover.read();
+            if disk.blobs.holds(&blob) {
+                return change(&disk.blobs).map(Some);
+            }
+        }
+        Ok(None)
+    }
+
+    pub(crate) fn adopt(&self, id: &MaterialId, generation: Generation) -> io::Result<Arc<Blob>> {
+        Ok(self.change(id, |disk| disk.adopt(id, generation))?.ok_or(io::ErrorKind::NotFound)?)
+    }
+
+    pub(crate) fn set_description(&self, id: &MaterialId, description: VersionedDescription) -> io::Result<()> {
+        self.change(id, |disk| disk.set_description(id, description)).map(drop)
+    }
+
+    pub(crate) fn remove(
+        &self,
+        id: &MaterialId,
+        generation: Generation,
+        blake3: Option<&str>,
+    ) -> io::Result<RemoveOutcome> {
+        let mut outcome = RemoveOutcome::Absent;
+        while outcome != RemoveOutcome::Newer
+            && let Some(next) = self.change(id, |disk| disk.remove(id, generation, blake3))?
+        {
+            outcome = next;
+        }
+        Ok(outcome)
+    }
+
+    pub(crate) fn quarantine(&self, blob: &Arc<Blob>, reason: &str) -> io::Result<bool> {
+        Ok(self.change(&blob.manifest().replica.material, |disk| disk.quarantine(blob, reason))? == Some(true))
+    }
+
+    pub(crate) fn rename_misnamed(&self, id: &MaterialId, blake3: &str) -> io::Result<Option<MaterialId>> {
+        Ok(self.change(id, |disk| disk.rename_misnamed(id, blake3))?.flatten())
+    }
+
+    /// Closes replicas opened more than `age` ago, so that later reads verify them again.
+    pub(crate) fn close_opened_before(&self, age: Duration) {
+        self.open_files.close_opened_before(age);
+    }
+
+    pub(crate) fn reads(&self) -> &ReadTracker {
+        &self.open_files.reads
+    }
+
+    pub(crate) fn repair_context(&self) -> &RepairContext {
+        &self.repair_context
+    }
+}

@@ -1,0 +1,24 @@
+// Gets the next slide of the case ready while the open one is read.
+
+import type { OpenMaterial } from "../live/open_material.ts";
+import type { LibraryDeps } from "./deps.ts";
+import { inNaturalOrder } from "./slide_names.ts";
+
+/** By then the open slide is sharp. */
+const AFTER_MS = 1_500;
+
+export function prepareNextSlide({ store, openCase }: LibraryDeps, open: OpenMaterial): void {
+  let timer: ReturnType<typeof setTimeout> | undefined;
+  let nextId: string | undefined;
+  const follow = (): void => {
+    const slides = inNaturalOrder(openCase.slides.materials).map(({ material }) => material);
+    const at = slides.findIndex(({ id }) => id === store.state.slide?.id);
+    const next = at < 0 ? undefined : slides.slice(at + 1).find(({ content }) => content?.kind === "slide");
+    if (next?.id === nextId) return;
+    nextId = next?.id;
+    clearTimeout(timer);
+    if (next) timer = setTimeout(() => open.prepare(next), AFTER_MS);
+  };
+  store.watch(["slide"], follow);
+  openCase.slides.watch(follow);
+}
