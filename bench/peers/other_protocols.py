@@ -3,18 +3,15 @@
     other_protocols.py MICROTOME SLIDE [ROUNDS]
 
 SLIDE must have JPEG tiles and at least 30,000 pixels a side. Starts one coordinator, one node and Garage in a temporary
-folder. Needs garage, curl, perf and boto3.
+folder. Needs garage, curl and boto3.
 """
 
 import contextlib
 import http.client
 import json
 import os
-import signal
-import subprocess
 import sys
 import tempfile
-import time
 from pathlib import Path
 from typing import Any
 
@@ -22,7 +19,6 @@ from local_servers import compare, free_port, garage, run, s3_client, server
 
 TILES = 5000
 CHUNKS = 500
-ZLIB_CRATES = ("zlib_rs", "miniz_oxide", "flate2", "adler")
 OBJECT_BYTES = 1 << 30
 
 
@@ -47,15 +43,6 @@ def compare_pixels(port: int, pids: list[int], material: str, link: str, name: s
         fetch(port, paths)
         return (cpu_s(pids) - start) * 1000 / len(paths)
 
-    def cpu_ms_without_zlib(paths: list[str]) -> float:
-        perf = subprocess.Popen(["perf", "record", "--quiet", "--output", "perf.data", "--freq", "5000", "--pid", ",".join(map(str, pids))])
-        time.sleep(1)
-        total = cpu_ms(paths)
-        perf.send_signal(signal.SIGINT)
-        perf.wait()
-        symbols = run("perf", "script", "--fields", "ip,sym").splitlines()
-        return total * sum(not any(name in symbol for name in ZLIB_CRATES) for symbol in symbols) / len(symbols)
-
     level = json.loads(fetch(port, [f"/v1/materials/{material}/slide"]))["levels"][0]
     coordinator = port_of(link)
     root = link[link.index("/t/") : -len("/files/")]
@@ -74,12 +61,6 @@ def compare_pixels(port: int, pids: list[int], material: str, link: str, name: s
     ]
     fetch(port, [path for number in range(2 * rounds) for path in regions(number, "raw")])
     compare("Zarr chunk : raw region, CPU ms", lambda number: cpu_ms(chunks(number)), lambda number: cpu_ms(regions(number, "raw")), rounds)
-    compare(
-        "the same without zlib",
-        lambda number: cpu_ms_without_zlib(chunks(rounds + number)),
-        lambda number: cpu_ms_without_zlib(regions(rounds + number, "raw")),
-        rounds,
-    )
 
 
 def port_of(url: str) -> int:

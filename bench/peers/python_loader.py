@@ -1,4 +1,4 @@
-"""Tiles per second through PyTorch's DataLoader, from a cluster and with openslide-python from the local file.
+"""Tiles per second through PyTorch's DataLoader, from a cluster and with openslide-python and FastSlide from the local file.
 
     python_loader.py MATERIAL SLIDE [ROUNDS]
 
@@ -6,7 +6,7 @@ MATERIAL is the id of the file SLIDE, which has JPEG tiles of 256 pixels, in the
 work counts, and read SLIDE and its replicas once before, so that all are in the page cache. Each reader gets the same
 256-pixel tiles, with one worker for each core, after an untimed pass over other tiles.
 
-Needs torch, openslide-python, openslide-bin and the package in client/python.
+Needs torch, fastslide, openslide-python, openslide-bin and the package in client/python.
 """
 
 import os
@@ -15,7 +15,9 @@ import statistics
 import sys
 import time
 import urllib.request
+from typing import Any
 
+import fastslide
 import microtome
 import numpy as np
 import openslide
@@ -24,6 +26,8 @@ from PIL import Image
 from torch.utils.data import DataLoader
 
 SIDE, BATCH, TILES = 256, 32, 2048
+# FastSlide's own threads only compete with the other workers.
+os.environ["NUM_THREADS"] = "1"
 
 Corners = list[tuple[int, int]]
 
@@ -33,7 +37,7 @@ class LocalTiles:
 
     def __init__(self, path: str, corners: Corners, level: int, factor: float) -> None:
         self.path, self.corners, self.level, self.factor = path, corners, level, factor
-        self.slide: openslide.OpenSlide | None = None
+        self.slide: Any = None
 
     def __len__(self) -> int:
         return len(self.corners)
@@ -41,12 +45,27 @@ class LocalTiles:
     def __getitem__(self, index: int) -> np.ndarray:
         self.slide = self.slide or openslide.OpenSlide(self.path)
         side = round(SIDE * self.factor)
-        image = self.slide.read_region(self.corners[index], self.level, (side, side)).convert("RGB")
-        if self.factor % 1:
-            image = image.resize((SIDE, SIDE), Image.Resampling.BILINEAR)
-        elif self.factor > 1:
-            image = image.reduce(int(self.factor))
-        return np.array(image)
+        return scaled(self.slide.read_region(self.corners[index], self.level, (side, side)).convert("RGB"), self.factor)
+
+
+class FastSlideTiles(LocalTiles):
+    """Its cache costs time for scattered tiles. It takes whole pixels of a level, so it never interpolates as the others must."""
+
+    cache: int | None = None
+
+    def __getitem__(self, index: int) -> np.ndarray:
+        self.slide = self.slide or fastslide.FastSlide.from_file_path(self.path, cache=self.cache)
+        side, corner = round(SIDE * self.factor), self.slide.convert_level0_to_level_native(*self.corners[index], self.level)
+        pixels = self.slide.read_region(corner, self.level, (side, side)).numpy()
+        return pixels if self.factor == 1 else scaled(Image.fromarray(pixels), self.factor)
+
+
+def scaled(image: Image.Image, factor: float) -> np.ndarray:
+    if factor % 1:
+        image = image.resize((SIDE, SIDE), Image.Resampling.BILINEAR)
+    elif factor > 1:
+        image = image.reduce(int(factor))
+    return np.array(image)
 
 
 class TilesInMemory:
@@ -102,9 +121,9 @@ def main(material: str, path: str, rounds: int) -> None:
     if not slide.mpp or slide.level_count < 2:
         sys.exit("the slide must state its resolution and have two levels")
     cases = [(0, 1, "grid, shuffled"), (0, 1, "grid, in order"), (0, 1, "at random")]
-    cases += [(1, 1, "grid, shuffled"), (1, 1, "at random"), (0, 2, "grid, shuffled"), (0, 1.5, "grid, shuffled")]
+    cases += [(1, 1, "grid, shuffled"), (1, 1, "at random"), (0, 2, "grid, shuffled"), (0, 2, "at random"), (0, 1.5, "grid, shuffled")]
     print(
-        "| µm per pixel | level | tiles | local, tiles/s | ratio | ratio, decoded by nodes | limit |\n" + "|---" * 7 + "|"
+        "| µm per pixel | level | tiles | local, tiles/s | FastSlide | Microtome | decoded by nodes | limit |\n" + "|---" * 8 + "|"
     )
     for level, factor, pattern in cases:
         downsample = slide.level_downsamples[level] * factor
@@ -112,7 +131,9 @@ def main(material: str, path: str, rounds: int) -> None:
         for _ in range(rounds):
             corners = choose_corners(slide, pattern, round(SIDE * downsample), generator)
             local, expected = rate(LocalTiles(path, corners, level, factor))
-            results.append([local])
+            fast = FastSlideTiles(path, corners, level, factor)
+            fast.cache = 32 << 20 if pattern == "grid, in order" else None
+            results.append([local, rate(fast)[0] / local])
             for remote in slides:
                 tiles, checksum = rate(microtome.TileDataset([(remote, *corner) for corner in corners], SIDE, mpp=mpp))
                 if checksum != expected:
