@@ -2,7 +2,7 @@
 
     python_loader.py MATERIAL SLIDE [ROUNDS]
 
-MATERIAL is the id of the file SLIDE, which has JPEG tiles of 256 pixels, in the cluster of MICROTOME_SERVER. Run the cluster on the same cores, so that its
+MATERIAL is the id of the file SLIDE, which has JPEG tiles of up to 256 pixels, in the cluster of MICROTOME_SERVER. Run the cluster on the same cores, so that its
 work counts, and read SLIDE and its replicas once before, so that all are in the page cache. Each reader gets the same
 256-pixel tiles, with one worker for each core, after an untimed pass over other tiles.
 

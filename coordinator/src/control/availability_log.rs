@@ -77,7 +77,9 @@ fn log_change(
                 (None, Some(at)) => format!("repair of the others starts at {at}"),
                 (None, None) => "all of its replicas are being recreated elsewhere".to_owned(),
             };
-            tracing::warn!("node {id} ({name}) is down: {single} materials have a single replica left; {next}");
+            tracing::warn!(
+                "node {id} ({name}) is down: {single} materials are known to have a single replica left; {next}"
+            );
         }
         // First heartbeat after an election. The node was not actually offline.
         (Availability::Up, None) if before.availability == Availability::Unreachable => {}
