@@ -53,8 +53,17 @@ pub(crate) fn show_case(id: impl Display) -> Call { Call::new(Method::GET, forma
 /// Changes a case.
 pub(crate) fn update_case(id: impl Display, body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::PATCH, format!("/v1/cases/{id}", id = segment(id))).json(body) }
 
+/// Sets a case's assignee or priority.
+pub(crate) fn assign_case(id: impl Display, body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::PATCH, format!("/v1/cases/{id}/assignment", id = segment(id))).json(body) }
+
 /// Lists the materials of a case.
 pub(crate) fn list_materials_of_case(id: impl Display) -> Call { Call::new(Method::GET, format!("/v1/cases/{id}/materials", id = segment(id))) }
+
+/// Lists the notes on a case.
+pub(crate) fn list_case_notes(id: impl Display) -> Call { Call::new(Method::GET, format!("/v1/cases/{id}/notes", id = segment(id))) }
+
+/// Adds a note to a case.
+pub(crate) fn add_case_note(id: impl Display, body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::POST, format!("/v1/cases/{id}/notes", id = segment(id))).json(body) }
 
 /// Sets a case's state, or marks it as read.
 pub(crate) fn set_case_status(id: impl Display, body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::PATCH, format!("/v1/cases/{id}/status", id = segment(id))).json(body) }

@@ -46,6 +46,7 @@ mod transport;
 mod upload;
 mod upload_journal;
 mod upload_source;
+mod worklist;
 
 pub use bandwidth_limit::BandwidthLimit;
 pub use client::{Client, TokenSource};

@@ -9,6 +9,7 @@ use crate::core::{
     runs::records::Runs,
     spaces::records::FilesByKey,
     state::reader::{StateChange, Table, decode_record},
+    worklist::records::{Notes, Topic},
 };
 use microtome_proto::{BatchId, CaseId, MaterialId, NodeId, RunId};
 use tokio::sync::broadcast;
@@ -25,6 +26,7 @@ pub(crate) enum ChangedObject {
     Node(NodeId),
     Case(CaseId),
     Annotations(MaterialId),
+    Notes(Topic),
 }
 
 /// Broadcasts changes. Clones share the same listeners.
@@ -70,6 +72,7 @@ fn changed(key: &[u8], record: Option<&[u8]>) -> Option<ChangedObject> {
         Materials::TAG => Materials::decode(rest).map(ChangedObject::Material),
         Nodes::TAG => Nodes::decode(rest).map(ChangedObject::Node),
         Cases::TAG => Cases::decode(rest).map(ChangedObject::Case),
+        Notes::TAG => Notes::decode(rest).map(|(topic, _)| ChangedObject::Notes(topic)),
         AnnotationTotals::TAG => AnnotationTotals::decode(rest).map(ChangedObject::Annotations),
         // The team may no longer read a material that has left its case.
         MaterialsByCase::TAG if record.is_none() => {

@@ -28,6 +28,7 @@ pub mod material;
 pub mod media_type;
 pub mod node;
 pub mod node_operation;
+pub mod note;
 pub mod page;
 pub mod pipeline;
 pub mod placement;
@@ -49,7 +50,9 @@ pub mod text;
 pub mod time;
 pub mod tls;
 pub mod token;
+pub mod trend;
 pub mod tus;
+pub mod worklist;
 
 #[expect(deprecated)]
 pub use compat::operation;

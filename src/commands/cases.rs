@@ -12,7 +12,11 @@ use crate::{
 use clap::{Args, Subcommand};
 use comfy_table::Cell;
 use microtome_client::fetch_all_pages;
-use microtome_proto::account::{Case, CaseState, CreateCase, PatchCase, PatchCaseStatus};
+use microtome_proto::{
+    account::{Case, CaseState, CreateCase, PatchCase, PatchCaseStatus},
+    note::CreateNote,
+    worklist::{CasePriority, PatchAssignment},
+};
 use std::time::Duration;
 
 /// Lists, creates, updates and deletes cases.
@@ -61,6 +65,32 @@ pub(crate) enum CasesCommand {
         /// Mark it as not read by you
         #[arg(long, group = "status", conflicts_with = "read")]
         unread: bool,
+    },
+    /// Set who is to read a case, and how soon
+    #[command(group = clap::ArgGroup::new("assignment").required(true).multiple(true))]
+    Assign {
+        /// Case name or ID
+        case: String,
+        /// Name or ID of a member of its team
+        #[arg(group = "assignment")]
+        user: Option<String>,
+        /// Remove the assignee
+        #[arg(long, group = "assignment", conflicts_with = "user")]
+        nobody: bool,
+        /// New priority: routine or urgent
+        #[arg(long, group = "assignment", value_parser = find::parse_variant::<CasePriority>)]
+        priority: Option<CasePriority>,
+    },
+    /// List the notes on a case, or add one
+    Notes {
+        /// Case name or ID
+        case: String,
+        /// Add this note
+        #[arg(long, value_name = "TEXT")]
+        add: Option<String>,
+        /// Give this user a notice of it
+        #[arg(long, value_name = "USER", requires = "add")]
+        to: Option<String>,
     },
     /// Delete a case and all its materials
     Rm {
@@ -121,6 +151,14 @@ pub(crate) async fn run(context: &Context, command: CasesCommand) -> anyhow::Res
                 .await?;
             context.terminal.done(&format!("marked {case}"))
         }
+        CasesCommand::Assign { case, user, nobody, priority } => {
+            let patch = PatchAssignment { assignee: (nobody || user.is_some()).then_some(user), priority };
+            client.assign_case(&names::case(context, &case).await?, &patch).await?;
+            context.terminal.done(&format!("changed {case}"))
+        }
+        CasesCommand::Notes { case, add, to } => {
+            notes(context, &case, add.map(|text| CreateNote { text, to, annotation: None })).await
+        }
         CasesCommand::Rm { case } => {
             client.delete_case(&names::case(context, &case).await?).await?;
             context.terminal.done(&format!("deleted {case}; its materials are being removed"))
@@ -138,6 +176,21 @@ async fn list(context: &Context, team: Option<String>) -> anyhow::Result<()> {
         vec![Cell::new(&case.id), Cell::new(&case.team), Cell::new(&case.name), Cell::new(time(case.created_at))]
     });
     context.terminal.table(&["ID", "TEAM", "NAME", "SINCE"], rows.collect(), &[])
+}
+
+async fn notes(context: &Context, case: &str, new: Option<CreateNote>) -> anyhow::Result<()> {
+    let case = names::case(context, case).await?;
+    if let Some(note) = new {
+        context.client.add_case_note(&case, &note).await?;
+    }
+    let notes = context.client.case_notes(&case).await?;
+    if context.terminal.json {
+        return context.terminal.document(&notes);
+    }
+    let rows = notes.iter().map(|note| {
+        vec![Cell::new(time(note.at)), Cell::new(&note.signature), Cell::new(note.text.replace(char::is_control, " "))]
+    });
+    context.terminal.table(&["TIME", "BY", "NOTE"], rows.collect(), &[])
 }
 
 fn print_case(context: &Context, case: &Case) -> anyhow::Result<()> {

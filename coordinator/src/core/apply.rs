@@ -27,6 +27,7 @@ use super::{
         transaction::StateTransaction,
     },
 };
+use crate::core::worklist;
 use microtome_proto::Timestamp;
 
 /// Applies a proposal. Returns the changes in key order, to be written atomically, and the outcome for the proposer.
@@ -112,6 +113,7 @@ fn dispatch(txn: &mut StateTransaction<'_>, at: Timestamp, command: &Command) ->
         Command::Audit(command) => audit::apply::apply(txn, at, command),
         Command::RecordBackupCheck { check } => last_backup::record_check(txn, at, check),
         Command::Archive(command) => archive::apply::apply(txn, at, command),
+        Command::Worklist(command) => worklist::apply::apply(txn, at, command),
         Command::Alert(command) => alerts::apply::apply(txn, at, command),
         Command::Site(command) => second_sites::apply::apply(txn, at, command),
         Command::Once { request, command } => {

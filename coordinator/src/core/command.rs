@@ -22,6 +22,7 @@ use super::{
     spaces::commands::SpaceCommand,
     state::tables::is_default,
 };
+use crate::core::worklist::commands::WorklistCommand;
 use microtome_proto::{
     CaseId, ClusterId, Generation, MaterialId, NodeId, RunId, Timestamp,
     account::PatchCaseStatus,
@@ -179,6 +180,7 @@ pub enum Command {
         reader: String,
         patch: PatchCaseStatus,
     },
+    Worklist(WorklistCommand),
     /// Creates, replaces and deletes annotations.
     Annotate(AnnotationEdits),
     /// Removes up to `records` annotations of a deleted material.

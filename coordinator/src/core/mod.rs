@@ -53,6 +53,7 @@ pub mod shares;
 pub mod spaces;
 pub mod state;
 pub mod view_context;
+pub mod worklist;
 
 #[cfg(test)]
 mod tests;

@@ -10,6 +10,7 @@ use crate::{
         materials::records::Materials,
         runs::records::Runs,
         state::reader::TableReader as _,
+        worklist::views::name_if_allowed,
     },
     raft::Leader,
 };
@@ -147,6 +148,10 @@ impl EventListener {
                 let Some(record) = app.read_state(|view| view.get_record::<Materials>(&id))? else { return Ok(None) };
                 let can_read = app.may(caller, Action::ReadAnnotations, Resource::Material(&id, &record))?;
                 return Ok(can_read.then(|| with_id("annotations", &id)));
+            }
+            ChangedObject::Notes(topic) => {
+                let allowed = app.read_state(|view| name_if_allowed(view, caller, Action::Annotate, &topic))?;
+                return Ok(allowed.map(|_| with_id("notes", &topic.id())));
             }
             ChangedObject::Run(id) => {
                 // For a shard, report the split run, whose progress depends on it.

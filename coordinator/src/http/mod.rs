@@ -40,6 +40,7 @@ mod tes;
 mod uploads;
 mod users;
 mod validate;
+mod worklist;
 
 pub(crate) use router::router;
 pub(crate) use search::prepare_search_index;

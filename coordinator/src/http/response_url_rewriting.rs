@@ -6,7 +6,8 @@ use microtome_proto::{
     material::Material,
     node::{Candidate, Node},
     page::Page,
-    search::{FoundCase, FoundMaterial, SearchPage},
+    search::{FoundMaterial, SearchPage},
+    worklist::{MaterialsWithProgress, WorklistCase},
 };
 use microtome_server::ClientAddresses;
 use std::borrow::Cow;
@@ -85,8 +86,14 @@ impl HasAddresses for FoundMaterial {
     }
 }
 
-impl HasAddresses for FoundCase {
+impl HasAddresses for WorklistCase {
     fn addresses(&mut self) -> Vec<&mut String> {
-        self.slides.addresses()
+        self.found.slides.addresses()
+    }
+}
+
+impl HasAddresses for MaterialsWithProgress {
+    fn addresses(&mut self) -> Vec<&mut String> {
+        self.page.addresses()
     }
 }

@@ -95,7 +95,7 @@ pub struct PatchCaseStatus {
     /// The new state, for the whole team.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub state: Option<CaseState>,
-    /// Whether the caller has read the case. A new file makes it unread again.
+    /// Whether the caller has read the case. Closing implies it. A new file makes it unread again.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub read: Option<bool>,
 }

@@ -10,7 +10,8 @@ use microtome_proto::{
     Timestamp,
     account::CaseState,
     material::{Content, MaterialState},
-    search::{CaseSearch, FoundCase, FoundMaterial, MaterialKind, MaterialOrder, MaterialSearch, SearchPage},
+    search::{CaseSearch, FoundMaterial, MaterialKind, MaterialOrder, MaterialSearch, SearchPage},
+    worklist::{CaseOrder, CasePriority, WorklistCase, WorklistQuery},
 };
 use serde::{Serialize, de::DeserializeOwned};
 
@@ -45,6 +46,15 @@ pub(crate) struct FindCasesArgs {
     /// Only cases that you have not marked as read
     #[arg(long)]
     unread: bool,
+    /// Only the cases of this user
+    #[arg(long, value_name = "USER")]
+    assignee: Option<String>,
+    /// Only cases of this priority: routine or urgent
+    #[arg(long, value_parser = parse_variant::<CasePriority>)]
+    priority: Option<CasePriority>,
+    /// Order: activity, priority, oldest or name
+    #[arg(long, value_parser = parse_variant::<CaseOrder>)]
+    sort: Option<CaseOrder>,
     /// Maximum number of results, up to 1000
     #[arg(long, default_value_t = 100)]
     limit: u32,
@@ -92,7 +102,7 @@ pub(crate) async fn materials(context: &Context, options: FindArgs) -> anyhow::R
 }
 
 pub(crate) async fn cases(context: &Context, options: FindCasesArgs) -> anyhow::Result<()> {
-    let FindCasesArgs { words, state, unread, limit } = options;
+    let FindCasesArgs { words, state, unread, assignee, priority, sort, limit } = options;
     let search = CaseSearch {
         q: Some(words.join(" ")),
         state,
@@ -100,7 +110,7 @@ pub(crate) async fn cases(context: &Context, options: FindCasesArgs) -> anyhow::
         limit: Some(limit),
         ..CaseSearch::default()
     };
-    let row = |found: &FoundCase| {
+    let row = |WorklistCase { found, assignee, priority, .. }: &WorklistCase| {
         vec![
             Cell::new(&found.case.id),
             Cell::new(&found.case.name),
@@ -108,12 +118,17 @@ pub(crate) async fn cases(context: &Context, options: FindCasesArgs) -> anyhow::
             Cell::new(found.slide_count),
             Cell::new(time(found.active_at)),
             Cell::new(if found.read { "yes" } else { "no" }),
+            Cell::new(name_of(priority)),
+            Cell::new(assignee.as_ref().map_or("-", |user| &user.name)),
         ]
     };
     print(
         context,
-        &context.client.search_cases(&search).await?,
-        &["ID", "NAME", "STATE", "SLIDES", "LATEST", "READ"],
+        &context
+            .client
+            .worklist(&search, &WorklistQuery { assignee, priority, sort, ..WorklistQuery::default() })
+            .await?,
+        &["ID", "NAME", "STATE", "SLIDES", "LATEST", "READ", "PRIORITY", "ASSIGNEE"],
         row,
     )
 }

@@ -167,13 +167,15 @@ async fn people_work_on_the_second_site_and_their_work_returns() {
     let (main_url, to) = (main.coordinators[0].url.clone(), &annex.coordinators[0].url);
     let forwards = format!("replicate --team {team} --to {to} --to-team {annex_team} --delete");
     let in_case = |name: &str, case| CreateMaterial { case, space: None, ..new_file(name, None) };
-    let new_case = body(json!({ "team": team, "name": "B-1" }));
-    let (first, namesake) =
-        (main.client.create_case(&new_case).await.unwrap(), main.client.create_case(&new_case).await.unwrap());
-    let slide = put(&main, in_case("he.svs", Some(namesake.id.clone())), b"slide").await;
+    let new_case = |name| body(json!({ "team": team, "name": name }));
+    let (first, second) = (
+        main.client.create_case(&new_case("B-1")).await.unwrap(),
+        main.client.create_case(&new_case("B-0")).await.unwrap(),
+    );
+    let slide = put(&main, in_case("he.svs", Some(second.id.clone())), b"slide").await;
     put(&main, new_file("report", Some("report")), b"draft").await;
     exits(&main, 0, &forwards);
-    main.client.patch_case(&namesake.id, &body(json!({ "name": "B-2" }))).await.unwrap();
+    main.client.patch_case(&second.id, &body(json!({ "name": "B-2" }))).await.unwrap();
     main.client.set_case_status(&first.id, &body(json!({ "state": "in_progress" }))).await.unwrap();
     exits(&main, 0, &format!("mv {} --case {}", slide.id, first.id));
     exits(&main, 0, &format!("hold {} --legal claim", slide.id));

@@ -17,10 +17,11 @@ const USED = `
   CreateCase FoundCase FoundMaterial MoveMaterial PatchCase PatchCaseStatus PatchMaterial
   AnnotationPage AnnotationVersion ChangedAnnotations ImportReport FoundCasePage FoundMaterialPage
   Alerts PatchHold CreateShare CreatedShare Grant ResultCounts Provenance
+  Colleague CreateNote NoteNotice PatchAssignment Trends
 `.trim().split(/\s+/);
 
 /** Requests in which `null` clears a value. */
-const NULLABLE = ["MoveMaterial", "PatchCase", "PatchHold", "PatchMaterial", "PatchMe", "PatchSpace", "PatchUser"];
+const NULLABLE = ["MoveMaterial", "PatchAssignment", "PatchCase", "PatchHold", "PatchMaterial", "PatchMe", "PatchSpace", "PatchUser"];
 
 /** Starts a temporary coordinator and returns what `GENERATED_FILE` should contain. */
 export async function generate(): Promise<string> {

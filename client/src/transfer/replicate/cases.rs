@@ -9,9 +9,9 @@ use super::{
 };
 use crate::{ClientError, fetch_all_pages, transfer::Context};
 use microtome_proto::{
-    CaseId, ClusterId, TeamId,
+    CaseId, ClusterId, Code, TeamId,
     account::{Case, CaseState, CreateCase, PatchCase, PatchCaseStatus},
-    limits::DESCRIPTION_LEN_MAX,
+    limits::{DESCRIPTION_LEN_MAX, NAME_LEN_MAX},
     page::Page,
     search::CaseSearch,
     site::REPLICATED_FROM,
@@ -50,6 +50,11 @@ pub(super) async fn list_team(context: &Context, team: &TeamId) -> Result<Listin
         listing.cases.push(ListedCase { state: states.get(&case.id).copied(), case });
     }
     Ok(listing)
+}
+
+/// The name of a copy if another case of the target has its number.
+fn distinct_name(Case { name, id, .. }: &Case) -> String {
+    format!("{} ({id})", name.chars().take(NAME_LEN_MAX / 5).collect::<String>())
 }
 
 fn marker(cluster: &ClusterId, case: &Case) -> String {
@@ -104,7 +109,12 @@ impl Replication<'_> {
                     expires_in_s: None,
                     idle_expires_in_s: None,
                 };
-                let case = client.create_case(&new).await?;
+                let case = match client.create_case(&new).await {
+                    Err(error) if error.code() == Some(Code::Conflict) => {
+                        client.create_case(&CreateCase { name: distinct_name(case), ..new }).await?
+                    }
+                    created => created?,
+                };
                 if state.unwrap_or_default() != CaseState::default() {
                     client.set_case_status(&case.id, &status).await?;
                 }
@@ -113,8 +123,10 @@ impl Replication<'_> {
             };
             let (marker, _) = split_description(&copy.case);
             let description = description(case, marker);
-            let differs = (&case.name, &description, state.or(copy.state))
-                != (&copy.case.name, &copy.case.description, copy.state);
+            let name =
+                Some(distinct_name(case)).filter(|name| *name == copy.case.name).unwrap_or_else(|| case.name.clone());
+            let differs =
+                (&name, &description, state.or(copy.state)) != (&copy.case.name, &copy.case.description, copy.state);
             if !differs || (marker != Some(&own_marker) && !self.options.overwrite) {
                 continue;
             }
@@ -123,9 +135,13 @@ impl Replication<'_> {
                 withheld += 1;
                 continue;
             }
-            let patch =
-                PatchCase { name: Some(case.name.clone()), description: Some(description), ..PatchCase::default() };
-            client.patch_case(&copy.case.id, &patch).await?;
+            let patch = PatchCase { name: Some(name), description: Some(description), ..PatchCase::default() };
+            match client.patch_case(&copy.case.id, &patch).await {
+                Err(error) if error.code() == Some(Code::Conflict) => {
+                    client.patch_case(&copy.case.id, &PatchCase { name: Some(distinct_name(case)), ..patch }).await?
+                }
+                changed => changed?,
+            };
             client.set_case_status(&copy.case.id, &status).await?;
         }
         listings.target.cases.extend(created);

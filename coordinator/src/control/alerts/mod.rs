@@ -10,6 +10,7 @@ use crate::{
     core::{
         accounts::user_queries::administrator_addresses,
         alerts::{
+            activity,
             commands::AlertCommand,
             conditions::{AlertInputs, LastHealth, RECENT_MS},
             delays::AlertDelays,
@@ -93,6 +94,12 @@ impl AlertMonitor {
         let (status, mut commands) = self.evaluate().await?;
         let samples = self.control.with_snapshot(|snapshot| due_samples(&snapshot, Timestamp::now()));
         commands.extend(samples.map_err(|error| unreadable(&error))?);
+        commands.extend(
+            self.control
+                .scan(|snapshot| activity::due_record(&snapshot, Timestamp::now()))
+                .await
+                .map_err(|error| unreadable(&error))?,
+        );
         if commands.is_empty() || self.control.group.protocol() < since::ALERTS {
             return Ok(status);
         }

@@ -1,13 +1,14 @@
 //! Creates, updates and deletes cases.
 
 use super::{
+    case_numbers,
     commands::{CaseChanges, NewCase},
     preconditions::{self, check_text},
     records::{CaseReaders, CaseRecord, Cases, CasesOfTeam, DeletedCases, MaterialsByCase},
 };
 use crate::core::{
     apply_error::{ApplyError, ApplyResult, reject},
-    cluster::id_allocation::next_counter,
+    cluster::{id_allocation::next_counter, records::has_grants},
     idempotency::{RequestRecord, Requests, key_reused, previous_request},
     materials::records::Materials,
     outcome::Outcome,
@@ -16,11 +17,13 @@ use crate::core::{
         reader::{StateError, TableReader as _},
         transaction::StateTransaction,
     },
+    worklist::{self, records::Topic},
 };
 use microtome_proto::{
     CaseId, Code, Timestamp,
     account::{CaseState, PatchCaseStatus},
     limits::{DESCRIPTION_LEN_MAX, LIFE_S_MAX},
+    worklist::CasePriority,
 };
 
 pub(crate) fn create(txn: &mut StateTransaction<'_>, at: Timestamp, params: &NewCase) -> ApplyResult {
@@ -48,7 +51,10 @@ pub(crate) fn create(txn: &mut StateTransaction<'_>, at: Timestamp, params: &New
         request: params.request.clone(),
         deleted_at: None,
         state: CaseState::Open,
+        assignee: None,
+        priority: CasePriority::Routine,
     };
+    case_numbers::claim(txn, &case, Some(&record))?;
     txn.put::<Cases>(&case, &record)?;
     txn.put::<CasesOfTeam>(&(record.team, case.clone()), &())?;
     if let Some(request) = &params.request {
@@ -64,6 +70,7 @@ pub(crate) fn update(txn: &mut StateTransaction<'_>, changes: &CaseChanges) -> A
     if let Some(name) = name {
         check_text("name", name)?;
         name.clone_into(&mut record.name);
+        case_numbers::claim(txn, case, Some(&record))?;
     }
     if let Some(description) = description {
         check_description(description)?;
@@ -98,6 +105,16 @@ pub(crate) fn set_status(
     Ok(Outcome::Done)
 }
 
+pub(crate) fn reopen(txn: &mut StateTransaction<'_>, case: &CaseId) -> Result<(), StateError> {
+    if let Some(record) = txn.get_record::<Cases>(case)?.filter(|record| record.state == CaseState::Closed)
+        && has_grants(txn)?
+    {
+        txn.put::<Cases>(case, &CaseRecord { state: CaseState::Open, ..record })?;
+        mark_unread(txn, case)?;
+    }
+    Ok(())
+}
+
 /// Makes a case unread for everybody.
 pub(crate) fn mark_unread(txn: &mut StateTransaction<'_>, case: &CaseId) -> Result<(), StateError> {
     let prefix = key_encoding::numbered(case.as_str());
@@ -115,6 +132,8 @@ pub(crate) fn delete(txn: &mut StateTransaction<'_>, at: Timestamp, case: &CaseI
         }
     }
     record.deleted_at = Some(at);
+    case_numbers::claim(txn, case, None)?;
+    worklist::apply::forget(txn, &Topic::Case(case.clone()))?;
     txn.remove::<CasesOfTeam>(&(record.team.clone(), case.clone()));
     if let Some(request) = record.request.take() {
         txn.remove::<Requests>(&request);
@@ -142,7 +161,7 @@ pub(crate) fn check_case_exists(txn: &StateTransaction<'_>, case: Option<&CaseId
     case.map_or(Ok(()), |case| require_case(txn, case).map(|_| ()))
 }
 
-fn require_case(txn: &StateTransaction<'_>, case: &CaseId) -> Result<CaseRecord, ApplyError> {
+pub(crate) fn require_case(txn: &StateTransaction<'_>, case: &CaseId) -> Result<CaseRecord, ApplyError> {
     match txn.get_record::<Cases>(case)? {
         Some(record) if record.deleted_at.is_some() => reject(Code::Gone, format!("case {case} was deleted")),
         Some(record) => Ok(record),

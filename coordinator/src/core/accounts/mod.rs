@@ -1,6 +1,7 @@
 //! Users, sessions, teams and cases.
 
 pub mod case_deletion;
+pub mod case_numbers;
 pub mod cases;
 pub mod commands;
 pub mod invitations;

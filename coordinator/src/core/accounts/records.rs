@@ -8,6 +8,7 @@ use microtome_proto::{
     CaseId, InvitationId, MaterialId, SessionId, TeamId, Timestamp, UserId,
     account::{CaseState, TeamRole},
     material::Owner,
+    worklist::CasePriority,
 };
 use serde::{Deserialize, Serialize};
 use std::{collections::BTreeMap, fmt, ops::Not};
@@ -183,6 +184,10 @@ pub struct CaseRecord {
     pub idle_expires_in_s: Option<u64>,
     #[serde(default, skip_serializing_if = "is_default")]
     pub state: CaseState,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub assignee: Option<UserId>,
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub priority: CasePriority,
     /// The `Idempotency-Key` that it was created with.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub request: Option<String>,

@@ -1,6 +1,7 @@
 //! Begins and ends alerts, and records backups and disk usage.
 
 use super::{
+    activity::Activity,
     commands::AlertCommand,
     disk_forecast::HISTORY_MS,
     records::{ActiveAlerts, CurrentSecret, DiskHistory, SecretRecord, alert_key},
@@ -50,6 +51,7 @@ pub(crate) fn apply(txn: &mut StateTransaction<'_>, at: Timestamp, command: &Ale
             history.push((at, *used));
             txn.put::<DiskHistory>(node, &history)?;
         }
+        AlertCommand::RecordActivity { record } => txn.put::<Activity>(&(), record)?,
         AlertCommand::RecordBackup => txn.put::<Meta>(&(), &MetaRecord { backup_at: Some(at), ..meta })?,
     }
     Ok(Outcome::Done)

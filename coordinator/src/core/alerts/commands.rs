@@ -1,11 +1,15 @@
 //! Commands for alerts and the facts that they depend on.
 
+use super::activity::ActivityRecord;
 use microtome_proto::{NodeId, alert::Alert};
 use serde::{Deserialize, Serialize};
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(tag = "step", rename_all = "snake_case")]
 pub enum AlertCommand {
+    RecordActivity {
+        record: ActivityRecord,
+    },
     /// Begins an alert and notifies `to`, unless it is active.
     Begin {
         alert: Alert,

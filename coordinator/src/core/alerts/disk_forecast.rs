@@ -6,7 +6,7 @@ use crate::core::{
     state::reader::{StateError, StateReader, TableReader as _},
     view_context::ClusterSnapshot,
 };
-use microtome_proto::Timestamp;
+use microtome_proto::{Timestamp, trend::RoomSample};
 use std::time::Duration;
 
 const SAMPLE_INTERVAL_MS: u64 = 3_600_000;
@@ -14,6 +14,7 @@ const SAMPLE_INTERVAL_MS: u64 = 3_600_000;
 pub(super) const HISTORY_MS: u64 = 7 * 86_400_000;
 /// A shorter history would take one working day for the trend.
 const HISTORY_MIN_MS: u64 = 2 * 86_400_000;
+const FORECAST_MAX: Duration = Duration::from_secs(3_650 * 86_400);
 
 /// Returns a sample for each node whose last one is an hour old.
 pub(crate) fn due_samples(snapshot: &ClusterSnapshot<'_>, at: Timestamp) -> Result<Vec<AlertCommand>, StateError> {
@@ -43,6 +44,36 @@ pub(crate) fn time_until_full(
 ) -> Result<Option<Duration>, StateError> {
     let history = view.get_record::<DiskHistory>(node.id)?.unwrap_or_default();
     Ok(node.report().and_then(|_| extrapolate(&history, room.on(node))))
+}
+
+/// Returns the room on today's nodes for each hour of their history, and when it runs out.
+pub(crate) fn room_trend(
+    snapshot: &ClusterSnapshot<'_>,
+    now: Timestamp,
+) -> Result<(Vec<RoomSample>, Option<Timestamp>), StateError> {
+    let statuses = snapshot.statuses()?;
+    let room = Room::load(snapshot.view, &statuses)?;
+    let mut histories = Vec::new();
+    for (node, report) in room.on_distinct_disks().filter_map(|node| Some((node.id, node.report()?))) {
+        let mut history = snapshot.view.get_record::<DiskHistory>(node)?.unwrap_or_default();
+        history.push((now, report.disk_total.saturating_sub(report.disk_free)));
+        histories.push(history);
+    }
+    let used_at = |at| {
+        histories
+            .iter()
+            .filter_map(|history| history.iter().find(|sample| sample.0 >= at))
+            .map(|sample| sample.1)
+            .sum::<u64>()
+    };
+    let hours = histories.iter().map(|history| now.millis_since(history[0].0)).max().unwrap_or(0).min(HISTORY_MS)
+        / SAMPLE_INTERVAL_MS;
+    let used: Vec<_> =
+        (0..=hours).rev().map(|ago| now.minus_millis(ago * SAMPLE_INTERVAL_MS)).map(|at| (at, used_at(at))).collect();
+    let left = extrapolate(&used, room.total()).filter(|left| *left < FORECAST_MAX);
+    let capacity = room.total().saturating_add(used_at(now));
+    let samples = used.into_iter().map(|(at, used)| RoomSample { at, bytes: capacity.saturating_sub(used) }).collect();
+    Ok((samples, left.map(|left| now.plus_millis(left.as_secs() * 1_000))))
 }
 
 /// Extends the least-squares line through the history.

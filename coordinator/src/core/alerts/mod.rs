@@ -1,6 +1,7 @@
 //! Evidence of the cluster's health, and the alerts that follow from it. The log entry that begins or ends an alert also
 //! queues its messages, so a new leader neither repeats nor loses them.
 
+pub mod activity;
 pub mod apply;
 pub mod check;
 pub mod commands;

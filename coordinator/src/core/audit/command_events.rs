@@ -32,6 +32,7 @@ use crate::core::{
     second_sites::commands::SiteCommand,
     shares::commands::ShareCommand,
     spaces::commands::SpaceCommand,
+    worklist::commands::WorklistCommand,
 };
 use microtome_proto::{MaterialId, hold::PatchHold, node::Scheduling, share::S3Access};
 use serde_json::json;
@@ -85,6 +86,7 @@ pub(super) fn coverage<'a>(command: &'a Command, outcome: &Outcome) -> Coverage<
         Command::SetHold { material, patch } => describe_hold(material, patch).map_or(Unchanged, OldEntry),
         Command::Annotate(edits) => of_annotations(edits, outcome),
         Command::RecordAccesses { .. } => OwnEntries,
+        Command::Worklist(command) => of_worklist(command),
         Command::SetCaseStatus { case, patch, .. } => match (json!(patch.state).as_str(), patch.read) {
             (Some(state), _) => OldEntry(AuditEvent::new("set_case_state", case).with(state)),
             (None, Some(read)) => Entry(AuditEvent::new("mark_case", case).with(if read { "read" } else { "unread" })),
@@ -133,6 +135,7 @@ pub(super) fn coverage<'a>(command: &'a Command, outcome: &Outcome) -> Coverage<
             AlertCommand::Begin { .. }
             | AlertCommand::End { .. }
             | AlertCommand::RecordDiskUsage { .. }
+            | AlertCommand::RecordActivity { .. }
             | AlertCommand::RecordSecret { .. },
         ) => Exempt("notes the cluster's health"),
         Command::Audit(AuditCommand::MoveToFile { file }) => {
@@ -328,4 +331,23 @@ fn list<'a>(materials: impl ExactSizeIterator<Item = &'a MaterialId>) -> String 
     let count = materials.len();
     let first: Vec<_> = materials.take(10).map(ToString::to_string).collect();
     format!("{count}: {}{}", first.join(", "), if count > 10 { ", …" } else { "" })
+}
+
+/// The log outlives a case, so it has no text of a note.
+fn of_worklist(command: &WorklistCommand) -> Coverage<'_> {
+    match command {
+        WorklistCommand::Assign { case, assignee } => {
+            Entry(AuditEvent::new("assign_case", case).with(assignee.as_ref().map_or("nobody", |user| user.as_str())))
+        }
+        WorklistCommand::SetPriority { case, priority } => {
+            Entry(AuditEvent::new("set_case_priority", case).with(json!(priority).as_str().unwrap_or_default()))
+        }
+        WorklistCommand::AddNote { topic, content } => {
+            Entry(AuditEvent::new("add_note", topic.id()).with(join([field("to", content.to.as_ref())])))
+        }
+        WorklistCommand::DeleteNote { topic, .. } => Entry(AuditEvent::new("delete_note", topic.id())),
+        WorklistCommand::DismissNotice { .. } | WorklistCommand::MarkSeen { .. } => {
+            Exempt("changes only the caller's own lists")
+        }
+    }
 }

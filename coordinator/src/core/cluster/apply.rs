@@ -5,7 +5,8 @@ use super::{
     records::{Meta, MetaRecord},
 };
 use crate::core::{
-    apply_error::ApplyResult, listing::records::ScopesBuilt, outcome::Outcome, state::transaction::StateTransaction,
+    accounts::case_numbers, apply_error::ApplyResult, listing::records::ScopesBuilt, outcome::Outcome,
+    state::transaction::StateTransaction,
 };
 use microtome_proto::{ClusterId, cluster::Bandwidth, protocol::GRANTS};
 
@@ -25,6 +26,9 @@ pub(crate) fn raise_protocol(txn: &mut StateTransaction<'_>, protocol: u32) -> A
         if meta.protocol() < GRANTS && protocol >= GRANTS && !matches!(meta.scopes_built, ScopesBuilt::Materials(_)) {
             // Runs are now indexed by all their inputs.
             meta.scopes_built = ScopesBuilt::Runs(None);
+        }
+        if meta.protocol() < GRANTS && protocol >= GRANTS {
+            case_numbers::index_all(txn)?;
         }
         meta.raised_to = protocol;
         txn.put::<Meta>(&(), &meta)?;

@@ -37,6 +37,7 @@ pub struct MetaRecord {
     pub batch_last: u64,
     #[serde(skip_serializing_if = "is_default")]
     pub schedule_last: u64,
+    /// Notifications and notes.
     #[serde(skip_serializing_if = "is_default")]
     pub message_last: u64,
     #[serde(skip_serializing_if = "is_default")]

@@ -29,7 +29,8 @@ impl Command {
             Self::Site(_)
             | Self::SetBandwidth { .. }
             | Self::Audit(_)
-            | Self::Alert(AlertCommand::RecordSecret { .. })
+            | Self::Worklist(_)
+            | Self::Alert(AlertCommand::RecordSecret { .. } | AlertCommand::RecordActivity { .. })
             | Self::RecordBackupCheck { .. } => GRANTS,
             Self::Share(ShareCommand::Create { record, .. }) if record.is_guest_link => GRANTS,
             Self::RecordContents { shows_tissue, .. } if !shows_tissue.is_empty() => GRANTS,

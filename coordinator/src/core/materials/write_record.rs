@@ -34,8 +34,13 @@ use crate::core::{
         reader::{StateError, Table, TableReader as _},
         transaction::StateTransaction,
     },
+    worklist::{self, records::Topic},
 };
-use microtome_proto::{CaseId, Code, MaterialId, NodeId, Timestamp, material::ReplicaState};
+use microtome_proto::{
+    CaseId, Code, MaterialId, NodeId, Timestamp,
+    material::{Content, ReplicaState},
+    site::REPLICATED_FROM,
+};
 use std::collections::BTreeSet;
 
 /// Writes a material. Its results follow if it is moved, trashed, restored or deleted.
@@ -132,8 +137,12 @@ pub(crate) fn store_material_alone(
     if let Some(case) = after.as_ref().and_then(arrived_in).filter(|case| before.and_then(arrived_in) != Some(case)) {
         cases::mark_unread(txn, case)?;
     }
+    if let Some(case) = after.as_ref().and_then(slide_in).filter(|case| before.and_then(slide_in) != Some(case)) {
+        cases::reopen(txn, case)?;
+    }
     if after.as_ref().is_none_or(MaterialRecord::is_deleted) {
         annotations::cleanup::schedule(txn, id)?;
+        worklist::apply::forget(txn, &Topic::Material(id.clone()))?;
     }
     spaces::quotas::update_totals(txn, before, after.as_ref())?;
     if let Some(case) = before.and_then(|record| record.spec.terms.case.as_ref()) {
@@ -145,6 +154,14 @@ pub(crate) fn store_material_alone(
 /// Returns the case of a complete upload.
 fn arrived_in(record: &MaterialRecord) -> Option<&CaseId> {
     record.spec.terms.case.as_ref().filter(|_| record.is_complete_upload())
+}
+
+/// Returns the case of a slide. At a second site, the first site decides the case's state.
+fn slide_in(record: &MaterialRecord) -> Option<&CaseId> {
+    arrived_in(record).filter(|_| {
+        matches!(record.content, Some(Content::Slide { .. } | Content::Unreadable { .. }))
+            && !record.spec.terms.metadata.contains_key(REPLICATED_FROM)
+    })
 }
 
 /// Restarts the idle timer when the upload completes or the idle timeout changes.

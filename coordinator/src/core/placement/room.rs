@@ -172,6 +172,11 @@ impl<'a> Room<'a> {
         by_disk.into_values().fold(0, u64::saturating_add)
     }
 
+    /// Returns one node that accepts work for each disk.
+    pub(crate) fn on_distinct_disks(&self) -> impl Iterator<Item = &NodeRoom<'a>> {
+        self.accepting_work().map(|node| (node.site.disk, node)).collect::<BTreeMap<_, _>>().into_values()
+    }
+
     pub(crate) fn size_of_disks(&self) -> u64 {
         self.disks.iter().map(|disk| disk.total).fold(0, u64::saturating_add)
     }

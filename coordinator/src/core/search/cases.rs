@@ -11,16 +11,22 @@ use crate::core::{
     access::{Action, Resource, Subject},
     accounts::{
         owners::subject_name,
-        records::{CaseReaders, Cases},
+        records::{CaseReaders, CaseRecord, Cases},
     },
     listing::pagination::{PresentError, limit},
     state::reader::{StateError, StateReader, TableReader as _},
     view_context::ClusterSnapshot,
+    worklist::{
+        records::{Notes, Topic},
+        views::person,
+    },
 };
 use microtome_proto::{
     CaseId, Timestamp,
+    account::CaseState,
     limits::CASE_PREVIEW_SLIDES_MAX,
     search::{CaseSearch, FoundCase, SearchPage},
+    worklist::{CaseOrder, CasePriority, WorklistCase, WorklistQuery},
 };
 
 pub(crate) struct MatchingCase<'a> {
@@ -37,9 +43,11 @@ struct Candidate {
     active_at: Timestamp,
 }
 
+/// The assignee in `work` is an id.
 pub(crate) fn find<'a>(
     index: &'a VisibleIndex<'_>,
     search: &CaseSearch,
+    work: &WorklistQuery,
     is_read: impl Fn(&CaseId) -> Result<bool, StateError>,
 ) -> Result<SearchPage<MatchingCase<'a>>, PresentError> {
     let mut ranking = Ranking::new(limit(search.limit)?, search.cursor.as_deref())?;
@@ -47,11 +55,16 @@ pub(crate) fn find<'a>(
         let Some(Candidate { missing: 0, has_person: true, is_in_period: true, active_at }) = candidate else {
             continue;
         };
-        let Some((id, _)) = index.cases[position] else { continue };
-        if search.read.is_none() || search.read == Some(is_read(id)?) {
-            let number: u64 = id.as_str().rsplit('-').next().and_then(|number| number.parse().ok()).unwrap_or(0);
-            let age = u128::from(active_at.as_millis().cast_unsigned()) << 64 | u128::from(number);
-            ranking.add(("", !age), (position, id, active_at));
+        let Some((id, IndexedCase { folded: case, .. })) = index.cases[position] else { continue };
+        if is_in_worklist(case, work) && (search.read.is_none() || search.read == Some(is_read(id)?)) {
+            let number: u128 = id.as_str().rsplit('-').next().and_then(|number| number.parse().ok()).unwrap_or(0);
+            let key = match work.sort.unwrap_or_default() {
+                CaseOrder::Activity => ("", !(u128::from(active_at.as_millis().cast_unsigned()) << 64 | number)),
+                CaseOrder::Priority => ("", u128::from(case.priority == CasePriority::Routine) << 64 | number),
+                CaseOrder::Oldest => ("", number),
+                CaseOrder::Name => (case.name.as_str(), number),
+            };
+            ranking.add(key, (position, id, active_at));
         }
     }
     let SearchPage { items, total, next_cursor } = ranking.into_page();
@@ -73,6 +86,13 @@ pub(crate) fn find<'a>(
         slides: preview.into_page(),
     });
     Ok(SearchPage { items: items.collect(), total, next_cursor })
+}
+
+fn is_in_worklist(case: &CaseRecord, work: &WorklistQuery) -> bool {
+    work.assignee.as_ref().is_none_or(|wanted| case.assignee.as_ref().is_some_and(|user| user.as_str() == wanted))
+        && work.assigned.is_none_or(|assigned| assigned == case.assignee.is_some())
+        && work.priority.is_none_or(|priority| priority == case.priority)
+        && work.closed.is_none_or(|closed| closed == (case.state == CaseState::Closed))
 }
 
 /// Returns one entry for each case: `None` if it is hidden or its own fields rule it out.
@@ -118,14 +138,16 @@ pub(crate) fn present(
     caller: &Subject,
     reader: &str,
     found: &MatchingCase<'_>,
-) -> Result<Option<FoundCase>, StateError> {
+) -> Result<Option<WorklistCase>, StateError> {
     let is_readable = caller.may(snapshot.view, Action::Read, Resource::Case(found.id))?;
     let (true, Some(record), Some(case)) =
         (is_readable, snapshot.view.get_record::<Cases>(found.id)?, snapshot.case(found.id)?)
     else {
         return Ok(None);
     };
-    Ok(Some(FoundCase {
+    let has_notes =
+        snapshot.view.scan_keys::<Notes>(&Topic::Case(found.id.clone()).prefix(), None).next().transpose()?.is_some();
+    let found = FoundCase {
         case,
         state: record.state,
         creator: subject_name(snapshot.view, &record.created_by)?,
@@ -133,5 +155,11 @@ pub(crate) fn present(
         read: is_read(snapshot.view, found.id, reader)?,
         slide_count: found.slides.total,
         slides: materials::present(snapshot, caller, &found.slides.items)?,
+    };
+    Ok(Some(WorklistCase {
+        found,
+        assignee: person(snapshot.view, record.assignee)?,
+        priority: record.priority,
+        has_notes,
     }))
 }

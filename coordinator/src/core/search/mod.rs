@@ -11,4 +11,4 @@ pub(crate) mod materials;
 mod ranking;
 pub(crate) mod searched_fields;
 pub(crate) mod visible;
-mod word_matching;
+pub(crate) mod word_matching;

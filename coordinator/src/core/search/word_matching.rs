@@ -26,10 +26,20 @@ pub(super) fn fold_parameter(text: Option<&str>) -> Result<String, PresentError>
     }
 }
 
+fn groups(text: &str) -> impl Iterator<Item = &str> {
+    text.split(|letter: char| !letter.is_alphanumeric()).filter(|group| !group.is_empty())
+}
+
+/// Is equal for case names that match the same files. The cluster state stores it, so it must not change.
+pub(crate) fn case_key(name: &str) -> String {
+    Some(groups(&fold(name)).collect::<Vec<_>>().join("-"))
+        .filter(|key| !key.is_empty())
+        .unwrap_or_else(|| name.to_owned())
+}
+
 /// Whether a file name begins with all groups of letters and digits of a case name. Both are folded.
 pub(super) fn begins_with_case(file: &str, case: &str) -> bool {
-    let [mut file, case] =
-        [file, case].map(|text| text.split(|letter: char| !letter.is_alphanumeric()).filter(|group| !group.is_empty()));
+    let [mut file, case] = [file, case].map(groups);
     let mut case = case.peekable();
     case.peek().is_some() && case.all(|group| file.next() == Some(group))
 }

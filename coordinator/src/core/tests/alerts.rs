@@ -1,26 +1,8 @@
 //! When alerts begin and end.
 
 use super::support::*;
-use crate::core::{
-    alerts::{
-        conditions::{AlertInputs, LastHealth},
-        delays::AlertDelays,
-        disk_forecast::due_samples,
-        records::ActiveAlerts,
-        settings::AlertSettings,
-    },
-    command::Command,
-    nodes::observations::Observations,
-    notifications::{NotificationSubject, Notifications},
-    state::reader::TableReader as _,
-};
-use microtome_proto::{
-    NodeId,
-    alert::{Alert, AlertKind},
-    cluster::Coordinator,
-    internal::{Aged, DiskHealth, HealthReport, ReplicaHealth},
-    node::{NodeReport, ScrubReport},
-};
+use crate::core::{alerts::{activity, commands::AlertCommand, conditions::{AlertInputs, LastHealth}, delays::AlertDelays, disk_forecast::{due_samples, room_trend}, records::{ActiveAlerts, DiskHistory}, settings::AlertSettings}, command::Command, nodes::observations::Observations, notifications::{NotificationSubject, Notifications}, state::reader::TableReader as _};
+use microtome_proto::{NodeId, Timestamp, alert::{Alert, AlertKind}, cluster::Coordinator, internal::{Aged, DiskHealth, HealthReport, ReplicaHealth}, node::{NodeReport, ScrubReport}};
 use std::collections::BTreeMap;
 
 /// Does what the leader does at each check. Returns the alerts to show.
@@ -117,6 +99,24 @@ fn a_filling_disk_is_forecast_before_it_passes_the_threshold() {
     assert_eq!(first_seen, expected.into());
     let left = world.snapshot().node_statistics().unwrap()[0].disk_full_in.unwrap();
     assert_eq!((left.as_secs_f64() / 3_600.0).round(), 51.0);
+    let now = world.view.get_record::<DiskHistory>(&node).unwrap().unwrap().last().unwrap().0;
+    let (room, full_at) = room_trend(&world.snapshot(), now).unwrap();
+    assert_eq!(room[100].bytes - room[124].bytes, 6 * GIB);
+    assert_eq!((full_at.unwrap().millis_since(now) as f64 / 3.6e6).round(), 51.0);
+}
+
+#[test]
+fn tiles_are_counted_once_across_restarts_of_a_node() {
+    let mut world = TestCluster::new();
+    let node = world.node("a", None);
+    for (minute, uptime_s, tiles_served, expected) in
+        [(0, 60, 10, 10), (50, 3_060, 25, 25), (70, 30, 40, 65), (1_450, 82_830, 41, 41)]
+    {
+        world.beat_as(&node, NodeReport { uptime_s, tiles_served, ..report(GIB) });
+        let record = activity::count(&world.snapshot(), Timestamp::from_millis((14_400 + minute) * 60_000)).unwrap();
+        assert_eq!(record.hours.iter().map(|hour| hour.tiles).sum::<u64>(), expected);
+        world.accept(Command::Alert(AlertCommand::RecordActivity { record }));
+    }
 }
 
 #[test]

@@ -3,6 +3,7 @@
 use crate::{
     core::{
         accounts::commands::AccountCommand,
+        alerts::{activity, disk_forecast::room_trend},
         cluster::records::bandwidth,
         command::{Actor, Command},
         outcome::Outcome,
@@ -11,10 +12,11 @@ use crate::{
 };
 use axum::{extract::State, http::StatusCode};
 use microtome_proto::{
-    Code, CoordinatorId, Problem,
+    Code, CoordinatorId, Problem, Timestamp,
     cluster::{AddCoordinator, AuthMode, Bandwidth, Cluster, Coordinator},
     evidence::AlertsWithEvidence,
     node_operation::{OperationOptions, RebalanceResult},
+    trend::Trends,
 };
 use microtome_server::{
     ClientAddresses,
@@ -50,6 +52,14 @@ pub(crate) async fn show(State(app): Shared, client: ClientAddresses) -> Result<
 pub(crate) async fn alerts(State(app): Shared) -> Result<axum::Json<AlertsWithEvidence>, Problem> {
     app.group.linearize().await?;
     app.alerts.check().await.map(axum::Json)
+}
+
+pub(crate) async fn trends(State(app): Shared) -> Result<axum::Json<Trends>, Problem> {
+    app.scan(|snapshot| {
+        let (room, full_at) = room_trend(&snapshot, Timestamp::now())?;
+        Ok(axum::Json(Trends { activity: activity::count(&snapshot, Timestamp::now())?.hours, room, full_at }))
+    })
+    .await
 }
 
 /// `POST /v1/coordinators`. Returns the new list of coordinators, or the current one for a dry run.

@@ -26,6 +26,9 @@ pub(crate) fn api_tag() -> ApiTag {
             Operation::get("/v1/alerts", "listAlerts", "Lists the problems that need an administrator")
                 .handler(Requires::Cluster(Action::Administer), handlers::alerts)
                 .returns(200, "The alerts, each with its remedy, and the evidence from asking all servers."),
+            Operation::get("/v1/cluster/trends", "showTrends", "Shows a day's work and the trend of the room")
+                .handler(Requires::Cluster(Action::Administer), handlers::trends)
+                .returns(200, "The trends."),
             Operation::get("/v1/cluster/backup", "backUpCluster", "Returns a backup of the cluster state")
                 .handler(Requires::Cluster(Action::Administer), backup::show)
                 .forwarding(Forwarding::Streaming)

@@ -5,6 +5,7 @@ use crate::http::{
     accounts, annotations, archives, audit, batches, cluster,
     downloads::{file_routes, image_routes},
     grants, materials, nodes, pipelines, recovery, runs, search, shares, sites, spaces, teams, uploads, users,
+    worklist,
 };
 
 /// Returns all tags in display order.
@@ -14,6 +15,7 @@ pub(crate) fn all() -> Vec<ApiTag> {
         uploads::routes::api_tag(),
         file_routes::api_tag(),
         image_routes::api_tag(),
+        worklist::routes::api_tag(),
         search::routes::api_tag(),
         annotations::routes::api_tag(),
         spaces::routes::api_tag(),

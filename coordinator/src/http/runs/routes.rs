@@ -61,7 +61,7 @@ pub(crate) fn api_tag() -> ApiTag {
                 .forwarding(Forwarding::Streaming)
                 .text(
                     "Server-sent events. `run`, `batch`, `material` and `node` contain the object's current state; \
-                     `material_deleted` and `node_removed` contain an id. So do `annotations`, for a slide whose annotations \
+                     `material_deleted` and `node_removed` contain an id. So do `notes`, for a case or slide, `annotations`, for a slide whose annotations \
                      have changed, and `case`, for a case that has changed or \
                      lost a material. Reload the lists after `missed` or a lost connection. Events are filtered by the caller's read access.",
                 )

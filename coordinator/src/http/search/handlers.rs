@@ -7,13 +7,15 @@ use crate::{
         materials::records::MaterialsByAge,
         search::{cases, materials, visible::VisibleIndex},
         state::reader::TableReader as _,
+        worklist::views::{user_by_name_or_id, with_progress},
     },
     http::{App, Shared, list_problem, response_url_rewriting::json_for},
 };
 use axum::{Extension, extract::State};
 use microtome_proto::{
     Code, Problem,
-    search::{CaseSearch, FoundCase, FoundMaterial, MaterialSearch, SearchPage},
+    search::{CaseSearch, MaterialSearch, SearchPage},
+    worklist::{MaterialsWithProgress, WorklistCase, WorklistQuery},
 };
 use microtome_server::{ClientAddresses, auth::Caller, extract::Query};
 use std::{sync::Arc, time::Instant};
@@ -23,7 +25,8 @@ pub(super) async fn materials(
     Extension(caller): Extension<Caller>,
     client: ClientAddresses,
     Query(search): Query<MaterialSearch>,
-) -> Result<axum::Json<SearchPage<FoundMaterial>>, Problem> {
+) -> Result<axum::Json<MaterialsWithProgress>, Problem> {
+    let reader = app.recorded_name(&caller)?;
     let page = with_index(app, &caller, move |app, subject, index| {
         let mut filter = MaterialFilter::new(subject);
         let SearchPage { items, total, next_cursor } = materials::find(index, &search, |sequence| {
@@ -32,7 +35,7 @@ pub(super) async fn materials(
             })
         })?;
         let items = app.control.with_snapshot(|snapshot| materials::present(&snapshot, subject, &items))?;
-        Ok(SearchPage { items, total, next_cursor })
+        Ok(app.group.read(|view| with_progress(view, subject, &reader, SearchPage { items, total, next_cursor }))?)
     });
     Ok(json_for(&client, page.await?))
 }
@@ -42,10 +45,17 @@ pub(super) async fn cases(
     Extension(caller): Extension<Caller>,
     client: ClientAddresses,
     Query(search): Query<CaseSearch>,
-) -> Result<axum::Json<SearchPage<FoundCase>>, Problem> {
+    Query(mut work): Query<WorklistQuery>,
+) -> Result<axum::Json<SearchPage<WorklistCase>>, Problem> {
     let reader = app.recorded_name(&caller)?;
     let page = with_index(app, &caller, move |app, subject, index| {
-        let found = cases::find(index, &search, |case| app.group.read(|view| cases::is_read(view, case, &reader)))?;
+        if let Some(name) = &mut work.assignee
+            && let Some(id) = app.group.read(|view| user_by_name_or_id(view, name))?
+        {
+            *name = id.to_string();
+        }
+        let found =
+            cases::find(index, &search, &work, |case| app.group.read(|view| cases::is_read(view, case, &reader)))?;
         let mut items = Vec::with_capacity(found.items.len());
         for case in &found.items {
             items.extend(app.control.with_snapshot(|snapshot| cases::present(&snapshot, subject, &reader, case))?);

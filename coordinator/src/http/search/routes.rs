@@ -8,7 +8,10 @@ use crate::{
         openapi::route_declaration::{ApiTag, Operation, Parameter},
     },
 };
-use microtome_proto::search::{CaseSearch, MaterialSearch};
+use microtome_proto::{
+    search::{CaseSearch, MaterialSearch},
+    worklist::WorklistQuery,
+};
 
 pub(crate) fn api_tag() -> ApiTag {
     ApiTag {
@@ -22,6 +25,7 @@ pub(crate) fn api_tag() -> ApiTag {
             Operation::get("/v1/search/cases", "searchCases", "Searches cases, the latest activity first")
                 .handler(Requires::Cluster(Action::See), handlers::cases)
                 .with(Parameter::fields_of::<CaseSearch>())
+                .with(Parameter::fields_of::<WorklistQuery>())
                 .returns(200, "A page."),
         ],
     }

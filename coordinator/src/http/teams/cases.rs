@@ -19,7 +19,7 @@ use axum::{
 };
 use microtome_proto::{
     CaseId, Code, Problem, TeamId,
-    account::{Case, CreateCase, PatchCase, PatchCaseStatus},
+    account::{Case, CaseState, CreateCase, PatchCase, PatchCaseStatus},
     material::Material,
     page::{Page, PageQuery},
 };
@@ -125,9 +125,10 @@ pub(crate) async fn set_status(
     Extension(caller): Extension<Caller>,
     RequestActor(by): RequestActor,
     Path(case): Path<CaseId>,
-    Json(patch): Json<PatchCaseStatus>,
+    Json(mut patch): Json<PatchCaseStatus>,
 ) -> Result<StatusCode, Problem> {
     let reader = app.recorded_name(&caller)?;
+    patch.read = patch.read.or((patch.state == Some(CaseState::Closed)).then_some(true));
     app.group.propose_by(by, Command::SetCaseStatus { case, reader, patch }).await?.into_result()?;
     Ok(StatusCode::NO_CONTENT)
 }

@@ -22,7 +22,7 @@ fn team() -> Parameter {
     Parameter::path("id", "The team.", SchemaRef::of::<TeamId>(), "t-1")
 }
 
-fn case() -> Parameter {
+pub(crate) fn case() -> Parameter {
     Parameter::path("id", "The case.", SchemaRef::of::<CaseId>(), "case-1")
 }
 

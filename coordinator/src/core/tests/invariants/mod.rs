@@ -2,13 +2,17 @@
 
 mod listing;
 mod pipelines;
+mod worklist;
 
 use crate::core::{
-    accounts::records::{
-        Cases, CasesOfTeam, DeletedCases, MaterialsByCase, Sessions, SessionsByExpiry, SessionsOfUser, Teams,
-        TeamsOfUser, Users, UsersByName,
+    accounts::{
+        case_numbers::{CasesByNumber, number_in_team},
+        records::{
+            Cases, CasesOfTeam, DeletedCases, MaterialsByCase, Sessions, SessionsByExpiry, SessionsOfUser, Teams,
+            TeamsOfUser, Users, UsersByName,
+        },
     },
-    cluster::records::Meta,
+    cluster::records::{Meta, has_grants},
     idempotency::{RequestRecord, Requests},
     materials::{
         records::{ConcatRole, MaterialRecord, Materials, MaterialsByAge, PendingConcatenations, PendingInspections},
@@ -186,6 +190,7 @@ pub(super) fn check(view: &MemoryState) {
     listing::check(view);
     check_accounts(view, &mut expected);
     pipelines::check(view, &mut expected);
+    worklist::check(view);
     let derived = [
         DeletedByAge::TAG,
         MaterialsByCase::TAG,
@@ -194,6 +199,7 @@ pub(super) fn check(view: &MemoryState) {
         SessionsByExpiry::TAG,
         TeamsOfUser::TAG,
         CasesOfTeam::TAG,
+        CasesByNumber::TAG,
         DeletedCases::TAG,
         MaterialsByAge::TAG,
         ReplicasByNode::TAG,
@@ -299,6 +305,9 @@ fn check_accounts(view: &MemoryState, expected: &mut Expected) {
             expected.add::<DeletedCases>(&id, &());
         } else {
             assert!(view.get_record::<Teams>(&case.team).unwrap().is_some(), "{id} is of no team");
+            if has_grants(view).unwrap() {
+                expected.add::<CasesByNumber>(&(number_in_team(&case), id.clone()), &());
+            }
             expected.add::<CasesOfTeam>(&(case.team, id), &());
         }
     }

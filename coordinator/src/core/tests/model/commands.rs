@@ -20,6 +20,10 @@ use crate::core::{
     spaces::commands::SpaceCommand,
     state::reader::TableReader,
     tests::support::*,
+    worklist::{
+        commands::WorklistCommand,
+        records::{NoteContent, Topic},
+    },
 };
 use microtome_proto::{
     CaseId, Generation, MaterialId, NodeId, SessionId, TeamId, Timestamp, UserId,
@@ -320,13 +324,30 @@ impl Model {
             78..=79 => AccountCommand::CreateCase(NewCase {
                 request,
                 team,
-                name: "case".to_owned(),
+                name: format!("case{}{}", ["-", " "][usize::from(c % 2)], a % 32),
                 description: String::new(),
                 created_by: "x".to_owned(),
                 expires_in_s: None,
                 idle_expires_in_s: None,
             }),
             80 if c.is_multiple_of(4) => AccountCommand::DeleteCase { case },
+            65 | 77 => {
+                let material = self.one_of(a, |_| true).filter(|_| b.is_multiple_of(2));
+                let topic = material.map_or(Topic::Case(case.clone()), |(id, _)| Topic::Material(id));
+                let content = NoteContent {
+                    text: "?".to_owned(),
+                    by: user.to_string(),
+                    signature: "x".to_owned(),
+                    annotation: None,
+                    to: pick(&self.users, c),
+                };
+                return Command::Worklist(match (c % 8, topic) {
+                    (1, Topic::Material(material)) => WorklistCommand::MarkSeen { material, reader: content.by },
+                    (1, _) => WorklistCommand::Assign { case, assignee: content.to },
+                    (2, topic) => WorklistCommand::DeleteNote { topic, number: self.meta.message_last },
+                    (_, topic) => WorklistCommand::AddNote { topic, content },
+                });
+            }
             _ => {
                 let node = self.nodes[usize::from(a) % self.nodes.len()].clone();
                 let mut command = create(u64::from(c % 3), u32::from(c % 3), &node);

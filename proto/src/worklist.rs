@@ -1,0 +1,109 @@
+//! Who reads which case, how urgently, and how far they are.
+
+use crate::{
+    MaterialId, TeamId,
+    account::FoundUser,
+    limits::NAME_LEN_MAX,
+    material::deserialize_present,
+    search::{FoundCase, FoundMaterial, SearchPage},
+};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+/// How soon a case must be read.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum CasePriority {
+    /// In its turn.
+    #[default]
+    Routine,
+    /// Before the routine cases.
+    Urgent,
+}
+
+/// `PATCH /v1/cases/{id}/assignment`, which every member of the team may call. Omitted fields are unchanged.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct PatchAssignment {
+    /// Name or id of a user who may work on the case. Null means nobody.
+    #[serde(default, deserialize_with = "deserialize_present", skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = NAME_LEN_MAX))]
+    pub assignee: Option<Option<String>>,
+    /// The new priority.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub priority: Option<CasePriority>,
+}
+
+/// The order of found cases.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum CaseOrder {
+    /// The latest activity first.
+    #[default]
+    Activity,
+    /// Urgent cases first, and the oldest of each priority.
+    Priority,
+    /// Oldest first.
+    Oldest,
+    /// By number.
+    Name,
+}
+
+/// Further parameters of `GET /v1/search/cases`.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+pub struct WorklistQuery {
+    /// Only the cases of the user with this name or id.
+    #[schemars(length(max = NAME_LEN_MAX))]
+    pub assignee: Option<String>,
+    /// Only cases with an assignee, or only those without.
+    pub assigned: Option<bool>,
+    /// Only cases of this priority.
+    pub priority: Option<CasePriority>,
+    /// Only closed cases, or only the others.
+    pub closed: Option<bool>,
+    /// The order. Defaults to `activity`.
+    pub sort: Option<CaseOrder>,
+}
+
+/// A case in search results.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "FoundCase")]
+pub struct WorklistCase {
+    /// The case and its slides.
+    #[serde(flatten)]
+    pub found: FoundCase,
+    /// Who is to read it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub assignee: Option<FoundUser>,
+    /// How soon.
+    #[serde(default)]
+    pub priority: CasePriority,
+    /// Whether it has notes.
+    #[serde(default)]
+    pub has_notes: bool,
+}
+
+/// One page of found materials.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "FoundMaterialPage")]
+pub struct MaterialsWithProgress {
+    /// The page.
+    #[serde(flatten)]
+    pub page: SearchPage<FoundMaterial>,
+    /// Those that the caller has marked as seen.
+    #[serde(default)]
+    pub seen: Vec<MaterialId>,
+    /// Those that have annotations.
+    #[serde(default)]
+    pub annotated: Vec<MaterialId>,
+}
+
+/// A person in one of the caller's teams.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
+pub struct Colleague {
+    /// Their names.
+    #[serde(flatten)]
+    pub user: FoundUser,
+    /// Those of their teams that the caller can see.
+    pub teams: Vec<TeamId>,
+}
