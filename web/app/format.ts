@@ -98,3 +98,22 @@ export function magnification(value: number): string {
 export function plural(number: number, one: string, many = `${one}s`): string {
   return `${count(number)} ${number === 1 ? one : many}`;
 }
+
+/** Joins the parts that are there: a · b. */
+export function dotted(...parts: unknown[]): string {
+  return parts.filter(Boolean).join(" · ");
+}
+
+export function capitalise(text: string): string {
+  return text.charAt(0).toUpperCase() + text.slice(1);
+}
+
+const PLAIN_WORDS = new Map(Object.entries({ material: "file", materials: "files", replica: "copy", replicas: "copies", population: "number of copies" }));
+
+/** A server's message in the users' words. Quoted commands and paths stay. */
+export function plainWords(text: string): string {
+  return text.replace(/(?<!\w)'[^']*'|[\w/-]+/g, (word) => {
+    const plain = PLAIN_WORDS.get(word.toLowerCase());
+    return plain === undefined ? word : /^[A-Z]/.test(word) ? capitalise(plain) : plain;
+  });
+}

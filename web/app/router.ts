@@ -1,5 +1,7 @@
 // Client-side routing.
 
+import { signal } from "@preact/signals";
+
 /** Sections of the console other than the slides. */
 export const BOARDS = ["spaces", "runs", "batches", "pipelines", "schedules", "manage"] as const;
 export type Board = (typeof BOARDS)[number];
@@ -45,12 +47,31 @@ export function decodeSegment(segment: string): string {
   }
 }
 
+/** The address's query, in which lists keep their filters and order. */
+export const parameters = signal(new URLSearchParams());
+
+export function parameter(name: string): string {
+  return parameters.value.get(name) ?? "";
+}
+
+/** An empty value removes its parameter. */
+export function setParameters(changes: Record<string, string>): void {
+  const address = new URL(location.href);
+  parameters.value = new URLSearchParams(Object.entries({ ...Object.fromEntries(parameters.peek()), ...changes }).filter(([, value]) => value !== ""));
+  address.search = String(parameters.peek());
+  history.replaceState(history.state, "", address);
+}
+
 /** Handles internal links and history navigation without reloading the page. */
 export function startRouter(show: (route: Route) => void): { navigate: (path: string) => void } {
-  let shown = location.pathname;
-  const showCurrent = (): void => show(parseRoute((shown = location.pathname)) ?? {});
+  let shown: string;
+  const showCurrent = (): void => {
+    parameters.value = new URLSearchParams(location.search);
+    show(parseRoute((shown = location.pathname)) ?? {});
+  };
   const navigate = (path: string): void => {
-    if (path === location.pathname) return;
+    if (path === location.pathname + location.search) return;
+    if (path.startsWith(`${location.pathname}#`)) return location.assign(path);
     history.pushState(null, "", path);
     showCurrent();
   };
@@ -60,9 +81,10 @@ export function startRouter(show: (route: Route) => void): { navigate: (path: st
     if (!plain || !link || link.target || event.defaultPrevented) return;
     if (parseRoute(link.pathname) === undefined) return;
     event.preventDefault();
-    navigate(link.pathname);
+    navigate(link.pathname + link.search + link.hash);
   });
   // A jump within the open slide changes only the fragment.
   window.addEventListener("popstate", () => (location.pathname === shown && VIEW.test(shown) ? undefined : showCurrent()));
+  showCurrent();
   return { navigate };
 }

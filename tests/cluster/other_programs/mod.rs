@@ -73,3 +73,8 @@ fn a_node_takes_several_disks() {
 fn background_transfers_obey_their_limits() {
     pytest("test_bandwidth.py", &[]);
 }
+
+#[test]
+fn cases_are_worked_through() {
+    pytest("test_worklist.py", &[]);
+}

@@ -1,19 +1,14 @@
 // Previews and restores of archived files.
 
-import { h } from "../dom.ts";
 import type { Api } from "./api.ts";
-import { Problem } from "./problem.ts";
+import { ifAbsent, Problem } from "./problem.ts";
 
 /** Resolves to undefined if the file has no such preview. */
 export async function loadPreview(api: Api, id: string, name: "thumbnail" | "overview" | "label", signal: AbortSignal): Promise<HTMLImageElement | undefined> {
-  let blob: Blob;
-  try {
-    blob = await new Response(await api.stream(`/v1/materials/${id}/previews/${name}`, signal)).blob();
-  } catch (thrown) {
-    if (thrown instanceof Problem && !thrown.retryable) return undefined;
-    throw thrown;
-  }
-  const image = h("img", { alt: "", src: URL.createObjectURL(blob) });
+  const stream = await api.stream(`/v1/materials/${id}/previews/${name}`, signal).catch(ifAbsent);
+  if (!stream) return undefined;
+  const blob = await new Response(stream).blob();
+  const image = Object.assign(new Image(), { alt: "", src: URL.createObjectURL(blob) });
   await image.decode();
   return image;
 }

@@ -74,7 +74,12 @@ export type AnySchema =
   | CreatedShare
   | Grant
   | ResultCounts
-  | Provenance;
+  | Provenance
+  | Colleague
+  | CreateNote
+  | NoteNotice
+  | PatchAssignment
+  | Trends;
 export type Timestamp = string;
 export type MaterialId = string;
 export type RunId = string;
@@ -141,6 +146,7 @@ export type PlacementWork =
   | {
       kind: "spread";
     };
+export type CasePriority = "routine" | "urgent";
 export type CaseState = "open" | "in_progress" | "closed";
 export type EvidenceState = "failed" | "unknown" | "not_set_up" | "good";
 export type AlertKind =
@@ -977,8 +983,11 @@ export interface CreateCase {
 }
 export interface FoundCase {
   active_at: Timestamp;
+  assignee?: FoundUser;
   case: Case;
   creator: string;
+  has_notes: boolean;
+  priority: CasePriority;
   read: boolean;
   slide_count: number;
   slides: FoundMaterial[];
@@ -1057,8 +1066,10 @@ export interface FoundCasePage {
   total: number;
 }
 export interface FoundMaterialPage {
+  annotated: MaterialId[];
   items: FoundMaterial[];
   next_cursor?: string;
+  seen: MaterialId[];
   total: number;
 }
 export interface Alerts {
@@ -1142,4 +1153,48 @@ export interface RunFolder {
   blake3: string;
   files: number;
   name: string;
+}
+export interface Colleague {
+  display_name?: string;
+  id: UserId;
+  name: string;
+  teams: TeamId[];
+}
+export interface CreateNote {
+  annotation?: string;
+  text: string;
+  to?: string;
+}
+export interface NoteNotice {
+  name: string;
+  note: Note;
+  on: string;
+}
+export interface Note {
+  annotation?: string;
+  at: Timestamp;
+  by: string;
+  number: number;
+  signature: string;
+  text: string;
+  to?: FoundUser;
+}
+export interface PatchAssignment {
+  assignee?: string | null;
+  priority?: CasePriority | null;
+}
+export interface Trends {
+  activity: ActivityHour[];
+  full_at?: Timestamp;
+  room: RoomSample[];
+}
+export interface ActivityHour {
+  at: Timestamp;
+  runs: number;
+  tiles: number;
+  uploads: number;
+}
+export interface RoomSample {
+  at: Timestamp;
+  bytes: number;
 }

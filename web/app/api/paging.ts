@@ -21,12 +21,9 @@ export function serverPages<T>(api: Api, path: string, limit = PAGE_ROWS): PageS
   };
 }
 
-export function localPages<T>(load: () => readonly T[] | Promise<readonly T[]>): PageSource<T> {
-  return async (cursor = "0") => {
-    const all = await load();
-    const end = Number(cursor) + PAGE_ROWS;
-    return { items: all.slice(Number(cursor), end), ...(end < all.length && { next_cursor: String(end) }) };
-  };
+export function pageOf<T>(all: readonly T[], cursor = "0"): Page<T> {
+  const end = Number(cursor) + PAGE_ROWS;
+  return { items: all.slice(Number(cursor), end), ...(end < all.length && { next_cursor: String(end) }) };
 }
 
 export async function fetchAll<T>(api: Api, path: string): Promise<T[]> {

@@ -74,3 +74,8 @@ export function problemText(thrown: unknown): string {
   if (code === "forbidden") return `You may not do this: ${detail}. Ask an administrator.`;
   return `${title}: ${detail}. ${status === 0 ? "Try again in a moment." : remedy}`;
 }
+
+/** For `catch`: takes a final refusal as "there is none", and passes on what may succeed later. */
+export function ifAbsent(thrown: unknown): undefined {
+  if (!(thrown instanceof Problem) || thrown.retryable) throw thrown;
+}

@@ -1,19 +1,20 @@
 // Requests to /v1/search.
 
-import type { CaseState, FoundCase, FoundMaterial } from "./generated.ts";
+import type { Api } from "./api.ts";
+import type { FoundCase, FoundMaterial, FoundMaterialPage } from "./generated.ts";
 import type { Page } from "./types.ts";
 
-export interface SearchPage<T> extends Page<T> {
+export interface SearchPage<T> extends Page<T>, Pick<FoundMaterialPage, "seen" | "annotated"> {
   total: number;
 }
 
 export type MaterialKind = "slide" | "output" | "other";
-export type MaterialOrder = "newest" | "oldest" | "name" | "case" | "sender";
 
 interface Query {
   q?: string;
   from?: string;
   before?: string;
+  sort?: string;
   limit: number;
 }
 
@@ -23,14 +24,17 @@ export interface MaterialQuery extends Query {
   in_case?: boolean;
   sender?: string;
   trashed?: boolean;
-  sort?: MaterialOrder;
 }
 
 export interface CaseQuery extends Query {
   id?: string;
   for_name?: string;
   person?: string;
-  state?: CaseState | "";
+  state?: string;
+  closed?: boolean;
+  assignee?: string;
+  assigned?: boolean;
+  priority?: string;
   read?: boolean;
 }
 
@@ -52,7 +56,15 @@ export function searchPath<S extends keyof Queries>(subject: S, query: Queries[S
 
 /** The period of a day such as 2026-01-31 in the browser's time zone. Empty while the year is still being typed. */
 export function dayPeriod(day: string): Pick<Query, "from" | "before"> {
-  if (!/^2\d{3}-/.test(day)) return {};
+  if (!/^2\d{3}-/.test(day) || Number.isNaN(Date.parse(`${day}T00:00`))) return {};
   const [start, end] = [new Date(`${day}T00:00`), new Date(`${day}T24:00`)];
   return { from: start.toISOString(), before: end.toISOString() };
+}
+
+export function findMaterials(api: Api, query: MaterialQuery): Promise<SearchPage<FoundMaterial>> {
+  return api.get(searchPath("materials", query));
+}
+
+export function findCases(api: Api, query: CaseQuery): Promise<SearchPage<FoundCase>> {
+  return api.get(searchPath("cases", query));
 }

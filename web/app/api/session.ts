@@ -12,6 +12,8 @@ const CHECK_EVERY_MS = 5_000;
 const OTHER_TAB_EVERY_MS = 100;
 const MESSAGE_KEY = "microtome.login-message";
 
+/** Begins the keys under which a tab remembers where its user was. They are not for the next user. */
+export const PLACE_KEYS = "microtome.place.";
 const LOGGED_OUT = "You have been logged out. Log in to go on where you were.";
 const LINK_ENDED = "This link has expired or is not valid. Ask for a new one, or log in.";
 const TOKEN_ENDED = "The access token has expired or is not valid. Log in, or use another token.";
@@ -116,6 +118,7 @@ function end(message: string): void {
 function restart(message?: string): void {
   if (restarting) return;
   restarting = true;
+  for (const key of Object.keys(sessionStorage)) if (key.startsWith(PLACE_KEYS)) sessionStorage.removeItem(key);
   checkLinkToken();
   if (message !== undefined && token() === undefined) sessionStorage.setItem(MESSAGE_KEY, message);
   // Loading can take long. The layout is kept, because a resized viewer would change the position in the address.

@@ -3,12 +3,11 @@
 
 import type { Api } from "../api/api.ts";
 import { startRestore } from "../api/archive.ts";
+import { fixedToken, type MaterialTokens } from "../api/material_tokens.ts";
 import { Problem } from "../api/problem.ts";
-import { type MaterialTokens, fixedToken } from "../api/material_tokens.ts";
 import type { Material } from "../api/types.ts";
-import { h } from "../dom.ts";
-import type { NodeHealth } from "../pixels/replicas.ts";
 import { MaterialSource } from "../pixels/material_reader.ts";
+import type { NodeHealth } from "../pixels/replicas.ts";
 
 /** Larger files are downloaded directly. */
 const BUFFERED_BYTES_MAX = 200e6;
@@ -26,7 +25,7 @@ export class Downloads {
     const blob = await this.blob(material, source, BUFFERED_BYTES_MAX);
     if (!blob) {
       await this.tokens.of(id).credentials();
-      h("a", { href: source.url(`${pathOf(id)}?download=true`), target: "_blank", rel: "noopener" }).click();
+      Object.assign(document.createElement("a"), { href: source.url(`${pathOf(id)}?download=true`), target: "_blank", rel: "noopener" }).click();
       return;
     }
     saveBlob(blob, material.name);
@@ -56,7 +55,7 @@ export class Downloads {
 
 export function saveBlob(blob: Blob, name: string): void {
   const url = URL.createObjectURL(blob);
-  h("a", { href: url, download: name }).click();
+  Object.assign(document.createElement("a"), { href: url, download: name }).click();
   // The browser will have started the download by then.
   setTimeout(() => URL.revokeObjectURL(url), TIMEOUT_MS);
 }

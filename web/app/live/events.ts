@@ -21,6 +21,8 @@ export type ClusterEvent =
   | { kind: "case"; data: string }
   /** The id of a slide whose annotations have changed. */
   | { kind: "annotations"; data: string }
+  /** The id of a case or slide whose notes have changed. */
+  | { kind: "notes"; data: string }
   /** Some events were dropped. */
   | { kind: "missed" };
 
@@ -30,7 +32,7 @@ export interface EventHandlers {
   onLiveChange: (live: boolean) => void;
 }
 
-const KINDS = new Set<string>(["run", "batch", "material", "material_deleted", "case", "annotations", "missed"] satisfies ClusterEvent["kind"][]);
+const KINDS = new Set<string>(["run", "batch", "material", "material_deleted", "case", "annotations", "notes", "missed"] satisfies ClusterEvent["kind"][]);
 
 export function subscribeToEvents(api: Api, handlers: EventHandlers): void {
   void keepListening(api, handlers);

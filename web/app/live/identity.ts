@@ -1,20 +1,20 @@
 // The current user. This only decides what is shown: the server checks every request.
 
+import { signal } from "@preact/signals";
 import type { Api } from "../api/api.ts";
 import type { Me } from "../api/generated.ts";
 import type { State, Store } from "./store.ts";
 
-let administrator = false;
+const administrator = signal(false);
 
-/** False until the server has responded. Elements can use the class `admin-only` instead. */
+/** False until the server has responded. */
 export function isAdministrator(): boolean {
-  return administrator;
+  return administrator.value;
 }
 
 export async function refreshIdentity(api: Api, store: Store<State>): Promise<Me> {
   const me = await api.get<Me>("/v1/me");
-  administrator = me.administrator === true;
-  document.documentElement.toggleAttribute("data-administrator", administrator);
+  administrator.value = me.administrator === true;
   store.patch({ me });
   return me;
 }

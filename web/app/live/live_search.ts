@@ -40,9 +40,8 @@ export class LiveSearch<S extends keyof Queries> {
     return items.flatMap((item) => ("slides" in item ? item.slides : [item]));
   }
 
-  watch(listener: () => void): void {
+  onChange(listener: () => void): void {
     this.listeners.push(listener);
-    listener();
   }
 
   /** Undefined stops the search and forgets its results. The same query then returns to its page, and others to the first. */

@@ -19,7 +19,7 @@ export class Searches {
   create<S extends keyof Queries>(subject: S): LiveSearch<S> {
     const search = new LiveSearch(this.api, subject);
     this.all.push(search);
-    search.watch(() => this.publish());
+    search.onChange(() => this.publish());
     return search;
   }
 

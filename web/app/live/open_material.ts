@@ -35,7 +35,7 @@ export class OpenMaterial {
 
   constructor(
     private readonly api: Api,
-    private readonly store: Store<State>,
+    readonly store: Store<State>,
     private readonly health: NodeHealth,
     private readonly tokens = new MaterialTokens(api),
   ) {

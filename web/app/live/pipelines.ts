@@ -95,11 +95,6 @@ export class Pipelines {
   }
 }
 
-/** Ids of the materials that are pipeline packages, which slide lists hide. */
-export function packageIds({ pipelines }: Readonly<State>): Set<string | undefined> {
-  return new Set(pipelines?.map((pipeline) => pipeline.package));
-}
-
 export function isInstalling({ state }: Pipeline): boolean {
   return state === "initializing" || state === "installing";
 }

@@ -49,6 +49,10 @@ export class Runs {
     this.list.now();
   }
 
+  on(material: string | undefined): Run[] {
+    return this.store.state.runs?.filter((run) => run.inputs.includes(material ?? "")) ?? [];
+  }
+
   applyEvent(run: Run): void {
     this.synced.put(run);
   }
@@ -105,8 +109,4 @@ export class Runs {
     this.cursor = page.next_cursor;
     this.store.patch({ runsTruncated: page.next_cursor !== undefined });
   }
-}
-
-export function runsOnOpenMaterial({ runs, openId }: Readonly<State>): Run[] {
-  return openId === undefined ? [] : (runs ?? []).filter((run) => run.inputs.includes(openId));
 }

@@ -1,11 +1,12 @@
-// The page's state. Feeds write it, and components watch the keys that they display.
+// The page's state. Feeds write it, and a component follows the keys that it reads.
 
-import type { Route } from "../router.ts";
+import { batch, signal, type Signal } from "@preact/signals";
+import type { Batch, Pipeline, Run, Schedule } from "../api/analysis_types.ts";
 import type { Me } from "../api/generated.ts";
 import type { Problem } from "../api/problem.ts";
-import type { Progress } from "../upload/file_upload.ts";
 import type { Cluster, Material, SlideInfo, StorageNode } from "../api/types.ts";
-import type { Batch, Pipeline, Run, Schedule } from "../api/analysis_types.ts";
+import type { Route } from "../router.ts";
+import type { Progress } from "../upload/file_upload.ts";
 
 export interface State {
   route: Route;
@@ -29,8 +30,9 @@ export interface State {
   openId: string | undefined;
   material: Material | undefined;
   slide: SlideInfo | undefined;
-  /** Rises when the annotations of the open material may have changed. */
+  /** Rises when the annotations of an open slide, or any notes, may have changed. */
   annotationEvents: number;
+  noteEvents: number;
   /** Why the material cannot be shown. */
   problem: Problem | undefined;
   /** Newest first; undefined until loaded. */
@@ -40,7 +42,7 @@ export interface State {
   batches: Batch[] | undefined;
   schedules: Schedule[] | undefined;
   pipelines: Pipeline[] | undefined;
-  /** Names of unlisted materials, by id. */
+  /** Names of materials, by id. */
   names: ReadonlyMap<string, string>;
   /** This browser's current and interrupted uploads. */
   uploads: Progress[];
@@ -62,6 +64,7 @@ export const EMPTY: State = {
   material: undefined,
   slide: undefined,
   annotationEvents: 0,
+  noteEvents: 0,
   problem: undefined,
   runs: undefined,
   runsTruncated: false,
@@ -76,11 +79,14 @@ export const EMPTY: State = {
 export class Store<T extends object> {
   private readonly watchers = new Set<(changed: Set<keyof T>) => void>();
   private pending: Set<keyof T> | undefined;
+  private readonly signals = {} as Record<keyof T, Signal<unknown>>;
+  readonly state = {} as Readonly<T>;
 
-  constructor(private value: T) {}
-
-  get state(): Readonly<T> {
-    return this.value;
+  constructor(private value: T) {
+    for (const key of Object.keys(value) as (keyof T)[]) {
+      this.signals[key] = signal(value[key]);
+      Object.defineProperty(this.state, key, { enumerable: true, get: () => this.signals[key].value });
+    }
   }
 
   /** Applies changes. Watchers are notified once, in a microtask. */
@@ -93,9 +99,10 @@ export class Store<T extends object> {
       queueMicrotask(() => this.notify());
     }
     for (const key of changed) this.pending.add(key);
+    batch(() => changed.forEach((key) => (this.signals[key].value = this.value[key])));
   }
 
-  /** Calls `listener` now and whenever one of the keys changes. */
+  /** For code outside components. Calls `listener` now and whenever one of the keys changes. */
   watch(keys: (keyof T)[], listener: (state: Readonly<T>) => void): void {
     this.watchers.add((changed) => {
       if (keys.some((key) => changed.has(key))) listener(this.value);

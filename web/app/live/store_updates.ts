@@ -66,6 +66,7 @@ export function startFeeds(api: Api, store: Store<State>, runs: Runs, batches: B
 
   const refreshAll = (): void => {
     list.now();
+    store.patch({ noteEvents: store.state.noteEvents + 1 });
     runs.refreshNow();
     batches.refreshNow();
   };
@@ -76,7 +77,10 @@ export function startFeeds(api: Api, store: Store<State>, runs: Runs, batches: B
     else if (event.kind === "material_deleted") searches.applyDeletion(event.data);
     else if (event.kind === "case") searches.refresh("soon");
     else if (event.kind === "missed") refreshAll();
-    if (event.kind === "missed" || (event.kind === "annotations" && event.data === store.state.openId)) {
+    if (event.kind === "notes") store.patch({ noteEvents: store.state.noteEvents + 1 });
+    if (event.kind === "notes" || (event.kind === "annotations" && store.state.materials?.some(({ id }) => id === event.data))) searches.refresh("soon");
+    // The address names the compared slides too.
+    if (event.kind === "missed" || (event.kind === "annotations" && location.href.includes(event.data))) {
       store.patch({ annotationEvents: store.state.annotationEvents + 1 });
     }
     const changed = event.kind === "material" ? event.data.id : event.kind === "material_deleted" && event.data;

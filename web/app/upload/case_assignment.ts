@@ -1,9 +1,9 @@
 // Finds out what an uploaded file is, and puts it into the case that its name or barcode gives.
 
 import type { Api } from "../api/api.ts";
-import type { Case, FoundCase } from "../api/generated.ts";
+import type { Case } from "../api/generated.ts";
 import { problemText } from "../api/problem.ts";
-import { type SearchPage, searchPath } from "../api/search.ts";
+import { findCases } from "../api/search.ts";
 import type { Material } from "../api/types.ts";
 
 /** Waits between requests while a node reads the file: a minute in all. */
@@ -54,6 +54,6 @@ async function assign(api: Api, material: Material): Promise<Partial<Arrival>> {
 
 async function matchingCases(api: Api, { name, content }: Material): Promise<Case[]> {
   const texts = content?.kind === "slide" && content.barcode ? [name, content.barcode] : [name];
-  const pages = await Promise.all(texts.map((text) => api.get<SearchPage<FoundCase>>(searchPath("cases", { for_name: text, limit: 2 }))));
+  const pages = await Promise.all(texts.map((text) => findCases(api, { for_name: text, limit: 2 })));
   return [...new Map(pages.flatMap(({ items }) => items.map((found) => [found.case.id, found.case] as const))).values()];
 }

@@ -5,6 +5,7 @@ import { tar } from "./tar.ts";
 export const SLIDE_TAR = "application/vnd.microtome.slide+tar";
 /** A node needs a seek for each file of a tar archive. */
 const FILES_MAX = 10_000;
+const DROPPED_MAX = 100_000;
 /** More than the masks in a plate of OME-Zarr have. */
 const DEPTH_MAX = 16;
 /** Licences, reports and previews stay with their DICOM series. */
@@ -21,23 +22,40 @@ const TEXT_LEN_MAX = 4 << 20;
 
 type Part = [path: string, file: File];
 
-/** Returns the files to upload, and warns about folders that are not slides. */
-export async function packSlides(dropped: File[], folders: FileSystemDirectoryEntry[], warn: (text: string) => void): Promise<File[]> {
-  const files = new Set(dropped);
+/** Returns the files to upload: one for each slide, in folders of any depth, and all others. */
+export async function packSlides(files: File[], folders: FileSystemDirectoryEntry[], warn: (text: string) => void): Promise<File[]> {
+  let parts = files.map((file): Part => [file.name, file]);
   for (const folder of folders) {
     try {
-      const parts = await filesIn(folder, folder.name, DEPTH_MAX);
-      const beside = [`${folder.name}.mrxs`, folder.name.replace(/^_(.*)_$/, "$1.vsi")].map((name) => name.toLowerCase());
-      const main = dropped.find(({ name }) => MAIN_FILE.test(name) && beside.includes(name.toLowerCase()));
-      const name = main?.name ?? (await slideName(folder.name, parts));
-      if (main && files.delete(main)) parts.unshift([main.name, main]);
-      if (name) files.add(archive(name, parts));
-      else if (parts.some(([path]) => path.endsWith(".ets"))) warn(`Drop ${folder.name} together with its .vsi file.`);
-      else warn(`${folder.name} is not the folder of one slide. Drop the files inside instead.`);
+      const inside = await filesIn(folder, folder.name, DEPTH_MAX);
+      if (inside.length === 0) warn(`The folder ${folder.name} has no files.`);
+      parts = parts.concat(inside);
     } catch (error) {
-      if (error instanceof RangeError) warn(`${folder.name} has more than ${FILES_MAX} files. Upload it with 'microtome put'.`);
+      if (error instanceof RangeError) warn(`${folder.name} has more than ${DROPPED_MAX} files or ${DEPTH_MAX} levels. Upload it with 'microtome put'.`);
       else warn(`The folder ${folder.name} cannot be read. Check that it still exists and that you may open its files.`);
     }
+  }
+  return packFolder(parts, warn);
+}
+
+/** The paths are relative to the folder. */
+export async function packFolder(all: Part[], warn: (text: string) => void): Promise<File[]> {
+  const [dropped, folders] = [[] as File[], new Map<string, Part[]>()];
+  for (const [path, file] of all) {
+    const [folder = "", inner] = path.split("/");
+    if (inner === undefined) dropped.push(file);
+    else if (!folders.get(folder)?.push([path, file])) folders.set(folder, [[path, file]]);
+  }
+  const [files, deeper] = [new Set(dropped), [] as File[][]];
+  for (const [folder, parts] of folders) {
+    const beside = [`${folder}.mrxs`, folder.replace(/^_(.*)_$/, "$1.vsi")].map((name) => name.toLowerCase());
+    const main = dropped.find(({ name }) => MAIN_FILE.test(name) && beside.includes(name.toLowerCase()));
+    const name = main?.name ?? (await slideName(folder, parts).catch(() => undefined));
+    if (main && files.delete(main)) parts.unshift([main.name, main]);
+    if (name && parts.length > FILES_MAX) warn(`${folder} has more than ${FILES_MAX} files. Upload it with 'microtome put'.`);
+    else if (name) files.add(archive(name, parts));
+    else if (/^_.*_$/.test(folder) && parts.some(([path]) => path.endsWith(".ets"))) warn(`Drop ${folder} together with its .vsi file.`);
+    else deeper.push(await packFolder(parts.map(([path, file]) => [path.slice(folder.length + 1), file]), warn));
   }
   // A companion file comes first, because the others of its set do not name each other.
   const mains = dropped.filter(({ name }) => /\.vm[su]$/i.test(name) || OME_FILE.test(name));
@@ -47,19 +65,14 @@ export async function packSlides(dropped: File[], folders: FileSystemDirectoryEn
     for (const member of [main, ...members]) files.delete(member);
     files.add(archive(main.name, [main, ...members].map((file) => [file.name, file])));
   }
-  return [...files];
+  return [...files, ...deeper.flat()];
 }
 
-/** Returns the name of the slide that a folder holds, if it is exactly one. */
+/** Returns the name of the slide if the folder itself is one. */
 async function slideName(folder: string, parts: Part[]): Promise<string | undefined> {
   const direct = parts.filter(([path]) => path.split("/").length === 2).map(([, file]) => file);
   if (direct.some(({ name }) => name.toLowerCase() === "slidedat.ini")) return `${folder}.mrxs`;
   if (direct.some(({ name }) => ZARR_METADATA.test(name))) return folder;
-  const [main, ...more] = direct.filter(({ name }) => MAIN_FILE.test(name));
-  if (main) return more.length === 0 ? main.name : undefined;
-  const set = direct.filter(({ name }) => OME_FILE.test(name));
-  const first = set.find(({ name }) => /\.ome$/i.test(name)) ?? set[0];
-  if (first) return set.length > 1 && (await namedBy(first, set)).length === set.length - 1 ? first.name : undefined;
   const isOneFolder = direct.length === parts.length || direct.some(({ name }) => name.toUpperCase() === "DICOMDIR");
   return isOneFolder && (await areDicom(parts.map(([, file]) => file))) ? folder : undefined;
 }
@@ -74,21 +87,22 @@ async function namedBy(main: File, files: File[]): Promise<File[]> {
   return files.filter((file) => file !== main && names.has(file.name.toLowerCase()));
 }
 
-/** Returns the files in order. Throws a RangeError if there are too many for a slide. */
+/** Returns the files in order. Throws a RangeError if there are too many. */
 async function filesIn(folder: FileSystemDirectoryEntry, path: string, depth: number): Promise<Part[]> {
   const reader = folder.createReader();
   const entries: FileSystemEntry[] = [];
   for (;;) {
     const batch = await new Promise<FileSystemEntry[]>((resolve, reject) => reader.readEntries(resolve, reject));
     if (batch.length === 0) break;
-    if (entries.push(...batch) > FILES_MAX) throw new RangeError();
+    if (entries.push(...batch) > DROPPED_MAX) throw new RangeError();
   }
   const parts: Part[] = [];
   for (const entry of entries.filter(({ name }) => !IGNORED.test(name) || ZARR_METADATA.test(name)).sort((first, second) => (first.name < second.name ? -1 : 1))) {
     const inner = `${path}/${entry.name}`;
     if (entry.isFile) parts.push([inner, await new Promise<File>((resolve, reject) => (entry as FileSystemFileEntry).file(resolve, reject))]);
     else if (depth > 1) parts.push(...(await filesIn(entry as FileSystemDirectoryEntry, inner, depth - 1)));
-    if (parts.length > FILES_MAX) throw new RangeError();
+    else throw new RangeError();
+    if (parts.length > DROPPED_MAX) throw new RangeError();
   }
   return parts;
 }
@@ -97,7 +111,7 @@ async function areDicom(files: File[]): Promise<boolean> {
   let strays = 0;
   for (const file of files) {
     if ((await file.slice(DICOM_MAGIC_AT, DICOM_MAGIC_AT + 4).text()) === "DICM") continue;
-    if (++strays > STRAY_FILES_MAX || file.size > STRAY_LEN_MAX || OTHER_SLIDE.test(file.name)) return false;
+    if (++strays > STRAY_FILES_MAX || file.size > STRAY_LEN_MAX || OTHER_SLIDE.test(file.name) || MAIN_FILE.test(file.name)) return false;
   }
   return files.length > strays;
 }

@@ -20,7 +20,13 @@ export interface UploadEvents {
   warn: (text: string, key: string, restart: (() => void) | undefined) => void;
 }
 
+export function isUnderway({ state }: Progress): boolean {
+  return state === "sending" || state === "waiting";
+}
+
 export class Uploads {
+  /** Since the queue was last empty. */
+  finished = { files: 0, size: 0 };
   private readonly uploads = new Map<string, FileUpload>();
   /** Uploads from earlier visits, by file key. */
   private interrupted = new Map<string, PreviousUpload>();
@@ -28,7 +34,7 @@ export class Uploads {
   constructor(private readonly api: Api, private readonly store: Store<State>, private readonly events: UploadEvents) {
     window.addEventListener("beforeunload", (event) => {
       if (isRestarting()) return;
-      if (this.store.state.uploads.some(({ state }) => state === "sending" || state === "waiting")) event.preventDefault();
+      if (this.store.state.uploads.some(isUnderway)) event.preventDefault();
     });
     let loaded = false;
     store.watch(["me", "access"], ({ me, access }) => {
@@ -40,6 +46,7 @@ export class Uploads {
 
   /** Queues files. Previously started uploads are resumed. */
   add(files: readonly File[], destination?: Destination): void {
+    if (this.uploads.size === 0) this.finished = { files: 0, size: 0 };
     const alone = files.length === 1 && this.uploads.size === 0 && !destination;
     for (const file of files) {
       const to = destination ?? this.interruptedCase(file);
@@ -54,7 +61,7 @@ export class Uploads {
           else this.publish();
         },
         created: (material) => alone && this.events.show(material),
-        done: (material) => this.done(key, file.name, material),
+        done: (material) => this.done(key, file, material),
       };
       this.uploads.set(key, new FileUpload(file, this.api, listeners, to));
       this.interrupted.delete(key);
@@ -94,6 +101,10 @@ export class Uploads {
     }
   }
 
+  discardWaiting(): void {
+    for (const [key, { progress }] of this.uploads) if (progress.state === "waiting") this.discard(key).catch(() => {});
+  }
+
   /** An interrupted upload into a case also resumes if its file is chosen outside that case. */
   private interruptedCase(file: File): Destination | undefined {
     for (const [key, { metadata }] of this.interrupted) {
@@ -107,7 +118,8 @@ export class Uploads {
     this.events.warn(`${title} (${name}): ${detail}.`, key, retryable ? () => void this.restart(key) : undefined);
   }
 
-  private done(key: string, name: string, material: string): void {
+  private done(key: string, { name, size }: File, material: string): void {
+    this.finished = { files: this.finished.files + 1, size: this.finished.size + size };
     this.uploads.delete(key);
     this.next();
     this.events.arrived(material, name, key);

@@ -18,3 +18,15 @@ export function clearContext(context: CanvasRenderingContext2D, size: { x: numbe
   context.clearRect(0, 0, width, height);
   context.scale(devicePixelRatio, devicePixelRatio);
 }
+
+/** Fits the canvas to the image, turned clockwise by `turns` quarters. */
+export function drawTurned(canvas: HTMLCanvasElement, image: HTMLImageElement, turns: number, sideMax = Infinity): HTMLCanvasElement {
+  const scale = Math.min(1, sideMax / Math.max(image.naturalWidth, image.naturalHeight));
+  const [width, height] = [Math.ceil(image.naturalWidth * scale), Math.ceil(image.naturalHeight * scale)];
+  [canvas.width, canvas.height] = turns % 2 === 0 ? [width, height] : [height, width];
+  const context = canvas.getContext("2d");
+  context?.translate(canvas.width / 2, canvas.height / 2);
+  context?.rotate((turns * Math.PI) / 2);
+  context?.drawImage(image, -width / 2, -height / 2, width, height);
+  return canvas;
+}

@@ -18,6 +18,7 @@ export class SlideColours {
   adjustment = NEUTRAL;
   profile: ProfileState = "absent";
   selection: PlaneSelection = { z: 0, t: 0, channels: [] };
+  private readonly listeners: (() => void)[] = [];
   private current: { slide: SlideInfo; source: MaterialSource } | undefined;
   private timer: ReturnType<typeof setTimeout> | undefined;
   private reloadTimer: ReturnType<typeof setTimeout> | undefined;
@@ -32,6 +33,10 @@ export class SlideColours {
       context.putImageData(image, 0, 0);
       await event.setData(context, "context2d");
     });
+  }
+
+  onChange(listener: () => void): void {
+    this.listeners.push(listener);
   }
 
   /** Each slide starts unadjusted, so that nobody judges a stain with the settings of another. */
@@ -51,6 +56,7 @@ export class SlideColours {
 
   setAdjustment(adjustment: Adjustment): void {
     this.adjustment = adjustment;
+    this.notify();
     this.timer ??= setTimeout(() => {
       this.timer = undefined;
       void this.osd.requestInvalidate();
@@ -59,6 +65,7 @@ export class SlideColours {
 
   setSelection(selection: PlaneSelection): void {
     this.selection = selection;
+    this.notify();
     this.reloadTimer ??= setTimeout(() => {
       this.reloadTimer = undefined;
       this.reload();
@@ -68,7 +75,12 @@ export class SlideColours {
   setProfile(state: ProfileState): void {
     if (!this.current || state === this.profile) return;
     this.profile = state;
+    this.notify();
     this.reload();
+  }
+
+  private notify(): void {
+    for (const listener of this.listeners) listener();
   }
 
   private reload(): void {

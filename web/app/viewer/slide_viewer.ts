@@ -206,6 +206,23 @@ export class SlideViewer {
     this.osd.viewport.goHome();
   }
 
+  get isHome(): boolean {
+    const { viewport } = this.osd;
+    return viewport.getRotation() % 360 === 0 && Math.abs(viewport.getZoom() / viewport.getHomeZoom() - 1) < 1e-3;
+  }
+
+  /** Whether all tiles of the view have arrived. */
+  get isSharp(): boolean {
+    return !this.slide || this.osd.world.getItemAt(0)?.getFullyLoaded() === true;
+  }
+
+  /** Draws with this many pixels per CSS pixel, from a finer level if there is one. It holds for all viewers. */
+  setDensity(ratio: number): void {
+    Object.assign(OpenSeadragon, { pixelDensityRatio: ratio });
+    this.osd.forceResize();
+    this.osd.forceRedraw();
+  }
+
   /** The view's target position, ignoring any animation in progress. */
   get position(): Position | undefined {
     return this.positionAt(false);

@@ -1,133 +1,65 @@
-// The viewer with its toolbar, navigator, scale bar and other controls.
+// The panes on the screen, and which of them the tools act on.
 
-import "../style/viewer_layout.css";
-import "../style/viewer_dock.css";
-import { h, setText, setVisible } from "../dom.ts";
-import { textButton } from "./panel_widgets.ts";
-import { createCursorReadout } from "./cursor_coordinates.ts";
-import { Dock, type DockPanel } from "./dock.ts";
-import { type Shortcut, isOnSlide } from "./shortcut_listener.ts";
-import { createMagnifier } from "./magnification_buttons.ts";
-import { createScaleBar } from "./scale_bar.ts";
-import { SlideViewer } from "./slide_viewer.ts";
-import { createToolbar, toggleFullscreen } from "./toolbar.ts";
+import { signal } from "@preact/signals";
+import { openMaterial } from "../services.ts";
+import { type Tool, TOOLS } from "./annotations/drawing_tools.ts";
+import { PointAligner } from "./compare/align_actions.ts";
+import { Comparison } from "./compare/comparison.ts";
+import { followAddress } from "./open_slide.ts";
+import { Pane } from "./pane.tsx";
 
 /** Something that the user does on the slide in several steps, such as drawing or aligning. */
 export interface Task {
   instruction: string;
-  /** Called when the user leaves the task, or another one begins. */
   stop: () => void;
 }
 
 export class ViewerLayout {
-  /** Shows the open slide. */
-  readonly viewer: SlideViewer;
-  /** The viewer that keys and buttons act on. In a comparison, it is the one that was used last. */
-  active: SlideViewer;
-  readonly pane = h("div", { class: "slide-pane" });
-  readonly panes = h("div", { class: "slide-panes" }, this.pane);
-  /** The shortcuts of the viewer's tools. */
-  readonly shortcuts: Shortcut[] = [];
-  private readonly heading = h("h1", { class: "slide-title glass" });
-  private readonly dock = new Dock();
-  private readonly instruction = h("span", { role: "status" });
-  private readonly taskBar = h("div", { class: "task-bar glass", hidden: true }, this.instruction, textButton("Stop", () => this.task?.stop()));
-  private readonly listeners: (() => void)[] = [];
-  private task: Task | undefined;
+  /** Shows the slide of the address. */
+  readonly main: Pane;
+  readonly comparison: Comparison;
+  readonly aligner: PointAligner;
+  private readonly used = signal<Pane | undefined>(undefined);
 
-  /** @param element must already be in the document, because OpenSeadragon measures it */
-  constructor(
-    private readonly element: HTMLElement,
-    readonly copyLink: () => void,
-  ) {
-    const canvas = h("div", { class: "canvas" });
-    const navigator = h("div", { class: "navigator glass", "aria-hidden": "true" });
-    const view = h("div", { class: "view" }, this.panes, navigator);
-    const root = h("div", { class: "viewer no-slide" }, view, this.dock.element);
-    this.pane.append(canvas);
-    element.append(h("div", { class: "viewer-frame" }, root));
-    this.active = this.viewer = new SlideViewer(canvas, navigator);
-    this.viewer.refitOnResize();
-    this.viewer.onSlide(() => root.classList.toggle("no-slide", !this.viewer.slide));
-    this.track(this.viewer);
-    this.pane.append(this.heading, createScaleBar(this.viewer), createCursorReadout(this.viewer, this.pane));
-    const toolbar = createToolbar(() => this.active, { copyLink, fullscreen: () => this.toggleFullscreen() });
-    view.append(
-      navigator, // Move it back out of OpenSeadragon's controls.
-      h("div", { class: "toolbars" }, this.dock.buttons, toolbar),
-      createMagnifier(this),
-      this.taskBar,
-    );
-    this.addKeyboardPointer();
+  /** Both elements must be in the document, because OpenSeadragon measures them. */
+  constructor(readonly element: HTMLElement, navigator: HTMLElement) {
+    this.main = new Pane(this, openMaterial, navigator);
+    element.after(navigator); // Back out of OpenSeadragon's controls.
+    this.main.viewer.refitOnResize();
+    this.comparison = new Comparison(this);
+    this.aligner = new PointAligner(this.comparison, this.main);
+    followAddress(this.main);
   }
 
-  /** Makes the viewer the active one whenever it is used. */
-  track(viewer: SlideViewer): void {
-    for (const event of ["focusin", "pointerdown", "wheel"]) {
-      viewer.element.addEventListener(event, () => this.activate(viewer), { capture: true, passive: true });
-    }
-    viewer.onChange(() => viewer === this.active && this.notify());
+  get panes(): Pane[] {
+    return [this.main, ...this.comparison.panes];
   }
 
-  activate(viewer: SlideViewer): void {
-    this.active.element.parentElement?.classList.remove("active");
-    this.active = viewer;
-    viewer.element.parentElement?.classList.add("active");
-    this.notify();
+  /** The pane that was used last. */
+  get active(): Pane {
+    return this.used.value ?? this.main;
   }
 
-  /** Called when the active viewer or its view changes. */
-  onChange(listener: () => void): void {
-    this.listeners.push(listener);
+  /** The drawing tool comes along. */
+  activate(pane: Pane): void {
+    const { editor } = this.active;
+    if (pane === this.active) return;
+    if (editor.tool !== "select") for (const [to, tool] of [[pane.editor, editor.tool], [editor, "select"]] as const) to.setTool(tool);
+    this.used.value = pane;
   }
 
-  /** Returns the panel's button. */
-  addPanel(panel: DockPanel): HTMLElement {
-    const button = this.dock.add(panel);
-    this.addKey(panel.key, panel.title, () => button.click());
-    return button;
+  chooseTool(tool: Tool): void {
+    this.aligner.stop();
+    this.active.editor.setTool(tool);
+    this.active.viewer.focus();
   }
 
-  /** Adds a shortcut that works while a slide is open. By default, `keys` is one letter. */
-  addKey(keys: string, label: string, run: Shortcut["run"], matches: Shortcut["matches"] = ({ key }) => key.toUpperCase() === keys): void {
-    const control = keys.startsWith("Ctrl");
-    this.shortcuts.push({ keys, label, control, run, matches: (event) => this.viewer.slide !== undefined && matches(event) });
-  }
-
-  setTask(task: Task | undefined): void {
-    if (task && task.stop !== this.task?.stop) this.task?.stop();
-    this.task = task;
-    setVisible(this.taskBar, task !== undefined);
-    setText(this.instruction, task?.instruction ?? "");
-    this.panes.classList.toggle("picking", task !== undefined);
-  }
-
-  get title(): string {
-    return this.heading.title;
-  }
-
-  setTitle(text: string): void {
-    setText(this.heading, text);
-    this.heading.title = text;
+  get task(): Task | undefined {
+    const { tool } = this.active.editor;
+    return this.aligner.task.value ?? (tool === "select" ? undefined : { instruction: TOOLS[tool].instruction, stop: () => this.chooseTool("select") });
   }
 
   toggleFullscreen(): void {
-    toggleFullscreen(this.element);
-  }
-
-  /** Enter clicks at the centre of the view, which a cross shows while the keyboard is in use. */
-  private addKeyboardPointer(): void {
-    const click = (): void => {
-      const { position, gestures } = this.active;
-      if (position) gestures.handler?.click([position.x, position.y]);
-    };
-    this.addKey("Enter", "Click at the centre of the view", click, (event) => event.key === "Enter" && !event.shiftKey && isOnSlide(event));
-    this.addKey("Esc", "Stop drawing or aligning", () => this.task?.stop(), ({ key }) => key === "Escape" && this.task !== undefined);
-    document.addEventListener("keydown", () => this.panes.classList.add("by-keyboard"));
-    document.addEventListener("pointermove", () => this.panes.classList.remove("by-keyboard"));
-  }
-
-  private notify(): void {
-    for (const listener of this.listeners) listener();
+    void (document.fullscreenElement ? document.exitFullscreen() : this.element.closest(".stage")?.requestFullscreen());
   }
 }

@@ -6,14 +6,15 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import type { Browser, Locator, Page } from "playwright-core";
-import type { Material, SlideInfo } from "../../app/api/types.ts";
 import type { Run } from "../../app/api/analysis_types.ts";
+import type { Material, SlideInfo } from "../../app/api/types.ts";
 import { launchBrowser } from "./browser.ts";
+import { screenshot, TIMEOUT_MS, waitForTissue } from "./canvas_and_tile_checks.ts";
 import { Demo } from "./demo.ts";
-import { TIMEOUT_MS, screenshot, waitForTissue } from "./canvas_and_tile_checks.ts";
-import { rightmostPoint, loadMask, waitForMaskInPlace } from "./mask_alignment.ts";
+import { loadMask, rightmostPoint, waitForMaskInPlace } from "./mask_alignment.ts";
 import { newPackage, tickerPackage, withoutSandbox } from "./packages.ts";
 import { shapesPackage } from "./shapes_package.ts";
+import { chooseFiles } from "./shared_steps.ts";
 import { ViewerPage } from "./viewer_page.ts";
 
 const CANVAS = ".canvas .openseadragon-canvas canvas";
@@ -116,7 +117,7 @@ test("a valid package is installed and an invalid one is rejected with a reason"
   const wrong = join(folder, "letter.zip");
   writeFileSync(wrong, "Dear colleague, this is a letter.\n");
   await openAnalyses("Pipelines");
-  await page.locator(".board input[type=file]").setInputFiles([newPackage(folder, "demo"), wrong]);
+  await chooseFiles(page, "Install a package", [newPackage(folder, "demo"), wrong]);
   const rejected = page.locator("[data-state=error]", { hasText: "letter.zip" });
   await rejected.waitFor();
   assert.ok((await rejected.locator("p.bad").innerText()).length > 10);
@@ -154,7 +155,7 @@ test("an installed pipeline runs with the parameters from its form", { skip }, a
 
 test("a run streams its log and can be paused, resumed and cancelled", { skip }, async () => {
   await openAnalyses("Pipelines");
-  await page.locator(".board input[type=file]").setInputFiles(tickerPackage(folder, "ticker"));
+  await chooseFiles(page, "Install a package", tickerPackage(folder, "ticker"));
   await page.locator('[data-pipeline="ticker@0.1.0"][data-state=ready]').waitFor();
   await page.keyboard.press("a");
   const dialog = await fill("ticker@0.1.0");
@@ -247,7 +248,7 @@ test("a schedule is created, disabled and deleted", async () => {
 test("an output of a million shapes is drawn and counted, but not stored", { skip }, async () => {
   const view = new ViewerPage(page);
   await openAnalyses("Pipelines");
-  await page.locator(".board input[type=file]").setInputFiles(shapesPackage(folder));
+  await chooseFiles(page, "Install a package", shapesPackage(folder));
   await page.locator('[data-pipeline="cells@0.1.0"][data-state=ready]').waitFor();
   await page.goto(`${demo.server}/view/${demo.material.id}#x=512&y=512&zoom=1`);
   await page.getByText("Other …").click();

@@ -211,6 +211,7 @@ test("a drawn region is analysed, and stays when the run is changed", async () =
   const [run] = (await cluster.call<Page<Run>>("GET", "/v1/runs")).items;
   // The tissue begins at x = 380.
   assertNear([Number(run?.result?.["fraction"])], [0.6], 0.03);
+  await press(page, "Details and analysis (I)");
   await follow(page.locator(".analysis-panel"), "Tissue in a region");
   await page.locator(".details", { hasText: "Tissue in a region" }).getByText(description).waitFor();
   await page.getByText("Change and run").click();

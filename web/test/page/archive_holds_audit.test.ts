@@ -89,7 +89,7 @@ test("the audit trail is filtered by user, action and day, and exported with its
   await page.getByLabel("User", { exact: true }).fill("admin");
   await page.getByLabel("Action", { exact: true }).fill("view material");
   await row(page, "release material").waitFor({ state: "detached" });
-  await row(page, "view material").filter({ hasText: "admin (u-1)" }).waitFor();
+  await row(page, "view material").filter({ hasText: "admin" }).waitFor();
   await assertAccessible(page);
   await screenshot(page, "audit-trail");
   const lines = readFileSync(await download(page, "Download as JSON lines"), "utf8").trim().split("\n");
@@ -100,7 +100,7 @@ test("the audit trail is filtered by user, action and day, and exported with its
   await page.getByText("No entry matches.").waitFor();
   await page.getByLabel("File or other object").fill(name);
   await page.getByLabel("Case", { exact: true }).fill("");
-  await row(page, `${name} (${cluster.material})`).waitFor();
+  await row(page, name).getByTitle(cluster.material).waitFor();
   await page.getByLabel("Last day").fill("2020-01-01");
   await page.getByText("No entry matches.").waitFor();
   assert.deepEqual(scriptErrors, []);

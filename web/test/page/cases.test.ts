@@ -28,12 +28,12 @@ let skin: string;
 let chosen: Record<string, Buffer> = {};
 
 const shown = (page: Page): Locator => page.locator(".library-page:visible");
-const caseRow = (page: Page, name: string): Locator => page.getByRole("article", { name, exact: true });
+const caseRow = (page: Page, name: string): Locator => page.getByRole("row", { name, exact: true });
 const card = (page: Page, name: string): Locator => page.locator(".file-card:visible", { hasText: name });
 const filter = (page: Page, name: string): Locator => shown(page).getByLabel(name, { exact: true });
 const summary = (): Locator => ada.locator(".upload-summary");
 const expectCards = (within: Locator, ...names: string[]): Promise<void> => expectTexts(within.locator(".card .card-name:visible"), names);
-const expectCases = (page: Page, ...names: string[]): Promise<void> => expectTexts(page.locator(".case-list[aria-busy=false] h3"), names);
+const expectCases = (page: Page, ...names: string[]): Promise<void> => expectTexts(page.locator(".worklist[aria-busy=false] th a"), names);
 
 async function expectTexts(elements: Locator, expected: string[]): Promise<void> {
   let texts: string[] = [];
@@ -96,7 +96,7 @@ test("uploads go to the case of their name or barcode, and one summary tells the
     "Not a slide: letter.txt. See Other files.",
     "Only you and administrators can see 3 files. To share a file, move it to a case.",
   ]);
-  await expectCards(caseRow(ada, "S26-12"), "scan.svs");
+  await caseRow(ada, "S26-12").getByTitle("scan.svs").waitFor();
   await screenshot(ada, "70-upload-summary");
   await assertAccessible(ada);
   await press(summary(), "Undo: S26-12");
@@ -118,26 +118,31 @@ test("a cut file says why it cannot be shown, and other files have their own lis
 });
 
 test("a colleague sees the slides arrive, with stains and without copies or actions", async () => {
-  await expectCards(caseRow(ben, "S26-1202"), B2, B10);
+  await caseRow(ben, "S26-1202").getByText("H&E, Ki-67").waitFor();
+  await follow(ben, "S26-1202");
+  await expectCards(shown(ben), B2, B10);
   await expectTexts(shown(ben).locator(".card .chip:visible"), ["H&E", "Ki-67"]);
   assert.equal(await ben.getByRole("button", { name: /^Actions/ }).count(), 0);
 });
 
 test("cases are filtered by words, person, local day, state and unread", async () => {
-  await caseRow(ben, "S26-12").getByRole("combobox").selectOption("In progress");
-  await press(caseRow(ben, "S26-12"), "Mark as read");
-  await caseRow(ben, "S26-12").getByText("Mark as unread").waitFor();
+  await follow(ben, "Cases");
+  await ben.getByLabel("State of S26-12", { exact: true }).selectOption("In progress");
+  await follow(ben, "S26-12");
+  await press(ben, "Mark as read");
+  await ben.getByText("Mark as unread").waitFor();
+  await ben.goBack();
   await filter(ben, "Search").fill("PUNCH");
   await expectCases(ben, "S26-12");
   await filter(ben, "Search").fill("");
-  await filter(ben, "Person").fill("ada");
+  await filter(ben, "Sender").fill("ada");
   await expectCases(ben, "S26-1202");
   const [request] = await Promise.all([ben.waitForRequest(/cases.*from=/), filter(ben, "Day").fill("2020-03-01")]);
   assert.match(decodeURIComponent(request.url()), /from=2020-02-29T15:00:00.000Z&before=2020-03-01T15:00:00.000Z/);
   await ben.getByText("No case matches.").waitFor();
   await filter(ben, "Day").fill(new Date((await stored(B2)).created_at).toLocaleDateString("sv", { timeZone: TIME_ZONE }));
   await expectCases(ben, "S26-1202");
-  for (const name of ["Person", "Day"]) await filter(ben, name).fill("");
+  for (const name of ["Sender", "Day"]) await filter(ben, name).fill("");
   await filter(ben, "State").selectOption("In progress");
   await expectCases(ben, "S26-12");
   await filter(ben, "State").selectOption("Any");
@@ -157,31 +162,28 @@ test("files that are dropped onto a case, or added with its button, go there and
   await caseRow(ada, "S26-12").dispatchEvent("drop", { dataTransfer });
   await ada.getByText("1 file arrived.").waitFor();
   chosen = { "S26-1202 request.txt": Buffer.from("Please examine") };
-  await press(caseRow(ada, "S26-12"), "Add files");
+  await follow(ada, "S26-12");
+  await press(ada, "Add files");
   await summary().getByText("matches S26-1202. Check that you chose the right case.").waitFor();
   await press(summary(), "Close");
-  await follow(ada, "S26-12");
   await expectCards(shown(ada), "A1 PAS.svs", "S26-1202 request.txt");
   await screenshot(ada, "71-case");
   await assertAccessible(ada);
   await expectCases(ben, "S26-12", "S26-1202");
 });
 
-test("the home page groups cases by day, and fits a tablet and a phone", async () => {
-  await ben.clock.setFixedTime((await stored("A1 PAS.svs")).created_at);
+test("the home page fits a tablet and a phone", async () => {
   await filter(ben, "Show").selectOption("All cases");
-  await expectTexts(ben.locator(".case-list h2").first(), ["Today"]);
   for (const [name, width] of Object.entries({ phone: 360, tablet: 820, desktop: DESKTOP.width })) {
     await ben.setViewportSize({ ...DESKTOP, width });
     assert.equal(await ben.locator(".library").evaluate((element) => element.scrollWidth - element.clientWidth), 0);
     await screenshot(ben, `72-cases-${name}`);
   }
-  await ben.clock.setSystemTime(Date.now());
 });
 
 test("next and previous stay within the case, in natural order", async () => {
   const prepared = ben.waitForResponse((response) => response.request().method() === "HEAD" && response.ok());
-  await card(ben, B2).getByRole("link").press("Enter");
+  await follow(ben, B2);
   await ben.getByText("1 of 2").waitFor();
   const next = /materials\/(.+)\/slide/.exec((await prepared).url())?.[1];
   for (const [key, name] of [["[", B2], ["]", B10], ["]", B10]] as const) {
@@ -286,7 +288,7 @@ test("the server sorts, pages and searches slides, without the outputs of runs",
 test("an interrupted upload resumes into its case from the home page", async () => {
   await ben.goto(`${cluster.server}/cases/${colon}`);
   const drop = (): Promise<void> =>
-    shown(ben).locator(".card").first().evaluate(() => {
+    shown(ben).locator(".thumb").first().evaluate(() => {
       const dataTransfer = new DataTransfer();
       dataTransfer.items.add(new File(["Report"], "report.txt", { lastModified: 1 }));
       document.body.dispatchEvent(new DragEvent("drop", { dataTransfer, bubbles: true }));

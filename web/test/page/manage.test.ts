@@ -5,14 +5,14 @@ import { readFileSync } from "node:fs";
 import { after, before, test } from "node:test";
 import type { Browser, Page } from "playwright-core";
 import type { Batch, Run, Schedule } from "../../app/api/analysis_types.ts";
-import type { AuditEntry, Cluster, Material, Space, Team, User } from "../../app/api/generated.ts";
-import { decodeText, parseCsv } from "../../app/tables/csv.ts";
+import type { AuditEntry, Case, Cluster, Material, Space, Team, User } from "../../app/api/generated.ts";
+import { decodeText, parseCsv } from "../../app/ui/csv.ts";
 import { AuthCluster, PASSWORD } from "./auth_cluster.ts";
 import { launchBrowser } from "./browser.ts";
-import { DESKTOP, TIME_ZONE, assertAccessible, download, follow, press, row, scriptErrors, submit, until, visit } from "./shared_steps.ts";
-import { Mailbox } from "./mailbox.ts";
-import { smallSlide } from "./single_tile_slide.ts";
 import { screenshot } from "./canvas_and_tile_checks.ts";
+import { Mailbox } from "./mailbox.ts";
+import { assertAccessible, chooseFiles, DESKTOP, download, follow, press, row, scriptErrors, submit, TIME_ZONE, until, visit } from "./shared_steps.ts";
+import { smallSlide } from "./single_tile_slide.ts";
 
 const LONG_NAME = "Prof. Dr. Adelheid <b>Schmidt-Leutheusser</b> von Hohenzollern-Sigmaringen";
 const mailbox = new Mailbox();
@@ -119,7 +119,7 @@ test("a team gets members and invitations, which only its administrators can cha
   await act(admin, "New team", { Name: "skin" });
   await act(admin, "Rename", { Name: "Dermatology" });
   await act(admin, "Add a member", { User: "ada" });
-  await row(admin, "ada").waitFor();
+  await row(admin, LONG_NAME).waitFor();
   await act(admin, "Invite");
   assert.match(await takeSecret(), /#invitation=/);
   await screenshot(admin, "52-team");
@@ -127,7 +127,7 @@ test("a team gets members and invitations, which only its administrators can cha
   assert.deepEqual(await list("/v1/invitations"), []);
   await open(ada, "Teams");
   await follow(ada, "Dermatology");
-  await row(ada, "ada").waitFor();
+  await row(ada, LONG_NAME).waitFor();
   assert.deepEqual(await ada.locator(".manage button:visible").allInnerTexts(), ["Leave"]);
   await act(ada, "Leave");
   assert.deepEqual((await list<Team>("/v1/teams"))[0]?.members.map(({ name }) => name), ["admin"]);
@@ -165,21 +165,21 @@ test("members get other roles and are removed, and empty teams and spaces are de
   const roles = async (): Promise<string[]> => (await cluster.call<Team>("GET", `/v1/teams/${team.id}`)).members.map(({ role }) => role);
   await open(admin, "Teams");
   await follow(admin, "Cytology");
-  await act(admin, "Change role: ada", { Role: "Team administrator" });
+  await act(admin, `Change role: ${LONG_NAME}`, { Role: "Team administrator" });
   assert.deepEqual(await roles(), ["administrator", "administrator"]);
-  await act(admin, "Remove: ada");
+  await act(admin, `Remove: ${LONG_NAME}`);
   assert.deepEqual(await roles(), ["administrator"]);
   await act(admin, "Delete");
   assert.deepEqual((await list<Team>("/v1/teams")).map(({ name }) => name), ["Dermatology"]);
 });
 
 test("a CSV file is uploaded to a space, opens as a table, and is deleted", async () => {
-  await follow(ada, "Files");
+  await follow(ada, "Shared folders");
   await ada.getByRole("link", { name: "lab/skin" }).press("Enter");
   const buffer = Buffer.from('\ufeffRegion;Fläche\r\n"<i>a;b</i>";10,5\r\nc;9,75\r\n');
-  await ada.locator("[aria-label=Files] input[type=file]").setInputFiles({ name: "AREAS.CSV", mimeType: "text/csv", buffer });
+  await chooseFiles(ada, "Upload here", { name: "AREAS.CSV", mimeType: "text/csv", buffer });
   await ada.locator(".row-link", { hasText: "AREAS.CSV" }).press("Enter");
-  await ada.getByRole("combobox", { name: "Sort by" }).selectOption("Fläche");
+  await press(ada, "Fläche");
   assert.deepEqual(await ada.locator(".csv-card td").allInnerTexts(), ["c", "9,75", "<i>a;b</i>", "10,5"]);
   await screenshot(ada, "53-csv");
   await ada.goBack();
@@ -232,17 +232,23 @@ test("the header holds with long names on small and zoomed screens", async () =>
 
 test("a batch has one table and one download", async () => {
   const inputs = [cluster.material, await cluster.put("=quarter.tif", smallSlide(0.25)), await cluster.put("letter.txt", "Dear colleague")];
+  await cluster.call("PUT", `/v1/materials/${inputs[1]}/case`, { case: (await cluster.call<Case>("POST", "/v1/cases", { team: "t-1", name: "S26-7" })).id });
   const { id } = await cluster.call<Batch>("POST", "/v1/batches", { pipeline: "tissue", inputs });
   await follow(admin, "Analyses");
   await follow(admin, "Batches");
   await press(admin.locator(`[data-id="${id}"][data-state=done]`), "Results table");
   const runs = await list<Run>(`/v1/batches/${id}/runs`);
   const [half, quarter] = inputs.map((input) => String(runs.find((run) => run.inputs[0] === input)?.result?.["fraction"]));
-  assert.equal(await row(admin, "=quarter.tif").locator("[data-title=fraction]").innerText(), quarter);
+  assert.equal(await row(admin, "=quarter.tif").locator("[data-title=Fraction]").innerText(), quarter);
   await assertAccessible(admin);
   await screenshot(admin, "54-batch-results");
-  const [, ...rows] = readCsv(await download(admin, "Download as CSV")).map((cells) => cells.slice(0, 3));
+  const [, ...rows] = readCsv(await download(admin, "Download as CSV")).map((cells) => cells.toSpliced(1, 1).slice(0, 3));
   assert.deepEqual(rows.sort(), [["'=quarter.tif", "Done", quarter], ["letter.txt", "Failed", ""], ["slide.svs", "Done", half]]);
+  await press(admin, "Fraction");
+  await follow(row(admin, "S26-7"), "=quarter.tif");
+  await admin.goBack();
+  await row(admin, "S26-7").waitFor();
+  assert.deepEqual(await admin.locator("[data-title=Fraction]").allInnerTexts(), [quarter, half, ""]);
   await admin.keyboard.press("Escape");
 });
 
@@ -263,15 +269,15 @@ test("the audit trail has names and local times, and is downloaded whole", async
   const entries = await list<AuditEntry>("/v1/audit?limit=1000");
   const time = new Date(entries[0]?.at ?? "").toLocaleTimeString("en-GB", { timeZone: TIME_ZONE });
   await row(admin, time).first().waitFor();
-  await row(admin, "ada (u-2)").first().waitFor();
+  await row(admin, "ada").getByTitle("u-2").first().waitFor();
   assert.equal(readCsv(await download(admin, "Download as CSV")).length, entries.length + 1);
 });
 
 test("a node is cordoned, maintained, drained after a preview, and removed", async () => {
   await open(admin, "Nodes");
-  await press(admin, "Cordon: storage-1");
-  await press(admin, "Uncordon: storage-1");
-  await row(admin, "Cordoned").waitFor({ state: "detached" });
+  await press(admin, "Stop new work: storage-1");
+  await press(admin, "Allow new work: storage-1");
+  await row(admin, "Takes no new work").waitFor({ state: "detached" });
   await act(admin, "Maintenance: storage-1", { "Duration (hours)": "2" });
   await row(admin, "In maintenance until").waitFor();
   await assertAccessible(admin);
@@ -282,7 +288,7 @@ test("a node is cordoned, maintained, drained after a preview, and removed", asy
   const other = await cluster.startNode("storage-2");
   await until(async () => (await cluster.call<Cluster>("GET", "/v1/cluster")).nodes_up === 2);
   await press(admin, "Drain: storage-1");
-  assert.match(await admin.locator("dialog .properties").innerText(), /On this node\s+\d+ replicas/);
+  assert.match(await admin.locator("dialog .properties").innerText(), /On this node\s+\d+ copies/);
   assert.equal((await cluster.call<{ scheduling: string }>("GET", "/v1/nodes/n-1")).scheduling, "active");
   await submit(admin);
   await row(admin, "Drained: nothing is left").waitFor();
@@ -311,7 +317,7 @@ test("a rebalance is previewed, started and stopped", async () => {
     admin.waitForResponse((response) => response.url().endsWith("/rebalance") && response.request().method() === method && response.ok());
   await amend(/rebalance\?dry_run/, { to_move: { copies: 2, bytes: 3e9 } });
   await press(admin, "Rebalance");
-  await admin.getByRole("dialog").getByText("2 replicas, 3 GB to move.").waitFor();
+  await admin.getByRole("dialog").getByText("2 copies, 3 GB to move.").waitFor();
   await amend(/\/v1\/cluster$/, { rebalance: { bytes_left: 3e9 } });
   await Promise.all([accepted("POST"), submit(admin)]);
   await Promise.all([accepted("DELETE"), press(admin, "Stop rebalancing")]);

@@ -3,13 +3,13 @@
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import type { Browser, Page } from "playwright-core";
-import type { Cluster, MadeToken, Material, Session, User } from "../../app/api/generated.ts";
 import type { Login } from "../../app/api/credential_storage.ts";
+import type { Cluster, MadeToken, Material, Session, User } from "../../app/api/generated.ts";
 import { AuthCluster, PASSWORD } from "./auth_cluster.ts";
 import { launchBrowser } from "./browser.ts";
-import { CANVAS, assertAccessible, logIn, newTab, press, scriptErrors, until, visit } from "./shared_steps.ts";
-import { smallSlide } from "./single_tile_slide.ts";
 import { screenshot, waitForTissue } from "./canvas_and_tile_checks.ts";
+import { assertAccessible, CANVAS, chooseFiles, logIn, newTab, press, scriptErrors, until, visit } from "./shared_steps.ts";
+import { smallSlide } from "./single_tile_slide.ts";
 
 const LOGGED_OUT = "You have been logged out. Log in to go on where you were.";
 const cluster = new AuthCluster();
@@ -129,7 +129,7 @@ test("an upload whose node dies says so, and can start again on another node", a
     await cluster.kill(failing);
     await route.continue();
   });
-  await page.locator("body > input[type=file]").setInputFiles({ name: "new.tif", mimeType: "image/tiff", buffer: Buffer.from(smallSlide()) });
+  await chooseFiles(page, "Upload", { name: "new.tif", mimeType: "image/tiff", buffer: Buffer.from(smallSlide()) });
   // "sending" shows that the page did not wait for the retries to run out.
   const upload = page.locator(".upload-row[data-state=sending]", { hasText: "is not responding" });
   await upload.waitFor();

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import axe from "axe-core";
-import type { Browser, Locator, Page } from "playwright-core";
+import type { Browser, BrowserContextOptions, Locator, Page } from "playwright-core";
 import { PASSWORD } from "./auth_cluster.ts";
 import { TIMEOUT_MS } from "./canvas_and_tile_checks.ts";
 
@@ -13,8 +13,8 @@ export const TIME_ZONE = "Asia/Tokyo";
 export const scriptErrors: string[] = [];
 
 /** Opens the address in a browser profile of its own, and logs in if a name is given. */
-export async function visit(browser: Browser, url: string, name?: string): Promise<Page> {
-  const context = await browser.newContext({ viewport: DESKTOP, timezoneId: TIME_ZONE, locale: "en-GB" });
+export async function visit(browser: Browser, url: string, name?: string, device: BrowserContextOptions = {}): Promise<Page> {
+  const context = await browser.newContext({ viewport: DESKTOP, timezoneId: TIME_ZONE, locale: "en-GB", ...device });
   context.setDefaultTimeout(TIMEOUT_MS);
   context.on("weberror", (error) => scriptErrors.push(String(error.error().stack)));
   // As on plain HTTP.
@@ -58,8 +58,7 @@ export async function submit(page: Page, values: Record<string, string> = {}, er
   }
   await dialog.locator("footer button").last().press("Enter");
   if (error !== undefined) return dialog.getByRole("alert").filter({ hasText: error }).waitFor();
-  // The submit dialog is only closed. The others are removed, and their section then reloads.
-  await page.waitForFunction((form) => !form?.isConnected || !form.matches("[open], .narrow"), element);
+  await page.waitForFunction((form) => !form?.isConnected, element);
 }
 
 export function row(page: Page, text: string | RegExp): Locator {
@@ -70,6 +69,11 @@ export function row(page: Page, text: string | RegExp): Locator {
 export async function download(page: Page, button: string): Promise<string> {
   const [file] = await Promise.all([page.waitForEvent("download"), press(page, button)]);
   return file.path();
+}
+
+export async function chooseFiles(page: Page, button: string, files: Parameters<Locator["setInputFiles"]>[0]): Promise<void> {
+  const [chooser] = await Promise.all([page.waitForEvent("filechooser"), page.getByRole("button", { name: button, exact: true }).click()]);
+  await chooser.setFiles(files);
 }
 
 export async function until(condition: () => Promise<boolean>): Promise<void> {

@@ -198,7 +198,7 @@ async function dropPaths(...files: string[]): Promise<void> {
   for (const type of ["dragEnter", "dragOver", "drop"] as const) await network.send("Input.dispatchDragEvent", { type, x: 700, y: 800, data });
 }
 
-test("a MIRAX slide is dropped with its folder, and other folders are refused", async () => {
+test("a MIRAX slide is dropped with its folder, and an empty folder is reported", async () => {
   const bytes = async (path: string): Promise<Buffer> => Buffer.from(await (await fetch(`${demo.server}${path}`)).arrayBuffer());
   const region = (id: string, format: string): Promise<Buffer> => bytes(`/regions/${id}?level=0&x=0&y=0&w=512&h=512&format=${format}`);
   const name = `Präparat ${"x".repeat(100)}`;
@@ -209,7 +209,7 @@ test("a MIRAX slide is dropped with its folder, and other folders are refused", 
   await page.goto(demo.server);
   await page.locator("a[href^='/view/']").first().waitFor();
   await dropPaths(other);
-  await page.getByText("Holidays is not the folder of one slide").waitFor();
+  await page.getByText("Holidays").waitFor();
   await dropPaths(`${slide}.mrxs`, slide);
   await page.waitForURL(/\/view\//);
   await page.getByText("MIRAX", { exact: true }).waitFor({ state: "attached" });
@@ -234,6 +234,7 @@ test("the files of a VMS are dropped together, or in a folder", async () => {
     await page.goto(demo.server);
     await page.locator("a[href^='/view/']").first().waitFor();
     await dropPaths(...paths);
+    if (paths.length === 1) await page.getByText("Upload anyway").click();
     await page.waitForURL(/\/view\//);
     await page.getByText("Hamamatsu", { exact: true }).waitFor({ state: "attached" });
     assert.equal((await material(new URL(page.url()).pathname.split("/").at(-1) ?? ""))?.name, "a.vms.tar");

@@ -4,12 +4,12 @@ import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import type { Browser, Locator, Page } from "playwright-core";
 import type { SlideInfo } from "../../app/api/types.ts";
-import { parseOverlaySources } from "../../app/panels/overlay_source.ts";
-import { launchBrowser } from "./browser.ts";
-import { Demo } from "./demo.ts";
+import { parseOverlaySources } from "../../app/viewer/overlays/overlay_source.ts";
 import { AuthCluster, PASSWORD } from "./auth_cluster.ts";
-import { ViewerPage, eventually } from "./viewer_page.ts";
-import { TIMEOUT_MS, TileLog, screenshot, tilesInView, waitForTissue } from "./canvas_and_tile_checks.ts";
+import { launchBrowser } from "./browser.ts";
+import { screenshot, TileLog, tilesInView, TIMEOUT_MS, waitForTissue } from "./canvas_and_tile_checks.ts";
+import { Demo } from "./demo.ts";
+import { eventually, ViewerPage } from "./viewer_page.ts";
 
 declare global {
   interface Window {
@@ -66,7 +66,7 @@ test("the scale bar, magnification, label and nodes are shown", async () => {
   await page.locator(".scale-bar").waitFor();
   assert.match(await page.locator(".scale-label").innerText(), /^(1|2|5)0* (µm|mm)$/);
   assert.match(await page.locator(".magnification").innerText(), /^[\d.]+×$/);
-  await page.locator("[data-image=label] img").waitFor();
+  await page.locator("[data-image=label] canvas").waitFor();
   await page.locator(`.list [data-open="${demo.material.id}"][aria-current=page]`).waitFor();
   await page.locator(`.list [data-open="${demo.material.id}"] .thumb img`).waitFor();
   await page.locator(".node .dot.good").nth(2).waitFor();
@@ -87,8 +87,8 @@ test("technical details are folded away, and a turned label stays turned", async
   assert.match(await panel.innerText(), /Levels[^]*sent as scanned/);
   /** The label's corner pixels, clockwise from the top left. */
   const corners = (on: Page): Promise<string[]> =>
-    on.locator("[data-image=label] img").evaluate((image: HTMLImageElement) => {
-      const [right, bottom] = [image.naturalWidth - 1, image.naturalHeight - 1];
+    on.locator("[data-image=label] canvas").evaluate((image: HTMLCanvasElement) => {
+      const [right, bottom] = [image.width - 1, image.height - 1];
       const context = new OffscreenCanvas(right + 1, bottom + 1).getContext("2d")!;
       context.drawImage(image, 0, 0);
       return [[0, 0], [right, 0], [right, bottom], [0, bottom]].map(([x = 0, y = 0]) => context.getImageData(x, y, 1, 1).data.join());

@@ -134,6 +134,7 @@ test("lengths, areas and angles are measured in real units", async () => {
 test("an annotation is selected, changed, exported, deleted and restored", async () => {
   await view.press("Escape");
   await view.click([[500, 450]]);
+  await view.button("Edit shape").click();
   await view.drag([[650, 500], [690, 500]]);
   await view.drag([[500, 400], [500, 380]]);
   await view.expectTexts(".annotation-form h3", ["Region 6 000 µm²"]);

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { beforeEach, test } from "node:test";
+import { createStep, type Step, stepOfLink } from "../../app/account/dialog_steps.ts";
 import { parseLink } from "../../app/api/account_requests.ts";
-import { type Step, createStep, stepOfLink } from "../../app/panels/account_dialog_steps.ts";
 
 const storage = new Map<string, string>();
 const requests: [string, unknown][] = [];

@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { parseRoute } from "../../app/router.ts";
-import { folderPath, parseFolderPath } from "../../app/boards/files_board.ts";
 import type { Cluster, Material, Replica } from "../../app/api/types.ts";
+import { folderPath, parseFolderPath } from "../../app/files/folder_path.ts";
+import { materialState } from "../../app/files/material_state.ts";
+import { healthSummary } from "../../app/frame/health_summary.ts";
 import { Store } from "../../app/live/store.ts";
-import { healthSummary } from "../../app/panels/cluster_bar.ts";
-import { materialState } from "../../app/panels/material_state.ts";
+import { parseRoute } from "../../app/router.ts";
 import { formatPosition, parsePosition } from "../../app/viewer/position_encoding.ts";
 
 const COPYING: Replica = { node: "n-2", state: "copying", generation: 1, url: "http://b", live: true };

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { cronPresets, describeCron } from "../../app/forms/cron.ts";
+import { cronPresets, describeCron } from "../../app/runs/schedules/cron.ts";
 
 test("presets mean the same local time in every zone", () => {
   assert.equal(cronPresets(330)[1], "0 21 * * 0,1,2,3,4");

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { parseFolderPath } from "../../app/boards/files_board.ts";
+import { parseFolderPath } from "../../app/files/folder_path.ts";
 
 test("a folder path is split into a space and a decoded prefix", () => {
   assert.deepEqual(parseFolderPath("lab/a%20b/100%25/"), { space: "lab", prefix: "a b/100%/" });

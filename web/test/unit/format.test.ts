@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { age, area, bytes, count, duration, expiry, fileSize, length, magnification, percent, plural } from "../../app/format.ts";
+import { age, area, bytes, count, duration, expiry, fileSize, length, magnification, percent, plainWords, plural } from "../../app/format.ts";
 
 const GAP = "\u202f";
 
@@ -69,4 +69,8 @@ test("expiry is shown only if it is set", () => {
   assert.equal(expiry({}, now), "");
   assert.equal(expiry({ expires_at: "2026-01-01T00:03:00Z" }, now), "expires in 3 min");
   assert.equal(expiry({ expires_at: "2025-12-31T00:00:00Z", idle_s: 7200 }, now), "expires in 0 s or when unread for 2 h");
+});
+
+test("a server's message gets the users' words, but not its commands", () => {
+  assert.equal(plainWords("Materials lack a node's replica in /materials: see 'microtome materials population'"), "Files lack a node's copy in /materials: see 'microtome materials population'");
 });

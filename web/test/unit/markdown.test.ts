@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { parseBlocks } from "../../app/boards/markdown.ts";
+import { parseBlocks } from "../../app/runs/pipelines/markdown.tsx";
 
 test("Markdown is split into blocks", () => {
   const text =

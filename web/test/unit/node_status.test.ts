@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { nodeStatus } from "../../app/administration/node_status.ts";
 import type { NodeReport, StorageNode } from "../../app/api/types.ts";
-import { nodeStatus } from "../../app/panels/node_status.ts";
 
 const NOW = Date.parse("2026-11-26T12:00:00Z");
 
 function node(report: Partial<NodeReport>, change: Partial<StorageNode> = {}): StorageNode {
   const full = { disk_total: 10, disk_free: 5, disk_full: false, damaged: 0, ...report } as NodeReport;
-  return { id: "n-1", name: "a", scheduling: "active", report: full, ...change } as StorageNode;
+  return { id: "n-1", name: "a", availability: "up", scheduling: "active", report: full, ...change } as StorageNode;
 }
 
 const texts = (of: StorageNode) => nodeStatus(of, NOW).map(({ tone, text }) => `${tone}: ${text}`);
@@ -22,8 +22,8 @@ test("a healthy node shows only its scrub status", () => {
 
 test("problems are listed by severity", () => {
   assert.deepEqual(texts(node({ disk_full: true, damaged: 1 })), [
-    "bad: Disk full: cannot accept uploads or replicas",
-    "warn: 1 replica damaged, repair in progress",
+    "bad: Disk full: cannot accept uploads or copies",
+    "warn: 1 copy damaged, repair in progress",
   ]);
 });
 
@@ -31,6 +31,6 @@ test("a drain shows the remaining work", () => {
   const drain = { copies: 2, uploads: 1, runs: 0, bytes_left: 1_500_000_000, bytes_per_s: 1, seconds_left: 90 };
   const draining = (change: Partial<typeof drain>) =>
     texts(node({}, { scheduling: "draining", drain: { ...drain, ...change } }));
-  assert.deepEqual(draining({}), ["busy: Draining: 2 replicas, 1.5 GB, 1 upload left · 2 min"]);
+  assert.deepEqual(draining({}), ["busy: Draining: 2 copies, 1.5 GB, 1 upload left · 2 min"]);
   assert.deepEqual(draining({ copies: 0, uploads: 0 }), ["good: Drained: nothing is left here"]);
 });

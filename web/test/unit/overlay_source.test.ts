@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { parseOverlaySources } from "../../app/panels/overlay_source.ts";
+import { parseOverlaySources } from "../../app/viewer/overlays/overlay_source.ts";
 
 test("malformed overlays in a guest link are left out", () => {
   const classes = [{ colour: "#00ff00", label: "few" }];

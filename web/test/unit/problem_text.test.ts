@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Problem } from "../../app/api/problem.ts";
-import { explainProblem } from "../../app/panels/problem_text.ts";
+import { explainProblem } from "../../app/viewer/problem_text.ts";
 
 test("cut files, other files and unsupported slides are told apart", () => {
   const title = (code: string, detail: string) => explainProblem(new Problem(422, code, "", detail, ""))?.title;

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Run, RunState } from "../../app/api/analysis_types.ts";
-import { progressSegments, progressSummary } from "../../app/boards/batch_progress.ts";
 import { TimeEstimator } from "../../app/live/time_estimator.ts";
-import { findings, headline, legendOf } from "../../app/panels/run_result_format.ts";
-import { outcomeText, failureText, customName, pipelineTitle, allowedActions } from "../../app/panels/run_format.ts";
+import { progressSegments, progressSummary } from "../../app/runs/batches/batch_progress.ts";
+import { allowedActions, customName, failureText, outcomeText, pipelineTitle } from "../../app/runs/run_format.ts";
+import { findings, headline, legendOf } from "../../app/runs/run_result_format.ts";
 
 const GAP = "\u202f";
 

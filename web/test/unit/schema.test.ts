@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { FormSchema } from "../../app/api/analysis_types.ts";
-import { type Field, parseValidationErrors, fieldsOf, valueOf } from "../../app/forms/schema.ts";
+import { type Field, fieldsOf, parseValidationErrors, valueOf } from "../../app/runs/form/schema.ts";
 
 const FORM: FormSchema = {
   properties: {

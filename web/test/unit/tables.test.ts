@@ -3,10 +3,10 @@ import { test } from "node:test";
 import type { Run } from "../../app/api/analysis_types.ts";
 import type { Api } from "../../app/api/api.ts";
 import { fetchAll, serverPages } from "../../app/api/paging.ts";
-import { resultRows } from "../../app/boards/batch_results.ts";
-import { parseAmount } from "../../app/forms/dialog_fields.ts";
-import { COLUMNS_MAX, decodeText, formatCsv, parseCsv } from "../../app/tables/csv.ts";
-import { sortRows } from "../../app/tables/sortable_table.ts";
+import { plainTitle, resultRows } from "../../app/runs/batches/result_rows.ts";
+import { COLUMNS_MAX, decodeText, formatCsv, parseCsv } from "../../app/ui/csv.ts";
+import { parseAmount } from "../../app/ui/dialog_fields.tsx";
+import { sortRows } from "../../app/ui/sortable_table.tsx";
 
 test("CSV is read with any common separator, line ending and encoding", () => {
   for (const text of ['a,ä\n"1,5",\n', "a;ä\r\n\r\n1,5;", "a\tä\r1,5\t\r", "sep=|\na|ä\n1,5|"]) {
@@ -39,9 +39,10 @@ test("rows sort by value, with empty cells last", () => {
 test("a batch's table has a column for each value of any run", () => {
   const results = [{ eosin: { mean: 0.123456789 }, legend: [] }, { nuclei: 0 }];
   const runs = results.map((result) => ({ id: "r", state: "done", inputs: ["m"], result }) as unknown as Run);
-  const { titles, rows } = resultRows(runs, () => "a.svs");
-  assert.deepEqual(titles.slice(2, -3), ["nuclei", "eosin.mean"]);
-  assert.deepEqual(rows.map(({ cells }) => cells.slice(2, -3)), [["", "0.123456789"], ["0", ""]]);
+  const { titles, rows } = resultRows(runs, () => ["a.svs", "S26-1"]);
+  assert.deepEqual(titles.slice(3, -3), ["nuclei", "eosin.mean"]);
+  assert.deepEqual(["nuclei_per_mm2", "area_um2", "eosin.mean"].map(plainTitle), ["Nuclei per mm²", "Area µm²", "Eosin mean"]);
+  assert.deepEqual(rows.map(({ cells }) => cells.slice(3, -3)), [["", "0.123456789"], ["0", ""]]);
 });
 
 test("paging goes on after an empty page", async () => {

@@ -2,9 +2,11 @@
 
 use super::records::{MaterialRecord, Materials, MaterialsBySeries, PendingInspections};
 use crate::core::{
+    accounts::cases,
     apply_error::ApplyResult,
     cluster::id_allocation::meta,
     compat::since,
+    materials::write_record::slide_in,
     outcome::Outcome,
     state::{
         reader::{StateError, TableReader as _},
@@ -62,9 +64,13 @@ pub(crate) fn record_contents(
             if let Some(series) = &dicom {
                 txn.put::<MaterialsBySeries>(&(series.uid.clone(), id.clone()), &())?;
             }
+            let is_new = record.content.is_none();
             let record = MaterialRecord { content: Some(content.clone()), shows_tissue, dicom, ..record };
             // No other index depends on the content.
             txn.put::<Materials>(id, &record)?;
+            if let Some(case) = slide_in(&record).filter(|_| is_new) {
+                cases::reopen(txn, case)?;
+            }
             if !is_awaited(&record) {
                 txn.remove::<PendingInspections>(id);
             }

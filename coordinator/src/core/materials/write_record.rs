@@ -157,7 +157,7 @@ fn arrived_in(record: &MaterialRecord) -> Option<&CaseId> {
 }
 
 /// Returns the case of a slide. At a second site, the first site decides the case's state.
-fn slide_in(record: &MaterialRecord) -> Option<&CaseId> {
+pub(super) fn slide_in(record: &MaterialRecord) -> Option<&CaseId> {
     arrived_in(record).filter(|_| {
         matches!(record.content, Some(Content::Slide { .. } | Content::Unreadable { .. }))
             && !record.spec.terms.metadata.contains_key(REPLICATED_FROM)

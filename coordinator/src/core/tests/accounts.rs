@@ -66,11 +66,11 @@ pub(super) fn team(world: &mut TestCluster, administrator: &UserId) -> TeamId {
     team
 }
 
-pub(super) fn create_case(team: &TeamId, description: &str) -> Command {
+pub(super) fn create_case(team: &TeamId, name: &str, description: &str) -> Command {
     account(AccountCommand::CreateCase(NewCase {
         request: None,
         team: team.clone(),
-        name: "case".to_owned(),
+        name: name.to_owned(),
         description: description.to_owned(),
         created_by: "somebody".to_owned(),
         expires_in_s: None,
@@ -79,7 +79,8 @@ pub(super) fn create_case(team: &TeamId, description: &str) -> Command {
 }
 
 pub(super) fn case(world: &mut TestCluster, team: &TeamId) -> CaseId {
-    let Outcome::Case { case } = world.accept(create_case(team, "")) else { panic!() };
+    let name = format!("case {}", world.view.get_record::<Meta>(&()).unwrap().unwrap().case_last);
+    let Outcome::Case { case } = world.accept(create_case(team, &name, "")) else { panic!() };
     case
 }
 
@@ -480,7 +481,7 @@ fn an_idempotency_key_creates_only_one_user_team_or_case() {
     let make = keyed(&account(make), "b");
     let Outcome::Team { team } = world.accept(make.clone()) else { panic!() };
     assert_eq!(world.accept(make.clone()), Outcome::Team { team: team.clone() });
-    let make_case = keyed(&create_case(&team, ""), "c");
+    let make_case = keyed(&create_case(&team, "case", ""), "c");
     let Outcome::Case { case } = world.accept(make_case.clone()) else { panic!() };
     assert_eq!(world.accept(make_case.clone()), Outcome::Case { case: case.clone() });
     assert_eq!(world.rejected(keyed(&make_case, "b")), Code::Conflict);

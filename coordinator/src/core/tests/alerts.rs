@@ -1,8 +1,28 @@
 //! When alerts begin and end.
 
 use super::support::*;
-use crate::core::{alerts::{activity, commands::AlertCommand, conditions::{AlertInputs, LastHealth}, delays::AlertDelays, disk_forecast::{due_samples, room_trend}, records::{ActiveAlerts, DiskHistory}, settings::AlertSettings}, command::Command, nodes::observations::Observations, notifications::{NotificationSubject, Notifications}, state::reader::TableReader as _};
-use microtome_proto::{NodeId, Timestamp, alert::{Alert, AlertKind}, cluster::Coordinator, internal::{Aged, DiskHealth, HealthReport, ReplicaHealth}, node::{NodeReport, ScrubReport}};
+use crate::core::{
+    alerts::{
+        activity,
+        commands::AlertCommand,
+        conditions::{AlertInputs, LastHealth},
+        delays::AlertDelays,
+        disk_forecast::{due_samples, room_trend},
+        records::{ActiveAlerts, DiskHistory},
+        settings::AlertSettings,
+    },
+    command::Command,
+    nodes::observations::Observations,
+    notifications::{NotificationSubject, Notifications},
+    state::reader::TableReader as _,
+};
+use microtome_proto::{
+    NodeId, Timestamp,
+    alert::{Alert, AlertKind},
+    cluster::Coordinator,
+    internal::{Aged, DiskHealth, HealthReport, ReplicaHealth},
+    node::{NodeReport, ScrubReport},
+};
 use std::collections::BTreeMap;
 
 /// Does what the leader does at each check. Returns the alerts to show.

@@ -38,8 +38,8 @@ fn case_descriptions_are_limited_in_bytes() {
     let mut world = TestCluster::new();
     let admin = user(&mut world, "head");
     let team = team(&mut world, &admin);
-    world.accept(create_case(&team, &"é".repeat(DESCRIPTION_LEN_MAX / 2)));
-    assert_eq!(world.rejected(create_case(&team, &"é".repeat(DESCRIPTION_LEN_MAX / 2 + 1))), Code::BadRequest);
+    world.accept(create_case(&team, "a", &"é".repeat(DESCRIPTION_LEN_MAX / 2)));
+    assert_eq!(world.rejected(create_case(&team, "b", &"é".repeat(DESCRIPTION_LEN_MAX / 2 + 1))), Code::BadRequest);
 }
 
 #[test]

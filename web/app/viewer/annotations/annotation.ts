@@ -45,6 +45,8 @@ export interface Annotation {
 export const COMMENT = "ANNOTATION_DESCRIPTION";
 /** The metadata key that tells an angle from other lines of three points. */
 export const SHAPE = "microtome.shape";
+/** The metadata key with which QuPath makes a line an arrow: `>` at its end, `<` at its start, or both. */
+export const ARROWHEAD = "arrowhead";
 /** Contrasts with pink, violet and brown. */
 export const DEFAULT_COLOUR: Rgb = [0, 163, 122];
 

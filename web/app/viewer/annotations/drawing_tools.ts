@@ -13,6 +13,7 @@ export const TOOLS = {
   rectangle: { key: "Q", label: "Draw a rectangle", points: 2, instruction: "Drag, or click two opposite corners." },
   ellipse: { key: "E", label: "Draw an ellipse", points: 2, instruction: "Drag, or click two opposite corners." },
   region: { key: "O", label: "Outline a region", points: Infinity, instruction: "Drag around it, or click its corners, the last one twice." },
+  arrow: { key: "W", label: "Draw an arrow", points: 2, instruction: "Drag towards what it points at, or click its tail and its tip." },
   point: { key: "P", label: "Count points", points: 1, instruction: "Click each object to count it." },
 } as const;
 

@@ -3,10 +3,10 @@
 import type { Drag, GestureHandler } from "../gestures.ts";
 import type { Point } from "../position_encoding.ts";
 import type { SlideViewer } from "../slide_viewer.ts";
+import { type Annotation, ARROWHEAD, type Classification, newId, SHAPE } from "./annotation.ts";
+import { finished, handlesOf, moveHandle, shapeOf, type Tool, TOOLS } from "./drawing_tools.ts";
 import { distance, isOnOutline, mapPoints } from "./geometry.ts";
-import { type Classification, type Annotation, SHAPE, newId } from "./annotation.ts";
 import { type AnnotationModel, isSameJson } from "./model.ts";
-import { TOOLS, type Tool, finished, handlesOf, moveHandle, shapeOf } from "./drawing_tools.ts";
 import type { SpatialIndex } from "./spatial_index.ts";
 
 /** How near a click must be, in screen pixels. */
@@ -18,6 +18,8 @@ export class AnnotationEditor implements GestureHandler {
   classification: Classification | undefined;
   /** May name an annotation that has not been loaded yet. */
   selectedId: string | undefined;
+  /** Whether the selected shape can be dragged. Otherwise a drag moves the view. */
+  isEditing = false;
   visible = true;
   /** The annotation being drawn or changed. It enters the model when it is finished. */
   draft: Annotation | undefined;
@@ -57,7 +59,13 @@ export class AnnotationEditor implements GestureHandler {
     this.notify();
   }
 
-  select(id: string | undefined): void {
+  toggleEditing(): void {
+    this.isEditing = !this.isEditing && !this.model.isLocked(this.selectedId ?? "");
+    this.setTool("select");
+  }
+
+  select(id: string | undefined, isEditing = this.isEditing && id === this.selectedId): void {
+    this.isEditing = isEditing;
     this.selectedId = id;
     this.notify();
   }
@@ -95,7 +103,7 @@ export class AnnotationEditor implements GestureHandler {
   }
 
   drag(from: Point): Drag | undefined {
-    if (this.tool === "select") return this.dragSelected(from);
+    if (this.tool === "select") return this.isEditing ? this.dragSelected(from) : undefined;
     if (this.points.length > 0 || this.tool === "point" || this.tool === "angle") return undefined;
     const path = [from];
     const move = (to: Point): void => {
@@ -110,6 +118,7 @@ export class AnnotationEditor implements GestureHandler {
   pickUp(at: Point): void {
     this.setTool("select");
     this.held = this.dragSelected(at, true);
+    this.isEditing = this.held !== undefined;
     this.held?.move(at);
   }
 
@@ -132,7 +141,7 @@ export class AnnotationEditor implements GestureHandler {
 
   private preview(points: Point[]): void {
     const geometry = shapeOf(this.tool, points, this.viewer.position?.rotation ?? 0);
-    const metadata = this.tool === "angle" ? { [SHAPE]: "angle" } : undefined;
+    const metadata = this.tool === "angle" ? { [SHAPE]: "angle" } : this.tool === "arrow" ? { [ARROWHEAD]: ">" } : undefined;
     const properties = { objectType: "annotation", classification: this.classification, metadata };
     this.draft = { type: "Feature", id: this.draft?.id ?? newId(), geometry, properties };
     this.notify();
@@ -148,7 +157,9 @@ export class AnnotationEditor implements GestureHandler {
     const changed = { ...draft, geometry, properties: (current ?? draft).properties };
     if (current && !isSameJson(current.geometry, original?.geometry)) this.model.keepBoth(changed);
     else this.model.edit({ put: [changed] });
-    this.select(draft.id);
+    this.select(draft.id, true);
+    // An arrow is drawn to say something about it.
+    if (this.tool === "arrow") this.setTool("select");
   }
 
   private discard(): void {

@@ -1,15 +1,15 @@
 // Sends a file of annotations to the server, which reads it, and shows the report.
 
-import type { Api } from "../../api/api.ts";
+import { signal } from "@preact/signals";
 import type { ImportReport } from "../../api/generated.ts";
 import { asProblem, inputProblem, problemFrom } from "../../api/problem.ts";
-import { h, setText, setVisible } from "../../dom.ts";
 import { count, percent, plural } from "../../format.ts";
-import type { ViewerDeps } from "../deps.ts";
-import { textButton } from "../panel_widgets.ts";
+import { api } from "../../services.ts";
+import { notices } from "../../ui/notices.tsx";
 import type { Point } from "../position_encoding.ts";
+import type { SlideViewer } from "../slide_viewer.ts";
 import type { AnnotationModel } from "./model.ts";
-import { type OriginChoice, boundsOffset } from "./origin_choice.ts";
+import { boundsOffset, type OriginChoice } from "./origin_choice.tsx";
 import { annotationsPath } from "./server_versions.ts";
 import type { AnnotationSync } from "./sync.ts";
 import type { AnnotationStorage } from "./sync_scheduler.ts";
@@ -23,35 +23,26 @@ interface ImportEvent {
 }
 
 export class FileImport {
-  readonly chooser = h("input", { type: "file", accept: ".geojson,.json,.geojsonl,.ndjson,.xml,.ndpa,.gz,.zip", hidden: true });
-  readonly button = textButton("Import", () => this.chooser.click());
   /** The progress, and then the report, which may be too long for the time of a notice. */
-  readonly status = h("p", { class: "muted import-status", hidden: true });
+  readonly status = signal("");
 
   constructor(
     private readonly model: AnnotationModel,
     private readonly storage: AnnotationStorage,
     private readonly origins: OriginChoice,
-    private readonly deps: ViewerDeps,
+    private readonly viewer: SlideViewer,
   ) {
-    this.chooser.onchange = () => {
-      const file = this.chooser.files?.[0];
-      if (file) void this.importAndReport(file);
-      this.chooser.value = "";
-    };
     model.onOpen(() => this.show(""));
   }
 
   private show(text: string, slideId = this.model.slideId): void {
-    if (slideId !== this.model.slideId) return;
-    setText(this.status, text);
-    setVisible(this.status, text !== "");
+    if (slideId === this.model.slideId) this.status.value = text;
   }
 
-  private async importAndReport(file: File): Promise<void> {
+  async importAndReport(file: File): Promise<void> {
     const sync = this.storage.current;
     const tell = (text: string, isWarning: boolean): void => {
-      this.deps.notices.show(text, isWarning ? "warn" : "plain", "import");
+      notices.show(text, isWarning ? "warn" : "plain", "import");
       this.show(isWarning ? text : "", sync?.slideId);
     };
     try {
@@ -67,14 +58,14 @@ export class FileImport {
   }
 
   private async import(file: File, sync: AnnotationSync): Promise<ImportReport | undefined> {
-    const { model, deps } = this;
+    const { model, viewer } = this;
     const isOpen = (): boolean => model.slideId === sync.slideId;
     const send = (query: string, verb: string): Promise<ImportReport> => {
       this.show(`Sending ${file.name}`, sync.slideId);
       const path = `${annotationsPath(sync.slideId)}/import?progress=true&replace=true&${query}`;
-      return post(deps.api, path, file, (done) => this.show(`${verb} ${file.name}: ${percent(done)}`, sync.slideId));
+      return post(path, file, (done) => this.show(`${verb} ${file.name}: ${percent(done)}`, sync.slideId));
     };
-    const trial = boundsOffset(deps.layout.viewer.slide) && (await send("dry_run=true", "Reading"));
+    const trial = boundsOffset(viewer.slide) && (await send("dry_run=true", "Reading"));
     if (!isOpen()) return undefined;
     this.show("");
     const origin = trial?.bounds_offset ? await this.origins.ask("The file's outlines are shown in two places. Which fit the tissue?", trial.bounds_offset as Point, trial.preview as Point[][]) : "slide";
@@ -88,7 +79,7 @@ export class FileImport {
   }
 }
 
-async function post(api: Api, path: string, file: File, onProgress: (done: number) => void): Promise<ImportReport> {
+async function post(path: string, file: File, onProgress: (done: number) => void): Promise<ImportReport> {
   const reader = (await api.postFile(path, file)).pipeThrough(new TextDecoderStream()).getReader();
   for (let rest = ""; ; ) {
     const { done, value } = await reader.read();

@@ -1,7 +1,6 @@
 // Shows the annotations over the slide. If drawing them takes longer than a frame, it continues off screen in the next
 // frames, while the last complete picture moves with the slide.
 
-import { h, setVisible } from "../../dom.ts";
 import { pixelSize } from "../../pixels/scale.ts";
 import { clearContext, createContext } from "../canvas_helpers.ts";
 import type { Point } from "../position_encoding.ts";
@@ -10,7 +9,7 @@ import type { AnnotationEditor } from "./editor.ts";
 import { boundsOf } from "./geometry.ts";
 import type { PackedShapes } from "./packed_shapes.ts";
 import { Painter } from "./painter.ts";
-import { type SpatialIndex, entryOf, extentOf } from "./spatial_index.ts";
+import { entryOf, extentOf, type SpatialIndex } from "./spatial_index.ts";
 
 const FRAME_BUDGET_MS = 8;
 /** Annotations drawn between two looks at the clock. */
@@ -25,7 +24,7 @@ export class AnnotationLayer {
   private back = createContext(1, 1, { willReadFrequently: true });
   /** The selected annotation or the draft, which change without the others. */
   private readonly top = createContext(1, 1);
-  readonly element = h("div", { class: "annotation-layer", hidden: true }, this.front.canvas, this.top.canvas);
+  readonly element = Object.assign(document.createElement("div"), { className: "annotation-layer", hidden: true });
   private frontTransform = new DOMMatrix();
   /** Identifies the annotations and view of the picture that was begun last. */
   private begun = "";
@@ -36,13 +35,14 @@ export class AnnotationLayer {
   private workedAt: unknown;
 
   constructor(
-    private readonly editor: Pick<AnnotationEditor, "model" | "visible" | "draft" | "selected" | "onChange">,
+    private readonly editor: Pick<AnnotationEditor, "model" | "visible" | "draft" | "selected" | "isEditing" | "onChange">,
     private readonly index: SpatialIndex,
     private readonly viewer: SlideViewer,
     private readonly packed?: PackedShapes,
   ) {
     editor.model.onChange(() => (this.revision += 1));
     editor.onChange(() => this.schedule());
+    this.element.append(this.front.canvas, this.top.canvas);
     viewer.layers.add(this);
     viewer.element.after(this.element);
   }
@@ -81,17 +81,17 @@ export class AnnotationLayer {
       this.job = undefined;
       this.begun = "";
     }
-    setVisible(this.element, shown);
+    this.element.toggleAttribute("hidden", !shown);
     if (!shown) return;
     this.advance(transform);
     this.front.canvas.style.transform = String(new DOMMatrix(transform).multiply(this.frontTransform.inverse()));
     const annotation = draft ?? selected;
-    setVisible(this.top.canvas, annotation !== undefined);
+    this.top.canvas.toggleAttribute("hidden", !annotation);
     if (!annotation) return;
     clearContext(this.top, size);
     const [painter, entry] = [new Painter(this.top, transform, pixelSize(slide)), entryOf(annotation)];
     painter.bold(entry, 4);
-    painter.handles(entry);
+    if (draft || this.editor.isEditing) painter.handles(entry);
     painter.caption(entry, true);
   }
 

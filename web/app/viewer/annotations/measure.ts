@@ -3,14 +3,15 @@
 import { count, length, plural } from "../../format.ts";
 import type { PixelSize } from "../../pixels/scale.ts";
 import type { Point } from "../position_encoding.ts";
+import { type Annotation, ARROWHEAD, SHAPE } from "./annotation.ts";
 import { distance, edgesOf, isArea, isPoints, mapPoints, pathsOf } from "./geometry.ts";
-import { type Annotation, SHAPE } from "./annotation.ts";
 
-export type Kind = "Point" | "Length" | "Angle" | "Region";
+export type Kind = "Point" | "Length" | "Angle" | "Arrow" | "Region";
 
 export function kindOf({ geometry, properties }: Annotation): Kind {
   if (isPoints(geometry)) return "Point";
   if (isArea(geometry)) return "Region";
+  if (geometry.type === "LineString" && properties.metadata?.[ARROWHEAD]) return "Arrow";
   const hasCorner = geometry.type === "LineString" && geometry.coordinates.length === 3;
   return hasCorner && properties.metadata?.[SHAPE] === "angle" ? "Angle" : "Length";
 }
@@ -26,12 +27,14 @@ export function measure(annotation: Annotation, [across, down]: PixelSize = [1, 
   return sum(paths.flatMap(edgesOf).map((edge) => distance(...edge)));
 }
 
-/** Empty for a single point. */
+/** Empty for a single point and an arrow. */
 export function measureText(annotation: Annotation, pixel: PixelSize | undefined): string {
   const value = measure(annotation, pixel);
   switch (kindOf(annotation)) {
     case "Point":
       return value === 1 ? "" : plural(value, "point");
+    case "Arrow":
+      return "";
     case "Angle":
       return `${value.toFixed(1)}°`;
     case "Length":

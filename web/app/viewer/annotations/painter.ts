@@ -3,16 +3,17 @@
 import type { PixelSize } from "../../pixels/scale.ts";
 import type { Point } from "../position_encoding.ts";
 import type { Transform } from "../slide_viewer.ts";
-import { isPoints, pathsOf } from "./geometry.ts";
-import type { Geometry } from "./annotation.ts";
-import { measureText } from "./measure.ts";
+import { type Annotation, ARROWHEAD, type Geometry } from "./annotation.ts";
 import { handlesOf } from "./drawing_tools.ts";
+import { isPoints, pathsOf } from "./geometry.ts";
+import { kindOf, measureText } from "./measure.ts";
 import { type Entry, extentOf } from "./spatial_index.ts";
 
 /** In screen pixels: smaller shapes are dots, and have no caption. */
 export const OUTLINE_MIN_PX = 4;
 const CAPTION_MIN_PX = 24;
 const HANDLE_GAP_PX = 14;
+const BARB_PX = 16;
 const CAPTION_LENGTH_MAX = 40;
 
 export class Painter {
@@ -46,6 +47,7 @@ export class Painter {
   /** The white edge keeps the annotation visible on tissue of its own colour. */
   bold({ annotation, colour }: Entry, width = 2): void {
     this.trace(annotation.geometry, annotation.nucleusGeometry);
+    if (kindOf(annotation) === "Arrow") this.traceArrowheads(annotation);
     this.stroke("#ffffff", width + 2);
     this.stroke(colour, width);
     if (isPoints(annotation.geometry)) this.context.fill();
@@ -92,6 +94,17 @@ export class Painter {
         const [x, y] = this.onScreen(path[i] as Point);
         if (i < path.length - 1 && Math.abs(x - lastX) + Math.abs(y - lastY) < 1.5) continue;
         context.lineTo((lastX = x), (lastY = y));
+      }
+    }
+  }
+
+  private traceArrowheads({ geometry, properties }: Annotation): void {
+    const path = pathsOf(geometry).flat().map((point) => this.onScreen(point));
+    for (const end of String(properties.metadata?.[ARROWHEAD]).slice(0, 2)) {
+      const [[x, y], [fromX, fromY]] = (end === "<" ? path : path.toReversed()) as [Point, Point];
+      for (const angle of [-0.45, 0.45].map((turn) => Math.atan2(fromY - y, fromX - x) + turn)) {
+        this.context.moveTo(x, y);
+        this.context.lineTo(x + BARB_PX * Math.cos(angle), y + BARB_PX * Math.sin(angle));
       }
     }
   }

@@ -1,18 +1,19 @@
 // Keeps the selected annotation in the address, and shows the one that a link names.
 
-import type { ViewerDeps } from "../deps.ts";
-import { onAddress, readAddress, writeAddress } from "../url_fragment.ts";
+import { notices } from "../../ui/notices.tsx";
+import type { Pane } from "../pane.tsx";
 import { parsePosition } from "../position_encoding.ts";
-import type { AnnotationEditor } from "./editor.ts";
-import { goToAnnotation } from "./list.ts";
-import type { AnnotationStorage } from "./sync_scheduler.ts";
+import { onAddress, readAddress, writeAddress } from "../url_fragment.ts";
+import { goToAnnotation } from "./list.tsx";
 
-export function linkSelection(editor: AnnotationEditor, storage: AnnotationStorage, { layout: { viewer }, notices }: ViewerDeps): void {
+export function linkSelection({ editor, storage, viewer }: Pane): void {
   let awaited: { id: string; hasPosition: boolean } | undefined;
   onAddress(viewer, () => {
     const id = viewer.slide && readAddress("annotation")[0];
     awaited = id ? { id, hasPosition: parsePosition(location.hash) !== undefined } : undefined;
-    editor.select(id);
+    editor.select(id, false);
+    // It may be newer than the last read.
+    if (awaited && storage.current?.loaded) void storage.current.catchUp();
   });
   storage.onChange(() => {
     if (!awaited || !(storage.current?.loaded || storage.needsLogin)) return;

@@ -37,7 +37,7 @@ export class ShapeSet {
 
 export function addShapeOverlay(viewer: SlideViewer, shapes: ShapeSet, opacity: number): OverlayHandle {
   const model = new AnnotationModel();
-  const source = { model, visible: true, draft: undefined, selected: undefined, onChange: (listener: () => void) => model.onChange(listener) };
+  const source = { model, visible: true, isEditing: false, draft: undefined, selected: undefined, onChange: (listener: () => void) => model.onChange(listener) };
   const layer = new AnnotationLayer(source, new SpatialIndex(model), viewer, shapes.packed);
   layer.element.classList.add("shape-overlay");
   layer.setOpacity(opacity);

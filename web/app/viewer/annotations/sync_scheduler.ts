@@ -1,29 +1,31 @@
 // Decides when annotations are exchanged: for the open slide, and for slides that were left with unsent changes.
 
-import { isRestarting } from "../../api/session.ts";
 import { token } from "../../api/credential_storage.ts";
+import { isRestarting } from "../../api/session.ts";
 import { plural } from "../../format.ts";
-import type { ViewerDeps } from "../deps.ts";
+import { api, store } from "../../services.ts";
+import { notices } from "../../ui/notices.tsx";
 import { saveAnnotations } from "./export_file.ts";
-import type { Conflict, AnnotationModel } from "./model.ts";
-import { AnnotationSync } from "./sync.ts";
+import type { AnnotationModel, Conflict } from "./model.ts";
 import { keepUnsent, takeUnsent } from "./outbox_persistence.ts";
+import { AnnotationSync } from "./sync.ts";
 
 const EXCHANGE_EVERY_MS = 1_000;
 /** While events announce the changes. There is none for a change of rights. */
 const READ_ANYWAY_EVERY = 15;
 
+/** One for each pane. */
+const storages = new Set<AnnotationStorage>();
+
 export class AnnotationStorage {
   /** Of the open slide. */
   current: AnnotationSync | undefined;
+  private isClosed = false;
   private readonly slides = new Map<string, AnnotationSync>();
   private readonly reported = new WeakSet<object>();
   private readonly listeners: (() => void)[] = [];
 
-  constructor(
-    private readonly model: AnnotationModel,
-    private readonly deps: ViewerDeps,
-  ) {
+  constructor(private readonly model: AnnotationModel) {
     model.isLocked = (id) => this.current?.isLocked(id) === true;
     model.onConflict = (conflict) => this.reportConflict(conflict);
     model.onOpen(() => {
@@ -35,10 +37,12 @@ export class AnnotationStorage {
       this.current?.add(change);
       this.exchange();
     });
-    let ticks = 0;
-    setInterval(() => this.exchange(!deps.store.state.live || (ticks += 1) % READ_ANYWAY_EVERY === 0), EXCHANGE_EVERY_MS);
-    deps.store.watch(["annotationEvents", "live"], ({ live }) => void (live && !isRestarting() && this.current?.catchUp()));
-    this.protectUnsent();
+    if (storages.add(this).size === 1) this.serveAll();
+  }
+
+  /** Its unsent changes are still sent. */
+  close(): void {
+    this.isClosed = true;
   }
 
   /** Anonymous visitors may see a public slide, but not its annotations. */
@@ -61,7 +65,7 @@ export class AnnotationStorage {
   }
 
   private syncOf(slideId: string): AnnotationSync {
-    const sync = this.slides.get(slideId) ?? new AnnotationSync(slideId, this.deps.api, this.model);
+    const sync = this.slides.get(slideId) ?? new AnnotationSync(slideId, api, this.model);
     sync.onChange = () => this.notify();
     this.slides.set(slideId, sync);
     return sync;
@@ -76,25 +80,32 @@ export class AnnotationStorage {
       else if (sync.finished) this.slides.delete(sync.slideId);
       else this.offerFile(sync);
     }
+    if (this.isClosed && this.slides.size === 0) storages.delete(this);
   }
 
-  private protectUnsent(): void {
+  /** The first pane lasts as long as the page, so it keeps the timer and the unsent changes of all. */
+  private serveAll(): void {
+    let ticks = 0;
+    setInterval(() => {
+      ticks += 1;
+      for (const storage of storages) storage.exchange(!store.state.live || ticks % READ_ANYWAY_EVERY === 0);
+    }, EXCHANGE_EVERY_MS);
+    store.watch(["annotationEvents", "live"], ({ live }) => live && !isRestarting() && storages.forEach(({ current }) => void current?.catchUp()));
+    const finishAll = (): AnnotationSync[] => [...storages].flatMap(({ model, slides }) => (model.finishInput(), [...slides.values()]));
     let user: string | undefined;
-    this.deps.store.watch(["me"], ({ me }) => {
+    store.watch(["me"], ({ me }) => {
       if (!me || user !== undefined) return;
       user = me.user?.id ?? me.name;
       const { slides, lost } = takeUnsent(user);
       for (const [id, edits] of slides) if (edits.length > 0) this.syncOf(id).resume(edits);
-      if (lost > 0) this.deps.notices.show(`The browser had no room to keep ${plural(lost, "unsaved annotation")}. `, "warn");
+      if (lost > 0) notices.show(`The browser had no room to keep ${plural(lost, "unsaved annotation")}. `, "warn");
     });
     window.addEventListener("beforeunload", (event) => {
-      this.model.finishInput();
       // After a login has ended, the page is blank and staying is of no use.
-      if (!isRestarting() && (this.current?.unsaved || this.unsavedElsewhere)) event.preventDefault();
+      if (finishAll().some(({ unsaved }) => unsaved > 0) && !isRestarting()) event.preventDefault();
     });
     window.addEventListener("pagehide", () => {
-      this.model.finishInput();
-      if (user !== undefined) keepUnsent(user, [...this.slides].map(([id, { outbox }]) => [id, [...outbox.edits.values()]]));
+      if (user !== undefined) keepUnsent(user, finishAll().map(({ slideId, outbox }) => [slideId, [...outbox.edits.values()]]));
     });
   }
 
@@ -108,7 +119,7 @@ export class AnnotationStorage {
       sync.discard();
     };
     const text = `${plural(sync.unsaved, "annotation")} of an earlier slide could not be saved: ${problem.detail}.`;
-    this.deps.notices.show(text, "warn", slideId, { label: "Export instead", run });
+    notices.show(text, "warn", slideId, { label: "Export instead", run });
   }
 
   private reportConflict({ copied, notDeleted }: Conflict): void {
@@ -117,7 +128,7 @@ export class AnnotationStorage {
       copied > 0 && "Both versions are kept: yours is named “conflicting copy”.",
       notDeleted > 0 && "What they changed was not deleted.",
     ];
-    this.deps.notices.show(sentences.filter(Boolean).join(" "), "warn", "conflict");
+    notices.show(sentences.filter(Boolean).join(" "), "warn", "conflict");
   }
 
   private notify(): void {

@@ -1,11 +1,15 @@
 // The slides that are compared with the open one. Keeps their views together, and the comparison in the address.
 
-import type { ViewerDeps } from "../deps.ts";
-import { onAddress, readAddress, writeAddress } from "../url_fragment.ts";
+import { OpenMaterial } from "../../live/open_material.ts";
+import { EMPTY, Store } from "../../live/store.ts";
+import { api, health } from "../../services.ts";
+import { notices } from "../../ui/notices.tsx";
+import { Pane } from "../pane.tsx";
 import type { Position } from "../position_encoding.ts";
 import type { SlideViewer } from "../slide_viewer.ts";
+import { onAddress, readAddress, writeAddress } from "../url_fragment.ts";
+import type { ViewerLayout } from "../viewer_layout.ts";
 import { type Alignment, formatAlignment, fromViews, initialAlignment, inverse, mapPosition, parseAlignment } from "./alignment.ts";
-import { Pane } from "./pane.ts";
 
 /** Besides the open slide. */
 export const PANES_MAX = 3;
@@ -22,9 +26,8 @@ export class Comparison {
   private readonly placed = new WeakMap<SlideViewer, Position>();
   private readonly listeners: (() => void)[] = [];
 
-  constructor(private readonly deps: ViewerDeps) {
-    const { layout } = deps;
-    this.main = layout.viewer;
+  constructor(private readonly layout: ViewerLayout) {
+    this.main = layout.main.viewer;
     this.watch(this.main);
     this.main.onIdle(() => this.mode === "separate" && this.updateAddress());
     onAddress(this.main, () => this.restore());
@@ -66,8 +69,10 @@ export class Comparison {
   }
 
   private createPane(id: string): Pane {
-    const pane = new Pane(id, this.deps, () => this.changed());
-    const { viewer } = pane;
+    const pane = new Pane(this.layout, new OpenMaterial(api, new Store({ ...EMPTY }), health));
+    const { viewer, open } = pane;
+    open.store.watch(["slide"], ({ slide }) => (slide ? viewer.show(slide, open.source, undefined) : viewer.slide && viewer.close()));
+    open.open(id);
     this.panes.push(pane);
     viewer.onSlide(() => {
       const { slide, position } = this.main;
@@ -80,7 +85,7 @@ export class Comparison {
 
   private closePane(pane: Pane): void {
     this.panes = this.panes.filter((other) => other !== pane);
-    this.deps.layout.activate(this.main);
+    this.layout.activate(this.layout.main);
     pane.close();
   }
 
@@ -89,7 +94,7 @@ export class Comparison {
       const [now, before] = [viewer.drawnPosition, this.placed.get(viewer)];
       if (!now || (before && isSameView(now, before))) return;
       // The navigator and the address move the open slide. Any other inactive viewer has only been resized.
-      this.moveOthers(viewer === this.main ? viewer : this.deps.layout.active);
+      this.moveOthers(viewer === this.main ? viewer : this.layout.active.viewer);
     });
     // Stops another viewer that is still moving, which would override this input.
     for (const event of ["pointerdown", "wheel", "focusin"]) {
@@ -124,7 +129,7 @@ export class Comparison {
   private restore(): void {
     const given = this.main.slide ? readAddress("with").map((entry) => entry.split(",")) : [];
     const entries = given.filter(([id = ""]) => MATERIAL_ID.test(id)).slice(0, PANES_MAX);
-    if (entries.length < given.length) this.deps.notices.show("Some slides of the link are left out: it is damaged, or names more than four.", "warn");
+    if (entries.length < given.length) notices.show("Some slides of the link are left out: it is damaged, or names more than four.", "warn");
     if (entries.map(([id]) => id).join() !== this.panes.map(({ id }) => id).join()) {
       for (const pane of this.panes) this.closePane(pane);
     }
@@ -148,16 +153,7 @@ export class Comparison {
   }
 
   private changed(): void {
-    const { layout } = this.deps;
-    const over = this.mode === "over";
-    layout.panes.classList.toggle("over", over);
-    layout.panes.classList.toggle("split", !over && this.panes.length > 0);
-    layout.activate(over ? this.main : layout.active);
-    for (const [index, { element, viewer, opacity }] of this.panes.entries()) {
-      element.style.setProperty("--index", String(index + 1));
-      viewer.element.inert = over;
-      viewer.element.style.opacity = over ? String(opacity / 100) : "";
-    }
+    if (this.mode === "over") this.layout.activate(this.layout.main);
     this.updateAddress();
     for (const listener of this.listeners) listener();
   }

@@ -1,33 +1,61 @@
 // Draws the view as a picture: the slides with overlays, annotations and scale bars, above their names and the date.
 
-import { length } from "../../format.ts";
+import { dotted, length } from "../../format.ts";
 import { isNeutral } from "../../pixels/adjustment.ts";
 import { createContext } from "../canvas_helpers.ts";
-import type { Comparison } from "../compare/comparison.ts";
-import { magnificationText } from "../magnification_buttons.ts";
-import { scaleBarOf } from "../scale_bar.ts";
+import { caseWarning } from "../pane_controls.tsx";
+import { magnificationText, scaleBarOf } from "../readouts.tsx";
 import type { SlideViewer } from "../slide_viewer.ts";
 import type { ViewerLayout } from "../viewer_layout.ts";
 
+const LOAD_TIMEOUT_MS = 30_000;
 /** In CSS pixels. */
 const LINE = 20;
 const PADDING = 10;
 const FONT = "13px system-ui, sans-serif";
 
-export function drawPicture(layout: ViewerLayout, comparison: Comparison): HTMLCanvasElement {
-  const slides = [{ viewer: layout.viewer, name: layout.title, opacity: 100 }, ...comparison.panes].filter(({ viewer }) => viewer.slide);
-  const over = comparison.mode === "over";
+/** `width` is in pixels; 0 takes that of the screen. A larger picture has more detail, not larger pixels. */
+export async function takePicture(layout: ViewerLayout, width: number): Promise<Blob> {
+  const viewers = layout.panes.map(({ viewer }) => viewer);
+  const [slide, density, end] = [layout.main.viewer.slide, width / layout.element.getBoundingClientRect().width || devicePixelRatio, Date.now() + LOAD_TIMEOUT_MS];
+  try {
+    for (const viewer of viewers) viewer.setDensity(Math.max(density, devicePixelRatio));
+    // Resizing, choosing tiles and drawing them take a frame each.
+    for (let sharpFrames = 0; sharpFrames < 3; sharpFrames = viewers.every(({ isSharp }) => isSharp) ? sharpFrames + 1 : 0) {
+      if (Date.now() > end) throw new Error("parts of the view did not load. Try again, or choose a smaller size");
+      await new Promise(requestAnimationFrame);
+    }
+    if (layout.main.viewer.slide !== slide) throw new Error("another slide was opened meanwhile");
+    const blob = await new Promise<Blob | null>((resolve) => drawPicture(layout, density).toBlob(resolve));
+    if (!blob) throw new Error("the browser is short of memory. Choose a smaller size");
+    return blob;
+  } finally {
+    for (const { viewer } of layout.panes) viewer.setDensity(devicePixelRatio);
+  }
+}
+
+/** The viewer cannot redraw itself for the paper's size in time, so a picture is printed in its place. */
+export function preparePrint(layout: ViewerLayout): void {
+  if (!layout.main.viewer.slide) return;
+  const printed = document.querySelector(".printed-view") ?? Object.assign(document.createElement("div"), { className: "printed-view" });
+  document.body.appendChild(printed).replaceChildren(drawPicture(layout, devicePixelRatio));
+  window.addEventListener("afterprint", () => printed.remove(), { once: true });
+}
+
+function drawPicture(layout: ViewerLayout, density: number): HTMLCanvasElement {
+  const slides = layout.panes.filter(({ viewer }) => viewer.slide);
+  const over = layout.comparison.mode === "over";
   const numbered = slides.length > 1 && !over;
-  const lines = slides.map(({ viewer, name }, index) => {
-    const adjusted = isNeutral(viewer.colours.adjustment) ? "" : " · colours adjusted";
-    return `${numbered ? `${index + 1}: ` : ""}${name} · ${magnificationText(viewer)}${adjusted}`;
+  const lines = slides.map((pane, index) => {
+    const adjusted = !isNeutral(pane.viewer.colours.adjustment) && "colours adjusted";
+    return dotted(`${numbered ? `${index + 1}: ` : ""}${pane.name}`, caseWarning(pane, layout.main), magnificationText(pane.viewer), adjusted);
   });
   lines.push(new Date().toLocaleString(undefined, { dateStyle: "medium", timeStyle: "short" }));
 
-  const area = layout.panes.getBoundingClientRect();
+  const area = layout.element.getBoundingClientRect();
   const height = area.height + lines.length * LINE + PADDING;
-  const context = createContext(area.width * devicePixelRatio, height * devicePixelRatio);
-  context.scale(devicePixelRatio, devicePixelRatio);
+  const context = createContext(Math.round(area.width * density), height * density);
+  context.scale(density, density);
   context.font = FONT;
   context.fillStyle = "#ffffff";
   context.fillRect(0, 0, area.width, height);
@@ -40,12 +68,12 @@ export function drawPicture(layout: ViewerLayout, comparison: Comparison): HTMLC
     context.restore();
   };
   for (const { viewer, opacity } of slides) {
-    context.globalAlpha = over ? opacity / 100 : 1;
+    context.globalAlpha = over && viewer !== layout.main.viewer ? opacity / 100 : 1;
     inPane(viewer, () => context.drawImage(viewer.canvas, 0, 0, viewer.size.x, viewer.size.y));
   }
   context.globalAlpha = 1;
-  for (const layer of [...layout.viewer.layers].reverse()) inPane(layout.viewer, () => layer.paintInto(context));
   for (const [index, { viewer }] of (over ? slides.slice(0, 1) : slides).entries()) {
+    for (const layer of [...viewer.layers].reverse()) inPane(viewer, () => layer.paintInto(context));
     inPane(viewer, () => drawScaleBar(context, viewer));
     if (numbered) inPane(viewer, () => drawBox(context, String(index + 1), PADDING, 24, 24));
   }

@@ -31,6 +31,7 @@ use crate::core::{
         records::{SpaceTotals, Spaces},
     },
     state::reader::{MemoryState, StateChange, StateReader, TableReader},
+    worklist::commands::WorklistCommand,
 };
 use microtome_proto::{
     CaseId, Code, Generation, MaterialId, NodeId, RunId, TeamId, Timestamp, UserId, material::ReplicaState,
@@ -307,6 +308,8 @@ impl Model {
                 request.is_some()
             }
             Command::Pipeline(PipelineCommand::Fire { due, .. }) => due.is_some(),
+            // Its handler recognises a repeated request.
+            Command::Worklist(WorklistCommand::AddNote { .. }) => false,
             // Each attempt is counted.
             Command::Pipeline(PipelineCommand::NotificationFailed { .. }) => false,
             // Its parts are now claimed, so a repeat returns the same material.

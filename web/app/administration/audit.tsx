@@ -1,0 +1,74 @@
+// The audit trail, newest first, with filters and exports.
+
+import type { AuditEntry } from "../api/generated.ts";
+import { serverPages } from "../api/paging.ts";
+import { dayPeriod } from "../api/search.ts";
+import { nameOfLogin } from "../cases/colleagues.ts";
+import { dotted, localDate, localTime } from "../format.ts";
+import { saveBlob } from "../live/downloads.ts";
+import { parameter } from "../router.ts";
+import { api } from "../services.ts";
+import type { Actions } from "../ui/actions.tsx";
+import type { Child } from "../ui/controls.tsx";
+import { DayFilter, TextFilter } from "../ui/filters.tsx";
+import { Table, type TableOptions } from "../ui/table.tsx";
+import { Section } from "./layout.tsx";
+
+const MATERIAL_VERBS = ["view", "download", "analyse", "annotate", "create", "delete", "expire", "archive", "hold", "release"];
+const COMMON_ACTIONS = [...MATERIAL_VERBS.map((verb) => `${verb} material`), "view label", "publish result", "create share"];
+
+export function AuditPart(): Child {
+  const query = filterQuery();
+  const table: TableOptions<AuditEntry> = {
+    label: "Audit trail",
+    source: serverPages(api, `/v1/audit${query}`),
+    id: ({ sequence }) => String(sequence),
+    columns: [
+      ["Time", ({ at }) => localTime(at, "medium")],
+      ["Who", ({ by, by_name: name }) => withName(by, name && dotted(nameOfLogin(name) !== name && nameOfLogin(name), name))],
+      ["Action", ({ act }) => act.replaceAll("_", " ")],
+      ["Object", ({ object = "", object_name: name }) => withName(object, name)],
+      ["Case", ({ case_name: name }) => name],
+      ["Details", ({ detail }) => detail],
+      ["From", ({ address }) => address],
+    ],
+    empty: "No entry matches.",
+  };
+  const exports: Actions = [
+    ["Download as CSV", () => download("csv", query)],
+    ["Download as JSON lines", () => download("jsonl", query)],
+  ];
+  return (
+    <Section title="Audit trail" buttons={exports}>
+      <div class="library-filters">
+        <TextFilter title="User" name="user" placeholder="Name or id" />
+        <TextFilter title="File or other object" name="object" placeholder="File name or id" />
+        <TextFilter title="Case" name="case" placeholder="Case number or id" />
+        <TextFilter title="Action" name="action" placeholder="view material" list="audit-actions" />
+        <DayFilter title="First day" name="from" />
+        <DayFilter title="Last day" name="to" />
+        <datalist id="audit-actions">{COMMON_ACTIONS.map((action) => <option value={action} />)}</datalist>
+      </div>
+      <Table key={query} {...table} />
+    </Section>
+  );
+}
+
+function withName(id: string, name: string | undefined): Child {
+  return <span title={id}>{name ?? id}</span>;
+}
+
+function filterQuery(): string {
+  const values = {
+    ...Object.fromEntries(["user", "object", "case"].map((name) => [name, parameter(name).trim()])),
+    action: parameter("action").trim().replaceAll(" ", "_"),
+    from: dayPeriod(parameter("from")).from ?? "",
+    before: dayPeriod(parameter("to")).before ?? "",
+  };
+  return `?${new URLSearchParams(Object.entries(values).filter(([, value]) => value))}`;
+}
+
+async function download(format: "csv" | "jsonl", query: string): Promise<void> {
+  const stream = await api.stream(`/v1/audit/exports/${format}${query}`, new AbortController().signal);
+  saveBlob(await new Response(stream).blob(), `audit-${localDate(Date.now())}.${format}`);
+}

@@ -1,0 +1,45 @@
+// The logins, service tokens, links and S3 key pairs that the user may end.
+
+import type { Grant, GrantKind } from "../api/generated.ts";
+import { serverPages } from "../api/paging.ts";
+import { nameOfLogin } from "../cases/colleagues.ts";
+import { SHARE_ACTION } from "../files/share_dialog.ts";
+import { localTime } from "../format.ts";
+import { api } from "../services.ts";
+import type { Child } from "../ui/controls.tsx";
+import { confirm } from "../ui/dialog.tsx";
+import { tableSection } from "./layout.tsx";
+
+const KINDS: Record<GrantKind, string> = {
+  session: "Login",
+  service_token: "Service token",
+  guest_link: "Guest link",
+  share_link: "Share link",
+  s3_key: "S3 key pair",
+};
+
+export function GrantsPart(): Child {
+  const revoke = ({ id, kind, label = `this ${KINDS[kind].toLowerCase()}` }: Grant) => confirm(`Revoke ${label}?`, "It stops working within seconds.", "Revoke", () => api.delete(`/v1/grants/${id}`));
+  return tableSection<Grant>({
+    label: "Grants",
+    source: serverPages(api, "/v1/grants"),
+    id: ({ id }) => id,
+    columns: [
+      ["Purpose", ({ label, kind }) => label ?? KINDS[kind]],
+      ["Kind", ({ kind }) => KINDS[kind]],
+      ["Of", ({ parent }) => nameOfLogin(parent)],
+      ["Allows", ({ scope, suspended }) => (suspended ? `nothing now, because ${suspended}` : scope)],
+      ["Created", (grant) => localTime(grant.created_at)],
+      ["Expires", (grant) => localTime(grant.expires_at)],
+      ["Last used", lastUse],
+    ],
+    empty: `No grants. Choose “${SHARE_ACTION}” on the page of a space, a case or a slide.`,
+    actions: (grant) => [["Revoke", () => revoke(grant)]],
+  });
+}
+
+/** Only the use of shares is recorded. */
+function lastUse({ kind, used_at: usedAt }: Grant): string {
+  if (usedAt) return localTime(usedAt);
+  return kind === "share_link" || kind === "s3_key" ? "Never" : "";
+}

@@ -1,0 +1,52 @@
+// The storage nodes.
+
+import { serverPages } from "../api/paging.ts";
+import type { StorageNode } from "../api/types.ts";
+import { age, bytes, count, dotted, localTime, percent } from "../format.ts";
+import { api } from "../services.ts";
+import { type Child, Chip } from "../ui/controls.tsx";
+import type { TableOptions } from "../ui/table.tsx";
+import { tableSection, WATCH_EVERY_MS } from "./layout.tsx";
+import { nodeActions } from "./node_actions.tsx";
+import { currentReport, nodeStatus } from "./node_status.ts";
+import { Placement } from "./placement.tsx";
+import { Rebalancing } from "./rebalance.tsx";
+
+const AVAILABILITY = { up: ["good", "Up"], unreachable: ["warn", "Not responding"], down: ["bad", "Down"] } as const;
+
+export function NodesPart(): Child {
+  const table: TableOptions<StorageNode> = {
+    everyMs: WATCH_EVERY_MS,
+    label: "Nodes",
+    source: serverPages(api, "/v1/nodes"),
+    id: ({ id }) => id,
+    columns: [
+      ["Name", ({ name }) => name],
+      ["Address", ({ url, id, zone, version }) => lines(url, [dotted(id, zone, version)])],
+      ["State", state],
+      ["Free disk", (node, report = currentReport(node)) => report && `${bytes(report.disk_free)} of ${bytes(report.disk_total)}`],
+      ["Copies", ({ replicas }) => count(replicas)],
+      ["CPU", (node, report = currentReport(node)) => report && percent(report.cpu)],
+    ],
+    empty: "No storage node has joined yet.",
+    actions: (node) => nodeActions(node),
+  };
+  const hint = "Maintenance lets you switch a node off for a while. Drain moves its data to other nodes.";
+  return [tableSection(table, [], <p class="muted">{hint}</p>), <Placement />, <Rebalancing />];
+}
+
+function state(node: StorageNode): Child {
+  if (node.lifecycle === "removed") return "Removed";
+  const [tone, label] = AVAILABILITY[node.availability];
+  return lines(<Chip tone={tone} text={label} />, [
+    node.scheduling === "cordoned" && "Takes no new work",
+    node.availability !== "up" && node.seen_at && `Last heard ${age(node.seen_at, Date.now())}`,
+    node.maintenance_until && `In maintenance until ${localTime(node.maintenance_until)}`,
+    node.repair_starts_at && `Repair starts ${localTime(node.repair_starts_at)}`,
+    ...nodeStatus(node, Date.now()).map(({ text }) => text),
+  ]);
+}
+
+function lines(first: Child, notes: Child[]): Child {
+  return <div>{first}{notes.map((note) => note && <p class="muted">{note}</p>)}</div>;
+}

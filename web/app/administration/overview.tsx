@@ -1,0 +1,53 @@
+// Whether all is well, and for how long: alerts, free space, a day's work, and the checks behind the answer.
+
+import type { Alert, Alerts, Evidence } from "../api/generated.ts";
+import { age, localTime, plainWords, plural } from "../format.ts";
+import { api } from "../services.ts";
+import { Pending } from "../ui/actions.tsx";
+import { type Child, Chip } from "../ui/controls.tsx";
+import { useLive } from "../ui/hooks.ts";
+import { type Column, Table } from "../ui/table.tsx";
+import { FirstDay } from "./first_day.tsx";
+import { Section, tableSection, WATCH_EVERY_MS } from "./layout.tsx";
+import { TrendCharts } from "./trend_charts.tsx";
+
+const STATES: Record<Alert["state"], string> = { pending: "New", active: "Active", ending: "Resolved" };
+
+const RESULTS: Record<Evidence["state"], [label: string, tone: string]> = {
+  failed: ["Failed", "bad"],
+  unknown: ["Unknown", "warn"],
+  not_set_up: ["Not set up", ""],
+  good: ["Good", "good"],
+};
+
+const ALERT_COLUMNS: Column<Alert>[] = [
+  ["Problem", ({ summary }) => plainWords(summary)],
+  ["What to do", ({ remedy }) => plainWords(remedy)],
+  ["Since", ({ since }) => localTime(since)],
+  ["State", ({ state }) => STATES[state]],
+];
+const CHECK_COLUMNS: Column<Evidence>[] = [
+  ["Finding", ({ state, summary, remedy }) => plainWords(state === "not_set_up" ? `${summary}. ${remedy}` : summary)],
+  ["Result", ({ state }) => <Chip tone={RESULTS[state][1]} text={RESULTS[state][0]} />],
+  ["Seen", ({ seen_at }) => (seen_at ? age(seen_at, Date.now()) : "never")],
+];
+
+export function Overview(): Child {
+  const loaded = useLive(() => api.get<Alerts>("/v1/alerts"), [], WATCH_EVERY_MS);
+  if (!loaded.value) return <Section title={loaded.error ? "The cluster's state is unknown." : "Checking …"}><Pending of={loaded} /></Section>;
+  const { items, evidence = [], recipients } = loaded.value;
+  const problems = items.filter(({ state }) => state !== "ending").length;
+  const isKnown = evidence.length > 0 && evidence.every(({ state }) => state !== "unknown");
+  const verdict = problems > 0 ? `${plural(problems, "problem needs", "problems need")} you.` : isKnown ? "All is well." : "No problem was found, but not everything is known.";
+  return (
+    <>
+      <Section title={verdict}>
+        {items.length > 0 && <Table label="Alerts" source={items} id={({ kind, subject }) => `${kind} ${subject}`} columns={ALERT_COLUMNS} empty="" />}
+        <p class="muted">{recipients > 0 ? `Messages go to ${plural(recipients, "recipient")}.` : "Nobody gets a message about alerts."}</p>
+        <TrendCharts />
+      </Section>
+      <FirstDay />
+      {tableSection({ label: "Checks", source: evidence, id: ({ topic, subject }) => `${topic} ${subject}`, columns: CHECK_COLUMNS, empty: "The coordinators make no checks until they are upgraded." })}
+    </>
+  );
+}

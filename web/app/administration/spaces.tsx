@@ -1,0 +1,115 @@
+// Spaces and their settings.
+
+import type { PatchSpace, Space, Visibility } from "../api/generated.ts";
+import { serverPages } from "../api/paging.ts";
+import { inputProblem, Problem } from "../api/problem.ts";
+import { folderPath } from "../files/folder_path.ts";
+import { createS3Key, HIDDEN, SHARE_ACTION, shareFiles } from "../files/share_dialog.ts";
+import { bytes, count, duration } from "../format.ts";
+import { isAdministrator } from "../live/identity.ts";
+import { api, navigate } from "../services.ts";
+import { type Actions, Pending } from "../ui/actions.tsx";
+import type { Child } from "../ui/controls.tsx";
+import { confirm, openForm } from "../ui/dialog.tsx";
+import { choice, DAY_S, fixed, limit, text } from "../ui/dialog_fields.tsx";
+import { useLive } from "../ui/hooks.ts";
+import type { TableOptions } from "../ui/table.tsx";
+import { itemLink, itemPath, properties, Section, tableSection } from "./layout.tsx";
+import { SpaceMembers } from "./space_members.tsx";
+
+const GB = 1e9;
+const READERS: Record<Visibility, string> = {
+  private: "Members only",
+  public: "Everybody who is logged in",
+  anonymous: "Everybody, without a login",
+};
+
+const apiPath = (name: string): string => `/v1/spaces/${encodeURIComponent(name)}`;
+
+function usage({ bytes: used, quota_bytes: quota }: Space): string {
+  return quota === undefined ? bytes(used) : `${bytes(used)} of ${bytes(quota)}`;
+}
+
+export function SpacesPart(): Child {
+  const table: TableOptions<Space> = {
+    label: "Spaces",
+    source: serverPages(api, "/v1/spaces"),
+    id: ({ name }) => name,
+    columns: [
+      ["Name", ({ name }) => itemLink("spaces", name, name)],
+      ["Who can read", ({ visibility }) => READERS[visibility]],
+      ["Files", ({ materials }) => count(materials)],
+      ["Used", usage],
+    ],
+    empty: "No spaces yet. A space is a shared folder with members and a quota.",
+  };
+  return tableSection(table, [isAdministrator() && ["New space", () => editSpace()]]);
+}
+
+export function SpaceDetails({ id: name }: { id: string }): Child {
+  const loaded = useLive(() => api.get<Space>(apiPath(name)), []);
+  const space = loaded.value;
+  // Those from whom the space hides something read it only through links.
+  const needsLink = useLive(() => space?.hide && api.get(`${apiPath(name)}/files?limit=1`), [space?.hide]).error !== undefined;
+  if (!space) return <Pending of={loaded} />;
+  const remove = () => api.delete(apiPath(name)).then(() => navigate("/manage/spaces"));
+  // The server lists the members only for those who may change them.
+  const manages = isAdministrator() || space.members !== undefined;
+  const actions: Actions = [
+    !needsLink && ["Open the files", () => navigate(folderPath(name))],
+    (manages || needsLink) && [SHARE_ACTION, () => shareFiles(api, { space: name }, name, space.hide)],
+    ["S3 key pair", () => createS3Key(api, name)],
+    isAdministrator() && ["Edit", () => editSpace(space)],
+    isAdministrator() && ["Delete", () => confirm(`Delete ${name}?`, "Only an empty space can be deleted.", "Delete", remove)],
+  ];
+  const ifSet = (value: number | undefined, format: (value: number) => string) => (value === undefined ? undefined : format(value));
+  const facts = properties({
+    "Who can read": READERS[space.visibility],
+    "Hidden from readers and in links": space.hide && HIDDEN[space.hide],
+    Files: count(space.materials),
+    Used: usage(space),
+    "Quota per person": ifSet(space.quota_bytes_per_owner, bytes),
+    "New files are deleted after": ifSet(space.expires_in_s, duration),
+    "New files are deleted if unread for": ifSet(space.idle_expires_in_s, duration),
+    "Former addresses": space.former_addresses?.join(" "),
+  });
+  return [<Section title={space.name} buttons={actions}>{facts}</Section>, manages && <SpaceMembers space={space} />];
+}
+
+async function editSpace(space?: Space): Promise<void> {
+  const saved = await openForm({
+    title: space ? `Edit ${space.name}` : "New space",
+    fields: {
+      name: space ? fixed(space.name) : text("Name"),
+      visibility: choice("Who can read", READERS, space?.visibility),
+      hide: choice("Hide from readers and in links", HIDDEN, space?.hide),
+      quota_bytes: limit("Quota (GB)", GB, space?.quota_bytes),
+      quota_bytes_per_owner: limit("Quota per person (GB)", GB, space?.quota_bytes_per_owner),
+      expires_in_s: limit("Delete new files after (days)", DAY_S, space?.expires_in_s),
+      idle_expires_in_s: limit("Delete new files if unread for (days)", DAY_S, space?.idle_expires_in_s),
+      former: text("Former addresses", {
+        value: space?.former_addresses?.join(" "),
+        optional: true,
+        hint: "Paths under which another system served these files, separated by spaces",
+      }),
+    },
+    action: space ? "Save" : "Create",
+    send: ({ name, former, ...settings }) => {
+      const body: PatchSpace = { ...settings, former_addresses: former.split(/\s+/).filter(Boolean) };
+      return space ? api.patch<Space>(apiPath(name), body) : createSpace(name, body);
+    },
+  });
+  if (saved) navigate(itemPath("spaces", saved.name));
+}
+
+async function createSpace(name: string, body: PatchSpace): Promise<Space> {
+  // PUT would replace the members and settings of an existing space.
+  const existing = await api.get<Space>(apiPath(name)).catch((thrown: unknown) => {
+    if (thrown instanceof Problem && thrown.status === 404) return undefined;
+    throw thrown;
+  });
+  if (existing?.created_at || existing?.materials) {
+    throw inputProblem("The space was not created", `"${name}" already exists`, "Choose another name, or edit that space.");
+  }
+  return api.put(apiPath(name), body);
+}

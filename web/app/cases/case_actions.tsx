@@ -1,0 +1,71 @@
+// Creates, edits and deletes cases, and sets their status.
+
+import type { Case, CaseState, CreateCase, FoundCase, Me, PatchCase, PatchCaseStatus, Team } from "../api/generated.ts";
+import { fetchAll } from "../api/paging.ts";
+import { inputProblem } from "../api/problem.ts";
+import { plural } from "../format.ts";
+import { api, navigate, searches } from "../services.ts";
+import { openForm, showMessage } from "../ui/dialog.tsx";
+import { choice, DAY_S, limit, prose, text } from "../ui/dialog_fields.tsx";
+
+export const CASE_STATES: Record<CaseState, string> = { open: "Open", in_progress: "In progress", closed: "Closed" };
+
+export function mayDelete(me: Me | undefined, of: Case): boolean {
+  return me?.administrator === true || (me?.teams ?? []).some(({ team, role }) => team === of.team && role === "administrator");
+}
+
+export function mayEdit(me: Me | undefined, of: Case): boolean {
+  return mayDelete(me, of) || of.created_by === (me?.user?.id ?? me?.name);
+}
+
+export function setStatus(id: string, status: PatchCaseStatus): Promise<void> {
+  return searches.after(api.patch(`/v1/cases/${id}/status`, status));
+}
+
+export async function createCase(): Promise<void> {
+  const teams = await fetchAll<Team>(api, "/v1/teams");
+  if (teams.length === 0) {
+    const link = <a class="button primary" href="/manage/teams">Go to Teams</a>;
+    return showMessage("New case", "A case belongs to a team, and you are in none. Create one, or ask a colleague to add you.", link);
+  }
+  const created = await openForm({
+    title: "New case",
+    fields: {
+      name: text("Case number", { hint: "Uploads whose name or barcode begins with it go into this case" }),
+      description: prose("Description"),
+      team: choice("Team", Object.fromEntries(teams.map(({ id, name }) => [id, name]))),
+    },
+    action: "Create",
+    send: (values) => api.post<Case>("/v1/cases", values satisfies CreateCase),
+  });
+  if (created) navigate(`/cases/${created.id}`);
+}
+
+export function editCase(edited: Case): Promise<unknown> {
+  return openForm({
+    title: `Edit ${edited.name}`,
+    fields: {
+      name: text("Case number", { value: edited.name }),
+      description: prose("Description", edited.description),
+      expires_in_s: limit("Days until new files expire", DAY_S, edited.expires_in_s),
+      idle_expires_in_s: limit("Days without use until new files expire", DAY_S, edited.idle_expires_in_s),
+    },
+    action: "Save",
+    send: (values) => searches.after(api.patch(`/v1/cases/${edited.id}`, values satisfies PatchCase)),
+  });
+}
+
+export function deleteCase({ case: { id, name }, slide_count: slides }: FoundCase): Promise<unknown> {
+  return openForm({
+    title: `Delete ${name}?`,
+    text: [`This deletes its ${plural(slides, "slide")} and all its other files for good. They do not go to the trash.`],
+    fields: { typed: text("Type the case number") },
+    action: "Delete for good",
+    danger: true,
+    send: async ({ typed }) => {
+      if (typed !== name.trim()) throw inputProblem("Nothing was deleted", "the number does not match", `Type ${name}.`);
+      await api.delete(`/v1/cases/${id}`);
+      navigate("/");
+    },
+  });
+}

@@ -1,0 +1,50 @@
+// The worklist's query, and the step from one of its cases to the next.
+
+import { type CaseQuery, dayPeriod, findCases } from "../api/search.ts";
+import { isRestarting, PLACE_KEYS } from "../api/session.ts";
+import { inNaturalOrder } from "../files/slide_names.ts";
+import { api, navigate, openCase, store } from "../services.ts";
+import { offerUndo } from "../ui/notices.tsx";
+import { caseName } from "../ui/privacy.ts";
+import { setStatus } from "./case_actions.tsx";
+
+const CASES_PER_PAGE = 30;
+/** The filters with which this tab showed the worklist last. */
+const FILTERS_KEY = `${PLACE_KEYS}worklist`;
+
+export function rememberWorklist(filters: URLSearchParams): void {
+  // A search for one case is no list to work through, and its words may name a patient.
+  if (!isRestarting()) sessionStorage.setItem(FILTERS_KEY, String(new URLSearchParams([...filters].filter(([name]) => name !== "q"))));
+}
+
+export function worklistQuery(filters: URLSearchParams): CaseQuery {
+  const { q = "", day = "", person = "", state = "", show, assignee = "", priority = "", sort = "" } = Object.fromEntries(filters);
+  return {
+    ...{ q, person, priority, sort, limit: CASES_PER_PAGE },
+    ...dayPeriod(day),
+    ...(state === "unfinished" ? { closed: false } : { state }),
+    ...(assignee === "none" ? { assigned: false } : { assignee: assignee === "me" ? (store.state.me?.user?.id ?? "") : assignee }),
+    ...(show?.endsWith("read") && { read: show === "read" }),
+  };
+}
+
+let isFinishing = false;
+
+export async function finishAndOpenNext(): Promise<void> {
+  const { found } = openCase;
+  if (!found || isFinishing) return;
+  isFinishing = true;
+  try {
+    const [{ id }, here, filters] = [found.case, location.pathname, sessionStorage.getItem(FILTERS_KEY) ?? ""];
+    const { items } = await findCases(api, { ...worklistQuery(new URLSearchParams(filters)), closed: false });
+    const at = items.findIndex((other) => other.case.id === id);
+    const waiting = [...items.slice(at + 1), ...items].filter((other) => other.case.id !== id && other.slides.length > 0);
+    const next = waiting.find(({ priority }) => priority === "urgent") ?? waiting[0];
+    await setStatus(id, { state: "closed" });
+    navigate(next ? `/view/${inNaturalOrder(next.slides)[0]?.material.id}` : `/?${filters}`);
+    const undo = (): Promise<void> => setStatus(id, { state: found.state, read: found.read }).then(() => navigate(here));
+    offerUndo(`${caseName(found.case)} is closed.${next ? "" : " No other case with slides is waiting."}`, id, undo, false);
+  } finally {
+    isFinishing = false;
+  }
+}

@@ -1,0 +1,71 @@
+// Signed notes on a case, and the questions and replies on a mark.
+
+import { signal } from "@preact/signals";
+import { useMemo, useState } from "preact/hooks";
+import type { Case, CreateNote, Note } from "../api/generated.ts";
+import { localTime } from "../format.ts";
+import { isAdministrator } from "../live/identity.ts";
+import { api, store } from "../services.ts";
+import { Button, type Child, ErrorText, IconButton } from "../ui/controls.tsx";
+import { confirm, useSending } from "../ui/dialog.tsx";
+import { Labelled, Select } from "../ui/fields.tsx";
+import { reloadAll, useLive } from "../ui/hooks.ts";
+import { namesHidden } from "../ui/privacy.ts";
+import { colleagueChoices, personName } from "./colleagues.ts";
+
+/** In case events do not arrive. */
+const EVERY_MS = 30_000;
+const TEXT_LENGTH_MAX = 4_000;
+
+/** Unsent texts outlive the panel that they were typed in. */
+const drafts = signal<Record<string, string>>({});
+
+/** Loads a list that changes with notes. It stays during an outage. */
+export function useNotes<T = Note>(path: string | undefined): T[] {
+  const known = useMemo(() => ({ items: [] as T[] }), [path]);
+  const { value } = useLive(() => (path ? api.get<T[]>(path) : undefined), [path, store.state.noteEvents], EVERY_MS);
+  return (known.items = value ?? known.items);
+}
+
+export function Thread({ path, notes, annotation, team }: { path: string; notes: Note[]; annotation?: string; team: string | undefined }): Child {
+  const { me } = store.state;
+  const [own, key] = [me?.user?.id ?? me?.name ?? "", `${path} ${annotation}`];
+  const { [own]: _, ...people } = colleagueChoices(team);
+  const [chosen, choose] = useState<string>();
+  const to = chosen ?? notes.findLast(({ by, to }) => by in people && (annotation || to?.id === own))?.by ?? "";
+  const { isSending, error, send } = useSending();
+  const type = (text: string): void => void (drafts.value = { ...drafts.value, [key]: text });
+  const add = async (): Promise<void> => {
+    await api.post(path, { text: drafts.value[key] ?? "", ...(annotation && { annotation }), ...(to && { to }) } satisfies CreateNote);
+    type("");
+    await reloadAll();
+  };
+  const remove = ({ number, text }: Note): void => void confirm("Delete this note?", text, "Delete", () => api.delete(`${path}/${number}`)).then(reloadAll);
+  if (namesHidden.value) return notes.length > 0 && <p class="muted">Notes are hidden with the names.</p>;
+  return (
+    <form class="thread" onSubmit={(event) => (event.preventDefault(), send(add))}>
+      <div aria-live="polite">
+        {notes.map((note) => (
+          <article key={note.number} class="note">
+            <p class="muted"><strong>{note.signature}</strong>{note.to && ` to ${personName(note.to)}`} {localTime(note.at)}</p>
+            <p class="note-text">{note.text}</p>
+            {(note.by === own || isAdministrator()) && <IconButton icon="close" label="Delete the note" onClick={() => remove(note)} />}
+          </article>
+        ))}
+      </div>
+      <Labelled title={annotation ? (notes.length > 0 ? "Reply" : "Ask a colleague") : "New note"}>
+        <textarea class="prose" rows={2} required readonly={isSending} maxLength={TEXT_LENGTH_MAX} value={drafts.value[key] ?? ""} onInput={(event) => type(event.currentTarget.value)} />
+      </Labelled>
+      <div class="control-row">
+        <div class="field"><Select aria-label="Person to notify" options={{ "": "Notify nobody", ...people }} value={to} choose={choose} /></div>
+        <Button type="submit" aria-disabled={isSending}>Send</Button>
+      </div>
+      <ErrorText text={error} />
+    </form>
+  );
+}
+
+export function CaseNotes({ of: { id, team } }: { of: Case }): Child {
+  const path = `/v1/cases/${id}/notes`;
+  return <Thread key={id} path={path} notes={useNotes(path)} team={team} />;
+}

@@ -1,0 +1,97 @@
+// The list beside an open slide: its case, or a search of all slides, results or other files.
+
+import { signal } from "@preact/signals";
+import { useLayoutEffect, useState } from "preact/hooks";
+import type { MaterialKind } from "../api/search.ts";
+import type { Material } from "../api/types.ts";
+import { FileCards } from "../files/file_cards.tsx";
+import { inNaturalOrder } from "../files/slide_names.ts";
+import { showSide } from "../frame/sidebars.ts";
+import { navigate, openCase, searches, store } from "../services.ts";
+import { type Child, Disclosure, IconButton, Tabs } from "../ui/controls.tsx";
+import { SearchBox } from "../ui/fields.tsx";
+import { follow, useSearch } from "../ui/hooks.ts";
+import { namesHidden } from "../ui/privacy.ts";
+import { dropTarget } from "../upload/file_selection.tsx";
+import { UploadsPanel } from "../upload/uploads_panel.tsx";
+import { CaseHeader } from "./case_header.tsx";
+import { finishAndOpenNext } from "./next_case.ts";
+import { CaseNotes } from "./notes.tsx";
+
+const FILES_PER_PAGE = 50;
+type Tab = "case" | MaterialKind;
+
+const search = searches.create("materials");
+const chosenTab = signal<Tab>("slide");
+
+export function Sidebar(): Child {
+  follow(openCase.summary);
+  const [{ material, me }, { found }, [words, find]] = [store.state, openCase, useState("")];
+  const own = material && tabOf(material);
+  // Opening a search result keeps the other results in view.
+  useLayoutEffect(() => void (own && words === "" && (chosenTab.value = own)), [own]);
+  useLayoutEffect(() => find(""), [namesHidden.value]);
+  const tab = chosenTab.value === "case" && !openCase.id ? "slide" : chosenTab.value;
+  useSearch(search, me && tab !== "case" ? { kind: tab, q: words, limit: FILES_PER_PAGE } : undefined);
+  const options = { ...(openCase.id && { case: "Case" }), slide: "Slides", output: "Results", other: "Other" };
+  return (
+    <nav class="list" aria-label="Slides and files">
+      <UploadsPanel />
+      <Tabs<Tab> label="Kind" options={options} value={tab} choose={(key) => (chosenTab.value = key)} />
+      {tab === "case" ? (
+        <div class="list-part" {...(found && dropTarget(found.case))}>
+          {found && <CaseHeader found={found} Heading="h2" actions={[["Finish and open next", finishAndOpenNext]]} />}
+          {found && <Disclosure title={found.has_notes ? <strong>Notes</strong> : "Add a note"} kind="case-notes"><CaseNotes of={found.case} /></Disclosure>}
+          <FileCards search={openCase.slides} layout="rows" withinCase empty="This case has no slides." />
+        </div>
+      ) : (
+        <div class="list-part">
+          <SearchBox placeholder="Name, case or sender" aria-label="Search the list" value={words} find={find} />
+          <FileCards search={search} layout="rows" empty={words ? "No matches." : "None yet."} />
+        </div>
+      )}
+    </nav>
+  );
+}
+
+export function focusSearch(): void {
+  if (store.state.openId) showSide("list", true);
+  if (chosenTab.value === "case") chosenTab.value = "slide";
+  // After the list has been rendered.
+  queueMicrotask(() => document.querySelector<HTMLElement>(":is(.list, .library, .boards) [type=search]")?.focus());
+}
+
+function sequence(): string[] {
+  const files = openCase.id === undefined ? search.materials.filter(({ material }) => !material.case) : inNaturalOrder(openCase.slides.materials);
+  return files.map(({ material }) => material.id);
+}
+
+/** Opens the next or previous slide. This never leaves a case. */
+export function stepSlide(by: 1 | -1): void {
+  const { openId, material, problem } = store.state;
+  if (openId !== undefined && !material && !problem) return; // Its case is not known yet.
+  const ids = sequence();
+  const at = ids.indexOf(openId ?? "");
+  const id = at < 0 ? ids[0] : ids[at + by];
+  if (id !== undefined) navigate(`/view/${id}`);
+}
+
+/** It is on the slide, because the list gives way to tools and small screens. */
+export function SlideStepper(): Child {
+  follow(openCase.slides);
+  const [{ page, offset }, ids] = [openCase.slides, sequence()];
+  const at = ids.indexOf(store.state.openId ?? "");
+  return page && at >= 0 && ids.length > 1 && (
+    <div class="stepper glass">
+      <IconButton icon="previous" label="Previous slide" keys="[" aria-disabled={at === 0} onClick={() => stepSlide(-1)} />
+      <p aria-live="polite">{`${offset + at + 1} of ${page.total}`}</p>
+      <IconButton icon="next" label="Next slide" keys="]" aria-disabled={at === ids.length - 1} onClick={() => stepSlide(1)} />
+    </div>
+  );
+}
+
+function tabOf(material: Material): Tab {
+  if (material.origin) return "output";
+  if (material.case !== undefined) return "case";
+  return material.content?.kind === "other" ? "other" : "slide";
+}

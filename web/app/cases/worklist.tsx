@@ -1,0 +1,111 @@
+// The home page: one row for each case, and the slides that are in none.
+
+import { useLayoutEffect } from "preact/hooks";
+import { FirstDay } from "../administration/first_day.tsx";
+import type { FoundCase } from "../api/generated.ts";
+import { dayPeriod } from "../api/search.ts";
+import type { Material } from "../api/types.ts";
+import { FileCards } from "../files/file_cards.tsx";
+import { Preview } from "../files/preview.tsx";
+import { inNaturalOrder, stainOf } from "../files/slide_names.ts";
+import { duration, localTime, plural } from "../format.ts";
+import { isAdministrator } from "../live/identity.ts";
+import { parameter, parameters, setParameters } from "../router.ts";
+import { searches, store } from "../services.ts";
+import { ActionButton } from "../ui/actions.tsx";
+import { Button, type Child, Chip, IconButton, MessageCard } from "../ui/controls.tsx";
+import { ChoiceFilter, DayFilter, TextFilter } from "../ui/filters.tsx";
+import { useNow, useSearch } from "../ui/hooks.ts";
+import { copyText } from "../ui/notices.tsx";
+import { Pager } from "../ui/pager.tsx";
+import { caseName, fileName, namesHidden } from "../ui/privacy.ts";
+import { chooseUploads, dropTarget } from "../upload/file_selection.tsx";
+import { CASE_STATES, createCase } from "./case_actions.tsx";
+import { caseControls, isUnread } from "./case_header.tsx";
+import { colleagueChoices } from "./colleagues.ts";
+import { rememberWorklist, worklistQuery } from "./next_case.ts";
+
+const SLIDES_PER_PAGE = 24;
+const THUMBNAILS_MAX = 5;
+const COLUMNS = ["Case", "Description", "Slides", "Stains", "Age", "Priority", "Assignee", "State"];
+
+const [cases, loose] = [searches.create("cases"), searches.create("materials")];
+
+export function Worklist(): Child {
+  const [{ me }, filters, now] = [store.state, parameters.value, useNow()];
+  const [isFiltered, onlyLoose] = [[...filters.keys()].some((name) => name !== "sort"), parameter("show") === "loose"];
+  const withLoose = onlyLoose || !["state", "show", "assignee", "priority"].some(parameter);
+  const words = { q: parameter("q"), sender: parameter("person"), ...dayPeriod(parameter("day")) };
+  useSearch(cases, onlyLoose ? undefined : worklistQuery(filters));
+  useSearch(loose, withLoose ? { ...words, kind: "slide", in_case: false, limit: SLIDES_PER_PAGE } : undefined);
+  useLayoutEffect(() => rememberWorklist(filters), [filters]);
+  const rows = cases.page?.items ?? [];
+  return (
+    <div class="library-page">
+      <div class="library-head">
+        <h1>Cases</h1>
+        {me?.user && <QuickFilter label="Mine" name="assignee" value="me" />}
+        <QuickFilter label="Urgent" name="priority" value="urgent" />
+        <p class="muted">{cases.page && plural(cases.page.total, "case")}</p>
+        {(me?.user || me?.administrator) && <ActionButton label="New case" run={createCase} />}
+      </div>
+      <div class="library-filters">
+        <TextFilter title="Search" name="q" placeholder="Number, description or slide" />
+        <DayFilter title="Day" name="day" />
+        <TextFilter title="Sender" name="person" placeholder="Anybody" />
+        <ChoiceFilter title="Assignee" name="assignee" options={{ "": "Anybody", ...(me?.user && { me: "Me" }), none: "Nobody", ...colleagueChoices() }} />
+        <ChoiceFilter title="State" name="state" options={{ "": "Any", unfinished: "Not closed", ...CASE_STATES }} />
+        <ChoiceFilter title="Show" name="show" options={{ "": "All cases", unread: "Unread", read: "Read", loose: "Without a case" }} />
+        <ChoiceFilter title="Sort by" name="sort" options={{ "": "Latest activity", priority: "Urgent first", oldest: "Oldest first", name: "Number" }} />
+      </div>
+      {rows.length > 0 && (
+        <div class="table-scroll worklist" aria-busy={cases.outdated}>
+          <table aria-label="Cases">
+            <thead><tr>{COLUMNS.map((title) => <th scope="col">{title}</th>)}</tr></thead>
+            <tbody>{rows.map((found) => <CaseRow key={found.case.id} found={found} now={now} />)}</tbody>
+          </table>
+        </div>
+      )}
+      {!onlyLoose && <Pager search={cases} empty={isFiltered ? "No case matches." : ""} />}
+      {(onlyLoose || loose.materials.length > 0) && <div><h2>Slides without a case</h2><FileCards search={loose} layout="grid" empty="None found." /></div>}
+      {!isFiltered && [cases, loose].every(({ page, outdated }) => page?.total === 0 && !outdated) && <>{isAdministrator() && <FirstDay />}<FirstUpload /></>}
+    </div>
+  );
+}
+
+/** It lists work that waits, unless the user has chosen another state or order. */
+function QuickFilter({ label, name, value }: { label: string; name: string; value: string }): Child {
+  const isOn = parameter(name) === value;
+  const changes = isOn ? { [name]: "" } : { [name]: value, state: parameter("state") || "unfinished", sort: parameter("sort") || "priority" };
+  return <Button aria-pressed={isOn} onClick={() => setParameters(changes)}>{label}</Button>;
+}
+
+function CaseRow({ found, now }: { found: FoundCase; now: number }): Child {
+  const { id, description, created_at: created } = found.case;
+  const slides = inNaturalOrder(found.slides).map(({ material }) => material);
+  const [stains, about] = [[...new Set(slides.flatMap((slide) => stainOf(slide) ?? []))].join(", "), namesHidden.value ? "" : description];
+  const link = (slide: Material): Child => <a key={slide.id} href={`/view/${slide.id}`} title={fileName(slide)} data-open={slide.id}><Preview material={slide} /></a>;
+  return (
+    <tr aria-label={caseName(found.case)} class={found.state} {...dropTarget(found.case)}>
+      <th scope="row"><a href={`/cases/${id}`}>{caseName(found.case)}</a> <Chip tone="busy" text={isUnread(found) && "Unread"} /></th>
+      <td title={about}><Chip text={found.has_notes && "Notes"} /> {about}</td>
+      <td><div class="case-slides">{slides.slice(0, THUMBNAILS_MAX).map(link)}{found.slide_count > THUMBNAILS_MAX && `+${found.slide_count - THUMBNAILS_MAX}`}</div></td>
+      <td title={stains}>{stains}</td>
+      <td title={localTime(created)}>{duration((now - Date.parse(created)) / 1000)}</td>
+      {caseControls(found).map((control) => <td>{control}</td>)}
+    </tr>
+  );
+}
+
+function FirstUpload(): Child {
+  const command = `microtome put FILE --server ${location.origin}`;
+  return (
+    <MessageCard icon="slide" title="Upload your first slide" kind="empty">
+      <p>Drop a whole-slide image or a scanner's folder here.</p>
+      <Button kind="primary" icon="upload" onClick={() => chooseUploads()}>Choose files</Button>
+      <p class="muted">Or from another machine, with the command line:</p>
+      <div class="command"><code>{command}</code><IconButton icon="copy" label="Copy the command" onClick={() => copyText(command, "Command")} /></div>
+      <p class="muted">View SVS, NDPI, MRXS, CZI, VSI, DICOM, SCN, BIF, Philips, OME-TIFF and other tiled TIFF slides. Any file can be stored.</p>
+    </MessageCard>
+  );
+}

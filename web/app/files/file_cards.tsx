@@ -1,0 +1,101 @@
+// The cards of found files, which can be selected and changed.
+
+import { useState } from "preact/hooks";
+import type { FoundMaterial } from "../api/generated.ts";
+import type { Material } from "../api/types.ts";
+import { nameOfLogin } from "../cases/colleagues.ts";
+import { age, dotted, expiry, fileSize, localTime } from "../format.ts";
+import type { LiveSearch } from "../live/live_search.ts";
+import { store } from "../services.ts";
+import { ActionButtons } from "../ui/actions.tsx";
+import { type Child, Chip, IconButton, ProgressBar } from "../ui/controls.tsx";
+import { Checkbox } from "../ui/fields.tsx";
+import { follow } from "../ui/hooks.ts";
+import { Pager } from "../ui/pager.tsx";
+import { caseNameOf, fileName, namesHidden } from "../ui/privacy.ts";
+import { showFileActions } from "./file_actions.tsx";
+import { materialState } from "./material_state.ts";
+import { Preview } from "./preview.tsx";
+import { selectionActions } from "./selection_actions.tsx";
+import { inNaturalOrder, stainOf } from "./slide_names.ts";
+
+interface Props {
+  search: LiveSearch<"materials">;
+  /** Rows are shown beside an open slide. */
+  layout: "grid" | "rows";
+  /** Sorts naturally, and leaves out the case and the sender. */
+  withinCase?: boolean;
+  empty: string;
+}
+
+export function FileCards(props: Props): Child {
+  const { search, layout, withinCase, empty } = props;
+  follow(search);
+  const files = withinCase ? inNaturalOrder(search.materials) : search.materials;
+  const mayChange = (found: FoundMaterial): boolean => found.may_change && !namesHidden.value;
+  const selectable = layout === "grid" ? files.filter((found) => mayChange(found) && found.material.state !== "receiving") : [];
+  const ids = selectable.map(({ material }) => material.id);
+  const [chosen, choose] = useState<string[]>([]);
+  // Only what is on the screen is ever changed.
+  const selected = selectable.filter(({ material }) => chosen.includes(material.id));
+  const toggle = (id: string, isRange: boolean): void => {
+    const ends = [ids.indexOf(id), ids.indexOf(chosen.at(-1) ?? id)];
+    const range = isRange && !ends.includes(-1) ? ids.slice(Math.min(...ends), Math.max(...ends) + 1) : [];
+    choose(chosen.includes(id) ? chosen.filter((other) => other !== id) : [...chosen, ...range, id]);
+  };
+  const card = (found: FoundMaterial): Child => {
+    const { id, name } = found.material;
+    return (
+      <div key={id} class="file-card">
+        {cardLink(found, props)}
+        {ids.includes(id) && <label class="card-select"><input type="checkbox" aria-label={`Select ${name}`} checked={chosen.includes(id)} onClick={(event) => toggle(id, event.shiftKey)} /></label>}
+        {mayChange(found) && <IconButton icon="more" label={`Actions: ${name}`} aria-haspopup="dialog" onClick={() => showFileActions(found.material)} />}
+      </div>
+    );
+  };
+  return (
+    <div class="file-results">
+      {ids.length > 0 && (
+        <div class="selection">
+          <Checkbox label="Select all" checked={selected.length === ids.length} set={(all) => choose(all ? ids : [])} />
+          {selected.length > 0 && <><p role="status">{selected.length} selected</p><ActionButtons of={selectionActions(selected)} /></>}
+        </div>
+      )}
+      <div class={`file-${layout}`} aria-busy={search.outdated}>{files.map(card)}</div>
+      <Pager search={search} empty={empty} />
+    </div>
+  );
+}
+
+function cardLink(found: FoundMaterial, { search: { page }, layout, withinCase }: Props): Child {
+  const [{ material }, now] = [found, Date.now()];
+  const { id, content, trashed_until: until } = material;
+  const origin = !withinCase && dotted(caseNameOf(found), nameOfLogin(material.owner), fileSize(material));
+  const end = (!namesHidden.value && holdText(material, now)) || expiry(material, now);
+  const { tone, text, progress } = materialState(material);
+  return (
+    <a class="card" href={`/view/${id}`} data-open={id} aria-current={id === store.state.openId ? "page" : undefined}>
+      <span class="card-pictures">
+        {layout === "grid" && content?.kind === "slide" && !namesHidden.value && <Preview material={material} kind="label" />}
+        <Preview material={material} />
+      </span>
+      <span class="card-text">
+        <span class="card-name">{fileName(material)}</span>
+        <span class="card-meta">{dotted(origin, age(material.created_at, now), end, until && `can be restored until ${localTime(until)}`)}</span>
+        <span class="card-chips">
+          <Chip tone="stain" text={content?.kind !== "other" && !material.origin && stainOf(material)} />
+          <Chip tone={tone} text={text} />
+          <Chip text={page?.seen?.includes(id) && "Seen"} />
+          <Chip tone="busy" text={page?.annotated?.includes(id) && "Annotated"} />
+        </span>
+        {content?.kind === "unreadable" && !namesHidden.value && <span class="card-meta bad">{content.reason}</span>}
+        <ProgressBar value={progress} />
+      </span>
+    </a>
+  );
+}
+
+function holdText({ legal_hold: reason, keep_until: until }: Material, now: number): string | undefined {
+  if (reason !== undefined) return `legal hold: ${reason}`;
+  return until !== undefined && Date.parse(until) > now ? `kept until ${localTime(until)}` : undefined;
+}

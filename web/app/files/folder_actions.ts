@@ -1,0 +1,45 @@
+// Actions on a folder of a space.
+
+import type { Api } from "../api/api.ts";
+import type { ArrivalNotice } from "../api/generated.ts";
+import { fetchAll } from "../api/paging.ts";
+import { describeResults } from "../api/result_counts.ts";
+import { plural } from "../format.ts";
+import { api } from "../services.ts";
+import { confirm, openForm } from "../ui/dialog.tsx";
+import { text } from "../ui/dialog_fields.tsx";
+import { notices } from "../ui/notices.tsx";
+import type { Folder } from "../upload/file_upload.ts";
+import { uploads } from "../upload/uploads.ts";
+
+/** Asks first if a file would replace one of the `existing` names. */
+export async function uploadToFolder(folder: Folder, files: File[], existing: string[]): Promise<void> {
+  const start = async (): Promise<void> => uploads.add(files, folder);
+  const taken = new Set(existing.map((name) => name.normalize()));
+  const replaced = files.map(({ name }) => name).filter((name) => taken.has(name.normalize()));
+  if (replaced.length === 0) return start();
+  await confirm(`Replace ${plural(replaced.length, "file")}?`, `This folder already has ${replaced.join(", ")}. The results of a replaced file are deleted, unless they are published or held.`, "Replace", start);
+}
+
+export async function deleteFile(api: Api, material: string, name: string): Promise<void> {
+  const effect = `It is deleted for all members. ${await describeResults(api, material)}`;
+  // By id, because the key may have been given to a newer file.
+  return confirm(`Delete ${name}?`, effect, "Delete", () => api.delete(`/v1/materials/${material}`));
+}
+
+export function notifyOfFiles({ space, prefix }: Folder): Promise<void> {
+  const path = `/v1/spaces/${encodeURIComponent(space)}`;
+  return openForm({
+    title: "Notify people",
+    text: ["They get a message that these files have arrived, with a link to this folder."],
+    fields: { recipients: text("Recipients", { hint: "E-mail addresses or webhook URLs, separated by commas" }) },
+    action: "Send",
+    send: async ({ recipients }) => {
+      const notify = recipients.split(/[\s,;]+/).filter(Boolean).map((to) => (to.includes(":") ? to : `mailto:${to}`));
+      const files = await fetchAll<{ size: number }>(api, `${path}/files?prefix=${encodeURIComponent(prefix)}`);
+      const bytes = files.reduce((sum, { size }) => sum + size, 0);
+      await api.post(`${path}/arrivals`, { prefix, notify, files: files.length, bytes } satisfies ArrivalNotice);
+      notices.show("The message is being sent.");
+    },
+  });
+}

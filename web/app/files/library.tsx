@@ -1,0 +1,50 @@
+// The lists of cases, slides and other files, shown while no slide is open.
+
+import { dayPeriod, type MaterialQuery } from "../api/search.ts";
+import { CasePage } from "../cases/case_page.tsx";
+import { Worklist } from "../cases/worklist.tsx";
+import { type List, LISTS, parameter } from "../router.ts";
+import { searches, store } from "../services.ts";
+import { type Child, NavLinks } from "../ui/controls.tsx";
+import { ChoiceFilter, DayFilter, TextFilter } from "../ui/filters.tsx";
+import { useSearch } from "../ui/hooks.ts";
+import { UploadsPanel } from "../upload/uploads_panel.tsx";
+import { FileCards } from "./file_cards.tsx";
+
+const FILES_PER_PAGE = 48;
+
+const LIST_PAGES: Record<List, { title: string; empty: string; query: Partial<MaterialQuery> }> = {
+  slides: { title: "All slides", empty: "No slides yet.", query: { kind: "slide" } },
+  files: { title: "Other files", empty: "Uploaded files that are not slides appear here.", query: { kind: "other" } },
+  trash: { title: "Trash", empty: "The trash is empty. Deleted files stay here for 24 hours.", query: { trashed: true } },
+};
+
+const LINKS = { "/": "Cases", ...Object.fromEntries(LISTS.map((list) => [`/${list}`, LIST_PAGES[list].title])) };
+const SEARCHES = { slides: searches.create("materials"), files: searches.create("materials"), trash: searches.create("materials") };
+
+export function Library(): Child {
+  const { route, me, access } = store.state;
+  return (
+    <div class="library">
+      <div class="library-bar">{access === "full" && <NavLinks label="Lists" links={LINKS} current={`/${route.list ?? ""}`} />}<UploadsPanel /></div>
+      {me && (route.list ? <FileList key={route.list} list={route.list} /> : route.case ? <CasePage key={route.case} /> : <Worklist />)}
+    </div>
+  );
+}
+
+function FileList({ list }: { list: List }): Child {
+  const { title, empty, query } = LIST_PAGES[list];
+  useSearch(SEARCHES[list], { ...query, q: parameter("q"), sender: parameter("sender"), sort: parameter("sort"), ...dayPeriod(parameter("day")), limit: FILES_PER_PAGE });
+  return (
+    <div class="library-page">
+      <div class="library-head"><h1>{title}</h1></div>
+      <div class="library-filters">
+        <TextFilter title="Search" name="q" placeholder="Name, barcode, case or sender" />
+        <DayFilter title="Day" name="day" />
+        <TextFilter title="Sender" name="sender" placeholder="Anybody" />
+        <ChoiceFilter title="Sort by" name="sort" options={{ "": "Newest first", oldest: "Oldest first", name: "Name", case: "Case", sender: "Sender" }} />
+      </div>
+      <FileCards search={SEARCHES[list]} layout="grid" empty={["q", "day", "sender"].some(parameter) ? "No matches." : empty} />
+    </div>
+  );
+}

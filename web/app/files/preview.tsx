@@ -1,0 +1,105 @@
+// Loads thumbnails and labels as they scroll into view, a few at a time.
+
+import { useLayoutEffect, useRef, useState } from "preact/hooks";
+import { loadPreview } from "../api/archive.ts";
+import { ifAbsent } from "../api/problem.ts";
+import type { Material, SlideInfo } from "../api/types.ts";
+import { concurrencyLimit } from "../live/concurrency_limit.ts";
+import { MaterialSource } from "../pixels/material_reader.ts";
+import { api, health, tokens } from "../services.ts";
+import type { Child } from "../ui/controls.tsx";
+import { useLoad } from "../ui/hooks.ts";
+import { Icon } from "../ui/icons.tsx";
+import { namesHidden } from "../ui/privacy.ts";
+import { drawTurned } from "../viewer/canvas_helpers.ts";
+import { labelTurns } from "../viewer/label_rotation.ts";
+
+const CONCURRENT_MAX = 4;
+/** Number of cached thumbnails. */
+const CACHED_MAX = 300;
+/** Plain images above this size get no thumbnail. */
+const IMAGE_BYTES_MAX = 4e6;
+/** Levels with a longer side, in pixels, are too expensive to render as a thumbnail. */
+const LEVEL_SIDE_MAX = 4096;
+/** Delay before retrying a failed thumbnail that is still in view. */
+const RETRY_DELAY_MS = 5_000;
+
+/** In pixels: twice what a card shows. */
+const SIDE_MAX = 360;
+
+type Kind = "thumbnail" | "label";
+
+const cache = new Map<string, Promise<string>>();
+const inTurn = concurrencyLimit(CONCURRENT_MAX);
+
+export function Preview({ material, kind = "thumbnail" }: { material: Material; kind?: Kind }): Child {
+  const [frame, [isInView, setInView]] = [useRef<HTMLSpanElement>(null), useState(false)];
+  useLayoutEffect(() => {
+    const observer = new IntersectionObserver((entries) => entries.some((entry) => entry.isIntersecting) && setInView(true), { rootMargin: "200px" });
+    observer.observe(frame.current!);
+    return () => observer.disconnect();
+  }, []);
+  const isReadable = material.state === "archived" || material.replicas.some(({ state }) => state === "verified");
+  // A plain picture may be a request form.
+  const isWanted = isInView && isReadable && !(namesHidden.value && isPlainImage(material));
+  const address = useRetried(() => (isWanted ? cached(material, kind, () => frame.current !== null) : undefined), [material.id, isWanted]);
+  const icon = kind === "thumbnail" && <Icon name={address === "" ? "file" : "slide"} />;
+  return <span ref={frame} class={kind === "label" ? "card-label" : "thumb"}>{address ? <img alt="" src={address} /> : icon}</span>;
+}
+
+/** Loads a picture, and tries again while that fails. */
+export function useRetried<T>(load: () => Promise<T> | undefined, inputs: unknown[]): T | undefined {
+  const { value, error, reload } = useLoad(load, inputs);
+  useLayoutEffect(() => {
+    const timer = error === undefined ? undefined : setInterval(reload, RETRY_DELAY_MS);
+    return () => clearInterval(timer);
+  }, [error]);
+  return value;
+}
+
+/** Pictures of a list that has been left must not hold up the slide that was opened from it. */
+async function cached(material: Material, kind: Kind, isShown: () => boolean): Promise<string> {
+  const key = `${material.id} ${kind}`;
+  const start = (): Promise<string> => {
+    const loading = load(material, kind).catch(ifAbsent).then((address) => address ?? "");
+    loading.catch(() => cache.delete(key));
+    if (cache.set(key, loading).size > CACHED_MAX) cache.delete(cache.keys().next().value ?? "");
+    return loading;
+  };
+  return cache.get(key) ?? inTurn(async () => cache.get(key) ?? (isShown() ? start() : ""));
+}
+
+function isPlainImage({ media_type: type }: Material): boolean {
+  return type.startsWith("image/") && type !== "image/tiff";
+}
+
+async function load(material: Material, kind: Kind): Promise<string | undefined> {
+  const [{ id, content }, signal] = [material, AbortSignal.timeout(30_000)];
+  if (material.state === "archived") {
+    const preview = content?.kind === "other" ? undefined : await loadPreview(api, id, kind, signal);
+    if (preview) URL.revokeObjectURL(preview.src);
+    return preview && pictureAddress(preview);
+  }
+  const source = new MaterialSource(health, tokens.of(id));
+  source.update(material.replicas);
+  if (isPlainImage(material)) return kind === "label" || material.size > IMAGE_BYTES_MAX ? undefined : pictureAddress(await source.image(`/v1/materials/${id}/file`, signal));
+  if (material.origin || (content && content.kind !== "slide")) return undefined;
+  const slide = await source.json<SlideInfo>(`/v1/materials/${id}/slide`, signal);
+  const path = kind === "label" ? slide.associated.find(({ name }) => name === "label")?.url : thumbnailPath(slide);
+  const image = path === undefined ? undefined : await source.image(path, signal);
+  return image && pictureAddress(image, kind === "label" ? labelTurns(image, slide) : 0);
+}
+
+/** The scanner's own thumbnail, or the smallest Deep Zoom level that fills the frame. */
+function thumbnailPath(slide: SlideInfo): string | undefined {
+  const embedded = slide.associated.find((image) => image.name === "thumbnail");
+  if (embedded) return embedded.url;
+  const smallest = slide.levels.at(-1);
+  if (!smallest || Math.max(smallest.width, smallest.height) > LEVEL_SIDE_MAX) return undefined;
+  return `/dzi/${slide.id}_files/8/0_0.jpg?tile_size=256&overlap=0`;
+}
+
+/** A small copy, so that the cache takes little memory. */
+function pictureAddress(image: HTMLImageElement, turns = 0): string {
+  return drawTurned(document.createElement("canvas"), image, turns, SIDE_MAX).toDataURL("image/jpeg", 0.85);
+}

@@ -1,0 +1,99 @@
+// Moves, renames, deletes and restores any number of files, with undo.
+
+import type { FoundMaterial, MoveMaterial } from "../api/generated.ts";
+import { inputProblem, problemText } from "../api/problem.ts";
+import { describeResults } from "../api/result_counts.ts";
+import type { Material } from "../api/types.ts";
+import { caseInput } from "../cases/case_input.tsx";
+import { plural } from "../format.ts";
+import { api, searches } from "../services.ts";
+import type { Actions } from "../ui/actions.tsx";
+import { type Child, Facts } from "../ui/controls.tsx";
+import { confirm, openForm, showMessage } from "../ui/dialog.tsx";
+import { text } from "../ui/dialog_fields.tsx";
+import { notices, offerUndo } from "../ui/notices.tsx";
+import { namesByPattern } from "./name_pattern.ts";
+import { inNaturalOrder } from "./slide_names.ts";
+
+export function selectionActions(selected: FoundMaterial[]): Actions {
+  const files = selected.map(({ material }) => material);
+  if (files.some((file) => file.trashed_until)) return [["Restore", () => restoreFiles(files)]];
+  return [["Move to a case", () => moveFiles(files)], ["Rename by pattern", () => renameByPattern(selected)], ["Delete", () => trashFiles(files)]];
+}
+
+type Change = (file: Material) => Promise<unknown>;
+
+function subject(files: Material[]): string {
+  return (files.length === 1 && files[0]?.name) || plural(files.length, "file");
+}
+
+/** One refusal does not stop the others. Throws if nothing was changed. */
+async function changeEach(files: Material[], outcome: string, change: Change, undo?: Change): Promise<void> {
+  const [done, failures] = [[] as Material[], new Map<Material, unknown>()];
+  for (const [at, file] of files.entries()) {
+    if (at > 0) notices.show(`${at} of ${files.length} done …`, "plain", "progress");
+    await change(file).then(() => done.push(file), (thrown: unknown) => failures.set(file, thrown));
+  }
+  notices.hide("progress");
+  searches.refresh("now");
+  if (!done[0]) throw [...failures.values()][0];
+  const message = `${subject(done)} ${done.length === 1 ? "was" : "were"} ${outcome}.`;
+  const { id } = done[0];
+  // After the dialog has returned the focus.
+  setTimeout(() => (undo ? offerUndo(message, id, () => changeEach(done, "restored", undo)) : notices.show(message, "plain", id)));
+  if (failures.size > 0) await showMessage(`Not changed: ${plural(failures.size, "file")}`, ...[...failures].map(([{ name }, thrown]) => `${name}: ${problemText(thrown)}`));
+}
+
+export function moveToCase(id: string, caseId: string | undefined): Promise<Material> {
+  return api.put(`/v1/materials/${id}/case`, { case: caseId ?? null } satisfies MoveMaterial);
+}
+
+export function moveFiles(files: Material[]): Promise<unknown> {
+  const space = files.find((file) => file.space !== undefined)?.space;
+  const undo: Change | undefined = space === undefined ? (file) => moveToCase(file.id, file.case) : undefined;
+  return openForm({
+    title: `Move ${subject(files)}`,
+    text: ["The team of the case will see each file with its annotations, questions and results.", space && `Files leave the space ${space}. This cannot be undone.`],
+    fields: { target: caseInput(files.some((file) => file.case)) },
+    action: "Move",
+    send: ({ target }) => changeEach(files, target ? `moved to ${target.name}` : "taken out of the case", ({ id }) => moveToCase(id, target?.id), undo),
+  });
+}
+
+export function renameFiles(files: Material[], newNames: string[]): Promise<void> {
+  const rename = ({ id }: Material, name: string | undefined): Promise<unknown> => api.patch(`/v1/materials/${id}`, { name });
+  return changeEach(files, "renamed", (file) => rename(file, newNames[files.indexOf(file)]), (file) => rename(file, file.name));
+}
+
+function renameByPattern(selected: FoundMaterial[]): Promise<unknown> {
+  const sorted = inNaturalOrder(selected);
+  const files = sorted.map(({ material }) => material);
+  const pattern = text("Pattern", { value: "{name}", hint: "May contain {name}, {case}, {stain} and the number {n}. The extension is kept" });
+  const [find, replacement] = [text("Replace", { optional: true }), text("With", { optional: true })];
+  const read = (): string[] => {
+    const all = namesByPattern(sorted, pattern.read(), find.read(), replacement.read());
+    if (new Set(all).size < new Set(files.map(({ name }) => name)).size) throw inputProblem("Pattern", "several files would get one name", "Add {n}.");
+    return all;
+  };
+  function NewNames(): Child {
+    try {
+      return <Facts kind="properties" of={read().map((name, at): [string, string] => [files[at]?.name ?? "", name])} />;
+    } catch (thrown) {
+      return <p class="muted">{problemText(thrown)}</p>;
+    }
+  }
+  const fields = { pattern, find, replacement, newNames: { element: <NewNames />, read } };
+  return openForm({ title: `Rename ${subject(files)}`, fields, action: "Rename", send: ({ newNames }) => renameFiles(files, newNames) });
+}
+
+const untrash: Change = ({ id }) => api.post(`/v1/materials/${id}/restore`);
+
+export function restoreFiles(files: Material[]): Promise<void> {
+  return changeEach(files, "restored", untrash);
+}
+
+export async function trashFiles(files: Material[]): Promise<void> {
+  const send = (): Promise<void> => changeEach(files, "moved to the trash", ({ id }) => api.post(`/v1/materials/${id}/trash`), untrash);
+  const effect = files.length > 1 ? "Their results go with them, unless they are published or held." : await describeResults(api, files[0]?.id ?? "");
+  await (effect ? confirm(`Move ${subject(files)} to the trash?`, effect, "Move to the trash", send) : send());
+}

@@ -1,0 +1,24 @@
+// Says when the server in the address bar has stopped responding, and how to go on.
+
+import { api, store } from "../services.ts";
+import { type Child, FreshLink } from "../ui/controls.tsx";
+import { copyText } from "../ui/notices.tsx";
+
+/** The address of the current view on a coordinator that responds. */
+function workingLink(): string {
+  return store.state.originDown ? api.server + location.pathname + location.search + location.hash : location.href;
+}
+
+export function copyLink(): void {
+  void copyText(workingLink());
+}
+
+export function ConnectionBanner(): Child {
+  const { offline, originDown, slide } = store.state;
+  const isCutOff = offline !== undefined && [0, 502, 504].includes(offline.status);
+  const link = <FreshLink address={workingLink}>Open this view on another server</FreshLink>;
+  const remedy = isCutOff
+    ? `${slide ? "You can keep viewing this slide. " : ""}Do not reload: the page reconnects automatically. If this lasts, ask for a link to another server.`
+    : <>You can go on working, but links to this address and reloading will fail. {link} (you may have to log in there).</>;
+  return (isCutOff || originDown) && <p class="connection-banner" role="alert">The server at {location.host} is not responding. {remedy}</p>;
+}

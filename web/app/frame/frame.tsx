@@ -1,0 +1,73 @@
+// The whole page: the top bar, and the screen that the address names.
+
+import { useLayoutEffect, useMemo, useState } from "preact/hooks";
+import { LoginCard } from "../account/login_card.tsx";
+import { Administration } from "../administration/administration.tsx";
+import { isRestarting } from "../api/session.ts";
+import { Sidebar } from "../cases/sidebar.tsx";
+import { Library } from "../files/library.tsx";
+import { SharedFolders } from "../files/shared_folders.tsx";
+import { dotted } from "../format.ts";
+import { isAdministrator } from "../live/identity.ts";
+import type { Board } from "../router.ts";
+import { BatchesBoard } from "../runs/batches/batches_board.tsx";
+import { PipelinesBoard } from "../runs/pipelines/pipelines_board.tsx";
+import { RunsBoard } from "../runs/runs_board.tsx";
+import { SchedulesBoard } from "../runs/schedules/schedules_board.tsx";
+import { store } from "../services.ts";
+import { Button, type Child, classes, MessageCard, NavLinks } from "../ui/controls.tsx";
+import { useListener } from "../ui/hooks.ts";
+import { Notices } from "../ui/notices.tsx";
+import { fileName, namesHidden, toggleNames } from "../ui/privacy.ts";
+import { DropZone } from "../upload/file_selection.tsx";
+import { UploadSummary } from "../upload/summary.tsx";
+import { Details } from "../viewer/details/details.tsx";
+import { SlideMessage } from "../viewer/slide_message.tsx";
+import { Viewer } from "../viewer/viewer.tsx";
+import type { ViewerLayout } from "../viewer/viewer_layout.ts";
+import { ConnectionBanner } from "./connection_banner.tsx";
+import { createShortcuts } from "./shortcut_definitions.ts";
+import { runShortcut } from "./shortcut_listener.ts";
+import { showShortcuts } from "./shortcuts_dialog.tsx";
+import { closeDrawers, isSideShown } from "./sidebars.ts";
+import { TopBar } from "./top_bar.tsx";
+
+const TITLES: Record<Board, string> = { spaces: "Shared folders", runs: "Runs", batches: "Batches", pipelines: "Pipelines", schedules: "Schedules", manage: "Manage" };
+const SCREENS: Record<Board, () => Child> = { spaces: SharedFolders, runs: RunsBoard, batches: BatchesBoard, pipelines: PipelinesBoard, schedules: SchedulesBoard, manage: Administration };
+const ANALYSES = Object.fromEntries((["runs", "batches", "pipelines", "schedules"] as const).map((board) => [`/${board}`, TITLES[board]]));
+
+export function Frame(): Child {
+  const { access, route, openId, material, problem } = store.state;
+  const [layout, setLayout] = useState<ViewerLayout>();
+  const shortcuts = useMemo(() => (layout ? createShortcuts(layout) : []), [layout]);
+  useListener("keydown", (event) => runShortcut(shortcuts, event));
+  const board = access === "none" ? undefined : route.board;
+  const title = dotted(board ? TITLES[board] : material && fileName(material), "Microtome");
+  useLayoutEffect(() => void (isRestarting() || (document.title = title)), [title]);
+  const isViewing = access !== "none" && openId !== undefined;
+  const has = { list: isViewing && access !== "slide", side: isViewing && (isAdministrator() || problem?.retryable !== false) };
+  const [list, side] = [has.list && isSideShown("list"), has.side && isSideShown("side")];
+  const messages = <Notices><UploadSummary /></Notices>;
+  return (
+    <div class={classes({ frame: true, "no-list": !list, "no-side": !side })}>
+      <TopBar has={has} help={() => showShortcuts(shortcuts)} />
+      <ConnectionBanner />
+      {has.list && <Sidebar />}
+      <main class="stage" aria-label="Viewer" onPointerDown={closeDrawers}>
+        <Viewer layout={layout} onReady={setLayout} />
+        {access === "none" ? <div class="stage-message"><LoginCard /></div> : isViewing ? <SlideMessage key={openId} /> : !board && <Library />}
+        {!board && messages}
+      </main>
+      {has.side && layout && <Details layout={layout} />}
+      {board && <main class="boards board-column"><Screen board={board} />{messages}</main>}
+      <DropZone />
+    </div>
+  );
+}
+
+function Screen({ board }: { board: Board }): Child {
+  const Content = SCREENS[board];
+  // Paths, logs and the audit trail can have a name anywhere.
+  if (namesHidden.value) return <MessageCard icon="hidden" title="Names are hidden" kind="empty"><Button onClick={toggleNames}>Show names and this page</Button></MessageCard>;
+  return <>{`/${board}` in ANALYSES && <NavLinks label="Analyses" links={ANALYSES} current={`/${board}`} />}<Content /></>;
+}

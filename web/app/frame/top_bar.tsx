@@ -1,0 +1,76 @@
+// The bar on top: sections, the cluster's health, questions and the user.
+
+import { useMemo } from "preact/hooks";
+import { isFinal } from "../api/analysis_types.ts";
+import { linkToken, loadLogin } from "../api/credential_storage.ts";
+import type { Alerts } from "../api/generated.ts";
+import { leaveLink, logOut } from "../api/session.ts";
+import { Inbox } from "../cases/inbox.tsx";
+import { bytes, dotted, plural } from "../format.ts";
+import { isAdministrator } from "../live/identity.ts";
+import { api, store } from "../services.ts";
+import { Button, type Child, IconButton, NavLinks } from "../ui/controls.tsx";
+import { useLoad } from "../ui/hooks.ts";
+import type { IconName } from "../ui/icons.tsx";
+import { namesHidden, toggleNames } from "../ui/privacy.ts";
+import { healthSummary } from "./health_summary.ts";
+import { isSideShown, showSide, type Side } from "./sidebars.ts";
+
+const ALERTS_EVERY_MS = 10_000;
+
+export function TopBar({ has, help }: { has: Record<Side, boolean>; help: () => void }): Child {
+  const { access, me, route: { board } } = store.state;
+  const toggle = (side: Side, icon: IconName, label: string): Child => has[side] && <IconButton icon={icon} label={label} aria-pressed={isSideShown(side)} onClick={() => showSide(side)} />;
+  const active = store.state.runs?.filter((run) => !isFinal(run.state)).length ?? 0;
+  const analyses = <>Analyses{active > 0 && <span class="count" title={`${active} in progress`}>{active}</span>}</>;
+  const links = { "/": "Slides", "/spaces": "Shared folders", "/runs": analyses, "/manage": "Manage" };
+  const current = `/${board ?? ""}`;
+  return (
+    <header class="top-bar">
+      {toggle("list", "list", "List of slides (L)")}
+      <a class="brand" href="/" aria-label="Microtome"><img class="logo" src="/favicon.svg" alt="" width={22} height={22} /><span>Microtome</span></a>
+      {access === "full" && <NavLinks kind="sections" label="Sections" links={links} current={current in links ? current : "/runs"} />}
+      <div class="cluster">
+        {isAdministrator() && <AlertsLink />}
+        <Health />
+        {me?.user && <Inbox />}
+        <UserMenu />
+      </div>
+      {access !== "none" && <IconButton icon="hidden" label="Hide labels, names and case numbers" keys="Z" class="tool privacy" aria-pressed={namesHidden.value} onClick={toggleNames} />}
+      <IconButton icon="help" label="Keyboard shortcuts (?)" onClick={help} />
+      {toggle("side", "panel", "Details and analysis (I)")}
+    </header>
+  );
+}
+
+function AlertsLink(): Child {
+  const active = useLoad(() => api.get<Alerts>("/v1/alerts"), [], ALERTS_EVERY_MS).value?.items.filter(({ state }) => state === "active") ?? [];
+  return active.length > 0 && <a class="chip bad alerts-link" href="/manage/overview">{plural(active.length, "alert")}</a>;
+}
+
+/** Other users than administrators are only told about an outage. */
+function Health(): Child {
+  const { cluster, offline } = store.state;
+  const summary = offline ? { tone: "bad", text: "Reconnecting …" } : cluster && isAdministrator() && healthSummary(cluster);
+  const facts = summary && cluster && !offline ? dotted(
+    cluster.auth === "off" && "No login needed: everybody who reaches this page sees everything",
+    `${cluster.nodes_up}/${plural(cluster.nodes, "node")}`,
+    `${cluster.coordinators.filter(({ live }) => live).length}/${plural(cluster.coordinators.length, "coordinator")}`,
+    `${plural(cluster.materials, "file")}, ${bytes(cluster.bytes)}`,
+  ) : "";
+  return (
+    <>
+      <span class="cluster-name">{cluster?.name}</span>
+      {summary && <div class="health" role="status" title={offline?.message ?? summary.text}><span class={`dot ${summary.tone}`} /><span class="health-text">{summary.text}</span></div>}
+      {facts && <div class="health-facts" title={facts}>{facts}</div>}
+    </>
+  );
+}
+
+function UserMenu(): Child {
+  // A new login loads the page again.
+  const [login, user] = [useMemo(loadLogin, []), store.state.me?.user];
+  if (linkToken() !== undefined) return <div class="user-menu"><span class="user-name">Shared link</span><Button onClick={leaveLink}>{login ? "Use my login" : "Log in"}</Button></div>;
+  const name = user?.display_name ?? user?.name ?? login?.name ?? "Access token";
+  return login && <div class="user-menu"><a class="user-name" href="/manage/account" title={name}>{name}</a><Button onClick={logOut}>Log out</Button></div>;
+}

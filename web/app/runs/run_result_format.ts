@@ -1,0 +1,94 @@
+// Formats the results of built-in and installed pipelines for display.
+
+import type { Values } from "../api/analysis_types.ts";
+import { area, count, percent } from "../format.ts";
+import { regionOf } from "./form/region_parameter.ts";
+import { pipelineTitle } from "./run_format.ts";
+
+export interface Finding {
+  label: string;
+  value: string;
+}
+
+/** A colour in an overlay, and its meaning. */
+export interface LegendClass {
+  /** `#rrggbb` */
+  colour: string;
+  label: string;
+}
+
+const SHOWN_MAX = 8;
+/** Keys that describe the method or the overlay rather than a result. */
+const HIDDEN_KEYS = new Set(["width", "height", "level", "threshold", "blurred_below", "mask", "overlay", "legend"]);
+
+/** Labels for the built-in pipelines' keys that are not self-explanatory. */
+const NAMES: Record<string, string> = {
+  fraction: "tissue",
+  tissue_fraction: "tissue",
+  tissue_mm2: "tissue area",
+  measured_mm2: "measured",
+  nuclei_per_mm2: "per mm²",
+};
+/** The most important keys. A result's keys are not in the author's order. */
+const FIRST = ["fraction", "tissue_fraction", "nuclei", "nuclei_per_mm2", "sharp", "blurred", "haematoxylin", "eosin"];
+
+/** Figures of a region must not be taken for those of the whole slide. */
+export function resultTitle({ pipeline, parameters }: { pipeline: string; parameters?: Values }): string {
+  return `${pipelineTitle(pipeline)}${regionOf(parameters) ? " in a region" : ""}`;
+}
+
+/** Sorts the most important keys first, and those that describe the method last. */
+export function compareResultKeys(a: string, b: string): number {
+  const rank = (key: string): number => (FIRST.includes(key) ? FIRST.indexOf(key) : FIRST.length + Number(HIDDEN_KEYS.has(key)));
+  return rank(a) - rank(b);
+}
+
+/** Returns a result's displayable values, most important first. */
+export function findings(result: Values | undefined): Finding[] {
+  const entries = Object.entries(result ?? {}).filter(([key]) => !HIDDEN_KEYS.has(key));
+  const sorted = entries.sort(([a], [b]) => compareResultKeys(a, b));
+  return sorted.flatMap(([key, value]) => toFindings(key, value)).slice(0, SHOWN_MAX);
+}
+
+/** The first two findings on one line: 34.2 % tissue · 12.3 mm² */
+export function headline(result: Values | undefined): string {
+  const found = findings(result);
+  const [first] = found;
+  const texts = found.map(({ label, value }, index) => {
+    // Omit the label of an area that follows the fraction of the same thing.
+    const isSame = index > 0 && first !== undefined && label === `${first.label} area`;
+    return isSame ? value : `${value} ${label}`;
+  });
+  return texts.slice(0, 2).join(" · ");
+}
+
+export function legendOf(result: Values | undefined): LegendClass[] {
+  const legend = result?.["legend"];
+  if (!Array.isArray(legend)) return [];
+  return (legend as Partial<LegendClass>[]).flatMap(({ colour, label }) => {
+    return typeof colour === "string" && /^#[0-9a-f]{6}$/i.test(colour) && typeof label === "string"
+      ? [{ colour, label }]
+      : [];
+  });
+}
+
+function toFindings(key: string, value: unknown): Finding[] {
+  const label = NAMES[key] ?? key.replaceAll("_", " ");
+  if (typeof value === "string" && value.length <= 80) return [{ label, value }];
+  if (typeof value === "boolean") return [{ label, value: value ? "yes" : "no" }];
+  // { "haematoxylin": { "share": 0.4, "mean": 0.31, … } }
+  if (typeof value === "object" && value !== null) {
+    const { share } = value as { share?: unknown };
+    return typeof share === "number" ? [{ label, value: percent(share, 1) }] : [];
+  }
+  if (typeof value !== "number" || !Number.isFinite(value)) return [];
+  return [{ label, value: formatNumber(key, value) }];
+}
+
+function formatNumber(key: string, value: number): string {
+  if (key.endsWith("_per_mm2")) return count(value);
+  if (key.endsWith("_mm2")) return area(value);
+  const isFraction = /(^|_)(fraction|share|sharp|blurred|ratio)$/.test(key) && value >= 0 && value <= 1;
+  if (isFraction) return percent(value, 1);
+  return Number.isInteger(value) ? count(value) : String(Number(value.toPrecision(4)));
+}

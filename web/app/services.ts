@@ -1,0 +1,45 @@
+// The page's state and its connections to the cluster. Each exists once.
+
+import { takeLinkFromUrl } from "./api/account_requests.ts";
+import { Api } from "./api/api.ts";
+import { takeTokenFromUrl } from "./api/credential_storage.ts";
+import { MaterialTokens } from "./api/material_tokens.ts";
+import { keepLoggedIn } from "./api/session.ts";
+import { Batches } from "./live/batches.ts";
+import { Downloads } from "./live/downloads.ts";
+import { Searches } from "./live/live_search_registry.ts";
+import { MaterialNames } from "./live/material_names.ts";
+import { OpenCase } from "./live/open_case.ts";
+import { OpenMaterial } from "./live/open_material.ts";
+import { PackageAssets } from "./live/package_assets.ts";
+import { Pipelines } from "./live/pipelines.ts";
+import { Runs } from "./live/runs.ts";
+import { EMPTY, Store } from "./live/store.ts";
+import { NodeHealth } from "./pixels/replicas.ts";
+import { startRouter } from "./router.ts";
+import { imageInAddress } from "./viewer/url_fragment.ts";
+
+takeTokenFromUrl();
+export const accountLink = takeLinkFromUrl();
+export const store = new Store({ ...EMPTY });
+export const api = new Api(location.origin);
+await keepLoggedIn(api);
+
+export const health = new NodeHealth();
+export const tokens = new MaterialTokens(api);
+export const searches = new Searches(api, store);
+export const openCase = new OpenCase(store, searches);
+export const openMaterial = new OpenMaterial(api, store, health, tokens);
+export const runs = new Runs(api, store);
+export const batches = new Batches(api, store);
+export const pipelines = new Pipelines(api, store);
+export const names = new MaterialNames(api, store);
+export const downloads = new Downloads(api, tokens, health);
+export const packageAssets = new PackageAssets(api);
+
+export const { navigate } = startRouter((route) => {
+  store.patch({ route });
+  if (route.material === store.state.openId) return;
+  if (route.material === undefined) openMaterial.close();
+  else openMaterial.open(route.material, imageInAddress());
+});

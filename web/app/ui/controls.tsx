@@ -1,0 +1,81 @@
+// Buttons, links and small displays that all screens share.
+
+import type { ComponentChildren, ComponentProps } from "preact";
+import { useState } from "preact/hooks";
+import { Icon, type IconName } from "./icons.tsx";
+import { attempt } from "./notices.tsx";
+
+export type Child = ComponentChildren;
+type ButtonProps = Omit<ComponentProps<"button">, "icon" | "label">;
+
+export function classes(conditions: Record<string, unknown>): string {
+  return Object.keys(conditions).filter((name) => conditions[name]).join(" ");
+}
+
+export function Button({ icon, kind = "", children, ...rest }: ButtonProps & { icon?: IconName; kind?: string }): Child {
+  return <button type="button" class={`button ${kind}`} {...rest}>{icon && <Icon name={icon} />}{children}</button>;
+}
+
+export function IconButton({ icon, label, keys, ...rest }: ButtonProps & { icon: IconName; label: string; keys?: string }): Child {
+  return <button type="button" class="tool" title={keys ? `${label} (${keys})` : label} aria-label={label} {...rest}><Icon name={icon} /></button>;
+}
+
+/** Needs a second click. */
+export function ConfirmButton({ label, question, run }: { label: string; question: string; run: () => unknown }): Child {
+  const [asks, setAsks] = useState(false);
+  const click = (): void => {
+    setAsks(!asks);
+    if (asks) attempt(run);
+  };
+  return <Button kind={asks ? "danger" : ""} onClick={click} onBlur={() => setAsks(false)}>{asks ? question : label}</Button>;
+}
+
+export function Tabs<K extends string>(props: { label: string; options: Partial<Record<K, string>>; value: K; choose: (key: K) => void }): Child {
+  const tab = (key: K): Child => <button key={key} type="button" aria-pressed={key === props.value} onClick={() => props.choose(key)}>{props.options[key]}</button>;
+  return <div class="tabs" role="group" aria-label={props.label}>{(Object.keys(props.options) as K[]).map(tab)}</div>;
+}
+
+/** `links` has the titles by path. */
+export function NavLinks({ label, links, current, kind = "parts" }: { label: string; links: Record<string, Child>; current: string; kind?: string }): Child {
+  const link = ([href, title]: [string, Child]): Child => <a key={href} href={href} aria-current={href === current ? "page" : undefined}>{title}</a>;
+  return <nav class={kind} aria-label={label}>{Object.entries(links).map(link)}</nav>;
+}
+
+/** Asks for the address again just before use, because tokens expire and the view moves. */
+export function FreshLink({ address, ...rest }: { address: () => string | undefined; class?: string; target?: string; download?: string; children: Child }): Child {
+  const [, refresh] = useState<unknown>();
+  return <a href={address() ?? ""} onPointerDown={refresh} onFocus={refresh} onClick={refresh} {...rest} />;
+}
+
+export function Chip({ tone = "", text }: { tone?: string; text: Child }): Child {
+  return text ? <span class={`chip ${tone}`}>{text}</span> : null;
+}
+
+/** `value` goes from 0 to 1. */
+export function ProgressBar({ value }: { value: number | "unknown" | undefined }): Child {
+  if (value === undefined) return null;
+  return value === "unknown" ? <span class="bar unknown"><span /></span> : <span class="bar"><span style={{ width: `${value * 100}%` }} /></span>;
+}
+
+export function Swatch({ colour }: { colour: string }): Child {
+  return <span class="patch" style={{ background: colour }} />;
+}
+
+/** Leaves out facts that have no value. */
+export function Facts({ of, kind = "facts" }: { of: Record<string, Child> | [string, Child][]; kind?: string }): Child {
+  return <dl class={kind}>{(Array.isArray(of) ? of : Object.entries(of)).map(([term, value]) => value && <><dt>{term}</dt><dd>{value}</dd></>)}</dl>;
+}
+
+export function ErrorText({ text }: { text: string | undefined }): Child {
+  return text && <p class="error-text" role="alert">{text}</p>;
+}
+
+/** Its children exist, and load, only while it is open. */
+export function Disclosure({ title, kind, children }: { title: Child; kind: string; children: Child }): Child {
+  const [isOpen, setOpen] = useState(false);
+  return <details class={kind} onToggle={(event) => setOpen(event.currentTarget.open)}><summary>{title}</summary>{isOpen && children}</details>;
+}
+
+export function MessageCard({ icon, title, kind = "", code, children }: { icon: IconName; title: string; kind?: string; code?: string; children: Child }): Child {
+  return <div class={`card-large ${kind}`} data-code={code}><div class="emblem"><Icon name={icon} /></div><h1>{title}</h1>{children}</div>;
+}

@@ -1,0 +1,38 @@
+// The switch that hides labels, names and case numbers in all tabs. It changes the display only, and grants nothing.
+
+import { signal } from "@preact/signals";
+import type { FoundMaterial } from "../api/generated.ts";
+import { setParameters } from "../router.ts";
+import { notices } from "./notices.tsx";
+
+const KEY = "microtome.names-hidden";
+
+export const namesHidden = signal(localStorage.getItem(KEY) !== null);
+
+function adopt(): void {
+  namesHidden.value = localStorage.getItem(KEY) !== null;
+  if (!namesHidden.value) return;
+  notices.hide();
+  setParameters({ q: "" });
+  for (const dialog of document.querySelectorAll("dialog")) dialog.close();
+}
+
+window.addEventListener("storage", ({ key }) => key === KEY && adopt());
+
+export function toggleNames(): void {
+  if (namesHidden.value) localStorage.removeItem(KEY);
+  else localStorage.setItem(KEY, "1");
+  adopt();
+}
+
+export function fileName({ id = "", name }: { id?: string; name: string }): string {
+  return namesHidden.value ? `File ${id.slice(-4).toUpperCase()}`.trim() : name;
+}
+
+export function caseName({ id, name }: { id: string; name: string }): string {
+  return namesHidden.value ? id.replace("case-", "Case ") : name;
+}
+
+export function caseNameOf({ material, case_name: name }: Pick<FoundMaterial, "material" | "case_name">): string | undefined {
+  return name && caseName({ id: material.case ?? "", name });
+}

@@ -1,0 +1,76 @@
+// File selection by drag and drop or the file chooser.
+
+import { signal, useSignal } from "@preact/signals";
+import { createRef } from "preact";
+import type { Case } from "../api/generated.ts";
+import { isAdministrator } from "../live/identity.ts";
+import { pipelines, store } from "../services.ts";
+import type { Child } from "../ui/controls.tsx";
+import { useListener } from "../ui/hooks.ts";
+import { Icon } from "../ui/icons.tsx";
+import { notices } from "../ui/notices.tsx";
+import { caseName } from "../ui/privacy.ts";
+import { packSlides } from "./slide_folders.ts";
+import { uploadNew } from "./uploads.ts";
+
+/** The case over which files are dragged. */
+const target = signal<Case | undefined>(undefined);
+const chooser = createRef<HTMLInputElement>();
+let onChosen: (files: File[]) => unknown;
+
+export function chooseFiles(then: typeof onChosen): void {
+  onChosen = then;
+  chooser.current?.click();
+}
+
+export function chooseUploads(caseId = store.state.route.case): void {
+  chooseFiles((files) => uploadNew(files, caseId));
+}
+
+/** Each drag event with the case that it has passed on its way to the window. */
+const passed = new WeakMap<Event, Case>();
+
+/** Properties of an element whose dropped files go into the case. */
+export function dropTarget(of: Case): object {
+  const note = (event: Event): unknown => passed.set(event, of);
+  return { onDragEnter: note, onDragOver: note, onDrop: note, "data-drop-target": target.value?.id === of.id };
+}
+
+/** Accepts files anywhere on the page. */
+export function DropZone(): Child {
+  // dragenter and dragleave fire for each element under the pointer.
+  const depth = useSignal(0);
+  const { route } = store.state;
+  const installs = route.board === "pipelines" && isAdministrator();
+  const warn = (text: string): void => notices.show(text, "warn");
+  const drag = (event: DragEvent, step: number): boolean => {
+    if (!event.dataTransfer?.types.includes("Files")) return false;
+    event.preventDefault();
+    depth.value = Math.max(0, depth.value + step);
+    if (step >= 0 || depth.value === 0) target.value = depth.value > 0 ? passed.get(event) : undefined;
+    return true;
+  };
+  useListener("dragenter", (event) => drag(event, 1));
+  useListener("dragover", (event) => drag(event, 0));
+  useListener("dragleave", (event) => drag(event, -1));
+  useListener("drop", async (event) => {
+    if (!drag(event, -Infinity)) return;
+    const items = [...(event.dataTransfer?.items ?? [])];
+    const folders = items.map((item) => item.webkitGetAsEntry()).filter((entry): entry is FileSystemDirectoryEntry => entry?.isDirectory === true);
+    const files = await packSlides(items.flatMap((item) => (item.webkitGetAsEntry()?.isDirectory ? [] : (item.getAsFile() ?? []))), folders, warn);
+    if (installs) pipelines.install(files);
+    // A scanner's folder has several patients, and would land on whichever row is under the pointer.
+    else await uploadNew(files, (folders.length > 0 && files.length > 1 ? undefined : passed.get(event)?.id) ?? route.case);
+  });
+  const take = ({ currentTarget: input }: { currentTarget: HTMLInputElement }): void => {
+    void packSlides([...(input.files ?? [])], [], warn).then(onChosen);
+    input.value = ""; // The same file may be chosen again.
+  };
+  const title = target.value ? `Drop to add to ${caseName(target.value)}` : installs ? "Drop to install" : "Drop to upload";
+  return (
+    <>
+      <input ref={chooser} type="file" multiple hidden onChange={take} />
+      {depth.value > 0 && <div class="drop" aria-hidden="true"><div class="drop-title"><Icon name="upload" />{title}</div></div>}
+    </>
+  );
+}

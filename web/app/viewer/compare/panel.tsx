@@ -1,0 +1,67 @@
+// The panel that adds, arranges and aligns compared slides.
+
+import { useState } from "preact/hooks";
+import { findMaterials } from "../../api/search.ts";
+import { dotted } from "../../format.ts";
+import { api, store } from "../../services.ts";
+import { Button, type Child, IconButton } from "../../ui/controls.tsx";
+import { Labelled, SearchInput, Slider } from "../../ui/fields.tsx";
+import { follow, useLoad } from "../../ui/hooks.ts";
+import { attempt } from "../../ui/notices.tsx";
+import { caseNameOf, fileName, namesHidden } from "../../ui/privacy.ts";
+import type { Pane } from "../pane.tsx";
+import type { PaneProps } from "../pane_controls.tsx";
+import { alignAutomatically } from "./align_actions.ts";
+import { type Mode, PANES_MAX } from "./comparison.ts";
+
+const MODES: [Mode, string][] = [
+  ["together", "Side by side, moved together"],
+  ["separate", "Side by side, moved separately"],
+  ["over", "One over the other"],
+];
+const ROWS_MAX = 20;
+
+export function ComparePanel({ layout: { comparison, aligner, main } }: PaneProps): Child {
+  follow(comparison);
+  const { panes, mode } = comparison;
+  const option = ([value, label]: [Mode, string]): Child => (
+    <label class="checkbox-field"><input type="radio" name="comparison" checked={value === mode} onChange={() => comparison.setMode(value)} />{label}</label>
+  );
+  const row = (pane: Pane): Child => (
+    <div class="compared-row" role="group" aria-label={pane.name}>
+      <div class="control-row"><h3>{pane.name}</h3><IconButton icon="close" label="Remove from the comparison" onClick={() => (comparison.remove(pane), main.viewer.focus())} /></div>
+      {mode === "over" && <Slider label="Opacity in %" min={0} max={100} value={pane.opacity} set={(to) => comparison.setOpacity(pane, to)} />}
+      <Button disabled={!pane.slide.value} onClick={() => attempt(() => alignAutomatically(pane, main, comparison))}>Align automatically</Button>
+      <Button disabled={!pane.slide.value} onClick={() => aligner.start(pane)}>Align by two points</Button>
+    </div>
+  );
+  return (
+    <>
+      {panes.length > 0 && <div class="control-group" role="radiogroup" aria-label="Arrangement">{MODES.map(option)}</div>}
+      {panes.map(row)}
+      {panes.length < PANES_MAX ? <Candidates key={namesHidden.value} pick={(id) => comparison.add(id)} /> : <p class="muted">Four slides are the limit. Remove one to add another.</p>}
+    </>
+  );
+}
+
+function Candidates({ pick }: { pick: (id: string) => void }): Child {
+  const [words, find] = useState("");
+  const { last, error } = useLoad(() => findCandidates(words.trim()), [words, store.state.material?.id]);
+  return (
+    <div class="control-group">
+      <Labelled title="Add a slide" error={error}><SearchInput placeholder="Name, case or link" value={words} find={find} /></Labelled>
+      <div class="choice-rows">{last?.length === 0 ? <p class="muted">No slide matches.</p> : last?.map(([id, label]) => <button key={id} onClick={() => pick(id)}>{label}</button>)}</div>
+    </div>
+  );
+}
+
+/** Slides of the same case come first. The open one comes last: adding it shows two places of one slide. */
+async function findCandidates(q: string): Promise<[id: string, label: string][]> {
+  const [linked, { material: open, access }] = [/\/view\/([a-z0-9-]+)/.exec(q)?.[1], store.state];
+  if (linked) return [[linked, "The slide of this link"]];
+  if (access !== "full") return open ? [[open.id, fileName(open)]] : [];
+  const filters = [...(open?.case ? [{ case: open.case, sort: "name" }] : []), {}];
+  const pages = await Promise.all(filters.map((filter) => findMaterials(api, { kind: "slide", q, limit: ROWS_MAX, ...filter })));
+  const labels = new Map(pages.flatMap(({ items }) => items).map((found) => [found.material.id, dotted(fileName(found.material), caseNameOf(found))]));
+  return [...labels].sort(([a], [b]) => Number(a === open?.id) - Number(b === open?.id));
+}

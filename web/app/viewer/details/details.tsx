@@ -1,0 +1,21 @@
+// The panels on the right. They describe the active slide.
+
+import { isAdministrator } from "../../live/identity.ts";
+import { store } from "../../services.ts";
+import type { Child } from "../../ui/controls.tsx";
+import type { ViewerLayout } from "../viewer_layout.ts";
+import { AnalysisPanel } from "./analysis_panel.tsx";
+import { NodesPanel } from "./nodes_panel.tsx";
+import { SlidePanel } from "./slide_panel.tsx";
+
+export function Details({ layout: { active: pane } }: { layout: ViewerLayout }): Child {
+  const { slide, material } = pane.open.store.state;
+  return (
+    <aside class="side" aria-label="Details">
+      {slide && material && <SlidePanel key={slide.id} pane={pane} slide={slide} material={material} />}
+      {/* Analyses read the first image of a file. */}
+      {slide && !slide.image && store.state.access !== "slide" && <AnalysisPanel pane={pane} />}
+      {isAdministrator() && <NodesPanel material={material} />}
+    </aside>
+  );
+}

@@ -1,0 +1,48 @@
+// Shows the slide that the address names, and keeps its view in the address. A slide that is opened again in this tab
+// is where it was left.
+
+import { isRestarting, PLACE_KEYS } from "../api/session.ts";
+import type { SlideInfo } from "../api/types.ts";
+import { parseSelection, type PlaneSelection, selectionQuery } from "../pixels/plane_selection.ts";
+import { openMaterial, store } from "../services.ts";
+import { notices } from "../ui/notices.tsx";
+import { isSameJson } from "./annotations/model.ts";
+import { linkSelection } from "./annotations/selection_in_url.ts";
+import { linkOverlays } from "./overlays/overlays_in_url.ts";
+import type { Pane } from "./pane.tsx";
+import { formatPosition, parsePosition } from "./position_encoding.ts";
+import type { SlideViewer } from "./slide_viewer.ts";
+import { imageInAddress, writePosition } from "./url_fragment.ts";
+
+const viewKey = ({ id, image = 0 }: SlideInfo): string => `${PLACE_KEYS}${id}.${image}`;
+
+export function followAddress(pane: Pane): void {
+  const { viewer } = pane;
+  const selectionOf = (slide: SlideInfo): PlaneSelection => parseSelection(slide, new URLSearchParams(location.hash.slice(1)));
+  store.watch(["slide"], ({ slide, material }) => {
+    if (slide && slide === viewer.slide) return;
+    rememberView(viewer);
+    if (!slide) return viewer.close();
+    const left = location.hash ? null : sessionStorage.getItem(viewKey(slide));
+    if (left) history.replaceState(history.state, "", left);
+    viewer.show(slide, openMaterial.source, parsePosition(location.hash), selectionOf(slide));
+    // A cut file can open and still lack tiles.
+    if (material?.content?.kind === "unreadable") notices.show(material.content.reason, "warn");
+  });
+  viewer.onIdle(() => writePosition(viewer));
+  window.addEventListener("hashchange", () => {
+    openMaterial.showImage(imageInAddress());
+    const [position, selection] = [parsePosition(location.hash), viewer.slide && selectionOf(viewer.slide)];
+    if (position) viewer.goTo(position);
+    if (selection && !isSameJson(selection, viewer.colours.selection)) viewer.colours.setSelection(selection);
+  });
+  linkSelection(pane);
+  linkOverlays(pane);
+}
+
+function rememberView({ slide, position, isHome, colours }: SlideViewer): void {
+  if (!slide || !position || isRestarting()) return;
+  const view = [!isHome && formatPosition(position).slice(1), String(selectionQuery(slide, colours.selection))].filter(Boolean).join("&");
+  if (view) sessionStorage.setItem(viewKey(slide), `#${view}`);
+  else sessionStorage.removeItem(viewKey(slide));
+}

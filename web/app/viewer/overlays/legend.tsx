@@ -1,0 +1,53 @@
+// The legends of a slide's overlays: results, colours and opacity.
+
+import { count, plural } from "../../format.ts";
+import { toHex } from "../../pixels/adjustment.ts";
+import type { LegendClass } from "../../runs/run_result_format.ts";
+import { type Child, Facts, IconButton, Swatch } from "../../ui/controls.tsx";
+import { follow } from "../../ui/hooks.ts";
+import { DEFAULT_COLOUR } from "../annotations/annotation.ts";
+import type { ShapeSet } from "../annotations/shape_overlay.ts";
+import type { Pane } from "../pane.tsx";
+import { MASK_COLOURS, type Overlay, type Overlays } from "./overlays.ts";
+
+const CLASSES_MAX = 12;
+
+/** On a small screen the legend would hide the slide. */
+const NARROW = "(max-width: 700px)";
+
+export function Legend({ pane: { overlays } }: { pane: Pane }): Child {
+  follow(overlays);
+  return overlays.active.size > 0 && <section class="legend glass" aria-label="Overlays">{[...overlays.active.values()].map((overlay) => legendCard(overlay, overlays))}</section>;
+}
+
+function legendCard(overlay: Overlay, overlays: Overlays): Child {
+  const { source, source: { key, title, name }, shapes } = overlay;
+  const swatch = ([label, colour]: [string, string]): Child => (
+    <button class="swatch" style={{ "--swatch": colour }} aria-label={`${label} mask`} aria-pressed={colour === overlay.colour} onClick={() => overlays.change(overlay, { colour })} />
+  );
+  const setOpacity = (event: { currentTarget: HTMLInputElement }): void => overlays.change(overlay, { opacity: event.currentTarget.valueAsNumber / 100 });
+  return (
+    <article key={key} class="laid" aria-busy={!overlay.isDrawn || undefined}>
+      <IconButton icon="close" label={`Hide ${title}`} onClick={() => overlays.remove(key)} />
+      <details open={!matchMedia(NARROW).matches}>
+        <summary>{title}</summary>
+        <Facts kind="" of={source.findings.map(({ label, value }): [string, string] => [label, value])} />
+        {overlay.colour ? <div class="swatches">{Object.entries(MASK_COLOURS).map(swatch)}</div> : <ul>{shapes ? shapeRows(shapes) : source.classes.map(classRow)}</ul>}
+      </details>
+      <input type="range" min={5} max={100} value={Math.round(overlay.opacity * 100)} aria-label={`Opacity: ${title} ${name}`} onInput={setOpacity} />
+    </article>
+  );
+}
+
+function shapeRows(set: ShapeSet): Child {
+  const named = [...set.classes.values()].filter(({ name }) => name !== "");
+  return [
+    <li>{plural(set.count, "shape")}</li>,
+    named.slice(0, CLASSES_MAX).map(({ name, classification, points, shapes }) => classRow({ colour: toHex(classification?.color ?? DEFAULT_COLOUR), label: `${name}: ${count(points + shapes)}` })),
+    named.length > CLASSES_MAX && <li>and {count(named.length - CLASSES_MAX)} more</li>,
+  ];
+}
+
+function classRow({ colour, label }: LegendClass): Child {
+  return <li><Swatch colour={colour} />{label}</li>;
+}

@@ -1,0 +1,54 @@
+// Describes an overlay without its run, so that a guest link can carry it.
+
+import type { Output, Pipeline, Run } from "../../api/analysis_types.ts";
+import { isMask } from "../../pixels/overlay_resampling.ts";
+import { type Finding, findings, type LegendClass, legendOf, resultTitle } from "../../runs/run_result_format.ts";
+import { hasShapes } from "./shape_outputs.ts";
+
+export interface OverlaySource {
+  /** `RUN/OUTPUT` */
+  key: string;
+  /** The output's name. */
+  name: string;
+  material: string;
+  kind: "shapes" | "mask" | "image";
+  title: string;
+  findings: Finding[];
+  classes: LegendClass[];
+  /** What the run's result says about the image's size and downsample. */
+  geometry: unknown;
+  /** A guest's token for the material. */
+  token?: string;
+}
+
+export function overlayKey(run: Run, output: Output): string {
+  return `${run.id}/${output.name}`;
+}
+
+export function overlaySource(run: Run, output: Output, pipelines: Pipeline[] | undefined): OverlaySource {
+  const { width, height, downsample } = (run.result?.[output.name] ?? {}) as Record<string, unknown>;
+  return {
+    key: overlayKey(run, output),
+    name: output.name,
+    material: output.material,
+    kind: hasShapes(run, output, pipelines) ? "shapes" : isMask(output) ? "mask" : "image",
+    title: resultTitle(run),
+    findings: findings(run.result),
+    classes: legendOf(run.result),
+    geometry: { width, height, downsample },
+  };
+}
+
+/** Reads the overlays of a guest link. Anybody can write a link, so malformed ones are left out. */
+export function parseOverlaySources(json: string): OverlaySource[] {
+  try {
+    return (JSON.parse(json) as OverlaySource[]).flatMap((source) => {
+      const { key, name, material, title, token } = source;
+      const texts = [key, name, material, title, token, ...source.findings.flatMap(({ label, value }) => [label, value])];
+      const isValid = texts.every((text) => typeof text === "string") && /^m-[a-z0-9]+$/.test(material);
+      return isValid ? [{ ...source, classes: legendOf({ legend: source.classes }) }] : [];
+    });
+  } catch {
+    return []; // Mail programs cut long links.
+  }
+}

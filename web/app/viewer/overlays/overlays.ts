@@ -1,0 +1,144 @@
+// The results of analyses that lie over one slide.
+
+import type { Run } from "../../api/analysis_types.ts";
+import { asProblem, inputProblem } from "../../api/problem.ts";
+import { downsampleOf, drawOverlay } from "../../pixels/overlay_resampling.ts";
+import { downloads, runs, store } from "../../services.ts";
+import { notices } from "../../ui/notices.tsx";
+import { addShapeOverlay, type ShapeSet } from "../annotations/shape_overlay.ts";
+import type { OverlayHandle, SlideViewer } from "../slide_viewer.ts";
+import { type OverlaySource, overlaySource } from "./overlay_source.ts";
+import { showOnSlide } from "./overlays_in_url.ts";
+import { loadShapes, overlaysOf } from "./shape_outputs.ts";
+
+const IMAGE_BYTES_MAX = 100e6;
+/** They contrast with pink and violet. */
+export const MASK_COLOURS = { Green: "#00a37a", Blue: "#0a84ff", Yellow: "#f2b800", Black: "#101014" };
+
+export interface Overlay {
+  source: OverlaySource;
+  /** 0 to 1 */
+  opacity: number;
+  /** Of a mask. */
+  colour: string | undefined;
+  isDrawn?: boolean;
+  /** Those read so far. */
+  shapes?: ShapeSet;
+  image?: ImageBitmap;
+  handle?: OverlayHandle;
+  url?: string;
+}
+
+export class Overlays {
+  readonly active = new Map<string, Overlay>();
+  /** The most recently hidden overlays, which `toggle` restores. */
+  private last: OverlaySource[] = [];
+  private readonly listeners: (() => void)[] = [];
+
+  constructor(private readonly viewer: SlideViewer) {
+    viewer.onSlide(() => {
+      this.hideAll();
+      this.last = [];
+    });
+  }
+
+  onChange(listener: () => void): void {
+    this.listeners.push(listener);
+  }
+
+  sourcesOf(run: Run): OverlaySource[] {
+    return run.state === "done" ? overlaysOf(run, store.state.pipelines).map((output) => overlaySource(run, output, store.state.pipelines)) : [];
+  }
+
+  get shown(): OverlaySource[] {
+    return [...this.active.values()].map(({ source }) => source);
+  }
+
+  showOnly(run: Run): void {
+    // A notice may outlast its slide.
+    if (!run.inputs.includes(this.viewer.slide?.id ?? "")) return showOnSlide(run);
+    this.hideAll();
+    for (const source of this.sourcesOf(run)) void this.add(source);
+  }
+
+  /** Hides all overlays. If none is visible, restores the last ones or shows those of the newest run. */
+  toggle(): void {
+    if (this.active.size > 0) return this.hideAll();
+    const newest = runs.on(this.viewer.slide?.id).find((run) => this.sourcesOf(run).length > 0);
+    if (this.last.length > 0) for (const source of this.last) void this.add(source);
+    else if (newest) this.showOnly(newest);
+    else notices.show("No results to show yet. Start an analysis first.");
+  }
+
+  async add(source: OverlaySource, opacity = source.kind === "mask" ? 0.4 : 0.8, colour = MASK_COLOURS.Green): Promise<void> {
+    const [{ key, kind }, { slide }] = [source, this.viewer];
+    if (this.active.has(key) || !slide) return;
+    if (slide.image) return notices.show("Analysis results belong to the file's first image.");
+    const overlay: Overlay = { source, opacity, colour: kind === "mask" ? colour : undefined };
+    this.active.set(key, overlay);
+    this.notify();
+    try {
+      await (kind === "shapes" ? this.drawShapes(overlay) : this.drawImage(overlay));
+    } catch (thrown) {
+      if (!this.has(overlay)) return;
+      this.remove(key);
+      const problem = asProblem(thrown, "the node");
+      notices.show(`The overlay cannot be shown: ${problem.detail}. ${problem.retryable ? "Try again." : problem.remedy}`, "warn");
+    }
+  }
+
+  remove(key: string): void {
+    const overlay = this.active.get(key);
+    if (!overlay) return;
+    this.active.delete(key);
+    this.last = [overlay.source];
+    removeImage(overlay);
+    this.notify();
+  }
+
+  change(overlay: Overlay, changes: Partial<Overlay>): void {
+    Object.assign(overlay, changes).handle?.setOpacity(overlay.opacity);
+    if (changes.colour && overlay.image) void this.drawImage(overlay);
+    this.notify();
+  }
+
+  private has(overlay: Overlay): boolean {
+    return this.active.get(overlay.source.key) === overlay;
+  }
+
+  private hideAll(): void {
+    const all = this.shown;
+    for (const { key } of all) this.remove(key);
+    if (all.length > 0) this.last = all;
+  }
+
+  private async drawShapes(overlay: Overlay): Promise<void> {
+    const shapes = await loadShapes(downloads, overlay.source.material, overlay.source.token, (shapes) => (this.change(overlay, { shapes }), this.has(overlay)));
+    if (this.has(overlay)) this.change(overlay, { handle: addShapeOverlay(this.viewer, shapes, overlay.opacity), isDrawn: true });
+  }
+
+  private async drawImage(overlay: Overlay): Promise<void> {
+    const image = (overlay.image ??= await loadImage(overlay.source));
+    const [{ source, colour }, { slide }] = [overlay, this.viewer];
+    const blob = slide && (await drawOverlay(slide, image, downsampleOf(source.geometry, image), colour));
+    if (!blob || colour !== overlay.colour || !this.has(overlay)) return;
+    removeImage(overlay);
+    overlay.url = URL.createObjectURL(blob);
+    overlay.handle = this.viewer.addOverlay(overlay.url, overlay.opacity, () => this.change(overlay, { isDrawn: true }));
+  }
+
+  private notify(): void {
+    for (const listener of this.listeners) listener();
+  }
+}
+
+async function loadImage({ material, token }: OverlaySource): Promise<ImageBitmap> {
+  const file = await downloads.read(material, IMAGE_BYTES_MAX, token);
+  if (!file) throw inputProblem("The image is too large", "it is too large to display on the slide", "Download it.");
+  return createImageBitmap(file);
+}
+
+function removeImage({ handle, url }: Overlay): void {
+  handle?.remove();
+  if (url !== undefined) URL.revokeObjectURL(url);
+}

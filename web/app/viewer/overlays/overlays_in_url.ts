@@ -1,0 +1,47 @@
+// Keeps the overlays in the address, and shows those that a link names.
+
+import type { Run } from "../../api/analysis_types.ts";
+import { linkResults } from "../../api/credential_storage.ts";
+import { navigate, runs, store } from "../../services.ts";
+import { notices } from "../../ui/notices.tsx";
+import type { Pane } from "../pane.tsx";
+import { onAddress, readAddress, writeAddress } from "../url_fragment.ts";
+import { overlayKey, parseOverlaySources } from "./overlay_source.ts";
+import { MASK_COLOURS, type Overlays } from "./overlays.ts";
+import { overlaysOf } from "./shape_outputs.ts";
+
+export function showOnSlide(run: Run): void {
+  navigate(`/view/${run.inputs[0]}#${new URLSearchParams(overlaysOf(run, store.state.pipelines).map((output) => ["overlay", overlayKey(run, output)]))}`);
+}
+
+export function linkOverlays({ viewer, overlays }: Pane): void {
+  /** They wait until the runs and pipelines are loaded. */
+  let linked: string[] = [];
+  const write = (): void => {
+    // A slide that closes because the login has ended keeps its address.
+    if (store.state.slide) writeAddress(viewer, { overlay: overlayEntries(overlays) });
+  };
+  const show = (): void => {
+    const ofGuest = linkResults();
+    if (ofGuest === undefined && !(store.state.runs && store.state.pipelines)) return;
+    const sources = ofGuest === undefined ? runs.on(viewer.slide?.id).flatMap((run) => overlays.sourcesOf(run)) : parseOverlaySources(ofGuest);
+    for (const [key, share, hex] of linked.splice(0).map((entry) => entry.split(","))) {
+      const source = sources.find((candidate) => candidate.key === key);
+      const opacity = Math.min(1, Math.max(0.05, Number(share) / 100)) || undefined;
+      if (source) void overlays.add(source, opacity, Object.values(MASK_COLOURS).find((colour) => colour === `#${hex}`));
+      else if (ofGuest !== undefined) notices.show("The analysis result is not shown, because the link is incomplete.", "warn");
+      else notices.show("The link's analysis result is not shown, because it is not among your recent analyses.", "warn");
+    }
+    write();
+  };
+  onAddress(viewer, () => {
+    linked = viewer.slide ? readAddress("overlay") : [];
+    show();
+  });
+  store.watch(["runs", "pipelines"], () => linked.length > 0 && show());
+  overlays.onChange(write);
+}
+
+export function overlayEntries(overlays: Overlays): string[] {
+  return [...overlays.active].map(([key, { opacity, colour }]) => [key, Math.round(opacity * 100), ...(colour ? [colour.slice(1)] : [])].join(","));
+}

@@ -1,0 +1,102 @@
+// What lies over one slide: its case and name, the task at hand, legends, the selected mark and the scale.
+
+import { useLayoutEffect } from "preact/hooks";
+import type { Case } from "../api/generated.ts";
+import { ifAbsent, problemText } from "../api/problem.ts";
+import { SlideStepper } from "../cases/sidebar.tsx";
+import { useRetried } from "../files/preview.tsx";
+import { openTool } from "../frame/sidebars.ts";
+import { api, openCase, searches, store } from "../services.ts";
+import { Button, type Child, Chip, classes } from "../ui/controls.tsx";
+import { follow } from "../ui/hooks.ts";
+import { caseName } from "../ui/privacy.ts";
+import { MarkCard } from "./annotations/mark_card.tsx";
+import { SaveBadge } from "./annotations/save_status.tsx";
+import { Legend } from "./overlays/legend.tsx";
+import type { Pane } from "./pane.tsx";
+import { explainProblem } from "./problem_text.ts";
+import { CursorReadout, ScaleBar } from "./readouts.tsx";
+import type { ViewerLayout } from "./viewer_layout.ts";
+
+/** A slide that is skipped has not been seen. */
+const SEEN_AFTER_MS = 1_000;
+
+export interface PaneProps {
+  pane: Pane;
+  layout: ViewerLayout;
+}
+
+export function PaneControls({ pane, layout }: PaneProps): Child {
+  const { comparison, main } = layout;
+  follow(comparison);
+  const [isMain, isActive, isComparing] = [pane === main, pane === layout.active, comparison.panes.length > 0];
+  const [slide, { problem }, isKnown] = [pane.slide.value, pane.open.store.state, store.state.me !== undefined];
+  // OpenSeadragon owns these elements.
+  useLayoutEffect(() => {
+    pane.element.className = classes({ "slide-pane": true, compared: !isMain, active: isActive });
+    pane.viewer.element.inert = !isMain && comparison.mode === "over";
+    pane.viewer.element.style.opacity = pane.viewer.element.inert ? `${pane.opacity / 100}` : "";
+  });
+  useLayoutEffect(() => {
+    const markSeen = (): unknown => searches.after(api.put(`/v1/materials/${slide?.id}/seen`, undefined)).catch(() => {});
+    const timer = slide && isKnown ? setTimeout(markSeen, SEEN_AFTER_MS) : undefined;
+    return () => clearTimeout(timer);
+  }, [slide, isKnown]);
+  const isOver = comparison.mode === "over";
+  return (
+    <>
+      {!isMain && (problem || !slide) && <p class="pane-message" role="status">{problem ? (explainProblem(problem)?.title ?? problemText(problem)) : "Opening …"}</p>}
+      {pane.id && (isMain || !isOver) && (
+        <div class="pane-stack">
+          {(isOver ? layout.panes : [pane]).map((one) => <PaneTitle pane={one} main={main}>{!isComparing && <SlideStepper />}</PaneTitle>)}
+          {isActive && <TaskBar pane={pane} layout={layout} />}
+          {isActive && openTool.value !== "K" && <MarkCard pane={pane} />}
+          <Legend pane={pane} />
+        </div>
+      )}
+      {(isMain || !isOver) && <ScaleBar viewer={pane.viewer} />}
+      {!isComparing && <CursorReadout viewer={pane.viewer} />}
+      {pane.landmarks.value.length > 0 && <Landmarks pane={pane} />}
+      {slide && <SaveBadge key={slide.id} storage={pane.storage} model={pane.editor.model} />}
+    </>
+  );
+}
+
+export function useCaseOf({ material }: Pane): Case | undefined {
+  follow(openCase.summary);
+  const id = store.state.me && material?.case;
+  const isOpen = id === store.state.material?.case;
+  const other = useRetried(() => (id && !isOpen ? api.get<Case>(`/v1/cases/${id}`).catch(ifAbsent) : undefined), [id, isOpen]);
+  return [openCase.found?.case, other].find((found) => found && found.id === id);
+}
+
+function PaneTitle({ pane, main, children }: { pane: Pane; main: Pane; children: Child }): Child {
+  const [of, Heading] = [useCaseOf(pane), pane === main ? ("h1" as const) : ("h2" as const)];
+  return (
+    <div class="pane-head">
+      <div class="pane-title glass">
+        {of && <span class="slide-case">{caseName(of)}</span>}
+        <Heading class="slide-title" title={pane.name}>{pane.name}</Heading>
+        <Chip tone="bad" text={caseWarning(pane, main)} />
+      </div>
+      {children}
+    </div>
+  );
+}
+
+export function caseWarning({ material }: Pane, main: Pane): string | undefined {
+  if (!material || material.case === main.material?.case) return undefined;
+  return material.case ? "Different case" : "Not in this case";
+}
+
+function TaskBar({ pane, layout }: PaneProps): Child {
+  follow(pane.editor);
+  const { task } = layout;
+  return task && <div class="task-bar glass"><span role="status">{task.instruction}</span><Button onClick={task.stop}>Stop</Button></div>;
+}
+
+function Landmarks({ pane: { viewer, landmarks } }: { pane: Pane }): Child {
+  follow(viewer);
+  const onScreen = landmarks.value.map(([x, y]) => new DOMMatrix(viewer.transform).transformPoint({ x, y }));
+  return onScreen.map(({ x, y }) => <span class="landmark" style={{ translate: `${x}px ${y}px` }} />);
+}

@@ -1,0 +1,58 @@
+// Stands in for a slide that cannot be shown yet or at all, and says what to do.
+
+import type { Problem } from "../api/problem.ts";
+import type { Material } from "../api/types.ts";
+import { CsvCard, isCsv } from "../files/csv_card.tsx";
+import { materialState } from "../files/material_state.ts";
+import { fileSize } from "../format.ts";
+import { api, openMaterial, searches, store } from "../services.ts";
+import { ActionButton } from "../ui/actions.tsx";
+import { type Child, Facts, FreshLink, MessageCard, ProgressBar } from "../ui/controls.tsx";
+import { Icon } from "../ui/icons.tsx";
+import { fileName, namesHidden } from "../ui/privacy.ts";
+import { ArchivedView } from "./archived_view.tsx";
+import { explainProblem } from "./problem_text.ts";
+
+export function SlideMessage(): Child {
+  const { material, slide, problem } = store.state;
+  if (material?.state === "archived") return <ArchivedView material={material} />;
+  return !slide && <div class="stage-message" aria-live="polite">{problem ? problemCard(problem, material) : waitingCard(material)}</div>;
+}
+
+function spinner(text: string): Child {
+  return <p class="opening"><span class="spinner" />{text}</p>;
+}
+
+function waitingCard(material: Material | undefined): Child {
+  return material?.state !== "receiving" ? spinner("Opening …") : (
+    <MessageCard icon="slide" title="The slide is uploading">
+      <p>{fileName(material)}, {fileSize(material)}. It opens when the upload completes.</p>
+      <ProgressBar value={materialState(material).progress ?? "unknown"} />
+    </MessageCard>
+  );
+}
+
+function problemCard(problem: Problem, material: Material | undefined): Child {
+  const { code, detail, retryable } = problem;
+  const file = retryable || namesHidden.value ? undefined : material;
+  if (file && isCsv(file)) return <CsvCard material={file} />;
+  // Browsers cannot show a TIFF, so its own problem is reported.
+  const isImage = /^image\/(png|jpeg|gif|webp|avif|bmp|svg)/.test(file?.media_type ?? "");
+  const plain = file?.content?.kind === "unreadable" ? { title: "This file cannot be shown", remedy: file.content.reason } : explainProblem(problem);
+  const { title, remedy } = plain ?? problem;
+  const address = (): string | undefined => file && openMaterial.source.url(`/v1/materials/${file.id}/file?download=true`);
+  const technical = [plain && !namesHidden.value && detail, `Error code: ${code}`, material?.blake3 && `BLAKE3: ${material.blake3}`];
+  return (
+    <MessageCard kind="problem" code={code} icon={retryable ? "warning" : material ? "file" : "search"} title={isImage ? "This image cannot be opened as a slide" : title}>
+      {!plain && !namesHidden.value && <p>{detail}</p>}
+      <p class="remedy">{remedy}</p>
+      {retryable && spinner("Trying again …")}
+      {file && <Facts of={{ Name: file.name, Size: fileSize(file), Type: file.media_type }} />}
+      {file && isImage && <img class="preview" src={address()} alt={file.name} />}
+      {file && address() && <FreshLink class="button primary" download={file.name} address={address}><Icon name="download" />Download the file</FreshLink>}
+      {code === "trashed" && <ActionButton label="Restore" run={() => searches.after(api.post(`/v1/materials/${store.state.openId}/restore`))} />}
+      {!material && !retryable && <a class="button primary" href="/">Back to the slides</a>}
+      <details class="muted problem-details"><summary>Technical details</summary>{technical.map((line) => line && <p>{line}</p>)}</details>
+    </MessageCard>
+  );
+}
