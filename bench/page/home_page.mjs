@@ -11,7 +11,7 @@ const { launchBrowser } = await import(new URL("../../web/node_modules/.cache/mi
 function record(word) {
   addEventListener("input", () => (window.typedAt = performance.now()), true);
   requestAnimationFrame(function check() {
-    const cases = [...document.querySelectorAll("article.case")];
+    const cases = [...document.querySelectorAll(".worklist tbody tr")];
     if (cases[0]?.querySelector("a[href^='/view/']")?.checkVisibility()) window.shownAt ??= performance.now();
     if (window.typedAt && cases.length > 0 && cases.every(({ ariaLabel }) => ariaLabel.includes(word))) window.foundAt = performance.now();
     else requestAnimationFrame(check);

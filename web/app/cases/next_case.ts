@@ -17,6 +17,10 @@ export function rememberWorklist(filters: URLSearchParams): void {
   if (!isRestarting()) sessionStorage.setItem(FILTERS_KEY, String(new URLSearchParams([...filters].filter(([name]) => name !== "q"))));
 }
 
+export function worklistPath(): string {
+  return `/?${sessionStorage.getItem(FILTERS_KEY) ?? ""}`.replace(/\?$/, "");
+}
+
 export function worklistQuery(filters: URLSearchParams): CaseQuery {
   const { q = "", day = "", person = "", state = "", show, assignee = "", priority = "", sort = "" } = Object.fromEntries(filters);
   return {
@@ -41,7 +45,7 @@ export async function finishAndOpenNext(): Promise<void> {
     const waiting = [...items.slice(at + 1), ...items].filter((other) => other.case.id !== id && other.slides.length > 0);
     const next = waiting.find(({ priority }) => priority === "urgent") ?? waiting[0];
     await setStatus(id, { state: "closed" });
-    navigate(next ? `/view/${inNaturalOrder(next.slides)[0]?.material.id}` : `/?${filters}`);
+    navigate(next ? `/view/${inNaturalOrder(next.slides)[0]?.material.id}` : worklistPath());
     const undo = (): Promise<void> => setStatus(id, { state: found.state, read: found.read }).then(() => navigate(here));
     offerUndo(`${caseName(found.case)} is closed.${next ? "" : " No other case with slides is waiting."}`, id, undo, false);
   } finally {

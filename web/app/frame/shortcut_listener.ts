@@ -31,7 +31,9 @@ export function runShortcut(shortcuts: readonly Shortcut[], event: KeyboardEvent
   // Many keyboards need AltGr or Option for [ and ].
   const isComposed = event.altKey && "[]".includes(event.key);
   if ((event.altKey && !isComposed) || event.defaultPrevented) return;
-  if ((event.target as Element).matches("input, textarea, select") || document.querySelector("dialog[open]")) return;
+  if (document.querySelector("dialog[open]")) return;
+  const field = (event.target as Element).closest<HTMLElement>("input, textarea, select");
+  if (field) return event.key === "Escape" && !event.isComposing && field.closest(".viewer, .list") ? field.blur() : undefined;
   const control = event.metaKey || (event.ctrlKey && !isComposed);
   const shortcut = shortcuts.find(({ keys, matches }) => control === keys.startsWith("Ctrl") && matches(event));
   if (shortcut) event.preventDefault();

@@ -6,6 +6,7 @@ import { linkToken, loadLogin } from "../api/credential_storage.ts";
 import type { Alerts } from "../api/generated.ts";
 import { leaveLink, logOut } from "../api/session.ts";
 import { Inbox } from "../cases/inbox.tsx";
+import { worklistPath } from "../cases/next_case.ts";
 import { bytes, dotted, plural } from "../format.ts";
 import { isAdministrator } from "../live/identity.ts";
 import { api, store } from "../services.ts";
@@ -23,8 +24,10 @@ export function TopBar({ has, help }: { has: Record<Side, boolean>; help: () => 
   const toggle = (side: Side, icon: IconName, label: string): Child => has[side] && <IconButton icon={icon} label={label} aria-pressed={isSideShown(side)} onClick={() => showSide(side)} />;
   const active = store.state.runs?.filter((run) => !isFinal(run.state)).length ?? 0;
   const analyses = <>Analyses{active > 0 && <span class="count" title={`${active} in progress`}>{active}</span>}</>;
-  const links = { "/": "Slides", "/spaces": "Shared folders", "/runs": analyses, "/manage": "Manage" };
-  const current = `/${board ?? ""}`;
+  // From a slide, it leads back to the worklist as it was left.
+  const slides = store.state.openId ? worklistPath() : "/";
+  const links = { [slides]: "Slides", "/spaces": "Shared folders", "/runs": analyses, "/manage": "Manage" };
+  const current = board ? `/${board}` : slides;
   return (
     <header class="top-bar">
       {toggle("list", "list", "List of slides (L)")}

@@ -1,9 +1,9 @@
 // Buttons that change something on the server, report its errors and load the screen's data again.
 
-import { useState } from "preact/hooks";
+import { useRef, useState } from "preact/hooks";
 import { Button, type Child } from "./controls.tsx";
 import { showError } from "./dialog.tsx";
-import { type Loaded, reloadAll, reloading } from "./hooks.ts";
+import { type Loaded, reloadAll, reloaded } from "./hooks.ts";
 
 /** A label, and a function that resolves when the action is finished or cancelled. */
 export type Action = readonly [label: string, run: () => unknown];
@@ -18,20 +18,22 @@ export function available(actions: Actions): Action[] {
 /** `subject` tells screen readers which row the button belongs to. */
 export function ActionButton({ label, run, subject }: { label: string; run: () => unknown; subject?: string | undefined }): Child {
   const [isRunning, setRunning] = useState(false);
-  // `disabled` would lose the focus, which a dialog returns here.
-  const isBusy = isRunning || reloading.value > 0;
+  const latest = useRef(run);
+  latest.current = run;
   const click = async (): Promise<void> => {
-    if (isBusy) return;
+    if (isRunning) return;
     setRunning(true);
     try {
-      await run();
+      await reloaded;
+      await latest.current();
     } catch (thrown) {
       await showError(label, thrown);
     }
     await reloadAll();
     setRunning(false);
   };
-  return <Button aria-label={subject && `${label}: ${subject}`} aria-disabled={isBusy} onClick={click}>{label}</Button>;
+  // `disabled` would lose the focus, which a dialog returns here.
+  return <Button aria-label={subject && `${label}: ${subject}`} aria-disabled={isRunning} onClick={click}>{label}</Button>;
 }
 
 export function ActionButtons({ of, subject, kind = "actions" }: { of: Actions; subject?: string | undefined; kind?: string }): Child {

@@ -31,8 +31,8 @@ export interface Loaded<T> {
 }
 
 const liveLoads = new Set<() => Promise<void>>();
-/** While this is above 0, buttons would act on outdated values. */
-export const reloading = signal(0);
+/** Until it resolves, buttons would act on outdated values. */
+export let reloaded: Promise<unknown> = Promise.resolve();
 
 /** Loads again when the inputs change, and every `everyMs` if that is given. */
 export function useLoad<T>(load: () => Promise<T> | undefined, inputs: unknown[], everyMs?: number): Loaded<T> {
@@ -69,10 +69,9 @@ export function useLive<T>(load: () => Promise<T> | undefined, inputs: unknown[]
   return loaded;
 }
 
-export async function reloadAll(): Promise<void> {
-  reloading.value += 1;
-  await Promise.all([...liveLoads].map((reload) => reload()));
-  reloading.value -= 1;
+export function reloadAll(): Promise<unknown> {
+  // The timer lets the new values be rendered.
+  return (reloaded = Promise.all([...liveLoads].map((reload) => reload())).then(() => new Promise((resolve) => setTimeout(resolve))));
 }
 
 /** Runs the search while the component is shown and has a query. */

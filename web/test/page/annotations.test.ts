@@ -229,6 +229,7 @@ test("the slides of a case are analysed into a shared folder", async () => {
     await page.setViewportSize(size);
     await screenshot(page, `annotations-form-${name}`);
   }
+  await page.locator(".more-options summary").press("Enter");
   await page.getByLabel("Notify only if a run fails").press("Space");
   const request = page.waitForRequest((sent) => sent.method() === "POST" && sent.url().endsWith("/v1/batches"));
   await submit(page, { Region: "Whole slide", "Shared folder for the results": "lab", "Path of each result": "{name}/{output}" });
@@ -239,7 +240,6 @@ test("the slides of a case are analysed into a shared folder", async () => {
     to: { space: "lab", key: "{name}/{output}" },
     notify_failures_only: true,
     priority: 0,
-    force: false,
     together: false,
   });
   await page.locator(".batch-summary", { hasText: "2 done" }).waitFor();

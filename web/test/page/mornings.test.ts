@@ -96,7 +96,8 @@ test("the technician drops a scanner's folder, follows one line, and is told of 
     mkdirSync(join(scanner, `rack ${at}`));
     for (const stain of STAINS) writeFileSync(join(scanner, `rack ${at}`, `${number}_${stain}.svs`), SLIDE);
   }
-  for (const litter of ["Thumbs.db", ".DS_Store"]) writeFileSync(join(scanner, litter), "x");
+  // Browsers list a folder 100 entries at a time.
+  for (const litter of ["Thumbs.db", ...Array.from({ length: 500 }, (_, at) => `._${at}`)]) writeFileSync(join(scanner, litter), "x");
   technician = await visit(browser, cluster.server, "tech", SCREEN);
   await link(technician, "S26-01234").waitFor();
   const progress = technician.locator(".upload-total").getByText(/of 15 files/).waitFor();
@@ -191,7 +192,11 @@ test("a colleague is asked about an arrow, cannot move it by accident, and repli
   await press(consultant, "Undo");
   await eventually(async () => assert.deepEqual(await shapes(), drawn));
 
-  await consultant.getByLabel("Reply").fill("In situ.");
+  await consultant.getByLabel("Reply").fill("In situ.?");
+  await theirs.press("Backspace", "Escape", "Escape");
+  await texts(consultant, ".mark-card", []);
+  await theirs.click([[x + 50, y + 50]]);
+  assert.equal(await consultant.getByLabel("Reply").inputValue(), "In situ.");
   await press(consultant, "Send");
   await texts(reader, ".note strong", ["First Reader", "<b>Consultant</b>"]);
   await texts(consultant, ".inbox", []);
@@ -239,7 +244,9 @@ test("one key hides names and case numbers on every screen, in every tab", async
 test("one key finishes the case and opens my next, and a new slide reopens it", async () => {
   await view.press("n");
   await texts(reader, ".slide-title", ["S26-01234_A1_HE.svs"]);
-  await reader.goto(cluster.server);
+  await follow(reader, "Slides");
+  await texts(reader, ".worklist th a", ["S26-01234"]);
+  await follow(reader, "Cases");
   const closed = reader.locator(".worklist .closed", { hasText: "S26-01235" });
   assert.doesNotMatch(await closed.innerText(), /Unread/);
   await cluster.put("S26-01235_A1_PR.svs", SLIDE, "--case", "S26-01235");

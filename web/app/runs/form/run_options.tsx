@@ -26,7 +26,7 @@ export function RunOptions({ kind, priority }: { kind: "run" | "batch" | "schedu
         <Labelled title="Shared folder for the results" hint="By default, results are stored with their inputs">
           <input name="to" list={SPACE_LIST} autocomplete="off" onInput={(event) => setSpace(event.currentTarget.value.trim())} />
         </Labelled>
-        {space && <Labelled title="Path of each result" hint="May contain the input's {name} or {key}, the file's name as {output}, {date} and {run}"><input name="key" placeholder={DEFAULT_KEY} /></Labelled>}
+        {space !== "" && <Labelled title="Path of each result" hint="May contain the input's {name} or {key}, the file's name as {output}, {date} and {run}"><input name="key" placeholder={DEFAULT_KEY} /></Labelled>}
         <Labelled title="Notify when finished" hint="E-mail addresses or webhooks that the operator allows, separated by spaces"><input name="notify" placeholder="mailto:name@lab.example" /></Labelled>
         {kind !== "run" && <Labelled title="Notify only if a run fails"><input name="failuresOnly" type="checkbox" /></Labelled>}
         {kind !== "run" && <Labelled title="Include files that were already analysed"><input name="force" type="checkbox" /></Labelled>}
