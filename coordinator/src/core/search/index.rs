@@ -10,7 +10,7 @@ use crate::core::{
 };
 use indexmap::{IndexMap, IndexSet};
 use microtome_proto::{CaseId, MaterialId, TeamId, Timestamp, material::Owner, search::MaterialKind};
-use std::collections::{BTreeMap, HashMap};
+use std::collections::BTreeMap;
 
 /// The tables whose changes the index follows. A material that is gone has its sequence number only in the key of the last.
 pub(crate) const SOURCE_TABLES: [u8; 4] = [Cases::TAG, Materials::TAG, Runs::TAG, MaterialsByAge::TAG];
@@ -22,12 +22,12 @@ const NO_GROUP: u32 = u32::MAX;
 pub(crate) struct SearchIndex {
     pub(super) groups: Vec<IndexedGroup>,
     /// Positions in `groups`, by case and sender.
-    by_place: HashMap<(Option<usize>, usize), usize>,
+    by_place: IndexMap<(Option<usize>, usize), usize>,
     by_material: BTreeMap<u64, [u32; STRETCH_LEN as usize]>,
     /// The group that has grown last.
     growing: Option<(Place, usize)>,
     /// For the results of runs with one input, that input.
-    sole_inputs: HashMap<u64, u64>,
+    sole_inputs: IndexMap<u64, u64>,
     /// Deleted ones keep their position.
     pub(super) cases: IndexMap<CaseId, Option<IndexedCase>>,
     /// Numbered, so that a search asks about each only once.
@@ -112,7 +112,7 @@ impl SearchIndex {
             old.members.remove(sequence);
         }
         if group == NO_GROUP {
-            self.sole_inputs.remove(&sequence);
+            self.sole_inputs.swap_remove(&sequence);
             if stretch.iter().all(|group| *group == NO_GROUP) {
                 self.by_material.remove(&(sequence / STRETCH_LEN));
             }

@@ -5,7 +5,10 @@ use super::{
     support::*,
 };
 use crate::core::{
-    accounts::commands::{AccountCommand, CaseChanges},
+    accounts::{
+        commands::{AccountCommand, CaseChanges},
+        records::Cases,
+    },
     apply::apply,
     audit::{
         apply::older_entries,
@@ -149,6 +152,7 @@ fn every_name_and_case_that_a_deleted_file_had_finds_its_whole_history() {
     let (ada, bob) = (user(&mut world, "ada"), user(&mut world, "bob"));
     let team = team(&mut world, &ada);
     let case = case(&mut world, &team);
+    let first_name = world.view.get_record::<Cases>(&case).unwrap().unwrap().name;
     let [slide, _other] = [(); 2].map(|()| world.stored(5, 1, &[&node]));
     world.accept(rename(&slide, "Mu\u{308}ller.svs"));
     world.accept(Command::MoveToCase { material: slide.clone(), case: Some(case.clone()) });
@@ -169,7 +173,7 @@ fn every_name_and_case_that_a_deleted_file_had_finds_its_whole_history() {
     for name in ["MÜLLER.svs", "last.svs"] {
         assert_eq!(entries(&world, json!({ "object": name })), history, "{name}");
     }
-    for name in ["b-17", "case", case.as_str()] {
+    for name in ["b-17", &first_name, case.as_str()] {
         let (own, of_files): (Vec<_>, Vec<_>) =
             entries(&world, json!({ "case": name })).into_iter().partition(|entry| entry.object == case.as_str());
         assert_eq!((own.len(), &of_files), (3, &history), "{name}");
