@@ -19,7 +19,7 @@ use serde_json::json;
 use std::{ops::ControlFlow, path::Path};
 
 /// Pixel size in µm, which is about the resolution of a 20× objective.
-const PIXEL_UM: f64 = 0.5;
+pub(crate) const PIXEL_UM: f64 = 0.5;
 /// Pixel distance of the reference gradient.
 const FAR: usize = 4;
 /// A cell below this sharpness is blurred. In sharp fields of real slides, 95 % of cells are above 0.8. After a blur
@@ -103,6 +103,19 @@ fn sharpness(cell: &[u64; COUNTS], pixels: u64) -> Option<f64> {
     let [tissue, near, far, samples] = cell.map(|count| count as f64);
     let is_measurable = tissue >= TISSUE_MIN * pixels as f64 && samples > 0.0 && far >= CONTRAST_MIN * samples;
     is_measurable.then(|| near / far * (FAR * FAR) as f64 - 1.0)
+}
+
+/// Judges one tile of tissue. Returns `None` if it has no structure to judge by.
+pub(crate) fn is_blurred(tile: &microtome_slide::Rgb) -> Option<bool> {
+    let stride = tile.width as usize * 3;
+    let (len, mut sums) = (stride.checked_sub(FAR * 3)?, [0.0; 2]);
+    for rows in tile.data.windows(stride * (FAR + 1)).step_by(stride) {
+        let [near, far] = differences(rows, stride, 0, len).map(f64::from);
+        sums = [sums[0] + near, sums[1] + far];
+    }
+    // A strong blur leaves little contrast.
+    (sums[1] >= CONTRAST_MIN / 2.0 * tile.data.len() as f64)
+        .then(|| sums[0] / sums[1] * (FAR * FAR) as f64 - 1.0 < BLURRED_BELOW)
 }
 
 fn median(mut values: Vec<f64>) -> Option<f64> {

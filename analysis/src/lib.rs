@@ -15,10 +15,12 @@ mod colour_deconvolution;
 mod counter_grid;
 mod drawn_region;
 mod focus;
+mod label_barcodes;
 mod nuclei;
 mod output;
 mod partial_result;
 mod scaled_slide;
+mod scan_check;
 mod sharding;
 mod stain_amounts;
 #[cfg(test)]
@@ -30,9 +32,11 @@ mod tissue_tile_scan;
 mod varint;
 
 pub use drawn_region::Region;
+pub use label_barcodes::label_barcodes;
 pub use microtome_annotation::Geometry;
 pub use output::{AnalysisFile, AnalysisOutput};
 pub use partial_result::PartialResult;
+pub use scan_check::{ScanCheck, check_scan};
 pub use sharding::SlideShard;
 
 use microtome_slide::{Slide, SlideError};

@@ -215,6 +215,7 @@ impl StateBuilder {
             content: Some(CONTENT),
             shows_tissue: Some(true),
             dicom: None,
+            intake: None,
             s3_checksums: None,
             trashed_until: None,
             detached: false,
@@ -259,6 +260,7 @@ mod tests {
     #![allow(clippy::unwrap_used, clippy::panic)]
     use super::*;
     use microtome_coordinator::core::audit::records::{Audit, AuditChain};
+    use microtome_coordinator::core::intake::records::PendingIntake;
     use microtome_coordinator::core::materials::commands::NewUpload;
     use rand::SeedableRng as _;
 
@@ -302,11 +304,12 @@ mod tests {
         view
     }
 
-    /// The generator leaves out the entries for uploads, because the log's size has a limit of its own.
-    fn without_audit_log(mut state: MemoryState) -> (impl PartialEq, MemoryState) {
+    /// The generator leaves out the entries for uploads, because the log's size has a limit of its own. Its slides have no
+    /// bytes, so it does not queue them for a verdict.
+    fn lasting_records(mut state: MemoryState) -> (impl PartialEq, MemoryState) {
         let mut meta = state.get_record::<Meta>(&()).unwrap().unwrap();
         meta.audit_last = 0;
-        state.retain(|key, _| ![Meta::TAG, Audit::TAG, AuditChain::TAG].contains(&key[0]));
+        state.retain(|key, _| ![Meta::TAG, Audit::TAG, AuditChain::TAG, PendingIntake::TAG].contains(&key[0]));
         (meta, state)
     }
 
@@ -316,6 +319,6 @@ mod tests {
             generate(ClusterSize { nodes: 40, materials: 100 }, &mut StdRng::seed_from_u64(1)).unwrap();
         let by_commands = by_commands(&state, 40);
         assert_eq!(nodes.len(), 40);
-        assert!(without_audit_log(state) == without_audit_log(by_commands));
+        assert!(lasting_records(state) == lasting_records(by_commands));
     }
 }

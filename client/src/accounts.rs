@@ -11,9 +11,34 @@ use microtome_proto::{
     },
     material::Material,
     page::{Page, PageQuery},
+    provider_login::{DeviceLogin, FinishLogin, LoginOptions},
 };
 
 impl Client {
+    /// `GET /v1/login/options`.
+    ///
+    /// # Errors
+    /// Error codes include `conflict`.
+    pub async fn login_options(&self) -> Result<LoginOptions, ClientError> {
+        self.send_json(&generated_requests::show_login_options()).await
+    }
+
+    /// `POST /v1/login/provider/device`.
+    ///
+    /// # Errors
+    /// Error codes include `conflict`.
+    pub async fn start_device_login(&self) -> Result<DeviceLogin, ClientError> {
+        self.send_json(&generated_requests::start_device_login().once()).await
+    }
+
+    /// `POST /v1/login/provider`.
+    ///
+    /// # Errors
+    /// Error codes include `conflict`.
+    pub async fn finish_provider_login(&self, login: &FinishLogin) -> Result<Option<LoggedIn>, ClientError> {
+        self.send_json(&generated_requests::finish_provider_login(login)?.once()).await
+    }
+
     /// `POST /v1/login`. Not retried, because failed attempts are rate-limited.
     ///
     /// # Errors

@@ -56,8 +56,14 @@ pub(crate) fn update_case(id: impl Display, body: &impl Serialize) -> Result<Cal
 /// Sets a case's assignee or priority.
 pub(crate) fn assign_case(id: impl Display, body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::PATCH, format!("/v1/cases/{id}/assignment", id = segment(id))).json(body) }
 
+/// Creates a guest link to a case.
+pub(crate) fn create_consultation(id: impl Display, body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::POST, format!("/v1/cases/{id}/consultations", id = segment(id))).json(body) }
+
 /// Lists the materials of a case.
 pub(crate) fn list_materials_of_case(id: impl Display) -> Call { Call::new(Method::GET, format!("/v1/cases/{id}/materials", id = segment(id))) }
+
+/// Finds files that name another case.
+pub(crate) fn find_mismatches(id: impl Display, body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::POST, format!("/v1/cases/{id}/mismatches", id = segment(id))).json(body) }
 
 /// Lists the notes on a case.
 pub(crate) fn list_case_notes(id: impl Display) -> Call { Call::new(Method::GET, format!("/v1/cases/{id}/notes", id = segment(id))) }
@@ -130,6 +136,15 @@ pub(crate) fn login(body: &impl Serialize) -> Result<Call, ClientError> { Call::
 
 /// Sends a link to set a new password.
 pub(crate) fn forgotten_password(body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::POST, "/v1/login/forgotten").json(body) }
+
+/// Shows how people log in.
+pub(crate) fn show_login_options() -> Call { Call::new(Method::GET, "/v1/login/options") }
+
+/// Exchanges the provider's code for tokens.
+pub(crate) fn finish_provider_login(body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::POST, "/v1/login/provider").json(body) }
+
+/// Starts a login for a program.
+pub(crate) fn start_device_login() -> Call { Call::new(Method::POST, "/v1/login/provider/device") }
 
 /// Exchanges a refresh token for new tokens.
 pub(crate) fn refresh_login(body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::POST, "/v1/login/refresh").json(body) }
@@ -385,6 +400,18 @@ pub(crate) fn show_team(id: impl Display) -> Call { Call::new(Method::GET, forma
 
 /// Changes a team's name.
 pub(crate) fn update_team(id: impl Display, body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::PATCH, format!("/v1/teams/{id}", id = segment(id))).json(body) }
+
+/// Shows a team's intake rule.
+pub(crate) fn show_intake_rule(id: impl Display) -> Call { Call::new(Method::GET, format!("/v1/teams/{id}/intake", id = segment(id))) }
+
+/// Replaces a team's intake rule.
+pub(crate) fn set_intake_rule(id: impl Display, body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::PUT, format!("/v1/teams/{id}/intake", id = segment(id))).json(body) }
+
+/// Puts a slide into the case of a number.
+pub(crate) fn file_slide(id: impl Display, body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::POST, format!("/v1/teams/{id}/intake/filings", id = segment(id))).json(body) }
+
+/// Shows what a rule would do.
+pub(crate) fn preview_intake_rule(id: impl Display, body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::POST, format!("/v1/teams/{id}/intake/preview", id = segment(id))).json(body) }
 
 /// Removes a member from a team.
 pub(crate) fn remove_member(id: impl Display, user: impl Display) -> Call { Call::new(Method::DELETE, format!("/v1/teams/{id}/members/{user}", id = segment(id), user = segment(user))) }

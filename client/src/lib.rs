@@ -22,6 +22,7 @@ mod download;
 mod error;
 mod events;
 mod file_body;
+mod intake;
 mod internal_api;
 mod materials;
 mod sites;

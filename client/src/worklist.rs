@@ -4,11 +4,23 @@ use crate::{Client, ClientError, generated_requests, search::with_fields};
 use microtome_proto::{
     CaseId,
     note::{CreateNote, Note},
-    search::{CaseSearch, SearchPage},
-    worklist::{PatchAssignment, WorklistCase, WorklistQuery},
+    search::{CaseSearch, MaterialSearch, SearchPage},
+    worklist::{MaterialsWithProgress, PatchAssignment, VerdictQuery, WorklistCase, WorklistQuery},
 };
 
 impl Client {
+    /// `GET /v1/search/materials`, with verdicts.
+    ///
+    /// # Errors
+    /// Error codes include `bad_request`.
+    pub async fn search_slides(
+        &self,
+        search: &MaterialSearch,
+        verdict: VerdictQuery,
+    ) -> Result<MaterialsWithProgress, ClientError> {
+        self.send_json(&with_fields(with_fields(generated_requests::search_materials(), search), &verdict)).await
+    }
+
     /// `GET /v1/search/cases`, with assignees and priorities.
     ///
     /// # Errors

@@ -33,6 +33,7 @@ pub use self::core::{
 };
 pub use config::{Config, NotificationSettings, Smtp};
 pub use error::CoordinatorError;
+pub use login::openid_connect::LoginProvider;
 pub use login::{AccountSettings, UnusedAccountPolicy};
 pub use microtome_server::{
     Tls,

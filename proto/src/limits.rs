@@ -140,7 +140,7 @@ pub const PASSWORD_LEN_MIN: usize = 10;
 /// Longest password, in bytes of UTF-8.
 pub const PASSWORD_LEN_MAX: usize = 1024;
 /// Longest refresh token accepted, in bytes.
-pub const REFRESH_TOKEN_LEN_MAX: usize = 256;
+pub const REFRESH_TOKEN_LEN_MAX: usize = 16_384;
 /// Longest lifetime of a service account's token, in seconds: ten years.
 pub const ACCESS_TOKEN_S_MAX: u64 = 10 * 365 * 86_400;
 /// Maximum sessions per user. A further login ends the oldest one.

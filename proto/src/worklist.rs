@@ -3,12 +3,14 @@
 use crate::{
     MaterialId, TeamId,
     account::FoundUser,
+    intake::{SlideIntake, Verdict},
     limits::NAME_LEN_MAX,
     material::deserialize_present,
     search::{FoundCase, FoundMaterial, SearchPage},
 };
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 
 /// How soon a case must be read.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -29,6 +31,10 @@ pub struct PatchAssignment {
     #[serde(default, deserialize_with = "deserialize_present", skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = NAME_LEN_MAX))]
     pub assignee: Option<Option<String>>,
+    /// The number of slides with which the case is complete. Null means unknown.
+    #[serde(default, deserialize_with = "deserialize_present", skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 1, max = 1_000))]
+    pub expected_slides: Option<Option<u32>>,
     /// The new priority.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub priority: Option<CasePriority>,
@@ -81,6 +87,23 @@ pub struct WorklistCase {
     /// Whether it has notes.
     #[serde(default)]
     pub has_notes: bool,
+    /// The number of slides with which it is complete.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub expected_slides: Option<u32>,
+    /// Whether they have arrived.
+    #[serde(default)]
+    pub complete: bool,
+    /// The verdicts and numbers of the listed slides.
+    #[serde(default)]
+    pub intake: BTreeMap<String, SlideIntake>,
+}
+
+/// A further parameter of `GET /v1/search/materials`.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct VerdictQuery {
+    /// Only slides with this verdict.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub verdict: Option<Verdict>,
 }
 
 /// One page of found materials.
@@ -96,6 +119,9 @@ pub struct MaterialsWithProgress {
     /// Those that have annotations.
     #[serde(default)]
     pub annotated: Vec<MaterialId>,
+    /// The verdicts and numbers, by id.
+    #[serde(default)]
+    pub intake: BTreeMap<String, SlideIntake>,
 }
 
 /// A person in one of the caller's teams.

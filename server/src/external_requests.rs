@@ -14,7 +14,7 @@ use std::{error::Error, iter, net::IpAddr, sync::Arc, time::Duration};
 /// Fetches a provider's key set.
 pub(crate) async fn get(url: &str, timeout: Duration) -> Result<Vec<u8>, String> {
     let uri = KeysAt::url(url).map_err(|error| error.to_string())?;
-    let (status, body) = send_with_timeout(url, &uri, None, timeout).await?;
+    let (status, body) = send_with_timeout(url, &uri, Payload::Nothing, timeout).await?;
     match status {
         StatusCode::OK => Ok(body),
         status => Err(format!("{url}: the server responded with {status}")),
@@ -26,8 +26,33 @@ pub(crate) async fn get(url: &str, timeout: Duration) -> Result<Vec<u8>, String>
 /// # Errors
 /// Returns a message if there is no usable response.
 pub async fn post_json(url: &str, body: Vec<u8>, timeout: Duration) -> Result<(StatusCode, Vec<u8>), String> {
-    let uri = parse_url(url)?;
-    send_with_timeout(url, &uri, Some(body), timeout).await
+    request(url, Payload::Json(body), timeout).await
+}
+
+/// What a request carries. One with a body is a POST.
+#[allow(missing_debug_implementations, reason = "it holds secrets")]
+pub enum Payload<'a> {
+    /// A plain GET.
+    Nothing,
+    /// An access token.
+    Bearer(&'a str),
+    /// A JSON body.
+    Json(Vec<u8>),
+    /// A form.
+    Form {
+        /// URL-encoded.
+        body: String,
+        /// Name and password.
+        basic: Option<[String; 2]>,
+    },
+}
+
+/// Returns the response's status and body.
+///
+/// # Errors
+/// Returns a message if there is no usable response.
+pub async fn request(url: &str, payload: Payload<'_>, timeout: Duration) -> Result<(StatusCode, Vec<u8>), String> {
+    send_with_timeout(url, &parse_url(url)?, payload, timeout).await
 }
 
 /// Parses an HTTP or HTTPS URL without credentials.
@@ -43,22 +68,30 @@ pub fn parse_url(url: &str) -> Result<Uri, String> {
 async fn send_with_timeout(
     url: &str,
     uri: &Uri,
-    json: Option<Vec<u8>>,
+    payload: Payload<'_>,
     timeout: Duration,
 ) -> Result<(StatusCode, Vec<u8>), String> {
     // Keep the query out of errors, because it may contain a secret.
     let url = url.split('?').next().unwrap_or_default();
-    match tokio::time::timeout(timeout, send(uri, json)).await {
+    match tokio::time::timeout(timeout, send(uri, payload)).await {
         Ok(response) => response.map_err(|error| format!("{url}: {}", root_cause(&*error))),
         Err(_) => Err(format!("{url}: no complete response within {} s", timeout.as_secs_f32())),
     }
 }
 
-async fn send(uri: &Uri, json: Option<Vec<u8>>) -> Result<(StatusCode, Vec<u8>), axum::BoxError> {
+async fn send(uri: &Uri, payload: Payload<'_>) -> Result<(StatusCode, Vec<u8>), axum::BoxError> {
     let client = client(uri).await?;
-    let request = match json {
-        Some(json) => client.post(uri.to_string()).header(header::CONTENT_TYPE, "application/json").body(json),
-        None => client.get(uri.to_string()),
+    let request = match payload {
+        Payload::Json(json) => client.post(uri.to_string()).header(header::CONTENT_TYPE, "application/json").body(json),
+        Payload::Nothing => client.get(uri.to_string()),
+        Payload::Bearer(token) => client.get(uri.to_string()).bearer_auth(token),
+        Payload::Form { body, basic } => {
+            let request = client
+                .post(uri.to_string())
+                .header(header::CONTENT_TYPE, "application/x-www-form-urlencoded")
+                .body(body);
+            if let Some([name, password]) = basic { request.basic_auth(name, Some(password)) } else { request }
+        }
     };
     let response =
         request.header(header::ACCEPT, "application/json").send().await.map_err(reqwest::Error::without_url)?;

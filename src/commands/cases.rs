@@ -80,7 +80,14 @@ pub(crate) enum CasesCommand {
         /// New priority: routine or urgent
         #[arg(long, group = "assignment", value_parser = find::parse_variant::<CasePriority>)]
         priority: Option<CasePriority>,
+        /// Number of slides with which the case is complete; 0 if unknown
+        #[arg(long, group = "assignment", value_name = "SLIDES")]
+        expect: Option<u32>,
     },
+    /// Show or change how slides find the cases of a team
+    Intake(Box<super::intake::IntakeArgs>),
+    /// Create a link that opens a case for somebody without an account
+    Consult(super::intake::ConsultArgs),
     /// List the notes on a case, or add one
     Notes {
         /// Case name or ID
@@ -151,8 +158,14 @@ pub(crate) async fn run(context: &Context, command: CasesCommand) -> anyhow::Res
                 .await?;
             context.terminal.done(&format!("marked {case}"))
         }
-        CasesCommand::Assign { case, user, nobody, priority } => {
-            let patch = PatchAssignment { assignee: (nobody || user.is_some()).then_some(user), priority };
+        CasesCommand::Intake(options) => super::intake::intake(context, *options).await,
+        CasesCommand::Consult(options) => super::intake::consult(context, options).await,
+        CasesCommand::Assign { case, user, nobody, priority, expect } => {
+            let patch = PatchAssignment {
+                assignee: (nobody || user.is_some()).then_some(user),
+                priority,
+                expected_slides: expect.map(|slides| (slides > 0).then_some(slides)),
+            };
             client.assign_case(&names::case(context, &case).await?, &patch).await?;
             context.terminal.done(&format!("changed {case}"))
         }

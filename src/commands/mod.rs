@@ -12,6 +12,7 @@ mod coordinators;
 #[cfg(servers)]
 mod demo;
 pub(crate) mod help;
+pub(crate) mod intake;
 mod materials;
 mod nodes;
 mod pipelines;

@@ -78,7 +78,45 @@ impl ConfigLayers {
             url: self.get(&section.url, None, "ACCOUNTS_URL")?.map(|url| url.value),
             unused_after: self.get(&section.unused_after, None, "ACCOUNTS_UNUSED_AFTER")?.map(|after| after.value.0),
             unused: parsed(self.get(&section.unused, None, "ACCOUNTS_UNUSED")?)?,
+            idle_after: self.get(&section.idle_after, None, "ACCOUNTS_IDLE_AFTER")?.map(|after| after.value.0),
+            login: self.login()?,
         })
+    }
+
+    fn login(&self) -> Result<Option<microtome_coordinator::LoginProvider>, ConfigError> {
+        let section = &self.file.login;
+        let text = |value, variable| {
+            Ok::<Option<String>, ConfigError>(self.get(value, None, variable)?.map(|setting| setting.value))
+        };
+        let secret = self.confidential(
+            (&section.client_secret, "LOGIN_CLIENT_SECRET"),
+            (&section.client_secret_file, "LOGIN_CLIENT_SECRET_FILE"),
+        )?;
+        let emergency_user = text(&section.emergency_user, "LOGIN_EMERGENCY_USER")?;
+        let (issuer, client_id, secret) = match (
+            self.get(&section.issuer, None, "LOGIN_ISSUER")?,
+            text(&section.client_id, "LOGIN_CLIENT_ID")?,
+            secret,
+        ) {
+            (Some(issuer), Some(id), Some(secret)) => (issuer, id, secret),
+            (None, None, None) if emergency_user.is_none() => return Ok(None),
+            _ => return Err(ConfigError::at("[login]", "set all of 'issuer', 'client_id' and 'client_secret'")),
+        };
+        let address =
+            KeysAt::url(&issuer.value).map_err(|_| issuer.invalid("the issuer must be an https:// address"))?;
+        Ok(Some(microtome_coordinator::LoginProvider {
+            name: text(&section.name, "LOGIN_NAME")?.unwrap_or_else(|| address.host().unwrap_or_default().to_owned()),
+            issuer: issuer.value.trim_end_matches("/.well-known/openid-configuration").to_owned(),
+            client_id,
+            client_secret: Secret::new(secret.value),
+            scopes: text(&section.scopes, "LOGIN_SCOPES")?,
+            groups_claim: text(&section.groups_claim, "LOGIN_GROUPS_CLAIM")?.unwrap_or_else(|| "groups".to_owned()),
+            administrator_group: text(&section.administrator_group, "LOGIN_ADMINISTRATOR_GROUP")?,
+            member_group: text(&section.member_group, "LOGIN_MEMBER_GROUP")?,
+            teams: section.teams.clone(),
+            team_administrators: section.team_administrators.clone(),
+            emergency_user,
+        }))
     }
 
     /// Returns the first user's password, or `None` to generate one. Administrators delete the file once the user

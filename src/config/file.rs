@@ -23,6 +23,7 @@ pub(crate) struct ConfigFile {
     pub(crate) cluster: ClusterSection,
     pub(crate) auth: AuthSection,
     pub(crate) accounts: AccountsSection,
+    pub(crate) login: LoginSection,
     pub(crate) tls: TlsSection,
     pub(crate) traces: super::traces::TracesSection,
     pub(crate) coordinator: OwnCoordinatorSection,
@@ -87,6 +88,25 @@ pub(crate) struct AccountsSection {
     pub(crate) url: ConfigValue<String>,
     pub(crate) unused_after: ConfigValue<ConfigDuration>,
     pub(crate) unused: ConfigValue<String>,
+    pub(crate) idle_after: ConfigValue<ConfigDuration>,
+}
+
+/// `[login]`: the same on all coordinators.
+#[derive(Debug, Default, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub(crate) struct LoginSection {
+    pub(crate) name: ConfigValue<String>,
+    pub(crate) issuer: ConfigValue<String>,
+    pub(crate) client_id: ConfigValue<String>,
+    pub(crate) client_secret: ConfigValue<String>,
+    pub(crate) client_secret_file: ConfigValue<String>,
+    pub(crate) scopes: ConfigValue<String>,
+    pub(crate) groups_claim: ConfigValue<String>,
+    pub(crate) administrator_group: ConfigValue<String>,
+    pub(crate) member_group: ConfigValue<String>,
+    pub(crate) emergency_user: ConfigValue<String>,
+    pub(crate) teams: BTreeMap<String, Vec<String>>,
+    pub(crate) team_administrators: BTreeMap<String, Vec<String>>,
 }
 
 /// `[tls]`.

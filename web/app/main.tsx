@@ -5,18 +5,21 @@ import { render } from "preact";
 import { followLinks } from "./account/dialog.tsx";
 import { linkPath } from "./api/credential_storage.ts";
 import { leaveLink } from "./api/session.ts";
+import { GuestPage } from "./cases/consultation.tsx";
 import { prepareNextSlide } from "./cases/next_slide.ts";
 import { reportFailover } from "./frame/failover_notices.ts";
 import { Frame } from "./frame/frame.tsx";
 import { registerServiceWorker } from "./live/service_worker_registration.ts";
 import { startFeeds } from "./live/store_updates.ts";
-import { accountLink, api, batches, openMaterial, runs, searches, store } from "./services.ts";
+import { accountLink, api, batches, isGuest, openMaterial, runs, searches, store } from "./services.ts";
 
-render(<Frame />, document.body);
-startFeeds(api, store, runs, batches, openMaterial, searches);
-registerServiceWorker(store);
-prepareNextSlide();
-reportFailover();
-followLinks(accountLink);
-// A link to one slide gives access to nothing else.
-store.watch(["access", "route"], ({ access }) => access === "slide" && location.pathname !== linkPath() && leaveLink());
+render(isGuest ? <GuestPage /> : <Frame />, document.body);
+if (!isGuest) {
+  startFeeds(api, store, runs, batches, openMaterial, searches);
+  registerServiceWorker(store);
+  prepareNextSlide();
+  reportFailover();
+  followLinks(accountLink);
+  // A link to one slide gives access to nothing else.
+  store.watch(["access", "route"], ({ access }) => access === "slide" && location.pathname !== linkPath() && leaveLink());
+}

@@ -14,6 +14,8 @@ export interface Route {
   material?: string;
   case?: string;
   list?: List;
+  /** An information system asks for a case. */
+  lookup?: true;
   board?: Board;
   /** The selected item on the board. */
   item?: string;
@@ -27,6 +29,7 @@ const BOARD = /^\/([a-z]+)(?:\/([a-z0-9-]+))?\/?$/;
 /** Returns undefined if the path is not a console route. */
 export function parseRoute(path: string): Route | undefined {
   if (path === "/") return {};
+  if (path === "/open") return { lookup: true };
   const material = VIEW.exec(path)?.[1];
   if (material !== undefined) return { material };
   const [, name, item] = NESTED.exec(path) ?? BOARD.exec(path) ?? [];
@@ -63,16 +66,16 @@ export function setParameters(changes: Record<string, string>): void {
 }
 
 /** Handles internal links and history navigation without reloading the page. */
-export function startRouter(show: (route: Route) => void): { navigate: (path: string) => void } {
+export function startRouter(show: (route: Route) => void): { navigate: (path: string, replace?: boolean) => void } {
   let shown: string;
   const showCurrent = (): void => {
     parameters.value = new URLSearchParams(location.search);
     show(parseRoute((shown = location.pathname)) ?? {});
   };
-  const navigate = (path: string): void => {
+  const navigate = (path: string, replace = false): void => {
     if (path === location.pathname + location.search) return;
     if (path.startsWith(`${location.pathname}#`)) return location.assign(path);
-    history.pushState(null, "", path);
+    history[replace ? "replaceState" : "pushState"](null, "", path);
     showCurrent();
   };
   document.addEventListener("click", (event) => {

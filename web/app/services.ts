@@ -2,8 +2,10 @@
 
 import { takeLinkFromUrl } from "./api/account_requests.ts";
 import { Api } from "./api/api.ts";
+import { consultationKey } from "./api/consultation.ts";
 import { takeTokenFromUrl } from "./api/credential_storage.ts";
 import { MaterialTokens } from "./api/material_tokens.ts";
+import { returnFromProvider } from "./api/provider_login.ts";
 import { keepLoggedIn } from "./api/session.ts";
 import { Batches } from "./live/batches.ts";
 import { Downloads } from "./live/downloads.ts";
@@ -14,14 +16,16 @@ import { OpenMaterial } from "./live/open_material.ts";
 import { PackageAssets } from "./live/package_assets.ts";
 import { Pipelines } from "./live/pipelines.ts";
 import { Runs } from "./live/runs.ts";
-import { EMPTY, Store } from "./live/store.ts";
+import { EMPTY, type State, Store } from "./live/store.ts";
 import { NodeHealth } from "./pixels/replicas.ts";
 import { startRouter } from "./router.ts";
 import { imageInAddress } from "./viewer/url_fragment.ts";
 
+export const loginFailure = await returnFromProvider();
+export const isGuest = consultationKey() !== undefined || location.pathname === "/consult";
 takeTokenFromUrl();
 export const accountLink = takeLinkFromUrl();
-export const store = new Store({ ...EMPTY });
+export const store = new Store<State>({ ...EMPTY, ...(isGuest && { access: "slide" }) });
 export const api = new Api(location.origin);
 await keepLoggedIn(api);
 
@@ -29,7 +33,7 @@ export const health = new NodeHealth();
 export const tokens = new MaterialTokens(api);
 export const searches = new Searches(api, store);
 export const openCase = new OpenCase(store, searches);
-export const openMaterial = new OpenMaterial(api, store, health, tokens);
+export const openMaterial = new OpenMaterial(api, store, health, tokens, isGuest);
 export const runs = new Runs(api, store);
 export const batches = new Batches(api, store);
 export const pipelines = new Pipelines(api, store);

@@ -5,6 +5,7 @@
 use crate::target;
 use std::{
     fs::{self, File},
+    hash::{BuildHasher, BuildHasherDefault, DefaultHasher},
     path::{Path, PathBuf},
     process::{Command, Stdio},
 };
@@ -49,10 +50,11 @@ pub fn venv(packages: &[&str]) -> Result<PathBuf, String> {
     Ok(python)
 }
 
-/// Unique folder name for a package set.
+/// Unique folder name for a package set. The names of all packages would be too long for a file system.
 fn name(packages: &[&str]) -> String {
     let plain = |letter: char| if letter.is_ascii_alphanumeric() || ".-".contains(letter) { letter } else { '_' };
-    packages.join("+").chars().map(plain).collect()
+    let start: String = packages.join("+").chars().map(plain).take(40).collect();
+    format!("{start}-{:016x}", BuildHasherDefault::<DefaultHasher>::default().hash_one(packages))
 }
 
 fn run(program: &Path, arguments: &[&str]) -> Result<(), String> {
@@ -74,7 +76,7 @@ mod tests {
 
     #[test]
     fn package_sets_get_distinct_folders() {
-        assert_eq!(name(&["iiif-validator==1.0.5"]), "iiif-validator__1.0.5");
+        assert!(name(&["iiif-validator==1.0.5"; 99]).len() < 255);
         assert_ne!(name(&["a==1", "b==2"]), name(&["a==1"]));
         assert!(!name(&["../a", "b/c"]).contains('/'));
     }

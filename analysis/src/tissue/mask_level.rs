@@ -133,7 +133,7 @@ fn mean<'a>(rows: impl Iterator<Item = &'a [u8]>) -> [u8; 3] {
 }
 
 /// The saturation of the HSV colour model, 0 to 255.
-fn saturation(rgb: [u8; 3]) -> u8 {
+pub(crate) fn saturation(rgb: [u8; 3]) -> u8 {
     let [r, g, b] = rgb;
     let (max, min) = (r.max(g).max(b), r.min(g).min(b));
     if max <= DARK_MAX {

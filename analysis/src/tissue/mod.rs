@@ -26,6 +26,8 @@ use std::{
     path::Path,
 };
 
+pub(crate) use mask_level::saturation;
+
 /// Classes whose mean saturations are closer than this count as one: noisy bare glass, or only tissue.
 const CONTRAST_MIN: f64 = 20.0;
 /// Threshold for a slide with a single class.
@@ -191,7 +193,7 @@ impl Tissue {
     }
 }
 
-fn threshold(histogram: &Histogram) -> u8 {
+pub(crate) fn threshold(histogram: &Histogram) -> u8 {
     match otsu::split(histogram) {
         Some(split) if split.mean_high - split.mean_low >= CONTRAST_MIN => {
             split.threshold.clamp(*THRESHOLD_RANGE.start(), *THRESHOLD_RANGE.end())

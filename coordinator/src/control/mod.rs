@@ -12,6 +12,7 @@ mod availability_log;
 mod clock_skew;
 mod cluster_init;
 mod concatenation;
+mod intake;
 mod leader_timer;
 mod node_calls;
 pub(crate) mod notifications;

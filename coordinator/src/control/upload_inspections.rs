@@ -26,7 +26,11 @@ const SEARCHED_PER_ROUND: usize = 1024;
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(3);
 
 pub(crate) async fn run(control: Arc<Control>, stop: CancellationToken) {
-    tokio::join!(inspect_uploads(&control, &stop), inspect_older_images(&control, &stop));
+    tokio::join!(
+        inspect_uploads(&control, &stop),
+        inspect_older_images(&control, &stop),
+        super::intake::run(&control, &stop)
+    );
 }
 
 /// Inspects the waiting uploads now, so that a new share with a policy has the slides that were stored just before.

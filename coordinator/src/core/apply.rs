@@ -113,6 +113,8 @@ fn dispatch(txn: &mut StateTransaction<'_>, at: Timestamp, command: &Command) ->
         Command::Audit(command) => audit::apply::apply(txn, at, command),
         Command::RecordBackupCheck { check } => last_backup::record_check(txn, at, check),
         Command::Archive(command) => archive::apply::apply(txn, at, command),
+        Command::Intake(command) => super::intake::apply::apply(txn, at, command),
+        Command::ProviderLogin(login) => super::accounts::provider_login::apply(txn, at, login),
         Command::Worklist(command) => worklist::apply::apply(txn, at, command),
         Command::Alert(command) => alerts::apply::apply(txn, at, command),
         Command::Site(command) => second_sites::apply::apply(txn, at, command),

@@ -22,7 +22,9 @@ use super::{
     spaces::commands::SpaceCommand,
     state::tables::is_default,
 };
-use crate::core::worklist::commands::WorklistCommand;
+use crate::core::{
+    accounts::provider_login::ProviderLogin, intake::commands::IntakeCommand, worklist::commands::WorklistCommand,
+};
 use microtome_proto::{
     CaseId, ClusterId, Generation, MaterialId, NodeId, RunId, Timestamp,
     account::PatchCaseStatus,
@@ -181,6 +183,8 @@ pub enum Command {
         patch: PatchCaseStatus,
     },
     Worklist(WorklistCommand),
+    Intake(IntakeCommand),
+    ProviderLogin(Box<ProviderLogin>),
     /// Creates, replaces and deletes annotations.
     Annotate(AnnotationEdits),
     /// Removes up to `records` annotations of a deleted material.

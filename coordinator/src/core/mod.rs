@@ -29,6 +29,7 @@ pub(crate) mod compat;
 pub mod concatenation;
 pub(crate) mod grants;
 pub mod idempotency;
+pub mod intake;
 pub mod last_backup;
 pub mod listing;
 pub mod materials;

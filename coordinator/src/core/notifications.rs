@@ -11,7 +11,7 @@ use super::{
         transaction::StateTransaction,
     },
 };
-use microtome_proto::{BatchId, Code, RunId, Timestamp, alert::Alert, limits::MESSAGES_MAX};
+use microtome_proto::{BatchId, CaseId, Code, RunId, Timestamp, alert::Alert, limits::MESSAGES_MAX};
 use serde::{Deserialize, Serialize};
 
 /// The subject of a notification.
@@ -32,6 +32,8 @@ pub enum NotificationSubject {
     },
     /// An alert has begun or ended.
     Alert { cluster: String, alert: Alert, ended_at: Option<Timestamp> },
+    /// All expected slides of a case have arrived.
+    CaseComplete { case: CaseId, accession: String, slides: u32 },
     /// A group of files has been uploaded.
     Arrival {
         space: String,

@@ -16,6 +16,7 @@ mod credentials;
 mod downloads;
 mod events;
 mod grants;
+mod intake;
 mod internal;
 mod leader_forwarding;
 mod materials;

@@ -1,6 +1,6 @@
 //! The `[accounts]` settings: registration and unused accounts.
 
-use crate::config::is_base_url;
+use crate::{config::is_base_url, login::openid_connect::LoginProvider};
 use microtome_proto::account::RegistrationMode;
 use std::time::Duration;
 
@@ -20,6 +20,10 @@ pub struct AccountSettings {
     pub unused_after: Option<Duration>,
     /// The policy for unused accounts.
     pub unused: UnusedAccountPolicy,
+    /// The time without input after which a session ends.
+    pub idle_after: Option<Duration>,
+    /// The identity provider of `[login]`.
+    pub login: Option<LoginProvider>,
 }
 
 /// The policy for unused accounts.
@@ -77,6 +81,9 @@ impl AccountSettings {
         }
         if let Some(url) = self.url.as_ref().filter(|url| !is_base_url(url)) {
             return Err(format!("url: '{url}' is not a valid server address: use https://HOST, without a path"));
+        }
+        if self.idle_after.is_some_and(|after| after < Duration::from_secs(60)) {
+            return Err("idle_after must be at least a minute".to_owned());
         }
         match self.unused_after {
             Some(after) if after < UNUSED_AFTER_MIN => Err("unused_after must be at least a day".to_owned()),

@@ -6,6 +6,7 @@
 
 mod accounts_config;
 mod invitation_token;
+pub(crate) mod openid_connect;
 mod passwords;
 mod rate_limit;
 mod refresh_token;
@@ -14,7 +15,7 @@ pub use accounts_config::{AccountSettings, UnusedAccountPolicy};
 pub(crate) use invitation_token::InvitationToken;
 pub(crate) use passwords::{Passwords, password_digest};
 pub(crate) use rate_limit::AttemptLimiter;
-pub(crate) use refresh_token::RefreshToken;
+pub(crate) use refresh_token::{Confirmation, RefreshToken};
 
 /// How long a refresh token lives, in seconds: thirty days from the last refresh.
 pub(crate) const REFRESH_S: u64 = 30 * 86_400;

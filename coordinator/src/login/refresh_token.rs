@@ -1,6 +1,6 @@
 //! Refresh tokens: a session id and 256 random bits. The format cannot be confused with an access token.
 
-use microtome_proto::{SessionId, account::Confidential, limits::REFRESH_TOKEN_LEN_MAX};
+use microtome_proto::{SessionId, Timestamp, account::Confidential, limits::REFRESH_TOKEN_LEN_MAX};
 
 /// A refresh token. The cluster state only stores its hash.
 pub(crate) struct RefreshToken {
@@ -8,7 +8,27 @@ pub(crate) struct RefreshToken {
     text: String,
 }
 
+/// What a session has from the identity provider. It is a part of the refresh token, under its hash, so that the cluster
+/// state and its backups hold no token of the provider.
+pub(crate) struct Confirmation {
+    pub(crate) until: Timestamp,
+    /// Empty if the provider gives none. It is of no use without the client's secret.
+    pub(crate) refresh_token: String,
+}
+
 impl RefreshToken {
+    pub(crate) fn with(mut self, confirmation: Option<Confirmation>) -> Self {
+        if let Some(Confirmation { until, refresh_token }) = confirmation {
+            self.text = format!("{}.{}.{refresh_token}", self.text, until.as_millis());
+        }
+        self
+    }
+
+    pub(crate) fn confirmation(&self) -> Option<Confirmation> {
+        let (until, token) = self.text.splitn(3, '.').nth(2)?.split_once('.')?;
+        Some(Confirmation { until: Timestamp::from_millis(until.parse().ok()?), refresh_token: token.to_owned() })
+    }
+
     /// Generates the next token for a session.
     pub(crate) fn generate(session: &SessionId) -> Self {
         let bits = rand::random::<[u128; 2]>();
@@ -20,7 +40,8 @@ impl RefreshToken {
         if text.len() > REFRESH_TOKEN_LEN_MAX {
             return None;
         }
-        let (session, secret) = text.split_once('.')?;
+        let mut pieces = text.split('.');
+        let (session, secret) = (pieces.next()?, pieces.next()?);
         let is_secret = secret.len() == 64 && secret.bytes().all(|byte| byte.is_ascii_hexdigit());
         Some(Self { session: session.parse().ok().filter(|_| is_secret)?, text: text.to_owned() })
     }

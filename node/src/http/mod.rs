@@ -67,6 +67,7 @@ pub(crate) fn router(node: &Arc<Node>) -> Router {
         .route("/internal/v1/blobs/{id}/leaves", get(reservations_and_replicas::leaves))
         .route("/internal/v1/blobs/{id}/content", get(reservations_and_replicas::content))
         .route("/internal/v1/blobs/{id}/inspection", get(reservations_and_replicas::content))
+        .route("/internal/v1/blobs/{id}/scan", get(reservations_and_replicas::scan))
         .route("/internal/v1/blobs/{id}/data", get(reservations_and_replicas::data))
         .route("/internal/v1/blobs/{id}/shared/{hide}", get(shared_bytes::for_node))
         .route("/internal/v1/health", get(health))

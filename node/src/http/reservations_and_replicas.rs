@@ -19,6 +19,7 @@ use axum::{
 use futures_util::{StreamExt as _, future::join_all, stream};
 use microtome_proto::{
     Code, MaterialId, Problem, Timestamp,
+    intake::ScanReport,
     internal::{CombinedCalls, Inspection, Reserve},
 };
 use microtome_server::extract::{Json, Path};
@@ -94,6 +95,13 @@ pub(super) async fn content(
     Path(id): Path<MaterialId>,
 ) -> Result<axum::Json<Inspection>, Problem> {
     node.pixels.inspect(require_replica(&node, &id)?).await.map(axum::Json)
+}
+
+pub(super) async fn scan(
+    State(node): State<Arc<Node>>,
+    Path(id): Path<MaterialId>,
+) -> Result<axum::Json<ScanReport>, Problem> {
+    node.pixels.scan_report(require_replica(&node, &id)?).await.map(axum::Json)
 }
 
 fn require_replica(node: &Node, id: &MaterialId) -> Result<Arc<Blob>, Problem> {

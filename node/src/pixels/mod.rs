@@ -23,6 +23,7 @@ mod readability_check;
 mod region;
 mod replica_reader;
 pub(crate) mod request_params;
+mod scan_report;
 pub(crate) mod selection;
 mod slide_cache;
 pub(crate) mod slide_info;
@@ -103,6 +104,8 @@ pub(crate) struct PixelEngine {
     colours: TransformCache,
     overlays: OverlayCache,
     processors: BlockingPool,
+    /// One thread, so that the checks of new scans leave the other processors to viewers.
+    scan_checker: BlockingPool,
     disk: BlockingPool,
     region_budget: Arc<Semaphore>,
     counts: PixelCounters,
@@ -131,6 +134,7 @@ impl PixelEngine {
             image_cache: ImageCache::new(limits.image_cache_bytes_max, counts.rendered.clone()),
             colours: TransformCache::default(),
             overlays: OverlayCache::default(),
+            scan_checker: BlockingPool::new("the check of scans", 1, WAITING_PER_PROCESSOR_MAX),
             processors: BlockingPool::new("a processor", workers, workers * WAITING_PER_PROCESSOR_MAX),
             disk: BlockingPool::new("the disk", DISK_READS_MAX, DISK_READS_WAITING_MAX),
             region_budget: uncached_rendering::budget(limits.region_bytes_max),

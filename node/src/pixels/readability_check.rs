@@ -86,6 +86,6 @@ fn extension(name: &str) -> String {
 }
 
 /// Limits a text that comes from the file.
-fn printable(text: &str) -> String {
+pub(super) fn printable(text: &str) -> String {
     text.trim().chars().filter(|letter| !letter.is_control()).take(NAME_LEN_MAX).collect()
 }

@@ -52,6 +52,9 @@ impl SharedPath {
     /// `not_found` if `rest` names no [`Representation`].
     pub fn parse(token: String, rest: &str) -> Result<(Self, Representation<'_>), Problem> {
         let (tree, rest) = rest.split_once('/').unwrap_or((rest, ""));
+        if token.ends_with(crate::consultation::VIEW_ONLY) && tree != "slides" {
+            return Err(Problem::new(Code::Forbidden, "this link is for viewing only"));
+        }
         let zarr =
             |version| rest.rsplit_once(".zarr/").map(|(path, key)| (path, None, Representation::Zarr(version, key)));
         let parsed = match tree {

@@ -31,7 +31,7 @@ pub use error::TokenError;
 pub use grantor::{Grantor, Parent};
 pub use jwks::Jwks;
 pub use provider_accounts::Person;
-pub use role_mapping::Policy;
+pub use role_mapping::{Policy, find_claim};
 pub use scope::{Allowed, Denied, admits_wrong_clocks, material_read, may_be_anonymous};
 pub use settings::{KeysAt, Provider, Secret, Settings};
 pub use signer::{Claims, Signer};

@@ -30,7 +30,7 @@ pub struct Person {
 
 impl Person {
     /// Extracts the person from an issuer's claims. Returns `None` without a valid subject.
-    pub(super) fn from_claims(issuer: &str, claims: &Map<String, Value>) -> Option<Self> {
+    pub fn from_claims(issuer: &str, claims: &Map<String, Value>) -> Option<Self> {
         let text = |claim: &str| claims.get(claim).and_then(Value::as_str).unwrap_or_default();
         let subject = text("sub").to_owned();
         if !(1..=SUBJECT_LEN_MAX).contains(&subject.len()) {

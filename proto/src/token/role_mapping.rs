@@ -92,7 +92,7 @@ impl Policy {
 }
 
 /// Looks up a claim by its exact name, or else as a dotted path.
-fn find_claim<'a>(claims: &'a Map<String, Value>, path: &str) -> Option<&'a Value> {
+pub fn find_claim<'a>(claims: &'a Map<String, Value>, path: &str) -> Option<&'a Value> {
     if let Some(value) = claims.get(path) {
         return Some(value);
     }

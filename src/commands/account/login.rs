@@ -7,7 +7,11 @@ use crate::{
 use anyhow::Context as _;
 use clap::Args;
 use microtome_client::{Credential, Credentials};
-use microtome_proto::account::{Confidential, PatchMe, Register as NewAccount};
+use microtome_proto::{
+    Code,
+    account::{Confidential, LoggedIn, PatchMe, Register as NewAccount},
+    provider_login::FinishLogin,
+};
 use std::{
     io::{BufRead as _, IsTerminal as _},
     path::PathBuf,
@@ -67,6 +71,22 @@ pub(crate) struct RegisterArgs {
 pub(crate) async fn log_in(context: &Context, login: LoginArgs) -> anyhow::Result<()> {
     let credentials = Credentials::of_user()
         .context("there is no home folder to save the login in: set HOME, or use MICROTOME_TOKEN instead")?;
+    let is_plain = login.name.is_some() || login.password_file.is_some();
+    let response = if !is_plain && context.client.login_options().await.is_ok_and(|options| options.provider.is_some())
+    {
+        at_provider(context).await?
+    } else {
+        with_password(context, login).await?
+    };
+    let user = response.user.clone();
+    credentials.remember(&Credential::new(&context.servers, response))?;
+    if context.terminal.json {
+        return context.terminal.document(&user);
+    }
+    context.terminal.line(&format!("logged in as {} ({})", user.name, user.id))
+}
+
+async fn with_password(context: &Context, login: LoginArgs) -> anyhow::Result<LoggedIn> {
     let name = match login.name {
         Some(name) => name,
         None => {
@@ -80,13 +100,27 @@ pub(crate) async fn log_in(context: &Context, login: LoginArgs) -> anyhow::Resul
         }
     };
     let password = password_input::get(login.password_file.as_deref(), "password: ")?;
-    let response = context.client.log_in(&name, &password).await?;
-    let user = response.user.clone();
-    credentials.remember(&Credential::new(&context.servers, response))?;
-    if context.terminal.json {
-        return context.terminal.document(&user);
+    Ok(context.client.log_in(&name, &password).await?)
+}
+
+async fn at_provider(context: &Context) -> anyhow::Result<LoggedIn> {
+    let device = context.client.start_device_login().await?;
+    note(&format!("open {} and enter the code {}", device.verification_uri, device.user_code));
+    let (started, mut interval_s) = (std::time::Instant::now(), device.interval.unwrap_or(5).max(1));
+    while started.elapsed().as_secs() < device.expires_in {
+        tokio::time::sleep(std::time::Duration::from_secs(interval_s)).await;
+        match context
+            .client
+            .finish_provider_login(&FinishLogin { code: device.device_code.clone(), verifier: None })
+            .await
+        {
+            Ok(Some(response)) => return Ok(response),
+            Ok(None) => {}
+            Err(error) if error.code() == Some(Code::TooManyRequests) => interval_s += 5,
+            Err(error) => return Err(error.into()),
+        }
     }
-    context.terminal.line(&format!("logged in as {} ({})", user.name, user.id))
+    anyhow::bail!("the code was not confirmed in time: log in again")
 }
 
 /// `register`.

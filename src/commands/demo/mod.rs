@@ -2,6 +2,7 @@
 
 mod failover_check;
 mod ports;
+mod sample_cases;
 mod servers;
 
 use super::{materials::replication_wait, runs};
@@ -122,6 +123,9 @@ async fn run_steps(
     let run = analyse(&client, &material).await?;
     let demo = DemoSlide { material, slide, run, truth };
     if !options.check {
+        if options.slide.is_none() {
+            sample_cases::send(&client, folder).await?;
+        }
         print(terminal, options, folder, fleet, &demo)?;
         return watch(fleet).await;
     }

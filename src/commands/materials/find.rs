@@ -9,9 +9,10 @@ use comfy_table::Cell;
 use microtome_proto::{
     Timestamp,
     account::CaseState,
+    intake::{SlideIntake, Verdict},
     material::{Content, MaterialState},
     search::{CaseSearch, FoundMaterial, MaterialKind, MaterialOrder, MaterialSearch, SearchPage},
-    worklist::{CaseOrder, CasePriority, WorklistCase, WorklistQuery},
+    worklist::{CaseOrder, CasePriority, VerdictQuery, WorklistCase, WorklistQuery},
 };
 use serde::{Serialize, de::DeserializeOwned};
 
@@ -31,6 +32,9 @@ pub(crate) struct FindArgs {
     /// Search the trash
     #[arg(long)]
     trashed: bool,
+    /// Only slides with this verdict on their scan: good or look
+    #[arg(long, value_parser = parse_variant::<Verdict>)]
+    verdict: Option<Verdict>,
     /// Maximum number of results, up to 1000
     #[arg(long, default_value_t = 100)]
     limit: u32,
@@ -66,7 +70,7 @@ pub(crate) fn parse_variant<T: DeserializeOwned>(text: &str) -> Result<T, serde_
 }
 
 pub(crate) async fn materials(context: &Context, options: FindArgs) -> anyhow::Result<()> {
-    let FindArgs { words, kind, sort, unused_since, trashed, limit } = options;
+    let FindArgs { words, kind, sort, unused_since, trashed, verdict, limit } = options;
     let search = MaterialSearch {
         q: Some(words.join(" ")),
         kind,
@@ -76,12 +80,13 @@ pub(crate) async fn materials(context: &Context, options: FindArgs) -> anyhow::R
         limit: Some(limit),
         ..MaterialSearch::default()
     };
+    let found = context.client.search_slides(&search, VerdictQuery { verdict }).await?;
     let row = |FoundMaterial { material, case_name, .. }: &FoundMaterial| {
         let remark = match (material.trashed_until, &material.content) {
             (Some(until), _) => format!("can be restored until {}", time(until)),
             (None, Some(Content::Unreadable { reason, .. })) => reason.clone(),
             _ if material.state == MaterialState::Archived => "archived".to_owned(),
-            _ => String::new(),
+            _ => found.intake.get(material.id.as_str()).map(warnings).unwrap_or_default(),
         };
         let [case, sender] = [case_name, &material.owner].map(|name| Cell::new(name.as_deref().unwrap_or("-")));
         vec![
@@ -93,12 +98,12 @@ pub(crate) async fn materials(context: &Context, options: FindArgs) -> anyhow::R
             Cell::new(remark),
         ]
     };
-    print(
-        context,
-        &context.client.search_materials(&search).await?,
-        &["ID", "NAME", "CASE", "CREATED", "SENT BY", "NOTE"],
-        row,
-    )
+    print(context, &found.page, &["ID", "NAME", "CASE", "CREATED", "SENT BY", "NOTE"], row)
+}
+
+fn warnings(intake: &SlideIntake) -> String {
+    let defects = intake.scan.iter().flat_map(|scan| &scan.defects).map(|defect| defect.text.as_str());
+    intake.mismatch.then_some("It names another case").into_iter().chain(defects).collect::<Vec<_>>().join("; ")
 }
 
 pub(crate) async fn cases(context: &Context, options: FindCasesArgs) -> anyhow::Result<()> {

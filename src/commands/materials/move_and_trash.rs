@@ -1,13 +1,14 @@
 //! `rename`, `mv`, `trash` and `untrash`.
 
 use crate::{
-    commands::{Context, arguments::names},
+    commands::{Context, arguments::names, intake::confirm_mismatches},
     terminal::{note, time},
 };
 use anyhow::{Context as _, bail};
 use clap::Args;
 use microtome_proto::{
     CaseId, Code, MaterialId,
+    intake::MismatchQuery,
     material::{Content, Material, MoveMaterial, PatchMaterial},
     run::ResultCounts,
     search::CaseSearch,
@@ -53,6 +54,7 @@ pub(crate) async fn move_to_case(context: &Context, options: MoveArgs) -> anyhow
             Some(case) => case.clone(),
             None => matching_case(context, context.client.material(id).await?).await?,
         };
+        confirm_mismatches(context, &case, &MismatchQuery { names: Vec::new(), materials: vec![id.clone()] }).await?;
         Ok(context.client.move_material(id, &MoveMaterial { case: Some(case) }).await?)
     };
     change_each(context, &options.materials.ids, "moved", change).await

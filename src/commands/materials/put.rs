@@ -5,6 +5,7 @@ use crate::{
     commands::{
         Context,
         arguments::upload_options::{FolderArgs, StorageArgs},
+        intake::confirm_mismatches,
     },
     interrupt::Interrupt,
     terminal::{note, size},
@@ -15,6 +16,7 @@ use microtome_client::transfer::{
     put::{self, PutOptions, Stored, TransferReport},
     slide_files,
 };
+use microtome_proto::intake::{MismatchQuery, SLIDES_MAX};
 use std::path::{Path, PathBuf};
 
 /// Uploads files.
@@ -60,6 +62,12 @@ pub(crate) async fn run(context: &Context, args: PutArgs) -> anyhow::Result<()> 
     if files.len() > 1 && options.key.as_ref().is_some_and(|key| !key.ends_with('/')) {
         let message = "a key identifies a single file: end it with a slash to use it as a prefix for several files";
         return Err(WrongUsage(message.to_owned()).into());
+    }
+    if let Some(case) = &options.store.case {
+        for some in files.chunks(SLIDES_MAX) {
+            let names = some.iter().filter_map(|path| Some(path.file_name()?.to_string_lossy().into_owned())).collect();
+            confirm_mismatches(context, case, &MismatchQuery { names, materials: Vec::new() }).await?;
+        }
     }
     let mut interrupt = Interrupt::listen()?;
     if let [path] = files.as_slice() {

@@ -4,7 +4,7 @@ use super::{has_python, python};
 use std::process::Command;
 use test_requirements::has_program;
 
-const PACKAGES: [&str; 14] = [
+const PACKAGES: [&str; 15] = [
     "awscrt==0.38.3",
     "boto3==1.45.8",
     "geopandas==1.2.1",
@@ -19,6 +19,7 @@ const PACKAGES: [&str; 14] = [
     "tifffile==2026.3.3",
     "wsidicom==0.36.1",
     "zarr==3.1.6",
+    "zxing-cpp==2.3.0",
 ];
 
 fn pytest(file: &str, programs: &[&str]) {
@@ -77,4 +78,9 @@ fn background_transfers_obey_their_limits() {
 #[test]
 fn cases_are_worked_through() {
     pytest("test_worklist.py", &[]);
+}
+
+#[test]
+fn slides_find_their_case_and_get_a_verdict() {
+    pytest("test_intake.py", &[]);
 }

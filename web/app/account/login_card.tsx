@@ -1,10 +1,14 @@
 // The login form, for a name and password or a token.
 
-import { useMemo, useRef } from "preact/hooks";
-import { getRegistration, logIn, logInWithToken } from "../api/account_requests.ts";
+import { useMemo, useRef, useState } from "preact/hooks";
+import { getLoginOptions, getRegistration, logIn, logInWithToken } from "../api/account_requests.ts";
 import { asProblem } from "../api/problem.ts";
+import { goToProvider } from "../api/provider_login.ts";
 import { takeLoginMessage } from "../api/session.ts";
-import { Button, type Child, MessageCard } from "../ui/controls.tsx";
+import { useRetried } from "../files/preview.tsx";
+import { failureText } from "../runs/run_format.ts";
+import { api, loginFailure } from "../services.ts";
+import { Button, type Child, ErrorText, MessageCard } from "../ui/controls.tsx";
 import { useSending } from "../ui/dialog.tsx";
 import { entriesOf } from "../ui/fields.tsx";
 import { useLoad } from "../ui/hooks.ts";
@@ -12,7 +16,9 @@ import { openAccountCard } from "./dialog.tsx";
 import { createStep, forgottenStep, type Step } from "./dialog_steps.ts";
 
 export function LoginCard(): Child {
-  const message = useMemo(takeLoginMessage, []);
+  const message = useMemo(() => loginFailure ?? takeLoginMessage(), []);
+  const [options, [isEmergency, setEmergency], leaving] = [useRetried(getLoginOptions, []), useState(false), useSending((thrown) => failureText(asProblem(thrown, api.server).detail))];
+  const takesPasswords = options?.passwords !== false;
   const secret = useRef<HTMLInputElement>(null);
   const { isSending, error, send } = useSending((thrown) => {
     const { title, remedy } = asProblem(thrown, location.origin);
@@ -27,13 +33,15 @@ export function LoginCard(): Child {
   return (
     <MessageCard icon="slide" title="Log in" kind="problem">
       {message && <p>{message}</p>}
-      <form class="login" onSubmit={submit}>
+      {options?.provider && <Button kind="primary" aria-disabled={leaving.isSending} onClick={() => leaving.send(() => goToProvider(options))}>Log in with {options.provider}</Button>}
+      <ErrorText text={leaving.error} />
+      <form class="login" hidden={!takesPasswords && !isEmergency} onSubmit={submit}>
         <input name="name" aria-label="Name" autocomplete="username" placeholder="Name" required />
         <input ref={secret} name="password" type="password" aria-label="Password" autocomplete="current-password" placeholder="Password" required />
         <Button type="submit" kind="primary" aria-disabled={isSending}>Log in</Button>
       </form>
       {error && <p class="error-text refused" role="alert">{error}</p>}
-      <AccountLinks />
+      {takesPasswords ? <AccountLinks /> : !isEmergency && <Button class="link-button" onClick={() => setEmergency(true)}>Emergency administrator</Button>}
       <details class="with-token">
         <summary>Use an access token</summary>
         <form class="token" onSubmit={submit}>

@@ -3,6 +3,7 @@
 import type { CreateTeam, Me, PatchTeam, PutMember, Team, TeamMember, TeamRole, User } from "../api/generated.ts";
 import { fetchAll, serverPages } from "../api/paging.ts";
 import { nameOfLogin, personName } from "../cases/colleagues.ts";
+import { IntakeRuleSection } from "../cases/intake/rule_section.tsx";
 import { count, localTime } from "../format.ts";
 import { isAdministrator } from "../live/identity.ts";
 import { api, navigate } from "../services.ts";
@@ -61,6 +62,7 @@ export function TeamDetails({ me, id }: { me: Me; id: string }): Child {
   return [
     <Section title={team.name} buttons={actions}>{properties({ Created: localTime(team.created_at), ID: team.id })}</Section>,
     tableSection(members, [manages && ["Add a member", () => setMember(team)]]),
+    manages && <IntakeRuleSection team={team.id} />,
     manages && invitationsSection(team),
   ];
 }

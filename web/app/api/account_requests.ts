@@ -1,9 +1,9 @@
 // Requests for logging in, registering and resetting a password.
 
-import { randomKey } from "./api.ts";
 import type * as Schema from "./generated.ts";
+import { randomKey } from "./api.ts";
+import { authorization, clearLinkToken, clearLogin, loadLogin, LOGGED_OUT_KEY, type Login, saveLogin } from "./credential_storage.ts";
 import { problemFrom } from "./problem.ts";
-import { type Login, authorization, clearLinkToken, clearLogin, loadLogin, saveLogin } from "./credential_storage.ts";
 
 const RESPONSE_TIMEOUT_MS = 8_000;
 
@@ -43,7 +43,15 @@ export function takeLinkFromUrl(): Link | undefined {
 
 /** Throws a `Problem` if the server rejects the login. */
 export async function logIn(name: string, password: string): Promise<void> {
-  const response = await request<Schema.LoggedIn>("/v1/login", { name, password } satisfies Schema.Login);
+  keepLogin(await request("/v1/login", { name, password } satisfies Schema.Login));
+}
+
+export function getLoginOptions(): Promise<Schema.LoginOptions> {
+  return request("/v1/login/options");
+}
+
+export function keepLogin(response: Schema.LoggedIn): void {
+  localStorage.removeItem(LOGGED_OUT_KEY);
   clearLinkToken();
   saveLogin(loginOf(randomKey(), response));
 }
@@ -109,7 +117,7 @@ export function endLogin(): void {
 }
 
 /** Sends a POST if there is a body, and a GET otherwise. */
-async function request<T>(path: string, body?: unknown, headers: Record<string, string> = {}): Promise<T> {
+export async function request<T>(path: string, body?: unknown, headers: Record<string, string> = {}): Promise<T> {
   const response = await fetch(coordinator() + path, {
     ...(body !== undefined && { method: "POST", body: JSON.stringify(body) }),
     headers: { "Content-Type": "application/json", Accept: "application/json", ...headers },

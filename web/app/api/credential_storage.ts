@@ -2,6 +2,8 @@
 // tab, and is removed from the address bar so that copied links do not leak it.
 
 const LOGIN_KEY = "microtome.login";
+/** Set from logging out until the next login. */
+export const LOGGED_OUT_KEY = "microtome.logged-out";
 const LINK_TOKEN_KEY = "microtome.token";
 /** Id of the login that the link's token must not outlive. */
 const LINK_LOGIN_KEY = "microtome.token-login";

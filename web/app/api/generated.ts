@@ -79,7 +79,15 @@ export type AnySchema =
   | CreateNote
   | NoteNotice
   | PatchAssignment
-  | Trends;
+  | Trends
+  | IntakeRule
+  | PlannedFiling
+  | Mismatch
+  | LookupMatch
+  | Consultation
+  | CreatedConsultation
+  | LoginOptions
+  | BrowserLogin;
 export type Timestamp = string;
 export type MaterialId = string;
 export type RunId = string;
@@ -146,6 +154,9 @@ export type PlacementWork =
   | {
       kind: "spread";
     };
+export type NumberSource = "dicom" | "metadata" | "label" | "name";
+export type DefectKind = "no_tissue" | "blurred" | "cut_off" | "stripes" | "unreadable_tiles" | "no_pixel_size";
+export type Verdict = "good" | "look";
 export type CasePriority = "routine" | "urgent";
 export type CaseState = "open" | "in_progress" | "closed";
 export type EvidenceState = "failed" | "unknown" | "not_set_up" | "good";
@@ -985,8 +996,13 @@ export interface FoundCase {
   active_at: Timestamp;
   assignee?: FoundUser;
   case: Case;
+  complete: boolean;
   creator: string;
+  expected_slides?: number;
   has_notes: boolean;
+  intake: {
+    [k: string]: SlideIntake;
+  };
   priority: CasePriority;
   read: boolean;
   slide_count: number;
@@ -1002,6 +1018,32 @@ export interface Case {
   idle_expires_in_s?: number;
   name: string;
   team: TeamId;
+}
+export interface SlideIntake {
+  filed_by?: NumberSource;
+  mismatch: boolean;
+  pending: boolean;
+  readings: NumberReading[];
+  rescan_of?: MaterialId;
+  scan?: ScanReport;
+}
+export interface NumberReading {
+  accession: string;
+  block?: string;
+  part?: string;
+  source: NumberSource;
+  stain?: string;
+}
+export interface ScanReport {
+  accession?: string;
+  codes: unknown[][];
+  defects: ScanDefect[];
+  verdict?: Verdict;
+}
+export interface ScanDefect {
+  areas: number[][];
+  kind: DefectKind;
+  text: string;
 }
 export interface FoundMaterial {
   case_name?: string;
@@ -1067,6 +1109,9 @@ export interface FoundCasePage {
 }
 export interface FoundMaterialPage {
   annotated: MaterialId[];
+  intake: {
+    [k: string]: SlideIntake;
+  };
   items: FoundMaterial[];
   next_cursor?: string;
   seen: MaterialId[];
@@ -1181,6 +1226,7 @@ export interface Note {
 }
 export interface PatchAssignment {
   assignee?: string | null;
+  expected_slides?: number | null;
   priority?: CasePriority | null;
 }
 export interface Trends {
@@ -1197,4 +1243,62 @@ export interface ActivityHour {
 export interface RoomSample {
   at: Timestamp;
   bytes: number;
+}
+export interface IntakeRule {
+  examples: NameExample[];
+  from_members: boolean;
+  notify: string[];
+  spaces: string[];
+}
+export interface NameExample {
+  accession: string;
+  block?: string;
+  part?: string;
+  stain?: string;
+  text: string;
+}
+export interface PlannedFiling {
+  accession?: string;
+  creates_case: boolean;
+  is_filed: boolean;
+  material: MaterialId;
+  name: string;
+  readings: NumberReading[];
+}
+export interface Mismatch {
+  name: string;
+  reading: NumberReading;
+}
+export interface LookupMatch {
+  accession: string;
+  case: CaseId;
+  slides: MaterialId[];
+  team_name: string;
+}
+export interface Consultation {
+  annotates: boolean;
+  downloads: boolean;
+  expires_at: Timestamp;
+  name: string;
+  slides: ConsultedSlide[];
+}
+export interface ConsultedSlide {
+  id: MaterialId;
+  name: string;
+}
+export interface CreatedConsultation {
+  expires_at: Timestamp;
+  id: ShareId;
+  path: string;
+}
+export interface LoginOptions {
+  idle_s?: number;
+  page_url?: string;
+  passwords: boolean;
+  provider?: string;
+}
+export interface BrowserLogin {
+  state: string;
+  url: string;
+  verifier: string;
 }

@@ -4,7 +4,7 @@ import type { Api } from "./api.ts";
 import type { FoundCase, FoundMaterial, FoundMaterialPage } from "./generated.ts";
 import type { Page } from "./types.ts";
 
-export interface SearchPage<T> extends Page<T>, Pick<FoundMaterialPage, "seen" | "annotated"> {
+export interface SearchPage<T> extends Page<T>, Pick<FoundMaterialPage, "seen" | "annotated" | "intake"> {
   total: number;
 }
 
@@ -24,6 +24,7 @@ export interface MaterialQuery extends Query {
   in_case?: boolean;
   sender?: string;
   trashed?: boolean;
+  verdict?: string;
 }
 
 export interface CaseQuery extends Query {

@@ -1,10 +1,10 @@
 // Keeps the browser's login valid, and empties the tab when the login ends or changes.
 
-import type { Api } from "./api.ts";
 import { endLogin, refreshLogin, useCoordinator } from "./account_requests.ts";
+import type { Api } from "./api.ts";
+import { checkLinkToken, clearLinkToken, clearLogin, linkToken, loadLogin, LOGGED_OUT_KEY, saveLogin, token } from "./credential_storage.ts";
 import { Problem } from "./problem.ts";
 import { CLAIM_MS, claimRefresh } from "./token_refresh_lock.ts";
-import { checkLinkToken, clearLinkToken, clearLogin, linkToken, loadLogin, saveLogin, token } from "./credential_storage.ts";
 
 /** An access token is refreshed this long before it expires. */
 const MARGIN_MS = 120_000;
@@ -35,6 +35,7 @@ export async function keepLoggedIn(api: Api): Promise<void> {
 
 /** Ends the login in all tabs and on the cluster. */
 export function logOut(): void {
+  localStorage.setItem(LOGGED_OUT_KEY, "1");
   endLogin();
   clearLinkToken();
   restart(LOGGED_OUT);

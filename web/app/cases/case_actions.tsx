@@ -1,6 +1,6 @@
 // Creates, edits and deletes cases, and sets their status.
 
-import type { Case, CaseState, CreateCase, FoundCase, Me, PatchCase, PatchCaseStatus, Team } from "../api/generated.ts";
+import type { Case, CaseState, CreateCase, FoundCase, Me, PatchAssignment, PatchCase, PatchCaseStatus, Team } from "../api/generated.ts";
 import { fetchAll } from "../api/paging.ts";
 import { inputProblem } from "../api/problem.ts";
 import { plural } from "../format.ts";
@@ -52,6 +52,16 @@ export function editCase(edited: Case): Promise<unknown> {
     },
     action: "Save",
     send: (values) => searches.after(api.patch(`/v1/cases/${edited.id}`, values satisfies PatchCase)),
+  });
+}
+
+export function expectSlides(found: FoundCase): Promise<unknown> {
+  return openForm({
+    title: "Expected slides",
+    text: ["The assignee is told when all have arrived. Rescans do not count."],
+    fields: { expected_slides: limit("Number of slides", 1, found.expected_slides) },
+    action: "Save",
+    send: (values) => searches.after(api.patch(`/v1/cases/${found.case.id}/assignment`, values satisfies PatchAssignment)),
   });
 }
 

@@ -28,7 +28,7 @@ export function CaseHeader({ found, Heading, actions }: { found: FoundCase; Head
       <div class="case-text">
         <div class="case-title"><Heading><a href={`/cases/${found.case.id}`}>{caseName(found.case)}</a></Heading><Chip tone="busy" text={isUnread(found) && "Unread"} /></div>
         <p class="case-description">{!namesHidden.value && found.case.description}</p>
-        <p class="muted">{dotted(plural(found.slide_count, "slide"), nameOfLogin(found.creator), localTime(found.active_at))}</p>
+        <p class="muted">{dotted(plural(found.slide_count, "slide"), completeness(found), nameOfLogin(found.creator), localTime(found.active_at))}</p>
       </div>
       <div class="case-controls">{caseControls(found).map((control) => <div class="field">{control}</div>)}<ActionButtons of={actions} /></div>
     </div>
@@ -37,4 +37,8 @@ export function CaseHeader({ found, Heading, actions }: { found: FoundCase; Head
 
 export function isUnread({ read, state }: FoundCase): boolean {
   return !read && state !== "closed";
+}
+
+export function completeness({ complete, expected_slides: expected }: FoundCase): string | undefined {
+  return expected === undefined ? undefined : complete ? "Complete" : `${expected} expected`;
 }

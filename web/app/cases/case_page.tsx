@@ -9,8 +9,11 @@ import type { Child } from "../ui/controls.tsx";
 import { follow, useSearch } from "../ui/hooks.ts";
 import { namesHidden } from "../ui/privacy.ts";
 import { chooseUploads, dropTarget } from "../upload/file_selection.tsx";
-import { deleteCase, editCase, mayDelete, mayEdit, setStatus } from "./case_actions.tsx";
+import { deleteCase, editCase, expectSlides, mayDelete, mayEdit, setStatus } from "./case_actions.tsx";
 import { CaseHeader } from "./case_header.tsx";
+import { createConsultation } from "./consultation.tsx";
+import { NEEDS_A_CASE } from "./intake/filing.tsx";
+import { FileWaiting } from "./intake/rule_section.tsx";
 import { CaseNotes } from "./notes.tsx";
 
 const FILES_PER_PAGE = 48;
@@ -28,6 +31,8 @@ export function CasePage(): Child {
   const me = namesHidden.value ? undefined : store.state.me;
   const actions: Actions = [
     [found.read ? "Mark as unread" : "Mark as read", () => setStatus(id, { read: !found.read })],
+    me && name !== NEEDS_A_CASE && ["Consultation link", () => createConsultation(found.case)],
+    name !== NEEDS_A_CASE && ["Expected slides", () => expectSlides(found)],
     ["Add files", () => chooseUploads(id)],
     mayEdit(me, found.case) && [SHARE_ACTION, () => shareFiles(api, { case: id }, name)],
     mayEdit(me, found.case) && ["Edit", () => editCase(found.case)],
@@ -36,6 +41,7 @@ export function CasePage(): Child {
   return (
     <div class="library-page" {...dropTarget(found.case)}>
       <CaseHeader found={found} Heading="h1" actions={actions} />
+      {me && name === NEEDS_A_CASE && <FileWaiting team={found.case.team} />}
       <FileCards search={openCase.slides} layout="grid" withinCase empty="No slides yet. Drop files here to add them." />
       {others.materials.length > 0 && <div><h2>Other files</h2><FileCards search={others} layout="grid" withinCase empty="" /></div>}
       <div><h2>Notes</h2><CaseNotes of={found.case} /></div>

@@ -7,6 +7,7 @@ import { api, navigate, openCase, store } from "../services.ts";
 import { offerUndo } from "../ui/notices.tsx";
 import { caseName } from "../ui/privacy.ts";
 import { setStatus } from "./case_actions.tsx";
+import { NEEDS_A_CASE } from "./intake/filing.tsx";
 
 const CASES_PER_PAGE = 30;
 /** The filters with which this tab showed the worklist last. */
@@ -42,7 +43,7 @@ export async function finishAndOpenNext(): Promise<void> {
     const [{ id }, here, filters] = [found.case, location.pathname, sessionStorage.getItem(FILTERS_KEY) ?? ""];
     const { items } = await findCases(api, { ...worklistQuery(new URLSearchParams(filters)), closed: false });
     const at = items.findIndex((other) => other.case.id === id);
-    const waiting = [...items.slice(at + 1), ...items].filter((other) => other.case.id !== id && other.slides.length > 0);
+    const waiting = [...items.slice(at + 1), ...items].filter((other) => other.case.id !== id && other.slides.length > 0 && other.case.name !== NEEDS_A_CASE);
     const next = waiting.find(({ priority }) => priority === "urgent") ?? waiting[0];
     await setStatus(id, { state: "closed" });
     navigate(next ? `/view/${inNaturalOrder(next.slides)[0]?.material.id}` : worklistPath());

@@ -2,12 +2,13 @@
 
 import { signal } from "@preact/signals";
 import { useLayoutEffect, useState } from "preact/hooks";
+import { consulted } from "../api/consultation.ts";
 import type { MaterialKind } from "../api/search.ts";
 import type { Material } from "../api/types.ts";
 import { FileCards } from "../files/file_cards.tsx";
 import { inNaturalOrder } from "../files/slide_names.ts";
 import { showSide } from "../frame/sidebars.ts";
-import { navigate, openCase, searches, store } from "../services.ts";
+import { isGuest, navigate, openCase, searches, store } from "../services.ts";
 import { type Child, Disclosure, IconButton, Tabs } from "../ui/controls.tsx";
 import { SearchBox } from "../ui/fields.tsx";
 import { follow, useSearch } from "../ui/hooks.ts";
@@ -62,6 +63,7 @@ export function focusSearch(): void {
 }
 
 function sequence(): string[] {
+  if (consulted.value) return consulted.value.slides.map(({ id }) => id);
   const files = openCase.id === undefined ? search.materials.filter(({ material }) => !material.case) : inNaturalOrder(openCase.slides.materials);
   return files.map(({ material }) => material.id);
 }
@@ -81,10 +83,10 @@ export function SlideStepper(): Child {
   follow(openCase.slides);
   const [{ page, offset }, ids] = [openCase.slides, sequence()];
   const at = ids.indexOf(store.state.openId ?? "");
-  return page && at >= 0 && ids.length > 1 && (
+  return (page || isGuest) && at >= 0 && ids.length > 1 && (
     <div class="stepper glass">
       <IconButton icon="previous" label="Previous slide" keys="[" aria-disabled={at === 0} onClick={() => stepSlide(-1)} />
-      <p aria-live="polite">{`${offset + at + 1} of ${page.total}`}</p>
+      <p aria-live="polite">{`${offset + at + 1} of ${page?.total ?? ids.length}`}</p>
       <IconButton icon="next" label="Next slide" keys="]" aria-disabled={at === ids.length - 1} onClick={() => stepSlide(1)} />
     </div>
   );

@@ -21,15 +21,17 @@ import { Pager } from "../ui/pager.tsx";
 import { caseName, fileName, namesHidden } from "../ui/privacy.ts";
 import { chooseUploads, dropTarget } from "../upload/file_selection.tsx";
 import { CASE_STATES, createCase } from "./case_actions.tsx";
-import { caseControls, isUnread } from "./case_header.tsx";
+import { caseControls, completeness, isUnread } from "./case_header.tsx";
 import { colleagueChoices } from "./colleagues.ts";
+import { IntakeChips, NEEDS_A_CASE } from "./intake/filing.tsx";
+import { FileWaiting } from "./intake/rule_section.tsx";
 import { rememberWorklist, worklistQuery } from "./next_case.ts";
 
 const SLIDES_PER_PAGE = 24;
 const THUMBNAILS_MAX = 5;
 const COLUMNS = ["Case", "Description", "Slides", "Stains", "Age", "Priority", "Assignee", "State"];
 
-const [cases, loose] = [searches.create("cases"), searches.create("materials")];
+const [cases, waiting, loose] = [searches.create("cases"), searches.create("cases"), searches.create("materials")];
 
 export function Worklist(): Child {
   const [{ me }, filters, now] = [store.state, parameters.value, useNow()];
@@ -39,7 +41,8 @@ export function Worklist(): Child {
   useSearch(cases, onlyLoose ? undefined : worklistQuery(filters));
   useSearch(loose, withLoose ? { ...words, kind: "slide", in_case: false, limit: SLIDES_PER_PAGE } : undefined);
   useLayoutEffect(() => rememberWorklist(filters), [filters]);
-  const rows = cases.page?.items ?? [];
+  useSearch(waiting, { for_name: NEEDS_A_CASE, limit: 10 });
+  const rows = cases.page?.items.filter((found) => found.case.name !== NEEDS_A_CASE) ?? [];
   return (
     <div class="library-page">
       <div class="library-head">
@@ -47,6 +50,8 @@ export function Worklist(): Child {
         {me?.user && <QuickFilter label="Mine" name="assignee" value="me" />}
         <QuickFilter label="Urgent" name="priority" value="urgent" />
         <p class="muted">{cases.page && plural(cases.page.total, "case")}</p>
+        {waiting.page?.items.map((found) => found.slide_count > 0 && <a class="button primary" href={`/cases/${found.case.id}`}>{NEEDS_A_CASE}: {found.slide_count}</a>)}
+        {loose.materials.length > 0 && !namesHidden.value && me?.teams?.map(({ team }) => <FileWaiting key={team} team={team} />)}
         {(me?.user || me?.administrator) && <ActionButton label="New case" run={createCase} />}
       </div>
       <div class="library-filters">
@@ -84,11 +89,13 @@ function CaseRow({ found, now }: { found: FoundCase; now: number }): Child {
   const { id, description, created_at: created } = found.case;
   const slides = inNaturalOrder(found.slides).map(({ material }) => material);
   const [stains, about] = [[...new Set(slides.flatMap((slide) => stainOf(slide) ?? []))].join(", "), namesHidden.value ? "" : description];
+  const intake = Object.values(found.intake ?? {});
+  const worst = intake.find(({ mismatch }) => mismatch) ?? intake.find(({ scan }) => scan?.verdict === "look");
   const link = (slide: Material): Child => <a key={slide.id} href={`/view/${slide.id}`} title={fileName(slide)} data-open={slide.id}><Preview material={slide} /></a>;
   return (
     <tr aria-label={caseName(found.case)} class={found.state} {...dropTarget(found.case)}>
-      <th scope="row"><a href={`/cases/${id}`}>{caseName(found.case)}</a> <Chip tone="busy" text={isUnread(found) && "Unread"} /></th>
-      <td title={about}><Chip text={found.has_notes && "Notes"} /> {about}</td>
+      <th scope="row"><a href={`/cases/${id}`}>{caseName(found.case)}</a> <Chip tone="busy" text={isUnread(found) && "Unread"} /> <IntakeChips intake={worst} /></th>
+      <td title={about}><Chip text={found.has_notes && "Notes"} /><Chip text={completeness(found)} /> {about}</td>
       <td><div class="case-slides">{slides.slice(0, THUMBNAILS_MAX).map(link)}{found.slide_count > THUMBNAILS_MAX && `+${found.slide_count - THUMBNAILS_MAX}`}</div></td>
       <td title={stains}>{stains}</td>
       <td title={localTime(created)}>{duration((now - Date.parse(created)) / 1000)}</td>

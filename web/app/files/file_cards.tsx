@@ -4,9 +4,10 @@ import { useState } from "preact/hooks";
 import type { FoundMaterial } from "../api/generated.ts";
 import type { Material } from "../api/types.ts";
 import { nameOfLogin } from "../cases/colleagues.ts";
+import { Candidates, IntakeChips, NEEDS_A_CASE } from "../cases/intake/filing.tsx";
 import { age, dotted, expiry, fileSize, localTime } from "../format.ts";
 import type { LiveSearch } from "../live/live_search.ts";
-import { store } from "../services.ts";
+import { openCase, store } from "../services.ts";
 import { ActionButtons } from "../ui/actions.tsx";
 import { type Child, Chip, IconButton, ProgressBar } from "../ui/controls.tsx";
 import { Checkbox } from "../ui/fields.tsx";
@@ -45,9 +46,12 @@ export function FileCards(props: Props): Child {
   };
   const card = (found: FoundMaterial): Child => {
     const { id, name } = found.material;
+    const [intake, of] = [search.page?.intake?.[id], openCase.found?.case];
+    const needsCase = layout === "grid" && of?.name === NEEDS_A_CASE && of.id === found.material.case && !namesHidden.value;
     return (
       <div key={id} class="file-card">
         {cardLink(found, props)}
+        {needsCase && intake && <Candidates material={found.material} intake={intake} of={of} />}
         {ids.includes(id) && <label class="card-select"><input type="checkbox" aria-label={`Select ${name}`} checked={chosen.includes(id)} onClick={(event) => toggle(id, event.shiftKey)} /></label>}
         {mayChange(found) && <IconButton icon="more" label={`Actions: ${name}`} aria-haspopup="dialog" onClick={() => showFileActions(found.material)} />}
       </div>
@@ -83,8 +87,9 @@ function cardLink(found: FoundMaterial, { search: { page }, layout, withinCase }
         <span class="card-name">{fileName(material)}</span>
         <span class="card-meta">{dotted(origin, age(material.created_at, now), end, until && `can be restored until ${localTime(until)}`)}</span>
         <span class="card-chips">
-          <Chip tone="stain" text={content?.kind !== "other" && !material.origin && stainOf(material)} />
+          <Chip tone="stain" text={content?.kind !== "other" && !material.origin && (stainOf(material) ?? (!namesHidden.value && page?.intake?.[id]?.readings.find(({ stain }) => stain)?.stain))} />
           <Chip tone={tone} text={text} />
+          <IntakeChips intake={page?.intake?.[id]} />
           <Chip text={page?.seen?.includes(id) && "Seen"} />
           <Chip tone="busy" text={page?.annotated?.includes(id) && "Annotated"} />
         </span>

@@ -2,6 +2,7 @@
 
 import { dayPeriod, type MaterialQuery } from "../api/search.ts";
 import { CasePage } from "../cases/case_page.tsx";
+import { LookupPage } from "../cases/intake/lookup_page.tsx";
 import { Worklist } from "../cases/worklist.tsx";
 import { type List, LISTS, parameter } from "../router.ts";
 import { searches, store } from "../services.ts";
@@ -27,14 +28,14 @@ export function Library(): Child {
   return (
     <div class="library">
       <div class="library-bar">{access === "full" && <NavLinks label="Lists" links={LINKS} current={`/${route.list ?? ""}`} />}<UploadsPanel /></div>
-      {me && (route.list ? <FileList key={route.list} list={route.list} /> : route.case ? <CasePage key={route.case} /> : <Worklist />)}
+      {me && (route.list ? <FileList key={route.list} list={route.list} /> : route.case ? <CasePage key={route.case} /> : route.lookup ? <LookupPage /> : <Worklist />)}
     </div>
   );
 }
 
 function FileList({ list }: { list: List }): Child {
   const { title, empty, query } = LIST_PAGES[list];
-  useSearch(SEARCHES[list], { ...query, q: parameter("q"), sender: parameter("sender"), sort: parameter("sort"), ...dayPeriod(parameter("day")), limit: FILES_PER_PAGE });
+  useSearch(SEARCHES[list], { ...query, q: parameter("q"), sender: parameter("sender"), sort: parameter("sort"), verdict: parameter("verdict"), ...dayPeriod(parameter("day")), limit: FILES_PER_PAGE });
   return (
     <div class="library-page">
       <div class="library-head"><h1>{title}</h1></div>
@@ -42,9 +43,10 @@ function FileList({ list }: { list: List }): Child {
         <TextFilter title="Search" name="q" placeholder="Name, barcode, case or sender" />
         <DayFilter title="Day" name="day" />
         <TextFilter title="Sender" name="sender" placeholder="Anybody" />
+        {list === "slides" && <ChoiceFilter title="Scan" name="verdict" options={{ "": "Any", look: "Look at this", good: "Good" }} />}
         <ChoiceFilter title="Sort by" name="sort" options={{ "": "Newest first", oldest: "Oldest first", name: "Name", case: "Case", sender: "Sender" }} />
       </div>
-      <FileCards search={SEARCHES[list]} layout="grid" empty={["q", "day", "sender"].some(parameter) ? "No matches." : empty} />
+      <FileCards search={SEARCHES[list]} layout="grid" empty={["q", "day", "sender", "verdict"].some(parameter) ? "No matches." : empty} />
     </div>
   );
 }

@@ -5,6 +5,7 @@ import { inputProblem, problemText } from "../api/problem.ts";
 import { describeResults } from "../api/result_counts.ts";
 import type { Material } from "../api/types.ts";
 import { caseInput } from "../cases/case_input.tsx";
+import { confirmCase } from "../cases/intake/filing.tsx";
 import { plural } from "../format.ts";
 import { api, searches } from "../services.ts";
 import type { Actions } from "../ui/actions.tsx";
@@ -21,15 +22,15 @@ export function selectionActions(selected: FoundMaterial[]): Actions {
   return [["Move to a case", () => moveFiles(files)], ["Rename by pattern", () => renameByPattern(selected)], ["Delete", () => trashFiles(files)]];
 }
 
-type Change = (file: Material) => Promise<unknown>;
+type Change<T = Material> = (file: T) => Promise<unknown>;
 
-function subject(files: Material[]): string {
+function subject(files: { name: string }[]): string {
   return (files.length === 1 && files[0]?.name) || plural(files.length, "file");
 }
 
 /** One refusal does not stop the others. Throws if nothing was changed. */
-async function changeEach(files: Material[], outcome: string, change: Change, undo?: Change): Promise<void> {
-  const [done, failures] = [[] as Material[], new Map<Material, unknown>()];
+export async function changeEach<T extends Pick<Material, "id" | "name">>(files: T[], outcome: string, change: Change<T>, undo?: Change<T>): Promise<void> {
+  const [done, failures] = [[] as T[], new Map<T, unknown>()];
   for (const [at, file] of files.entries()) {
     if (at > 0) notices.show(`${at} of ${files.length} done …`, "plain", "progress");
     await change(file).then(() => done.push(file), (thrown: unknown) => failures.set(file, thrown));
@@ -56,7 +57,10 @@ export function moveFiles(files: Material[]): Promise<unknown> {
     text: ["The team of the case will see each file with its annotations, questions and results.", space && `Files leave the space ${space}. This cannot be undone.`],
     fields: { target: caseInput(files.some((file) => file.case)) },
     action: "Move",
-    send: ({ target }) => changeEach(files, target ? `moved to ${target.name}` : "taken out of the case", ({ id }) => moveToCase(id, target?.id), undo),
+    send: async ({ target }) => {
+      if (target && !(await confirmCase(target.id, "materials", files.map(({ id }) => id)))) return;
+      await changeEach(files, target ? `moved to ${target.name}` : "taken out of the case", ({ id }) => moveToCase(id, target?.id), undo);
+    },
   });
 }
 

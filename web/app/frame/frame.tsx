@@ -1,9 +1,12 @@
 // The whole page: the top bar, and the screen that the address names.
 
 import { useLayoutEffect, useMemo, useState } from "preact/hooks";
+import { IdleLogout } from "../account/idle_logout.tsx";
 import { LoginCard } from "../account/login_card.tsx";
 import { Administration } from "../administration/administration.tsx";
+import { consulted } from "../api/consultation.ts";
 import { isRestarting } from "../api/session.ts";
+import { GuestSidebar } from "../cases/consultation.tsx";
 import { Sidebar } from "../cases/sidebar.tsx";
 import { Library } from "../files/library.tsx";
 import { SharedFolders } from "../files/shared_folders.tsx";
@@ -14,7 +17,7 @@ import { BatchesBoard } from "../runs/batches/batches_board.tsx";
 import { PipelinesBoard } from "../runs/pipelines/pipelines_board.tsx";
 import { RunsBoard } from "../runs/runs_board.tsx";
 import { SchedulesBoard } from "../runs/schedules/schedules_board.tsx";
-import { store } from "../services.ts";
+import { isGuest, store } from "../services.ts";
 import { Button, type Child, classes, MessageCard, NavLinks } from "../ui/controls.tsx";
 import { useListener } from "../ui/hooks.ts";
 import { Notices } from "../ui/notices.tsx";
@@ -45,14 +48,15 @@ export function Frame(): Child {
   const title = dotted(board ? TITLES[board] : material && fileName(material), "Microtome");
   useLayoutEffect(() => void (isRestarting() || (document.title = title)), [title]);
   const isViewing = access !== "none" && openId !== undefined;
-  const has = { list: isViewing && access !== "slide", side: isViewing && (isAdministrator() || problem?.retryable !== false) };
+  const has = { list: isViewing && (isGuest || access !== "slide"), side: isViewing && (isAdministrator() || problem?.retryable !== false) };
   const [list, side] = [has.list && isSideShown("list"), has.side && isSideShown("side")];
   const messages = <Notices><UploadSummary /></Notices>;
   return (
     <div class={classes({ frame: true, "no-list": !list, "no-side": !side })}>
       <TopBar has={has} help={() => showShortcuts(shortcuts)} />
       <ConnectionBanner />
-      {has.list && <Sidebar />}
+      {layout && <IdleLogout layout={layout} />}
+      {has.list && (consulted.value ? <GuestSidebar of={consulted.value} /> : <Sidebar />)}
       <main class="stage" aria-label="Viewer" onPointerDown={closeDrawers}>
         <Viewer layout={layout} onReady={setLayout} />
         {access === "none" ? <div class="stage-message"><LoginCard /></div> : isViewing ? <SlideMessage key={openId} /> : !board && <Library />}

@@ -5,7 +5,7 @@ import { focusSearch, stepSlide } from "../cases/sidebar.tsx";
 import { POWERS } from "../pixels/scale.ts";
 import { BOARDS } from "../router.ts";
 import { startAnalysis } from "../runs/form/analysis_dialog.tsx";
-import { navigate, store } from "../services.ts";
+import { isGuest, navigate, store } from "../services.ts";
 import { attempt } from "../ui/notices.tsx";
 import { toggleNames } from "../ui/privacy.ts";
 import { chooseUploads } from "../upload/file_selection.tsx";
@@ -36,7 +36,7 @@ const PANS: Record<string, [number, number]> = {
 export function createShortcuts(layout: ViewerLayout): Shortcut[] {
   const nextBoard = (step: 1 | -1): void => {
     const boards = ["", ...BOARDS];
-    navigate(`/${boards.at((boards.indexOf(store.state.route.board ?? "") + step) % boards.length)}`);
+    if (!isGuest) navigate(`/${boards.at((boards.indexOf(store.state.route.board ?? "") + step) % boards.length)}`);
   };
   const onSlide = [...viewShortcuts(layout), ...annotationShortcuts(layout)].map((shortcut) => onlyIf(() => layout.main.viewer.slide, shortcut));
   return [

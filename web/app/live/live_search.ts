@@ -122,6 +122,8 @@ export class LiveSearch<S extends keyof Queries> {
   private accept(page: SearchPage<Found[S]>): void {
     if (page.items.length === 0 && this.cursors.length > 0) return this.goTo(this.cursors.slice(0, -1));
     this.page = page;
+    // Events do not carry the verdict.
+    if ([page, ...page.items].some((part) => "intake" in part && Object.values(part.intake).some((one) => one.pending))) this.wanted ??= "soon";
     this.problem = undefined;
     this.outdated = false;
   }

@@ -2,12 +2,13 @@
 
 import type { Api } from "../api/api.ts";
 import { startRestore } from "../api/archive.ts";
-import { Problem, asProblem } from "../api/problem.ts";
-import { type TokenProvider, MaterialTokens } from "../api/material_tokens.ts";
+import { consultedMaterial, consultedPath } from "../api/consultation.ts";
+import { MaterialTokens, NO_AUTH, type TokenProvider } from "../api/material_tokens.ts";
+import { asProblem, Problem } from "../api/problem.ts";
 import type { Material, SlideInfo } from "../api/types.ts";
-import type { NodeHealth } from "../pixels/replicas.ts";
-import { checkPyramid } from "../pixels/pyramid.ts";
 import { MaterialSource } from "../pixels/material_reader.ts";
+import { checkPyramid } from "../pixels/pyramid.ts";
+import type { NodeHealth } from "../pixels/replicas.ts";
 import { type Poll, poll } from "./poll.ts";
 import type { State, Store } from "./store.ts";
 
@@ -38,6 +39,7 @@ export class OpenMaterial {
     readonly store: Store<State>,
     private readonly health: NodeHealth,
     private readonly tokens = new MaterialTokens(api),
+    private readonly isGuest = false,
   ) {
     this.source = new MaterialSource(health);
   }
@@ -48,7 +50,7 @@ export class OpenMaterial {
     this.wasOnNodes = false;
     const { abort } = this;
     const known = this.store.state.materials?.find((material) => material.id === id);
-    const tokenProvider = this.tokens.of(id);
+    const tokenProvider = this.isGuest ? NO_AUTH : this.tokens.of(id);
     this.source = new MaterialSource(this.health, tokenProvider);
     void tokenProvider.credentials(); // Beside the request for the material, which saves a round trip.
     this.store.patch({ openId: id, material: known });
@@ -85,7 +87,7 @@ export class OpenMaterial {
   private async refresh(id: string, tokenProvider: TokenProvider, signal: AbortSignal): Promise<void> {
     let material: Material;
     try {
-      material = await this.api.get<Material>(`/v1/materials/${id}`);
+      material = this.isGuest ? consultedMaterial(this.api, id) : await this.api.get<Material>(`/v1/materials/${id}`);
     } catch (thrown) {
       if (!signal.aborted) this.showFailure(asProblem(thrown, this.api.server));
       return;
@@ -103,7 +105,7 @@ export class OpenMaterial {
     const { slide, problem } = this.store.state;
     if (slide !== undefined || (problem !== undefined && !problem.retryable)) return;
     // Nothing can be loaded during the upload. Clear any earlier error, which would hide the progress.
-    if (material.replicas.some((replica) => replica.state === "verified")) await this.load(id, signal);
+    if (material.replicas.some((replica) => replica.state === "verified")) await this.load(material, signal);
     else this.store.patch({ problem: undefined });
   }
 
@@ -125,11 +127,12 @@ export class OpenMaterial {
     this.store.patch({ problem: deleted ? DELETED : problem, material: undefined, slide: undefined });
   }
 
-  private async load(id: string, signal: AbortSignal): Promise<void> {
+  private async load({ id, name }: Material, signal: AbortSignal): Promise<void> {
     const { image } = this;
     const isWanted = (): boolean => !signal.aborted && image === this.image;
     try {
-      const slide = await this.source.json<SlideInfo>(`/v1/materials/${id}/slide${image ? `?image=${image}` : ""}`, signal);
+      const base = this.isGuest ? `${consultedPath("slides", name)}/-` : `/v1/materials/${id}`;
+      const slide = await this.source.json<SlideInfo>(`${base}/slide${image ? `?image=${image}` : ""}`, signal);
       const problem = checkPyramid(slide);
       if (isWanted()) this.store.patch(problem ? { problem } : { slide, problem: undefined });
     } catch (thrown) {

@@ -80,9 +80,10 @@ function smallestTiles(levels: readonly GridLevel[]): number {
 }
 
 /** A Deep Zoom level, `halvings` below the slide's level 0. */
-function renderedLevel({ id, width, height, image }: SlideInfo, halvings: number, tileSize: number): Omit<PyramidLevel, "isSlow"> {
+function renderedLevel({ id, width, height, image, tiles }: SlideInfo, halvings: number, tileSize: number): Omit<PyramidLevel, "isSlow"> {
   // Deep Zoom counts from a single pixel up: as many levels as it takes to halve the longer side down to 1.
   const top = Math.ceil(Math.log2(Math.max(width, height)));
+  const base = tiles.startsWith("/t/") ? tiles.replace(/\/-\/tiles\/.*/, "/-/dzi") : `/dzi/${id}_files`;
   // Rounding up once gives the same result as rounding up after each halving.
   const side = (of: number): number => Math.ceil(of / 2 ** halvings);
   return {
@@ -92,6 +93,6 @@ function renderedLevel({ id, width, height, image }: SlideInfo, halvings: number
     tile_height: tileSize,
     columns: Math.ceil(side(width) / tileSize),
     rows: Math.ceil(side(height) / tileSize),
-    tiles: `/dzi/${id}_files/${top - halvings}/{col}_{row}.jpg?tile_size=${tileSize}&overlap=0${image ? `&image=${image}` : ""}`,
+    tiles: `${base}/${top - halvings}/{col}_{row}.jpg?tile_size=${tileSize}&overlap=0${image ? `&image=${image}` : ""}`,
   };
 }

@@ -1,10 +1,11 @@
-// Finds out what an uploaded file is, and puts it into the case that its name or barcode gives.
+// Finds out what an uploaded file is, and where it went. Without an intake rule, the page puts it into an existing case.
 
 import type { Api } from "../api/api.ts";
-import type { Case } from "../api/generated.ts";
+import type { Case, Mismatch, SlideIntake } from "../api/generated.ts";
 import { problemText } from "../api/problem.ts";
 import { findCases } from "../api/search.ts";
 import type { Material } from "../api/types.ts";
+import { NEEDS_A_CASE, readingText } from "../cases/intake/filing.tsx";
 
 /** Waits between requests while a node reads the file: a minute in all. */
 const READ_WAITS_MS = [100, 200, 200, 500, 500, 500, 1_000, 2_000, 5_000, 10_000, 20_000, 20_000];
@@ -23,10 +24,15 @@ export interface Arrival {
 export async function examine(api: Api, id: string, name: string): Promise<Arrival> {
   let arrival: Arrival = { id, name };
   try {
-    const material = await whenRead(api, id);
+    const intake = await whenRead(api, id);
+    const material = await api.get<Material>(`/v1/materials/${id}`);
     arrival = { ...arrival, material };
     // Its barcode could contradict its name.
-    if (!material.content) return { ...arrival, warning: "It has not been checked yet. Look at its card later." };
+    if (intake.pending) return { ...arrival, warning: "It has not been checked yet. Look at its card later." };
+    const filed = material.case === undefined ? undefined : await api.get<Case>(`/v1/cases/${material.case}`);
+    if (filed?.name === NEEDS_A_CASE) return { ...arrival, warning: `Its case is not certain. It waits in “${NEEDS_A_CASE}”.` };
+    if (intake.mismatch) return { ...arrival, warning: "Its name or barcode gives another case. Check that you chose the right one." };
+    if (filed) return { ...arrival, assigned: intake.filed_by && filed };
     // Leaving a space cannot be undone.
     return material.space === undefined ? { ...arrival, ...(await assign(api, material)) } : arrival;
   } catch (thrown) {
@@ -34,10 +40,10 @@ export async function examine(api: Api, id: string, name: string): Promise<Arriv
   }
 }
 
-async function whenRead(api: Api, id: string): Promise<Material> {
+async function whenRead(api: Api, id: string): Promise<SlideIntake> {
   for (let attempt = 0; ; attempt += 1) {
-    const material = await api.get<Material>(`/v1/materials/${id}`);
-    if (material.content || attempt === READ_WAITS_MS.length) return material;
+    const intake = await api.get<SlideIntake>(`/v1/materials/${id}/intake`);
+    if (!intake.pending || attempt === READ_WAITS_MS.length) return intake;
     await new Promise((resolve) => setTimeout(resolve, READ_WAITS_MS[attempt]));
   }
 }
@@ -45,10 +51,11 @@ async function whenRead(api: Api, id: string): Promise<Material> {
 async function assign(api: Api, material: Material): Promise<Partial<Arrival>> {
   const cases = await matchingCases(api, material);
   const [first] = cases;
-  if (!first || (cases.length === 1 && first.id === material.case)) return {};
+  if (!first) return {};
   const names = cases.map(({ name }) => name).join(" and ");
-  if (material.case !== undefined) return { warning: `Its name or barcode matches ${names}. Check that you chose the right case.` };
   if (cases.length > 1) return { warning: `Its name or barcode matches ${names}. Move it to the right case.` };
+  const [other] = await api.post<Mismatch[]>(`/v1/cases/${first.id}/mismatches`, { materials: [material.id] });
+  if (other) return { warning: `It names both ${first.name} and ${readingText(other.reading)}. Move it to the right case.` };
   return { assigned: first, material: await api.put<Material>(`/v1/materials/${material.id}/case`, { case: first.id }) };
 }
 

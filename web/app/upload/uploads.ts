@@ -4,6 +4,7 @@ import { signal } from "@preact/signals";
 import { findMaterials } from "../api/search.ts";
 import { isRestarting } from "../api/session.ts";
 import type { Material } from "../api/types.ts";
+import { confirmCase } from "../cases/intake/filing.tsx";
 import { concurrencyLimit } from "../live/concurrency_limit.ts";
 import { api, navigate, store } from "../services.ts";
 import { notices } from "../ui/notices.tsx";
@@ -49,6 +50,8 @@ export function updateArrival(arrival: Arrival): void {
 }
 
 export async function uploadNew(files: File[], caseId?: string): Promise<void> {
+  // If the question cannot be asked, the cards still show a mismatch.
+  if (caseId && !(await confirmCase(caseId, "names", files.map(({ name }) => name)).catch(() => true))) return;
   const isKnown = await Promise.all(files.map((file) => store.state.me && counted(() => isStored(file, caseId)).catch(() => false)));
   repeats.value = [...repeats.value, ...files.filter((_, at) => isKnown[at]).map((file) => ({ file, caseId }))];
   uploads.add(files.filter((_, at) => !isKnown[at]), caseId ? { case: caseId } : undefined);

@@ -3,6 +3,7 @@
 import { useLayoutEffect } from "preact/hooks";
 import type { Case } from "../api/generated.ts";
 import { ifAbsent, problemText } from "../api/problem.ts";
+import { IntakeChips } from "../cases/intake/filing.tsx";
 import { SlideStepper } from "../cases/sidebar.tsx";
 import { useRetried } from "../files/preview.tsx";
 import { openTool } from "../frame/sidebars.ts";
@@ -12,6 +13,7 @@ import { follow } from "../ui/hooks.ts";
 import { caseName } from "../ui/privacy.ts";
 import { MarkCard } from "./annotations/mark_card.tsx";
 import { SaveBadge } from "./annotations/save_status.tsx";
+import { useIntake } from "./details/intake_panel.tsx";
 import { Legend } from "./overlays/legend.tsx";
 import type { Pane } from "./pane.tsx";
 import { explainProblem } from "./problem_text.ts";
@@ -78,6 +80,7 @@ function PaneTitle({ pane, main, children }: { pane: Pane; main: Pane; children:
         {of && <span class="slide-case">{caseName(of)}</span>}
         <Heading class="slide-title" title={pane.name}>{pane.name}</Heading>
         <Chip tone="bad" text={caseWarning(pane, main)} />
+        <IntakeChips intake={useIntake(pane)} />
       </div>
       {children}
     </div>

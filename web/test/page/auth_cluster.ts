@@ -35,11 +35,15 @@ export class AuthCluster {
 
   /** Gives the servers an archive in a folder, and returns that folder. Call it before `start`. */
   addArchive(): string {
-    const [archive, config] = [join(this.folder, "archive"), join(this.folder, "cluster.toml")];
+    const archive = join(this.folder, "archive");
     mkdirSync(archive);
-    writeFileSync(config, `[archives.cold]\nlocation = "${archive}"\n`);
-    this.settings["MICROTOME_CONFIG"] = config;
+    this.configure(`[archives.cold]\nlocation = "${archive}"\n`);
     return archive;
+  }
+
+  /** Applies to the servers that start afterwards. */
+  configure(toml: string): void {
+    writeFileSync((this.settings["MICROTOME_CONFIG"] = join(this.folder, "cluster.toml")), toml);
   }
 
   /** Starts the coordinator alone. */
@@ -54,8 +58,8 @@ export class AuthCluster {
     this.material = await this.put("slide.svs", slide);
   }
 
-  async startNode(name: string): Promise<string> {
-    return this.serve(name, await freeUrl(), ["node", "--name", name, "--coordinator", this.server]);
+  async startNode(name: string, url?: string): Promise<string> {
+    return this.serve(name, url ?? (await freeUrl()), ["node", "--name", name, "--coordinator", this.server]);
   }
 
   /** Starts a coordinator that waits to be added. */

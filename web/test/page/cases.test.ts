@@ -164,7 +164,9 @@ test("files that are dropped onto a case, or added with its button, go there and
   chosen = { "S26-1202 request.txt": Buffer.from("Please examine") };
   await follow(ada, "S26-12");
   await press(ada, "Add files");
-  await summary().getByText("matches S26-1202. Check that you chose the right case.").waitFor();
+  await ada.getByRole("dialog").getByText("S26-1202 (file name)").waitFor();
+  await submit(ada);
+  await summary().getByText("gives another case").waitFor();
   await press(summary(), "Close");
   await expectCards(shown(ada), "A1 PAS.svs", "S26-1202 request.txt");
   await screenshot(ada, "71-case");
@@ -309,7 +311,7 @@ test("an interrupted upload resumes into its case from the home page", async () 
 
 test("only the team's administrator deletes a case, after typing its number", async () => {
   await Promise.all([ada, ben].map((page) => page.goto(`${cluster.server}/cases/${colon}`)));
-  await expectTexts(shown(ben).locator(".case-controls button:visible"), ["Mark as read", "Add files"]);
+  await expectTexts(shown(ben).locator(".case-controls button:visible"), ["Mark as read", "Consultation link", "Expected slides", "Add files"]);
   await press(ada, "Delete case");
   await submit(ada, { "Type the case number": "S26-12" }, "does not match");
   await submit(ada, { "Type the case number": "S26-1202" });

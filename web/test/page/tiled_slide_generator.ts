@@ -11,6 +11,8 @@ const TILE = 256;
 export interface TestSlide {
   isTissue: (x: number, y: number) => boolean;
   colour?: Rgb;
+  /** Gives the tissue only soft structure, as if out of focus. */
+  isBlurred?: boolean;
   /** Makes it an Aperio slide of this many micrometres per pixel. */
   mpp?: number;
   /** Needs `mpp`. */
@@ -30,7 +32,7 @@ export function isInTurnedL(x: number, y: number): boolean {
   return isInL(y, SIDE + 40 - x);
 }
 
-export function makeTiff({ isTissue, colour = TISSUE, mpp, barcode, profile, scannedFrom = 0 }: TestSlide): Buffer {
+export function makeTiff({ isTissue, colour = TISSUE, isBlurred, mpp, barcode, profile, scannedFrom = 0 }: TestSlide): Buffer {
   const header = Buffer.from("II*\0\0\0\0\0");
   const parts: Buffer[] = [header];
   let end = header.length;
@@ -45,6 +47,7 @@ export function makeTiff({ isTissue, colour = TISSUE, mpp, barcode, profile, sca
       const pixels = Buffer.alloc(3 * TILE * TILE);
       for (let at = 0; at < TILE * TILE; at += 1) {
         pixels.set(isTissue(left + (at % TILE) + 0.5, top + Math.floor(at / TILE) + 0.5) ? colour : GLASS, 3 * at);
+        if (isBlurred) for (const channel of [0, 1, 2]) pixels[3 * at + channel]! *= 0.8 + 0.2 * Math.sin((at % TILE) / 8);
       }
       tiles.push(Math.min(left, top) < scannedFrom ? Buffer.alloc(0) : deflateSync(pixels));
     }

@@ -52,6 +52,10 @@ pub(super) fn compose(content: &NotificationContent, settings: &NotificationSett
 /// Renders a notification about uploaded files or an alert.
 fn compose_without_template(subject: &NotificationSubject) -> Email {
     match subject {
+        NotificationSubject::CaseComplete { accession, slides, .. } => Email {
+            subject: subject_line(&format!("{accession} is complete")),
+            text: format!("All slides of {accession} have arrived: {slides}.\n"),
+        },
         NotificationSubject::Arrival { space, prefix, files, bytes, address } => Email {
             subject: subject_line(&format!("{} has arrived", prefix.trim_end_matches('/'))),
             text: format!("{files} files, {bytes} bytes, are in the space '{space}' under '{prefix}':\n\n{address}\n"),

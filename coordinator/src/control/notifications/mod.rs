@@ -236,6 +236,13 @@ impl NotificationSender {
     }
 
     async fn send(&self, control: &Control, id: &str, message: &NotificationRecord) -> Result<(), DeliveryError> {
+        // The assignee has a notice in the page too.
+        if self.mail.is_none()
+            && is_mail(&message.to)
+            && matches!(message.subject, NotificationSubject::CaseComplete { .. })
+        {
+            return Ok(());
+        }
         let content = control.with_snapshot(|snapshot| NotificationContent::of(&snapshot, &message.subject));
         // Skip the notification if its subject has been deleted.
         let Some(content) = content.map_err(|error| DeliveryError::Transient(error.to_string()))? else {

@@ -167,7 +167,7 @@ impl Rules<'_> {
     fn case(&self, action: Action, id: &CaseId) -> Answer {
         Ok(match (roles::in_case(self.view, self.subject, id)?, action) {
             (CaseRole::Outsider, _) => missing(format!("there is no case {id} in your teams")),
-            (_, See | Read | Upload | Annotate) => ALLOWED,
+            (_, See | Read | Upload | Annotate | Delegate) => ALLOWED,
             (role, Change | Share) => allow_if(
                 role >= CaseRole::Creator,
                 "only its creator and the team's administrators can change or share a case",

@@ -7,12 +7,12 @@ use crate::core::{
     search::word_matching::case_key,
     state::{
         key_encoding,
-        reader::{StateError, TableReader as _},
+        reader::{StateError, StateReader, TableReader as _},
         tables::table,
         transaction::StateTransaction,
     },
 };
-use microtome_proto::{CaseId, Code};
+use microtome_proto::{CaseId, Code, TeamId};
 
 table!(
     /// Index: cases by [`number_in_team`], deleted ones left out.
@@ -23,6 +23,25 @@ table!(
 
 pub(crate) fn number_in_team(case: &CaseRecord) -> String {
     format!("{} {}", case.team, case_key(&case.name))
+}
+
+/// Several only if they are from before protocol 8.
+pub(crate) fn cases_with_number(
+    view: &dyn StateReader,
+    team: &TeamId,
+    number: &str,
+) -> Result<Vec<CaseId>, StateError> {
+    view.scan_keys::<CasesByNumber>(&key_encoding::text(&format!("{team} {}", case_key(number))), None)
+        .map(|key| Ok(key?.1))
+        .collect()
+}
+
+pub(crate) fn case_with_number(
+    view: &dyn StateReader,
+    team: &TeamId,
+    number: &str,
+) -> Result<Option<CaseId>, StateError> {
+    Ok(cases_with_number(view, team, number)?.pop())
 }
 
 /// Call this before the case is written. `None` deletes it.

@@ -52,6 +52,8 @@ pub(crate) fn create(txn: &mut StateTransaction<'_>, at: Timestamp, params: &New
         deleted_at: None,
         state: CaseState::Open,
         assignee: None,
+        expected_slides: None,
+        is_complete: false,
         priority: CasePriority::Routine,
     };
     case_numbers::claim(txn, &case, Some(&record))?;

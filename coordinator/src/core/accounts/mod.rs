@@ -7,6 +7,7 @@ pub mod commands;
 pub mod invitations;
 pub mod owners;
 pub mod preconditions;
+pub mod provider_login;
 pub mod records;
 pub mod registration_and_removal;
 pub mod registration_and_removal_commands;

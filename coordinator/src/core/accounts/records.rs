@@ -188,6 +188,11 @@ pub struct CaseRecord {
     pub assignee: Option<UserId>,
     #[serde(default, skip_serializing_if = "is_default")]
     pub priority: CasePriority,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub expected_slides: Option<u32>,
+    /// Whether their arrival has been announced.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub is_complete: bool,
     /// The `Idempotency-Key` that it was created with.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub request: Option<String>,

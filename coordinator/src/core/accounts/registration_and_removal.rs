@@ -124,7 +124,7 @@ fn with_email(txn: &StateTransaction<'_>, email: &str) -> Result<Vec<UserId>, St
     found.map(|key| key.map(|(_, user)| user)).collect()
 }
 
-fn sync_provider_user(txn: &mut StateTransaction<'_>, at: Timestamp, person: &ProviderUser) -> ApplyResult {
+pub(super) fn sync_provider_user(txn: &mut StateTransaction<'_>, at: Timestamp, person: &ProviderUser) -> ApplyResult {
     let user = &person.user;
     let before = txn.get_record::<Users>(user)?;
     let mut record = match before {

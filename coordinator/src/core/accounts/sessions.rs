@@ -39,7 +39,6 @@ pub(crate) fn start(
     ends_at: Timestamp,
     login: &LoginParams<'_>,
 ) -> ApplyResult {
-    check_unused_id(txn, session)?;
     let owner = preconditions::require_enabled_user(txn, user)?;
     preconditions::check_password_unchanged(&owner, login.expected_password_digest)?;
     // Older coordinators do not record the login time, so write it only once all are upgraded.
@@ -53,11 +52,23 @@ pub(crate) fn start(
         }
         txn.put::<Users>(user, &after)?;
     }
+    open(txn, at, session, user, ends_at, login.refresh)
+}
+
+pub(super) fn open(
+    txn: &mut StateTransaction<'_>,
+    at: Timestamp,
+    session: &SessionId,
+    user: &UserId,
+    ends_at: Timestamp,
+    refresh: &str,
+) -> ApplyResult {
+    check_unused_id(txn, session)?;
     evict_oldest(txn, user)?;
     let record = SessionRecord {
         user: user.clone(),
         label: None,
-        refresh: Some(login.refresh.to_owned()),
+        refresh: Some(refresh.to_owned()),
         previous_refresh: None,
         superseded_refresh: None,
         refreshed_at: None,

@@ -8,6 +8,7 @@ use crate::core::{
     apply_error::{ApplyError, ApplyResult, reject},
     cluster::id_allocation::next_counter,
     idempotency::{RequestRecord, Requests, key_reused, previous_request},
+    intake::records::IntakeRules,
     outcome::Outcome,
     state::{
         key_encoding,
@@ -72,6 +73,9 @@ pub(crate) fn delete(txn: &mut StateTransaction<'_>, team: &TeamId) -> ApplyResu
         txn.remove::<Requests>(request);
     }
     txn.remove::<Teams>(team);
+    if txn.get_record::<IntakeRules>(team)?.is_some() {
+        txn.remove::<IntakeRules>(team);
+    }
     Ok(Outcome::Done)
 }
 

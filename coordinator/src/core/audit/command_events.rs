@@ -15,10 +15,12 @@ use super::{
     run_inputs::RunStep,
 };
 use crate::core::{
+    accounts::provider_login::ProviderLogin,
     alerts::commands::AlertCommand,
     annotations::commands::AnnotationEdits,
     archive::commands::ArchiveCommand,
     command::Command,
+    intake::commands::IntakeCommand,
     materials::{
         commands::{NewConcatenation, NewUpload},
         spec::MaterialSpec,
@@ -86,6 +88,8 @@ pub(super) fn coverage<'a>(command: &'a Command, outcome: &Outcome) -> Coverage<
         Command::SetHold { material, patch } => describe_hold(material, patch).map_or(Unchanged, OldEntry),
         Command::Annotate(edits) => of_annotations(edits, outcome),
         Command::RecordAccesses { .. } => OwnEntries,
+        Command::Intake(command) => of_intake(command),
+        Command::ProviderLogin(login) => of_provider_login(login),
         Command::Worklist(command) => of_worklist(command),
         Command::SetCaseStatus { case, patch, .. } => match (json!(patch.state).as_str(), patch.read) {
             (Some(state), _) => OldEntry(AuditEvent::new("set_case_state", case).with(state)),
@@ -334,6 +338,36 @@ fn list<'a>(materials: impl ExactSizeIterator<Item = &'a MaterialId>) -> String 
 }
 
 /// The log outlives a case, so it has no text of a note.
+fn of_intake(command: &IntakeCommand) -> Coverage<'_> {
+    match command {
+        IntakeCommand::SetRule { team, rule } => Entry(
+            AuditEvent::new("set_intake_rule", team)
+                .with(format!("spaces {:?}, from members {}", rule.spaces, rule.from_members)),
+        ),
+        IntakeCommand::Expect { case, slides } => {
+            Entry(AuditEvent::new("expect_slides", case).with(join([field("slides", slides.as_ref())])))
+        }
+        IntakeCommand::File(filing) => {
+            let source = filing.relation.filed_by.map(|source| format!("{source:?}").to_lowercase());
+            Entry(
+                AuditEvent::new("file_material", &filing.material)
+                    .with(join([field("from", filing.from.as_ref()), field("by", source.as_ref())])),
+            )
+        }
+        IntakeCommand::Settle { .. } => Exempt("notes the verdict on a scan"),
+    }
+}
+
+fn of_provider_login(login: &ProviderLogin) -> Coverage<'_> {
+    let teams = login.teams.iter().filter_map(|(team, role)| Some(format!("{:?} of {team}", (*role)?).to_lowercase()));
+    let rights: Vec<_> =
+        (login.administrator == Some(true)).then(|| "administrator".to_owned()).into_iter().chain(teams).collect();
+    Entry(
+        AuditEvent::new(if login.session.is_some() { "provider_login" } else { "confirm_groups" }, &login.person.user)
+            .with(rights.join(", ")),
+    )
+}
+
 fn of_worklist(command: &WorklistCommand) -> Coverage<'_> {
     match command {
         WorklistCommand::Assign { case, assignee } => {

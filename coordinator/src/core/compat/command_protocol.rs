@@ -30,6 +30,8 @@ impl Command {
             | Self::SetBandwidth { .. }
             | Self::Audit(_)
             | Self::Worklist(_)
+            | Self::Intake(_)
+            | Self::ProviderLogin(_)
             | Self::Alert(AlertCommand::RecordSecret { .. } | AlertCommand::RecordActivity { .. })
             | Self::RecordBackupCheck { .. } => GRANTS,
             Self::Share(ShareCommand::Create { record, .. }) if record.is_guest_link => GRANTS,

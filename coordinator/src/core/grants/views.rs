@@ -57,7 +57,19 @@ pub(crate) fn list(view: &dyn StateReader, caller: &Subject, at: Timestamp) -> R
 
 fn of_share(view: &dyn StateReader, id: &ShareId, share: ShareRecord, at: Timestamp) -> Result<Grant, StateError> {
     let valid = ValidShare::check(view, id, share.clone(), at)?;
-    let verb = if share.s3 == Some(S3Access::Write) { "read and write" } else { "read" };
+    let verb = match &share.consultation {
+        Some(terms) => [("view", true), ("annotate", terms.annotates), ("download", terms.downloads)]
+            .iter()
+            .filter_map(|(verb, may)| may.then_some(*verb))
+            .collect::<Vec<_>>()
+            .join(" and "),
+        None if share.s3 == Some(S3Access::Write)
+            && valid.as_ref().map_or(share.hide, |valid| valid.hide).is_nothing() =>
+        {
+            "read and write".to_owned()
+        }
+        None => "read".to_owned(),
+    };
     Ok(Grant {
         id: id.to_string(),
         kind: match share.s3 {
@@ -68,7 +80,7 @@ fn of_share(view: &dyn StateReader, id: &ShareId, share: ShareRecord, at: Timest
         parent: subject_name(view, &share.created_by)?,
         scope: match valid.as_ref().map_or(share.hide, |valid| valid.hide) {
             Redaction::Nothing => format!("{verb} {}", share.target),
-            hide => format!("read {}, hiding the {hide}", share.target),
+            hide => format!("{verb} {}, hiding the {hide}", share.target),
         },
         label: share.label,
         created_at: share.created_at,

@@ -6,6 +6,7 @@ use crate::core::{
     apply_error::ApplyResult,
     cluster::id_allocation::meta,
     compat::since,
+    intake,
     materials::write_record::slide_in,
     outcome::Outcome,
     state::{
@@ -68,6 +69,7 @@ pub(crate) fn record_contents(
             let record = MaterialRecord { content: Some(content.clone()), shows_tissue, dicom, ..record };
             // No other index depends on the content.
             txn.put::<Materials>(id, &record)?;
+            intake::apply::update_pending(txn, id, None, Some(&record).filter(|_| is_new))?;
             if let Some(case) = slide_in(&record).filter(|_| is_new) {
                 cases::reopen(txn, case)?;
             }

@@ -2,6 +2,7 @@
 
 use super::spec::MaterialSpec;
 use crate::core::{
+    intake::records::IntakeRecord,
     replicas::records::ReplicaRecord,
     state::{
         key_encoding,
@@ -123,6 +124,8 @@ pub struct MaterialRecord {
     /// Set for a slide that arrived as DICOM.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub dicom: Option<Box<DicomSeries>>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub intake: Option<Box<IntakeRecord>>,
     /// Set if it was uploaded by S3 in one request.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub s3_checksums: Option<Box<S3Checksums>>,
@@ -166,6 +169,7 @@ impl MaterialRecord {
             content: None,
             shows_tissue: None,
             dicom: None,
+            intake: None,
             s3_checksums: None,
             trashed_until: None,
             check: None,

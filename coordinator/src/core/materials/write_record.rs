@@ -16,7 +16,7 @@ use crate::core::{
     },
     compat::since,
     idempotency::{RequestRecord, Requests},
-    listing,
+    intake, listing,
     nodes::records::{NodeTotals, TotalsRecord},
     recovery::descriptions,
     replicas::records::{
@@ -133,6 +133,7 @@ pub(crate) fn store_material_alone(
     reindex(txn, &material_index(id, before, has_hash_index)?, material_index(id, after.as_ref(), has_hash_index)?);
     listing::scope_index::index_material(txn, id, before, after.as_ref())?;
     update_totals(txn, before, after.as_ref())?;
+    intake::apply::update_pending(txn, id, before, after.as_ref())?;
     pending_inspections::update_pending(txn, id, before, after.as_ref())?;
     if let Some(case) = after.as_ref().and_then(arrived_in).filter(|case| before.and_then(arrived_in) != Some(case)) {
         cases::mark_unread(txn, case)?;

@@ -11,7 +11,7 @@ use crate::core::{
     cluster::{
         create_or_restore::{CounterMargins, Founding, founding, skip_numbers},
         id_allocation::{meta, next_counter},
-        records::Meta,
+        records::{Meta, has_grants},
     },
     compat::since,
     materials::{
@@ -182,6 +182,8 @@ fn adopt(
         content: None,
         shows_tissue: None,
         dicom: None,
+        // It is not new, so no rule moves it.
+        intake: has_grants(txn)?.then(Box::default),
         s3_checksums: None,
         trashed_until,
         detached,

@@ -13,6 +13,7 @@ use crate::core::{
         owners::subject_name,
         records::{CaseReaders, CaseRecord, Cases},
     },
+    intake::views::intake_of,
     listing::pagination::{PresentError, limit},
     state::reader::{StateError, StateReader, TableReader as _},
     view_context::ClusterSnapshot,
@@ -157,6 +158,9 @@ pub(crate) fn present(
         slides: materials::present(snapshot, caller, &found.slides.items)?,
     };
     Ok(Some(WorklistCase {
+        intake: intake_of(snapshot.view, &found.slides)?,
+        expected_slides: record.expected_slides,
+        complete: record.is_complete,
         found,
         assignee: person(snapshot.view, record.assignee)?,
         priority: record.priority,

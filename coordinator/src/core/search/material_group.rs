@@ -1,7 +1,7 @@
 //! The materials that share their permissions, such as one sender's slides in a case. A search skips whole groups.
 
 use super::word_matching::{MissingWords, SearchWords};
-use microtome_proto::{Timestamp, search::MaterialKind};
+use microtome_proto::{Timestamp, intake::Verdict, search::MaterialKind};
 use std::{iter, sync::OnceLock};
 
 /// A change moves the rest of its chunk.
@@ -14,6 +14,7 @@ pub(super) struct IndexedMaterial {
     pub(super) last_use: Timestamp,
     pub(super) kind: MaterialKind,
     pub(super) is_trashed: bool,
+    pub(super) verdict: Option<Verdict>,
     /// The end of its line in the chunk's texts.
     pub(super) text_end: u32,
 }
@@ -204,6 +205,7 @@ mod tests {
                         last_use: at,
                         kind: MaterialKind::Slide,
                         is_trashed: false,
+                        verdict: None,
                         text_end: 0,
                     },
                     &text,

@@ -15,24 +15,31 @@ use crate::core::{
     state::reader::{StateError, TableReader as _},
     view_context::ClusterSnapshot,
 };
-use microtome_proto::search::{FoundMaterial, MaterialKind, MaterialOrder, MaterialSearch, SearchPage};
+use microtome_proto::{
+    intake::Verdict,
+    search::{FoundMaterial, MaterialKind, MaterialOrder, MaterialSearch, SearchPage},
+};
 use std::iter;
 
 /// Returns sequence numbers.
 pub(crate) fn find<'a>(
     index: &'a VisibleIndex<'_>,
     search: &MaterialSearch,
+    verdict: Option<Verdict>,
     mut is_visible: impl FnMut(u64) -> Result<bool, StateError>,
 ) -> Result<SearchPage<u64>, PresentError> {
     let (words, wanted_sender) = (SearchWords::parse(search.q.as_deref())?, fold_parameter(search.sender.as_deref())?);
     let (in_trash, order) = (search.trashed.unwrap_or(false), search.sort.unwrap_or_default());
     let is_wanted = |(material, _): &Member<'_>| {
         material.is_trashed == in_trash
+            && (verdict.is_none() || verdict == material.verdict)
             && search.kind.is_none_or(|kind| kind == material.kind)
             && is_in_period(material.created_at, search.from, search.before)
             && search.unused_since.is_none_or(|since| material.last_use < since)
     };
-    let is_countable = order != MaterialOrder::Name && search.from.or(search.before).or(search.unused_since).is_none();
+    let is_countable = order != MaterialOrder::Name
+        && verdict.is_none()
+        && search.from.or(search.before).or(search.unused_since).is_none();
     let checks_results = !index.sees_everything && search.kind.is_none_or(|kind| kind == MaterialKind::Output);
     let is_oldest_first = order == MaterialOrder::Oldest;
     // Names mostly rise with time. A scan that finds its page early has little to sort.

@@ -3,6 +3,7 @@
 use super::{material_group::IndexedMaterial, word_matching::fold};
 use crate::core::{
     access::Place,
+    intake::records::IntakeRecord,
     materials::records::{ConcatRole, Materials},
     state::reader::{StateError, decode_part},
 };
@@ -26,6 +27,7 @@ struct StoredMaterial<'a> {
     accessed_at: Option<Timestamp>,
     #[serde(borrow)]
     content: Option<StoredContent<'a>>,
+    intake: Option<IntakeRecord>,
     trashed_until: Option<IgnoredAny>,
     created_at: Timestamp,
     deleted_at: Option<IgnoredAny>,
@@ -62,6 +64,7 @@ impl SearchedFields {
             None if is_image() => MaterialKind::Slide,
             _ => MaterialKind::Other,
         };
+        let scan = stored.intake.and_then(|intake| intake.scan).unwrap_or_default();
         let is_partial = matches!(stored.concat, Some(ConcatRole::Partial { .. }));
         Ok(Self {
             material: IndexedMaterial {
@@ -70,13 +73,16 @@ impl SearchedFields {
                 last_use: stored.accessed_at.unwrap_or(stored.created_at),
                 kind,
                 is_trashed: stored.trashed_until.is_some(),
+                verdict: scan.verdict,
                 text_end: 0,
             },
             place: Place { case: stored.terms.case, space: stored.terms.space, owner: stored.owner },
-            text: match stored.content.and_then(|content| content.barcode) {
-                Some(barcode) => fold(&format!("{}\n{barcode}", stored.name)),
-                None => fold(&stored.name),
-            },
+            text: stored
+                .content
+                .and_then(|content| content.barcode)
+                .into_iter()
+                .chain(scan.codes.into_iter().map(|(_, code)| code))
+                .fold(fold(&stored.name), |text, code| text + "\n" + &fold(&code)),
             is_listed: stored.deleted_at.is_none() && !is_partial && stored.package_of.is_none(),
         })
     }

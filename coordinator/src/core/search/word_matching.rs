@@ -6,7 +6,7 @@ use microtome_proto::limits::{NAME_LEN_MAX, SEARCH_WORDS_MAX};
 use unicode_normalization::{UnicodeNormalization as _, char::is_combining_mark};
 
 /// Removes differences in letter case, accents, Unicode form and the kind of dash.
-pub(super) fn fold(text: &str) -> String {
+pub(crate) fn fold(text: &str) -> String {
     if text.is_ascii() {
         return text.to_ascii_lowercase();
     }

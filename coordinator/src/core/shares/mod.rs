@@ -3,7 +3,7 @@
 pub(crate) mod apply;
 pub mod commands;
 pub(crate) mod file_tree;
-mod pseudonyms;
+pub(crate) mod pseudonyms;
 pub mod records;
 pub(super) mod slide_detection;
 pub(crate) mod views;

@@ -8,8 +8,9 @@ use crate::core::{
     state::reader::{StateError, StateReader, TableReader as _},
 };
 use microtome_proto::{
-    Timestamp,
+    ShareId, Timestamp,
     account::Confidential,
+    consultation::VIEW_ONLY,
     internal::{Alias, SharedCase, SharedMaterial},
     redaction::Redaction,
     share::ShareTarget,
@@ -45,6 +46,12 @@ const FEISTEL_ROUNDS: u8 = 8;
 impl ShareRecord {
     pub(crate) fn s3_secret_key(&self) -> Confidential {
         Confidential(self.derive("S3 secret key", &[]).to_hex()[..40].to_owned())
+    }
+
+    /// It takes both the seed and the link, so neither a backup nor the link alone gives it.
+    pub(crate) fn consultation_key(&self, id: &ShareId, link: &str) -> String {
+        let limit = if self.consultation.as_ref().is_some_and(|terms| terms.downloads) { "" } else { VIEW_ONLY };
+        format!("{id}.{:.32}{limit}", self.derive("consultation", link.as_bytes()).to_hex().as_str())
     }
 
     fn derive(&self, purpose: &str, input: &[u8]) -> blake3::Hash {
@@ -84,7 +91,11 @@ pub(super) fn alias_in(name: &str) -> Option<u64> {
 }
 
 pub(super) fn slide_extension(record: &MaterialRecord) -> Option<&'static str> {
-    let name = record.spec.name.to_ascii_lowercase();
+    slide_extension_of(&record.spec.name)
+}
+
+pub(crate) fn slide_extension_of(name: &str) -> Option<&'static str> {
+    let name = name.to_ascii_lowercase();
     SLIDE_EXTENSIONS.into_iter().find(|extension| name.ends_with(extension))
 }
 

@@ -1,6 +1,9 @@
 //! The table of shares.
 
-use crate::core::state::tables::{is_default, table};
+use crate::core::{
+    accounts::records::StoredPasswordHash,
+    state::tables::{is_default, table},
+};
 use microtome_proto::{
     ShareId, Timestamp, UserId,
     account::Confidential,
@@ -33,9 +36,19 @@ pub struct ShareRecord {
     /// The credential that made it.
     #[serde(default, skip_serializing_if = "is_default")]
     pub parent: Parent,
-    /// Whether this stands for a guest link, whose token is a material token.
+    /// Whether this stands for a guest link. That of one slide has a material token.
     #[serde(default, skip_serializing_if = "is_default")]
     pub is_guest_link: bool,
+    /// Set for a guest link to a case.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub consultation: Option<ConsultationTerms>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ConsultationTerms {
+    pub passcode: Option<StoredPasswordHash>,
+    pub downloads: bool,
+    pub annotates: bool,
 }
 
 impl ShareRecord {

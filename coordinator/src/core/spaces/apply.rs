@@ -6,6 +6,7 @@ use super::{
 };
 use crate::core::{
     apply_error::{ApplyResult, reject},
+    intake::apply::forget_space,
     listing::scope_index::index_space,
     materials::apply::delete,
     outcome::Outcome,
@@ -73,6 +74,7 @@ fn delete_space(txn: &mut StateTransaction<'_>, name: &String) -> ApplyResult {
     }
     txn.remove::<Spaces>(name);
     shares::apply::revoke_space(txn, name)?;
+    forget_space(txn, name)?;
     s3::apply::remove_markers(txn, name)?;
     index_space(txn, name, Some(&record), None)?;
     Ok(Outcome::Done)

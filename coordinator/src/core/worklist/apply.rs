@@ -55,6 +55,15 @@ fn add_note(txn: &mut StateTransaction<'_>, at: Timestamp, topic: Topic, content
             txn.remove::<Notices>(&(to, number));
         }
     }
+    store_note(txn, at, topic, content)
+}
+
+pub(crate) fn store_note(
+    txn: &mut StateTransaction<'_>,
+    at: Timestamp,
+    topic: Topic,
+    content: NoteContent,
+) -> ApplyResult {
     let number = next_counter(txn, |meta| &mut meta.message_last)?;
     if let Some(to) = &content.to {
         txn.put::<Notices>(&(to.clone(), number), &topic)?;

@@ -5,6 +5,7 @@ use crate::core::{
     access::{Action, Resource, Subject},
     accounts::records::{Cases, Teams, Users, UsersByName},
     annotations::records::AnnotationTotals,
+    intake::views::intake_of,
     materials::records::Materials,
     state::{
         key_encoding,
@@ -110,5 +111,5 @@ pub(crate) fn with_progress(
             annotated.push(id.clone());
         }
     }
-    Ok(MaterialsWithProgress { page, seen, annotated })
+    Ok(MaterialsWithProgress { intake: intake_of(view, &page.items)?, page, seen, annotated })
 }

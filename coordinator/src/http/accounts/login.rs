@@ -41,7 +41,7 @@ pub(crate) async fn login(
         Some(id) => Ok(view.get_record::<Users>(&id)?.map(|record| (id, record))),
         None => Ok(None),
     })?;
-    let user = found.filter(|(_, record)| !record.disabled);
+    let user = found.filter(|(_, record)| !record.disabled && app.takes_password_of(record));
     let hash = user.as_ref().and_then(|(_, record)| record.password.as_ref());
     let is_outdated = app.verify_password(&params.name, &address, &params.password, hash).await?;
     let Some((user, UserRecord { password: Some(hash), .. })) = user else { return Err(wrong_login()) };
@@ -53,7 +53,7 @@ pub(crate) async fn login(
         user: user.clone(),
         expected_password_digest: password_digest(&hash),
         refresh: refresh.hash(),
-        ends_at: refresh_expiry(),
+        ends_at: app.refresh_expiry(&refresh),
         rehashed,
     };
     let by = Actor { name: user.to_string(), address };
@@ -84,9 +84,23 @@ pub(crate) async fn refresh(
     // Reject forged tokens before they cause a write to the raft log.
     let session =
         app.read_state(|view| view.get_record::<Sessions>(&old.session))?.filter(matches_token).ok_or_else(invalid)?;
-    let new = RefreshToken::generate(&old.session);
-    let command =
-        AccountCommand::RefreshSession { session: old.session, old: hash, new: new.hash(), ends_at: refresh_expiry() };
+    let confirmation = match old.confirmation() {
+        Some(last) => Some(super::provider_login::confirm_again(&app, &session.user, &old.session, last).await?), // Turning passwords off also ends the sessions that began with one.
+        None if app
+            .read_state(|view| view.get_record::<Users>(&session.user))?
+            .is_some_and(|user| !app.takes_password_of(&user)) =>
+        {
+            return Err(invalid());
+        }
+        None => None,
+    };
+    let new = RefreshToken::generate(&old.session).with(confirmation);
+    let command = AccountCommand::RefreshSession {
+        session: old.session,
+        old: hash,
+        new: new.hash(),
+        ends_at: app.refresh_expiry(&new),
+    };
     let by = Actor { name: session.user.to_string(), address: leader_forwarding::verified_peer(&app, &parts).await };
     match app.group.propose_by(Some(by), Command::Account(command)).await?.into_result()? {
         Outcome::RefreshTokenReused { .. } => {
@@ -124,7 +138,25 @@ impl App {
         Ok(verdict.is_outdated)
     }
 
-    fn logged_in(&self, user: &UserId, refresh: RefreshToken) -> Result<LoggedIn, Problem> {
+    /// An active client refreshes only when its access token is about to end.
+    pub(super) fn refresh_expiry(&self, token: &RefreshToken) -> Timestamp {
+        let end = Timestamp::now().plus_millis(self.refresh_s() * 1000);
+        token.confirmation().map_or(end, |confirmation| end.min(confirmation.until))
+    }
+
+    fn refresh_s(&self) -> u64 {
+        self.config
+            .accounts
+            .idle_after
+            .map_or(REFRESH_S, |idle| idle.as_secs().saturating_add(ACCESS_TOKEN_S).min(REFRESH_S))
+    }
+
+    fn takes_password_of(&self, user: &UserRecord) -> bool {
+        let only = self.config.accounts.login.as_ref().and_then(|login| login.emergency_user.as_ref());
+        only.is_none_or(|name| user.administrator && name.to_lowercase() == user.name.to_lowercase())
+    }
+
+    pub(super) fn logged_in(&self, user: &UserId, refresh: RefreshToken) -> Result<LoggedIn, Problem> {
         let access_token = self.auth.user_token(user, &refresh.session, ACCESS_TOKEN_S)?;
         let user = self.read_local(|snapshot| snapshot.user(user))?.ok_or_else(wrong_login)?;
         Ok(LoggedIn {
@@ -132,14 +164,10 @@ impl App {
             token_type: "Bearer".to_owned(),
             expires_in_s: ACCESS_TOKEN_S,
             refresh_token: refresh.into_text(),
-            refresh_expires_in_s: REFRESH_S,
+            refresh_expires_in_s: self.refresh_s(),
             user,
         })
     }
-}
-
-fn refresh_expiry() -> Timestamp {
-    Timestamp::now().plus_millis(REFRESH_S * 1000)
 }
 
 fn wrong_login() -> Problem {

@@ -59,8 +59,12 @@ pub(super) async fn list(
         return Err(forbidden("only those who may change annotations see their earlier versions"));
     }
     let page = if wants_history { views::page::<AnnotationHistory> } else { views::page::<Annotations> };
-    let mut page = app.read_state(|view| page(view, &id, since, may_change))?;
-    if repaired != Some(true) || page.items.is_empty() {
+    let page = app.read_state(|view| page(view, &id, since, may_change))?;
+    if repaired == Some(true) { repaired_page(page).await } else { Ok(axum::Json(page)) }
+}
+
+pub(in crate::http) async fn repaired_page(mut page: AnnotationPage) -> Result<axum::Json<AnnotationPage>, Problem> {
+    if page.items.is_empty() {
         return Ok(axum::Json(page));
     }
     compute(move || {
@@ -77,11 +81,8 @@ pub(super) async fn change(
     RequestActor(by): RequestActor,
     Json(ChangeAnnotations { changes }): Json<ChangeAnnotations>,
 ) -> Result<axum::Json<ChangedAnnotations>, Problem> {
-    if changes.len() > ANNOTATION_CHANGES_MAX {
-        return Err(validate::bad_request(format!("send at most {ANNOTATION_CHANGES_MAX} changes in one request")));
-    }
     annotated_material(&app, &id)?;
-    let edits = changes.into_iter().map(validated).collect::<Result<_, _>>()?;
+    let edits = validated_all(changes)?;
     let versions = propose(&app, by, AnnotationEdits { material: id, author: author(&app, &caller)?, edits }).await?;
     Ok(axum::Json(ChangedAnnotations { versions }))
 }
@@ -91,7 +92,11 @@ pub(super) fn author(app: &App, caller: &Caller) -> Result<String, Problem> {
     app.read_state(|view| subject_name(view, &name))
 }
 
-pub(super) async fn propose(app: &App, by: Option<Actor>, edits: AnnotationEdits) -> Result<Vec<Option<u64>>, Problem> {
+pub(in crate::http) async fn propose(
+    app: &App,
+    by: Option<Actor>,
+    edits: AnnotationEdits,
+) -> Result<Vec<Option<u64>>, Problem> {
     match app.group.propose_by(by, Command::Annotate(edits)).await?.into_result()? {
         Outcome::Annotated { versions } => Ok(versions),
         _ => Err(unexpected()),
@@ -105,6 +110,13 @@ pub(super) async fn compute<T: Send + 'static>(
     tokio::task::spawn_blocking(work)
         .await
         .map_err(|error| Problem::new(Code::Internal, format!("cannot process the shapes: {error}")))?
+}
+
+pub(in crate::http) fn validated_all(changes: Vec<AnnotationChange>) -> Result<Vec<AnnotationEdit>, Problem> {
+    if changes.len() > ANNOTATION_CHANGES_MAX {
+        return Err(validate::bad_request(format!("send at most {ANNOTATION_CHANGES_MAX} changes in one request")));
+    }
+    changes.into_iter().map(validated).collect()
 }
 
 fn validated(AnnotationChange { id, replaces, feature }: AnnotationChange) -> Result<AnnotationEdit, Problem> {

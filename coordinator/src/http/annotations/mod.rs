@@ -1,7 +1,7 @@
 //! `/v1/materials/{id}/annotations`.
 
 mod export;
-mod handlers;
+pub(super) mod handlers;
 mod import;
 pub(super) mod routes;
 mod run_regions;

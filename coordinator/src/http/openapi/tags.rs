@@ -4,7 +4,7 @@ use super::{route_declaration::ApiTag, server_routes};
 use crate::http::{
     accounts, annotations, archives, audit, batches, cluster,
     downloads::{file_routes, image_routes},
-    grants, materials, nodes, pipelines, recovery, runs, search, shares, sites, spaces, teams, uploads, users,
+    grants, intake, materials, nodes, pipelines, recovery, runs, search, shares, sites, spaces, teams, uploads, users,
     worklist,
 };
 
@@ -16,6 +16,9 @@ pub(crate) fn all() -> Vec<ApiTag> {
         file_routes::api_tag(),
         image_routes::api_tag(),
         worklist::routes::api_tag(),
+        intake::routes::api_tag(),
+        accounts::provider_login::api_tag(),
+        shares::consultations::api_tag(),
         search::routes::api_tag(),
         annotations::routes::api_tag(),
         spaces::routes::api_tag(),

@@ -15,7 +15,7 @@ use axum::{Extension, extract::State};
 use microtome_proto::{
     Code, Problem,
     search::{CaseSearch, MaterialSearch, SearchPage},
-    worklist::{MaterialsWithProgress, WorklistCase, WorklistQuery},
+    worklist::{MaterialsWithProgress, VerdictQuery, WorklistCase, WorklistQuery},
 };
 use microtome_server::{ClientAddresses, auth::Caller, extract::Query};
 use std::{sync::Arc, time::Instant};
@@ -25,11 +25,12 @@ pub(super) async fn materials(
     Extension(caller): Extension<Caller>,
     client: ClientAddresses,
     Query(search): Query<MaterialSearch>,
+    Query(VerdictQuery { verdict }): Query<VerdictQuery>,
 ) -> Result<axum::Json<MaterialsWithProgress>, Problem> {
     let reader = app.recorded_name(&caller)?;
     let page = with_index(app, &caller, move |app, subject, index| {
         let mut filter = MaterialFilter::new(subject);
-        let SearchPage { items, total, next_cursor } = materials::find(index, &search, |sequence| {
+        let SearchPage { items, total, next_cursor } = materials::find(index, &search, verdict, |sequence| {
             app.group.read(|view| {
                 view.get_record::<MaterialsByAge>(&sequence)?.map_or(Ok(false), |id| filter.is_visible(view, &id))
             })
@@ -65,7 +66,7 @@ pub(super) async fn cases(
     Ok(json_for(&client, page.await?))
 }
 
-async fn with_index<T: Send + 'static>(
+pub(in crate::http) async fn with_index<T: Send + 'static>(
     app: Arc<App>,
     caller: &Caller,
     search: impl FnOnce(&App, &Subject, &VisibleIndex<'_>) -> Result<T, PresentError> + Send + 'static,

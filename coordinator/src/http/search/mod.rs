@@ -1,6 +1,6 @@
 //! `/v1/search`.
 
-mod handlers;
+pub(super) mod handlers;
 mod index_updates;
 pub(super) mod routes;
 

@@ -135,6 +135,7 @@ impl App {
             used_at: None,
             parent: *self.stored_parent(caller)?,
             is_guest_link: false,
+            consultation: None,
         })
     }
 }

@@ -18,7 +18,7 @@ use microtome_proto::{
 };
 use serde_json::json;
 
-fn team() -> Parameter {
+pub(in crate::http) fn team() -> Parameter {
     Parameter::path("id", "The team.", SchemaRef::of::<TeamId>(), "t-1")
 }
 

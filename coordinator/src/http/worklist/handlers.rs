@@ -6,6 +6,7 @@ use crate::{
         accounts::owners::owner_of,
         annotations::records::AnnotationsById,
         command::{Actor, Command},
+        intake::commands::IntakeCommand,
         state::reader::TableReader as _,
         worklist::{
             commands::WorklistCommand,
@@ -27,6 +28,7 @@ use axum::{
 };
 use microtome_proto::{
     CaseId, Code, MaterialId, Problem, UserId,
+    intake::SLIDES_MAX,
     limits::DESCRIPTION_LEN_MAX,
     note::{CreateNote, Note, NoteNotice},
     worklist::{Colleague, PatchAssignment},
@@ -43,9 +45,18 @@ pub(super) async fn assign(
     Path(case): Path<CaseId>,
     Json(patch): Json<PatchAssignment>,
 ) -> Result<StatusCode, Problem> {
+    if patch.expected_slides.flatten().is_some_and(|slides| !(1..=SLIDES_MAX).contains(&(slides as usize))) {
+        return Err(validate::bad_request(format!("a case can expect 1 to {SLIDES_MAX} slides")));
+    }
     if let Some(name) = patch.assignee {
         let assignee = name.map(|name| participant(&app, &name, &Topic::Case(case.clone()))).transpose()?;
         propose(&app, by.clone(), WorklistCommand::Assign { case: case.clone(), assignee }).await?;
+    }
+    if let Some(slides) = patch.expected_slides {
+        app.group
+            .propose_by(by.clone(), Command::Intake(IntakeCommand::Expect { case: case.clone(), slides }))
+            .await?
+            .into_result()?;
     }
     if let Some(priority) = patch.priority {
         propose(&app, by, WorklistCommand::SetPriority { case, priority }).await?;

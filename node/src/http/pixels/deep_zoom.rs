@@ -140,7 +140,7 @@ pub(super) async fn tile(
     reply(&node, &uri, serve_tile(&node, [&name, &level, &tile], grid, &selection, &headers).await).await
 }
 
-async fn serve_tile(
+pub(super) async fn serve_tile(
     node: &Node,
     parts: [&str; 3],
     grid: DeepZoomParams,

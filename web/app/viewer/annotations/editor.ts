@@ -74,6 +74,13 @@ export class AnnotationEditor implements GestureHandler {
     if (this.selected) this.model.edit({ delete: [this.selected.id] });
   }
 
+  /** Keeps an outline that is only begun. */
+  finishDraft(): void {
+    if (this.points.length < 2) return;
+    this.preview(this.points);
+    this.commit();
+  }
+
   /** Takes back the last click of an unfinished shape, or else the last edit. */
   undo(): void {
     if (!this.points.pop()) this.model.undo();

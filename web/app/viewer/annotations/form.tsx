@@ -7,7 +7,7 @@ import { dotted } from "../../format.ts";
 import { fromHex } from "../../pixels/adjustment.ts";
 import { pixelSize } from "../../pixels/scale.ts";
 import { startAnalysis } from "../../runs/form/analysis_dialog.tsx";
-import { store } from "../../services.ts";
+import { isGuest, store } from "../../services.ts";
 import { Button, type Child, Disclosure } from "../../ui/controls.tsx";
 import { Labelled } from "../../ui/fields.tsx";
 import { follow } from "../../ui/hooks.ts";
@@ -42,7 +42,7 @@ const PROPERTIES = {
 export function AnnotationForm({ pane, annotation }: { pane: Pane; annotation: Annotation }): Child {
   const { editor, viewer, storage } = pane;
   follow(storage);
-  const [locked, stored, mayChange] = [editor.model.isLocked(annotation.id), storage.current?.storedVersion(annotation.id), storage.current?.mayChange];
+  const [locked, stored, mayChange] = [editor.model.isLocked(annotation.id), storage.current?.storedVersion(annotation.id), !isGuest && storage.current?.mayChange];
   const bind = useTyping(editor.model, annotation);
   const creator = stored?.created_by !== stored?.author && `created by ${nameOfLogin(stored?.created_by)}`;
   return (

@@ -1,6 +1,7 @@
 // The selected mark's comment, questions and replies, over the slide. A link to a mark opens with it.
 
 import { Thread, useNotes } from "../../cases/notes.tsx";
+import { isGuest } from "../../services.ts";
 import { Button, type Child, IconButton } from "../../ui/controls.tsx";
 import { follow } from "../../ui/hooks.ts";
 import type { Pane } from "../pane.tsx";
@@ -36,7 +37,7 @@ export function EditButton({ editor }: { editor: AnnotationEditor }): Child {
 export function MarkThread({ pane, id }: { pane: Pane; id: string }): Child {
   follow(pane.storage);
   const [sync, annotation, team] = [pane.storage.current, storedIdOf(id), useCaseOf(pane)?.team];
-  const path = sync?.mayChange && sync.storedVersion(id) ? `/v1/materials/${sync.slideId}/notes` : undefined;
+  const path = !isGuest && sync?.mayChange && sync.storedVersion(id) ? `/v1/materials/${sync.slideId}/notes` : undefined;
   const notes = useNotes(path).filter((note) => note.annotation === annotation);
   return path && <Thread path={path} notes={notes} annotation={annotation} team={team} />;
 }

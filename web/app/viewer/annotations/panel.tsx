@@ -3,6 +3,7 @@
 import { Fragment } from "preact";
 import { useRef } from "preact/hooks";
 import { pixelSize } from "../../pixels/scale.ts";
+import { isGuest } from "../../services.ts";
 import { Button, type Child, Disclosure, IconButton } from "../../ui/controls.tsx";
 import { follow } from "../../ui/hooks.ts";
 import type { PaneProps } from "../pane_controls.tsx";
@@ -32,7 +33,7 @@ export function AnnotationPanel({ pane, layout }: PaneProps): Child {
         <IconButton icon="undo" label="Undo" keys="Ctrl Z" aria-disabled={!model.canUndo} onClick={() => editor.undo()} />
         <IconButton icon="redo" label="Redo" keys="Ctrl Y" aria-disabled={!model.canRedo} onClick={() => model.redo()} />
         <IconButton icon="eye" label="Show annotations" keys="H" aria-pressed={editor.visible} onClick={() => editor.toggleVisible()} />
-        <Button onClick={() => chooser.current?.click()}>Import</Button>
+        <Button disabled={isGuest} onClick={() => chooser.current?.click()}>Import</Button>
         <Button disabled={model.size === 0} onClick={() => exportAnnotations(pane)}>Export</Button>
         <input ref={chooser} type="file" accept={FILE_TYPES} hidden onChange={take} />
       </div>
@@ -43,7 +44,7 @@ export function AnnotationPanel({ pane, layout }: PaneProps): Child {
       <ClassTable editor={editor} />
       {selected && <AnnotationForm key={selected.id} pane={pane} annotation={selected} />}
       <AnnotationList pane={pane} selectedId={editor.selectedId} />
-      {storage.current?.mayChange && <Disclosure kind="versions" title="Deleted annotations"><Versions pane={pane} /></Disclosure>}
+      {!isGuest && storage.current?.mayChange && <Disclosure kind="versions" title="Deleted annotations"><Versions pane={pane} /></Disclosure>}
     </Fragment>
   );
 }

@@ -1,9 +1,10 @@
 // Decides when annotations are exchanged: for the open slide, and for slides that were left with unsent changes.
 
+import { guestAnnotations } from "../../api/consultation.ts";
 import { token } from "../../api/credential_storage.ts";
 import { isRestarting } from "../../api/session.ts";
 import { plural } from "../../format.ts";
-import { api, store } from "../../services.ts";
+import { api, isGuest, store } from "../../services.ts";
 import { notices } from "../../ui/notices.tsx";
 import { saveAnnotations } from "./export_file.ts";
 import type { AnnotationModel, Conflict } from "./model.ts";
@@ -65,7 +66,7 @@ export class AnnotationStorage {
   }
 
   private syncOf(slideId: string): AnnotationSync {
-    const sync = this.slides.get(slideId) ?? new AnnotationSync(slideId, api, this.model);
+    const sync = this.slides.get(slideId) ?? new AnnotationSync(slideId, isGuest ? guestAnnotations(api, slideId) : api, this.model);
     sync.onChange = () => this.notify();
     this.slides.set(slideId, sync);
     return sync;

@@ -2,7 +2,7 @@
 
 import { OpenMaterial } from "../../live/open_material.ts";
 import { EMPTY, Store } from "../../live/store.ts";
-import { api, health } from "../../services.ts";
+import { api, health, isGuest, tokens } from "../../services.ts";
 import { notices } from "../../ui/notices.tsx";
 import { Pane } from "../pane.tsx";
 import type { Position } from "../position_encoding.ts";
@@ -69,7 +69,7 @@ export class Comparison {
   }
 
   private createPane(id: string): Pane {
-    const pane = new Pane(this.layout, new OpenMaterial(api, new Store({ ...EMPTY }), health));
+    const pane = new Pane(this.layout, new OpenMaterial(api, new Store({ ...EMPTY }), health, tokens, isGuest));
     const { viewer, open } = pane;
     open.store.watch(["slide"], ({ slide }) => (slide ? viewer.show(slide, open.source, undefined) : viewer.slide && viewer.close()));
     open.open(id);

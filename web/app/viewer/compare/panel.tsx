@@ -1,9 +1,10 @@
 // The panel that adds, arranges and aligns compared slides.
 
 import { useState } from "preact/hooks";
+import { consulted } from "../../api/consultation.ts";
 import { findMaterials } from "../../api/search.ts";
 import { dotted } from "../../format.ts";
-import { api, store } from "../../services.ts";
+import { api, isGuest, store } from "../../services.ts";
 import { Button, type Child, IconButton } from "../../ui/controls.tsx";
 import { Labelled, SearchInput, Slider } from "../../ui/fields.tsx";
 import { follow, useLoad } from "../../ui/hooks.ts";
@@ -31,7 +32,7 @@ export function ComparePanel({ layout: { comparison, aligner, main } }: PaneProp
     <div class="compared-row" role="group" aria-label={pane.name}>
       <div class="control-row"><h3>{pane.name}</h3><IconButton icon="close" label="Remove from the comparison" onClick={() => (comparison.remove(pane), main.viewer.focus())} /></div>
       {mode === "over" && <Slider label="Opacity in %" min={0} max={100} value={pane.opacity} set={(to) => comparison.setOpacity(pane, to)} />}
-      <Button disabled={!pane.slide.value} onClick={() => attempt(() => alignAutomatically(pane, main, comparison))}>Align automatically</Button>
+      <Button disabled={!pane.slide.value || isGuest} onClick={() => attempt(() => alignAutomatically(pane, main, comparison))}>Align automatically</Button>
       <Button disabled={!pane.slide.value} onClick={() => aligner.start(pane)}>Align by two points</Button>
     </div>
   );
@@ -39,12 +40,12 @@ export function ComparePanel({ layout: { comparison, aligner, main } }: PaneProp
     <>
       {panes.length > 0 && <div class="control-group" role="radiogroup" aria-label="Arrangement">{MODES.map(option)}</div>}
       {panes.map(row)}
-      {panes.length < PANES_MAX ? <Candidates key={namesHidden.value} pick={(id) => comparison.add(id)} /> : <p class="muted">Four slides are the limit. Remove one to add another.</p>}
+      {panes.length < PANES_MAX ? <SlideChoice key={namesHidden.value} pick={(id) => comparison.add(id)} /> : <p class="muted">Four slides are the limit. Remove one to add another.</p>}
     </>
   );
 }
 
-function Candidates({ pick }: { pick: (id: string) => void }): Child {
+function SlideChoice({ pick }: { pick: (id: string) => void }): Child {
   const [words, find] = useState("");
   const { last, error } = useLoad(() => findCandidates(words.trim()), [words, store.state.material?.id]);
   return (
@@ -59,6 +60,7 @@ function Candidates({ pick }: { pick: (id: string) => void }): Child {
 async function findCandidates(q: string): Promise<[id: string, label: string][]> {
   const [linked, { material: open, access }] = [/\/view\/([a-z0-9-]+)/.exec(q)?.[1], store.state];
   if (linked) return [[linked, "The slide of this link"]];
+  if (consulted.value) return consulted.value.slides.map((slide) => [slide.id, fileName(slide)]);
   if (access !== "full") return open ? [[open.id, fileName(open)]] : [];
   const filters = [...(open?.case ? [{ case: open.case, sort: "name" }] : []), {}];
   const pages = await Promise.all(filters.map((filter) => findMaterials(api, { kind: "slide", q, limit: ROWS_MAX, ...filter })));

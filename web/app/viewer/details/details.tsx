@@ -5,6 +5,7 @@ import { store } from "../../services.ts";
 import type { Child } from "../../ui/controls.tsx";
 import type { ViewerLayout } from "../viewer_layout.ts";
 import { AnalysisPanel } from "./analysis_panel.tsx";
+import { IntakePanel } from "./intake_panel.tsx";
 import { NodesPanel } from "./nodes_panel.tsx";
 import { SlidePanel } from "./slide_panel.tsx";
 
@@ -13,6 +14,7 @@ export function Details({ layout: { active: pane } }: { layout: ViewerLayout }):
   return (
     <aside class="side" aria-label="Details">
       {slide && material && <SlidePanel key={slide.id} pane={pane} slide={slide} material={material} />}
+      {slide && material && !slide.image && <IntakePanel key={`scan ${slide.id}`} pane={pane} material={material} />}
       {/* Analyses read the first image of a file. */}
       {slide && !slide.image && store.state.access !== "slide" && <AnalysisPanel pane={pane} />}
       {isAdministrator() && <NodesPanel material={material} />}

@@ -4,8 +4,9 @@ import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { ifAbsent } from "../../api/problem.ts";
 import type { Material, SlideInfo } from "../../api/types.ts";
 import { useRetried } from "../../files/preview.tsx";
-import { count, dotted, expiry, fileSize, length } from "../../format.ts";
+import { count, dotted, expiry, fileSize, length, localTime } from "../../format.ts";
 import type { MaterialSource } from "../../pixels/material_reader.ts";
+import { isGuest } from "../../services.ts";
 import { type Child, classes, Facts, FreshLink, IconButton } from "../../ui/controls.tsx";
 import { Icon } from "../../ui/icons.tsx";
 import { caseName, namesHidden } from "../../ui/privacy.ts";
@@ -32,7 +33,7 @@ export function SlidePanel({ pane, slide, material }: { pane: Pane; slide: Slide
       <Facts of={slideFacts(slide, material)} />
       {slide.warnings?.map((warning) => <p class="muted">{warning}</p>)}
       <details class="slide-technical"><summary>Technical details</summary><Facts of={technicalFacts(slide, material)} /></details>
-      {!namesHidden.value && <FreshLink class="button" target="_blank" address={address}><Icon name="download" />Original file</FreshLink>}
+      {!namesHidden.value && !isGuest && <FreshLink class="button" target="_blank" address={address}><Icon name="download" />Original file</FreshLink>}
     </section>
   );
 }
@@ -81,7 +82,7 @@ function slideFacts(slide: SlideInfo, material: Material): [string, string][] {
   const facts: [string, string][] = [];
   if (mppX && mppY) facts.push(["Area", `${length(width * mppX)} × ${length(height * mppY)}`]);
   if (slide.objective_power) facts.push(["Scanned at", `${slide.objective_power}×`]);
-  facts.push(["Stored", new Date(material.created_at).toLocaleString(undefined, { dateStyle: "medium", timeStyle: "short" })]);
+  if (!isGuest) facts.push(["Stored", localTime(material.created_at)]);
   const expires = expiry(material, Date.now());
   if (expires) facts.push(["Expires", expires.replace(/^expires /, "")]);
   return facts;
@@ -103,6 +104,6 @@ function technicalFacts(slide: SlideInfo, material: Material): [string, string][
     facts.push(["Tiles", `${largest.tile_width} × ${largest.tile_height}, ${largest.compression}, ${delivery}`]);
   }
   facts.push(["Format", FORMATS[slide.vendor] ?? slide.vendor]);
-  facts.push(["File", fileSize(material)]);
+  if (!isGuest) facts.push(["File", fileSize(material)]);
   return facts;
 }

@@ -6,7 +6,7 @@ import { findMaterials } from "../../api/search.ts";
 import type { Material } from "../../api/types.ts";
 import { SHARE_ACTION, shareFiles } from "../../files/share_dialog.ts";
 import { copyLink } from "../../frame/connection_banner.tsx";
-import { api, store } from "../../services.ts";
+import { api, isGuest, store } from "../../services.ts";
 import { Button, type Child } from "../../ui/controls.tsx";
 import { useSending } from "../../ui/dialog.tsx";
 import { Labelled, Select } from "../../ui/fields.tsx";
@@ -44,9 +44,9 @@ export function SharePanel({ pane, layout }: PaneProps): Child {
       <Button aria-disabled={isSending} onClick={save}>{isSending ? "Loading the details …" : "Save a picture"}</Button>
       <Button aria-disabled={isSending} onClick={() => send(copy)}>Copy a picture</Button>
       <Button onClick={() => window.print()}>Print</Button>
-      <Button onClick={copyLink}>Copy the link</Button>
+      {!isGuest && <Button onClick={copyLink}>Copy the link</Button>}
       {material && mayShare && <Button onClick={() => shareFiles(api, { material: material.id }, material.name)}>{SHARE_ACTION}</Button>}
-      <GuestLinks key={pane.id} pane={pane} />
+      {!isGuest && <GuestLinks key={pane.id} pane={pane} />}
     </>
   );
 }

@@ -2,12 +2,16 @@
 
 use crate::core::{
     accounts::records::Cases,
+    intake::records::PendingIntake,
     materials::records::Materials,
     state::reader::{StateReader, TableReader as _},
     worklist::records::{Notes, Notices, SlideReaders, Topic},
 };
 
 pub(super) fn check(view: &dyn StateReader) {
+    for id in view.scan_keys::<PendingIntake>(&[], None) {
+        assert!(view.get_record::<Materials>(&id.unwrap()).unwrap().is_some_and(|record| record.is_scan()));
+    }
     let seen = view.scan_keys::<SlideReaders>(&[], None).map(|key| Topic::Material(key.unwrap().0));
     for topic in view.scan_keys::<Notes>(&[], None).map(|key| key.unwrap().0).chain(seen) {
         let deleted_at = match &topic {

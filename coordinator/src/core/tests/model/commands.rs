@@ -7,6 +7,10 @@ use crate::core::{
         records::StoredPasswordHash,
     },
     command::Command,
+    intake::{
+        commands::{Filing, IntakeCommand},
+        records::CaseRelation,
+    },
     materials::{
         commands::{NewConcatenation, NewUpload},
         records::{MaterialRecord, Materials},
@@ -29,7 +33,8 @@ use microtome_proto::{
     CaseId, Generation, MaterialId, NodeId, SessionId, TeamId, Timestamp, UserId,
     account::TeamRole,
     cluster::Bandwidth,
-    material::{CheckResult, Condition, Origin, StorageOptions},
+    intake::ScanReport,
+    material::{CheckResult, Condition, Content, Origin, StorageOptions},
     node::Scheduling,
     run::{Output, Tails},
     space::PatchSpace,
@@ -331,6 +336,30 @@ impl Model {
                 idle_expires_in_s: None,
             }),
             80 if c.is_multiple_of(4) => AccountCommand::DeleteCase { case },
+            65 | 77 if c.is_multiple_of(3) && self.one_of(a, MaterialRecord::is_complete_upload).is_some() => {
+                let (material, record) = self.one_of(a, MaterialRecord::is_complete_upload).unwrap();
+                let (from, relation) = (record.spec.terms.case.clone(), CaseRelation::default());
+                return Command::Intake(match b % 4 {
+                    _ if record.content.is_none() => {
+                        return Command::RecordContents {
+                            contents: vec![(material.clone(), Content::Slide { barcode: None })],
+                            shows_tissue: vec![(material, true)],
+                            dicom: Vec::new(),
+                        };
+                    }
+                    0 => IntakeCommand::Expect { case, slides: Some(1) },
+                    1 => IntakeCommand::Settle { material, case: from, scan: None, relation },
+                    _ => IntakeCommand::File(Box::new(Filing {
+                        material,
+                        from,
+                        team,
+                        accession: format!("S26-{}", b % 3),
+                        created_by: user.to_string(),
+                        scan: Some(ScanReport::default()),
+                        relation,
+                    })),
+                });
+            }
             65 | 77 => {
                 let material = self.one_of(a, |_| true).filter(|_| b.is_multiple_of(2));
                 let topic = material.map_or(Topic::Case(case.clone()), |(id, _)| Topic::Material(id));

@@ -1,6 +1,7 @@
 //! `slides/PATH/-/…`: the description, tiles, regions, associated images and profile, as in the API for materials.
 
 use super::{LinkRequest, not_found, redact_tile};
+use crate::http::pixels::deep_zoom;
 use crate::{
     http::pixels::{ColourParams, ImageRequestError, info, regions, tiles},
     pixels::{hidden, selection::Selected, slide_info::PATH_SEGMENT},
@@ -44,9 +45,15 @@ pub(super) async fn respond(context: LinkRequest<'_>, rest: &str) -> Result<Resp
             let Query(params) = Query::from_request_parts(parts, &()).await?;
             regions::serve_region(node, id, params, &selection, headers).await.inspect(|_| context.record_viewing())
         }
-        ("tiles", tile) => {
-            let (parts, body) =
-                tiles::serve_tile(node, &format!("/tiles/{id}/{tile}"), icc, &selection, headers).await?.into_parts();
+        (tree @ ("tiles" | "dzi"), tile) => {
+            let response = if tree == "tiles" {
+                tiles::serve_tile(node, &format!("/tiles/{id}/{tile}"), icc, &selection, headers).await?
+            } else {
+                let (Query(grid), (level, tile)) =
+                    (Query::from_request_parts(parts, &()).await?, tile.split_once('/').unwrap_or_default());
+                deep_zoom::serve_tile(node, [&format!("{id}_files"), level, tile], grid, &selection, headers).await?
+            };
+            let (parts, body) = response.into_parts();
             let tile = axum::body::to_bytes(body, usize::MAX)
                 .await
                 .map_err(|error| Problem::new(Code::Internal, error.to_string()))?;

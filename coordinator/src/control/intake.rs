@@ -1,0 +1,66 @@
+//! Has a node check each new slide, and then applies the intake rule.
+
+use super::{Control, leader_timer::LeaderTimer};
+use crate::core::{
+    command::Command,
+    intake::{commands::IntakeCommand, plan::next_step, records::PendingIntake},
+    materials::records::Materials,
+    state::reader::TableReader as _,
+};
+use futures_util::{StreamExt as _, stream};
+use microtome_proto::{MaterialId, intake::ScanReport};
+use rand::seq::IndexedRandom as _;
+use std::time::Duration;
+use tokio_util::sync::CancellationToken;
+
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
+const BATCH_LEN: usize = 64;
+const CONCURRENT_CALLS: usize = 4;
+/// A node checks one slide at a time, and gives way to viewers.
+const CALL_TIMEOUT: Duration = Duration::from_secs(120);
+/// Programs look at a key again after they have written it.
+const KEY_KEPT_FOR: Duration = Duration::from_secs(2);
+
+pub(super) async fn run(control: &Control, stop: &CancellationToken) {
+    let (mut timer, mut after) = (LeaderTimer::every(POLL_INTERVAL), None);
+    while timer.tick(&control.group, stop).await {
+        let pending = control.group.read(|view| {
+            view.scan_keys::<PendingIntake>(&[], after.as_ref()).take(BATCH_LEN).collect::<Result<Vec<_>, _>>()
+        });
+        let pending = pending.inspect_err(|error| tracing::error!(%error, "cannot read the state")).unwrap_or_default();
+        // Slides on unreachable nodes must not hold up the others.
+        after = pending.get(BATCH_LEN - 1).cloned();
+        stop.run_until_cancelled(Box::pin(take_in(control, pending))).await;
+    }
+}
+
+async fn take_in(control: &Control, pending: Vec<MaterialId>) {
+    let keys_kept_until = tokio::time::Instant::now() + KEY_KEPT_FOR;
+    let mut reports = stream::iter(pending).map(|id| scan_report(control, id)).buffer_unordered(CONCURRENT_CALLS);
+    // One decision at a time, because each depends on those before.
+    while let Some(report) = reports.next().await {
+        let Some((id, has_key, scan)) = report else { continue };
+        let Ok(Some(command)) = control.group.read(|view| next_step(view, &id, scan)) else { continue };
+        if has_key && matches!(command, Command::Intake(IntakeCommand::File(_))) {
+            tokio::time::sleep_until(keys_kept_until).await;
+        }
+        if let Err(error) = control.group.propose(command).await {
+            tracing::debug!(%id, %error, "cannot take in a slide; will retry");
+        }
+    }
+}
+
+/// Returns `None` to try again later, and no report if none is needed.
+async fn scan_report(control: &Control, id: MaterialId) -> Option<(MaterialId, bool, Option<ScanReport>)> {
+    let record = control.group.read(|view| view.get_record::<Materials>(&id)).ok()??;
+    let has_key = record.spec.terms.key.is_some();
+    if record.scan().is_some() || record.is_archived() {
+        return Some((id, has_key, None));
+    }
+    let holders = control.with_snapshot(|snapshot| snapshot.locate(&id)).ok()??.holders;
+    let url = format!("{}/internal/v1/blobs/{id}/scan", holders.choose(&mut rand::rng())?);
+    let request = control.group.peers().call(reqwest::Method::GET, &url).timeout(CALL_TIMEOUT);
+    let report = async { request.send().await?.error_for_status()?.json().await }.await;
+    let report = report.inspect_err(|error| tracing::debug!(%id, %error, "cannot check a scan; will retry")).ok()?;
+    Some((id, has_key, Some(report)))
+}

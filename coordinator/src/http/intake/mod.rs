@@ -1,0 +1,4 @@
+//! Intake rules, filing by number, and the lookup for information systems.
+
+mod handlers;
+pub(super) mod routes;

@@ -1,0 +1,66 @@
+//! The routes of intake.
+
+use super::handlers;
+use crate::{
+    core::access::Action,
+    http::{
+        access::Requires,
+        openapi::{
+            common::material,
+            route_declaration::{ApiTag, Operation},
+        },
+        teams::routes::{case, team},
+    },
+};
+use microtome_proto::Code;
+use serde_json::json;
+
+const WRITE_ERRORS: &[Code] = &[Code::NotFound, Code::Conflict, Code::Gone, Code::Upgrading];
+
+pub(crate) fn api_tag() -> ApiTag {
+    let example = json!({ "text": "S26-01234_A1_HE.svs", "accession": "S26-01234" });
+    let rule = json!({ "examples": [example], "from_members": true, "spaces": [], "notify": [] });
+    ApiTag {
+        name: "Intake",
+        text: "How slides find their case, and the verdict on each scan.",
+        operations: vec![
+            Operation::get("/v1/teams/{id}/intake", "showIntakeRule", "Shows a team's intake rule")
+                .handler(Requires::Team(Action::Read), handlers::rule)
+                .with([team()])
+                .returns(200, "The rule. Only the team's administrators see its recipients.")
+                .errors(&[Code::NotFound]),
+            Operation::put("/v1/teams/{id}/intake", "setIntakeRule", "Replaces a team's intake rule")
+                .handler(Requires::Team(Action::Manage), handlers::set_rule)
+                .with([team()])
+                .example(rule.clone())
+                .returns_empty(204, "It applies to slides that arrive from now on.")
+                .errors(WRITE_ERRORS),
+            Operation::post("/v1/teams/{id}/intake/preview", "previewIntakeRule", "Shows what a rule would do")
+                .handler(Requires::Team(Action::Read), handlers::preview)
+                .with([team()])
+                .example(rule)
+                .returns(200, "The last 100 slides, and up to 1,000 each outside cases and in 'Needs a case'.")
+                .errors(&[Code::NotFound]),
+            Operation::post("/v1/teams/{id}/intake/filings", "fileSlide", "Puts a slide into the case of a number")
+                .handler(Requires::Team(Action::Upload), handlers::file)
+                .with([team()])
+                .example(json!({ "material": "m-1", "accession": "S26-01234" }))
+                .returns_empty(204, "The slide is in that case.")
+                .errors(WRITE_ERRORS),
+            Operation::post("/v1/cases/{id}/mismatches", "findMismatches", "Finds files that name another case")
+                .handler(Requires::Case(Action::Read), handlers::mismatches)
+                .with([case()])
+                .example(json!({ "names": ["S26-01299_A1_HE.svs"] }))
+                .returns(200, "Those about which to ask first.")
+                .errors(&[Code::NotFound]),
+            Operation::get("/v1/materials/{id}/intake", "showSlideIntake", "Shows a slide's verdict and numbers")
+                .handler(Requires::Material(Action::Analyse), handlers::slide)
+                .with([material()])
+                .returns(200, "What is known so far.")
+                .errors(&[Code::NotFound]),
+            Operation::get("/v1/lookup", "lookUpCase", "Finds a case by accession number or barcode")
+                .handler(Requires::Cluster(Action::See), handlers::look_up)
+                .returns(200, "The matches in the caller's teams. None if it has not arrived."),
+        ],
+    }
+}

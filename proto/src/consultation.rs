@@ -1,0 +1,102 @@
+//! Links that open a whole case for somebody without an account.
+
+use crate::{
+    MaterialId, ShareId, Timestamp, account::Confidential, annotation::AnnotationChange, redaction::Redaction,
+};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+/// The longest life of a consultation: 90 days.
+pub const CONSULTATION_S_MAX: u64 = 90 * 86_400;
+/// Ends a link's token that opens only its `slides/` tree. The stored hash covers it, so it cannot be cut off.
+pub const VIEW_ONLY: &str = ".view";
+
+/// `POST /v1/cases/{id}/consultations`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct CreateConsultation {
+    /// At most 90 days.
+    pub expires_in_s: u64,
+    /// Whom it is for. It signs their annotations.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub label: Option<String>,
+    /// Defaults to `identifiers`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub hide: Option<Redaction>,
+    /// At least 6 characters, to be sent another way than the link.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub passcode: Option<Confidential>,
+    /// Whether the guest may download the files.
+    #[serde(default)]
+    pub downloads: bool,
+    /// Whether the guest sees the annotations and may add their own.
+    #[serde(default)]
+    pub annotates: bool,
+}
+
+/// A new consultation.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct CreatedConsultation {
+    /// Its id among the grants.
+    pub id: ShareId,
+    /// The link, on any coordinator. It is shown only once.
+    pub path: Confidential,
+    /// When it ends.
+    pub expires_at: Timestamp,
+}
+
+/// `POST /v1/consultation/unlock`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct UnlockConsultation {
+    /// What follows the `#` of the link.
+    pub link: Confidential,
+    /// If it has one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub passcode: Option<Confidential>,
+}
+
+/// What a guest sends with each request.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct ConsultationKey {
+    /// Also the token of the paths under `/t/`.
+    pub key: Confidential,
+}
+
+/// A case as its guest sees it.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct Consultation {
+    /// The case's number, unless that is hidden.
+    pub name: String,
+    /// In the order of their real names.
+    pub slides: Vec<ConsultedSlide>,
+    /// Whether `files/` is open.
+    pub downloads: bool,
+    /// Whether annotations are open.
+    pub annotates: bool,
+    /// When the link ends.
+    pub expires_at: Timestamp,
+}
+
+/// A slide of a consultation.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct ConsultedSlide {
+    /// An alias, if identifiers are hidden.
+    pub id: MaterialId,
+    /// Its path under `slides/` and `files/`.
+    pub name: String,
+}
+
+/// `POST /v1/consultation/annotations` and `/v1/consultation/changes`.
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+pub struct GuestAnnotations {
+    /// The consultation's key.
+    pub key: Confidential,
+    /// The slide's name.
+    pub slide: String,
+    /// For reading: the last version that the guest has.
+    #[serde(default)]
+    pub since: u64,
+    /// For changing.
+    #[serde(default)]
+    pub changes: Vec<AnnotationChange>,
+}

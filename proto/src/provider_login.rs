@@ -1,0 +1,58 @@
+//! Logging in at an identity provider, with OpenID Connect.
+
+use crate::account::Confidential;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+/// `GET /v1/login/options`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct LoginOptions {
+    /// What follows "Log in with".
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub provider: Option<String>,
+    /// The address of the page to which the provider returns.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub page_url: Option<String>,
+    /// False if only the emergency administrator may use a password.
+    pub passwords: bool,
+    /// The time without input after which the page logs out.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub idle_s: Option<u64>,
+}
+
+/// A login in the browser. The page keeps `state` and `verifier` until the provider returns.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct BrowserLogin {
+    /// Where to go.
+    pub url: String,
+    /// What the provider must return beside the code.
+    pub state: String,
+    /// The secret of PKCE.
+    pub verifier: Confidential,
+}
+
+/// A login that the user confirms on any device (RFC 8628).
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct DeviceLogin {
+    /// Where the user goes.
+    pub verification_uri: String,
+    /// What they enter there.
+    pub user_code: String,
+    /// What the program sends meanwhile.
+    pub device_code: Confidential,
+    /// Seconds between two requests; by default 5.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub interval: Option<u64>,
+    /// Seconds until the codes end.
+    pub expires_in: u64,
+}
+
+/// `POST /v1/login/provider`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct FinishLogin {
+    /// The provider's authorization code, or the device code.
+    pub code: Confidential,
+    /// Absent for a device.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub verifier: Option<Confidential>,
+}

@@ -1,0 +1,45 @@
+// A guest's access to one case. Its key belongs to the tab.
+
+import { signal } from "@preact/signals";
+import type { AnnotationApi } from "../viewer/annotations/server_versions.ts";
+import type { Api } from "./api.ts";
+import type { AnnotationPage, Consultation } from "./generated.ts";
+import { Problem } from "./problem.ts";
+import type { Material, Replica } from "./types.ts";
+
+const KEY = "microtome.consultation";
+
+export const consulted = signal<Consultation | undefined>(undefined);
+
+export function consultationKey(): string | undefined {
+  // A new link replaces the key, and any other page is the user's own.
+  if (!(location.pathname.startsWith("/view/") || (location.pathname === "/consult" && !location.hash))) sessionStorage.removeItem(KEY);
+  return sessionStorage.getItem(KEY) ?? undefined;
+}
+
+export async function unlockConsultation(api: Api, passcode: string | undefined): Promise<void> {
+  const { key } = await api.post<{ key: string }>("/v1/consultation/unlock", { link: location.hash.slice(1), passcode });
+  history.replaceState(null, "", "/consult");
+  sessionStorage.setItem(KEY, key);
+}
+
+export function consultedPath(tree: "slides" | "files", name: string): string {
+  return `/t/${consultationKey()}/${tree}/${encodeURIComponent(name)}`;
+}
+
+/** The coordinator stands in for the replicas. It redirects each request to a node that has the slide now. */
+export function consultedMaterial(api: Api, id: string): Material {
+  const name = consulted.value?.slides.find((slide) => slide.id === id)?.name;
+  if (name === undefined) throw new Problem(404, "not_found", "Not found", "the case has no such slide", "Choose one from the list.");
+  const replicas: Replica[] = [{ node: "", url: api.server, state: "verified", live: true, generation: 0 }];
+  return { id, name, replicas, state: "ready", created_at: "", media_type: "", size: 0, population: 1, population_live: 1, view: "" };
+}
+
+export function guestAnnotations(api: Api, id: string): AnnotationApi {
+  const request = { key: consultationKey(), slide: consultedMaterial(api, id).name };
+  const none: AnnotationPage = { items: [], may_change: false, more: false, version: 0 };
+  return {
+    get: async <T>(path: string) => (consulted.value?.annotates ? api.post<T>("/v1/consultation/annotations", { ...request, since: Number(/since=(\d+)/.exec(path)?.[1]) }) : (none as T)),
+    post: (_, body) => api.post("/v1/consultation/changes", { ...request, ...(body as object) }),
+  };
+}

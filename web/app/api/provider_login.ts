@@ -1,0 +1,32 @@
+// The browser's way to the identity provider and back. Only the tab that began a login can finish it.
+
+import { capitalise } from "../format.ts";
+import { keepLogin, request } from "./account_requests.ts";
+import { LOGGED_OUT_KEY } from "./credential_storage.ts";
+import type { BrowserLogin, LoggedIn, LoginOptions } from "./generated.ts";
+import { asProblem } from "./problem.ts";
+
+const KEY = "microtome.provider-login";
+
+export async function goToProvider({ page_url: page = location.origin }: LoginOptions): Promise<void> {
+  const [{ origin }, path] = [new URL(page), location.pathname + location.search + location.hash];
+  // The provider returns to one address, whose storage must have the verifier.
+  if (origin !== location.origin) return location.assign(origin + path);
+  const { url, state, verifier } = await request<BrowserLogin>("/v1/login/provider/browser", {});
+  sessionStorage.setItem(KEY, JSON.stringify({ state, verifier, path }));
+  // Otherwise the provider would let the next person at this computer in as the one who has logged out.
+  location.assign(localStorage.getItem(LOGGED_OUT_KEY) ? `${url}&prompt=login` : url);
+}
+
+/** Finishes a login if the provider has just returned. Resolves to why that failed. */
+export async function returnFromProvider(): Promise<string | undefined> {
+  if (location.pathname !== "/login") return undefined;
+  const { state, verifier, path = "/" } = JSON.parse(sessionStorage.getItem(KEY) ?? "{}") as Record<string, string>;
+  const given = new URLSearchParams(location.search);
+  sessionStorage.removeItem(KEY);
+  history.replaceState(null, "", location.origin + path);
+  if (given.size === 0) return undefined;
+  if (given.get("state") !== state) return "This login was not begun in this tab. Log in again.";
+  if (!given.has("code")) return `The identity provider has not logged you in: ${given.get("error_description") ?? given.get("error")}`;
+  return request<LoggedIn>("/v1/login/provider", { code: given.get("code"), verifier }).then((response) => (keepLogin(response), undefined), (thrown: unknown) => `${capitalise(asProblem(thrown, location.origin).detail)}.`);
+}

@@ -1,0 +1,91 @@
+// Creates a guest link to a case, and shows the case to its guest.
+
+import { useState } from "preact/hooks";
+import { consultationKey, consulted, consultedPath, unlockConsultation } from "../api/consultation.ts";
+import type { Case, Consultation, ConsultedSlide, CreatedConsultation } from "../api/generated.ts";
+import { asProblem, type Problem } from "../api/problem.ts";
+import { HIDDEN } from "../files/share_dialog.ts";
+import { localTime } from "../format.ts";
+import { Frame } from "../frame/frame.tsx";
+import { failureText } from "../runs/run_format.ts";
+import { api, navigate, openMaterial, store } from "../services.ts";
+import { Button, type Child, ErrorText, MessageCard } from "../ui/controls.tsx";
+import { openForm, showSecret } from "../ui/dialog.tsx";
+import { amount, checkbox, choice, DAY_S, text } from "../ui/dialog_fields.tsx";
+import { entriesOf } from "../ui/fields.tsx";
+import { takeFocus, useListener, useLoad } from "../ui/hooks.ts";
+import { Icon } from "../ui/icons.tsx";
+import { fileName, namesHidden } from "../ui/privacy.ts";
+
+const EVERY_MS = 5_000;
+
+export async function createConsultation({ id, name }: Case): Promise<void> {
+  const created = await openForm({
+    title: `Consultation on ${name}`,
+    text: ["The link opens the case's slides without an account. You can end it under Manage, Grants."],
+    fields: {
+      label: text("For whom"),
+      expires_in_s: amount("Valid for (days)", DAY_S, 7, 90),
+      hide: choice("Hide", HIDDEN, "identifiers"),
+      passcode: text("Passcode", { optional: true, hint: "At least 6 characters. Send it another way than the link" }),
+      annotates: checkbox("Let them annotate", false, "They then see all annotations, with comments and authors"),
+      downloads: checkbox("Let them download"),
+    },
+    action: "Create the link",
+    send: ({ passcode, ...rest }) => api.post<CreatedConsultation>(`/v1/cases/${id}/consultations`, { ...rest, ...(passcode && { passcode }) }),
+  });
+  if (created) await showSecret("Consultation link", api.server + created.path);
+}
+
+/** The whole page of a guest. */
+export function GuestPage(): Child {
+  useListener("hashchange", () => location.pathname === "/consult" && location.reload());
+  const load = async (passcode?: string): Promise<Problem | undefined> => {
+    try {
+      if (!consultationKey()) await unlockConsultation(api, passcode);
+      consulted.value = await api.post<Consultation>("/v1/consultation/case", { key: consultationKey() });
+      const [first] = consulted.value.slides;
+      if (first && !store.state.openId) navigate(`/view/${first.id}`, true);
+      else openMaterial.refreshNow();
+      return undefined;
+    } catch (thrown) {
+      const problem = asProblem(thrown, api.server);
+      // Loading again drops the pictures of a link that has ended.
+      if (consulted.value && !problem.retryable) location.reload();
+      return problem;
+    }
+  };
+  const [{ value: problem }, [refusal, refuse]] = [useLoad(load, [], EVERY_MS), useState<Problem>()];
+  if (consulted.value?.slides.length) return <Frame />;
+  const submit = (event: Event): void => (event.preventDefault(), void load(entriesOf(event.target as HTMLFormElement)["passcode"]).then(refuse));
+  return (
+    <main class="stage-message">
+      <MessageCard icon="slide" title="Consultation">
+        {problem?.code !== "wrong_login" ? <p>{problem ? failureText(problem.detail) : consulted.value ? "The case has no slides yet." : "Opening …"}</p> : (
+          <form class="login" onSubmit={submit}>
+            <input name="passcode" type="password" aria-label="Passcode" placeholder="Passcode" autocomplete="off" required ref={takeFocus} />
+            <Button type="submit" kind="primary">Open the case</Button>
+            <ErrorText text={refusal && (refusal.code === "wrong_login" ? "The passcode is wrong." : failureText(refusal.detail))} />
+          </form>
+        )}
+      </MessageCard>
+    </main>
+  );
+}
+
+export function GuestSidebar({ of: { name, slides, downloads, expires_at: end } }: { of: Consultation }): Child {
+  const card = ({ id, name }: ConsultedSlide, at: number): Child => (
+    <div key={id} class="file-card">
+      <a class="card" href={`/view/${id}`} aria-current={id === store.state.openId ? "page" : undefined}><span class="card-text"><span class="card-name">Slide {at + 1}</span><span class="card-meta">{fileName({ id, name })}</span></span></a>
+      {downloads && <a class="tool" href={consultedPath("files", name)} target="_blank" aria-label={`Download slide ${at + 1}`}><Icon name="download" /></a>}
+    </div>
+  );
+  return (
+    <nav class="list" aria-label="Slides">
+      <div class="list-part">
+        <div class="case-header"><strong>{!namesHidden.value && name}</strong><p class="muted">This link ends on {localTime(end)}.</p></div>
+        <div class="file-results">{slides.map(card)}</div>
+      </div>
+    </nav>
+  );
+}

@@ -1,0 +1,62 @@
+// Files slides by hand, and asks first if their names or barcodes say otherwise.
+
+import type { Case, Mismatch, NumberReading, NumberSource, SlideIntake } from "../../api/generated.ts";
+import { findCases } from "../../api/search.ts";
+import type { Material } from "../../api/types.ts";
+import { changeEach } from "../../files/selection_actions.tsx";
+import { plural } from "../../format.ts";
+import { api } from "../../services.ts";
+import { type Action, ActionButtons } from "../../ui/actions.tsx";
+import { type Child, Chip } from "../../ui/controls.tsx";
+import { openForm } from "../../ui/dialog.tsx";
+import { text } from "../../ui/dialog_fields.tsx";
+import { namesHidden } from "../../ui/privacy.ts";
+
+/** The name of the case in which a team's slides wait for a person. */
+export const NEEDS_A_CASE = "Needs a case";
+export const NUMBER_SOURCES: Record<NumberSource, string> = { dicom: "DICOM attributes", metadata: "barcode in the file", label: "barcode on the label", name: "file name" };
+/** The server's limit. */
+const ASKED_MAX = 1_000;
+
+export function readingText({ accession, part = "", block = "", stain, source }: NumberReading): string {
+  return `${[accession, part + block, stain].filter(Boolean).join(" ")} (${NUMBER_SOURCES[source]})`;
+}
+
+export function fileSlide(team: string, material: string, accession: string): Promise<void> {
+  return api.post(`/v1/teams/${team}/intake/filings`, { material, accession });
+}
+
+async function confirmAgainst(found: Mismatch[]): Promise<boolean> {
+  const lines = found.map(({ name, reading }) => !namesHidden.value && `${name}: ${readingText(reading)}`);
+  const text = [`${plural(found.length, "file names", "files name")} another case. Filed here, each stays marked.`, ...lines];
+  return found.length === 0 || (await openForm({ title: "Is this the right patient?", text, action: "File here anyway", danger: true, send: async () => true })) === true;
+}
+
+/** Resolves to whether the files are to go into the case. */
+export async function confirmCase(id: string, kind: "names" | "materials", files: string[]): Promise<boolean> {
+  const found: Mismatch[] = [];
+  for (let at = 0; at < files.length; at += ASKED_MAX) found.push(...(await api.post<Mismatch[]>(`/v1/cases/${id}/mismatches`, { [kind]: files.slice(at, at + ASKED_MAX) })));
+  return confirmAgainst(found);
+}
+
+/** The numbers that a slide's sources give, as buttons. */
+export function Candidates({ material, intake: { readings }, of }: { material: Material; intake: SlideIntake; of: Case }): Child {
+  const key = (number: string): string => number.toUpperCase().replace(/[^\p{L}\p{N}]+/gu, "-");
+  const file = async (number: string): Promise<void> => {
+    if (!(await confirmAgainst(readings.filter(({ accession }) => key(accession) !== key(number)).slice(0, 1).map((reading) => ({ name: material.name, reading }))))) return;
+    await changeEach([material], `filed in ${number}`, ({ id }) => fileSlide(of.team, id, number), ({ id }) => fileSlide(of.team, id, of.name));
+  };
+  const fields = { number: text("Case number", { hint: "A missing case is created", suggest: async (q) => (await findCases(api, { q, limit: 10 })).items.map((found) => [found.case.name, found.case.description ?? ""]) }) };
+  const other = (): Promise<unknown> => openForm({ title: `File ${material.name}`, fields, action: "File", send: ({ number }) => file(number) });
+  return <ActionButtons kind="action-list candidates" subject={material.name} of={[...readings.map((reading): Action => [readingText(reading), () => file(reading.accession)]), ["Another case …", other]]} />;
+}
+
+export function IntakeChips({ intake }: { intake: SlideIntake | undefined }): Child {
+  return (
+    <>
+      <Chip tone="bad" text={intake?.mismatch && "Names another case"} />
+      {intake?.scan?.verdict === "look" && <span class="chip warn" title={intake.scan.defects.map(({ text }) => text).join("\n")}>Look at this</span>}
+      <Chip text={intake?.rescan_of && "Rescan"} />
+    </>
+  );
+}

@@ -1,0 +1,88 @@
+// A team's intake rule: set by example, with what it would do shown beforehand.
+
+import { properties, tableSection } from "../../administration/layout.tsx";
+import type { IntakeRule, NameExample, PlannedFiling } from "../../api/generated.ts";
+import { changeEach } from "../../files/selection_actions.tsx";
+import { capitalise, dotted, plural } from "../../format.ts";
+import { api } from "../../services.ts";
+import { ActionButtons } from "../../ui/actions.tsx";
+import { type Child, Chip } from "../../ui/controls.tsx";
+import { openForm } from "../../ui/dialog.tsx";
+import { checkbox, text } from "../../ui/dialog_fields.tsx";
+import { useLive, useLoad } from "../../ui/hooks.ts";
+import { type Column, Table, type TableOptions } from "../../ui/table.tsx";
+import { fileSlide, NEEDS_A_CASE, readingText } from "./filing.tsx";
+
+const COLUMNS: Column<PlannedFiling>[] = [
+  ["Slide", ({ name }) => name],
+  ["Case", ({ accession, creates_case: isNew }) => (accession ? dotted(accession, isNew && "new") : <Chip tone="warn" text={NEEDS_A_CASE} />)],
+  ["Read", ({ readings, is_filed: stays }) => dotted(...readings.map(readingText), stays && "stays in its case")],
+];
+
+export function IntakeRuleSection({ team }: { team: string }): Child {
+  const path = `/v1/teams/${team}/intake`;
+  const { value: rule } = useLive(() => api.get<IntakeRule>(path), []);
+  if (!rule) return null;
+  const table: TableOptions<NameExample> = {
+    label: "Intake rule",
+    source: rule.examples,
+    id: (example) => JSON.stringify(example),
+    columns: [["Example", ({ text }) => text], ["Accession number", ({ accession }) => accession], ["Part, block, stain", ({ part, block, stain }) => dotted(part, block, stain)]],
+    empty: "Give one file name as an example, and slides find their case by themselves.",
+    actions: (example) => [["Remove", () => api.put(path, { ...rule, examples: rule.examples.filter((other) => other !== example) })]],
+  };
+  const hasRule = rule.examples.length > 0;
+  const facts = properties({ "Takes slides from": dotted(rule.from_members && "members", ...rule.spaces) || "nobody", "Tells of complete cases": rule.notify.join(" ") });
+  return tableSection(table, [["Add an example", () => addExample(team, rule)], hasRule && ["Senders and recipients", () => editSenders(path, rule)]], hasRule && [facts, <FileWaiting team={team} />]);
+}
+
+function preview(team: string, rule: IntakeRule): Promise<PlannedFiling[]> {
+  return api.post(`/v1/teams/${team}/intake/preview`, rule);
+}
+
+function plannedTable(planned: PlannedFiling[]): Child {
+  return <Table label="What the rule does" source={planned} id={({ material }) => material} columns={COLUMNS} empty="There are no slides to try it on." />;
+}
+
+function addExample(team: string, rule: IntakeRule): Promise<unknown> {
+  const pieces = {
+    text: text("File name or barcode", { hint: "Such as S26-01234_A1_HE.svs" }),
+    accession: text("Accession number in it", { hint: "Such as S26-01234" }),
+    ...Object.fromEntries(["part", "block", "stain"].map((piece) => [piece, text(capitalise(piece), { optional: true })])),
+  };
+  const read = (): IntakeRule => {
+    const example = Object.fromEntries(Object.entries(pieces).map(([name, input]) => [name, input.read()])) as unknown as NameExample;
+    return { ...rule, examples: [...rule.examples, example], ...(rule.examples.length === 0 && { from_members: true }) };
+  };
+  function Trial(): Child {
+    const { last, error } = useLoad(() => (pieces.accession.read() ? preview(team, read()) : undefined), [JSON.stringify(read())]);
+    return last ? plannedTable(last) : <p class="muted">{error}</p>;
+  }
+  const about = rule.examples.length === 0 && "Slides that members upload outside a case will go to the team's cases.";
+  const fields = { ...pieces, changed: { element: <Trial />, read } };
+  return openForm({ title: "Add an example", text: [about], fields, action: "Save", send: ({ changed }) => api.put(`/v1/teams/${team}/intake`, changed) });
+}
+
+function editSenders(path: string, rule: IntakeRule): Promise<unknown> {
+  return openForm({
+    title: "Senders and recipients",
+    fields: {
+      members: checkbox("Take what members upload outside a case", rule.from_members),
+      spaces: text("Take the slides of these spaces", { value: rule.spaces.join(", "), optional: true, hint: "Separated by commas. Only an administrator of the cluster adds one" }),
+      notify: text("Tell of complete cases", { value: rule.notify.join(" "), optional: true, hint: "Webhooks or mailto: addresses, separated by spaces" }),
+    },
+    action: "Save",
+    send: ({ members, spaces, notify }) => api.put(path, { ...rule, from_members: members, spaces: spaces.split(/\s*,\s*/).filter(Boolean), notify: notify.split(/\s+/).filter(Boolean) }),
+  });
+}
+
+/** The one step that files what arrived before the rule. */
+export function FileWaiting({ team }: { team: string }): Child {
+  const load = (): Promise<PlannedFiling[]> => api.get<IntakeRule>(`/v1/teams/${team}/intake`).then((rule) => (rule.examples.length > 0 ? preview(team, rule) : []));
+  const waiting = useLive(load, []).value?.filter((slide) => slide.accession && !slide.is_filed) ?? [];
+  const created = new Set(waiting.filter((slide) => slide.creates_case).map(({ accession }) => accession)).size;
+  const title = `${created > 0 ? `Create ${plural(created, "case")} and file` : "File"} ${plural(waiting.length, "slide")}`;
+  const slides = waiting.map(({ material: id, name, accession = "" }) => ({ id, name, accession }));
+  const send = (): Promise<void> => changeEach(slides, "filed", ({ id, accession }) => fileSlide(team, id, accession), ({ id }) => fileSlide(team, id, NEEDS_A_CASE));
+  return waiting.length > 0 && <ActionButtons of={[[title, () => openForm({ title, text: [plannedTable(waiting)], action: "File", send })]]} />;
+}
