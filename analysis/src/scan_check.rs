@@ -29,7 +29,7 @@ const STRIPE_EDGES_MIN: usize = 3;
 /// x, y, width and height in pixels of level 0.
 type Area = [u64; 4];
 
-/// What is wrong with a scan, and where.
+/// The defects of a scan, with their areas.
 #[derive(Debug, Default)]
 pub struct ScanCheck {
     /// Whether it shows only glass.

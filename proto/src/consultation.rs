@@ -48,14 +48,14 @@ pub struct CreatedConsultation {
 /// `POST /v1/consultation/unlock`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct UnlockConsultation {
-    /// What follows the `#` of the link.
+    /// The link's URL fragment.
     pub link: Confidential,
     /// If it has one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub passcode: Option<Confidential>,
 }
 
-/// What a guest sends with each request.
+/// A guest's credential.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct ConsultationKey {
     /// Also the token of the paths under `/t/`.

@@ -59,7 +59,7 @@ pub enum NumberSource {
     Name,
 }
 
-/// What one source says about a slide.
+/// The accession number, part, block and stain from one source.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct NumberReading {
     /// The source.
@@ -88,7 +88,7 @@ pub enum Verdict {
     Look,
 }
 
-/// What can be wrong with a scan.
+/// A kind of scan defect.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
@@ -118,7 +118,7 @@ pub struct ScanDefect {
     pub areas: Vec<[u64; 4]>,
 }
 
-/// What a node has read from a new slide.
+/// The verdict and the barcodes of a new slide.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct ScanReport {
     /// Absent if the scan could not be checked.
@@ -153,14 +153,14 @@ pub struct SlideIntake {
     pub rescan_of: Option<MaterialId>,
 }
 
-/// What a rule would do with one slide.
+/// One slide in a rule's preview.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct PlannedFiling {
     /// The slide.
     pub material: MaterialId,
     /// Its name.
     pub name: String,
-    /// What its sources give.
+    /// The numbers from its sources.
     pub readings: Vec<NumberReading>,
     /// Absent if it would need a case.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 /// `GET /v1/login/options`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct LoginOptions {
-    /// What follows "Log in with".
+    /// The provider's name on the login button.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub provider: Option<String>,
     /// The address of the page to which the provider returns.
@@ -25,7 +25,7 @@ pub struct LoginOptions {
 pub struct BrowserLogin {
     /// Where to go.
     pub url: String,
-    /// What the provider must return beside the code.
+    /// The OAuth `state`, which the provider must return.
     pub state: String,
     /// The secret of PKCE.
     pub verifier: Confidential,
@@ -36,9 +36,9 @@ pub struct BrowserLogin {
 pub struct DeviceLogin {
     /// Where the user goes.
     pub verification_uri: String,
-    /// What they enter there.
+    /// The code that the user enters there.
     pub user_code: String,
-    /// What the program sends meanwhile.
+    /// The code with which the program polls.
     pub device_code: Confidential,
     /// Seconds between two requests; by default 5.
     #[serde(default, skip_serializing_if = "Option::is_none")]

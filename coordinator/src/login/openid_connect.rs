@@ -19,7 +19,7 @@ const TIMEOUT: Duration = Duration::from_secs(5);
 /// `[login]`: the identity provider at which people log in.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LoginProvider {
-    /// What follows "Log in with".
+    /// The provider's name on the login button.
     pub name: String,
     /// Its description is found under this address.
     pub issuer: String,
@@ -66,7 +66,7 @@ struct Tokens {
     refresh: Option<String>,
 }
 
-/// What is exchanged for a person's claims.
+/// An OAuth authorization grant.
 #[derive(Clone, Copy)]
 pub(crate) enum Proof<'a> {
     Code { code: &'a str, verifier: &'a str, return_to: &'a str },

@@ -67,7 +67,8 @@ class Laboratory(Department):
 
 @pytest.fixture(scope="module")
 def lab(tmp_path_factory):
-    with Laboratory(tmp_path_factory.mktemp("lab"), f'[messages]\nwebhooks = ["http://127.0.0.1:{HOOK_PORT}/"]\n') as cluster:
+    archive = f'[archives.cold]\nlocation = "{tmp_path_factory.mktemp("cold")}"\n'
+    with Laboratory(tmp_path_factory.mktemp("lab"), f'{archive}[messages]\nwebhooks = ["http://127.0.0.1:{HOOK_PORT}/"]\n') as cluster:
         cluster.found().request("/v1/spaces/drop", "PUT", json={"members": {"user:u-4": "dropper"}, "expires_in_s": 3600}).raise_for_status()
         cluster.run("cases", "intake", "lab", *RULE, "--space", "drop", "--notify", f"http://127.0.0.1:{HOOK_PORT}/")
         yield cluster
@@ -158,6 +159,22 @@ def test_each_defect_is_named_and_a_good_scan_has_none(lab):
     assert min(x for x, *_ in found["blurred"]["defects"][0]["areas"]) == 1024
     assert lab.send("verdict good.svs", svs(scan()))["scan"]["verdict"] == "good"
     assert [lab.json("find", "verdict", "--verdict", verdict)["total"] for verdict in ["good", "look"]] == [1, 6]
+
+
+@pytest.mark.parametrize("number, action", [("S26-00011", "hold --legal Claim"), ("S26-00012", "archive"), ("S26-00013", "trash")])
+def test_a_held_archived_or_trashed_slide_is_filed_and_consulted_only_while_it_exists(lab, number, action):
+    slide, exists = lab.send(f"{number}_A1.svs", svs())["id"], action != "trash"
+    case = lab.request(f"/v1/lookup?accession={number}").json()[0]["case"]
+    link = lab.by("reader", f"POST cases/{case}/consultations", expires_in_s=600).json()["path"].split("#")[1]
+    key = requests.post(f"{lab.url}/v1/consultation/unlock", json={"link": link}).json()
+    consulted = lambda: requests.post(f"{lab.url}/v1/consultation/case", json=key).json()["slides"]
+    tile = f"{lab.url}/t/{key['key']}/slides/{consulted()[0]['name']}/-/dzi/8/0_0.jpg"
+    assert requests.get(tile).ok
+    lab.run("materials", *action.split(), slide)
+    assert len(consulted()) == len(lab.request(f"/v1/lookup?accession={number}").json()[0]["slides"]) == exists
+    assert lab.by("reader", "POST teams/t-1/intake/filings", material=slide, accession="S26-00019").ok == exists
+    assert consulted() == [] and not requests.get(tile).ok
+    assert lab.request(f"/v1/materials/{slide}", "DELETE").ok != action.startswith("hold")
 
 
 def test_a_consultation_gives_no_more_than_it_says(lab):

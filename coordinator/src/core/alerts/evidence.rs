@@ -4,7 +4,7 @@ use super::{check::Check, conditions::AlertInputs};
 use crate::core::{
     archive,
     cluster::records::Meta,
-    last_backup, second_sites,
+    intake, last_backup, second_sites,
     state::reader::{StateError, TableReader as _},
 };
 use microtome_proto::evidence::Evidence;
@@ -21,6 +21,7 @@ impl AlertInputs<'_> {
         ];
         evidence.extend(self.of_dependencies()?);
         evidence.extend(self.of_outside_copies()?);
+        evidence.extend(intake::evidence::evidence(self.snapshot.view, self.at)?);
         evidence.extend(self.of_secret()?);
         evidence.extend(self.of_servers(&statuses)?);
         evidence.sort_by_key(|item| item.state);

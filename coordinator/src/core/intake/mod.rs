@@ -3,6 +3,7 @@
 
 pub mod apply;
 pub mod commands;
+pub mod evidence;
 pub mod lookup;
 pub mod number_pattern;
 pub mod plan;

@@ -129,7 +129,7 @@ pub(crate) fn relation_to(
     }
 }
 
-/// What tells one glass slide of a case from another.
+/// Identifies a glass slide within its case.
 struct GlassSlide {
     barcodes: BTreeSet<String>,
     name: Option<String>,

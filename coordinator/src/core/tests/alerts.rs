@@ -12,6 +12,7 @@ use crate::core::{
         settings::AlertSettings,
     },
     command::Command,
+    intake::plan::next_step,
     nodes::observations::Observations,
     notifications::{NotificationSubject, Notifications},
     state::reader::TableReader as _,
@@ -20,7 +21,9 @@ use microtome_proto::{
     NodeId, Timestamp,
     alert::{Alert, AlertKind},
     cluster::Coordinator,
+    intake::ScanReport,
     internal::{Aged, DiskHealth, HealthReport, ReplicaHealth},
+    material::Content,
     node::{NodeReport, ScrubReport},
 };
 use std::collections::BTreeMap;
@@ -100,6 +103,21 @@ fn replicas_that_cannot_be_made_raise_an_alert() {
     world.accept(set_population(&m, 3));
     watch(&mut world, delays, 70, &[&n[0], &n[1]]);
     assert_eq!(messages(&world), [(AlertKind::MissingReplicas, false)]);
+}
+
+#[test]
+fn a_slide_that_gets_no_verdict_raises_an_alert_until_it_has_one() {
+    let (mut world, n, material) = TestCluster::replicated(2);
+    let (nodes, delays) = (&[&n[0], &n[1]], &mut AlertDelays::default());
+    let contents = vec![(material.clone(), Content::Slide { barcode: None })];
+    world.accept(Command::RecordContents { contents, shows_tissue: Vec::new(), dicom: Vec::new() });
+    watch(&mut world, delays, 800, nodes);
+    assert_eq!(messages(&world), []);
+    watch(&mut world, delays, 200, nodes);
+    assert_eq!(check(&mut world, delays)[0].subject, "intake");
+    world.accept(next_step(&world.view, &material, Some(ScanReport::default())).unwrap().unwrap());
+    watch(&mut world, delays, 70, nodes);
+    assert_eq!(messages(&world), [(AlertKind::MissingReplicas, false), (AlertKind::MissingReplicas, true)]);
 }
 
 #[test]

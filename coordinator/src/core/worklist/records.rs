@@ -4,7 +4,7 @@ use crate::core::state::{key_encoding, tables::table};
 use microtome_proto::{CaseId, MaterialId, Timestamp, UserId};
 use serde::{Deserialize, Serialize};
 
-/// What a note is on.
+/// The case or material that a note belongs to.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Topic {

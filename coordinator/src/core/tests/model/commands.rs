@@ -4,7 +4,9 @@ use super::{Model, Step};
 use crate::core::{
     accounts::{
         commands::{AccountCommand, NewCase},
+        provider_login::ProviderLogin,
         records::StoredPasswordHash,
+        registration_and_removal_commands::ProviderUser,
     },
     command::Command,
     intake::{
@@ -323,6 +325,27 @@ impl Model {
             67 => AccountCommand::EndSession { user, session },
             68 => AccountCommand::PruneExpired,
             69..=70 => AccountCommand::CreateTeam { request, name: "team".to_owned(), administrator: user },
+            74 if b.is_multiple_of(2) => {
+                let subject = format!("person {}", a % 3);
+                let person = ProviderUser {
+                    user: UserId::from_counter(8_000 + u64::from(a % 3)),
+                    issuer: "https://login.example".to_owned(),
+                    name: subject.clone(),
+                    subject,
+                    display_name: None,
+                    email: None,
+                    owner: None,
+                    rights: None,
+                };
+                let teams = [(team, (!c.is_multiple_of(3)).then_some(role))].into();
+                let session = Some((session, "hash".to_owned(), Timestamp::from_millis(self.steps + i64::from(b))));
+                return Command::ProviderLogin(Box::new(ProviderLogin {
+                    person,
+                    administrator: flag(1),
+                    teams,
+                    session,
+                }));
+            }
             71..=74 => AccountCommand::SetMember { team, user, role },
             75..=76 => AccountCommand::RemoveMember { team, user },
             77 if c.is_multiple_of(4) => AccountCommand::DeleteTeam { team },
