@@ -152,6 +152,8 @@ fn options() -> Response {
 
 async fn head(node: &Arc<Node>, id: &MaterialId, uri: &Uri) -> Result<Response, Problem> {
     let in_progress = match node.transfers.uploads.get(id) {
+        // A repeated order may report the replica before its upload has left the list.
+        Some(upload) if upload.is_final() && node.store.blobs.get(id).is_some() => None,
         Some(upload) => {
             let expected = upload.spec();
             let metadata =

@@ -306,7 +306,7 @@ test("two slides are aligned by two points, and move together", async () => {
   await view.click([[864, 380]], SECOND);
   await view.click([[780, 800]]);
   await view.click([[264, 780]], SECOND);
-  assertAligned(8);
+  await eventually(() => assertAligned(8));
   // Dragging the second slide brings the short arm of the L to the centre of both.
   await view.drag([[712, 740], [512, 512]], SECOND);
   await eventually(() => assertNear([view.address("x"), view.address("y")].map(Number), [712, 740], 2));
@@ -321,7 +321,7 @@ test("one slide lies over the other, and the address restores the comparison", a
   await view.expectAccessible("reading-over");
   await page.reload();
   await view.expectColour(SECOND, BROWN);
-  assertAligned(8);
+  await eventually(() => assertAligned(8));
   assert.deepEqual(await page.locator(SECOND).boundingBox(), await page.locator(MAIN).boundingBox());
   assert.equal(await page.locator(".compared .canvas").evaluate((element) => getComputedStyle(element).opacity), "0.3");
 });
@@ -333,7 +333,7 @@ test("of four slides, matching tissue is aligned automatically and other tissue 
   await page.locator(".pane-message", { hasText: "does not exist" }).waitFor();
   await view.button("Align automatically").first().click();
   await expectNotice("of the tissue overlaps");
-  assertAligned(6);
+  await eventually(() => assertAligned(6));
   await view.expectTexts(".magnification", ["5×"]);
   await view.button("Align automatically").nth(1).click();
   await expectNotice("profiled.tif was not aligned: the outlines of the tissue differ too much");
@@ -344,10 +344,10 @@ test("of four slides, matching tissue is aligned automatically and other tissue 
 test("leaving the slide ends the comparison, and Back restores it", async () => {
   await page.locator(".brand").click();
   await eventually(async () => assert.equal(await page.locator(".compared").count(), 0));
-  assert.equal(new URL(page.url()).hash, "");
+  await eventually(() => assert.equal(new URL(page.url()).hash, ""));
   await page.goBack();
   await view.expectColour(SECOND, BROWN);
-  assertAligned(6);
+  await eventually(() => assertAligned(6));
 });
 
 test("the controls fit on a tablet and a phone", async () => {
