@@ -16,12 +16,13 @@ const MACOS: &str = "aarch64-apple-darwin";
 /// Runs the parts that `arguments` name, or all. `--program FILE` after them is for the Debian package.
 pub(crate) fn check(arguments: &[String]) -> Outcome {
     let (names, options) = arguments.split_at(arguments.iter().take_while(|word| !word.starts_with('-')).count());
-    let parts: [(&str, Check<'_>); 6] = [
+    let parts: [(&str, Check<'_>); 7] = [
         ("upgrades", &upgrades),
         ("clients", &clients),
         ("slow", &slow_tests),
         ("soak", &soak),
         ("debian", &|| package::debian_install_tests::check(options)),
+        ("cgroups", &|| package::cgroups::check(options)),
         ("wasm", &wasm),
     ];
     let known = parts.map(|(name, _)| name);

@@ -1,7 +1,7 @@
 //! Checks the Debian package of the debug program, its units, the compose file and the Kubernetes manifests, each with
 //! its own tool. Installs nothing; [`debian_install_tests`](super::debian_install_tests) does.
 
-use super::{debian, failed, installed_files, kubernetes_check, packaging, read, shell, write};
+use super::{components, debian, failed, installed_files, kubernetes_check, packaging, read, shell, write};
 use crate::{
     Outcome, has,
     local_cluster::{TempFolder, succeed},
@@ -48,6 +48,7 @@ fn package(work: &Path) -> Outcome {
     succeed(Command::new("dpkg-deb").arg("--raw-extract").arg(&package).arg(&root), "extracting the package")?;
     let contents = r#"
         for script in DEBIAN/p*; do sh -n $script; done
+        test -s usr/share/doc/microtome/SECURITY.md
         usr/bin/microtome --version
         zgrep -q -e '\\-\\-join' usr/share/man/man1/microtome-cluster-setup.1.gz
         zgrep -q 'coordinator' usr/share/man/man1/microtome-coordinators-add.1.gz
@@ -57,7 +58,25 @@ fn package(work: &Path) -> Outcome {
             _microtome microtome --jo setup; test "$COMPREPLY" = --join'
     "#;
     shell(contents, &root)?;
+    listed_components(&root.join("usr/share/doc/microtome"))?;
     units(&root)
+}
+
+fn listed_components(folder: &Path) -> Outcome {
+    let (list, licences) = (read(&folder.join(components::LIST))?, read(&folder.join(components::LICENCES))?);
+    let shipped = ["cargo/tokio", "cargo/openjpeg-sys", "npm/openseadragon", "npm/%40preact/signals-core"];
+    // For tests, for the build, for another system, and for Node.js.
+    let others = ["cargo/proptest", "cargo/serde_derive", "npm/vite", "cargo/windows-sys", "npm/proper-lockfile"];
+    for name in shipped.iter().chain(&others) {
+        let is_shipped = shipped.contains(name);
+        if [&list, &licences].iter().any(|text| text.contains(&format!("pkg:{name}@")) != is_shipped) {
+            return Err(format!("the package's components {} {name}", if is_shipped { "lack" } else { "include" }));
+        }
+    }
+    if !licences.contains("Universite catholique de Louvain") {
+        return Err("the package lacks the licence of OpenJPEG, which is in a subfolder of its crate".to_owned());
+    }
+    Ok(())
 }
 
 fn units(root: &Path) -> Outcome {

@@ -1,6 +1,6 @@
 //! The Debian package.
 
-use super::{VERSION, fresh_folder, install, installed_files, packaging, read, shell, write};
+use super::{VERSION, components, fresh_folder, install, installed_files, packaging, read, shell, write};
 use crate::{local_cluster::succeed, root, step};
 use std::{
     path::{Path, PathBuf},
@@ -19,7 +19,8 @@ pub(super) fn build(
     succeed(Command::new("cp").arg("-al").arg(prefix).arg(folder.join("usr")), "linking the files")?;
     let copyright = format!(
         "Microtome is licensed under the Apache License 2.0 (/usr/share/common-licenses/Apache-2.0)\n\
-         or the following license, at your option.\n\n{}",
+         or the following license, at your option.\nThe licenses of its components are in {}.\n\n{}",
+        components::LICENCES,
         read(&root().join("LICENSE-MIT"))?
     );
     write(&folder.join("usr/share/doc/microtome/copyright"), &copyright)?;

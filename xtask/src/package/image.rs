@@ -1,7 +1,7 @@
 //! The container image. It has no base image, so building it needs no registry.
 
-use super::{VERSION, fresh_folder, install, packaging, shell, write};
-use crate::{Outcome, local_cluster::succeed, root, step};
+use super::{VERSION, components, fresh_folder, install, packaging, shell, write};
+use crate::{Outcome, local_cluster::succeed, step};
 use std::{path::Path, process::Command};
 
 const CERTIFICATES: &str = "/etc/ssl/certs/ca-certificates.crt";
@@ -20,8 +20,9 @@ pub(super) fn build(prefix: &Path, work: &Path, archive: &Path) -> Outcome {
     for path in libraries.chain([CERTIFICATES]).chain(notices) {
         install(Path::new(path), &files.join(&path[1..]))?;
     }
-    for licence in ["LICENSE-APACHE", "LICENSE-MIT"] {
-        install(&root().join(licence), &files.join("usr/share/doc/microtome").join(licence))?;
+    for name in ["LICENSE-APACHE", "LICENSE-MIT", "SECURITY.md", components::LIST, components::LICENCES] {
+        let path = Path::new("share/doc/microtome").join(name);
+        install(&prefix.join(&path), &files.join("usr").join(path))?;
     }
     write(&files.join("etc/passwd"), "microtome:x:10001:10001::/var/lib/microtome:/usr/sbin/nologin\n")?;
     write(&files.join("etc/group"), "microtome:x:10001:\n")?;

@@ -1,6 +1,6 @@
 //! The installed files, relative to a prefix: `/usr` for the Debian package, `/usr/local` for the archive.
 
-use super::{create_parent, failed, install, packaging, shell, write};
+use super::{components, create_parent, failed, install, packaging, shell, write};
 use crate::{Outcome, local_cluster::succeed, root};
 use std::{fs, os::unix::fs::symlink, path::Path, process::Command};
 
@@ -41,9 +41,10 @@ pub(super) fn build(program: &Path, prefix: &Path) -> Outcome {
     }
     succeed(Command::new(&installed).arg("man").arg(prefix.join("share/man/man1")), "man pages")?;
     let documentation = prefix.join("share/doc/microtome");
-    for file in ["README.md", "cluster.toml", "LICENSE-APACHE", "LICENSE-MIT"] {
+    for file in ["README.md", "SECURITY.md", "cluster.toml", "LICENSE-APACHE", "LICENSE-MIT"] {
         install(&root().join(file), &documentation.join(file))?;
     }
+    components::write(&documentation)?;
     let mut copy = Command::new("cp");
     copy.arg("-R").args([root().join("docs"), packaging("container/compose.yaml"), packaging("kubernetes")]);
     succeed(copy.arg(documentation), "copying the documentation")?;

@@ -1,9 +1,12 @@
 //! `cargo xtask package`: builds the Debian package, the archives and the container image from `packaging/`, and the
 //! Python wheel.
 
+pub(crate) mod cgroups;
 pub(crate) mod check;
+mod components;
 mod debian;
 pub(crate) mod debian_install_tests;
+mod debian_root;
 mod image;
 mod installed_files;
 mod kubernetes_check;
