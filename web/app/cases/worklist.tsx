@@ -49,7 +49,7 @@ export function Worklist(): Child {
         <h1>Cases</h1>
         {me?.user && <QuickFilter label="Mine" name="assignee" value="me" />}
         <QuickFilter label="Urgent" name="priority" value="urgent" />
-        <p class="muted">{cases.page && plural(cases.page.total, "case")}</p>
+        <p class="muted">{cases.page && plural(cases.page.total - (cases.page.items.length - rows.length), "case")}</p>
         {waiting.page?.items.map((found) => found.slide_count > 0 && <a class="button primary" href={`/cases/${found.case.id}`}>{NEEDS_A_CASE}: {found.slide_count}</a>)}
         {loose.materials.length > 0 && !namesHidden.value && me?.teams?.map(({ team }) => <FileWaiting key={team} team={team} />)}
         {(me?.user || me?.administrator) && <ActionButton label="New case" run={createCase} />}

@@ -19,6 +19,8 @@ import type { Point } from "./position_encoding.ts";
 import { SlideViewer } from "./slide_viewer.ts";
 import type { ViewerLayout } from "./viewer_layout.ts";
 
+const DESCRIBE_AFTER_MS_MAX = 600;
+
 export class Pane {
   readonly element = Object.assign(document.createElement("div"), { className: "slide-pane" });
   readonly viewer: SlideViewer;
@@ -29,6 +31,8 @@ export class Pane {
   readonly overlays: Overlays;
   /** Set once the viewer has opened it. */
   readonly slide = signal<SlideInfo | undefined>(undefined);
+  /** Follows `slide` once it is sharp. The panels and their pictures would delay the tiles. */
+  readonly described = signal<SlideInfo | undefined>(undefined);
   /** The points picked so far for an alignment. */
   readonly landmarks = signal<Point[]>([]);
   /** Of a compared slide. Undefined until it has opened, unless the address states it. */
@@ -50,12 +54,15 @@ export class Pane {
     this.importer = new FileImport(model, this.storage, this.origins, viewer);
     this.overlays = new Overlays(viewer);
     viewer.gestures.add(this.editor);
+    const describe = (): void => void (this.described.value = viewer.slide);
     viewer.onSlide(() => {
       // Stored annotations belong to the first image of a file.
       model.open(viewer.slide?.image ? undefined : viewer.slide?.id);
       this.editor.setTool("select");
       this.slide.value = viewer.slide;
+      setTimeout(describe, DESCRIBE_AFTER_MS_MAX);
     });
+    viewer.onChange(() => this.described.peek() !== viewer.slide && viewer.isSharp && setTimeout(describe));
     // Replicas may have moved, so failed tiles may be available now.
     open.store.watch(["material"], () => viewer.slide && viewer.retryMissing());
     for (const event of ["focusin", "pointerdown", "wheel"]) this.element.addEventListener(event, () => layout.activate(this), { capture: true, passive: true });

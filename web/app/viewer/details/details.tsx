@@ -10,7 +10,8 @@ import { NodesPanel } from "./nodes_panel.tsx";
 import { SlidePanel } from "./slide_panel.tsx";
 
 export function Details({ layout: { active: pane } }: { layout: ViewerLayout }): Child {
-  const { slide, material } = pane.open.store.state;
+  const { slide: loaded, material } = pane.open.store.state;
+  const slide = pane.described.value === loaded && loaded;
   return (
     <aside class="side" aria-label="Details">
       {slide && material && <SlidePanel key={slide.id} pane={pane} slide={slide} material={material} />}

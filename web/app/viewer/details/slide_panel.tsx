@@ -20,6 +20,8 @@ import { useCaseOf } from "../pane_controls.tsx";
 const IMAGES: Record<string, string> = { label: "Label", macro: "Overview" };
 
 const IMAGE_TIMEOUT_MS = 30_000;
+/** Twice the panel's width, for dense screens. */
+const PICTURE_SIDE_MAX = 640;
 
 export function SlidePanel({ pane, slide, material }: { pane: Pane; slide: SlideInfo; material: Material }): Child {
   const [of, { source }] = [useCaseOf(pane), pane.open];
@@ -42,7 +44,7 @@ function Picture({ name, slide, source }: { name: string; slide: SlideInfo; sour
   const path = slide.associated.find((image) => image.name === name)?.url;
   const image = useRetried(() => (path ? source.image(path, AbortSignal.timeout(IMAGE_TIMEOUT_MS)).catch(ifAbsent) : undefined), [path]);
   const [[large, enlarge], [turned, setTurned], canvas] = [useState(false), useState(0), useRef<HTMLCanvasElement>(null)];
-  useLayoutEffect(() => void (image && drawTurned(canvas.current!, image, name === "label" ? labelTurns(image, slide) : 0)), [image, turned]);
+  useLayoutEffect(() => void (image && drawTurned(canvas.current!, image, name === "label" ? labelTurns(image, slide) : 0, PICTURE_SIDE_MAX)), [image, turned]);
   return image && (
     <figure class={`picture ${name} ${classes({ large })}`} data-image={name}>
       <button class="enlarge" title="Enlarge" aria-label={IMAGES[name]} aria-pressed={large} onClick={() => enlarge(!large)}><canvas ref={canvas} /></button>
