@@ -7,11 +7,11 @@
 //! would process in parallel are processed one after the other.
 #![allow(clippy::print_stdout)]
 
-use microtome_analysis::{Analysis, PartialResult, SlideShard};
+use microtome_analysis::{Analysis, Request, SlideShard};
 use microtome_slide::{FileSource, Slide};
 use std::{error::Error, ops::ControlFlow, path::Path, sync::Arc, time::Instant};
 
-const USAGE: &str = "usage: analyse tissue|stain|focus|nuclei SLIDE FOLDER [--shares COUNT]";
+const USAGE: &str = "usage: analyse tissue|stain|focus|nuclei|ihc SLIDE FOLDER [--shares COUNT]";
 
 fn main() -> Result<(), Box<dyn Error>> {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
@@ -24,16 +24,17 @@ fn main() -> Result<(), Box<dyn Error>> {
     let slide = Slide::open(Arc::new(FileSource::open(path)?))?;
     std::fs::create_dir_all(folder)?;
 
+    let request = Request::new(&slide, Path::new(folder));
     let start = Instant::now();
     let mut parts = Vec::new();
     for index in 0..count {
-        let part = analysis.measure(&slide, None, SlideShard { index, count }, &mut |_| ControlFlow::Continue(()))?;
-        let bytes = part.to_bytes();
-        println!("shard {index} of {count}: {:.2} s so far, {} kB", start.elapsed().as_secs_f64(), bytes.len() / 1000);
-        parts.push(PartialResult::from_bytes(&bytes)?);
+        let part = analysis.measure(&request, SlideShard { index, count }, &mut |_| ControlFlow::Continue(()))?;
+
+        println!("shard {index} of {count}: {:.2} s so far", start.elapsed().as_secs_f64());
+        parts.push(part);
     }
     let measured = start.elapsed().as_secs_f64();
-    let output = analysis.merge(&slide, None, parts, Path::new(folder))?;
+    let output = analysis.merge(&request, parts)?;
     let pixels: u64 = slide.levels().iter().take(1).map(|level| level.width * level.height).sum();
     println!("{:#}", output.result);
     println!(

@@ -1,4 +1,4 @@
-//! Colour deconvolution: converts pixels to optical densities of haematoxylin and eosin.
+//! Colour deconvolution: converts pixels to optical densities of haematoxylin, eosin and DAB.
 //!
 //! A. C. Ruifrok and D. A. Johnston, "Quantification of histochemical staining by color deconvolution", Anal. Quant.
 //! Cytol. Histol. 23 (2001) 291–299. Optical density, the negative decimal logarithm of the transmittance, is additive
@@ -8,43 +8,50 @@
 const HAEMATOXYLIN: [f64; 3] = [0.650, 0.704, 0.286];
 /// RGB absorption vector of eosin (Ruifrok and Johnston).
 const EOSIN: [f64; 3] = [0.072, 0.990, 0.105];
-/// The residual: their vector for diaminobenzidine. It keeps brown and yellow shades, which eosin also has, from being
+/// Their vector for diaminobenzidine. In H&E it keeps brown and yellow shades, which eosin also has, from being
 /// counted as haematoxylin.
-const RESIDUAL: [f64; 3] = [0.268, 0.570, 0.776];
+const DAB: [f64; 3] = [0.268, 0.570, 0.776];
 
 /// Stain amounts are integer multiples of this optical density.
 pub(crate) const UNIT: f64 = 1.0 / 256.0;
 
-/// Lookup tables for the amounts of both stains in a pixel.
+/// Lookup tables for the amounts of the stains in a pixel.
 ///
 /// They hold integers and are computed without the system's maths library, so they are identical on every machine.
 #[derive(Debug)]
 pub(crate) struct Stains {
-    /// Contribution to haematoxylin and eosin, by channel and sample value.
-    tables: [[[i32; 2]; 256]; 3],
+    /// Contribution to each stain, by channel and sample value.
+    tables: [[[i32; 3]; 256]; 3],
 }
 
 impl Stains {
     pub(crate) fn new() -> Self {
+        Self::behind([u8::MAX; 3])
+    }
+
+    /// Leaves out what bare glass of this colour absorbs.
+    pub(crate) fn behind(glass: [u8; 3]) -> Self {
         let weights = deconvolution_weights();
         let table = |channel: usize| {
             std::array::from_fn(|sample| {
-                [0, 1].map(|stain| (density(sample) * weights[stain][channel] / UNIT).round() as i32)
+                weights.map(|weights| {
+                    ((density(sample) - density(glass[channel].into())) * weights[channel] / UNIT).round() as i32
+                })
             })
         };
         Self { tables: [table(0), table(1), table(2)] }
     }
 
-    /// Contribution of a red (0), green (1) or blue (2) sample to haematoxylin and eosin.
-    pub(crate) fn contribution(&self, channel: usize, sample: usize) -> [i32; 2] {
+    /// Contribution of a red (0), green (1) or blue (2) sample to each stain.
+    pub(crate) fn contribution(&self, channel: usize, sample: usize) -> [i32; 3] {
         self.tables[channel][sample]
     }
 
-    /// Returns the haematoxylin and eosin of a pixel, in [`UNIT`]s. They can be negative for other colours.
-    pub(crate) fn of(&self, [red, green, blue]: [u8; 3]) -> [i32; 2] {
+    /// Returns the haematoxylin, eosin and DAB of a pixel, in [`UNIT`]s. They can be negative for other colours.
+    pub(crate) fn of(&self, [red, green, blue]: [u8; 3]) -> [i32; 3] {
         let [reds, greens, blues] = &self.tables;
         let (red, green, blue) = (reds[usize::from(red)], greens[usize::from(green)], blues[usize::from(blue)]);
-        [red[0] + green[0] + blue[0], red[1] + green[1] + blue[1]]
+        [0, 1, 2].map(|stain| red[stain] + green[stain] + blue[stain])
     }
 }
 
@@ -61,16 +68,20 @@ pub(crate) fn density(sample: usize) -> f64 {
     (halvings * std::f64::consts::LN_2 - 2.0 * x * series) / std::f64::consts::LN_10
 }
 
-/// Returns the weight of each channel's density for haematoxylin and eosin. These are two columns of the inverse of the
+/// Returns the weight of each channel's density for each stain. These are the columns of the inverse of the
 /// matrix whose rows are the three normalised stain vectors.
-fn deconvolution_weights() -> [[f64; 3]; 2] {
+fn deconvolution_weights() -> [[f64; 3]; 3] {
     let cross =
         |a: [f64; 3], b: [f64; 3]| [a[1] * b[2] - a[2] * b[1], a[2] * b[0] - a[0] * b[2], a[0] * b[1] - a[1] * b[0]];
     let dot = |a: [f64; 3], b: [f64; 3]| a[0] * b[0] + a[1] * b[1] + a[2] * b[2];
     let unit = |a: [f64; 3]| a.map(|part| part / dot(a, a).sqrt());
-    let (haematoxylin, eosin, residual) = (unit(HAEMATOXYLIN), unit(EOSIN), unit(RESIDUAL));
+    let (haematoxylin, eosin, dab) = (unit(HAEMATOXYLIN), unit(EOSIN), unit(DAB));
     let column = |a: [f64; 3], of: [f64; 3]| a.map(|part| part / dot(a, of));
-    [column(cross(eosin, residual), haematoxylin), column(cross(residual, haematoxylin), eosin)]
+    [
+        column(cross(eosin, dab), haematoxylin),
+        column(cross(dab, haematoxylin), eosin),
+        column(cross(haematoxylin, eosin), dab),
+    ]
 }
 
 #[cfg(test)]

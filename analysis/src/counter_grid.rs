@@ -3,6 +3,7 @@
 
 use crate::{
     AnalysisError,
+    colour_sample::spread,
     scaled_slide::pixel_um,
     varint::{VarintReader, damaged, put},
 };
@@ -84,6 +85,35 @@ impl<const N: usize> CellCounts<N> {
     /// All cells in row-major order.
     pub(crate) fn cells(&self) -> &[[u64; N]] {
         &self.cells
+    }
+
+    /// Smooths the counts with a triangular kernel, because a single cell has few nuclei.
+    pub(crate) fn smoothed(&self) -> Vec<[f64; N]> {
+        const WEIGHTS: [f64; 5] = [1.0, 2.0, 3.0, 2.0, 1.0];
+        let (columns, rows) = (self.columns.len(), self.rows.len());
+        let pass = |from: &[[f64; N]], along: usize, across: usize, step: usize, stride: usize| {
+            let mut to = vec![[0.0; N]; from.len()];
+            for (line, at) in (0..across).flat_map(|line| (0..along).map(move |at| (line, at))) {
+                for (weight, near) in WEIGHTS.iter().zip(at..).filter(|(_, near)| (2..along + 2).contains(near)) {
+                    let near = from[line * stride + (near - 2) * step];
+                    let into = &mut to[line * stride + at * step];
+                    into.iter_mut().zip(near).for_each(|(sum, count)| *sum += weight * count / 9.0);
+                }
+            }
+            to
+        };
+        let single: Vec<_> = self.cells.iter().map(|cell| cell.map(|count| count as f64)).collect();
+        pass(&pass(&single, columns, rows, 1, columns), rows, columns, columns, 1)
+    }
+
+    /// The corners of a few cells whose first count is not zero, in pixels of level 0.
+    pub(crate) fn typical_places(&self) -> Vec<[u64; 2]> {
+        let cells = self.rows.clone().flat_map(|row| self.columns.clone().map(move |column| [column, row]));
+        spread(
+            cells
+                .filter(|&[column, row]| self.cell(column, row)[0] > 0)
+                .map(|cell| cell.map(|at| u64::from(at) * self.grid.side)),
+        )
     }
 
     /// Sums over all cells.

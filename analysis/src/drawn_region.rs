@@ -2,6 +2,7 @@
 
 use microtome_annotation::{Geometry, ReadError};
 use microtome_slide::Slide;
+use serde_json::{Value, json};
 use std::ops::Range;
 
 /// Edges are sorted into horizontal bands, so that a test looks at few of them.
@@ -14,6 +15,9 @@ type Point = [f64; 2];
 /// The inside of a polygon or several, in pixels of level 0.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Region {
+    /// In pixels of level 0.
+    area: f64,
+    plane: Option<[usize; 2]>,
     min: Point,
     max: Point,
     bands: Vec<Vec<(Point, Point)>>,
@@ -36,6 +40,9 @@ impl Region {
             .map(|pick| [0, 1].map(|axis| edges.iter().map(|(point, _)| point[axis]).reduce(pick).unwrap_or(0.0)));
         let edges_per_row = edges.iter().map(|(from, to)| (to[1] - from[1]).abs()).sum::<f64>() / (max[1] - min[1]);
         let mut region = Self {
+            // Holes run the other way round.
+            area: edges.iter().map(|(from, to)| (from[0] - to[0]) * (from[1] + to[1])).sum::<f64>().abs() / 2.0,
+            plane: geometry.plane(),
             min,
             max,
             bands: vec![Vec::new(); (BAND_ENTRIES_MAX / edges_per_row).clamp(1.0, BANDS_MAX) as usize],
@@ -48,24 +55,39 @@ impl Region {
         Ok(region)
     }
 
+    /// As QuPath writes it in a geometry.
+    pub(crate) fn plane(&self) -> Option<Value> {
+        self.plane.map(|[z, t]| json!({ "c": -1, "z": z, "t": t }))
+    }
+
+    pub(crate) fn mm2(&self, slide: &Slide) -> Option<f64> {
+        slide.mpp().map(|(x, y)| self.area * x * y / 1e6)
+    }
+
     fn band(&self, y: f64) -> usize {
         (((y - self.min[1]) / (self.max[1] - self.min[1]) * self.bands.len() as f64) as usize).min(self.bands.len() - 1)
     }
 
     /// Whether the centre of a pixel is inside, in an image whose pixels are `scale` pixels of level 0 wide.
     pub(crate) fn contains(&self, column: u32, row: u32, scale: f64) -> bool {
-        let [x, y] = [column, row].map(|at| (f64::from(at) + 0.5) * scale);
+        self.contains_point([column, row].map(|at| (f64::from(at) + 0.5) * scale))
+    }
+
+    pub(crate) fn contains_point(&self, [x, y]: Point) -> bool {
         let crosses = |([x1, y1], [x2, y2]): &&(Point, Point)| {
             (*y1 > y) != (*y2 > y) && x < x1 + (y - y1) / (y2 - y1) * (x2 - x1)
         };
         self.bands[self.band(y)].iter().filter(crosses).count() % 2 == 1
     }
 
-    /// Whether a rectangle of level 0 overlaps the region's bounding box.
+    /// Whether a rectangle of level 0 lies in the region, or near one of its edges.
     pub(crate) fn may_overlap(&self, x: &Range<u64>, y: &Range<u64>) -> bool {
-        [x, y]
-            .iter()
-            .enumerate()
-            .all(|(axis, side)| side.start as f64 <= self.max[axis] && self.min[axis] <= side.end as f64)
+        let [start, end] = [[x.start, y.start], [x.end, y.end]].map(|corner| corner.map(|at| at as f64));
+        let is_near = |(from, to): &(Point, Point)| {
+            (0..2).all(|axis| start[axis] <= from[axis].max(to[axis]) && from[axis].min(to[axis]) <= end[axis])
+        };
+        is_near(&(self.min, self.max))
+            && (self.contains_point(start)
+                || self.bands[self.band(start[1])..=self.band(end[1])].iter().flatten().any(is_near))
     }
 }

@@ -6,7 +6,7 @@
 //! strength of the stain cancel out.
 
 use crate::{
-    Analysis, AnalysisError, AnalysisOutput, PartialResult, Region, SlideShard,
+    Analysis, AnalysisError, PartialResult, Region, SlideShard,
     counter_grid::{CellCounts, CellGrid, table_regions},
     output::{ClassOpacity, LegendClass, RenderedOutputs, overlay, rounded, table},
     partial_result::size,
@@ -14,9 +14,9 @@ use crate::{
     tissue_tile_scan::{self, BlockCounter, Survey, mm2},
 };
 use fearless_simd::{Level, dispatch};
-use microtome_slide::{Slide, SlideError};
+use microtome_slide::Slide;
 use serde_json::json;
-use std::{ops::ControlFlow, path::Path};
+use std::ops::ControlFlow;
 
 /// Pixel size in µm, which is about the resolution of a 20× objective.
 pub(crate) const PIXEL_UM: f64 = 0.5;
@@ -55,7 +55,7 @@ pub(crate) fn measure(
 struct FocusCounter;
 
 impl BlockCounter<COUNTS> for FocusCounter {
-    fn count_block(&mut self, survey: &Survey<'_>, block: &TileBlock) -> Result<CellCounts<COUNTS>, SlideError> {
+    fn count_block(&mut self, survey: &Survey<'_>, block: &TileBlock) -> Result<CellCounts<COUNTS>, AnalysisError> {
         let view = &survey.view;
         let down = view.pixels(block.row..block.row + 1, view.height);
         let mut counts = survey.counts(view.pixels(block.columns.clone(), view.width), down.clone());
@@ -124,7 +124,7 @@ fn median(mut values: Vec<f64>) -> Option<f64> {
 }
 
 /// See [`Analysis::merge`].
-pub(crate) fn merge(slide: &Slide, parts: Vec<PartialResult>, folder: &Path) -> Result<AnalysisOutput, AnalysisError> {
+pub(crate) fn merge(slide: &Slide, parts: Vec<PartialResult>) -> Result<RenderedOutputs, AnalysisError> {
     let view = ScaledSlide::new(slide, PIXEL_UM);
     let counts = tissue_tile_scan::merge_counts::<COUNTS>(Analysis::Focus, slide, &view, parts)?;
     let grid = CellGrid::new(slide);
@@ -176,5 +176,5 @@ pub(crate) fn merge(slide: &Slide, parts: Vec<PartialResult>, folder: &Path) -> 
         "overlay": shape,
         "legend": classes,
     });
-    Ok(RenderedOutputs { analysis: Analysis::Focus, result, image, table }.write(folder)?)
+    Ok(RenderedOutputs { result, image, table, places: counts.typical_places(), cell_files: Vec::new() })
 }

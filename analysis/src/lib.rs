@@ -1,4 +1,4 @@
-//! The built-in slide analyses: tissue, stains, sharpness and nuclei.
+//! The built-in slide analyses: tissue, stains, sharpness, nuclei and immunostains.
 //!
 //! They are pure functions of a slide.
 //!
@@ -12,13 +12,17 @@
 #![cfg_attr(test, allow(clippy::unwrap_used, clippy::expect_used, clippy::panic))]
 
 mod colour_deconvolution;
+mod colour_sample;
 mod counter_grid;
 mod drawn_region;
 mod focus;
+mod ihc;
+mod input_warnings;
 mod label_barcodes;
 mod nuclei;
 mod output;
 mod partial_result;
+mod request;
 mod scaled_slide;
 mod scan_check;
 mod sharding;
@@ -36,11 +40,12 @@ pub use label_barcodes::label_barcodes;
 pub use microtome_annotation::Geometry;
 pub use output::{AnalysisFile, AnalysisOutput};
 pub use partial_result::PartialResult;
+pub use request::{Parameters, Request};
 pub use scan_check::{ScanCheck, check_scan};
 pub use sharding::SlideShard;
 
-use microtome_slide::{Slide, SlideError};
-use std::{io, ops::ControlFlow, path::Path};
+use microtome_slide::SlideError;
+use std::{io, ops::ControlFlow};
 
 /// An analysis. Each takes one slide, and optionally a region of it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -53,6 +58,8 @@ pub enum Analysis {
     Focus,
     /// How many nuclei there are, and where they are dense.
     Nuclei,
+    /// How many nuclei are positive in an immunostain, and how strongly.
+    Ihc,
 }
 
 /// Why an analysis failed.
@@ -74,20 +81,21 @@ pub enum AnalysisError {
 
 impl Analysis {
     /// All analyses.
-    pub const ALL: &[Self] = &[Self::Tissue, Self::Stain, Self::Focus, Self::Nuclei];
+    pub const ALL: &[Self] = &[Self::Tissue, Self::Stain, Self::Focus, Self::Nuclei, Self::Ihc];
 
     /// Looks up an analysis by name.
     pub fn from_name(name: &str) -> Option<Self> {
         Self::ALL.iter().copied().find(|analysis| analysis.name() == name)
     }
 
-    /// `tissue`, `stain`, `focus` or `nuclei`.
+    /// The name of its pipeline.
     pub const fn name(self) -> &'static str {
         match self {
             Self::Tissue => "tissue",
             Self::Stain => "stain",
             Self::Focus => "focus",
             Self::Nuclei => "nuclei",
+            Self::Ihc => "ihc",
         }
     }
 
@@ -98,6 +106,7 @@ impl Analysis {
             Self::Stain => "separating the stains",
             Self::Focus => "measuring sharpness",
             Self::Nuclei => "counting nuclei",
+            Self::Ihc => "scoring nuclei",
         }
     }
 
@@ -108,36 +117,37 @@ impl Analysis {
     /// `Slide` if the slide cannot be read, `Stopped` if `step` cancelled, `Parts` if the shard is invalid.
     pub fn measure(
         self,
-        slide: &Slide,
-        region: Option<&Region>,
+        request: &Request<'_>,
         shard: SlideShard,
         step: &mut dyn FnMut(f64) -> ControlFlow<()>,
     ) -> Result<PartialResult, AnalysisError> {
+        let Request { slide, region, .. } = *request;
         match self {
             Self::Tissue => tissue::measure(slide, shard, step),
             Self::Stain => stain_amounts::measure(slide, region, shard, step),
             Self::Focus => focus::measure(slide, region, shard, step),
-            Self::Nuclei => nuclei::measure(slide, region, shard, step),
+            Self::Nuclei | Self::Ihc => nuclei::measure(self, request, shard, step),
         }
     }
 
-    /// Merges all partial results, given in any order, and writes an overlay image, a summary and a table to `folder`.
-    /// Takes a few seconds at most and reads no pixels from the slide.
+    /// Merges all partial results, given in any order, and writes the outputs. Reads only a few small fields of the slide.
     ///
     /// # Errors
     /// `Parts` if a partial result is missing, duplicated or mismatched, `Write` if the files cannot be written.
-    pub fn merge(
-        self,
-        slide: &Slide,
-        region: Option<&Region>,
-        parts: Vec<PartialResult>,
-        folder: &Path,
-    ) -> Result<AnalysisOutput, AnalysisError> {
-        match self {
-            Self::Tissue => tissue::merge(slide, region, parts, folder),
-            Self::Stain => stain_amounts::merge(slide, parts, folder),
-            Self::Focus => focus::merge(slide, parts, folder),
-            Self::Nuclei => nuclei::merge(slide, parts, folder),
-        }
+    pub fn merge(self, request: &Request<'_>, parts: Vec<PartialResult>) -> Result<AnalysisOutput, AnalysisError> {
+        let Request { slide, region, folder, .. } = *request;
+        let mut outputs = match self {
+            Self::Tissue => tissue::merge(slide, region, parts),
+            Self::Stain => stain_amounts::merge(slide, parts),
+            Self::Focus => focus::merge(slide, parts),
+            Self::Nuclei => nuclei::merge(request, parts),
+            Self::Ihc => ihc::merge(request, parts),
+        }?;
+        let warnings = input_warnings::input_warnings(self, slide, &outputs)?;
+        outputs.result["warnings"] = (!warnings.is_empty()).then_some(warnings).into();
+        outputs.result["region_mm2"] =
+            region.and_then(|region| region.mm2(slide)).map(|mm2| output::rounded(mm2, 6)).into();
+        outputs.result["intended_use"] = "For research and teaching. Not certified for diagnosis.".into();
+        Ok(outputs.write(self, folder)?)
     }
 }

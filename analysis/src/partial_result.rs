@@ -2,20 +2,27 @@
 
 use crate::{
     Analysis, AnalysisError,
+    nuclei::NucleusRecords,
     varint::{VarintReader, damaged, put},
 };
-use microtome_slide::Slide;
+use microtome_slide::{ReadAt, Slide};
+use std::{
+    io::{self, Write},
+    sync::Arc,
+};
 
 const MAGIC: &[u8] = b"microtome part";
+/// Begins a result with nuclei. The length of their records follows, then those, then the counts.
+const NUCLEI_MAGIC: [u8; 8] = *b"nuclei 1";
 /// Increment this whenever a measurement or the format changes. Merging results of different versions would give an
 /// output that neither version produces.
 const VERSION: u8 = 1;
 
 /// The result of [`Analysis::measure`] for one shard.
 ///
-/// It holds per-cell counts for a grid of at most 1024 × 1024, or a mask of at most 4096 × 4096 pixels, never
-/// individual objects. It is therefore a few megabytes at most, for any slide size.
-#[derive(Debug, Clone, PartialEq, Eq)]
+/// It holds per-cell counts for a grid of at most 1024 × 1024, or a mask of at most 4096 × 4096 pixels, so it
+/// takes a few megabytes of memory at most. Nuclei stay in a file.
+#[derive(Debug, Clone)]
 pub struct PartialResult {
     analysis: Analysis,
     /// The slide's size in pixels of level 0.
@@ -27,6 +34,7 @@ pub struct PartialResult {
     count: u32,
     /// The length-prefixed result of each block.
     findings: Vec<u8>,
+    pub(crate) nuclei: Option<NucleusRecords>,
 }
 
 impl PartialResult {
@@ -46,11 +54,23 @@ impl PartialResult {
             first: first as u32,
             count: found.len() as u32,
             findings,
+            nuclei: None,
         }
     }
 
     /// Serialises the result.
-    pub fn to_bytes(&self) -> Vec<u8> {
+    ///
+    /// # Errors
+    /// Fails if it cannot be written.
+    pub fn write(&self, to: &mut impl Write) -> io::Result<()> {
+        if let Some(nuclei) = &self.nuclei {
+            to.write_all([NUCLEI_MAGIC, nuclei.len().to_le_bytes()].as_flattened())?;
+            nuclei.for_each_chunk(|chunk| to.write_all(chunk))?;
+        }
+        to.write_all(&self.counts_to_bytes())
+    }
+
+    fn counts_to_bytes(&self) -> Vec<u8> {
         let mut bytes = Vec::with_capacity(self.findings.len() + 64);
         bytes.extend(MAGIC);
         bytes.push(VERSION);
@@ -63,11 +83,27 @@ impl PartialResult {
         bytes
     }
 
-    /// Parses the output of [`to_bytes`](Self::to_bytes). Never allocates more than the size of the input.
+    /// Parses the output of [`write`](Self::write). Never allocates more than the size of the input.
     ///
     /// # Errors
     /// `Parts` if the input is malformed or has a different format version.
-    pub fn from_bytes(bytes: &[u8]) -> Result<Self, AnalysisError> {
+    pub fn open(source: Arc<dyn ReadAt>) -> Result<Self, AnalysisError> {
+        let mut header = [[0; 8]; 2];
+        let start = size_of_val(&header) as u64;
+        if source.len() >= start {
+            source.read_exact_at(header.as_flattened_mut(), 0)?;
+        }
+        let records = (header[0] == NUCLEI_MAGIC).then(|| start..start.saturating_add(u64::from_le_bytes(header[1])));
+        let counts_at = records.as_ref().map_or(0, |records| records.end);
+        let mut counts = vec![0; source.len().checked_sub(counts_at).ok_or_else(damaged)? as usize];
+        source.read_exact_at(&mut counts, counts_at)?;
+        Ok(Self {
+            nuclei: records.map(|range| NucleusRecords { source, ranges: vec![range] }),
+            ..Self::from_counts(&counts)?
+        })
+    }
+
+    fn from_counts(bytes: &[u8]) -> Result<Self, AnalysisError> {
         let mut reader = VarintReader(bytes);
         if reader.bytes(MAGIC.len()).ok() != Some(MAGIC) {
             return Err(AnalysisError::Parts("one of them is not an analysis result".to_owned()));
@@ -84,7 +120,7 @@ impl PartialResult {
         let blocks = reader.number_u32(u32::MAX)?;
         let first = reader.number_u32(blocks)?;
         let count = reader.number_u32(blocks - first)?;
-        let part = Self { analysis, width, height, blocks, first, count, findings: reader.0.to_vec() };
+        let part = Self { analysis, width, height, blocks, first, count, findings: reader.0.to_vec(), nuclei: None };
         for _ in 0..count {
             let len = reader.number(u64::MAX)?;
             reader.bytes(usize::try_from(len).map_err(|_| damaged())?)?;
@@ -149,6 +185,10 @@ impl PartialResults {
             return reject(format!("blocks {next} to {} of {blocks} are missing", blocks - 1));
         }
         Ok(Self(parts))
+    }
+
+    pub(crate) fn nuclei(&self) -> impl Iterator<Item = &NucleusRecords> {
+        self.0.iter().filter_map(|part| part.nuclei.as_ref())
     }
 
     /// Returns the result of each block, in order.

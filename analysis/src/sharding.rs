@@ -64,7 +64,7 @@ pub(crate) fn map_blocks<L>(
     new_worker: impl Fn() -> L + Sync,
 ) -> Result<Vec<Vec<u8>>, AnalysisError>
 where
-    L: FnMut(usize) -> Result<Vec<u8>, SlideError>,
+    L: FnMut(usize) -> Result<Vec<u8>, AnalysisError>,
 {
     if step(0.0).is_break() {
         return Err(AnalysisError::Stopped);
@@ -94,7 +94,7 @@ where
         }
         drop(sender);
         let mut done = 0;
-        let mut take = |(block, found): (usize, Result<Vec<u8>, SlideError>)| {
+        let mut take = |(block, found): (usize, Result<Vec<u8>, AnalysisError>)| {
             all[block] = found?;
             done += costs[block];
             match step(done as f64 / total) {
@@ -138,7 +138,7 @@ mod tests {
         let worker = |fails: usize| {
             move || {
                 move |block: usize| {
-                    if block == fails { Err(SlideError::Damaged("here".into())) } else { Ok(vec![block as u8]) }
+                    if block == fails { Err(SlideError::Damaged("here".into()).into()) } else { Ok(vec![block as u8]) }
                 }
             }
         };

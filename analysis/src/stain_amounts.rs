@@ -1,7 +1,7 @@
 //! `stain`: how much haematoxylin and eosin there is, and where.
 
 use crate::{
-    Analysis, AnalysisError, AnalysisOutput, PartialResult, Region, SlideShard,
+    Analysis, AnalysisError, PartialResult, Region, SlideShard,
     colour_deconvolution::{Stains, UNIT},
     counter_grid::{CellCounts, CellGrid, table_regions},
     output::{ClassOpacity, LegendClass, RenderedOutputs, overlay, rounded, table},
@@ -9,9 +9,9 @@ use crate::{
     scaled_slide::{ScaledSlide, TileBlock},
     tissue_tile_scan::{self, BlockCounter, Survey, mm2},
 };
-use microtome_slide::{Slide, SlideError};
+use microtome_slide::Slide;
 use serde_json::json;
-use std::{ops::ControlFlow, path::Path};
+use std::ops::ControlFlow;
 
 /// Pixel size in µm. It is fine enough that nuclei are not averaged into their surroundings, and coarse enough to read
 /// a 20 GB slide within seconds.
@@ -41,7 +41,7 @@ pub(crate) fn measure(
 struct StainCounter(Stains);
 
 impl BlockCounter<COUNTS> for StainCounter {
-    fn count_block(&mut self, survey: &Survey<'_>, block: &TileBlock) -> Result<CellCounts<COUNTS>, SlideError> {
+    fn count_block(&mut self, survey: &Survey<'_>, block: &TileBlock) -> Result<CellCounts<COUNTS>, AnalysisError> {
         let view = &survey.view;
         let down = view.pixels(block.row..block.row + 1, view.height);
         let mut counts = survey.counts(view.pixels(block.columns.clone(), view.width), down.clone());
@@ -69,7 +69,7 @@ impl StainCounter {
     fn add(&self, pixel: [u8; 3], cell: &mut [u64; COUNTS]) {
         let amounts = self.0.of(pixel).map(|amount| u64::from(amount.max(0).cast_unsigned()));
         cell[TISSUE] += 1;
-        for (stain, amount) in amounts.into_iter().enumerate() {
+        for (stain, amount) in amounts.into_iter().take(SUM.len()).enumerate() {
             cell[SUM[stain]] += amount;
             cell[SQUARES[stain]] += amount * amount;
         }
@@ -86,7 +86,7 @@ fn mean_and_deviation(counts: &[u64; COUNTS], stain: usize) -> (f64, f64) {
 }
 
 /// See [`Analysis::merge`].
-pub(crate) fn merge(slide: &Slide, parts: Vec<PartialResult>, folder: &Path) -> Result<AnalysisOutput, AnalysisError> {
+pub(crate) fn merge(slide: &Slide, parts: Vec<PartialResult>) -> Result<RenderedOutputs, AnalysisError> {
     let view = ScaledSlide::new(slide, PIXEL_UM);
     let counts = tissue_tile_scan::merge_counts::<COUNTS>(Analysis::Stain, slide, &view, parts)?;
     let grid = CellGrid::new(slide);
@@ -135,5 +135,5 @@ pub(crate) fn merge(slide: &Slide, parts: Vec<PartialResult>, folder: &Path) -> 
         "overlay": shape,
         "legend": classes,
     });
-    Ok(RenderedOutputs { analysis: Analysis::Stain, result, image, table }.write(folder)?)
+    Ok(RenderedOutputs { result, image, table, places: counts.typical_places(), cell_files: Vec::new() })
 }

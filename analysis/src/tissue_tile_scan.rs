@@ -1,4 +1,4 @@
-//! Shared driver of the stain, focus and nuclei analyses.
+//! Shared driver of the analyses that read the tissue tile by tile.
 //!
 //! It first detects tissue on a low-resolution level, then reads only the tiles with tissue. Every shard repeats the
 //! full tissue detection, which reads the whole slide if it has no low-resolution level.
@@ -6,7 +6,7 @@
 use crate::{
     Analysis, AnalysisError, PartialResult, Region, SlideShard,
     counter_grid::{CellCounts, CellGrid},
-    partial_result::PartialResults,
+    partial_result::{PartialResults, size},
     scaled_slide::{ScaledSlide, TileBlock},
     sharding,
     tissue::Tissue,
@@ -32,7 +32,8 @@ pub(crate) struct Survey<'a> {
     slide: &'a Slide,
     pub(crate) view: ScaledSlide,
     pub(crate) grid: CellGrid,
-    tissue: Tissue,
+    /// `None` if the whole region counts as tissue.
+    tissue: Option<Tissue>,
     region: Option<&'a Region>,
     /// For each tile, row by row, whether there is tissue in it or near it.
     near_tissue: Vec<bool>,
@@ -41,7 +42,7 @@ pub(crate) struct Survey<'a> {
 /// The per-block step of an analysis.
 pub(crate) trait BlockCounter<const N: usize> {
     /// Returns the counts for a block, which is often, but not always, below the previous one.
-    fn count_block(&mut self, survey: &Survey<'_>, block: &TileBlock) -> Result<CellCounts<N>, SlideError>;
+    fn count_block(&mut self, survey: &Survey<'_>, block: &TileBlock) -> Result<CellCounts<N>, AnalysisError>;
 }
 
 /// Measures one shard. Each thread calls `new_counter` to get a [`BlockCounter`] for each lane.
@@ -55,7 +56,13 @@ pub(crate) fn measure<const N: usize, L: BlockCounter<N>>(
     new_counter: impl Fn(&ScaledSlide) -> L + Sync,
 ) -> Result<PartialResult, AnalysisError> {
     shard.check()?;
-    let tissue = Tissue::find(slide, &mut |done| step(DETECTION_FRACTION * done))?;
+    let mut detecting = |done: f64| step(DETECTION_FRACTION * done);
+    // Missing pale tissue would lose negative cells, and so raise the score.
+    let tissue = match (analysis, region) {
+        (Analysis::Ihc, Some(_)) => None,
+        (Analysis::Ihc, None) => Some(Tissue::find_pale(slide, &mut detecting)?),
+        _ => Some(Tissue::find(slide, &mut detecting)?),
+    };
     let survey = Survey::new(slide, view, tissue, region);
     let blocks = survey.view.blocks();
     let costs: Vec<u64> = blocks.iter().map(|block| survey.cost(block)).collect();
@@ -67,9 +74,13 @@ pub(crate) fn measure<const N: usize, L: BlockCounter<N>>(
     let found = sharding::map_blocks(0..order.len(), &costs, &mut step, || {
         let (mut counters, new_counter, survey, blocks, order) =
             ([const { None }; LANES_AT_ONCE], &new_counter, &survey, &blocks, &order);
-        move |nth| {
+        move |nth: usize| {
+            let block: &TileBlock = &blocks[order[nth]];
+            if !block.columns.clone().any(|column| survey.is_near_tissue(column, block.row)) {
+                return Ok(Vec::new());
+            }
             let counter = counters[order[nth] / rows % LANES_AT_ONCE].get_or_insert_with(|| new_counter(&survey.view));
-            Ok(counter.count_block(survey, &blocks[order[nth]])?.to_bytes())
+            Ok(counter.count_block(survey, block)?.to_bytes())
         }
     })?;
     let results: Vec<_> = BTreeMap::from_iter(order.into_iter().zip(found)).into_values().collect();
@@ -95,7 +106,7 @@ pub(crate) fn merge_counts<const N: usize>(
 }
 
 impl<'a> Survey<'a> {
-    fn new(slide: &'a Slide, view: ScaledSlide, tissue: Tissue, region: Option<&'a Region>) -> Self {
+    fn new(slide: &'a Slide, view: ScaledSlide, tissue: Option<Tissue>, region: Option<&'a Region>) -> Self {
         let around = |tile: u32, side: u32| {
             let pixels = view.pixels(tile..tile + 1, side);
             u64::from(pixels.start.saturating_sub(MARGIN)) * view.scale..u64::from(pixels.end + MARGIN) * view.scale
@@ -104,7 +115,8 @@ impl<'a> Survey<'a> {
         let near_tissue = tiles
             .map(|(column, row)| {
                 let (x, y) = (around(column, view.width), around(row, view.height));
-                region.is_none_or(|region| region.may_overlap(&x, &y)) && tissue.is_in(&x, &y)
+                region.is_none_or(|region| region.may_overlap(&x, &y))
+                    && tissue.as_ref().is_none_or(|tissue| tissue.is_in(&x, &y))
             })
             .collect();
         Self { slide, grid: CellGrid::new(slide), view, tissue, region, near_tissue }
@@ -125,11 +137,15 @@ impl<'a> Survey<'a> {
 
     /// Whether a pixel of the view is tissue in the analysed region.
     pub(crate) fn is_tissue(&self, x: u32, y: u32) -> bool {
-        self.tissue.is_at(u64::from(x) * self.view.scale, u64::from(y) * self.view.scale) && self.is_in_region(x, y)
+        let scale = self.view.scale;
+        self.tissue.as_ref().is_none_or(|tissue| tissue.is_at(u64::from(x) * scale, u64::from(y) * scale))
+            && self.region.is_none_or(|region| region.contains(x, y, scale as f64))
     }
 
-    pub(crate) fn is_in_region(&self, x: u32, y: u32) -> bool {
-        self.region.is_none_or(|region| region.contains(x, y, self.view.scale as f64))
+    /// Whether a point of level 0 is on the slide and in the region.
+    pub(crate) fn covers(&self, [x, y]: [f64; 2]) -> bool {
+        let (width, height) = size(self.slide);
+        x < width as f64 && y < height as f64 && self.region.is_none_or(|region| region.contains_point([x, y]))
     }
 
     /// Creates zeroed counts for the cells that overlap a rectangle of the view.

@@ -4,6 +4,7 @@ use crate::{
     collector::has_cells_to_separate,
     feature::NUCLEUS,
     geometry::{Geometry, PLANE, Shape},
+    properties::CLASS,
 };
 use serde_json::{Map, Value, json};
 
@@ -18,6 +19,16 @@ pub fn prepare_for_export(feature: &mut Map<String, Value>, offset: [i64; 2]) {
         shape.shift(offset);
         (!has_cells_to_separate(shape) && repair(shape)) || offset != [0; 2]
     });
+}
+
+/// Whether a feature has this class, in any letter case. Cells and other detections of the class do not count.
+pub fn is_annotation_of_class(feature: &Value, class: &str) -> bool {
+    let properties = &feature["properties"];
+    let derived: Vec<_> =
+        properties[CLASS]["names"].as_array().into_iter().flatten().filter_map(Value::as_str).collect();
+    let name = properties[CLASS]["name"].as_str().map_or_else(|| derived.join(": "), str::to_owned);
+    !matches!(properties["objectType"].as_str(), Some("cell" | "detection" | "tile"))
+        && name.trim().to_lowercase() == class.trim().to_lowercase()
 }
 
 /// Returns all areas of a feature's geometry as one `Polygon` or `MultiPolygon`.

@@ -26,6 +26,8 @@ const AUDIT_ENTRIES_MIN: u64 = 20;
 pub struct Config {
     /// Coordinator id, starting at 1.
     pub id: CoordinatorId,
+    /// The commit that the program was built from.
+    pub commit: &'static str,
     /// `HOST:PORT` to listen on; port 0 lets the system choose.
     pub listen: String,
     /// Base URL at which others reach this coordinator. Defaults to its entry in `coordinators`, or else to `http://`
@@ -114,6 +116,7 @@ impl Default for Config {
     fn default() -> Self {
         Self {
             id: 1,
+            commit: "unknown",
             listen: "127.0.0.1:7400".to_owned(),
             url: None,
             data_dir: PathBuf::from("microtome-data/coordinator-1"),

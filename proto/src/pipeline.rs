@@ -3,6 +3,7 @@
 //! A package is a `.zip`, `.tar.gz`, `.tar.xz` or `.tar.zst` with a `pipeline.toml` (the [`Manifest`]), the program, a
 //! `form.json` (the parameter schema) and optional documents and an icon.
 
+mod built_in;
 mod environment;
 mod installation;
 mod manifest;
@@ -11,6 +12,7 @@ mod sandbox_paths;
 mod space_limits;
 
 pub use crate::compat::pipeline::*;
+pub use built_in::{BUILT_IN, IHC, built_in_parameters};
 pub use environment::{ENVIRONMENT, EnvironmentFormat, Layer, SOURCE_HASH_LEN_MAX};
 pub use installation::{CheckPipeline, InstallPipeline, NewPipeline, PipelineCheck};
 pub use manifest::{
@@ -24,14 +26,6 @@ pub use space_limits::PipelineLimits;
 use crate::{MaterialId, PipelineId, Timestamp};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-
-/// Names and descriptions of the built-in pipelines. Each takes one slide, and optionally a `region` of it.
-pub const BUILT_IN: &[(&str, &str)] = &[
-    ("tissue", "Finds the tissue on a slide: its fraction of the area, and a mask"),
-    ("stain", "Separates haematoxylin from eosin: how much there is of each, and where"),
-    ("focus", "Maps where a slide is sharp and where it is blurred"),
-    ("nuclei", "Counts the nuclei on a slide, and shows where they are dense"),
-];
 
 /// Reserved name of the internal pipeline that installs a package. Users cannot submit it.
 pub const INSTALL: &str = "install";

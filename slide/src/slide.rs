@@ -158,6 +158,11 @@ impl Slide {
         self.mpp.filter(|(x, y)| MPP_RANGE.contains(x) && MPP_RANGE.contains(y))
     }
 
+    /// Sets the micrometres per pixel, unless the file states them.
+    pub fn assume_mpp(&mut self, mpp: f64) {
+        self.mpp = self.mpp().or(Some((mpp, mpp)));
+    }
+
     /// Returns sentences about values in the file that are ignored.
     pub fn warnings(&self) -> Vec<String> {
         let ignored = self.mpp.filter(|_| self.mpp().is_none());

@@ -13,6 +13,8 @@ mod coordinators;
 mod demo;
 pub(crate) mod help;
 pub(crate) mod intake;
+#[cfg(all(test, servers))]
+mod manual_tests;
 mod materials;
 mod nodes;
 mod pipelines;
@@ -50,7 +52,7 @@ const REFUSED_MAX: Duration = Duration::from_secs(2);
 
 /// Stores whole-slide images on storage nodes and processes them in place.
 #[derive(Debug, Parser)]
-#[command(name = "microtome", version, propagate_version = true, after_help = failure::HELP)]
+#[command(name = "microtome", version = concat!(env!("CARGO_PKG_VERSION"), " (", env!("BUILD_COMMIT"), ")"), propagate_version = true, after_help = failure::HELP)]
 pub(crate) struct Cli {
     #[command(flatten)]
     global: GlobalArgs,

@@ -74,6 +74,7 @@ impl ConfigLayers {
         let repair = self.get_or(&cluster.repair_after_ms, None, "CLUSTER_REPAIR_AFTER_MS", 600_000)?;
         let auth = self.auth()?;
         Ok(CoordinatorConfig {
+            commit: env!("BUILD_COMMIT"),
             id,
             listen: setting_validation::listen(listen)?,
             url,

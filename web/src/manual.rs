@@ -1,7 +1,7 @@
 //! Serves the pages of `docs/` as HTML, so that the manual matches the running version and needs no internet access.
 
 use super::PAGE_HEADERS;
-use axum::{Router, response::Html, routing::get};
+use axum::{Router, http::header::CONTENT_TYPE, response::Html, routing::get};
 use pulldown_cmark::{Event, Options, Parser, Tag, TagEnd, html::push_html};
 
 const ROOT: &str = "/docs/manual/";
@@ -12,14 +12,18 @@ macro_rules! pages {
 
 /// The path and the Markdown of each page.
 const PAGES: &[(&str, &str)] = pages![
+    "README.md",
     "access.md",
     "alerts.md",
+    "analyses.md",
     "annotations.md",
     "archives.md",
     "audit.md",
     "cases.md",
     "checks.md",
     "command-line.md",
+    "commands.md",
+    "concepts.md",
     "configuration.md",
     "console.md",
     "dicom.md",
@@ -32,6 +36,7 @@ const PAGES: &[(&str, &str)] = pages![
     "events/secret.md",
     "events/server-dead.md",
     "events/upgrade.md",
+    "features.md",
     "glossary.md",
     "images.md",
     "information-systems.md",
@@ -62,26 +67,41 @@ const PAGES: &[(&str, &str)] = pages![
     "s3.md",
     "scaling.md",
     "security.md",
+    "settings.md",
     "shares.md",
     "spaces.md",
     "swift.md",
+    "tasks/classifier.md",
+    "tasks/people.md",
+    "tasks/scanner.md",
     "tes.md",
+    "tutorial.md",
     "unknown-files.md",
     "uploads.md",
     "viewer.md",
     "zarr.md",
 ];
 
+const INDEX: &str = PAGES[0].1;
+
+macro_rules! pictures {
+    ($($name:literal),*) => { &[$(($name, include_bytes!(concat!("../../docs/pictures/", $name)))),*] };
+}
+
+const PICTURES: &[(&str, &[u8])] =
+    pictures!["annotation.jpg", "case.jpg", "cells.jpg", "overview.jpg", "viewer.jpg", "worklist.jpg"];
+
 pub(super) fn routes() -> Router {
-    let router = Router::new().route(ROOT, get(async || (PAGE_HEADERS, render("", &index()))));
+    let router = Router::new().route(ROOT, get(async || (PAGE_HEADERS, render("", INDEX))));
+    let router = PICTURES.iter().fold(router, |router, &(name, bytes)| {
+        router.route(
+            &format!("{ROOT}pictures/{name}"),
+            get(move || async move { ([(CONTENT_TYPE, "image/jpeg")], bytes) }),
+        )
+    });
     PAGES.iter().fold(router, |router, &(path, markdown)| {
         router.route(&format!("{ROOT}{path}"), get(move || async move { (PAGE_HEADERS, render(path, markdown)) }))
     })
-}
-
-fn index() -> String {
-    let links: Vec<_> = PAGES.iter().map(|(path, markdown)| format!("- [{}]({path})", title(markdown))).collect();
-    format!("# Manual\n\n{}", links.join("\n"))
 }
 
 fn title(markdown: &str) -> &str {
@@ -127,10 +147,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_page_that_the_readme_lists_is_served() {
-        let links = include_str!("../../README.md").split("](docs/").skip(1);
-        for page in links.filter_map(|rest| rest.split([')', '#']).next()).filter(|path| path.ends_with(".md")) {
-            assert!(PAGES.iter().any(|(path, _)| *path == page), "add {page} to PAGES");
+    fn the_index_lists_every_page_and_every_picture_is_served() {
+        for (path, markdown) in &PAGES[1..] {
+            assert!(INDEX.contains(&format!("]({path})")), "add {path} to the index");
+            for rest in markdown.split("](pictures/").skip(1) {
+                assert!(PICTURES.iter().any(|(name, _)| rest.starts_with(name)), "{path}: {rest:.20}");
+            }
         }
     }
 

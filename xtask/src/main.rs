@@ -29,7 +29,7 @@ const USAGE: &str = "\
 cargo xtask test     all checks: format, lints, Rust tests, external validators and clients, the web page in a browser
 cargo xtask soak     the long forms: more chaos, histories and generated API calls; 10,000 idle connections
 cargo xtask release-check
-                     all that CI leaves out, or some of: upgrades clients slow soak debian wasm; option: --program FILE
+                     all that CI leaves out, or some of: upgrades clients slow soak debian cgroups wasm; option: --program FILE
 cargo xtask iiif     only the IIIF validators
 cargo xtask tus      only the tus clients
 cargo xtask openapi  only the generated API calls, in the long form; options: --examples N, --seed N
@@ -39,7 +39,8 @@ cargo xtask agree    compares the slide reader with OpenSlide; options: --only K
 cargo xtask package  builds the Debian package, archives, Python wheel and container image; option: --program FILE
 cargo xtask files    only the checks of the package, its units, the compose file and the Kubernetes manifests
 cargo xtask debian   installs, operates, upgrades and removes the package in Debian with systemd; option: --program FILE
-cargo xtask generate regenerates docs/problems.md, the client's requests and the page's API types
+cargo xtask generate regenerates the manual's lists, the client's requests and the page's API types
+cargo xtask pictures takes the manual's pictures again
 cargo xtask fix      formats the code and applies the linters' fixes";
 
 /// The modules of `tests/main.rs`, whose tests start clusters.
@@ -64,6 +65,9 @@ fn main() -> ExitCode {
         "files" => program().and_then(|()| package::check::check()),
         "debian" => package::debian_install_tests::check(&options),
         "generate" => generate(),
+        "pictures" => packages().and_then(|()| program()).and_then(|()| {
+            step("pictures", npm().args(["run", "pictures"]).env("MICROTOME_BIN", target().join("debug/microtome")))
+        }),
         "fix" => fix(),
         _ => Err(format!("there is no such task\n{USAGE}")),
     };
@@ -244,6 +248,7 @@ fn generate() -> Outcome {
         "the page's API types",
         npm().args(["run", "api-types"]).env("MICROTOME_BIN", target().join("debug/microtome")),
     )?;
+    step("commands and settings", tests().arg("the_generated_pages").env("MICROTOME_GENERATE", "1"))?;
     let output = local_cluster::succeed(
         cargo()
             .args(["run", "--quiet", "--locked", "-p", "microtome-proto", "--example", "print_problem_docs"])

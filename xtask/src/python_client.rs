@@ -30,6 +30,12 @@ pub fn check() -> Outcome {
     step("Python client: format", module(&python, "ruff").args(["format", "--diff"]))?;
     step("Python client: lints", module(&python, "ruff").arg("check"))?;
     step("Python client: types", module(&python, "mypy").arg("--strict"))?;
+    // PyTorch and h5py are not installed here.
+    let lenient = ["--strict", "--ignore-missing-imports", "--config-file="];
+    step(
+        "embed: types",
+        module(&python, "mypy").args(lenient).arg(".").current_dir(root().join("pipeline/src/templates/embed")),
+    )?;
     test(&python, &python, &target().join("debug/microtome"), &[])
 }
 

@@ -94,7 +94,7 @@ fn has_target(name: &str) -> bool {
 }
 
 fn slow_tests() -> Outcome {
-    step("slow tests", process_tests().args(["cluster::analysis", "--", "--ignored"]))
+    step("slow tests", process_tests().args(["--", "--ignored", "cluster::analysis", "cluster::other_programs"]))
 }
 
 fn wasm() -> Outcome {

@@ -12,6 +12,8 @@ const SMOOTH: usize = 2;
 /// Contrast filter with reusable buffers.
 #[derive(Debug, Default)]
 pub(super) struct Contrast {
+    /// Higher pixels count as this in the surroundings.
+    surroundings_max: u8,
     /// Sums over [`SIDE`] rows for each column, including the margins.
     sums: Vec<u16>,
     /// The sums divided by four, so that adding them horizontally cannot overflow. `eights` sums eight neighbours.
@@ -23,32 +25,36 @@ pub(super) struct Contrast {
 }
 
 impl Contrast {
+    pub(super) fn new(surroundings_max: u8) -> Self {
+        Self { surroundings_max, ..Self::default() }
+    }
+
     /// Returns the contrast in `columns` × `rows`, in half units of the input. The image is `stride` pixels wide and
     /// must extend [`SURROUNDINGS`] beyond the region on each side.
-    pub(super) fn of(&mut self, pixels: &[u8], stride: usize, columns: Range<usize>, rows: Range<usize>) -> &[u8] {
+    pub(super) fn of(&mut self, pixels: &[u8], stride: usize, columns: Range<usize>, rows: Range<usize>) -> &mut [u8] {
         // Plain integer loops auto-vectorise, with identical results at any SIMD width.
         dispatch!(Level::new(), _ => self.fill(pixels, stride, columns, rows));
-        &self.contrast
+        &mut self.contrast
     }
 
     #[inline(always)]
     fn fill(&mut self, pixels: &[u8], stride: usize, columns: Range<usize>, rows: Range<usize>) {
-        let width = columns.len();
+        let (width, max) = (columns.len(), self.surroundings_max);
         let around = columns.start - SURROUNDINGS..columns.end + SURROUNDINGS;
         let row = |row: usize| &pixels[row * stride..][around.clone()];
         self.sums.clear();
         self.sums.resize(around.len(), 0);
         for above in rows.start - SURROUNDINGS..rows.start + SURROUNDINGS {
-            self.sums.iter_mut().zip(row(above)).for_each(|(sum, &pixel)| *sum += u16::from(pixel));
+            self.sums.iter_mut().zip(row(above)).for_each(|(sum, &pixel)| *sum += u16::from(pixel.min(max)));
         }
         self.smoothed.resize(width + 2 * SMOOTH, 0);
         self.ones.resize(around.len(), 0);
         self.eights.resize(around.len(), 0);
         self.contrast.resize(width * rows.len(), 0);
         for (y, contrast) in rows.zip(self.contrast.chunks_exact_mut(width)) {
-            self.sums.iter_mut().zip(row(y + SURROUNDINGS)).for_each(|(sum, &pixel)| *sum += u16::from(pixel));
+            self.sums.iter_mut().zip(row(y + SURROUNDINGS)).for_each(|(sum, &pixel)| *sum += u16::from(pixel.min(max)));
             partial_sums(&self.sums, &mut self.ones, &mut self.eights);
-            self.sums.iter_mut().zip(row(y - SURROUNDINGS)).for_each(|(sum, &pixel)| *sum -= u16::from(pixel));
+            self.sums.iter_mut().zip(row(y - SURROUNDINGS)).for_each(|(sum, &pixel)| *sum -= u16::from(pixel.min(max)));
 
             let near = |down: usize| &row(y + down - SMOOTH)[SURROUNDINGS - SMOOTH..][..width + 2 * SMOOTH];
             smooth_vertically([near(0), near(1), near(2), near(3), near(4)], &mut self.smoothed);
@@ -104,7 +110,7 @@ mod tests {
         let (width, height) = (70, 60);
         let pixels: Vec<u8> = (0..width * height).map(|at: usize| (at * at / 7 % 256) as u8).collect();
         let (columns, rows) = (15..50, 12..47);
-        let mut contrast = Contrast::default();
+        let mut contrast = Contrast::new(u8::MAX);
         contrast.of(&[255; 70 * 60], width, columns.clone(), rows.clone());
         let found = contrast.of(&pixels, width, columns.clone(), rows.clone()).to_vec();
         let at = |x: usize, y: usize| f64::from(pixels[y * width + x]);

@@ -20,7 +20,7 @@ impl Haematoxylin {
         let stains = Stains::new();
         let table = |channel: usize| {
             std::array::from_fn(|sample| {
-                let [haematoxylin, _] = stains.contribution(channel, sample);
+                let [haematoxylin, ..] = stains.contribution(channel, sample);
                 let limit = if channel == 1 { (density(sample) / GREEN / UNIT).round() as i32 } else { 0 };
                 (haematoxylin + BIAS).cast_unsigned() << 16 | (limit + BIAS).cast_unsigned()
             })

@@ -4,25 +4,32 @@
 //! joins it. When two blobs meet, the lower one is merged into the higher. It counts as a separate peak only if the
 //! valley between them is deep enough.
 
-/// Minimum contrast of a blob, in units of 1/256 optical density.
-const CONTRAST_MIN: u8 = 26;
-/// Minimum depth of a valley below the lower peak, in the same unit.
-const VALLEY_MIN: u8 = 10;
-/// Minimum area of a blob, in pixels.
-const AREA_MIN: u32 = 8;
-/// Minimum area of each of two blobs above the valley between them.
-const PART_AREA_MIN: u32 = 3;
+/// The least that a blob must have.
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct BlobLimits {
+    pub(super) contrast: u8,
+    /// The depth of a valley below the lower peak.
+    pub(super) valley: u8,
+    /// In pixels.
+    pub(super) area: u32,
+    /// The area of each of two blobs above the valley between them.
+    pub(super) part_area: u32,
+}
+
 /// Number of pixels skipped at once if none is high enough.
 const STEP: usize = 32;
 
 /// Blob detector with reusable buffers.
 #[derive(Debug, Default)]
 pub(super) struct BlobDetector {
+    limits: BlobLimits,
+    /// The highest pixel of each blob that counts.
+    pub(super) peaks: Vec<usize>,
     /// Index and height of the pixels above the threshold, in image order.
     high: Vec<(u32, u8)>,
     /// The same indices, stably sorted by descending height.
     order: Vec<u32>,
-    /// Blob index of each pixel, or 0 for none.
+    /// For each pixel, the blob that its steepest way up ends in, or 0 for none.
     labels: Vec<u32>,
     blobs: Vec<PeakBlob>,
 }
@@ -31,6 +38,10 @@ pub(super) struct BlobDetector {
 struct PeakBlob {
     /// Union-find parent: the blob that this one was merged into, or itself.
     parent: u32,
+    /// The neighbour that gets its pixels if it does not count.
+    heir: u32,
+    /// Its index in `peaks`.
+    counted: Option<usize>,
     peak: u8,
     /// The peak's pixel.
     at: u32,
@@ -38,34 +49,67 @@ struct PeakBlob {
 }
 
 impl BlobDetector {
-    /// Calls `found` with the column and row of each peak, in no particular order. Border pixels are excluded.
-    pub(super) fn find(&mut self, image: &[u8], width: usize, mut found: impl FnMut(usize, usize)) {
+    pub(super) fn new(limits: BlobLimits) -> Self {
+        Self { limits, ..Self::default() }
+    }
+
+    /// The index in `peaks` of the blob that has this pixel.
+    pub(super) fn blob_at(&self, at: usize) -> Option<usize> {
+        let mut blob = &self.blobs[self.labels[at] as usize];
+        while blob.heir != 0 {
+            blob = &self.blobs[blob.heir as usize];
+        }
+        blob.counted
+    }
+
+    /// All pixels of blobs, each with its blob.
+    pub(super) fn pixels(&self) -> impl Iterator<Item = (usize, usize)> {
+        self.high.iter().filter_map(|&(at, _)| Some((at as usize, self.blob_at(at as usize)?)))
+    }
+
+    /// Finds the blobs, in no particular order. Border pixels are excluded.
+    pub(super) fn find(&mut self, image: &[u8], width: usize) {
         self.sort(image, width);
         self.labels.clear();
         self.labels.resize(image.len(), 0);
         self.blobs.clear();
         self.blobs.push(PeakBlob::default());
-        let mut found = |at: u32| found(at as usize % width, at as usize / width);
+        self.peaks.clear();
         for index in 0..self.order.len() {
             let at = self.order[index] as usize;
             let height = image[at];
             let (above, below) = (at - width, at + width);
-            let mut own = 0;
-            for near in [above - 1, above, above + 1, at - 1, at + 1, below - 1, below, below + 1] {
+            let (mut own, mut highest) = (0, 0);
+            for near in [above, at - 1, at + 1, below, above - 1, above + 1, below - 1, below + 1] {
                 let label = self.labels[near];
-                if label != 0 && label != own {
-                    own = self.merge(own, label, height, &mut found);
+                if label == 0 {
+                    continue;
+                }
+                if own != 0 && label != own {
+                    self.merge(own, label, height);
+                }
+                if image[near] > highest {
+                    (own, highest) = (label, image[near]);
                 }
             }
             if own == 0 {
                 own = self.blobs.len() as u32;
-                self.blobs.push(PeakBlob { parent: own, peak: height, at: at as u32, area: 0 });
+                self.blobs.push(PeakBlob { parent: own, peak: height, at: at as u32, ..PeakBlob::default() });
             }
-            self.blobs[own as usize].area += 1;
+            let root = self.root(own);
+            self.blobs[root as usize].area += 1;
             self.labels[at] = own;
         }
-        let roots = self.blobs.iter().enumerate().skip(1).filter(|(index, blob)| blob.parent as usize == *index);
-        roots.filter(|(_, blob)| blob.area >= AREA_MIN).for_each(|(_, blob)| found(blob.at));
+        for blob in 1..self.blobs.len() {
+            if self.blobs[blob].parent as usize == blob && self.blobs[blob].area >= self.limits.area {
+                self.count(blob);
+            }
+        }
+    }
+
+    fn count(&mut self, blob: usize) {
+        self.blobs[blob].counted = Some(self.peaks.len());
+        self.peaks.push(self.blobs[blob].at as usize);
     }
 
     /// Counting sort of the pixels above the threshold.
@@ -76,9 +120,9 @@ impl BlobDetector {
             let row = &image[start..start + width.saturating_sub(2)];
             // Most pixels are background, so skip them in chunks that vectorise.
             for (nth, pixels) in row.chunks(STEP).enumerate() {
-                if pixels.iter().fold(0, |max, &height| max.max(height)) >= CONTRAST_MIN {
+                if pixels.iter().fold(0, |max, &height| max.max(height)) >= self.limits.contrast {
                     let at = start + nth * STEP;
-                    let high = (at as u32..).zip(pixels).filter(|(_, height)| **height >= CONTRAST_MIN);
+                    let high = (at as u32..).zip(pixels).filter(|(_, height)| **height >= self.limits.contrast);
                     self.high.extend(high.map(|(at, &height)| (at, height)));
                 }
             }
@@ -97,22 +141,23 @@ impl BlobDetector {
         }
     }
 
-    /// Merges a pixel's blob `own` (0 for none) with the neighbouring blob `label` and returns the result.
-    fn merge(&mut self, own: u32, label: u32, height: u8, found: &mut impl FnMut(u32)) -> u32 {
-        let other = self.root(label);
-        if own == 0 || own == other {
-            return other;
+    /// Merges what the blobs on the two sides of a valley belong to.
+    fn merge(&mut self, one_side: u32, other_side: u32, height: u8) {
+        let (own, other) = (self.root(one_side), self.root(other_side));
+        if own == other {
+            return;
         }
         let rank = |blob: u32| (self.blobs[blob as usize].peak, std::cmp::Reverse(self.blobs[blob as usize].at));
-        let (higher, lower) = if rank(own) > rank(other) { (own, other) } else { (other, own) };
-        let PeakBlob { peak, at, area, .. } = self.blobs[lower as usize];
-        let merged = &mut self.blobs[higher as usize];
-        if peak - height >= VALLEY_MIN && area.min(merged.area) >= PART_AREA_MIN {
-            found(at);
+        let (higher, lower, heir) =
+            if rank(own) > rank(other) { (own, other, one_side) } else { (other, own, other_side) };
+        let PeakBlob { peak, area, .. } = self.blobs[lower as usize];
+        if peak - height >= self.limits.valley && area.min(self.blobs[higher as usize].area) >= self.limits.part_area {
+            self.count(lower as usize);
+        } else {
+            self.blobs[lower as usize].heir = heir;
         }
-        merged.area += area;
+        self.blobs[higher as usize].area += area;
         self.blobs[lower as usize].parent = higher;
-        higher
     }
 
     fn root(&mut self, mut label: u32) -> u32 {
@@ -132,12 +177,12 @@ mod tests {
     fn found(rows: &[&str]) -> Vec<(usize, usize)> {
         // Heights from 0 to 9, ten apart.
         let image: Vec<u8> = rows.iter().flat_map(|row| row.bytes().map(|digit| (digit - b'0') * 10)).collect();
-        let mut all = Vec::new();
-        let mut blobs = BlobDetector::default();
+        let (width, mut blobs) =
+            (rows[0].len(), BlobDetector::new(BlobLimits { contrast: 26, valley: 10, area: 8, part_area: 3 }));
         for _ in 0..2 {
-            all.clear();
-            blobs.find(&image, rows[0].len(), |column, row| all.push((column, row)));
+            blobs.find(&image, width);
         }
+        let mut all: Vec<_> = blobs.peaks.iter().map(|at| (at % width, at / width)).collect();
         all.sort_unstable();
         all
     }

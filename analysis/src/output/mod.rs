@@ -1,4 +1,4 @@
-//! The output of an analysis: a JSON result and three files.
+//! The output of an analysis: a JSON result and files.
 
 mod overlay;
 
@@ -18,21 +18,33 @@ use std::{
 pub struct AnalysisOutput {
     /// A small JSON object shown by the API and the viewer. The `summary` file has the same content.
     pub result: Value,
-    /// The overlay image, the summary and the table.
+    /// The overlay image, the summary, the table and any files of cells.
     pub files: Vec<AnalysisFile>,
 }
 
 /// A file that was written.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AnalysisFile {
-    /// Name of the output: `mask`, `overlay`, `summary` or `table`.
+    /// Name of the output: `mask`, `overlay`, `summary`, `table`, `cells` or `cell-table`.
     pub output: &'static str,
     /// Appended to the slide's name to name the file, for example `tissue mask.png`.
-    pub name_suffix: &'static str,
+    pub name_suffix: String,
     /// Its media type.
     pub media_type: &'static str,
     /// Path of the file.
     pub path: PathBuf,
+}
+
+impl AnalysisFile {
+    pub(crate) fn new(
+        analysis: Analysis,
+        folder: &Path,
+        output: &'static str,
+        name: &str,
+        media_type: &'static str,
+    ) -> Self {
+        Self { output, name_suffix: format!("{} {name}", analysis.name()), media_type, path: folder.join(name) }
+    }
 }
 
 /// Dimensions of an image that covers the whole slide.
@@ -49,39 +61,33 @@ pub(crate) struct OverlayShape {
 /// Outputs that have not been written yet.
 #[derive(Debug)]
 pub(crate) struct RenderedOutputs {
-    pub(crate) analysis: Analysis,
     /// A JSON object. Null fields are omitted.
     pub(crate) result: Value,
     /// A PNG.
     pub(crate) image: Vec<u8>,
     /// CSV.
     pub(crate) table: String,
+    /// A few places in what was measured, in pixels of level 0.
+    pub(crate) places: Vec<[u64; 2]>,
+    /// These are written already.
+    pub(crate) cell_files: Vec<AnalysisFile>,
 }
 
 impl RenderedOutputs {
-    pub(crate) fn write(mut self, folder: &Path) -> io::Result<AnalysisOutput> {
+    pub(crate) fn write(mut self, analysis: Analysis, folder: &Path) -> io::Result<AnalysisOutput> {
         if let Value::Object(result) = &mut self.result {
             result.retain(|_, value| !value.is_null());
         }
-        let [image, summary, table] = match self.analysis {
-            Analysis::Tissue => ["tissue mask.png", "tissue summary.json", "tissue table.csv"],
-            Analysis::Stain => ["stain overlay.png", "stain summary.json", "stain table.csv"],
-            Analysis::Focus => ["focus overlay.png", "focus summary.json", "focus table.csv"],
-            Analysis::Nuclei => ["nuclei overlay.png", "nuclei summary.json", "nuclei table.csv"],
+        let write = |output, extension: &str, media_type, bytes: &[u8]| {
+            let file = AnalysisFile::new(analysis, folder, output, &format!("{output}.{extension}"), media_type);
+            std::fs::write(&file.path, bytes).map(|()| file)
         };
-        let write = |output, name_suffix, name: &str, media_type, bytes: &[u8]| {
-            let path = folder.join(name);
-            std::fs::write(&path, bytes)?;
-            Ok::<_, io::Error>(AnalysisFile { output, name_suffix, media_type, path })
-        };
-        let files = vec![
-            match self.analysis {
-                Analysis::Tissue => write("mask", image, "mask.png", "image/png", &self.image)?,
-                _ => write("overlay", image, "overlay.png", "image/png", &self.image)?,
-            },
-            write("summary", summary, "summary.json", "application/json", &serde_json::to_vec_pretty(&self.result)?)?,
-            write("table", table, "table.csv", "text/csv", self.table.as_bytes())?,
+        let mut files = vec![
+            write(if analysis == Analysis::Tissue { "mask" } else { "overlay" }, "png", "image/png", &self.image)?,
+            write("summary", "json", "application/json", &serde_json::to_vec_pretty(&self.result)?)?,
+            write("table", "csv", "text/csv", self.table.as_bytes())?,
         ];
+        files.extend(self.cell_files);
         Ok(AnalysisOutput { result: self.result, files })
     }
 }

@@ -1,7 +1,7 @@
 //! Partial results come from other machines and are untrusted.
 
-use super::{merge, parts, synthetic_slide};
-use crate::{Analysis, AnalysisError, PartialResult, SlideShard};
+use super::{from_bytes, merge, parts, synthetic_slide, to_bytes};
+use crate::{Analysis, AnalysisError, Request, SlideShard};
 use std::ops::ControlFlow;
 
 fn error_message(analysis: Analysis, slide: &microtome_slide::Slide, parts: &[Vec<u8>]) -> String {
@@ -31,8 +31,11 @@ fn missing_duplicate_and_foreign_parts_are_rejected() {
     assert!(rejected(&[first, whole]).contains("twice"));
     assert!(rejected(&[&parts(Analysis::Stain, &slide, 1)[0]]).contains("'stain'"));
     assert!(rejected(&[&parts(Analysis::Focus, &other, 1)[0]]).contains("1300 × 1900"));
-    let invalid_shard =
-        Analysis::Focus.measure(&slide, None, SlideShard { index: 3, count: 3 }, &mut |_| ControlFlow::Continue(()));
+    let invalid_shard = Analysis::Focus.measure(
+        &Request::new(&slide, &std::env::temp_dir()),
+        SlideShard { index: 3, count: 3 },
+        &mut |_| ControlFlow::Continue(()),
+    );
     assert!(matches!(invalid_shard, Err(AnalysisError::Parts(_))));
 }
 
@@ -40,14 +43,14 @@ fn missing_duplicate_and_foreign_parts_are_rejected() {
 fn malformed_parts_are_rejected() {
     let (slide, _) = synthetic_slide(700, 500, 2);
     let good = &parts(Analysis::Nuclei, &slide, 1)[0];
-    assert_eq!(&PartialResult::from_bytes(good).unwrap().to_bytes(), good);
+    assert_eq!(&to_bytes(&from_bytes(good).unwrap()), good);
     for bytes in [&b""[..], b"microtome part", b"PNG", &good[..good.len() - 1], &[&good[..], b"0"].concat()] {
-        assert!(matches!(PartialResult::from_bytes(bytes), Err(AnalysisError::Parts(_))), "{bytes:?}");
+        assert!(matches!(from_bytes(bytes), Err(AnalysisError::Parts(_))), "{bytes:?}");
     }
     // A version mismatch is reported differently from corruption.
-    let mut newer = good.clone();
+    let mut newer = parts(Analysis::Focus, &slide, 1).remove(0);
     newer["microtome part".len()] = 9;
-    assert!(PartialResult::from_bytes(&newer).unwrap_err().to_string().contains("version"));
+    assert!(from_bytes(&newer).unwrap_err().to_string().contains("version"));
 }
 
 /// Any corruption must lead to an error or a result, never a panic.

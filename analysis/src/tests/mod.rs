@@ -6,7 +6,7 @@ pub(crate) mod real;
 mod regions;
 mod shards;
 
-use crate::{Analysis, AnalysisError, PartialResult, SlideShard};
+use crate::{Analysis, AnalysisError, PartialResult, Request, SlideShard};
 use microtome_slide::{
     Slide,
     synthetic::{self, Options, Truth},
@@ -23,9 +23,23 @@ fn synthetic_slide(width: u32, height: u32, seed: u64) -> (Slide, Truth) {
 
 /// Returns the serialised partial results of `count` shards.
 fn parts(analysis: Analysis, slide: &Slide, count: u32) -> Vec<Vec<u8>> {
-    let measure =
-        |index| analysis.measure(slide, None, SlideShard { index, count }, &mut |_| ControlFlow::Continue(()));
-    (0..count).map(|index| measure(index).unwrap().to_bytes()).collect()
+    let folder = tempfile::tempdir().unwrap();
+    let measure = |index| {
+        analysis.measure(&Request::new(slide, folder.path()), SlideShard { index, count }, &mut |_| {
+            ControlFlow::Continue(())
+        })
+    };
+    (0..count).map(|index| to_bytes(&measure(index).unwrap())).collect()
+}
+
+fn to_bytes(part: &PartialResult) -> Vec<u8> {
+    let mut bytes = Vec::new();
+    part.write(&mut bytes).unwrap();
+    bytes
+}
+
+fn from_bytes(bytes: &[u8]) -> Result<PartialResult, AnalysisError> {
+    PartialResult::open(Arc::new(bytes.to_vec()))
 }
 
 /// The result, and a description and the bytes of each output file.
@@ -33,8 +47,8 @@ type MergedOutput = (Value, Vec<(String, Vec<u8>)>);
 
 fn merge(analysis: Analysis, slide: &Slide, parts: &[Vec<u8>]) -> Result<MergedOutput, AnalysisError> {
     let folder = tempfile::tempdir().unwrap();
-    let parts = parts.iter().map(|bytes| PartialResult::from_bytes(bytes)).collect::<Result<_, _>>()?;
-    let output = analysis.merge(slide, None, parts, folder.path())?;
+    let parts = parts.iter().map(|bytes| from_bytes(bytes)).collect::<Result<_, _>>()?;
+    let output = analysis.merge(&Request::new(slide, folder.path()), parts)?;
     let read = |file: &crate::AnalysisFile| {
         assert!(file.path.starts_with(folder.path()));
         (format!("{} '{}' {}", file.output, file.name_suffix, file.media_type), std::fs::read(&file.path).unwrap())

@@ -1,7 +1,7 @@
 //! Analyses that are limited to a drawn region.
 
 use super::{analyse, synthetic_slide};
-use crate::{Analysis, Geometry, Region, SlideShard, test_slides};
+use crate::{Analysis, Geometry, Region, Request, SlideShard, test_slides};
 use microtome_slide::Slide;
 use serde_json::{Value, json};
 use std::ops::ControlFlow;
@@ -9,15 +9,11 @@ use std::ops::ControlFlow;
 fn analyse_in(analysis: Analysis, slide: &Slide, rings: &Value) -> Value {
     let region =
         Region::new(&Geometry::from_json(&json!({ "type": "Polygon", "coordinates": rings })).unwrap(), slide).unwrap();
-    let measure = |index| {
-        analysis
-            .measure(slide, Some(&region), SlideShard { index, count: 2 }, &mut |_| ControlFlow::Continue(()))
-            .unwrap()
-    };
-    analysis
-        .merge(slide, Some(&region), vec![measure(0), measure(1)], tempfile::tempdir().unwrap().path())
-        .unwrap()
-        .result
+    let folder = tempfile::tempdir().unwrap();
+    let request = Request { region: Some(&region), ..Request::new(slide, folder.path()) };
+    let measure =
+        |index| analysis.measure(&request, SlideShard { index, count: 2 }, &mut |_| ControlFlow::Continue(())).unwrap();
+    analysis.merge(&request, vec![measure(0), measure(1)]).unwrap().result
 }
 
 #[test]

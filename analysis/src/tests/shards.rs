@@ -1,7 +1,7 @@
 //! Results are byte-identical for any number of shards, and analyses can be cancelled.
 
 use super::{merge, parts, synthetic_slide};
-use crate::{Analysis, AnalysisError, SlideShard};
+use crate::{Analysis, AnalysisError, Request, SlideShard};
 use microtome_slide::{ReadAt, Slide};
 use std::{
     io,
@@ -18,7 +18,7 @@ fn any_number_of_shards_produces_the_same_files() {
     let (slide, _) = synthetic_slide(17_500, 1300, 5);
     for &analysis in Analysis::ALL {
         let (result, files) = merge(analysis, &slide, &parts(analysis, &slide, 1)).unwrap();
-        assert_eq!(files.len(), 3);
+        assert_eq!(files.len(), if matches!(analysis, Analysis::Nuclei | Analysis::Ihc) { 5 } else { 3 });
         let summary: serde_json::Value = serde_json::from_slice(&files[1].1).unwrap();
         assert_eq!(summary, result);
         for count in [2, 3, 7] {
@@ -52,7 +52,11 @@ fn output_names_and_image_sizes_match_the_result() {
         let table = String::from_utf8(files[2].1.clone()).unwrap();
         // All analyses use the same table rows.
         assert_eq!(table.lines().count(), 1 + 3 * 3, "{table}");
-        assert!(table.lines().next().unwrap().starts_with("x,y,width,height,tissue"));
+        assert!(table.lines().next().unwrap().starts_with(if analysis == Analysis::Ihc {
+            "x,y,width,height,cells"
+        } else {
+            "x,y,width,height,tissue"
+        }));
         assert!(table.lines().last().unwrap().starts_with("1024,1024,476,276,"), "{table}");
         assert!(result.to_string().len() < 2000);
         names.extend(files.into_iter().map(|(name, _)| name));
@@ -98,7 +102,7 @@ fn a_cancelled_analysis_stops_after_the_current_block() {
             reported.push(done);
             ControlFlow::Continue(())
         };
-        analysis.measure(&slide, None, SlideShard::WHOLE, &mut step).unwrap();
+        analysis.measure(&Request::new(&slide, &std::env::temp_dir()), SlideShard::WHOLE, &mut step).unwrap();
         assert!(
             reported.is_sorted() && reported[0] == 0.0 && reported.last().unwrap() > &0.999,
             "{analysis:?}: {reported:?}"
@@ -106,7 +110,7 @@ fn a_cancelled_analysis_stops_after_the_current_block() {
         for after in [1, reported.len().div_ceil(3), reported.len().div_ceil(2)] {
             let mut steps = 0;
             read.store(0, Ordering::Relaxed);
-            let result = analysis.measure(&slide, None, SlideShard::WHOLE, &mut |_| {
+            let result = analysis.measure(&Request::new(&slide, &std::env::temp_dir()), SlideShard::WHOLE, &mut |_| {
                 steps += 1;
                 if steps == after { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
             });

@@ -11,8 +11,9 @@ mod tests;
 
 use crate::{
     Analysis, AnalysisError, PartialResult, Region, SlideShard,
+    colour_sample::spread,
     counter_grid::table_regions,
-    output::{AnalysisOutput, OverlayShape, RenderedOutputs},
+    output::{OverlayShape, RenderedOutputs},
     partial_result::{PartialResults, size},
     sharding,
 };
@@ -23,7 +24,6 @@ use serde::Serialize;
 use std::{
     fmt::Write as _,
     ops::{ControlFlow, Range, RangeInclusive},
-    path::Path,
 };
 
 pub(crate) use mask_level::saturation;
@@ -35,6 +35,9 @@ const THRESHOLD_FALLBACK: u8 = 38;
 /// Otsu's threshold is clamped to this range. Lower values pick up camera and JPEG noise. Higher ones would split a
 /// slide full of tissue into pale and dark tissue.
 const THRESHOLD_RANGE: RangeInclusive<u8> = 15..=64;
+/// For pale tissue: the highest saturation of glass, and how much it varies.
+const PALE_GLASS_MAX: u8 = 15;
+const PALE_GLASS_NOISE: u8 = 4;
 
 /// The result of tissue detection.
 #[derive(Debug, Clone, PartialEq, Serialize)]
@@ -82,29 +85,41 @@ pub(crate) fn merge(
     slide: &Slide,
     region: Option<&Region>,
     parts: Vec<PartialResult>,
-    folder: &Path,
-) -> Result<AnalysisOutput, AnalysisError> {
-    let mut tissue = Tissue::from_parts(slide, parts)?;
+) -> Result<RenderedOutputs, AnalysisError> {
+    let mut tissue = Tissue::from_parts(slide, parts, glass_by_otsu)?;
     if let Some(region) = region {
         tissue.limit_to(region);
     }
     let OverlayShape { width, height, .. } = tissue.mask;
-    let outputs = RenderedOutputs {
-        analysis: Analysis::Tissue,
+    let on_slide = |at: u32| [at % width, at / width].map(|at| (f64::from(at) * tissue.mask.downsample) as u64);
+    Ok(RenderedOutputs {
+        places: spread((0..width * height).filter(|at| tissue.pixels[*at as usize] != 0).map(on_slide)),
+        cell_files: Vec::new(),
         result: serde_json::to_value(&tissue).map_err(std::io::Error::from)?,
         image: encode::png_gray(width, height, &tissue.pixels)?,
         table: tissue.table(slide),
-    };
-    Ok(outputs.write(folder)?)
+    })
 }
 
 impl Tissue {
     /// Detects the tissue of a whole slide. `step` receives the progress (0 to 1) and can cancel.
     pub(crate) fn find(slide: &Slide, step: &mut dyn FnMut(f64) -> ControlFlow<()>) -> Result<Self, AnalysisError> {
-        Self::from_parts(slide, vec![measure(slide, SlideShard::WHOLE, step)?])
+        Self::from_parts(slide, vec![measure(slide, SlideShard::WHOLE, step)?], glass_by_otsu)
     }
 
-    fn from_parts(slide: &Slide, parts: Vec<PartialResult>) -> Result<Self, AnalysisError> {
+    /// Also finds a faint counterstain, at the price of taking some glass for tissue.
+    pub(crate) fn find_pale(
+        slide: &Slide,
+        step: &mut dyn FnMut(f64) -> ControlFlow<()>,
+    ) -> Result<Self, AnalysisError> {
+        Self::from_parts(slide, vec![measure(slide, SlideShard::WHOLE, step)?], glass_by_mode)
+    }
+
+    fn from_parts(
+        slide: &Slide,
+        parts: Vec<PartialResult>,
+        glass: fn(&Histogram) -> RangeInclusive<u8>,
+    ) -> Result<Self, AnalysisError> {
         let boxes = MaskLevel::choose(slide.levels())?;
         let blocks = boxes.blocks();
         let parts = PartialResults::new(Analysis::Tissue, slide, blocks.len(), parts)?;
@@ -115,9 +130,9 @@ impl Tissue {
             saturation_encoding::unpack(found, &mut histogram, &mut pixels, columns, &across, &down)?;
         }
 
-        let threshold = threshold(&histogram);
+        let glass = glass(&histogram);
         for value in &mut pixels {
-            *value = if *value > threshold { u8::MAX } else { 0 };
+            *value = if glass.contains(value) { 0 } else { u8::MAX };
         }
         median(&mut pixels, columns);
         let count = pixels.iter().filter(|&&value| value != 0).count();
@@ -126,7 +141,7 @@ impl Tissue {
         Ok(Self {
             fraction,
             tissue_mm2: slide.mpp().map(|(x, y)| fraction * (width as f64 * x / 1e3) * (height as f64 * y / 1e3)),
-            threshold,
+            threshold: *glass.end(),
             level: boxes.level,
             width,
             height,
@@ -191,6 +206,16 @@ impl Tissue {
         }
         table
     }
+}
+
+fn glass_by_otsu(histogram: &Histogram) -> RangeInclusive<u8> {
+    0..=threshold(histogram)
+}
+
+/// The saturations around the commonest low one. Pale blue on yellowish glass is less saturated than the glass.
+fn glass_by_mode(histogram: &Histogram) -> RangeInclusive<u8> {
+    let mode = (0..=PALE_GLASS_MAX).max_by_key(|saturation| histogram[usize::from(*saturation)]).unwrap_or(0);
+    mode.saturating_sub(PALE_GLASS_NOISE)..=mode + PALE_GLASS_NOISE
 }
 
 pub(crate) fn threshold(histogram: &Histogram) -> u8 {

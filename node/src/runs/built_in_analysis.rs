@@ -5,9 +5,9 @@ use super::{
     attempt_state::{AttemptHandle, COMPUTING_FRACTION},
     error::AttemptError,
     input::LocalInput,
-    outputs::{AttemptOutputs, PendingOutput, output_name},
+    outputs::{AttemptOutputs, PendingOutput, output_name, region_prefix},
 };
-use microtome_analysis::{Analysis, AnalysisError, Geometry, PartialResult, Region, SlideShard};
+use microtome_analysis::{Analysis, AnalysisError, Geometry, Parameters, PartialResult, Region, Request, SlideShard};
 use microtome_proto::run::Tails;
 use microtome_slide::{Selection, Slide, SlideError};
 use std::path::Path;
@@ -28,6 +28,9 @@ pub(super) async fn execute(
     let slide = inputs.into_iter().next().ok_or_else(|| AttemptError::failed("the run has no input"))?;
     let unusable = |error| AttemptError::failed(format!("the region cannot be analysed: {error}"));
     let geometry = job.parameters.get("region").map(Geometry::from_json).transpose().map_err(unusable)?;
+    let parameters: Option<Parameters> = serde_json::from_value(job.parameters.clone())
+        .map_err(|error| AttemptError::failed(format!("the parameters are not valid: {error}")))?;
+    let (mpp, name_prefix) = (job.parameters["mpp"].as_f64(), region_prefix(&job.parameters));
     let mut parts = Vec::new();
     for produced in job.details.parts.iter().flatten().filter(|produced| produced.name == SHARD_OUTPUT) {
         parts.push(LocalInput::get(&runs.store, &produced.material, folder, handle).await?);
@@ -37,23 +40,32 @@ pub(super) async fn execute(
     let work = move || {
         std::fs::create_dir_all(&folder).map_err(|error| write_error(&error))?;
         let mut step = |value: f64| progress.step(value * COMPUTING_FRACTION);
-        let opened = open_plane(&slide, geometry.as_ref()).map_err(|error| slide.attempt_error(&error))?;
+        let mut opened = open_plane(&slide, geometry.as_ref()).map_err(|error| slide.attempt_error(&error))?;
+        if let Some(mpp) = mpp {
+            opened.assume_mpp(mpp);
+        }
         let region = geometry.map(|geometry| Region::new(&geometry, &opened)).transpose().map_err(unusable)?;
+        let request = Request {
+            slide: &opened,
+            region: region.as_ref(),
+            parameters: parameters.unwrap_or_default(),
+            folder: &folder,
+        };
         let attempt_error = |error: AnalysisError| attempt_error(&slide, error);
         if let Some(shard) = shard {
-            let part = analysis.measure(&opened, region.as_ref(), shard, &mut step).map_err(attempt_error)?;
+            let part = analysis.measure(&request, shard, &mut step).map_err(attempt_error)?;
             return shard_outputs(&part, &slide, &folder);
         }
         let found = if parts.is_empty() {
-            vec![analysis.measure(&opened, region.as_ref(), SlideShard::WHOLE, &mut step).map_err(attempt_error)?]
+            vec![analysis.measure(&request, SlideShard::WHOLE, &mut step).map_err(attempt_error)?]
         } else {
             parts.iter().map(|part| read_shard_output(part, &slide)).collect::<Result<_, _>>()?
         };
-        let produced = analysis.merge(&opened, region.as_ref(), found, &folder).map_err(attempt_error)?;
+        let produced = analysis.merge(&request, found).map_err(attempt_error)?;
         let files = produced.files.into_iter().map(|file| PendingOutput {
             output: file.output.to_owned(),
-            relative_path: file.name_suffix.to_owned(),
-            name: output_name(&slide.name, &short_name(analysis, file.name_suffix)),
+            name: output_name(&slide.name, &format!("{name_prefix}{}", short_name(analysis, &file.name_suffix))),
+            relative_path: file.name_suffix,
             media_type: file.media_type.to_owned(),
             path: file.path,
         });
@@ -67,9 +79,10 @@ fn open_plane(slide: &LocalInput, region: Option<&Geometry>) -> Result<Slide, Sl
     Slide::open_selection(slide.source()?, &Selection { z: Some(z), t: Some(t), ..Selection::default() })
 }
 
-/// Turns `tissue mask.png` into `tissue.png`. Each output of an analysis has another extension.
+/// Turns `tissue mask.png` into `tissue.png`, and `nuclei cells.csv` into `nuclei.cells.csv`.
 fn short_name(analysis: Analysis, file: &str) -> String {
-    format!("{}.{}", analysis.name(), file.rsplit('.').next().unwrap_or_default())
+    let cells = if file.contains("cells.") { "cells." } else { "" };
+    format!("{}.{cells}{}", analysis.name(), file.rsplit('.').next().unwrap_or_default())
 }
 
 /// Runs `work` on a dedicated thread and waits for it, so that the working folder is unused afterwards. The work ends
@@ -91,7 +104,7 @@ async fn run_on_thread(
 
 fn shard_outputs(part: &PartialResult, slide: &LocalInput, folder: &Path) -> Result<AttemptOutputs, AttemptError> {
     let path = folder.join(SHARD_OUTPUT);
-    std::fs::write(&path, part.to_bytes()).map_err(|error| write_error(&error))?;
+    std::fs::File::create(&path).and_then(|mut file| part.write(&mut file)).map_err(|error| write_error(&error))?;
     let file = PendingOutput {
         output: SHARD_OUTPUT.to_owned(),
         relative_path: SHARD_OUTPUT.to_owned(),
@@ -103,8 +116,8 @@ fn shard_outputs(part: &PartialResult, slide: &LocalInput, folder: &Path) -> Res
 }
 
 fn read_shard_output(part: &LocalInput, slide: &LocalInput) -> Result<PartialResult, AttemptError> {
-    let bytes = part.read().map_err(|error| AttemptError::Rejected(format!("{}: {error}", part.id)))?;
-    PartialResult::from_bytes(&bytes).map_err(|error| attempt_error(slide, error))
+    let source = part.source().map_err(|error| AttemptError::Rejected(format!("{}: {error}", part.id)))?;
+    PartialResult::open(source).map_err(|error| attempt_error(slide, error))
 }
 
 fn attempt_error(slide: &LocalInput, error: AnalysisError) -> AttemptError {

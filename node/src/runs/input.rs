@@ -141,18 +141,6 @@ impl LocalInput {
         matches!(self.location, InputLocation::Fetched { .. })
     }
 
-    /// Reads the whole file. Blocks.
-    pub(super) fn read(&self) -> std::io::Result<Vec<u8>> {
-        match &self.location {
-            InputLocation::Replica { blob, .. } => {
-                let mut bytes = vec![0; usize::try_from(blob.len()).unwrap_or(usize::MAX)];
-                blob.read_exact_at(&mut bytes, 0)?;
-                Ok(bytes)
-            }
-            InputLocation::Fetched { path, .. } => std::fs::read(path),
-        }
-    }
-
     /// Reads the whole replica to detect damage and repair it if possible. Blocks.
     pub(super) fn verify(&self) -> std::io::Result<()> {
         let InputLocation::Replica { blob, .. } = &self.location else { return Ok(()) };

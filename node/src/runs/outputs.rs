@@ -43,6 +43,14 @@ pub(super) fn output_name(input: &str, path: &str) -> String {
     }
 }
 
+/// Tells the outputs for a named region from others of the same slide: `Tumour 1.`
+pub(super) fn region_prefix(parameters: &serde_json::Value) -> String {
+    let safe = |char: char| if char.is_alphanumeric() || " +-()".contains(char) { char } else { '_' };
+    let name: String =
+        parameters["region"]["name"].as_str().unwrap_or_default().trim().chars().take(40).map(safe).collect();
+    if name.is_empty() { name } else { name + "." }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

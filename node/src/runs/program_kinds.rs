@@ -6,7 +6,7 @@ use super::{
 };
 use microtome_analysis::Analysis;
 use microtome_pipeline::Package;
-use microtome_proto::pipeline::INSTALL;
+use microtome_proto::pipeline::{INSTALL, built_in_parameters};
 use std::{path::Path, sync::Arc};
 
 pub(super) enum RunProgram {
@@ -79,10 +79,12 @@ fn validate_analysis(name: &str, inputs: usize, parameters: &serde_json::Value) 
     }
     match parameters {
         serde_json::Value::Null => Ok(analysis),
-        serde_json::Value::Object(map) => match map.keys().find(|key| *key != "region") {
-            None => Ok(analysis),
-            Some(key) => Err(format!("'{name}' has no parameter '{key}'")),
-        },
+        serde_json::Value::Object(map) => {
+            match map.keys().find(|key| built_in_parameters(name)["properties"].get(key).is_none()) {
+                None => Ok(analysis),
+                Some(key) => Err(format!("'{name}' has no parameter '{key}'")),
+            }
+        }
         _ => Err("the parameters are not an object".to_owned()),
     }
 }
@@ -101,6 +103,12 @@ mod tests {
         assert!(rejection("tissue", 2, json!({})).contains("not 2"));
         assert!(rejection("tissue", 1, json!({"speed": 9})).contains("'speed'"));
         assert!(rejection("tissue", 1, json!([1])).contains("object"));
+    }
+
+    #[test]
+    fn the_advertised_defaults_are_those_in_use() {
+        let advertised = microtome_proto::pipeline::with_defaults(&json!({}), &built_in_parameters("ihc"));
+        assert_eq!(microtome_analysis::Parameters::default(), serde_json::from_value(advertised).unwrap());
     }
 
     /// Coordinators list the built-in pipelines without depending on the analysis crate.

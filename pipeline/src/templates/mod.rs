@@ -18,6 +18,8 @@ pub enum Template {
     Snakemake,
     /// An R script that summarises a table.
     R,
+    /// Computes features of patches. The model is not included.
+    Embed,
 }
 
 /// Embeds files of a template's folder, with their names.
@@ -39,6 +41,10 @@ impl Template {
                 files!("snakemake": "pipeline.toml", "form.json", "README.md", "requirements.txt", "Snakefile")
             }
             Self::R => files!("r": "pipeline.toml", "form.json", "README.md", "environment.yml", "main.R"),
+            Self::Embed => {
+                files!("embed": "pipeline.toml", "form.json", "README.md", "environment.yml", "requirements.txt",
+                "main.py", "patches.py", "encoder.py", "clusters.py", "../microtome.py")
+            }
         }
     }
 }
@@ -74,7 +80,7 @@ mod tests {
 
     #[test]
     fn every_template_is_a_valid_package() {
-        for template in [Template::Onnx, Template::Snakemake, Template::R] {
+        for template in [Template::Onnx, Template::Snakemake, Template::R, Template::Embed] {
             let dir = tempfile::tempdir().unwrap();
             let package = new_package(dir.path(), "x", template).unwrap();
             assert_eq!(crate::source_hash(&package).unwrap().len(), 64);

@@ -1,6 +1,6 @@
 //! `pipeline.toml` and its rules.
 
-use super::{BUILT_IN, Endpoint, EnvironmentFormat, INSTALL, Paths, has_new_keys};
+use super::{BUILT_IN, Endpoint, EnvironmentFormat, IHC, INSTALL, Paths, has_new_keys};
 use crate::limits::{MEDIA_TYPE_LEN_MAX, NAME_LEN_MAX};
 use schemars::JsonSchema;
 use semver::Version;
@@ -221,7 +221,7 @@ impl Manifest {
         if !is_name(&self.name) {
             return Err(format!("'name' must be {form}"));
         }
-        if self.name == INSTALL || BUILT_IN.iter().any(|(name, _)| *name == self.name) {
+        if self.name == INSTALL || BUILT_IN.iter().any(|(name, _)| *name == self.name && *name != IHC) {
             return Err(format!("'name': '{}' is reserved for a built-in pipeline", self.name));
         }
         let texts = [&self.description].into_iter().chain(&self.licence).chain(&self.contacts).chain(&self.api);

@@ -90,6 +90,9 @@ impl DemoServers {
             .process_group(0)
             .kill_on_drop(true);
         let child = command.spawn().with_context(|| format!("cannot start {name}"))?;
+        let id_file = log.with_extension("pid");
+        fs::write(&id_file, child.id().map(|id| id.to_string()).unwrap_or_default())
+            .with_context(|| format!("cannot write {}", id_file.display()))?;
         let url = format!("http://{address}");
         self.servers.push(DemoServer { name: name.to_owned(), url, log, child, exited: false });
         Ok(())

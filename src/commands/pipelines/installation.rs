@@ -1,5 +1,6 @@
 //! `pipeline install`: checks a pipeline with the cluster, uploads its package and its layer, and waits for it.
 
+use super::embed::EmbedArgs;
 use crate::{
     commands::Context,
     progress::Progress,
@@ -26,7 +27,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 #[derive(Debug, Args)]
 pub(crate) struct InstallArgs {
-    /// A .zip, .tar.gz, .tar.xz or .tar.zst package, or a folder that contains pipeline.toml
+    /// A .zip, .tar.gz, .tar.xz or .tar.zst package, a folder that contains pipeline.toml, or 'embed'
     package: PathBuf,
     /// Install it for the readers of this space, as SPACE/NAME; without this, only administrators can install
     #[arg(long, value_name = "NAME")]
@@ -37,10 +38,17 @@ pub(crate) struct InstallArgs {
     /// Build the environment even if the cluster has one from the same files, to get newer libraries
     #[arg(long)]
     rebuild: bool,
+    #[command(flatten)]
+    embed: EmbedArgs,
 }
 
 pub(crate) async fn install(context: &Context, options: InstallArgs) -> anyhow::Result<()> {
-    let InstallArgs { package: mut file, space, bump, rebuild } = options;
+    let InstallArgs { package: mut file, space, bump, rebuild, embed } = options;
+    let temporary = tempfile::tempdir()?;
+    if embed.is_meant_by(&file) {
+        let name = std::mem::replace(&mut file, temporary.path().join("package"));
+        embed.write_package(context, &name.to_string_lossy(), space.as_deref(), &file).await?;
+    }
     if bump {
         bump_version(&file)?;
     }
@@ -53,7 +61,7 @@ pub(crate) async fn install(context: &Context, options: InstallArgs) -> anyhow::
     let manifest = folder.as_ref().map(|package| package.manifest.clone());
     let known =
         check(context, &CheckPipeline { manifest, space: space.clone(), source_hash: source_hash.clone() }).await?;
-    let temporary = tempfile::tempdir()?;
+
     if let Some(package) = &folder {
         file = temporary.path().join("pipeline.zip");
         pack(&package.folder, &file)?;

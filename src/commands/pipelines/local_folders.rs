@@ -28,6 +28,8 @@ enum TemplateArg {
     Snakemake,
     /// An R script that summarises a table
     R,
+    /// The source of the pipeline 'embed', without a model
+    Embed,
 }
 
 #[derive(Debug, Args)]
@@ -50,10 +52,16 @@ pub(super) fn create(
         TemplateArg::Onnx => Template::Onnx,
         TemplateArg::Snakemake => Template::Snakemake,
         TemplateArg::R => Template::R,
+        TemplateArg::Embed => Template::Embed,
     };
     new_package(&folder, &name, template)?;
     print_path(context, &folder)?;
-    note(&format!("the template works as it is; edit it, then run 'microtome pipelines install {}'", folder.display()));
+    let step = if template == Template::Embed {
+        "put a model's files into its folder 'model'"
+    } else {
+        "the template works as it is; edit it"
+    };
+    note(&format!("{step}, then run 'microtome pipelines install {}'", folder.display()));
     Ok(())
 }
 

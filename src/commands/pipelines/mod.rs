@@ -1,9 +1,13 @@
 //! `pipelines`: creates, packs, installs and removes pipelines.
 
 #[cfg(servers)]
+mod embed;
+#[cfg(servers)]
 mod installation;
 #[cfg(servers)]
 mod local_folders;
+#[cfg(servers)]
+mod model_files;
 
 use super::Context;
 use crate::terminal::{name_of, state};

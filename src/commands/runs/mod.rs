@@ -30,7 +30,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// Runs a pipeline.
 #[derive(Debug, Args)]
 pub(crate) struct RunArgs {
-    /// Pipeline to run: tissue, stain, focus, nuclei, or an installed one (see 'microtome pipelines ls')
+    /// Pipeline to run: tissue, stain, focus, nuclei, ihc, or an installed one (see 'microtome pipelines ls')
     pipeline: String,
     /// IDs of the input materials
     ids: Vec<MaterialId>,
@@ -57,6 +57,12 @@ pub(crate) struct RunArgs {
     /// With --space: start one run per pair of files whose keys, after the prefix, have the same text in place of '*'
     #[arg(long, num_args = 2, value_names = ["FIRST", "SECOND"], requires = "space", conflicts_with = "together", value_parser = input_pairs::parse_pattern)]
     pair: Vec<(String, String)>,
+    /// Analyse only the annotations of this class, as one region for each slide
+    #[arg(long, value_name = "NAME")]
+    class: Option<String>,
+    /// With --class: start one run per annotation
+    #[arg(long, requires = "class", conflicts_with = "parts")]
+    each_annotation: bool,
     /// Wait for completion and print the results
     #[arg(long)]
     follow: bool,
@@ -99,7 +105,10 @@ impl CommonRunArgs {
             if schema["properties"][key]["type"] == "string" {
                 Value::String(text.clone())
             } else {
-                serde_json::from_str(text).unwrap_or_else(|_| Value::String(text.clone()))
+                // A lone 0 before the comma rules out a separator of thousands.
+                let with_point =
+                    || serde_json::from_str::<f64>(&format!("0.{}", text.strip_prefix("0,")?)).ok().map(Value::from);
+                serde_json::from_str(text).ok().or_else(with_point).unwrap_or_else(|| Value::String(text.clone()))
             }
         };
         Ok(Value::Object(self.parameters.iter().map(|(key, text)| (key.clone(), value(key, text))).collect()))
@@ -182,8 +191,11 @@ pub(crate) async fn act(context: &Context, RunIdsArgs { runs }: RunIdsArgs, act:
 pub(crate) async fn run(context: &Context, options: RunArgs) -> anyhow::Result<()> {
     let to = options.how.destination();
     let CommonRunArgs { name, priority, notify, .. } = options.how.clone();
-    let parameters = options.how.parameters(context, &options.pipeline).await?;
-    if options.each || options.space.is_some() {
+    let mut parameters = options.how.parameters(context, &options.pipeline).await?;
+    if let Some(class) = &options.class {
+        parameters["region"] = serde_json::json!({ "class": class, "each": options.each_annotation });
+    }
+    if options.each || options.each_annotation || options.space.is_some() {
         let mut request = CreateBatch {
             pipeline: options.pipeline,
             name,
@@ -322,7 +334,10 @@ fn print(context: &Context, run: &RunInfo, details: Vec<(&'static str, String)>)
         pairs.push(("took", format!("{:.1} s", end.millis_since(start) as f64 / 1000.0)));
     }
     pairs.extend(details);
-    // Arrays and objects are only printed with `--json`.
+    let warnings = results.get("warnings").and_then(Value::as_array).into_iter().flatten().filter_map(Value::as_str);
+    pairs.extend(warnings.map(|warning| ("warning", warning.to_owned())));
+    pairs.extend(results.get("hot_spot").map(|spot| ("hot_spot", spot.to_string())));
+    // Other arrays and objects are only printed with `--json`.
     let scalars = results.iter().filter(|(_, value)| !value.is_array() && !value.is_object());
     pairs.extend(scalars.map(|(name, value)| (name.as_str(), value.to_string())));
     let outputs: Vec<_> =

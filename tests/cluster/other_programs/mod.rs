@@ -4,10 +4,11 @@ use super::{has_python, python};
 use std::process::Command;
 use test_requirements::has_program;
 
-const PACKAGES: [&str; 15] = [
+const PACKAGES: [&str; 17] = [
     "awscrt==0.38.3",
     "boto3==1.45.8",
     "geopandas==1.2.1",
+    "h5py==3.16.0",
     "highdicom==0.28.2",
     "imagecodecs==2026.3.6",
     "openslide-bin==4.0.1.2",
@@ -15,6 +16,7 @@ const PACKAGES: [&str; 15] = [
     "pydicom==3.0.2",
     "pynetdicom==3.0.4",
     "pytest==9.2.0",
+    "scikit-learn==1.9.1",
     "shapely==2.2.0",
     "tifffile==2026.3.3",
     "wsidicom==0.36.1",
@@ -23,10 +25,14 @@ const PACKAGES: [&str; 15] = [
 ];
 
 fn pytest(file: &str, programs: &[&str]) {
+    pytest_with(file, programs, &PACKAGES);
+}
+
+fn pytest_with(file: &str, programs: &[&str], packages: &[&str]) {
     if !has_python() || !programs.iter().all(|program| has_program(program)) {
         return;
     }
-    let (mut command, folder) = (Command::new(python::venv(&PACKAGES).unwrap()), tempfile::tempdir().unwrap());
+    let (mut command, folder) = (Command::new(python::venv(packages).unwrap()), tempfile::tempdir().unwrap());
     command
         .args(["-B", "-m", "pytest", "-q", "--tb=short", "-p", "no:cacheprovider", file, "--basetemp"])
         .arg(folder.path());
@@ -83,4 +89,29 @@ fn cases_are_worked_through() {
 #[test]
 fn slides_find_their_case_and_get_a_verdict() {
     pytest("test_intake.py", &[]);
+}
+
+#[test]
+fn cells_are_found_and_scored() {
+    pytest("test_cells.py", &[]);
+}
+
+#[test]
+fn the_tutorial_and_the_tasks_work() {
+    pytest("test_manual.py", &[]);
+}
+
+#[test]
+fn patches_become_features() {
+    pytest("test_embed.py::test_with_another_encoder", &["bwrap", "micromamba"]);
+}
+
+#[test]
+#[ignore = "downloads several gigabytes"]
+fn features_equal_those_of_real_models() {
+    pytest_with(
+        "test_embed.py::test_with_real_models",
+        &["bwrap", "micromamba"],
+        &[&PACKAGES[..], &["timm==1.0.32", "transformers==5.27.1"]].concat(),
+    );
 }

@@ -14,7 +14,7 @@ import { startAnalysis } from "./form/analysis_dialog.tsx";
 import { describeRegion, isAbridged, isRegion } from "./form/region_parameter.ts";
 import { customName, elapsedText, failureText, runProgress, stateLabel } from "./run_format.ts";
 import { RunLog } from "./run_log.tsx";
-import { Findings, nodeName, progressText, RunActions } from "./run_parts.tsx";
+import { Findings, IntendedUse, nodeName, progressText, RunActions } from "./run_parts.tsx";
 import { RunProvenance } from "./run_provenance.tsx";
 import { findings, resultTitle } from "./run_result_format.ts";
 
@@ -41,7 +41,7 @@ export function RunDetails({ run }: { run: Run }): Child {
         <div class="failure"><p>{failureText(run.reason)}</p>{lastOutput && <><p class="muted">Last output:</p><pre>{lastOutput.split("\n").slice(-8).join("\n")}</pre></>}</div>
       )}
       {(findings(run.result).length > 0 || hasOverlay) && (
-        <div class="section"><h3>Results</h3><Findings run={run} />{hasOverlay && <Button icon="eye" onClick={() => showOnSlide(run)}>Show on the slide</Button>}</div>
+        <div class="section"><h3>Results</h3><Findings run={run} /><IntendedUse />{hasOverlay && <Button icon="eye" onClick={() => showOnSlide(run)}>Show on the slide</Button>}</div>
       )}
       {outputs.length > 0 && <div class="section"><h3>Output files</h3>{fileList(outputs)}</div>}
       {shards.length > 0 && isAdministrator() && <div class="section"><h3>Processed by</h3><ol class="shards">{shards.map(shard)}</ol></div>}

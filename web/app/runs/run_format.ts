@@ -28,6 +28,7 @@ export function stateLabel({ state, progress }: Run): StateLabel {
 
 /** `tissue` is Tissue, `count-cells@1.4.0` is count-cells 1.4.0. */
 export function pipelineTitle(pipeline: string): string {
+  if (pipeline === "ihc") return "Immunostain";
   const [name = "", version] = pipeline.split("@");
   return version === undefined ? name.charAt(0).toUpperCase() + name.slice(1) : `${name} ${version}`;
 }

@@ -8,7 +8,7 @@ import { runs, store } from "../services.ts";
 import { Button, type Child, Facts } from "../ui/controls.tsx";
 import { attempt } from "../ui/notices.tsx";
 import { allowedActions, pipelineTitle } from "./run_format.ts";
-import { findings } from "./run_result_format.ts";
+import { findings, warningsOf } from "./run_result_format.ts";
 
 const BUTTONS = { pause: ["pause", "Pause"], resume: ["play", "Resume"], cancel: ["close", "Cancel"], again: ["again", "Run again"] } as const;
 
@@ -33,5 +33,13 @@ export function nodeName(id: string | undefined): string | undefined {
 }
 
 export function Findings({ run }: { run: Run }): Child {
-  return <Facts of={findings(run.result).map(({ label, value }): [string, string] => [capitalise(label), value])} />;
+  return <><Warnings texts={warningsOf(run.result)} /><Facts of={findings(run.result).map(({ label, value }): [string, string] => [capitalise(label), value])} /></>;
+}
+
+export function Warnings({ texts }: { texts: string[] }): Child {
+  return texts.map((text) => <p class="result-warning">{text}</p>);
+}
+
+export function IntendedUse(): Child {
+  return <p class="muted">For research and teaching. Not certified for diagnosis.</p>;
 }

@@ -2,7 +2,7 @@
 
 import type { Values } from "../api/analysis_types.ts";
 import { area, count, percent } from "../format.ts";
-import { regionOf } from "./form/region_parameter.ts";
+import { regionName, regionOf } from "./form/region_parameter.ts";
 import { pipelineTitle } from "./run_format.ts";
 
 export interface Finding {
@@ -19,7 +19,7 @@ export interface LegendClass {
 
 const SHOWN_MAX = 8;
 /** Keys that describe the method or the overlay rather than a result. */
-const HIDDEN_KEYS = new Set(["width", "height", "level", "threshold", "blurred_below", "mask", "overlay", "legend"]);
+const HIDDEN_KEYS = new Set(["width", "height", "level", "threshold", "blurred_below", "mask", "overlay", "legend", "intended_use", "weak", "moderate", "strong"]);
 
 /** Labels for the built-in pipelines' keys that are not self-explanatory. */
 const NAMES: Record<string, string> = {
@@ -28,13 +28,18 @@ const NAMES: Record<string, string> = {
   tissue_mm2: "tissue area",
   measured_mm2: "measured",
   nuclei_per_mm2: "per mm²",
+  region_mm2: "region",
+  positive_percent: "positive",
+  positive: "positive cells",
+  negative: "negative cells",
+  h_score: "H-score",
 };
 /** The most important keys. A result's keys are not in the author's order. */
-const FIRST = ["fraction", "tissue_fraction", "nuclei", "nuclei_per_mm2", "sharp", "blurred", "haematoxylin", "eosin"];
+const FIRST = ["positive_percent", "h_score", "hot_spot", "cells", "positive", "negative", "patches", "fraction", "tissue_fraction", "nuclei", "nuclei_per_mm2", "sharp", "blurred", "haematoxylin", "eosin"];
 
 /** Figures of a region must not be taken for those of the whole slide. */
 export function resultTitle({ pipeline, parameters }: { pipeline: string; parameters?: Values }): string {
-  return `${pipelineTitle(pipeline)}${regionOf(parameters) ? " in a region" : ""}`;
+  return `${pipelineTitle(pipeline)}${regionOf(parameters) ? ` in ${regionName(parameters) || "a region"}` : ""}`;
 }
 
 /** Sorts the most important keys first, and those that describe the method last. */
@@ -52,6 +57,7 @@ export function findings(result: Values | undefined): Finding[] {
 
 /** The first two findings on one line: 34.2 % tissue · 12.3 mm² */
 export function headline(result: Values | undefined): string {
+  if (warningsOf(result).length > 0) return "Check the input";
   const found = findings(result);
   const [first] = found;
   const texts = found.map(({ label, value }, index) => {
@@ -60,6 +66,12 @@ export function headline(result: Values | undefined): string {
     return isSame ? value : `${value} ${label}`;
   });
   return texts.slice(0, 2).join(" · ");
+}
+
+/** Reasons to doubt the figures. */
+export function warningsOf(result: Values | undefined): string[] {
+  const warnings = result?.["warnings"];
+  return Array.isArray(warnings) ? warnings.filter((text) => typeof text === "string").slice(0, SHOWN_MAX) : [];
 }
 
 export function legendOf(result: Values | undefined): LegendClass[] {
@@ -78,7 +90,8 @@ function toFindings(key: string, value: unknown): Finding[] {
   if (typeof value === "boolean") return [{ label, value: value ? "yes" : "no" }];
   // { "haematoxylin": { "share": 0.4, "mean": 0.31, … } }
   if (typeof value === "object" && value !== null) {
-    const { share } = value as { share?: unknown };
+    const { share, positive_percent } = value as Values;
+    if (typeof positive_percent === "number") return [{ label, value: percent(positive_percent / 100, 1) }];
     return typeof share === "number" ? [{ label, value: percent(share, 1) }] : [];
   }
   if (typeof value !== "number" || !Number.isFinite(value)) return [];
@@ -86,6 +99,7 @@ function toFindings(key: string, value: unknown): Finding[] {
 }
 
 function formatNumber(key: string, value: number): string {
+  if (key.endsWith("_percent")) return percent(value / 100, 1);
   if (key.endsWith("_per_mm2")) return count(value);
   if (key.endsWith("_mm2")) return area(value);
   const isFraction = /(^|_)(fraction|share|sharp|blurred|ratio)$/.test(key) && value >= 0 && value <= 1;

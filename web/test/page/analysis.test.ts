@@ -109,6 +109,8 @@ test("a run submitted elsewhere shows a notice instead of its overlay", async ()
   await offer.waitFor();
   assert.equal(await page.locator(".laid").count(), 0);
   await offer.getByText("Show results").click();
+  await page.locator(".legend .laid:not([aria-busy])", { hasText: "Nucleus: " }).waitFor();
+  await page.locator("[data-overlay=overlay]").click();
   await page.locator(".legend .laid:not([aria-busy])", { hasText: "from 1500 per mm²" }).waitFor();
   await screenshot(page, "11-nuclei");
 });

@@ -22,6 +22,7 @@ const SLIDES = {
   he: { isTissue: isInL, mpp: 0.5 },
   turned: { isTissue: isInTurnedL, mpp: 0.5, colour: BROWN },
   profiled: { isTissue: (x, y) => Math.hypot(x - 512, y - 512) < 300, profile: linearProfile() },
+  immunostain: { isTissue: (x, y) => Math.hypot((x % 32) - 16, (y % 32) - 16) < 8, mpp: 0.5, colour: BROWN },
   damaged: { isTissue: isInL, profile: Buffer.alloc(200, 1) },
 } satisfies Record<string, TestSlide>;
 const ID = "0b6f3c1e-52a4-4f0e-9d57-3e1c2a7b8d90";
@@ -361,6 +362,33 @@ test("the controls fit on a tablet and a phone", async () => {
     await screenshot(page, `reading-${name}`);
   }
   await page.setViewportSize({ width: 1600, height: 700 });
+});
+
+test("thresholds are tried on the visible area, and a row of the regions' table opens its cells", async () => {
+  const geometry = { type: "Polygon", coordinates: [[[0, 320], [640, 320], [640, 640], [0, 640], [0, 320]]] };
+  const body = JSON.stringify({ type: "Feature", geometry, properties: { name: "<b>Core</b>", classification: { name: "Tumour" } } });
+  await fetch(`${demo.server}/v1/materials/${ids["immunostain"]}/annotations/import`, { method: "POST", body });
+  const other = await page.context().newPage();
+  await other.goto(`${demo.server}/view/${ids["immunostain"]}#x=512&y=512&zoom=2`);
+  const click = (name: string): Promise<void> => other.getByRole("button", { name, exact: true }).click();
+  await click("Stain");
+  await other.locator(".run", { hasText: "Check the input" }).getByText("looks like an immunostain").waitFor();
+  await click("Hide Stain");
+  await click("Immunostain");
+  await click("Preview here");
+  await other.getByText(/^100.0.% of \d{3} cells positive/).waitFor();
+  await other.getByRole("slider", { name: "DAB for 1+" }).fill("1.5");
+  await other.getByText(/^0.0.% of \d{3} cells positive · H-score 0/).waitFor();
+  await screenshot(other, "score-preview");
+  await click("Score …");
+  await other.getByLabel("Only annotations of the class").fill("tumour");
+  await click("Start the batch");
+  await other.locator(".run[data-state=done]", { hasText: "Immunostain in <b>Core</b>" }).getByText(/^0.0.% positive/).waitFor();
+  await other.goto(`${demo.server}/runs?results=runs`);
+  await other.locator("tr", { hasText: "<b>Core</b>0.0512" }).getByRole("link").click();
+  await other.locator(".laid:not([aria-busy])", { hasText: "Negative: 200" }).waitFor();
+  assert.match(other.url(), /#x=320&y=480/);
+  await other.close();
 });
 
 test("a compared slide fails over to another node", async () => {

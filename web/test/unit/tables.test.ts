@@ -3,7 +3,7 @@ import { test } from "node:test";
 import type { Run } from "../../app/api/analysis_types.ts";
 import type { Api } from "../../app/api/api.ts";
 import { fetchAll, serverPages } from "../../app/api/paging.ts";
-import { plainTitle, resultRows } from "../../app/runs/batches/result_rows.ts";
+import { plainTitle, resultRows } from "../../app/runs/result_rows.ts";
 import { COLUMNS_MAX, decodeText, formatCsv, parseCsv } from "../../app/ui/csv.ts";
 import { parseAmount } from "../../app/ui/dialog_fields.tsx";
 import { sortRows } from "../../app/ui/sortable_table.tsx";

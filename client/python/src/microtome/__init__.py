@@ -9,7 +9,7 @@ from ._records import Material, Run, Share, SpaceFile
 from ._slide import Slide
 from ._tile_cache import set_cache_size
 
-__version__ = "0.6.0"
+__version__ = "0.7.0"
 
 __all__ = [
     "ApiError",

@@ -66,8 +66,9 @@ pub(crate) fn start(
     };
     let batch = BatchId::from_counter(next_counter(txn, |meta| &mut meta.batch_last)?);
     let mut tally = Tally { total: u32::try_from(runs.len()).unwrap_or(u32::MAX), ..Tally::default() };
-    for (inputs, name) in runs {
-        let key = dedup_key(&new.pipeline, &new.parameters, &new.options, inputs);
+    for (nth, (inputs, name)) in runs.into_iter().enumerate() {
+        let parameters = new.run_parameters.get(nth).unwrap_or(&new.parameters);
+        let key = dedup_key(&new.pipeline, parameters, &new.options, inputs);
         // A run without inputs may give a different result each time.
         let is_repeated = new.force || inputs.is_empty();
         let is_reused = |state: RunState| if new.retry_failed { state == RunState::Done } else { state.is_final() };
@@ -85,7 +86,7 @@ pub(crate) fn start(
                 let record = RunRecord {
                     owner: new.owner.clone(),
                     options,
-                    ..RunRecord::new(&new.pipeline, &name, inputs, &new.parameters, at)
+                    ..RunRecord::new(&new.pipeline, &name, inputs, parameters, at)
                 };
                 let run = runs::write_record::submit(txn, &record)?;
                 txn.put::<RunsByDedupKey>(&key, &run)?;

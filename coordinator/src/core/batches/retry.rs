@@ -10,6 +10,7 @@ use crate::core::{
     },
 };
 use microtome_proto::{BatchId, batch::CreateBatch, run::RunState};
+use std::collections::BTreeSet;
 
 /// Returns a request for the same work as a finished batch, without the runs whose inputs were deleted.
 ///
@@ -35,6 +36,11 @@ pub fn same_request(
         return Ok(Err(format!("{id} has no failed or cancelled run whose inputs still exist")));
     };
     let is_grouped = batch.runs.total > 1 && own_inputs.len() > 1;
+    if own_inputs.len() == 1 {
+        // A slide may have had a run for each of its regions.
+        let mut seen = BTreeSet::new();
+        inputs.retain(|input| seen.insert(input.clone()));
+    }
     let request = CreateBatch {
         name: Some(batch.name),
         parameters: batch.parameters,

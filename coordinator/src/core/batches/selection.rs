@@ -6,6 +6,7 @@ use super::{
 };
 use crate::core::{
     access::{Action, Decision, Resource, Subject, decide},
+    annotations::records::AnnotationTotals,
     cluster::records::has_grants,
     materials::records::{MaterialRecord, Materials},
     pipelines::commands::NewBatch,
@@ -133,6 +134,8 @@ pub struct BatchSelection {
     scans: Vec<FileScan>,
     /// Set if the pipeline takes a folder.
     folder: Option<FolderScan>,
+    /// Whether a space's files without annotations are left out.
+    pub(crate) only_annotated: bool,
 }
 
 impl BatchSelection {
@@ -152,7 +155,7 @@ impl BatchSelection {
             );
             scans.extend(prefixes.into_iter().map(|prefix| FileScan::UnderKeys { prefix, after: None }));
         }
-        Self { caller, request, options, inputs, request_hash, skipped: 0, scans, folder }
+        Self { caller, request, options, inputs, request_hash, skipped: 0, scans, folder, only_annotated: false }
     }
 
     /// Scans the next files. Returns whether there may be more.
@@ -218,6 +221,9 @@ impl BatchSelection {
         if !self.caller.may(view, Action::Analyse, Resource::Material(id, record))? {
             return Ok(false);
         }
+        if self.only_annotated && view.get_record::<AnnotationTotals>(id)?.is_none() {
+            return Ok(false);
+        }
         if let Some(origin) = &record.origin
             && let Some(run) = view.get_record::<Runs>(&origin.run)?
             && name_of(&run.pipeline) == name_of(pipeline)
@@ -263,7 +269,7 @@ impl BatchSelection {
         if count == 0 && !needs_none {
             return Err("no materials to process".to_owned());
         }
-        if count > BATCH_INPUTS_MAX && (*force || *together) {
+        if count > BATCH_INPUTS_MAX && (*force || *together || self.only_annotated) {
             return Err(format!(
                 "there are more than {BATCH_INPUTS_MAX} files: use a longer 'prefix', or a pipeline with \
                  'input_folder = true'"
@@ -311,6 +317,7 @@ impl BatchSelection {
             options: self.options,
             force,
             retry_failed: false,
+            run_parameters: Vec::new(),
             owner,
             notify,
             notify_failures_only,

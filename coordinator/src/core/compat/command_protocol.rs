@@ -34,6 +34,7 @@ impl Command {
             | Self::ProviderLogin(_)
             | Self::Alert(AlertCommand::RecordSecret { .. } | AlertCommand::RecordActivity { .. })
             | Self::RecordBackupCheck { .. } => GRANTS,
+            Self::Pipeline(PipelineCommand::Batch { batch, .. }) if !batch.run_parameters.is_empty() => GRANTS,
             Self::Share(ShareCommand::Create { record, .. }) if record.is_guest_link => GRANTS,
             Self::RecordContents { shows_tissue, .. } if !shows_tissue.is_empty() => GRANTS,
             Self::Recovery(command) if command.needs_versions() => GRANTS,

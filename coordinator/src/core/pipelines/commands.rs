@@ -110,6 +110,9 @@ pub struct NewBatch {
     pub inputs: Vec<MaterialId>,
     /// Parameters of all its runs.
     pub parameters: serde_json::Value,
+    /// If the runs have regions of their own: the parameters for each of `inputs`, which may then repeat.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub run_parameters: Vec<serde_json::Value>,
     #[serde(default)]
     #[serde(rename = "manner")]
     pub options: RunOptions,

@@ -13,7 +13,7 @@ use crate::core::{
 use microtome_proto::{
     MaterialId, PipelineId,
     limits::RUN_PARTS_MAX,
-    pipeline::{BUILT_IN, DATABASES, Inputs, Installed},
+    pipeline::{BUILT_IN, DATABASES, IHC, Inputs, Installed, built_in_parameters, with_defaults},
 };
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
@@ -38,14 +38,17 @@ pub fn resolve_pipeline(
     caller: &Subject,
     reference: &str,
 ) -> Result<Option<ResolvedPipeline>, StateError> {
-    if let Some((name, _)) = BUILT_IN.iter().find(|(name, _)| *name == reference) {
-        return Ok(Some(ResolvedPipeline::BuiltIn(name)));
+    let built_in =
+        BUILT_IN.iter().find(|(name, _)| *name == reference).map(|(name, _)| ResolvedPipeline::BuiltIn(name));
+    if built_in.is_some() && reference != IHC {
+        return Ok(built_in);
     }
-    newest(view, caller, |id, Installed { manifest, .. }, space| {
+    let installed = newest(view, caller, |id, Installed { manifest, .. }, space| {
         id.as_str() == reference
             || title_in(space, manifest) == reference
             || name_in(space, &manifest.name) == reference
-    })
+    })?;
+    Ok(installed.or(built_in))
 }
 
 /// Looks up the pipeline that lists an image name under `tes_images`. In a space, the name starts with `SPACE/`.
@@ -103,7 +106,7 @@ impl ResolvedPipeline {
     /// JSON Schema of its parameters.
     pub fn parameter_schema(&self) -> Value {
         match self {
-            Self::BuiltIn(_) => built_in_parameters(),
+            Self::BuiltIn(name) => built_in_parameters(name),
             Self::Installed(_, installed, _) => installed.form.clone(),
         }
     }
@@ -127,7 +130,18 @@ impl ResolvedPipeline {
         parameters: &Value,
     ) -> Result<Result<(), String>, StateError> {
         let ids: Vec<_> = inputs.iter().map(ToString::to_string).collect();
-        Ok(parameter_schema::validate(&expand_schema(view, self.parameter_schema(), &ids)?, parameters))
+        Ok(parameter_schema::validate(&expand_schema(view, self.parameter_schema(), &ids)?, parameters)
+            .and_then(|()| self.check_thresholds(parameters)))
+    }
+
+    fn check_thresholds(&self, parameters: &Value) -> Result<(), String> {
+        let Self::BuiltIn(IHC) = self else { return Ok(()) };
+        let all = with_defaults(parameters, &self.parameter_schema());
+        let [weak, moderate, strong] = ["dab_weak", "dab_moderate", "dab_strong"].map(|name| &all[name]);
+        let rise = [weak, moderate, strong].map(Value::as_f64).is_sorted();
+        rise.then_some(()).ok_or_else(|| {
+            format!("dab_weak, dab_moderate and dab_strong must rise, but are {weak}, {moderate} and {strong}")
+        })
     }
 
     /// Returns the options for a run with these parameters.
@@ -162,19 +176,6 @@ impl ResolvedPipeline {
         }
         Ok(Ok(options))
     }
-}
-
-/// Returns the schema that all built-in analyses share.
-pub fn built_in_parameters() -> Value {
-    let region = json!({
-        "title": "Region",
-        "description": "Limits the analysis to a GeoJSON polygon, in pixels of level 0.",
-        "type": "object",
-        "format": "geojson",
-        "properties": { "type": { "enum": ["Polygon", "MultiPolygon"] }, "coordinates": { "type": "array" } },
-        "required": ["type", "coordinates"],
-    });
-    json!({ "type": "object", "properties": { "region": region }, "additionalProperties": false })
 }
 
 /// Returns the schema of a pipeline without parameters.

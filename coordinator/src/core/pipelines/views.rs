@@ -2,7 +2,7 @@
 
 use super::{
     records::{PipelineRecord, Pipelines},
-    resolve::{built_in_parameters, expand_schema, no_parameters},
+    resolve::{expand_schema, no_parameters},
 };
 use crate::core::{
     access::{Action, Resource, Subject},
@@ -12,7 +12,7 @@ use crate::core::{
 };
 use microtome_proto::{
     PipelineId,
-    pipeline::{BUILT_IN, Pipeline, PipelineState},
+    pipeline::{BUILT_IN, Pipeline, PipelineState, built_in_parameters},
     run::RunState,
 };
 
@@ -81,7 +81,7 @@ fn built_in(name: &str, description: &str) -> Pipeline {
         progress: 1.0,
         reason: None,
         manifest: None,
-        form: built_in_parameters(),
+        form: built_in_parameters(name),
         package: None,
         created_at: None,
     }

@@ -3,7 +3,7 @@
 use super::records::{RunProvenances, RunRecord};
 use crate::core::{
     apply_error::ApplyError,
-    cluster::id_allocation::meta,
+    cluster::{id_allocation::meta, records::has_grants},
     compat::since,
     materials::records::Materials,
     nodes::records::Nodes,
@@ -15,7 +15,7 @@ use crate::core::{
 };
 use microtome_proto::{
     MaterialId, RunId,
-    pipeline::{INSTALL, with_defaults},
+    pipeline::{INSTALL, built_in_parameters, with_defaults},
     provenance::{Provenance, RunFile, RunFolder},
 };
 
@@ -57,7 +57,11 @@ fn from_state<V: StateReader + ?Sized>(view: &V, run: &RunRecord) -> Result<Prov
         }),
         large_databases: run.options.large_databases.clone(),
         microtome_version: None,
-        parameters: installed.map_or_else(|| run.parameters.clone(), |of| with_defaults(&run.parameters, &of.form)),
+        parameters: match installed {
+            Some(installed) => with_defaults(&run.parameters, &installed.form),
+            None if has_grants(view)? => with_defaults(&run.parameters, &built_in_parameters(&run.pipeline)),
+            None => run.parameters.clone(),
+        },
         inputs: run.inputs.iter().map(file).collect::<Result<_, _>>()?,
         databases: databases.collect::<Result<_, StateError>>()?,
     })

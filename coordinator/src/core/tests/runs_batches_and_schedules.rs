@@ -142,6 +142,7 @@ pub(super) fn batch_over(inputs: &[&MaterialId]) -> NewBatch {
         options: RunOptions::default(),
         force: false,
         retry_failed: false,
+        run_parameters: Vec::new(),
         owner: None,
         group_size: None,
         request_hash: String::new(),

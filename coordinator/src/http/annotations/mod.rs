@@ -4,6 +4,6 @@ mod export;
 pub(super) mod handlers;
 mod import;
 pub(super) mod routes;
-mod run_regions;
+pub(crate) mod run_regions;
 mod slide_lookup;
 pub(super) mod spool;

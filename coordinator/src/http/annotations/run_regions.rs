@@ -1,32 +1,179 @@
-//! Lets a run name its region by the id of an annotation.
+//! Lets runs and batches name their regions by the id or the class of annotations.
+//!
+//! A run keeps the area itself, so that a later edit changes neither its result nor its record.
 
 use super::handlers::compute;
 use crate::{
     core::{
         access::{Action, Subject},
-        annotations::views,
+        annotations::{records::AnnotationRecord, views},
+        pipelines::commands::NewBatch,
     },
     http::{App, runs::handlers::check_object},
 };
-use microtome_annotation::region_of;
-use microtome_proto::{Code, Problem, run::CreateRun};
+use microtome_annotation::{is_annotation_of_class, region_of};
+use microtome_proto::{
+    Code, MaterialId, Problem,
+    batch::CreateBatch,
+    limits::{BATCH_INPUTS_MAX, BATCH_LEN_MAX},
+    run::CreateRun,
+};
+use serde::Deserialize;
+use serde_json::{Value, json};
+
+/// In characters. The name becomes a part of file names.
+const REGION_NAME_LEN_MAX: usize = 80;
+
+/// A parameter's value that stands for the annotations of a class.
+#[derive(Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct ClassRegion {
+    class: String,
+    /// Whether each annotation gets a run of its own.
+    #[serde(default)]
+    each: bool,
+    #[serde(skip)]
+    parameter: String,
+}
+
+impl ClassRegion {
+    pub(crate) fn find(form: &Value, parameters: &Value) -> Option<Self> {
+        let mut regions =
+            parameters.as_object()?.iter().filter(|(name, value)| takes_region(form, name) && value.is_object());
+        regions.find_map(|(name, value)| Some(Self { parameter: name.clone(), ..Self::deserialize(value).ok()? }))
+    }
+
+    /// The request with some area in the place of the class, so that it can be checked like any other.
+    pub(crate) fn example_batch(&self, batch: &CreateBatch) -> Result<CreateBatch, Problem> {
+        if batch.together || batch.group_size.is_some() {
+            return Err(bad_run("regions of a class need runs with one slide each".to_owned()));
+        }
+        if self.each && batch.to.as_ref().is_some_and(|to| !to.key.contains("{run}")) {
+            return Err(bad_run(
+                "the regions of a slide would overwrite each other's files: put {run} into the key".to_owned(),
+            ));
+        }
+        let area = json!({ "type": "Polygon", "coordinates": [[[0, 0], [1, 0], [0, 1], [0, 0]]] });
+        Ok(CreateBatch { parameters: self.replaced_by(area, &batch.parameters), ..batch.clone() })
+    }
+
+    fn replaced_by(&self, region: Value, parameters: &Value) -> Value {
+        let mut parameters = parameters.clone();
+        parameters[&self.parameter] = region;
+        parameters
+    }
+
+    fn not_found(&self) -> Problem {
+        bad_run(format!("no area is annotated with the class '{:.60}': check its spelling, or draw one", self.class))
+    }
+
+    fn too_many(&self) -> Problem {
+        let (class, megabytes) = (&self.class, BATCH_LEN_MAX >> 20);
+        bad_run(format!(
+            "the class '{class:.60}' has more than {BATCH_INPUTS_MAX} regions or {megabytes} MiB of outlines: analyse fewer at once"
+        ))
+    }
+}
 
 impl App {
-    /// The run keeps the area itself, so that a later edit changes neither its result nor its record.
     pub(crate) async fn resolve_regions(&self, subject: &Subject, run: &mut CreateRun) -> Result<(), Problem> {
         let form = self.resolve_pipeline(subject, &run.pipeline)?.parameter_schema();
+        let Some(slide) = run.inputs.first() else { return Ok(()) };
+        if let Some(wanted) = ClassRegion::find(&form, &run.parameters) {
+            if wanted.each {
+                return Err(bad_run("a run for each annotation is a batch: send it to /v1/batches".to_owned()));
+            }
+            run.parameters[&wanted.parameter] =
+                self.regions_of_class(subject, slide, &wanted).await?.pop().ok_or_else(|| wanted.not_found())?;
+        }
         for (name, value) in run.parameters.as_object_mut().into_iter().flatten() {
-            let schema = &form["properties"][name];
-            let takes_region = schema["format"] == "geojson" && schema["type"] == "object";
-            let (true, Some(id), Some(slide)) = (takes_region, value.as_str(), run.inputs.first()) else { continue };
+            let Some(id) = value.as_str().filter(|_| takes_region(&form, name)) else { continue };
             self.require_on(subject, Action::ReadAnnotations, slide)?;
-            let text = self.read_state(|view| views::current(view, slide, id))?.and_then(|record| record.feature);
-            let missing =
-                Problem::new(Code::BadRun, format!("{name}: {slide} has no annotation '{id:.60}' with an area"));
-            *value =
-                compute(move || text.and_then(|text| region_of(&serde_json::from_str(&text).ok()?)).ok_or(missing))
-                    .await?;
+            let record = self.read_state(|view| views::current(view, slide, id))?;
+            let missing = bad_run(format!("{name}: {slide} has no annotation '{id:.60}' with an area"));
+            *value = compute(move || record.and_then(|record| named_region(&record, None)).ok_or(missing)).await?;
         }
         check_object("parameters", &run.parameters)
     }
+
+    /// Gives the batch one run for each region. Slides without any are left out.
+    pub(crate) async fn resolve_batch_regions(
+        &self,
+        subject: &Subject,
+        wanted: &ClassRegion,
+        batch: &mut NewBatch,
+    ) -> Result<(), Problem> {
+        let mut len = 0;
+        for slide in std::mem::take(&mut batch.inputs) {
+            for region in self.regions_of_class(subject, &slide, wanted).await? {
+                let parameters = wanted.replaced_by(region, &batch.parameters);
+                check_object("parameters", &parameters)?;
+                len += json!([parameters, batch.options]).to_string().len();
+                if len > BATCH_LEN_MAX || batch.inputs.len() == BATCH_INPUTS_MAX {
+                    return Err(wanted.too_many());
+                }
+                batch.inputs.push(slide.clone());
+                batch.run_parameters.push(parameters);
+            }
+        }
+        if batch.inputs.is_empty() { Err(wanted.not_found()) } else { Ok(()) }
+    }
+
+    async fn regions_of_class(
+        &self,
+        subject: &Subject,
+        slide: &MaterialId,
+        wanted: &ClassRegion,
+    ) -> Result<Vec<Value>, Problem> {
+        self.require_on(subject, Action::ReadAnnotations, slide)?;
+        let (mut regions, mut len, mut after) = (Vec::new(), 0, None);
+        loop {
+            let (page, class) =
+                (self.read_state(|view| views::page_by_id(view, slide, after.take()))?, wanted.class.clone());
+            let Some(last) = page.last() else { break };
+            after = Some(last.id.clone());
+            let found: Vec<_> =
+                compute(move || Ok(page.iter().filter_map(|record| named_region(record, Some(&class))).collect()))
+                    .await?;
+            len += found.iter().map(|region| region.to_string().len()).sum::<usize>();
+            regions.extend(found);
+            if len > BATCH_LEN_MAX {
+                return Err(wanted.too_many());
+            }
+        }
+        if wanted.each || regions.is_empty() {
+            return Ok(regions);
+        }
+        let plane = |region: &Value| ["z", "t"].map(|axis| region["plane"][axis].as_u64().unwrap_or(0));
+        if regions.iter().any(|region| plane(region) != plane(&regions[0])) {
+            return Err(bad_run(format!(
+                "the annotations of {slide} lie in several planes: analyse each annotation by itself"
+            )));
+        }
+        let union = compute(move || Ok(region_of(&json!({ "geometry": { "geometries": regions } })))).await?;
+        Ok(Vec::from_iter(union.map(|region| with_name(region, &wanted.class))))
+    }
+}
+
+fn takes_region(form: &Value, parameter: &str) -> bool {
+    let schema = &form["properties"][parameter];
+    schema["format"] == "geojson" && schema["type"] == "object"
+}
+
+fn named_region(record: &AnnotationRecord, class: Option<&str>) -> Option<Value> {
+    let feature: Value = serde_json::from_str(record.feature.as_ref()?).ok()?;
+    let mut region =
+        class.is_none_or(|class| is_annotation_of_class(&feature, class)).then(|| region_of(&feature))??;
+    region["annotation"] = json!(record.id);
+    let name = feature["properties"]["name"].as_str().filter(|name| !name.trim().is_empty());
+    Some(with_name(region, name.unwrap_or(&format!("{} {:.8}", class.unwrap_or("Region"), record.id))))
+}
+
+fn with_name(mut region: Value, name: &str) -> Value {
+    region["name"] = json!(format!("{:.REGION_NAME_LEN_MAX$}", name.trim()));
+    region
+}
+
+fn bad_run(detail: String) -> Problem {
+    Problem::new(Code::BadRun, detail)
 }

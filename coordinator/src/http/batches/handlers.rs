@@ -16,6 +16,7 @@ use crate::{
     http::{
         App, Shared,
         access::RequestActor,
+        annotations::run_regions::ClassRegion,
         openapi::handler_types::Created,
         runs::{
             destination::varies_per_run,
@@ -101,7 +102,12 @@ async fn submit(
     let subject = app.subject(caller)?;
     let params = app.normalise_batch(caller, params)?;
     let request = validate::idempotency_key(headers)?;
-    let (pipeline, options) = app.check_batch(&subject, &params)?;
+    let class =
+        ClassRegion::find(&app.resolve_pipeline(&subject, &params.pipeline)?.parameter_schema(), &params.parameters);
+    let (pipeline, options) = match &class {
+        Some(class) => app.check_batch(&subject, &class.example_batch(&params)?),
+        None => app.check_batch(&subject, &params),
+    }?;
     let params = CreateBatch { pipeline: pipeline.title(), ..params };
     let mut selection = BatchSelection::new(
         subject.clone(),
@@ -109,6 +115,7 @@ async fn submit(
         RunOptions { parent: app.stored_parent(caller)?, ..options },
         pipeline.inputs(),
     );
+    selection.only_annotated = class.is_some();
     let batch = if app.is_retry(request.as_ref())? {
         selection.into_unchecked_batch(caller.owner())
     } else {
@@ -117,7 +124,10 @@ async fn submit(
             tokio::task::yield_now().await;
         }
         app.read_state(|view| selection.decide(view))??;
-        let batch = selection.batch(caller.owner()).map_err(|reason| Problem::new(Code::BadRun, reason))?;
+        let mut batch = selection.batch(caller.owner()).map_err(|reason| Problem::new(Code::BadRun, reason))?;
+        if let Some(class) = &class {
+            app.resolve_batch_regions(&subject, class, &mut batch).await?;
+        }
         app.check_queue_capacity(if batch.together { 1 } else { batch.inputs.len() })?;
         batch
     };
@@ -186,6 +196,12 @@ impl App {
             None => {}
         }
         let pipeline = self.resolve_pipeline(caller, &params.pipeline)?;
+        if ClassRegion::find(&pipeline.parameter_schema(), &params.parameters).is_some() {
+            return Err(Problem::new(
+                Code::BadRun,
+                "a schedule cannot select regions by class: start a batch once they are drawn",
+            ));
+        }
         // Files in a space are counted during selection. A placeholder id is enough to validate the parameters.
         let any = || "m-0".parse().ok();
         let inputs = match (params.together, params.inputs.first()) {

@@ -23,6 +23,19 @@ use microtome_server::{
     extract::{Json, Path, Query},
 };
 
+/// The program of a coordinator.
+#[derive(serde::Serialize, schemars::JsonSchema)]
+pub(crate) struct ProgramVersion {
+    /// Its release.
+    version: &'static str,
+    /// The commit that it was built from, or `unknown`.
+    commit: &'static str,
+}
+
+pub(crate) async fn version(State(app): Shared) -> Result<axum::Json<ProgramVersion>, Problem> {
+    Ok(axum::Json(ProgramVersion { version: env!("CARGO_PKG_VERSION"), commit: app.config.commit }))
+}
+
 pub(crate) async fn show(State(app): Shared, client: ClientAddresses) -> Result<axum::Json<Cluster>, Problem> {
     let (overview, rebalance) = app.scan(|snapshot| Ok((snapshot.overview()?, snapshot.rebalance_progress()?))).await?;
     let id = overview.id.ok_or_else(|| Problem::new(Code::NotReady, "the cluster is being initialised"))?;

@@ -20,6 +20,10 @@ pub(crate) fn api_tag() -> ApiTag {
         name: "Cluster",
         text: "The cluster as a whole, its coordinators, and the balance between its nodes.",
         operations: vec![
+            Operation::get("/v1", "showVersion", "Shows the version of this coordinator")
+                .handler(Requires::Cluster(Action::See), handlers::version)
+                .forwarding(Forwarding::None)
+                .returns(200, "The version."),
             Operation::get("/v1/cluster", "showCluster", "Shows the cluster and its repair status")
                 .handler(Requires::Cluster(Action::See), handlers::show)
                 .returns(200, "The cluster."),

@@ -86,7 +86,13 @@ impl Launcher {
         let mut launcher = Self { program, bwrap: find_executable(&settings.bwrap), read: settings.read.clone() };
         let result = match &launcher.bwrap {
             Some(bwrap) => launcher.run_probe(settings).await.map_err(|reason| {
-                format!("{} cannot create a sandbox on this machine: {reason}; {NAMESPACES_HINT}", bwrap.display())
+                // In a user namespace, even root cannot enter another user's private folder.
+                let hint = if reason.contains("Can't find source path") {
+                    "the data folder must belong to the node's user"
+                } else {
+                    NAMESPACES_HINT
+                };
+                format!("{} cannot create a sandbox on this machine: {reason}; {hint}", bwrap.display())
             }),
             None => Err("programs need bubblewrap: install the package 'bubblewrap'".to_owned()),
         };

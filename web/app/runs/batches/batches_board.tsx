@@ -13,7 +13,7 @@ import { CardBoard, StartButton } from "../board.tsx";
 import { failureText, STATE_LABELS, type StateLabel } from "../run_format.ts";
 import { resultTitle } from "../run_result_format.ts";
 import { progressSegments, progressSummary } from "./batch_progress.ts";
-import { BatchResults } from "./results_dialog.tsx";
+import { BatchResults } from "../results_dialog.tsx";
 
 const SHOWN_MAX = 100;
 

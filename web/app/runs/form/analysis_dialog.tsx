@@ -7,7 +7,7 @@ import { capitalise, plural } from "../../format.ts";
 import { batches, names, navigate, pipelines, runs, store } from "../../services.ts";
 import { Button, type Child, ErrorText, Tabs } from "../../ui/controls.tsx";
 import { Dialog, openDialog, useSending } from "../../ui/dialog.tsx";
-import { Checkbox, entriesOf } from "../../ui/fields.tsx";
+import { Checkbox, entriesOf, Labelled } from "../../ui/fields.tsx";
 import { notices } from "../../ui/notices.tsx";
 import { fileName } from "../../ui/privacy.ts";
 import { pipelineTitle } from "../run_format.ts";
@@ -55,7 +55,10 @@ function AnalysisDialog({ preset, close }: { preset: Preset; close: () => void }
   const chosen = ready.find(({ name }) => name === entries.pipeline) ?? ready.find((pipeline) => pipeline.built_in);
   const { min, max } = chosen?.manifest?.inputs ?? { min: 1, max: 1 };
   const [isSeveral, together] = [!inputs || inputs.length > 1, max > 1 && !entries.separately];
-  const kind = preset.scheduled ? "schedule" : !inputs || (isSeveral && !together) ? "batch" : "run";
+  const [ofClass, setOfClass] = useState({ class: "", each: true });
+  const classParameter = !preset.scheduled && !regionOf(preset.parameters) && !together && regionParameter(chosen?.form);
+  const classRegion = classParameter && ofClass.class.trim() ? { [classParameter]: ofClass } : undefined;
+  const kind = preset.scheduled ? "schedule" : !inputs || classRegion || (isSeveral && !together) ? "batch" : "run";
 
   const fields = chosen ? fieldsOf(chosen.form, namedInputs(chosen, inputs), { ...presetValues(preset, chosen), ...entries.values }) : [];
   const textOf = ({ name, kind, initial }: Field): string => (kind === "choice" && entries.texts?.[name] !== "" ? initial : (entries.texts?.[name] ?? initial));
@@ -68,7 +71,7 @@ function AnalysisDialog({ preset, close }: { preset: Preset; close: () => void }
   const cronError = errors.others.find((text) => kind === "schedule" && /\bcron\b/.test(text));
   useLayoutEffect(() => document.querySelector<HTMLElement>("dialog [aria-invalid]")?.focus(), [error]);
   const submit = async (form: Record<string, string>): Promise<void> => {
-    const request = { ...readOptions(form), pipeline: chosen?.name ?? "", parameters: values, ...(inputs ? { inputs } : { space: form["space"] ?? "", prefix: form["prefix"] ?? "" }) };
+    const request = { ...readOptions(form), pipeline: chosen?.name ?? "", parameters: { ...values, ...classRegion }, ...(inputs ? { inputs } : { space: form["space"] ?? "", prefix: form["prefix"] ?? "" }) };
     const title = pipelineTitle(request.pipeline);
     if (kind === "schedule") await batches.schedule({ ...readSchedule(form), batch: { ...request, together } }).then(() => announce("Schedule created.", "/schedules"));
     else if (kind === "batch") await batches.start({ ...request, together }).then(({ id, runs }) => announce(`${plural(runs.total, "run")} of ${title} submitted.`, `/batches/${id}`));
@@ -76,7 +79,7 @@ function AnalysisDialog({ preset, close }: { preset: Preset; close: () => void }
     close();
   };
 
-  const action = { schedule: "Create schedule", batch: inputs ? `Start ${plural(inputs.length, "run")}` : "Start the batch", run: "Start" }[kind];
+  const action = { schedule: "Create schedule", batch: inputs && !classRegion ? `Start ${plural(inputs.length, "run")}` : "Start the batch", run: "Start" }[kind];
   const start = <Button type="submit" kind="primary" formNoValidate={kind !== "schedule"} disabled={isSending || !chosen || (inputs?.length === 0 && min > 0)}>{action}</Button>;
   const group = (label: string, all: Pipeline[]): Child => all.length > 0 && <optgroup label={label}>{all.map(({ name }) => <option value={name}>{pipelineTitle(name)}</option>)}</optgroup>;
   const footer = <><ErrorText text={capitalise(errors.others.filter((text) => text !== cronError).join("; "))} />{start}</>;
@@ -98,8 +101,10 @@ function AnalysisDialog({ preset, close }: { preset: Preset; close: () => void }
         <SpaceSuggestions />
       </div>
       {max > 1 && isSeveral && <Checkbox label="Analyse all inputs together in one run" checked={together} set={(checked) => enter({ ...entries, separately: !checked })} />}
+      {classParameter && <Labelled title="Only annotations of the class"><input type="text" value={ofClass.class} onInput={(event) => setOfClass({ ...ofClass, class: event.currentTarget.value })} /></Labelled>}
+      {classRegion && <Checkbox label="One result for each annotation" checked={ofClass.each} set={(each) => setOfClass({ ...ofClass, each })} />}
       {fields.length > 0 && <h2>Parameters</h2>}
-      <div class="fields">{fields.map((field) => <ParameterField key={field.name} field={field} text={textOf(field)} error={errors.fields.get(field.name)} set={(text) => set(field, text)} />)}</div>
+      <div class="fields">{fields.filter(({ name }) => !classRegion?.[name]).map((field) => <ParameterField key={field.name} field={field} text={textOf(field)} error={errors.fields.get(field.name)} set={(text) => set(field, text)} />)}</div>
       <p class="error-text" role="status">{chosen && regionWarning(preset, chosen, values, inputs)}</p>
       <RunOptions kind={kind} priority={preset.priority ?? 0} />
     </Dialog>

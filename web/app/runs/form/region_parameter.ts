@@ -22,6 +22,21 @@ export function regionOf(parameters: Values | undefined): unknown {
   return Object.values(parameters ?? {}).find(isRegion);
 }
 
+/** The name of the annotation or class that the region was taken from. */
+export function regionName(parameters: Values | undefined): string {
+  const name = (regionOf(parameters) as Values | undefined)?.["name"];
+  return typeof name === "string" ? name : "";
+}
+
+export function regionBounds(value: unknown): ReturnType<typeof boundsOf> | undefined {
+  try {
+    const [shape] = readFeatures(structuredClone(value));
+    return shape && boundsOf(shape.geometry);
+  } catch {
+    return undefined;
+  }
+}
+
 /** Lists of runs leave out the coordinates of a large region. */
 export function isAbridged(value: unknown): boolean {
   return isRegion(value) && (value as { coordinates?: unknown[] }).coordinates?.length === 0;
@@ -29,12 +44,8 @@ export function isAbridged(value: unknown): boolean {
 
 export function describeRegion(value: unknown): string {
   if (isAbridged(value)) return "Region with a detailed outline";
-  try {
-    const [shape] = readFeatures(structuredClone(value));
-    if (!shape) return "Empty region";
-    const { minX, minY, maxX, maxY } = boundsOf(shape.geometry);
-    return `Region of ${count(maxX - minX)} × ${count(maxY - minY)} px at x ${count(minX)}, y ${count(minY)}`;
-  } catch {
-    return "Region with an invalid outline";
-  }
+  const bounds = regionBounds(value);
+  if (!bounds) return "Region with an invalid outline";
+  const { minX, minY, maxX, maxY } = bounds;
+  return `Region of ${count(maxX - minX)} × ${count(maxY - minY)} px at x ${count(minX)}, y ${count(minY)}`;
 }

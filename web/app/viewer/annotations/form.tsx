@@ -89,7 +89,7 @@ function useTyping(model: AnnotationModel, shown: Annotation): (property: Proper
 }
 
 /** An outline without a plane is shown in all, and is analysed in the one that the user sees. */
-function analyseRegion({ id, viewer: { slide, colours: { selection: { z, t } } } }: Pane, { geometry }: Annotation): void {
+function analyseRegion({ id, viewer: { slide, colours: { selection: { z, t } } } }: Pane, { id: annotation, geometry, properties: { name } }: Annotation): void {
   const { type, coordinates, plane = (slide?.z ?? slide?.t) && { z, t } } = geometry;
-  startAnalysis({ inputs: [id], parameters: { region: { type, coordinates, ...(plane && { plane }) } } });
+  startAnalysis({ inputs: [id], parameters: { region: { type, coordinates, ...(name && { name, annotation }), ...(plane && { plane }) } } });
 }

@@ -1,12 +1,12 @@
 // Starts analyses of the active slide, and shows their progress and overlays.
 
-import { useLayoutEffect, useMemo } from "preact/hooks";
+import { useLayoutEffect, useMemo, useState } from "preact/hooks";
 import { isFinal, type Pipeline, type Run } from "../../api/analysis_types.ts";
 import { capitalise, dotted } from "../../format.ts";
 import { startAnalysis } from "../../runs/form/analysis_dialog.tsx";
 import { outcomeText, pipelineTitle, runProgress, stateLabel } from "../../runs/run_format.ts";
-import { nodeName, progressText } from "../../runs/run_parts.tsx";
-import { headline, resultTitle } from "../../runs/run_result_format.ts";
+import { IntendedUse, nodeName, progressText, Warnings } from "../../runs/run_parts.tsx";
+import { headline, resultTitle, warningsOf } from "../../runs/run_result_format.ts";
 import { runs, store } from "../../services.ts";
 import { Button, type Child, Chip, ErrorText, ProgressBar } from "../../ui/controls.tsx";
 import { useSending } from "../../ui/dialog.tsx";
@@ -16,17 +16,21 @@ import { namesHidden } from "../../ui/privacy.ts";
 import type { OverlaySource } from "../overlays/overlay_source.ts";
 import type { Overlays } from "../overlays/overlays.ts";
 import type { Pane } from "../pane.tsx";
+import { PREVIEW_NAME, ScorePreview } from "./score_preview.tsx";
 
 /** Older runs are on the runs board. */
 const SHOWN_MAX = 20;
 
-export function AnalysisPanel({ pane: { id, overlays } }: { pane: Pane }): Child {
+export function AnalysisPanel({ pane }: { pane: Pane }): Child {
+  const [{ id, overlays }, [scoring, setScoring]] = [pane, useState<Pipeline>()];
   follow(overlays);
   const { isSending, error, send } = useSending();
-  const start = ({ name, description }: Pipeline): Child => (
-    <Button data-run={name} title={description} aria-disabled={isSending} onClick={() => send(() => runs.start({ pipeline: name, inputs: [id] }))}>{pipelineTitle(name)}</Button>
-  );
-  const all = runs.on(id);
+  const start = (pipeline: Pipeline): Child => {
+    const { name, description } = pipeline;
+    const action = name === "ihc" ? { "aria-expanded": !!scoring, onClick: () => setScoring(scoring ? undefined : pipeline) } : { onClick: () => send(() => runs.start({ pipeline: name, inputs: [id] })) };
+    return <Button data-run={name} title={description} aria-disabled={isSending} {...action}>{pipelineTitle(name)}</Button>;
+  };
+  const all = runs.on(id).filter(({ name }) => name !== PREVIEW_NAME);
   const done = all.filter(({ state }) => state === "done");
   // What was done before the slide was opened is no news.
   const known = useMemo(() => new Set(done.map((run) => run.id)), [id, !store.state.runs]);
@@ -43,8 +47,10 @@ export function AnalysisPanel({ pane: { id, overlays } }: { pane: Pane }): Child
         {store.state.pipelines?.filter((pipeline) => pipeline.built_in).map(start)}
         <Button title="Other pipelines, parameters, several slides (A)" onClick={() => startAnalysis({ inputs: [id] })}>Other …</Button>
       </div>
+      {scoring && <ScorePreview pane={pane} pipeline={scoring} />}
       <ErrorText text={error} />
       <div class="runs" aria-live="polite">{all.slice(0, SHOWN_MAX).map((run) => runRow(run, overlays))}</div>
+      <IntendedUse />
     </section>
   );
 }
@@ -60,16 +66,17 @@ function runRow(run: Run, overlays: Overlays): Child {
     const isShown = overlays.active.has(source.key);
     return <Button icon="eye" aria-pressed={isShown} data-overlay={source.name} onClick={() => (isShown ? overlays.remove(source.key) : overlays.add(source))}>{capitalise(source.name)}</Button>;
   };
-  const node = nodeName(run.node);
+  const [node, showsResult] = [nodeName(run.node), run.state === "done" && !(namesHidden.value && run.pipeline.includes("@"))];
   return (
     <article key={run.id} class="run" data-state={run.state}>
       <div class="run-head"><a class="run-name" href={`/runs/${run.id}`} title={`${run.id}: parameters, files, log`}>{resultTitle(run)}</a><Chip {...stateLabel(run)} /></div>
       <ProgressBar value={runProgress(run)} />
       <div class="run-foot">
-        <strong class="run-figure">{run.state === "done" && !(namesHidden.value && run.pipeline.includes("@")) && headline(run.result)}</strong>
+        <strong class="run-figure">{showsResult && headline(run.result)}</strong>
         <span class="run-overlays">{overlays.sourcesOf(run).map(toggle)}</span>
         {!isFinal(run.state) && <Button icon="close" onClick={() => attempt(() => runs.perform(run.id, "cancel"))}>Cancel</Button>}
       </div>
+      {showsResult && <Warnings texts={warningsOf(run.result)} />}
       {!namesHidden.value && <p class="muted">{isFinal(run.state) ? outcomeText(run, node) : dotted(progressText(run), node && `on ${node}`)}</p>}
     </article>
   );

@@ -2,6 +2,7 @@
 
 import { count, plural } from "../../format.ts";
 import { toHex } from "../../pixels/adjustment.ts";
+import { Warnings } from "../../runs/run_parts.tsx";
 import type { LegendClass } from "../../runs/run_result_format.ts";
 import { type Child, Facts, IconButton, Swatch } from "../../ui/controls.tsx";
 import { follow } from "../../ui/hooks.ts";
@@ -31,6 +32,7 @@ function legendCard(overlay: Overlay, overlays: Overlays): Child {
       <IconButton icon="close" label={`Hide ${title}`} onClick={() => overlays.remove(key)} />
       <details open={!matchMedia(NARROW).matches}>
         <summary>{title}</summary>
+        <Warnings texts={source.warnings ?? []} />
         <Facts kind="" of={source.findings.map(({ label, value }): [string, string] => [label, value])} />
         {overlay.colour ? <div class="swatches">{Object.entries(MASK_COLOURS).map(swatch)}</div> : <ul>{shapes ? shapeRows(shapes) : source.classes.map(classRow)}</ul>}
       </details>

@@ -2,7 +2,7 @@
 
 import type { Output, Pipeline, Run } from "../../api/analysis_types.ts";
 import { isMask } from "../../pixels/overlay_resampling.ts";
-import { type Finding, findings, type LegendClass, legendOf, resultTitle } from "../../runs/run_result_format.ts";
+import { type Finding, findings, type LegendClass, legendOf, resultTitle, warningsOf } from "../../runs/run_result_format.ts";
 import { hasShapes } from "./shape_outputs.ts";
 
 export interface OverlaySource {
@@ -14,6 +14,7 @@ export interface OverlaySource {
   kind: "shapes" | "mask" | "image";
   title: string;
   findings: Finding[];
+  warnings?: string[];
   classes: LegendClass[];
   /** What the run's result says about the image's size and downsample. */
   geometry: unknown;
@@ -34,6 +35,7 @@ export function overlaySource(run: Run, output: Output, pipelines: Pipeline[] | 
     kind: hasShapes(run, output, pipelines) ? "shapes" : isMask(output) ? "mask" : "image",
     title: resultTitle(run),
     findings: findings(run.result),
+    warnings: warningsOf(run.result),
     classes: legendOf(run.result),
     geometry: { width, height, downsample },
   };
@@ -46,7 +48,7 @@ export function parseOverlaySources(json: string): OverlaySource[] {
       const { key, name, material, title, token } = source;
       const texts = [key, name, material, title, token, ...source.findings.flatMap(({ label, value }) => [label, value])];
       const isValid = texts.every((text) => typeof text === "string") && /^m-[a-z0-9]+$/.test(material);
-      return isValid ? [{ ...source, classes: legendOf({ legend: source.classes }) }] : [];
+      return isValid ? [{ ...source, warnings: warningsOf({ warnings: source.warnings }), classes: legendOf({ legend: source.classes }) }] : [];
     });
   } catch {
     return []; // Mail programs cut long links.

@@ -9,7 +9,7 @@ import { addShapeOverlay, type ShapeSet } from "../annotations/shape_overlay.ts"
 import type { OverlayHandle, SlideViewer } from "../slide_viewer.ts";
 import { type OverlaySource, overlaySource } from "./overlay_source.ts";
 import { showOnSlide } from "./overlays_in_url.ts";
-import { loadShapes, overlaysOf } from "./shape_outputs.ts";
+import { firstOverlaysOf, loadShapes, overlaysOf } from "./shape_outputs.ts";
 
 const IMAGE_BYTES_MAX = 100e6;
 /** They contrast with pink and violet. */
@@ -58,7 +58,7 @@ export class Overlays {
     // A notice may outlast its slide.
     if (!run.inputs.includes(this.viewer.slide?.id ?? "")) return showOnSlide(run);
     this.hideAll();
-    for (const source of this.sourcesOf(run)) void this.add(source);
+    for (const output of firstOverlaysOf(run, store.state.pipelines)) void this.add(overlaySource(run, output, store.state.pipelines));
   }
 
   /** Hides all overlays. If none is visible, restores the last ones or shows those of the newest run. */

@@ -2,16 +2,34 @@
 
 import type { Run } from "../../api/analysis_types.ts";
 import { linkResults } from "../../api/credential_storage.ts";
+import { regionBounds, regionOf } from "../../runs/form/region_parameter.ts";
 import { navigate, runs, store } from "../../services.ts";
 import { notices } from "../../ui/notices.tsx";
 import type { Pane } from "../pane.tsx";
 import { onAddress, readAddress, writeAddress } from "../url_fragment.ts";
 import { overlayKey, parseOverlaySources } from "./overlay_source.ts";
 import { MASK_COLOURS, type Overlays } from "./overlays.ts";
-import { overlaysOf } from "./shape_outputs.ts";
+import { firstOverlaysOf } from "./shape_outputs.ts";
+
+/** The share of the window that a linked region fills. Panels take the rest. */
+const REGION_SHARE = 0.55;
+
+/** The address of a run's slide, at its region and with its overlays. */
+export function addressOnSlide(run: Run): string {
+  const region = regionOf(run.parameters) as { plane?: { z?: number; t?: number } } | undefined;
+  const entries = firstOverlaysOf(run, store.state.pipelines).map((output) => ["overlay", overlayKey(run, output)]);
+  const bounds = region && regionBounds(region);
+  if (bounds) {
+    const { minX, minY, maxX, maxY } = bounds;
+    const zoom = REGION_SHARE * Math.min(innerWidth / (maxX - minX), innerHeight / (maxY - minY));
+    const view = { x: (minX + maxX) / 2, y: (minY + maxY) / 2, zoom, z: region.plane?.z, t: region.plane?.t };
+    entries.unshift(...Object.entries(view).flatMap(([key, value]) => (value === undefined ? [] : [[key, String(value)]])));
+  }
+  return `/view/${run.inputs[0]}#${new URLSearchParams(entries)}`;
+}
 
 export function showOnSlide(run: Run): void {
-  navigate(`/view/${run.inputs[0]}#${new URLSearchParams(overlaysOf(run, store.state.pipelines).map((output) => ["overlay", overlayKey(run, output)]))}`);
+  navigate(addressOnSlide(run));
 }
 
 export function linkOverlays({ viewer, overlays }: Pane): void {
@@ -21,22 +39,25 @@ export function linkOverlays({ viewer, overlays }: Pane): void {
     // A slide that closes because the login has ended keeps its address.
     if (store.state.slide) writeAddress(viewer, { overlay: overlayEntries(overlays) });
   };
-  const show = (): void => {
+  const show = async (): Promise<void> => {
     const ofGuest = linkResults();
     if (ofGuest === undefined && !(store.state.runs && store.state.pipelines)) return;
+    const wanted = linked;
+    if (ofGuest === undefined && wanted.length > 0) await Promise.allSettled(wanted.flatMap((entry) => /^r-\w+/.exec(entry) ?? []).map((id) => runs.find(id)));
+    if (wanted !== linked) return;
     const sources = ofGuest === undefined ? runs.on(viewer.slide?.id).flatMap((run) => overlays.sourcesOf(run)) : parseOverlaySources(ofGuest);
     for (const [key, share, hex] of linked.splice(0).map((entry) => entry.split(","))) {
       const source = sources.find((candidate) => candidate.key === key);
       const opacity = Math.min(1, Math.max(0.05, Number(share) / 100)) || undefined;
       if (source) void overlays.add(source, opacity, Object.values(MASK_COLOURS).find((colour) => colour === `#${hex}`));
       else if (ofGuest !== undefined) notices.show("The analysis result is not shown, because the link is incomplete.", "warn");
-      else notices.show("The link's analysis result is not shown, because it is not among your recent analyses.", "warn");
+      else notices.show("The link's analysis result is not shown, because it was deleted or you may not see it.", "warn");
     }
     write();
   };
   onAddress(viewer, () => {
     linked = viewer.slide ? readAddress("overlay") : [];
-    show();
+    void show();
   });
   store.watch(["runs", "pipelines"], () => linked.length > 0 && show());
   overlays.onChange(write);

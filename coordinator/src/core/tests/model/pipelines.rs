@@ -111,6 +111,7 @@ impl Model {
             retry_failed: c.is_multiple_of(7),
             owner: (c.is_multiple_of(3)).then(lab),
             group_size: None,
+            run_parameters: (0..b % 4).map(|nth| serde_json::json!({ "region": { "name": nth } })).collect(),
             request_hash: String::new(),
             notify_failures_only: b.is_multiple_of(2),
             together: c.is_multiple_of(5),

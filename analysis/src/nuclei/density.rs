@@ -1,0 +1,69 @@
+//! `nuclei`: the number of nuclei, and a map of their density.
+
+use super::{COUNTS, FoundNuclei, NUCLEI, TISSUE, write_cells};
+use crate::{
+    Analysis, AnalysisError, PartialResult, Request,
+    counter_grid::{CellGrid, table_regions},
+    output::{ClassOpacity, LegendClass, RenderedOutputs, overlay, rounded, table},
+    partial_result::size,
+    scaled_slide::pixel_um,
+    tissue_tile_scan::mm2,
+};
+use serde_json::json;
+
+/// Minimum tissue fraction for reporting a density. With less, a single nucleus would give a very high one.
+const TISSUE_MIN: f64 = 0.1;
+/// Boundaries between the density classes, in nuclei per mm².
+const STEPS: [f64; 5] = [500.0, 1500.0, 3000.0, 5000.0, 8000.0];
+
+/// See [`Analysis::merge`].
+pub(crate) fn merge(request: &Request<'_>, parts: Vec<PartialResult>) -> Result<RenderedOutputs, AnalysisError> {
+    let slide = request.slide;
+    let all = FoundNuclei::of(Analysis::Nuclei, slide, parts)?;
+    let FoundNuclei { view, counts, .. } = &all;
+    let grid = CellGrid::new(slide);
+    // As elsewhere, an unknown pixel size defaults to 0.5 µm.
+    let pixel_mm2 = (view.scale as f64 * pixel_um(slide) / 1e3).powi(2);
+    let density = |[tissue, nuclei]: [f64; COUNTS], pixels: f64| {
+        (tissue >= TISSUE_MIN * pixels).then(|| nuclei / (tissue * pixel_mm2))
+    };
+
+    let classes: Vec<LegendClass> = [0xffffb0, 0xd0e850, 0x60c870, 0x00a8a0, 0x0078d8, 0x0018d0]
+        .into_iter()
+        .enumerate()
+        .map(|(class, colour)| {
+            let (strength, label) = match class {
+                0 => (ClassOpacity::Faint, format!("below {} nuclei per mm²", STEPS[0])),
+                _ => (ClassOpacity::Full, format!("from {} per mm²", STEPS[class - 1])),
+            };
+            LegendClass::new(colour, strength, label)
+        })
+        .collect();
+    let (smooth, cell_pixels) = (counts.smoothed(), (grid.side / view.scale).pow(2) as f64);
+    let (image, shape) = overlay(grid, &classes, |column, row| {
+        let smooth = smooth[row as usize * grid.columns as usize + column as usize];
+        let density = density(smooth, cell_pixels).filter(|_| counts.cell(column, row)[TISSUE] > 0)?;
+        Some(STEPS.iter().filter(|&&step| density >= step).count())
+    })?;
+    let table = table(["tissue", "nuclei", "nuclei_per_mm2"], table_regions(slide), |line| {
+        let pixels = line.pixels(view.scale);
+        let found = counts.region(line).map(|count| count as f64);
+        let tissue = (found[TISSUE] / pixels).min(1.0);
+        [Some(tissue), Some(found[NUCLEI]), density(found, pixels).map(|density| rounded(density, 1))]
+    });
+
+    let [tissue, nuclei] = counts.sums();
+    let tissue_mm2 = mm2(slide, view, tissue);
+    let (width, height) = size(slide);
+    let result = json!({
+        "nuclei": nuclei,
+        "nuclei_per_mm2": tissue_mm2.filter(|&mm2| mm2 > 0.0).map(|mm2| rounded(nuclei as f64 / mm2, 1)),
+        "tissue_mm2": tissue_mm2.map(|mm2| rounded(mm2, 4)),
+        "width": width,
+        "height": height,
+        "overlay": shape,
+        "legend": classes,
+    });
+    let cell_files = write_cells(Analysis::Nuclei, request, &all, None, |_| ("Nucleus", [0, 255, 0]))?;
+    Ok(RenderedOutputs { result, image, table, places: counts.typical_places(), cell_files })
+}

@@ -1,0 +1,57 @@
+//! What an analysis is asked to do.
+
+use crate::Region;
+use microtome_slide::Slide;
+use serde::Deserialize;
+use std::path::Path;
+
+/// The same for all shards of a run and for their merge, except for the folder.
+#[derive(Debug, Clone, Copy)]
+pub struct Request<'a> {
+    /// The slide, in the plane of the region.
+    pub slide: &'a Slide,
+    /// `None` for all tissue.
+    pub region: Option<&'a Region>,
+    /// The run's parameters.
+    pub parameters: Parameters,
+    /// For temporary files and outputs.
+    pub folder: &'a Path,
+}
+
+impl<'a> Request<'a> {
+    /// All tissue, with the default parameters.
+    pub fn new(slide: &'a Slide, folder: &'a Path) -> Self {
+        Self { slide, region: None, parameters: Parameters::default(), folder }
+    }
+}
+
+/// The parameters of `nuclei` and `ihc`.
+#[derive(Debug, Clone, Copy, PartialEq, Deserialize)]
+#[serde(default)]
+pub struct Parameters {
+    /// Whether each nucleus is written.
+    pub cells: bool,
+    /// The least optical density of a positive nucleus.
+    pub dab_weak: f64,
+    /// The same for the intensity 2+.
+    pub dab_moderate: f64,
+    /// The same for the intensity 3+.
+    pub dab_strong: f64,
+    /// The area of the hot spot.
+    pub hot_spot_mm2: f64,
+    /// The fewest nuclei of a hot spot. JSON Schema takes `100.0` as an integer too.
+    pub hot_spot_cells: f64,
+}
+
+impl Default for Parameters {
+    fn default() -> Self {
+        Self {
+            cells: true,
+            dab_weak: 0.2,
+            dab_moderate: 0.4,
+            dab_strong: 0.6,
+            hot_spot_mm2: 0.2,
+            hot_spot_cells: 200.0,
+        }
+    }
+}

@@ -1,0 +1,35 @@
+"""The tutorial and the pages of docs/tasks, word for word."""
+
+import json
+import re
+
+import numpy as np
+import tifffile
+from manual_pages import blocks, run, shell
+from servers import Cluster, eventually, free_port
+
+
+def test_the_tutorial(tmp_path):
+    start, *steps = blocks("tutorial.md")
+    ports = list({free_port() for _ in range(12)})
+    (tmp_path / "demo").mkdir()
+    (tmp_path / "demo/ports.json").write_text(json.dumps({"version": 1, "coordinators": ports[:3], "nodes": ports[3:6]}))
+    environment = {"HOME": str(tmp_path), "MICROTOME_SERVER": f"http://127.0.0.1:{ports[0]}"}
+    with shell(f"exec {start}", tmp_path, environment) as demo:
+        try:
+            assert any("Ctrl-C" in line for line in demo.stdout)
+            printed = run("".join(steps), tmp_path, environment)
+            assert int(re.search(r"^ *nuclei +(\d+)", printed, re.M)[1]) > 200 and "the same file" in printed, printed
+            eventually(lambda: re.search("node-1.*down", run("microtome nodes ls", tmp_path, environment)))
+        finally:
+            demo.terminate()
+            demo.communicate()
+
+
+def test_people_and_a_scanner(tmp_path):
+    (tmp_path / "scans").mkdir()
+    tifffile.imwrite(tmp_path / "scans/S26-04711_B2_HE.svs", np.zeros((256, 256, 3), np.uint8), tile=(128, 128))
+    with Cluster(tmp_path) as cluster:
+        run("".join(blocks("tasks/people.md") + blocks("tasks/scanner.md")), tmp_path, cluster.environment)
+        assert re.search("reader.*disabled", cluster.run("users", "ls"))
+        eventually(lambda: "S26-04711" in cluster.run("cases", "find"))
