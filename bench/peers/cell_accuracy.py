@@ -37,11 +37,15 @@ class Cells:
     outlines: Any = None
 
 
+def stains_of(image: Image.Image) -> Any:
+    """At 0.5 µm, in decimal optical densities."""
+    return 6 * color.rgb2hed(np.asarray(image.reduce(2)))
+
+
 class Picture:
     def __init__(self, labels: Path) -> None:
         self.image = Image.open(labels.with_suffix(".tif" if labels.suffix == ".xml" else ".png")).convert("RGB")
-        # At 0.5 µm, in decimal optical densities.
-        self.stains = 6 * color.rgb2hed(np.asarray(self.image.reduce(2)))
+        self.stains = stains_of(self.image)
         if labels.suffix == ".xml":
             rings = [[(float(at.attrib["X"]), float(at.attrib["Y"])) for at in ring] for ring in ElementTree.parse(labels).iter("Vertices")]
             self.marked = shapely.make_valid([shapely.Polygon(ring) for ring in rings if len(ring) > 2])
@@ -78,13 +82,13 @@ def ours(pipeline: str, picture: Picture) -> Cells:
     return Cells(values[:, :2], values[:, 2], np.array([shapely.geometry.shape(it["geometry"]) for it in found]))
 
 
-def watershed(picture: Picture, dab_weight: float, share_of_otsu: float, distance: int, area: int) -> Any:
-    signal = filters.gaussian(np.sqrt(picture.stains @ [1, 0, dab_weight]), 1.5)
+def watershed(stains: Any, dab_weight: float, share_of_otsu: float, distance: int, area: int) -> Any:
+    signal = filters.gaussian(np.sqrt(stains @ [1, 0, dab_weight]), 1.5)
     mask = ndimage.binary_fill_holes(signal > share_of_otsu * filters.threshold_otsu(signal))
     depth = filters.gaussian(ndimage.distance_transform_edt(mask), 1)
     peaks, markers = feature.peak_local_max(depth, distance, 1, exclude_border=False), np.zeros(mask.shape, int)
     markers[tuple(peaks.T)] = np.arange(len(peaks)) + 1
-    return [it for it in measure.regionprops(segmentation.watershed(-depth, markers, mask=mask), picture.stains[..., 2]) if it.area >= area]
+    return [it for it in measure.regionprops(segmentation.watershed(-depth, markers, mask=mask), stains[..., 2]) if it.area >= area]
 
 
 def as_cells(regions: Any, with_outlines: bool = False) -> Cells:
@@ -104,10 +108,10 @@ def errors(pictures: list[Picture], found: list[Cells], threshold: float) -> Any
 
 
 def compare(pipeline: str, tuning: list[Picture], report: list[Picture]) -> None:
-    weights, shares = ([0.0], [1.05, 1.15, 1.25]) if pipeline == "nuclei" else ([0.03, 0.1], [0.4, 0.5, 0.6])
-    best = max(itertools.product(weights, shares, [2, 4, 6], [15, 30, 60]), key=lambda how: f1(tuning, [as_cells(watershed(it, *how)) for it in tuning]))
+    weights, shares = ([0.0], [1.15, 1.2, 1.25, 1.35]) if pipeline == "nuclei" else ([0.03, 0.1], [0.4, 0.5, 0.6])
+    best = max(itertools.product(weights, shares, [1, 2, 4, 6], [15, 30, 60]), key=lambda how: f1(tuning, [as_cells(watershed(it.stains, *how)) for it in tuning]))
     print(f"{len(tuning)} pictures to tune, {len(report)} with {sum(len(it.marked) for it in report)} marked nuclei to report")
-    for name, detect in {"Microtome": lambda it: ours(pipeline, it), f"watershed {best}": lambda it: as_cells(watershed(it, *best), True)}.items():
+    for name, detect in {"Microtome": lambda it: ours(pipeline, it), f"watershed {best}": lambda it: as_cells(watershed(it.stains, *best), True)}.items():
         tuned, found = list(map(detect, tuning)), list(map(detect, report))
         print(f"{name}: {sum(len(it.dab) for it in found)} found, F1 {f1(report, found):.3f} (tuning {f1(tuning, tuned):.3f})")
         if pipeline == "nuclei":
