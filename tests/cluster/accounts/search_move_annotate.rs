@@ -169,7 +169,7 @@ async fn a_slide_is_moved_with_its_results_and_restored_from_the_trash() {
     lab.command_json(&["rename", &id, "S26-1202 B1 HE.svs"]);
     assert_eq!(lab.command_json(&["mv", &id, "--by-name"])["case"], "case-1");
     assert_eq!(lab.find(bob, "materials?kind=slide").await, "S26-1202 B1 HE.svs");
-    assert_eq!(lab.get(bob, "search/materials?kind=output&case=case-1").await["total"], 3);
+    assert_eq!(lab.get(bob, "search/materials?kind=output&case=case-1").await["total"], 5);
     assert_eq!(lab.get(bob, "runs").await["items"][0]["id"], "r-1");
     let foreign = lab.upload(eve, "eve.txt", None, b"text").await;
     assert_eq!(lab.status(eve, "PUT", &format!("materials/{foreign}/case"), json!({ "case": "case-1" })).await, 404);

@@ -94,7 +94,7 @@ impl Probe<'_> {
         let submitted = |run| allow_if(self.is(|person| world.has_submitted(person, run)));
         let is_administrator = self.is(|person| person == ADMINISTRATOR);
         let runs = driver.runs.iter().enumerate();
-        match route.trim_start_matches("/v1").split('/').nth(1).unwrap() {
+        match route.trim_start_matches("/v1").split('/').nth(1).unwrap_or_default() {
             _ if route.contains("{space}") => {
                 ("space", (0..SPACES).flat_map(|it| self.space_requests(route, it)).collect())
             }

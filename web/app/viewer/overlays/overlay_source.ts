@@ -48,7 +48,7 @@ export function parseOverlaySources(json: string): OverlaySource[] {
       const { key, name, material, title, token } = source;
       const texts = [key, name, material, title, token, ...source.findings.flatMap(({ label, value }) => [label, value])];
       const isValid = texts.every((text) => typeof text === "string") && /^m-[a-z0-9]+$/.test(material);
-      return isValid ? [{ ...source, warnings: warningsOf({ warnings: source.warnings }), classes: legendOf({ legend: source.classes }) }] : [];
+      return isValid ? [{ ...source, ...(source.warnings !== undefined && { warnings: warningsOf({ warnings: source.warnings }) }), classes: legendOf({ legend: source.classes }) }] : [];
     });
   } catch {
     return []; // Mail programs cut long links.
