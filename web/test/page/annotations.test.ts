@@ -207,13 +207,13 @@ test("a drawn region is analysed, and stays when the run is changed", async () =
   const request = page.waitForRequest((sent) => sent.method() === "POST" && sent.url().endsWith("/v1/runs"));
   await submit(page, { Pipeline: "Tissue", "Most servers to use": "1" });
   assert.equal(((await request).postDataJSON() as NewRun).parts, 1);
-  await ada.expectTexts(".legend summary", ["Tissue in a region"]);
+  await ada.expectTexts(".legend summary", ["Tissue in Margin"]);
   const [run] = (await cluster.call<Page<Run>>("GET", "/v1/runs")).items;
   // The tissue begins at x = 380.
   assertNear([Number(run?.result?.["fraction"])], [0.6], 0.03);
   await press(page, "Details and analysis (I)");
-  await follow(page.locator(".analysis-panel"), "Tissue in a region");
-  await page.locator(".details", { hasText: "Tissue in a region" }).getByText(description).waitFor();
+  await follow(page.locator(".analysis-panel"), "Tissue in Margin");
+  await page.locator(".details", { hasText: "Tissue in Margin" }).getByText(description).waitFor();
   await page.getByText("Change and run").click();
   await page.getByRole("dialog").getByLabel("Pipeline", { exact: true }).selectOption("stain");
   await ada.expectTexts(chosen, [description]);

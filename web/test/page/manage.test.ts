@@ -243,7 +243,8 @@ test("a batch has one table and one download", async () => {
   await assertAccessible(admin);
   await screenshot(admin, "54-batch-results");
   const [, ...rows] = readCsv(await download(admin, "Download as CSV")).map((cells) => cells.toSpliced(1, 1).slice(0, 3));
-  assert.deepEqual(rows.sort(), [["'=quarter.tif", "Done", quarter], ["letter.txt", "Failed", ""], ["slide.svs", "Done", half]]);
+  // These slides state no pixel size.
+  assert.deepEqual(rows.sort(), [["'=quarter.tif", "Check the input", quarter], ["letter.txt", "Failed", ""], ["slide.svs", "Check the input", half]]);
   await press(admin, "Fraction");
   await follow(row(admin, "S26-7"), "=quarter.tif");
   await admin.goBack();
