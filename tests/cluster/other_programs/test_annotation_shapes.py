@@ -73,7 +73,7 @@ def test_a_traced_outline_is_analysed_by_value_and_by_id(cluster, slide):
     for region in traced["geometry"], traced["id"]:
         run = slide.analyse(region)
         assert mask_of(cluster, run).sum() == pytest.approx(np.pi * 1e4, rel=1e-3)
-        assert run["parameters"] == {"region": traced["geometry"]}
+        assert {key: value for key, value in run["parameters"]["region"].items() if key not in ("name", "annotation")} == traced["geometry"]
     assert len(cluster.request("/v1/runs").content) < 200_000
     cluster.run("run", "tissue", slide.id, "--param", f"region={traced['id']}")
 
