@@ -2,7 +2,9 @@
 
 use super::{
     ConfigError, ConfigLayers, Setting,
+    effective::SECRETS,
     file::{ConfigValue, OneOrMore, ProviderSection},
+    redacted_for_backup::PLACEHOLDER,
     systemd_credentials,
 };
 use microtome_coordinator::{AccountSettings, backup::is_unused};
@@ -158,6 +160,7 @@ impl ConfigLayers {
         (value, variable): (&ConfigValue<String>, &str),
         (file, file_variable): (&ConfigValue<String>, &str),
     ) -> Result<Option<Setting<String>>, ConfigError> {
+        debug_assert!(SECRETS.contains(&variable), "{variable} would be printed and saved in backups");
         let secret = self.get(value, None, variable)?;
         let file = self.get(file, None, file_variable)?;
         let (secret, file) = match (secret, file) {
@@ -172,6 +175,11 @@ impl ConfigLayers {
             },
             one => one,
         };
+        if let Some(secret) = secret.as_ref().filter(|secret| secret.value == PLACEHOLDER) {
+            return Err(
+                secret.invalid("this secret is left out of backups and not sent to joining servers: enter it here")
+            );
+        }
         Ok(match file {
             None => secret,
             Some(file) => Some(self.read_secret(file)?),

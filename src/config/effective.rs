@@ -7,8 +7,15 @@ use std::{
 };
 
 /// Variable names of the settings to redact.
-pub(super) const SECRETS: [&str; 6] =
-    ["AUTH_SECRET", "AUTH_PREVIOUS_SECRET", "MESSAGES_SMTP", "ALERTS_WEBHOOK", "ALERTS_SLACK", "ALERTS_TEAMS"];
+pub(super) const SECRETS: [&str; 7] = [
+    "AUTH_SECRET",
+    "AUTH_PREVIOUS_SECRET",
+    "MESSAGES_SMTP",
+    "ALERTS_WEBHOOK",
+    "ALERTS_SLACK",
+    "ALERTS_TEAMS",
+    "LOGIN_CLIENT_SECRET",
+];
 
 /// A value as the servers use it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
