@@ -1,7 +1,7 @@
 //! The resources that this node offers to programs, and the GPUs that are free.
 
 use super::error::AttemptError;
-use microtome_pipeline::{GpuAccess, SlurmJob};
+use microtome_pipeline::{GpuAccess, SlurmJob, own_memory_limit};
 use parking_lot::Mutex;
 use std::path::PathBuf;
 use tokio::sync::{Semaphore, SemaphorePermit};
@@ -26,7 +26,7 @@ impl ProgramResources {
     pub(super) fn memory_and_cpus(&self) -> (u64, u32) {
         let mut system = sysinfo::System::new();
         system.refresh_memory();
-        let memory = system.cgroup_limits().map_or(u64::MAX, |limits| limits.total_memory).min(system.total_memory());
+        let memory = own_memory_limit().unwrap_or(u64::MAX).min(system.total_memory());
         let cpus =
             std::thread::available_parallelism().map_or(1, |count| u32::try_from(count.get()).unwrap_or(u32::MAX));
         (self.memory_mb.unwrap_or(memory >> 20), self.cpus.unwrap_or(cpus))

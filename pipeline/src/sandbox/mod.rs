@@ -20,7 +20,7 @@ pub(crate) mod launcher_protocol;
 mod layout;
 mod log_capture;
 pub(crate) mod port_forwarding;
-mod process;
+pub(crate) mod process;
 mod process_tree;
 pub(crate) mod safe_file_names;
 pub(crate) mod slurm;

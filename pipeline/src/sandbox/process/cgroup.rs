@@ -156,6 +156,18 @@ fn take_over_own() -> io::Result<PathBuf> {
     fs::write(own.join("cgroup.subtree_control"), "+memory +pids").map(|()| own)
 }
 
+/// Returns the bytes that this process's cgroup and those above it allow, such as systemd's `MemoryMax`.
+#[must_use]
+pub fn own_memory_limit() -> Option<u64> {
+    lowest_memory_limit(&own("memory").ok()?)
+}
+
+fn lowest_memory_limit(group: &Path) -> Option<u64> {
+    let files =
+        group.ancestors().flat_map(|folder| ["memory.max", "memory.limit_in_bytes"].map(|name| folder.join(name)));
+    files.filter_map(|file| fs::read_to_string(file).ok()?.trim().parse().ok()).min()
+}
+
 fn own(controller: &str) -> io::Result<PathBuf> {
     Ok(parent(&fs::read_to_string("/proc/self/cgroup")?, controller).ok_or(io::ErrorKind::NotFound)?)
 }
@@ -187,6 +199,17 @@ fn remove_stale(parent: &Path) -> io::Result<()> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    #[test]
+    fn the_memory_limit_of_a_slice_binds_its_services() {
+        let root = tempfile::tempdir().unwrap();
+        let node = root.path().join("slice/service/node");
+        fs::create_dir_all(&node).unwrap();
+        assert_eq!(lowest_memory_limit(&node), None);
+        for (folder, limit) in node.ancestors().zip(["max\n", "8192\n", "4096\n"]) {
+            fs::write(folder.join("memory.max"), limit).unwrap();
+        }
+        assert_eq!(lowest_memory_limit(&node), Some(4096));
+    }
 
     #[test]
     fn the_pids_cgroup_is_found_in_both_versions() {

@@ -7,7 +7,7 @@
 
 mod activation;
 mod bubblewrap;
-mod cgroup;
+pub(crate) mod cgroup;
 mod namespace_init;
 mod visible_host_files;
 

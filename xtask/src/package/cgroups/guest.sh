@@ -35,6 +35,7 @@ END
 }
 
 run() { timeout 180 microtome run "exceed-$1" --follow >run.log 2>&1; }
+offers_memory() { microtome nodes ls --json | grep -E "\"memory_mb\": ?$1"; }
 cgroup_of() { echo "/sys/fs/cgroup$(cut -d: -f3 "/proc/$1/cgroup")"; }
 
 # Sets the pids 'client' and 'program', and the folder 'cgroup'.
@@ -128,9 +129,11 @@ check_service microtome
 chown -R root: /var/lib/microtome/node
 # The unit drops all capabilities, but root needs some to map itself into a user namespace.
 mkdir /etc/systemd/system/microtome-node.service.d
-printf '%s\n' '[Service]' User=root Group=root 'CapabilityBoundingSet=~' >/etc/systemd/system/microtome-node.service.d/root.conf
+printf '%s\n' '[Service]' User=root Group=root 'CapabilityBoundingSet=~' MemoryMax=1500M MemorySwapMax=0 \
+    >/etc/systemd/system/microtome-node.service.d/root.conf
 systemctl daemon-reload
 systemctl start microtome-node
+wait_for offers_memory 1500
 check_service root
 
 # Version 2 cannot limit memory below a cgroup that the node shares with a shell.
