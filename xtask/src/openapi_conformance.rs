@@ -195,7 +195,6 @@ fn schemathesis(
     let mut command = Command::new(python.with_file_name("schemathesis"));
     command
         .current_dir(folder)
-        .env("PYTHONDONTWRITEBYTECODE", "1")
         .arg("--config-file")
         .arg(&config_here)
         .args(["run", description, "--url", suite.url, "--checks", "all", "--phases"])

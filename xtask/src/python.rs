@@ -13,6 +13,9 @@ use std::{
 /// What a test lacks unless [`is_available`].
 pub const NEED: &str = "python3 with its venv module";
 
+/// Installs the other environments, in a tenth of pip's time.
+const INSTALLER: [&str; 1] = ["uv==0.13.15"];
+
 /// Whether there is a Python that can create virtual environments.
 pub fn is_available() -> bool {
     let python = |arguments: &[&str]| {
@@ -41,13 +44,25 @@ pub fn venv(packages: &[&str]) -> Result<PathBuf, String> {
     if folder.exists() {
         fs::remove_dir_all(&folder).map_err(|error| format!("cannot clear {}: {error}", folder.display()))?;
     }
-    run(Path::new("python3"), &["-m", "venv", &folder.to_string_lossy()])?;
-    // Most modules are never imported, so compiling them in advance costs more than it saves.
-    let install = ["-m", "pip", "install", "--quiet", "--no-compile", "--disable-pip-version-check"];
-    run(&python, &[&install[..], packages].concat())?;
+    install(&folder, packages)?;
     fs::write(&finished, packages.join("\n"))
         .map_err(|error| format!("cannot write {}: {error}", finished.display()))?;
     Ok(python)
+}
+
+fn install(folder: &Path, packages: &[&str]) -> Result<(), String> {
+    let python = folder.join("bin/python");
+    let mut create = Command::new("python3");
+    create.args(["-m", "venv"]).arg(folder);
+    if packages == INSTALLER {
+        run(&mut create)?;
+        return run(Command::new(python).args(["-m", "pip", "install"]).args(packages));
+    }
+    run(create.arg("--without-pip"))?;
+    let mut uv = Command::new(venv(&INSTALLER)?.with_file_name("uv"));
+    uv.args(["pip", "install", "--python"]).arg(python).arg("--cache-dir").arg(target().join("python/cache/uv"));
+    // Some checks build or download wheels with pip.
+    run(uv.arg("pip==26.3.1").args(packages))
 }
 
 /// Unique folder name for a package set. The names of all packages would be too long for a file system.
@@ -57,17 +72,13 @@ fn name(packages: &[&str]) -> String {
     format!("{start}-{:016x}", BuildHasherDefault::<DefaultHasher>::default().hash_one(packages))
 }
 
-fn run(program: &Path, arguments: &[&str]) -> Result<(), String> {
-    let output = Command::new(program)
-        .args(arguments)
-        .stdin(Stdio::null())
-        .output()
-        .map_err(|error| format!("cannot start {}: {error}", program.display()))?;
+fn run(command: &mut Command) -> Result<(), String> {
+    let output = command.stdin(Stdio::null()).output().map_err(|error| format!("cannot start {command:?}: {error}"))?;
     if output.status.success() {
         return Ok(());
     }
     let stderr = String::from_utf8_lossy(&output.stderr);
-    Err(format!("{} {} failed:\n{}", program.display(), arguments.join(" "), stderr.trim_end()))
+    Err(format!("{command:?} failed:\n{}", stderr.trim_end()))
 }
 
 #[cfg(test)]

@@ -33,9 +33,7 @@ fn pytest_with(file: &str, programs: &[&str], packages: &[&str]) {
         return;
     }
     let (mut command, folder) = (Command::new(python::venv(packages).unwrap()), tempfile::tempdir().unwrap());
-    command
-        .args(["-B", "-m", "pytest", "-q", "--tb=short", "-p", "no:cacheprovider", file, "--basetemp"])
-        .arg(folder.path());
+    command.args(["-m", "pytest", "-q", "--tb=short", "-p", "no:cacheprovider", file, "--basetemp"]).arg(folder.path());
     command.current_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/cluster/other_programs"));
     let output = command.env("MICROTOME", env!("CARGO_BIN_EXE_microtome")).output().unwrap();
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&[output.stdout, output.stderr].concat()));
