@@ -134,7 +134,7 @@ fn the_services_wait_for_the_disk_of_their_data_folder() {
     server.run(
         "mkdir -p /disk /srv/slides; echo '/disk /srv/slides none bind,noauto' > /etc/fstab
          systemctl daemon-reload; systemctl start srv-slides.mount
-         microtome cluster setup --first --data-dir '/srv/slides/100% data' --port 7401
+         umask 077; microtome cluster setup --first --data-dir '/srv/slides/100% data' --port 7401
          systemctl start microtome-backup
          systemctl stop srv-slides.mount",
     );
@@ -142,4 +142,21 @@ fn the_services_wait_for_the_disk_of_their_data_folder() {
     server.run(&format!(
         "systemctl start {SERVICES}; test -e '/srv/slides/100% data/node/node.json'; microtome cluster setup"
     ));
+}
+
+#[test]
+#[ignore = "needs 'cargo xtask debian'"]
+fn a_user_without_privileges_follows_the_tutorial() {
+    let site = TestServers::installed(1);
+    let server = &site.servers[0];
+    let mut steps = Page::read("tutorial.md").blocks("sh");
+    // This stands for the first terminal.
+    steps[0] = format!(
+        "{} > printed 2>&1 &\ntrap \"kill $!\" EXIT\nuntil grep -qs Ctrl-C printed; do kill -0 $!; sleep 1; done\n",
+        steps[0].trim()
+    );
+    fs::write(server.home.join("steps"), steps.concat()).unwrap();
+    let printed = server.run(r#"useradd --create-home reader; su --login reader --command "set -e; $(cat steps)""#);
+    assert!(printed.contains("the same file"), "{printed}");
+    assert!(printed.lines().any(|line| line.contains("node-1") && line.contains("down")), "{printed}");
 }
