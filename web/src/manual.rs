@@ -84,6 +84,9 @@ const PAGES: &[(&str, &str)] = pages![
 
 const INDEX: &str = PAGES[0].1;
 
+/// Lies beside the manual's folder, in the source and on the server.
+const THREATS: &str = include_str!("../../SECURITY.md");
+
 macro_rules! pictures {
     ($($name:literal),*) => { &[$(($name, include_bytes!(concat!("../../docs/pictures/", $name)))),*] };
 }
@@ -93,6 +96,8 @@ const PICTURES: &[(&str, &[u8])] =
 
 pub(super) fn routes() -> Router {
     let router = Router::new().route(ROOT, get(async || (PAGE_HEADERS, render("", INDEX))));
+    let threats = async || (PAGE_HEADERS, render("", &THREATS.replace("](docs/", "](manual/")));
+    let router = router.route("/docs/SECURITY.md", get(threats));
     let router = PICTURES.iter().fold(router, |router, &(name, bytes)| {
         router.route(
             &format!("{ROOT}pictures/{name}"),
@@ -117,7 +122,7 @@ fn render(path: &str, markdown: &str) -> Html<String> {
                 Event::Start(Tag::Heading { id, .. }) => *id = Some(anchor(&markdown[range]).into()),
                 // A link to another file of the source tree becomes plain text.
                 Event::Start(Tag::Link { dest_url, .. }) => {
-                    is_served = !dest_url.starts_with(&outside);
+                    is_served = dest_url.strip_prefix(&outside).is_none_or(|file| file == "SECURITY.md");
                     return is_served.then_some(event);
                 }
                 Event::End(TagEnd::Link) => return is_served.then_some(event),
@@ -161,7 +166,9 @@ mod tests {
         for (path, markdown) in PAGES {
             let Html(html) = render(path, markdown);
             let links = html.split("href=\"").skip(1).filter_map(|rest| rest.split('"').next());
-            for link in links.filter(|link| !link.starts_with('/') && !link.contains(':')) {
+            for link in
+                links.filter(|link| !link.starts_with('/') && !link.contains(':') && !link.ends_with("/SECURITY.md"))
+            {
                 let (file, heading) = link.split_once('#').unwrap_or((link, ""));
                 let file = if file.is_empty() { path } else { file.trim_start_matches("../") };
                 let (target, text) = PAGES.iter().find(|(page, _)| page.ends_with(file)).expect(link);

@@ -33,7 +33,7 @@ fn add_disk(gauges: &mut Gauges<'_>, report: &NodeReport) {
     if report.disk_total == 0 {
         return;
     }
-    gauges.add("disk_size_bytes", "Size of the file system that holds the data folder", report.disk_total);
+    gauges.add("disk_size_bytes", "Size of the node's disks", report.disk_total);
     gauges.add("disk_available_bytes", "Bytes available for new replicas", report.available_bytes());
     gauges.add("stored_bytes", "Bytes of the replicas on this node", report.stored);
     gauges.add("stored_replicas", "Replicas on this node", report.materials);

@@ -53,6 +53,7 @@ pub(crate) fn router(node: &Arc<Node>) -> Router {
         .route("/v1/materials/{id}/files", get(slide_files::list))
         .route("/v1/materials/{id}/files.zip", get(slide_files::download_zip))
         .route("/v1/materials/{id}/files/{*path}", get(slide_files::download))
+        .route("/v1", any(redirect::to_coordinator))
         .route("/v1/{*rest}", any(redirect::to_coordinator))
         .merge(pixels::routes())
         .layer(middleware::from_fn_with_state(state(), user_middleware))

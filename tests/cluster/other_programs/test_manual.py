@@ -2,6 +2,7 @@
 
 import json
 import re
+from urllib.request import urlopen
 
 import numpy as np
 import tifffile
@@ -18,6 +19,10 @@ def test_the_tutorial(tmp_path):
     with shell(f"exec {start}", tmp_path, environment) as demo:
         try:
             assert any("Ctrl-C" in line for line in demo.stdout)
+            version = run("microtome --version", tmp_path, environment)
+            for port in ports[0], ports[3]:
+                assert "{version} ({commit})".format_map(json.load(urlopen(f"http://127.0.0.1:{port}/v1"))) in version
+            assert b'href="manual/access.md"' in urlopen(f"http://127.0.0.1:{ports[0]}/docs/SECURITY.md").read()
             printed = run("".join(steps), tmp_path, environment)
             assert int(re.search(r"^ *nuclei +(\d+)", printed, re.M)[1]) > 200 and "the same file" in printed, printed
             eventually(lambda: re.search("node-1.*down", run("microtome nodes ls", tmp_path, environment)))
