@@ -7,7 +7,7 @@ use microtome_proto::{
         AcceptInvitation, AuditEntry, Case, ChangePassword, Confidential, CreateAccessToken, CreateCase,
         CreateInvitation, CreateTeam, CreateUser, CreatedAccessToken, CreatedInvitation, ForgottenPassword, FoundUser,
         Invitation, LoggedIn, Login, Me, PatchCase, PatchCaseStatus, PatchMe, PatchTeam, PatchUser, PutMember, Refresh,
-        Register, RegisterByMail, ResetPassword, Revoke, Session, Team, TeamRole, User,
+        Register, RegisterByMail, Registration, ResetPassword, Revoke, Session, Team, TeamRole, User,
     },
     material::Material,
     page::{Page, PageQuery},
@@ -79,6 +79,14 @@ impl Client {
     pub async fn change_password(&self, old: &str, new: &str) -> Result<(), ClientError> {
         let change = ChangePassword { old: Confidential(old.to_owned()), new: Confidential(new.to_owned()) };
         self.send(&generated_requests::change_password(&change)?.once()).await.map(|_| ())
+    }
+
+    /// `GET /v1/register`: how people get an account.
+    ///
+    /// # Errors
+    /// Fails if no server is reachable.
+    pub async fn registration(&self) -> Result<Registration, ClientError> {
+        self.send_json(&generated_requests::show_registration()).await
     }
 
     /// `POST /v1/register`: creates an account for the caller. Not retried, because requests are rate-limited.

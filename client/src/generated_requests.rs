@@ -293,6 +293,9 @@ pub(crate) fn end_review(body: &impl Serialize) -> Result<Call, ClientError> { C
 /// Shows whether the cluster was restored.
 pub(crate) fn show_restore_state() -> Call { Call::new(Method::GET, "/v1/recovery/state") }
 
+/// Shows the registration settings.
+pub(crate) fn show_registration() -> Call { Call::new(Method::GET, "/v1/register") }
+
 /// Creates the caller's own account.
 pub(crate) fn register(body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::POST, "/v1/register").json(body) }
 

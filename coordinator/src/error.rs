@@ -46,7 +46,7 @@ pub enum CoordinatorError {
     #[error(
         "this coordinator has applied changes that the leader lacks (log entry {0}), so a majority has run on older \
          copies of their folders. Keep this folder. Replace this coordinator, or make it the survivor: see 'microtome \
-         help restore'"
+         help cluster restore'"
     )]
     Diverged(u64),
     /// The cluster was upgraded to a newer version.

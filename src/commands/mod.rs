@@ -67,6 +67,8 @@ impl Cli {
 }
 
 #[derive(Debug, Args)]
+// Lists these after each command's own options.
+#[command(next_display_order = 100)]
 struct GlobalArgs {
     /// URL of any coordinator or node; separate several with commas
     #[arg(long, global = true, value_name = "URL", env = "MICROTOME_SERVER", value_delimiter = ',',
@@ -88,7 +90,7 @@ enum Command {
     /// Start a local demo cluster with a slide
     #[cfg(servers)]
     Demo(demo::DemoArgs),
-    /// Log in with a user name and password
+    /// Log in with a password or the identity provider
     Login(login::LoginArgs),
     /// Upload files and folders, or resume
     Put(put::PutArgs),

@@ -156,7 +156,8 @@ async fn earlier_schedule(context: &Context, when: &str) -> anyhow::Result<Optio
         return Ok(None);
     }
     match names::schedule(context, when).await {
-        Err(error) if error.is::<NotFound>() => Ok(None),
+        // A cron expression has several words.
+        Err(error) if error.is::<NotFound>() && when.contains(char::is_whitespace) => Ok(None),
         found => found.map(Some),
     }
 }

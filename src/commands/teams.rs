@@ -1,13 +1,17 @@
 //! `teams`: manages teams, members and invitations.
 
 use super::arguments::names;
-use crate::{commands::Context, terminal::time, user_input::values::parse_duration};
+use crate::{
+    commands::Context,
+    terminal::{note, time},
+    user_input::values::parse_duration,
+};
 use clap::Subcommand;
 use comfy_table::Cell;
 use microtome_client::fetch_all_pages;
 use microtome_proto::{
     InvitationId,
-    account::{CreateInvitation, CreateTeam, CreatedInvitation, PatchTeam, Team, TeamRole},
+    account::{CreateInvitation, CreateTeam, PatchTeam, RegistrationMode, Team, TeamRole},
 };
 use std::time::Duration;
 
@@ -117,7 +121,7 @@ pub(crate) async fn run(context: &Context, command: TeamsCommand) -> anyhow::Res
                 email,
                 expires_in_s,
             };
-            print_invitation(context, &client.invite(&request).await?)
+            invite(context, &request).await
         }
         TeamsCommand::Invitations { team } => invitations(context, team).await,
         TeamsCommand::Uninvite { invitation } => {
@@ -177,8 +181,14 @@ async fn invitations(context: &Context, team: Option<String>) -> anyhow::Result<
     context.terminal.table(&["ID", "TEAM", "ROLE", "TO", "UNTIL"], rows.collect(), &[])
 }
 
-/// Prints a new invitation's link, or its recipient if it is sent by e-mail.
-pub(super) fn print_invitation(context: &Context, created: &CreatedInvitation) -> anyhow::Result<()> {
+/// Creates an invitation and prints its link, or its recipient if it is sent by e-mail.
+pub(super) async fn invite(context: &Context, request: &CreateInvitation) -> anyhow::Result<()> {
+    let created = &context.client.invite(request).await?;
+    if context.client.registration().await.is_ok_and(|registration| registration.mode == RegistrationMode::Closed) {
+        note(
+            "registration is closed, so nobody gets an account with this: set registration = \"invitation\" under [accounts], or use 'microtome users add'",
+        );
+    }
     if context.terminal.json {
         return context.terminal.document(created);
     }

@@ -2,7 +2,7 @@
 
 use super::arguments::names;
 use crate::{
-    commands::{Context, arguments::password_input, teams::print_invitation},
+    commands::{Context, arguments::password_input, teams::invite},
     terminal::time,
     user_input::values::parse_duration,
 };
@@ -149,7 +149,7 @@ pub(crate) async fn run(context: &Context, command: UsersCommand) -> anyhow::Res
         UsersCommand::Invite { email, expires_in } => {
             let expires_in_s = expires_in.map(|time| time.as_secs());
             let request = CreateInvitation { email, expires_in_s, ..CreateInvitation::default() };
-            print_invitation(context, &context.client.invite(&request).await?)
+            invite(context, &request).await
         }
         UsersCommand::Add(add) => {
             let password = if add.service {

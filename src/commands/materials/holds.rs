@@ -1,9 +1,12 @@
 //! `hold` and `release`.
 
 use super::move_and_trash::change_each;
-use crate::commands::{
-    Context,
-    arguments::{dates::parse_future, names},
+use crate::{
+    commands::{
+        Context,
+        arguments::{dates::parse_future, names},
+    },
+    terminal::note,
 };
 use clap::{ArgGroup, Args};
 use microtome_client::transfer::failure::NotFound;
@@ -59,7 +62,14 @@ async fn change(
     if let Some(case) = case {
         ids.extend(materials_of(context, &names::case(context, &case).await?).await?);
     }
-    change_each(context, &ids, done, async |id| Ok(context.client.patch_hold(id, patch).await?)).await
+    change_each(context, &ids, done, async |id| {
+        let material = context.client.patch_hold(id, patch).await?;
+        if patch.legal_hold == Some(None) && material.hold.keep_until.is_some() {
+            note(&format!("{id} still has a date until which it is kept: add --date to remove that"));
+        }
+        Ok(material)
+    })
+    .await
 }
 
 async fn materials_of(context: &Context, case: &CaseId) -> anyhow::Result<Vec<MaterialId>> {

@@ -18,6 +18,8 @@ use microtome_proto::{
 };
 
 #[derive(Debug, Args)]
+// clap would show the group before the number.
+#[command(override_usage = "microtome materials population [OPTIONS] <N> <IDS...|--space <SPACE>|--all>")]
 pub(crate) struct PopulationArgs {
     /// Number of replicas
     #[arg(value_name = "N", value_parser = clap::value_parser!(u32).range(1..=i64::from(POPULATION_MAX)))]

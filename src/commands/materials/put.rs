@@ -23,7 +23,7 @@ use std::path::{Path, PathBuf};
 #[derive(Debug, Args)]
 pub(crate) struct PutArgs {
     /// Files or folders to upload; folders are uploaded recursively and require --space or --case. An MRXS, VSI, VMS,
-    /// VMU or OME-TIFF with its other files, or the folder of a DICOM slide, is stored as one ZIP file
+    /// VMU or OME-TIFF with its other files, or the folder of a DICOM or OME-Zarr slide, is stored as one ZIP file
     #[arg(required = true, value_name = "FILE")]
     files: Vec<PathBuf>,
     /// Media type of the files; by default inferred from their names. With it, each file is stored by itself

@@ -34,7 +34,7 @@ pub(crate) struct NodeOperationArgs {
     /// Show the effect without changing anything
     #[arg(long)]
     dry_run: bool,
-    /// Wait until all data has been moved
+    /// With drain and rm, wait until all data has been moved
     #[arg(long, conflicts_with = "dry_run")]
     wait: bool,
 }

@@ -55,7 +55,7 @@ impl AlertInputs<'_> {
             list(&tokens),
             list(&self.uses_of_old_tokens()?)
         );
-        let remedy = "Replace them ('microtome users token' and 'users end', or 'microtome cluster token'). Then remove \
+        let remedy = "Replace them ('microtome users token' and 'users end-session', or 'microtome cluster token'). Then remove \
                       'previous_secret'. See events/secret.md in the manual.";
         Ok(Some(check.failed(summary, remedy)))
     }
