@@ -161,6 +161,7 @@ impl ConfigLayers {
         (file, file_variable): (&ConfigValue<String>, &str),
     ) -> Result<Option<Setting<String>>, ConfigError> {
         debug_assert!(SECRETS.contains(&variable), "{variable} would be printed and saved in backups");
+        let name = variable.split_once('_').unwrap_or_default().1.to_lowercase();
         let secret = self.get(value, None, variable)?;
         let file = self.get(file, None, file_variable)?;
         let (secret, file) = match (secret, file) {
@@ -169,16 +170,15 @@ impl ConfigLayers {
                 (true, false) => (Some(secret), None),
                 (false, true) => (None, Some(file)),
                 _ => {
-                    let name = variable.rsplit('_').next().unwrap_or_default().to_lowercase();
                     return Err(file.invalid(format!("'{name}' is set too: set only one of the two")));
                 }
             },
             one => one,
         };
         if let Some(secret) = secret.as_ref().filter(|secret| secret.value == PLACEHOLDER) {
-            return Err(
-                secret.invalid("this secret is left out of backups and not sent to joining servers: enter it here")
-            );
+            let message =
+                format!("'{name}' was left out of this copy: enter it again, or use '{name}_file' on all servers");
+            return Err(secret.invalid(message));
         }
         Ok(match file {
             None => secret,
