@@ -83,6 +83,13 @@ def test_imports_at_the_same_time_double_nothing(slide):
     assert sum(report["added"] for report in reports) == len(slide.export()) == 1
 
 
+def test_what_is_known_at_once_is_refused_at_once(cluster, slide):
+    assert cluster.request(f"/v1/materials/{slide.id}/annotations/import?progress=true", "POST").status_code == 400
+    upload = cluster.request("/v1/materials", "POST", json={"name": "a.svs", "size": 9}).json()["id"]
+    refusal = cluster.request(f"/v1/materials/{upload}/annotations/export?origin=bounds")
+    assert refusal.status_code == 409 and "still being uploaded" in refusal.text
+
+
 def test_only_readers_hear_of_a_change(cluster, slide):
     login = {"name": "outsider", "password": "of some length"}
     cluster.request("/v1/users", "POST", json=login).raise_for_status()

@@ -1,5 +1,6 @@
 //! Asks a node for a slide's size and bounds, which the cluster state does not have.
 
+use super::handlers::annotated_material;
 use crate::http::App;
 use axum::http::Method;
 use microtome_annotation::SlideFrame;
@@ -24,6 +25,10 @@ async fn frame(app: &App, id: &MaterialId) -> Result<SlideFrame, Problem> {
     if located.archived {
         let way_out = format!("Run 'microtome materials unarchive {id}' first.");
         return Err(Problem { way_out, ..unknown(Code::Conflict, "it is archived") });
+    }
+    if annotated_material(app, id)?.blake3.is_none() {
+        let way_out = "Wait for the end of the upload.".to_owned();
+        return Err(Problem { way_out, ..unknown(Code::Conflict, "it is still being uploaded") });
     }
     let mut problem = unknown(Code::Unavailable, "no node that holds it responds");
     for node in located.holders {

@@ -67,6 +67,9 @@ impl Spool {
             }
             file.write_all(&chunk).await.map_err(failed)?;
         }
+        if len == 0 {
+            return Err(bad_request("the file is empty".to_owned()));
+        }
         file.flush().await.map_err(failed)?;
         file.rewind().await.map_err(failed)?;
         Ok(SpooledFile { file: file.into_std().await, len, read: 0, progress, _room: room })

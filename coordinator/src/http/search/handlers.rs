@@ -9,7 +9,7 @@ use crate::{
         state::reader::TableReader as _,
         worklist::views::{user_by_name_or_id, with_progress},
     },
-    http::{App, Shared, list_problem, response_url_rewriting::json_for},
+    http::{App, Shared, list_problem, response_url_rewriting::json_for, validate},
 };
 use axum::{Extension, extract::State};
 use microtome_proto::{
@@ -48,6 +48,9 @@ pub(super) async fn cases(
     Query(search): Query<CaseSearch>,
     Query(mut work): Query<WorklistQuery>,
 ) -> Result<axum::Json<SearchPage<WorklistCase>>, Problem> {
+    if let Some(name) = work.assignee.as_ref().filter(|name| !name.is_empty()) {
+        validate::name("assignee", name)?;
+    }
     let reader = app.recorded_name(&caller)?;
     let page = with_index(app, &caller, move |app, subject, index| {
         if let Some(name) = &mut work.assignee
