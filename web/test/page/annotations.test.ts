@@ -65,7 +65,11 @@ test("a colleague sees a new annotation with its author and time", async () => {
   await ada.press("q");
   await ada.click([[300, 400], [500, 600]]);
   await ada.press("Escape");
-  await ada.fill("Name", "Margin");
+  const name = ada.page.locator(".annotation-form").getByLabel("Name", { exact: true });
+  await name.fill("Margin");
+  await name.press("Enter");
+  // The viewer's keys work again.
+  await ada.page.locator(".annotation-form input:focus").waitFor({ state: "detached" });
   await ada.expectTexts(".save-status", ["Saved"]);
   region = ada.address("annotation");
   await bob.expectTexts(ROWS, ["Margin 10 000 µm²"]);

@@ -9,7 +9,7 @@ import { follow } from "../../ui/hooks.ts";
 import { DEFAULT_COLOUR } from "./annotation.ts";
 import { type ClassCount, classNamed, countByClass } from "./classes.ts";
 import type { AnnotationEditor } from "./editor.ts";
-import { CLASS_LIST, NAME_LENGTH_MAX } from "./form.tsx";
+import { CLASS_LIST, leaveAtEnter, NAME_LENGTH_MAX } from "./form.tsx";
 
 const ROWS_MAX = 50;
 
@@ -29,7 +29,7 @@ export function ClassTable({ editor }: { editor: AnnotationEditor }): Child {
   );
   return (
     <div class="control-group">
-      <Labelled title="Class of new annotations"><input maxLength={NAME_LENGTH_MAX} list={CLASS_LIST} placeholder="No class" value={typed} onInput={(event) => choose(event.currentTarget.value)} /></Labelled>
+      <Labelled title="Class of new annotations"><input maxLength={NAME_LENGTH_MAX} onKeyDown={leaveAtEnter} list={CLASS_LIST} placeholder="No class" value={typed} onInput={(event) => choose(event.currentTarget.value)} /></Labelled>
       <datalist id={CLASS_LIST}>{shown.map(({ name }) => name && <option value={name} />)}</datalist>
       {counts.some(({ name, points }) => name !== "" || points > 0) && (
         <table class="class-counts">

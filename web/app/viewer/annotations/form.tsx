@@ -39,6 +39,11 @@ const PROPERTIES = {
   comment: { read: commentOf, write: (value, annotation) => ({ metadata: { ...annotation.properties.metadata, [COMMENT]: value || undefined } }) },
 } satisfies Record<string, Property>;
 
+/** Otherwise the next key of the viewer would be typed into the field. A suggestion is taken first. */
+export function leaveAtEnter({ key, isComposing, target }: KeyboardEvent): void {
+  if (key === "Enter" && !isComposing) setTimeout(() => (target as HTMLElement).blur());
+}
+
 export function AnnotationForm({ pane, annotation }: { pane: Pane; annotation: Annotation }): Child {
   const { editor, viewer, storage } = pane;
   follow(storage);
@@ -49,8 +54,8 @@ export function AnnotationForm({ pane, annotation }: { pane: Pane; annotation: A
     <div class="annotation-form" role="group" aria-label="Selected annotation">
       <div class="control-row"><h3>{`${kindOf(annotation)} ${measureText(annotation, pixelSize(viewer.slide))}`}</h3><input type="color" aria-label="Colour" disabled={locked} {...bind(PROPERTIES.colour)} /></div>
       <div class="control-row">
-        <Labelled title="Name"><input maxLength={NAME_LENGTH_MAX} readonly={locked} {...bind(PROPERTIES.name)} /></Labelled>
-        <Labelled title="Class"><input maxLength={NAME_LENGTH_MAX} readonly={locked} list={CLASS_LIST} {...bind(PROPERTIES.class)} /></Labelled>
+        <Labelled title="Name"><input maxLength={NAME_LENGTH_MAX} onKeyDown={leaveAtEnter} readonly={locked} {...bind(PROPERTIES.name)} /></Labelled>
+        <Labelled title="Class"><input maxLength={NAME_LENGTH_MAX} onKeyDown={leaveAtEnter} readonly={locked} list={CLASS_LIST} {...bind(PROPERTIES.class)} /></Labelled>
       </div>
       <Labelled title="Comment"><textarea rows={2} maxLength={COMMENT_LENGTH_MAX} readonly={locked} {...bind(PROPERTIES.comment)} /></Labelled>
       <p class="muted annotation-author">{stored?.author === undefined ? "Not saved" : dotted(byline(stored.author, stored.at), creator)}</p>
