@@ -10,6 +10,7 @@ use microtome_proto::{
     CaseId, ScheduleId, TeamId, UserId,
     page::{Page, PageQuery},
     search::CaseSearch,
+    space::Member,
 };
 use std::{fmt::Display, str::FromStr};
 use unicode_normalization::UnicodeNormalization as _;
@@ -39,6 +40,15 @@ pub(crate) async fn schedule(context: &Context, text: &str) -> anyhow::Result<Sc
 pub(crate) async fn user(context: &Context, text: &str) -> anyhow::Result<UserId> {
     let users = fetch_all_pages(async |query| context.client.users(&query).await);
     find("user", text, async { Ok(users.await?.into_iter().map(|user| (user.id, user.name)).collect()) }).await
+}
+
+/// Finds `user:NAME` or `team:NAME`.
+pub(crate) async fn member(context: &Context, text: &str) -> anyhow::Result<Member> {
+    match text.split_once(':') {
+        Some(("user", name)) => user(context, name).await.map(Member::User),
+        Some(("team", name)) => team(context, name).await.map(Member::Team),
+        _ => Err(WrongUsage(format!("'{text}' is no member: write user:NAME or team:NAME")).into()),
+    }
 }
 
 pub(crate) async fn optional<Id>(

@@ -43,8 +43,9 @@ pub(crate) async fn nodes(context: &Context) -> anyhow::Result<()> {
 fn remarks(node: &Node) -> Vec<String> {
     let name = format!("{} ({})", node.name, node.id);
     let maintenance = node.maintenance_until.map(|at| format!("{name} is in maintenance until {}", terminal::time(at)));
-    let repair =
-        node.repair_starts_at.map(|at| format!("repair of the replicas on {name} starts at {}", terminal::time(at)));
+    let repair = node.repair_starts_at.map(|at| {
+        format!("files on {name} with one replica left are copied now, and the others from {}", terminal::time(at))
+    });
     let clock = node.clock_offset_ms.and_then(clock).map(|clock| format!("the clock of {name} is {clock}"));
     [maintenance, repair, clock].into_iter().flatten().collect()
 }

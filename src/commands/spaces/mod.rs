@@ -2,7 +2,7 @@
 
 mod export;
 
-use super::Context;
+use super::{Context, arguments::names};
 use crate::{
     terminal::{name_of, note, size, time},
     user_input::values::{Size, parse_duration},
@@ -14,7 +14,7 @@ use microtome_proto::{
     Code,
     pipeline::PipelineLimits,
     redaction::Redaction,
-    space::{Member, PatchSpace, Space, SpaceRole, Visibility},
+    space::{PatchSpace, Space, SpaceRole, Visibility},
 };
 use std::time::Duration;
 
@@ -58,18 +58,18 @@ pub(crate) struct SetSpaceArgs {
     /// Read access to the space's files
     #[arg(long, value_enum)]
     visibility: Option<VisibilityArg>,
-    /// Set a member's role (dropper, reader, writer or manager), such as user:u-7=writer or team:t-2=reader
+    /// Set a member's role (dropper, reader, writer or manager), such as user:u-7=writer or team:Histology=reader
     #[arg(long = "member", value_name = "MEMBER=ROLE", value_parser = parse_member)]
-    members: Vec<(Member, SpaceRole)>,
+    members: Vec<(String, SpaceRole)>,
     /// Remove a member
     #[arg(long = "no-member", value_name = "MEMBER")]
-    no_members: Vec<Member>,
+    no_members: Vec<String>,
     /// What to hide in links, and from those who may only read: nothing, label or identifiers
     #[arg(long, value_name = "WHAT")]
     hide: Option<Redaction>,
-    /// What to hide from one user or team, such as user:u-7=identifiers or team:t-2=nothing
+    /// What to hide from one user or team, such as user:u-7=identifiers or team:Histology=nothing
     #[arg(long, value_name = "MEMBER=WHAT", value_parser = parse_hidden)]
-    hide_from: Vec<(Member, Redaction)>,
+    hide_from: Vec<(String, Redaction)>,
     /// Maximum total size, such as 500GiB, or 'none'
     #[arg(long, value_name = "SIZE", value_parser = or_none::<Size>)]
     quota: Option<OptionalLimit<Size>>,
@@ -113,16 +113,16 @@ fn parse_pipeline_limits(text: &str) -> Result<OptionalLimit<PipelineLimits>, St
     }
 }
 
-fn parse_member(text: &str) -> Result<(Member, SpaceRole), String> {
-    let (member, role) = text.split_once('=').ok_or("expected MEMBER=ROLE, such as user:u-7=writer")?;
+fn parse_member(text: &str) -> Result<(String, SpaceRole), String> {
+    let (member, role) = text.rsplit_once('=').ok_or("expected MEMBER=ROLE, such as user:u-7=writer")?;
     let role =
         serde_json::from_value(role.into()).map_err(|_| "the role must be dropper, reader, writer or manager")?;
-    Ok((member.parse().map_err(|error: microtome_proto::space::InvalidMember| error.to_string())?, role))
+    Ok((member.to_owned(), role))
 }
 
-fn parse_hidden(text: &str) -> Result<(Member, Redaction), String> {
-    let (member, hide) = text.split_once('=').ok_or("expected MEMBER=WHAT, such as user:u-7=identifiers")?;
-    Ok((member.parse::<Member>().map_err(|error| error.to_string())?, hide.parse()?))
+fn parse_hidden(text: &str) -> Result<(String, Redaction), String> {
+    let (member, hide) = text.rsplit_once('=').ok_or("expected MEMBER=WHAT, such as user:u-7=identifiers")?;
+    Ok((member.to_owned(), hide.parse()?))
 }
 
 pub(crate) async fn run(context: &Context, command: SpacesCommand) -> anyhow::Result<()> {
@@ -130,7 +130,7 @@ pub(crate) async fn run(context: &Context, command: SpacesCommand) -> anyhow::Re
         SpacesCommand::Ls => list(context).await,
         SpacesCommand::Show(SpaceNameArgs { name }) => print_space(context, &context.client.space(&name).await?),
         SpacesCommand::Set(set) => {
-            let patch = set.patch()?;
+            let patch = Box::pin(set.patch(context)).await?;
             let changed = match context.client.patch_space(&set.name, &patch).await {
                 Err(error) if error.code() == Some(Code::NotFound) => context.client.put_space(&set.name, &patch).await,
                 other => other,
@@ -146,31 +146,34 @@ pub(crate) async fn run(context: &Context, command: SpacesCommand) -> anyhow::Re
 }
 
 impl SetSpaceArgs {
-    fn patch(&self) -> Result<PatchSpace, WrongUsage> {
+    async fn patch(&self, context: &Context) -> anyhow::Result<PatchSpace> {
         let visibility = self.visibility.map(|arg| match arg {
             VisibilityArg::Private => Visibility::Private,
             VisibilityArg::Public => Visibility::Public,
             VisibilityArg::Anonymous => Visibility::Anonymous,
         });
-        let members = self.members.iter().map(|(member, role)| (member.clone(), Some(*role)));
-        let members = members.chain(self.no_members.iter().map(|member| (member.clone(), None)));
         let bytes = |limit: Option<OptionalLimit<Size>>| limit.map(|limit| limit.0.map(|size| size.0));
         let seconds = |limit: Option<OptionalLimit<Duration>>| limit.map(|limit| limit.0.map(|span| span.as_secs()));
-        let patch = PatchSpace {
+        let mut patch = PatchSpace {
             visibility,
-            members: members.collect(),
             hide: self.hide,
             pipelines: self.pipelines.map(|limits| limits.0),
-            hide_from: self.hide_from.iter().cloned().collect(),
             quota_bytes: bytes(self.quota),
             quota_bytes_per_owner: bytes(self.quota_per_owner),
             expires_in_s: seconds(self.expires_in),
             idle_expires_in_s: seconds(self.idle_expires_in),
             former_addresses: (!self.former_addresses.is_empty())
                 .then(|| self.former_addresses.iter().filter(|address| *address != "none").cloned().collect()),
+            ..PatchSpace::default()
         };
-        if patch.members.len() < self.members.len() + self.no_members.len() {
-            return Err(WrongUsage("a member is specified more than once".to_owned()));
+        let roles = self.members.iter().map(|(member, role)| (member, Some(*role)));
+        for (member, role) in roles.chain(self.no_members.iter().map(|member| (member, None))) {
+            if patch.members.insert(names::member(context, member).await?, role).is_some() {
+                return Err(WrongUsage("a member is specified more than once".to_owned()).into());
+            }
+        }
+        for (member, hide) in &self.hide_from {
+            patch.hide_from.insert(names::member(context, member).await?, *hide);
         }
         Ok(patch)
     }
@@ -229,8 +232,8 @@ mod tests {
 
     #[test]
     fn members_and_limits_are_read() {
-        assert_eq!(parse_member("user:u-7=writer").unwrap(), ("user:u-7".parse().unwrap(), SpaceRole::Writer));
-        assert!(["u-7=writer", "user:u-7", "user:u-7=boss"].iter().all(|text| parse_member(text).is_err()));
+        assert_eq!(parse_member("team:n=3=writer").unwrap(), ("team:n=3".to_owned(), SpaceRole::Writer));
+        assert!(["user:u-7", "user:u-7=boss"].iter().all(|text| parse_member(text).is_err()));
         assert_eq!(or_none::<Size>("10 GiB").unwrap().0, Some(Size(10 << 30)));
         assert!(or_none::<Size>("none").unwrap().0.is_none() && or_none::<Size>("much").is_err());
         assert_eq!(span_or_none("7d").unwrap().0, Some(Duration::from_secs(7 * 86_400)));

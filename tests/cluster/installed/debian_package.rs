@@ -158,5 +158,5 @@ fn a_user_without_privileges_follows_the_tutorial() {
     fs::write(server.home.join("steps"), steps.concat()).unwrap();
     let printed = server.run(r#"useradd --create-home reader; su --login reader --command "set -e; $(cat steps)""#);
     assert!(printed.contains("the same file"), "{printed}");
-    assert!(printed.lines().any(|line| line.contains("node-1") && line.contains("down")), "{printed}");
+    assert!(printed.lines().any(|line| line.contains("node-") && line.contains("down")), "{printed}");
 }

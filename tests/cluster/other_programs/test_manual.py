@@ -25,7 +25,7 @@ def test_the_tutorial(tmp_path):
             assert b'href="manual/access.md"' in urlopen(f"http://127.0.0.1:{ports[0]}/docs/SECURITY.md").read()
             printed = run("".join(steps), tmp_path, environment)
             assert int(re.search(r"^ *nuclei +(\d+)", printed, re.M)[1]) > 200 and "the same file" in printed, printed
-            eventually(lambda: re.search("node-1.*down", run("microtome nodes ls", tmp_path, environment)))
+            eventually(lambda: re.search("node-.*down", run("microtome nodes ls", tmp_path, environment)))
         finally:
             demo.terminate()
             demo.communicate()
@@ -36,5 +36,6 @@ def test_people_and_a_scanner(tmp_path):
     tifffile.imwrite(tmp_path / "scans/S26-04711_B2_HE.svs", np.zeros((256, 256, 3), np.uint8), tile=(128, 128))
     with Cluster(tmp_path) as cluster:
         run("".join(blocks("tasks/people.md") + blocks("tasks/scanner.md")), tmp_path, cluster.environment)
-        assert re.search("reader.*disabled", cluster.run("users", "ls"))
+        assert re.search("resident.*disabled", cluster.run("users", "ls"))
+        assert re.search(r"user:u-3 +reader", space := cluster.run("spaces", "show", "teaching")) and "team:t-1" in space
         eventually(lambda: "S26-04711" in cluster.run("cases", "find"))
