@@ -11,7 +11,7 @@ import type { NodeHealth } from "../pixels/replicas.ts";
 
 /** Larger files are downloaded directly. */
 const BUFFERED_BYTES_MAX = 200e6;
-const TIMEOUT_MS = 120_000;
+const BLOB_LIFETIME_MS = 120_000;
 
 export class Downloads {
   constructor(
@@ -49,7 +49,7 @@ export class Downloads {
   }
 
   private async blob({ id, size }: Material, source: MaterialSource, lenMax: number): Promise<Blob | undefined> {
-    return size > lenMax ? undefined : source.blob(pathOf(id), AbortSignal.timeout(TIMEOUT_MS));
+    return size > lenMax ? undefined : source.file(pathOf(id));
   }
 }
 
@@ -57,7 +57,7 @@ export function saveBlob(blob: Blob, name: string): void {
   const url = URL.createObjectURL(blob);
   Object.assign(document.createElement("a"), { href: url, download: name }).click();
   // The browser will have started the download by then.
-  setTimeout(() => URL.revokeObjectURL(url), TIMEOUT_MS);
+  setTimeout(() => URL.revokeObjectURL(url), BLOB_LIFETIME_MS);
 }
 
 function pathOf(id: string): string {

@@ -4,7 +4,7 @@ export interface HedgeOptions {
   /** Delay before the next server is tried in parallel. */
   slowAfterMs: number;
   headerTimeoutMs: number;
-  /** Measured from the arrival of the headers. */
+  /** Measured from the arrival of the headers, or from the last progress. */
   bodyTimeoutMs: number;
   signal: AbortSignal;
   /** Called when a server fails, before or after its response started. */
@@ -14,8 +14,11 @@ export interface HedgeOptions {
   onSuccess: (url: string) => void;
 }
 
-/** Sends the request to one server, and calls `responseStarted` when the headers arrive. */
-export type SendRequest<T> = (url: string, signal: AbortSignal, responseStarted: () => void) => Promise<T>;
+/**
+ * Sends the request to one server, and calls `responseStarted` when the headers arrive. A long body calls `progressed`
+ * for each piece, so that it is neither given up nor fetched twice.
+ */
+export type SendRequest<T> = (url: string, signal: AbortSignal, responseStarted: () => void, progressed: () => void) => Promise<T>;
 
 /** Returns the first successful result. If all servers fail, throws the last error. */
 export function hedged<T>(urls: readonly string[], send: SendRequest<T>, options: HedgeOptions): Promise<T> {
@@ -60,7 +63,13 @@ export function hedged<T>(urls: readonly string[], send: SendRequest<T>, options
         clearTimeout(timeout);
         timeout = limit(options.bodyTimeoutMs);
       };
-      send(url, request.signal, onHeaders)
+      const onProgress = (): void => {
+        if (request.signal.aborted) return;
+        onHeaders();
+        clearTimeout(slow);
+        slow = setTimeout(next, options.slowAfterMs);
+      };
+      send(url, request.signal, onHeaders, onProgress)
         .then((value) => {
           if (settled) return;
           const overtaken = [...running.keys()].slice(0, [...running.keys()].indexOf(url));

@@ -54,6 +54,11 @@ export class MaterialSource {
     return this.read(path, (response) => response.blob(), signal, DEFAULT_TIMEOUTS);
   }
 
+  /** Reads a whole file, for as long as its bytes keep coming. */
+  async file(path: string): Promise<Blob> {
+    return this.read(path, readWithProgress, new AbortController().signal, DEFAULT_TIMEOUTS);
+  }
+
   /** Fetches and decodes an image. Undecodable data counts as a failure of the node. */
   async image(path: string, signal: AbortSignal, timeouts = DEFAULT_TIMEOUTS): Promise<HTMLImageElement> {
     return this.read(path, async (response) => decode(await response.blob()), signal, timeouts);
@@ -67,7 +72,7 @@ export class MaterialSource {
 
   private async read<T>(
     path: string,
-    readBody: (response: Response) => Promise<T>,
+    readBody: (response: Response, progressed: () => void) => Promise<T>,
     signal: AbortSignal,
     timeouts: Timeouts,
   ): Promise<T> {
@@ -84,11 +89,11 @@ export class MaterialSource {
     }
     const { token, headers } = await this.tokenProvider.credentials();
     signal.throwIfAborted();
-    const send: SendRequest<T> = async (url, abort, responseStarted) => {
+    const send: SendRequest<T> = async (url, abort, responseStarted, progressed) => {
       const response = await fetch(withToken(url + path, token), { signal: abort, headers });
       responseStarted();
       if (!response.ok) throw await problemFrom(response);
-      return readBody(response);
+      return readBody(response, progressed);
     };
     try {
       return await hedged(urls, send, {
@@ -109,6 +114,16 @@ export class MaterialSource {
       throw asProblem(thrown, urls.join(", "));
     }
   }
+}
+
+function readWithProgress({ body, headers }: Response, progressed: () => void): Promise<Blob> {
+  const watcher = new TransformStream<Uint8Array, Uint8Array>({
+    transform(piece, output) {
+      progressed();
+      output.enqueue(piece);
+    },
+  });
+  return new Response(body?.pipeThrough(watcher), { headers }).blob();
 }
 
 /** Loads a blob as an image. `image.decode()` would be stricter, but fails when image memory is low. */

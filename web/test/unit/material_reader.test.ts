@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
-import { afterEach, test } from "node:test";
+import { type TestContext, afterEach, test } from "node:test";
+import { setImmediate } from "node:timers/promises";
 import type { Replica } from "../../app/api/types.ts";
 import { NodeHealth } from "../../app/pixels/replicas.ts";
 import { MaterialSource } from "../../app/pixels/material_reader.ts";
@@ -53,4 +54,32 @@ test("a link avoids a failed node", () => {
   reader.health.recordFailure(A, Date.now() - 60_000);
   for (const path of PATHS) assert.equal(reader.url(path), B + path);
   assert.ok(reader.health.claimProbe(A, Date.now()), "the probe was not consumed");
+});
+
+/** Reads a file whose first node sends a byte every second, and then ends or falls silent. */
+async function readSlowly({ mock }: TestContext, seconds: number, ends: boolean): Promise<{ file: Blob; requests: number }> {
+  mock.timers.enable({ apis: ["setTimeout"] });
+  const { source: reader } = source(() => Response.error());
+  const { readable, writable } = new TransformStream<Uint8Array, Uint8Array>();
+  let requests = 0;
+  globalThis.fetch = async () => new Response(++requests === 1 ? readable : "from the other node", { headers: { "Content-Type": "image/png" } });
+  const [file, writer] = [reader.file("/v1/materials/m-1"), writable.getWriter()];
+  for (let second = 0; second < seconds; second += 1) {
+    await writer.write(Buffer.from("x"));
+    await setImmediate();
+    mock.timers.tick(1_000);
+  }
+  if (ends) await writer.close();
+  else mock.timers.tick(3_000);
+  return { file: await file, requests };
+}
+
+test("a file that takes five minutes arrives whole, from one node", async (context) => {
+  const { file, requests } = await readSlowly(context, 300, true);
+  assert.deepEqual([await file.text(), file.type, requests], ["x".repeat(300), "image/png", 1]);
+});
+
+test("a file whose node falls silent comes from another", async (context) => {
+  const { file } = await readSlowly(context, 10, false);
+  assert.equal(await file.text(), "from the other node");
 });
