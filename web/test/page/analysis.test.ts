@@ -15,7 +15,7 @@ import { loadMask, rightmostPoint, waitForMaskInPlace } from "./mask_alignment.t
 import { newPackage, tickerPackage, withoutSandbox } from "./packages.ts";
 import { shapesPackage } from "./shapes_package.ts";
 import { chooseFiles } from "./shared_steps.ts";
-import { ViewerPage } from "./viewer_page.ts";
+import { ViewerPage, eventually } from "./viewer_page.ts";
 
 const CANVAS = ".canvas .openseadragon-canvas canvas";
 const skip = withoutSandbox();
@@ -255,6 +255,9 @@ test("an output of a million shapes is drawn and counted, but not stored", { ski
   await page.goto(`${demo.server}/view/${demo.material.id}#x=512&y=512&zoom=1`);
   await page.getByText("Other …").click();
   await (await fill("cells@0.1.0")).getByText("Start", { exact: true }).click();
+  // On a busy machine the whole takes longer than one timeout, so each tenth has its own.
+  const counted = async (): Promise<number> => Number((await page.locator(".legend li").first().innerText()).replace(/\D/g, ""));
+  for (let least = 100_000; least < 1_000_000; least += 100_000) await eventually(async () => assert.ok((await counted()) >= least, `fewer than ${least}`));
   await view.expectTexts(".legend li", ["1 000 000 shapes", "Tumor: 1 000 000"]);
   for (const corner of [-180, 180]) await view.expectColour(".shape-overlay canvas:first-child", [200, 0, 0], [corner, corner]);
   await screenshot(page, "17-shapes");
