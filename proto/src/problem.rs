@@ -68,7 +68,7 @@ codes! {
          material.";
     /// The token is valid, but lacks the required permission.
     Forbidden = "forbidden", 403, "The token does not allow this",
-        "Use a token that covers this, or ask an administrator for one.";
+        "Ask an administrator for the right, or use a login or token that has it.";
     /// The token was revoked, or its session has ended.
     TokenRevoked = "token_revoked", 403, "The token has been revoked",
         "Log in again. If that fails, ask an administrator.";

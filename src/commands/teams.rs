@@ -186,7 +186,8 @@ pub(super) async fn invite(context: &Context, request: &CreateInvitation) -> any
     let created = &context.client.invite(request).await?;
     if context.client.registration().await.is_ok_and(|registration| registration.mode == RegistrationMode::Closed) {
         note(
-            "registration is closed, so nobody gets an account with this: set registration = \"invitation\" under [accounts], or use 'microtome users add'",
+            "registration is closed, so nobody gets an account with this: set registration = \"invitation\" under \
+             [accounts], or use 'microtome users add'",
         );
     }
     if context.terminal.json {

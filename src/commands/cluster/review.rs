@@ -31,8 +31,12 @@ pub(crate) async fn run(context: &Context, ReviewArgs { end, revoke, force }: Re
         Some(_) if end => {
             review =
                 Review { state: context.client.end_review(&EndReview { force, revoke }).await?, sections: Vec::new() };
-            let fate = if revoke { "are revoked" } else { "work again" };
-            vec![format!("The review has ended. Links, key pairs and tokens from before the restore {fate}.")]
+            let fate = if revoke {
+                "Links, key pairs and tokens from before the restore are revoked."
+            } else {
+                "Earlier links and key pairs work again. A backup has no service tokens: see 'microtome users token'."
+            };
+            vec![format!("The review has ended. {fate}")]
         }
         Some(restored_at) => describe(&review, restored_at),
     };

@@ -39,3 +39,23 @@ def test_people_and_a_scanner(tmp_path):
         assert re.search("resident.*disabled", cluster.run("users", "ls"))
         assert re.search(r"user:u-3 +reader", space := cluster.run("spaces", "show", "teaching")) and "team:t-1" in space
         eventually(lambda: "S26-04711" in cluster.run("cases", "find"))
+
+
+def test_commands_say_why_a_step_is_not_enough(tmp_path):
+    (tmp_path / "report.txt").write_text("kept")
+    with Cluster(tmp_path) as cluster:
+        def printed(script):
+            return run(script, tmp_path, cluster.environment)
+
+        printed("".join(blocks("tasks/people.md")))
+        for command in "users invite", "teams invite Histology":
+            assert "registration is closed" in printed(f"microtome {command}")
+
+        material = re.search(r"m-\w+", cluster.run("put", "report.txt"))[0]
+        cluster.run("materials", "hold", material, "--until", "10y", "--legal", "Inquiry")
+        assert "add --date" in printed(f"microtome materials release {material}")
+        assert "add --date" not in printed(f"microtome materials release {material} --date")
+        cluster.run("rm", material)
+
+        refusal = printed("microtome schedules add nightly tissue --space lab || echo exit $?")
+        assert "nightly" in refusal and refusal.endswith("exit 3\n"), refusal

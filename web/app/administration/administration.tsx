@@ -37,7 +37,7 @@ const PARTS: Record<string, Part> = {
   shares: { title: "Grants", allowed: () => true, List: GrantsPart },
   nodes: { title: "Nodes", List: NodesPart },
   coordinators: { title: "Coordinators", List: CoordinatorsPart },
-  audit: { title: "Audit trail", List: AuditPart },
+  audit: { title: "Audit log", List: AuditPart },
   backup: { title: "Backup and recovery", List: BackupPart },
 };
 

@@ -1,4 +1,4 @@
-// The audit trail, newest first, with filters and exports.
+// The audit log, newest first, with filters and exports.
 
 import type { AuditEntry } from "../api/generated.ts";
 import { serverPages } from "../api/paging.ts";
@@ -20,7 +20,7 @@ const COMMON_ACTIONS = [...MATERIAL_VERBS.map((verb) => `${verb} material`), "vi
 export function AuditPart(): Child {
   const query = filterQuery();
   const table: TableOptions<AuditEntry> = {
-    label: "Audit trail",
+    label: "Audit log",
     source: serverPages(api, `/v1/audit${query}`),
     id: ({ sequence }) => String(sequence),
     columns: [
@@ -39,7 +39,7 @@ export function AuditPart(): Child {
     ["Download as JSON lines", () => download("jsonl", query)],
   ];
   return (
-    <Section title="Audit trail" buttons={exports}>
+    <Section title="Audit log" buttons={exports}>
       <div class="library-filters">
         <TextFilter title="User" name="user" placeholder="Name or id" />
         <TextFilter title="File or other object" name="object" placeholder="File name or id" />

@@ -69,7 +69,7 @@ function setHold({ id, name, legal_hold: reason = "", keep_until: until }: Mater
   const date = until === undefined ? "" : localDate(Date.parse(until) - 1);
   return openForm({
     title: `Protect ${name}`,
-    text: ["Nobody can delete the file while either field applies. Empty a field to release the file. The audit trail records both."],
+    text: ["Nobody can delete the file while either field applies. Empty a field to release the file. The audit log records both."],
     fields: {
       legal: text("Reason for a legal hold", { value: reason, optional: true }),
       keep: text("Keep at least until", { value: date, optional: true, type: "date" }),

@@ -71,7 +71,7 @@ export function Frame(): Child {
 
 function Screen({ board }: { board: Board }): Child {
   const Content = SCREENS[board];
-  // Paths, logs and the audit trail can have a name anywhere.
+  // Paths, logs and the audit log can have a name anywhere.
   if (namesHidden.value) return <MessageCard icon="hidden" title="Names are hidden" kind="empty"><Button onClick={toggleNames}>Show names and this page</Button></MessageCard>;
   return <>{`/${board}` in ANALYSES && <NavLinks label="Analyses" links={ANALYSES} current={`/${board}`} />}<Content /></>;
 }

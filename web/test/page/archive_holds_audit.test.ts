@@ -1,4 +1,4 @@
-// Browser tests of archived slides, holds, alerts and the audit trail's filters.
+// Browser tests of archived slides, holds, alerts and the audit log's filters.
 
 import assert from "node:assert/strict";
 import { readFileSync, renameSync } from "node:fs";
@@ -82,9 +82,9 @@ test("a slide under a legal hold cannot be deleted until it is released", async 
   await page.locator(".card:visible", { hasText: "kept until" }).waitFor();
 });
 
-test("the audit trail is filtered by user, action and day, and exported with its filter", async () => {
+test("the audit log is filtered by user, action and day, and exported with its filter", async () => {
   await follow(page, "Manage");
-  await follow(page.getByRole("navigation", { name: "Manage" }), "Audit trail");
+  await follow(page.getByRole("navigation", { name: "Manage" }), "Audit log");
   await row(page, "release material").waitFor();
   await page.getByLabel("User", { exact: true }).fill("admin");
   await page.getByLabel("Action", { exact: true }).fill("view material");

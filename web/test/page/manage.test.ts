@@ -265,8 +265,8 @@ test("schedules are set in local time, or follow another schedule", async () => 
   assert.deepEqual([first?.cron, second?.after], ["30 17 * * 0,1,2,3,4", first?.id]);
 });
 
-test("the audit trail has names and local times, and is downloaded whole", async () => {
-  await open(admin, "Audit trail");
+test("the audit log has names and local times, and is downloaded whole", async () => {
+  await open(admin, "Audit log");
   const entries = await list<AuditEntry>("/v1/audit?limit=1000");
   const time = new Date(entries[0]?.at ?? "").toLocaleTimeString("en-GB", { timeZone: TIME_ZONE });
   await row(admin, time).first().waitFor();

@@ -263,7 +263,8 @@ impl BatchSelection {
         let CreateBatch { inputs, force, together, space, .. } = &mut self.request;
         let count = inputs.len();
         if count == 0 && self.skipped > 0 {
-            return Err(format!("nothing to do: {} files are already processed or in progress", self.skipped));
+            let files = if self.skipped == 1 { "file is" } else { "files are" };
+            return Err(format!("nothing to do: {} {files} already processed or in progress", self.skipped));
         }
         let needs_none = *together && space.is_none();
         if count == 0 && !needs_none {

@@ -22,7 +22,7 @@ pub(crate) fn is_known_slide(record: &MaterialRecord) -> bool {
 
 /// Returns whether DICOMweb can show a material, which may be any picture.
 ///
-/// Goes by the name for uploads that no node has inspected, such as those of version 0.6.0.
+/// Goes by the name for uploads that no node has inspected, such as those from protocol 6.
 pub(super) fn is_slide(record: &MaterialRecord) -> bool {
     match &record.content {
         Some(content) => matches!(content, Content::Slide { .. }),
