@@ -265,7 +265,7 @@ fn step(name: &str, command: &mut Command) -> Outcome {
     let status = command
         .env("SKIPPED_TESTS_FILE", skips::file())
         .status()
-        .map_err(|error| format!("{name}: cannot start: {error}"))?;
+        .map_err(|error| format!("{name}: cannot start {}: {error}", command.get_program().to_string_lossy()))?;
     let seconds = start.elapsed().as_secs();
     if !status.success() {
         return Err(format!("{name} failed after {seconds} s ({status})"));

@@ -4,9 +4,10 @@ use crate::{has, step};
 use std::{fs, os::unix::fs::MetadataExt as _, path::Path, process::Command};
 
 /// Each program or plugin with its Debian package.
-const PROGRAMS: [(&str, &str); 14] = [
+const PROGRAMS: [(&str, &str); 15] = [
     ("bwrap", "bubblewrap"),
     ("podman", "podman"),
+    ("/usr/bin/newuidmap", "uidmap"),
     // Podman's default runtime, crun, does not work with all cgroup setups.
     ("runc", "runc"),
     ("/usr/sbin/slurmctld", "slurmctld"),

@@ -22,11 +22,18 @@ use microtome_proto::{
     run::{CreateRun, LogStream, Run},
 };
 use std::{fs, path::Path, process::Command};
-use test_requirements::has_program;
+use test_requirements::{has_program, require};
 
 /// Whether the sandbox is available. Reports a skip if not.
 pub(super) fn has_sandbox() -> bool {
     has_program("bwrap")
+}
+
+/// Whether this user can use podman. Reports a skip if not.
+fn has_podman() -> bool {
+    // Unlike `--version`, this enters the user namespace.
+    let works = Command::new("podman").arg("version").output().is_ok_and(|output| output.status.success());
+    require(works, "podman (without root, also uidmap)")
 }
 
 /// Starts a coordinator, and a node for each list of environment variables.

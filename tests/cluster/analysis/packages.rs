@@ -1,6 +1,6 @@
 //! User-supplied pipeline packages.
 
-use super::{has_program, has_sandbox, install, log, submit, wait_for_end, write_pipeline};
+use super::{has_podman, has_program, has_sandbox, install, log, submit, wait_for_end, write_pipeline};
 use crate::support::{harness::Cluster, slides};
 use microtome_proto::run::{CreateRun, Run, RunState};
 use serde_json::{Value, json};
@@ -196,7 +196,7 @@ tar -cJf demo.tar.xz demo
 /// A Pirus package installs and runs, its icon and documents are served, and its parameters are validated.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_package_made_for_pirus_runs() {
-    if !["podman", "curl", "xz"].into_iter().all(has_program) {
+    if !has_podman() || !["curl", "xz"].into_iter().all(has_program) {
         return;
     }
     let cluster = Cluster::start(1, 1).await;

@@ -1,7 +1,7 @@
 //! Memory, disks, GPUs and databases in placement.
 
 use super::{
-    has_program, has_sandbox, install, install_container, log, printed, start_with_nodes, submit, wait_for_end,
+    has_podman, has_sandbox, install, install_container, log, printed, start_with_nodes, submit, wait_for_end,
 };
 use crate::{
     cluster::small_disk::SmallDisk,
@@ -81,7 +81,7 @@ async fn memory_is_counted_and_a_run_that_fits_nowhere_is_refused() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn each_run_gets_its_own_gpu_as_a_process_or_a_container() {
-    if !has_sandbox() || !has_program("podman") {
+    if !has_sandbox() || !has_podman() {
         return;
     }
     let folder = tempfile::tempdir().unwrap();

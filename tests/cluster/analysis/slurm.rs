@@ -1,7 +1,7 @@
 //! Programs as jobs of a real Slurm on this machine.
 
 use super::{
-    has_program, has_sandbox, install, install_container,
+    has_podman, has_program, has_sandbox, install, install_container,
     resources::{NO_INPUTS, SHOW_GPUS, start, wait_for_output, write_cdi_file},
     start_with_nodes, wait_for_end, wait_for_run,
 };
@@ -82,7 +82,7 @@ impl Drop for Slurm {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn programs_run_as_jobs_and_survive_a_restart_of_the_controller() {
-    if !has_sandbox() || !has_program("podman") || !has_program("/usr/sbin/slurmd") {
+    if !has_sandbox() || !has_podman() || !has_program("/usr/sbin/slurmd") {
         return;
     }
     let mut slurm = Slurm::start();

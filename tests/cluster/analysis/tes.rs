@@ -1,6 +1,6 @@
 //! The TES API, with its Python client, Snakemake and cwl-tes.
 
-use super::{has_program, has_sandbox, install, install_container, printed, write_pipeline};
+use super::{has_podman, has_sandbox, install, install_container, printed, write_pipeline};
 use crate::{
     cluster::{has_python, python, share_clients::Mount},
     support::harness::{Cluster, eventually, loopback, token},
@@ -9,7 +9,7 @@ use std::{fs, process::Command};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn tasks_read_and_write_files_of_spaces() {
-    if !has_sandbox() || !has_program("podman") || !has_python() {
+    if !has_sandbox() || !has_podman() || !has_python() {
         return;
     }
     let cluster = Cluster::start(1, 1).await;
