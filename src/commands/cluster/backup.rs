@@ -124,7 +124,7 @@ pub(crate) fn describe(terminal: crate::terminal::Terminal, path: &str, backup: 
             "made",
             format!("{} by coordinator {}, version {}", time(header.created_at), header.coordinator, header.program),
         ),
-        ("materials", format!("{}, {} on {} nodes", contents.materials, size(contents.bytes), contents.nodes)),
+        ("materials", format!("{}, {}", contents.materials, size(contents.bytes))),
         ("users", contents.users.to_string()),
     ])?;
     if !header.left_out.is_empty() {

@@ -104,9 +104,9 @@ pub(crate) fn run(terminal: Terminal, options: RestoreArgs) -> anyhow::Result<()
     }
     let RestoreTarget { path, id, .. } = &folder;
     note(&format!(
-        "{} {done}. Start coordinator {id} with this folder, and the nodes will rejoin. Then run 'microtome cluster recover' \
-         to recover files missing from the cluster state, 'microtome cluster review' to see what is suspended, and \
-         'microtome coordinators add' to add more coordinators",
+        "{} {done}. Start coordinator {id} with this folder and the cluster's secret, and the nodes will rejoin. Then \
+         run 'microtome cluster recover' to recover files missing from the cluster state, 'microtome cluster review' \
+         to see what is suspended, and 'microtome coordinators add' to add more coordinators",
         path.display()
     ));
     Ok(())

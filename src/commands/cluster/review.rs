@@ -1,14 +1,20 @@
 //! `review`: shows what waits after a restore, and ends that.
 
-use crate::{commands::Context, terminal::time};
+use crate::{
+    commands::Context,
+    terminal::{note, time},
+};
 use clap::Args;
 use microtome_proto::{
     Timestamp,
     review::{EndReview, Review},
 };
+use std::time::{Duration, Instant};
 
 /// Maximum number of items shown per section.
 const SHOWN_MAX: usize = 20;
+const REPORT_WAIT: Duration = Duration::from_secs(20);
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 #[derive(Debug, Args)]
 pub(crate) struct ReviewArgs {
@@ -25,6 +31,15 @@ pub(crate) struct ReviewArgs {
 
 pub(crate) async fn run(context: &Context, ReviewArgs { end, revoke, force }: ReviewArgs) -> anyhow::Result<()> {
     let mut review = context.client.review().await?;
+    // `recover` makes the nodes report again, and until then the review still lists the recovered files.
+    if !force && lacks_reports(&review) {
+        note(&format!("waiting up to {} seconds for the nodes to report", REPORT_WAIT.as_secs()));
+        let start = Instant::now();
+        while lacks_reports(&review) && start.elapsed() < REPORT_WAIT {
+            tokio::time::sleep(POLL_INTERVAL).await;
+            review = context.client.review().await?;
+        }
+    }
     let lines = match review.state.restored_at.filter(|_| review.state.awaits_review) {
         None if revoke => anyhow::bail!("no review is waiting, so nothing was revoked: see 'microtome account grants'"),
         None => vec!["No review is waiting.".to_owned()],
@@ -41,6 +56,10 @@ pub(crate) async fn run(context: &Context, ReviewArgs { end, revoke, force }: Re
         Some(restored_at) => describe(&review, restored_at),
     };
     if context.terminal.json { context.terminal.document(&review) } else { context.terminal.lines(lines) }
+}
+
+fn lacks_reports(review: &Review) -> bool {
+    review.sections.iter().any(|section| section.topic == "nodes")
 }
 
 fn describe(review: &Review, restored_at: Timestamp) -> Vec<String> {

@@ -174,6 +174,7 @@ pub(crate) async fn show(context: &Context, options: ShowArgs) -> anyhow::Result
     pairs.extend(material.used_at.map(|used_at| ("last read", time(used_at))));
     pairs.extend(material.replicas.iter().find_map(|replica| replica.check.clone()).map(|check| ("check", check)));
     pairs.extend(material.blake3.clone().map(|hash| ("blake3", hash)));
+    pairs.extend(material.terms.case.as_ref().map(|case| ("case", case.to_string())));
     pairs.extend(material.terms.space.clone().map(|space| ("space", space)));
     pairs.extend(material.terms.key.clone().map(|key| ("key", key)));
     pairs.extend(material.terms.metadata.iter().map(|(key, value)| (key.as_str(), value.clone())));

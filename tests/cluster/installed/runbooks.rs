@@ -118,7 +118,7 @@ fn a_backup_is_restored() {
     until("the nodes have reported their files", || {
         String::from_utf8_lossy(&second.try_run(&page.commands(4)).stdout).contains(&after.id)
     });
-    until("the review ends", || second.try_run(&page.commands(5)).status.success());
+    page.run(5, second);
     second.assert_healthy(2, 2, &[&before, &after]);
     page.assert_all_were_run();
 }

@@ -25,6 +25,7 @@ def test_the_tutorial(tmp_path):
             assert b'href="manual/access.md"' in urlopen(f"http://127.0.0.1:{ports[0]}/docs/SECURITY.md").read()
             printed = run("".join(steps), tmp_path, environment)
             assert int(re.search(r"^ *nuclei +(\d+)", printed, re.M)[1]) > 200 and "the same file" in printed, printed
+            assert re.search(r"^ *case +case-", printed, re.M), printed
             eventually(lambda: re.search("node-.*down", run("microtome nodes ls", tmp_path, environment)))
         finally:
             demo.terminate()

@@ -149,10 +149,9 @@ impl App {
     /// Refuses to delete a material while a hold from after the backup may still come to light.
     pub(in crate::http) fn require_known_holds(&self, id: &MaterialId) -> Result<(), Problem> {
         if self.read_local(|snapshot| snapshot.may_lack_hold(id, Timestamp::now()))? {
-            let detail = format!(
-                "the cluster was restored, and a node or archive may know of a hold on {id}: see 'microtome cluster review'"
-            );
-            return Err(Problem::new(Code::OnHold, detail));
+            let detail = format!("the cluster was restored, and a node or archive may know of a hold on {id}");
+            let way_out = "Wait until they have reported: see 'microtome cluster review'.".to_owned();
+            return Err(Problem { way_out, ..Problem::new(Code::OnHold, detail) });
         }
         Ok(())
     }
