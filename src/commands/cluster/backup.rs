@@ -55,6 +55,7 @@ pub(crate) async fn run(context: &Context, options: &BackupArgs) -> anyhow::Resu
     };
     let (reported, opened) = (context.client.report_backup_check(&result).await, opened?);
     match reported {
+        Ok(()) if *check => note("the backup is intact"),
         Err(error) if *check => return Err(error.into()),
         // Older coordinators have no such route.
         Err(error) if error.code() != Some(Code::NotFound) => {

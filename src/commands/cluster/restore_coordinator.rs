@@ -59,6 +59,7 @@ pub(crate) fn run(terminal: Terminal, options: RestoreArgs) -> anyhow::Result<()
             describe(terminal, &file.display().to_string(), backup)?;
         }
         if dry_run {
+            note("the backup is intact, and nothing was changed");
             return Ok(());
         }
         if let Some(path) = &write_config {

@@ -114,7 +114,7 @@ impl DemoServers {
         for server in self.servers.iter_mut().filter(|server| !server.exited) {
             if let Some(status) = server.child.try_wait()? {
                 server.exited = true;
-                exited.push(format!("{} exited ({status}): {}", server.name, last_line(&server.log)));
+                exited.push(format!("{} exited ({status}). Its log ends: {}", server.name, last_line(&server.log)));
             }
         }
         Ok(exited)

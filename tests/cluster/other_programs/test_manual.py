@@ -60,3 +60,6 @@ def test_commands_say_why_a_step_is_not_enough(tmp_path):
 
         refusal = printed("microtome schedules add nightly tissue --space lab || echo exit $?")
         assert "nightly" in refusal and refusal.endswith("exit 3\n"), refusal
+
+        assert "intact" in printed("microtome cluster backup state.backup; microtome cluster backup state.backup --check")
+        assert "nothing was changed" in printed("microtome cluster restore state.backup --dry-run")
