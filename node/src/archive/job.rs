@@ -150,7 +150,10 @@ impl JobRun<'_> {
             self.write_previews(location).await?;
         }
         // A damaged file may still be put right, and must then have its present protection.
-        if (objects.is_ok() || is_complete) && self.compare_manifest(location, newest).await?.as_ref() != Some(newest) {
+        let is_outdated =
+            (objects.is_ok() || is_complete) && self.compare_manifest(location, newest).await?.as_ref() != Some(newest);
+        location.check_mounted(self.archive).await?;
+        if is_outdated {
             self.progress.advance(0)?;
             location.put_manifest(newest).await?;
         }
@@ -179,6 +182,7 @@ impl JobRun<'_> {
                 source = self.find_source(forms).await?;
             }
             let Some(source) = &source else { return Err(damage) };
+            location.check_mounted(self.archive).await?;
             location.delete_temporary_files(&manifest.material).await?;
             let name = object(&manifest.material, kind.name());
             let upload = ObjectUpload { to: location, name, kind, source, manifest, progress: self.progress };

@@ -15,6 +15,7 @@ use std::{io, sync::Arc, time::Duration};
 
 /// Shorter than the time for which the leader waits.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(12);
+const NO_ID_FILE: &str = "lacks its id file, so it is not mounted or was replaced";
 
 impl Archives {
     pub(crate) async fn probe(
@@ -101,6 +102,14 @@ fn id_file(archive: &str) -> String {
 }
 
 impl Location {
+    /// Fails if a folder has lost its mount since it was identified. Its objects then only seem to be missing.
+    pub(super) async fn check_mounted(&self, archive: &str) -> Result<(), ArchiveError> {
+        if matches!(self.storage, Storage::Folder(_)) && if_intact(self.open(&id_file(archive)).await)?.is_none() {
+            return Err(ArchiveError::Failed(format!("{} {NO_ID_FILE}", self.address)));
+        }
+        Ok(())
+    }
+
     /// Checks the id file, or writes it if the location is new. An empty file is an administrator's consent to that.
     async fn identify(
         &self,
@@ -125,7 +134,7 @@ impl Location {
                 found
             }
             None if index < expected.used_locations => {
-                return refuse("lacks its id file, so it is not mounted or was replaced");
+                return refuse(NO_ID_FILE);
             }
             plain => plain.unwrap_or_default(),
         };

@@ -6,7 +6,8 @@ use super::{
 };
 use crate::support::harness::{Cluster, noise};
 use microtome_proto::evidence::EvidenceState::{Failed, Good, NotSetUp, Unknown};
-use std::{fs, path::Path};
+use rustix::fs::{CWD, RenameFlags, inotify, renameat_with};
+use std::{fs, path::Path, sync::mpsc, thread, time::Duration};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn each_fault_of_an_archive_has_an_alert_that_ends() {
@@ -71,6 +72,29 @@ async fn each_fault_of_an_archive_has_an_alert_that_ends() {
     wait_for_evidence(&cluster, "archive", Failed, "not in the leader's configuration").await;
     reconfigure(&mut cluster, "[archives.renamed]", "[archives.cold]").await;
     wait_for_evidence(&cluster, "archive", Good, "'cold'").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_scrub_that_loses_its_mount_writes_nothing_to_the_mount_point() {
+    for has_source in [false, true] {
+        let parent = tempfile::tempdir().unwrap();
+        let [first, second, empty] = ["first", "second", "empty"].map(|name| parent.path().join(name));
+        fs::create_dir(&second).and_then(|()| fs::create_dir(&empty)).unwrap();
+        let source = if has_source { format!("second_copy.location = {second:?}") } else { String::new() };
+        let cluster = start_with_folder(parent.path(), &format!("scrub_every = '1s'\n{source}")).await;
+        let id = put_archived(&cluster, "a", &noise(16 << 20, 1)).await;
+        wait_for_evidence(&cluster, "archive", Good, "took a write").await;
+
+        let reads = inotify::init(inotify::CreateFlags::CLOEXEC).unwrap();
+        inotify::add_watch(&reads, first.join(format!("{id}/file")), inotify::WatchFlags::ACCESS).unwrap();
+        let (sender, scrub_reads) = mpsc::channel();
+        thread::spawn(move || sender.send(rustix::io::read(reads, &mut [0; 64])));
+        scrub_reads.recv_timeout(Duration::from_secs(60)).unwrap().unwrap();
+        renameat_with(CWD, &first, CWD, &empty, RenameFlags::EXCHANGE).unwrap();
+
+        wait_for_evidence(&cluster, "archive", Failed, "not mounted or was replaced").await;
+        assert!(!first.join(id.as_str()).exists(), "with a source for a repair: {has_source}");
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
