@@ -19,7 +19,8 @@ const MAY_USE: &[(&str, &[&str])] = &[
     ("microtome-pipeline", &["microtome-proto", "microtome-wasm"]),
     ("microtome-client", &["microtome-proto", "microtome-slide"]),
     ("microtome-server", &["microtome-proto"]),
-    ("microtome-coordinator", &["microtome-annotation", "microtome-proto", "microtome-server"]),
+    ("microtome-core", &["microtome-proto"]),
+    ("microtome-coordinator", &["microtome-annotation", "microtome-core", "microtome-proto", "microtome-server"]),
     (
         "microtome-node",
         &[
@@ -160,7 +161,7 @@ fn only_the_program_has_a_binary() {
 #[test]
 fn pure_crates_have_no_async_or_network_dependencies() {
     let found = dependencies();
-    for name in ["microtome-proto", "microtome-annotation", "microtome-slide", "microtome-analysis"] {
+    for name in ["microtome-proto", "microtome-annotation", "microtome-slide", "microtome-analysis", "microtome-core"] {
         for forbidden in ASYNC_OR_NETWORK {
             assert!(!found[name].contains(*forbidden), "{name} must not use {forbidden}");
         }
@@ -170,7 +171,7 @@ fn pure_crates_have_no_async_or_network_dependencies() {
 #[test]
 fn the_core_uses_no_clock_network_disk_or_randomness() {
     let mut seen = 0;
-    for path in files(&root().join("coordinator/src/core"), "rs") {
+    for path in files(&root().join("coordinator/core/src"), "rs") {
         let text = fs::read_to_string(&path).unwrap();
         // Unit tests are exempt.
         let service = text.split("#[cfg(test)]\nmod tests {").next().unwrap_or_default();
@@ -187,7 +188,7 @@ fn the_core_uses_no_clock_network_disk_or_randomness() {
 #[test]
 fn no_two_tables_of_the_cluster_state_share_a_tag() {
     let mut tags = BTreeSet::new();
-    for path in files(&root().join("coordinator/src/core"), "rs") {
+    for path in files(&root().join("coordinator/core/src"), "rs") {
         for table in fs::read_to_string(&path).unwrap().split("table!(").skip(1) {
             let tag = table.split_once(", b'").unwrap().1.chars().next().unwrap();
             assert!(tags.insert(tag), "{}: another table has the tag '{tag}'", path.display());

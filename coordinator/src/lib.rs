@@ -10,7 +10,7 @@
 //! - `raft` replicates commands through the log.
 //! - `change_broadcast` passes the changes to event listeners.
 //! - `store` persists the log, the state and snapshots.
-//! - [`core`] makes all decisions and depends on none of the others.
+//! - [`core`] makes all decisions. It is a crate of its own, so it cannot use the others.
 
 #![cfg_attr(test, allow(clippy::unwrap_used, clippy::expect_used, clippy::panic))]
 
@@ -18,7 +18,6 @@ pub mod backup;
 mod change_broadcast;
 mod config;
 mod control;
-pub mod core;
 mod error;
 mod http;
 pub mod join;
@@ -35,6 +34,7 @@ pub use config::{Config, NotificationSettings, Smtp};
 pub use error::CoordinatorError;
 pub use login::openid_connect::LoginProvider;
 pub use login::{AccountSettings, UnusedAccountPolicy};
+pub use microtome_core as core;
 pub use microtome_server::{
     Tls,
     private_folders::set_private_umask,

@@ -2,7 +2,6 @@
 
 use crate::core::{command::Proposal, outcome::Outcome};
 use serde::{Deserialize, Serialize};
-use std::fmt;
 
 openraft::declare_raft_types!(
     /// Each log entry holds one proposal. Its outcome is returned to the proposer.
@@ -30,15 +29,5 @@ pub(crate) struct AppliedPosition {
 impl AppliedPosition {
     pub(crate) fn meta(self) -> SnapshotMeta {
         SnapshotMeta { last_log_id: self.applied, last_membership: self.membership }
-    }
-}
-
-/// Maximum length of a proposal in log messages.
-const DISPLAY_LEN_MAX: usize = 200;
-
-impl fmt::Display for Proposal {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let text = format!("{:?}", self.command);
-        f.write_str(text.get(..DISPLAY_LEN_MAX).unwrap_or(&text))
     }
 }

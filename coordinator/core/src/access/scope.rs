@@ -1,0 +1,77 @@
+//! The part of its parent's rights that a credential covers. A scope only takes away.
+
+use crate::{
+    access::{Action, Resource},
+    shares::slide_detection::is_known_slide,
+};
+use microtome_proto::{MaterialId, redaction::Redaction, share::ShareTarget};
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Scope {
+    Everything,
+    Uploads,
+    Metrics,
+    /// Reading one material.
+    Material {
+        id: MaterialId,
+        even_in_trash: bool,
+    },
+    /// A link or an S3 key pair, with the policy in force.
+    Share {
+        target: ShareTarget,
+        writes: bool,
+        hide: Redaction,
+    },
+}
+
+impl Scope {
+    /// Says why the scope does not cover an action, if so.
+    pub(super) fn excludes(&self, action: Action, resource: Resource<'_>) -> Option<&'static str> {
+        let reads = matches!(action, Action::See | Action::Read);
+        match (self, resource) {
+            (Self::Everything, _) => None,
+            (Self::Uploads, _) => (action != Action::Upload || matches!(resource, Resource::Team(_)))
+                .then_some("the token only allows uploads"),
+            (Self::Metrics, _) => Some("the token only allows reading /metrics"),
+            (Self::Material { id, .. }, Resource::Material(asked, _) | Resource::MissingMaterial(asked))
+                if reads || action == Action::ReadAnnotations =>
+            {
+                (id != asked).then_some("the token is for another material")
+            }
+            (Self::Material { .. }, _) => Some("the token only allows reading one material"),
+            (Self::Share { target, .. }, _) if !contains(target, resource) => Some("the share does not cover this"),
+            (Self::Share { hide, .. }, Resource::Material(_, record))
+                if !hide.is_nothing() && !is_known_slide(record) =>
+            {
+                Some("a share that hides something has only slides")
+            }
+            (Self::Share { writes, hide, .. }, _) => {
+                let is_write =
+                    matches!(action, Action::Upload | Action::Overwrite | Action::Delete | Action::Administer);
+                (!(reads || (is_write && *writes && hide.is_nothing()))).then_some("this key pair may only read")
+            }
+        }
+    }
+
+    pub(super) const fn covers_trash(&self) -> bool {
+        matches!(self, Self::Everything | Self::Material { even_in_trash: true, .. })
+    }
+
+    pub(super) const fn hides(&self) -> Redaction {
+        match self {
+            Self::Share { hide, .. } => *hide,
+            _ => Redaction::Nothing,
+        }
+    }
+}
+
+fn contains(target: &ShareTarget, resource: Resource<'_>) -> bool {
+    match (target, resource) {
+        (ShareTarget::AllSpaces, Resource::Space(_)) => true,
+        (ShareTarget::Space(space), Resource::Space(asked)) => space == asked,
+        (ShareTarget::Space(space), Resource::Material(_, record)) => record.spec.terms.space.as_ref() == Some(space),
+        (ShareTarget::Case(case), Resource::Material(_, record)) => record.spec.terms.case.as_ref() == Some(case),
+        (ShareTarget::Material(id), Resource::Material(asked, _)) => id == asked,
+        _ => false,
+    }
+}

@@ -1,0 +1,24 @@
+//! Deletes the materials of deleted cases, a limited number per round. The case record is removed with the last one.
+
+use super::records::{DeletedCases, MaterialsByCase};
+use crate::{
+    command::Command,
+    plan_context::PlanContext,
+    state::{
+        key_encoding,
+        reader::{StateError, TableReader as _},
+    },
+};
+
+pub(crate) fn plan(ctx: &PlanContext<'_>) -> Result<Vec<Command>, StateError> {
+    let mut commands = Vec::new();
+    for case in ctx.view.scan_keys::<DeletedCases>(&[], None) {
+        for entry in ctx.view.scan_records::<MaterialsByCase>(&key_encoding::numbered(case?.as_str()), None) {
+            if commands.len() == ctx.limits.commands_max {
+                return Ok(commands);
+            }
+            commands.push(Command::DeleteMaterial { material: entry?.1 });
+        }
+    }
+    Ok(commands)
+}

@@ -1,0 +1,148 @@
+//! Creates, revokes, accepts and expires single-use invitations.
+
+use super::{
+    preconditions,
+    records::{InvitationRecord, Invitations, PRUNED_MAX},
+    registration_and_removal_commands::{InvitationPass, UserLifecycleCommand},
+    teams,
+};
+use crate::{
+    access::{Action, Decision, Resource, Subject, decide},
+    accounts::owners::owner_of,
+    apply_error::{ApplyError, ApplyResult, reject},
+    cluster::records::is_from_before_restore,
+    outcome::Outcome,
+    state::{
+        reader::{StateError, StateReader, TableReader as _},
+        transaction::StateTransaction,
+    },
+};
+use microtome_proto::{
+    Code, InvitationId, TeamId, Timestamp, UserId,
+    account::{INVITATIONS_MAX, TeamRole, is_email},
+};
+
+/// Maximum number of open invitations per inviter.
+const INVITATIONS_PER_USER_MAX: usize = 200;
+
+pub(crate) fn invite(txn: &mut StateTransaction<'_>, at: Timestamp, command: &UserLifecycleCommand) -> ApplyResult {
+    let UserLifecycleCommand::Invite { invitation, token, team, role, email, invited_by, ends_at } = command else {
+        return reject(Code::Internal, "expected an invite command");
+    };
+    if let Some(team) = team {
+        preconditions::require_team(txn, team)?;
+    }
+    if email.as_ref().is_some_and(|email| !is_email(email)) {
+        return reject(Code::BadRequest, "the e-mail address is not of the form ada@lab.example");
+    }
+    if txn.get_record::<Invitations>(invitation)?.is_some() {
+        return reject(Code::Conflict, format!("invitation {invitation} already exists"));
+    }
+    if txn.scan_keys::<Invitations>(&[], None).nth(INVITATIONS_MAX - 1).transpose()?.is_some() {
+        let detail =
+            format!("the limit of {INVITATIONS_MAX} open invitations is reached: revoke those that are not needed");
+        return reject(Code::Conflict, detail);
+    }
+    let mut own = 0;
+    for entry in txn.scan_records::<Invitations>(&[], None) {
+        own += usize::from(entry?.1.invited_by == *invited_by);
+    }
+    if own >= INVITATIONS_PER_USER_MAX && invited_by.is_some() {
+        let detail = format!("you have {own} open invitations: revoke those that are not needed");
+        return reject(Code::Conflict, detail);
+    }
+    let record = InvitationRecord {
+        team: team.clone(),
+        role: *role,
+        email: email.clone(),
+        invited_by: invited_by.clone(),
+        token: token.clone(),
+        created_at: at,
+        ends_at: *ends_at,
+    };
+    txn.put::<Invitations>(invitation, &record)?;
+    Ok(Outcome::Done)
+}
+
+pub(crate) fn revoke(txn: &mut StateTransaction<'_>, invitation: &InvitationId) -> ApplyResult {
+    match txn.get_record::<Invitations>(invitation)? {
+        Some(_) => {
+            txn.remove::<Invitations>(invitation);
+            Ok(Outcome::Done)
+        }
+        None => reject(Code::NotFound, format!("there is no invitation {invitation}")),
+    }
+}
+
+/// Accepts a team invitation for an existing user.
+pub(crate) fn accept(
+    txn: &mut StateTransaction<'_>,
+    at: Timestamp,
+    pass: &InvitationPass,
+    user: &UserId,
+) -> ApplyResult {
+    preconditions::require_enabled_user(txn, user)?;
+    if let Some(record) = txn.get_record::<Invitations>(&pass.invitation)?
+        && record.token == pass.token
+        && record.team.is_none()
+    {
+        return reject(Code::Conflict, "this invitation only creates an account, and you already have one");
+    }
+    redeem(txn, at, pass, user)?;
+    Ok(Outcome::User { user: user.clone() })
+}
+
+/// Consumes an invitation and adds the user to its team.
+pub(crate) fn redeem(
+    txn: &mut StateTransaction<'_>,
+    at: Timestamp,
+    pass: &InvitationPass,
+    user: &UserId,
+) -> Result<(), ApplyError> {
+    let found = txn.get_record::<Invitations>(&pass.invitation)?;
+    let Some(record) = found.filter(|record| record.token == pass.token && record.ends_at > at) else {
+        return reject_invalid();
+    };
+    if !may_still_invite(txn, &record)? || is_from_before_restore(txn, record.created_at)? {
+        return reject_invalid();
+    }
+    txn.remove::<Invitations>(&pass.invitation);
+    let Some(id) = &record.team else { return Ok(()) };
+    let team = preconditions::require_team(txn, id)?;
+    // Never demote an existing member.
+    let role = team.members.get(user).copied().unwrap_or(TeamRole::Member).max(record.role);
+    teams::add_member(txn, id, team, user, role)
+}
+
+/// An invitation is valid only while the inviter has permission to invite.
+fn may_still_invite(txn: &StateTransaction<'_>, record: &InvitationRecord) -> Result<bool, StateError> {
+    let Some(user) = &record.invited_by else { return Ok(true) };
+    Ok(may_invite(txn, &Subject::of_owner(txn, Some(&owner_of(user)))?, record.team.as_ref())?.is_ok())
+}
+
+/// Asks about making, seeing and revoking the invitations to a team, or those that only create an account.
+pub fn may_invite(view: &dyn StateReader, subject: &Subject, team: Option<&TeamId>) -> Result<Decision, StateError> {
+    match team {
+        Some(team) => decide(view, subject, Action::Manage, Resource::Team(team)),
+        None => decide(view, subject, Action::Administer, Resource::Cluster),
+    }
+}
+
+fn reject_invalid<T>() -> Result<T, ApplyError> {
+    reject(Code::NotFound, "the invitation has expired, was already accepted or was revoked: ask for a new one")
+}
+
+/// Removes expired invitations.
+pub(crate) fn prune(txn: &mut StateTransaction<'_>, at: Timestamp) -> Result<(), ApplyError> {
+    let mut expired = Vec::new();
+    for entry in txn.scan_records::<Invitations>(&[], None) {
+        let (id, record) = entry?;
+        if record.ends_at <= at {
+            expired.push(id);
+        }
+    }
+    for id in expired.iter().take(PRUNED_MAX) {
+        txn.remove::<Invitations>(id);
+    }
+    Ok(())
+}

@@ -1,0 +1,72 @@
+//! Brings an account in line with its groups at the identity provider.
+
+use super::{preconditions, registration_and_removal::sync_provider_user, sessions, teams};
+use crate::{
+    accounts::{
+        records::{ProviderRights, Teams, TeamsOfUser, UserRecord, Users},
+        registration_and_removal_commands::ProviderUser,
+    },
+    apply_error::{ApplyResult, reject},
+    state::{
+        reader::{StateError, StateReader, TableReader as _},
+        transaction::StateTransaction,
+    },
+};
+use microtome_proto::{Code, SessionId, TeamId, Timestamp, account::TeamRole};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ProviderLogin {
+    pub person: ProviderUser,
+    /// `None` if no group decides it.
+    pub administrator: Option<bool>,
+    /// The teams that groups decide. Others stay as they are.
+    pub teams: BTreeMap<TeamId, Option<TeamRole>>,
+    /// A new session, with the hash of its refresh token and its end.
+    pub session: Option<(SessionId, String, Timestamp)>,
+}
+
+/// Anybody can create a team, and must not draw a group's members into it by taking its name.
+pub fn oldest_team_named(view: &dyn StateReader, name: &str) -> Result<Option<TeamId>, StateError> {
+    let all = view.scan_records::<Teams>(&[], None).collect::<Result<Vec<_>, _>>()?;
+    let named =
+        all.into_iter().filter(|(id, team)| id.as_str() == name || team.name.to_lowercase() == name.to_lowercase());
+    Ok(named.min_by_key(|(id, team)| (id.as_str() != name, team.created_at)).map(|(id, _)| id))
+}
+
+pub(crate) fn apply(txn: &mut StateTransaction<'_>, at: Timestamp, login: &ProviderLogin) -> ApplyResult {
+    let (user, before) = (&login.person.user, txn.get_record::<Users>(&login.person.user)?.unwrap_or_default());
+    if before.disabled {
+        return reject(Code::Forbidden, "the account is disabled: ask an administrator of the cluster");
+    }
+    // With rights on record, the user's grants pause when they stay away.
+    let rights = before.identity.and_then(|identity| identity.rights).or(Some(ProviderRights {
+        administrator: false,
+        space: None,
+        issued_s: 0,
+    }));
+    let outcome = sync_provider_user(txn, at, &ProviderUser { rights, ..login.person.clone() })?;
+    if let Some(administrator) = login.administrator {
+        txn.put::<Users>(user, &UserRecord { administrator, ..preconditions::require_user(txn, user)? })?;
+    }
+    for (team, role) in &login.teams {
+        let Some(mut record) =
+            txn.get_record::<Teams>(team)?.filter(|record| record.members.get(user) != role.as_ref())
+        else {
+            continue;
+        };
+        // Even a team's last administrator leaves it. Those of the cluster can name another.
+        if let Some(role) = role {
+            teams::add_member(txn, team, record, user, *role)?;
+        } else {
+            record.members.remove(user);
+            txn.put::<Teams>(team, &record)?;
+            txn.remove::<TeamsOfUser>(&(user.clone(), team.clone()));
+        }
+    }
+    match &login.session {
+        Some((session, refresh, ends_at)) => sessions::open(txn, at, session, user, *ends_at, refresh),
+        None => Ok(outcome),
+    }
+}

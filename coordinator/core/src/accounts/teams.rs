@@ -1,0 +1,168 @@
+//! Teams and their members. A team always has at least one administrator.
+
+use super::{
+    preconditions::{self, check_text, require_team},
+    records::{CasesOfTeam, TeamRecord, Teams, TeamsOfUser},
+};
+use crate::{
+    apply_error::{ApplyError, ApplyResult, reject},
+    cluster::id_allocation::next_counter,
+    idempotency::{RequestRecord, Requests, key_reused, previous_request},
+    intake::records::IntakeRules,
+    outcome::Outcome,
+    state::{
+        key_encoding,
+        reader::{StateError, TableReader as _},
+        transaction::StateTransaction,
+    },
+};
+use microtome_proto::{
+    Code, TeamId, Timestamp, UserId,
+    account::TeamRole,
+    limits::{TEAM_MEMBERS_MAX, TEAMS_OF_USER_MAX},
+};
+use std::collections::BTreeMap;
+
+pub(crate) fn create(
+    txn: &mut StateTransaction<'_>,
+    at: Timestamp,
+    request: Option<&str>,
+    name: &str,
+    administrator: &UserId,
+) -> ApplyResult {
+    if let Some(earlier) = previous_request(txn, request)? {
+        let RequestRecord::Team(team) = earlier else { return key_reused() };
+        let record = require_team(txn, &team)?;
+        let is_same = record.name == name && record.members.contains_key(administrator);
+        return if is_same { Ok(Outcome::Team { team }) } else { key_reused() };
+    }
+    check_text("name", name)?;
+    let team = TeamId::from_counter(next_counter(txn, |meta| &mut meta.team_last)?);
+    let record = TeamRecord {
+        name: name.to_owned(),
+        members: BTreeMap::new(),
+        request: request.map(str::to_owned),
+        created_at: at,
+    };
+    add_member(txn, &team, record, administrator, TeamRole::Administrator)?;
+    if let Some(request) = request {
+        txn.put::<Requests>(&request.to_owned(), &RequestRecord::Team(team.clone()))?;
+    }
+    Ok(Outcome::Team { team })
+}
+
+pub(crate) fn update(txn: &mut StateTransaction<'_>, team: &TeamId, name: Option<&str>) -> ApplyResult {
+    let mut record = require_team(txn, team)?;
+    if let Some(name) = name {
+        check_text("name", name)?;
+        name.clone_into(&mut record.name);
+    }
+    txn.put::<Teams>(team, &record)?;
+    Ok(Outcome::Team { team: team.clone() })
+}
+
+pub(crate) fn delete(txn: &mut StateTransaction<'_>, team: &TeamId) -> ApplyResult {
+    let record = require_team(txn, team)?;
+    if txn.scan_keys::<CasesOfTeam>(&key_encoding::numbered(team.as_str()), None).next().transpose()?.is_some() {
+        return reject(Code::Conflict, format!("{team} has cases: delete them first"));
+    }
+    for user in record.members.keys() {
+        txn.remove::<TeamsOfUser>(&(user.clone(), team.clone()));
+    }
+    if let Some(request) = &record.request {
+        txn.remove::<Requests>(request);
+    }
+    txn.remove::<Teams>(team);
+    if txn.get_record::<IntakeRules>(team)?.is_some() {
+        txn.remove::<IntakeRules>(team);
+    }
+    Ok(Outcome::Done)
+}
+
+pub(crate) fn set_member(txn: &mut StateTransaction<'_>, team: &TeamId, user: &UserId, role: TeamRole) -> ApplyResult {
+    let record = require_team(txn, team)?;
+    if role == TeamRole::Member && is_last_admin(&record, user) {
+        return reject_last_admin(team, user);
+    }
+    add_member(txn, team, record, user, role)?;
+    Ok(Outcome::Team { team: team.clone() })
+}
+
+pub(crate) fn remove_member(txn: &mut StateTransaction<'_>, team: &TeamId, user: &UserId) -> ApplyResult {
+    let mut record = require_team(txn, team)?;
+    if !record.members.contains_key(user) {
+        return reject(Code::NotFound, format!("{user} does not belong to {team}"));
+    }
+    if is_last_admin(&record, user) {
+        return reject_last_admin(team, user);
+    }
+    record.members.remove(user);
+    txn.put::<Teams>(team, &record)?;
+    txn.remove::<TeamsOfUser>(&(user.clone(), team.clone()));
+    Ok(Outcome::Team { team: team.clone() })
+}
+
+/// Removes a user from all teams.
+pub(crate) fn leave_all(txn: &mut StateTransaction<'_>, user: &UserId) -> Result<(), ApplyError> {
+    let mut left = Vec::new();
+    let mut sole_admin_of = Vec::new();
+    for team in of_user(txn, user)? {
+        let mut record = require_team(txn, &team)?;
+        if is_last_admin(&record, user) {
+            sole_admin_of.push(format!("'{}' ({team})", record.name));
+        }
+        record.members.remove(user);
+        left.push((team, record));
+    }
+    if !sole_admin_of.is_empty() {
+        let detail = format!(
+            "{user} is the only administrator of {}: make another member administrator there first",
+            sole_admin_of.join(", ")
+        );
+        return reject(Code::Conflict, detail);
+    }
+    for (team, record) in left {
+        txn.put::<Teams>(&team, &record)?;
+        txn.remove::<TeamsOfUser>(&(user.clone(), team));
+    }
+    Ok(())
+}
+
+pub(crate) fn add_member(
+    txn: &mut StateTransaction<'_>,
+    team: &TeamId,
+    mut record: TeamRecord,
+    user: &UserId,
+    role: TeamRole,
+) -> Result<(), ApplyError> {
+    preconditions::require_user(txn, user)?;
+    if record.members.insert(user.clone(), role).is_none() {
+        if record.members.len() > TEAM_MEMBERS_MAX {
+            return reject(Code::Conflict, format!("{team} already has the maximum of {TEAM_MEMBERS_MAX} members"));
+        }
+        if of_user(txn, user)?.len() >= TEAMS_OF_USER_MAX {
+            return reject(
+                Code::Conflict,
+                format!("{user} already belongs to the maximum of {TEAMS_OF_USER_MAX} teams"),
+            );
+        }
+    }
+    txn.put::<Teams>(team, &record)?;
+    Ok(txn.put::<TeamsOfUser>(&(user.clone(), team.clone()), &role)?)
+}
+
+fn of_user(txn: &StateTransaction<'_>, user: &UserId) -> Result<Vec<TeamId>, StateError> {
+    txn.scan_keys::<TeamsOfUser>(&key_encoding::numbered(user.as_str()), None)
+        .map(|key| key.map(|(_, team)| team))
+        .collect()
+}
+
+fn is_last_admin(record: &TeamRecord, user: &UserId) -> bool {
+    let mut admins = record.members.iter().filter(|(_, role)| **role == TeamRole::Administrator);
+    record.members.get(user) == Some(&TeamRole::Administrator) && admins.all(|(admin, _)| admin == user)
+}
+
+fn reject_last_admin(team: &TeamId, user: &UserId) -> ApplyResult {
+    let detail = format!("{user} is the only administrator of {team}: make another member administrator first");
+    reject(Code::Conflict, detail)
+}

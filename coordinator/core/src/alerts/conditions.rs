@@ -1,0 +1,130 @@
+//! Turns evidence into alerts.
+
+use super::{
+    commands::AlertCommand,
+    delays::AlertDelays,
+    records::{alert_key, key_of},
+    settings::AlertSettings,
+};
+use crate::{replicas::totals::PlacementTotals, view_context::ClusterSnapshot};
+use microtome_proto::{
+    Timestamp,
+    alert::{Alert, AlertKind, AlertState},
+    cluster::{Coordinator, Healing},
+    evidence::{Evidence, EvidenceState},
+    internal::HealthReport,
+};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// A server's report is evidence for this long.
+pub const RECENT_MS: u64 = 30_000;
+
+/// The leader's observations of the cluster's health.
+pub struct AlertInputs<'a> {
+    pub snapshot: &'a ClusterSnapshot<'a>,
+    pub settings: &'a AlertSettings,
+    pub at: Timestamp,
+    pub coordinators: &'a [Coordinator],
+    pub healing: &'a Healing,
+    pub placement: &'a PlacementTotals,
+    /// By server, such as `node n-1`.
+    pub health: &'a BTreeMap<String, LastHealth>,
+    pub active: &'a BTreeMap<String, Alert>,
+}
+
+/// A server's last report.
+pub struct LastHealth {
+    pub at: Timestamp,
+    /// Whether it is the response to the latest request.
+    pub is_current: bool,
+    pub report: HealthReport,
+}
+
+impl LastHealth {
+    pub fn is_recent(&self, at: Timestamp) -> bool {
+        at.millis_since(self.at) <= RECENT_MS
+    }
+
+    /// Returns the time of a result that had this age in the report.
+    pub(super) fn time_of(&self, age_ms: u64) -> Timestamp {
+        Timestamp::from_millis(self.at.as_millis().saturating_sub_unsigned(age_ms).max(0))
+    }
+}
+
+impl AlertInputs<'_> {
+    /// Returns the alerts to show, and the commands that are due. `evidence` has the most urgent first.
+    pub fn alerts(
+        &self,
+        evidence: &[Evidence],
+        delays: &mut AlertDelays,
+        to: &[String],
+    ) -> (Vec<Alert>, Vec<AlertCommand>) {
+        let in_state = |state| evidence.iter().filter(move |item| item.state == state);
+        let mut problems: Vec<_> = in_state(EvidenceState::Failed).map(|item| self.alert(item)).collect();
+        let failed: BTreeSet<_> = problems.iter().map(alert_key).collect();
+        problems.extend(
+            in_state(EvidenceState::Unknown).filter(|item| !item.remedy.is_empty()).map(|item| self.alert(item)),
+        );
+        problems.extend(self.of_silent_servers(evidence).cloned());
+        let mut keys = BTreeSet::new();
+        problems.retain(|problem| keys.insert(alert_key(problem)));
+        let delay_ms = u64::try_from(self.settings.delay.as_millis()).unwrap_or(u64::MAX);
+        let (mut alerts, commands) = delays.compare(problems, self.active.clone(), self.snapshot.now_ms, delay_ms, to);
+        // Much is unknown for a moment after a start or an election.
+        alerts.retain(|alert| alert.state != AlertState::Pending || failed.contains(&alert_key(alert)));
+        (alerts, commands)
+    }
+
+    fn alert(&self, evidence: &Evidence) -> Alert {
+        let (kind, subject) = kind_and_subject(&evidence.topic, &evidence.subject);
+        let (summary, remedy) = (evidence.summary.clone(), evidence.remedy.clone());
+        Alert { kind, subject, summary, remedy, since: self.at, state: AlertState::Pending }
+    }
+
+    pub(super) fn active_alert(&self, topic: &str, subject: &str) -> Option<&Alert> {
+        let (kind, subject) = kind_and_subject(topic, subject);
+        self.active.get(&key_of(kind, &subject))
+    }
+
+    /// Returns the active alerts about servers that do not respond. Their end cannot be seen.
+    fn of_silent_servers(&self, evidence: &[Evidence]) -> impl Iterator<Item = &Alert> {
+        let is_silent =
+            |item: &&Evidence| matches!(&*item.topic, "node" | "coordinator") && item.state != EvidenceState::Good;
+        let silent: BTreeSet<_> = evidence.iter().filter(is_silent).map(|item| item.subject.as_str()).collect();
+        self.active.values().filter(move |alert| {
+            let server = alert.subject.split_once(" of ").map_or(&*alert.subject, |(_, server)| server);
+            let server = server.split_once(" /").map_or(server, |(server, _folder)| server);
+            alert.kind != AlertKind::NodeDown && silent.contains(server)
+        })
+    }
+}
+
+/// Released clients could not read a new kind of alert. A topic without a kind of its own borrows the nearest one, and
+/// is named in the subject.
+fn kind_and_subject(topic: &str, subject: &str) -> (AlertKind, String) {
+    let own = |kind| (kind, subject.to_owned());
+    let borrowed = |kind| match (topic.replace('_', " "), subject) {
+        (topic, "") => (kind, topic),
+        (topic, _) => (kind, format!("{topic} of {subject}")),
+    };
+    match topic {
+        "coordinator" => own(AlertKind::CoordinatorDown),
+        "node" => own(AlertKind::NodeDown),
+        "files" => own(AlertKind::DamagedReplicas),
+        "replicas" => own(AlertKind::MissingReplicas),
+        "room" => own(AlertKind::DiskUsage),
+        "disk_forecast" => own(AlertKind::DiskForecast),
+        "archive" | "archive_transfers" => own(AlertKind::ArchiveFailing),
+        "upload_check" => own(AlertKind::UploadCheckFailing),
+        "identity_provider" => own(AlertKind::IdentityProviderUnreachable),
+        "certificate" => own(AlertKind::CertificateExpiring),
+        "clock" => own(AlertKind::ClockSkew),
+        "backup" => own(AlertKind::BackupTooOld),
+        "log" => borrowed(AlertKind::CoordinatorDown),
+        "scrub" => borrowed(AlertKind::DamagedReplicas),
+        "disk" => borrowed(AlertKind::DiskUsage),
+        "audit_log" => borrowed(AlertKind::ArchiveFailing),
+        "secret" => borrowed(AlertKind::CertificateExpiring),
+        _ => borrowed(AlertKind::MissingReplicas),
+    }
+}

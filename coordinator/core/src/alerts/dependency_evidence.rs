@@ -1,0 +1,81 @@
+//! Evidence about certificates, upload checks, DICOM senders, identity providers and transfers to and from archives.
+
+use super::{check::Check, conditions::AlertInputs};
+use crate::{
+    archive::tasks::ArchiveTasks,
+    materials::records::Materials,
+    state::reader::{StateError, TableReader as _},
+};
+use microtome_proto::{evidence::Evidence, internal::DicomBacklog};
+use std::{collections::BTreeMap, time::Duration};
+
+impl AlertInputs<'_> {
+    pub(super) fn of_dependencies(&self) -> Result<Vec<Evidence>, StateError> {
+        let mut evidence = self.of_archive_transfers()?;
+        evidence.extend(self.of_audit_log());
+        let mut providers = BTreeMap::<&str, Vec<&str>>::new();
+        // One slow response must not end an alert.
+        for (server, last) in self.health.iter().filter(|(_, last)| last.is_recent(self.at)) {
+            let (health, check) = (&last.report.dependencies, |topic| Check::new(topic, server, last.at));
+            if let Some(expires_at) = health.certificate_expires_at {
+                let verb = if expires_at < self.at { "expired" } else { "expires" };
+                let summary = format!("The certificate of {server} {verb} at {expires_at}");
+                let remedy = "Replace the files named under [tls]. The server loads them without a restart.";
+                let is_due =
+                    Duration::from_millis(expires_at.millis_since(self.at)) <= self.settings.certificate_expires_within;
+                let check = check("certificate");
+                evidence.push(if is_due { check.failed(summary, remedy) } else { check.good(summary) });
+            }
+            if let Some(error) = &health.upload_check_error {
+                let summary = format!("The upload check on {server} gives no result: {error}");
+                let remedy = "Start the virus scanner or service named under [checks]. Uploads wait for it.";
+                evidence.push(check("upload_check").failed(summary, remedy));
+            }
+            evidence.extend(last.report.dicom.as_ref().map(|backlog| of_dicom(check("dicom"), server, backlog)));
+            health.unreachable_providers.iter().for_each(|issuer| providers.entry(issuer).or_default().push(server));
+        }
+        for (issuer, servers) in providers {
+            let summary =
+                format!("The keys of the identity provider {issuer} cannot be fetched by {}", servers.join(", "));
+            let remedy = "Check the provider and the network. The servers' logs name the cause.";
+            evidence.push(Check::new("identity_provider", issuer, self.at).failed(summary, remedy));
+        }
+        Ok(evidence)
+    }
+
+    /// Returns one item per archive with a failing transfer.
+    fn of_archive_transfers(&self) -> Result<Vec<Evidence>, StateError> {
+        let (view, transfers) = (self.snapshot.view, &self.snapshot.observations.archive_transfers);
+        let mut errors = BTreeMap::new();
+        for (material, error) in transfers.task_errors.iter().chain(&transfers.restore_errors) {
+            let archive = match view.get_record::<ArchiveTasks>(material)? {
+                Some(task) => Some(task.archive),
+                None => view.get_record::<Materials>(material)?.and_then(|record| Some(record.archive?.name)),
+            };
+            errors.extend(archive.map(|archive| (archive, format!("{material}: {error}"))));
+        }
+        let remedy = "Check the archive's server or mount, its free space and its credentials. Transfers are retried.";
+        let failed = |(archive, error): (String, String)| {
+            Check::new("archive_transfers", &archive, self.at)
+                .failed(format!("The archive '{archive}' fails for {error}"), remedy)
+        };
+        Ok(errors.into_iter().map(failed).collect())
+    }
+
+    fn of_audit_log(&self) -> Option<Evidence> {
+        let error = self.snapshot.observations.archive_transfers.audit_log_error.as_ref()?;
+        let summary = format!("The oldest entries of the audit log cannot be moved to a file: {error}");
+        let remedy = "Start nodes, free disk space, or let the upload check accept audit-*.jsonl. No entry is lost, but \
+                      the cluster state grows.";
+        Some(Check::new("audit_log", "", self.at).failed(summary, remedy))
+    }
+}
+
+fn of_dicom(check: Check<'_>, server: &str, DicomBacklog { waiting, fault_count, faults }: &DicomBacklog) -> Evidence {
+    if *fault_count == 0 {
+        return check.good(format!("DICOM series that are still arriving on {server}: {waiting}"));
+    }
+    let remedy =
+        "Remove the cause, and have the scanner send these slides again. The node keeps what it has acknowledged.";
+    check.failed(format!("Incomplete DICOM transfers to {server}: {fault_count}. {}", faults.join(". ")), remedy)
+}

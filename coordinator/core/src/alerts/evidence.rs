@@ -1,0 +1,50 @@
+//! Collects the evidence of all topics.
+
+use super::{check::Check, conditions::AlertInputs};
+use crate::{
+    archive,
+    cluster::records::Meta,
+    intake, last_backup, second_sites,
+    state::reader::{StateError, TableReader as _},
+};
+use microtome_proto::evidence::Evidence;
+
+impl AlertInputs<'_> {
+    /// Returns all evidence, the most urgent first.
+    pub fn evidence(&self) -> Result<Vec<Evidence>, StateError> {
+        let statuses = self.snapshot.statuses()?;
+        let mut evidence = vec![
+            self.of_review()?,
+            self.of_replicas(&statuses),
+            self.of_placement(&statuses),
+            self.of_unknown_files(&statuses),
+        ];
+        evidence.extend(self.of_dependencies()?);
+        evidence.extend(self.of_outside_copies()?);
+        evidence.extend(intake::evidence::evidence(self.snapshot.view, self.at)?);
+        evidence.extend(self.of_secret()?);
+        evidence.extend(self.of_servers(&statuses)?);
+        evidence.sort_by_key(|item| item.state);
+        Ok(evidence)
+    }
+
+    fn of_review(&self) -> Result<Evidence, StateError> {
+        let check = Check::new("review", "", self.at);
+        if !self.snapshot.view.get_record::<Meta>(&())?.is_some_and(|meta| meta.awaits_review()) {
+            return Ok(check.good("No restore waits for a review"));
+        }
+        let summary = "The cluster was restored and waits for a review. Accounts, passwords and memberships are as old \
+                       as the backup";
+        let remedy = "Run 'microtome cluster review', repeat the changes that were lost, and then run 'microtome cluster review --end'. \
+                      Until then nothing is deleted automatically, and older links, keys and tokens are suspended.";
+        Ok(check.failed(summary, remedy))
+    }
+
+    /// Returns the evidence about the copies outside the cluster.
+    fn of_outside_copies(&self) -> Result<Vec<Evidence>, StateError> {
+        let mut evidence = archive::evidence::evidence(self.snapshot, self.settings, self.at)?;
+        evidence.push(last_backup::evidence(self.snapshot.view, self.settings, self.at)?);
+        evidence.extend(second_sites::evidence::evidence(self.snapshot.view, self.at)?);
+        Ok(evidence)
+    }
+}

@@ -1,0 +1,43 @@
+//! Active alerts, and the history of disks and of the secret that evidence depends on.
+
+use crate::state::{key_encoding, tables::table};
+use microtome_proto::{
+    NodeId, Timestamp,
+    alert::{Alert, AlertKind},
+};
+use serde::{Deserialize, Serialize};
+
+/// Identifies an alert while its figures change.
+pub(crate) fn alert_key(alert: &Alert) -> String {
+    key_of(alert.kind, &alert.subject)
+}
+
+pub(super) fn key_of(kind: AlertKind, subject: &str) -> String {
+    serde_json::json!([kind, subject]).to_string()
+}
+
+/// The secret that the leader signs with, by its public fingerprint.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SecretRecord {
+    pub fingerprint: String,
+    pub since: Timestamp,
+    /// The fingerprint of the secret before it.
+    pub replaced: Option<String>,
+}
+
+table!(
+    /// The alerts that have begun and not ended, by [`alert_key`].
+    ActiveAlerts, b'Z', String => Alert,
+    |key| key.as_bytes().to_vec(), |bytes| String::from_utf8(bytes.to_vec()).ok()
+);
+table!(
+    /// Used bytes of each node's disk, oldest first.
+    DiskHistory, b'Y', NodeId => Vec<(Timestamp, u64)>,
+    |id| key_encoding::node(id), |bytes| key_encoding::exact(key_encoding::take_node(bytes))
+);
+
+table!(
+    /// Tells the steps of a rotation apart, and which tokens are older than the secret.
+    CurrentSecret, b'<', () => SecretRecord,
+    |_key| Vec::new(), |bytes| bytes.is_empty().then_some(())
+);

@@ -1,0 +1,222 @@
+//! The state machine. `apply` turns a proposal from the log into changes and an outcome; nothing else modifies the
+//! state.
+//!
+//! It is a pure function of the state and the proposal, so all coordinators reach the same state. A rejected command
+//! changes nothing. A repeated report succeeds without changes. A report about an ended assignment is rejected with
+//! `stale_generation`. Indexes and totals (see [`super::state::tables`]) are derived in each subject's `store` from each record's old and
+//! new value.
+
+use super::{
+    accounts::{
+        cases, commands::AccountCommand, invitations, registration_and_removal, revoked_tokens, sessions, teams, users,
+    },
+    alerts, annotations,
+    apply_error::{ApplyError, ApplyResult},
+    archive, audit, batches, cluster,
+    command::{Command, Proposal},
+    concatenation, idempotency, last_backup, listing,
+    materials::{self, move_and_trash},
+    nodes, notifications,
+    outcome::Outcome,
+    pipelines::{self, commands::PipelineCommand},
+    recovery, replicas, retention,
+    runs::{self, pausing, shards},
+    s3, schedules, second_sites, shares, spaces,
+    state::{
+        reader::{StateChange, StateError, StateReader},
+        transaction::StateTransaction,
+    },
+};
+use crate::worklist;
+use microtome_proto::Timestamp;
+
+/// Applies a proposal. Returns the changes in key order, to be written atomically, and the outcome for the proposer.
+///
+/// # Errors
+/// Fails if the state cannot be read. Nothing may be applied until it is rebuilt.
+pub fn apply(view: &dyn StateReader, proposal: &Proposal) -> Result<(Vec<StateChange>, Outcome), StateError> {
+    let mut txn = StateTransaction::new(view);
+    match dispatch(&mut txn, proposal.at, &proposal.command) {
+        Ok(outcome) => {
+            audit::apply::record(&mut txn, proposal, &outcome)?;
+            Ok((txn.into_changes(), outcome))
+        }
+        Err(ApplyError::Rejected(code, detail)) => Ok((Vec::new(), Outcome::Rejected { code, detail })),
+        Err(ApplyError::State(error)) => Err(error),
+    }
+}
+
+fn dispatch(txn: &mut StateTransaction<'_>, at: Timestamp, command: &Command) -> ApplyResult {
+    match command {
+        Command::FoundCluster { cluster, name } => cluster::apply::create_cluster(txn, cluster, name),
+        Command::RaiseProtocol { protocol } => cluster::apply::raise_protocol(txn, *protocol),
+        Command::IndexScopes { records } => listing::scope_index::backfill(txn, *records),
+        Command::RegisterNode(params) => nodes::apply::register(txn, at, params),
+        Command::ScheduleNode { node, scheduling } => nodes::apply::schedule(txn, node, *scheduling),
+        Command::MaintainNode { node, for_ms } => nodes::apply::maintain(txn, at, node, *for_ms),
+        Command::EndMaintenance { node } => nodes::apply::end_maintenance(txn, at, node),
+        Command::RemoveNode { node, force } => nodes::apply::remove(txn, node, *force),
+        Command::SetBandwidth { limits } => cluster::apply::set_bandwidth(txn, *limits),
+        Command::Rebalance { wanted } => nodes::apply::rebalance(txn, at, *wanted),
+        Command::ReconcileInventory { node, lost, held } => {
+            replicas::apply::reconcile_inventory(txn, at, node, lost, held)
+        }
+        Command::CreateMaterial(params) => materials::apply::create(txn, at, params),
+        Command::ConcatenateParts(params) => concatenation::apply::concatenate(txn, at, params),
+        Command::ReleaseParts { material, generation } => concatenation::apply::release(txn, at, material, *generation),
+        Command::MoveUpload { material, generation, node } => {
+            materials::apply::move_upload(txn, at, material, *generation, node)
+        }
+        Command::UpdateMaterial { material, name, population } => {
+            materials::apply::update(txn, at, material, name.as_deref(), *population)
+        }
+        Command::DeleteMaterial { material } => materials::apply::delete(txn, at, material),
+        Command::MoveToCase { material, case } => move_and_trash::move_to_case(txn, at, material, case.as_ref()),
+        Command::TrashMaterial { material } => move_and_trash::trash(txn, at, material),
+        Command::RestoreMaterial { material } => move_and_trash::restore(txn, at, material),
+        Command::RecordContents { contents, shows_tissue, dicom } => {
+            materials::pending_inspections::record_contents(txn, contents, shows_tissue, dicom)
+        }
+        Command::SetCaseStatus { case, reader, patch } => cases::set_status(txn, case, reader, patch),
+        Command::Annotate(edits) => annotations::apply::edit(txn, at, edits),
+        Command::PurgeAnnotations { material, records } => annotations::cleanup::purge(txn, material, *records),
+        Command::AddReplica { material, node } => replicas::apply::add(txn, at, material, node, None),
+        Command::MoveReplica { material, from, node } => replicas::apply::add(txn, at, material, node, Some(from)),
+        Command::ReplicaVerified { material, node, generation, size, blake3 } => {
+            replicas::apply::mark_verified(txn, at, material, node, *generation, *size, blake3)
+        }
+        Command::ReplicaDamaged { material, node, generation } => {
+            replicas::apply::mark_damaged(txn, at, material, node, *generation)
+        }
+        Command::DropReplica { material, node, generation } => {
+            replicas::apply::mark_for_deletion(txn, at, material, node, *generation)
+        }
+        Command::ReplicaGone { material, node, generation } => {
+            replicas::apply::remove(txn, at, material, node, *generation)
+        }
+        Command::Account(command) => dispatch_account(txn, at, command),
+        Command::CreateRun(params) => runs::apply::create(txn, at, params),
+        Command::AssignRun { run, node } => runs::apply::assign(txn, at, run, node),
+        Command::RequeueRun { run, attempt, reason } => runs::apply::requeue(txn, at, run, *attempt, reason),
+        Command::RunStarted { run, attempt } => runs::apply::started(txn, run, *attempt),
+        Command::RunDone { run, attempt, outputs, result, bytes_moved, logs } => {
+            let published = runs::apply::RunCompletion { outputs, result, bytes_moved: *bytes_moved, logs };
+            runs::apply::done(txn, at, run, *attempt, &published)
+        }
+        Command::RunFailed { run, attempt, reason, logs } => runs::apply::failed(txn, at, run, *attempt, reason, logs),
+        Command::CancelRun { run } => runs::ending::cancel(txn, at, run),
+        Command::Space(command) => spaces::apply::apply(txn, at, command),
+        Command::Retention(command) => retention::apply::apply(txn, at, command),
+        Command::Pipeline(command) => dispatch_pipeline(txn, at, command),
+        Command::SetHold { material, patch } => retention::holds::set(txn, at, material, patch),
+        Command::RecordAccesses { accesses } => audit::accesses::record(txn, at, accesses),
+        Command::Audit(command) => audit::apply::apply(txn, at, command),
+        Command::RecordBackupCheck { check } => last_backup::record_check(txn, at, check),
+        Command::Archive(command) => archive::apply::apply(txn, at, command),
+        Command::Intake(command) => super::intake::apply::apply(txn, at, command),
+        Command::ProviderLogin(login) => super::accounts::provider_login::apply(txn, at, login),
+        Command::Worklist(command) => worklist::apply::apply(txn, at, command),
+        Command::Alert(command) => alerts::apply::apply(txn, at, command),
+        Command::Site(command) => second_sites::apply::apply(txn, at, command),
+        Command::Once { request, command } => {
+            idempotency::remember(txn, at, request)?;
+            dispatch(txn, at, command)
+        }
+        Command::S3(command) => s3::apply::apply(txn, at, command),
+        Command::Share(command) => shares::apply::apply(txn, at, command),
+        Command::Recovery(command) => recovery::apply::apply(txn, at, command),
+    }
+}
+
+fn dispatch_account(txn: &mut StateTransaction<'_>, at: Timestamp, command: &AccountCommand) -> ApplyResult {
+    match command {
+        AccountCommand::FirstUser { name, password } => users::create_first(txn, at, name, password),
+        AccountCommand::CreateUser { request, name, service, administrator, password } => {
+            let params = users::CreateUserParams {
+                request: request.as_deref(),
+                name,
+                service: *service,
+                administrator: *administrator,
+                password: password.as_ref(),
+            };
+            users::create(txn, at, &params)
+        }
+        AccountCommand::UpdateUser { user, name, password, administrator, disabled } => {
+            let changes = users::UserChanges {
+                name: name.as_deref(),
+                password: password.as_ref(),
+                administrator: *administrator,
+                disabled: *disabled,
+            };
+            users::update(txn, at, user, &changes)
+        }
+        AccountCommand::ChangePassword { user, expected_password_digest, password, keep } => {
+            users::change_password(txn, user, expected_password_digest, password, keep.as_ref())
+        }
+        AccountCommand::DeleteUser { user } => users::delete(txn, at, user),
+        AccountCommand::StartSession { session, user, expected_password_digest, refresh, ends_at, rehashed } => {
+            let login = sessions::LoginParams { expected_password_digest, refresh, rehashed: rehashed.as_ref() };
+            sessions::start(txn, at, session, user, *ends_at, &login)
+        }
+        AccountCommand::StartTokenSession { session, user, label, ends_at } => {
+            sessions::start_token(txn, at, session, user, *ends_at, label)
+        }
+        AccountCommand::RefreshSession { session, old, new, ends_at } => {
+            sessions::refresh(txn, at, session, old, new, *ends_at)
+        }
+        AccountCommand::EndSession { user, session } => sessions::end(txn, at, user, session),
+        AccountCommand::RevokeToken { token, until, .. } => revoked_tokens::revoke(txn, at, token, *until),
+        AccountCommand::Audit { .. } => Ok(Outcome::Done),
+        AccountCommand::PruneExpired => {
+            sessions::prune(txn, at)?;
+            invitations::prune(txn, at)?;
+            revoked_tokens::prune(txn, at)
+        }
+        AccountCommand::CreateTeam { request, name, administrator } => {
+            teams::create(txn, at, request.as_deref(), name, administrator)
+        }
+        AccountCommand::UpdateTeam { team, name } => teams::update(txn, team, name.as_deref()),
+        AccountCommand::DeleteTeam { team } => teams::delete(txn, team),
+        AccountCommand::SetMember { team, user, role } => teams::set_member(txn, team, user, *role),
+        AccountCommand::RemoveMember { team, user } => teams::remove_member(txn, team, user),
+        AccountCommand::CreateCase(params) => cases::create(txn, at, params),
+        AccountCommand::UpdateCase(changes) => cases::update(txn, changes),
+        AccountCommand::DeleteCase { case } => cases::delete(txn, at, case),
+        AccountCommand::Lifecycle(command) => registration_and_removal::apply(txn, at, command),
+    }
+}
+
+fn dispatch_pipeline(txn: &mut StateTransaction<'_>, at: Timestamp, command: &PipelineCommand) -> ApplyResult {
+    match command {
+        PipelineCommand::Install { request, package, options } => {
+            pipelines::apply::install(txn, at, request.as_deref(), package, options)
+        }
+        PipelineCommand::Uninstall { pipeline } => pipelines::apply::uninstall(txn, at, pipeline),
+        PipelineCommand::Pause { run } => pausing::pause(txn, run),
+        PipelineCommand::Resume { run } => pausing::resume(txn, run),
+        PipelineCommand::Finalizing { run, attempt } => runs::apply::finalizing(txn, run, *attempt),
+        PipelineCommand::Split { run, shards } => shards::split(txn, at, run, *shards),
+        PipelineCommand::Batch { request, batch } => batches::apply::create(txn, at, request.as_deref(), batch),
+        PipelineCommand::CancelBatch { batch } => batches::apply::cancel(txn, at, batch),
+        PipelineCommand::Schedule { request, definition, owner, parent, next_at } => {
+            schedules::apply::create(txn, at, request.as_deref(), definition, owner.as_ref(), parent, *next_at)
+        }
+        PipelineCommand::SetSchedule { schedule, enabled, next_at } => {
+            schedules::apply::set(txn, at, schedule, *enabled, *next_at)
+        }
+        PipelineCommand::Unschedule { schedule } => schedules::apply::delete(txn, schedule),
+        PipelineCommand::Fire { schedule, due, next_at, triggers, action } => schedules::apply::fire(
+            txn,
+            at,
+            schedule,
+            &schedules::apply::Occurrence { due: *due, next_at: *next_at, triggers: *triggers },
+            action,
+        ),
+        PipelineCommand::Notify { to, subject } => {
+            notifications::enqueue(txn, at, to, subject)?;
+            Ok(Outcome::Done)
+        }
+        PipelineCommand::NotificationSent { message } => notifications::mark_sent(txn, *message),
+        PipelineCommand::NotificationFailed { message, due_at } => notifications::retry_later(txn, *message, *due_at),
+    }
+}

@@ -1,0 +1,58 @@
+//! The queue of archived copies to write, to describe anew and to delete.
+
+use crate::{
+    archive::health::DamagedCopies,
+    cluster::records::has_grants,
+    materials::records::{ArchiveStage, MaterialRecord},
+    state::{key_encoding, reader::StateError, tables::table, transaction::StateTransaction},
+};
+use microtome_proto::{MaterialId, Timestamp, internal::ARCHIVE_LEASE_MS};
+use serde::{Deserialize, Serialize};
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ArchiveTask {
+    pub archive: String,
+    /// When to delete the copy. `None` if it or its description is to be written.
+    pub delete_at: Option<Timestamp>,
+}
+table!(
+    /// Pending work on archives. A deletion outlasts the material's record.
+    ArchiveTasks, b'z', MaterialId => ArchiveTask,
+    |id| key_encoding::material(id), |bytes| key_encoding::exact(key_encoding::take_material(bytes))
+);
+
+/// Updates the queue for a changed material.
+pub(crate) fn update(
+    txn: &mut StateTransaction<'_>,
+    at: Timestamp,
+    id: &MaterialId,
+    before: Option<&MaterialRecord>,
+    after: &MaterialRecord,
+) -> Result<(), StateError> {
+    let Some(copy) = after.archive.as_ref().filter(|_| !before.is_some_and(MaterialRecord::is_deleted)) else {
+        return Ok(());
+    };
+    let delete_at = match (after.is_deleted(), copy.stage) {
+        (true, ArchiveStage::Archived) => Some(at),
+        // A node may still be writing.
+        (true, _) => Some(at.plus_millis(2 * ARCHIVE_LEASE_MS)),
+        (false, ArchiveStage::Copying { .. }) => None,
+        (false, _) if copy.is_verified && has_grants(txn)? => {
+            // The task of a write stays too, because the description may have changed in the meantime.
+            if before.is_some_and(|before| {
+                before.verified_archive().is_some() && before.description_version == after.description_version
+            }) {
+                return Ok(());
+            }
+            None
+        }
+        (false, _) => {
+            txn.remove::<ArchiveTasks>(id);
+            return Ok(());
+        }
+    };
+    if after.is_deleted() && has_grants(txn)? {
+        txn.remove::<DamagedCopies>(id);
+    }
+    txn.put::<ArchiveTasks>(id, &ArchiveTask { archive: copy.name.clone(), delete_at })
+}

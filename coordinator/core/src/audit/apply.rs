@@ -1,0 +1,100 @@
+//! Writes the entries for an applied command, and applies the log's own commands.
+
+use super::{
+    command_events::coverage,
+    commands::AuditCommand,
+    events::{AuditEvent, Coverage},
+    files,
+    log::{append, append_automatic, automatic},
+    name_index,
+    records::{Audit, AuditChain},
+    run_inputs,
+};
+use crate::{
+    apply_error::ApplyResult,
+    cluster::id_allocation::meta,
+    command::{Command, Proposal},
+    compat::since,
+    materials::records::Materials,
+    outcome::Outcome,
+    state::{
+        reader::{StateError, StateReader, TableReader as _},
+        transaction::StateTransaction,
+    },
+};
+use microtome_proto::{
+    Timestamp,
+    audit::{CHAIN_OLDER_ENTRIES, OlderEntries},
+};
+
+/// Adds the entries for a command whose changes are in `txn`.
+pub(crate) fn record(txn: &mut StateTransaction<'_>, proposal: &Proposal, outcome: &Outcome) -> Result<(), StateError> {
+    let Proposal { at, by, command } = proposal;
+    let coverage = coverage(command, outcome);
+    // Servers repeat their commands until they see the result.
+    if matches!(coverage, Coverage::Exempt(_) | Coverage::Unchanged) || (by.is_none() && !txn.has_changes()?) {
+        return Ok(());
+    }
+    if meta(txn)?.protocol() < since::AUDIT_CHAIN {
+        return by
+            .clone()
+            .zip(coverage.event_before_grants())
+            .map_or(Ok(()), |(by, event)| append(txn, *at, by, event));
+    }
+    let by = by.clone().unwrap_or_else(automatic);
+    run_inputs::remember_submitter(txn, outcome, &by)?;
+    if let Coverage::Run(run, step) = coverage {
+        run_inputs::record(txn, *at, run, step)?;
+    } else if let Some(event) = coverage.event() {
+        if let Command::MoveToCase { material, .. } = command {
+            run_inputs::record_moved_result(txn, *at, &by, material)?;
+            for result in txn.changed_keys::<Materials>().iter().filter(|id| *id != material) {
+                append(txn, *at, by.clone(), AuditEvent { object: result.to_string(), ..event.clone() })?;
+            }
+        }
+        append(txn, *at, by, event)?;
+    }
+    match command {
+        // The most frequent commands, which rename nothing.
+        Command::CreateMaterial(_) | Command::RecordAccesses { .. } => Ok(()),
+        _ => name_index::update(txn),
+    }
+}
+
+pub(crate) fn apply(txn: &mut StateTransaction<'_>, at: Timestamp, command: &AuditCommand) -> ApplyResult {
+    match command {
+        AuditCommand::ChainOlderEntries { older } => chain_older_entries(txn, at, older)?,
+        AuditCommand::MoveToFile { file } => files::move_entries(txn, at, file)?,
+        AuditCommand::ContinueFolder => run_inputs::continue_folder(txn)?,
+    }
+    Ok(Outcome::Done)
+}
+
+/// Whether [`AuditCommand::ChainOlderEntries`] is due.
+pub fn lacks_older_entries(view: &dyn StateReader) -> Result<bool, StateError> {
+    let has_entries = || view.scan_keys::<Audit>(&[], None).next().is_some();
+    Ok(view.get_record::<AuditChain>(&())?.map_or_else(has_entries, |chain| chain.lacks_older_entries))
+}
+
+/// Hashes the entries from before the chain. Scans the whole log.
+pub fn older_entries(view: &dyn StateReader) -> Result<OlderEntries, StateError> {
+    let mut older = OlderEntries::default();
+    for stored in view.scan_records::<Audit>(&[], None) {
+        let (sequence, record) = stored?;
+        if record.hash.is_empty() {
+            older.add(&record.into_entry(sequence));
+        }
+    }
+    Ok(older)
+}
+
+fn chain_older_entries(txn: &mut StateTransaction<'_>, at: Timestamp, older: &OlderEntries) -> Result<(), StateError> {
+    if !lacks_older_entries(txn)? {
+        return Ok(());
+    }
+    append_automatic(txn, at, AuditEvent::new(CHAIN_OLDER_ENTRIES, "").with(older.summary()))?;
+    let mut chain = txn.get_record::<AuditChain>(&())?.unwrap_or_default();
+    chain.lacks_older_entries = false;
+    chain.entries_in_state += older.count;
+    txn.put::<AuditChain>(&(), &chain)
+}

@@ -1,0 +1,153 @@
+//! Finds the names for the ids in an entry. They are stored with it, so that they outlive what they name.
+
+use super::records::{Audit, AuditRecord};
+use crate::{
+    accounts::{
+        owners::subject_name,
+        records::{Cases, Teams, Users},
+    },
+    batches::records::Batches,
+    materials::records::{MaterialRecord, Materials},
+    nodes::records::Nodes,
+    runs::records::Runs,
+    schedules::records::Schedules,
+    shares::records::{ShareRecord, Shares},
+    state::{
+        reader::{StateError, StateReader, Table, TableReader as _, decode_record},
+        transaction::StateTransaction,
+    },
+};
+use microtome_proto::{MaterialId, ShareId, UserId, audit::ChainedEntry, share::ShareTarget};
+use std::{collections::BTreeSet, str::FromStr};
+
+/// How many entries are searched for the name of something that is gone.
+const RECENT_ENTRIES: usize = 2_000;
+/// The actions whose details have ids of users or teams.
+const MEMBERSHIP_ACTIONS: [&str; 5] = ["set_member", "remove_member", "describe_space", "invite", "accept_invitation"];
+
+pub(super) struct Names<'a> {
+    now: &'a dyn StateReader,
+    /// The state before the command that is being applied, which may have deleted the object.
+    before: Option<&'a dyn StateReader>,
+}
+
+impl<'a> Names<'a> {
+    pub(super) fn during(txn: &'a StateTransaction<'_>) -> Self {
+        Self { now: txn, before: Some(txn.base()) }
+    }
+
+    /// For entries that were stored without names.
+    pub(super) fn current(view: &'a dyn StateReader) -> Self {
+        Self { now: view, before: None }
+    }
+
+    pub(super) fn add_to(&self, entry: &mut ChainedEntry) -> Result<(), StateError> {
+        entry.by_name = self.of_actor(&entry.by)?;
+        let object = entry.object.clone();
+        if entry.act.ends_with("_space") {
+            // Its name may look like an id.
+        } else if object.parse::<MaterialId>().is_ok() {
+            entry.object_name = self.locate_material(&object, entry)?;
+        } else if let Some(share) = self.find::<Shares>(&object)? {
+            entry.object_name = self.of_share(&share)?;
+            match &share.target {
+                ShareTarget::Material(id) => {
+                    (entry.material, entry.material_name) = (id.to_string(), self.locate_material(id.as_str(), entry)?);
+                }
+                ShareTarget::Case(id) => self.set_case(id.as_str(), entry)?,
+                ShareTarget::Space(_) | ShareTarget::AllSpaces => {}
+            }
+        } else if let Some(case) = self.find::<Cases>(&object)? {
+            (entry.case, entry.case_name, entry.object_name) = (object, case.name.clone(), case.name);
+        } else {
+            entry.object_name = self.of_other(&object)?.unwrap_or_default();
+        }
+        if self.before.is_some() && MEMBERSHIP_ACTIONS.contains(&entry.act.as_str()) {
+            let words = entry.detail.split(|letter: char| !letter.is_alphanumeric() && letter != '-');
+            for id in words.map(str::to_owned).collect::<BTreeSet<_>>() {
+                entry.detail.extend(self.of_other(&id)?.map(|name| format!("; {id} is {name}")));
+            }
+        }
+        Ok(())
+    }
+
+    fn find<T: Table<Key: FromStr>>(&self, id: &str) -> Result<Option<T::Record>, StateError> {
+        let Ok(id) = id.parse() else { return Ok(None) };
+        match (self.now.get_record::<T>(&id)?, self.before) {
+            (None, Some(before)) => before.get_record::<T>(&id),
+            (record, _) => Ok(record),
+        }
+    }
+
+    /// Returns the last entry about something that is gone. A node may report a read after the file's deletion or the
+    /// link's revocation.
+    fn recent_entry(&self, id: &str) -> Result<Option<AuditRecord>, StateError> {
+        let Some(before) = self.before else { return Ok(None) };
+        let field = format!("\"object\":\"{id}\"");
+        for stored in before.scan(&[Audit::TAG], None).take(RECENT_ENTRIES) {
+            let (key, bytes) = stored?;
+            // Much faster than decoding each entry.
+            if str::from_utf8(&bytes).is_ok_and(|text| text.contains(&field)) {
+                return decode_record::<Audit>(&key, &bytes).map(Some);
+            }
+        }
+        Ok(None)
+    }
+
+    fn of_actor(&self, by: &str) -> Result<String, StateError> {
+        if let Some(user) = self.find::<Users>(by)? {
+            Ok(user.name)
+        } else if let Some(share) = self.find::<Shares>(by)? {
+            self.of_share(&share)
+        } else if by.parse::<UserId>().is_ok() || by.parse::<ShareId>().is_ok() {
+            Ok(self.recent_entry(by)?.map(|entry| entry.object_name).unwrap_or_default())
+        } else {
+            Ok(Some(subject_name(self.now, by)?).filter(|name| name != by).unwrap_or_default())
+        }
+    }
+
+    fn of_share(&self, share: &ShareRecord) -> Result<String, StateError> {
+        let kind = if share.s3.is_some() { "S3 key pair" } else { "link" };
+        let creator = self.find::<Users>(&share.created_by)?.map_or_else(|| share.created_by.clone(), |user| user.name);
+        Ok(if creator.is_empty() { kind.to_owned() } else { format!("{kind} of {creator}") })
+    }
+
+    fn of_other(&self, id: &str) -> Result<Option<String>, StateError> {
+        let names = [
+            self.find::<Users>(id)?.map(|user| user.name),
+            self.find::<Teams>(id)?.map(|team| team.name),
+            self.find::<Nodes>(id)?.map(|node| node.name),
+            self.find::<Runs>(id)?.map(|run| run.name),
+            self.find::<Batches>(id)?.map(|batch| batch.name),
+            self.find::<Schedules>(id)?.map(|schedule| schedule.definition.name),
+        ];
+        Ok(names.into_iter().flatten().next())
+    }
+
+    /// Sets the entry's path and case, and returns the material's name.
+    fn locate_material(&self, id: &str, entry: &mut ChainedEntry) -> Result<String, StateError> {
+        let Some(material) = self.find::<Materials>(id)? else {
+            let Some(recent) = self.recent_entry(id)? else { return Ok(String::new()) };
+            (entry.path, entry.case, entry.case_name) = (recent.path, recent.case, recent.case_name);
+            return Ok(recent.object_name);
+        };
+        entry.path = path_of(&material).unwrap_or_default();
+        if let Some(case) = &material.spec.terms.case {
+            self.set_case(case.as_str(), entry)?;
+        }
+        Ok(material.spec.name)
+    }
+
+    fn set_case(&self, id: &str, entry: &mut ChainedEntry) -> Result<(), StateError> {
+        (entry.case, entry.case_name) = (id.to_owned(), self.of_case(id)?);
+        Ok(())
+    }
+
+    pub(super) fn of_case(&self, id: &str) -> Result<String, StateError> {
+        Ok(self.find::<Cases>(id)?.map(|case| case.name).unwrap_or_default())
+    }
+}
+
+pub(super) fn path_of(MaterialRecord { spec, .. }: &MaterialRecord) -> Option<String> {
+    Some(format!("{}/{}", spec.terms.space.as_ref()?, spec.terms.key.as_ref().unwrap_or(&spec.name)))
+}

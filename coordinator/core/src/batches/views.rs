@@ -1,0 +1,98 @@
+//! API representation of batches.
+
+use super::records::{BatchRecord, Batches, RunsByBatch};
+use crate::{
+    access::{Action, Resource, Subject},
+    listing::pagination::{PresentError, filtered_page},
+    materials::records::Materials,
+    runs::{records::Runs, views::state_only},
+    state::{
+        key_encoding,
+        reader::{StateError, TableReader as _},
+    },
+    view_context::ClusterSnapshot,
+};
+use microtome_proto::{
+    BatchId,
+    batch::{Batch, BatchFailure},
+    limits::BATCH_FAILURES_LISTED_MAX,
+    page::{Page, PageQuery},
+    run::{Run, RunState},
+};
+
+impl ClusterSnapshot<'_> {
+    /// Returns a batch, including its failures.
+    ///
+    /// # Errors
+    /// Fails if the state cannot be read.
+    pub fn batch(&self, caller: &Subject, id: &BatchId) -> Result<Option<Batch>, StateError> {
+        let Some(record) = self.view.get_record::<Batches>(id)? else { return Ok(None) };
+        let mut batch = present_batch(id.clone(), record);
+        if batch.runs.failed > 0 {
+            (batch.failures, batch.reason) = self.failures(caller, id)?;
+        }
+        Ok(Some(batch))
+    }
+
+    /// Returns the first failed runs, and the failure reason of a run without inputs.
+    fn failures(&self, caller: &Subject, id: &BatchId) -> Result<(Vec<BatchFailure>, Option<String>), StateError> {
+        let (mut failures, mut reason) = (Vec::new(), None);
+        for entry in self.view.scan_keys::<RunsByBatch>(&key_encoding::numbered(id.as_str()), None) {
+            let (_, run) = entry?;
+            let Some(record) = self.view.get_record::<Runs>(&run)?.filter(|record| record.state == RunState::Error)
+            else {
+                continue;
+            };
+            let is_readable = caller.may(self.view, Action::Read, Resource::Run(&record))?;
+            let record = if is_readable { record } else { state_only(record) };
+            let Some(input) = record.inputs.into_iter().next() else {
+                reason = record.reason;
+                continue;
+            };
+            let name = self
+                .view
+                .get_record::<Materials>(&input)?
+                .filter(|_| is_readable)
+                .map(|input| input.spec.name)
+                .unwrap_or_default();
+            failures.push(BatchFailure { run, input, name, reason: record.reason.unwrap_or_default() });
+            if failures.len() >= BATCH_FAILURES_LISTED_MAX {
+                break;
+            }
+        }
+        Ok((failures, reason))
+    }
+
+    /// Lists batches without their failures, newest first. Administrators see all, others their own.
+    ///
+    /// # Errors
+    /// Fails if the state cannot be read or the query is invalid.
+    pub fn batches(&self, caller: &Subject, query: &PageQuery) -> Result<Page<Batch>, PresentError> {
+        if !caller.sees_everything() && self.has_scopes()? {
+            let present =
+                |id: BatchId| Ok(self.view.get_record::<Batches>(&id)?.map(|record| present_batch(id, record)));
+            return self.own_batches(caller, query, present);
+        }
+        let is_visible = |_: &BatchId, batch: &BatchRecord| caller.may(self.view, Action::See, Resource::Batch(batch));
+        let (entries, next_cursor) = filtered_page::<Batches>(self.view, &[], query, is_visible)?;
+        let items = entries.into_iter().map(|(id, record)| present_batch(id, record)).collect();
+        Ok(Page { items, next_cursor })
+    }
+
+    /// Lists the runs of a batch, oldest first, including previous runs whose results it reused.
+    ///
+    /// # Errors
+    /// Fails if the state cannot be read or the query is invalid.
+    pub fn runs_of(&self, caller: &Subject, batch: &BatchId, query: &PageQuery) -> Result<Page<Run>, PresentError> {
+        let prefix = key_encoding::numbered(batch.as_str());
+        let (entries, next_cursor) = filtered_page::<RunsByBatch>(self.view, &prefix, query, |_, ()| Ok(true))?;
+        let items = self.runs_by_id(caller, entries.into_iter().map(|((_, run), ())| run))?;
+        Ok(Page { items, next_cursor })
+    }
+}
+
+fn present_batch(id: BatchId, record: BatchRecord) -> Batch {
+    let BatchRecord { name, pipeline, parameters, state, runs, schedule, created_at, ended_at, .. } = record;
+    let (failures, reason) = (Vec::new(), None);
+    Batch { id, name, pipeline, parameters, state, runs, failures, reason, schedule, created_at, ended_at }
+}

@@ -1,0 +1,39 @@
+//! The protocol from which each behaviour applies. Before it, a coordinator must reach the same state as the older
+//! ones, also when it replays their log.
+
+use microtome_proto::protocol::{ACCOUNTS_AND_SPACES, CLUSTERED_IDS, GRANTS, RECOVERY};
+
+pub(crate) const HASH_INDEX: u32 = ACCOUNTS_AND_SPACES;
+
+pub(crate) const IDS_THAT_SORT_TOGETHER: u32 = CLUSTERED_IDS;
+
+pub const ACCOUNT_ACTIVITY: u32 = RECOVERY;
+pub const ALERTS: u32 = RECOVERY;
+pub const ARCHIVES: u32 = RECOVERY;
+pub(crate) const AUDIT_OF_AUTOMATIC_ACTIONS: u32 = RECOVERY;
+pub const CHECK_RESULTS: u32 = RECOVERY;
+pub(crate) const CLEANUP_AFTER_USERS: u32 = RECOVERY;
+pub(crate) const DROPS_THAT_KEEP_UPLOADS: u32 = RECOVERY;
+pub(crate) const INSPECTIONS: u32 = RECOVERY;
+pub(crate) const LONG_AUDIT_LOG: u32 = RECOVERY;
+pub const METADATA: u32 = RECOVERY;
+pub(crate) const PROVENANCE: u32 = RECOVERY;
+pub const RANDOM_IDS: u32 = RECOVERY;
+pub const REJECTION_NOTICES: u32 = RECOVERY;
+pub(crate) const REMOVED_PIPELINE_VERSIONS: u32 = RECOVERY;
+pub const RESTORES: u32 = RECOVERY;
+pub(crate) const SCOPE_INDEX: u32 = RECOVERY;
+pub(crate) const TOMBSTONES: u32 = RECOVERY;
+
+pub const ARCHIVE_UPKEEP: u32 = GRANTS;
+pub const AUDIT_CHAIN: u32 = GRANTS;
+pub const BACKUP_CHECKS: u32 = GRANTS;
+pub(crate) const GENERATIONS_OF_DROPS: u32 = GRANTS;
+pub(crate) const GRANTS_WITH_PARENTS: u32 = GRANTS;
+pub const LOG_SEGMENTS: u32 = GRANTS;
+pub const PROVIDER_RIGHTS: u32 = GRANTS;
+pub const REPEATABLE_REQUESTS: u32 = GRANTS;
+pub(crate) const REVIEWS: u32 = GRANTS;
+pub const TISSUE_INSPECTIONS: u32 = GRANTS;
+pub const UNUSED_TASK_FIELDS: u32 = GRANTS;
+pub const VERSIONED_DESCRIPTIONS: u32 = GRANTS;

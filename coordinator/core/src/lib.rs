@@ -1,0 +1,62 @@
+//! The coordinator's decision logic. Pure: no clock, randomness, I/O, async or HTTP.
+//!
+//! It has two inputs. The *cluster state* ([`state`]) is replicated and changes only through [`apply::apply`], a function
+//! of the state and one [`command::Proposal`] from the log. The [`nodes::observations`] are the leader's heartbeat data
+//! and are never stored.
+//!
+//! Each subject has a folder, in which the same file names have the same job:
+//!
+//! | file | job | entry point |
+//! |---|---|---|
+//! | `records` | stored records and their tables | [`state`] |
+//! | `commands` | log entries | [`command`] |
+//! | `apply` | changes the state for a log entry | [`apply`] |
+//! | `plan` | the commands that the leader proposes automatically | [`plan`] |
+//! | `views` | API responses | [`view_context`] |
+
+#![cfg_attr(test, allow(clippy::unwrap_used, clippy::expect_used, clippy::panic))]
+
+pub mod access;
+pub mod accounts;
+pub mod alerts;
+pub mod annotations;
+pub mod apply;
+pub mod apply_error;
+pub mod archive;
+pub mod audit;
+pub mod batches;
+pub mod cluster;
+pub mod command;
+pub mod compat;
+pub mod concatenation;
+pub mod grants;
+pub mod idempotency;
+pub mod intake;
+pub mod last_backup;
+pub mod listing;
+pub mod materials;
+pub mod nodes;
+pub mod notifications;
+pub mod outcome;
+pub mod pipelines;
+pub mod placement;
+pub mod plan;
+pub mod plan_context;
+pub mod rebalancing;
+pub mod recovery;
+pub mod replicas;
+pub mod results;
+pub mod retention;
+pub mod runs;
+pub mod s3;
+pub mod schedules;
+pub mod search;
+pub mod second_sites;
+pub mod shares;
+pub mod spaces;
+pub mod state;
+pub mod view_context;
+pub mod worklist;
+
+#[cfg(test)]
+mod tests;

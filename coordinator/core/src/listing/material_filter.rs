@@ -1,0 +1,52 @@
+//! Filters a list of materials. It asks once for all that are alike, because a run can have a thousand inputs and as
+//! many outputs.
+
+use crate::{
+    access::{Action, Place, Resource, Subject},
+    materials::records::Materials,
+    state::reader::{StateError, StateReader, TableReader as _},
+};
+use microtome_proto::{Generation, MaterialId, RunId};
+use std::collections::{BTreeMap, btree_map::Entry};
+
+pub struct MaterialFilter<'a> {
+    caller: &'a Subject,
+    answers: BTreeMap<DecidingFields, bool>,
+}
+
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct DecidingFields {
+    place: Place,
+    attempt: Option<(RunId, Generation)>,
+    is_trashed: bool,
+    is_deleted: bool,
+}
+
+impl<'a> MaterialFilter<'a> {
+    pub const fn new(caller: &'a Subject) -> Self {
+        Self { caller, answers: BTreeMap::new() }
+    }
+
+    pub fn is_visible(&mut self, view: &dyn StateReader, id: &MaterialId) -> Result<bool, StateError> {
+        if self.caller.sees_everything() {
+            return Ok(true);
+        }
+        let Some(record) = view.get_record::<Materials>(id)? else { return Ok(false) };
+        let fields = DecidingFields {
+            place: Place::of(&record),
+            attempt: record
+                .origin
+                .clone()
+                .filter(|_| !record.is_published())
+                .map(|origin| (origin.run, origin.attempt)),
+            is_trashed: record.trashed_until.is_some(),
+            is_deleted: record.is_deleted(),
+        };
+        Ok(match self.answers.entry(fields) {
+            Entry::Occupied(answer) => *answer.get(),
+            Entry::Vacant(answer) => {
+                *answer.insert(self.caller.may(view, Action::See, Resource::Material(id, &record))?)
+            }
+        })
+    }
+}

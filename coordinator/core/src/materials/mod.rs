@@ -1,0 +1,12 @@
+//! Materials: the stored files.
+
+pub mod apply;
+pub mod commands;
+pub mod dedup;
+pub(crate) mod move_and_trash;
+pub mod pending_inspections;
+pub mod records;
+pub mod spec;
+pub mod tombstones;
+pub mod views;
+pub mod write_record;

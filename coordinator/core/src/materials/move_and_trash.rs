@@ -1,0 +1,125 @@
+//! Moves materials between cases, and into and out of the trash.
+//!
+//! Both release the idempotency key, so that uploading the file again creates a new material.
+
+use super::{
+    records::{MaterialRecord, Materials},
+    spec::MaterialSpec,
+    write_record::{release_key, require_complete, store_material},
+};
+use crate::{
+    accounts::cases::check_case_exists,
+    apply_error::{ApplyError, ApplyResult, reject},
+    cluster::records::has_grants,
+    listing::records::{InScope, ListScope},
+    outcome::Outcome,
+    results,
+    runs::records::{RunRecord, Runs},
+    second_sites::records::keep_s,
+    spaces::records::FilesByKey,
+    state::{key_encoding, reader::TableReader as _, transaction::StateTransaction},
+};
+use microtome_proto::{
+    CaseId, Code, MaterialId, Timestamp, limits::TRASH_KEPT_S, material::StorageOptions, site::REPLICATED_FROM,
+};
+use std::collections::BTreeMap;
+
+/// Moves a material out of its case or space. Its results move too, so that deleting the former case does not delete
+/// them. Moving a result publishes it.
+pub(crate) fn move_to_case(
+    txn: &mut StateTransaction<'_>,
+    at: Timestamp,
+    id: &MaterialId,
+    case: Option<&CaseId>,
+) -> ApplyResult {
+    let record = require_complete(txn, id)?;
+    check_case_exists(txn, case)?;
+    if record.spec.terms.case.as_ref() == case {
+        return Ok(Outcome::Done);
+    }
+    let (outputs, detached) = if has_grants(txn)? {
+        (BTreeMap::new(), record.origin.is_some())
+    } else {
+        (outputs_beside(txn, id, &record.spec.terms)?, false)
+    };
+    for (id, before) in outputs.into_iter().chain([(id.clone(), record)]) {
+        release_key(txn, &id, &before)?;
+        let terms = StorageOptions {
+            case: case.cloned(),
+            space: None,
+            key: None,
+            condition: None,
+            ..before.spec.terms.clone()
+        };
+        let spec = MaterialSpec { terms, ..before.spec.clone() };
+        store_material(
+            txn,
+            at,
+            &id,
+            Some(&before),
+            MaterialRecord { spec, detached, request: None, ..before.clone() },
+        )?;
+    }
+    Ok(Outcome::Done)
+}
+
+/// Returns the outputs that move with their input before protocol 8.
+fn outputs_beside(
+    txn: &StateTransaction<'_>,
+    input: &MaterialId,
+    location: &StorageOptions,
+) -> Result<BTreeMap<MaterialId, MaterialRecord>, ApplyError> {
+    let is_beside = |output: &MaterialRecord| {
+        !output.is_deleted() && (&output.spec.terms.case, &output.spec.terms.space) == (&location.case, &location.space)
+    };
+    let mut outputs = BTreeMap::new();
+    for entry in txn.scan_records::<InScope>(&key_encoding::text(&ListScope::RunsOn(input).text()), None) {
+        let Ok(run) = entry?.1.parse() else { continue };
+        // The outputs of a run on several files also reveal the others.
+        let is_on_input_alone =
+            |run: &RunRecord| run.inputs.len() == 1 && run.options.input_folder.is_none() && run.options.to.is_none();
+        for output in txn.get_record::<Runs>(&run)?.filter(is_on_input_alone).into_iter().flat_map(|run| run.outputs) {
+            if let Some(record) = txn.get_record::<Materials>(&output.material)?.filter(is_beside) {
+                outputs.insert(output.material, record);
+            }
+        }
+    }
+    Ok(outputs)
+}
+
+/// Hides a material and frees its key. It expires unless it is restored.
+pub(crate) fn trash(txn: &mut StateTransaction<'_>, at: Timestamp, id: &MaterialId) -> ApplyResult {
+    let before = require_complete(txn, id)?;
+    release_key(txn, id, &before)?;
+    let is_copy = before.spec.terms.metadata.contains_key(REPLICATED_FROM);
+    let kept_s = keep_s(txn, &before.spec.terms)?.filter(|_| is_copy).unwrap_or(TRASH_KEPT_S);
+    let trashed_until = before.trashed_until.or(Some(at.plus_millis(kept_s * 1_000)));
+    let left_key_at = before.left_key_at.or(has_grants(txn)?.then_some(at));
+    store_material(
+        txn,
+        at,
+        id,
+        Some(&before),
+        MaterialRecord { trashed_until, left_key_at, request: None, ..before.clone() },
+    )?;
+    Ok(Outcome::Done)
+}
+
+pub(crate) fn restore(txn: &mut StateTransaction<'_>, at: Timestamp, id: &MaterialId) -> ApplyResult {
+    let before = require_complete(txn, id)?;
+    if before.trashed_until.is_some() && has_grants(txn)? {
+        results::apply::check_restore(txn, id, &before)?;
+    }
+    if let (Some(_), Some(space), Some(key)) = (before.trashed_until, &before.spec.terms.space, &before.spec.terms.key)
+    {
+        let location = (space.clone(), key.clone());
+        if txn.get_record::<FilesByKey>(&location)?.is_some() {
+            let detail = format!("another file is now stored under '{key}' in the space '{space}': delete it first");
+            return reject(Code::Conflict, detail);
+        }
+        txn.put::<FilesByKey>(&location, id)?;
+    }
+    let left_key_at = before.left_key_at.filter(|_| before.trashed_until.is_none());
+    store_material(txn, at, id, Some(&before), MaterialRecord { trashed_until: None, left_key_at, ..before.clone() })?;
+    Ok(Outcome::Done)
+}

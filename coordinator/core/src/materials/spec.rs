@@ -1,0 +1,25 @@
+//! The fields of a material that its uploader specifies, from the validated request to the stored record.
+
+use crate::state::tables::is_default;
+use microtome_proto::material::{Owner, StorageOptions};
+use serde::{Deserialize, Serialize};
+
+/// The validated fields of a material, with defaults applied. Commands and the record store them flattened.
+///
+/// The declared hash is kept beside it, because the log and the record store that under different names.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct MaterialSpec {
+    pub name: String,
+    pub media_type: String,
+    /// Target number of replicas.
+    pub population: u32,
+    /// The uploader. `None` for an administrator.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub owner: Option<Owner>,
+    /// Location and expiry.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub terms: StorageOptions,
+    /// The uploader's address, notified when the upload ends.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub notify: Option<String>,
+}

@@ -1,0 +1,291 @@
+//! API representations of materials and their locations.
+
+use super::records::{MaterialRecord, Materials, MaterialsByAge};
+use crate::{
+    access::{Action, Resource, Subject},
+    accounts::{owners::owner_name, records::MaterialsByCase},
+    archive::views::archive_status,
+    listing::{
+        material_filter::MaterialFilter,
+        pagination::{PresentError, filtered_page},
+        records::{InScope, ListScope},
+    },
+    nodes::{
+        observations::Observations,
+        status::{NodeStatus, NodeStatuses},
+    },
+    replicas::records::ReplicaRecord,
+    spaces::records::MaterialsBySpace,
+    state::{
+        key_encoding,
+        reader::{StateError, Table, TableReader as _},
+    },
+    view_context::ClusterSnapshot,
+};
+use microtome_proto::{
+    CaseId, MaterialId, NodeId,
+    internal::Located,
+    material::{Material, MaterialState, Replica, ReplicaState},
+    page::{Page, PageQuery},
+};
+
+impl ClusterSnapshot<'_> {
+    /// Returns whether a material is a partial upload, which is hidden from users.
+    ///
+    /// # Errors
+    /// Fails if the state cannot be read.
+    pub fn is_hidden(&self, id: &MaterialId) -> Result<bool, StateError> {
+        Ok(self.view.get_record::<Materials>(id)?.is_some_and(|record| record.is_partial()))
+    }
+
+    /// Returns a material, including a hidden one and a deleted one that still has replicas.
+    ///
+    /// # Errors
+    /// Fails if the state cannot be read.
+    pub fn material(&self, id: &MaterialId) -> Result<Option<Material>, StateError> {
+        let Some(record) = self.view.get_record::<Materials>(id)? else { return Ok(None) };
+        let statuses = self.holder_statuses([&record])?;
+        let owner = owner_name(self.view, record.spec.owner.as_ref())?;
+        Ok(Some(present(id.clone(), record, owner, &statuses, self.observations)))
+    }
+
+    /// Lists the materials in a space.
+    ///
+    /// # Errors
+    /// Fails if the state cannot be read or the query is invalid.
+    pub fn materials_in(
+        &self,
+        caller: &Subject,
+        space: &str,
+        query: &PageQuery,
+    ) -> Result<Page<Material>, PresentError> {
+        self.visible_page::<MaterialsBySpace>(caller, &key_encoding::text(space), query)
+    }
+
+    /// Lists the materials that the caller may read.
+    ///
+    /// # Errors
+    /// Fails if the state cannot be read or the query is invalid.
+    pub fn materials_for(&self, caller: &Subject, query: &PageQuery) -> Result<Page<Material>, PresentError> {
+        if !caller.sees_everything() && self.has_scopes()? {
+            self.readable_materials(caller, query)
+        } else {
+            self.visible_page::<MaterialsByAge>(caller, &[], query)
+        }
+    }
+
+    /// Lists the readable materials that match all given metadata values, optionally within one space.
+    ///
+    /// # Errors
+    /// Fails if the state cannot be read or the query is invalid.
+    pub fn materials_with(
+        &self,
+        caller: &Subject,
+        metadata: &[(String, String)],
+        space: Option<&str>,
+        query: &PageQuery,
+    ) -> Result<Page<Material>, PresentError> {
+        let scopes: Vec<_> = metadata.iter().map(|(key, value)| ListScope::MaterialsWith(key, value).text()).collect();
+        let Some((first, others)) = scopes.split_first() else {
+            return Ok(Page { items: Vec::new(), next_cursor: None });
+        };
+        let is_match = |entry: &(String, Vec<u8>), id: &String| {
+            for scope in others {
+                if self.view.get_record::<InScope>(&(scope.clone(), entry.1.clone()))?.is_none() {
+                    return Ok(false);
+                }
+            }
+            let Ok(id) = id.parse() else { return Ok(false) };
+            match self.view.get_record::<Materials>(&id)? {
+                Some(record) if space.is_none() || record.spec.terms.space.as_deref() == space => {
+                    caller.may(self.view, Action::See, Resource::Material(&id, &record))
+                }
+                _ => Ok(false),
+            }
+        };
+        let (entries, next_cursor) = filtered_page::<InScope>(self.view, &key_encoding::text(first), query, is_match)?;
+        Ok(Page {
+            items: self.present_materials(entries.into_iter().filter_map(|(_, id)| id.parse().ok()))?,
+            next_cursor,
+        })
+    }
+
+    /// Lists the materials of a case.
+    ///
+    /// # Errors
+    /// Fails if the state cannot be read or the query is invalid.
+    pub fn materials_of_case(
+        &self,
+        caller: &Subject,
+        case: &CaseId,
+        query: &PageQuery,
+    ) -> Result<Page<Material>, PresentError> {
+        self.visible_page::<MaterialsByCase>(caller, &key_encoding::numbered(case.as_str()), query)
+    }
+
+    fn visible_page<T: Table<Record = MaterialId>>(
+        &self,
+        caller: &Subject,
+        prefix: &[u8],
+        query: &PageQuery,
+    ) -> Result<Page<Material>, PresentError> {
+        let mut filter = MaterialFilter::new(caller);
+        let (entries, next_cursor) =
+            filtered_page::<T>(self.view, prefix, query, |_, id| filter.is_visible(self.view, id))?;
+        Ok(Page { items: self.present_materials(entries.into_iter().map(|(_, id)| id))?, next_cursor })
+    }
+
+    /// Returns the materials of a list, without those in the trash.
+    pub(crate) fn present_materials(
+        &self,
+        ids: impl IntoIterator<Item = MaterialId>,
+    ) -> Result<Vec<Material>, StateError> {
+        let mut records = Vec::new();
+        for id in ids {
+            if let Some(record) =
+                self.view.get_record::<Materials>(&id)?.filter(|record| record.trashed_until.is_none())
+            {
+                records.push((id, record));
+            }
+        }
+        let statuses = self.holder_statuses(records.iter().map(|(_, record)| record))?;
+        let mut materials = Vec::with_capacity(records.len());
+        for (id, record) in records {
+            let owner = owner_name(self.view, record.spec.owner.as_ref())?;
+            materials.push(present(id, record, owner, &statuses, self.observations));
+        }
+        Ok(materials)
+    }
+
+    /// Returns the nodes to read a material from, least busy first. If none is up, falls back to briefly unreachable
+    /// nodes, which the client may still reach. Damaged replicas are the last resort. `None` for an unknown or deleted
+    /// material.
+    ///
+    /// # Errors
+    /// Fails if the state cannot be read.
+    pub fn locate(&self, id: &MaterialId) -> Result<Option<Located>, StateError> {
+        let record = self.view.get_record::<Materials>(id)?.filter(|record| !record.is_deleted());
+        let Some(record) = record else { return Ok(None) };
+        let statuses = self.holder_statuses([&record])?;
+        let usable = |replicas: Vec<&ReplicaRecord>| {
+            let nodes = replicas.into_iter().filter_map(|replica| statuses.get(&replica.node));
+            nodes.filter(|status| status.counts()).collect::<Vec<_>>()
+        };
+        let mut holders = usable(record.verified().collect());
+        if holders.is_empty() {
+            holders = usable(record.readable().collect());
+        }
+        if holders.iter().any(|status| status.is_up()) {
+            holders.retain(|status| status.is_up());
+        }
+        if holders.iter().any(|status| !status.is_in_maintenance()) {
+            holders.retain(|status| !status.is_in_maintenance());
+        }
+        holders.sort_by_key(|status| status.load());
+        let receiving = record.receiving().and_then(|replica| statuses.get(&replica.node));
+        let receiving = receiving.filter(|status| status.counts());
+        Ok(Some(Located {
+            holders: holders.into_iter().map(|status| status.record.url.clone()).collect(),
+            receiving: receiving.map(|status| status.record.url.clone()),
+            joining: record.pending_parts().is_some(),
+            archived: record.is_only_in_archive(),
+            public: Default::default(),
+        }))
+    }
+
+    /// Returns the URL of the reachable node with the most advanced clone. It can serve the bytes received so far.
+    ///
+    /// # Errors
+    /// Fails if the state cannot be read.
+    pub fn furthest_clone_url(&self, id: &MaterialId) -> Result<Option<String>, StateError> {
+        let record = self.view.get_record::<Materials>(id)?.filter(|record| !record.is_deleted());
+        let Some(record) = record else { return Ok(None) };
+        let statuses = self.holder_statuses([&record])?;
+        let copying = record.replicas.iter().filter(|replica| replica.state == ReplicaState::Copying);
+        let nodes = copying.filter_map(|replica| statuses.get(&replica.node)).filter(|status| status.is_up());
+        let offset = |status: &&NodeStatus<'_>| Some(status.observation?.incoming.get(id)?.offset);
+        Ok(nodes.max_by_key(offset).map(|status| status.record.url.clone()))
+    }
+
+    fn holder_statuses<'m>(
+        &self,
+        records: impl IntoIterator<Item = &'m MaterialRecord>,
+    ) -> Result<NodeStatuses<'_>, StateError> {
+        let nodes: Vec<&NodeId> =
+            records.into_iter().flat_map(|record| &record.replicas).map(|replica| &replica.node).collect();
+        NodeStatuses::of(self.view, self.observations, self.now_ms, self.timing, nodes)
+    }
+}
+
+fn present(
+    id: MaterialId,
+    record: MaterialRecord,
+    owner: Option<String>,
+    statuses: &NodeStatuses<'_>,
+    observations: &Observations,
+) -> Material {
+    let is_up = |node: &NodeId| statuses.is(node, |status| status.is_up());
+    let url = |node: &NodeId| statuses.get(node).map(|status| status.record.url.clone()).unwrap_or_default();
+    let live = record.verified().filter(|replica| is_up(&replica.node)).count();
+    let is_concatenating = record.pending_parts().is_some();
+    let state = if record.is_deleted() {
+        MaterialState::Deleting
+    } else if is_concatenating && !record.receiving().is_some_and(|replica| is_up(&replica.node)) {
+        // The parts were acknowledged, but no reachable node is concatenating them.
+        MaterialState::Unavailable
+    } else if record.blake3.is_none() {
+        MaterialState::Receiving
+    } else if record.is_only_in_archive() {
+        MaterialState::Archived
+    } else if live >= record.spec.population as usize {
+        MaterialState::Ready
+    } else if live > 0 || record.readable().any(|replica| is_up(&replica.node)) {
+        MaterialState::Degraded
+    } else {
+        MaterialState::Unavailable
+    };
+    let upload_url = record.receiving().filter(|_| !is_concatenating);
+    let upload_url = upload_url.map(|replica| format!("{}/v1/uploads/{id}", url(&replica.node)));
+    let arrival = |replica: &ReplicaRecord| {
+        let arrival = statuses.get(&replica.node)?.observation?.incoming.get(&id)?;
+        (arrival.generation == replica.generation).then_some(arrival)
+    };
+    let replicas = record
+        .replicas
+        .iter()
+        .map(|replica| Replica {
+            node: replica.node.clone(),
+            state: replica.state,
+            generation: replica.generation,
+            url: url(&replica.node),
+            live: is_up(&replica.node),
+            offset: arrival(replica).map(|arrival| arrival.offset),
+            check: arrival(replica).and_then(|arrival| arrival.check.clone()),
+        })
+        .collect();
+    let population_live = u32::try_from(live).unwrap_or(u32::MAX);
+    Material {
+        archive: archive_status(&id, &record, observations),
+        view: format!("/view/{id}"),
+        id,
+        size_unknown: record.lacks_size(),
+        name: record.spec.name,
+        size: record.size,
+        media_type: record.spec.media_type,
+        blake3: record.blake3,
+        state,
+        population: record.spec.population,
+        population_live,
+        replicas,
+        created_at: record.created_at,
+        terms: record.spec.terms,
+        owner,
+        used_at: record.used_at.or(record.accessed_at),
+        hold: record.hold,
+        check: record.check,
+        content: record.content,
+        trashed_until: record.trashed_until,
+        origin: record.origin,
+        upload_url,
+    }
+}

@@ -1,0 +1,342 @@
+//! Writes a material record together with its indexes and totals.
+
+use super::{
+    pending_inspections,
+    records::{ConcatRole, MaterialRecord, Materials, MaterialsByAge, PendingConcatenations},
+    tombstones,
+};
+use crate::{
+    accounts::{cases, records::MaterialsByCase},
+    annotations,
+    apply_error::{ApplyError, reject},
+    archive,
+    cluster::{
+        id_allocation::meta,
+        records::{Meta, has_grants},
+    },
+    compat::since,
+    idempotency::{RequestRecord, Requests},
+    intake, listing,
+    nodes::records::{NodeTotals, TotalsRecord},
+    recovery::descriptions,
+    replicas::records::{
+        DamagedReplicas, IncomingReplicaRecord, IncomingReplicas, NotFullyReplicated, ReplicasByNode, ReplicasToDelete,
+    },
+    results,
+    retention::records::MaterialsByExpiry,
+    runs::records::Runs,
+    spaces::{
+        self,
+        records::{FilesByKey, MaterialsByHash, MaterialsBySpace},
+    },
+    state::{
+        index_updates::{IndexEntries, reindex},
+        reader::{StateError, Table, TableReader as _},
+        transaction::StateTransaction,
+    },
+    worklist::{self, records::Topic},
+};
+use microtome_proto::{
+    CaseId, Code, MaterialId, NodeId, Timestamp,
+    material::{Content, ReplicaState},
+    site::REPLICATED_FROM,
+};
+use std::collections::BTreeSet;
+
+/// Writes a material. Its results follow if it is moved, trashed, restored or deleted.
+pub(crate) fn store_material(
+    txn: &mut StateTransaction<'_>,
+    at: Timestamp,
+    id: &MaterialId,
+    before: Option<&MaterialRecord>,
+    after: MaterialRecord,
+) -> Result<(), ApplyError> {
+    let affects_results = |before: &&MaterialRecord| {
+        before.is_deleted() != after.is_deleted()
+            || before.trashed_until != after.trashed_until
+            || before.spec.terms.case != after.spec.terms.case
+    };
+    match before.filter(affects_results) {
+        Some(before) if has_grants(txn)? => {
+            store_material_alone(txn, at, id, Some(before), after.clone())?;
+            results::apply::follow(txn, at, id, before, &after)
+        }
+        _ => store_material_alone(txn, at, id, before, after),
+    }
+}
+
+/// Writes a material and enforces these rules:
+///
+/// - An upload that loses its only node is deleted. A pending concatenation is not, because its parts still exist.
+/// - A material on hold is neither deleted nor moved to the trash.
+/// - All replicas of a deleted or archived material are marked for deletion. The record of a deleted one is removed with
+///   its last replica.
+/// - `replaces` is cleared once the replaced replica is gone.
+/// - A deleted upload that never completed releases its idempotency key, so that a retry creates a new material.
+/// - The parts of a concatenation are deleted once it is complete or deleted.
+pub(crate) fn store_material_alone(
+    txn: &mut StateTransaction<'_>,
+    at: Timestamp,
+    id: &MaterialId,
+    before: Option<&MaterialRecord>,
+    mut after: MaterialRecord,
+) -> Result<(), ApplyError> {
+    let is_lost = after.blake3.is_none() && after.receiving().is_none() && after.pending_parts().is_none();
+    if is_lost && !after.is_deleted() {
+        after.deleted_at = Some(at);
+    }
+    if let Some(before) = before
+        && (after.is_deleted() != before.is_deleted() || after.trashed_until > before.trashed_until)
+        && let Some(reason) = before.hold_reason(at)
+    {
+        return reject(Code::OnHold, reason);
+    }
+    if after.is_deleted() || after.is_archived() {
+        if after.blake3.is_none() {
+            after.request = None;
+        }
+        for replica in &mut after.replicas {
+            replica.state = ReplicaState::Dropping;
+        }
+    }
+    update_idle_timer(at, before, &mut after);
+    descriptions::track(txn, at, id, before, &mut after)?;
+    let holders: BTreeSet<_> = after.replicas.iter().map(|replica| replica.node.clone()).collect();
+    for replica in &mut after.replicas {
+        replica.replaces = replica.replaces.take().filter(|from| holders.contains(from));
+    }
+    let ended = before.and_then(MaterialRecord::pending_parts).filter(|_| after.pending_parts().is_none());
+    if let (Some(_), Some(ConcatRole::Final { parts, .. })) = (ended, &mut after.concat) {
+        parts.clear();
+    }
+    archive::tasks::update(txn, at, id, before, &after)?;
+    tombstones::record_deletion(txn, at, id, before, &after)?;
+    let after = (!after.is_deleted() || !after.replicas.is_empty()).then_some(after);
+    if before == after.as_ref() {
+        return Ok(());
+    }
+    match &after {
+        Some(record) => txn.put::<Materials>(id, record)?,
+        None => txn.remove::<Materials>(id),
+    }
+    match (before.and_then(|record| record.request.as_ref()), after.as_ref().and_then(|record| record.request.as_ref()))
+    {
+        (None, Some(request)) => txn.put::<Requests>(request, &RequestRecord::Material(id.clone()))?,
+        (Some(request), None) => txn.remove::<Requests>(request),
+        _ => {}
+    }
+    if let Some(before) = before.filter(|_| after.as_ref().is_none_or(MaterialRecord::is_deleted)) {
+        release_key(txn, id, before)?;
+    }
+    // A log of version 0.6.0 can begin with entries from before this index, and must replay to the same state.
+    let has_hash_index = meta(txn)?.protocol() >= since::HASH_INDEX;
+    reindex(txn, &material_index(id, before, has_hash_index)?, material_index(id, after.as_ref(), has_hash_index)?);
+    listing::scope_index::index_material(txn, id, before, after.as_ref())?;
+    update_totals(txn, before, after.as_ref())?;
+    intake::apply::update_pending(txn, id, before, after.as_ref())?;
+    pending_inspections::update_pending(txn, id, before, after.as_ref())?;
+    if let Some(case) = after.as_ref().and_then(arrived_in).filter(|case| before.and_then(arrived_in) != Some(case)) {
+        cases::mark_unread(txn, case)?;
+    }
+    if let Some(case) = after.as_ref().and_then(slide_in).filter(|case| before.and_then(slide_in) != Some(case)) {
+        cases::reopen(txn, case)?;
+    }
+    if after.as_ref().is_none_or(MaterialRecord::is_deleted) {
+        annotations::cleanup::schedule(txn, id)?;
+        worklist::apply::forget(txn, &Topic::Material(id.clone()))?;
+    }
+    spaces::quotas::update_totals(txn, before, after.as_ref())?;
+    if let Some(case) = before.and_then(|record| record.spec.terms.case.as_ref()) {
+        cases::remove_case_if_empty(txn, case)?;
+    }
+    delete_parts(txn, at, id, ended.unwrap_or_default())
+}
+
+/// Returns the case of a complete upload.
+fn arrived_in(record: &MaterialRecord) -> Option<&CaseId> {
+    record.spec.terms.case.as_ref().filter(|_| record.is_complete_upload())
+}
+
+/// Returns the case of a slide. At a second site, the first site decides the case's state.
+pub(super) fn slide_in(record: &MaterialRecord) -> Option<&CaseId> {
+    arrived_in(record).filter(|_| {
+        matches!(record.content, Some(Content::Slide { .. } | Content::Unreadable { .. }))
+            && !record.spec.terms.metadata.contains_key(REPLICATED_FROM)
+    })
+}
+
+/// Restarts the idle timer when the upload completes or the idle timeout changes.
+fn update_idle_timer(at: Timestamp, before: Option<&MaterialRecord>, after: &mut MaterialRecord) {
+    let counts = |record: &MaterialRecord| record.spec.terms.idle_s.filter(|_| record.blake3.is_some());
+    match counts(after) {
+        None => after.used_at = None,
+        idle_s if before.and_then(counts) != idle_s => after.used_at = after.used_at.max(Some(at)),
+        Some(_) => {}
+    }
+}
+
+fn material_index(
+    id: &MaterialId,
+    record: Option<&MaterialRecord>,
+    has_hash_index: bool,
+) -> Result<IndexEntries, StateError> {
+    let mut index = IndexEntries::default();
+    let Some(record) = record else { return Ok(index) };
+    if !record.is_partial() {
+        index.add::<MaterialsByAge>(&record.sequence, id)?;
+        if let Some(space) = &record.spec.terms.space {
+            index.add::<MaterialsBySpace>(&(space.clone(), record.sequence), id)?;
+        }
+    }
+    if let Some(key) = hash_index_key(id, record).filter(|_| has_hash_index) {
+        index.add::<MaterialsByHash>(&key, &())?;
+    }
+    if let Some(case) = record.spec.terms.case.as_ref().filter(|_| !record.is_deleted()) {
+        index.add::<MaterialsByCase>(&(case.clone(), record.sequence), id)?;
+    }
+    if record.pending_parts().is_some() {
+        index.add::<PendingConcatenations>(id, &())?;
+    }
+    if !record.is_fully_replicated() {
+        index.add::<NotFullyReplicated>(id, &())?;
+    }
+    if let Some(at) = record.expiry() {
+        index.add::<MaterialsByExpiry>(&(at, id.clone()), &())?;
+    }
+    for replica in &record.replicas {
+        let key = (replica.node.clone(), id.clone());
+        index.add::<ReplicasByNode>(&key, &())?;
+        let arriving = |copying| IncomingReplicaRecord { generation: replica.generation, size: record.size, copying };
+        match replica.state {
+            ReplicaState::Receiving => index.add::<IncomingReplicas>(&key, &arriving(false))?,
+            ReplicaState::Copying => index.add::<IncomingReplicas>(&key, &arriving(true))?,
+            ReplicaState::Verified => {}
+            ReplicaState::Damaged => index.add::<DamagedReplicas>(&key, &replica.generation)?,
+            ReplicaState::Dropping => index.add::<ReplicasToDelete>(&key, &replica.generation)?,
+        }
+    }
+    Ok(index)
+}
+
+fn update_totals(
+    txn: &mut StateTransaction<'_>,
+    before: Option<&MaterialRecord>,
+    after: Option<&MaterialRecord>,
+) -> Result<(), StateError> {
+    let contribution = |record: Option<&MaterialRecord>| {
+        let visible = record.filter(|record| !record.is_deleted() && !record.is_partial());
+        visible.map_or((0, 0), |record| (1, record.size))
+    };
+    let (old, new) = (contribution(before), contribution(after));
+    if old != new {
+        let mut meta = meta(txn)?;
+        meta.materials = (meta.materials + new.0).saturating_sub(old.0);
+        meta.bytes = (meta.bytes + new.1).saturating_sub(old.1);
+        txn.put::<Meta>(&(), &meta)?;
+    }
+    let holders = |record: Option<&MaterialRecord>| -> BTreeSet<NodeId> {
+        record.into_iter().flat_map(MaterialRecord::verified).map(|replica| replica.node.clone()).collect()
+    };
+    let size = |record: Option<&MaterialRecord>| record.map_or(0, |record| record.size);
+    let (old, new) = (holders(before), holders(after));
+    for node in old.symmetric_difference(&new) {
+        let totals = txn.get_record::<NodeTotals>(node)?.unwrap_or_default();
+        let totals = if new.contains(node) {
+            TotalsRecord { replicas: totals.replicas + 1, bytes: totals.bytes + size(after) }
+        } else {
+            TotalsRecord {
+                replicas: totals.replicas.saturating_sub(1),
+                bytes: totals.bytes.saturating_sub(size(before)),
+            }
+        };
+        if totals == TotalsRecord::default() {
+            txn.remove::<NodeTotals>(node);
+        } else {
+            txn.put::<NodeTotals>(node, &totals)?;
+        }
+    }
+    Ok(())
+}
+
+/// Deletes the parts still claimed by a material that is now complete or deleted.
+pub(crate) fn delete_parts(
+    txn: &mut StateTransaction<'_>,
+    at: Timestamp,
+    material: &MaterialId,
+    parts: &[MaterialId],
+) -> Result<(), ApplyError> {
+    for part in parts {
+        let Some(before) = txn.get_record::<Materials>(part)? else { continue };
+        if before.taken_by() == Some(material) {
+            let concat = Some(ConcatRole::Partial { taken_by: None });
+            let after = MaterialRecord { deleted_at: Some(at), concat, ..before.clone() };
+            store_material(txn, at, part, Some(&before), after)?;
+        }
+    }
+    Ok(())
+}
+
+/// Deletes a material. Returns whether it existed.
+pub(crate) fn discard(
+    txn: &mut StateTransaction<'_>,
+    at: Timestamp,
+    material: &MaterialId,
+) -> Result<bool, ApplyError> {
+    let Some(before) = txn.get_record::<Materials>(material)? else { return Ok(false) };
+    let mut after = before.clone();
+    after.deleted_at = after.deleted_at.or(Some(at));
+    store_material(txn, at, material, Some(&before), after)?;
+    Ok(true)
+}
+
+/// Loads a material, or rejects the command if it is missing or deleted.
+pub(crate) fn require_material(
+    txn: &StateTransaction<'_>,
+    material: &MaterialId,
+) -> Result<MaterialRecord, ApplyError> {
+    match txn.get_record::<Materials>(material)? {
+        Some(record) if record.is_deleted() => reject(Code::Gone, format!("material {material} was deleted")),
+        Some(record) => Ok(record),
+        None => reject(Code::NotFound, format!("there is no material {material}")),
+    }
+}
+
+/// Loads a complete material that no pipeline, run or concatenation manages.
+pub(crate) fn require_complete(txn: &StateTransaction<'_>, id: &MaterialId) -> Result<MaterialRecord, ApplyError> {
+    let record = require_material(txn, id)?;
+    if record.is_partial() {
+        return reject(Code::NotFound, format!("there is no material {id}"));
+    }
+    if let Some(pipeline) = &record.package_of {
+        return reject(Code::Conflict, format!("{id} is the package of pipeline {pipeline}"));
+    }
+    if let Some(origin) = &record.origin
+        && txn.get_record::<Runs>(&origin.run)?.is_some_and(|run| run.ended_at.is_none())
+    {
+        return reject(Code::Conflict, format!("{id} is an output of {}: wait until that run has ended", origin.run));
+    }
+    if record.blake3.is_none() {
+        return reject(Code::Conflict, format!("{id} is still being uploaded: wait, or delete the upload"));
+    }
+    Ok(record)
+}
+
+/// Releases the key of a deleted material.
+pub(crate) fn release_key(
+    txn: &mut StateTransaction<'_>,
+    id: &MaterialId,
+    before: &MaterialRecord,
+) -> Result<(), StateError> {
+    let (Some(space), Some(key)) = (&before.spec.terms.space, &before.spec.terms.key) else { return Ok(()) };
+    let location = (space.clone(), key.clone());
+    if txn.get_record::<FilesByKey>(&location)?.as_ref() == Some(id) {
+        txn.remove::<FilesByKey>(&location);
+    }
+    Ok(())
+}
+
+/// Returns the hash index key of a complete material.
+pub(crate) fn hash_index_key(id: &MaterialId, record: &MaterialRecord) -> Option<<MaterialsByHash as Table>::Key> {
+    let hash = record.blake3.clone().filter(|_| !record.is_deleted() && !record.is_partial())?;
+    Some((record.spec.terms.space.clone().unwrap_or_default(), hash, id.clone()))
+}

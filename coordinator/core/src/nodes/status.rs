@@ -1,0 +1,200 @@
+//! Node status: the node's record combined with its heartbeat data.
+
+use super::{
+    observations::{HeartbeatTimeouts, NodeObservation, Observations},
+    records::{NodeRecord, Nodes},
+};
+use crate::state::reader::{StateError, StateReader, TableReader as _};
+use microtome_proto::{
+    NodeId, Timestamp,
+    node::{Availability, Lifecycle, Scheduling},
+};
+use std::collections::BTreeMap;
+
+/// A node's record and availability.
+#[derive(Debug, Clone)]
+pub struct NodeStatus<'a> {
+    pub record: NodeRecord,
+    pub availability: Availability,
+    /// See [`Observations::repair_in_ms`].
+    pub repair_in_ms: Option<u64>,
+    /// Latest heartbeat data.
+    pub observation: Option<&'a NodeObservation>,
+    /// Whether its data folder takes no write, or is not the right one.
+    pub has_faulty_disk: bool,
+}
+
+impl NodeStatus<'_> {
+    /// Whether it belongs to the cluster.
+    pub fn is_member(&self) -> bool {
+        self.record.lifecycle == Lifecycle::Member
+    }
+
+    /// Whether the node is a reachable member and can serve reads.
+    pub fn is_up(&self) -> bool {
+        self.is_member() && self.availability == Availability::Up
+    }
+
+    /// False between the node's start and the end of its inventory.
+    pub fn has_reported_inventory(&self) -> bool {
+        self.observation.is_some_and(|observation| observation.inventory_reported)
+    }
+
+    /// Whether this leader knows all its replicas and their descriptions.
+    pub fn has_told_all(&self) -> bool {
+        self.observation.is_some_and(|it| it.inventory_reported && it.descriptions_compared)
+    }
+
+    /// Returns the number of its replicas whose materials the state lacks.
+    pub(crate) fn unknown_replicas(&self) -> u64 {
+        self.observation.map_or(0, |observation| observation.report.unknown_copies)
+    }
+
+    /// Whether its replicas count. They still do while it is briefly unreachable.
+    pub fn counts(&self) -> bool {
+        self.is_member() && self.availability != Availability::Down
+    }
+
+    pub fn is_draining(&self) -> bool {
+        self.record.scheduling == Scheduling::Draining
+    }
+
+    /// Whether it is in maintenance, during which missing heartbeats do not trigger repair.
+    pub fn is_in_maintenance(&self) -> bool {
+        self.is_member() && self.record.maintenance_until.is_some() && !self.is_draining()
+    }
+
+    /// Whether it is down but expected back. Meanwhile only materials with a single replica left are cloned.
+    pub fn is_in_repair_delay(&self) -> bool {
+        self.is_member() && self.repair_in_ms.is_some() && !self.is_draining()
+    }
+
+    /// Whether its replicas count towards a material's population.
+    pub fn keeps_replicas(&self) -> bool {
+        self.counts() && !self.is_draining() && !self.is_in_maintenance()
+    }
+
+    /// Returns when repair of all its replicas starts, given the current time `at`. `None` if the node is not down or
+    /// repair has started.
+    pub fn repair_starts_at(&self, at: Timestamp) -> Option<Timestamp> {
+        let is_expected =
+            self.availability == Availability::Down && (self.is_in_repair_delay() || self.is_in_maintenance());
+        let awaited_until = is_expected.then(|| at.plus_millis(self.repair_in_ms.unwrap_or(0)))?;
+        Some(awaited_until.max(self.record.maintenance_until.unwrap_or(awaited_until)))
+    }
+
+    /// Whether the operator and its disk allow new work on it.
+    fn is_schedulable(&self) -> bool {
+        self.record.scheduling == Scheduling::Active && !self.is_in_maintenance() && !self.has_faulty_disk
+    }
+
+    /// Whether it can be given new work now. Requires a complete inventory.
+    pub fn accepts_work(&self) -> bool {
+        self.is_up() && self.is_schedulable() && self.has_reported_inventory()
+    }
+
+    /// Whether it will accept work once its inventory is complete.
+    pub fn is_reporting_inventory(&self) -> bool {
+        self.is_up() && self.is_schedulable() && !self.accepts_work()
+    }
+
+    /// Whether it should accept work soon: it is briefly unreachable, new to this leader, or reporting its inventory.
+    pub fn is_expected(&self) -> bool {
+        self.counts() && self.is_schedulable() && !self.accepts_work()
+    }
+
+    /// Sort key for choosing the least busy node: active requests, then CPU load in thousandths.
+    pub fn load(&self) -> (u32, u64) {
+        self.observation.map_or((u32::MAX, u64::MAX), |observation| {
+            (observation.report.requests_active, (observation.report.cpu.clamp(0.0, 1.0) * 1000.0) as u64)
+        })
+    }
+}
+
+/// The status of some or all nodes.
+#[derive(Debug, Clone, Default)]
+pub struct NodeStatuses<'a> {
+    by_id: BTreeMap<NodeId, NodeStatus<'a>>,
+}
+
+impl<'a> NodeStatuses<'a> {
+    /// Loads all nodes.
+    ///
+    /// # Errors
+    /// Fails if the state cannot be read.
+    pub fn all(
+        view: &dyn StateReader,
+        observations: &'a Observations,
+        now_ms: u64,
+        timing: &HeartbeatTimeouts,
+    ) -> Result<Self, StateError> {
+        let mut statuses = Self::default();
+        for entry in view.scan_records::<Nodes>(&[], None) {
+            let (id, record) = entry?;
+            statuses.insert(id, record, observations, now_ms, timing);
+        }
+        Ok(statuses)
+    }
+
+    /// Loads the given nodes, skipping unknown ones.
+    ///
+    /// # Errors
+    /// Fails if the state cannot be read.
+    pub fn of<'n>(
+        view: &dyn StateReader,
+        observations: &'a Observations,
+        now_ms: u64,
+        timing: &HeartbeatTimeouts,
+        nodes: impl IntoIterator<Item = &'n NodeId>,
+    ) -> Result<Self, StateError> {
+        let mut statuses = Self::default();
+        for id in nodes {
+            if !statuses.by_id.contains_key(id)
+                && let Some(record) = view.get_record::<Nodes>(id)?
+            {
+                statuses.insert(id.clone(), record, observations, now_ms, timing);
+            }
+        }
+        Ok(statuses)
+    }
+
+    fn insert(
+        &mut self,
+        id: NodeId,
+        record: NodeRecord,
+        observations: &'a Observations,
+        now_ms: u64,
+        timing: &HeartbeatTimeouts,
+    ) {
+        let observation = observations.observation(&id);
+        let (availability, repair_in_ms) = observations.availability_and_repair_delay(observation, now_ms, timing);
+        let has_faulty_disk = observations.faulty_disks.contains(&id);
+        self.by_id.insert(id, NodeStatus { record, availability, repair_in_ms, observation, has_faulty_disk });
+    }
+
+    /// Modifies a node's record locally, for a preview.
+    pub fn override_record(&mut self, node: &NodeId, change: impl FnOnce(&mut NodeRecord)) {
+        if let Some(status) = self.by_id.get_mut(node) {
+            change(&mut status.record);
+        }
+    }
+
+    pub fn get(&self, node: &NodeId) -> Option<&NodeStatus<'a>> {
+        self.by_id.get(node)
+    }
+
+    /// Names a node in a message.
+    pub(crate) fn name_and_id(&self, node: &NodeId) -> String {
+        self.get(node).map_or_else(|| node.to_string(), |status| format!("{} ({node})", status.record.name))
+    }
+
+    /// Iterates in lexicographic order of node ids.
+    pub fn iter(&self) -> impl Iterator<Item = (&NodeId, &NodeStatus<'a>)> {
+        self.by_id.iter()
+    }
+
+    /// Whether a node is known and `test` holds for it.
+    pub fn is(&self, node: &NodeId, test: impl Fn(&NodeStatus<'a>) -> bool) -> bool {
+        self.by_id.get(node).is_some_and(test)
+    }
+}

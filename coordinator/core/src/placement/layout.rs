@@ -1,0 +1,77 @@
+//! Groups the nodes into zones, machines and disks.
+
+use crate::{
+    nodes::{records::NodeRecord, status::NodeStatuses},
+    placement::rule::{Site, Spread},
+};
+use microtome_proto::{
+    NodeId,
+    node::{FILE_SYSTEM_LABEL, MACHINE_LABEL},
+};
+use std::collections::{BTreeMap, BTreeSet};
+
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(crate) struct Layout {
+    /// A domain has the number of its oldest node, so a renamed one stays the same.
+    pub(crate) sites: BTreeMap<NodeId, Site>,
+    /// The members that are not being drained.
+    pub(crate) staying: BTreeSet<NodeId>,
+    /// The spread of a material that lies on all of those.
+    pub(crate) widest: Spread,
+}
+
+impl Layout {
+    pub(crate) fn of(statuses: &NodeStatuses<'_>) -> Self {
+        let mut nodes: Vec<_> = statuses.iter().collect();
+        // Sorts `n-9` before `n-10`.
+        nodes.sort_by_key(|(id, _)| id.as_str().len());
+        let [mut zones, mut machines, mut disks] = <[DomainNumbers; 3]>::default();
+        let mut zone_of_machine = BTreeMap::new();
+        let mut numbered = Vec::new();
+        for (number, (id, status)) in nodes.into_iter().enumerate() {
+            let NodeRecord { zone, labels, .. } = &status.record;
+            let zone = zones.get(zone.as_ref(), number);
+            let machine = machines.get(labels.get(MACHINE_LABEL), number).unwrap_or(number);
+            let disk = disks.get(labels.get(FILE_SYSTEM_LABEL), number).unwrap_or(number);
+            zone_of_machine.extend(zone.filter(|_| status.is_member()).map(|zone| (machine, zone)));
+            numbered.push((id, zone, machine, disk));
+        }
+        // A node without a zone is in that of its machine. A machine without one is a zone of its own.
+        let site = |(id, zone, machine, disk): (&NodeId, Option<usize>, usize, usize)| {
+            let zone = zone.or_else(|| zone_of_machine.get(&machine).copied()).unwrap_or(usize::MAX - machine);
+            (id.clone(), Site { zone, machine, disk })
+        };
+        let mut layout = Self { sites: numbered.into_iter().map(site).collect(), ..Self::default() };
+        let staying = statuses.iter().filter(|(_, status)| status.is_member() && !status.is_draining());
+        layout.staying = staying.map(|(id, _)| id.clone()).collect();
+        layout.widest = layout.spread_over(|node| layout.staying.contains(node));
+        layout
+    }
+
+    /// Counts the nodes that pass the filter, and their zones and machines.
+    pub(crate) fn spread_over(&self, filter: impl Fn(&NodeId) -> bool) -> Spread {
+        let sites: Vec<_> = self.sites.iter().filter(|(node, _)| filter(node)).map(|(_, site)| *site).collect();
+        let distinct = |domain: fn(&Site) -> usize| sites.iter().map(domain).collect::<BTreeSet<_>>().len();
+        Spread { replicas: sites.len(), zones: distinct(|site| site.zone), machines: distinct(|site| site.machine) }
+    }
+
+    /// Whether a material that was placed as well as `before` allowed may now be placed better.
+    pub(crate) fn may_improve_on(&self, before: &Self, population: usize) -> bool {
+        let domains = |site: &Site| (site.zone, site.machine);
+        let (now, then) = (self.widest.up_to(population), before.widest.up_to(population));
+        now.zones > then.zones
+            || now.machines > then.machines
+            || before.sites.iter().any(|(node, site)| self.sites.get(node).map(domains) != Some(domains(site)))
+    }
+}
+
+#[derive(Default)]
+struct DomainNumbers(BTreeMap<String, usize>);
+
+impl DomainNumbers {
+    /// "Cellar" and "cellar " must not count as two zones.
+    fn get(&mut self, name: Option<&String>, if_new: usize) -> Option<usize> {
+        let name = Some(name?.trim()).filter(|name| !name.is_empty())?;
+        Some(*self.0.entry(name.to_lowercase()).or_insert(if_new))
+    }
+}

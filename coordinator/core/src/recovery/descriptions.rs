@@ -1,0 +1,183 @@
+//! Keeps the description beside each replica up to date, and takes over one that is newer than the state.
+
+use super::{
+    apply::{postpone_deletion, resolve_case, take_key},
+    review,
+};
+use crate::{
+    apply_error::{ApplyError, ApplyResult},
+    cluster::records::has_grants,
+    materials::{
+        records::{MaterialRecord, Materials},
+        spec::MaterialSpec,
+        write_record::{release_key, store_material_alone},
+    },
+    outcome::Outcome,
+    recovery::commands::RecoveryCommand,
+    state::{
+        key_encoding,
+        reader::{StateError, StateReader, TableReader as _},
+        tables::table,
+        transaction::StateTransaction,
+    },
+};
+use microtome_proto::{
+    MaterialId, NodeId, Timestamp,
+    limits::POPULATION_MAX,
+    recovery::{DESCRIPTIONS_MAX, DescriptionExchange, DescriptionPart, MaterialDescription, VersionedDescription},
+};
+use std::collections::BTreeSet;
+
+table!(
+    /// The replicas whose nodes have not confirmed the present description.
+    OutdatedDescriptions, b'5', (NodeId, MaterialId) => (),
+    |key| [key_encoding::node(&key.0), key_encoding::material(&key.1)].concat(),
+    |bytes| {
+        let (node, rest) = key_encoding::take_node(bytes)?;
+        Some((node, key_encoding::exact(key_encoding::take_material(rest))?))
+    }
+);
+
+/// Gives a changed description its versions, unless it brings its own, and marks the replicas that lack it.
+pub(crate) fn track(
+    txn: &mut StateTransaction<'_>,
+    at: Timestamp,
+    id: &MaterialId,
+    before: Option<&MaterialRecord>,
+    after: &mut MaterialRecord,
+) -> Result<(), StateError> {
+    let (old, new) = (before.map(MaterialRecord::versioned_description), after.versioned_description());
+    let changed_from = old.filter(|old| *old != new);
+    // A plain description comes with the order for a replica.
+    if (changed_from.is_none() && new.is_plain()) || !has_grants(txn)? {
+        return Ok(());
+    }
+    if let Some(old) = changed_from.as_ref().filter(|old| old.version >= new.version) {
+        let version = at.as_millis().unsigned_abs().max(old.version.saturating_add(1));
+        after.description_version = version;
+        after.part_versions.extend(old.differences(&new).into_iter().map(|part| (part, version)));
+    }
+    let holders = |record: &MaterialRecord| record.readable().map(|it| it.node.clone()).collect::<BTreeSet<_>>();
+    let (old_holders, holders) = (before.map(holders).unwrap_or_default(), holders(after));
+    for node in old_holders.difference(&holders) {
+        txn.remove::<OutdatedDescriptions>(&(node.clone(), id.clone()));
+    }
+    for node in holders.into_iter().filter(|node| changed_from.is_some() || !old_holders.contains(node)) {
+        txn.put::<OutdatedDescriptions>(&(node, id.clone()), &())?;
+    }
+    Ok(())
+}
+
+/// Returns some of the materials whose description a node should fetch.
+pub fn outdated_on(view: &dyn StateReader, node: &NodeId) -> Result<Vec<MaterialId>, StateError> {
+    view.scan_keys::<OutdatedDescriptions>(&key_encoding::node(node), None)
+        .take(DESCRIPTIONS_MAX)
+        .map(|key| Ok(key?.1))
+        .collect()
+}
+
+/// Returns the commands that follow from what a node has stored.
+pub fn compare(
+    view: &dyn StateReader,
+    node: &NodeId,
+    exchange: &DescriptionExchange,
+) -> Result<Vec<RecoveryCommand>, StateError> {
+    let (mut descriptions, mut versions) = (Vec::new(), Vec::new());
+    for id in &exchange.materials {
+        let Some(record) = view.get_record::<Materials>(id)? else { continue };
+        match exchange.stored.iter().find(|(stored, ..)| stored == id) {
+            Some(found) if record.versioned_description().merge(&found.2) => descriptions.push(found.clone()),
+            Some((.., stored)) if *stored != record.versioned_description() => {}
+            // An older node cannot confirm anything. Its inventory shows what is missing once it is upgraded.
+            _ => versions.extend(
+                view.get_record::<OutdatedDescriptions>(&(node.clone(), id.clone()))?
+                    .map(|()| (id.clone(), record.description_version)),
+            ),
+        }
+    }
+    let merge = (!descriptions.is_empty()).then_some(RecoveryCommand::MergeDescriptions { descriptions });
+    let confirm = (!versions.is_empty()).then(|| RecoveryCommand::DescriptionsStored { node: node.clone(), versions });
+    Ok(merge.into_iter().chain(confirm).collect())
+}
+
+pub(super) fn confirm(txn: &mut StateTransaction<'_>, node: &NodeId, versions: &[(MaterialId, u64)]) -> ApplyResult {
+    for (id, version) in versions {
+        if txn.get_record::<Materials>(id)?.is_none_or(|record| record.description_version == *version) {
+            txn.remove::<OutdatedDescriptions>(&(node.clone(), id.clone()));
+        }
+    }
+    Ok(Outcome::Done)
+}
+
+/// Applies the parts of a description that are newer than the state. Results do not follow, because they have their own.
+pub(crate) fn merge(
+    txn: &mut StateTransaction<'_>,
+    at: Timestamp,
+    id: &MaterialId,
+    blake3: &str,
+    found: &VersionedDescription,
+) -> Result<(), ApplyError> {
+    let is_same = |record: &MaterialRecord| {
+        !record.is_deleted() && !record.is_partial() && record.blake3.as_deref() == Some(blake3)
+    };
+    let Some(before) = txn.get_record::<Materials>(id)?.filter(is_same) else { return Ok(()) };
+    let mut newest = before.versioned_description();
+    if !newest.merge(found) {
+        return Ok(());
+    }
+    let changed = before.versioned_description().differences(&newest);
+    let VersionedDescription { description, version, part_versions, hold, trashed_until, left_key_at, detached } =
+        newest;
+    // The hold changes first, because it decides whether the material may go to the trash.
+    let held = MaterialRecord { hold, description_version: version.saturating_add(1), part_versions, ..before.clone() };
+    store_material_alone(txn, at, id, Some(&before), held.clone())?;
+    let MaterialDescription { name, population, terms, .. } = description;
+    let spec = MaterialSpec { name, population: population.clamp(1, POPULATION_MAX), terms, ..held.spec.clone() };
+    let mut after = MaterialRecord {
+        spec,
+        trashed_until,
+        left_key_at,
+        detached,
+        description_version: version.saturating_add(2),
+        ..held.clone()
+    };
+    let mut notes = Vec::from_iter(postpone_deletion(at, &mut after));
+    if held.hold_reason(at).is_some() {
+        after.trashed_until = after.trashed_until.min(held.trashed_until);
+        after.left_key_at =
+            if after.trashed_until.is_some() == trashed_until.is_some() { left_key_at } else { held.left_key_at };
+    }
+    if after.spec.terms.case != before.spec.terms.case {
+        notes.extend(resolve_case(txn, &mut after)?);
+    }
+    if changed.contains(&DescriptionPart::Place) || changed.contains(&DescriptionPart::Trash) {
+        after.request = None;
+        release_key(txn, id, &before)?;
+        notes.extend(take_key(txn, at, id, &mut after)?);
+    }
+    notes.extend(changed.iter().map(|part| describe_change(*part, &before, &after)));
+    store_material_alone(txn, at, id, Some(&held), after)?;
+    Ok(review::record_change(txn, at, id, &notes)?)
+}
+
+fn describe_change(part: DescriptionPart, before: &MaterialRecord, after: &MaterialRecord) -> String {
+    let terms = &after.spec.terms;
+    let place = terms.case.as_ref().map(ToString::to_string).or(terms.space.clone());
+    let either = |text: Option<String>, otherwise: &str| text.unwrap_or_else(|| otherwise.to_owned());
+    match part {
+        DescriptionPart::Name => format!("renamed from '{}'", before.spec.name),
+        DescriptionPart::Population => format!("population {}", after.spec.population),
+        DescriptionPart::Place => either(place.map(|place| format!("moved to {place}")), "in no case or space"),
+        DescriptionPart::Expiry => either(terms.expires_at.map(|at| format!("expires at {at}")), "no expiry date"),
+        DescriptionPart::Trash if after.trashed_until.is_some() => "in the trash".to_owned(),
+        DescriptionPart::Trash => {
+            either(after.left_key_at.map(|at| format!("overwritten at {at}")), "not in the trash")
+        }
+        DescriptionPart::KeepUntil => {
+            either(after.hold.keep_until.map(|at| format!("kept until {at}")), "no longer kept until a date")
+        }
+        DescriptionPart::LegalHold => {
+            either(after.hold.legal_hold.as_ref().map(|why| format!("legal hold ({why})")), "legal hold released")
+        }
+    }
+}

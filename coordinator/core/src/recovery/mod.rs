@@ -1,0 +1,10 @@
+//! Recovery from an outdated or lost cluster state.
+//!
+//! Each replica has its material's description beside it, from which the record can be recreated. Nodes remember
+//! the newest change that they have heard of. A state that lacks it has gone back, raises its counters, and awaits a review.
+
+pub mod apply;
+pub mod commands;
+pub mod descriptions;
+pub mod records;
+pub mod review;

@@ -1,0 +1,299 @@
+//! Assigns, verifies, deletes and reconciles replicas.
+
+use super::records::ReplicaRecord;
+use crate::{
+    apply_error::{ApplyError, ApplyResult, reject},
+    cluster::id_allocation::{meta, next_generation},
+    compat::since,
+    materials::{
+        records::{ArchiveStage, MaterialRecord, Materials},
+        write_record::{require_material, store_material},
+    },
+    nodes,
+    outcome::Outcome,
+    spaces,
+    state::{reader::TableReader as _, transaction::StateTransaction},
+};
+use microtome_proto::{
+    Code, Generation, MaterialId, NodeId, Timestamp, internal::InventoryEntry, material::ReplicaState,
+};
+
+/// Assigns a new replica, optionally as a replacement for the one on `replaces`.
+pub(crate) fn add(
+    txn: &mut StateTransaction<'_>,
+    at: Timestamp,
+    material: &MaterialId,
+    node: &NodeId,
+    replaces: Option<&NodeId>,
+) -> ApplyResult {
+    let before = require_material(txn, material)?;
+    nodes::apply::require_member(txn, node)?;
+    match before.replica(node) {
+        Some(replica) if replica.state == ReplicaState::Dropping => {
+            return reject(
+                Code::Conflict,
+                format!("node {node} has not deleted its previous replica of {material} yet"),
+            );
+        }
+        Some(replica) => return Ok(Outcome::Assigned { generation: replica.generation }),
+        None => {}
+    }
+    if before.pending_parts().is_some() {
+        return assign_concatenation(txn, at, material, &before, node);
+    }
+    if before.is_archived() {
+        return reject(Code::Conflict, format!("{material} is archived"));
+    }
+    if before.verified().next().is_none() && before.verified_archive().is_none() {
+        return reject(Code::Conflict, format!("{material} has no verified replica to clone"));
+    }
+    if let Some(from) = replaces
+        && before.replica(from).is_none_or(|replica| replica.state != ReplicaState::Verified)
+    {
+        return reject(Code::Conflict, format!("node {from} has no verified replica of {material} to move"));
+    }
+    let generation = next_generation(txn)?;
+    let mut after = before.clone();
+    let added = ReplicaRecord::new(node, ReplicaState::Copying, generation);
+    after.replicas.push(ReplicaRecord { replaces: replaces.cloned(), ..added });
+    store_material(txn, at, material, Some(&before), after)?;
+    Ok(Outcome::Assigned { generation })
+}
+
+/// Assigns a node to a concatenation that has none.
+fn assign_concatenation(
+    txn: &mut StateTransaction<'_>,
+    at: Timestamp,
+    material: &MaterialId,
+    before: &MaterialRecord,
+    node: &NodeId,
+) -> ApplyResult {
+    if let Some(current) = before.receiving() {
+        return reject(Code::Conflict, format!("{material} is being concatenated on node {}", current.node));
+    }
+    let generation = next_generation(txn)?;
+    let mut after = before.clone();
+    after.replicas.push(ReplicaRecord::new(node, ReplicaState::Receiving, generation));
+    store_material(txn, at, material, Some(before), after)?;
+    Ok(Outcome::Assigned { generation })
+}
+
+pub(crate) fn mark_verified(
+    txn: &mut StateTransaction<'_>,
+    at: Timestamp,
+    material: &MaterialId,
+    node: &NodeId,
+    generation: Generation,
+    size: u64,
+    blake3: &str,
+) -> ApplyResult {
+    let before = require_material(txn, material)?;
+    let state = require_assignment(&before, material, node, generation)?.state;
+    if state == ReplicaState::Dropping {
+        return reject(Code::StaleGeneration, format!("the replica of {material} on {node} is marked for deletion"));
+    }
+    let is_match = before.accepts_size(size)
+        && before.blake3.as_deref().or(before.expected_blake3.as_deref()).is_none_or(|expected| expected == blake3);
+    let mut after = before.clone();
+    if is_match {
+        after.blake3 = Some(blake3.to_owned());
+        after.size = size;
+        set_state(&mut after, node, ReplicaState::Verified);
+        if let Some((code, detail)) =
+            spaces::admit_and_publish::complete_upload(txn, at, material, &before, &mut after)?
+        {
+            store_material(txn, at, material, Some(&before), after)?;
+            return Ok(Outcome::Rejected { code, detail });
+        }
+    } else if before.pending_parts().is_some() {
+        // These parts can never produce the expected hash.
+        after.deleted_at = Some(at);
+    } else if !matches!(state, ReplicaState::Verified | ReplicaState::Damaged) {
+        // A replica that was once complete is kept, because it may be the last readable one.
+        after.replicas.retain(|replica| replica.node != *node);
+    }
+    store_material(txn, at, material, Some(&before), after)?;
+    if is_match {
+        return Ok(Outcome::Done);
+    }
+    let detail = format!(
+        "the replica of {material} on {node} ({size} bytes, BLAKE3 {blake3}) does not match the expected size \
+             and hash"
+    );
+    Ok(Outcome::Rejected { code: Code::HashMismatch, detail })
+}
+
+pub(crate) fn mark_damaged(
+    txn: &mut StateTransaction<'_>,
+    at: Timestamp,
+    material: &MaterialId,
+    node: &NodeId,
+    generation: Generation,
+) -> ApplyResult {
+    let before = require_material(txn, material)?;
+    let mut after = before.clone();
+    if require_assignment(&before, material, node, generation)?.state == ReplicaState::Verified {
+        set_state(&mut after, node, ReplicaState::Damaged);
+    }
+    store_material(txn, at, material, Some(&before), after)?;
+    Ok(Outcome::Done)
+}
+
+pub(crate) fn mark_for_deletion(
+    txn: &mut StateTransaction<'_>,
+    at: Timestamp,
+    material: &MaterialId,
+    node: &NodeId,
+    generation: Generation,
+) -> ApplyResult {
+    let Some(before) = txn.get_record::<Materials>(material)? else { return Ok(Outcome::Done) };
+    let state = require_assignment(&before, material, node, generation)?.state;
+    if state == ReplicaState::Verified && verified_on_members(txn, &before)? <= before.spec.population as usize {
+        return reject(
+            Code::Conflict,
+            format!("{material} has no verified replicas beyond its population of {}", before.spec.population),
+        );
+    }
+    if state == ReplicaState::Damaged && verified_on_members(txn, &before)? == 0 {
+        return reject(
+            Code::Conflict,
+            format!("{material} has no intact replica: this damaged one may hold data that the others lack"),
+        );
+    }
+    let mut after = before.clone();
+    set_state(&mut after, node, ReplicaState::Dropping);
+    store_material(txn, at, material, Some(&before), after)?;
+    Ok(Outcome::Done)
+}
+
+pub(crate) fn remove(
+    txn: &mut StateTransaction<'_>,
+    at: Timestamp,
+    material: &MaterialId,
+    node: &NodeId,
+    generation: Generation,
+) -> ApplyResult {
+    let Some(before) = txn.get_record::<Materials>(material)? else { return Ok(Outcome::Done) };
+    if before.replica(node).is_none() {
+        return Ok(Outcome::Done);
+    }
+    require_assignment(&before, material, node, generation)?;
+    let mut after = before.clone();
+    after.replicas.retain(|replica| replica.node != *node);
+    store_material(txn, at, material, Some(&before), after)?;
+    Ok(Outcome::Done)
+}
+
+pub(crate) fn reconcile_inventory(
+    txn: &mut StateTransaction<'_>,
+    at: Timestamp,
+    node: &NodeId,
+    lost: &[(MaterialId, Generation)],
+    held: &[InventoryEntry],
+) -> ApplyResult {
+    nodes::apply::require_member(txn, node)?;
+    for (material, generation) in lost {
+        let Some(before) = txn.get_record::<Materials>(material)? else { continue };
+        let mut after = before.clone();
+        after.replicas.retain(|replica| replica.node != *node || replica.generation != *generation);
+        store_material(txn, at, material, Some(&before), after)?;
+    }
+    let meta = meta(txn)?;
+    let (generation_last, protocol) = (Generation(meta.generation_last), meta.protocol());
+    for held in held.iter().filter(|held| held.generation <= generation_last) {
+        let Some(before) = txn.get_record::<Materials>(&held.material)? else { continue };
+        if let Some(mut after) = with_inventory_entry(&before, node, held, protocol) {
+            // It has left its archive since the backup, so the replica is not surplus.
+            if let Some(copy) = after.archive.as_mut().filter(|_| meta.awaits_review() && before.is_archived()) {
+                copy.stage = ArchiveStage::OnNodes;
+            }
+            // A rejection deletes the material silently: an inventory has no uploader to respond to.
+            spaces::admit_and_publish::complete_upload(txn, at, &held.material, &before, &mut after)?;
+            store_material(txn, at, &held.material, Some(&before), after)?;
+        }
+    }
+    Ok(Outcome::Done)
+}
+
+/// Returns the material with an inventory entry added as a replica, or `None` if the entry does not count.
+///
+/// The disk is authoritative. A replica with the material's hash counts under its original generation, even if that
+/// assignment was abandoned. A damaged replica stays damaged until its node reports otherwise. If the hash is still
+/// unknown, it can only be set by the upload's own assignment, or by one newer than all in the state, which means that
+/// the state was restored to before the upload moved.
+pub(crate) fn with_inventory_entry(
+    before: &MaterialRecord,
+    node: &NodeId,
+    held: &InventoryEntry,
+    protocol: u32,
+) -> Option<MaterialRecord> {
+    let replica = before.replica(node);
+    // A counter-based id may have been reissued to another file.
+    let is_newer = || {
+        protocol >= since::RESTORES
+            && held.material.is_random()
+            && before.replicas.iter().all(|replica| replica.generation < held.generation)
+    };
+    let is_match = match &before.blake3 {
+        Some(blake3) => *blake3 == held.blake3,
+        None => {
+            before.expected_blake3.as_ref().is_none_or(|expected| *expected == held.blake3)
+                && (replica.is_some_and(|replica| replica.generation == held.generation) || is_newer())
+        }
+    };
+    // A restored state can still have the deletion of a replica that has been cloned there again since.
+    let is_leaving = replica.is_some_and(|replica| {
+        replica.state == ReplicaState::Dropping
+            && (protocol < since::GENERATIONS_OF_DROPS || replica.generation >= held.generation)
+    });
+    if before.is_deleted() || is_leaving || !before.accepts_size(held.size) || !is_match {
+        return None;
+    }
+    let mut after = before.clone();
+    after.blake3 = Some(held.blake3.clone());
+    after.size = held.size;
+    let state = match replica {
+        Some(replica) if replica.state == ReplicaState::Damaged && replica.generation == held.generation => {
+            replica.state
+        }
+        _ => ReplicaState::Verified,
+    };
+    let counted = ReplicaRecord::new(node, state, held.generation);
+    match after.replicas.iter_mut().find(|replica| replica.node == *node) {
+        Some(replica) => *replica = counted,
+        None => after.replicas.push(counted),
+    }
+    Some(after)
+}
+
+/// Counts verified replicas, excluding those on removed nodes.
+fn verified_on_members(txn: &StateTransaction<'_>, record: &MaterialRecord) -> Result<usize, ApplyError> {
+    let mut count = 0;
+    for replica in record.verified() {
+        count += usize::from(nodes::apply::is_member(txn, &replica.node)?);
+    }
+    Ok(count)
+}
+
+/// Returns the replica that a report refers to, or rejects a stale report.
+pub(crate) fn require_assignment<'m>(
+    record: &'m MaterialRecord,
+    material: &MaterialId,
+    node: &NodeId,
+    generation: Generation,
+) -> Result<&'m ReplicaRecord, ApplyError> {
+    match record.replica(node) {
+        Some(replica) if replica.generation == generation => Ok(replica),
+        Some(replica) => reject(
+            Code::StaleGeneration,
+            format!("the replica of {material} on {node} has generation {}, not {generation}", replica.generation),
+        ),
+        None => reject(Code::StaleGeneration, format!("no replica of {material} is assigned to {node}")),
+    }
+}
+
+fn set_state(record: &mut MaterialRecord, node: &NodeId, state: ReplicaState) {
+    for replica in record.replicas.iter_mut().filter(|replica| replica.node == *node) {
+        replica.state = state;
+    }
+}

@@ -1,0 +1,17 @@
+//! Replicas: keeps each material at its population, and its replicas apart.
+
+pub mod apply;
+pub(crate) mod backlog;
+pub mod classification;
+mod clone_queue;
+pub mod clone_throughput;
+pub mod damage;
+pub mod inventory;
+pub mod plan;
+pub mod plan_material;
+pub mod planner_cache;
+pub mod records;
+pub mod repair_progress;
+mod surplus;
+pub mod survey;
+pub mod totals;

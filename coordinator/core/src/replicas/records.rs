@@ -1,0 +1,64 @@
+//! The replica record, which is part of its material's record, and the indexes of replicas by node.
+
+use crate::state::{key_encoding, tables::table};
+use microtome_proto::{Generation, MaterialId, NodeId, material::ReplicaState};
+use serde::{Deserialize, Serialize};
+
+/// A replica of a material.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ReplicaRecord {
+    /// A node has at most one replica of a material.
+    pub node: NodeId,
+    pub state: ReplicaState,
+    pub generation: Generation,
+    /// For a move, the node whose replica this one replaces. Cleared once that replica is gone.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub replaces: Option<NodeId>,
+}
+
+impl ReplicaRecord {
+    /// Creates a replica that replaces no other.
+    pub fn new(node: &NodeId, state: ReplicaState, generation: Generation) -> Self {
+        Self { node: node.clone(), state, generation, replaces: None }
+    }
+}
+
+/// A replica that is being transferred to a node.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct IncomingReplicaRecord {
+    pub generation: Generation,
+    /// Size of the material in bytes.
+    pub size: u64,
+    /// True for a clone, false for an upload.
+    pub copying: bool,
+}
+table!(
+    /// Index: replicas by node, in any state.
+    ReplicasByNode, b'o', (NodeId, MaterialId) => (), |key| pair(&key.0, &key.1), |bytes| take_pair(bytes)
+);
+table!(
+    /// Index: uploads and clones in progress, by node.
+    IncomingReplicas, b'+', (NodeId, MaterialId) => IncomingReplicaRecord, |key| pair(&key.0, &key.1), |bytes| take_pair(bytes)
+);
+table!(
+    /// Index: replicas that a node has to delete.
+    ReplicasToDelete, b'-', (NodeId, MaterialId) => Generation, |key| pair(&key.0, &key.1), |bytes| take_pair(bytes)
+);
+table!(
+    /// Index: damaged replicas by node.
+    DamagedReplicas, b'!', (NodeId, MaterialId) => Generation, |key| pair(&key.0, &key.1), |bytes| take_pair(bytes)
+);
+table!(
+    /// Index: materials for which [`crate::materials::records::MaterialRecord::is_fully_replicated`] is false.
+    NotFullyReplicated, b'u', MaterialId => (),
+    |id| key_encoding::material(id), |bytes| key_encoding::exact(key_encoding::take_material(bytes))
+);
+
+fn pair(node: &NodeId, material: &MaterialId) -> Vec<u8> {
+    [key_encoding::node(node), key_encoding::material(material)].concat()
+}
+
+fn take_pair(bytes: &[u8]) -> Option<(NodeId, MaterialId)> {
+    let (node, rest) = key_encoding::take_node(bytes)?;
+    Some((node, key_encoding::exact(key_encoding::take_material(rest))?))
+}

@@ -1,0 +1,165 @@
+//! Lets results follow their inputs: to another place, into and out of the trash, and into deletion.
+
+use super::{
+    dependents,
+    dependents::Dependents,
+    sources,
+    sources::{DeletedInputs, Derivation},
+};
+use crate::{
+    access::Place,
+    apply_error::{ApplyError, reject},
+    audit::{events::AuditEvent, log::append_automatic},
+    listing::scope_index,
+    materials::{
+        records::{MaterialRecord, Materials},
+        write_record::store_material_alone,
+    },
+    runs::{
+        records::{RunRecord, Runs},
+        write_record::store_run,
+    },
+    state::{
+        reader::{StateError, TableReader as _},
+        transaction::StateTransaction,
+    },
+};
+use microtome_proto::{Code, MaterialId, RunId, Timestamp, run::Tails};
+
+/// The reason of a run whose results are gone.
+pub const RESULTS_DELETED: &str = "its results were deleted with an input";
+
+/// Updates what is derived from a material that has just been changed.
+pub(crate) fn follow(
+    txn: &mut StateTransaction<'_>,
+    at: Timestamp,
+    id: &MaterialId,
+    before: &MaterialRecord,
+    after: &MaterialRecord,
+) -> Result<(), ApplyError> {
+    keep_in_folder_runs(txn, id, before, after.is_deleted())?;
+    if after.is_deleted() {
+        remember_place(txn, id, before)?;
+    }
+    let Dependents { runs, mut files, .. } = Dependents::of(txn, id, before)?;
+    for (run_id, run) in runs {
+        let results: Vec<_> = run.outputs.iter().filter_map(|output| files.remove_entry(&output.material)).collect();
+        if before.spec.terms.case != after.spec.terms.case {
+            move_to_first_input(txn, at, &run, results)?;
+            continue;
+        }
+        let is_held = |result: &MaterialRecord| result.hold_reason(at).is_some();
+        let other_input_until = trashed_input_until(txn, &run)?;
+        for (result, old) in &results {
+            let with_trash = |trashed_until| MaterialRecord { trashed_until, ..old.clone() };
+            let (new, action) = match (after.is_deleted(), after.trashed_until) {
+                // The input is restored. A result that was trashed by itself stays in the trash.
+                (false, None) if old.trashed_until != before.trashed_until => continue,
+                (false, None) if is_held(old) || other_input_until.is_none() => (with_trash(None), "restore_material"),
+                (false, None) => (with_trash(other_input_until), "trash_material"),
+                _ if is_held(old) => continue,
+                (false, until) => (with_trash(old.trashed_until.or(until)), "trash_material"),
+                (true, _) => {
+                    remember_place(txn, result, old)?;
+                    (MaterialRecord { deleted_at: Some(at), ..old.clone() }, "delete_material")
+                }
+            };
+            if new != *old {
+                append_automatic(txn, at, AuditEvent::new(action, result).with(format!("with its input {id}")))?;
+                store_material_alone(txn, at, result, Some(old), new)?;
+            }
+        }
+        if after.is_deleted() && run.state.is_final() && !results.iter().any(|(_, result)| is_held(result)) {
+            run.shards().iter().chain([&run_id]).try_for_each(|run| erase_results(txn, run))?;
+        }
+    }
+    Ok(())
+}
+
+/// A run on a folder does not list its files, so it has to remember one that can no longer be found by its key.
+fn keep_in_folder_runs(
+    txn: &mut StateTransaction<'_>,
+    id: &MaterialId,
+    file: &MaterialRecord,
+    is_deleted: bool,
+) -> Result<(), ApplyError> {
+    for (run_id, run) in dependents::runs_on_folder_of(txn, file)? {
+        let is_settled = is_deleted && run.state.is_final();
+        if !is_settled && !run.inputs.contains(id) && !run.moved_inputs.contains(id) {
+            let moved_inputs = run.moved_inputs.iter().chain([id]).cloned().collect();
+            store_run(txn, &run_id, Some(&run), &RunRecord { moved_inputs, ..run.clone() })?;
+            scope_index::index_further_input(txn, &run_id, id)?;
+        }
+    }
+    Ok(())
+}
+
+fn move_to_first_input(
+    txn: &mut StateTransaction<'_>,
+    at: Timestamp,
+    run: &RunRecord,
+    results: Vec<(MaterialId, MaterialRecord)>,
+) -> Result<(), ApplyError> {
+    let first = run.inputs.first().map_or(Ok(None), |input| txn.get_record::<Materials>(input))?;
+    let Some(Place { case, space, .. }) = first.filter(|input| !input.is_deleted()).as_ref().map(Place::of) else {
+        return Ok(());
+    };
+    for (id, old) in results {
+        let mut new = old.clone();
+        (new.spec.terms.case, new.spec.terms.space) = (case.clone(), space.clone());
+        store_material_alone(txn, at, &id, Some(&old), new)?;
+    }
+    Ok(())
+}
+
+/// Rejects taking a result out of the trash while one of its inputs is there.
+pub(crate) fn check_restore(
+    txn: &StateTransaction<'_>,
+    id: &MaterialId,
+    record: &MaterialRecord,
+) -> Result<(), ApplyError> {
+    if let Derivation::ResultOf(run) = sources::derivation(txn, id, record)?
+        && let Some(run) = txn.get_record::<Runs>(&run)?
+        && trashed_input_until(txn, &run)?.is_some()
+    {
+        return reject(
+            Code::Conflict,
+            format!("an input of {id} is in the trash: restore that, and its results return with it"),
+        );
+    }
+    Ok(())
+}
+
+/// Returns an input that was trashed or deleted while a run was on its way. Its results would be left behind.
+pub(crate) fn removed_input<'a>(
+    txn: &StateTransaction<'_>,
+    run: &'a RunRecord,
+) -> Result<Option<&'a MaterialId>, StateError> {
+    for id in run.inputs.iter().chain(&run.moved_inputs).filter(|_| run.has_dependent_results()) {
+        if txn.get_record::<Materials>(id)?.is_none_or(|input| input.is_deleted() || input.trashed_until.is_some()) {
+            return Ok(Some(id));
+        }
+    }
+    Ok(None)
+}
+
+fn trashed_input_until(txn: &StateTransaction<'_>, run: &RunRecord) -> Result<Option<Timestamp>, StateError> {
+    run.inputs.iter().chain(&run.moved_inputs).try_fold(None, |latest: Option<Timestamp>, id| {
+        Ok(latest.max(txn.get_record::<Materials>(id)?.and_then(|input| input.trashed_until)))
+    })
+}
+
+fn remember_place(txn: &mut StateTransaction<'_>, id: &MaterialId, record: &MaterialRecord) -> Result<(), StateError> {
+    if dependents::runs_on(txn, id)?.is_empty() {
+        return Ok(());
+    }
+    let derivation = sources::derivation(txn, id, record)?;
+    txn.put::<DeletedInputs>(id, &(Place::of(record), derivation))
+}
+
+fn erase_results(txn: &mut StateTransaction<'_>, id: &RunId) -> Result<(), ApplyError> {
+    let Some(run) = txn.get_record::<Runs>(id)? else { return Ok(()) };
+    let erased =
+        RunRecord { result: None, logs: Tails::default(), reason: Some(RESULTS_DELETED.to_owned()), ..run.clone() };
+    store_run(txn, id, Some(&run), &erased)
+}

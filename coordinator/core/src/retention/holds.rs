@@ -1,0 +1,30 @@
+//! Sets and releases holds. `store_material` enforces them.
+
+use super::idle_expiry::used_by_runs;
+use crate::{
+    accounts::cases::check_case_exists,
+    apply_error::{ApplyResult, reject},
+    cluster::records::has_grants,
+    materials::write_record::{require_complete, store_material},
+    outcome::Outcome,
+    runs::records::Runs,
+    state::{reader::TableReader as _, transaction::StateTransaction},
+};
+use microtome_proto::{Code, MaterialId, Timestamp, hold::PatchHold};
+
+pub(crate) fn set(txn: &mut StateTransaction<'_>, at: Timestamp, id: &MaterialId, patch: &PatchHold) -> ApplyResult {
+    let before = require_complete(txn, id)?;
+    check_case_exists(txn, before.spec.terms.case.as_ref())?;
+    // A split run cannot end without deleting the outputs of its shards.
+    let run = before.origin.as_ref().map_or(Ok(None), |origin| txn.get_record::<Runs>(&origin.run))?;
+    let may_be_intermediate =
+        if has_grants(txn)? { run.is_some_and(|run| run.shard_of().is_some()) } else { before.origin.is_some() };
+    if may_be_intermediate && used_by_runs(txn)?.contains(id) {
+        return reject(Code::Conflict, format!("a run uses {id}: wait until it has ended"));
+    }
+    let mut after = before.clone();
+    after.hold.keep_until = patch.keep_until.unwrap_or(after.hold.keep_until);
+    after.hold.legal_hold = patch.legal_hold.clone().unwrap_or(after.hold.legal_hold);
+    store_material(txn, at, id, Some(&before), after)?;
+    Ok(Outcome::Done)
+}

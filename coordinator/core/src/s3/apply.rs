@@ -1,0 +1,90 @@
+//! Records checksums and folder markers, and begins and ends multipart uploads.
+
+use super::{
+    commands::S3Command,
+    records::{FolderMarkers, MultipartParts, MultipartUploads},
+};
+use crate::{
+    apply_error::{ApplyError, ApplyResult, reject},
+    materials::{
+        apply::delete,
+        records::{MaterialRecord, Materials},
+        write_record::{require_material, store_material},
+    },
+    outcome::Outcome,
+    state::{key_encoding, reader::TableReader as _, transaction::StateTransaction},
+};
+use microtome_proto::{Code, MaterialId, Timestamp, limits::S3_MULTIPART_UPLOADS_MAX};
+
+/// Nodes delete unused parts earlier, unless they are configured otherwise.
+const MULTIPART_LIFE_MS: u64 = 7 * 86_400_000;
+/// Each new upload ends up to this many abandoned ones.
+const EXPIRED_PER_ENTRY_MAX: usize = 2;
+
+pub(crate) fn apply(txn: &mut StateTransaction<'_>, at: Timestamp, command: &S3Command) -> ApplyResult {
+    match command {
+        S3Command::RecordChecksums { material, checksums } => {
+            let before = require_material(txn, material)?;
+            let after = MaterialRecord { s3_checksums: Some(Box::new(checksums.clone())), ..before.clone() };
+            store_material(txn, at, material, Some(&before), after)?;
+        }
+        S3Command::BeginMultipart { upload, record } => {
+            let oldest = txn.scan_records::<MultipartUploads>(&[], None).take(EXPIRED_PER_ENTRY_MAX);
+            for (id, old) in oldest.collect::<Result<Vec<_>, _>>()? {
+                if at.millis_since(old.created_at) > MULTIPART_LIFE_MS {
+                    end_multipart(txn, at, &id)?;
+                }
+            }
+            if txn.scan_keys::<MultipartUploads>(&[], None).nth(S3_MULTIPART_UPLOADS_MAX - 1).is_some() {
+                let detail =
+                    format!("{S3_MULTIPART_UPLOADS_MAX} multipart uploads are unfinished: complete or abort some");
+                return reject(Code::TooManyRequests, detail);
+            }
+            txn.put::<MultipartUploads>(upload, record)?;
+        }
+        S3Command::RecordPart { upload, part } => {
+            if txn.get_record::<MultipartUploads>(upload)?.is_none() {
+                return reject(Code::Gone, "the multipart upload has ended".to_owned());
+            }
+            let key = (upload.clone(), part.number);
+            if let Some(replaced) = txn.get_record::<MultipartParts>(&key)?.filter(|old| old.material != part.material)
+            {
+                delete_unclaimed(txn, at, &replaced.material)?;
+            }
+            txn.put::<MultipartParts>(&key, part)?;
+        }
+        S3Command::MarkFolder { space, key, exists: true } => {
+            txn.put::<FolderMarkers>(&(space.clone(), key.clone()), &at)?;
+        }
+        S3Command::MarkFolder { space, key, exists: false } => {
+            txn.remove::<FolderMarkers>(&(space.clone(), key.clone()));
+        }
+        S3Command::EndMultipart { upload } => end_multipart(txn, at, upload)?,
+    }
+    Ok(Outcome::Done)
+}
+
+/// Removes the folder markers of a space that is being deleted.
+pub(crate) fn remove_markers(txn: &mut StateTransaction<'_>, space: &str) -> Result<(), ApplyError> {
+    for key in txn.scan_keys::<FolderMarkers>(&key_encoding::text(space), None).collect::<Result<Vec<_>, _>>()? {
+        txn.remove::<FolderMarkers>(&key);
+    }
+    Ok(())
+}
+
+fn end_multipart(txn: &mut StateTransaction<'_>, at: Timestamp, upload: &String) -> Result<(), ApplyError> {
+    let parts = txn.scan_records::<MultipartParts>(&key_encoding::text(upload), None).collect::<Result<Vec<_>, _>>()?;
+    for (key, part) in parts {
+        delete_unclaimed(txn, at, &part.material)?;
+        txn.remove::<MultipartParts>(&key);
+    }
+    txn.remove::<MultipartUploads>(upload);
+    Ok(())
+}
+
+fn delete_unclaimed(txn: &mut StateTransaction<'_>, at: Timestamp, part: &MaterialId) -> Result<(), ApplyError> {
+    match txn.get_record::<Materials>(part)? {
+        Some(record) if !record.is_deleted() && record.taken_by().is_none() => delete(txn, at, part).map(drop),
+        _ => Ok(()),
+    }
+}

@@ -1,0 +1,33 @@
+//! The tables of unfinished multipart uploads and of folder markers.
+
+use crate::state::{key_encoding, tables::table};
+use microtome_proto::{
+    ShareId, Timestamp,
+    internal::{S3File, S3Part},
+};
+use serde::{Deserialize, Serialize};
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct MultipartRecord {
+    /// The key pair that began it, and that alone may continue it.
+    pub share: ShareId,
+    pub space: String,
+    pub file: S3File,
+    pub created_at: Timestamp,
+}
+
+table!(
+    /// Multipart uploads by id. An id starts with its time, so the oldest come first.
+    MultipartUploads, b'%', String => MultipartRecord,
+    |id| id.as_bytes().to_vec(), |bytes| String::from_utf8(bytes.to_vec()).ok()
+);
+table!(
+    /// Parts by upload id and number.
+    MultipartParts, b'&', (String, u32) => S3Part,
+    |key| [key_encoding::text(&key.0), key.1.to_be_bytes().to_vec()].concat(),
+    |bytes| key_encoding::take_text(bytes).and_then(|(id, rest)| Some((id, u32::from_be_bytes(rest.try_into().ok()?))))
+);
+table!(
+    /// Empty objects whose keys end with `/`, by space and key, with their times. They are not files of the space.
+    FolderMarkers, b'/', (String, String) => Timestamp, |key| key_encoding::texts(&key.0, &key.1), |bytes| key_encoding::take_texts(bytes)
+);

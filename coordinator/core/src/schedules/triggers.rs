@@ -1,0 +1,65 @@
+//! Makes schedules due when a file arrives or a batch ends.
+
+use super::{
+    records::{ScheduleRecord, Schedules, Trigger, TriggeredSchedules},
+    write_record::{require_schedule, store},
+};
+use crate::{
+    apply_error::ApplyError,
+    state::{key_encoding, reader::TableReader as _, transaction::StateTransaction},
+};
+use microtome_proto::{ScheduleId, Timestamp};
+use unicode_normalization::UnicodeNormalization as _;
+
+/// Delay after a file arrives, so that one batch covers files uploaded in quick succession.
+const ARRIVAL_DELAY_MS: u64 = 2_000;
+
+/// Triggers schedules when a file becomes readable in a space.
+pub(crate) fn file_arrived(
+    txn: &mut StateTransaction<'_>,
+    at: Timestamp,
+    space: &str,
+    key: Option<&str>,
+) -> Result<(), ApplyError> {
+    trigger(txn, at.plus_millis(ARRIVAL_DELAY_MS), Trigger::ArrivalIn(space), key)
+}
+
+/// Makes the matching schedules due at `at`, unless they already have a due time.
+fn trigger(
+    txn: &mut StateTransaction<'_>,
+    at: Timestamp,
+    trigger: Trigger<'_>,
+    key: Option<&str>,
+) -> Result<(), ApplyError> {
+    let prefix = key_encoding::text(&trigger.text());
+    let waiting: Vec<_> = txn.scan_keys::<TriggeredSchedules>(&prefix, None).collect::<Result<_, _>>()?;
+    for (_, id) in waiting {
+        let before = require_schedule(txn, &id)?;
+        let key_prefix = &before.definition.batch.prefix;
+        let is_match = matches!(trigger, Trigger::EndOf(_))
+            || key_prefix.is_empty()
+            || key.is_some_and(|key| key.nfc().collect::<String>().starts_with(&key_prefix.nfc().collect::<String>()));
+        if before.disabled || !is_match {
+            continue;
+        }
+        let next_at = before.next_at.or(Some(at));
+        let after = ScheduleRecord { next_at, triggers: before.triggers + 1, ..before.clone() };
+        store(txn, &id, Some(&before), Some(&after))?;
+    }
+    Ok(())
+}
+
+/// Fires the queued occurrence and dependent schedules after a batch. Dependents do not fire if no run succeeded.
+pub(crate) fn batch_ended(
+    txn: &mut StateTransaction<'_>,
+    at: Timestamp,
+    schedule: &ScheduleId,
+    has_results: bool,
+) -> Result<(), ApplyError> {
+    if has_results {
+        trigger(txn, at, Trigger::EndOf(schedule), None)?;
+    }
+    let Some(before) = txn.get_record::<Schedules>(schedule)?.filter(|record| record.queued) else { return Ok(()) };
+    let after = ScheduleRecord { next_at: Some(at), queued: false, ..before.clone() };
+    store(txn, schedule, Some(&before), Some(&after))
+}

@@ -1,0 +1,53 @@
+//! API representation of schedules.
+
+use super::records::{ScheduleRecord, Schedules};
+use crate::{
+    access::{Action, Resource, Subject},
+    state::reader::{StateError, TableReader as _},
+    view_context::ClusterSnapshot,
+};
+use microtome_proto::{ScheduleId, batch::Schedule};
+
+impl ClusterSnapshot<'_> {
+    /// Lists schedules, oldest first. Administrators see all, others their own.
+    ///
+    /// # Errors
+    /// Fails if the state cannot be read.
+    pub fn schedules(&self, caller: &Subject) -> Result<Vec<Schedule>, StateError> {
+        let mut all = Vec::new();
+        for entry in self.view.scan_records::<Schedules>(&[], None) {
+            let (id, record) = entry?;
+            if caller.may(self.view, Action::See, Resource::Schedule(&record))? {
+                all.push(present_schedule(id, record));
+            }
+        }
+        Ok(all)
+    }
+
+    /// Returns a schedule.
+    ///
+    /// # Errors
+    /// Fails if the state cannot be read.
+    pub fn schedule(&self, id: &ScheduleId) -> Result<Option<Schedule>, StateError> {
+        Ok(self.view.get_record::<Schedules>(id)?.map(|record| present_schedule(id.clone(), record)))
+    }
+}
+
+fn present_schedule(id: ScheduleId, record: ScheduleRecord) -> Schedule {
+    let definition = record.definition;
+    Schedule {
+        id,
+        name: definition.name,
+        cron: definition.cron,
+        on_arrival: definition.on_arrival,
+        after: definition.after,
+        batch: definition.batch,
+        overlap: definition.overlap,
+        missed: definition.missed,
+        enabled: !record.disabled,
+        next_at: record.next_at.filter(|_| !record.disabled),
+        last_batch: record.last_batch,
+        reason: record.reason,
+        created_at: record.created_at,
+    }
+}

@@ -1,0 +1,169 @@
+//! Searches cases by their own fields and those of their slides.
+
+use super::{
+    index::{IndexedCase, is_in_period},
+    materials,
+    ranking::Ranking,
+    visible::VisibleIndex,
+    word_matching::{MissingWords, SearchWords, begins_with_case, fold_parameter},
+};
+use crate::{
+    access::{Action, Resource, Subject},
+    accounts::{
+        owners::subject_name,
+        records::{CaseReaders, CaseRecord, Cases},
+    },
+    intake::views::intake_of,
+    listing::pagination::{PresentError, limit},
+    state::reader::{StateError, StateReader, TableReader as _},
+    view_context::ClusterSnapshot,
+    worklist::{
+        records::{Notes, Topic},
+        views::person,
+    },
+};
+use microtome_proto::{
+    CaseId, Timestamp,
+    account::CaseState,
+    limits::CASE_PREVIEW_SLIDES_MAX,
+    search::{CaseSearch, FoundCase, SearchPage},
+    worklist::{CaseOrder, CasePriority, WorklistCase, WorklistQuery},
+};
+
+pub struct MatchingCase<'a> {
+    id: &'a CaseId,
+    active_at: Timestamp,
+    slides: SearchPage<u64>,
+}
+
+/// A case whose slides decide whether it matches.
+struct Candidate {
+    missing: MissingWords,
+    has_person: bool,
+    is_in_period: bool,
+    active_at: Timestamp,
+}
+
+/// The assignee in `work` is an id.
+pub fn find<'a>(
+    index: &'a VisibleIndex<'_>,
+    search: &CaseSearch,
+    work: &WorklistQuery,
+    is_read: impl Fn(&CaseId) -> Result<bool, StateError>,
+) -> Result<SearchPage<MatchingCase<'a>>, PresentError> {
+    let mut ranking = Ranking::new(limit(search.limit)?, search.cursor.as_deref())?;
+    for (position, candidate) in candidates(index, search)?.into_iter().enumerate().rev() {
+        let Some(Candidate { missing: 0, has_person: true, is_in_period: true, active_at }) = candidate else {
+            continue;
+        };
+        let Some((id, IndexedCase { folded: case, .. })) = index.cases[position] else { continue };
+        if is_in_worklist(case, work) && (search.read.is_none() || search.read == Some(is_read(id)?)) {
+            let number: u128 = id.as_str().rsplit('-').next().and_then(|number| number.parse().ok()).unwrap_or(0);
+            let key = match work.sort.unwrap_or_default() {
+                CaseOrder::Activity => ("", !(u128::from(active_at.as_millis().cast_unsigned()) << 64 | number)),
+                CaseOrder::Priority => ("", u128::from(case.priority == CasePriority::Routine) << 64 | number),
+                CaseOrder::Oldest => ("", number),
+                CaseOrder::Name => (case.name.as_str(), number),
+            };
+            ranking.add(key, (position, id, active_at));
+        }
+    }
+    let SearchPage { items, total, next_cursor } = ranking.into_page();
+    let mut place_on_page = vec![None; index.cases.len()];
+    let mut previews = Vec::with_capacity(items.len());
+    for (position, ..) in &items {
+        place_on_page[*position] = Some(previews.len());
+        previews.push(Ranking::new(CASE_PREVIEW_SLIDES_MAX, None)?);
+    }
+    for (group, _) in &index.groups {
+        let Some(place) = group.case.and_then(|case| place_on_page[case]) else { continue };
+        for (slide, text) in group.members.slides() {
+            previews[place].add((text, slide.sequence.into()), slide.sequence);
+        }
+    }
+    let items = items.into_iter().zip(previews).map(|((_, id, active_at), preview)| MatchingCase {
+        id,
+        active_at,
+        slides: preview.into_page(),
+    });
+    Ok(SearchPage { items: items.collect(), total, next_cursor })
+}
+
+fn is_in_worklist(case: &CaseRecord, work: &WorklistQuery) -> bool {
+    work.assignee.as_ref().is_none_or(|wanted| case.assignee.as_ref().is_some_and(|user| user.as_str() == wanted))
+        && work.assigned.is_none_or(|assigned| assigned == case.assignee.is_some())
+        && work.priority.is_none_or(|priority| priority == case.priority)
+        && work.closed.is_none_or(|closed| closed == (case.state == CaseState::Closed))
+}
+
+/// Returns one entry for each case: `None` if it is hidden or its own fields rule it out.
+fn candidates(index: &VisibleIndex<'_>, search: &CaseSearch) -> Result<Vec<Option<Candidate>>, PresentError> {
+    let words = SearchWords::parse(search.q.as_deref())?;
+    let (person, file) = (fold_parameter(search.person.as_deref())?, fold_parameter(search.for_name.as_deref())?);
+    let candidate = |(id, indexed): (&CaseId, &IndexedCase)| {
+        let case = &indexed.folded;
+        let is_possible = search.id.as_ref().is_none_or(|wanted| wanted == id)
+            && search.team.as_ref().is_none_or(|team| *team == case.team)
+            && search.state.is_none_or(|state| state == case.state)
+            && (search.for_name.is_none() || begins_with_case(&file, &case.name));
+        is_possible.then(|| Candidate {
+            missing: words.missing_in(&case.description, words.missing_in(&case.name, words.all())),
+            has_person: index.creator(indexed).contains(&person),
+            is_in_period: is_in_period(case.created_at, search.from, search.before),
+            active_at: case.created_at,
+        })
+    };
+    let mut candidates: Vec<_> = index.cases.iter().map(|case| case.and_then(candidate)).collect();
+    for (group, _) in &index.groups {
+        if let Some(candidate) = group.case.and_then(|case| candidates[case].as_mut())
+            && let Some(newest) = group.members.newest_slide()
+        {
+            let has = |word| group.members.with_words(&words, word).flatten().any(|(material, _)| material.is_slide());
+            candidate.missing = words.each(candidate.missing).filter(|word| !has(*word)).sum();
+            candidate.has_person |= index.sender(group).contains(&person);
+            candidate.is_in_period = candidate.is_in_period
+                || group.members.slides().any(|(slide, _)| is_in_period(slide.created_at, search.from, search.before));
+            candidate.active_at = candidate.active_at.max(newest);
+        }
+    }
+    Ok(candidates)
+}
+
+pub fn is_read(view: &dyn StateReader, case: &CaseId, reader: &str) -> Result<bool, StateError> {
+    Ok(view.get_record::<CaseReaders>(&(case.clone(), reader.to_owned()))?.is_some())
+}
+
+/// Loads a found case, unless the caller has lost access to it during the search.
+pub fn present(
+    snapshot: &ClusterSnapshot<'_>,
+    caller: &Subject,
+    reader: &str,
+    found: &MatchingCase<'_>,
+) -> Result<Option<WorklistCase>, StateError> {
+    let is_readable = caller.may(snapshot.view, Action::Read, Resource::Case(found.id))?;
+    let (true, Some(record), Some(case)) =
+        (is_readable, snapshot.view.get_record::<Cases>(found.id)?, snapshot.case(found.id)?)
+    else {
+        return Ok(None);
+    };
+    let has_notes =
+        snapshot.view.scan_keys::<Notes>(&Topic::Case(found.id.clone()).prefix(), None).next().transpose()?.is_some();
+    let found = FoundCase {
+        case,
+        state: record.state,
+        creator: subject_name(snapshot.view, &record.created_by)?,
+        active_at: found.active_at,
+        read: is_read(snapshot.view, found.id, reader)?,
+        slide_count: found.slides.total,
+        slides: materials::present(snapshot, caller, &found.slides.items)?,
+    };
+    Ok(Some(WorklistCase {
+        intake: intake_of(snapshot.view, &found.slides)?,
+        expected_slides: record.expected_slides,
+        complete: record.is_complete,
+        found,
+        assignee: person(snapshot.view, record.assignee)?,
+        priority: record.priority,
+        has_notes,
+    }))
+}

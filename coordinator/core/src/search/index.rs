@@ -1,0 +1,151 @@
+//! The searchable fields of all materials and cases.
+
+use super::{material_group::MaterialGroup, searched_fields::SearchedFields, word_matching::fold};
+use crate::{
+    access::Place,
+    accounts::records::{CaseRecord, Cases},
+    materials::records::{Materials, MaterialsByAge},
+    runs::records::Runs,
+    state::reader::{StateError, StateReader, Table as _, decode_record, stored_key},
+};
+use indexmap::{IndexMap, IndexSet};
+use microtome_proto::{CaseId, MaterialId, TeamId, Timestamp, material::Owner, search::MaterialKind};
+use std::collections::BTreeMap;
+
+/// The tables whose changes the index follows. A material that is gone has its sequence number only in the key of the last.
+pub const SOURCE_TABLES: [u8; 4] = [Cases::TAG, Materials::TAG, Runs::TAG, MaterialsByAge::TAG];
+/// Consecutive materials share an entry of [`SearchIndex::by_material`].
+const STRETCH_LEN: u64 = 32;
+const NO_GROUP: u32 = u32::MAX;
+
+#[derive(Default)]
+pub struct SearchIndex {
+    pub(super) groups: Vec<IndexedGroup>,
+    /// Positions in `groups`, by case and sender.
+    by_place: IndexMap<(Option<usize>, usize), usize>,
+    by_material: BTreeMap<u64, [u32; STRETCH_LEN as usize]>,
+    /// The group that has grown last.
+    growing: Option<(Place, usize)>,
+    /// For the results of runs with one input, that input.
+    sole_inputs: IndexMap<u64, u64>,
+    /// Deleted ones keep their position.
+    pub(super) cases: IndexMap<CaseId, Option<IndexedCase>>,
+    /// Numbered, so that a search asks about each only once.
+    pub(super) senders: IndexSet<(Option<String>, Option<Owner>)>,
+    pub(super) teams: IndexSet<TeamId>,
+    pub(super) creators: IndexSet<String>,
+}
+
+pub(super) struct IndexedGroup {
+    pub(super) members: MaterialGroup,
+    pub(super) case: Option<usize>,
+    /// Its space and owner.
+    pub(super) sender: usize,
+}
+
+pub(super) struct IndexedCase {
+    /// Its name and description are folded.
+    pub(super) folded: Box<CaseRecord>,
+    pub(super) team: usize,
+    pub(super) creator: usize,
+}
+
+impl SearchIndex {
+    /// Takes over a stored record of one of the [`SOURCE_TABLES`], or its removal.
+    pub fn update(&mut self, view: &dyn StateReader, key: &[u8], record: Option<&[u8]>) -> Result<(), StateError> {
+        match (key, record) {
+            ([Materials::TAG, ..], Some(bytes)) => self.update_materials(vec![SearchedFields::decode(key, bytes)?]),
+            ([MaterialsByAge::TAG, rest @ ..], None) => {
+                if let Some(sequence) = MaterialsByAge::decode(rest) {
+                    self.regroup(sequence, NO_GROUP);
+                }
+            }
+            ([Runs::TAG, ..], Some(bytes)) => {
+                let run = decode_record::<Runs>(key, bytes)?;
+                if let ([input], None) = (&run.inputs[..], &run.options.input_folder)
+                    && let Some(input) = sequence_of(view, input)?
+                {
+                    for output in &run.outputs {
+                        self.sole_inputs.extend(sequence_of(view, &output.material)?.map(|output| (output, input)));
+                    }
+                }
+            }
+            ([Cases::TAG, rest @ ..], _) => {
+                let record = record.map(|bytes| decode_record::<Cases>(key, bytes)).transpose()?;
+                let case = record.filter(|case| case.deleted_at.is_none()).map(|case| IndexedCase {
+                    team: self.teams.insert_full(case.team.clone()).0,
+                    creator: self.creators.insert_full(case.created_by.clone()).0,
+                    folded: Box::new(CaseRecord {
+                        name: fold(&case.name),
+                        description: fold(&case.description),
+                        ..case
+                    }),
+                });
+                self.cases.extend(Cases::decode(rest).map(|id| (id, case)));
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+
+    pub fn update_materials(&mut self, mut materials: Vec<SearchedFields>) {
+        materials.sort_by_cached_key(|fields| fields.material.sequence);
+        for SearchedFields { material, place, text, is_listed } in materials {
+            let group = is_listed.then(|| self.group_of(place));
+            self.regroup(material.sequence, group.map_or(NO_GROUP, |group| group as u32));
+            if let Some(group) = group {
+                self.groups[group].members.insert(material, &text);
+            }
+        }
+    }
+
+    /// Takes a material out of its group, and records its next one.
+    fn regroup(&mut self, sequence: u64, group: u32) {
+        let stretch = self.by_material.entry(sequence / STRETCH_LEN).or_insert([NO_GROUP; _]);
+        let old = std::mem::replace(&mut stretch[(sequence % STRETCH_LEN) as usize], group);
+        if let Some(old) = self.groups.get_mut(old as usize) {
+            old.members.remove(sequence);
+        }
+        if group == NO_GROUP {
+            self.sole_inputs.swap_remove(&sequence);
+            if stretch.iter().all(|group| *group == NO_GROUP) {
+                self.by_material.remove(&(sequence / STRETCH_LEN));
+            }
+        }
+    }
+
+    fn group_of(&mut self, place: Place) -> usize {
+        match &self.growing {
+            Some((last, group)) if *last == place => return *group,
+            Some((_, group)) => self.groups[*group].members.shrink(),
+            None => {}
+        }
+        let case = place
+            .case
+            .as_ref()
+            .map(|id| self.cases.get_index_of(id).unwrap_or_else(|| self.cases.insert_full(id.clone(), None).0));
+        let sender = self.senders.insert_full((place.space.clone(), place.owner.clone())).0;
+        let group = *self.by_place.entry((case, sender)).or_insert_with(|| {
+            self.groups.push(IndexedGroup { members: MaterialGroup::default(), case, sender });
+            self.groups.len() - 1
+        });
+        self.growing.insert((place, group)).1
+    }
+
+    /// Whether a result has the readers of its group, because it is derived from one upload of that group.
+    pub(super) fn is_beside_its_source(&self, result: u64, group: &MaterialGroup) -> bool {
+        self.sole_inputs
+            .get(&result)
+            .and_then(|input| group.get(*input))
+            .is_some_and(|input| input.kind != MaterialKind::Output)
+    }
+}
+
+fn sequence_of(view: &dyn StateReader, id: &MaterialId) -> Result<Option<u64>, StateError> {
+    let key = stored_key::<Materials>(id);
+    view.get(&key)?.map(|bytes| Ok(SearchedFields::decode(&key, &bytes)?.material.sequence)).transpose()
+}
+
+pub(super) fn is_in_period(at: Timestamp, from: Option<Timestamp>, before: Option<Timestamp>) -> bool {
+    from.is_none_or(|from| from <= at) && before.is_none_or(|before| at < before)
+}

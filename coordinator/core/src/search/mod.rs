@@ -1,0 +1,14 @@
+//! Searches materials and cases by text, and sorts them.
+//!
+//! A search scans a compact copy of all names in memory. That finds any part of a name and allows any order, without
+//! adding a single write to an upload. The copy is not part of the replicated state. It knows a material by its sequence number,
+//! because the id is longer than most names.
+
+pub mod cases;
+pub mod index;
+mod material_group;
+pub mod materials;
+mod ranking;
+pub mod searched_fields;
+pub mod visible;
+pub(crate) mod word_matching;

@@ -1,0 +1,89 @@
+//! Reads the searched fields from a stored material. That takes a fraction of the time for the whole record.
+
+use super::{material_group::IndexedMaterial, word_matching::fold};
+use crate::{
+    access::Place,
+    intake::records::IntakeRecord,
+    materials::records::{ConcatRole, Materials},
+    state::reader::{StateError, decode_part},
+};
+use microtome_proto::{CaseId, Timestamp, material::Owner, media_type, search::MaterialKind};
+use serde::{Deserialize, de::IgnoredAny};
+use std::borrow::Cow;
+
+#[derive(Deserialize)]
+struct StoredMaterial<'a> {
+    sequence: u64,
+    #[serde(borrow)]
+    name: Cow<'a, str>,
+    #[serde(borrow)]
+    media_type: Cow<'a, str>,
+    owner: Option<Owner>,
+    #[serde(default)]
+    terms: StoredPlace,
+    origin: Option<IgnoredAny>,
+    concat: Option<ConcatRole>,
+    package_of: Option<IgnoredAny>,
+    accessed_at: Option<Timestamp>,
+    #[serde(borrow)]
+    content: Option<StoredContent<'a>>,
+    intake: Option<IntakeRecord>,
+    trashed_until: Option<IgnoredAny>,
+    created_at: Timestamp,
+    deleted_at: Option<IgnoredAny>,
+}
+
+#[derive(Default, Deserialize)]
+struct StoredPlace {
+    space: Option<String>,
+    case: Option<CaseId>,
+}
+
+#[derive(Deserialize)]
+struct StoredContent<'a> {
+    kind: &'a str,
+    barcode: Option<String>,
+}
+
+pub struct SearchedFields {
+    pub(super) material: IndexedMaterial,
+    pub(super) place: Place,
+    /// Folded name and barcode.
+    pub(super) text: String,
+    pub(super) is_listed: bool,
+}
+
+impl SearchedFields {
+    pub fn decode(key: &[u8], bytes: &[u8]) -> Result<Self, StateError> {
+        let stored = decode_part::<Materials, StoredMaterial<'_>>(key, bytes)?;
+        let is_image =
+            || [&stored.media_type, media_type::of_name(&stored.name)].iter().any(|kind| kind.starts_with("image/"));
+        let kind = match stored.content.as_ref().map(|content| content.kind) {
+            _ if stored.origin.is_some() => MaterialKind::Output,
+            Some("slide" | "unreadable") => MaterialKind::Slide,
+            None if is_image() => MaterialKind::Slide,
+            _ => MaterialKind::Other,
+        };
+        let scan = stored.intake.and_then(|intake| intake.scan).unwrap_or_default();
+        let is_partial = matches!(stored.concat, Some(ConcatRole::Partial { .. }));
+        Ok(Self {
+            material: IndexedMaterial {
+                sequence: stored.sequence,
+                created_at: stored.created_at,
+                last_use: stored.accessed_at.unwrap_or(stored.created_at),
+                kind,
+                is_trashed: stored.trashed_until.is_some(),
+                verdict: scan.verdict,
+                text_end: 0,
+            },
+            place: Place { case: stored.terms.case, space: stored.terms.space, owner: stored.owner },
+            text: stored
+                .content
+                .and_then(|content| content.barcode)
+                .into_iter()
+                .chain(scan.codes.into_iter().map(|(_, code)| code))
+                .fold(fold(&stored.name), |text, code| text + "\n" + &fold(&code)),
+            is_listed: stored.deleted_at.is_none() && !is_partial && stored.package_of.is_none(),
+        })
+    }
+}

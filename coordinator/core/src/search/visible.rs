@@ -1,0 +1,81 @@
+//! The part of the index that one caller may read. Only for some results does a search need the cluster state.
+
+use super::{
+    index::{IndexedCase, IndexedGroup, SearchIndex},
+    word_matching::fold,
+};
+use crate::{
+    access::{Action, Place, Resource, Subject},
+    accounts::owners::{owner_name, subject_name},
+    state::reader::{StateError, StateReader},
+};
+use microtome_proto::CaseId;
+use std::collections::{BTreeMap, btree_map::Entry};
+
+pub struct VisibleIndex<'a> {
+    pub(super) whole: &'a SearchIndex,
+    pub(super) sees_everything: bool,
+    /// At their positions in the index.
+    pub(super) cases: Vec<Option<(&'a CaseId, &'a IndexedCase)>>,
+    /// With whether the caller sees their trash. The newest are mostly last.
+    pub(super) groups: Vec<(&'a IndexedGroup, bool)>,
+    /// Folded names.
+    creators: Vec<Option<String>>,
+    senders: Vec<Option<String>>,
+}
+
+impl<'a> VisibleIndex<'a> {
+    /// Looks up the caller's current permissions and the current names of people.
+    pub fn new(whole: &'a SearchIndex, view: &dyn StateReader, caller: &Subject) -> Result<Self, StateError> {
+        let (mut teams, mut creators) = (vec![None; whole.teams.len()], vec![None; whole.creators.len()]);
+        let mut cases = vec![None; whole.cases.len()];
+        for (visible, (id, case)) in cases.iter_mut().zip(&whole.cases) {
+            if let Some(case) = case
+                && *cached(&mut teams[case.team], || caller.may(view, Action::Read, Resource::Case(id)))?
+            {
+                cached(&mut creators[case.creator], || Ok(fold(&subject_name(view, &case.folded.created_by)?)))?;
+                *visible = Some((id, case));
+            }
+        }
+        let (mut groups, mut answers, mut senders) =
+            (Vec::with_capacity(whole.groups.len()), BTreeMap::new(), vec![None; whole.senders.len()]);
+        for group in whole.groups.iter().filter(|group| !group.members.is_empty()) {
+            let case = group.case.and_then(|case| cases[case]);
+            if group.case.is_some() && case.is_none() {
+                continue;
+            }
+            // The answers are the same in all cases of a team.
+            let (may_read, sees_trash) = match answers.entry((case.map(|(_, case)| case.team), group.sender)) {
+                Entry::Occupied(answer) => *answer.get(),
+                Entry::Vacant(answer) => {
+                    let (space, owner) = whole.senders[group.sender].clone();
+                    cached(&mut senders[group.sender], || {
+                        Ok(fold(&owner_name(view, owner.as_ref())?.unwrap_or_default()))
+                    })?;
+                    let place = Place { case: case.map(|(id, _)| id.clone()), space, owner };
+                    let may = |action| caller.may(view, action, Resource::FilesIn(&place));
+                    *answer.insert((may(Action::Read)?, may(Action::Delete)?))
+                }
+            };
+            if may_read {
+                groups.push((group, sees_trash));
+            }
+        }
+        Ok(Self { whole, sees_everything: caller.sees_everything(), cases, groups, creators, senders })
+    }
+
+    pub(super) fn creator(&self, case: &IndexedCase) -> &str {
+        self.creators[case.creator].as_deref().unwrap_or_default()
+    }
+
+    pub(super) fn sender(&self, group: &IndexedGroup) -> &str {
+        self.senders[group.sender].as_deref().unwrap_or_default()
+    }
+}
+
+fn cached<T>(slot: &mut Option<T>, load: impl FnOnce() -> Result<T, StateError>) -> Result<&T, StateError> {
+    match slot {
+        Some(value) => Ok(value),
+        None => Ok(slot.insert(load()?)),
+    }
+}

@@ -1,0 +1,49 @@
+//! Registers, updates and forgets replications.
+
+use super::{
+    commands::SiteCommand,
+    records::{Sites, all_sites, scope_key},
+};
+use crate::{
+    apply_error::{ApplyResult, reject},
+    outcome::Outcome,
+    state::{reader::TableReader as _, transaction::StateTransaction},
+};
+use microtome_proto::{
+    Code, Timestamp,
+    site::{RoundResult, SITES_MAX, Site},
+};
+
+pub(crate) fn apply(txn: &mut StateTransaction<'_>, at: Timestamp, command: &SiteCommand) -> ApplyResult {
+    let unknown = |id| reject(Code::NotFound, format!("there is no site {id}: 'microtome cluster sites' lists them"));
+    match command {
+        SiteCommand::Register { id, settings } => {
+            let (key, settings) = ((scope_key(&settings.link.scope), id.clone()), settings.clone());
+            let site = match txn.get_record::<Sites>(&key)? {
+                Some(site) => Site { settings, ..site },
+                None if all_sites(txn)?.len() >= SITES_MAX => {
+                    let detail =
+                        format!("there are {SITES_MAX} sites: remove some with 'microtome cluster sites --forget'");
+                    return reject(Code::Conflict, detail);
+                }
+                None => Site { id: id.clone(), settings, result: None, complete_at: None, accepted_restore: None },
+            };
+            txn.put::<Sites>(&key, &site)?;
+        }
+        SiteCommand::Report { id, report } => {
+            let key = (scope_key(&report.link.scope), id.clone());
+            let Some(mut site) = txn.get_record::<Sites>(&key)? else { return unknown(id) };
+            site.result = Some(report.result);
+            site.accepted_restore = report.accepted_restore.or(site.accepted_restore);
+            if report.result == RoundResult::Complete {
+                site.complete_at = Some(at.minus_millis(u64::from(report.took_s) * 1_000));
+            }
+            txn.put::<Sites>(&key, &site)?;
+        }
+        SiteCommand::Forget { id } => {
+            let Some(site) = all_sites(txn)?.into_iter().find(|site| site.id == *id) else { return unknown(id) };
+            txn.remove::<Sites>(&(scope_key(&site.settings.link.scope), site.id));
+        }
+    }
+    Ok(Outcome::Done)
+}

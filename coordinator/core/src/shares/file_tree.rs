@@ -1,0 +1,194 @@
+//! The files and folders of a share.
+//!
+//! Files of a space appear under their keys. All other materials are in the top folder under their names. A slide of
+//! several files is a folder, whose contents only nodes know. A share that hides something has only slides, and one that
+//! hides identifiers has all of them in the top folder under aliases.
+
+use super::{pseudonyms, slide_detection::is_slide, views::ValidShare};
+use crate::{
+    access::{Action, Resource},
+    accounts::records::MaterialsByCase,
+    materials::records::{MaterialRecord, Materials, MaterialsByAge, MaterialsBySeries},
+    spaces::records::{FilesByKey, MaterialsBySpace},
+    state::{
+        key_encoding,
+        reader::{StateError, StateReader, TableReader as _},
+    },
+};
+use microtome_proto::{
+    MaterialId, internal::SharedPath, limits::SHARED_BY_NAME_MAX, media_type::is_slide_archive, redaction::Redaction,
+    share::ShareTarget,
+};
+use std::collections::{BTreeMap, BTreeSet};
+use unicode_normalization::UnicodeNormalization as _;
+
+/// Materials with the same series UID that are compared.
+const COPIES_OF_SERIES_MAX: usize = 100;
+
+pub type Found = (MaterialId, MaterialRecord);
+
+impl ValidShare {
+    /// Returns the material that a link names, and the rest of the path if the material is a slide of several files.
+    pub fn resolve(
+        &self,
+        view: &dyn StateReader,
+        SharedPath { path, alias, .. }: &SharedPath,
+    ) -> Result<Option<(Found, Option<String>)>, StateError> {
+        if let Some(alias) = alias {
+            let found =
+                self.by_alias(view, *alias)?.map_or_else(|| self.by_series(view, path), |found| Ok(Some(found)))?;
+            return Ok(found.map(|found| (found, None)));
+        }
+        for end in path.match_indices('/').map(|(at, _)| at).chain([path.len()]) {
+            match self.material_at(view, &path[..end])? {
+                Some(found) if self.is_folder(&found.1) => {
+                    return Ok(Some((found, Some(path.get(end + 1..).unwrap_or_default().to_owned()))));
+                }
+                Some(found) if end == path.len() => return Ok(Some((found, None))),
+                _ => {}
+            }
+        }
+        Ok(None)
+    }
+
+    pub fn material_at(&self, view: &dyn StateReader, path: &str) -> Result<Option<Found>, StateError> {
+        if self.hide == Redaction::Identifiers {
+            let found = pseudonyms::alias_in(path).map_or(Ok(None), |alias| self.by_alias(view, alias))?;
+            return Ok(found.filter(|(_, record)| self.record.alias_name(record) == path));
+        }
+        let ShareTarget::Space(space) = &self.record.target else {
+            return Ok(if path.contains('/') { None } else { self.by_name(view)?.remove(path) });
+        };
+        // Listings merge both Unicode forms of a folder's name.
+        for key in [path.to_owned(), path.nfc().collect(), path.nfd().collect()] {
+            if let Some(id) = view.get_record::<FilesByKey>(&(space.clone(), key))? {
+                return self.shared(view, id);
+            }
+        }
+        // The id in the name spares a scan of the space.
+        let Some(id) = path.rsplit('.').take(2).find_map(|part| part.parse().ok()) else { return Ok(None) };
+        Ok(self.shared(view, id)?.filter(|found| found.1.spec.terms.key.is_none() && name_with_id(found) == path))
+    }
+
+    fn by_alias(&self, view: &dyn StateReader, alias: u64) -> Result<Option<Found>, StateError> {
+        view.get_record::<MaterialsByAge>(&self.record.sequence_of(alias))?.map_or(Ok(None), |id| self.shared(view, id))
+    }
+
+    /// Returns the slide that appears under a series UID of its own. Of several, that is the largest. Policies hide these.
+    pub fn by_series(&self, view: &dyn StateReader, uid: &str) -> Result<Option<Found>, StateError> {
+        let mut copies = Vec::new();
+        if self.hide.is_nothing() {
+            for key in view.scan_keys::<MaterialsBySeries>(&key_encoding::text(uid), None).take(COPIES_OF_SERIES_MAX) {
+                copies.extend(self.shared(view, key?.1)?);
+            }
+        }
+        Ok(copies.into_iter().max_by_key(|(_, record)| record.size))
+    }
+
+    /// Returns the slides, the newest first, or only the one with this alias.
+    pub fn slides(&self, view: &dyn StateReader, alias: Option<u64>) -> Result<Vec<Found>, StateError> {
+        let found = alias.map_or_else(|| self.newest(view), |alias| self.by_alias(view, alias).map(Vec::from_iter))?;
+        Ok(found.into_iter().filter(|(_, record)| is_slide(record)).collect())
+    }
+
+    /// Returns the entries of the top folder that are not keys.
+    pub fn named_entries(&self, view: &dyn StateReader) -> Result<Vec<String>, StateError> {
+        Ok(self.by_name(view)?.iter().map(|(name, (_, record))| self.entry(name, record)).collect())
+    }
+
+    /// Returns the space whose keys are paths of this share.
+    pub fn keyed_space(&self) -> Option<&str> {
+        match &self.record.target {
+            ShareTarget::Space(space) if self.hide != Redaction::Identifiers => Some(space),
+            _ => None,
+        }
+    }
+
+    /// Returns whether a folder has a file that the share gives out. The name of any other folder is hidden.
+    pub fn has_file_in(&self, view: &dyn StateReader, space: &str, folder: &str) -> Result<bool, StateError> {
+        for form in BTreeSet::<String>::from([folder.nfc().collect(), folder.nfd().collect()]) {
+            for entry in view.scan_records::<FilesByKey>(&[key_encoding::text(space), form.into_bytes()].concat(), None)
+            {
+                if self.shared(view, entry?.1)?.is_some() {
+                    return Ok(true);
+                }
+            }
+        }
+        Ok(false)
+    }
+
+    /// Returns the materials in the top folder whose names are not keys.
+    pub fn by_name(&self, view: &dyn StateReader) -> Result<BTreeMap<String, Found>, StateError> {
+        let mut named = BTreeMap::new();
+        // Of several with the same name, the oldest keeps it.
+        for found in self.newest(view)?.into_iter().rev() {
+            let plain = file_name(&found.1);
+            let name = match &self.record.target {
+                _ if self.hide == Redaction::Identifiers => self.record.alias_name(&found.1),
+                ShareTarget::Space(_) if found.1.spec.terms.key.is_some() => continue,
+                ShareTarget::Space(_) => name_with_id(&found),
+                _ if named.contains_key(&plain) => name_with_id(&found),
+                _ => plain,
+            };
+            named.insert(name, found);
+        }
+        Ok(named)
+    }
+
+    fn newest(&self, view: &dyn StateReader) -> Result<Vec<Found>, StateError> {
+        let ids: Result<Vec<_>, _> = match &self.record.target {
+            ShareTarget::AllSpaces => Ok(Vec::new()),
+            ShareTarget::Material(id) => Ok(vec![id.clone()]),
+            ShareTarget::Case(case) => {
+                let prefix = key_encoding::numbered(case.as_str());
+                view.scan_records::<MaterialsByCase>(&prefix, None).take(SHARED_BY_NAME_MAX).map(id_of).collect()
+            }
+            ShareTarget::Space(space) => {
+                let prefix = key_encoding::text(space);
+                view.scan_records::<MaterialsBySpace>(&prefix, None).take(SHARED_BY_NAME_MAX).map(id_of).collect()
+            }
+        };
+        ids?.into_iter().filter_map(|id| self.shared(view, id).transpose()).collect()
+    }
+
+    /// Returns a material if it belongs to the share. Every way to a share's material goes through this check.
+    pub fn shared(&self, view: &dyn StateReader, id: MaterialId) -> Result<Option<Found>, StateError> {
+        let Some(record) = view.get_record::<Materials>(&id)? else { return Ok(None) };
+        let terms = &record.spec.terms;
+        let is_in_tree = match (&self.record.target, &terms.key) {
+            (ShareTarget::Material(_), _) => record.blake3.is_some() && !record.is_deleted(),
+            (ShareTarget::Space(space), Some(key)) => {
+                view.get_record::<FilesByKey>(&(space.clone(), key.clone()))?.as_ref() == Some(&id)
+            }
+            _ => record.is_complete_upload(),
+        };
+        let is_shared = is_in_tree && self.subject().may(view, Action::Read, Resource::Material(&id, &record))?;
+        Ok(is_shared.then_some((id, record)))
+    }
+
+    /// The names inside an archive may be identifiers, and its files cannot be redacted.
+    fn is_folder(&self, record: &MaterialRecord) -> bool {
+        is_slide_archive(&record.spec.media_type) && self.hide.is_nothing()
+    }
+
+    pub fn entry(&self, name: &str, record: &MaterialRecord) -> String {
+        format!("{name}{}", if self.is_folder(record) { "/" } else { "" })
+    }
+}
+
+fn id_of<Key>(entry: Result<(Key, MaterialId), StateError>) -> Result<MaterialId, StateError> {
+    entry.map(|(_, id)| id)
+}
+
+fn file_name(record: &MaterialRecord) -> String {
+    match record.spec.name.replace('/', "_") {
+        name if name == "." || name == ".." => format!("_{name}"),
+        name => name,
+    }
+}
+
+/// Puts the id before the extension, by which programs recognise the format.
+fn name_with_id((id, record): &Found) -> String {
+    let name = file_name(record);
+    name.rsplit_once('.').map_or_else(|| format!("{name}.{id}"), |(stem, extension)| format!("{stem}.{id}.{extension}"))
+}

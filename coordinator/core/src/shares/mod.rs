@@ -1,0 +1,9 @@
+//! Shares: links that give read access to files. A link works only while its creator may still share its target.
+
+pub(crate) mod apply;
+pub mod commands;
+pub mod file_tree;
+pub(crate) mod pseudonyms;
+pub mod records;
+pub(super) mod slide_detection;
+pub mod views;

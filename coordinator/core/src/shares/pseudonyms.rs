@@ -1,0 +1,137 @@
+//! The names, ETags and times under which a share shows materials. They are derived from the share's seed, so that nobody
+//! can compute them from an original, or match them between shares.
+
+use super::{file_tree::Found, records::ShareRecord, views::ValidShare};
+use crate::{
+    accounts::records::Cases,
+    materials::records::MaterialRecord,
+    state::reader::{StateError, StateReader, TableReader as _},
+};
+use microtome_proto::{
+    ShareId, Timestamp,
+    account::Confidential,
+    consultation::VIEW_ONLY,
+    internal::{Alias, SharedCase, SharedMaterial},
+    redaction::Redaction,
+    share::ShareTarget,
+};
+
+/// Programs choose their reader by these. Longer ones come first.
+const SLIDE_EXTENSIONS: [&str; 20] = [
+    ".ome.tiff",
+    ".ome.tif",
+    ".avs",
+    ".bif",
+    ".btf",
+    ".czi",
+    ".dcm",
+    ".jp2",
+    ".jpeg",
+    ".jpg",
+    ".ndpi",
+    ".png",
+    ".qptiff",
+    ".scn",
+    ".svs",
+    ".svslide",
+    ".tar",
+    ".tif",
+    ".tiff",
+    ".zip",
+];
+/// 2000-01-01, shown instead of every time.
+const HIDDEN_TIME: Timestamp = Timestamp::from_millis(946_684_800_000);
+const FEISTEL_ROUNDS: u8 = 8;
+
+impl ShareRecord {
+    pub fn s3_secret_key(&self) -> Confidential {
+        Confidential(self.derive("S3 secret key", &[]).to_hex()[..40].to_owned())
+    }
+
+    /// It takes both the seed and the link, so neither a backup nor the link alone gives it.
+    pub fn consultation_key(&self, id: &ShareId, link: &str) -> String {
+        let limit = if self.consultation.as_ref().is_some_and(|terms| terms.downloads) { "" } else { VIEW_ONLY };
+        format!("{id}.{:.32}{limit}", self.derive("consultation", link.as_bytes()).to_hex().as_str())
+    }
+
+    fn derive(&self, purpose: &str, input: &[u8]) -> blake3::Hash {
+        let mut hasher = blake3::Hasher::new();
+        hasher.update(self.seed.0.as_bytes()).update(purpose.as_bytes()).update(&[0]).update(input).finalize()
+    }
+
+    fn derive_number(&self, purpose: &str, input: &[u8]) -> u64 {
+        self.derive(purpose, input).as_bytes().first_chunk().map_or(0, |bytes| u64::from_be_bytes(*bytes))
+    }
+
+    /// A Feistel network. The rounds in reverse order undo it.
+    fn permute(&self, number: u64, rounds: impl Iterator<Item = u8>) -> u64 {
+        let (left, right) = rounds.fold(((number >> 32) as u32, number as u32), |(left, right), round| {
+            let [a, b, c, d] = right.to_be_bytes();
+            (right, left ^ self.derive_number("alias", &[round, a, b, c, d]) as u32)
+        });
+        (u64::from(right) << 32) | u64::from(left)
+    }
+
+    fn alias_of(&self, sequence: u64) -> u64 {
+        self.permute(sequence, 0..FEISTEL_ROUNDS)
+    }
+
+    pub(super) fn sequence_of(&self, alias: u64) -> u64 {
+        self.permute(alias, (0..FEISTEL_ROUNDS).rev())
+    }
+
+    /// Returns a material's name in a share that hides identifiers.
+    pub(super) fn alias_name(&self, record: &MaterialRecord) -> String {
+        format!("slide-{:016x}{}", self.alias_of(record.sequence), slide_extension(record).unwrap_or_default())
+    }
+}
+
+pub(super) fn alias_in(name: &str) -> Option<u64> {
+    u64::from_str_radix(name.strip_prefix("slide-")?.get(..16)?, 16).ok()
+}
+
+pub(super) fn slide_extension(record: &MaterialRecord) -> Option<&'static str> {
+    slide_extension_of(&record.spec.name)
+}
+
+pub(crate) fn slide_extension_of(name: &str) -> Option<&'static str> {
+    let name = name.to_ascii_lowercase();
+    SLIDE_EXTENSIONS.into_iter().find(|extension| name.ends_with(extension))
+}
+
+impl ValidShare {
+    /// Returns a material as this share shows it.
+    pub fn show(&self, view: &dyn StateReader, (material, record): &Found) -> Result<SharedMaterial, StateError> {
+        let (share, is_hidden) = (&self.record, self.hide == Redaction::Identifiers);
+        let (hash, policy) = (record.blake3.clone().unwrap_or_default(), self.hide.to_string());
+        let alias = Alias {
+            share: share.derive_number("UID", policy.as_bytes()) >> 16,
+            slide: share.alias_of(record.sequence),
+        };
+        let case = match &share.target {
+            ShareTarget::Case(id) => view.get_record::<Cases>(id)?,
+            _ => None,
+        };
+        Ok(SharedMaterial {
+            share: self.id.clone(),
+            material: material.clone(),
+            inner_path: None,
+            hide: self.hide,
+            alias,
+            name: if is_hidden { share.alias_name(record) } else { record.spec.name.clone() },
+            etag: if self.hide.is_nothing() {
+                hash
+            } else {
+                share.derive(&policy, hash.as_bytes()).to_hex().to_string()
+            },
+            created_at: if is_hidden { HIDDEN_TIME } else { record.created_at },
+            case: case.map(|case| {
+                if is_hidden {
+                    SharedCase { name: format!("case-{:08x}", alias.share as u32), created_at: HIDDEN_TIME }
+                } else {
+                    SharedCase { name: case.name, created_at: case.created_at }
+                }
+            }),
+        })
+    }
+}

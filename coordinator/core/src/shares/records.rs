@@ -1,0 +1,65 @@
+//! The table of shares.
+
+use crate::{
+    accounts::records::StoredPasswordHash,
+    state::tables::{is_default, table},
+};
+use microtome_proto::{
+    ShareId, Timestamp, UserId,
+    account::Confidential,
+    material::Owner,
+    redaction::Redaction,
+    share::{S3Access, ShareTarget},
+    token::Parent,
+};
+use serde::{Deserialize, Serialize};
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ShareRecord {
+    /// BLAKE3 of a link's token, in hexadecimal. Empty for an S3 key pair.
+    pub token_hash: String,
+    /// Random. Aliases, ETags and the S3 secret key are derived from it.
+    pub seed: Confidential,
+    pub hide: Redaction,
+    pub s3: Option<S3Access>,
+    pub target: ShareTarget,
+    pub label: Option<String>,
+    /// Whose rights the link uses. `None` for an administrator.
+    pub owner: Option<Owner>,
+    /// The creator's account, which an administrator from an identity provider has too.
+    pub account: Option<UserId>,
+    /// The creator's account id, or else their token's subject.
+    pub created_by: String,
+    pub created_at: Timestamp,
+    pub expires_at: Timestamp,
+    pub used_at: Option<Timestamp>,
+    /// The credential that made it.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub parent: Parent,
+    /// Whether this stands for a guest link. That of one slide has a material token.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub is_guest_link: bool,
+    /// Set for a guest link to a case.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub consultation: Option<ConsultationTerms>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ConsultationTerms {
+    pub passcode: Option<StoredPasswordHash>,
+    pub downloads: bool,
+    pub annotates: bool,
+}
+
+impl ShareRecord {
+    /// Shares from before protocol 8 name only their account.
+    pub(crate) fn parent(&self) -> Parent {
+        Parent { account: self.account.clone(), ..self.parent.clone() }
+    }
+}
+
+table!(
+    /// Shares by id. Expired ones stay until the next one is created.
+    Shares, b'$', ShareId => ShareRecord,
+    |id| id.as_str().as_bytes().to_vec(), |bytes| str::from_utf8(bytes).ok()?.parse().ok()
+);

@@ -1,0 +1,119 @@
+//! Admits new files to a space and publishes them under their keys.
+//!
+//! A key switches atomically, in the log entry that verifies the new material's first replica. The old material is kept
+//! briefly for clients that were already redirected to it.
+
+use super::{quotas::check_quota, records::FilesByKey};
+use crate::{
+    apply_error::{ApplyError, reject},
+    cluster::records::has_grants,
+    materials::{
+        records::{MaterialRecord, Materials},
+        write_record::store_material,
+    },
+    notifications,
+    notifications::NotificationSubject,
+    schedules,
+    second_sites::records::keep_s,
+    state::{reader::TableReader as _, transaction::StateTransaction},
+};
+use microtome_proto::{
+    Code, MaterialId, Timestamp,
+    material::{Condition, Owner, StorageOptions},
+};
+
+/// How long an overwritten file stays readable for clients already redirected to it.
+const OVERWRITE_GRACE_MS: u64 = 60_000;
+
+/// Rejects a new material whose key precondition already fails or that would exceed a quota.
+pub(crate) fn check_admission(
+    txn: &StateTransaction<'_>,
+    terms: &StorageOptions,
+    owner: Option<&Owner>,
+    bytes: u64,
+) -> Result<(), ApplyError> {
+    check_precondition(txn, terms)?;
+    check_quota(txn, terms, owner, bytes)
+}
+
+fn check_precondition(txn: &StateTransaction<'_>, terms: &StorageOptions) -> Result<(), ApplyError> {
+    let (Some(space), Some(key), Some(condition)) = (&terms.space, &terms.key, &terms.condition) else { return Ok(()) };
+    let present = match txn.get_record::<FilesByKey>(&(space.clone(), key.clone()))? {
+        Some(id) => txn.get_record::<Materials>(&id)?.and_then(|record| record.blake3),
+        None => None,
+    };
+    if condition.holds(present.as_deref()) {
+        return Ok(());
+    }
+    // Do not reveal the existing file's hash: an upload-only caller could use it to overwrite the file.
+    let problem = match (condition, &present) {
+        (Condition::Nothing, _) => "a file already exists",
+        (_, None) => "no file exists",
+        (_, Some(_)) => "a different file exists",
+    };
+    reject(Code::PreconditionFailed, format!("{problem} under '{key}' in the space '{space}'"))
+}
+
+/// Handles a material's first verified replica by publishing it under its key. If its deferred size exceeds a quota or
+/// the key's precondition fails, marks it deleted and returns the rejection. The caller stores the material.
+pub(crate) fn complete_upload(
+    txn: &mut StateTransaction<'_>,
+    at: Timestamp,
+    id: &MaterialId,
+    before: &MaterialRecord,
+    after: &mut MaterialRecord,
+) -> Result<Option<(Code, String)>, ApplyError> {
+    if before.blake3.is_some() {
+        return Ok(None);
+    }
+    let fits = if before.lacks_size() {
+        check_quota(txn, &after.spec.terms, after.spec.owner.as_ref(), after.size)
+    } else {
+        Ok(())
+    };
+    match fits.and_then(|()| check_precondition(txn, &after.spec.terms)) {
+        Err(ApplyError::Rejected(code, detail)) => {
+            after.deleted_at = Some(at);
+            return Ok(Some((code, detail)));
+        }
+        other => other?,
+    }
+    if let Some(to) = after.spec.notify.take() {
+        let subject = NotificationSubject::File { name: after.spec.name.clone(), size: after.size, refused: None };
+        notifications::enqueue(txn, at, &[to], &subject)?;
+    }
+    // Run outputs are published when the run finishes.
+    if after.origin.is_none() {
+        publish(txn, at, id, &after.spec.terms)?;
+    }
+    Ok(None)
+}
+
+/// Makes a file visible under its key and sets the file that it replaces to expire.
+pub(crate) fn publish(
+    txn: &mut StateTransaction<'_>,
+    at: Timestamp,
+    id: &MaterialId,
+    terms: &StorageOptions,
+) -> Result<(), ApplyError> {
+    let Some(space) = &terms.space else { return Ok(()) };
+    schedules::triggers::file_arrived(txn, at, space, terms.key.as_deref())?;
+    let Some(key) = &terms.key else { return Ok(()) };
+    let location = (space.clone(), key.clone());
+    if let Some(old) = txn.get_record::<FilesByKey>(&location)?
+        && let Some(record) = txn.get_record::<Materials>(&old)?
+    {
+        let kept_ms = keep_s(txn, terms)?.map(|seconds| seconds * 1_000);
+        let deadline = at.plus_millis(kept_ms.unwrap_or(OVERWRITE_GRACE_MS));
+        let mut overwritten = MaterialRecord { left_key_at: has_grants(txn)?.then_some(at), ..record.clone() };
+        // A second site keeps it in the trash. A held file cannot go there, and only expires later.
+        if kept_ms.is_some() && record.hold_reason(at).is_none() {
+            (overwritten.trashed_until, overwritten.request) = (Some(deadline), None);
+        } else {
+            overwritten.spec.terms.expires_at =
+                Some(overwritten.spec.terms.expires_at.map_or(deadline, |earlier| earlier.min(deadline)));
+        }
+        store_material(txn, at, &old, Some(&record), overwritten)?;
+    }
+    Ok(txn.put::<FilesByKey>(&location, id)?)
+}

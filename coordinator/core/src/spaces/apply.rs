@@ -1,0 +1,95 @@
+//! Configures and deletes spaces, and removes files by key.
+
+use super::{
+    commands::SpaceCommand,
+    records::{FilesByKey, FormerAddresses, SpaceRecord, SpaceTotals, Spaces},
+};
+use crate::{
+    apply_error::{ApplyResult, reject},
+    intake::apply::forget_space,
+    listing::scope_index::index_space,
+    materials::apply::delete,
+    outcome::Outcome,
+    s3, shares,
+    spaces::records::default_space,
+    state::{reader::TableReader as _, transaction::StateTransaction},
+};
+use microtome_proto::{Code, MaterialId, Timestamp, limits::SPACE_MEMBERS_MAX, space::PatchSpace};
+
+pub(crate) fn apply(txn: &mut StateTransaction<'_>, at: Timestamp, command: &SpaceCommand) -> ApplyResult {
+    match command {
+        SpaceCommand::Configure { space, patch, replace } => configure(txn, at, space, patch, *replace),
+        SpaceCommand::Delete { space } => delete_space(txn, space),
+        SpaceCommand::RemoveFile { space, key, material } => remove_file(txn, at, space, key, material),
+    }
+}
+
+fn configure(
+    txn: &mut StateTransaction<'_>,
+    at: Timestamp,
+    name: &String,
+    patch: &PatchSpace,
+    replace: bool,
+) -> ApplyResult {
+    let existing = txn.get_record::<Spaces>(name)?;
+    if existing.is_none() && !replace {
+        return reject(Code::NotFound, format!("there is no configured space '{name}'"));
+    }
+    let created_at = existing.as_ref().and_then(|space| space.created_at).or(Some(at));
+    let before = existing.clone().filter(|_| !replace).unwrap_or_else(|| default_space(name));
+    let after = patch.applied_to(before.settings);
+    let members = after.members.len().max(after.hide_from.len());
+    if members > SPACE_MEMBERS_MAX {
+        let detail = format!("{members} members exceed the limit of {SPACE_MEMBERS_MAX} per space");
+        return reject(Code::BadRequest, detail);
+    }
+    for address in &after.former_addresses {
+        if let Some(other) = txn.get_record::<FormerAddresses>(address)?.filter(|other| other != name) {
+            return reject(Code::Conflict, format!("'{address}' already redirects to the space '{other}'"));
+        }
+    }
+    for address in existing.iter().flat_map(|space| &space.settings.former_addresses) {
+        txn.remove::<FormerAddresses>(address);
+    }
+    for address in &after.former_addresses {
+        txn.put::<FormerAddresses>(address, name)?;
+    }
+    let record = SpaceRecord { settings: after, created_at };
+    txn.put::<Spaces>(name, &record)?;
+    index_space(txn, name, existing.as_ref(), Some(&record))?;
+    Ok(Outcome::Done)
+}
+
+fn delete_space(txn: &mut StateTransaction<'_>, name: &String) -> ApplyResult {
+    let Some(record) = txn.get_record::<Spaces>(name)? else {
+        return reject(Code::NotFound, format!("there is no configured space '{name}'"));
+    };
+    let totals = txn.get_record::<SpaceTotals>(name)?.unwrap_or_default();
+    if totals.replicas > 0 {
+        let detail = format!("{} materials are still in the space '{name}': delete them first", totals.replicas);
+        return reject(Code::Conflict, detail);
+    }
+    for address in &record.settings.former_addresses {
+        txn.remove::<FormerAddresses>(address);
+    }
+    txn.remove::<Spaces>(name);
+    shares::apply::revoke_space(txn, name)?;
+    forget_space(txn, name)?;
+    s3::apply::remove_markers(txn, name)?;
+    index_space(txn, name, Some(&record), None)?;
+    Ok(Outcome::Done)
+}
+
+fn remove_file(
+    txn: &mut StateTransaction<'_>,
+    at: Timestamp,
+    space: &String,
+    key: &String,
+    material: &MaterialId,
+) -> ApplyResult {
+    match txn.get_record::<FilesByKey>(&(space.clone(), key.clone()))? {
+        Some(present) if present == *material => delete(txn, at, material),
+        Some(_) => reject(Code::PreconditionFailed, format!("the file under '{key}' has been replaced")),
+        None => reject(Code::NotFound, format!("there is no file under '{key}' in the space '{space}'")),
+    }
+}

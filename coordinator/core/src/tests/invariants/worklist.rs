@@ -1,0 +1,26 @@
+//! Notes, notices and seen marks end with what they are on.
+
+use crate::{
+    accounts::records::Cases,
+    intake::records::PendingIntake,
+    materials::records::Materials,
+    state::reader::{StateReader, TableReader as _},
+    worklist::records::{Notes, Notices, SlideReaders, Topic},
+};
+
+pub(super) fn check(view: &dyn StateReader) {
+    for id in view.scan_keys::<PendingIntake>(&[], None) {
+        assert!(view.get_record::<Materials>(&id.unwrap()).unwrap().is_some_and(|record| record.is_scan()));
+    }
+    let seen = view.scan_keys::<SlideReaders>(&[], None).map(|key| Topic::Material(key.unwrap().0));
+    for topic in view.scan_keys::<Notes>(&[], None).map(|key| key.unwrap().0).chain(seen) {
+        let deleted_at = match &topic {
+            Topic::Case(id) => view.get_record::<Cases>(id).unwrap().map(|case| case.deleted_at),
+            Topic::Material(id) => view.get_record::<Materials>(id).unwrap().map(|file| file.deleted_at),
+        };
+        assert_eq!(deleted_at, Some(None), "{topic:?} is gone");
+    }
+    for ((user, number), topic) in view.scan_records::<Notices>(&[], None).map(Result::unwrap) {
+        assert_eq!(view.get_record::<Notes>(&(topic, number)).unwrap().unwrap().content.to, Some(user));
+    }
+}

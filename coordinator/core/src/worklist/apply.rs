@@ -1,0 +1,94 @@
+//! Assigns cases, and writes and removes notes.
+
+use super::{
+    commands::WorklistCommand,
+    records::{NoteContent, NoteRecord, Notes, Notices, SlideReaders, Topic},
+};
+use crate::{
+    accounts::{
+        cases::require_case,
+        records::{CaseRecord, Cases},
+    },
+    apply_error::{ApplyResult, reject},
+    cluster::id_allocation::next_counter,
+    materials::write_record::require_material,
+    outcome::Outcome,
+    state::{
+        key_encoding,
+        reader::{StateError, TableReader as _},
+        transaction::StateTransaction,
+    },
+};
+use microtome_proto::{Code, Timestamp, note::NOTES_MAX};
+
+pub(crate) fn apply(txn: &mut StateTransaction<'_>, at: Timestamp, command: &WorklistCommand) -> ApplyResult {
+    match command.clone() {
+        WorklistCommand::Assign { case, assignee } => {
+            txn.put::<Cases>(&case, &CaseRecord { assignee, ..require_case(txn, &case)? })?;
+        }
+        WorklistCommand::SetPriority { case, priority } => {
+            txn.put::<Cases>(&case, &CaseRecord { priority, ..require_case(txn, &case)? })?;
+        }
+        WorklistCommand::AddNote { topic, content } => return add_note(txn, at, topic, content),
+        WorklistCommand::DeleteNote { topic, number } => delete_note(txn, &(topic, number))?,
+        WorklistCommand::DismissNotice { user, number } => txn.remove::<Notices>(&(user, number)),
+        WorklistCommand::MarkSeen { material, reader } => {
+            require_material(txn, &material)?;
+            txn.put::<SlideReaders>(&(material, reader), &())?;
+        }
+    }
+    Ok(Outcome::Done)
+}
+
+fn add_note(txn: &mut StateTransaction<'_>, at: Timestamp, topic: Topic, content: NoteContent) -> ApplyResult {
+    match &topic {
+        Topic::Case(id) => drop(require_case(txn, id)?),
+        Topic::Material(id) => drop(require_material(txn, id)?),
+    }
+    let earlier = txn.scan_records::<Notes>(&topic.prefix(), None).collect::<Result<Vec<_>, _>>()?;
+    if earlier.len() >= NOTES_MAX {
+        return reject(Code::TooLarge, format!("{} has {NOTES_MAX} notes already: delete some", topic.id()));
+    }
+    // The new note answers what its author was asked there.
+    for ((_, number), NoteRecord { content: asked, .. }) in earlier {
+        if let Some(to) = asked.to.filter(|to| to.as_str() == content.by && asked.annotation == content.annotation) {
+            txn.remove::<Notices>(&(to, number));
+        }
+    }
+    store_note(txn, at, topic, content)
+}
+
+pub(crate) fn store_note(
+    txn: &mut StateTransaction<'_>,
+    at: Timestamp,
+    topic: Topic,
+    content: NoteContent,
+) -> ApplyResult {
+    let number = next_counter(txn, |meta| &mut meta.message_last)?;
+    if let Some(to) = &content.to {
+        txn.put::<Notices>(&(to.clone(), number), &topic)?;
+    }
+    txn.put::<Notes>(&(topic, number), &NoteRecord { at, content })?;
+    Ok(Outcome::Done)
+}
+
+fn delete_note(txn: &mut StateTransaction<'_>, key: &(Topic, u64)) -> Result<(), StateError> {
+    if let Some(to) = txn.get_record::<Notes>(key)?.and_then(|note| note.content.to) {
+        txn.remove::<Notices>(&(to, key.1));
+    }
+    txn.remove::<Notes>(key);
+    Ok(())
+}
+
+/// Removes what belongs to a deleted case or material.
+pub(crate) fn forget(txn: &mut StateTransaction<'_>, topic: &Topic) -> Result<(), StateError> {
+    for key in txn.scan_keys::<Notes>(&topic.prefix(), None).collect::<Result<Vec<_>, _>>()? {
+        delete_note(txn, &key)?;
+    }
+    if let Topic::Material(id) = topic {
+        for key in txn.scan_keys::<SlideReaders>(&key_encoding::material(id), None).collect::<Result<Vec<_>, _>>()? {
+            txn.remove::<SlideReaders>(&key);
+        }
+    }
+    Ok(())
+}

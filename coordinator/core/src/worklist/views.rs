@@ -1,0 +1,115 @@
+//! Reads notes, notices, colleagues and the progress on slides.
+
+use super::records::{NoteContent, NoteRecord, Notes, Notices, SlideReaders, Topic};
+use crate::{
+    access::{Action, Resource, Subject},
+    accounts::records::{Cases, Teams, Users, UsersByName},
+    annotations::records::AnnotationTotals,
+    intake::views::intake_of,
+    materials::records::Materials,
+    state::{
+        key_encoding,
+        reader::{StateError, StateReader, TableReader as _},
+    },
+};
+use microtome_proto::{
+    UserId,
+    account::FoundUser,
+    note::{NOTICES_MAX, Note, NoteNotice},
+    search::{FoundMaterial, SearchPage},
+    worklist::{Colleague, MaterialsWithProgress},
+};
+use std::collections::BTreeMap;
+
+pub fn user_by_name_or_id(view: &dyn StateReader, text: &str) -> Result<Option<UserId>, StateError> {
+    text.parse().map_or_else(|_| view.get_record::<UsersByName>(&text.trim().to_lowercase()), |id| Ok(Some(id)))
+}
+
+pub fn person(view: &dyn StateReader, id: Option<UserId>) -> Result<Option<FoundUser>, StateError> {
+    let Some(id) = id else { return Ok(None) };
+    Ok(view.get_record::<Users>(&id)?.map(|user| FoundUser { id, name: user.name, display_name: user.display_name }))
+}
+
+/// Returns the topic's name if the subject may do `action` with it.
+pub fn name_if_allowed(
+    view: &dyn StateReader,
+    subject: &Subject,
+    action: Action,
+    topic: &Topic,
+) -> Result<Option<String>, StateError> {
+    Ok(match topic {
+        Topic::Case(id) => match view.get_record::<Cases>(id)? {
+            Some(case) if subject.may(view, action, Resource::Case(id))? => Some(case.name),
+            _ => None,
+        },
+        Topic::Material(id) => match view.get_record::<Materials>(id)? {
+            Some(file)
+                if file.trashed_until.is_none() && subject.may(view, action, Resource::Material(id, &file))? =>
+            {
+                Some(file.spec.name)
+            }
+            _ => None,
+        },
+    })
+}
+
+fn present(view: &dyn StateReader, number: u64, NoteRecord { at, content }: NoteRecord) -> Result<Note, StateError> {
+    let NoteContent { text, by, signature, annotation, to } = content;
+    Ok(Note { number, text, by, signature, at, annotation, to: person(view, to)? })
+}
+
+pub fn notes(view: &dyn StateReader, topic: &Topic) -> Result<Vec<Note>, StateError> {
+    view.scan_records::<Notes>(&topic.prefix(), None)
+        .map(|entry| entry.and_then(|((_, number), note)| present(view, number, note)))
+        .collect()
+}
+
+/// Leaves out what the user may no longer work on.
+pub fn notices(view: &dyn StateReader, subject: &Subject, user: &UserId) -> Result<Vec<NoteNotice>, StateError> {
+    let notice = |((_, number), topic): ((UserId, u64), Topic)| {
+        let (on, name) = (topic.id().to_owned(), name_if_allowed(view, subject, Action::Annotate, &topic)?);
+        name.zip(view.get_record::<Notes>(&(topic, number))?)
+            .map(|(name, note)| Ok(NoteNotice { on, name, note: present(view, number, note)? }))
+            .transpose()
+    };
+    view.scan_records::<Notices>(&key_encoding::numbered(user.as_str()), None)
+        .filter_map(|entry| entry.and_then(notice).transpose())
+        .take(NOTICES_MAX)
+        .collect()
+}
+
+pub fn colleagues(view: &dyn StateReader, subject: &Subject) -> Result<Vec<Colleague>, StateError> {
+    let mut teams_of = BTreeMap::<_, Vec<_>>::new();
+    for entry in view.scan_records::<Teams>(&[], None) {
+        let (id, team) = entry?;
+        if subject.may(view, Action::Read, Resource::Team(&id))? {
+            team.members.into_keys().for_each(|user| teams_of.entry(user).or_default().push(id.clone()));
+        }
+    }
+    let mut colleagues = Vec::new();
+    for (id, teams) in teams_of {
+        if let Some(user) = view.get_record::<Users>(&id)?.filter(|user| !user.service && !user.disabled) {
+            colleagues
+                .push(Colleague { user: FoundUser { id, name: user.name, display_name: user.display_name }, teams });
+        }
+    }
+    Ok(colleagues)
+}
+
+pub fn with_progress(
+    view: &dyn StateReader,
+    subject: &Subject,
+    reader: &str,
+    page: SearchPage<FoundMaterial>,
+) -> Result<MaterialsWithProgress, StateError> {
+    let (mut seen, mut annotated) = (Vec::new(), Vec::new());
+    for id in page.items.iter().map(|found| &found.material.id) {
+        seen.extend(view.get_record::<SlideReaders>(&(id.clone(), reader.to_owned()))?.map(|()| id.clone()));
+        if view.get_record::<AnnotationTotals>(id)?.is_some_and(|totals| totals.current_bytes > 0)
+            && name_if_allowed(view, subject, Action::ReadAnnotations, &Topic::Material(id.clone()))?.is_some()
+        {
+            annotated.push(id.clone());
+        }
+    }
+    Ok(MaterialsWithProgress { intake: intake_of(view, &page.items)?, page, seen, annotated })
+}
