@@ -7,6 +7,7 @@
 
 pub(super) mod common;
 pub(super) mod document;
+mod erased_handler;
 pub(super) mod handler_types;
 pub(super) mod html_pages;
 pub(super) mod route_declaration;

@@ -1,6 +1,9 @@
 //! The declaration of an API operation, from which both the router and the OpenAPI description are built.
 
-use super::handler_types::{HandlerTypes, SchemaRef};
+use super::{
+    erased_handler::{ErasedHandler, ResponseFuture},
+    handler_types::{HandlerTypes, SchemaRef},
+};
 use crate::http::{App, access::Requires, leader_forwarding::Forwarding};
 use axum::{
     handler::Handler,
@@ -223,10 +226,20 @@ impl Operation {
     }
 
     /// Sets who may call the operation and which function serves it. JSON bodies are described from its signature.
-    pub(crate) fn handler<H, T: 'static, Args>(mut self, required: Requires, handler: H) -> Self
+    pub(crate) fn handler<H, T: 'static, Args>(self, required: Requires, handler: H) -> Self
     where
-        H: Handler<T, Arc<App>> + HandlerTypes<Args>,
+        H: Handler<T, Arc<App>, Future = ResponseFuture> + HandlerTypes<Args>,
     {
+        self.erased_handler(required, ErasedHandler::new(handler), H::request(), H::response())
+    }
+
+    fn erased_handler(
+        mut self,
+        required: Requires,
+        handler: ErasedHandler,
+        request: Option<(SchemaRef, bool)>,
+        response: Option<SchemaRef>,
+    ) -> Self {
         let method = match self.method {
             "post" => routing::MethodFilter::POST,
             "put" => routing::MethodFilter::PUT,
@@ -236,11 +249,11 @@ impl Operation {
             _ => routing::MethodFilter::GET,
         };
         self.handler = Some((required, routing::on(method, handler)));
-        self.response_schema = H::response();
+        self.response_schema = response;
         if required == Requires::Nothing {
             self = self.open();
         }
-        if let Some((schema, is_required)) = H::request() {
+        if let Some((schema, is_required)) = request {
             self.body = Some(BodySpec { media_type: "application/json", schema, is_required, example: None });
             self = self.errors(&[Code::UnsupportedMediaType, Code::TooLarge, Code::TooSlow]);
         }
