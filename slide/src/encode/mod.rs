@@ -11,7 +11,7 @@ use image::{
     ExtendedColorType, ImageEncoder,
     codecs::png::{CompressionType, FilterType, PngEncoder},
 };
-use jpeg_encoder::{ColorType, Encoder, QuantizationTableType, SamplingFactor};
+use jpeg_encoder::{Encoder, ImageBuffer, JpegColorType, QuantizationTableType, SamplingFactor};
 
 /// Encodes a baseline JPEG in YCbCr 4:2:0. `quality` is on libjpeg's scale of 1 to 100.
 ///
@@ -31,12 +31,41 @@ pub fn jpeg_in_rgb(image: &Rgb, quality: u8) -> Result<Vec<u8>> {
     let mut encoder = Encoder::new(&mut out, quality);
     encoder.set_sampling_factor(SamplingFactor::F_1_1);
     encoder.set_quantization_tables(QuantizationTableType::Flat, QuantizationTableType::Flat);
-    // The encoder leaves samples as they are if it takes them for YCbCr.
+    // `encode` would be compiled for each of its eleven pixel formats.
     encoder
-        .encode(&image.data, width, height, ColorType::Ycbcr)
+        .encode_image(UnconvertedRgb { data: &image.data, width, height })
         .map_err(|error| SlideError::Unsupported(error.to_string()))?;
     out.splice(JFIF_SEGMENT, APP14_RGB.iter().copied());
     Ok(out)
+}
+
+/// The encoder leaves samples as they are if it takes them for YCbCr.
+struct UnconvertedRgb<'a> {
+    data: &'a [u8],
+    width: u16,
+    height: u16,
+}
+
+impl ImageBuffer for UnconvertedRgb<'_> {
+    fn get_jpeg_color_type(&self) -> JpegColorType {
+        JpegColorType::Ycbcr
+    }
+
+    fn width(&self) -> u16 {
+        self.width
+    }
+
+    fn height(&self) -> u16 {
+        self.height
+    }
+
+    fn fill_buffers(&self, y: u16, buffers: &mut [Vec<u8>; 4]) {
+        let row_len = usize::from(self.width) * 3;
+        let row = &self.data[usize::from(y) * row_len..][..row_len];
+        for (channel, buffer) in buffers[..3].iter_mut().enumerate() {
+            buffer.extend(row.chunks_exact(3).map(|pixel| pixel[channel]));
+        }
+    }
 }
 
 fn jpeg_size(image: &Rgb) -> Result<(u16, u16)> {
