@@ -48,6 +48,9 @@ pub(crate) struct DemoArgs {
     /// Folder for data and logs; defaults to a temporary folder that is deleted on exit unless the demo fails
     #[arg(long, value_name = "FOLDER")]
     data: Option<PathBuf>,
+    /// Port of the web page and the API; by default 7400, or a free one if that is taken
+    #[arg(long, value_name = "PORT")]
+    port: Option<u16>,
     /// Run a self-test and exit: kill the node that serves the tiles, then verify failover and repair
     #[arg(long)]
     check: bool,
@@ -78,7 +81,7 @@ pub(crate) async fn run(terminal: Terminal, options: DemoArgs) -> anyhow::Result
         (None, None) => bail!("no folder for the data"),
     };
     fs::create_dir_all(&folder).with_context(|| format!("cannot create the folder {}", folder.display()))?;
-    let mut fleet = DemoServers::start(&folder, Listeners::bind(&folder)?)?;
+    let mut fleet = DemoServers::start(&folder, Listeners::bind(&folder, options.port)?)?;
     let outcome = tokio::select! {
         outcome = Box::pin(run_steps(terminal, &options, &folder, &mut fleet)) => {
             // Errors refer to log files, so keep them.

@@ -1,7 +1,7 @@
 //! The demo's listening sockets. They are bound here and passed to the servers, so that no other program can take a
 //! port in between.
 
-use anyhow::{Context as _, bail};
+use anyhow::{Context as _, anyhow, bail};
 use serde::{Deserialize, Serialize};
 use std::{
     fs, io,
@@ -27,13 +27,24 @@ struct Ports {
 }
 
 impl Listeners {
-    /// Binds the ports recorded in the folder. A new folder gets the default ports, or free ones if any is taken.
-    pub(crate) fn bind(folder: &Path) -> anyhow::Result<Self> {
+    /// Binds the ports recorded in the folder. A new folder gets the default ports, or free ones if they are taken.
+    /// `wanted` is the port of the first coordinator, where 0 means any free one.
+    pub(crate) fn bind(folder: &Path, wanted: Option<u16>) -> anyhow::Result<Self> {
         let file = folder.join("ports.json");
         if file.exists() {
             let read = fs::read(&file).with_context(|| format!("cannot read {}", file.display()))?;
             let ports: Ports = serde_json::from_slice(&read)
                 .with_context(|| format!("cannot parse {}; use another folder", file.display()))?;
+            let recorded = ports.coordinators[0];
+            if let Some(wanted @ 1..) = wanted
+                && wanted != recorded
+            {
+                bail!(
+                    "cannot move the demo in {} to port {wanted}, because its servers have stored port {recorded}: \
+                     leave out --port, or use another folder",
+                    folder.display()
+                );
+            }
             let bind_again = |ports| match bind(ports) {
                 Ok(listeners) => Ok(listeners),
                 Err((port, error)) => bail!(
@@ -44,7 +55,13 @@ impl Listeners {
             };
             return Ok(Self { coordinators: bind_again(ports.coordinators)?, nodes: bind_again(ports.nodes)? });
         }
-        let listeners = Self { coordinators: bind_free(COORDINATORS)?, nodes: bind_free(NODES)? };
+        let coordinators = match wanted {
+            Some(port) => bind([port, 0, 0]).map_err(|(_, error)| {
+                anyhow!("cannot listen on port {port} ({error}): choose another, or leave out --port to get a free one")
+            })?,
+            None => bind_free(COORDINATORS)?,
+        };
+        let listeners = Self { coordinators, nodes: bind_free(NODES)? };
         let ports =
             Ports { version: 1, coordinators: ports(&listeners.coordinators)?, nodes: ports(&listeners.nodes)? };
         fs::write(&file, serde_json::to_vec(&ports)?).with_context(|| format!("cannot write {}", file.display()))?;
@@ -63,9 +80,13 @@ fn bind(ports: [u16; 3]) -> Result<[TcpListener; 3], (u16, io::Error)> {
     Ok([bind(ports[0])?, bind(ports[1])?, bind(ports[2])?])
 }
 
-/// The default ports if all of them are free, else any three.
+/// The default ports, with a free one in place of each that is taken.
 fn bind_free(default: [u16; 3]) -> anyhow::Result<[TcpListener; 3]> {
-    bind(default).or_else(|_| bind([0; 3])).map_err(|(_, error)| error).context("no port is free on this machine")
+    let bind = |port| match TcpListener::bind((Ipv4Addr::LOCALHOST, port)) {
+        Ok(listener) => Ok(listener),
+        Err(_) => TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).context("no port is free on this machine"),
+    };
+    Ok([bind(default[0])?, bind(default[1])?, bind(default[2])?])
 }
 
 #[cfg(test)]
@@ -80,11 +101,11 @@ mod tests {
         assert!(!free.contains(&port) && free[0] != free[1] && free[1] != free[2]);
 
         let folder = tempfile::tempdir().unwrap();
-        let first = ports(&Listeners::bind(folder.path()).unwrap().nodes).unwrap();
-        let again = Listeners::bind(folder.path()).unwrap();
+        let first = ports(&Listeners::bind(folder.path(), None).unwrap().nodes).unwrap();
+        let again = Listeners::bind(folder.path(), None).unwrap();
         assert_eq!(ports(&again.nodes).unwrap(), first);
         // The sockets stay bound as long as they are held.
-        let rejected = Listeners::bind(folder.path()).err().unwrap().to_string();
+        let rejected = Listeners::bind(folder.path(), None).err().unwrap().to_string();
         assert!(rejected.contains(&ports(&again.coordinators).unwrap()[0].to_string()), "{rejected}");
     }
 }
