@@ -1,14 +1,17 @@
-//! Sets `cfg(servers)` if the program is to contain the servers, which need Linux, and `BUILD_COMMIT`.
+//! Sets `cfg(servers)` if the program is to contain the servers, which need Linux, `cfg(unoptimised)` and `BUILD_COMMIT`.
 
 use std::{env, path::Path, process::Command};
 
 fn main() {
     let target = |part: &str| env::var(format!("CARGO_CFG_TARGET_{part}")).unwrap_or_default();
     println!("cargo::rerun-if-changed=src/build.rs");
-    println!("cargo::rustc-check-cfg=cfg(servers)");
+    println!("cargo::rustc-check-cfg=cfg(servers, unoptimised)");
     println!("cargo::rustc-env=BUILD_COMMIT={}", commit().as_deref().unwrap_or("unknown"));
     if cfg!(feature = "servers") && target("OS") == "linux" {
         println!("cargo::rustc-cfg=servers");
+    }
+    if env::var("OPT_LEVEL").as_deref() == Ok("0") {
+        println!("cargo::rustc-cfg=unoptimised");
     }
     // The main thread gets the same 8 MiB as on other systems.
     if target("OS") == "windows" {

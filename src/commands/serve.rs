@@ -18,6 +18,10 @@ use tokio::{
 use tokio_util::sync::CancellationToken;
 use tracing_subscriber::{EnvFilter, layer::SubscriberExt as _, util::SubscriberInitExt as _};
 
+/// What a build without `--release` says when it starts a server.
+pub(super) const UNOPTIMISED: &str =
+    "this build is not optimised, and much slower: for real use, run 'cargo install --locked --path .' in the checkout";
+
 /// Format of the log on standard error.
 #[derive(Debug, Clone, Copy, ValueEnum)]
 enum LogFormat {
@@ -195,6 +199,9 @@ fn prepare(common: &ServerArgs) -> anyhow::Result<ConfigLayers> {
 }
 
 fn log_warnings(layers: &ConfigLayers) {
+    if cfg!(unoptimised) {
+        tracing::warn!("{UNOPTIMISED}");
+    }
     for warning in layers.warnings() {
         tracing::warn!("{warning}");
     }

@@ -5,7 +5,7 @@ mod ports;
 mod sample_cases;
 mod servers;
 
-use super::{materials::replication_wait, runs};
+use super::{materials::replication_wait, runs, serve::UNOPTIMISED};
 use crate::{
     progress::Progress,
     terminal::{OutputClosed, Terminal, note, size},
@@ -82,6 +82,10 @@ pub(crate) async fn run(terminal: Terminal, options: DemoArgs) -> anyhow::Result
     };
     fs::create_dir_all(&folder).with_context(|| format!("cannot create the folder {}", folder.display()))?;
     let mut fleet = DemoServers::start(&folder, Listeners::bind(&folder, options.port)?)?;
+    // The servers say so only in their log files.
+    if cfg!(unoptimised) {
+        note(UNOPTIMISED);
+    }
     let outcome = tokio::select! {
         outcome = Box::pin(run_steps(terminal, &options, &folder, &mut fleet)) => {
             // Errors refer to log files, so keep them.
@@ -255,7 +259,10 @@ fn print(
         ("data", format!("{}{kept}", folder.display())),
     ])?;
     let server = if base == "http://127.0.0.1:7400" { String::new() } else { format!(" --server {base}") };
-    terminal.lines(["", &format!(" Try: microtome ls{server}, microtome nodes ls{server}. Stop with Ctrl-C."), ""])
+    // After `cargo run`, the program is not in `PATH`.
+    let program = std::env::args_os().next().unwrap_or_else(|| "microtome".into());
+    let program = program.display();
+    terminal.lines(["", &format!(" Try: {program} ls{server}, {program} nodes ls{server}. Stop with Ctrl-C."), ""])
 }
 
 /// Runs forever and reports servers that exit. Users may kill one to watch the failover.
