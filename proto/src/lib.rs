@@ -20,6 +20,7 @@ mod compat;
 pub mod consultation;
 pub mod event;
 pub mod evidence;
+mod extended;
 pub mod grant;
 pub mod hold;
 pub mod ids;
@@ -59,6 +60,7 @@ pub mod worklist;
 
 #[expect(deprecated)]
 pub use compat::operation;
+pub use extended::Extended;
 pub use ids::{
     BatchId, CaseId, ClusterId, CoordinatorId, Generation, InvitationId, MaterialId, NodeId, PipelineId, RunId,
     ScheduleId, SessionId, ShareId, TeamId, UserId,

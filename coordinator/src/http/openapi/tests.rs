@@ -49,6 +49,17 @@ fn request_and_response_schemas_agree() {
     }
 }
 
+/// schemars numbers the second type of a name. That happens if one route has an `Extended` type and another its base.
+#[test]
+fn no_route_leaves_out_added_fields() {
+    let document = document(&tags::all(), true);
+    let schemas = document["components"]["schemas"].as_object().unwrap();
+    // Pages of all kinds have been released under one name.
+    for name in schemas.keys().filter(|name| *name != "Page") {
+        assert!(!schemas.contains_key(&format!("{name}2")), "the routes use two types that are named {name}");
+    }
+}
+
 #[test]
 fn texts_are_for_users_of_the_api() {
     let text = document(&tags::all(), true).to_string();
