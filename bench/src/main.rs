@@ -1,6 +1,7 @@
 //! Benchmarks. Each alternates between Microtome and a peer on the same machine, so the ratio is the result that
 //! matters. Everything runs on loopback, has a time limit and is cleaned up afterwards.
 
+mod comparison;
 mod coordinators;
 mod large_state_generator;
 mod link_clients;
@@ -61,6 +62,8 @@ enum Command {
     Logins(logins::Logins),
     /// Token verification, uncached and cached, compared with jsonwebtoken
     Tokens(tokens::Tokens),
+    /// The README's workloads, compared with an earlier build; fails if one is clearly slower
+    Compare(comparison::Compare),
     /// A server that does the least needed to store small files, as a baseline for peers/small_files.py
     MinimalPutServer(minimal_put_server::MinimalPutServer),
 }
@@ -140,6 +143,7 @@ async fn run(program: BenchCli) -> anyhow::Result<()> {
             Command::Crowd(options) => Box::pin(mixed_load::run(&options)).await,
             Command::Upload(options) => Box::pin(upload::run(&options)).await,
             Command::Coordinators(options) => Box::pin(coordinators::run(&options)).await,
+            Command::Compare(options) => Box::pin(comparison::run(&options)).await,
             Command::Runs(options) => Box::pin(runs::run(&options)).await,
             Command::Healing(options) => tokio::task::spawn_blocking(move || repair_simulation::run(&options)).await?,
             Command::Logins(options) => Box::pin(logins::run(&options)).await,

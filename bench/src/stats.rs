@@ -2,6 +2,15 @@
 
 use serde::Serialize;
 
+/// What one request, upload or write takes.
+#[derive(Clone, Copy, Debug, Serialize)]
+pub(crate) struct Cost {
+    /// Of the servers.
+    pub(crate) cpu_s: f64,
+    /// The inverse of the throughput.
+    pub(crate) elapsed_s: f64,
+}
+
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
 pub(crate) struct Spread {
     pub(crate) min: f64,

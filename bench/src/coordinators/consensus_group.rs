@@ -41,7 +41,7 @@ impl fmt::Display for GroupKind {
 }
 
 /// A running group, stopped on drop.
-pub(super) struct Group {
+pub(crate) struct Group {
     pub(super) kind: GroupKind,
     program: PathBuf,
     folder: PathBuf,
@@ -54,7 +54,7 @@ pub(super) struct Group {
 
 impl Group {
     /// Starts three coordinators, and a node to hold the materials that the writes update.
-    pub(super) async fn microtome(program: &Path, folder: &Path) -> anyhow::Result<Self> {
+    pub(crate) async fn microtome(program: &Path, folder: &Path) -> anyhow::Result<Self> {
         std::fs::create_dir_all(folder)?;
         let addresses = free_addresses()?;
         let members =
@@ -103,7 +103,7 @@ impl Group {
     }
 
     /// Waits until a write succeeds through every member.
-    pub(super) async fn wait_until_healthy(&self) -> anyhow::Result<()> {
+    pub(crate) async fn wait_until_healthy(&self) -> anyhow::Result<()> {
         let started = Instant::now();
         for member in &self.addresses {
             loop {

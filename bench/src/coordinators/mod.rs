@@ -1,7 +1,7 @@
 //! Coordinator benchmarks: write cost and failover time of a group of three, compared with etcd, and the cost of a
 //! million materials and a thousand nodes.
 
-mod consensus_group;
+pub(crate) mod consensus_group;
 mod disk_baseline;
 mod etcd;
 mod failover;
@@ -13,7 +13,7 @@ mod microtome;
 mod output;
 mod search;
 mod write_client;
-mod write_throughput;
+pub(crate) mod write_throughput;
 mod write_values;
 
 use std::path::PathBuf;

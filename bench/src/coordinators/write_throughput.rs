@@ -4,7 +4,7 @@ use super::{
     Coordinators,
     consensus_group::{Group, GroupKind},
 };
-use crate::{load_generator::LoadStats, process::Usage, report::note};
+use crate::{load_generator::LoadStats, process::Usage, report::note, stats::Cost};
 use serde::Serialize;
 use std::time::Duration;
 
@@ -42,6 +42,12 @@ pub(super) async fn measure(groups: &[Group], options: &Coordinators) -> anyhow:
         }
     }
     Ok(measured)
+}
+
+/// What one write takes.
+pub(crate) async fn cost(group: &Group, connections: u16, duration: Duration) -> anyhow::Result<Cost> {
+    let measured = measure_group(group, connections, 0, duration).await?;
+    Ok(Cost { cpu_s: measured.cpu_s_per_1000 / 1000.0, elapsed_s: measured.writes_per_s.recip() })
 }
 
 async fn measure_group(

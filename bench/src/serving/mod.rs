@@ -6,7 +6,7 @@
 
 mod output;
 mod prepared_requests;
-mod scenarios;
+pub(crate) mod scenarios;
 pub(crate) mod workload;
 
 use std::fs::File;

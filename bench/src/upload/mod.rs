@@ -5,7 +5,7 @@ pub(crate) mod direct_io_copy;
 mod minimal_receiver;
 mod output;
 mod send;
-mod test_file;
+pub(crate) mod test_file;
 
 use std::fs::{self, File};
 use std::net::SocketAddr;
@@ -26,6 +26,7 @@ use crate::prefault;
 use crate::process::Usage;
 use crate::report::note;
 use crate::servers::{Dav, TusServer};
+use crate::stats::Cost;
 use output::{
     CLONE, COLD_COPY, COPY, DIRECT_COPY, MINIMAL_RECEIVER, Measurement, PUT, RUSTUS, Report, TUS_NODE, UPLOAD,
 };
@@ -83,6 +84,17 @@ pub(crate) async fn run(options: &Upload) -> anyhow::Result<()> {
         }
     }
     Report::new(size, options.at_once, bench.measurements).show(options.common.json)
+}
+
+/// What one upload of `file` takes. It is deleted afterwards.
+pub(crate) async fn cost(fleet: &Fleet, file: &Path) -> anyhow::Result<Cost> {
+    let bench = Bench { size: file.metadata()?.len(), at_once: 1, measurements: Vec::new(), round: 0 };
+    let before = fleet.usage()?;
+    let started = Instant::now();
+    let materials = bench.store(fleet, file).await?;
+    let cost = Cost { elapsed_s: started.elapsed().as_secs_f64(), cpu_s: fleet.usage()?.cpu_s - before.cpu_s };
+    remove(&fleet.cluster, &materials).await?;
+    Ok(cost)
 }
 
 /// The peers that are installed.

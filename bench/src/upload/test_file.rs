@@ -10,7 +10,7 @@ use rand::{RngCore as _, SeedableRng as _, rngs::StdRng};
 use super::PIECE;
 
 /// Writes a file of random bytes.
-pub(super) fn write_random(path: &Path, size: u64) -> anyhow::Result<()> {
+pub(crate) fn write_random(path: &Path, size: u64) -> anyhow::Result<()> {
     let mut file = File::create(path).with_context(|| format!("cannot write {}", path.display()))?;
     let (mut rng, mut buffer) = (StdRng::seed_from_u64(1), vec![0; PIECE]);
     for _ in 0..size / PIECE as u64 {
