@@ -4,7 +4,7 @@
 //! upload or wrong byte fails the test.
 //!
 //! ```sh
-//! MICROTOME_CHAOS_SECONDS=600 MICROTOME_CHAOS_SEEDS=1,2,3 cargo test --test it chaos -- --nocapture
+//! MICROTOME_CHAOS_SECONDS=600 MICROTOME_CHAOS_SEEDS=1,2,3 cargo test --test scenarios chaos -- --nocapture
 //! ```
 //! A seed fixes the faults and their order. Their exact timing depends on the machine.
 

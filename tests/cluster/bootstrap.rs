@@ -1,11 +1,8 @@
 //! Cluster bootstrap and coordinator readiness.
 
-use crate::{
-    cluster::failover::leader,
-    support::{
-        harness::{Cluster, eventually, loopback, noise},
-        preload,
-    },
+use crate::support::{
+    harness::{Cluster, eventually, leader, loopback, noise},
+    preload,
 };
 use std::{fs, os::unix::fs::PermissionsExt as _};
 

@@ -1,7 +1,7 @@
 //! End-to-end tests with real processes, sockets, disks and kills.
 //!
 //! Each test starts a separate cluster on free ports in a temporary folder, so all can run in parallel. Tests wait for
-//! conditions, never for a fixed time. [`harness::Cluster`] kills its processes on drop and prints the tails of their
+//! conditions wherever they can. [`harness::Cluster`] kills its processes on drop and prints the tails of their
 //! logs if the test failed.
 
 #[path = "../../proto/src/token/tests/mock_identity_provider.rs"]
@@ -21,17 +21,13 @@ mod adding_and_removing_nodes;
 mod alerts;
 mod analysis;
 mod archive;
-mod backup;
 mod bad_input;
 mod bootstrap;
-mod command_line;
 mod concat;
 mod cross_cluster_replication;
-mod disk_corruption;
 mod every_command;
 mod evidence;
 mod expiry_and_upload_checks;
-mod failover;
 mod file_recovery;
 mod folder_upload;
 mod import;
@@ -41,23 +37,18 @@ mod monitoring;
 mod openapi;
 mod other_programs;
 mod outages_and_clock_skew;
-mod pixels;
 mod placement;
 mod portable_client;
 mod proxies;
 mod redirects;
 mod repeated_requests;
 mod replaced_systems;
-mod replica_count;
-mod runs;
 mod share_clients;
 mod slides_of_several_files;
 mod spaces;
 mod tls;
 mod tokens;
 mod traces;
-mod upgrade;
-mod upload;
 
 /// Reports a skip if not.
 fn has_python() -> bool {

@@ -75,6 +75,9 @@ fn write_dicom(folder: &Path, class: &str) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_slide_is_stored_as_one_archive_and_read_in_place() {
+    if !super::has_python() {
+        return;
+    }
     let cluster = Cluster::start(1, 1).await;
     let (folder, server) = (cluster.dir.path(), &cluster.coordinators[0].url);
     write_mirax(folder);

@@ -7,7 +7,7 @@
 //!
 //! ```sh
 //! MICROTOME_CRASHES=200 MICROTOME_CRASH_SEED=7 MICROTOME_CRASH_SECONDS=20 MICROTOME_CRASH_ALL=1 \
-//!   cargo test --test it crash -- --nocapture
+//!   cargo test --test scenarios crash -- --nocapture
 //! ```
 
 mod coordinators;

@@ -54,6 +54,8 @@ pub struct ServerSpec {
     pub through: Option<String>,
     /// Overrides the data folder.
     pub data_dir: Option<PathBuf>,
+    /// The folders of a node's further disks.
+    pub more_disks: Vec<PathBuf>,
     /// Wrapper command, such as `ip netns exec`.
     pub prefix: Vec<String>,
     pub environment: Vec<(String, String)>,
@@ -195,6 +197,9 @@ impl Cluster {
                 ("--data-dir", data_dir.to_str().unwrap()),
             ] {
                 args.extend([flag.to_owned(), value.to_owned()]);
+            }
+            for disk in &specs[at].more_disks {
+                args.extend(["--data-dir".to_owned(), disk.to_str().unwrap().to_owned()]);
             }
             let log = dir.path().join(format!("{name}.log"));
             let environment = specs[at].environment.clone();
@@ -415,6 +420,16 @@ impl Drop for Cluster {
     }
 }
 
+/// Waits for a running leader, and returns its index.
+pub async fn leader(cluster: &Cluster) -> usize {
+    eventually("a leader", || async {
+        let info = cluster.client.cluster().await.ok()?;
+        let index = usize::try_from(info.leader).ok()? - 1;
+        cluster.coordinators[index].runs().then_some(index)
+    })
+    .await
+}
+
 /// A client with the long test timeout.
 pub fn client(coordinators: Vec<String>, secret: Option<&str>) -> Client {
     Client::new(coordinators, secret.map(token)).with_deadline(TEST_TIMEOUT)
@@ -458,7 +473,8 @@ fn listen_on_free_port() -> TcpListener {
 
 /// Sends a signal such as `STOP` or `CONT`.
 pub fn signal(process: u32, name: &str) {
-    assert!(Command::new("kill").args([&format!("-{name}"), &process.to_string()]).status().unwrap().success());
+    // The shell has `kill` built in. A minimal system has no such program.
+    assert!(Command::new("sh").args(["-c", &format!("kill -{name} {process}")]).status().unwrap().success());
 }
 
 /// Polls until it gets a value. Panics on timeout.

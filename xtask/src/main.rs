@@ -1,5 +1,6 @@
 //! Development tasks; see [`USAGE`]. Checks never change the source. Each step prints its duration, or the tool that it lacks.
 
+mod all_checks;
 mod iiif_validation;
 mod local_cluster;
 mod openapi_conformance;
@@ -8,28 +9,32 @@ mod package;
 mod python;
 mod python_client;
 mod release_check;
+mod rust_tests;
 mod server_downloads;
 mod skips;
 mod system_packages;
 mod tus_client_tests;
 
+use rust_tests::{scenarios, tests};
 use std::{
     env,
     ffi::OsStr,
     fs, iter,
     path::{Path, PathBuf},
     process::{Command, ExitCode, Stdio},
-    slice,
     sync::atomic::{AtomicUsize, Ordering},
     thread,
-    time::Instant,
+    time::{Instant, UNIX_EPOCH},
 };
 
 const USAGE: &str = "\
-cargo xtask test     all checks: format, lints, Rust tests, external validators and clients, the web page in a browser
+cargo xtask test     'cargo test' and all other checks: lints, scenarios, chaos, other programs' clients, the page in a browser;
+                     options: --after-cargo-test leaves that out, --allowed-skips FILE fails on other skips
+cargo xtask lint     only the formatters and linters
 cargo xtask soak     the long forms: more chaos, histories and generated API calls; 10,000 idle connections
 cargo xtask release-check
-                     all that CI leaves out, or some of: upgrades clients slow soak debian cgroups wasm; option: --program FILE
+                     all that CI leaves out, or some of: upgrades api speed clients slow soak debian cgroups wasm;
+                     option: --program FILE
 cargo xtask iiif     only the IIIF validators
 cargo xtask tus      only the tus clients
 cargo xtask openapi  only the generated API calls, in the long form; options: --examples N, --seed N
@@ -43,22 +48,21 @@ cargo xtask generate regenerates the manual's lists, the client's requests and t
 cargo xtask pictures takes the manual's pictures again
 cargo xtask fix      formats the code and applies the linters' fixes";
 
-/// The modules of `tests/main.rs`, whose tests start clusters.
-const PROCESS_TESTS: [&str; 3] = ["chaos::", "cluster::", "crash::"];
-
 fn main() -> ExitCode {
     let task = env::args().nth(1).unwrap_or_default();
     let options: Vec<_> = env::args().skip(2).collect();
     let run = || match task.as_str() {
-        "test" => test(),
+        "test" => all_checks::run(&options),
+        "lint" => run_all(1, &[&all_checks::page_packages, &all_checks::lints]),
         "soak" => soak(),
         "release-check" => release_check::check(&options),
         "iiif" => program().and_then(|()| iiif_validation::check()),
         "tus" => packages().and_then(|()| program()).and_then(|()| tus_client_tests::check()),
         "openapi" => program().and_then(|()| openapi_conformance::check(&options)),
         "page" => packages().and_then(|()| program()).and_then(|()| page()),
-        "python" => program().and_then(|()| {
-            env::args().nth(2).map_or_else(python_client::check, |python| python_client::check_libraries(&python))
+        "python" => program().and_then(|()| match options.first() {
+            Some(python) => python_client::check_libraries(python),
+            None => run_all(1, &[&python_client::lint, &python_client::check]),
         }),
         "agree" => openslide_comparison::all(&options),
         "package" => package::all(&options),
@@ -79,7 +83,8 @@ fn main() -> ExitCode {
         || env::args_os().skip_while(|argument| argument != "--allowed-skips").nth(1).map(PathBuf::from);
     match run_all(1, &[&skips::clear, &run, &|| skips::report(allowed_skips())]) {
         Ok(()) => {
-            eprintln!("\n{task}: all good");
+            let verdict = if skips::any() { "good, except for what was skipped" } else { "all good" };
+            eprintln!("\n{task}: {verdict}");
             ExitCode::SUCCESS
         }
         Err(reason) => {
@@ -99,62 +104,36 @@ fn packages() -> Outcome {
     step("the page's packages and browser", npm().arg("ci").args(["--no-audit", "--no-fund"]))
 }
 
-/// Runs all checks. A failure does not stop later checks, unless the build fails.
-fn test() -> Outcome {
-    let format = || step("format", cargo().args(["fmt", "--all", "--check"]));
-    let build = || step("build with lints", tests().arg("--no-run"));
-    let tools = || {
-        server_downloads::fetch();
-        packages()
-    };
-    eprintln!(
-        "Packages from npm go to web/node_modules, and those from PyPI and conda-forge to {}.",
-        target().display()
-    );
-    server_downloads::announce();
-    system_packages::announce();
-    run_all(2, &[&build, &tools])?;
-    system_packages::install();
-    let filtered =
-        |name, filters: &[String]| step(name, tests().args(["--tests", "--no-fail-fast", "--"]).args(filters));
-    let [chaos, others @ ..] = PROCESS_TESTS.map(str::to_owned);
-    let process_tests = || filtered("tests with real processes", &others);
-    // The chaos tests add network interfaces, at which Chromium fails its waiting requests with ERR_NETWORK_CHANGED.
-    let chaos_then_page = || run_all(1, &[&|| filtered("chaos", slice::from_ref(&chaos)), &page]);
-    let other_tests = || filtered("other tests", &PROCESS_TESTS.map(|module| format!("--skip={module}")));
-    // Each check often waits for servers, so three run at a time. The longest start first.
-    run_all(
-        3,
-        &[
-            &process_tests,
-            &chaos_then_page,
-            &other_tests,
-            &openapi_conformance::short,
-            &openslide_comparison::short,
-            &python_client::check,
-            &tus_client_tests::check,
-            &iiif_validation::check,
-            &package::check::check,
-            &format,
-            &licences,
-            &ignored_tests,
-        ],
-    )
+/// What a check lacks unless [`has_packages`].
+const PACKAGES_NEED: &str = "npm and the page's packages";
+
+fn has_packages() -> bool {
+    // npm writes this file last.
+    has("npm") && root().join("web/node_modules/.package-lock.json").is_file()
 }
 
 fn soak() -> Outcome {
     let chaos = || {
         step(
             "chaos",
-            tests()
+            scenarios()
                 .arg("acknowledged_data_survives")
                 .envs([("MICROTOME_CHAOS_SEEDS", "1,2,3,4"), ("MICROTOME_CHAOS_SECONDS", "60")]),
         )
     };
-    let connections = || step("idle connections", tests().arg("thousands_of_idle").env("MICROTOME_TEST_SOAK", "1"));
+    let connections = || step("idle connections", scenarios().arg("thousands_of_idle").env("MICROTOME_TEST_SOAK", "1"));
     let seeds = (1..=12).map(|seed| seed.to_string()).collect::<Vec<_>>().join(",");
-    let histories = || step("access histories", tests().arg("access_histories").env("MICROTOME_HISTORY_SEEDS", &seeds));
-    let placement = || step("placement histories", tests().arg("placement_histories").env("PROPTEST_CASES", "300"));
+    let histories =
+        || step("access histories", scenarios().arg("access_histories").env("MICROTOME_HISTORY_SEEDS", &seeds));
+    let seed = UNIX_EPOCH.elapsed().unwrap_or_default().as_secs().to_string();
+    let placement = || {
+        step(
+            &format!("placement histories with PROPTEST_RNG_SEED={seed}"),
+            tests()
+                .args(["--lib", "placement_histories"])
+                .envs([("PROPTEST_CASES", "300"), ("PROPTEST_RNG_SEED", &seed)]),
+        )
+    };
     run_all(1, &[&chaos, &placement, &histories, &connections, &|| openapi_conformance::check(&[])])
 }
 
@@ -176,50 +155,6 @@ fn run_all(at_once: usize, checks: &[Check<'_>]) -> Outcome {
     if failed.is_empty() { Ok(()) } else { Err(failed.join("\n      ")) }
 }
 
-fn licences() -> Outcome {
-    if !server_downloads::is_available("cargo-deny") {
-        return skips::skip("licences and sources", "cargo-deny");
-    }
-    step(
-        "licences and sources",
-        cargo()
-            .args(["deny", "--log-level", "error", "check", "licenses", "bans", "sources"])
-            .env("PATH", server_downloads::path()),
-    )
-}
-
-/// Counts the tests with `#[ignore]` as skipped.
-fn ignored_tests() -> Outcome {
-    let list = local_cluster::succeed(tests().args(["--tests", "--", "--list", "--ignored"]), "listing ignored tests")?;
-    list.lines().filter_map(|line| line.strip_suffix(": test")).try_for_each(|test| skips::skip(test, "--ignored"))
-}
-
-/// `cargo test` with clippy as the compiler.
-///
-/// Property tests use a fixed seed unless `PROPTEST_RNG_SEED` or `PROPTEST_CASES` is set.
-fn tests() -> Command {
-    let mut command = linted();
-    if ["PROPTEST_RNG_SEED", "PROPTEST_CASES"].iter().all(|name| env::var_os(name).is_none()) {
-        command.env("PROPTEST_RNG_SEED", "1");
-    }
-    // Many tests mostly wait for timeouts of servers.
-    if env::var_os("RUST_TEST_THREADS").is_none() {
-        let cores = thread::available_parallelism().map_or(1, usize::from);
-        command.env("RUST_TEST_THREADS", (cores + 2).to_string());
-    }
-    command.args(["test", "--workspace", "--locked"]).env("PATH", server_downloads::path());
-    command
-}
-
-/// Cargo with clippy as the compiler. `CLIPPY_ARGS` has the format in which `cargo clippy -- -D warnings` passes them.
-fn linted() -> Command {
-    let mut command = cargo();
-    command
-        .env("RUSTC_WORKSPACE_WRAPPER", root().join("xtask/rustc-wrapper.sh"))
-        .env("CLIPPY_ARGS", "-Dwarnings__CLIPPY_HACKERY__");
-    command
-}
-
 /// Builds the whole workspace, so that dependencies have the same features as in the tests.
 fn program() -> Outcome {
     step("the program with its page", cargo().args(["build", "--workspace", "--locked"]))
@@ -227,15 +162,21 @@ fn program() -> Outcome {
 
 /// The unit tests of the page, then the page in a real headless browser against a real cluster of the built program.
 fn page() -> Outcome {
-    step("the page's unit tests", npm().args(["test"]))?;
+    if !has_packages() {
+        return skips::skip("the web page", PACKAGES_NEED);
+    }
     let program = target().join("debug/microtome");
-    step("the page in a browser", npm().args(["run", "test:page"]).env("MICROTOME_BIN", program))
+    let units = || step("the page's unit tests", npm().args(["test"]));
+    let browser = || step("the page in a browser", npm().args(["run", "test:page"]).env("MICROTOME_BIN", &program));
+    run_all(1, &[&units, &browser])
 }
 
 fn fix() -> Outcome {
-    step("clippy's fixes", cargo().args(["clippy", "--workspace", "--all-targets", "--fix", "--allow-dirty"]))?;
+    for targets in rust_tests::ALL_TARGETS {
+        step("clippy's fixes", cargo().args(["clippy", "--workspace", "--fix", "--allow-dirty"]).args(targets))?;
+    }
     step("format", cargo().args(["fmt", "--all"]))?;
-    python_client::fix()
+    run_all(1, &[&python_client::fix, &all_checks::page_packages])
 }
 
 /// Regenerates the files that are derived from the source. Tests fail if one is out of date.
@@ -248,7 +189,7 @@ fn generate() -> Outcome {
         "the page's API types",
         npm().args(["run", "api-types"]).env("MICROTOME_BIN", target().join("debug/microtome")),
     )?;
-    step("commands and settings", tests().arg("the_generated_pages").env("MICROTOME_GENERATE", "1"))?;
+    step("commands and settings", tests().args(["--bins", "the_generated_pages"]).env("MICROTOME_GENERATE", "1"))?;
     let output = local_cluster::succeed(
         cargo()
             .args(["run", "--quiet", "--locked", "-p", "microtome-proto", "--example", "print_problem_docs"])

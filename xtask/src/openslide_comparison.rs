@@ -1,6 +1,6 @@
 //! Compares the slide reader with OpenSlide by running `tests/openslide_comparison/compare_with_openslide.py` on generated slides.
 
-use crate::{Outcome, linted, python, root, skips::skip, step, target};
+use crate::{Outcome, cargo, python, root, skips::skip, step, target};
 use std::{fs, path::PathBuf, process::Command};
 
 /// The script's PyPI dependencies. The first two are OpenSlide.
@@ -16,7 +16,7 @@ const PACKAGES: &[&str] = &[
 /// vendors' files that the reader's tests generate.
 pub fn all(arguments: &[String]) -> Outcome {
     let example = ["build", "--package", "microtome-slide", "--example", "stdin_region_server", "--locked"];
-    step("slide reader example", linted().args(example))?;
+    step("slide reader example", cargo().args(example))?;
     let mut arguments = arguments.to_vec();
     if data().is_dir() {
         arguments.extend(["--also".to_owned(), data().display().to_string()]);
@@ -37,7 +37,7 @@ fn compare(arguments: &[String]) -> Outcome {
     let generated = target().join("agreement");
     fs::create_dir_all(&generated).map_err(|error| format!("cannot create {}: {error}", generated.display()))?;
     let files = ["test", "--workspace", "--test", "it", "--locked", "export_generated_files", "--", "--ignored"];
-    step("files of other vendors", linted().args(files).env("MICROTOME_MADE_FILES", &generated))?;
+    step("files of other vendors", cargo().args(files).env("MICROTOME_MADE_FILES", &generated))?;
     let mut script = Command::new(python);
     script
         .current_dir(root())

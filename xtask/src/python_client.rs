@@ -1,6 +1,6 @@
 //! Builds and checks the Python package in `client/python`.
 
-use crate::{Outcome, local_cluster::TempFolder, python, root, skips::skip, step, target};
+use crate::{Outcome, local_cluster::TempFolder, python, root, run_all, skips::skip, step, target};
 use std::{fs, path::Path, process::Command};
 
 const BUILD_BACKEND: &str = "flit-core==4.2.0";
@@ -21,25 +21,36 @@ const PACKAGES: &[&str] = &[
     "ruff==0.17.8",
 ];
 
-/// Checks format, lints and types, and tests the wheel against the built program. Skipped if Python is missing.
+/// Tests the wheel against the built program. Skipped if Python is missing.
 pub fn check() -> Outcome {
     if !python::is_available() {
         return skip("Python client", python::NEED);
     }
-    let python = python::venv(PACKAGES)?;
-    step("Python client: format", module(&python, "ruff").args(["format", "--diff"]))?;
-    step("Python client: lints", module(&python, "ruff").arg("check"))?;
-    step("Python client: types", module(&python, "mypy").arg("--strict"))?;
-    // PyTorch and h5py are not installed here.
-    let lenient = ["--strict", "--ignore-missing-imports", "--config-file="];
-    step(
-        "embed: types",
-        module(&python, "mypy").args(lenient).arg(".").current_dir(root().join("pipeline/src/templates/embed")),
-    )?;
-    test(&python, &python, &target().join("debug/microtome"), &[])
+    check_against(&target().join("debug/microtome"))
 }
 
-/// Tests the wheel against the servers of an earlier version.
+/// Checks format, lints and types. Skipped if Python is missing.
+pub fn lint() -> Outcome {
+    if !python::is_available() {
+        return skip("Python client: lints", python::NEED);
+    }
+    let format = || step("Python client: format", tool("ruff")?.args(["format", "--diff"]));
+    let lints = || step("Python client: lints", tool("ruff")?.arg("check"));
+    let types = || step("Python client: types", tool("mypy")?.arg("--strict"));
+    let embed = root().join("pipeline/src/templates/embed");
+    let embed_types = || step("embed: types", tool("mypy")?.args(MYPY_ELSEWHERE).arg(".").current_dir(&embed));
+    run_all(1, &[&format, &lints, &types, &embed_types])
+}
+
+/// For code outside the package, whose libraries, such as PyTorch, are not installed here.
+pub const MYPY_ELSEWHERE: [&str; 3] = ["--strict", "--ignore-missing-imports", "--config-file="];
+
+/// Runs ruff or mypy in the package's folder.
+pub fn tool(name: &str) -> Result<Command, String> {
+    Ok(module(&python::venv(PACKAGES)?, name))
+}
+
+/// Tests the wheel against the servers of `program`.
 pub fn check_against(program: &Path) -> Outcome {
     let python = python::venv(PACKAGES)?;
     test(&python, &python, program, &[])

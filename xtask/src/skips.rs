@@ -16,6 +16,10 @@ pub(crate) fn clear() -> Outcome {
     fs::write(file(), "").map_err(|error| format!("cannot write {}: {error}", file().display()))
 }
 
+pub(crate) fn any() -> bool {
+    fs::metadata(file()).is_ok_and(|file| file.len() > 0)
+}
+
 /// Records that a check of this program cannot run.
 pub(crate) fn skip(check: &str, need: &str) -> Outcome {
     let line = format!("{need}\t{check}\n");

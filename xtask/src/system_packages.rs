@@ -4,7 +4,8 @@ use crate::{has, step};
 use std::{fs, os::unix::fs::MetadataExt as _, path::Path, process::Command};
 
 /// Each program or plugin with its Debian package.
-const PROGRAMS: [(&str, &str); 15] = [
+const PROGRAMS: [(&str, &str); 16] = [
+    ("/sbin/mkfs.btrfs", "btrfs-progs"),
     ("bwrap", "bubblewrap"),
     ("podman", "podman"),
     ("/usr/bin/newuidmap", "uidmap"),
@@ -41,9 +42,19 @@ pub(crate) fn announce() {
     match missing().join(" ") {
         packages if packages.is_empty() => {}
         packages if can_install() => {
-            eprintln!("After the build, apt-get will install for the whole system: {packages}")
+            eprintln!("apt-get will install for the whole system: {packages}")
         }
         packages => eprintln!("Some tests will be skipped unless you run: sudo apt-get install {packages}"),
+    }
+}
+
+/// A new machine has no lists of packages, or outdated ones.
+pub(crate) fn update_lists() {
+    if can_install()
+        && !missing().is_empty()
+        && let Err(reason) = step("Debian's lists of packages", Command::new("apt-get").arg("update"))
+    {
+        eprintln!("\n== {reason}");
     }
 }
 

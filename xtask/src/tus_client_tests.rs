@@ -3,7 +3,7 @@
 //! way, and the node is also killed during concatenation.
 
 use crate::{
-    Outcome,
+    Outcome, PACKAGES_NEED, has_packages,
     local_cluster::{READY_TIMEOUT, Server, TempFolder, microtome, succeed},
     python, root,
     skips::skip,
@@ -30,7 +30,7 @@ struct TusClient<'a> {
     in_parts: bool,
 }
 
-/// Tests all clients. Skips tuspy if Python is missing.
+/// Tests all clients. Skips those for which Python or npm is missing.
 pub fn check() -> Outcome {
     eprintln!("\n== tus clients");
     let folder = TempFolder::new("tus")?;
@@ -54,12 +54,17 @@ pub fn check() -> Outcome {
         command.arg(script("client.py")).arg(folder.path().join("uploads-python.json"));
         command
     };
-    let mut clients = vec![TusClient {
-        name: "tus-js-client",
-        command: &javascript,
-        modes: &["whole", "pieces", "at-once", "stream"],
-        in_parts: true,
-    }];
+    let mut clients = Vec::new();
+    if has_packages() {
+        clients.push(TusClient {
+            name: "tus-js-client",
+            command: &javascript,
+            modes: &["whole", "pieces", "at-once", "stream"],
+            in_parts: true,
+        });
+    } else {
+        skip("tus-js-client", PACKAGES_NEED)?;
+    }
     if tuspy.is_some() {
         let modes = &["whole", "pieces", "sums"];
         clients.push(TusClient { name: "tuspy", command: &in_python, modes, in_parts: false });

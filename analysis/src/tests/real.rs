@@ -22,6 +22,7 @@ pub(crate) fn slide() -> Option<Slide> {
 }
 
 #[test]
+#[ignore = "needs real slides"]
 fn results_on_a_real_slide_are_plausible() {
     let Some(slide) = slide() else { return };
     let number = |analysis, key: &str| {

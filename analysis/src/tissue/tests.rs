@@ -107,6 +107,7 @@ fn the_median_removes_specks_and_closes_holes() {
 }
 
 #[test]
+#[ignore = "needs real slides"]
 fn the_real_slide_is_mostly_glass() {
     let Some(slide) = crate::tests::real::slide() else { return };
     let tissue = detect(&slide);

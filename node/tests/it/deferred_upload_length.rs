@@ -59,6 +59,7 @@ async fn the_length_may_come_with_the_last_bytes_or_after_them() {
 
 /// Space is reserved as data arrives, and released when data is discarded.
 #[tokio::test]
+#[ignore = "needs root"]
 async fn space_is_reserved_only_for_received_data() {
     let folder = Arc::new(tempfile::tempdir().unwrap());
     let Some(_disk) = SmallDisk::mount(folder.path(), 100 << 20) else { return };

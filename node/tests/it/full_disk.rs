@@ -24,6 +24,7 @@ async fn start(folder: &Arc<tempfile::TempDir>) -> TestNode {
 }
 
 #[tokio::test]
+#[ignore = "needs root"]
 async fn racing_uploads_cannot_overfill_a_disk() {
     let folder = Arc::new(tempfile::tempdir().unwrap());
     let Some(_disk) = SmallDisk::mount(folder.path(), DISK) else { return };
@@ -47,6 +48,7 @@ async fn racing_uploads_cannot_overfill_a_disk() {
 }
 
 #[tokio::test]
+#[ignore = "needs root"]
 async fn a_disk_filled_by_another_process_rejects_new_data_and_recovers() {
     let folder = Arc::new(tempfile::tempdir().unwrap());
     let Some(_disk) = SmallDisk::mount(folder.path(), DISK) else { return };
@@ -101,6 +103,7 @@ async fn a_disk_filled_by_another_process_rejects_new_data_and_recovers() {
 /// A full disk cannot store the list of damaged groups, but the replica must still count as damaged after a restart.
 /// Otherwise intact replicas could be deleted as surplus.
 #[tokio::test]
+#[ignore = "needs root"]
 async fn damage_found_on_a_full_disk_is_remembered_after_a_restart() {
     let folder = Arc::new(tempfile::tempdir().unwrap());
     let Some(_disk) = SmallDisk::mount(folder.path(), DISK) else { return };

@@ -136,6 +136,7 @@ fn a_slide_of_24_gb_opens_with_a_few_small_reads() {
 }
 
 #[test]
+#[ignore = "needs real slides"]
 fn a_real_slide_opens_with_kilobytes() {
     let Some(folder) = real_slide_files::folder() else { return };
     let source = CountingSource::new(FileSource::open(folder.join("CMU-1-Small-Region.svs")).unwrap());
@@ -169,10 +170,11 @@ fn a_sparse_file_of_24_gb_opens_and_serves_a_tile_quickly() {
     assert!(time.as_millis() < 20, "{time:?}");
 }
 
+const EACH_MAX: u64 = 15_000;
+
 /// Nodes cache open slides, so ten thousand with typical scanner metadata must use little memory.
 #[test]
 fn ten_thousand_slides_stay_open_in_less_than_150_mb() {
-    const EACH_MAX: u64 = 15_000;
     let strips = |name: &str| image(FILES[0], &pixels::picture(12, 9), TileLayout::strips(LZW, 4)).described(name);
     let level = |side: u32| {
         let image = image(FILES[0], &pixels::picture(side, side), TileLayout::tiles(JPEG, 16));
@@ -197,6 +199,11 @@ fn ten_thousand_slides_stay_open_in_less_than_150_mb() {
     let (_slide, huge) = cost(|| Slide::open(source.clone()).unwrap());
     eprintln!("the 24 GB slide holds {} bytes", huge.retained);
     assert!(huge.retained < EACH_MAX, "{} bytes", huge.retained);
+}
+
+#[test]
+#[ignore = "needs real slides"]
+fn an_open_real_slide_holds_little_memory() {
     let Some(folder) = real_slide_files::folder() else { return };
     let (_slide, real) =
         cost(|| Slide::open(real_slide_files::source(&folder.join("CMU-1-Small-Region.svs"))).unwrap());

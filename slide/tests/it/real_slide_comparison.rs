@@ -104,6 +104,7 @@ fn check_transparent_image(what: &str, mut picture: Rgb, truth: &Value, folder: 
 }
 
 #[test]
+#[ignore = "needs real slides"]
 fn real_files_agree_with_other_readers() {
     let Some(folder) = folder() else { return };
     for name in FILES {
@@ -182,6 +183,7 @@ fn check_properties(name: &str, slide: &Slide, truth: &Value) {
 }
 
 #[test]
+#[ignore = "needs real slides"]
 fn unreadable_real_files_are_rejected_with_a_reason() {
     let Some(folder) = folder() else { return };
     for (name, part) in REJECTED {
@@ -195,6 +197,7 @@ fn unreadable_real_files_are_rejected_with_a_reason() {
 }
 
 #[test]
+#[ignore = "needs real slides"]
 fn native_tiles_of_a_real_slide_keep_their_bytes_and_colours() {
     let Some(folder) = folder() else { return };
     let path = folder.join("CMU-1-Small-Region.svs");
@@ -221,6 +224,7 @@ fn native_tiles_of_a_real_slide_keep_their_bytes_and_colours() {
 }
 
 #[test]
+#[ignore = "needs real slides"]
 fn a_jfif_tile_tagged_as_rgb_gets_no_adobe_marker() {
     let Some(folder) = folder() else { return };
     let path = folder.join("OS-1-detail.ome.tif");

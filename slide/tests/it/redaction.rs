@@ -208,6 +208,7 @@ fn other_formats_and_files_with_several_images_have_no_overlay() {
 }
 
 #[test]
+#[ignore = "needs real slides"]
 fn real_slides_reveal_none_of_their_identifiers() {
     let Some(folder) = real_slide_files::folder() else { return };
     for name in ["CMU-1-Small-Region.svs", "tcga-j2k-cut.svs", "hamamatsu-test3-DAPI.ndpi", "OS-1-detail.ome.tif"] {

@@ -11,6 +11,7 @@ fn corner(slide: &Slide) -> Rgb {
 }
 
 #[test]
+#[ignore = "needs real slides"]
 fn reported_files_give_the_right_results() {
     let Some(folder) = folder().map(|folder| folder.join("reports")).filter(|folder| folder.is_dir()) else {
         return test_requirements::skip("real slides in MICROTOME_TEST_DATA");

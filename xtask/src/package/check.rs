@@ -3,7 +3,7 @@
 
 use super::{components, debian, failed, installed_files, kubernetes_check, packaging, read, shell, write};
 use crate::{
-    Outcome, has,
+    Outcome, PACKAGES_NEED, has,
     local_cluster::{TempFolder, succeed},
     run_all,
     skips::skip,
@@ -33,6 +33,9 @@ pub(crate) fn check() -> Outcome {
 fn package(work: &Path) -> Outcome {
     if !has("dpkg-deb") {
         return skip("Debian package", "dpkg-deb");
+    }
+    if !has("npm") {
+        return skip("Debian package", PACKAGES_NEED);
     }
     installed_files::build(&target().join("debug/microtome"), &work.join("prefix"))?;
     let (package, root) = (debian::build(&work.join("prefix"), work, work, 1, "none")?, work.join("root"));

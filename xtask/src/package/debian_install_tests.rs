@@ -2,7 +2,7 @@
 //! and install the package. Needs root, debootstrap and systemd-nspawn.
 
 use super::{debian, debian_root, fresh_folder, installed_files, program};
-use crate::{Outcome, has, step, tests};
+use crate::{Outcome, has, scenarios, step};
 use std::process::Command;
 
 pub(crate) fn check(arguments: &[String]) -> Outcome {
@@ -19,8 +19,7 @@ pub(crate) fn check(arguments: &[String]) -> Outcome {
     let mut tar = Command::new("tar");
     tar.args(["--owner=0", "--group=0", "-czf"]).arg(packages.join("microtome-test-linux.tar.gz"));
     step("archive", tar.arg("-C").arg(&work).arg("microtome"))?;
-    let mut tests = tests();
-    tests.args(["--test", "it"]);
+    let mut tests = scenarios();
     tests.args(["cluster::installed", "--", "--include-ignored", "--nocapture", "--test-threads=1"]);
     step("installation and events", tests.env("MICROTOME_TEST_DEBIAN", folder))
 }

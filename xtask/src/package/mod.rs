@@ -50,7 +50,7 @@ pub(crate) fn all(arguments: &[String]) -> Outcome {
 }
 
 /// Returns the program of `--program FILE`, or builds one.
-fn program(arguments: &[String]) -> Result<PathBuf, String> {
+pub(crate) fn program(arguments: &[String]) -> Result<PathBuf, String> {
     match arguments {
         [flag, file] if flag == "--program" => fs::canonicalize(file).map_err(failed(Path::new(file))),
         [] if !has("npm") => Err("npm is missing: install Node.js, or the program has no web page".to_owned()),
@@ -75,7 +75,7 @@ fn packaging(path: &str) -> PathBuf {
 }
 
 /// Creates an empty folder, deleting what is there.
-fn fresh_folder(folder: &Path) -> Result<PathBuf, String> {
+pub(crate) fn fresh_folder(folder: &Path) -> Result<PathBuf, String> {
     if folder.exists() {
         fs::remove_dir_all(folder).map_err(failed(folder))?;
     }

@@ -318,6 +318,7 @@ fn replicas_are_loaded_after_a_restart() {
 
 /// Otherwise the disk would read the data twice, and tiles would be evicted.
 #[test]
+#[ignore = "needs a temporary folder with direct I/O"]
 fn uncached_reads_do_not_fill_the_page_cache() {
     let dir = tempfile::tempdir().unwrap();
     let blob = publish(&blobs(dir.path(), 8), 1);
@@ -351,6 +352,7 @@ fn bytes_read_from_disk() -> usize {
 /// One thread corrupts and restores pages with direct I/O, while others mix small, large, blocking and non-blocking
 /// reads. Every read must return correct data or an error.
 #[test]
+#[ignore = "needs a temporary folder with direct I/O"]
 fn concurrent_readers_never_see_corrupted_data() {
     let dir = tempfile::tempdir().unwrap();
     let blobs = blobs(dir.path(), 8);

@@ -335,8 +335,8 @@ mod tests {
         }
     }
 
-    /// Skipped without mkfs.btrfs or the permission to mount an image.
     #[test]
+    #[ignore = "needs root and btrfs"]
     fn on_btrfs_a_reservation_lasts_until_the_data_is_written() {
         let dir = tempfile::tempdir().unwrap();
         let (image, folder) = (dir.path().join("image"), dir.path().join("mounted"));
@@ -346,7 +346,7 @@ mod tests {
         if !succeeds(Command::new("mkfs.btrfs").arg("-q").arg(&image))
             || !succeeds(Command::new("mount").args(["-o", "loop"]).args([&image, &folder]))
         {
-            return;
+            return test_requirements::skip("root and btrfs");
         }
         let space = DiskSpace::new(folder.clone(), Some(0), &[]).unwrap();
         let (size, file) = (1 << 20, File::create(folder.join("file")).unwrap());

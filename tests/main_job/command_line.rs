@@ -155,20 +155,3 @@ fn the_slide_reader_needs_no_cluster() {
     run(&["region", "drawn.svs", "100", "100", "0", "64", "48", "--format", "raw", "-o", "region.rgb"]);
     assert_eq!(fs::read(dir.path().join("region.rgb")).unwrap(), slide.region(100, 100, 0, 64, 48).unwrap().data);
 }
-
-/// Runs the whole demo, which kills a node while tiles are being read.
-#[test]
-fn the_demonstration_checks_itself() {
-    let dir = tempfile::tempdir().unwrap();
-    slides::generate(dir.path(), 3000, 2400);
-    let mut command = std::process::Command::new(env!("CARGO_BIN_EXE_microtome"));
-    let output = command
-        .args(["demo", "--check", "--slide", "drawn.svs"])
-        .current_dir(dir.path())
-        .env("HOME", dir.path())
-        .output()
-        .unwrap();
-    let (out, err) = (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
-    assert!(output.status.success(), "{out}\n{err}");
-    assert!(out.contains("72 of them the file's own bytes") && out.contains("0 bytes moved"), "{out}");
-}

@@ -1,18 +1,9 @@
 //! Acknowledged writes survive coordinator failures.
 
-use crate::support::harness::{Cluster, client, eventually, noise};
+use crate::support::harness::{Cluster, client, eventually, leader, noise};
 use microtome_client::{Client, ClientError};
 use microtome_proto::{MaterialId, page::PageQuery};
 use std::collections::BTreeSet;
-
-pub(super) async fn leader(cluster: &Cluster) -> usize {
-    eventually("a leader", || async {
-        let info = cluster.client.cluster().await.ok()?;
-        let index = usize::try_from(info.leader).ok()? - 1;
-        cluster.coordinators[index].runs().then_some(index)
-    })
-    .await
-}
 
 async fn names(client: &Client) -> Result<BTreeSet<String>, ClientError> {
     let page = client.materials(&PageQuery { limit: Some(1000), cursor: None }).await?;

@@ -1,23 +1,23 @@
 //! `cargo xtask release-check`: all that CI leaves out.
 
-use crate::{
-    Check, Outcome, cargo, has, package, python_client, root, run_all, skips::skip, soak, step, target, tests,
-};
-use std::{
-    path::{Path, PathBuf},
-    process::Command,
-};
+mod released;
 
-/// The released commits, one for each storage format.
-const RELEASED: [&str; 2] = ["81ac1ba", "094c3bdf"];
+use crate::{
+    Check, Outcome, cargo, has, package, python_client, root, run_all, scenarios, skips::skip, soak, step, target,
+    tests,
+};
+use released::Profile;
+use std::{path::Path, process::Command};
+
 const WINDOWS: &str = "x86_64-pc-windows-gnu";
 const MACOS: &str = "aarch64-apple-darwin";
 
-/// Runs the parts that `arguments` name, or all. `--program FILE` after them is for the Debian package.
+/// Runs the parts that `arguments` name, or all. `--program FILE` after them stands in for the release build.
 pub(crate) fn check(arguments: &[String]) -> Outcome {
     let (names, options) = arguments.split_at(arguments.iter().take_while(|word| !word.starts_with('-')).count());
-    let parts: [(&str, Check<'_>); 7] = [
+    let parts: [(&str, Check<'_>); 8] = [
         ("upgrades", &upgrades),
+        ("speed", &|| speed(options)),
         ("clients", &clients),
         ("slow", &slow_tests),
         ("soak", &soak),
@@ -34,40 +34,41 @@ pub(crate) fn check(arguments: &[String]) -> Outcome {
 }
 
 fn upgrades() -> Outcome {
-    for commit in RELEASED {
+    for commit in released::COMMITS {
+        let before = released::program(commit, Profile::Debug)?;
         step(
             &format!("upgrade from {commit}"),
-            process_tests().arg("cluster::upgrade").env("MICROTOME_BEFORE", released(commit)?),
+            tests().args(["--test=main_job", "upgrade::", "--", "--ignored"]).env("MICROTOME_BEFORE", before),
         )?;
     }
-    python_client::check_against(&released(RELEASED[0])?)
+    python_client::check_against(&released::program(released::COMMITS[0], Profile::Debug)?)
 }
 
-/// Returns the program of a commit, which is built once.
-fn released(commit: &str) -> Result<PathBuf, String> {
-    // The files get the present time, or cargo would take the other commit's build for this one.
-    const BUILD: &str = r#"rm -rf "$2/source"; mkdir -p "$2/source"; git archive --output "$2/source.tar" "$1"
-        cd "$2/source"; tar -xmf ../source.tar; cargo build --locked --target-dir ../build
-        mv ../build/debug/microtome "../microtome-$1""#;
-    let folder = target().join("released");
-    let program = folder.join(format!("microtome-{commit}"));
-    if !program.exists() {
-        step(
-            &format!("build of {commit}"),
-            Command::new("sh").args(["-ec", BUILD, "sh", commit]).arg(folder).current_dir(root()),
-        )?;
+fn speed(options: &[String]) -> Outcome {
+    if !has("vips") {
+        return Err("speed: vips is missing, which makes the slide for IIIF: install libvips-tools".to_owned());
     }
-    Ok(program)
+    let program = package::program(options)?;
+    let before = released::program(released::LAST, Profile::Release)?;
+    let mut bench = cargo();
+    bench.args(["run", "--release", "--locked", "--example", "microtome-bench", "--", "compare"]);
+    step(&format!("speed beside {}", released::LAST), bench.arg("--microtome").arg(program).arg("--before").arg(before))
 }
 
 /// Builds the program without the servers, and tries it against servers of the full build.
 fn clients() -> Outcome {
     let folder = target().join("clients");
     let build = |name: &str, arguments: &[&str]| {
-        step(name, cargo().args(arguments).args(["--locked", "--no-default-features", "--target-dir"]).arg(&folder))
+        step(
+            name,
+            cargo()
+                .args(arguments)
+                .args(["--package=microtome", "--locked", "--no-default-features", "--target-dir"])
+                .arg(&folder),
+        )
     };
     let test = |program: &str| {
-        step(program, process_tests().arg("cluster::portable_client").env("TESTED_CLIENT", folder.join(program)))
+        step(program, scenarios().arg("cluster::portable_client").env("TESTED_CLIENT", folder.join(program)))
     };
     let linux = || build("client for Linux", &["build"]).and_then(|()| test("debug/microtome"));
     let windows = || {
@@ -82,7 +83,7 @@ fn clients() -> Outcome {
         if !(has_target(MACOS) && has("cargo-zigbuild")) {
             return skip("client for macOS", &format!("cargo-zigbuild and Rust's target {MACOS}"));
         }
-        let arguments = ["check", "--locked", "--target", MACOS, "--target-dir"];
+        let arguments = ["check", "--package=microtome", "--locked", "--target", MACOS, "--target-dir"];
         step("client for macOS", Command::new("cargo-zigbuild").args(arguments).arg(&folder).current_dir(root()))
     };
     run_all(1, &[&linux, &windows, &macos])
@@ -94,15 +95,9 @@ fn has_target(name: &str) -> bool {
 }
 
 fn slow_tests() -> Outcome {
-    step("slow tests", process_tests().args(["--", "--ignored", "cluster::analysis", "cluster::other_programs"]))
+    step("slow tests", scenarios().args(["--", "--ignored", "cluster::analysis", "cluster::other_programs"]))
 }
 
 fn wasm() -> Outcome {
     step("WebAssembly", tests().args(["--features", "wasm", "--test", "programs", "--test", "sandbox"]))
-}
-
-fn process_tests() -> Command {
-    let mut command = tests();
-    command.args(["--test", "it"]);
-    command
 }

@@ -113,6 +113,7 @@ fn jpeg_size(bytes: &[u8]) -> (u32, u32) {
 
 /// Compares a real slide's tiles with the file and its regions with OpenSlide's reference values.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs real slides"]
 async fn a_real_slide_matches_its_reference_values() {
     let Some(folder) = real_slides() else { return };
     let name = "CMU-1-Small-Region.svs";

@@ -1,0 +1,111 @@
+//! `cargo xtask test`. A failed check or a missing tool leaves the other checks running.
+
+use crate::{
+    Outcome, cargo, has, iiif_validation, openapi_conformance, openslide_comparison, package, packages, page,
+    python_client, run_all,
+    rust_tests::{self, ALL_TARGETS, SECOND_TIER, optimised_tests, scenarios, tests},
+    server_downloads, skips, step, system_packages, target, tus_client_tests,
+};
+
+pub(crate) fn run(options: &[String]) -> Outcome {
+    let mut is_after_cargo_test = false;
+    let mut options = options.iter();
+    while let Some(option) = options.next() {
+        match option.as_str() {
+            "--after-cargo-test" => is_after_cargo_test = true,
+            // `main` reads it.
+            "--allowed-skips" => _ = options.next().ok_or("--allowed-skips needs a file")?,
+            _ => return Err(format!("there is no option '{option}': 'cargo xtask' lists them")),
+        }
+    }
+    eprintln!(
+        "Packages from npm go to web/node_modules, and those from PyPI and conda-forge to {}.",
+        target().display()
+    );
+    server_downloads::announce();
+    system_packages::announce();
+    let first_tier = || {
+        if is_after_cargo_test {
+            return Ok(());
+        }
+        step("cargo test", &mut tests())
+    };
+    // Downloads leave a core idle, and so does the end of a build.
+    let prepare = || run_all(2, &[&install_tools, &rust_lints]);
+    run_all(1, &[&first_tier, &prepare, &other_lints, &rust_tests::run_ignored_of_first_tier, &second_tier])
+}
+
+fn install_tools() -> Outcome {
+    system_packages::update_lists();
+    server_downloads::fetch();
+    system_packages::install();
+    page_packages()
+}
+
+/// Without npm, each check that needs the packages counts itself as skipped.
+pub(crate) fn page_packages() -> Outcome {
+    if has("npm") { packages() } else { Ok(()) }
+}
+
+fn second_tier() -> Outcome {
+    step("build of the scenarios", optimised_tests().args(SECOND_TIER).arg("--no-run"))?;
+    let process_tests = || step("scenarios", scenarios().args(["--", "--skip=chaos::"]));
+    // The chaos tests add network interfaces, at which Chromium fails its waiting requests with ERR_NETWORK_CHANGED.
+    let chaos_then_page = || run_all(1, &[&|| step("chaos", scenarios().arg("chaos::")), &page]);
+    let sandbox = || step("sandbox", optimised_tests().arg("--test=sandbox"));
+    // Each check often waits for servers, so three run at a time. The longest start first.
+    run_all(
+        3,
+        &[
+            &process_tests,
+            &chaos_then_page,
+            &openapi_conformance::short,
+            &sandbox,
+            &openslide_comparison::short,
+            &python_client::check,
+            &tus_client_tests::check,
+            &iiif_validation::check,
+            &package::check::check,
+            &licences,
+            &rust_tests::count_ignored_of_second_tier,
+        ],
+    )
+}
+
+/// All formatters and linters.
+pub(crate) fn lints() -> Outcome {
+    run_all(1, &[&rust_lints, &other_lints])
+}
+
+fn other_lints() -> Outcome {
+    run_all(2, &[&python_client::lint])
+}
+
+fn rust_lints() -> Outcome {
+    let format = || cargo_tool("fmt", &["--all", "--check"]);
+    let clippy = |targets: &[&str]| {
+        cargo_tool("clippy", &[&["--workspace", "--locked", "--keep-going"], targets, &["--", "-Dwarnings"]].concat())
+    };
+    run_all(1, &[&format, &|| clippy(ALL_TARGETS[0]), &|| clippy(ALL_TARGETS[1])])
+}
+
+/// Runs a command that a minimal toolchain lacks.
+fn cargo_tool(tool: &str, arguments: &[&str]) -> Outcome {
+    let name = format!("cargo {tool}");
+    if !cargo().args([tool, "--version"]).output().is_ok_and(|output| output.status.success()) {
+        return skips::skip(&name, &name);
+    }
+    step(&name, cargo().arg(tool).args(arguments))
+}
+
+fn licences() -> Outcome {
+    if !server_downloads::is_available("cargo-deny") {
+        return skips::skip("licences and sources", "cargo-deny");
+    }
+    step(
+        "licences and sources",
+        cargo()
+            .args(["deny", "--log-level", "error", "check", "licenses", "bans", "sources"])
+            .env("PATH", server_downloads::path()),
+    )
+}
