@@ -16,5 +16,6 @@ mod failover;
 mod pixels;
 mod replica_count;
 mod runs;
+mod stored_by_0_7;
 mod upgrade;
 mod upload;
