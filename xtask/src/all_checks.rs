@@ -4,7 +4,7 @@ use crate::{
     Outcome, cargo, has, iiif_validation, openapi_conformance, openslide_comparison, package, packages, page,
     python_client, run_all,
     rust_tests::{self, ALL_TARGETS, SECOND_TIER, optimised_tests, scenarios, tests},
-    server_downloads, skips, step, system_packages, target, tus_client_tests,
+    script_lints, server_downloads, skips, step, system_packages, target, tus_client_tests,
 };
 
 pub(crate) fn run(options: &[String]) -> Outcome {
@@ -78,7 +78,7 @@ pub(crate) fn lints() -> Outcome {
 }
 
 fn other_lints() -> Outcome {
-    run_all(2, &[&python_client::lint])
+    run_all(2, &[&script_lints::check, &python_client::lint])
 }
 
 fn rust_lints() -> Outcome {

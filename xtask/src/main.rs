@@ -10,6 +10,7 @@ mod python;
 mod python_client;
 mod release_check;
 mod rust_tests;
+mod script_lints;
 mod server_downloads;
 mod skips;
 mod system_packages;
@@ -176,7 +177,7 @@ fn fix() -> Outcome {
         step("clippy's fixes", cargo().args(["clippy", "--workspace", "--fix", "--allow-dirty"]).args(targets))?;
     }
     step("format", cargo().args(["fmt", "--all"]))?;
-    run_all(1, &[&python_client::fix, &all_checks::page_packages])
+    run_all(1, &[&python_client::fix, &all_checks::page_packages, &script_lints::fix])
 }
 
 /// Regenerates the files that are derived from the source. Tests fail if one is out of date.
