@@ -1,5 +1,6 @@
 //! `cargo xtask release-check`: all that CI leaves out.
 
+mod public_api;
 mod released;
 
 use crate::{
@@ -15,8 +16,9 @@ const MACOS: &str = "aarch64-apple-darwin";
 /// Runs the parts that `arguments` name, or all. `--program FILE` after them stands in for the release build.
 pub(crate) fn check(arguments: &[String]) -> Outcome {
     let (names, options) = arguments.split_at(arguments.iter().take_while(|word| !word.starts_with('-')).count());
-    let parts: [(&str, Check<'_>); 8] = [
+    let parts: [(&str, Check<'_>); 9] = [
         ("upgrades", &upgrades),
+        ("api", &public_api::check),
         ("speed", &|| speed(options)),
         ("clients", &clients),
         ("slow", &slow_tests),
