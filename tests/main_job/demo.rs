@@ -50,6 +50,23 @@ async fn the_demonstration_takes_a_port_and_says_once_that_it_is_not_optimised()
     assert!(refusal(dir.path(), "9999").contains(&format!("have stored port {port}")));
 }
 
+/// Regression test: `--data .` overwrote the user's own `cluster.toml`, even if the slide did not exist.
+#[test]
+fn the_demonstration_leaves_another_clusters_files_alone() {
+    let dir = tempfile::tempdir().unwrap();
+    let data = dir.path().join("demo");
+    assert!(refusal(dir.path(), "0").contains("drawn.svs"));
+    assert!(!data.exists());
+
+    fs::write(dir.path().join("drawn.svs"), "no slide").unwrap();
+    fs::create_dir(&data).unwrap();
+    for name in ["node-2.log", "cluster.toml"] {
+        fs::write(data.join(name), "mine").unwrap();
+        assert!(refusal(dir.path(), "0").contains(&format!("its {name} is not from a demo")));
+        assert_eq!(fs::read_to_string(data.join(name)).unwrap(), "mine");
+    }
+}
+
 /// Runs the whole demo, which kills a node while tiles are being read.
 #[test]
 fn the_demonstration_checks_itself() {

@@ -69,6 +69,10 @@ pub(crate) async fn run(terminal: Terminal, options: DemoArgs) -> anyhow::Result
     let (mut terminate, mut interrupt) = (signal(SignalKind::terminate())?, signal(SignalKind::interrupt())?);
     // Sent when the terminal is closed.
     let mut hangup = signal(SignalKind::hangup())?;
+    // A mistyped name must not wait for six servers.
+    if let Some(slide) = &options.slide {
+        FileSource::open(slide)?;
+    }
     let mut temporary = match &options.data {
         Some(_) => None,
         None => Some(
@@ -81,6 +85,7 @@ pub(crate) async fn run(terminal: Terminal, options: DemoArgs) -> anyhow::Result
         (None, None) => bail!("no folder for the data"),
     };
     fs::create_dir_all(&folder).with_context(|| format!("cannot create the folder {}", folder.display()))?;
+    servers::ensure_not_foreign(&folder)?;
     let mut fleet = DemoServers::start(&folder, Listeners::bind(&folder, options.port)?)?;
     // The servers say so only in their log files.
     if cfg!(unoptimised) {

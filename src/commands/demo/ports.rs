@@ -9,6 +9,8 @@ use std::{
     path::Path,
 };
 
+/// It also marks a folder as a demo's.
+pub(super) const PORTS_FILE: &str = "ports.json";
 const COORDINATORS: [u16; 3] = [7400, 7401, 7402];
 const NODES: [u16; 3] = [7500, 7501, 7502];
 
@@ -30,7 +32,7 @@ impl Listeners {
     /// Binds the ports recorded in the folder. A new folder gets the default ports, or free ones if they are taken.
     /// `wanted` is the port of the first coordinator, where 0 means any free one.
     pub(crate) fn bind(folder: &Path, wanted: Option<u16>) -> anyhow::Result<Self> {
-        let file = folder.join("ports.json");
+        let file = folder.join(PORTS_FILE);
         if file.exists() {
             let read = fs::read(&file).with_context(|| format!("cannot read {}", file.display()))?;
             let ports: Ports = serde_json::from_slice(&read)

@@ -1,6 +1,6 @@
 //! The demo's servers: child processes of this binary that exit with it.
 
-use super::ports::{Listeners, ports};
+use super::ports::{Listeners, PORTS_FILE, ports};
 use anyhow::{Context as _, bail};
 use rustix::process::{Pid, Signal, kill_process};
 use std::{
@@ -41,6 +41,21 @@ pub(crate) struct DemoServers {
     coordinators: Vec<String>,
 }
 
+/// Refuses a folder in which the demo would take over another cluster's configuration, data or logs.
+pub(super) fn ensure_not_foreign(folder: &Path) -> anyhow::Result<()> {
+    if folder.join(PORTS_FILE).exists() {
+        return Ok(());
+    }
+    let mut names = vec!["cluster.toml".to_owned()];
+    for server in ["coordinator-1", "coordinator-2", "coordinator-3", "node-1", "node-2", "node-3"] {
+        names.extend(["", ".log", ".pid"].map(|ending| format!("{server}{ending}")));
+    }
+    if let Some(name) = names.iter().find(|name| folder.join(name).exists()) {
+        bail!("cannot use {}: its {name} is not from a demo. Give --data a new folder", folder.display());
+    }
+    Ok(())
+}
+
 impl DemoServers {
     /// Starts three coordinators and three nodes with their data and logs in `folder`.
     pub(crate) fn start(folder: &Path, listeners: Listeners) -> anyhow::Result<Self> {
@@ -50,7 +65,10 @@ impl DemoServers {
         let entries =
             (1..).zip(&coordinators).map(|(id, url)| format!("\n[[coordinators]]\nid = {id}\nurl = \"{url}\"\n"));
         let text: String = std::iter::once(CONFIG.to_owned()).chain(entries).collect();
-        fs::write(&config, text).with_context(|| format!("cannot write {}", config.display()))?;
+        // The user may have edited that of an earlier run.
+        if !config.exists() {
+            fs::write(&config, text).with_context(|| format!("cannot write {}", config.display()))?;
+        }
 
         let mut fleet = Self { servers: Vec::new(), coordinators };
         for (number, listener) in (1..).zip(listeners.coordinators) {
