@@ -1,8 +1,8 @@
 //! `cargo xtask test`. A failed check or a missing tool leaves the other checks running.
 
 use crate::{
-    Outcome, cargo, has, iiif_validation, openapi_conformance, openslide_comparison, package, packages, page,
-    python_client, run_all,
+    Outcome, PACKAGES_NEED, cargo, has, has_packages, iiif_validation, npm, openapi_conformance, openslide_comparison,
+    package, packages, page, python_client, run_all, run_each,
     rust_tests::{self, ALL_TARGETS, SECOND_TIER, optimised_tests, scenarios, tests},
     script_lints, server_downloads, skips, step, system_packages, target, tus_client_tests,
 };
@@ -32,7 +32,7 @@ pub(crate) fn run(options: &[String]) -> Outcome {
     };
     // Downloads leave a core idle, and so does the end of a build.
     let prepare = || run_all(2, &[&install_tools, &rust_lints]);
-    run_all(1, &[&first_tier, &prepare, &other_lints, &rust_tests::run_ignored_of_first_tier, &second_tier])
+    run_all(1, &[&first_tier, &prepare, &other_lints, &licences, &rust_tests::run_ignored_of_first_tier, &second_tier])
 }
 
 fn install_tools() -> Outcome {
@@ -48,7 +48,9 @@ pub(crate) fn page_packages() -> Outcome {
 }
 
 fn second_tier() -> Outcome {
-    step("build of the scenarios", optimised_tests().args(SECOND_TIER).arg("--no-run"))?;
+    step("build of the scenarios", optimised_tests().args(SECOND_TIER).arg("--no-run")).map_err(|reason| {
+        format!("{reason}, so the scenarios and the tests of page, clients and package did not run")
+    })?;
     let process_tests = || step("scenarios", scenarios().args(["--", "--skip=chaos::"]));
     // The chaos tests add network interfaces, at which Chromium fails its waiting requests with ERR_NETWORK_CHANGED.
     let chaos_then_page = || run_all(1, &[&|| step("chaos", scenarios().arg("chaos::")), &page]);
@@ -66,7 +68,6 @@ fn second_tier() -> Outcome {
             &tus_client_tests::check,
             &iiif_validation::check,
             &package::check::check,
-            &licences,
             &rust_tests::count_ignored_of_second_tier,
         ],
     )
@@ -78,7 +79,14 @@ pub(crate) fn lints() -> Outcome {
 }
 
 fn other_lints() -> Outcome {
-    run_all(2, &[&script_lints::check, &python_client::lint])
+    run_all(2, &[&script_lints::check, &python_client::lint, &page_types])
+}
+
+fn page_types() -> Outcome {
+    if !has_packages() {
+        return skips::skip("the page's types", PACKAGES_NEED);
+    }
+    step("the page's types", npm().args(["run", "--silent", "check"]))
 }
 
 fn rust_lints() -> Outcome {
@@ -86,7 +94,7 @@ fn rust_lints() -> Outcome {
     let clippy = |targets: &[&str]| {
         cargo_tool("clippy", &[&["--workspace", "--locked", "--keep-going"], targets, &["--", "-Dwarnings"]].concat())
     };
-    run_all(1, &[&format, &|| clippy(ALL_TARGETS[0]), &|| clippy(ALL_TARGETS[1])])
+    run_all(1, &[&format, &|| run_each(ALL_TARGETS, clippy)])
 }
 
 /// Runs a command that a minimal toolchain lacks.
@@ -108,4 +116,41 @@ fn licences() -> Outcome {
             .args(["deny", "--log-level", "error", "check", "licenses", "bans", "sources"])
             .env("PATH", server_downloads::path()),
     )
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::local_cluster::{TempFolder, succeed};
+    use std::{env, fs, os::unix::fs::PermissionsExt as _, process::Command};
+
+    /// Records its calls, and fails as clippy.
+    const CARGO: &str = "#!/bin/sh\necho \"$*\" >> \"$CARGO_CALLS\"\n[ \"$1 $2\" != 'clippy --workspace' ]\n";
+
+    /// Regression test: one new lint, or a machine without npm, kept all tests from running.
+    #[test]
+    fn a_failed_lint_and_missing_tools_leave_the_tests_running() {
+        // The test starts itself again, with no other program in its `PATH`.
+        if env::var_os("CARGO_CALLS").is_some() {
+            assert!(super::run(&[]).unwrap_err().contains("cargo clippy failed"));
+            return;
+        }
+        let folder = TempFolder::new("failing-lint").unwrap();
+        let path = |name| folder.path().join(name);
+        fs::write(path("cargo"), CARGO).unwrap();
+        fs::set_permissions(path("cargo"), fs::Permissions::from_mode(0o700)).unwrap();
+        let mut again = Command::new(env::current_exe().unwrap());
+        again.envs([
+            ("PATH", path("")),
+            ("CARGO_TARGET_DIR", path("")),
+            ("CARGO", path("cargo")),
+            ("CARGO_CALLS", path("calls")),
+        ]);
+        succeed(again.arg("a_failed_lint_and_missing_tools"), "the checks").unwrap();
+
+        let calls = fs::read_to_string(path("calls")).unwrap();
+        for ending in ["--no-fail-fast", "--skip=chaos::", " chaos::", "--test=sandbox"] {
+            assert_eq!(calls.lines().filter(|call| call.ends_with(ending)).count(), 1, "{ending} in {calls}");
+        }
+        assert!(fs::read_to_string(path("skipped-tests.tsv")).unwrap().contains("the web page"));
+    }
 }

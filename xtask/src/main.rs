@@ -53,6 +53,11 @@ fn main() -> ExitCode {
     let task = env::args().nth(1).unwrap_or_default();
     let options: Vec<_> = env::args().skip(2).collect();
     let run = || match task.as_str() {
+        "lint" | "soak" | "iiif" | "tus" | "page" | "files" | "generate" | "pictures" | "fix"
+            if !options.is_empty() =>
+        {
+            Err(format!("this task has no options, but got '{}'", options.join(" ")))
+        }
         "test" => all_checks::run(&options),
         "lint" => run_all(1, &[&all_checks::page_packages, &all_checks::lints]),
         "soak" => soak(),
@@ -76,6 +81,10 @@ fn main() -> ExitCode {
         "fix" => fix(),
         _ => Err(format!("there is no such task\n{USAGE}")),
     };
+    if env::args().any(|argument| argument == "--help" || argument == "-h") {
+        println!("{USAGE}");
+        return ExitCode::SUCCESS;
+    }
     if task.is_empty() {
         eprintln!("{USAGE}");
         return ExitCode::from(2);
@@ -153,6 +162,12 @@ fn run_all(at_once: usize, checks: &[Check<'_>]) -> Outcome {
         workers.into_iter().flat_map(|worker| worker.join().unwrap_or(vec!["a check panicked".to_owned()])).collect()
     });
     failed.sort();
+    run_each(failed, Err)
+}
+
+/// Checks every item in turn, and names those that failed.
+fn run_each<T>(items: impl IntoIterator<Item = T>, check: impl Fn(T) -> Outcome) -> Outcome {
+    let failed: Vec<_> = items.into_iter().map(check).filter_map(Result::err).collect();
     if failed.is_empty() { Ok(()) } else { Err(failed.join("\n      ")) }
 }
 
@@ -173,11 +188,12 @@ fn page() -> Outcome {
 }
 
 fn fix() -> Outcome {
-    for targets in rust_tests::ALL_TARGETS {
-        step("clippy's fixes", cargo().args(["clippy", "--workspace", "--fix", "--allow-dirty"]).args(targets))?;
-    }
-    step("format", cargo().args(["fmt", "--all"]))?;
-    run_all(1, &[&python_client::fix, &all_checks::page_packages, &script_lints::fix])
+    let clippy = |targets| {
+        step("clippy's fixes", cargo().args(["clippy", "--workspace", "--fix", "--allow-dirty"]).args(targets))
+    };
+    let lints = || run_each(rust_tests::ALL_TARGETS, clippy);
+    let format = || step("format", cargo().args(["fmt", "--all"]));
+    run_all(1, &[&lints, &format, &python_client::fix, &all_checks::page_packages, &script_lints::fix])
 }
 
 /// Regenerates the files that are derived from the source. Tests fail if one is out of date.

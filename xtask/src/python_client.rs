@@ -66,7 +66,7 @@ pub fn check_libraries(interpreter: &str) -> Outcome {
 /// Formats the package and applies ruff's fixes.
 pub fn fix() -> Outcome {
     if !python::is_available() {
-        return Ok(());
+        return skip("Python client: fixes", python::NEED);
     }
     let python = python::venv(PACKAGES)?;
     step("ruff's fixes", module(&python, "ruff").args(["check", "--fix-only"]))?;

@@ -6,7 +6,7 @@ use crate::{
     local_cluster::succeed,
     python,
     python_client::{MYPY_ELSEWHERE, tool},
-    root, run_all,
+    root, run_all, run_each,
     skips::skip,
     step,
 };
@@ -53,9 +53,12 @@ fn new_files(checkout: &Path) -> Result<Vec<PathBuf>, String> {
     let mut git = Command::new("git");
     git.args(["ls-files", "-z", "--cached", "--others", "--exclude-standard"]).current_dir(checkout);
     let listed = succeed(&mut git, "listing the files")?;
-    // The client has its own checks, without exemptions.
-    let is_new = |name: &&str| !name.starts_with("client/python/") && !EXEMPT.lines().any(|line| line == *name);
+    let is_new = |name: &&str| !is_checked_with_client(name) && !EXEMPT.lines().any(|line| line == *name);
     Ok(listed.split('\0').filter(is_new).map(|name| checkout.join(name)).filter(|path| path.is_file()).collect())
+}
+
+fn is_checked_with_client(name: &str) -> bool {
+    name.ends_with(".py") && (name.starts_with("client/python/src/") || name.starts_with("client/python/tests/"))
 }
 
 fn with_ending<'a>(endings: &[&str], files: &'a [PathBuf]) -> Vec<&'a PathBuf> {
@@ -90,20 +93,16 @@ fn ruff(arguments: &[&str], files: &[PathBuf]) -> Outcome {
 fn mypy(checkout: &Path, files: &[PathBuf]) -> Outcome {
     // New code may call older modules, which have no annotations.
     const WITH_OLDER_MODULES: [&str; 2] = ["--follow-imports=silent", "--allow-untyped-calls"];
-    for file in with_ending(PYTHON_ENDINGS, files) {
+    run_each(with_ending(PYTHON_ENDINGS, files), |file| {
         let name = file.strip_prefix(checkout).unwrap_or(file);
         if name.iter().any(|folder| folder == "tests" || folder == "test") {
-            continue;
+            return Ok(());
         }
         if !python::is_available() {
             return skip("mypy", python::NEED);
         }
-        step(
-            &format!("mypy {}", name.display()),
-            tool("mypy")?.args(MYPY_ELSEWHERE).args(WITH_OLDER_MODULES).arg(file),
-        )?;
-    }
-    Ok(())
+        step(&format!("mypy {}", name.display()), tool("mypy")?.args(MYPY_ELSEWHERE).args(WITH_OLDER_MODULES).arg(file))
+    })
 }
 
 #[cfg(test)]

@@ -4,8 +4,8 @@ mod public_api;
 mod released;
 
 use crate::{
-    Check, Outcome, cargo, has, package, python_client, root, run_all, scenarios, skips::skip, soak, step, target,
-    tests,
+    Check, Outcome, cargo, has, package, python_client, root, run_all, run_each, scenarios, skips::skip, soak, step,
+    target, tests,
 };
 use released::Profile;
 use std::{path::Path, process::Command};
@@ -16,6 +16,12 @@ const MACOS: &str = "aarch64-apple-darwin";
 /// Runs the parts that `arguments` name, or all. `--program FILE` after them stands in for the release build.
 pub(crate) fn check(arguments: &[String]) -> Outcome {
     let (names, options) = arguments.split_at(arguments.iter().take_while(|word| !word.starts_with('-')).count());
+    if !options.is_empty() && !matches!(options, [flag, _] if flag == "--program") {
+        return Err(format!(
+            "cannot use '{}': name the parts first, and then at most --program FILE",
+            options.join(" ")
+        ));
+    }
     let parts: [(&str, Check<'_>); 9] = [
         ("upgrades", &upgrades),
         ("api", &public_api::check),
@@ -36,14 +42,15 @@ pub(crate) fn check(arguments: &[String]) -> Outcome {
 }
 
 fn upgrades() -> Outcome {
-    for commit in released::COMMITS {
+    let upgrade = |commit| {
         let before = released::program(commit, Profile::Debug)?;
         step(
             &format!("upgrade from {commit}"),
             tests().args(["--test=main_job", "upgrade::", "--", "--ignored"]).env("MICROTOME_BEFORE", before),
-        )?;
-    }
-    python_client::check_against(&released::program(released::COMMITS[0], Profile::Debug)?)
+        )
+    };
+    let python = || python_client::check_against(&released::program(released::COMMITS[0], Profile::Debug)?);
+    run_all(1, &[&|| run_each(released::COMMITS, upgrade), &python])
 }
 
 fn speed(options: &[String]) -> Outcome {

@@ -1,7 +1,7 @@
 //! `release-check api`: programs that use the released libraries still compile, and new types can grow.
 
 use super::released;
-use crate::{Outcome, cargo, package, root, run_all, step, target};
+use crate::{Outcome, cargo, package, root, run_all, run_each, step, target};
 use std::{
     collections::BTreeSet,
     fs, io,
@@ -21,21 +21,17 @@ fn released_items_are_kept() -> Outcome {
     let tools = target().join("tools");
     step(SEMVER_CHECKS, cargo().args(["install", "--debug", "--locked", SEMVER_CHECKS, "--root"]).arg(&tools))?;
     let present = describe("present", root())?;
-    let mut failures = Vec::new();
-    for commit in released::COMMITS {
+    run_each(released::COMMITS, |commit| {
         let before = describe(commit, &released::source(commit)?)?;
-        for library in LIBRARIES {
+        run_each(LIBRARIES, |library| {
             let mut compare = Command::new(tools.join("bin/cargo-semver-checks"));
             // By the version numbers, a step from 0.7 to 0.8 would excuse everything.
             compare.args(["semver-checks", "--release-type=minor"]);
             compare.arg("--baseline-rustdoc").arg(description(&before, library));
             compare.arg("--current-rustdoc").arg(description(&present, library));
-            if let Err(failure) = step(&format!("{library} beside {commit}"), &mut compare) {
-                failures.push(failure);
-            }
-        }
-    }
-    if failures.is_empty() { Ok(()) } else { Err(failures.join("\n      ")) }
+            step(&format!("{library} beside {commit}"), &mut compare)
+        })
+    })
 }
 
 /// Has rustdoc describe the libraries in `source`, and returns the folder of the descriptions.
