@@ -6,6 +6,7 @@ use crate::{
     rust_tests::{self, ALL_TARGETS, SECOND_TIER, optimised_tests, scenarios, tests},
     script_lints, server_downloads, skips, step, system_packages, target, tus_client_tests,
 };
+use std::path::Path;
 
 pub(crate) fn run(options: &[String]) -> Outcome {
     let mut is_after_cargo_test = false;
@@ -14,7 +15,11 @@ pub(crate) fn run(options: &[String]) -> Outcome {
         match option.as_str() {
             "--after-cargo-test" => is_after_cargo_test = true,
             // `main` reads it.
-            "--allowed-skips" => _ = options.next().ok_or("--allowed-skips needs a file")?,
+            "--allowed-skips" => {
+                if !options.next().is_some_and(|file| Path::new(file).is_file()) {
+                    return Err("--allowed-skips needs a file that exists".to_owned());
+                }
+            }
             _ => return Err(format!("there is no option '{option}': 'cargo xtask' lists them")),
         }
     }
@@ -86,7 +91,13 @@ fn page_types() -> Outcome {
     if !has_packages() {
         return skips::skip("the page's types", PACKAGES_NEED);
     }
-    step("the page's types", npm().args(["run", "--silent", "check"]))
+    let check = |project| {
+        step(
+            &format!("the page's types in web/{project}"),
+            npm().args(["exec", "--no", "--", "tsc", "--noEmit", "-p", project]),
+        )
+    };
+    run_each([".", "test"], check)
 }
 
 fn rust_lints() -> Outcome {

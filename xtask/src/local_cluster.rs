@@ -62,7 +62,7 @@ impl Server {
             .stdout(Stdio::piped())
             .stderr(file)
             .spawn()
-            .map_err(|error| format!("cannot start the {name}: {error}"))?;
+            .map_err(|error| format!("cannot start debug/microtome in {} as {name}: {error}", target().display()))?;
         let output = child.stdout.take();
         let mut server = Self { child, url: String::new() };
         let (sender, receiver) = mpsc::channel();

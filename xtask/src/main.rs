@@ -153,9 +153,7 @@ type Check<'a> = &'a (dyn Fn() -> Outcome + Sync);
 fn run_all(at_once: usize, checks: &[Check<'_>]) -> Outcome {
     let next = AtomicUsize::new(0);
     let work = || -> Vec<String> {
-        iter::from_fn(|| checks.get(next.fetch_add(1, Ordering::Relaxed)))
-            .filter_map(|check| check().inspect_err(|reason| eprintln!("\n== {reason}")).err())
-            .collect()
+        iter::from_fn(|| checks.get(next.fetch_add(1, Ordering::Relaxed))).filter_map(|check| check().err()).collect()
     };
     let mut failed: Vec<String> = thread::scope(|scope| {
         let workers: Vec<_> = (0..at_once).map(|_| scope.spawn(work)).collect();
@@ -226,6 +224,7 @@ fn step(name: &str, command: &mut Command) -> Outcome {
         .map_err(|error| format!("{name}: cannot start {}: {error}", command.get_program().to_string_lossy()))?;
     let seconds = start.elapsed().as_secs();
     if !status.success() {
+        eprintln!("== {name}: FAILED");
         return Err(format!("{name} failed after {seconds} s ({status})"));
     }
     eprintln!("== {name}: good, {seconds} s");

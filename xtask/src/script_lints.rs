@@ -89,7 +89,7 @@ fn ruff(arguments: &[&str], files: &[PathBuf]) -> Outcome {
     step(&format!("ruff {}", arguments[0]), tool("ruff")?.args(arguments).arg("--config=pyproject.toml").args(files))
 }
 
-/// Tests need no type annotations. Scripts are checked one by one, because several may have the same name.
+/// Tests need no type annotations. Scripts are checked one by one and without a cache, because several may have the same name.
 fn mypy(checkout: &Path, files: &[PathBuf]) -> Outcome {
     // New code may call older modules, which have no annotations.
     const WITH_OLDER_MODULES: [&str; 2] = ["--follow-imports=silent", "--allow-untyped-calls"];
@@ -101,7 +101,10 @@ fn mypy(checkout: &Path, files: &[PathBuf]) -> Outcome {
         if !python::is_available() {
             return skip("mypy", python::NEED);
         }
-        step(&format!("mypy {}", name.display()), tool("mypy")?.args(MYPY_ELSEWHERE).args(WITH_OLDER_MODULES).arg(file))
+        step(
+            &format!("mypy {}", name.display()),
+            tool("mypy")?.args(MYPY_ELSEWHERE).args(WITH_OLDER_MODULES).arg("--cache-dir=/dev/null").arg(file),
+        )
     })
 }
 
