@@ -155,6 +155,7 @@ mod tests {
             ("CARGO_TARGET_DIR", path("")),
             ("CARGO", path("cargo")),
             ("CARGO_CALLS", path("calls")),
+            ("SKIPPED_TESTS_FILE", path("skipped-tests.tsv")),
         ]);
         succeed(again.arg("a_failed_lint_and_missing_tools"), "the checks").unwrap();
 

@@ -52,7 +52,7 @@ fn check_files(checkout: &Path, files: &[PathBuf]) -> Outcome {
 fn new_files(checkout: &Path) -> Result<Vec<PathBuf>, String> {
     let mut git = Command::new("git");
     git.args(["ls-files", "-z", "--cached", "--others", "--exclude-standard"]).current_dir(checkout);
-    let listed = succeed(&mut git, "listing the files")?;
+    let listed = succeed(&mut git, "git ls-files")?;
     let is_new = |name: &&str| !is_checked_with_client(name) && !EXEMPT.lines().any(|line| line == *name);
     Ok(listed.split('\0').filter(is_new).map(|name| checkout.join(name)).filter(|path| path.is_file()).collect())
 }

@@ -3,13 +3,19 @@
 use crate::{Outcome, target};
 use std::{
     collections::{BTreeMap, BTreeSet},
+    env,
     fs::{self, File},
     io::Write as _,
     path::PathBuf,
+    process,
 };
 
+/// Each run has its own. The tests of this crate report to the run that has started them.
 pub(crate) fn file() -> PathBuf {
-    target().join("skipped-tests.tsv")
+    match env::var_os("SKIPPED_TESTS_FILE") {
+        Some(path) => path.into(),
+        None => target().join(format!("skipped-tests-{}.tsv", process::id())),
+    }
 }
 
 pub(crate) fn clear() -> Outcome {
