@@ -1,6 +1,6 @@
 //! `cargo xtask release-check`: all that CI leaves out.
 
-mod exhaustive_types;
+mod exports;
 mod public_api;
 mod released;
 

@@ -1,6 +1,6 @@
 //! `release-check api`: programs that use the released libraries still compile, and new types can grow.
 
-use super::{exhaustive_types, released};
+use super::{exports, released};
 use crate::{Outcome, cargo, package, root, run_all, run_each, step, target};
 use std::{
     collections::BTreeSet,
@@ -18,9 +18,8 @@ pub(super) const RUSTDOC_FLAGS: &str =
 pub(super) fn check() -> Outcome {
     let present = describe("present", root())?;
     let last = describe(released::LAST, &released::source(released::LAST)?)?;
-    let new_types =
-        |library| exhaustive_types::refuse_new(&description(&last, library), &description(&present, library));
-    run_all(1, &[&|| run_each(LIBRARIES, new_types), &|| released_items_are_kept(&last, &present)])
+    let compare_exports = |library| exports::compare(&description(&last, library), &description(&present, library));
+    run_all(1, &[&|| run_each(LIBRARIES, compare_exports), &|| released_items_are_kept(&last, &present)])
 }
 
 fn released_items_are_kept(last: &Path, present: &Path) -> Outcome {
