@@ -108,20 +108,24 @@ async fn a_gigabyte_of_output_is_truncated() {
 async fn a_pause_does_not_count_towards_the_time_limit() {
     let Some(harness) = SandboxHarness::new().await else { return };
     let control = ProgramControl::default();
-    let command = ["sh", "-c", "sleep 1 & sleep 1 & echo > /outputs/begun; wait; echo > /outputs/done"];
-    let running = harness.execute(&command, &control, |task| task.resources = Resources { time_s: 3, ..LOW_LIMITS });
+    // The program waits to be told to end, because a busy machine can take long to pause it.
+    let script = "await() { until [ -e /outputs/go ]; do sleep 0.1; done; }; \
+                  await & await & echo > /outputs/begun; wait; echo > /outputs/done";
+    let command = ["sh", "-c", script];
+    let running = harness.execute(&command, &control, |task| task.resources = Resources { time_s: 10, ..LOW_LIMITS });
     let controller = async {
         until("it begins", || harness.outputs().join("begun").exists()).await;
         control.pause();
         until("it is paused", || harness.running().len() >= 3 && harness.is_paused()).await;
+        std::fs::write(harness.outputs().join("go"), "").unwrap();
         // Longer than the time limit.
-        tokio::time::sleep(std::time::Duration::from_secs(3)).await;
+        tokio::time::sleep(std::time::Duration::from_secs(10)).await;
         assert!(harness.is_paused() && !harness.outputs().join("done").exists());
         control.resume();
     };
     let (outcome, ()) = tokio::join!(running, controller);
     assert_eq!(outcome.unwrap().ended, ProgramExit::Code(0));
-    assert_eq!(list_written_files(&harness.outputs()).unwrap().len(), 2);
+    assert_eq!(list_written_files(&harness.outputs()).unwrap().len(), 3);
 }
 
 /// Files in memory belong to no process, so only the kernel counts them.
