@@ -102,7 +102,8 @@ def test_a_failed_disk_costs_only_its_replicas(folder, failing, sound):
         (folder / failing).rename(folder / "away")
         (folder / failing).mkdir()
         node.expect(failing, "failed")
-        assert str(folder / failing) in node.run("status", check=False)
+        # A node that loses its home starts again, and reports on no disk meanwhile.
+        eventually(lambda: str(folder / failing) in node.run("status", check=False))
         node.store()
         node.expect_only(sound)
         assert node.processes[0].poll() is None
