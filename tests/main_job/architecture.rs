@@ -185,18 +185,6 @@ fn the_core_uses_no_clock_network_disk_or_randomness() {
     assert!(seen > 3, "the core has moved: found {seen} files");
 }
 
-#[test]
-fn no_two_tables_of_the_cluster_state_share_a_tag() {
-    let mut tags = BTreeSet::new();
-    for path in files(&root().join("coordinator/core/src"), "rs") {
-        for table in fs::read_to_string(&path).unwrap().split("table!(").skip(1) {
-            let tag = table.split_once(", b'").unwrap().1.chars().next().unwrap();
-            assert!(tags.insert(tag), "{}: another table has the tag '{tag}'", path.display());
-        }
-    }
-    assert!(tags.len() > 50, "found only {} tables", tags.len());
-}
-
 /// A link whose text is a name in backticks must lead to the file that declares that name.
 #[test]
 fn links_in_the_documentation_lead_to_existing_files_and_names() {

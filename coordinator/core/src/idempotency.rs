@@ -27,7 +27,9 @@ pub enum RequestRecord {
 table!(
     /// Created objects by `Idempotency-Key`. An entry is removed with its object.
     Requests, b'q', String => RequestRecord,
-    |key| key.as_bytes().to_vec(), |bytes| String::from_utf8(bytes.to_vec()).ok()
+    |key| key.as_bytes().to_vec(), |bytes| String::from_utf8(bytes.to_vec()).ok(),
+    deleted_with: Nothing("an entry goes with the object that its request has made"),
+    events: NOT_SHOWN, search: NOT_SEARCHED, recovery: MADE_ANEW, second_site: OF_THIS_CLUSTER,
 );
 
 /// Returns the object previously created with this `Idempotency-Key`.
@@ -68,7 +70,9 @@ table!(
     |bytes| {
         let (period, id) = bytes.split_first_chunk()?;
         Some((u64::from_be_bytes(*period), String::from_utf8(id.to_vec()).ok()?))
-    }
+    },
+    deleted_with: Nothing("it is pruned by age"),
+    events: NOT_SHOWN, search: NOT_SEARCHED, recovery: MADE_ANEW, second_site: OF_THIS_CLUSTER,
 );
 
 fn period_of(at: Timestamp) -> u64 {

@@ -18,7 +18,8 @@ table!(
     /// Index: cases by [`number_in_team`], deleted ones left out.
     CasesByNumber, b'@', (String, CaseId) => (),
     |key| key_encoding::texts(&key.0, key.1.as_str()),
-    |bytes| key_encoding::take_texts(bytes).and_then(|(number, id)| Some((number, id.parse().ok()?)))
+    |bytes| key_encoding::take_texts(bytes).and_then(|(number, id)| Some((number, id.parse().ok()?))),
+    index_of: Cases,
 );
 
 pub(crate) fn number_in_team(case: &CaseRecord) -> String {

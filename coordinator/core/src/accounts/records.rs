@@ -203,22 +203,31 @@ pub struct CaseRecord {
 
 table!(
     /// All users, oldest first.
-    Users, b'U', UserId => UserRecord, |id| key_encoding::numbered(id.as_str()), |bytes| key_encoding::exact(key_encoding::take_id(bytes))
+    Users, b'U', UserId => UserRecord, |id| key_encoding::numbered(id.as_str()), |bytes| key_encoding::exact(key_encoding::take_id(bytes)),
+    deleted_with: User,
+    events: READ_ON_DEMAND, search: NOT_SEARCHED, recovery: ONLY_IN_BACKUPS, second_site: SET_UP_THERE,
 );
 table!(
     /// Index: users by their names in lower case.
     UsersByName, b'N', String => UserId,
-    |name| name.as_bytes().to_vec(), |bytes| String::from_utf8(bytes.to_vec()).ok()
+    |name| name.as_bytes().to_vec(), |bytes| String::from_utf8(bytes.to_vec()).ok(),
+    index_of: Users,
 );
 table!(
     /// All sessions that have not ended.
     Sessions, b'S', SessionId => SessionRecord,
-    |id| key_encoding::numbered(id.as_str()), |bytes| key_encoding::exact(key_encoding::take_id(bytes))
+    |id| key_encoding::numbered(id.as_str()), |bytes| key_encoding::exact(key_encoding::take_id(bytes)),
+    deleted_with: User,
+    events: READ_ON_DEMAND,
+    search: NOT_SEARCHED,
+    recovery: ONLY_IN_BACKUPS,
+    second_site: No("a credential works in one cluster"),
 );
 table!(
     /// Index: the sessions of a user.
     SessionsOfUser, b's', (UserId, SessionId) => (),
-    |key| [key_encoding::numbered(key.0.as_str()), key_encoding::numbered(key.1.as_str())].concat(), |bytes| key_encoding::take_ids(bytes)
+    |key| [key_encoding::numbered(key.0.as_str()), key_encoding::numbered(key.1.as_str())].concat(), |bytes| key_encoding::take_ids(bytes),
+    index_of: Sessions,
 );
 table!(
     /// Index: sessions by expiry time.
@@ -227,29 +236,37 @@ table!(
     |bytes| {
         let (at, rest) = key_encoding::take_time(bytes)?;
         Some((at, key_encoding::exact(key_encoding::take_id(rest))?))
-    }
+    },
+    index_of: Sessions,
 );
 table!(
     /// All teams, oldest first.
-    Teams, b'T', TeamId => TeamRecord, |id| key_encoding::numbered(id.as_str()), |bytes| key_encoding::exact(key_encoding::take_id(bytes))
+    Teams, b'T', TeamId => TeamRecord, |id| key_encoding::numbered(id.as_str()), |bytes| key_encoding::exact(key_encoding::take_id(bytes)),
+    deleted_with: Team,
+    events: READ_ON_DEMAND, search: NOT_SEARCHED, recovery: ONLY_IN_BACKUPS, second_site: SET_UP_THERE,
 );
 table!(
     /// Index: the teams of a user.
     TeamsOfUser, b'y', (UserId, TeamId) => TeamRole,
-    |key| [key_encoding::numbered(key.0.as_str()), key_encoding::numbered(key.1.as_str())].concat(), |bytes| key_encoding::take_ids(bytes)
+    |key| [key_encoding::numbered(key.0.as_str()), key_encoding::numbered(key.1.as_str())].concat(), |bytes| key_encoding::take_ids(bytes),
+    index_of: Teams,
 );
 table!(
     /// All cases, oldest first.
-    Cases, b'C', CaseId => CaseRecord, |id| key_encoding::numbered(id.as_str()), |bytes| key_encoding::exact(key_encoding::take_id(bytes))
+    Cases, b'C', CaseId => CaseRecord, |id| key_encoding::numbered(id.as_str()), |bytes| key_encoding::exact(key_encoding::take_id(bytes)),
+    deleted_with: Case,
+    events: Yes, search: Yes, recovery: ONLY_IN_BACKUPS, second_site: Partly("only its name, description and state"),
 );
 table!(
     /// Index: the cases of a team, deleted ones left out.
     CasesOfTeam, b'c', (TeamId, CaseId) => (),
-    |key| [key_encoding::numbered(key.0.as_str()), key_encoding::numbered(key.1.as_str())].concat(), |bytes| key_encoding::take_ids(bytes)
+    |key| [key_encoding::numbered(key.0.as_str()), key_encoding::numbered(key.1.as_str())].concat(), |bytes| key_encoding::take_ids(bytes),
+    index_of: Cases,
 );
 table!(
     /// Index: cases that were deleted and have materials left.
-    DeletedCases, b'd', CaseId => (), |id| key_encoding::numbered(id.as_str()), |bytes| key_encoding::exact(key_encoding::take_id(bytes))
+    DeletedCases, b'd', CaseId => (), |id| key_encoding::numbered(id.as_str()), |bytes| key_encoding::exact(key_encoding::take_id(bytes)),
+    index_of: Cases,
 );
 table!(
     /// Index: the materials of a case, the newest first, deleted ones left out.
@@ -258,17 +275,24 @@ table!(
     |bytes| {
         let (case, rest) = key_encoding::take_id(bytes)?;
         Some((case, key_encoding::decode_newest_first(rest)?))
-    }
+    },
+    index_of: Materials,
 );
 table!(
     /// Revoked tokens, kept until they expire. The key is the BLAKE3 hash of the signed content, or a session id.
     Revoked, b'R', String => Timestamp,
-    |hash| hash.as_bytes().to_vec(), |bytes| String::from_utf8(bytes.to_vec()).ok()
+    |hash| hash.as_bytes().to_vec(), |bytes| String::from_utf8(bytes.to_vec()).ok(),
+    deleted_with: Nothing("it goes when the token has expired"),
+    events: NOT_SHOWN,
+    search: NOT_SEARCHED,
+    recovery: ONLY_IN_BACKUPS,
+    second_site: No("a credential works in one cluster"),
 );
 table!(
     /// Index: identity provider users by the [encoded owner](crate::spaces::records::owner_text) of their uploads.
     UsersByOwner, b'2', String => UserId,
-    |owner| owner.as_bytes().to_vec(), |bytes| String::from_utf8(bytes.to_vec()).ok()
+    |owner| owner.as_bytes().to_vec(), |bytes| String::from_utf8(bytes.to_vec()).ok(),
+    index_of: Users,
 );
 table!(
     /// Index: users by their e-mail address in lower case. Several may have the same one.
@@ -277,12 +301,18 @@ table!(
     |bytes| {
         let (email, rest) = key_encoding::take_text(bytes)?;
         Some((email, key_encoding::exact(key_encoding::take_id(rest))?))
-    }
+    },
+    index_of: Users,
 );
 table!(
     /// All invitations that were not accepted yet.
     Invitations, b'4', InvitationId => InvitationRecord,
-    |id| key_encoding::numbered(id.as_str()), |bytes| key_encoding::exact(key_encoding::take_id(bytes))
+    |id| key_encoding::numbered(id.as_str()), |bytes| key_encoding::exact(key_encoding::take_id(bytes)),
+    deleted_with: Nothing("it is accepted or withdrawn, or expires"),
+    events: READ_ON_DEMAND,
+    search: NOT_SEARCHED,
+    recovery: ONLY_IN_BACKUPS,
+    second_site: No("a credential works in one cluster"),
 );
 
 /// Maximum number of sessions or tokens pruned per command.
@@ -295,5 +325,7 @@ table!(
     |bytes| {
         let (case, reader) = key_encoding::take_id(bytes)?;
         Some((case, String::from_utf8(reader.to_vec()).ok()?))
-    }
+    },
+    deleted_with: Case,
+    events: READ_ON_DEMAND, search: NOT_SEARCHED, recovery: ONLY_IN_BACKUPS, second_site: NOT_COPIED,
 );

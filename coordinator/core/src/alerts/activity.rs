@@ -27,7 +27,11 @@ pub struct ActivityRecord {
     pub hours: Vec<ActivityHour>,
 }
 
-table!(Activity, b'_', () => ActivityRecord, |_key| Vec::new(), |bytes| bytes.is_empty().then_some(()));
+table!(
+    Activity, b'_', () => ActivityRecord, |_key| Vec::new(), |bytes| bytes.is_empty().then_some(()),
+    deleted_with: Nothing("newer counts replace it"),
+    events: READ_ON_DEMAND, search: NOT_SEARCHED, recovery: ONLY_IN_BACKUPS, second_site: OF_THIS_CLUSTER,
+);
 
 /// Saves the counts from time to time, so that they outlive deleted files, restarted nodes and the leader.
 pub fn due_record(snapshot: &ClusterSnapshot<'_>, at: Timestamp) -> Result<Option<AlertCommand>, StateError> {

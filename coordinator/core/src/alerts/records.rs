@@ -28,16 +28,22 @@ pub struct SecretRecord {
 table!(
     /// The alerts that have begun and not ended, by [`alert_key`].
     ActiveAlerts, b'Z', String => Alert,
-    |key| key.as_bytes().to_vec(), |bytes| String::from_utf8(bytes.to_vec()).ok()
+    |key| key.as_bytes().to_vec(), |bytes| String::from_utf8(bytes.to_vec()).ok(),
+    deleted_with: Nothing("it goes when its condition ends"),
+    events: READ_ON_DEMAND, search: NOT_SEARCHED, recovery: MADE_ANEW, second_site: OF_THIS_CLUSTER,
 );
 table!(
     /// Used bytes of each node's disk, oldest first.
     DiskHistory, b'Y', NodeId => Vec<(Timestamp, u64)>,
-    |id| key_encoding::node(id), |bytes| key_encoding::exact(key_encoding::take_node(bytes))
+    |id| key_encoding::node(id), |bytes| key_encoding::exact(key_encoding::take_node(bytes)),
+    deleted_with: Nothing("newer observations replace it"),
+    events: READ_ON_DEMAND, search: NOT_SEARCHED, recovery: MADE_ANEW, second_site: OF_THIS_CLUSTER,
 );
 
 table!(
     /// Tells the steps of a rotation apart, and which tokens are older than the secret.
     CurrentSecret, b'<', () => SecretRecord,
-    |_key| Vec::new(), |bytes| bytes.is_empty().then_some(())
+    |_key| Vec::new(), |bytes| bytes.is_empty().then_some(()),
+    deleted_with: Nothing("newer observations replace it"),
+    events: READ_ON_DEMAND, search: NOT_SEARCHED, recovery: MADE_ANEW, second_site: OF_THIS_CLUSTER,
 );

@@ -43,12 +43,16 @@ fn decode_version(bytes: &[u8]) -> Option<(MaterialId, u64)> {
 
 table!(
     /// Current annotations by version.
-    Annotations, b'(', (MaterialId, u64) => AnnotationRecord, |key| encode_version(key), |bytes| decode_version(bytes)
+    Annotations, b'(', (MaterialId, u64) => AnnotationRecord, |key| encode_version(key), |bytes| decode_version(bytes),
+    deleted_with: Material,
+    events: Yes, search: NOT_SEARCHED, recovery: ONLY_IN_BACKUPS, second_site: Partly("not its author"),
 );
 table!(
     /// Earlier versions by the number of the change that replaced them.
     AnnotationHistory, b')', (MaterialId, u64) => AnnotationRecord,
-    |key| encode_version(key), |bytes| decode_version(bytes)
+    |key| encode_version(key), |bytes| decode_version(bytes),
+    deleted_with: Material,
+    events: READ_ON_DEMAND, search: NOT_SEARCHED, recovery: ONLY_IN_BACKUPS, second_site: NOT_COPIED,
 );
 table!(
     /// Index: the current version by annotation id.
@@ -57,14 +61,18 @@ table!(
     |bytes| {
         let (material, id) = key_encoding::take_material(bytes)?;
         Some((material, String::from_utf8(id.to_vec()).ok()?))
-    }
+    },
+    index_of: Annotations,
 );
 table!(
     AnnotationTotals, b']', MaterialId => AnnotationTotalsRecord,
-    |id| key_encoding::material(id), |bytes| key_encoding::exact(key_encoding::take_material(bytes))
+    |id| key_encoding::material(id), |bytes| key_encoding::exact(key_encoding::take_material(bytes)),
+    index_of: Annotations,
 );
 table!(
     /// Deleted materials that still have annotations.
     AnnotationsToDelete, b'~', MaterialId => (),
-    |id| key_encoding::material(id), |bytes| key_encoding::exact(key_encoding::take_material(bytes))
+    |id| key_encoding::material(id), |bytes| key_encoding::exact(key_encoding::take_material(bytes)),
+    deleted_with: Nothing("it goes when its work is done"),
+    events: NOT_SHOWN, search: NOT_SEARCHED, recovery: MADE_ANEW, second_site: OF_THIS_CLUSTER,
 );

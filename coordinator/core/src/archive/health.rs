@@ -29,7 +29,9 @@ pub struct ArchiveHealthRecord {
 table!(
     /// By the archive's name.
     ArchiveHealth, b'8', String => ArchiveHealthRecord,
-    |name| name.as_bytes().to_vec(), |bytes| String::from_utf8(bytes.to_vec()).ok()
+    |name| name.as_bytes().to_vec(), |bytes| String::from_utf8(bytes.to_vec()).ok(),
+    deleted_with: Nothing("newer observations replace it"),
+    events: READ_ON_DEMAND, search: NOT_SEARCHED, recovery: MADE_ANEW, second_site: OF_THIS_CLUSTER,
 );
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -54,7 +56,9 @@ pub struct DamagedCopy {
 table!(
     /// The archived copies that could not be repaired.
     DamagedCopies, b'9', MaterialId => DamagedCopy,
-    |id| key_encoding::material(id), |bytes| key_encoding::exact(key_encoding::take_material(bytes))
+    |id| key_encoding::material(id), |bytes| key_encoding::exact(key_encoding::take_material(bytes)),
+    deleted_with: Nothing("it goes when the copy is repaired or deleted"),
+    events: READ_ON_DEMAND, search: NOT_SEARCHED, recovery: MADE_ANEW, second_site: OF_THIS_CLUSTER,
 );
 
 /// One step of a search for the materials that have a copy in an archive.

@@ -18,7 +18,9 @@ pub struct ArchiveTask {
 table!(
     /// Pending work on archives. A deletion outlasts the material's record.
     ArchiveTasks, b'z', MaterialId => ArchiveTask,
-    |id| key_encoding::material(id), |bytes| key_encoding::exact(key_encoding::take_material(bytes))
+    |id| key_encoding::material(id), |bytes| key_encoding::exact(key_encoding::take_material(bytes)),
+    deleted_with: Nothing("it goes when its work is done"),
+    events: NOT_SHOWN, search: NOT_SEARCHED, recovery: MADE_ANEW, second_site: OF_THIS_CLUSTER,
 );
 
 /// Updates the queue for a changed material.

@@ -54,7 +54,9 @@ audit_record!(
 table!(
     /// The entries that are not in a file yet, newest first.
     Audit, b'A', u64 => AuditRecord,
-    |sequence| key_encoding::newest_first(*sequence), |bytes| key_encoding::decode_newest_first(bytes)
+    |sequence| key_encoding::newest_first(*sequence), |bytes| key_encoding::decode_newest_first(bytes),
+    deleted_with: Nothing("the log outlives what it is about"),
+    events: READ_ON_DEMAND, search: NOT_SEARCHED, recovery: ONLY_IN_BACKUPS, second_site: OF_THIS_CLUSTER,
 );
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -69,7 +71,9 @@ pub struct ChainRecord {
 }
 table!(
     /// The single record about the hash chain. It is not a part of the cluster's record, which most commands decode.
-    AuditChain, b'{', () => ChainRecord, |_key| Vec::new(), |bytes| bytes.is_empty().then_some(())
+    AuditChain, b'{', () => ChainRecord, |_key| Vec::new(), |bytes| bytes.is_empty().then_some(()),
+    deleted_with: Nothing("the log outlives what it is about"),
+    events: READ_ON_DEMAND, search: NOT_SEARCHED, recovery: ONLY_IN_BACKUPS, second_site: OF_THIS_CLUSTER,
 );
 
 /// A material with consecutive entries, as an export in JSON lines.
@@ -91,17 +95,22 @@ pub struct EntrySpan {
 table!(
     /// The files by their first entries, newest first.
     AuditFiles, b'}', u64 => AuditFile,
-    |first| key_encoding::newest_first(*first), |bytes| key_encoding::decode_newest_first(bytes)
+    |first| key_encoding::newest_first(*first), |bytes| key_encoding::decode_newest_first(bytes),
+    deleted_with: Nothing("the log outlives what it is about"),
+    events: READ_ON_DEMAND, search: NOT_SEARCHED, recovery: ONLY_IN_BACKUPS, second_site: OF_THIS_CLUSTER,
 );
 table!(
     /// The hash of a name, and the id of a material or case that has had it. See [`super::name_index`].
     AuditNames, b'|', (String, String) => (),
-    |key| key_encoding::texts(&key.0, &key.1), |bytes| key_encoding::take_texts(bytes)
+    |key| key_encoding::texts(&key.0, &key.1), |bytes| key_encoding::take_texts(bytes),
+    index_of: Audit,
 );
 table!(
     /// Who created a run, batch or schedule that has no owner, by its id.
     Submitters, b'`', String => Actor,
-    |id| id.as_bytes().to_vec(), |bytes| String::from_utf8(bytes.to_vec()).ok()
+    |id| id.as_bytes().to_vec(), |bytes| String::from_utf8(bytes.to_vec()).ok(),
+    deleted_with: Nothing("the log outlives what it is about"),
+    events: NOT_SHOWN, search: NOT_SEARCHED, recovery: ONLY_IN_BACKUPS, second_site: OF_THIS_CLUSTER,
 );
 
 /// An entry that is due for each remaining file of an input folder.
@@ -121,5 +130,7 @@ pub struct FolderEntries {
 table!(
     /// Input folders with too many files for one command, by time, run and action.
     UnfinishedFolders, b';', String => FolderEntries,
-    |id| id.as_bytes().to_vec(), |bytes| String::from_utf8(bytes.to_vec()).ok()
+    |id| id.as_bytes().to_vec(), |bytes| String::from_utf8(bytes.to_vec()).ok(),
+    deleted_with: Nothing("it goes when its work is done"),
+    events: NOT_SHOWN, search: NOT_SEARCHED, recovery: MADE_ANEW, second_site: OF_THIS_CLUSTER,
 );

@@ -55,14 +55,18 @@ pub struct BatchRecord {
 table!(
     /// All batches, the newest first.
     Batches, b'B', BatchId => BatchRecord,
-    |id| key_encoding::newest_numbered(id.as_str()), |bytes| key_encoding::take_newest_numbered(bytes)
+    |id| key_encoding::newest_numbered(id.as_str()), |bytes| key_encoding::take_newest_numbered(bytes),
+    deleted_with: Nothing("it stays with its runs"),
+    events: Yes, search: NOT_SEARCHED, recovery: ONLY_IN_BACKUPS, second_site: OF_THIS_CLUSTER,
 );
 table!(
     /// The runs of a batch, including previous runs whose results it reused.
     RunsByBatch, b'b', (BatchId, RunId) => (),
-    |key| [key_encoding::numbered(key.0.as_str()), key_encoding::run(&key.1)].concat(), |bytes| key_encoding::take_ids(bytes)
+    |key| [key_encoding::numbered(key.0.as_str()), key_encoding::run(&key.1)].concat(), |bytes| key_encoding::take_ids(bytes),
+    index_of: Batches,
 );
 table!(
     /// The latest batch run for each deduplication key.
-    RunsByDedupKey, b'D', String => RunId, |key| key.as_bytes().to_vec(), |bytes| String::from_utf8(bytes.to_vec()).ok()
+    RunsByDedupKey, b'D', String => RunId, |key| key.as_bytes().to_vec(), |bytes| String::from_utf8(bytes.to_vec()).ok(),
+    index_of: Runs,
 );

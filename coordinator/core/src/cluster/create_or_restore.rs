@@ -6,7 +6,10 @@
 use super::records::{Meta, MetaRecord};
 use crate::{
     compat::since,
-    state::reader::{StateChange, StateError, StateReader, Table, TableReader as _, stored_key, stored_record},
+    state::{
+        reader::{StateChange, StateError, StateReader, TableReader as _, stored_key, stored_record},
+        tables::table,
+    },
 };
 use microtome_proto::{ClusterId, Timestamp};
 use serde::{Deserialize, Serialize};
@@ -62,23 +65,12 @@ pub enum FoundingSource {
     Other,
 }
 
-/// Table with the single [`FoundingRecord`]. Empty in clusters founded before version 0.7.
-#[derive(Debug)]
-pub enum Founding {}
-
-impl Table for Founding {
-    const TAG: u8 = b'1';
-    type Key = ();
-    type Record = FoundingRecord;
-
-    fn encode((): &()) -> Vec<u8> {
-        Vec::new()
-    }
-
-    fn decode(bytes: &[u8]) -> Option<()> {
-        bytes.is_empty().then_some(())
-    }
-}
+table!(
+    /// The single [`FoundingRecord`]. Empty in clusters founded before version 0.7.
+    Founding, b'1', () => FoundingRecord, |_key| Vec::new(), |bytes| bytes.is_empty().then_some(()),
+    deleted_with: Nothing("a cluster always has it"),
+    events: READ_ON_DEMAND, search: NOT_SEARCHED, recovery: MADE_ANEW, second_site: OF_THIS_CLUSTER,
+);
 
 /// Returns the founding record, or the default if there is none.
 ///

@@ -128,7 +128,9 @@ impl MetaRecord {
 
 table!(
     /// The single cluster-wide record.
-    Meta, b'0', () => MetaRecord, |_key| Vec::new(), |bytes| bytes.is_empty().then_some(())
+    Meta, b'0', () => MetaRecord, |_key| Vec::new(), |bytes| bytes.is_empty().then_some(()),
+    deleted_with: Nothing("a cluster always has it"),
+    events: READ_ON_DEMAND, search: NOT_SEARCHED, recovery: MADE_ANEW, second_site: OF_THIS_CLUSTER,
 );
 
 /// Whether all coordinators know [`since::GRANTS_WITH_PARENTS`], so that the state may change in its ways.

@@ -74,12 +74,16 @@ table!(
     /// The rule of each team that has one.
     IntakeRules, b',', TeamId => IntakeRule,
     |id| id.as_str().as_bytes().to_vec(),
-    |bytes| str::from_utf8(bytes).ok()?.parse().ok()
+    |bytes| str::from_utf8(bytes).ok()?.parse().ok(),
+    deleted_with: Team,
+    events: READ_ON_DEMAND, search: NOT_SEARCHED, recovery: ONLY_IN_BACKUPS, second_site: SET_UP_THERE,
 );
 
 table!(
     /// Slides that the leader has yet to look at, and whether they are new. Rules move only those.
     PendingIntake, b'.', MaterialId => bool,
     |id| key_encoding::material(id),
-    |bytes| key_encoding::exact(key_encoding::take_material(bytes))
+    |bytes| key_encoding::exact(key_encoding::take_material(bytes)),
+    deleted_with: Material,
+    events: NOT_SHOWN, search: NOT_SEARCHED, recovery: MADE_ANEW, second_site: OF_THIS_CLUSTER,
 );

@@ -91,5 +91,7 @@ table!(
     /// [`microtome_proto::protocol::RECOVERY`] on.
     InScope, b'>', (String, Vec<u8>) => String,
     |key| [key_encoding::text(&key.0), key.1.clone()].concat(),
-    |bytes| key_encoding::take_text(bytes).map(|(scope, order)| (scope, order.to_vec()))
+    |bytes| key_encoding::take_text(bytes).map(|(scope, order)| (scope, order.to_vec())),
+    deleted_with: Nothing("it indexes several tables, and an entry goes with its record"),
+    events: NOT_SHOWN, search: NOT_SEARCHED, recovery: MADE_ANEW, second_site: OF_THIS_CLUSTER,
 );

@@ -344,27 +344,36 @@ impl MaterialRecord {
 table!(
     /// All materials. Deleted ones remain until their last replica is gone.
     Materials, b'm', MaterialId => MaterialRecord,
-    |id| key_encoding::material(id), |bytes| key_encoding::exact(key_encoding::take_material(bytes))
+    |id| key_encoding::material(id), |bytes| key_encoding::exact(key_encoding::take_material(bytes)),
+    deleted_with: Material,
+    events: Yes,
+    search: Yes,
+    recovery: Partly("not its S3 checksums, its last use and what intake has noted"),
+    second_site: Partly("not its owner, its expiry and the run that made it"),
 );
 table!(
     /// Index: materials by their counter, the newest first, without [parts](MaterialRecord::is_partial).
     MaterialsByAge, b'a', u64 => MaterialId,
-    |sequence| key_encoding::newest_first(*sequence), |bytes| key_encoding::decode_newest_first(bytes)
+    |sequence| key_encoding::newest_first(*sequence), |bytes| key_encoding::decode_newest_first(bytes),
+    index_of: Materials,
 );
 table!(
     /// Index: pending concatenations, see [`MaterialRecord::pending_parts`].
     PendingConcatenations, b'j', MaterialId => (),
-    |id| key_encoding::material(id), |bytes| key_encoding::exact(key_encoding::take_material(bytes))
+    |id| key_encoding::material(id), |bytes| key_encoding::exact(key_encoding::take_material(bytes)),
+    index_of: Materials,
 );
 table!(
     /// Index: complete uploads whose content is not known yet.
     PendingInspections, b'?', MaterialId => (),
-    |id| key_encoding::material(id), |bytes| key_encoding::exact(key_encoding::take_material(bytes))
+    |id| key_encoding::material(id), |bytes| key_encoding::exact(key_encoding::take_material(bytes)),
+    index_of: Materials,
 );
 
 table!(
     /// DICOM slides by the UID of their series.
     MaterialsBySeries, b'G', (String, MaterialId) => (),
     |key| [key_encoding::text(&key.0), key_encoding::material(&key.1)].concat(),
-    |bytes| key_encoding::take_text(bytes).and_then(|(uid, rest)| Some((uid, key_encoding::exact(key_encoding::take_material(rest))?)))
+    |bytes| key_encoding::take_text(bytes).and_then(|(uid, rest)| Some((uid, key_encoding::exact(key_encoding::take_material(rest))?))),
+    index_of: Materials,
 );

@@ -60,7 +60,9 @@ impl DeletedRecord {
 table!(
     /// Deleted materials, for [`DELETED_KEPT_MS`].
     DeletedMaterials, b'X', MaterialId => DeletedRecord,
-    |id| key_encoding::material(id), |bytes| key_encoding::exact(key_encoding::take_material(bytes))
+    |id| key_encoding::material(id), |bytes| key_encoding::exact(key_encoding::take_material(bytes)),
+    deleted_with: Nothing("it is pruned by age"),
+    events: NOT_SHOWN, search: NOT_SEARCHED, recovery: ONLY_IN_BACKUPS, second_site: OF_THIS_CLUSTER,
 );
 table!(
     /// Index: deleted materials by the time of their deletion.
@@ -69,7 +71,8 @@ table!(
     |bytes| {
         let (at, rest) = key_encoding::take_time(bytes)?;
         Some((at, key_encoding::exact(key_encoding::take_material(rest))?))
-    }
+    },
+    index_of: DeletedMaterials,
 );
 
 /// Number of expired tombstones removed per new one. Keeps both the table and the work per command small.

@@ -45,14 +45,18 @@ pub struct TotalsRecord {
 }
 table!(
     /// All nodes ever registered, in the order of their registration.
-    Nodes, b'n', NodeId => NodeRecord, |id| key_encoding::node(id), |bytes| key_encoding::exact(key_encoding::take_node(bytes))
+    Nodes, b'n', NodeId => NodeRecord, |id| key_encoding::node(id), |bytes| key_encoding::exact(key_encoding::take_node(bytes)),
+    deleted_with: Nothing("a removed node stays, so that its id is refused"),
+    events: Yes, search: NOT_SEARCHED, recovery: No("nodes register again"), second_site: OF_THIS_CLUSTER,
 );
 table!(
     /// Node ids by instance id.
     Instances, b'i', String => NodeId,
-    |instance| instance.as_bytes().to_vec(), |bytes| String::from_utf8(bytes.to_vec()).ok()
+    |instance| instance.as_bytes().to_vec(), |bytes| String::from_utf8(bytes.to_vec()).ok(),
+    index_of: Nodes,
 );
 table!(
     /// Storage totals by node.
-    NodeTotals, b't', NodeId => TotalsRecord, |id| key_encoding::node(id), |bytes| key_encoding::exact(key_encoding::take_node(bytes))
+    NodeTotals, b't', NodeId => TotalsRecord, |id| key_encoding::node(id), |bytes| key_encoding::exact(key_encoding::take_node(bytes)),
+    index_of: Materials,
 );

@@ -35,7 +35,9 @@ table!(
     |bytes| {
         let (node, rest) = key_encoding::take_node(bytes)?;
         Some((node, key_encoding::exact(key_encoding::take_material(rest))?))
-    }
+    },
+    deleted_with: Material,
+    events: NOT_SHOWN, search: NOT_SEARCHED, recovery: MADE_ANEW, second_site: OF_THIS_CLUSTER,
 );
 
 /// Gives a changed description its versions, unless it brings its own, and marks the replicas that lack it.

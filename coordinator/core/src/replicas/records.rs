@@ -34,24 +34,29 @@ pub struct IncomingReplicaRecord {
 }
 table!(
     /// Index: replicas by node, in any state.
-    ReplicasByNode, b'o', (NodeId, MaterialId) => (), |key| pair(&key.0, &key.1), |bytes| take_pair(bytes)
+    ReplicasByNode, b'o', (NodeId, MaterialId) => (), |key| pair(&key.0, &key.1), |bytes| take_pair(bytes),
+    index_of: Materials,
 );
 table!(
     /// Index: uploads and clones in progress, by node.
-    IncomingReplicas, b'+', (NodeId, MaterialId) => IncomingReplicaRecord, |key| pair(&key.0, &key.1), |bytes| take_pair(bytes)
+    IncomingReplicas, b'+', (NodeId, MaterialId) => IncomingReplicaRecord, |key| pair(&key.0, &key.1), |bytes| take_pair(bytes),
+    index_of: Materials,
 );
 table!(
     /// Index: replicas that a node has to delete.
-    ReplicasToDelete, b'-', (NodeId, MaterialId) => Generation, |key| pair(&key.0, &key.1), |bytes| take_pair(bytes)
+    ReplicasToDelete, b'-', (NodeId, MaterialId) => Generation, |key| pair(&key.0, &key.1), |bytes| take_pair(bytes),
+    index_of: Materials,
 );
 table!(
     /// Index: damaged replicas by node.
-    DamagedReplicas, b'!', (NodeId, MaterialId) => Generation, |key| pair(&key.0, &key.1), |bytes| take_pair(bytes)
+    DamagedReplicas, b'!', (NodeId, MaterialId) => Generation, |key| pair(&key.0, &key.1), |bytes| take_pair(bytes),
+    index_of: Materials,
 );
 table!(
     /// Index: materials for which [`crate::materials::records::MaterialRecord::is_fully_replicated`] is false.
     NotFullyReplicated, b'u', MaterialId => (),
-    |id| key_encoding::material(id), |bytes| key_encoding::exact(key_encoding::take_material(bytes))
+    |id| key_encoding::material(id), |bytes| key_encoding::exact(key_encoding::take_material(bytes)),
+    index_of: Materials,
 );
 
 fn pair(node: &NodeId, material: &MaterialId) -> Vec<u8> {

@@ -50,7 +50,9 @@ table!(
     /// Where the inputs of runs were when they were deleted. That still decides who reads a held result.
     DeletedInputs, b'J', MaterialId => (Place, Derivation),
     |id| key_encoding::material(id),
-    |bytes| key_encoding::exact(key_encoding::take_material(bytes))
+    |bytes| key_encoding::exact(key_encoding::take_material(bytes)),
+    deleted_with: Nothing("held results need it after their input has gone"),
+    events: NOT_SHOWN, search: NOT_SEARCHED, recovery: ONLY_IN_BACKUPS, second_site: OF_THIS_CLUSTER,
 );
 
 pub(crate) fn derivation(

@@ -53,5 +53,6 @@ table!(
     |bytes| {
         let (at, rest) = key_encoding::take_time(bytes)?;
         Some((at, key_encoding::exact(key_encoding::take_material(rest))?))
-    }
+    },
+    index_of: Materials,
 );

@@ -233,11 +233,18 @@ pub const NO_ATTEMPT: Generation = Generation(0);
 
 table!(
     /// All runs, the newest first.
-    Runs, b'r', RunId => RunRecord, |id| key_encoding::run_newest_first(id), |bytes| key_encoding::decode_run_newest_first(bytes)
+    Runs, b'r', RunId => RunRecord, |id| key_encoding::run_newest_first(id), |bytes| key_encoding::decode_run_newest_first(bytes),
+    deleted_with: Nothing("it says what was done, and only its results go with an input"),
+    events: Yes,
+    search: Partly("only to tell who may see its outputs"),
+    recovery: ONLY_IN_BACKUPS,
+    second_site: OF_THIS_CLUSTER,
 );
 table!(
     /// The provenance of each run, as of its latest attempt.
-    RunProvenances, b'#', RunId => Provenance, |id| key_encoding::run(id), |bytes| key_encoding::exact(key_encoding::take_run(bytes))
+    RunProvenances, b'#', RunId => Provenance, |id| key_encoding::run(id), |bytes| key_encoding::exact(key_encoding::take_run(bytes)),
+    deleted_with: Nothing("it stays with its run"),
+    events: READ_ON_DEMAND, search: NOT_SEARCHED, recovery: ONLY_IN_BACKUPS, second_site: OF_THIS_CLUSTER,
 );
 table!(
     /// Index: runs waiting for a node, by descending priority and then oldest first.
@@ -246,11 +253,13 @@ table!(
     |bytes| {
         let (priority, rest) = key_encoding::take_urgency(bytes)?;
         Some((priority, key_encoding::exact(key_encoding::take_run(rest))?))
-    }
+    },
+    index_of: Runs,
 );
 table!(
     /// Index: unfinished runs that are neither queued nor on a node, because they were paused while waiting, or split.
-    SuspendedRuns, b'h', RunId => (), |id| key_encoding::run(id), |bytes| key_encoding::exact(key_encoding::take_run(bytes))
+    SuspendedRuns, b'h', RunId => (), |id| key_encoding::run(id), |bytes| key_encoding::exact(key_encoding::take_run(bytes)),
+    index_of: Runs,
 );
 table!(
     /// Index: runs assigned to a node, including paused ones, with their attempts.
@@ -259,7 +268,8 @@ table!(
     |bytes| {
         let (node, rest) = key_encoding::take_node(bytes)?;
         Some((node, key_encoding::exact(key_encoding::take_run(rest))?))
-    }
+    },
+    index_of: Runs,
 );
 
 /// Number of interrupted attempts after which a run fails, since it may be what crashes its nodes.

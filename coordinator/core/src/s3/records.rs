@@ -19,15 +19,30 @@ pub struct MultipartRecord {
 table!(
     /// Multipart uploads by id. An id starts with its time, so the oldest come first.
     MultipartUploads, b'%', String => MultipartRecord,
-    |id| id.as_bytes().to_vec(), |bytes| String::from_utf8(bytes.to_vec()).ok()
+    |id| id.as_bytes().to_vec(), |bytes| String::from_utf8(bytes.to_vec()).ok(),
+    deleted_with: MultipartUpload,
+    events: READ_ON_DEMAND,
+    search: NOT_SEARCHED,
+    recovery: No("the client begins an unfinished upload again"),
+    second_site: OF_THIS_CLUSTER,
 );
 table!(
     /// Parts by upload id and number.
     MultipartParts, b'&', (String, u32) => S3Part,
     |key| [key_encoding::text(&key.0), key.1.to_be_bytes().to_vec()].concat(),
-    |bytes| key_encoding::take_text(bytes).and_then(|(id, rest)| Some((id, u32::from_be_bytes(rest.try_into().ok()?))))
+    |bytes| key_encoding::take_text(bytes).and_then(|(id, rest)| Some((id, u32::from_be_bytes(rest.try_into().ok()?)))),
+    deleted_with: MultipartUpload,
+    events: READ_ON_DEMAND,
+    search: NOT_SEARCHED,
+    recovery: No("the client begins an unfinished upload again"),
+    second_site: OF_THIS_CLUSTER,
 );
 table!(
     /// Empty objects whose keys end with `/`, by space and key, with their times. They are not files of the space.
-    FolderMarkers, b'/', (String, String) => Timestamp, |key| key_encoding::texts(&key.0, &key.1), |bytes| key_encoding::take_texts(bytes)
+    FolderMarkers, b'/', (String, String) => Timestamp, |key| key_encoding::texts(&key.0, &key.1), |bytes| key_encoding::take_texts(bytes),
+    deleted_with: Space,
+    events: READ_ON_DEMAND,
+    search: NOT_SEARCHED,
+    recovery: ONLY_IN_BACKUPS,
+    second_site: No("only S3 shows it, and it has no bytes"),
 );

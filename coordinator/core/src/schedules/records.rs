@@ -75,7 +75,9 @@ impl ScheduleRecord {
 table!(
     /// All schedules, oldest first.
     Schedules, b'F', ScheduleId => ScheduleRecord,
-    |id| key_encoding::numbered(id.as_str()), |bytes| key_encoding::exact(key_encoding::take_id(bytes))
+    |id| key_encoding::numbered(id.as_str()), |bytes| key_encoding::exact(key_encoding::take_id(bytes)),
+    deleted_with: Schedule,
+    events: READ_ON_DEMAND, search: NOT_SEARCHED, recovery: ONLY_IN_BACKUPS, second_site: SET_UP_THERE,
 );
 table!(
     /// Index: enabled schedules by due time.
@@ -84,7 +86,8 @@ table!(
     |bytes| {
         let (at, rest) = key_encoding::take_time(bytes)?;
         Some((at, key_encoding::exact(key_encoding::take_id(rest))?))
-    }
+    },
+    index_of: Schedules,
 );
 table!(
     /// Index: event-triggered schedules by trigger.
@@ -93,5 +96,6 @@ table!(
     |bytes| {
         let (trigger, rest) = key_encoding::take_text(bytes)?;
         Some((trigger, key_encoding::exact(key_encoding::take_id(rest))?))
-    }
+    },
+    index_of: Schedules,
 );

@@ -17,7 +17,9 @@ table!(
     /// Replications by [`scope_key`] and id.
     Sites, b'7', (String, String) => Site,
     |key| key_encoding::texts(&key.0, &key.1),
-    |bytes| key_encoding::take_texts(bytes)
+    |bytes| key_encoding::take_texts(bytes),
+    deleted_with: Nothing("it is removed on request"),
+    events: READ_ON_DEMAND, search: NOT_SEARCHED, recovery: ONLY_IN_BACKUPS, second_site: OF_THIS_CLUSTER,
 );
 
 pub fn scope_key(scope: &SiteScope) -> String {

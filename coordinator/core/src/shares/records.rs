@@ -61,5 +61,10 @@ impl ShareRecord {
 table!(
     /// Shares by id. Expired ones stay until the next one is created.
     Shares, b'$', ShareId => ShareRecord,
-    |id| id.as_str().as_bytes().to_vec(), |bytes| str::from_utf8(bytes).ok()?.parse().ok()
+    |id| id.as_str().as_bytes().to_vec(), |bytes| str::from_utf8(bytes).ok()?.parse().ok(),
+    deleted_with: Nothing("it is revoked or expires, and gives out nothing without its target"),
+    events: READ_ON_DEMAND,
+    search: NOT_SEARCHED,
+    recovery: ONLY_IN_BACKUPS,
+    second_site: No("a credential works in one cluster"),
 );

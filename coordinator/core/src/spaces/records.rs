@@ -35,22 +35,27 @@ pub struct SpaceRecord {
 table!(
     /// Configured spaces by name.
     Spaces, b'P', String => SpaceRecord,
-    |name| name.as_bytes().to_vec(), |bytes| String::from_utf8(bytes.to_vec()).ok()
+    |name| name.as_bytes().to_vec(), |bytes| String::from_utf8(bytes.to_vec()).ok(),
+    deleted_with: Space,
+    events: READ_ON_DEMAND, search: NOT_SEARCHED, recovery: ONLY_IN_BACKUPS, second_site: SET_UP_THERE,
 );
 table!(
     /// Index: spaces by the former URLs of their files.
     FormerAddresses, b'v', String => String,
-    |address| address.as_bytes().to_vec(), |bytes| String::from_utf8(bytes.to_vec()).ok()
+    |address| address.as_bytes().to_vec(), |bytes| String::from_utf8(bytes.to_vec()).ok(),
+    index_of: Spaces,
 );
 table!(
     /// Totals by space, configured or not, excluding deleted materials.
     SpaceTotals, b'p', String => TotalsRecord,
-    |name| name.as_bytes().to_vec(), |bytes| String::from_utf8(bytes.to_vec()).ok()
+    |name| name.as_bytes().to_vec(), |bytes| String::from_utf8(bytes.to_vec()).ok(),
+    index_of: Materials,
 );
 table!(
     /// Totals by space and owner.
     OwnerTotals, b'W', (String, String) => TotalsRecord,
-    |key| key_encoding::texts(&key.0, &key.1), |bytes| key_encoding::take_texts(bytes)
+    |key| key_encoding::texts(&key.0, &key.1), |bytes| key_encoding::take_texts(bytes),
+    index_of: Materials,
 );
 table!(
     /// Index: the materials in a space, the newest first.
@@ -59,11 +64,13 @@ table!(
     |bytes| {
         let (space, rest) = key_encoding::take_text(bytes)?;
         Some((space, key_encoding::decode_newest_first(rest)?))
-    }
+    },
+    index_of: Materials,
 );
 table!(
     /// The current material for each space and key.
-    FilesByKey, b'K', (String, String) => MaterialId, |key| key_encoding::texts(&key.0, &key.1), |bytes| key_encoding::take_texts(bytes)
+    FilesByKey, b'K', (String, String) => MaterialId, |key| key_encoding::texts(&key.0, &key.1), |bytes| key_encoding::take_texts(bytes),
+    index_of: Materials,
 );
 table!(
     /// Index for deduplication: verified materials by space (empty for none) and hash.
@@ -73,7 +80,8 @@ table!(
         let (space, rest) = key_encoding::take_text(bytes)?;
         let (hash, rest) = key_encoding::take_text(rest)?;
         Some((space, hash, key_encoding::exact(key_encoding::take_material(rest))?))
-    }
+    },
+    index_of: Materials,
 );
 
 /// Returns a space's settings, or the defaults if it was never configured.

@@ -4,6 +4,7 @@
 //! [`TableReader`] add typed access. Key encodings preserve order. A record is its table's version byte followed by
 //! JSON.
 
+use super::{catalog::InCatalog, participation::Participation};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use std::{collections::BTreeMap, ops::Bound};
 
@@ -69,7 +70,10 @@ impl StateReader for MemoryState {
 }
 
 /// A family of records.
-pub trait Table {
+pub trait Table: InCatalog {
+    /// Whether it is derived from another table.
+    const IS_INDEX: bool;
+    const PARTICIPATION: Participation;
     /// The first byte of its keys: no two tables share it.
     const TAG: u8;
     /// Record format version. Raise it for any change other than a new field with a default.

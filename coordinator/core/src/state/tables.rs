@@ -3,8 +3,15 @@
 //! Indexes and totals are derived from the primary records when those are written, so planning never scans everything.
 //! Lists for users are keyed newest first, and queues oldest first.
 
+/// A table has a name, a tag, its types, the encoding and decoding of its key, and then its
+/// [`Participation`](super::participation::Participation). An index names the table whose answers it shares instead.
+///
+/// A tag is any byte. The printable ones are used up, so new tables count on from `0x80`.
 macro_rules! table {
-    ($(#[$doc:meta])* $name:ident, $tag:literal, $key:ty => $record:ty, |$k:ident| $encode:expr, |$b:ident| $decode:expr) => {
+    (
+        $(#[$doc:meta])* $name:ident, $tag:literal, $key:ty => $record:ty,
+        |$k:ident| $encode:expr, |$b:ident| $decode:expr, $($answers:tt)+
+    ) => {
         $(#[$doc])*
         #[derive(Debug)]
         pub enum $name {}
@@ -14,6 +21,8 @@ macro_rules! table {
             type Key = $key;
             type Record = $record;
 
+            $crate::state::tables::table!(@answers $($answers)+);
+
             fn encode($k: &Self::Key) -> Vec<u8> {
                 $encode
             }
@@ -22,6 +31,18 @@ macro_rules! table {
                 $decode
             }
         }
+    };
+    (@answers index_of: $source:ident,) => {
+        const IS_INDEX: bool = true;
+        const PARTICIPATION: $crate::state::participation::Participation =
+            <$crate::state::catalog::$source as $crate::state::reader::Table>::PARTICIPATION;
+    };
+    (@answers $($question:ident: $answer:expr,)+) => {
+        const IS_INDEX: bool = false;
+        const PARTICIPATION: $crate::state::participation::Participation = {
+            use $crate::state::participation::answers::*;
+            $crate::state::participation::Participation { $($question: $answer),+ }
+        };
     };
 }
 

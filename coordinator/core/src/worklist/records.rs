@@ -52,7 +52,9 @@ table!(
     |bytes| {
         let (id, number) = key_encoding::take_text(bytes)?;
         Some((Topic::parse(&id)?, u64::from_be_bytes(number.try_into().ok()?)))
-    }
+    },
+    deleted_with: MaterialOrCase,
+    events: Yes, search: NOT_SEARCHED, recovery: ONLY_IN_BACKUPS, second_site: NOT_COPIED,
 );
 table!(
     /// The notes that wait for a user, newest first.
@@ -61,7 +63,8 @@ table!(
     |bytes| {
         let (user, number) = key_encoding::take_id(bytes)?;
         Some((user, key_encoding::decode_newest_first(number)?))
-    }
+    },
+    index_of: Notes,
 );
 table!(
     /// The token subjects that have seen a slide.
@@ -70,5 +73,7 @@ table!(
     |bytes| {
         let (material, reader) = key_encoding::take_material(bytes)?;
         Some((material, String::from_utf8(reader.to_vec()).ok()?))
-    }
+    },
+    deleted_with: Material,
+    events: READ_ON_DEMAND, search: NOT_SEARCHED, recovery: ONLY_IN_BACKUPS, second_site: NOT_COPIED,
 );
