@@ -36,7 +36,7 @@ use microtome_proto::Timestamp;
 /// Fails if the state cannot be read. Nothing may be applied until it is rebuilt.
 pub fn apply(view: &dyn StateReader, proposal: &Proposal) -> Result<(Vec<StateChange>, Outcome), StateError> {
     let mut txn = StateTransaction::new(view);
-    match dispatch(&mut txn, proposal.at, &proposal.command) {
+    match dispatch(&mut txn, proposal, &proposal.command) {
         Ok(outcome) => {
             audit::apply::record(&mut txn, proposal, &outcome)?;
             Ok((txn.into_changes(), outcome))
@@ -46,7 +46,8 @@ pub fn apply(view: &dyn StateReader, proposal: &Proposal) -> Result<(Vec<StateCh
     }
 }
 
-fn dispatch(txn: &mut StateTransaction<'_>, at: Timestamp, command: &Command) -> ApplyResult {
+fn dispatch(txn: &mut StateTransaction<'_>, proposal: &Proposal, command: &Command) -> ApplyResult {
+    let at = proposal.at;
     match command {
         Command::FoundCluster { cluster, name } => cluster::apply::create_cluster(txn, cluster, name),
         Command::RaiseProtocol { protocol } => cluster::apply::raise_protocol(txn, *protocol),
@@ -120,7 +121,15 @@ fn dispatch(txn: &mut StateTransaction<'_>, at: Timestamp, command: &Command) ->
         Command::Site(command) => second_sites::apply::apply(txn, at, command),
         Command::Once { request, command } => {
             idempotency::remember(txn, at, request)?;
-            dispatch(txn, at, command)
+            dispatch(txn, proposal, command)
+        }
+        Command::Together { commands } => {
+            for command in commands {
+                let part = Proposal { at, by: proposal.by.clone(), command: command.clone() };
+                let outcome = dispatch(txn, &part, command)?;
+                audit::apply::record(txn, &part, &outcome)?;
+            }
+            Ok(Outcome::Done)
         }
         Command::S3(command) => s3::apply::apply(txn, at, command),
         Command::Share(command) => shares::apply::apply(txn, at, command),

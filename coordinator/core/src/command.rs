@@ -334,6 +334,10 @@ pub enum Command {
         request: RecentRequest,
         command: Box<Self>,
     },
+    /// Applies all commands, or none if one is rejected. Each gets its own audit entries.
+    Together {
+        commands: Vec<Self>,
+    },
 }
 
 impl Command {

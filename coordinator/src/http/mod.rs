@@ -18,6 +18,7 @@ mod events;
 mod grants;
 mod intake;
 mod internal;
+mod joint_changes;
 mod leader_forwarding;
 mod materials;
 mod metrics;

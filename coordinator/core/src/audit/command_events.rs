@@ -87,7 +87,7 @@ pub(super) fn coverage<'a>(command: &'a Command, outcome: &Outcome) -> Coverage<
         Command::RestoreMaterial { material } => OldEntry(AuditEvent::new("restore_material", material)),
         Command::SetHold { material, patch } => describe_hold(material, patch).map_or(Unchanged, OldEntry),
         Command::Annotate(edits) => of_annotations(edits, outcome),
-        Command::RecordAccesses { .. } => OwnEntries,
+        Command::RecordAccesses { .. } | Command::Together { .. } => OwnEntries,
         Command::Intake(command) => of_intake(command),
         Command::ProviderLogin(login) => of_provider_login(login),
         Command::Worklist(command) => of_worklist(command),

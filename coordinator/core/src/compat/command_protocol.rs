@@ -15,7 +15,7 @@ use crate::{
 use microtome_proto::{
     batch::CreateBatch,
     pipeline::has_new_keys,
-    protocol::{FIRST, GRANTS, RECOVERY},
+    protocol::{ARRIVALS, FIRST, GRANTS, RECOVERY},
 };
 
 impl Command {
@@ -26,6 +26,7 @@ impl Command {
         let recovery_if = |is_new| if is_new { RECOVERY } else { FIRST };
         match self {
             Self::Once { command, .. } => command.protocol().max(GRANTS),
+            Self::Together { commands } => commands.iter().map(Self::protocol).fold(ARRIVALS, u32::max),
             Self::Site(_)
             | Self::SetBandwidth { .. }
             | Self::Audit(_)

@@ -1,7 +1,7 @@
 //! The protocol from which each behaviour applies. Before it, a coordinator must reach the same state as the older
 //! ones, also when it replays their log.
 
-use microtome_proto::protocol::{ACCOUNTS_AND_SPACES, CLUSTERED_IDS, GRANTS, RECOVERY};
+use microtome_proto::protocol::{ACCOUNTS_AND_SPACES, ARRIVALS, CLUSTERED_IDS, GRANTS, RECOVERY};
 
 pub(crate) const HASH_INDEX: u32 = ACCOUNTS_AND_SPACES;
 
@@ -37,3 +37,5 @@ pub(crate) const REVIEWS: u32 = GRANTS;
 pub const TISSUE_INSPECTIONS: u32 = GRANTS;
 pub const UNUSED_TASK_FIELDS: u32 = GRANTS;
 pub const VERSIONED_DESCRIPTIONS: u32 = GRANTS;
+
+pub const JOINT_COMMANDS: u32 = ARRIVALS;

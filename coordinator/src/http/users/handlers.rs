@@ -123,16 +123,18 @@ pub(crate) async fn update(
     display_name.iter().flatten().try_for_each(|name| validate::name("display_name", name))?;
     address.iter().flatten().try_for_each(|address| email(address))?;
     let changes_profile = display_name.is_some() || address.is_some();
+    let mut commands = Vec::new();
     if !changes_profile || name.is_some() || password.is_some() || administrator.is_some() || disabled.is_some() {
         let command = AccountCommand::UpdateUser { user: id.clone(), name, password, administrator, disabled };
-        app.group.propose_by(by.clone(), Command::Account(command)).await?.into_result()?;
+        commands.push(Command::Account(command));
     }
     if changes_profile {
         let (display_name, email) =
             (display_name.map(Option::unwrap_or_default), address.map(Option::unwrap_or_default));
-        app.propose_for_people(by, UserLifecycleCommand::UpdateProfile { user: id.clone(), display_name, email })
-            .await?;
+        let command = UserLifecycleCommand::UpdateProfile { user: id.clone(), display_name, email };
+        commands.push(Command::Account(AccountCommand::Lifecycle(command)));
     }
+    app.propose_together(by, commands).await?;
     app.local_user(&id).map(axum::Json)
 }
 

@@ -48,19 +48,18 @@ pub(super) async fn assign(
     if patch.expected_slides.flatten().is_some_and(|slides| !(1..=SLIDES_MAX).contains(&(slides as usize))) {
         return Err(validate::bad_request(format!("a case can expect 1 to {SLIDES_MAX} slides")));
     }
+    let mut commands = Vec::new();
     if let Some(name) = patch.assignee {
         let assignee = name.map(|name| participant(&app, &name, &Topic::Case(case.clone()))).transpose()?;
-        propose(&app, by.clone(), WorklistCommand::Assign { case: case.clone(), assignee }).await?;
+        commands.push(Command::Worklist(WorklistCommand::Assign { case: case.clone(), assignee }));
     }
     if let Some(slides) = patch.expected_slides {
-        app.group
-            .propose_by(by.clone(), Command::Intake(IntakeCommand::Expect { case: case.clone(), slides }))
-            .await?
-            .into_result()?;
+        commands.push(Command::Intake(IntakeCommand::Expect { case: case.clone(), slides }));
     }
     if let Some(priority) = patch.priority {
-        propose(&app, by, WorklistCommand::SetPriority { case, priority }).await?;
+        commands.push(Command::Worklist(WorklistCommand::SetPriority { case, priority }));
     }
+    app.propose_together(by, commands).await?;
     Ok(StatusCode::NO_CONTENT)
 }
 
