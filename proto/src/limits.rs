@@ -147,6 +147,8 @@ pub const ACCESS_TOKEN_S_MAX: u64 = 10 * 365 * 86_400;
 pub const SESSIONS_MAX: usize = 100;
 /// Maximum members of a team.
 pub const TEAM_MEMBERS_MAX: usize = 500;
+/// Different names that a team can have over time. The login's groups find it by any of them.
+pub const TEAM_NAMES_MAX: usize = 1_000;
 /// Maximum teams of a user.
 pub const TEAMS_OF_USER_MAX: usize = 100;
 /// Longest description of a case, in bytes of UTF-8.
@@ -187,3 +189,6 @@ pub const ANNOTATION_HISTORY_LEN_MAX: u64 = 16 << 20;
 pub const ANNOTATION_FILE_LEN_MAX: u64 = 4 * ANNOTATIONS_LEN_MAX;
 /// Timeout for sending such a file, in seconds.
 pub const ANNOTATION_FILE_WITHIN_S: u64 = 30 * 60;
+
+/// Seconds that a node may take to read a whole replica for another server: the largest file on a busy disk.
+pub const FULL_READ_S_MAX: u64 = 6 * 3600;

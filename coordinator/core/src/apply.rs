@@ -184,7 +184,7 @@ fn dispatch_account(txn: &mut StateTransaction<'_>, at: Timestamp, command: &Acc
         AccountCommand::CreateTeam { request, name, administrator } => {
             teams::create(txn, at, request.as_deref(), name, administrator)
         }
-        AccountCommand::UpdateTeam { team, name } => teams::update(txn, team, name.as_deref()),
+        AccountCommand::UpdateTeam { team, name } => teams::update(txn, at, team, name.as_deref()),
         AccountCommand::DeleteTeam { team } => teams::delete(txn, team),
         AccountCommand::SetMember { team, user, role } => teams::set_member(txn, team, user, *role),
         AccountCommand::RemoveMember { team, user } => teams::remove_member(txn, team, user),

@@ -27,12 +27,20 @@ pub struct ProviderLogin {
     pub session: Option<(SessionId, String, Timestamp)>,
 }
 
-/// Anybody can create a team, and must not draw a group's members into it by taking its name.
-pub fn oldest_team_named(view: &dyn StateReader, name: &str) -> Result<Option<TeamId>, StateError> {
-    let all = view.scan_records::<Teams>(&[], None).collect::<Result<Vec<_>, _>>()?;
-    let named =
-        all.into_iter().filter(|(id, team)| id.as_str() == name || team.name.to_lowercase() == name.to_lowercase());
-    Ok(named.min_by_key(|(id, team)| (id.as_str() != name, team.created_at)).map(|(id, _)| id))
+/// Returns the team with this id, or the first that has had this name. A rename does not cut it off from its groups, and
+/// nobody draws a group's members into their own team by taking the name.
+pub fn first_team_named(view: &dyn StateReader, name: &str) -> Result<Option<TeamId>, StateError> {
+    let mut named = Vec::new();
+    for entry in view.scan_records::<Teams>(&[], None) {
+        let (id, team) = entry?;
+        if id.as_str() == name {
+            return Ok(Some(id));
+        }
+        if let Some(since) = team.first_named(name) {
+            named.push((since, id));
+        }
+    }
+    Ok(named.into_iter().min_by_key(|(since, _)| *since).map(|(_, id)| id))
 }
 
 pub(crate) fn apply(txn: &mut StateTransaction<'_>, at: Timestamp, login: &ProviderLogin) -> ApplyResult {

@@ -158,12 +158,26 @@ pub struct SessionRecord {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TeamRecord {
     pub name: String,
+    /// Each name that it has had, in lower case, and since when. Empty until it is renamed.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub names: BTreeMap<String, Timestamp>,
     /// Always includes at least one administrator.
     pub members: BTreeMap<UserId, TeamRole>,
     /// The `Idempotency-Key` that it was created with.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub request: Option<String>,
     pub created_at: Timestamp,
+}
+
+impl TeamRecord {
+    /// Returns when the team first had this name, if ever.
+    pub(crate) fn first_named(&self, name: &str) -> Option<Timestamp> {
+        let name = name.to_lowercase();
+        if self.names.is_empty() && self.name.to_lowercase() == name {
+            return Some(self.created_at);
+        }
+        self.names.get(&name).copied()
+    }
 }
 
 /// A case: materials of a team that belong together.

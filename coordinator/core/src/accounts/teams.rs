@@ -6,7 +6,8 @@ use super::{
 };
 use crate::{
     apply_error::{ApplyError, ApplyResult, reject},
-    cluster::id_allocation::next_counter,
+    cluster::id_allocation::{meta, next_counter},
+    compat::since,
     idempotency::{RequestRecord, Requests, key_reused, previous_request},
     intake::records::IntakeRules,
     outcome::Outcome,
@@ -19,7 +20,7 @@ use crate::{
 use microtome_proto::{
     Code, TeamId, Timestamp, UserId,
     account::TeamRole,
-    limits::{TEAM_MEMBERS_MAX, TEAMS_OF_USER_MAX},
+    limits::{TEAM_MEMBERS_MAX, TEAM_NAMES_MAX, TEAMS_OF_USER_MAX},
 };
 use std::collections::BTreeMap;
 
@@ -40,6 +41,7 @@ pub(crate) fn create(
     let team = TeamId::from_counter(next_counter(txn, |meta| &mut meta.team_last)?);
     let record = TeamRecord {
         name: name.to_owned(),
+        names: BTreeMap::new(),
         members: BTreeMap::new(),
         request: request.map(str::to_owned),
         created_at: at,
@@ -51,10 +53,17 @@ pub(crate) fn create(
     Ok(Outcome::Team { team })
 }
 
-pub(crate) fn update(txn: &mut StateTransaction<'_>, team: &TeamId, name: Option<&str>) -> ApplyResult {
+pub(crate) fn update(txn: &mut StateTransaction<'_>, at: Timestamp, team: &TeamId, name: Option<&str>) -> ApplyResult {
     let mut record = require_team(txn, team)?;
     if let Some(name) = name {
         check_text("name", name)?;
+        if meta(txn)?.protocol() >= since::FORMER_TEAM_NAMES {
+            record.names.entry(record.name.to_lowercase()).or_insert(record.created_at);
+            record.names.entry(name.to_lowercase()).or_insert(at);
+            if record.names.len() > TEAM_NAMES_MAX {
+                return reject(Code::Conflict, format!("{team} has had {TEAM_NAMES_MAX} names: choose one of those"));
+            }
+        }
         name.clone_into(&mut record.name);
     }
     txn.put::<Teams>(team, &record)?;

@@ -4,7 +4,7 @@ use crate::{
     core::{
         accounts::{
             commands::AccountCommand,
-            provider_login::{ProviderLogin, oldest_team_named},
+            provider_login::{ProviderLogin, first_team_named},
             records::Users,
             registration_and_removal_commands::ProviderUser,
         },
@@ -171,7 +171,7 @@ async fn confirm(app: &App, proof: Proof<'_>) -> Result<Option<(ProviderLogin, C
     for (table, role) in [(&settings.teams, TeamRole::Member), (&settings.team_administrators, TeamRole::Administrator)]
     {
         for (name, groups) in table {
-            let Some(team) = app.read_state(|view| oldest_team_named(view, name))? else {
+            let Some(team) = app.read_state(|view| first_team_named(view, name))? else {
                 tracing::warn!(name, "[login] names a team that does not exist: create it");
                 continue;
             };
