@@ -1,6 +1,8 @@
 //! The internal API between nodes and coordinators. Requires a server token.
 
-use crate::{ByteStream, Client, ClientError, generated_requests, materials::with_range, transport::Call};
+use crate::{
+    ByteStream, Client, ClientError, error::cause, generated_requests, materials::with_range, transport::Call,
+};
 use microtome_proto::{
     MaterialId, NodeId, Problem, RunId,
     internal::{
@@ -8,12 +10,16 @@ use microtome_proto::{
         InventoryResponse, InventoryTicket, Located, MarkedHeartbeat, MarkedHeartbeatResponse, Reader, Register,
         Registered, ReplicaReport, RunReport, S3Call, S3Refusal, SharedMaterial, SharedPath, TokenUse,
     },
+    limits::FULL_READ_S_MAX,
     material::{CreateMaterial, Material},
     redaction::Redaction,
 };
-use reqwest::header::{HeaderName, HeaderValue};
+use reqwest::{
+    StatusCode,
+    header::{HeaderName, HeaderValue},
+};
 use serde::de::DeserializeOwned;
-use std::ops::Range;
+use std::{ops::Range, time::Duration};
 
 impl Client {
     /// Registers a node.
@@ -100,6 +106,25 @@ impl Client {
     /// Error codes include `not_found`.
     pub async fn locate(&self, material: &MaterialId) -> Result<Located, ClientError> {
         self.send_json(&Call::get(format!("/internal/v1/materials/{material}"))).await
+    }
+
+    /// Has the node at `node` read and verify its whole replica. One before protocol 9 cannot, and is trusted.
+    ///
+    /// # Errors
+    /// Fails if the replica is missing or damaged, or the node does not respond.
+    #[doc(hidden)]
+    pub async fn verify_replica(&self, node: &str, material: &MaterialId) -> Result<(), ClientError> {
+        let mut request = self.http()?.post(self.address(&format!("{node}/internal/v1/blobs/{material}/verify"))?);
+        if let Some(token) = (self.shared.token)() {
+            request = request.bearer_auth(token);
+        }
+        let response = request.timeout(Duration::from_secs(FULL_READ_S_MAX)).send().await;
+        let response =
+            response.map_err(|error| ClientError::Unreachable { servers: node.to_owned(), cause: cause(&error) })?;
+        match response.status() {
+            StatusCode::NO_CONTENT | StatusCode::NOT_FOUND => Ok(()),
+            status => Err(ClientError::protocol(node, format!("the status {status}"))),
+        }
     }
 
     /// Checks against the cluster state whether a user may read a material.

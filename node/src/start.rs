@@ -17,6 +17,7 @@ use crate::{
         material_locator::Locator,
         scrub::{self, Scrub},
         store::ReplicaStore,
+        surplus,
     },
     runs::RunExecutor,
     spawn_helpers,
@@ -107,6 +108,7 @@ async fn run_unboxed(
     node.store.tasks.spawn(node.auth.clone().refresh_keys(stop.clone()));
     node.store.tasks.spawn(node.tls.clone().watch_files(stop.clone()));
     node.store.tasks.spawn(background_repair::run(Arc::clone(&node.store)));
+    node.store.tasks.spawn(surplus::remove_duplicates(Arc::clone(&node.store)));
     node.store.tasks.spawn(journal_flush::run(Arc::clone(&node.store)));
     node.store.tasks.spawn(access_log::report(Arc::clone(&node.accesses), Arc::clone(&node.store)));
     node.store.tasks.spawn(scrub::run(Arc::clone(&node.scrub), scrub_settings(&config)));

@@ -5,6 +5,7 @@
 
 use crate::{
     node::Node,
+    replicas::surplus,
     runs::RunJob,
     storage::incoming::TransferSpec,
     transfers::{
@@ -18,7 +19,10 @@ use microtome_proto::{
     internal::{Order, ReplicaReport, Reserve, UploadContext},
 };
 use parking_lot::Mutex;
-use std::{collections::HashSet, sync::Arc};
+use std::{
+    collections::HashSet,
+    sync::{Arc, atomic::Ordering},
+};
 
 /// Which local data of a material to delete.
 pub(super) enum DeleteScope {
@@ -34,14 +38,17 @@ pub(super) enum DeleteScope {
     },
 }
 
+#[derive(Clone)]
 pub(super) struct OrderDispatcher {
     node: Arc<Node>,
     deleting: Arc<Mutex<HashSet<MaterialId>>>,
+    /// Replicas that wait for another one to be verified. The inventory still lists them.
+    confirming: Arc<Mutex<HashSet<MaterialId>>>,
 }
 
 impl OrderDispatcher {
     pub(super) fn new(node: Arc<Node>) -> Self {
-        Self { node, deleting: Arc::default() }
+        Self { node, deleting: Arc::default(), confirming: Arc::default() }
     }
 
     /// Starts executing an order.
@@ -106,6 +113,27 @@ impl OrderDispatcher {
 
     /// Starts deleting the local data of a material if its generation is at most `generation`.
     pub(super) fn delete(&self, material: MaterialId, generation: Generation, scope: DeleteScope) {
+        if matches!(scope, DeleteScope::Incomplete { .. }) || self.node.store.blobs.get(&material).is_none() {
+            return self.delete_now(material, generation, scope);
+        }
+        if !self.confirming.lock().insert(material.clone()) {
+            return;
+        }
+        let dispatcher = self.clone();
+        self.node.store.tasks.spawn(Box::pin(async move {
+            let store = &dispatcher.node.store;
+            match store.stop.run_until_cancelled(surplus::is_dispensable(store, &material)).await {
+                Some(Ok(true)) => dispatcher.delete_now(material.clone(), generation, scope),
+                // The coordinator repeats the order.
+                Some(Ok(false)) | None => {}
+                // The answer to an inventory comes only once.
+                Some(Err(_)) => store.inventory_outdated.store(true, Ordering::Relaxed),
+            }
+            dispatcher.confirming.lock().remove(&material);
+        }));
+    }
+
+    fn delete_now(&self, material: MaterialId, generation: Generation, scope: DeleteScope) {
         if !self.deleting.lock().insert(material.clone()) {
             return;
         }

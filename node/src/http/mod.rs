@@ -69,6 +69,7 @@ pub(crate) fn router(node: &Arc<Node>) -> Router {
         .route("/internal/v1/blobs/{id}/content", get(reservations_and_replicas::content))
         .route("/internal/v1/blobs/{id}/inspection", get(reservations_and_replicas::content))
         .route("/internal/v1/blobs/{id}/scan", get(reservations_and_replicas::scan))
+        .route("/internal/v1/blobs/{id}/verify", post(reservations_and_replicas::verify))
         .route("/internal/v1/blobs/{id}/data", get(reservations_and_replicas::data))
         .route("/internal/v1/blobs/{id}/shared/{hide}", get(shared_bytes::for_node))
         .route("/internal/v1/health", get(health))

@@ -3,6 +3,7 @@
 use super::{file, replica_body::ReaderKind, uploads::set_expires};
 use crate::{
     node::Node,
+    replicas::surplus,
     spawn_helpers::{blocking, in_task},
     storage::{
         blobs::{Blob, hash_tree},
@@ -102,6 +103,13 @@ pub(super) async fn scan(
     Path(id): Path<MaterialId>,
 ) -> Result<axum::Json<ScanReport>, Problem> {
     node.pixels.scan_report(require_replica(&node, &id)?).await.map(axum::Json)
+}
+
+/// Responds once the whole replica is read. A missing one is not `not_found`, which older nodes say of this route.
+pub(super) async fn verify(State(node): State<Arc<Node>>, Path(id): Path<MaterialId>) -> Result<StatusCode, Problem> {
+    let verified = async { surplus::verify(&node.store, require_replica(&node, &id)?).await };
+    verified.await.map_err(|problem| Problem::new(Code::Conflict, problem.detail))?;
+    Ok(StatusCode::NO_CONTENT)
 }
 
 fn require_replica(node: &Node, id: &MaterialId) -> Result<Arc<Blob>, Problem> {

@@ -7,7 +7,7 @@
 use super::store::ReplicaStore;
 use crate::{
     spawn_helpers::blocking,
-    storage::blobs::{Blob, DiskVerifier, RepairPiece, RepairSource},
+    storage::blobs::{Blob, RepairPiece, RepairSource},
 };
 use microtome_client::{ByteStream, ClientError};
 use microtome_proto::MaterialId;
@@ -25,13 +25,12 @@ const RETRY_DELAY_MIN: Duration = Duration::from_secs(1);
 const RETRY_DELAY_MAX: Duration = Duration::from_secs(60);
 /// Number of failed groups after which a round moves on to the next replica.
 const FAILURES_MAX: usize = 8;
-/// Groups per read (1 MiB).
-const GROUPS_PER_READ: u64 = 64;
+
 /// Timeouts for the start of a response and for all of it. They are short because a reader may be waiting.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(2);
 const FETCH_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Fetches repair data from replicas on other nodes.
+/// Fetches repair data from replicas on other disks and nodes.
 pub(crate) struct RemoteReplicas {
     store: Weak<ReplicaStore>,
     runtime: Handle,
@@ -51,6 +50,13 @@ impl RepairSource for RemoteReplicas {
         is_valid: &(dyn Fn(&[u8]) -> bool + Sync),
     ) -> Result<Vec<u8>, String> {
         let store = self.store.upgrade().ok_or_else(|| "the node is stopping".to_owned())?;
+        for (_, copy) in store.blobs.copies(material) {
+            if let Ok(bytes) = copy.read_unverified(&piece)
+                && is_valid(&bytes)
+            {
+                return Ok(bytes);
+            }
+        }
         self.runtime.block_on(fetch(&store, material, &piece, is_valid))
     }
 }
@@ -152,16 +158,7 @@ fn repair_recorded(blob: &Blob, round: usize) -> io::Result<()> {
 /// Scans and repairs a whole replica. Needed when the list of damaged groups is incomplete.
 fn scan_and_repair(blob: &Arc<Blob>, stop: &CancellationToken) -> io::Result<()> {
     blob.start_full_scan();
-    let mut walk = DiskVerifier::open(Arc::clone(blob))?;
-    let count = blob.group_count();
-    for start in (0..count).step_by(GROUPS_PER_READ as usize) {
-        if stop.is_cancelled() {
-            return Err(io::ErrorKind::Interrupted.into());
-        }
-        for group in walk.damaged_groups(start..(start + GROUPS_PER_READ).min(count))? {
-            blob.repair(group..group + 1, true)?;
-        }
-    }
+    blob.verify(stop)?;
     blob.finish_full_scan();
     Ok(())
 }

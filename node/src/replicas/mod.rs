@@ -6,4 +6,5 @@ pub(crate) mod material_locator;
 pub(crate) mod reports;
 pub(crate) mod scrub;
 pub(crate) mod store;
+pub(crate) mod surplus;
 pub(crate) mod unknown;

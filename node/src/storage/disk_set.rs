@@ -1,7 +1,7 @@
 //! The replicas on all disks of a node. The cluster sees one node, which has at most one replica of a material.
 //!
 //! Each disk has its own journal and locks, so one that hangs holds up no other. Two disks have the same material only during a
-//! move, or when a failed disk returns. The higher generation counts then.
+//! move, or when a failed disk returns. The higher generation counts then, and the other copy stays until it is verified.
 
 use super::{
     blobs::{Blob, DiskBlobs, OpenFiles, ReadTracker, RemoveOutcome, RepairContext},
@@ -22,6 +22,8 @@ use std::{
     },
     time::Duration,
 };
+use tokio::sync::Notify;
+use tokio_util::sync::CancellationToken;
 
 /// A data folder in use.
 pub(crate) struct Disk {
@@ -58,6 +60,7 @@ pub(crate) struct Blobs {
     disks: RwLock<Vec<Arc<Disk>>>,
     /// Makes equally good disks take turns.
     turn: AtomicUsize,
+    pub(crate) disk_attached: Notify,
     reserve: Option<u64>,
     open_files: Arc<OpenFiles>,
     repair_context: RepairContext,
@@ -69,6 +72,7 @@ impl Blobs {
         Self {
             disks: RwLock::default(),
             turn: AtomicUsize::new(0),
+            disk_attached: Notify::new(),
             reserve,
             open_files: Arc::new(OpenFiles::new(open_max)),
             repair_context,
@@ -97,26 +101,33 @@ impl Blobs {
             lock: Mutex::new(Some(lock)),
         });
         self.disks.write().push(Arc::clone(&disk));
-        if let Err(error) = self.remove_duplicates() {
-            tracing::warn!(%error, "cannot delete a replica that another disk of the node has too");
-        }
+        self.disk_attached.notify_one();
         Ok((disk, interrupted))
     }
 
-    fn remove_duplicates(&self) -> io::Result<()> {
-        for disk in self.disks() {
-            // No move from this disk is half done.
+    /// Returns the material's replica on each disk that has one, beginning with the one that counts.
+    pub(crate) fn copies(&self, id: &MaterialId) -> Vec<(Arc<Disk>, Arc<Blob>)> {
+        let disks = self.disks.read();
+        let mut copies: Vec<_> =
+            disks.iter().filter_map(|disk| Some((Arc::clone(disk), disk.blobs.get(id)?))).collect();
+        copies.sort_by_key(|(_, blob)| Reverse(blob.manifest().replica.generation));
+        copies
+    }
+
+    /// Keeps the first copy of a material that proves intact, and deletes those on other disks. Blocks.
+    pub(crate) fn remove_duplicates(&self, id: &MaterialId, stop: &CancellationToken) -> io::Result<()> {
+        let copies = self.copies(id);
+        let Some((kept_on, kept)) = copies.iter().find(|(_, blob)| blob.verify(stop).is_ok()) else {
+            return Err(io::Error::other("none of its copies could be verified"));
+        };
+        for (disk, blob) in copies.iter().filter(|(disk, _)| !Arc::ptr_eq(disk, kept_on)) {
+            // No move from either disk is half done.
             let _no_move = disk.handover.read();
-            for blob in disk.blobs.matching(|_| true) {
-                let replica = &blob.manifest().replica;
-                if let Some((other, kept)) = self.find(&replica.material)
-                    && !Arc::ptr_eq(&other, &disk)
-                    && let Some(_no_move) = other.handover.try_read()
-                    && other.blobs.holds(&kept)
-                    && !kept.is_damaged()
-                {
-                    disk.blobs.remove(&replica.material, replica.generation, Some(&kept.manifest().blake3))?;
-                }
+            if let Some(_no_move) = kept_on.handover.try_read()
+                && self.holds(kept)
+                && disk.blobs.holds(blob)
+            {
+                disk.blobs.remove(id, blob.manifest().replica.generation, Some(&kept.manifest().blake3))?;
             }
         }
         Ok(())
@@ -169,6 +180,9 @@ impl Blobs {
         blob: &Arc<Blob>,
         pace: impl Fn(u64) -> io::Result<()>,
     ) -> io::Result<()> {
+        if self.copies(&blob.manifest().replica.material).len() > 1 {
+            return Err(io::Error::other("another disk has a copy, and neither is verified yet"));
+        }
         let (to, room) = self.reserve(blob.len()).map_err(io::Error::other)?;
         let moved = to.blobs.copy_from(blob, &room, pace).and_then(|()| {
             let (_handover, replica) = (from.handover.write(), &blob.manifest().replica);

@@ -30,6 +30,7 @@
 //! | node `POST /internal/v1/uploads/combined` | [`CombinedCalls`] of the same | for each, its `Upload-Expires` or an error |
 //! | node `GET /internal/v1/copies/unknown` | – | [`UnknownCopies`](crate::recovery::UnknownCopies) |
 //! | node `GET /internal/v1/blobs/{id}/content`, since protocol 8 also `…/inspection` | – | [`Inspection`] |
+//! | node `POST /internal/v1/blobs/{id}/verify` | – | 204 once the whole replica is read and intact |
 //! | node `GET /internal/v1/blobs/{id}/leaves` | – | the leaves of the hash tree, 32 bytes per group |
 //! | node `GET /internal/v1/blobs/{id}/data` with `Range` | – | bytes of the file |
 

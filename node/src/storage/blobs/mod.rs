@@ -14,6 +14,7 @@ mod bit_set;
 mod blob;
 mod disk_move;
 mod disk_verifier;
+mod full_verification;
 pub(crate) mod hash_tree;
 mod id_conflicts;
 mod imported;
