@@ -148,6 +148,21 @@ impl NodeId {
     }
 }
 
+id!(
+    /// The identity of a file, a case or a team. Unlike an id, it is the same for a completed slide and for a copy in
+    /// another cluster.
+    LastingId, "lasting", "id-"
+);
+
+impl LastingId {
+    /// The identity of what was first created under this id and at this time. `id` must tell clusters apart. The time does
+    /// so for two that were restored from one backup.
+    pub fn of(id: &str, created_at: Timestamp) -> Self {
+        let hash = blake3::hash(format!("{id} {}", created_at.as_millis()).as_bytes());
+        Self(format!("id-{:.32}", hash.to_hex().as_str()))
+    }
+}
+
 impl RunId {
     /// The id of the `counter`th run.
     pub fn from_counter(counter: u64) -> Self {

@@ -62,8 +62,8 @@ pub mod worklist;
 pub use compat::operation;
 pub use extended::Extended;
 pub use ids::{
-    BatchId, CaseId, ClusterId, CoordinatorId, Generation, InvitationId, MaterialId, NodeId, PipelineId, RunId,
-    ScheduleId, SessionId, ShareId, TeamId, UserId,
+    BatchId, CaseId, ClusterId, CoordinatorId, Generation, InvitationId, LastingId, MaterialId, NodeId, PipelineId,
+    RunId, ScheduleId, SessionId, ShareId, TeamId, UserId,
 };
 pub use problem::{Code, Problem};
 pub use time::Timestamp;

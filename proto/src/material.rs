@@ -2,11 +2,15 @@
 
 pub use crate::compat::material::*;
 
-use crate::limits::{
-    FILE_KEY_LEN_MAX, FILE_KEY_PATTERN, LIFE_S_MAX, MATERIAL_SIZE_MAX, MEDIA_TYPE_LEN_MAX, MEDIA_TYPE_PATTERN,
-    METADATA_ENTRIES_MAX, NAME_LEN_MAX, NAME_PATTERN, POPULATION_MAX,
+use crate::{
+    CaseId, Extended, Generation, LastingId, MaterialId, NodeId, RunId, Timestamp,
+    archive::ArchiveStatus,
+    hold::Hold,
+    limits::{
+        FILE_KEY_LEN_MAX, FILE_KEY_PATTERN, LIFE_S_MAX, MATERIAL_SIZE_MAX, MEDIA_TYPE_LEN_MAX, MEDIA_TYPE_PATTERN,
+        METADATA_ENTRIES_MAX, NAME_LEN_MAX, NAME_PATTERN, POPULATION_MAX,
+    },
 };
-use crate::{CaseId, Generation, MaterialId, NodeId, RunId, Timestamp, archive::ArchiveStatus, hold::Hold};
 use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, Serialize};
 use std::{collections::BTreeMap, ops::Not};
@@ -223,6 +227,29 @@ pub struct Material {
     pub upload_url: Option<String>,
     /// The slide's page in the viewer, a path on this server.
     pub view: String,
+}
+
+/// A material with all its fields.
+pub type FullMaterial = Extended<Material, MaterialAdditions>;
+
+/// The later fields of [`Material`].
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+#[non_exhaustive]
+pub struct MaterialAdditions {
+    /// Its lasting identity.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub identity: Option<LastingId>,
+}
+
+/// The later fields of [`CreateMaterial`].
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+#[non_exhaustive]
+pub struct CreateMaterialAdditions {
+    /// For a copy from another cluster, the original's identity. It gives no access to anything.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub identity: Option<LastingId>,
 }
 
 /// `POST /v1/materials`. The header `Idempotency-Key` makes a retry safe.

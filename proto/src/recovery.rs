@@ -11,7 +11,9 @@ use std::ops::Not;
 
 mod versioned_description;
 
-pub use versioned_description::{DescriptionExchange, DescriptionPart, PartVersions, VersionedDescription};
+pub use versioned_description::{
+    DescriptionExchange, DescriptionPart, LINEAGE_ENTRY, PartVersions, VersionedDescription,
+};
 
 /// Maximum materials listed or recovered by one request.
 pub const RECOVERY_PAGE_MAX: usize = 250;

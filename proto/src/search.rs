@@ -116,9 +116,9 @@ pub struct SearchPage<T> {
 
 /// A material in search results.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
-pub struct FoundMaterial {
+pub struct FoundMaterial<M = Material> {
     /// The material.
-    pub material: Material,
+    pub material: M,
     /// The name of its case.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub case_name: Option<String>,
@@ -128,9 +128,9 @@ pub struct FoundMaterial {
 
 /// A case in search results.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
-pub struct FoundCase {
+pub struct FoundCase<C = Case, M = Material> {
     /// The case.
-    pub case: Case,
+    pub case: C,
     /// How far the work on it is.
     pub state: CaseState,
     /// The name of its creator.
@@ -142,5 +142,5 @@ pub struct FoundCase {
     /// Number of slides.
     pub slide_count: u64,
     /// Its first 12 slides by name.
-    pub slides: Vec<FoundMaterial>,
+    pub slides: Vec<FoundMaterial<M>>,
 }

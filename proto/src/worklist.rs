@@ -2,10 +2,10 @@
 
 use crate::{
     MaterialId, TeamId,
-    account::FoundUser,
+    account::{Case, FoundUser},
     intake::{SlideIntake, Verdict},
     limits::NAME_LEN_MAX,
-    material::deserialize_present,
+    material::{Material, deserialize_present},
     search::{FoundCase, FoundMaterial, SearchPage},
 };
 use schemars::JsonSchema;
@@ -74,10 +74,10 @@ pub struct WorklistQuery {
 /// A case in search results.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "FoundCase")]
-pub struct WorklistCase {
+pub struct WorklistCase<C = Case, M = Material> {
     /// The case and its slides.
     #[serde(flatten)]
-    pub found: FoundCase,
+    pub found: FoundCase<C, M>,
     /// Who is to read it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub assignee: Option<FoundUser>,
@@ -109,10 +109,10 @@ pub struct VerdictQuery {
 /// One page of found materials.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "FoundMaterialPage")]
-pub struct MaterialsWithProgress {
+pub struct MaterialsWithProgress<M = Material> {
     /// The page.
     #[serde(flatten)]
-    pub page: SearchPage<FoundMaterial>,
+    pub page: SearchPage<FoundMaterial<M>>,
     /// Those that the caller has marked as seen.
     #[serde(default)]
     pub seen: Vec<MaterialId>,

@@ -1,7 +1,10 @@
 //! Cases: materials of a team that belong together.
 
-use crate::limits::{DESCRIPTION_LEN_MAX, LIFE_S_MAX, NAME_LEN_MAX, NAME_PATTERN};
-use crate::{CaseId, TeamId, Timestamp, material::deserialize_present};
+use crate::{
+    CaseId, Extended, LastingId, TeamId, Timestamp,
+    limits::{DESCRIPTION_LEN_MAX, LIFE_S_MAX, NAME_LEN_MAX, NAME_PATTERN},
+    material::deserialize_present,
+};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -98,4 +101,27 @@ pub struct PatchCaseStatus {
     /// Whether the caller has read the case. Closing implies it. A new file makes it unread again.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub read: Option<bool>,
+}
+
+/// A case with all its fields.
+pub type FullCase = Extended<Case, CaseAdditions>;
+
+/// The later fields of [`Case`].
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+#[non_exhaustive]
+pub struct CaseAdditions {
+    /// Its lasting identity.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub identity: Option<LastingId>,
+}
+
+/// The later fields of [`CreateCase`].
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+#[non_exhaustive]
+pub struct CreateCaseAdditions {
+    /// For a copy from another cluster, the original's identity. It gives no access to anything.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub identity: Option<LastingId>,
 }

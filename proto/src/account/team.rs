@@ -1,7 +1,9 @@
 //! Teams and their members.
 
-use crate::limits::{NAME_LEN_MAX, NAME_PATTERN};
-use crate::{TeamId, Timestamp, UserId};
+use crate::{
+    Extended, LastingId, TeamId, Timestamp, UserId,
+    limits::{NAME_LEN_MAX, NAME_PATTERN},
+};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::{fmt, str::FromStr};
@@ -107,4 +109,17 @@ pub struct PatchTeam {
 pub struct PutMember {
     /// The user's new role.
     pub role: TeamRole,
+}
+
+/// A team with all its fields.
+pub type FullTeam = Extended<Team, TeamAdditions>;
+
+/// The later fields of [`Team`].
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+#[non_exhaustive]
+pub struct TeamAdditions {
+    /// Its lasting identity.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub identity: Option<LastingId>,
 }

@@ -35,6 +35,11 @@ impl DescriptionPart {
         [Self::Name, Self::Population, Self::Place, Self::Expiry, Self::Trash, Self::KeepUntil, Self::LegalHold];
 }
 
+/// The entry of a description's metadata that holds the material's identity and arrival. Nodes and archives of every version
+/// keep it, and no user's entry has a space in its name.
+#[doc(hidden)]
+pub const LINEAGE_ENTRY: &str = "microtome lineage";
+
 /// The version in which each part last changed.
 pub type PartVersions = BTreeMap<DescriptionPart, u64>;
 
@@ -119,6 +124,10 @@ impl VersionedDescription {
     /// Takes the parts that are newer in `other`. Returns whether `other` is newer in any way.
     pub fn merge(&mut self, other: &Self) -> bool {
         let mut is_newer = other.version > self.version;
+        let place = DescriptionPart::Place;
+        if is_newer || other.part_versions.get(&place) > self.part_versions.get(&place) {
+            self.description.terms.metadata.clone_from(&other.terms.metadata);
+        }
         for part in DescriptionPart::ALL {
             let (own, others) = (self.part_versions.get(&part), other.part_versions.get(&part));
             // Holds from before protocol 8 have no version.
