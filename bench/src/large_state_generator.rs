@@ -113,6 +113,7 @@ pub(crate) fn group_into_cases(view: &mut MemoryState, slides_per_case: usize) -
     for (number, slides) in materials.chunks(slides_per_case).enumerate() {
         let name = format!("S26-{number:05}");
         let new = NewCase {
+            identity: None,
             request: None,
             team: team.clone(),
             name: name.clone(),
@@ -194,6 +195,7 @@ impl StateBuilder {
         self.put::<MaterialsByAge>(&sequence, &id)?;
         self.put::<MaterialsByHash>(&(String::new(), blake3(sequence), id.clone()), &())?;
         let spec = MaterialSpec {
+            lineage: Default::default(),
             name: name(sequence),
             media_type: MEDIA_TYPE.to_owned(),
             population: replicas.len() as u32,
@@ -259,9 +261,11 @@ fn blake3(sequence: u64) -> String {
 mod tests {
     #![allow(clippy::unwrap_used, clippy::panic)]
     use super::*;
-    use microtome_coordinator::core::audit::records::{Audit, AuditChain};
-    use microtome_coordinator::core::intake::records::PendingIntake;
-    use microtome_coordinator::core::materials::commands::NewUpload;
+    use microtome_coordinator::core::{
+        audit::records::{Audit, AuditChain},
+        intake::records::PendingIntake,
+        materials::commands::NewUpload,
+    };
     use rand::SeedableRng as _;
 
     /// Builds the same state from upload and clone commands.

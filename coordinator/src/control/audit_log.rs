@@ -142,7 +142,15 @@ fn new_file(span: EntrySpan, blake3: &str, size: u64, population: u32) -> NewMat
     NewMaterial {
         by: None,
         request: Some(format!("audit-file-{blake3}")),
-        spec: MaterialSpec { name, media_type, population, owner: None, terms, notify: None },
+        spec: MaterialSpec {
+            lineage: Default::default(),
+            name,
+            media_type,
+            population,
+            owner: None,
+            terms,
+            notify: None,
+        },
         expected_blake3: Some(blake3.to_owned()),
         size,
         size_deferred: false,

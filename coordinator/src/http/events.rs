@@ -181,9 +181,11 @@ impl EventListener {
                 // The owner is no longer known, and the id alone reveals nothing.
                 None => Some(Event::MaterialDeleted(id)),
                 Some(record) if record.is_partial() => None,
-                Some(record) if app.may(caller, Action::See, Resource::Material(&id, &record))? => app
-                    .read_local(|snapshot| snapshot.material(&id))?
-                    .map(|found| Event::Material(Box::new(self.with_client_addresses(found)))),
+                Some(record) if app.may(caller, Action::See, Resource::Material(&id, &record))? => {
+                    let found = app.read_local(|snapshot| snapshot.material(&id))?;
+                    let data = found.map(|found| serde_json::json!(self.with_client_addresses(found)).to_string());
+                    return Ok(data.map(|data| sse::Event::default().event("material").data(data)));
+                }
                 Some(record) => record.trashed_until.map(|_| Event::MaterialDeleted(id)),
             },
             ChangedObject::Node(id) => match app.read_local(|snapshot| snapshot.node(&id))? {

@@ -2,8 +2,9 @@
 //! connected over TLS gets TLS URLs, to avoid mixed content.
 
 use microtome_proto::{
+    account::FullCase,
     cluster::{Cluster, Coordinator},
-    material::Material,
+    material::FullMaterial,
     node::{Candidate, Node},
     page::Page,
     search::{FoundMaterial, SearchPage},
@@ -32,9 +33,9 @@ pub(super) fn rewrite<T: HasAddresses>(client: &ClientAddresses, value: &mut T) 
     }
 }
 
-impl HasAddresses for Material {
+impl HasAddresses for FullMaterial {
     fn addresses(&mut self) -> Vec<&mut String> {
-        self.replicas.iter_mut().map(|replica| &mut replica.url).chain(&mut self.upload_url).collect()
+        self.base.replicas.iter_mut().map(|replica| &mut replica.url).chain(&mut self.base.upload_url).collect()
     }
 }
 
@@ -80,19 +81,19 @@ impl<T: HasAddresses> HasAddresses for SearchPage<T> {
     }
 }
 
-impl HasAddresses for FoundMaterial {
+impl HasAddresses for FoundMaterial<FullMaterial> {
     fn addresses(&mut self) -> Vec<&mut String> {
         self.material.addresses()
     }
 }
 
-impl HasAddresses for WorklistCase {
+impl HasAddresses for WorklistCase<FullCase, FullMaterial> {
     fn addresses(&mut self) -> Vec<&mut String> {
         self.found.slides.addresses()
     }
 }
 
-impl HasAddresses for MaterialsWithProgress {
+impl HasAddresses for MaterialsWithProgress<FullMaterial> {
     fn addresses(&mut self) -> Vec<&mut String> {
         self.page.addresses()
     }

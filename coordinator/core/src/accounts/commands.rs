@@ -3,7 +3,7 @@
 //! They contain only hashes of passwords and tokens, so access to the log does not allow logging in.
 
 use super::{records::StoredPasswordHash, registration_and_removal_commands::UserLifecycleCommand};
-use microtome_proto::{CaseId, SessionId, TeamId, Timestamp, UserId, account::TeamRole};
+use microtome_proto::{CaseId, LastingId, SessionId, TeamId, Timestamp, UserId, account::TeamRole};
 use serde::{Deserialize, Serialize};
 use std::ops::Not;
 
@@ -157,6 +157,9 @@ pub enum AccountCommand {
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NewCase {
+    /// That of its original, if it is a copy. Any other case's follows from its id.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub identity: Option<LastingId>,
     /// The caller's `Idempotency-Key`.
     pub request: Option<String>,
     pub team: TeamId,

@@ -5,7 +5,7 @@ use crate::state::{
     tables::{is_default, table},
 };
 use microtome_proto::{
-    CaseId, InvitationId, MaterialId, SessionId, TeamId, Timestamp, UserId,
+    CaseId, InvitationId, LastingId, MaterialId, SessionId, TeamId, Timestamp, UserId,
     account::{CaseState, TeamRole},
     material::Owner,
     worklist::CasePriority,
@@ -183,6 +183,9 @@ impl TeamRecord {
 /// A case: materials of a team that belong together.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CaseRecord {
+    /// That of its original, if it is a copy. Any other case's follows from its id.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub identity: Option<LastingId>,
     pub team: TeamId,
     pub name: String,
     #[serde(default, skip_serializing_if = "String::is_empty")]

@@ -6,6 +6,7 @@ use super::records::{
 };
 use crate::{
     access::Subject,
+    cluster::records::Meta,
     listing::pagination::{PresentError, filtered_page, page, page_within},
     state::{
         key_encoding,
@@ -14,8 +15,8 @@ use crate::{
     view_context::ClusterSnapshot,
 };
 use microtome_proto::{
-    CaseId, SessionId, TeamId, UserId,
-    account::{Case, Membership, Session, Team, TeamMember, User},
+    CaseId, LastingId, SessionId, TeamId, UserId,
+    account::{Case, CaseAdditions, FullCase, FullTeam, Membership, Session, Team, TeamAdditions, TeamMember, User},
     page::{Page, PageQuery},
 };
 
@@ -77,7 +78,7 @@ impl ClusterSnapshot<'_> {
     ///
     /// # Errors
     /// Fails if the state cannot be read.
-    pub fn team(&self, id: &TeamId) -> Result<Option<Team>, StateError> {
+    pub fn team(&self, id: &TeamId) -> Result<Option<FullTeam>, StateError> {
         self.view.get_record::<Teams>(id)?.map(|record| self.present_team(id.clone(), record)).transpose()
     }
 
@@ -85,7 +86,7 @@ impl ClusterSnapshot<'_> {
     ///
     /// # Errors
     /// See [`Self::users`].
-    pub fn teams(&self, caller: &Subject, query: &PageQuery) -> Result<Page<Team>, PresentError> {
+    pub fn teams(&self, caller: &Subject, query: &PageQuery) -> Result<Page<FullTeam>, PresentError> {
         let is_admin = caller.sees_everything();
         let (ids, next_cursor) = match caller.user() {
             Some(user) if !is_admin => {
@@ -124,16 +125,17 @@ impl ClusterSnapshot<'_> {
     ///
     /// # Errors
     /// Fails if the state cannot be read.
-    pub fn case(&self, id: &CaseId) -> Result<Option<Case>, StateError> {
+    pub fn case(&self, id: &CaseId) -> Result<Option<FullCase>, StateError> {
         let record = self.view.get_record::<Cases>(id)?.filter(|record| record.deleted_at.is_none());
-        Ok(record.map(|record| present_case(id.clone(), record)))
+        let cluster = self.cluster_id()?;
+        Ok(record.map(|record| present_case(&cluster, id.clone(), record)))
     }
 
     /// Lists a team's cases, oldest first.
     ///
     /// # Errors
     /// See [`Self::users`].
-    pub fn cases_of_team(&self, team: &TeamId, query: &PageQuery) -> Result<Page<Case>, PresentError> {
+    pub fn cases_of_team(&self, team: &TeamId, query: &PageQuery) -> Result<Page<FullCase>, PresentError> {
         let (entries, next_cursor) =
             page_within::<CasesOfTeam>(self.view, &key_encoding::numbered(team.as_str()), query)?;
         let mut items = Vec::with_capacity(entries.len());
@@ -147,22 +149,33 @@ impl ClusterSnapshot<'_> {
     ///
     /// # Errors
     /// See [`Self::users`].
-    pub fn cases(&self, caller: &Subject, query: &PageQuery) -> Result<Page<Case>, PresentError> {
+    pub fn cases(&self, caller: &Subject, query: &PageQuery) -> Result<Page<FullCase>, PresentError> {
         if !caller.sees_everything() {
             return self.own_cases(caller, query);
         }
         let is_visible = |_: &CaseId, case: &CaseRecord| Ok(case.deleted_at.is_none());
         let (entries, next_cursor) = filtered_page::<Cases>(self.view, &[], query, is_visible)?;
-        Ok(Page { items: entries.into_iter().map(|(id, record)| present_case(id, record)).collect(), next_cursor })
+        let cluster = self.cluster_id()?;
+        Ok(Page {
+            items: entries.into_iter().map(|(id, record)| present_case(&cluster, id, record)).collect(),
+            next_cursor,
+        })
     }
 
-    fn present_team(&self, id: TeamId, record: TeamRecord) -> Result<Team, StateError> {
+    fn present_team(&self, id: TeamId, record: TeamRecord) -> Result<FullTeam, StateError> {
         let mut members = Vec::with_capacity(record.members.len());
         for (user, role) in record.members {
             let name = self.view.get_record::<Users>(&user)?.map(|record| record.name).unwrap_or_default();
             members.push(TeamMember { user, name, role });
         }
-        Ok(Team { id, name: record.name, members, created_at: record.created_at })
+        let mut added = TeamAdditions::default();
+        added.identity = Some(LastingId::of(&format!("{}/{id}", self.cluster_id()?), record.created_at));
+        Ok(FullTeam::new(Team { id, name: record.name, members, created_at: record.created_at }, added))
+    }
+
+    fn cluster_id(&self) -> Result<String, StateError> {
+        let meta = self.view.get_record::<Meta>(&())?.unwrap_or_default();
+        Ok(meta.cluster.map(|id| id.to_string()).unwrap_or_default())
     }
 }
 
@@ -183,8 +196,11 @@ pub(crate) fn present_user(id: UserId, record: UserRecord) -> User {
     }
 }
 
-fn present_case(id: CaseId, record: CaseRecord) -> Case {
-    Case {
+fn present_case(cluster: &str, id: CaseId, record: CaseRecord) -> FullCase {
+    let mut added = CaseAdditions::default();
+    added.identity =
+        Some(record.identity.unwrap_or_else(|| LastingId::of(&format!("{cluster}/{id}"), record.created_at)));
+    let case = Case {
         id,
         team: record.team,
         name: record.name,
@@ -193,5 +209,6 @@ fn present_case(id: CaseId, record: CaseRecord) -> Case {
         created_at: record.created_at,
         expires_in_s: record.expires_in_s,
         idle_expires_in_s: record.idle_expires_in_s,
-    }
+    };
+    FullCase::new(case, added)
 }

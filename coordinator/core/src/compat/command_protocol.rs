@@ -11,6 +11,7 @@ use crate::{
     runs::records::RunOptions,
     shares::commands::ShareCommand,
     spaces::commands::SpaceCommand,
+    state::tables::is_default,
 };
 use microtome_proto::{
     batch::CreateBatch,
@@ -27,6 +28,9 @@ impl Command {
         match self {
             Self::Once { command, .. } => command.protocol().max(GRANTS),
             Self::Together { commands } => commands.iter().map(Self::protocol).fold(ARRIVALS, u32::max),
+            Self::Account(AccountCommand::CreateCase(new)) if new.identity.is_some() => ARRIVALS,
+            Self::CreateMaterial(new) if !is_default(&new.spec.lineage) => ARRIVALS,
+            Self::ConcatenateParts(new) if !is_default(&new.spec.lineage) => ARRIVALS,
             Self::Site(_)
             | Self::SetBandwidth { .. }
             | Self::Audit(_)

@@ -40,3 +40,5 @@ pub const VERSIONED_DESCRIPTIONS: u32 = GRANTS;
 
 pub(crate) const FORMER_TEAM_NAMES: u32 = ARRIVALS;
 pub const JOINT_COMMANDS: u32 = ARRIVALS;
+
+pub const LINEAGES: u32 = ARRIVALS;

@@ -87,6 +87,7 @@ fn file(txn: &mut StateTransaction<'_>, at: Timestamp, filing: &Filing) -> Resul
         case
     } else {
         let new = NewCase {
+            identity: None,
             request: None,
             team: team.clone(),
             name: accession.clone(),

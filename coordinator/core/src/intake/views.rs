@@ -19,6 +19,7 @@ use crate::{
 use microtome_proto::{
     CaseId, MaterialId, TeamId,
     intake::{IntakeRule, NEEDS_A_CASE, NameExample, NumberReading, NumberSource, SLIDES_MAX, SlideIntake},
+    material::FullMaterial,
     search::FoundMaterial,
 };
 use std::collections::BTreeMap;
@@ -142,7 +143,7 @@ pub fn slide_intake(view: &dyn StateReader, id: &MaterialId) -> Result<SlideInta
 
 pub(crate) fn intake_of(
     view: &dyn StateReader,
-    found: &[FoundMaterial],
+    found: &[FoundMaterial<FullMaterial>],
 ) -> Result<BTreeMap<String, SlideIntake>, StateError> {
     found.iter().map(|found| Ok((found.material.id.to_string(), slide_intake(view, &found.material.id)?))).collect()
 }

@@ -22,9 +22,9 @@ use crate::{
 };
 use microtome_proto::{
     BatchId, CaseId, MaterialId, RunId, TeamId,
-    account::Case,
+    account::FullCase,
     batch::Batch,
-    material::Material,
+    material::FullMaterial,
     page::{Page, PageQuery},
     run::Run,
     space::{Member, PUBLIC},
@@ -83,7 +83,7 @@ impl<'a> ClusterSnapshot<'a> {
         &self,
         caller: &Subject,
         query: &PageQuery,
-    ) -> Result<Page<Material>, PresentError> {
+    ) -> Result<Page<FullMaterial>, PresentError> {
         let after = after::<MaterialsByAge>(&[], query)?;
         let mut ranges = Vec::new();
         if let Some(owner) = caller.owner() {
@@ -145,7 +145,7 @@ impl<'a> ClusterSnapshot<'a> {
     }
 
     /// Lists the cases of the caller's teams, oldest first.
-    pub(crate) fn own_cases(&self, caller: &Subject, query: &PageQuery) -> Result<Page<Case>, PresentError> {
+    pub(crate) fn own_cases(&self, caller: &Subject, query: &PageQuery) -> Result<Page<FullCase>, PresentError> {
         let after = after::<Cases>(&[], query)?;
         let mut ranges = Vec::new();
         for team in self.teams_of(caller)? {

@@ -3,6 +3,7 @@
 pub mod apply;
 pub mod commands;
 pub mod dedup;
+pub mod lineage;
 pub(crate) mod move_and_trash;
 pub mod pending_inspections;
 pub mod records;

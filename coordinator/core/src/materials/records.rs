@@ -148,6 +148,8 @@ pub struct MaterialRecord {
 impl MaterialRecord {
     /// Returns the record of an empty upload to `replica`. The caller adds the size and what else its command has.
     pub(crate) fn new(spec: MaterialSpec, sequence: u64, created_at: Timestamp, replica: ReplicaRecord) -> Self {
+        // A node begins with the plain description, and fetches any other.
+        let description_version = u64::from(spec.lineage.is_described());
         Self {
             sequence,
             spec,
@@ -164,7 +166,7 @@ impl MaterialRecord {
             accessed_at: None,
             archive: None,
             hold: Hold::default(),
-            description_version: 0,
+            description_version,
             part_versions: PartVersions::new(),
             content: None,
             shows_tissue: None,
@@ -303,8 +305,10 @@ impl MaterialRecord {
 
     /// Returns the description with all that protects the material.
     pub fn versioned_description(&self) -> VersionedDescription {
+        let mut description = self.description();
+        self.spec.lineage.add_to_description(&mut description.terms);
         VersionedDescription {
-            description: self.description(),
+            description,
             version: self.description_version,
             part_versions: self.part_versions.clone(),
             hold: self.hold.clone(),

@@ -1,5 +1,6 @@
 //! The fields of a material that its uploader specifies, from the validated request to the stored record.
 
+use super::lineage::Lineage;
 use crate::state::tables::is_default;
 use microtome_proto::material::{Owner, StorageOptions};
 use serde::{Deserialize, Serialize};
@@ -22,4 +23,6 @@ pub struct MaterialSpec {
     /// The uploader's address, notified when the upload ends.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub notify: Option<String>,
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub lineage: Box<Lineage>,
 }

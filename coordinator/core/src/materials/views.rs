@@ -25,7 +25,7 @@ use crate::{
 use microtome_proto::{
     CaseId, MaterialId, NodeId,
     internal::Located,
-    material::{Material, MaterialState, Replica, ReplicaState},
+    material::{FullMaterial, Material, MaterialState, Replica, ReplicaState},
     page::{Page, PageQuery},
 };
 
@@ -42,7 +42,7 @@ impl ClusterSnapshot<'_> {
     ///
     /// # Errors
     /// Fails if the state cannot be read.
-    pub fn material(&self, id: &MaterialId) -> Result<Option<Material>, StateError> {
+    pub fn material(&self, id: &MaterialId) -> Result<Option<FullMaterial>, StateError> {
         let Some(record) = self.view.get_record::<Materials>(id)? else { return Ok(None) };
         let statuses = self.holder_statuses([&record])?;
         let owner = owner_name(self.view, record.spec.owner.as_ref())?;
@@ -58,7 +58,7 @@ impl ClusterSnapshot<'_> {
         caller: &Subject,
         space: &str,
         query: &PageQuery,
-    ) -> Result<Page<Material>, PresentError> {
+    ) -> Result<Page<FullMaterial>, PresentError> {
         self.visible_page::<MaterialsBySpace>(caller, &key_encoding::text(space), query)
     }
 
@@ -66,7 +66,7 @@ impl ClusterSnapshot<'_> {
     ///
     /// # Errors
     /// Fails if the state cannot be read or the query is invalid.
-    pub fn materials_for(&self, caller: &Subject, query: &PageQuery) -> Result<Page<Material>, PresentError> {
+    pub fn materials_for(&self, caller: &Subject, query: &PageQuery) -> Result<Page<FullMaterial>, PresentError> {
         if !caller.sees_everything() && self.has_scopes()? {
             self.readable_materials(caller, query)
         } else {
@@ -84,7 +84,7 @@ impl ClusterSnapshot<'_> {
         metadata: &[(String, String)],
         space: Option<&str>,
         query: &PageQuery,
-    ) -> Result<Page<Material>, PresentError> {
+    ) -> Result<Page<FullMaterial>, PresentError> {
         let scopes: Vec<_> = metadata.iter().map(|(key, value)| ListScope::MaterialsWith(key, value).text()).collect();
         let Some((first, others)) = scopes.split_first() else {
             return Ok(Page { items: Vec::new(), next_cursor: None });
@@ -119,7 +119,7 @@ impl ClusterSnapshot<'_> {
         caller: &Subject,
         case: &CaseId,
         query: &PageQuery,
-    ) -> Result<Page<Material>, PresentError> {
+    ) -> Result<Page<FullMaterial>, PresentError> {
         self.visible_page::<MaterialsByCase>(caller, &key_encoding::numbered(case.as_str()), query)
     }
 
@@ -128,7 +128,7 @@ impl ClusterSnapshot<'_> {
         caller: &Subject,
         prefix: &[u8],
         query: &PageQuery,
-    ) -> Result<Page<Material>, PresentError> {
+    ) -> Result<Page<FullMaterial>, PresentError> {
         let mut filter = MaterialFilter::new(caller);
         let (entries, next_cursor) =
             filtered_page::<T>(self.view, prefix, query, |_, id| filter.is_visible(self.view, id))?;
@@ -139,7 +139,7 @@ impl ClusterSnapshot<'_> {
     pub(crate) fn present_materials(
         &self,
         ids: impl IntoIterator<Item = MaterialId>,
-    ) -> Result<Vec<Material>, StateError> {
+    ) -> Result<Vec<FullMaterial>, StateError> {
         let mut records = Vec::new();
         for id in ids {
             if let Some(record) =
@@ -223,7 +223,7 @@ fn present(
     owner: Option<String>,
     statuses: &NodeStatuses<'_>,
     observations: &Observations,
-) -> Material {
+) -> FullMaterial {
     let is_up = |node: &NodeId| statuses.is(node, |status| status.is_up());
     let url = |node: &NodeId| statuses.get(node).map(|status| status.record.url.clone()).unwrap_or_default();
     let live = record.verified().filter(|replica| is_up(&replica.node)).count();
@@ -264,7 +264,8 @@ fn present(
         })
         .collect();
     let population_live = u32::try_from(live).unwrap_or(u32::MAX);
-    Material {
+    let added = record.additions(&id);
+    let material = Material {
         archive: archive_status(&id, &record, observations),
         view: format!("/view/{id}"),
         id,
@@ -287,5 +288,6 @@ fn present(
         trashed_until: record.trashed_until,
         origin: record.origin,
         upload_url,
-    }
+    };
+    FullMaterial::new(material, added)
 }

@@ -15,6 +15,7 @@ use crate::{
     },
     compat::since,
     materials::{
+        lineage::Lineage,
         records::{ArchiveRecord, ArchiveStage, MaterialRecord, Materials},
         spec::MaterialSpec,
         tombstones::{self, DeletedMaterials, DeletedRecord},
@@ -152,9 +153,10 @@ fn adopt(
     if replicas.is_empty() && archive.is_none() {
         return not_adopted("none of its nodes has reported its inventory to this leader yet: try again".to_owned());
     }
-    let VersionedDescription { description, version, part_versions, hold, trashed_until, left_key_at, detached } =
+    let VersionedDescription { mut description, version, part_versions, hold, trashed_until, left_key_at, detached } =
         found.description.clone();
     let spec = MaterialSpec {
+        lineage: Lineage::take_from_description(&mut description.terms).unwrap_or_default(),
         name: description.name,
         media_type: description.media_type,
         population: description.population.clamp(1, POPULATION_MAX),

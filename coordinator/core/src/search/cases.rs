@@ -24,8 +24,9 @@ use crate::{
 };
 use microtome_proto::{
     CaseId, Timestamp,
-    account::CaseState,
+    account::{CaseState, FullCase},
     limits::CASE_PREVIEW_SLIDES_MAX,
+    material::FullMaterial,
     search::{CaseSearch, FoundCase, SearchPage},
     worklist::{CaseOrder, CasePriority, WorklistCase, WorklistQuery},
 };
@@ -139,7 +140,7 @@ pub fn present(
     caller: &Subject,
     reader: &str,
     found: &MatchingCase<'_>,
-) -> Result<Option<WorklistCase>, StateError> {
+) -> Result<Option<WorklistCase<FullCase, FullMaterial>>, StateError> {
     let is_readable = caller.may(snapshot.view, Action::Read, Resource::Case(found.id))?;
     let (true, Some(record), Some(case)) =
         (is_readable, snapshot.view.get_record::<Cases>(found.id)?, snapshot.case(found.id)?)

@@ -17,6 +17,7 @@ use crate::{
 };
 use microtome_proto::{
     intake::Verdict,
+    material::FullMaterial,
     search::{FoundMaterial, MaterialKind, MaterialOrder, MaterialSearch, SearchPage},
 };
 use std::iter;
@@ -109,7 +110,7 @@ pub fn present(
     snapshot: &ClusterSnapshot<'_>,
     caller: &Subject,
     sequences: &[u64],
-) -> Result<Vec<FoundMaterial>, StateError> {
+) -> Result<Vec<FoundMaterial<FullMaterial>>, StateError> {
     let mut found = Vec::with_capacity(sequences.len());
     for sequence in sequences {
         let Some(id) = &snapshot.view.get_record::<MaterialsByAge>(sequence)? else { continue };

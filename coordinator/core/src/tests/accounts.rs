@@ -68,6 +68,7 @@ pub(super) fn team(world: &mut TestCluster, administrator: &UserId) -> TeamId {
 
 pub(super) fn create_case(team: &TeamId, name: &str, description: &str) -> Command {
     account(AccountCommand::CreateCase(NewCase {
+        identity: None,
         request: None,
         team: team.clone(),
         name: name.to_owned(),

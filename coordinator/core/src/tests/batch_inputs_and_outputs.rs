@@ -316,7 +316,7 @@ fn materials_are_found_by_metadata() {
     let found = |world: &TestCluster, caller: &Subject, filter: &[(&str, &str)], space: Option<&str>| {
         let filter: Vec<_> = filter.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect();
         let page = world.snapshot().materials_with(caller, &filter, space, &PageQuery::default()).unwrap();
-        page.items.into_iter().map(|material| material.id).collect::<Vec<_>>()
+        page.items.into_iter().map(|material| material.base.id).collect::<Vec<_>>()
     };
     let admin = Subject::administrator();
     assert_eq!(found(&world, &admin, &[("batch", "2412")], None), [table.clone(), raw.clone()], "the newest first");

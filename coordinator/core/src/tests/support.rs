@@ -78,6 +78,7 @@ pub(super) fn create(size: u64, population: u32, node: &NodeId) -> Command {
         request: None,
         expected_blake3: None,
         spec: MaterialSpec {
+            lineage: Default::default(),
             name: "slide.svs".to_owned(),
             media_type: "image/tiff".to_owned(),
             population,
@@ -110,6 +111,7 @@ pub(super) fn concatenate(parts: &[MaterialId], node: &NodeId) -> Command {
         request: None,
         expected_blake3: None,
         spec: MaterialSpec {
+            lineage: Default::default(),
             name: "slide.svs".to_owned(),
             media_type: "image/tiff".to_owned(),
             population: 1,
@@ -166,6 +168,7 @@ pub(super) fn create_output(run: &RunId, attempt: Generation, node: &NodeId) -> 
         request: None,
         expected_blake3: None,
         spec: MaterialSpec {
+            lineage: Default::default(),
             name: "mask.png".to_owned(),
             media_type: "image/png".to_owned(),
             population: 1,

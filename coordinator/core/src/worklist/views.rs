@@ -15,6 +15,7 @@ use crate::{
 use microtome_proto::{
     UserId,
     account::FoundUser,
+    material::FullMaterial,
     note::{NOTICES_MAX, Note, NoteNotice},
     search::{FoundMaterial, SearchPage},
     worklist::{Colleague, MaterialsWithProgress},
@@ -100,8 +101,8 @@ pub fn with_progress(
     view: &dyn StateReader,
     subject: &Subject,
     reader: &str,
-    page: SearchPage<FoundMaterial>,
-) -> Result<MaterialsWithProgress, StateError> {
+    page: SearchPage<FoundMaterial<FullMaterial>>,
+) -> Result<MaterialsWithProgress<FullMaterial>, StateError> {
     let (mut seen, mut annotated) = (Vec::new(), Vec::new());
     for id in page.items.iter().map(|found| &found.material.id) {
         seen.extend(view.get_record::<SlideReaders>(&(id.clone(), reader.to_owned()))?.map(|()| id.clone()));

@@ -19,7 +19,7 @@ use microtome_proto::{
     archive::{ArchiveState, ArchiveStatus, Preview},
     hold::PatchHold,
     internal::SlidePart,
-    material::Material,
+    material::FullMaterial,
 };
 use microtome_server::{
     ClientAddresses,
@@ -34,7 +34,7 @@ pub(super) async fn archive(
     client: ClientAddresses,
     Path(id): Path<MaterialId>,
     RequestActor(by): RequestActor,
-) -> Result<axum::Json<Material>, Problem> {
+) -> Result<axum::Json<FullMaterial>, Problem> {
     let record = app.require_record(&id).await?;
     let Some(policy) = policy_for(&app.config.archives, &record) else {
         let detail = format!("no archive is configured for {id}: add one under [archives] in cluster.toml");
@@ -50,7 +50,7 @@ pub(super) async fn unarchive(
     client: ClientAddresses,
     Path(id): Path<MaterialId>,
     RequestActor(by): RequestActor,
-) -> Result<axum::Json<Material>, Problem> {
+) -> Result<axum::Json<FullMaterial>, Problem> {
     app.group.linearize().await?;
     Ok(json_for(&client, app.start_restore(&id, by).await?))
 }
@@ -80,7 +80,7 @@ pub(super) async fn hold(
     Path(id): Path<MaterialId>,
     RequestActor(by): RequestActor,
     Json(patch): Json<PatchHold>,
-) -> Result<axum::Json<Material>, Problem> {
+) -> Result<axum::Json<FullMaterial>, Problem> {
     if let Some(Some(reason)) = &patch.legal_hold {
         validate::name("legal_hold", reason)?;
     }
@@ -101,7 +101,7 @@ impl App {
     }
 
     /// Starts to restore a material, or cancels archiving. Otherwise writes nothing, because clients poll.
-    async fn start_restore(&self, id: &MaterialId, by: Option<Actor>) -> Result<Material, Problem> {
+    async fn start_restore(&self, id: &MaterialId, by: Option<Actor>) -> Result<FullMaterial, Problem> {
         let material = self.local_material(id)?;
         let state = material.archive.as_ref().map(|archive| archive.state);
         if !matches!(state, Some(ArchiveState::Archived | ArchiveState::Archiving)) {
@@ -115,7 +115,7 @@ impl App {
 
     /// Starts to restore a material that somebody wants to read, and returns the error for that request.
     pub(crate) async fn restore_for_reading(&self, id: &MaterialId) -> Problem {
-        match self.start_restore(id, None).await.map(|material| material.archive) {
+        match self.start_restore(id, None).await.map(|material| material.base.archive) {
             Ok(Some(ArchiveStatus { failing: true, .. })) => unreadable_archive(id),
             Ok(status) => {
                 let percent = status.and_then(|status| status.percent).unwrap_or(0);

@@ -7,7 +7,7 @@ use crate::{
         access::{Action, Subject},
         command::{Actor, Command},
         compat::since,
-        materials::{records::Materials, spec::MaterialSpec},
+        materials::{lineage::Lineage, records::Materials, spec::MaterialSpec},
         placement::node_preference::NodePreference,
         retention::commands::RetentionCommand,
         spaces::records::FilesByKey,
@@ -22,10 +22,10 @@ use axum::{
     response::{IntoResponse as _, Response},
 };
 use microtome_proto::{
-    Code, MaterialId, Problem,
+    Code, Extended, MaterialId, Problem,
     internal::S3Checksums,
     limits::METADATA_ENTRIES_MAX,
-    material::{CreateMaterial, Material, Owner, PatchMaterial, StorageOptions},
+    material::{CreateMaterial, CreateMaterialAdditions, FullMaterial, Owner, PatchMaterial, StorageOptions},
     media_type,
     page::{Page, PageQuery},
 };
@@ -46,6 +46,7 @@ pub(crate) struct UploadDetails {
     pub(crate) part_from: Option<String>,
     pub(crate) owner: Option<Owner>,
     pub(crate) terms: StorageOptions,
+    pub(crate) lineage: Box<Lineage>,
     /// The uploader's address, notified when the upload ends.
     pub(crate) notify: Option<String>,
     /// The `Upload-Metadata` header as received.
@@ -72,7 +73,7 @@ pub(crate) async fn list(
     Extension(subject): Extension<Subject>,
     RawQuery(raw): RawQuery,
     Query(MaterialListQuery { space, limit, cursor }): Query<MaterialListQuery>,
-) -> Result<axum::Json<Page<Material>>, Problem> {
+) -> Result<axum::Json<Page<FullMaterial>>, Problem> {
     let query = PageQuery { limit, cursor };
     let metadata = metadata_filter(raw.as_deref().unwrap_or_default())?;
     app.group.linearize().await?;
@@ -112,7 +113,7 @@ pub(crate) async fn show(
     State(app): Shared,
     client: ClientAddresses,
     Path(id): Path<MaterialId>,
-) -> Result<axum::Json<Material>, Problem> {
+) -> Result<axum::Json<FullMaterial>, Problem> {
     let material = app.material(&id).await?;
     app.require_visible(&id)?;
     Ok(json_for(&client, material))
@@ -124,7 +125,7 @@ pub(crate) async fn create(
     client: ClientAddresses,
     RequestActor(by): RequestActor,
     headers: HeaderMap,
-    Json(params): Json<CreateMaterial>,
+    Json(Extended { base: params, added, .. }): Json<Extended<CreateMaterial, CreateMaterialAdditions>>,
 ) -> Result<Response, Problem> {
     let mut params = app.with_stored_names(&caller, params)?;
     let (owner, terms) = match params.origin.clone() {
@@ -141,7 +142,8 @@ pub(crate) async fn create(
     // Outputs of runs are created by the cluster and have no actor.
     let by = by.filter(|_| params.origin.is_none());
     let notify = app.notification_address(&caller);
-    let details = UploadDetails { owner, terms, notify, by, ..UploadDetails::default() };
+    let lineage = Box::new(Lineage { identity: added.identity });
+    let details = UploadDetails { owner, lineage, terms, notify, by, ..UploadDetails::default() };
     let (material, created) = app.create(&headers, params, details).await?;
     let status = if created.existed { StatusCode::OK } else { StatusCode::CREATED };
     let location = [(header::LOCATION, format!("/v1/materials/{}", material.id))];
@@ -154,7 +156,7 @@ pub(crate) async fn update(
     Path(id): Path<MaterialId>,
     RequestActor(by): RequestActor,
     Json(patch): Json<PatchMaterial>,
-) -> Result<axum::Json<Material>, Problem> {
+) -> Result<axum::Json<FullMaterial>, Problem> {
     patch.name.as_deref().map_or(Ok(()), |name| validate::name("name", name))?;
     patch.population.map_or(Ok(()), validate::population)?;
     validate::lifetime("expires_in_s", patch.expires_in_s.flatten())?;
@@ -186,14 +188,14 @@ pub(crate) async fn delete(
 
 impl App {
     /// Returns a material, using a linearizable read.
-    pub(crate) async fn material(&self, id: &MaterialId) -> Result<Material, Problem> {
+    pub(crate) async fn material(&self, id: &MaterialId) -> Result<FullMaterial, Problem> {
         self.group.linearize().await?;
         self.local_material(id)
     }
 
     /// Returns a material from the local state. After the caller's own write this is up to date without another quorum
     /// round trip, because that write and all earlier ones have been applied here.
-    pub(crate) fn local_material(&self, id: &MaterialId) -> Result<Material, Problem> {
+    pub(crate) fn local_material(&self, id: &MaterialId) -> Result<FullMaterial, Problem> {
         let found = self.read_local(|snapshot| snapshot.material(id))?;
         found.ok_or_else(|| Problem::new(Code::NotFound, format!("there is no material {id}")))
     }
@@ -220,7 +222,7 @@ impl App {
         headers: &HeaderMap,
         params: CreateMaterial,
         details: UploadDetails,
-    ) -> Result<(Material, CreatedMaterial), Problem> {
+    ) -> Result<(FullMaterial, CreatedMaterial), Problem> {
         let spec = self.material_spec(&params, &details)?;
         let expected_blake3 = params.blake3.as_deref().map(validate::blake3).transpose()?;
         let request = validate::idempotency_key(headers)?;
@@ -253,7 +255,7 @@ impl App {
         parts: Vec<MaterialId>,
         upload_concat_header: String,
         details: UploadDetails,
-    ) -> Result<Material, Problem> {
+    ) -> Result<FullMaterial, Problem> {
         let spec = self.material_spec(&params, &details)?;
         let expected_blake3 = params.blake3.as_deref().map(validate::blake3).transpose()?;
         let request = validate::idempotency_key(headers)?;
@@ -306,6 +308,9 @@ impl App {
             owner: details.owner.clone(),
             terms: details.terms.clone(),
             notify: details.notify.clone(),
+
+            // Coordinators of the previous version would not store it.
+            lineage: if self.group.protocol() >= since::LINEAGES { details.lineage.clone() } else { Box::default() },
         })
     }
 }

@@ -18,7 +18,7 @@ use crate::{
 use axum::{Extension, extract::State};
 use microtome_proto::{
     MaterialId, Problem, Timestamp,
-    material::{Material, MoveMaterial},
+    material::{FullMaterial, MoveMaterial},
     run::ResultCounts,
 };
 use microtome_server::{
@@ -33,7 +33,7 @@ pub(super) async fn move_to_case(
     RequestActor(by): RequestActor,
     Extension(subject): Extension<Subject>,
     Json(MoveMaterial { case }): Json<MoveMaterial>,
-) -> Result<axum::Json<Material>, Problem> {
+) -> Result<axum::Json<FullMaterial>, Problem> {
     if let Some(case) = &case {
         app.require(&subject, Action::Upload, Resource::Case(case))?;
     } else {
@@ -51,7 +51,7 @@ pub(super) async fn trash(
     client: ClientAddresses,
     Path(id): Path<MaterialId>,
     RequestActor(by): RequestActor,
-) -> Result<axum::Json<Material>, Problem> {
+) -> Result<axum::Json<FullMaterial>, Problem> {
     app.group.propose_by(by, Command::TrashMaterial { material: id.clone() }).await?.into_result()?;
     Ok(json_for(&client, app.local_material(&id)?))
 }
@@ -61,7 +61,7 @@ pub(super) async fn restore(
     client: ClientAddresses,
     Path(id): Path<MaterialId>,
     RequestActor(by): RequestActor,
-) -> Result<axum::Json<Material>, Problem> {
+) -> Result<axum::Json<FullMaterial>, Problem> {
     app.group.propose_by(by, Command::RestoreMaterial { material: id.clone() }).await?.into_result()?;
     Ok(json_for(&client, app.local_material(&id)?))
 }

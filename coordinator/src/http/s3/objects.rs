@@ -125,7 +125,7 @@ impl Bucket<'_> {
 
     pub(super) async fn start_upload(&self, params: CreateMaterial, details: UploadDetails) -> S3Result<S3Upload> {
         let (material, _) = self.app.create(&HeaderMap::new(), params, details).await?;
-        Ok(S3Upload { url: upload_url(&material)?, material: material.id })
+        Ok(S3Upload { url: upload_url(&material)?, material: material.base.id })
     }
 
     /// Validates and authorises a new object.

@@ -14,6 +14,8 @@ use crate::{
 use axum::{Extension, extract::State};
 use microtome_proto::{
     Code, Problem,
+    account::FullCase,
+    material::FullMaterial,
     search::{CaseSearch, MaterialSearch, SearchPage},
     worklist::{MaterialsWithProgress, VerdictQuery, WorklistCase, WorklistQuery},
 };
@@ -26,7 +28,7 @@ pub(super) async fn materials(
     client: ClientAddresses,
     Query(search): Query<MaterialSearch>,
     Query(VerdictQuery { verdict }): Query<VerdictQuery>,
-) -> Result<axum::Json<MaterialsWithProgress>, Problem> {
+) -> Result<axum::Json<MaterialsWithProgress<FullMaterial>>, Problem> {
     let reader = app.recorded_name(&caller)?;
     let page = with_index(app, &caller, move |app, subject, index| {
         let mut filter = MaterialFilter::new(subject);
@@ -47,7 +49,7 @@ pub(super) async fn cases(
     client: ClientAddresses,
     Query(search): Query<CaseSearch>,
     Query(mut work): Query<WorklistQuery>,
-) -> Result<axum::Json<SearchPage<WorklistCase>>, Problem> {
+) -> Result<axum::Json<SearchPage<WorklistCase<FullCase, FullMaterial>>>, Problem> {
     if let Some(name) = work.assignee.as_ref().filter(|name| !name.is_empty()) {
         validate::name("assignee", name)?;
     }

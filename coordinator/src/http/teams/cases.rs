@@ -5,6 +5,7 @@ use crate::{
         access::{Action, Resource, Subject},
         accounts::commands::{AccountCommand, CaseChanges, NewCase},
         command::Command,
+        compat::since,
         outcome::Outcome,
     },
     http::{
@@ -18,9 +19,9 @@ use axum::{
     http::{HeaderMap, StatusCode, header},
 };
 use microtome_proto::{
-    CaseId, Code, Problem, TeamId,
-    account::{Case, CaseState, CreateCase, PatchCase, PatchCaseStatus},
-    material::Material,
+    CaseId, Code, Extended, Problem, TeamId,
+    account::{CaseState, CreateCase, CreateCaseAdditions, FullCase, PatchCase, PatchCaseStatus},
+    material::FullMaterial,
     page::{Page, PageQuery},
 };
 use microtome_server::{
@@ -43,7 +44,7 @@ pub(crate) async fn list(
     State(app): Shared,
     Extension(subject): Extension<Subject>,
     Query(CaseListQuery { team, limit, cursor }): Query<CaseListQuery>,
-) -> Result<axum::Json<Page<Case>>, Problem> {
+) -> Result<axum::Json<Page<FullCase>>, Problem> {
     let query = PageQuery { limit, cursor };
     match team {
         Some(team) => {
@@ -61,8 +62,8 @@ pub(crate) async fn create(
     Extension(subject): Extension<Subject>,
     RequestActor(by): RequestActor,
     headers: HeaderMap,
-    Json(params): Json<CreateCase>,
-) -> Result<Created<Case>, Problem> {
+    Json(Extended { base: params, added, .. }): Json<Extended<CreateCase, CreateCaseAdditions>>,
+) -> Result<Created<FullCase>, Problem> {
     validate::name("name", &params.name)?;
     validate::description(&params.description)?;
     validate::lifetime("expires_in_s", params.expires_in_s)?;
@@ -70,6 +71,7 @@ pub(crate) async fn create(
     app.group.linearize().await?;
     app.require(&subject, Action::Upload, Resource::Team(&params.team))?;
     let command = AccountCommand::CreateCase(NewCase {
+        identity: added.identity.filter(|_| app.group.protocol() >= since::LINEAGES),
         request: validate::idempotency_key(&headers)?,
         team: params.team,
         name: params.name,
@@ -84,7 +86,7 @@ pub(crate) async fn create(
     Ok((StatusCode::CREATED, [(header::LOCATION, format!("/v1/cases/{}", case.id))], axum::Json(case)))
 }
 
-pub(crate) async fn show(State(app): Shared, Path(id): Path<CaseId>) -> Result<axum::Json<Case>, Problem> {
+pub(crate) async fn show(State(app): Shared, Path(id): Path<CaseId>) -> Result<axum::Json<FullCase>, Problem> {
     app.local_case(&id).map(axum::Json)
 }
 
@@ -94,7 +96,7 @@ pub(crate) async fn materials(
     client: ClientAddresses,
     Path(id): Path<CaseId>,
     Query(query): Query<PageQuery>,
-) -> Result<axum::Json<Page<Material>>, Problem> {
+) -> Result<axum::Json<Page<FullMaterial>>, Problem> {
     app.read_local(|snapshot| snapshot.materials_of_case(&subject, &id, &query)).map(|page| json_for(&client, page))
 }
 
@@ -104,7 +106,7 @@ pub(crate) async fn update(
     RequestActor(by): RequestActor,
     Path(id): Path<CaseId>,
     Json(patch): Json<PatchCase>,
-) -> Result<axum::Json<Case>, Problem> {
+) -> Result<axum::Json<FullCase>, Problem> {
     patch.name.as_deref().map_or(Ok(()), |name| validate::name("name", name))?;
     patch.description.as_deref().map_or(Ok(()), validate::description)?;
     validate::lifetime("expires_in_s", patch.expires_in_s.flatten())?;
@@ -145,7 +147,7 @@ pub(crate) async fn delete(
 }
 
 impl App {
-    fn local_case(&self, id: &CaseId) -> Result<Case, Problem> {
+    fn local_case(&self, id: &CaseId) -> Result<FullCase, Problem> {
         self.read_local(|snapshot| snapshot.case(id))?.ok_or_else(|| no_case(id))
     }
 }

@@ -22,7 +22,7 @@ use axum::{
 };
 use microtome_proto::{
     Code, Problem, TeamId, UserId,
-    account::{CreateTeam, PatchTeam, PutMember, Team},
+    account::{CreateTeam, FullTeam, PatchTeam, PutMember},
     page::{Page, PageQuery},
 };
 use microtome_server::{
@@ -34,7 +34,7 @@ pub(crate) async fn list(
     State(app): Shared,
     Extension(subject): Extension<Subject>,
     Query(query): Query<PageQuery>,
-) -> Result<axum::Json<Page<Team>>, Problem> {
+) -> Result<axum::Json<Page<FullTeam>>, Problem> {
     app.read(|snapshot| snapshot.teams(&subject, &query)).await.map(axum::Json)
 }
 
@@ -45,7 +45,7 @@ pub(crate) async fn create(
     RequestActor(by): RequestActor,
     headers: HeaderMap,
     Json(params): Json<CreateTeam>,
-) -> Result<Created<Team>, Problem> {
+) -> Result<Created<FullTeam>, Problem> {
     validate::name("name", &params.name)?;
     app.group.linearize().await?;
     let own = app.account_of(&caller)?;
@@ -72,7 +72,7 @@ pub(crate) async fn create(
     Ok((StatusCode::CREATED, [(header::LOCATION, format!("/v1/teams/{}", team.id))], axum::Json(team)))
 }
 
-pub(crate) async fn show(State(app): Shared, Path(id): Path<TeamId>) -> Result<axum::Json<Team>, Problem> {
+pub(crate) async fn show(State(app): Shared, Path(id): Path<TeamId>) -> Result<axum::Json<FullTeam>, Problem> {
     app.local_team(&id).map(axum::Json)
 }
 
@@ -82,7 +82,7 @@ pub(crate) async fn update(
     RequestActor(by): RequestActor,
     Path(id): Path<TeamId>,
     Json(patch): Json<PatchTeam>,
-) -> Result<axum::Json<Team>, Problem> {
+) -> Result<axum::Json<FullTeam>, Problem> {
     patch.name.as_deref().map_or(Ok(()), |name| validate::name("name", name))?;
     let command = AccountCommand::UpdateTeam { team: id.clone(), name: patch.name };
     app.group.propose_by(by, Command::Account(command)).await?.into_result()?;
@@ -106,7 +106,7 @@ pub(crate) async fn set_member(
     RequestActor(by): RequestActor,
     Path((id, user)): Path<(TeamId, String)>,
     Json(params): Json<PutMember>,
-) -> Result<axum::Json<Team>, Problem> {
+) -> Result<axum::Json<FullTeam>, Problem> {
     let user = app.user_named(&user)?;
     let command = AccountCommand::SetMember { team: id.clone(), user, role: params.role };
     app.group.propose_by(by, Command::Account(command)).await?.into_result()?;
@@ -136,7 +136,7 @@ impl App {
         found.ok_or_else(|| Problem::new(Code::NotFound, format!("there is no user '{label}'")))
     }
 
-    fn local_team(&self, id: &TeamId) -> Result<Team, Problem> {
+    fn local_team(&self, id: &TeamId) -> Result<FullTeam, Problem> {
         self.read_local(|snapshot| snapshot.team(id))?.ok_or_else(|| no_team(id))
     }
 }

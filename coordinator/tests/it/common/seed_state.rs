@@ -55,6 +55,7 @@ impl SeedState {
             request: None,
             expected_blake3: None,
             spec: MaterialSpec {
+                lineage: Default::default(),
                 name: "slide".to_owned(),
                 media_type: "image/tiff".to_owned(),
                 population: 1,

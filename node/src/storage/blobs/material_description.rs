@@ -5,7 +5,7 @@ use microtome_proto::{
     Timestamp,
     internal::InventoryEntry,
     material::StorageOptions,
-    recovery::{MaterialDescription, UnknownCopy, VersionedDescription},
+    recovery::{LINEAGE_ENTRY, MaterialDescription, UnknownCopy, VersionedDescription},
 };
 
 /// A description and its fingerprint, which is reported in the inventory.
@@ -36,7 +36,10 @@ impl Blob {
 
     /// The material's last known storage options.
     pub(crate) fn storage_options(&self) -> StorageOptions {
-        self.described.read().as_ref().map(|described| described.description.terms.clone()).unwrap_or_default()
+        let mut terms =
+            self.described.read().as_ref().map(|described| described.description.terms.clone()).unwrap_or_default();
+        terms.metadata.remove(LINEAGE_ENTRY);
+        terms
     }
 
     pub(crate) fn inventory_entry(&self) -> InventoryEntry {

@@ -99,6 +99,7 @@ impl Model {
                 request,
                 expected_blake3: (c % 5 == 0).then(|| "announced".to_owned()),
                 spec: MaterialSpec {
+                    lineage: Default::default(),
                     name: "x".to_owned(),
                     media_type: "a/b".to_owned(),
                     population: u32::from(c % 4),
@@ -184,6 +185,7 @@ impl Model {
                 request,
                 expected_blake3: None,
                 spec: MaterialSpec {
+                    lineage: Default::default(),
                     name: "part".to_owned(),
                     media_type: "a/b".to_owned(),
                     population: 1,
@@ -203,6 +205,7 @@ impl Model {
                 request,
                 expected_blake3: (c % 5 == 0).then(|| "announced".to_owned()),
                 spec: MaterialSpec {
+                    lineage: Default::default(),
                     name: "joined".to_owned(),
                     media_type: "a/b".to_owned(),
                     population: u32::from(c % 4),
@@ -350,6 +353,7 @@ impl Model {
             75..=76 => AccountCommand::RemoveMember { team, user },
             77 if c.is_multiple_of(4) => AccountCommand::DeleteTeam { team },
             78..=79 => AccountCommand::CreateCase(NewCase {
+                identity: None,
                 request,
                 team,
                 name: format!("case{}{}", ["-", " "][usize::from(c % 2)], a % 32),
