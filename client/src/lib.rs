@@ -21,6 +21,7 @@ mod credentials;
 mod download;
 mod error;
 mod events;
+mod extended;
 mod file_body;
 mod intake;
 mod internal_api;

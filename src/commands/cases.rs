@@ -138,7 +138,10 @@ pub(crate) async fn run(context: &Context, command: CasesCommand) -> anyhow::Res
             };
             print_case(context, &client.create_case(&request).await?)
         }
-        CasesCommand::Show { case } => print_case(context, &client.case(&names::case(context, &case).await?).await?),
+        CasesCommand::Show { case } => {
+            let case = client.case_extended(&names::case(context, &case).await?).await?;
+            if context.terminal.json { context.terminal.document(&case) } else { print_case(context, &case) }
+        }
         CasesCommand::Ls { case: Some(case), .. } => {
             let case = names::case(context, &case).await?;
             let all = fetch_all_pages(async |query| client.materials_of_case(&case, &query).await).await?;

@@ -101,7 +101,10 @@ pub(crate) async fn run(context: &Context, command: TeamsCommand) -> anyhow::Res
         TeamsCommand::Add { name, administrator } => {
             print_team(context, &client.create_team(&CreateTeam { name, administrator }).await?)
         }
-        TeamsCommand::Show { team } => print_team(context, &client.team(&names::team(context, &team).await?).await?),
+        TeamsCommand::Show { team } => {
+            let team = client.team_extended(&names::team(context, &team).await?).await?;
+            if context.terminal.json { context.terminal.document(&team) } else { print_team(context, &team) }
+        }
         TeamsCommand::Rename { team, name } => print_team(
             context,
             &client.patch_team(&names::team(context, &team).await?, &PatchTeam { name: Some(name) }).await?,

@@ -145,7 +145,7 @@ fn format_size(material: &Material) -> String {
 
 /// Shows a material.
 pub(crate) async fn show(context: &Context, options: ShowArgs) -> anyhow::Result<()> {
-    let material = context.client.material(&options.id).await?;
+    let material = context.client.material_extended(&options.id).await?;
     if context.terminal.json {
         return context.terminal.document(&material);
     }

@@ -10,7 +10,7 @@ use super::{
 use crate::{ClientError, fetch_all_pages, transfer::Context};
 use microtome_proto::{
     CaseId, ClusterId, Code, TeamId,
-    account::{Case, CaseState, CreateCase, PatchCase, PatchCaseStatus},
+    account::{Case, CaseState, CreateCase, CreateCaseAdditions, PatchCase, PatchCaseStatus},
     limits::{DESCRIPTION_LEN_MAX, NAME_LEN_MAX},
     page::Page,
     search::CaseSearch,
@@ -109,11 +109,16 @@ impl Replication<'_> {
                     expires_in_s: None,
                     idle_expires_in_s: None,
                 };
-                let case = match client.create_case(&new).await {
+                let mut added = CreateCaseAdditions::default();
+                added.identity = self.source.client.case_extended(&case.id).await?.added.identity;
+                let case = match client.create_case_extended(&new, &added).await {
                     Err(error) if error.code() == Some(Code::Conflict) => {
-                        client.create_case(&CreateCase { name: distinct_name(case), ..new }).await?
+                        client
+                            .create_case_extended(&CreateCase { name: distinct_name(case), ..new }, &added)
+                            .await?
+                            .base
                     }
-                    created => created?,
+                    created => created?.base,
                 };
                 if state.unwrap_or_default() != CaseState::default() {
                     client.set_case_status(&case.id, &status).await?;

@@ -10,7 +10,7 @@ use crate::{ClientError, transfer::failure::Refused};
 use anyhow::{Context as _, bail};
 use microtome_proto::{
     Code, MaterialId,
-    material::{CreateMaterial, Material, MaterialState},
+    material::{CreateMaterial, CreateMaterialAdditions, FullMaterial, Material, MaterialState},
     site::SiteScope,
 };
 use std::{sync::Arc, time::Duration};
@@ -88,10 +88,10 @@ impl Replication<'_> {
     }
 
     /// Fetches a file of the source again. It keeps the key and case of the plan. Returns `None` if it has left the space.
-    async fn current(&self, listed: &Material) -> Result<Option<Material>, ClientError> {
-        let file = if_found(self.source.client.material(&listed.id).await)?;
+    async fn current(&self, listed: &Material) -> Result<Option<FullMaterial>, ClientError> {
+        let file = if_found(self.source.client.material_extended(&listed.id).await)?;
         let file = file.filter(|file| is_live(file) && file.terms.space == listed.terms.space);
-        Ok(file.map(|file| Material { terms: listed.terms.clone(), ..file }))
+        Ok(file.map(|file| FullMaterial::new(Material { terms: listed.terms.clone(), ..file.base }, file.added)))
     }
 
     async fn resumable(&self, missing: &MissingFile) -> Result<Option<Material>, ClientError> {
@@ -99,7 +99,7 @@ impl Replication<'_> {
         Ok(if_found(self.target.client.material(id).await)?.filter(is_live))
     }
 
-    async fn create(&self, file: &Material) -> anyhow::Result<Material> {
+    async fn create(&self, file: &FullMaterial) -> anyhow::Result<Material> {
         let target_space = if let SiteScope::Space(name) = self.options.to.clone() { Some(name) } else { None };
         let mut request = CreateMaterial {
             name: file.name.clone(),
@@ -115,12 +115,14 @@ impl Replication<'_> {
             metadata: self.marker.metadata_for(file),
             ..CreateMaterial::default()
         };
-        let mut upload = self.target.client.create_material(&request).await?;
+        let mut added = CreateMaterialAdditions::default();
+        added.identity.clone_from(&file.added.identity);
+        let mut upload = self.target.client.create_material_extended(&request, &added).await?.base;
         let is_new = upload.upload_url.is_some() || self.marker.original_of(&upload) == Some(file.id.as_str());
         if !is_new {
             // The target has deduplicated it: another file has the same bytes. `verify` still compares the hashes.
             request.blake3 = None;
-            upload = self.target.client.create_material(&request).await?;
+            upload = self.target.client.create_material_extended(&request, &added).await?.base;
         }
         let space = upload.terms.space.as_deref().unwrap_or_default();
         if let Some(wanted) = target_space.filter(|wanted| normalised(space) != normalised(wanted)) {

@@ -1,0 +1,61 @@
+//! The API methods that carry the later fields of materials, cases and teams.
+
+use crate::{Client, ClientError, generated_requests, transport::Call};
+use microtome_proto::{
+    CaseId, Code, Extended, MaterialId, TeamId,
+    account::{CreateCase, CreateCaseAdditions, FullCase, FullTeam},
+    material::{CreateMaterial, CreateMaterialAdditions, FullMaterial},
+};
+use serde::de::DeserializeOwned;
+
+impl Client {
+    /// Like [`Self::material`].
+    pub async fn material_extended(&self, id: &MaterialId) -> Result<FullMaterial, ClientError> {
+        self.send_json(&generated_requests::show_material(id)).await
+    }
+
+    /// Like [`Self::case`].
+    pub async fn case_extended(&self, id: &CaseId) -> Result<FullCase, ClientError> {
+        self.send_json(&generated_requests::show_case(id)).await
+    }
+
+    /// Like [`Self::team`].
+    pub async fn team_extended(&self, id: &TeamId) -> Result<FullTeam, ClientError> {
+        self.send_json(&generated_requests::show_team(id)).await
+    }
+
+    /// Like [`Self::create_material`]. A server of an earlier version gets the request without `added`.
+    pub async fn create_material_extended(
+        &self,
+        request: &CreateMaterial,
+        added: &CreateMaterialAdditions,
+    ) -> Result<FullMaterial, ClientError> {
+        let call = generated_requests::create_material(&Extended::new(request, added))?;
+        self.create_extended(call, || generated_requests::create_material(request)).await
+    }
+
+    /// Like [`Self::create_case`]. A server of an earlier version gets the request without `added`.
+    pub async fn create_case_extended(
+        &self,
+        request: &CreateCase,
+        added: &CreateCaseAdditions,
+    ) -> Result<FullCase, ClientError> {
+        let call = generated_requests::create_case(&Extended::new(request, added))?;
+        self.create_extended(call, || generated_requests::create_case(request)).await
+    }
+
+    pub(crate) async fn create_extended<T: DeserializeOwned>(
+        &self,
+        call: Call,
+        plain: impl FnOnce() -> Result<Call, ClientError>,
+    ) -> Result<T, ClientError> {
+        match self.send_json(&call.idempotent()).await {
+            Err(ClientError::Problem(problem))
+                if problem.code == Code::BadRequest && problem.detail.contains("unknown field") =>
+            {
+                self.send_json(&plain()?.idempotent()).await
+            }
+            created => created,
+        }
+    }
+}
