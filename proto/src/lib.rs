@@ -11,6 +11,7 @@ pub mod alert;
 pub mod annotation;
 pub mod annotation_files;
 pub mod archive;
+pub mod arrival;
 pub mod audit;
 pub mod backup;
 pub mod batch;

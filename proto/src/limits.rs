@@ -190,5 +190,10 @@ pub const ANNOTATION_FILE_LEN_MAX: u64 = 4 * ANNOTATIONS_LEN_MAX;
 /// Timeout for sending such a file, in seconds.
 pub const ANNOTATION_FILE_WITHIN_S: u64 = 30 * 60;
 
-/// Seconds that a node may take to read a whole replica for another server: the largest file on a busy disk.
-pub const FULL_READ_S_MAX: u64 = 6 * 3600;
+/// The time that a node gets to read a whole replica for another server: half a minute, and a second for each 4 MiB.
+pub const fn full_read_timeout(size: u64) -> std::time::Duration {
+    std::time::Duration::from_secs(30 + (size >> 22))
+}
+
+/// Files and folders that the main file of a slide may name, if they are to keep their own paths.
+pub const SLIDE_PARTS_MAX: usize = 2_000;

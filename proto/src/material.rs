@@ -5,10 +5,11 @@ pub use crate::compat::material::*;
 use crate::{
     CaseId, Extended, Generation, LastingId, MaterialId, NodeId, RunId, Timestamp,
     archive::ArchiveStatus,
+    arrival::Arrival,
     hold::Hold,
     limits::{
         FILE_KEY_LEN_MAX, FILE_KEY_PATTERN, LIFE_S_MAX, MATERIAL_SIZE_MAX, MEDIA_TYPE_LEN_MAX, MEDIA_TYPE_PATTERN,
-        METADATA_ENTRIES_MAX, NAME_LEN_MAX, NAME_PATTERN, POPULATION_MAX,
+        METADATA_ENTRIES_MAX, NAME_LEN_MAX, NAME_PATTERN, POPULATION_MAX, SLIDE_PARTS_MAX,
     },
 };
 use schemars::JsonSchema;
@@ -240,6 +241,18 @@ pub struct MaterialAdditions {
     /// Its lasting identity.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub identity: Option<LastingId>,
+    /// Where it came from. Absent for results, and if only the sender is known.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub arrival: Option<Arrival>,
+    /// For a slide of several files, the files and folders that it was made from.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub parts: Vec<String>,
+    /// The earlier upload with which it has yet to be compared.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub continues: Option<MaterialId>,
+    /// The more complete slide that has taken its place.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub completed_by: Option<MaterialId>,
 }
 
 /// The later fields of [`CreateMaterial`].
@@ -250,6 +263,18 @@ pub struct CreateMaterialAdditions {
     /// For a copy from another cluster, the original's identity. It gives no access to anything.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub identity: Option<LastingId>,
+    /// Instead of `key`, the file's path at the sender. With `space` it becomes the key, but replaces no other file.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = FILE_KEY_LEN_MAX), regex(pattern = FILE_KEY_PATTERN))]
+    pub path: Option<String>,
+    /// For a slide of several files, the files and folders at the top of its archive. They can be fetched beside its key.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = SLIDE_PARTS_MAX), inner(length(min = 1, max = NAME_LEN_MAX), regex(pattern = FILE_KEY_PATTERN)))]
+    pub parts: Vec<String>,
+    /// The caller's earlier upload of this file to the same place. Equal bytes return into it. Bytes that contain all of it
+    /// take its place, with its identity, notes, annotations and links. Any other id is ignored.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub continues: Option<MaterialId>,
 }
 
 /// `POST /v1/materials`. The header `Idempotency-Key` makes a retry safe.

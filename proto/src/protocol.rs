@@ -21,9 +21,9 @@ pub const CLUSTERED_IDS: u32 = 6;
 pub const RECOVERY: u32 = 7;
 /// Adds grants with parents, results that follow their sources, and the hash chain of the audit log.
 pub const GRANTS: u32 = 8;
-
 /// Adds lasting identities, remembered arrivals, and several changes in one log entry.
 pub const ARRIVALS: u32 = 9;
+
 /// The protocol of version 0.6.0, the oldest from which a cluster can be upgraded.
 pub const OLDEST_SUPPORTED: u32 = CLUSTERED_IDS;
 /// The protocol of this release. In addition to the changes above, 2 added node removal, rebalancing and damaged

@@ -52,6 +52,7 @@ fn documented() -> Vec<Limit> {
         "rejections by checks": CHECK_REASON_LEN_MAX "KiB";
         "a space's members": SPACE_MEMBERS_MAX "";
         "a file's key": FILE_KEY_LEN_MAX "bytes";
+        "`parts` of a slide": SLIDE_PARTS_MAX "files";
         "former addresses": FORMER_ADDRESSES_MAX "path prefixes", FORMER_ADDRESS_LEN_MAX "bytes";
         "headers of a write": CONDITION_TAGS_MAX "quoted ETags";
         "a region": REGION_PIXELS_MAX "Mi";
@@ -81,7 +82,7 @@ fn documented() -> Vec<Limit> {
         "a refresh token": REFRESH_TOKEN_LEN_MAX "KiB";
         "a token's lifetime": ACCESS_TOKEN_S_MAX "years";
         "unexpired revoked tokens": REVOKED_MAX "(`conflict`)";
-        "teams": TEAM_MEMBERS_MAX "members", TEAMS_OF_USER_MAX "per user";
+        "teams": TEAM_MEMBERS_MAX "members", TEAM_NAMES_MAX "names", TEAMS_OF_USER_MAX "per user";
         "a case's description": DESCRIPTION_LEN_MAX "KiB";
         "the audit log": AUDIT_MAX "entries";
         "unexpired shares": SHARES_PER_USER_MAX "per user", SHARES_MAX "in all";
@@ -142,7 +143,7 @@ fn each_numeric_constant_is_documented_or_internal() {
     let declared: Vec<_> = include_str!("../src/limits.rs")
         .lines()
         .filter_map(|line| line.trim_start().strip_prefix("pub const ")?.split_once(": "))
-        .filter_map(|(name, rest)| (!rest.starts_with("&str")).then_some(name))
+        .filter_map(|(name, rest)| (!rest.starts_with("&str") && !name.starts_with("fn ")).then_some(name))
         .collect();
     let listed: Vec<_> = documented().iter().map(|limit| limit.name).chain(INTERNAL).collect();
     for name in &declared {

@@ -31,6 +31,9 @@
 //! | node `GET /internal/v1/copies/unknown` | – | [`UnknownCopies`](crate::recovery::UnknownCopies) |
 //! | node `GET /internal/v1/blobs/{id}/content`, since protocol 8 also `…/inspection` | – | [`Inspection`] |
 //! | node `POST /internal/v1/blobs/{id}/verify` | – | 204 once the whole replica is read and intact |
+//! | node `POST /internal/v1/blobs/{id}/twins` | `LostMaterial` | the [`InventoryEntry`] of its new replica |
+//! | node `GET /internal/v1/blobs/{id}/contents/{len}` | – | `ReplicaContents` |
+//! | node `GET /internal/v1/blobs/{id}/files` | – | the byte range of each file in a slide's archive |
 //! | node `GET /internal/v1/blobs/{id}/leaves` | – | the leaves of the hash tree, 32 bytes per group |
 //! | node `GET /internal/v1/blobs/{id}/data` with `Range` | – | bytes of the file |
 
@@ -42,6 +45,7 @@ mod heartbeat;
 mod inspection;
 mod orders;
 mod registration_and_inventory;
+mod repeated_uploads;
 mod s3;
 mod server_health;
 mod share_links;
@@ -67,9 +71,10 @@ pub use orders::{DatabaseFile, InputFolder, Order, Package, ReplicaReport, RunDe
 pub use registration_and_inventory::{
     Inventory, InventoryEntry, InventoryResponse, InventoryTicket, NodeIdentity, Register, Registered,
 };
+pub use repeated_uploads::{LostMaterial, ReplicaContents};
 pub use s3::{
     S3Bucket, S3Call, S3Checksums, S3Condition, S3File, S3ListedPart, S3Listing, S3MultipartUpload, S3Object,
-    S3Operation, S3Part, S3Refusal, S3Upload,
+    S3ObjectAdditions, S3Operation, S3Part, S3Refusal, S3Upload,
 };
 pub use server_health::{
     Aged, DicomBacklog, DiskHealth, DiskState, HealthReport, NodeDisk, ReplicaHealth, SecretsInUse, ServerHealth,

@@ -50,7 +50,7 @@ pub enum S3Operation {
     MarkFolder {
         key: String,
     },
-    /// An [`S3Upload`].
+    /// An [`S3Upload`]. For a folder marker it is a conditional [`Self::MarkFolder`].
     CreateUpload {
         file: S3File,
         condition: Option<S3Condition>,
@@ -217,4 +217,13 @@ pub struct S3ListedPart {
     pub part: S3Part,
     /// Servers before protocol 8 do not keep them.
     pub checksums: Option<S3Checksums>,
+}
+
+/// The later fields of [`S3Object`].
+#[doc(hidden)]
+#[derive(Debug, Clone, Copy, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct S3ObjectAdditions {
+    /// Where it begins in its material, if it is one file of a slide.
+    pub offset: u64,
 }
