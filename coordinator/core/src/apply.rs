@@ -27,7 +27,10 @@ use super::{
         transaction::StateTransaction,
     },
 };
-use crate::worklist;
+use crate::{
+    arrivals::{self, apply::Mover},
+    worklist,
+};
 use microtome_proto::Timestamp;
 
 /// Applies a proposal. Returns the changes in key order, to be written atomically, and the outcome for the proposer.
@@ -72,7 +75,9 @@ fn dispatch(txn: &mut StateTransaction<'_>, proposal: &Proposal, command: &Comma
             materials::apply::update(txn, at, material, name.as_deref(), *population)
         }
         Command::DeleteMaterial { material } => materials::apply::delete(txn, at, material),
-        Command::MoveToCase { material, case } => move_and_trash::move_to_case(txn, at, material, case.as_ref()),
+        Command::MoveToCase { material, case } => {
+            move_and_trash::move_to_case(txn, at, material, case.as_ref(), Mover::Person)
+        }
         Command::TrashMaterial { material } => move_and_trash::trash(txn, at, material),
         Command::RestoreMaterial { material } => move_and_trash::restore(txn, at, material),
         Command::RecordContents { contents, shows_tissue, dicom } => {
@@ -116,6 +121,7 @@ fn dispatch(txn: &mut StateTransaction<'_>, proposal: &Proposal, command: &Comma
         Command::Archive(command) => archive::apply::apply(txn, at, command),
         Command::Intake(command) => super::intake::apply::apply(txn, at, command),
         Command::ProviderLogin(login) => super::accounts::provider_login::apply(txn, at, login),
+        Command::Arrival(command) => arrivals::apply::apply(txn, at, command),
         Command::Worklist(command) => worklist::apply::apply(txn, at, command),
         Command::Alert(command) => alerts::apply::apply(txn, at, command),
         Command::Site(command) => second_sites::apply::apply(txn, at, command),
@@ -214,12 +220,13 @@ fn dispatch_pipeline(txn: &mut StateTransaction<'_>, at: Timestamp, command: &Pi
             schedules::apply::set(txn, at, schedule, *enabled, *next_at)
         }
         PipelineCommand::Unschedule { schedule } => schedules::apply::delete(txn, schedule),
-        PipelineCommand::Fire { schedule, due, next_at, triggers, action } => schedules::apply::fire(
+        PipelineCommand::Fire { schedule, due, next_at, triggers, action, handled } => schedules::apply::fire(
             txn,
             at,
             schedule,
             &schedules::apply::Occurrence { due: *due, next_at: *next_at, triggers: *triggers },
             action,
+            handled,
         ),
         PipelineCommand::Notify { to, subject } => {
             notifications::enqueue(txn, at, to, subject)?;

@@ -23,7 +23,8 @@ use super::{
     state::tables::is_default,
 };
 use crate::{
-    accounts::provider_login::ProviderLogin, intake::commands::IntakeCommand, worklist::commands::WorklistCommand,
+    accounts::provider_login::ProviderLogin, arrivals::commands::ArrivalCommand, intake::commands::IntakeCommand,
+    worklist::commands::WorklistCommand,
 };
 use microtome_proto::{
     CaseId, ClusterId, Generation, MaterialId, NodeId, RunId, Timestamp,
@@ -193,6 +194,7 @@ pub enum Command {
         reader: String,
         patch: PatchCaseStatus,
     },
+    Arrival(ArrivalCommand),
     Worklist(WorklistCommand),
     Intake(IntakeCommand),
     ProviderLogin(Box<ProviderLogin>),

@@ -23,6 +23,7 @@ pub mod annotations;
 pub mod apply;
 pub mod apply_error;
 pub mod archive;
+pub mod arrivals;
 pub mod audit;
 pub mod batches;
 pub mod cluster;

@@ -53,6 +53,9 @@ async fn take_in(control: &Control, pending: Vec<MaterialId>) {
 /// Returns `None` to try again later, and no report if none is needed.
 async fn scan_report(control: &Control, id: MaterialId) -> Option<(MaterialId, bool, Option<ScanReport>)> {
     let record = control.group.read(|view| view.get_record::<Materials>(&id)).ok()??;
+    if record.spec.lineage.continues.is_some() {
+        return None;
+    }
     let has_key = record.spec.terms.key.is_some();
     if record.scan().is_some() || record.is_archived() {
         return Some((id, has_key, None));

@@ -27,7 +27,7 @@ pub(super) async fn send(request: RequestBuilder) -> Result<Response, Problem> {
     Err(response.json().await.unwrap_or_else(no_response))
 }
 
-pub(super) async fn fetch_json<T: DeserializeOwned>(request: RequestBuilder) -> Result<T, Problem> {
+pub(crate) async fn fetch_json<T: DeserializeOwned>(request: RequestBuilder) -> Result<T, Problem> {
     send(request).await?.json().await.map_err(no_response)
 }
 

@@ -9,13 +9,14 @@ use crate::{
         runs::lost_rights::stopped,
         schedules::{
             due::{due, is_missed, next, prepare, scheduled_action},
+            owed::HandledArrivals,
             records::ScheduleRecord,
         },
         state::reader::StateError,
     },
     raft::RaftGroup,
 };
-use microtome_proto::Timestamp;
+use microtome_proto::{ScheduleId, Timestamp};
 use std::{sync::Arc, time::Duration};
 use tokio_util::sync::CancellationToken;
 
@@ -39,13 +40,14 @@ async fn fire_due(group: &RaftGroup) -> Result<(), StateError> {
         if restore.awaits_review && Some(record.created_at) < restore.restored_at {
             continue;
         }
-        let action = if is_missed(&record, due, at) {
-            ScheduledAction::Nothing { reason: format!("no coordinator led at {due}") }
+        let (action, handled) = if is_missed(&record, due, at) {
+            nothing(format!("no coordinator led at {due}"))
         } else {
-            select_action(group, &record).await?
+            select_action(group, &schedule, &record).await?
         };
         let (next_at, triggers) = (next(&record, at), record.triggers);
-        let command = PipelineCommand::Fire { schedule: schedule.clone(), due: Some(due), next_at, triggers, action };
+        let command =
+            PipelineCommand::Fire { schedule: schedule.clone(), due: Some(due), next_at, triggers, action, handled };
         if let Err(error) = group.propose(Command::Pipeline(command)).await {
             tracing::warn!(%schedule, %error, "cannot fire a schedule until there is a leader");
         }
@@ -54,16 +56,26 @@ async fn fire_due(group: &RaftGroup) -> Result<(), StateError> {
 }
 
 /// Selects what a schedule would start now. Releases the state between search steps.
-pub(crate) async fn select_action(group: &RaftGroup, record: &ScheduleRecord) -> Result<ScheduledAction, StateError> {
+pub(crate) async fn select_action(
+    group: &RaftGroup,
+    id: &ScheduleId,
+    record: &ScheduleRecord,
+) -> Result<(ScheduledAction, HandledArrivals), StateError> {
     let mut selection = match group.read(|view| prepare(view, record, Timestamp::now()))? {
         Ok(selection) => selection,
-        Err(reason) => return Ok(ScheduledAction::Nothing { reason }),
+        Err(reason) => return Ok(nothing(reason)),
     };
+    selection.include_owed(id);
     while group.read(|view| selection.step(view))? {
         tokio::task::yield_now().await;
     }
+    let handled = std::mem::take(&mut selection.handled);
     Ok(match group.read(|view| selection.decide(view))? {
-        Ok(_) => scheduled_action(selection, record),
-        Err(refusal) => ScheduledAction::Nothing { reason: stopped(refusal) },
+        Ok(_) => (scheduled_action(selection, record), handled),
+        Err(refusal) => nothing(stopped(refusal)),
     })
+}
+
+fn nothing(reason: String) -> (ScheduledAction, HandledArrivals) {
+    (ScheduledAction::Nothing { reason }, HandledArrivals::default())
 }

@@ -29,7 +29,8 @@ pub(crate) async fn run(control: Arc<Control>, stop: CancellationToken) {
     tokio::join!(
         inspect_uploads(&control, &stop),
         inspect_older_images(&control, &stop),
-        super::intake::run(&control, &stop)
+        super::intake::run(&control, &stop),
+        super::repeated_uploads::run(&control, &stop)
     );
 }
 
@@ -109,5 +110,8 @@ async fn inspect(control: &Control, id: MaterialId) -> Option<(MaterialId, Inspe
     let inspection = async { request.send().await?.error_for_status()?.json().await }.await;
     let inspection =
         inspection.inspect_err(|error| tracing::debug!(%id, %error, "cannot inspect a file; will retry")).ok()?;
+    if let Err(problem) = control.return_bytes_to_twins(&id, &record).await {
+        tracing::debug!(%id, %problem, "cannot give the bytes of an upload to a lost file");
+    }
     Some((id, inspection))
 }

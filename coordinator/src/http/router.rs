@@ -4,6 +4,7 @@ use super::{
     App, access, audit,
     internal::{self, raft},
     leader_forwarding::{self, Forwarding},
+    materials::former_ids,
     metrics,
     openapi::{self, route_declaration::Operation, tags},
     pipelines, recovery, s3, shares,
@@ -63,7 +64,8 @@ pub(crate) fn router(app: &Arc<App>, metrics: &Metrics, console: Router) -> Rout
     let api =
         assemble(&app.auth, &app.tls, metrics, ready, Routes { users, servers: internal_routes(app), open }, fallback);
     let all = swift::routes(api.clone(), Arc::clone(&app.group)).route_layer(from_fn(no_store)).merge(api);
-    all.layer(from_fn_with_state(Arc::clone(app), s3::proxy::to_node))
+    let all = all.layer(from_fn_with_state(Arc::clone(app), s3::proxy::to_node));
+    Router::new().fallback_service(all).layer(from_fn_with_state(Arc::clone(app), former_ids::follow))
 }
 
 type Route = MethodRouter<Arc<App>>;

@@ -120,6 +120,7 @@ export type Content =
   | {
       kind: "other";
     };
+export type LastingId = string;
 export type Generation = number;
 export type NodeId = string;
 export type ReplicaState = "receiving" | "copying" | "verified" | "damaged" | "dropping";
@@ -352,14 +353,18 @@ export interface MadeToken {
 }
 export interface Material {
   archive?: ArchiveStatus;
+  arrival?: Arrival;
   blake3?: string;
   case?: CaseId;
   check?: CheckResult;
+  completed_by?: MaterialId;
   condition?: Condition;
   content?: Content;
+  continues?: MaterialId;
   created_at: Timestamp;
   expires_at?: Timestamp;
   id: MaterialId;
+  identity?: LastingId;
   idle_s?: number;
   keep_until?: Timestamp;
   key?: string;
@@ -371,6 +376,7 @@ export interface Material {
   name: string;
   origin?: Origin;
   owner?: string;
+  parts?: string[];
   population: number;
   population_live: number;
   replicas: Replica[];
@@ -388,6 +394,11 @@ export interface ArchiveStatus {
   name: string;
   percent?: number;
   state: ArchiveState;
+}
+export interface Arrival {
+  ae_title?: string;
+  path?: string;
+  space?: string;
 }
 export interface CheckResult {
   by: string[];
@@ -747,6 +758,7 @@ export interface SpaceFile {
 export interface Team {
   created_at: Timestamp;
   id: TeamId;
+  identity?: LastingId;
   members: TeamMember[];
   name: string;
 }
@@ -988,6 +1000,7 @@ export interface Revoke {
 export interface CreateCase {
   description?: string;
   expires_in_s?: number;
+  identity?: LastingId;
   idle_expires_in_s?: number;
   name: string;
   team: TeamId;
@@ -1015,6 +1028,7 @@ export interface Case {
   description?: string;
   expires_in_s?: number;
   id: CaseId;
+  identity?: LastingId;
   idle_expires_in_s?: number;
   name: string;
   team: TeamId;

@@ -4,4 +4,5 @@ pub(crate) mod apply;
 pub(crate) mod cleanup;
 pub mod commands;
 pub mod records;
+pub mod rescale;
 pub mod views;

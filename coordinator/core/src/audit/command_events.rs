@@ -19,6 +19,7 @@ use crate::{
     alerts::commands::AlertCommand,
     annotations::commands::AnnotationEdits,
     archive::commands::ArchiveCommand,
+    arrivals::commands::ArrivalCommand,
     command::Command,
     intake::commands::IntakeCommand,
     materials::{
@@ -87,7 +88,15 @@ pub(super) fn coverage<'a>(command: &'a Command, outcome: &Outcome) -> Coverage<
         Command::RestoreMaterial { material } => OldEntry(AuditEvent::new("restore_material", material)),
         Command::SetHold { material, patch } => describe_hold(material, patch).map_or(Unchanged, OldEntry),
         Command::Annotate(edits) => of_annotations(edits, outcome),
-        Command::RecordAccesses { .. } | Command::Together { .. } => OwnEntries,
+        Command::RecordAccesses { .. } | Command::Together { .. } | Command::Arrival(ArrivalCommand::Settle { .. }) => {
+            OwnEntries
+        }
+        Command::Arrival(ArrivalCommand::Rename { material, from, to }) => {
+            Entry(AuditEvent::new("rename_key", material).with(format!("{from} to {to}")))
+        }
+        Command::Arrival(ArrivalCommand::Withdraw { material }) => {
+            Entry(AuditEvent::new("delete_former_key", material))
+        }
         Command::Intake(command) => of_intake(command),
         Command::ProviderLogin(login) => of_provider_login(login),
         Command::Worklist(command) => of_worklist(command),
@@ -271,7 +280,7 @@ fn of_s3(command: &S3Command) -> Coverage<'static> {
             Entry(AuditEvent::new("upload_part", upload).with(format!("part {}, {}", part.number, part.material)))
         }
         S3Command::EndMultipart { upload } => Entry(AuditEvent::new("end_multipart_upload", upload)),
-        S3Command::MarkFolder { space, key, exists } => {
+        S3Command::MarkFolder { space, key, exists, .. } => {
             Entry(AuditEvent::new(if *exists { "create_folder" } else { "delete_folder" }, &format!("{space}/{key}")))
         }
         S3Command::RecordChecksums { .. } => Exempt("notes the checksums of an upload that has its entry"),

@@ -11,6 +11,7 @@ use crate::{
     materials::records::{MaterialRecord, Materials},
     pipelines::commands::NewBatch,
     runs::records::{RunOptions, Runs},
+    schedules::owed::{HandledArrivals, OwedArrivals},
     spaces::records::{FilesByKey, MaterialsBySpace},
     state::{
         key_encoding,
@@ -18,7 +19,7 @@ use crate::{
     },
 };
 use microtome_proto::{
-    MaterialId, RunId,
+    MaterialId, RunId, ScheduleId,
     batch::CreateBatch,
     limits::{BATCH_INPUTS_MAX, BATCH_LEN_MAX, INPUT_FOLDER_FILES_MAX},
     material::Owner,
@@ -29,6 +30,8 @@ use unicode_normalization::UnicodeNormalization as _;
 
 /// Number of files scanned per step.
 const STEP: usize = 1_000;
+/// Keeps the log entry small. The next occurrence notes the others.
+const HANDLED_MAX: usize = 5_000;
 
 /// Returns a hash that identifies a computation: pipeline, parameters, databases, inputs and destination.
 pub fn dedup_key(
@@ -82,6 +85,8 @@ enum FileScan {
     UnderKeys { prefix: String, after: Option<(String, String)> },
     /// Uploads without a key.
     WithoutKey { after: Option<(String, u64)> },
+    /// Files that have left their keys since a schedule was created.
+    Owed { schedule: ScheduleId, after: Option<(ScheduleId, MaterialId)> },
 }
 
 impl FileScan {
@@ -93,6 +98,15 @@ impl FileScan {
                 let found = view.scan_records::<FilesByKey>(&prefix, after.as_ref()).take(STEP);
                 let found = found.collect::<Result<Vec<_>, _>>()?;
                 *after = found.last().map(|(key, _)| key.clone());
+                Ok(found.into_iter().map(|(_, id)| id).collect())
+            }
+            Self::Owed { schedule, after } => {
+                let prefix = key_encoding::numbered(schedule.as_str());
+                let found = view
+                    .scan_keys::<OwedArrivals>(&prefix, after.as_ref())
+                    .take(STEP)
+                    .collect::<Result<Vec<_>, _>>()?;
+                *after = found.last().cloned();
                 Ok(found.into_iter().map(|(_, id)| id).collect())
             }
             Self::WithoutKey { after } => {
@@ -109,7 +123,7 @@ impl FileScan {
     fn includes(&self, record: &MaterialRecord) -> bool {
         let is_upload = record.blake3.is_some() && record.origin.is_none() && record.package_of.is_none();
         match self {
-            Self::UnderKeys { .. } => true,
+            Self::UnderKeys { .. } | Self::Owed { .. } => true,
             Self::WithoutKey { .. } => {
                 record.spec.terms.key.is_none() && is_upload && !record.is_deleted() && record.trashed_until.is_none()
             }
@@ -136,6 +150,7 @@ pub struct BatchSelection {
     folder: Option<FolderScan>,
     /// Whether a space's files without annotations are left out.
     pub only_annotated: bool,
+    pub handled: HandledArrivals,
 }
 
 impl BatchSelection {
@@ -155,7 +170,51 @@ impl BatchSelection {
             );
             scans.extend(prefixes.into_iter().map(|prefix| FileScan::UnderKeys { prefix, after: None }));
         }
-        Self { caller, request, options, inputs, request_hash, skipped: 0, scans, folder, only_annotated: false }
+        Self {
+            caller,
+            request,
+            options,
+            inputs,
+            request_hash,
+            skipped: 0,
+            scans,
+            folder,
+            only_annotated: false,
+            handled: HandledArrivals::default(),
+        }
+    }
+
+    /// Adds the files that a schedule is owed. They come last, so that one that leaves during the selection is not missed.
+    pub fn include_owed(&mut self, schedule: &ScheduleId) {
+        self.scans.insert(0, FileScan::Owed { schedule: schedule.clone(), after: None });
+    }
+
+    /// Returns whether an owed file needs a run now, and notes it if it never will.
+    fn is_due(&mut self, view: &dyn StateReader, id: &MaterialId) -> Result<bool, StateError> {
+        let CreateBatch { pipeline, parameters, force, .. } = &self.request;
+        let input = std::slice::from_ref(id);
+        let previous = find_previous_run(view, &dedup_key(pipeline, parameters, &self.options, input))?;
+        let is_analysed = !force && previous.is_some_and(|(_, state)| state.is_final());
+        let record = view.get_record::<Materials>(id)?.filter(|record| !record.is_deleted());
+        let list = match record {
+            Some(record) if !is_analysed && record.spec.lineage.completed_by.is_none() => {
+                if record.trashed_until.is_some() {
+                    return Ok(false);
+                }
+                // A run on a folder reads only what lies in it.
+                if self.folder.is_none()
+                    && self.caller.may(view, Action::Analyse, Resource::Work(input, &self.options))?
+                {
+                    return Ok(true);
+                }
+                if record.spec.terms.space.is_some() { &mut self.handled.done } else { &mut self.handled.skipped }
+            }
+            _ => &mut self.handled.done,
+        };
+        if list.len() < HANDLED_MAX {
+            list.push(id.clone());
+        }
+        Ok(false)
     }
 
     /// Scans the next files. Returns whether there may be more.
@@ -171,6 +230,9 @@ impl BatchSelection {
             let found = files.next(view, &space)?;
             let is_last = found.len() < STEP;
             for id in found {
+                if matches!(files, FileScan::Owed { .. }) && !self.is_due(view, &id)? {
+                    continue;
+                }
                 let Some(record) = view.get_record::<Materials>(&id)?.filter(|record| files.includes(record)) else {
                     continue;
                 };

@@ -9,6 +9,7 @@ use crate::{
     pipelines::commands::{NewBatch, PipelineCommand, ScheduledAction},
     retention::commands::RetentionCommand,
     runs::records::RunOptions,
+    s3::commands::S3Command,
     shares::commands::ShareCommand,
     spaces::commands::SpaceCommand,
     state::tables::is_default,
@@ -31,6 +32,8 @@ impl Command {
             Self::Account(AccountCommand::CreateCase(new)) if new.identity.is_some() => ARRIVALS,
             Self::CreateMaterial(new) if !is_default(&new.spec.lineage) => ARRIVALS,
             Self::ConcatenateParts(new) if !is_default(&new.spec.lineage) => ARRIVALS,
+            Self::Pipeline(PipelineCommand::Fire { handled, .. }) if !is_default(handled) => ARRIVALS,
+            Self::S3(S3Command::MarkFolder { existed: Some(_), .. }) | Self::Arrival(_) => ARRIVALS,
             Self::Site(_)
             | Self::SetBandwidth { .. }
             | Self::Audit(_)

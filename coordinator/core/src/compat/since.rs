@@ -42,3 +42,5 @@ pub(crate) const FORMER_TEAM_NAMES: u32 = ARRIVALS;
 pub const JOINT_COMMANDS: u32 = ARRIVALS;
 
 pub const LINEAGES: u32 = ARRIVALS;
+
+pub const CONDITIONAL_MARKERS: u32 = ARRIVALS;

@@ -106,7 +106,7 @@ fn existing_outcome(material: MaterialId, record: &MaterialRecord) -> Outcome {
 fn require_part(txn: &StateTransaction<'_>, id: &MaterialId) -> Result<MaterialRecord, ApplyError> {
     match txn.get_record::<Materials>(id)? {
         Some(record) if record.is_deleted() => reject(Code::Gone, format!("the part {id} was deleted")),
-        Some(record) if record.is_partial() => Ok(record),
+        Some(record) if matches!(record.concat, Some(ConcatRole::Partial { .. })) => Ok(record),
         Some(_) => {
             reject(Code::BadRequest, format!("{id} is not a part: it was created without 'Upload-Concat: partial'"))
         }

@@ -9,6 +9,7 @@ use crate::{
         records::{CaseRecord, Cases, TeamsOfUser, Users},
     },
     apply_error::{ApplyError, ApplyResult, reject},
+    arrivals::apply::Mover,
     cluster::records::has_grants,
     intake::{
         commands::{Filing, IntakeCommand},
@@ -80,7 +81,8 @@ pub(crate) fn forget_space(txn: &mut StateTransaction<'_>, name: &str) -> Result
 fn file(txn: &mut StateTransaction<'_>, at: Timestamp, filing: &Filing) -> Result<(), ApplyError> {
     let Filing { material, from, team, accession, created_by, scan, relation } = filing;
     let record = require_material(txn, material)?;
-    if record.spec.terms.case != *from || !record.is_scan() {
+    let overrules_person = scan.is_some() && record.spec.lineage.is_placed_by_person;
+    if record.spec.terms.case != *from || overrules_person || !record.is_scan() {
         return reject(Code::Conflict, format!("{material} is no slide, or was moved or deleted meanwhile"));
     }
     let case = if let Some(case) = case_with_number(txn, team, accession)? {
@@ -101,7 +103,8 @@ fn file(txn: &mut StateTransaction<'_>, at: Timestamp, filing: &Filing) -> Resul
         };
         case
     };
-    move_and_trash::move_to_case(txn, at, material, Some(&case))?;
+    let mover = if scan.is_some() { Mover::Rule } else { Mover::Person };
+    move_and_trash::move_to_case(txn, at, material, Some(&case), mover)?;
     // A space for dropping files often deletes them after days, which must not empty the case.
     if record.spec.terms.space.is_some() {
         let (before, defaults) = (require_material(txn, material)?, cases::require_case(txn, &case)?);

@@ -6,6 +6,7 @@ use crate::{
         owners::user_of,
         records::TeamsOfUser,
     },
+    arrivals::repeats::current_upload,
     command::Command,
     intake::{
         commands::{Filing, IntakeCommand},
@@ -15,11 +16,15 @@ use crate::{
     },
     materials::records::{MaterialRecord, Materials},
     search::word_matching::case_key,
-    state::reader::{StateError, StateReader, TableReader as _},
+    spaces::records::MaterialsByHash,
+    state::{
+        key_encoding,
+        reader::{StateError, StateReader, TableReader as _},
+    },
 };
 use microtome_proto::{
     MaterialId, TeamId,
-    intake::{NEEDS_A_CASE, NumberReading, ScanReport},
+    intake::{NEEDS_A_CASE, NumberReading, SLIDES_MAX, ScanReport},
     material::Content,
     site::REPLICATED_FROM,
 };
@@ -44,7 +49,7 @@ pub fn agreed(
 /// Returns the rule that takes a slide. Of a member's several teams, only one may recognise it.
 fn rule_for(view: &dyn StateReader, record: &MaterialRecord) -> Result<Option<(TeamId, NumberReader)>, StateError> {
     let (terms, mut found) = (&record.spec.terms, Vec::new());
-    if terms.case.is_some() || terms.metadata.contains_key(REPLICATED_FROM) {
+    if terms.case.is_some() || record.spec.lineage.is_placed_by_person || terms.metadata.contains_key(REPLICATED_FROM) {
         return Ok(None);
     }
     let sender = record.spec.owner.as_ref().map_or(Ok(None), |owner| user_of(view, owner))?;
@@ -71,6 +76,10 @@ pub fn next_step(
     scan: Option<ScanReport>,
 ) -> Result<Option<Command>, StateError> {
     let Some(mut record) = view.get_record::<Materials>(id)?.filter(MaterialRecord::is_scan) else { return Ok(None) };
+    // It may be about to take the place of an earlier slide.
+    if record.spec.lineage.continues.is_some() {
+        return Ok(None);
+    }
     let is_new = view.get_record::<PendingIntake>(id)? == Some(true);
     if scan.is_some() {
         record.intake.get_or_insert_default().scan.clone_from(&scan);
@@ -80,8 +89,7 @@ pub fn next_step(
         let reading = agreed(view, &team, &reader.slide(&record))?;
         let accession = reading.as_ref().map_or(NEEDS_A_CASE, |reading| &reading.accession).to_owned();
         let others = case_with_number(view, &team, &accession)?.map_or(Ok(Vec::new()), |case| scans_of(view, &case))?;
-        // A program that mirrors a folder sends again what has left the space. It stops if the repeat stays.
-        if !others.iter().any(|(_, other)| (&other.blake3, &other.spec.name) == (&record.blake3, &record.spec.name)) {
+        if !has_filed_twin(view, &team, &record)? {
             let relation = CaseRelation {
                 filed_by: reading.map(|reading| reading.source),
                 ..relation_to(&reader, &accession, &others, id, &record)
@@ -105,6 +113,29 @@ pub fn next_step(
         relation.filed_by = record.relation().and_then(|before| before.filed_by);
     }
     Ok(Some(Command::Intake(IntakeCommand::Settle { material: id.clone(), case, scan: scan.map(Box::new), relation })))
+}
+
+/// Whether the same bytes under the same name were filed before, wherever they are now. They have come from another sender
+/// or path, or before arrivals were remembered.
+pub fn has_filed_twin(view: &dyn StateReader, team: &TeamId, record: &MaterialRecord) -> Result<bool, StateError> {
+    let prefix = key_encoding::texts("", record.blake3.as_deref().unwrap_or_default());
+    for key in view.scan_keys::<MaterialsByHash>(&prefix, None).take(SLIDES_MAX) {
+        let Some(other) = current_upload(view, &key?.2)? else { continue };
+        let arrival = other.arrival();
+        if other.sequence == record.sequence
+            || (other.spec.name != record.spec.name && arrival.name != record.spec.name)
+        {
+            continue;
+        }
+        let came_this_way = arrival.space == record.spec.terms.space
+            && (arrival.space.is_some() || other.spec.owner == record.spec.owner);
+        if (came_this_way && other.spec.lineage.is_placed_by_person)
+            || case_of(view, &other)?.is_some_and(|case| case.team == *team)
+        {
+            return Ok(true);
+        }
+    }
+    Ok(false)
 }
 
 pub fn relation_to(

@@ -58,9 +58,7 @@ impl MaterialRecord {
 
     /// Whether this is an uploaded slide outside the trash, even a damaged one.
     pub fn is_scan(&self) -> bool {
-        self.is_complete_upload()
-            && self.trashed_until.is_none()
-            && matches!(self.content, Some(Content::Slide { .. } | Content::Unreadable { .. }))
+        self.is_current_upload() && matches!(self.content, Some(Content::Slide { .. } | Content::Unreadable { .. }))
     }
 
     pub(crate) fn barcodes(&self) -> impl Iterator<Item = (NumberSource, &str)> {

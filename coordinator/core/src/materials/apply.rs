@@ -79,7 +79,7 @@ fn repeated_outcome(txn: &StateTransaction<'_>, earlier: &RequestRecord, params:
         || record.origin != params.origin
         || !record.matches(&params.spec, params.expected_blake3.as_deref())
         || record.concat.is_some() != params.partial
-        || record.is_partial() != params.partial
+        || (params.partial && !record.is_partial())
     {
         return key_reused();
     }

@@ -27,7 +27,7 @@ pub struct DedupQuery<'a> {
 }
 
 /// Finds a material with the same content and location, and at least the requested lifetime. The caller must own it or be
-/// allowed to read it, and be allowed to raise its population if that is too low.
+/// allowed to read it, and be allowed to raise its population if that is too low. It may have lost its bytes.
 ///
 /// # Errors
 /// Fails if the state cannot be read.
@@ -71,7 +71,7 @@ fn satisfies(
         || record.trashed_until.is_some()
 // It would be deleted with its input.
 || (record.origin.is_some() && !record.is_published())
-        || record.verified().next().is_none()
+        || record.spec.lineage.completed_by.is_some()
         || (&actual.key, &actual.case) != (&requested.key, &requested.case)
         || !outlives(actual.expires_at, requested.expires_at)
         || !is_idle_longer

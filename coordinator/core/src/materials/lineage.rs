@@ -1,12 +1,15 @@
 //! What makes a file the same file, wherever it is moved, sent again or lost.
 
 use super::records::MaterialRecord;
+use crate::arrivals::records::Address;
 use microtome_proto::{
-    LastingId, MaterialId,
+    LastingId, MaterialId, ShareId, Timestamp,
+    arrival::Arrival,
     material::{MaterialAdditions, StorageOptions},
     recovery::LINEAGE_ENTRY,
 };
 use serde::{Deserialize, Serialize};
+use std::ops::Not;
 
 /// Most files lie where they arrived and have the identity that follows from their id. They store none of this, and neither
 /// does data of earlier versions.
@@ -16,12 +19,60 @@ pub struct Lineage {
     /// That of its original or its predecessor.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub identity: Option<LastingId>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub via: Option<Via>,
+    /// Its path at the sender. A key was derived from it, and so replaces no other file.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub path: Option<String>,
+    /// See [`part_paths`](microtome_proto::arrival::part_paths).
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub parts: Vec<String>,
+    /// Set when it leaves the place where it has arrived.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub departed_from: Option<Address>,
+    /// Whether its sender has deleted the key that it has left.
+    #[serde(skip_serializing_if = "Not::not")]
+    pub is_withdrawn: bool,
+    /// Whether a person has moved it. No rule does after that.
+    #[serde(skip_serializing_if = "Not::not")]
+    pub is_placed_by_person: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub sent_again_at: Option<Timestamp>,
+    /// The ids that its latest repeats were given.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub repeats: Vec<MaterialId>,
+    /// The less complete uploads whose place it has taken.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub predecessors: Vec<MaterialId>,
+    /// The sequence number from which shares make its alias, if not its own.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub alias_sequence: Option<u64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub completed_by: Option<MaterialId>,
+    /// The earlier upload that it repeats or may complete, until the leader has [settled](crate::arrivals::settle) that.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub continues: Option<MaterialId>,
+    /// A repeat is hidden, and stays only until its original is known to be intact.
+    #[serde(skip_serializing_if = "Not::not")]
+    pub is_repeat: bool,
+}
+
+/// The protocols whose senders have a name besides the material's owner.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Via {
+    S3(ShareId),
+    Dicom(String),
 }
 
 impl Lineage {
     /// Whether it is worth a second write beside each replica.
     pub(crate) const fn is_described(&self) -> bool {
         self.identity.is_some()
+            || !self.parts.is_empty()
+            || self.departed_from.is_some()
+            || self.is_placed_by_person
+            || self.is_repeat
     }
 
     pub(crate) fn add_to_description(&self, terms: &mut StorageOptions) {
@@ -40,9 +91,32 @@ impl MaterialRecord {
         self.spec.lineage.identity.clone().unwrap_or_else(|| LastingId::of(id.as_str(), self.created_at))
     }
 
+    pub(crate) fn alias_sequence(&self) -> u64 {
+        self.spec.lineage.alias_sequence.unwrap_or(self.sequence)
+    }
+
+    /// Mirrors compare this with the time of their file.
+    pub fn last_sent_at(&self) -> Timestamp {
+        self.spec.lineage.sent_again_at.unwrap_or(self.created_at)
+    }
+
     pub(super) fn additions(&self, id: &MaterialId) -> MaterialAdditions {
         let mut added = MaterialAdditions::default();
+        let lineage = &self.spec.lineage;
         added.identity = Some(self.identity(id));
+        added.parts.clone_from(&lineage.parts);
+        added.continues.clone_from(&lineage.continues);
+        added.completed_by.clone_from(&lineage.completed_by);
+        let address = self.arrival();
+        let mut arrival = Arrival::default();
+        arrival.space = address.space;
+        arrival.path = address.key.or_else(|| lineage.path.clone());
+        if let Some(Via::Dicom(title)) = &lineage.via {
+            arrival.ae_title = Some(title.clone());
+        }
+        if self.origin.is_none() && arrival != Arrival::default() {
+            added.arrival = Some(arrival);
+        }
         added
     }
 }

@@ -1,15 +1,15 @@
 //! Moves materials between cases, and into and out of the trash.
 //!
-//! Both release the idempotency key, so that uploading the file again creates a new material.
+//! Both release the idempotency key, because the file is no longer what that request has asked for.
 
 use super::{
     records::{MaterialRecord, Materials},
-    spec::MaterialSpec,
     write_record::{release_key, require_complete, store_material},
 };
 use crate::{
     accounts::cases::check_case_exists,
     apply_error::{ApplyError, ApplyResult, reject},
+    arrivals::apply::{Mover, depart},
     cluster::records::has_grants,
     listing::records::{InScope, ListScope},
     outcome::Outcome,
@@ -31,6 +31,7 @@ pub(crate) fn move_to_case(
     at: Timestamp,
     id: &MaterialId,
     case: Option<&CaseId>,
+    mover: Mover,
 ) -> ApplyResult {
     let record = require_complete(txn, id)?;
     check_case_exists(txn, case)?;
@@ -51,14 +52,10 @@ pub(crate) fn move_to_case(
             condition: None,
             ..before.spec.terms.clone()
         };
-        let spec = MaterialSpec { terms, ..before.spec.clone() };
-        store_material(
-            txn,
-            at,
-            &id,
-            Some(&before),
-            MaterialRecord { spec, detached, request: None, ..before.clone() },
-        )?;
+        let mut after = MaterialRecord { detached, request: None, ..before.clone() };
+        depart(txn, &id, &mut after, mover)?;
+        after.spec.terms = terms;
+        store_material(txn, at, &id, Some(&before), after)?;
     }
     Ok(Outcome::Done)
 }

@@ -188,7 +188,8 @@ impl MaterialRecord {
         let (asked, stored) = (&spec.terms, &self.spec.terms);
         self.expected_blake3.as_deref() == expected_blake3
             && self.spec.owner == spec.owner
-            && (&asked.space, &asked.key, &asked.case) == (&stored.space, &stored.key, &stored.case)
+            && (self.spec.lineage.is_repeat
+                || (&asked.space, &asked.key, &asked.case) == (&stored.space, &stored.key, &stored.case))
     }
 
     /// Returns whether the size is still unknown. The first verified replica sets it.
@@ -267,9 +268,9 @@ impl MaterialRecord {
         self.detached || self.spec.terms.key.is_some() || self.package_of.is_some()
     }
 
-    /// Returns whether this is a partial upload, which is hidden from users.
+    /// Returns whether this only supplies the bytes of another material, as a part or a repeat. It is hidden from users.
     pub fn is_partial(&self) -> bool {
-        matches!(self.concat, Some(ConcatRole::Partial { .. }))
+        matches!(self.concat, Some(ConcatRole::Partial { .. })) || self.spec.lineage.is_repeat
     }
 
     /// Returns the pending concatenation that has claimed this part.

@@ -9,7 +9,7 @@ use crate::{
     accounts::{cases, records::MaterialsByCase},
     annotations,
     apply_error::{ApplyError, reject},
-    archive,
+    archive, arrivals,
     cluster::{
         id_allocation::meta,
         records::{Meta, has_grants},
@@ -182,6 +182,7 @@ fn material_index(
 ) -> Result<IndexEntries, StateError> {
     let mut index = IndexEntries::default();
     let Some(record) = record else { return Ok(index) };
+    arrivals::records::add_to_index(&mut index, id, record)?;
     if !record.is_partial() {
         index.add::<MaterialsByAge>(&record.sequence, id)?;
         if let Some(space) = &record.spec.terms.space {

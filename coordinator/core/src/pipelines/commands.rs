@@ -2,7 +2,10 @@
 //! [`microtome_proto::protocol::PIPELINES`].
 
 use super::records::InstallOptions;
-use crate::{notifications::NotificationSubject, runs::records::RunOptions, state::tables::is_default};
+use crate::{
+    notifications::NotificationSubject, runs::records::RunOptions, schedules::owed::HandledArrivals,
+    state::tables::is_default,
+};
 use microtome_proto::{
     BatchId, Generation, MaterialId, PipelineId, RunId, ScheduleId, Timestamp, batch::CreateSchedule, material::Owner,
     token::Parent,
@@ -80,6 +83,8 @@ pub enum PipelineCommand {
         triggers: u64,
         #[serde(rename = "begins")]
         action: ScheduledAction,
+        #[serde(default, skip_serializing_if = "is_default")]
+        handled: HandledArrivals,
     },
     /// Queues notifications.
     #[serde(rename = "tell")]

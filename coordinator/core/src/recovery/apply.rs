@@ -216,6 +216,8 @@ fn resolve_references(
     let mut notes = Vec::new();
     let created_at = record.created_at;
     record.spec.terms.condition = None;
+    // Sequence numbers are given anew.
+    record.spec.lineage.alias_sequence = None;
     notes.extend(resolve_case(txn, &mut record)?);
     if let Some(owner) = record.spec.owner.take() {
         if is_original_owner(txn, &owner, created_at)? {

@@ -77,7 +77,7 @@ pub(crate) fn follow(
 }
 
 /// A run on a folder does not list its files, so it has to remember one that can no longer be found by its key.
-fn keep_in_folder_runs(
+pub(crate) fn keep_in_folder_runs(
     txn: &mut StateTransaction<'_>,
     id: &MaterialId,
     file: &MaterialRecord,

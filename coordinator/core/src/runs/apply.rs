@@ -218,7 +218,7 @@ fn publish_outputs(
         }
     }
     for (_, (id, terms)) in placed.into_values() {
-        spaces::admit_and_publish::publish(txn, at, id, &terms)?;
+        spaces::admit_and_publish::publish(txn, at, id, &terms, None)?;
     }
     Ok(Ok(()))
 }

@@ -53,10 +53,15 @@ pub(crate) fn apply(txn: &mut StateTransaction<'_>, at: Timestamp, command: &S3C
             }
             txn.put::<MultipartParts>(&key, part)?;
         }
-        S3Command::MarkFolder { space, key, exists: true } => {
+        S3Command::MarkFolder { space, key, exists: true, existed } => {
+            let is_there = txn.get_record::<FolderMarkers>(&(space.clone(), key.clone()))?.is_some();
+            if *existed == Some(!is_there) {
+                let fact = if is_there { "already exists" } else { "does not exist" };
+                return reject(Code::PreconditionFailed, format!("the folder marker '{key}' {fact}"));
+            }
             txn.put::<FolderMarkers>(&(space.clone(), key.clone()), &at)?;
         }
-        S3Command::MarkFolder { space, key, exists: false } => {
+        S3Command::MarkFolder { space, key, exists: false, .. } => {
             txn.remove::<FolderMarkers>(&(space.clone(), key.clone()));
         }
         S3Command::EndMultipart { upload } => end_multipart(txn, at, upload)?,

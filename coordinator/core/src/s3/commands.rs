@@ -28,6 +28,9 @@ pub enum S3Command {
         space: String,
         key: String,
         exists: bool,
+        /// Whether the marker must be there already, or must not.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        existed: Option<bool>,
     },
     /// Also deletes the parts that no concatenation has claimed.
     EndMultipart {

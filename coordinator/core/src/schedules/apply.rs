@@ -4,6 +4,7 @@
 //! would trigger each other forever are rejected at creation.
 
 use super::{
+    owed::{self, HandledArrivals},
     records::{ScheduleRecord, Schedules, Trigger, TriggeredSchedules},
     write_record::{require_schedule, store},
 };
@@ -60,6 +61,7 @@ pub(crate) fn create(
         next_at,
         queued: false,
         triggers: 0,
+        skipped: 0,
         last_batch: None,
         reason: None,
         request,
@@ -110,6 +112,7 @@ pub(crate) fn delete(txn: &mut StateTransaction<'_>, schedule: &ScheduleId) -> A
     if let Some(request) = &before.request {
         txn.remove::<Requests>(request);
     }
+    owed::remove_all(txn, schedule)?;
     store(txn, schedule, Some(&before), None)?;
     Ok(Outcome::Done)
 }
@@ -127,6 +130,7 @@ pub(crate) fn fire(
     schedule: &ScheduleId,
     &Occurrence { due, next_at, triggers }: &Occurrence,
     action: &ScheduledAction,
+    handled: &HandledArrivals,
 ) -> ApplyResult {
     let before = require_schedule(txn, schedule)?;
     if due.is_some() && (before.disabled || before.next_at != due) {
@@ -138,6 +142,8 @@ pub(crate) fn fire(
     // Fire again for events since the inputs were selected.
     let next_at = if before.triggers > triggers { Some(at) } else { next_at };
     let mut after = ScheduleRecord { next_at, queued: false, reason: None, ..before.clone() };
+    owed::remove(txn, schedule, &handled.done)?;
+    after.skipped += owed::remove(txn, schedule, &handled.skipped)?;
     let last = match &before.last_batch {
         Some(last) => txn.get_record::<Batches>(last)?.filter(|batch| batch.state == BatchState::Running),
         None => None,
@@ -169,6 +175,10 @@ pub(crate) fn fire(
             }
             match batches::apply::start(txn, at, None, batch, Some(schedule.clone())) {
                 Ok(id) => {
+                    // No result of its own will show that such a file is done.
+                    if batch.force || batch.together {
+                        owed::remove(txn, schedule, &batch.inputs)?;
+                    }
                     // There may be more files than fit in one batch.
                     after.queued = before.trigger().is_some() && batch.inputs.len() >= BATCH_INPUTS_MAX;
                     Some(id)

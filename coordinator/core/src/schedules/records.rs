@@ -7,6 +7,7 @@ use crate::state::{
 use microtome_proto::{BatchId, ScheduleId, Timestamp, batch::CreateSchedule, material::Owner, token::Parent};
 use serde::{Deserialize, Serialize};
 use std::ops::Not;
+use unicode_normalization::UnicodeNormalization as _;
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct ScheduleRecord {
@@ -31,6 +32,9 @@ pub struct ScheduleRecord {
     /// Number of trigger events so far: new files, or finished batches of another schedule.
     #[serde(default, skip_serializing_if = "is_default")]
     pub triggers: u64,
+    /// Number of files that had gone out of its reach before it came to them.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub skipped: u64,
     /// The most recent batch.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_batch: Option<BatchId>,
@@ -63,6 +67,10 @@ impl Trigger<'_> {
 }
 
 impl ScheduleRecord {
+    pub(super) fn covers_key(&self, key: Option<&str>) -> bool {
+        key.unwrap_or_default().nfc().to_string().starts_with(&self.definition.batch.prefix.nfc().to_string())
+    }
+
     /// Returns the triggering event, or `None` for a cron schedule.
     pub fn trigger(&self) -> Option<Trigger<'_>> {
         match (&self.definition.after, &self.definition.batch.space) {

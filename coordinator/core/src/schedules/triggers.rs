@@ -9,7 +9,6 @@ use crate::{
     state::{key_encoding, reader::TableReader as _, transaction::StateTransaction},
 };
 use microtome_proto::{ScheduleId, Timestamp};
-use unicode_normalization::UnicodeNormalization as _;
 
 /// Delay after a file arrives, so that one batch covers files uploaded in quick succession.
 const ARRIVAL_DELAY_MS: u64 = 2_000;
@@ -35,10 +34,7 @@ fn trigger(
     let waiting: Vec<_> = txn.scan_keys::<TriggeredSchedules>(&prefix, None).collect::<Result<_, _>>()?;
     for (_, id) in waiting {
         let before = require_schedule(txn, &id)?;
-        let key_prefix = &before.definition.batch.prefix;
-        let is_match = matches!(trigger, Trigger::EndOf(_))
-            || key_prefix.is_empty()
-            || key.is_some_and(|key| key.nfc().collect::<String>().starts_with(&key_prefix.nfc().collect::<String>()));
+        let is_match = matches!(trigger, Trigger::EndOf(_)) || before.covers_key(key);
         if before.disabled || !is_match {
             continue;
         }

@@ -35,6 +35,13 @@ impl ClusterSnapshot<'_> {
 
 fn present_schedule(id: ScheduleId, record: ScheduleRecord) -> Schedule {
     let definition = record.definition;
+    let mut reasons = Vec::from_iter(record.reason);
+    if record.skipped > 0 {
+        reasons.push(format!(
+            "{} skipped so far, which had moved to where the schedule may not read them",
+            record.skipped
+        ));
+    }
     Schedule {
         id,
         name: definition.name,
@@ -47,7 +54,7 @@ fn present_schedule(id: ScheduleId, record: ScheduleRecord) -> Schedule {
         enabled: !record.disabled,
         next_at: record.next_at.filter(|_| !record.disabled),
         last_batch: record.last_batch,
-        reason: record.reason,
+        reason: if reasons.is_empty() { None } else { Some(reasons.join("; ")) },
         created_at: record.created_at,
     }
 }

@@ -21,6 +21,8 @@ struct StoredMaterial<'a> {
     owner: Option<Owner>,
     #[serde(default)]
     terms: StoredPlace,
+    #[serde(default)]
+    lineage: StoredLineage,
     origin: Option<IgnoredAny>,
     concat: Option<ConcatRole>,
     package_of: Option<IgnoredAny>,
@@ -37,6 +39,13 @@ struct StoredMaterial<'a> {
 struct StoredPlace {
     space: Option<String>,
     case: Option<CaseId>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct StoredLineage {
+    is_repeat: bool,
+    completed_by: Option<IgnoredAny>,
 }
 
 #[derive(Deserialize)]
@@ -65,7 +74,8 @@ impl SearchedFields {
             _ => MaterialKind::Other,
         };
         let scan = stored.intake.and_then(|intake| intake.scan).unwrap_or_default();
-        let is_partial = matches!(stored.concat, Some(ConcatRole::Partial { .. }));
+        let is_partial = matches!(stored.concat, Some(ConcatRole::Partial { .. })) || stored.lineage.is_repeat;
+        let is_replaced = stored.lineage.completed_by.is_some() && stored.trashed_until.is_some();
         Ok(Self {
             material: IndexedMaterial {
                 sequence: stored.sequence,
@@ -83,7 +93,7 @@ impl SearchedFields {
                 .into_iter()
                 .chain(scan.codes.into_iter().map(|(_, code)| code))
                 .fold(fold(&stored.name), |text, code| text + "\n" + &fold(&code)),
-            is_listed: stored.deleted_at.is_none() && !is_partial && stored.package_of.is_none(),
+            is_listed: stored.deleted_at.is_none() && !is_partial && !is_replaced && stored.package_of.is_none(),
         })
     }
 }

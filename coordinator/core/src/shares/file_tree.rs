@@ -8,6 +8,7 @@ use super::{pseudonyms, slide_detection::is_slide, views::ValidShare};
 use crate::{
     access::{Action, Resource},
     accounts::records::MaterialsByCase,
+    arrivals::{records::InheritedAliases, views::slide_with_part},
     materials::records::{MaterialRecord, Materials, MaterialsByAge, MaterialsBySeries},
     spaces::records::{FilesByKey, MaterialsBySpace},
     state::{
@@ -48,6 +49,18 @@ impl ValidShare {
                 _ => {}
             }
         }
+        Ok(self.slide_with_part(view, path)?.map(|(found, inner_path)| (found, Some(inner_path))))
+    }
+
+    /// Returns the slide that has a file or folder at this path, and the path in its archive.
+    pub fn slide_with_part(&self, view: &dyn StateReader, path: &str) -> Result<Option<(Found, String)>, StateError> {
+        if let Some(space) = self.keyed_space()
+            && let Some((id, inner_path)) = slide_with_part(view, space, path)?
+            && let Some(found) = self.shared(view, id)?
+            && self.is_folder(&found.1)
+        {
+            return Ok(Some((found, inner_path)));
+        }
         Ok(None)
     }
 
@@ -71,7 +84,10 @@ impl ValidShare {
     }
 
     fn by_alias(&self, view: &dyn StateReader, alias: u64) -> Result<Option<Found>, StateError> {
-        view.get_record::<MaterialsByAge>(&self.record.sequence_of(alias))?.map_or(Ok(None), |id| self.shared(view, id))
+        let sequence = self.record.sequence_of(alias);
+        let inherited = view.get_record::<InheritedAliases>(&sequence)?;
+        let Some(id) = inherited.or(view.get_record::<MaterialsByAge>(&sequence)?) else { return Ok(None) };
+        Ok(self.shared(view, id)?.filter(|(_, record)| record.alias_sequence() == sequence))
     }
 
     /// Returns the slide that appears under a series UID of its own. Of several, that is the largest. Policies hide these.

@@ -82,7 +82,7 @@ impl ShareRecord {
 
     /// Returns a material's name in a share that hides identifiers.
     pub(super) fn alias_name(&self, record: &MaterialRecord) -> String {
-        format!("slide-{:016x}{}", self.alias_of(record.sequence), slide_extension(record).unwrap_or_default())
+        format!("slide-{:016x}{}", self.alias_of(record.alias_sequence()), slide_extension(record).unwrap_or_default())
     }
 }
 
@@ -106,7 +106,7 @@ impl ValidShare {
         let (hash, policy) = (record.blake3.clone().unwrap_or_default(), self.hide.to_string());
         let alias = Alias {
             share: share.derive_number("UID", policy.as_bytes()) >> 16,
-            slide: share.alias_of(record.sequence),
+            slide: share.alias_of(record.alias_sequence()),
         };
         let case = match &share.target {
             ShareTarget::Case(id) => view.get_record::<Cases>(id)?,
@@ -124,7 +124,7 @@ impl ValidShare {
             } else {
                 share.derive(&policy, hash.as_bytes()).to_hex().to_string()
             },
-            created_at: if is_hidden { HIDDEN_TIME } else { record.created_at },
+            created_at: if is_hidden { HIDDEN_TIME } else { record.last_sent_at() },
             case: case.map(|case| {
                 if is_hidden {
                     SharedCase { name: format!("case-{:08x}", alias.share as u32), created_at: HIDDEN_TIME }

@@ -6,7 +6,9 @@
 use super::{quotas::check_quota, records::FilesByKey};
 use crate::{
     apply_error::{ApplyError, reject},
-    cluster::records::has_grants,
+    arrivals::repeats,
+    cluster::{id_allocation::meta, records::has_grants},
+    compat::since,
     materials::{
         records::{MaterialRecord, Materials},
         write_record::store_material,
@@ -23,7 +25,7 @@ use microtome_proto::{
 };
 
 /// How long an overwritten file stays readable for clients already redirected to it.
-const OVERWRITE_GRACE_MS: u64 = 60_000;
+pub(crate) const OVERWRITE_GRACE_MS: u64 = 60_000;
 
 /// Rejects a new material whose key precondition already fails or that would exceed a quota.
 pub(crate) fn check_admission(
@@ -71,7 +73,11 @@ pub(crate) fn complete_upload(
     } else {
         Ok(())
     };
-    match fits.and_then(|()| check_precondition(txn, &after.spec.terms)) {
+    let mut admitted = fits.and_then(|()| check_precondition(txn, &after.spec.terms));
+    if admitted.is_ok() && after.is_complete_upload() && meta(txn)?.protocol() >= since::LINEAGES {
+        admitted = repeats::take_in(txn, at, id, after);
+    }
+    match admitted {
         Err(ApplyError::Rejected(code, detail)) => {
             after.deleted_at = Some(at);
             return Ok(Some((code, detail)));
@@ -84,7 +90,7 @@ pub(crate) fn complete_upload(
     }
     // Run outputs are published when the run finishes.
     if after.origin.is_none() {
-        publish(txn, at, id, &after.spec.terms)?;
+        publish(txn, at, id, &after.spec.terms, after.spec.lineage.continues.as_ref())?;
     }
     Ok(None)
 }
@@ -95,6 +101,7 @@ pub(crate) fn publish(
     at: Timestamp,
     id: &MaterialId,
     terms: &StorageOptions,
+    continues: Option<&MaterialId>,
 ) -> Result<(), ApplyError> {
     let Some(space) = &terms.space else { return Ok(()) };
     schedules::triggers::file_arrived(txn, at, space, terms.key.as_deref())?;
@@ -103,17 +110,31 @@ pub(crate) fn publish(
     if let Some(old) = txn.get_record::<FilesByKey>(&location)?
         && let Some(record) = txn.get_record::<Materials>(&old)?
     {
-        let kept_ms = keep_s(txn, terms)?.map(|seconds| seconds * 1_000);
-        let deadline = at.plus_millis(kept_ms.unwrap_or(OVERWRITE_GRACE_MS));
-        let mut overwritten = MaterialRecord { left_key_at: has_grants(txn)?.then_some(at), ..record.clone() };
-        // A second site keeps it in the trash. A held file cannot go there, and only expires later.
-        if kept_ms.is_some() && record.hold_reason(at).is_none() {
-            (overwritten.trashed_until, overwritten.request) = (Some(deadline), None);
+        if continues == Some(&old) {
+            // It stays until the two have been compared.
+            store_material(txn, at, &old, Some(&record), MaterialRecord { left_key_at: Some(at), ..record.clone() })?;
         } else {
-            overwritten.spec.terms.expires_at =
-                Some(overwritten.spec.terms.expires_at.map_or(deadline, |earlier| earlier.min(deadline)));
+            retire_overwritten(txn, at, &old, &record)?;
         }
-        store_material(txn, at, &old, Some(&record), overwritten)?;
     }
     Ok(txn.put::<FilesByKey>(&location, id)?)
+}
+
+pub(crate) fn retire_overwritten(
+    txn: &mut StateTransaction<'_>,
+    at: Timestamp,
+    id: &MaterialId,
+    record: &MaterialRecord,
+) -> Result<(), ApplyError> {
+    let kept_ms = keep_s(txn, &record.spec.terms)?.map(|seconds| seconds * 1_000);
+    let deadline = at.plus_millis(kept_ms.unwrap_or(OVERWRITE_GRACE_MS));
+    let mut overwritten = MaterialRecord { left_key_at: has_grants(txn)?.then_some(at), ..record.clone() };
+    // A second site keeps it in the trash. A held file cannot go there, and only expires later.
+    if kept_ms.is_some() && record.hold_reason(at).is_none() {
+        (overwritten.trashed_until, overwritten.request) = (Some(deadline), None);
+    } else {
+        overwritten.spec.terms.expires_at =
+            Some(overwritten.spec.terms.expires_at.map_or(deadline, |earlier| earlier.min(deadline)));
+    }
+    store_material(txn, at, id, Some(record), overwritten)
 }

@@ -139,7 +139,8 @@ impl ClusterSnapshot<'_> {
             }
             end = Some(key_encoding::text(&key));
             if let Some((material, record)) = self.under_key(space, &key)? {
-                let MaterialRecord { size, blake3, spec: MaterialSpec { media_type, .. }, created_at, .. } = record;
+                let created_at = record.last_sent_at();
+                let MaterialRecord { size, blake3, spec: MaterialSpec { media_type, .. }, .. } = record;
                 let etag = blake3.unwrap_or_default();
                 files.items.push(SpaceFile { key, material, size, etag, media_type, created_at });
             }

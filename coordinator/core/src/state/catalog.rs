@@ -37,6 +37,7 @@ catalog! {
     annotations::records { Annotations, AnnotationHistory, AnnotationsById, AnnotationTotals, AnnotationsToDelete }
     archive::health { ArchiveHealth, DamagedCopies }
     archive::tasks { ArchiveTasks }
+    arrivals::records { Departures, FormerIds, UnsettledUploads, SlideParts, InheritedAliases }
     audit::records { Audit, AuditChain, AuditFiles, AuditNames, Submitters, UnfinishedFolders }
     batches::records { Batches, RunsByBatch, RunsByDedupKey }
     cluster::create_or_restore { Founding }
@@ -56,6 +57,7 @@ catalog! {
     retention::records { MaterialsByExpiry }
     runs::records { Runs, RunProvenances, WaitingRuns, SuspendedRuns, RunsOnNode }
     s3::records { MultipartUploads, MultipartParts, FolderMarkers }
+    schedules::owed { OwedArrivals }
     schedules::records { Schedules, DueSchedules, TriggeredSchedules }
     second_sites::records { Sites }
     shares::records { Shares }

@@ -41,7 +41,7 @@ fn password_digest(text: &str) -> StoredPasswordHash {
     StoredPasswordHash(blake3::hash(password(text).0.as_bytes()).to_hex().to_string())
 }
 
-fn create_user(name: &str, administrator: bool) -> Command {
+pub(super) fn create_user(name: &str, administrator: bool) -> Command {
     account(AccountCommand::CreateUser {
         request: None,
         name: name.to_owned(),

@@ -97,7 +97,12 @@ fn delete_for_good(world: &mut TestCluster, material: &MaterialId, node: &NodeId
 }
 
 fn mark_folder() -> Command {
-    Command::S3(S3Command::MarkFolder { space: "lab".to_owned(), key: "a/".to_owned(), exists: true })
+    Command::S3(S3Command::MarkFolder {
+        existed: Default::default(),
+        space: "lab".to_owned(),
+        key: "a/".to_owned(),
+        exists: true,
+    })
 }
 
 #[test]

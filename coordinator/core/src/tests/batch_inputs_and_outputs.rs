@@ -60,14 +60,14 @@ impl TestCluster {
         self.selected(selection).batch(None).map(|batch| batch.inputs)
     }
 
-    fn fire_due(&mut self) {
+    pub(super) fn fire_due(&mut self) {
         for command in self.due() {
             self.accept(command);
         }
     }
 }
 
-fn in_space(space: &str) -> CreateBatch {
+pub(super) fn in_space(space: &str) -> CreateBatch {
     CreateBatch { space: Some(space.to_owned()), ..CreateBatch::of("tissue", vec![]) }
 }
 
@@ -177,7 +177,7 @@ fn a_run_without_inputs_starts_immediately_on_any_node() {
     assert!(!world.may(&stranger, Action::See, Resource::Run(&world.run(&run))), "other users cannot see it");
 }
 
-fn on_arrival(batch: CreateBatch) -> CreateSchedule {
+pub(super) fn on_arrival(batch: CreateBatch) -> CreateSchedule {
     CreateSchedule { cron: String::new(), on_arrival: true, ..every_minute(Overlap::Skip, Missed::Skip, batch) }
 }
 

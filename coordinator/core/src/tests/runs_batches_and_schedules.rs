@@ -107,16 +107,22 @@ impl TestCluster {
     pub(super) fn due(&self) -> Vec<Command> {
         let at = self.at();
         let fire = |(due, schedule, record)| {
+            let mut handled = Default::default();
             let action = if schedules::due::is_missed(&record, due, at) {
                 ScheduledAction::Nothing { reason: "nobody led".to_owned() }
             } else {
                 match schedules::due::prepare(&self.view, &record, at).unwrap() {
                     Err(reason) => ScheduledAction::Nothing { reason },
-                    Ok(selection) => schedules::due::scheduled_action(self.selected(selection), &record),
+                    Ok(mut selection) => {
+                        selection.include_owed(&schedule);
+                        let mut selection = self.selected(selection);
+                        handled = std::mem::take(&mut selection.handled);
+                        schedules::due::scheduled_action(selection, &record)
+                    }
                 }
             };
             let (next_at, triggers) = (schedules::due::next(&record, at), record.triggers);
-            pipeline_command(PipelineCommand::Fire { schedule, due: Some(due), next_at, triggers, action })
+            pipeline_command(PipelineCommand::Fire { handled, schedule, due: Some(due), next_at, triggers, action })
         };
         schedules::due::due(&self.view, at).unwrap().into_iter().map(fire).collect()
     }

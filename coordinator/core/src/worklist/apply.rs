@@ -19,7 +19,7 @@ use crate::{
         transaction::StateTransaction,
     },
 };
-use microtome_proto::{Code, Timestamp, note::NOTES_MAX};
+use microtome_proto::{Code, MaterialId, Timestamp, note::NOTES_MAX};
 
 pub(crate) fn apply(txn: &mut StateTransaction<'_>, at: Timestamp, command: &WorklistCommand) -> ApplyResult {
     match command.clone() {
@@ -77,6 +77,24 @@ fn delete_note(txn: &mut StateTransaction<'_>, key: &(Topic, u64)) -> Result<(),
         txn.remove::<Notices>(&(to, key.1));
     }
     txn.remove::<Notes>(key);
+    Ok(())
+}
+
+/// Gives a completed slide the notes of its predecessor, and the questions that still wait for an answer.
+pub(crate) fn copy_notes(txn: &mut StateTransaction<'_>, from: &MaterialId, to: &MaterialId) -> Result<(), StateError> {
+    let topic = Topic::Material(to.clone());
+    let notes =
+        txn.scan_records::<Notes>(&Topic::Material(from.clone()).prefix(), None).collect::<Result<Vec<_>, _>>()?;
+    for ((_, old), note) in notes {
+        let number = next_counter(txn, |meta| &mut meta.message_last)?;
+        if let Some(user) = &note.content.to
+            && txn.get_record::<Notices>(&(user.clone(), old))?.is_some()
+        {
+            txn.remove::<Notices>(&(user.clone(), old));
+            txn.put::<Notices>(&(user.clone(), number), &topic)?;
+        }
+        txn.put::<Notes>(&(topic.clone(), number), &note)?;
+    }
     Ok(())
 }
 

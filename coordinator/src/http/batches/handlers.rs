@@ -73,8 +73,9 @@ pub(crate) async fn create(
     Extension(caller): Extension<Caller>,
     RequestActor(by): RequestActor,
     headers: HeaderMap,
-    Json(params): Json<CreateBatch>,
+    Json(mut params): Json<CreateBatch>,
 ) -> Result<Created<Batch>, Problem> {
+    app.use_original_ids(&mut params.inputs)?;
     submit(&app, &caller, by, &headers, params, false).await
 }
 

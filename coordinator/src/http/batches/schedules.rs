@@ -116,9 +116,9 @@ pub(crate) async fn run(
     headers: HeaderMap,
 ) -> Result<axum::Json<Schedule>, Problem> {
     let record = app.allowed_schedule(&subject, Action::Change, id.as_str())?;
-    let action = select_action(&app.group, &record).await.map_err(|error| unreadable(&error))?;
+    let (action, handled) = select_action(&app.group, &id, &record).await.map_err(|error| unreadable(&error))?;
     let (next_at, triggers) = (next(&record, Timestamp::now()), record.triggers);
-    let command = PipelineCommand::Fire { schedule: id.clone(), due: None, next_at, triggers, action };
+    let command = PipelineCommand::Fire { schedule: id.clone(), due: None, next_at, triggers, action, handled };
     let request = RepeatableRequest::begin(&app, &caller, &headers, json!(["schedule", id])).await?;
     request.propose(&app, by, Command::Pipeline(command)).await?;
     app.control.wake();

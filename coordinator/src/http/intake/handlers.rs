@@ -4,12 +4,13 @@ use crate::{
     core::{
         access::{Action, Resource, Subject},
         accounts::{case_numbers::case_with_number, records::Cases},
+        arrivals::views::original_id,
         command::Command,
         intake::{
             commands::{Filing, IntakeCommand},
             lookup,
             number_pattern::NumberPattern,
-            plan::{agreed, relation_to},
+            plan::{agreed, has_filed_twin, relation_to},
             records::{IntakeRules, PendingIntake},
             views::{NumberReader, case_of, scans_of, slide_intake},
         },
@@ -144,16 +145,17 @@ pub(super) async fn preview(
             if is_unread || terms.space.as_ref().is_some_and(|space| !rule.spaces.contains(space)) {
                 continue;
             }
+            let is_open = terms.case.is_none() || terms.case == waiting;
+            if is_open && (record.spec.lineage.is_placed_by_person || has_filed_twin(view, &team, &record)?) {
+                continue;
+            }
             let readings = reader.slide(&record);
             let accession = agreed(view, &team, &readings)?.map(|reading| reading.accession);
             let creates_case = matches!(
                 accession.as_ref().map(|number| case_with_number(view, &team, number)).transpose()?,
                 Some(None)
             );
-            let (is_filed, readings) = (
-                terms.case.is_some() && terms.case != waiting,
-                readings.into_iter().map(|(reading, _)| reading).collect(),
-            );
+            let (is_filed, readings) = (!is_open, readings.into_iter().map(|(reading, _)| reading).collect());
             planned.push(PlannedFiling {
                 material,
                 name: record.spec.name,
@@ -177,6 +179,7 @@ pub(super) async fn file(
 ) -> Result<StatusCode, Problem> {
     let (accession, subject) = (accession.trim().to_owned(), app.subject(&caller)?);
     validate::name("accession", &accession)?;
+    let material = app.read_state(|view| original_id(view, &material))?;
     let record = app.allowed::<Materials>("material", material.as_str(), |record| {
         // Within a team, nobody gains or loses sight of it.
         let stays = app.read_state(|view| case_of(view, record))?.is_some_and(|case| case.team == team);

@@ -49,7 +49,12 @@ async fn record(app: &App, node: NodeId, material: MaterialId, report: ReplicaRe
     let command = match report {
         ReplicaReport::Verified { generation, size, blake3 } => {
             let blake3 = validate::blake3(&blake3)?;
-            Command::ReplicaVerified { material, node, generation, size, blake3 }
+            let verified = Command::ReplicaVerified { material: material.clone(), node, generation, size, blake3 };
+            app.group.propose(verified).await?.into_result()?;
+            if let Err(problem) = app.control.return_bytes_of_repeat(&material).await {
+                tracing::warn!(%material, %problem, "cannot give the bytes of a repeat to its original; will retry");
+            }
+            return Ok(());
         }
         ReplicaReport::Dropped { generation } => {
             if let Some(read) =

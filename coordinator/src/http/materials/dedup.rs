@@ -1,38 +1,157 @@
-//! Avoids uploading the same file twice.
+//! Relates a new upload to the files that were sent before, so that nothing is sent or stored twice.
 
+use super::handlers::UploadDetails;
 use crate::{
     core::{
-        command::Actor,
-        materials::dedup::{DedupQuery, find_duplicate},
+        access::{Action, Resource, Subject},
+        arrivals::{records::Address, repeats::Delivery, views::original_id},
+        compat::since,
+        materials::{
+            dedup::{DedupQuery, find_duplicate},
+            records::{MaterialRecord, Materials},
+            spec::MaterialSpec,
+        },
+        shares::file_tree::Found,
+        state::reader::TableReader as _,
     },
-    http::App,
+    http::{App, spaces::unicode::nfc, validate},
 };
 use microtome_proto::{
     MaterialId, Problem,
-    material::{CreateMaterial, StorageOptions},
+    limits::SLIDE_PARTS_MAX,
+    material::{Condition, CreateMaterial, CreateMaterialAdditions, StorageOptions},
+    media_type::is_slide_archive,
 };
-use microtome_server::auth::Caller;
 
 impl App {
-    /// Finds an existing material with the announced hash at the requested location, and raises its population to the
-    /// requested one.
+    /// Validates what a request says about the file's past. Coordinators of the previous version would not store it.
+    pub(crate) fn add_lineage(
+        &self,
+        params: &CreateMaterial,
+        added: CreateMaterialAdditions,
+        details: &mut UploadDetails,
+    ) -> Result<(), Problem> {
+        if self.group.protocol() < since::LINEAGES || params.origin.is_some() {
+            return Ok(());
+        }
+        if added.parts.len() > SLIDE_PARTS_MAX {
+            return Err(validate::bad_request(format!(
+                "parts has {} entries: at most {SLIDE_PARTS_MAX}",
+                added.parts.len()
+            )));
+        }
+        added.parts.iter().try_for_each(|part| validate::name("a part", part))?;
+        added.parts.iter().chain(&added.path).try_for_each(|path| validate::file_key(path))?;
+        details.lineage.identity = added.identity;
+        if params.media_type.as_deref().is_some_and(is_slide_archive) {
+            details.lineage.parts = added.parts;
+        }
+        if let Some(path) = added.path
+            && params.key.is_none()
+        {
+            if let Some(space) = &details.terms.space
+                && params.space.is_some()
+            {
+                details.terms.key = Some(self.stored_key(space, &path)?);
+            }
+            details.lineage.path = Some(nfc(&path));
+        }
+        if let Some(id) = added.continues {
+            let id = self.read_state(|view| original_id(view, &id))?;
+            if let Some(earlier) = self.read_state(|view| view.get_record::<Materials>(&id))?
+                && earlier.spec.owner == details.owner
+                && earlier.arrival().is_same_place(&Address::new(&details.terms, &params.name))
+                // The DICOM receiver must hear that another node has completed the slide first.
+                && (earlier.is_current_upload() || details.lineage.via.is_some())
+            {
+                details.lineage.continues = Some(id);
+            }
+        }
+        Ok(())
+    }
+
+    /// Finds a readable file with the announced hash, and raises its population to the requested one. If the file has lost its
+    /// bytes, the upload is to continue it.
     pub(crate) async fn find_existing(
         &self,
-        caller: &Caller,
-        by: Option<&Actor>,
+        subject: &Subject,
         params: &CreateMaterial,
-        terms: &StorageOptions,
+        is_conditional: bool,
+        details: &mut UploadDetails,
     ) -> Result<Option<MaterialId>, Problem> {
-        let Some(blake3) = params.blake3.as_deref().filter(|_| params.origin.is_none()) else { return Ok(None) };
-        let blake3 = crate::http::validate::blake3(blake3)?;
+        let Some(blake3) = params.blake3.as_deref().map(validate::blake3).transpose()? else { return Ok(None) };
+        // A precondition on the key can only be evaluated through the log.
+        if params.origin.is_some() || is_conditional {
+            return Ok(None);
+        }
         self.group.linearize().await?;
-        let subject = self.subject(caller)?;
-        let population = params.population.unwrap_or(1);
-        let query = DedupQuery { terms, size: params.size, blake3: &blake3, population };
-        let Some(id) = self.read_state(|view| find_duplicate(view, &subject, &query))? else { return Ok(None) };
-        if self.local_material(&id)?.population < population {
-            self.set_population(by.cloned(), &id, population).await?;
+        let Some((id, record)) = self.find_equal(subject, params, &blake3, details)? else { return Ok(None) };
+        if !self.read_local(|snapshot| snapshot.is_present(&id, &record))? {
+            if record.is_current_upload() {
+                details.lineage.continues = Some(id);
+            }
+            return Ok(None);
+        }
+        if let Some(population) = params.population
+            && record.spec.population < population
+            && self.may(subject, Action::Change, Resource::Material(&id, &record))?
+        {
+            self.set_population(details.by.clone(), &id, population).await?;
         }
         Ok(Some(id))
+    }
+
+    fn find_equal(
+        &self,
+        subject: &Subject,
+        params: &CreateMaterial,
+        blake3: &str,
+        details: &UploadDetails,
+    ) -> Result<Option<Found>, Problem> {
+        let UploadDetails { terms, owner, lineage, .. } = details;
+        let is_key_derived = lineage.path.is_some();
+        let delivery =
+            Delivery { address: Address::new(terms, &params.name), sender: owner.as_ref(), blake3, is_key_derived };
+        let asks_for_expiry = params.expires_in_s.or(params.idle_expires_in_s).is_some();
+        let cannot_overwrite = terms.condition.is_some() || (is_key_derived && !asks_for_expiry);
+        self.read_state(|view| {
+            for (id, record) in delivery.earlier(view)? {
+                let has_left = record.spec.lineage.departed_from.is_some();
+                if record.spec.owner == *owner && record.size == params.size && (has_left || cannot_overwrite) {
+                    return Ok(Some((id, record)));
+                }
+            }
+            let query = DedupQuery { terms, size: params.size, blake3, population: params.population.unwrap_or(1) };
+            let mut found = find_duplicate(view, subject, &query)?;
+            if found.is_none() && is_key_derived && terms.key.is_some() {
+                // Earlier versions derived no key.
+                let terms = &StorageOptions { key: None, ..terms.clone() };
+                found = find_duplicate(view, subject, &DedupQuery { terms, ..query })?;
+            }
+            let Some(id) = found else { return Ok(None) };
+            let is_this_file =
+                |record: &MaterialRecord| record.spec.terms.key == terms.key || record.spec.name == params.name;
+            Ok(view.get_record::<Materials>(&id)?.filter(is_this_file).map(|record| (id, record)))
+        })
+    }
+
+    /// A key is not taken for the sender whose file there has lost its bytes. Returns the only hash that the upload may then have.
+    pub(super) fn admit_lost_bytes(&self, spec: &mut MaterialSpec) -> Result<Option<String>, Problem> {
+        let StorageOptions { space: Some(space), key: Some(key), condition: Some(Condition::Nothing), .. } =
+            &spec.terms
+        else {
+            return Ok(None);
+        };
+        if let Some((id, record)) = self.read_local(|snapshot| snapshot.under_key(space, key))?
+            && record.spec.owner == spec.owner
+            && record.is_current_upload()
+            && self.group.protocol() >= since::LINEAGES
+            && !self.read_local(|snapshot| snapshot.is_present(&id, &record))?
+        {
+            spec.terms.condition = Some(Condition::AnyOf(Vec::from_iter(record.blake3.clone())));
+            spec.lineage.continues = Some(id);
+            return Ok(record.blake3);
+        }
+        Ok(None)
     }
 }

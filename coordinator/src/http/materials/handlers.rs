@@ -5,9 +5,14 @@ use crate::{
     control::{ConcatenationRequest, CreatedMaterial, NewMaterial},
     core::{
         access::{Action, Subject},
+        arrivals::views::original_id,
         command::{Actor, Command},
         compat::since,
-        materials::{lineage::Lineage, records::Materials, spec::MaterialSpec},
+        materials::{
+            lineage::{Lineage, Via},
+            records::Materials,
+            spec::MaterialSpec,
+        },
         placement::node_preference::NodePreference,
         retention::commands::RetentionCommand,
         spaces::records::FilesByKey,
@@ -122,6 +127,7 @@ pub(crate) async fn show(
 pub(crate) async fn create(
     State(app): Shared,
     Extension(caller): Extension<Caller>,
+    Extension(subject): Extension<Subject>,
     client: ClientAddresses,
     RequestActor(by): RequestActor,
     headers: HeaderMap,
@@ -135,16 +141,29 @@ pub(crate) async fn create(
         }
         None => (caller.owner(), app.storage_options(&caller, &params, &headers)?),
     };
-    if let Some(id) = app.find_existing(&caller, by.as_ref(), &params, &terms).await? {
-        let location = [(header::LOCATION, format!("/v1/materials/{id}"))];
-        return Ok((StatusCode::OK, location, json_for(&client, app.local_material(&id)?)).into_response());
-    }
     // Outputs of runs are created by the cluster and have no actor.
     let by = by.filter(|_| params.origin.is_none());
     let notify = app.notification_address(&caller);
-    let lineage = Box::new(Lineage { identity: added.identity });
-    let details = UploadDetails { owner, lineage, terms, notify, by, ..UploadDetails::default() };
-    let (material, created) = app.create(&headers, params, details).await?;
+    let mut details = UploadDetails { owner, terms, notify, by, ..UploadDetails::default() };
+    if let Some(actor) = &details.by
+        && let Some(title) = actor.name.strip_prefix("DICOM ")
+        && caller.must_be_server().is_ok()
+    {
+        details.lineage.via = Some(Via::Dicom(title.to_owned()));
+    }
+    app.add_lineage(&params, added, &mut details)?;
+    let is_conditional = headers.contains_key(header::IF_MATCH) || headers.contains_key(header::IF_NONE_MATCH);
+    if let Some(id) = app.find_existing(&subject, &params, is_conditional, &mut details).await? {
+        let location = [(header::LOCATION, format!("/v1/materials/{id}"))];
+        return Ok(
+            (StatusCode::OK, location, json_for(&client, app.material_for_sender(&subject, &id)?)).into_response()
+        );
+    }
+    let (mut material, created) = app.create(&headers, params, details).await?;
+    // An empty file, or that of a retried request, is complete and may be a repeat.
+    if material.upload_url.is_none() {
+        material = app.material_for_sender(&subject, &material.id)?;
+    }
     let status = if created.existed { StatusCode::OK } else { StatusCode::CREATED };
     let location = [(header::LOCATION, format!("/v1/materials/{}", material.id))];
     Ok((status, location, json_for(&client, material)).into_response())
@@ -200,6 +219,12 @@ impl App {
         found.ok_or_else(|| Problem::new(Code::NotFound, format!("there is no material {id}")))
     }
 
+    fn material_for_sender(&self, sender: &Subject, id: &MaterialId) -> Result<FullMaterial, Problem> {
+        let found =
+            self.read_local(|snapshot| snapshot.material_for_sender(sender, &original_id(snapshot.view, id)?))?;
+        found.ok_or_else(|| Problem::new(Code::NotFound, format!("there is no material {id}")))
+    }
+
     /// Reports partial uploads as not found.
     pub(crate) fn require_visible(&self, id: &MaterialId) -> Result<(), Problem> {
         if self.read_local(|snapshot| snapshot.is_hidden(id))? {
@@ -223,8 +248,9 @@ impl App {
         params: CreateMaterial,
         details: UploadDetails,
     ) -> Result<(FullMaterial, CreatedMaterial), Problem> {
-        let spec = self.material_spec(&params, &details)?;
-        let expected_blake3 = params.blake3.as_deref().map(validate::blake3).transpose()?;
+        let mut spec = self.material_spec(&params, &details)?;
+        let announced = params.blake3.as_deref().map(validate::blake3).transpose()?;
+        let expected_blake3 = self.admit_lost_bytes(&mut spec)?.or(announced);
         let request = validate::idempotency_key(headers)?;
         validate::size(params.size)?;
         let preference = NodePreference::from_request(&params).map_err(validate::bad_request)?;
@@ -256,8 +282,9 @@ impl App {
         upload_concat_header: String,
         details: UploadDetails,
     ) -> Result<FullMaterial, Problem> {
-        let spec = self.material_spec(&params, &details)?;
-        let expected_blake3 = params.blake3.as_deref().map(validate::blake3).transpose()?;
+        let mut spec = self.material_spec(&params, &details)?;
+        let announced = params.blake3.as_deref().map(validate::blake3).transpose()?;
+        let expected_blake3 = self.admit_lost_bytes(&mut spec)?.or(announced);
         let request = validate::idempotency_key(headers)?;
         let UploadDetails { metadata, by, .. } = details;
         let preference = NodePreference::from_request(&params).map_err(validate::bad_request)?;

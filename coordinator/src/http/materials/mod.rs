@@ -1,6 +1,7 @@
 //! The API for materials.
 
 pub(super) mod dedup;
+pub(super) mod former_ids;
 pub(super) mod handlers;
 pub(super) mod idempotency_locks;
 mod move_and_trash;

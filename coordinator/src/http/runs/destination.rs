@@ -83,7 +83,7 @@ impl App {
         };
         let name = input.as_ref().map_or(&run.name, |input| &input.spec.name);
         let key_of_input =
-            |input: MaterialRecord| input.spec.terms.key.unwrap_or_else(|| input.spec.name.replace('/', "_"));
+            |input: MaterialRecord| input.arrival().key.unwrap_or_else(|| input.spec.name.replace('/', "_"));
         let values = [
             input.clone().map_or_else(|| run.name.clone(), key_of_input),
             stem(name),

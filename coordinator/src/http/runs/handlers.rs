@@ -83,6 +83,7 @@ pub(crate) async fn create(
     Json(mut params): Json<CreateRun>,
 ) -> Result<Created<Run>, Problem> {
     check_run(&params)?;
+    app.use_original_ids(&mut params.inputs)?;
     app.resolve_regions(&subject, &mut params).await?;
     app.check_notify(&params.notify)?;
     let to = params.to.as_ref().map(|to| app.destination(&caller, to)).transpose()?;

@@ -3,6 +3,7 @@
 use super::{Bucket, S3Result};
 use crate::{
     core::{
+        compat::since,
         s3::{commands::S3Command, records::FolderMarkers},
         state::{key_encoding, reader::TableReader as _},
     },
@@ -10,16 +11,29 @@ use crate::{
 };
 use microtome_proto::{
     Code, Problem, Timestamp,
-    internal::{Alias, S3File, S3Listing, S3Object, SharedMaterial},
+    internal::{Alias, S3Condition, S3File, S3Listing, S3Object, S3Refusal, SharedMaterial},
 };
 
 /// The MD5 of no bytes.
 const ETAG: &str = "d41d8cd98f00b204e9800998ecf8427e";
 
 impl Bucket<'_> {
-    pub(super) async fn mark_folder(&self, key: &str, exists: bool) -> S3Result<()> {
+    pub(super) async fn mark_folder(&self, key: &str, exists: bool, condition: Option<S3Condition>) -> S3Result<()> {
         validate::file_key(key.strip_suffix('/').unwrap_or_default())?;
-        self.propose(S3Command::MarkFolder { space: self.space.clone(), key: key.to_owned(), exists }).await
+        let existed = match (condition, self.find_marker(key)?) {
+            (None, _) => None,
+            (Some(S3Condition::Absent), None) => Some(false),
+            (Some(S3Condition::Present(_)), None) => return Err(S3Refusal::NoSuchKey.into()),
+            (Some(S3Condition::Present(etag)), Some(_)) if etag.as_ref().is_none_or(|etag| etag == ETAG) => Some(true),
+            _ => {
+                return Err(
+                    Problem::new(Code::PreconditionFailed, format!("'{key}' exists, with the ETag {ETAG}")).into()
+                );
+            }
+        };
+        // The log decides between two writers at once, unless a coordinator is too old for that.
+        let existed = existed.filter(|_| self.app.group.protocol() >= since::CONDITIONAL_MARKERS);
+        self.propose(S3Command::MarkFolder { space: self.space.clone(), key: key.to_owned(), exists, existed }).await
     }
 
     pub(super) fn find_marker(&self, key: &str) -> Result<Option<S3Object>, Problem> {

@@ -2,9 +2,11 @@
 
 mod buckets;
 mod folder_markers;
+mod former_keys;
 mod multipart;
 mod objects;
 pub(super) mod proxy;
+mod slide_parts;
 
 use super::{App, Shared};
 use crate::{
@@ -106,7 +108,10 @@ async fn dispatch(app: &App, S3Call { share, address, bucket, operation }: S3Cal
         }
         S3Operation::Find { key, restore } => json(open()?.read(&key, restore).await?),
         S3Operation::Delete { key } => json(writable()?.delete(&key).await?),
-        S3Operation::MarkFolder { key } => json(writable()?.mark_folder(&key, true).await?),
+        S3Operation::MarkFolder { key } => json(writable()?.mark_folder(&key, true, None).await?),
+        S3Operation::CreateUpload { file, condition, size: 0, .. } if file.key.ends_with('/') => {
+            json(writable()?.mark_folder(&file.key, true, condition).await?)
+        }
         S3Operation::CreateUpload { file, condition, size, checksums } => {
             json(writable()?.create_upload(file, condition, size, checksums).await?)
         }

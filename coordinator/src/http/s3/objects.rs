@@ -4,7 +4,10 @@ use super::{Bucket, S3Result};
 use crate::{
     core::{
         command::Command,
-        materials::records::{MaterialRecord, Materials},
+        materials::{
+            lineage::{Lineage, Via},
+            records::{MaterialRecord, Materials},
+        },
         s3::commands::S3Command,
         shares::file_tree::Found,
         state::reader::TableReader as _,
@@ -17,8 +20,8 @@ use crate::{
 };
 use axum::http::HeaderMap;
 use microtome_proto::{
-    Code, MaterialId, Problem,
-    internal::{S3Checksums, S3Condition, S3File, S3Listing, S3Object, S3Refusal, S3Upload},
+    Code, Extended, MaterialId, Problem,
+    internal::{S3Checksums, S3Condition, S3File, S3Listing, S3Object, S3ObjectAdditions, S3Refusal, S3Upload},
     material::{Condition, CreateMaterial},
     redaction::Redaction,
 };
@@ -39,7 +42,9 @@ impl Bucket<'_> {
     ) -> S3Result<S3Listing> {
         let (mut listing, is_delimited) = (S3Listing::default(), delimiter.is_some());
         // One more than the limit shows that there is a next page, so its marker is a name that is listed.
-        let describe = |key: &str, found: &Found| self.object(key.to_owned(), found);
+        let describe = |key: &str, found: &Found| {
+            if self.awaits_repeat(found)? { Ok(None) } else { self.object(key.to_owned(), found).map(Some) }
+        };
         listing.entries.extend(
             self.app.shared_entries(&self.share, prefix, delimiter, after, limit as usize + 1, describe).await?,
         );
@@ -52,6 +57,8 @@ impl Bucket<'_> {
             }
         }
         self.list_markers(prefix, is_delimited, after, limit as usize + 1, &mut listing)?;
+        self.list_departed(prefix, is_delimited, after, limit as usize + 1, &mut listing)?;
+        self.list_parts(prefix, is_delimited, after, limit as usize + 1, &mut listing).await?;
         listing.entries.retain(|name, _| name.as_str() > after);
         if let Some(first_left_out) = listing.entries.keys().nth(limit as usize).cloned() {
             listing.entries.split_off(&first_left_out);
@@ -60,16 +67,34 @@ impl Bucket<'_> {
         Ok(listing)
     }
 
-    pub(super) async fn read(&self, key: &str, restore: bool) -> S3Result<S3Object> {
+    pub(super) async fn read(&self, key: &str, restore: bool) -> S3Result<Extended<S3Object, S3ObjectAdditions>> {
+        let whole = |object| Ok(Extended::new(object, S3ObjectAdditions::default()));
         if let Some(marker) = self.find_marker(key)? {
-            return Ok(marker);
+            return whole(marker);
         }
-        let found = self.find(key)?.ok_or(S3Refusal::NoSuchKey)?;
+        let Some(found) = self.find(key)? else {
+            // Only the requests that read the bytes ask for a restore.
+            return match self.find_departed(key)? {
+                Some(_) if restore => Err(Problem::new(
+                    Code::Forbidden,
+                    format!("'{key}' has arrived, and has been moved out of the space"),
+                )
+                .into()),
+                Some(departed) => whole(self.object(key.to_owned(), &departed)?),
+                None => Ok(self.find_part(key).await?.ok_or(S3Refusal::NoSuchKey)?),
+            };
+        };
+        if !restore && self.awaits_repeat(&found)? {
+            return Err(S3Refusal::NoSuchKey.into());
+        }
+        if !restore && !self.app.read_local(|snapshot| snapshot.is_present(&found.0, &found.1))? {
+            return Err(Problem::new(Code::Unavailable, "no intact copy of the object is reachable").into());
+        }
         let object = self.object(key.to_owned(), &found)?;
         if restore && found.1.is_only_in_archive() {
             return Err(redacted_errors::redact(self.app.restore_for_reading(&found.0).await, &object.shared).into());
         }
-        Ok(object)
+        whole(object)
     }
 
     fn find(&self, key: &str) -> Result<Option<Found>, Problem> {
@@ -82,7 +107,7 @@ impl Bucket<'_> {
         Ok(self.find(key)?.filter(|(_, record)| record.spec.terms.key.as_ref().is_none_or(|own| own == key)))
     }
 
-    fn object(&self, key: String, found @ (_, record): &Found) -> Result<S3Object, Problem> {
+    pub(super) fn object(&self, key: String, found @ (_, record): &Found) -> Result<S3Object, Problem> {
         let shared = self.app.read_state(|view| self.share.show(view, found))?;
         let checksums = record.s3_checksums.as_deref().filter(|_| shared.hide.is_nothing());
         let is_hidden = shared.hide == Redaction::Identifiers;
@@ -98,9 +123,19 @@ impl Bucket<'_> {
     /// Deleting a key that does not exist succeeds.
     pub(super) async fn delete(self, key: &str) -> S3Result<()> {
         if self.find_marker(key)?.is_some() {
-            return self.mark_folder(key, false).await;
+            return self.mark_folder(key, false, None).await;
         }
-        let Some((material, record)) = self.find_exact(key)? else { return Ok(()) };
+        self.withdraw(key).await?;
+        let Some((material, record)) = self.find_exact(key)? else {
+            return match self.find_part(key).await? {
+                Some(part) => Err(Problem::new(
+                    Code::Forbidden,
+                    format!("'{key}' is one file of a slide: delete '{}' instead", part.shared.name),
+                )
+                .into()),
+                None => Ok(()),
+            };
+        };
         if record.spec.terms.key.is_none() {
             let detail = format!("'{key}' has no key of its own: delete it with 'microtome rm {material}'");
             return Err(Problem::new(Code::Forbidden, detail).into());
@@ -153,7 +188,8 @@ impl Bucket<'_> {
         };
         let terms = self.app.storage_options_for(&self.share.subject(), &params, condition)?;
         let (owner, by) = (self.share.record.owner.clone(), self.by.clone());
-        Ok((params, UploadDetails { owner, terms, by, ..UploadDetails::default() }))
+        let lineage = Box::new(Lineage { via: Some(Via::S3(self.share.id.clone())), ..Lineage::default() });
+        Ok((params, UploadDetails { owner, lineage, terms, by, ..UploadDetails::default() }))
     }
 
     pub(super) async fn record_checksums(&self, material: MaterialId, checksums: S3Checksums) -> S3Result<()> {
@@ -187,6 +223,6 @@ fn stored_etag(record: &MaterialRecord) -> String {
 }
 
 /// Clients take an ETag for an MD5 unless it ends like that of a multipart upload.
-fn etag(checksums: Option<&S3Checksums>, hash: &str) -> String {
+pub(super) fn etag(checksums: Option<&S3Checksums>, hash: &str) -> String {
     checksums.map_or_else(|| format!("{hash:.32}-1"), |checksums| checksums.md5.clone())
 }

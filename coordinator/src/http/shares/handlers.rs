@@ -55,6 +55,9 @@ pub(super) async fn create(
 ) -> Result<(StatusCode, axum::Json<CreatedShare>), Problem> {
     validate::lifetime("expires_in_s", Some(expires_in_s))?;
     label.as_deref().map(|label| validate::name("label", label)).transpose()?;
+    if let ShareTarget::Material(id) = &mut target {
+        app.use_original_ids(std::slice::from_mut(id))?;
+    }
     match (&mut target, s3) {
         (_, Some(S3Access::Write)) if !hide.is_nothing() => {
             return Err(validate::bad_request("a key pair that hides something cannot write"));

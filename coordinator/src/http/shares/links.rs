@@ -141,7 +141,7 @@ async fn entries(app: &App, share: ValidShare, link: &SharedPath) -> Result<BTre
         return Err(link.not_found());
     }
     let last_part = |key: &str| key.split_inclusive('/').next_back().unwrap_or_default().to_owned();
-    let describe = |key: &str, (_, record): &Found| Ok(share.entry(&last_part(key), record));
+    let describe = |key: &str, (_, record): &Found| Ok(Some(share.entry(&last_part(key), record)));
     let keyed =
         app.shared_entries(&share, &folder, Some("/".into()), "", SHARED_FOLDER_ENTRIES_MAX + 1, describe).await?;
     if keyed.len() > SHARED_FOLDER_ENTRIES_MAX {

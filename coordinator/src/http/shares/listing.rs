@@ -14,7 +14,7 @@ use std::collections::BTreeMap;
 const PAGE_ITEMS_MIN: usize = 16;
 
 impl App {
-    /// Returns at least the first `count` names after `after`: files as `describe` gives them, and folders as `None`.
+    /// Returns at least the first `count` names after `after`: the files that `describe` gives, and folders as `None`.
     pub(in crate::http) async fn shared_entries<T>(
         &self,
         share: &ValidShare,
@@ -22,7 +22,7 @@ impl App {
         delimiter: Option<String>,
         after: &str,
         count: usize,
-        describe: impl Fn(&str, &Found) -> Result<T, Problem>,
+        describe: impl Fn(&str, &Found) -> Result<Option<T>, Problem>,
     ) -> Result<BTreeMap<String, Option<T>>, Problem> {
         let mut entries = BTreeMap::new();
         let Some(space) = share.keyed_space() else { return Ok(entries) };
@@ -39,8 +39,9 @@ impl App {
             let folders = self.shared_folders(share, space, page.prefixes).await?;
             entries.extend(folders.into_iter().filter(|folder| folder.as_str() > after).map(|folder| (folder, None)));
             for file in page.items.into_iter().filter(|file| file.key.as_str() > after) {
-                if let Some(found) = self.read_state(|view| share.shared(view, file.material))? {
-                    let described = describe(&file.key, &found)?;
+                if let Some(found) = self.read_state(|view| share.shared(view, file.material))?
+                    && let Some(described) = describe(&file.key, &found)?
+                {
                     entries.insert(file.key, Some(described));
                 }
             }

@@ -4,6 +4,7 @@ use super::preconditions::condition;
 use crate::{
     core::{
         access::{Action, Resource, Subject},
+        arrivals::views::slide_with_part,
         command::{Actor, Command},
         materials::records::MaterialRecord,
         outcome::Outcome,
@@ -21,6 +22,7 @@ use microtome_proto::{
     Code, MaterialId, Problem,
     material::Condition,
     space::{FilesQuery, SpaceFiles},
+    text::percent_encoded,
 };
 use microtome_server::{
     auth::Caller,
@@ -50,9 +52,15 @@ pub(crate) async fn read(
     Path((space, key)): Path<(String, String)>,
 ) -> Result<Response, Problem> {
     let space = app.stored_space(&caller, &space)?;
-    let (id, _) = app.under_key(&space, &key)?;
+    let (id, file) = match app.under_key(&space, &key) {
+        Ok((id, _)) => (id, "file".to_owned()),
+        Err(missing) => {
+            let (id, path) = app.read_state(|view| slide_with_part(view, &space, &key))?.ok_or(missing)?;
+            (id, format!("files/{}", percent_encoded(&path)))
+        }
+    };
     let query = uri.query().map(|query| format!("?{query}")).unwrap_or_default();
-    let at_node = Uri::try_from(format!("/v1/materials/{id}/file{query}"))
+    let at_node = Uri::try_from(format!("/v1/materials/{id}/{file}{query}"))
         .map_err(|_| Problem::new(Code::BadRequest, "the query cannot be forwarded"))?;
     let mut response = app.redirect_to_replica(&id, &at_node).await?;
     if app.auth.is_on() {

@@ -1,5 +1,6 @@
 //! The API for spaces and their files.
 
+mod arrivals;
 pub(super) mod files;
 pub(super) mod handlers;
 pub(super) mod list_files;

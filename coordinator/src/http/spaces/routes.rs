@@ -1,6 +1,6 @@
 //! `/v1/spaces`, and the files that they serve under keys.
 
-use super::{files, handlers, put_file, put_file::time_to_live};
+use super::{arrivals, files, handlers, put_file, put_file::time_to_live};
 use crate::{
     core::access::Action,
     http::{
@@ -29,7 +29,7 @@ pub(crate) fn in_space(text: &'static str) -> Parameter {
     Parameter::query("space", text, name_schema())
 }
 
-fn space() -> Parameter {
+pub(super) fn space() -> Parameter {
     Parameter::path("space", "The space. A slash in its name is written `%2F`.", name_schema(), "lab")
 }
 
@@ -85,6 +85,9 @@ pub(crate) fn api_tag() -> ApiTag {
                 }))
                 .returns_empty(202, "The notifications are queued.")
                 .errors(&[Code::Conflict, Code::NotFound]),
+            arrivals::list_route(),
+            arrivals::rename_route(),
+            arrivals::lost_route(),
             list_files(),
             read_file(),
             write_file(),

@@ -1,7 +1,7 @@
 //! `/v1/uploads`: tus 1.0 upload creation. `Location` points to the node that receives the data. Data sent with the
 //! creation request is streamed to that node.
 
-use super::metadata::{parse_metadata, text};
+use super::metadata::{parse_additions, parse_metadata, text};
 use crate::http::{
     App, Shared,
     access::RequestActor,
@@ -147,12 +147,13 @@ pub(crate) async fn create(State(app): Shared, request: Parts) -> Result<Respons
     {
         None => {
             let params = app.with_stored_names(caller, parse_creation(headers)?)?;
-            let details = UploadDetails {
+            let mut details = UploadDetails {
                 terms: app.storage_options(caller, &params, headers)?,
                 notify: app.notification_address(caller),
                 by,
                 ..upload_details(&request, caller)
             };
+            app.add_lineage(&params, parse_additions(headers), &mut details)?;
             app.create(headers, params, details).await?
         }
         Some((_, Ok(Concat::Partial))) => {

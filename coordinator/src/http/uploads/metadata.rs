@@ -2,18 +2,24 @@
 
 use crate::http::validate::{bad_request, digits};
 use axum::http::HeaderMap;
-use microtome_proto::{Problem, material::CreateMaterial, tus};
+use microtome_proto::{
+    Problem,
+    material::{CreateMaterial, CreateMaterialAdditions},
+    tus,
+};
 
 /// The header's text in the API description.
 pub(super) const DESCRIPTION: &str = "Pairs of a key and a base64 value, separated by commas: `filename`, `filetype`, \
     `population`, `blake3`, `space`, `key`, `case`, `private`, `expires_in_s`, `idle_expires_in_s`, `node`, `zone`, \
-    `label`. All others are kept as the material's metadata.";
+    `label`, `microtome_path` and `microtome_parts` (one on each line). All others are kept as the material's metadata.";
 
 const NAME_DEFAULT: &str = "upload";
 
 /// The keys of `Upload-Metadata` that become other fields of the material. All others are kept as its metadata, `node`, `zone` and
 /// `label` too: a scanner may mean something else by them.
-const RESERVED_KEYS: [&str; 11] = [
+const RESERVED_KEYS: [&str; 13] = [
+    "microtome_path",
+    "microtome_parts",
     "filename",
     "name",
     "filetype",
@@ -73,4 +79,13 @@ pub(super) fn parse_metadata(headers: &HeaderMap, size: u64) -> Result<CreateMat
             metadata
         },
     })
+}
+
+/// These keys have a prefix, because programs have been sending `path` as metadata of their own.
+pub(super) fn parse_additions(headers: &HeaderMap) -> CreateMaterialAdditions {
+    let mut metadata = tus::parse_metadata(text(headers, tus::METADATA).unwrap_or_default()).unwrap_or_default();
+    let mut added = CreateMaterialAdditions::default();
+    added.path = metadata.remove("microtome_path");
+    added.parts = metadata.remove("microtome_parts").unwrap_or_default().lines().map(str::to_owned).collect();
+    added
 }

@@ -12,6 +12,7 @@ use crate::{
             TeamsOfUser, Users, UsersByName,
         },
     },
+    arrivals::records::{Departures, FormerIds, InheritedAliases, SlideParts, UnsettledUploads, add_to_index},
     cluster::records::{Meta, has_grants},
     idempotency::{RequestRecord, Requests},
     materials::{
@@ -29,8 +30,10 @@ use crate::{
         FilesByKey, FormerAddresses, MaterialsByHash, MaterialsBySpace, OwnerTotals, SpaceTotals, Spaces, owner_text,
     },
     state::{
+        index_updates::{IndexEntries, reindex},
         key_encoding,
         reader::{MemoryState, Table, TableReader, stored_key, stored_record},
+        transaction::StateTransaction,
     },
 };
 use microtome_proto::{Generation, MaterialId, Timestamp, account::TeamRole, material::ReplicaState, run::RunState};
@@ -124,7 +127,12 @@ pub(super) fn check(view: &MemoryState) {
             let replica_key = (replica.node.clone(), id.clone());
             assert!(nodes.contains(&replica.node), "{id} is on an unknown node");
             assert!(replica.generation.0 <= meta.generation_last, "{id} has a generation that was never assigned");
-            assert!(generations.insert(replica.generation), "generation {} twice", replica.generation);
+            // A repeat gives its replica to a lost original under the same generation.
+            assert!(
+                material.spec.lineage.is_repeat || generations.insert(replica.generation),
+                "generation {} twice",
+                replica.generation
+            );
             let replaces = replica.replaces.as_ref();
             assert!(replaces.is_none_or(|from| *from != replica.node && material.replica(from).is_some()), "{id}");
             expected.add::<ReplicasByNode>(&replica_key, &());
@@ -191,6 +199,7 @@ pub(super) fn check(view: &MemoryState) {
     check_accounts(view, &mut expected);
     pipelines::check(view, &mut expected);
     worklist::check(view);
+    check_arrivals(view);
     let derived = [
         DeletedByAge::TAG,
         MaterialsByCase::TAG,
@@ -344,4 +353,17 @@ fn check_part_claims(view: &MemoryState, id: &MaterialId, material: &MaterialRec
         (None, Some(ConcatRole::Final { parts, .. })) => assert!(parts.is_empty(), "{id}: {material:?}"),
         _ => {}
     }
+}
+
+fn check_arrivals(view: &MemoryState) {
+    let mut index = IndexEntries::default();
+    for (id, record) in view.scan_records::<Materials>(&[], None).map(Result::unwrap) {
+        add_to_index(&mut index, &id, &record).unwrap();
+    }
+    let mut rebuilt = StateTransaction::new(view);
+    reindex(&mut rebuilt, &IndexEntries::default(), index);
+    let tags = [Departures::TAG, FormerIds::TAG, InheritedAliases::TAG, SlideParts::TAG, UnsettledUploads::TAG];
+    let stored =
+        view.iter().filter(|(key, _)| tags.contains(&key[0])).map(|(key, record)| (key.clone(), Some(record.clone())));
+    assert_eq!(stored.collect::<Vec<_>>(), rebuilt.into_changes());
 }

@@ -84,6 +84,7 @@ impl Model {
                 next_at: Some(self.at().plus_millis(u64::from(b))),
             },
             103..=104 => PipelineCommand::Fire {
+                handled: Default::default(),
                 schedule,
                 due: due.filter(|_| !c.is_multiple_of(4)),
                 next_at: Some(self.at().plus_millis(1_000 + u64::from(b))),

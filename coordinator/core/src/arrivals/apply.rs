@@ -1,0 +1,89 @@
+//! Records that a file leaves its address, and that its sender has renamed or deleted it there.
+
+use super::{commands::ArrivalCommand, records::Address, repeats, settle};
+use crate::{
+    apply_error::{ApplyError, ApplyResult, reject},
+    cluster::id_allocation::meta,
+    compat::since,
+    materials::{
+        records::MaterialRecord,
+        write_record::{release_key, require_complete, require_material, store_material},
+    },
+    outcome::Outcome,
+    results, schedules,
+    spaces::{admit_and_publish::publish, records::FilesByKey},
+    state::{reader::TableReader as _, transaction::StateTransaction},
+};
+use microtome_proto::{Code, MaterialId, Timestamp, limits::NAME_LEN_MAX};
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Mover {
+    Person,
+    Rule,
+}
+
+pub(crate) fn apply(txn: &mut StateTransaction<'_>, at: Timestamp, command: &ArrivalCommand) -> ApplyResult {
+    match command {
+        ArrivalCommand::Rename { material, from, to } => rename(txn, at, material, from, to)?,
+        ArrivalCommand::Withdraw { material } => {
+            let before = require_material(txn, material)?;
+            let mut after = before.clone();
+            after.spec.lineage.is_withdrawn = true;
+            store_material(txn, at, material, Some(&before), after)?;
+        }
+        ArrivalCommand::Settle { upload, found } => settle::apply(txn, at, upload, *found)?,
+    }
+    Ok(Outcome::Done)
+}
+
+/// Has a file that is about to be moved remember where it has arrived. The caller stores it.
+pub(crate) fn depart(
+    txn: &mut StateTransaction<'_>,
+    id: &MaterialId,
+    record: &mut MaterialRecord,
+    mover: Mover,
+) -> Result<(), ApplyError> {
+    if meta(txn)?.protocol() < since::LINEAGES || record.origin.is_some() {
+        return Ok(());
+    }
+    schedules::owed::add(txn, id, &record.spec.terms)?;
+    record.spec.lineage.departed_from = Some(record.arrival());
+    record.spec.lineage.is_placed_by_person |= mover == Mover::Person;
+    Ok(())
+}
+
+fn rename(
+    txn: &mut StateTransaction<'_>,
+    at: Timestamp,
+    id: &MaterialId,
+    from: &str,
+    to: &str,
+) -> Result<(), ApplyError> {
+    let before = require_complete(txn, id)?;
+    let changed = || reject(Code::Conflict, format!("the file under '{from}' has changed meanwhile"));
+    let Address { space: Some(space), key: Some(key), .. } = before.arrival() else { return changed() };
+    if key != from {
+        return changed();
+    }
+    let mut after = before.clone();
+    if let Some(address) = &mut after.spec.lineage.departed_from {
+        address.key = Some(to.to_owned());
+        return store_material(txn, at, id, Some(&before), after);
+    }
+    if txn.get_record::<FilesByKey>(&(space, key))?.as_ref() != Some(id) {
+        return changed();
+    }
+    results::apply::keep_in_folder_runs(txn, id, &before, false)?;
+    schedules::owed::add(txn, id, &before.spec.terms)?;
+    release_key(txn, id, &before)?;
+    after.request = None;
+    after.spec.terms.key = Some(to.to_owned());
+    repeats::avoid_taken_key(txn, &mut after)?;
+    let name_in = |key: &str| key.rsplit('/').next().unwrap_or_default().to_owned();
+    // A name that a person has given stays.
+    if before.spec.name == name_in(from) && name_in(to).len() <= NAME_LEN_MAX {
+        after.spec.name = name_in(to);
+    }
+    publish(txn, at, id, &after.spec.terms, None)?;
+    store_material(txn, at, id, Some(&before), after)
+}

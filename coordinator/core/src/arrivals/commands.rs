@@ -1,0 +1,16 @@
+//! Log entries about files that were sent before.
+
+use super::settle::Comparison;
+use microtome_proto::MaterialId;
+use serde::{Deserialize, Serialize};
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(tag = "change", rename_all = "snake_case")]
+pub enum ArrivalCommand {
+    /// Changes the key that a file has, or has left.
+    Rename { material: MaterialId, from: String, to: String },
+    /// Stops showing its sender the key that a file has left.
+    Withdraw { material: MaterialId },
+    /// Ends the wait of an upload that continues another.
+    Settle { upload: MaterialId, found: Comparison },
+}

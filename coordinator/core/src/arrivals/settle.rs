@@ -1,0 +1,184 @@
+//! Ends the wait of an upload that continues an earlier one. A repeat goes, and a more complete slide takes its
+//! predecessor's place.
+
+use super::{
+    apply::{Mover, depart},
+    repeats::{avoid_taken_key, current_upload, remember_id},
+};
+use crate::{
+    annotations::rescale::{self, Scale},
+    apply_error::ApplyError,
+    audit::{events::AuditEvent, log::append_automatic},
+    materials::{
+        lineage::Lineage,
+        records::MaterialRecord,
+        write_record::{release_key, require_material, store_material},
+    },
+    shares::{file_tree::Found, records::Shares},
+    spaces::{
+        admit_and_publish::{OVERWRITE_GRACE_MS, retire_overwritten},
+        records::FilesByKey,
+    },
+    state::{reader::TableReader as _, transaction::StateTransaction},
+    worklist,
+};
+use microtome_proto::{MaterialId, Timestamp, internal::ReplicaContents, share::ShareTarget};
+use serde::{Deserialize, Serialize};
+use std::mem;
+
+/// Time for a completed slide to get its replicas.
+const PREDECESSOR_KEPT_MS: u64 = 3_600_000;
+
+/// How an upload relates to the earlier one.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Comparison {
+    /// It is a repeat, and the earlier one is intact or deleted.
+    Equal,
+    Completes(Scale),
+    /// It lacks some of the earlier one.
+    Differs,
+    /// The earlier one cannot be read, or is no level of the new slide. Both stay.
+    Unknown,
+}
+
+impl Comparison {
+    pub fn of(earlier: &ReplicaContents, upload: &ReplicaContents) -> Self {
+        if !earlier.hashes.is_subset(&upload.hashes) {
+            return Self::Differs;
+        }
+        match (earlier.levels.first(), upload.levels.first()) {
+            (None, _) => Self::Completes(Scale::SAME),
+            (Some(&from), Some(&to)) if upload.levels.contains(&from) => Self::Completes(Scale { from, to }),
+            _ => Self::Unknown,
+        }
+    }
+}
+
+pub(super) fn apply(
+    txn: &mut StateTransaction<'_>,
+    at: Timestamp,
+    id: &MaterialId,
+    found: Comparison,
+) -> Result<(), ApplyError> {
+    let before = require_material(txn, id)?;
+    let mut upload = before.clone();
+    let Some(earlier_id) = upload.spec.lineage.continues.take() else { return Ok(()) };
+    if upload.spec.lineage.is_repeat {
+        // Its sender may still be waiting to hear that it has arrived.
+        upload.spec.terms.expires_at = Some(at.plus_millis(OVERWRITE_GRACE_MS));
+    } else if let Some(earlier) = current_upload(txn, &earlier_id)? {
+        let is_overwritten = earlier.spec.terms.key.is_some() && earlier.left_key_at.is_some();
+        match found {
+            Comparison::Completes(scale) if upload.is_current_upload() => {
+                hand_over_work(txn, &earlier_id, id, scale)?;
+                take_place(txn, at, id, &mut upload, &(earlier_id, earlier))?;
+            }
+            Comparison::Differs if is_overwritten => retire_overwritten(txn, at, &earlier_id, &earlier)?,
+            _ if is_overwritten => {
+                let mut kept = earlier.clone();
+                keep_listed(txn, &earlier_id, &mut kept)?;
+                store_material(txn, at, &earlier_id, Some(&earlier), kept)?;
+            }
+            _ => {}
+        }
+    }
+    store_material(txn, at, id, Some(&before), upload)
+}
+
+fn hand_over_work(
+    txn: &mut StateTransaction<'_>,
+    from: &MaterialId,
+    to: &MaterialId,
+    scale: Scale,
+) -> Result<(), ApplyError> {
+    rescale::copy_all(txn, from, to, scale)?;
+    worklist::apply::copy_notes(txn, from, to)?;
+    let target = ShareTarget::Material(from.clone());
+    for (id, mut share) in txn.scan_records::<Shares>(&[], None).collect::<Result<Vec<_>, _>>()? {
+        if share.target == target {
+            share.target = ShareTarget::Material(to.clone());
+            txn.put::<Shares>(&id, &share)?;
+        }
+    }
+    Ok(())
+}
+
+/// Stores the predecessor. The caller stores the upload.
+fn take_place(
+    txn: &mut StateTransaction<'_>,
+    at: Timestamp,
+    id: &MaterialId,
+    upload: &mut MaterialRecord,
+    (earlier_id, earlier): &Found,
+) -> Result<(), ApplyError> {
+    let mut predecessor = earlier.clone();
+    release_key(txn, earlier_id, earlier)?;
+    if !upload.spec.lineage.is_placed_by_person {
+        move_to_predecessor(txn, id, upload, earlier)?;
+    }
+    upload.request = None;
+    upload.spec.name.clone_from(&earlier.spec.name);
+    upload.spec.population = upload.spec.population.max(earlier.spec.population);
+    upload.spec.terms.expires_at = earlier.spec.terms.expires_at;
+    upload.spec.terms.idle_s = earlier.spec.terms.idle_s;
+    if upload.spec.terms.metadata.is_empty() || earlier.spec.lineage.departed_from.is_some() {
+        upload.spec.terms.metadata.clone_from(&earlier.spec.terms.metadata);
+    }
+
+    let Lineage { repeats, predecessors, alias_sequence, completed_by, .. } = &mut *predecessor.spec.lineage;
+    *completed_by = Some(id.clone());
+    *alias_sequence = Some(upload.alias_sequence());
+    let lineage = &mut upload.spec.lineage;
+    lineage.identity = Some(earlier.identity(earlier_id));
+    lineage.alias_sequence = Some(earlier.alias_sequence());
+    for former in mem::take(repeats).iter().chain(&mem::take(predecessors)).chain([earlier_id]) {
+        remember_id(&mut lineage.predecessors, former);
+    }
+
+    predecessor.request = None;
+    if predecessor.hold_reason(at).is_some() {
+        keep_listed(txn, earlier_id, &mut predecessor)?;
+    } else {
+        predecessor.trashed_until = Some(at.plus_millis(PREDECESSOR_KEPT_MS));
+        predecessor.left_key_at = predecessor.left_key_at.or(Some(at));
+    }
+    store_material(txn, at, earlier_id, Some(earlier), predecessor)?;
+    Ok(append_automatic(txn, at, AuditEvent::new("complete_material", earlier_id).with(format!("now {id}")))?)
+}
+
+fn move_to_predecessor(
+    txn: &mut StateTransaction<'_>,
+    id: &MaterialId,
+    upload: &mut MaterialRecord,
+    earlier: &MaterialRecord,
+) -> Result<(), ApplyError> {
+    let place = &earlier.spec.terms;
+    if earlier.spec.lineage.departed_from.is_some() {
+        let mover = if earlier.spec.lineage.is_placed_by_person { Mover::Person } else { Mover::Rule };
+        release_key(txn, id, upload)?;
+        depart(txn, id, upload, mover)?;
+        upload.spec.terms = place.clone();
+        upload.intake.get_or_insert_default().placed = earlier.intake.as_ref().and_then(|intake| intake.placed.clone());
+    } else if let Some(location) = place.space.clone().zip(place.key.clone())
+        && txn.get_record::<FilesByKey>(&location)?.is_none()
+    {
+        release_key(txn, id, upload)?;
+        txn.put::<FilesByKey>(&location, id)?;
+        upload.spec.terms.key.clone_from(&place.key);
+    }
+    Ok(())
+}
+
+/// Gives a file that has lost its key to the upload another one.
+fn keep_listed(txn: &mut StateTransaction<'_>, id: &MaterialId, file: &mut MaterialRecord) -> Result<(), ApplyError> {
+    match avoid_taken_key(txn, file) {
+        Err(ApplyError::Rejected(..)) => file.spec.terms.key = None,
+        chosen => chosen?,
+    }
+    if let Some(location) = file.spec.terms.space.clone().zip(file.spec.terms.key.clone()) {
+        file.left_key_at = None;
+        txn.put::<FilesByKey>(&location, id)?;
+    }
+    Ok(())
+}

@@ -1,0 +1,168 @@
+//! Tells a sender what the cluster has of its files, and nothing about where they have gone.
+
+use super::{
+    records::{Address, Departures, FormerIds, SlideParts},
+    repeats::current_upload,
+};
+use crate::{
+    access::{Action, Resource, Subject},
+    archive::health::DamagedCopies,
+    listing::pagination::{self, PresentError},
+    materials::records::{MaterialRecord, Materials},
+    nodes::status::NodeStatuses,
+    shares::file_tree::Found,
+    spaces::records::FilesByKey,
+    state::{
+        key_encoding,
+        reader::{StateError, StateReader, Table as _, TableReader as _, decode_record},
+    },
+    view_context::ClusterSnapshot,
+};
+use microtome_proto::{
+    MaterialId,
+    arrival::{ArrivedFile, ArrivedFiles},
+    material::{FullMaterial, MaterialState, Owner, StorageOptions},
+    space::FilesQuery,
+};
+use std::collections::BTreeSet;
+use unicode_normalization::UnicodeNormalization as _;
+
+impl ClusterSnapshot<'_> {
+    /// Whether a file has a verified copy, in an archive or on a node that is not down. A record alone does not count.
+    pub fn is_present(&self, id: &MaterialId, record: &MaterialRecord) -> Result<bool, StateError> {
+        if record.verified_archive().is_some() && self.view.get_record::<DamagedCopies>(id)?.is_none() {
+            return Ok(true);
+        }
+        let nodes = record.verified().map(|replica| &replica.node);
+        let statuses = NodeStatuses::of(self.view, self.observations, self.now_ms, self.timing, nodes)?;
+        Ok(statuses.iter().any(|(_, status)| status.counts()))
+    }
+
+    /// Lists the files of a space that the caller may read or has sent, and then the caller's own that have left it.
+    pub fn arrivals(&self, caller: &Subject, space: &str, query: &FilesQuery) -> Result<ArrivedFiles, PresentError> {
+        let limit = pagination::limit(query.limit)?;
+        let after = query.cursor.as_deref().map(hex::decode).transpose().map_err(|_| pagination::invalid_cursor())?;
+        let reads = caller.may(self.view, Action::Read, Resource::Space(space))?;
+        let sender = caller.owner();
+        let prefix = query.prefix.as_deref().unwrap_or_default();
+        let mut ranges = BTreeSet::new();
+        for prefix in [prefix.nfc().to_string(), prefix.nfd().to_string()] {
+            ranges.insert([&[FilesByKey::TAG], &key_encoding::text(space)[..], prefix.as_bytes()].concat());
+            ranges.insert(
+                [vec![Departures::TAG], Address::in_space(space, &prefix).departure_prefix(sender.as_ref())].concat(),
+            );
+        }
+        let mut page = ArrivedFiles::default();
+        for entry in ranges.iter().flat_map(|range| self.view.scan(range, after.as_deref())) {
+            let (stored_key, bytes) = entry?;
+            // The records of both tables are ids.
+            let id = decode_record::<FilesByKey>(&stored_key, &bytes)?;
+            let Some(record) = self.view.get_record::<Materials>(&id)? else { continue };
+            if reads || record.spec.owner == sender {
+                page.items.push(self.arrived_file(sender.as_ref(), (id, record))?);
+            }
+            if page.items.len() == limit {
+                page.next_cursor = Some(hex::encode(stored_key));
+                break;
+            }
+        }
+        Ok(page)
+    }
+
+    pub fn arrived_file(&self, caller: Option<&Owner>, (id, record): Found) -> Result<ArrivedFile, StateError> {
+        let key = record.arrival().key.unwrap_or_default();
+        let mut file = ArrivedFile::new(key, id, record.size, record.blake3.clone().unwrap_or_default());
+        file.is_present = self.is_present(&file.material, &record)?;
+        file.has_left = record.spec.lineage.departed_from.is_some();
+        file.is_own = record.spec.owner.as_ref() == caller;
+        file.is_settling = record.spec.lineage.continues.is_some();
+        file.parts = record.spec.lineage.parts;
+        Ok(file)
+    }
+
+    /// Returns those of the sender's uploads that the cluster should have, but cannot read.
+    pub fn lost_among(&self, sender: Option<&Owner>, ids: Vec<MaterialId>) -> Result<Vec<MaterialId>, StateError> {
+        let mut lost = Vec::new();
+        for id in ids {
+            let original = original_id(self.view, &id)?;
+            if let Some(record) = current_upload(self.view, &original)?
+                && record.spec.owner.as_ref() == sender
+                && !self.is_present(&original, &record)?
+            {
+                lost.push(id);
+            }
+        }
+        Ok(lost)
+    }
+
+    /// Returns an earlier upload. If it has gone where the sender may not see it, it looks as it did when it arrived.
+    pub fn material_for_sender(&self, sender: &Subject, id: &MaterialId) -> Result<Option<FullMaterial>, StateError> {
+        let Some(record) = self.view.get_record::<Materials>(id)? else { return Ok(None) };
+        let Some(mut shown) = self.material(id)? else { return Ok(None) };
+        if let Some(Address { space, case, key, name }) = record.spec.lineage.departed_from.clone()
+            && !sender.may(self.view, Action::See, Resource::Material(id, &record))?
+        {
+            shown.name = name;
+            shown.terms = StorageOptions { space, key, case, ..StorageOptions::default() };
+            shown.hold = Default::default();
+            shown.used_at = None;
+            if shown.archive.take().is_some() {
+                shown.state = MaterialState::Ready;
+            }
+        }
+        Ok(Some(shown))
+    }
+}
+
+/// Returns the file that an id now stands for, if it is that of a repeat, or of a predecessor that no hold has kept.
+pub fn successor(view: &dyn StateReader, former: &MaterialId) -> Result<Option<Found>, StateError> {
+    let Some(id) = view.get_record::<FormerIds>(former)? else { return Ok(None) };
+    if let Some(own) = view.get_record::<Materials>(former)?
+        && own.is_complete_upload()
+        && own.trashed_until.is_none()
+    {
+        return Ok(None);
+    }
+    Ok(view.get_record::<Materials>(&id)?.map(|record| (id, record)))
+}
+
+/// Returns the id of a repeat's original, and any other id as it is.
+pub fn original_id(view: &dyn StateReader, id: &MaterialId) -> Result<MaterialId, StateError> {
+    match successor(view, id)? {
+        Some((original, record)) if record.spec.lineage.repeats.contains(id) => Ok(original),
+        _ => Ok(id.clone()),
+    }
+}
+
+/// Iterates in key order over the sender's files that have left keys with this prefix, from `first_key` on.
+pub fn departed(
+    view: &dyn StateReader,
+    sender: Option<&Owner>,
+    space: &str,
+    prefix: &str,
+    first_key: &str,
+) -> impl Iterator<Item = Result<Found, StateError>> {
+    let stored = |key| [vec![Departures::TAG], Address::in_space(space, key).departure_prefix(sender)].concat();
+    let read = move |(key, bytes): (Vec<u8>, Vec<u8>)| {
+        let id = decode_record::<Departures>(&key, &bytes)?;
+        Ok(view.get_record::<Materials>(&id)?.map(|record| (id, record)))
+    };
+    view.scan(&stored(prefix), Some(&stored(first_key))).filter_map(move |entry| entry.and_then(read).transpose())
+}
+
+/// Returns the slide that has a file or folder at this path of a space, and the path in its archive.
+pub fn slide_with_part(
+    view: &dyn StateReader,
+    space: &str,
+    path: &str,
+) -> Result<Option<(MaterialId, String)>, StateError> {
+    for end in [path.len()].into_iter().chain(path.rmatch_indices('/').map(|(slash, _)| slash)) {
+        if let Some(entry) =
+            view.scan_records::<SlideParts>(&key_encoding::texts(space, &path[..end].nfc().to_string()), None).last()
+        {
+            let ((_, _, id), part) = entry?;
+            return Ok(Some((id, format!("{part}{}", &path[end..]))));
+        }
+    }
+    Ok(None)
+}

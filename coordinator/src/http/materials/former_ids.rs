@@ -1,0 +1,77 @@
+//! Keeps the ids of repeats and of predecessors working.
+
+use crate::{
+    core::arrivals::views::{original_id, successor},
+    http::{App, Shared},
+};
+use axum::{
+    extract::{OriginalUri, Request, State},
+    http::{Method, Uri},
+    middleware::Next,
+    response::{IntoResponse as _, Redirect, Response},
+};
+use microtome_proto::{MaterialId, Problem, account::Confidential, token::now_s};
+use microtome_server::auth::token_hash;
+
+/// Opening the link again begins another visit.
+const GUEST_VISIT_S: u64 = 3_600;
+/// What precedes a material's id in a path.
+const ROUTES: [&str; 7] = ["/v1/materials/", "/view/", "/tiles/", "/regions/", "/dzi/", "/iiif/2/", "/iiif/3/"];
+
+/// Middleware that puts the present id into the path. It runs before the router, so the file's own rights apply.
+pub(in crate::http) async fn follow(State(app): Shared, mut request: Request, next: Next) -> Response {
+    if let Some(uri) = present_uri(&app, request.method(), request.uri()) {
+        if uri.path().starts_with("/view/") {
+            // The fragment has a position, in the coordinates of the predecessor.
+            let page = with_guest_token(&app, request.uri(), &uri).await.unwrap_or_else(|| uri.to_string());
+            return Redirect::temporary(&format!("{page}#")).into_response();
+        }
+        request.extensions_mut().insert(OriginalUri(uri.clone()));
+        *request.uri_mut() = uri;
+    }
+    next.run(request).await
+}
+
+/// A guest link's token names one material. Its bearer gets a short one for the successor, which ends with the link.
+async fn with_guest_token(app: &App, former: &Uri, page: &Uri) -> Option<String> {
+    let token = page.query()?.split('&').find_map(|pair| pair.strip_prefix("token="))?;
+    let guest = app.auth.caller_of(Confidential(token.to_owned())).await.ok()?;
+    let bearer = guest.bearer()?;
+    let mut grantor = guest.grantor();
+    if bearer.material.as_ref()?.as_str() != former.path().strip_prefix("/view/")? || app.subject(&guest).is_err() {
+        return None;
+    }
+    grantor.parent.token = Some(token_hash(token));
+    let left_s = bearer.validity.until_s.checked_sub(now_s())?;
+    let id = page.path().strip_prefix("/view/")?.parse().ok()?;
+    let issued = app.auth.material_token(&guest, &grantor, &id, left_s.min(GUEST_VISIT_S)).ok()?;
+    Some(format!("/view/{id}?token={}", issued.token))
+}
+
+fn present_uri(app: &App, method: &Method, uri: &Uri) -> Option<Uri> {
+    let path = uri.path_and_query()?.as_str();
+    let route = ROUTES.into_iter().find(|route| path.starts_with(route))?;
+    let rest = &path[route.len()..];
+    let (former, rest) = rest.split_at(rest.find(['/', '?', '.', '_']).unwrap_or(rest.len()));
+    let former = former.parse().ok()?;
+    let (id, record) = app.read_state(|view| successor(view, &former)).ok()??;
+    let lineage = &record.spec.lineage;
+    let follows = if lineage.repeats.contains(&former) {
+        // Whoever takes back an upload does not mean the slide in its case.
+        lineage.departed_from.is_none() || !(method == Method::DELETE || rest.starts_with("/trash"))
+    } else {
+        // A predecessor's coordinates would be other tissue.
+        method.is_safe() && ROUTES[..2].contains(&route)
+    };
+    if follows { format!("{route}{id}{rest}").parse().ok() } else { None }
+}
+
+impl App {
+    /// Replaces the ids of repeats in the body of a request.
+    pub(crate) fn use_original_ids(&self, ids: &mut [MaterialId]) -> Result<(), Problem> {
+        for id in ids {
+            *id = self.read_state(|view| original_id(view, id))?;
+        }
+        Ok(())
+    }
+}

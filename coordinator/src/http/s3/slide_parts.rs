@@ -1,0 +1,120 @@
+//! Serves the files of a slide under their own paths. The slide itself is one object, and a node knows what is in it.
+
+use super::{Bucket, S3Result};
+use crate::{
+    control::node_calls::fetch_json,
+    core::{compat::since, shares::file_tree::Found, state::reader::StateError},
+};
+use microtome_proto::{
+    Code, Extended, MaterialId, Problem,
+    arrival::{own_path, part_paths},
+    internal::{S3Listing, S3Object, S3ObjectAdditions},
+};
+use parking_lot::Mutex;
+use std::{
+    collections::{BTreeMap, VecDeque},
+    ops::Range,
+    sync::Arc,
+    time::Duration,
+};
+
+const LISTING_TIMEOUT: Duration = Duration::from_secs(30);
+/// A reader of Zarr asks for thousands of files of the same few slides.
+const CACHED_SLIDES_MAX: usize = 16;
+
+type SlideFiles = Arc<BTreeMap<String, Range<u64>>>;
+static RECENT: Mutex<VecDeque<(MaterialId, SlideFiles)>> = Mutex::new(VecDeque::new());
+
+impl Bucket<'_> {
+    pub(super) async fn find_part(&self, key: &str) -> S3Result<Option<Extended<S3Object, S3ObjectAdditions>>> {
+        let Some((slide, path)) = self.app.read_state(|view| self.share.slide_with_part(view, key))? else {
+            return Ok(None);
+        };
+        let files = self.files_of(&slide).await?;
+        let Some(bytes) = files.get(&path) else { return Ok(None) };
+        Ok(Some(Extended::new(self.part(key.to_owned(), &slide, bytes)?, S3ObjectAdditions { offset: bytes.start })))
+    }
+
+    /// Adds up to `count` files or folders of a slide to a page, if the prefix leads into that slide.
+    pub(super) async fn list_parts(
+        &self,
+        prefix: &str,
+        is_delimited: bool,
+        after: &str,
+        count: usize,
+        listing: &mut S3Listing,
+    ) -> S3Result<()> {
+        let Some((slide, _)) = self.app.read_state(|view| self.share.slide_with_part(view, prefix))? else {
+            return Ok(());
+        };
+        let spec = &slide.1.spec;
+        let slide_key = spec.terms.key.as_deref().unwrap_or_default();
+        // A list has either the slide or its files.
+        if slide_key.starts_with(prefix) {
+            return Ok(());
+        }
+        let parts = part_paths(slide_key, &spec.lineage.parts);
+        let len_max = listing.entries.len() + count;
+        for (path, bytes) in self.files_of(&slide).await?.iter() {
+            let Some(key) = own_path(&parts, path) else { continue };
+            if !key.starts_with(prefix) || key.as_str() <= after {
+                continue;
+            }
+            let (name, object) = match key[prefix.len()..].find('/') {
+                Some(slash) if is_delimited => (key[..=prefix.len() + slash].to_owned(), None),
+                _ => (key.clone(), Some(self.part(key, &slide, bytes)?)),
+            };
+            listing.entries.entry(name).or_insert(object);
+            if listing.entries.len() > len_max {
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    fn part(&self, key: String, slide: &Found, bytes: &Range<u64>) -> Result<S3Object, Problem> {
+        let mut object = self.object(key, slide)?;
+        let hash = blake3::hash(format!("{} {}", object.shared.etag, bytes.start).as_bytes());
+        object.etag = super::objects::etag(None, &hash.to_hex());
+        object.size = bytes.end - bytes.start;
+        object.checksum = None;
+        object.file.media_type = None;
+        Ok(object)
+    }
+
+    async fn files_of(&self, (id, record): &Found) -> Result<SlideFiles, Problem> {
+        self.require_upgraded_nodes()?;
+        if record.is_only_in_archive() {
+            return Err(self.app.restore_for_reading(id).await);
+        }
+        let url = format!("{}/internal/v1/blobs/{id}/files", self.app.control.holder(id)?);
+        if let Some((_, files)) = RECENT.lock().iter().find(|(other, _)| other == id) {
+            return Ok(Arc::clone(files));
+        }
+        let files = Arc::new(
+            fetch_json(self.app.group.peers().call(reqwest::Method::GET, &url).timeout(LISTING_TIMEOUT)).await?,
+        );
+        let mut recent = RECENT.lock();
+        recent.push_front((id.clone(), Arc::clone(&files)));
+        recent.truncate(CACHED_SLIDES_MAX);
+        Ok(files)
+    }
+
+    /// An older node would serve the start of the archive instead of the file.
+    fn require_upgraded_nodes(&self) -> Result<(), Problem> {
+        let has_older = self.app.read_local(|snapshot| {
+            let statuses = snapshot.statuses()?;
+            let mut running = statuses.iter().filter(|(_, status)| status.counts());
+            Ok::<_, StateError>(
+                running.any(|(_, status)| status.observation.is_none_or(|seen| seen.report.protocol < since::LINEAGES)),
+            )
+        })?;
+        if has_older {
+            return Err(Problem::new(
+                Code::Upgrading,
+                "S3 serves the single files of a slide once all nodes are known to be upgraded",
+            ));
+        }
+        Ok(())
+    }
+}
