@@ -11,6 +11,9 @@ pub(crate) fn get_tile(id: impl Display, level: impl Display, column: impl Displ
 /// Lists the problems that need an administrator.
 pub(crate) fn list_alerts() -> Call { Call::new(Method::GET, "/v1/alerts") }
 
+/// Finds the caller's uploads that must be sent again.
+pub(crate) fn find_lost_uploads(body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::POST, "/v1/arrivals/lost").json(body) }
+
 /// Lists the audit log, newest first.
 pub(crate) fn list_audit() -> Call { Call::new(Method::GET, "/v1/audit") }
 
@@ -383,11 +386,17 @@ pub(crate) fn update_space(space: impl Display, body: &impl Serialize) -> Result
 /// Creates a space or replaces its settings.
 pub(crate) fn describe_space(space: impl Display, body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::PUT, format!("/v1/spaces/{space}", space = segment(space))).json(body) }
 
+/// Lists what has arrived in a space.
+pub(crate) fn list_arrivals(space: impl Display) -> Call { Call::new(Method::GET, format!("/v1/spaces/{space}/arrivals", space = segment(space))) }
+
 /// Notifies people that files have arrived.
 pub(crate) fn tell_arrival(space: impl Display, body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::POST, format!("/v1/spaces/{space}/arrivals", space = segment(space))).json(body) }
 
 /// Lists the files of a space by their keys.
 pub(crate) fn list_files_of_space(space: impl Display) -> Call { Call::new(Method::GET, format!("/v1/spaces/{space}/files", space = segment(space))) }
+
+/// Gives a file another key.
+pub(crate) fn rename_file(space: impl Display, body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::POST, format!("/v1/spaces/{space}/renames", space = segment(space))).json(body) }
 
 /// Lists the caller's teams, a page at a time.
 pub(crate) fn list_teams() -> Call { Call::new(Method::GET, "/v1/teams") }

@@ -4,14 +4,14 @@ use crate::{
     ByteStream, Client, ClientError, error::cause, generated_requests, materials::with_range, transport::Call,
 };
 use microtome_proto::{
-    MaterialId, NodeId, Problem, RunId,
+    Extended, MaterialId, NodeId, Problem, RunId,
     internal::{
         ASKED_BY, AccessReport, CombinedCalls, DetailedAccessReport, Heartbeat, HeartbeatResponse, Inventory,
         InventoryResponse, InventoryTicket, Located, MarkedHeartbeat, MarkedHeartbeatResponse, Reader, Register,
         Registered, ReplicaReport, RunReport, S3Call, S3Refusal, SharedMaterial, SharedPath, TokenUse,
     },
-    limits::FULL_READ_S_MAX,
-    material::{CreateMaterial, Material},
+    limits::full_read_timeout,
+    material::{CreateMaterial, CreateMaterialAdditions, FullMaterial, Material},
     redaction::Redaction,
 };
 use reqwest::{
@@ -19,7 +19,7 @@ use reqwest::{
     header::{HeaderName, HeaderValue},
 };
 use serde::de::DeserializeOwned;
-use std::{ops::Range, time::Duration};
+use std::ops::Range;
 
 impl Client {
     /// Registers a node.
@@ -113,12 +113,12 @@ impl Client {
     /// # Errors
     /// Fails if the replica is missing or damaged, or the node does not respond.
     #[doc(hidden)]
-    pub async fn verify_replica(&self, node: &str, material: &MaterialId) -> Result<(), ClientError> {
+    pub async fn verify_replica(&self, node: &str, material: &MaterialId, size: u64) -> Result<(), ClientError> {
         let mut request = self.http()?.post(self.address(&format!("{node}/internal/v1/blobs/{material}/verify"))?);
         if let Some(token) = (self.shared.token)() {
             request = request.bearer_auth(token);
         }
-        let response = request.timeout(Duration::from_secs(FULL_READ_S_MAX)).send().await;
+        let response = request.timeout(full_read_timeout(size)).send().await;
         let response =
             response.map_err(|error| ClientError::Unreachable { servers: node.to_owned(), cause: cause(&error) })?;
         match response.status() {
@@ -161,15 +161,32 @@ impl Client {
         request: &CreateMaterial,
         replaced: Option<&str>,
     ) -> Result<Material, ClientError> {
+        self.create_material_extended_for(sender, request, &CreateMaterialAdditions::default(), replaced)
+            .await
+            .map(|created| created.base)
+    }
+
+    /// Like [`Self::create_material_for`].
+    #[doc(hidden)]
+    pub async fn create_material_extended_for(
+        &self,
+        sender: &str,
+        request: &CreateMaterial,
+        added: &CreateMaterialAdditions,
+        replaced: Option<&str>,
+    ) -> Result<FullMaterial, ClientError> {
         let condition = replaced.map_or(("if-none-match", "*".to_owned()), |hash| ("if-match", format!("\"{hash}\"")));
-        let mut call = generated_requests::create_material(request)?.idempotent();
-        for (name, value) in [condition, (ASKED_BY, sender.to_owned())] {
-            call = call.header(
-                HeaderName::from_static(name),
-                HeaderValue::try_from(value).unwrap_or(HeaderValue::from_static("?")),
-            );
-        }
-        self.send_json(&call).await
+        let with_headers = |mut call: Call| {
+            for (name, value) in [condition.clone(), (ASKED_BY, sender.to_owned())] {
+                call = call.header(
+                    HeaderName::from_static(name),
+                    HeaderValue::try_from(value).unwrap_or(HeaderValue::from_static("?")),
+                );
+            }
+            call
+        };
+        let call = with_headers(generated_requests::create_material(&Extended::new(request, added))?);
+        self.create_extended(call, || generated_requests::create_material(request).map(with_headers)).await
     }
 
     /// Executes an S3 operation on the leader.

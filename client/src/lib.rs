@@ -11,6 +11,7 @@
 mod accounts;
 mod annotations;
 mod archives;
+mod arrivals;
 mod audit;
 mod backoff;
 mod bandwidth_limit;

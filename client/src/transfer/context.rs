@@ -10,12 +10,19 @@ pub struct Context {
     pub(crate) client: Client,
     pub(crate) servers: Vec<String>,
     pub(crate) observer: Arc<dyn Observer>,
+    pub(crate) separates_files: bool,
 }
 
 impl Context {
     /// `servers` are the addresses that the user gave. A later transfer resumes this one if it has the same.
     pub fn new(client: Client, servers: &[String], observer: Arc<dyn Observer>) -> Self {
-        Self { client, servers: servers.to_vec(), observer }
+        Self { client, servers: servers.to_vec(), observer, separates_files: false }
+    }
+
+    /// Stores each file by itself, even if several are one slide.
+    #[must_use]
+    pub fn with_separate_files(self, separates_files: bool) -> Self {
+        Self { separates_files, ..self }
     }
 
     /// Returns a counter that reports failures to the observer.

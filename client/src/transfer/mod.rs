@@ -9,6 +9,7 @@ mod context;
 mod event_subscription;
 pub mod export;
 pub mod failure;
+mod folder_reading;
 mod ignore_rules;
 pub mod import;
 mod observer;

@@ -66,6 +66,9 @@ pub(crate) struct FolderArgs {
     /// Follow symbolic links in folders
     #[arg(long)]
     follow_links: bool,
+    /// Store each file by itself, even if several are one slide
+    #[arg(long)]
+    pub(crate) separate_files: bool,
     /// Number of concurrent uploads
     #[arg(long, value_name = "N", default_value_t = FolderOptions::default().jobs, value_parser = clap::value_parser!(u8).range(1..=64))]
     jobs: u8,
@@ -77,7 +80,7 @@ pub(crate) struct FolderArgs {
 
 impl FolderArgs {
     pub(crate) fn resolve(self) -> anyhow::Result<FolderOptions> {
-        let Self { ignore, follow_links, jobs, data_dir } = self;
+        let Self { ignore, follow_links, jobs, data_dir, .. } = self;
         Ok(FolderOptions { ignore, follow_links, jobs, local_node: data_dir.as_deref().map(open_node).transpose()? })
     }
 }

@@ -177,6 +177,13 @@ pub(crate) async fn show(context: &Context, options: ShowArgs) -> anyhow::Result
     pairs.extend(material.terms.case.as_ref().map(|case| ("case", case.to_string())));
     pairs.extend(material.terms.space.clone().map(|space| ("space", space)));
     pairs.extend(material.terms.key.clone().map(|key| ("key", key)));
+    if let Some(arrival) = &material.added.arrival
+        && material.terms.space.is_none()
+    {
+        let steps: Vec<_> = [&arrival.space, &arrival.path].into_iter().flatten().cloned().collect();
+        pairs.push(("arrived as", steps.join("/")));
+    }
+    pairs.extend(material.added.completed_by.as_ref().map(|id| ("completed by", id.to_string())));
     pairs.extend(material.terms.metadata.iter().map(|(key, value)| (key.as_str(), value.clone())));
     pairs.extend(material.origin.as_ref().map(|origin| ("created by", origin.run.to_string())));
     pairs.extend(material.upload_url.clone().map(|url| ("upload", url)));

@@ -62,7 +62,9 @@ pub(super) async fn run(context: &Context, args: ImportArgs) -> anyhow::Result<(
         KindArg::Tusd => SourceKind::Tusd,
         KindArg::List => SourceKind::List,
     });
-    let (store, folder, transfers) = (store.resolve(context).await?, folder.resolve()?, context.transfers());
+    let transfers = context.transfers().with_separate_files(folder.separate_files);
+    let store = store.resolve(context).await?;
+    let folder = folder.resolve()?;
     let work =
         import::run(&transfers, ImportOptions { source: source.clone(), space, key, endpoint, kind, store, folder });
     print_report(context, Interrupt::listen()?.during(work, || context.display.interrupted(&source)).await?)

@@ -11,10 +11,13 @@ use crate::{
     terminal::{note, size},
 };
 use clap::Args;
-use microtome_client::transfer::{
-    failure::WrongUsage,
-    put::{self, PutOptions, Stored, TransferReport},
-    slide_files,
+use microtome_client::{
+    transfer,
+    transfer::{
+        failure::WrongUsage,
+        put::{self, PutOptions, Stored, TransferReport},
+        slide_files,
+    },
 };
 use microtome_proto::intake::{MismatchQuery, SLIDES_MAX};
 use std::path::{Path, PathBuf};
@@ -54,11 +57,12 @@ pub(crate) struct PutArgs {
 /// Uploads the files, one after the other.
 pub(crate) async fn run(context: &Context, args: PutArgs) -> anyhow::Result<()> {
     let PutArgs { files, media_type, space, key, private, once, store, wait, folder } = args;
+    let separate_files = folder.separate_files || media_type.is_some();
+    let transfers = context.transfers().with_separate_files(separate_files);
     let (store, folder) = (store.resolve(context).await?, folder.resolve()?);
     let options = PutOptions { media_type, space, key, private, once, wait, store, folder };
     let files: Vec<_> = files.into_iter().flat_map(expand_wildcards).collect();
-    let files =
-        if options.media_type.is_some() { files.iter().collect() } else { slide_files::without_members(&files) };
+    let files = if separate_files { files.iter().collect() } else { slide_files::without_members(&files) };
     if files.len() > 1 && options.key.as_ref().is_some_and(|key| !key.ends_with('/')) {
         let message = "a key identifies a single file: end it with a slash to use it as a prefix for several files";
         return Err(WrongUsage(message.to_owned()).into());
@@ -71,11 +75,14 @@ pub(crate) async fn run(context: &Context, args: PutArgs) -> anyhow::Result<()> 
     }
     let mut interrupt = Interrupt::listen()?;
     if let [path] = files.as_slice() {
-        return store_and_print(context, &options, path, &mut interrupt).await;
+        return store_and_print(context, &transfers, &options, path, &mut interrupt).await;
     }
     let mut tally = context.transfers().outcome_counter();
     for path in &files {
-        tally.count(&path.display().to_string(), store_and_print(context, &options, path, &mut interrupt).await)?;
+        tally.count(
+            &path.display().to_string(),
+            store_and_print(context, &transfers, &options, path, &mut interrupt).await,
+        )?;
         if tally.is_cluster_unreachable() {
             break;
         }
@@ -94,17 +101,17 @@ fn expand_wildcards(path: PathBuf) -> Vec<PathBuf> {
 
 async fn store_and_print(
     context: &Context,
+    transfers: &transfer::Context,
     options: &PutOptions,
     path: &Path,
     interrupt: &mut Interrupt,
 ) -> anyhow::Result<()> {
-    let transfers = context.transfers();
     let mut material =
-        match interrupt.during(put::store(&transfers, options, path), || context.display.interrupted(path)).await? {
+        match interrupt.during(put::store(transfers, options, path), || context.display.interrupted(path)).await? {
             Stored::Folder(report) => return print_report(context, report),
             Stored::File(material) => *material,
         };
-    if options.wait {
+    if options.wait && !put::is_replicated(&material) {
         let (path, id) = (path.display(), &material.id);
         let message = || format!("interrupted: {path} is stored as {id}, and replication continues in the background");
         material = interrupt.during(wait_for_replicas(&context.client, &material, || Ok(())), message).await?;
@@ -117,14 +124,15 @@ pub(super) fn print_report(context: &Context, report: TransferReport) -> anyhow:
     if context.terminal.json {
         context.terminal.document(&report)?;
     } else {
-        let TransferReport { stored, bytes, already_there, failed, left_out, .. } = &report;
+        let TransferReport { stored, bytes, already_there, failed, renamed, left_out, .. } = &report;
         for (reason, count) in left_out {
             note(&format!("skipped: {count} {reason}"));
         }
+        let renamed = if *renamed > 0 { format!(" ({renamed} renamed)") } else { String::new() };
         let failed = if *failed > 0 { format!(", {failed} failed") } else { String::new() };
         context
             .terminal
-            .line(&format!("{stored} stored ({}), {already_there} already present{failed}", size(*bytes)))?;
+            .line(&format!("{stored} stored ({}), {already_there} already present{renamed}{failed}", size(*bytes)))?;
     }
     report.into_result()
 }

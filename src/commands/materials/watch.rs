@@ -48,6 +48,9 @@ pub(crate) struct WatchArgs {
     /// Prefix for the keys, ending in a slash
     #[arg(long, value_name = "PREFIX/", requires = "as_folders")]
     key: Option<String>,
+    /// Store each file by itself, even if several are one slide
+    #[arg(long)]
+    separate_files: bool,
     /// Process the existing files and exit
     #[arg(long)]
     once: bool,
@@ -55,7 +58,8 @@ pub(crate) struct WatchArgs {
 
 /// Processes files until interrupted or, with `--once`, until the existing ones are done.
 pub(crate) async fn run(context: &Context, args: WatchArgs) -> anyhow::Result<()> {
-    let WatchArgs { folder, run, settled, ignore, space, case, notify, as_folders, marker, key, once } = args;
+    let WatchArgs { folder, run, settled, ignore, space, case, notify, as_folders, marker, key, separate_files, once } =
+        args;
     let case = names::optional(context, case.as_deref(), names::case).await?;
     if let Some(pipeline) = &run {
         context.client.pipeline(pipeline).await?;
@@ -64,7 +68,7 @@ pub(crate) async fn run(context: &Context, args: WatchArgs) -> anyhow::Result<()
     }
     let stopped = format!("stopped watching {}: run the same command to resume", folder.display());
     let options = WatchOptions { folder, run, settled, ignore, space, case, notify, marker, key, once };
-    let (transfers, mut interrupt) = (context.transfers(), Interrupt::listen()?);
+    let (transfers, mut interrupt) = (context.transfers().with_separate_files(separate_files), Interrupt::listen()?);
     if !once {
         note("press Ctrl-C to stop");
     }

@@ -5,6 +5,7 @@ mod follow;
 mod ownership;
 pub mod paths;
 mod slide_folder;
+mod slide_parts;
 mod space;
 mod tusd;
 mod unix_users;

@@ -5,7 +5,7 @@ use crate::safe_file_name;
 use microtome_proto::{MaterialId, Timestamp, media_type::unpacked_name};
 use std::{
     collections::{BTreeMap, BTreeSet, HashSet},
-    path::PathBuf,
+    path::{Path, PathBuf},
 };
 use unicode_normalization::UnicodeNormalization as _;
 
@@ -55,6 +55,34 @@ pub fn tree<'a>(entries: impl Iterator<Item = ExportEntry<'a>>) -> BTreeMap<Mate
         tree.insert(entry.id.clone(), path.into_iter().collect());
     }
     tree
+}
+
+/// Returns the path of a key, whatever else there is.
+pub(super) fn of_key(id: &MaterialId, key: &str) -> PathBuf {
+    key.split('/').map(|part| sanitise(part, id)).collect()
+}
+
+/// The files and folders of an export.
+#[derive(Default)]
+pub(super) struct TakenPaths {
+    files: HashSet<Vec<String>>,
+    folders: HashSet<Vec<String>>,
+}
+
+impl TakenPaths {
+    /// Takes a path with that of its `.info` file. Returns whether both were free.
+    pub(super) fn take(&mut self, path: &Path) -> bool {
+        let path = as_compared(&Vec::from_iter(path.iter().map(|name| name.to_string_lossy().into_owned())));
+        let mut is_free = true;
+        for len in 1..path.len() {
+            is_free &= !self.files.contains(&path[..len]);
+            self.folders.insert(path[..len].to_vec());
+        }
+        for file in [info_path(&path), path] {
+            is_free &= !self.folders.contains(&file) && self.files.insert(file);
+        }
+        is_free
+    }
 }
 
 /// Returns a space's subfolder name in a multi-space export. The result is never `reserved`.

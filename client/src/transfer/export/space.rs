@@ -2,7 +2,8 @@
 
 use super::{
     ExportLayout, ExportOptions, ExportReport, InfoFile,
-    paths::{ExportEntry, tree},
+    paths::{ExportEntry, TakenPaths, of_key, tree},
+    slide_parts::SlideKeys,
     tusd,
     writer::{ExportOutcome, ExportWriter},
 };
@@ -15,7 +16,7 @@ use crate::transfer::{
 };
 use anyhow::Context as _;
 use microtome_proto::{
-    Code, MaterialId, Timestamp,
+    Code, Extended, MaterialId, Timestamp,
     material::{Material, MaterialState},
     media_type,
     provenance::Provenance,
@@ -32,6 +33,7 @@ struct PathInputs {
     name: String,
     created_at: Timestamp,
     is_folder: bool,
+    slide_keys: SlideKeys,
 }
 
 /// The exported folder of a space.
@@ -44,6 +46,8 @@ pub(super) struct SpaceTree<'a> {
     store: Option<PathBuf>,
     files: BTreeMap<MaterialId, PathInputs>,
     paths: BTreeMap<MaterialId, PathBuf>,
+    /// For the slides whose files lie under their own paths.
+    part_paths: BTreeMap<MaterialId, Vec<PathBuf>>,
 }
 
 impl<'a> SpaceTree<'a> {
@@ -55,12 +59,12 @@ impl<'a> SpaceTree<'a> {
         store: Option<PathBuf>,
     ) -> Self {
         let (files, paths) = (BTreeMap::new(), BTreeMap::new());
-        Self { context, options, space: space.to_owned(), writer, store, files, paths }
+        Self { context, options, space: space.to_owned(), writer, store, files, paths, part_paths: BTreeMap::new() }
     }
 
     /// Compares the whole folder with the space and applies the differences.
     pub(super) async fn sync(&mut self) -> anyhow::Result<ExportReport> {
-        let (space, options) = (&self.space, self.options);
+        let (space, options) = (&self.space.clone(), self.options);
         let mut materials = match list_space(self.context, space).await? {
             Some(contents) => contents.files,
             // An implicit space disappears with its last file.
@@ -71,15 +75,18 @@ impl<'a> SpaceTree<'a> {
                 return Err(NotFound(message).into());
             }
         };
-        self.files = materials.iter().map(|material| (material.id.clone(), path_inputs(material))).collect();
-        self.paths = self.find_paths();
+        self.files.clear();
+        for material in &materials {
+            self.files.insert(material.id.clone(), self.path_inputs(material).await?);
+        }
+        self.assign_paths();
         self.writer.prepare()?;
         if let Some(store) = &self.store {
             std::fs::create_dir_all(store).with_context(|| format!("cannot create {}", store.display()))?;
             self.writer.set_shared_folder_ownership(store, options)?;
         }
         let written = self.writer.find_written(space)?;
-        let current_paths: BTreeSet<&Path> = self.paths.values().map(PathBuf::as_path).collect();
+        let current_paths: BTreeSet<&Path> = self.all_paths().collect();
         let mut stale: Vec<_> = written.iter().filter(|path| !current_paths.contains(path.as_path())).collect();
         let refusal = self.withhold_after_restore(&mut materials, &mut stale).await?;
         if options.delete && !options.force && stale.len() * 2 > written.len() {
@@ -154,7 +161,7 @@ impl<'a> SpaceTree<'a> {
             return Ok(None);
         }
         let key = material.terms.key.clone();
-        let path_inputs = path_inputs(material);
+        let path_inputs = self.path_inputs(material).await?;
         if self.files.get(&material.id) == Some(&path_inputs) {
             return Ok(None);
         }
@@ -166,8 +173,10 @@ impl<'a> SpaceTree<'a> {
             self.files.retain(|_, other| other.key.as_ref() != Some(key));
         }
         self.files.insert(material.id.clone(), path_inputs);
-        let paths = self.find_paths();
-        let before = std::mem::replace(&mut self.paths, paths);
+        let before = std::mem::take(&mut self.paths);
+        let old_parts = self.part_paths.remove(&material.id).unwrap_or_default();
+        self.assign_paths();
+        self.remove_unused(old_parts.iter().chain(before.get(&material.id)))?;
         self.export_file(material, &|_| {}).await?;
         // The new file may have displaced others.
         for (id, path) in &before {
@@ -182,12 +191,66 @@ impl<'a> SpaceTree<'a> {
     /// Handles a material that has left the space. Returns its path if the file was removed.
     pub(super) fn forget(&mut self, id: &MaterialId) -> anyhow::Result<Option<PathBuf>> {
         self.files.remove(id);
+        let parts = self.part_paths.remove(id).unwrap_or_default();
+        self.remove_unused(parts.iter())?;
         let Some(path) = self.paths.remove(id).filter(|_| self.options.delete) else { return Ok(None) };
         if self.paths.values().any(|other| *other == path) {
             return Ok(None);
         }
         self.remove(&path)?;
         Ok(Some(self.writer.dir.join(path)))
+    }
+
+    fn all_paths(&self) -> impl Iterator<Item = &Path> {
+        self.paths.values().chain(self.part_paths.values().flatten()).map(PathBuf::as_path)
+    }
+
+    fn remove_unused<'p>(&self, paths: impl Iterator<Item = &'p PathBuf>) -> anyhow::Result<()> {
+        let mut unused: BTreeSet<_> = paths.map(PathBuf::as_path).collect();
+        if !self.options.delete || unused.is_empty() {
+            return Ok(());
+        }
+        for path in self.all_paths() {
+            unused.remove(path);
+        }
+        unused.into_iter().try_for_each(|path| self.remove(path))
+    }
+
+    /// A slide whose files would collide with others gets a folder of its own instead.
+    fn assign_paths(&mut self) {
+        self.part_paths.clear();
+        for (id, file) in self.files.iter().filter(|(_, file)| !file.slide_keys.files.is_empty()) {
+            self.part_paths.insert(id.clone(), file.slide_keys.files.keys().map(|key| of_key(id, key)).collect());
+        }
+        loop {
+            self.paths = self.find_paths();
+            let count = self.part_paths.len();
+            if count == 0 {
+                return;
+            }
+            let mut taken = TakenPaths::default();
+            for path in self.paths.values() {
+                taken.take(path);
+            }
+            self.part_paths.retain(|_, paths| paths.iter().all(|path| taken.take(path)));
+            if self.part_paths.len() == count {
+                return;
+            }
+        }
+    }
+
+    async fn path_inputs(&self, material: &Material) -> anyhow::Result<PathInputs> {
+        let is_folder = media_type::is_slide_archive(&material.media_type);
+        let key = material.terms.key.clone();
+        let mut slide_keys = SlideKeys::default();
+        if let Some(key) = &key
+            && is_folder
+            && matches!(self.options.layout, ExportLayout::Names)
+        {
+            let listed = self.writer.slide_keys(self.context, material, &of_key(&material.id, key)).await;
+            slide_keys = listed.with_context(|| format!("cannot list the files of {key}"))?;
+        }
+        Ok(PathInputs { key, name: material.name.clone(), created_at: material.created_at, is_folder, slide_keys })
     }
 
     fn find_paths(&self) -> BTreeMap<MaterialId, PathBuf> {
@@ -197,7 +260,7 @@ impl<'a> SpaceTree<'a> {
                 key: file.key.as_deref(),
                 name: &file.name,
                 created_at: file.created_at,
-                is_folder: file.is_folder,
+                is_folder: file.is_folder && !self.part_paths.contains_key(id),
             })),
             ExportLayout::Tusd => {
                 let named =
@@ -215,7 +278,13 @@ impl<'a> SpaceTree<'a> {
         let Some(path) = self.paths.get(&material.id) else { return Ok(ExportOutcome::Unchanged) };
         let key = self.files.get(&material.id).and_then(|file| file.key.clone());
         let info = info(&self.space, key, material, self.provenance(material).await?);
-        let outcome = self.writer.export_file(self.context, material, path, &info, progress).await;
+        let outcome = match self.part_paths.get(&material.id).zip(self.files.get(&material.id)) {
+            Some((paths, file)) => {
+                let info = Extended::new(info, file.slide_keys.clone());
+                self.writer.export_parts(self.context, material, path, &info, paths, progress).await
+            }
+            None => self.writer.export_file(self.context, material, path, &info, progress).await,
+        };
         let outcome = outcome.with_context(|| format!("cannot export {} to {}", material.id, path.display()))?;
         if let Some(store) = &self.store {
             tusd::link(&self.writer.dir, store, path)?;
@@ -237,16 +306,6 @@ impl<'a> SpaceTree<'a> {
     fn remove(&self, path: &Path) -> anyhow::Result<()> {
         self.writer.remove(path)?;
         self.store.as_ref().map_or(Ok(()), |store| tusd::unlink(store, path))
-    }
-}
-
-fn path_inputs(material: &Material) -> PathInputs {
-    let is_folder = media_type::is_slide_archive(&material.media_type);
-    PathInputs {
-        key: material.terms.key.clone(),
-        name: material.name.clone(),
-        created_at: material.created_at,
-        is_folder,
     }
 }
 

@@ -134,8 +134,11 @@ impl ExportWriter {
     /// Whether exporting the material to `path` would replace other content.
     pub(super) fn would_replace(&self, path: &Path, material: &Material) -> bool {
         let (file, hash) = (self.dir.join(path), material.blake3.as_deref().unwrap_or_default());
-        file.exists()
-            && read(&self.dir.join(self.info_of(path))).map_or_else(|| !has_hash(&file, hash), |old| old.blake3 != hash)
+        match read(&self.dir.join(self.info_of(path))) {
+            // The files of a slide may lie beside its `.info`.
+            Some(old) => (file.exists() || self.is_folder(&old)) && old.blake3 != hash,
+            None => file.exists() && !has_hash(&file, hash),
+        }
     }
 
     /// Returns the empty file which shows that the folder has accepted the restore at this time.
@@ -178,7 +181,7 @@ impl ExportWriter {
     }
 
     /// Creates the parent folders of a file. Rejects symbolic links.
-    fn create_parents(&self, path: &Path) -> anyhow::Result<()> {
+    pub(super) fn create_parents(&self, path: &Path) -> anyhow::Result<()> {
         let mut folder = self.dir.clone();
         for part in path.parent().into_iter().flat_map(Path::components) {
             folder.push(part);
@@ -310,13 +313,13 @@ pub(super) fn find_space(folder: &Path) -> Option<String> {
     None
 }
 
-fn info_of(path: &Path) -> PathBuf {
+pub(super) fn info_of(path: &Path) -> PathBuf {
     let mut info_file = path.as_os_str().to_owned();
     info_file.push(INFO_SUFFIX);
     info_file.into()
 }
 
-fn read(path: &Path) -> Option<InfoFile> {
+pub(super) fn read(path: &Path) -> Option<InfoFile> {
     let written = serde_json::from_slice(&fs::read(path).ok()?).ok()?;
     Some(match written {
         StoredInfo::Tusd { microtome } => microtome,

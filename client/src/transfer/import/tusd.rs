@@ -84,6 +84,8 @@ impl TusInfo {
         let is_reserved = |key: &str| matches!(key, "filename" | "filetype");
         let others = self.meta_data.iter().filter(|(key, _)| !is_reserved(key));
         FileAttributes {
+            local: None,
+            path: None,
             name: Some(self.name()),
             media_type: kind.filter(is_kind).cloned(),
             metadata: others.take(METADATA_ENTRIES_MAX).map(|(key, value)| (key.clone(), value.clone())).collect(),

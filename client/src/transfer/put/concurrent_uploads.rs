@@ -2,26 +2,26 @@
 
 use super::{
     FolderOptions, StorageOptions,
+    destination::TransferTarget,
     existing_files::{SpaceListing, StoredFile, parse_hash},
     hashed_source::HashedSource,
     keys_from_file_names::name_of,
     local_node::{Linkable, LocalNode},
+    renames::{LocalFile, Renames},
     report::TransferReport,
-    upload::{FileUpload, hash, is_replicated, raise_population},
+    upload::{FileUpload, is_replicated, raise_population},
     upload_cache::SentFiles,
 };
 use crate::{
     ClientError, FileKey, FileSource, Journal, Source,
-    transfer::{
-        Context,
-        progress::{FileProgress, TotalProgress},
-    },
+    transfer::{Context, progress::TotalProgress, slide_files::SlideFiles},
 };
 use anyhow::Context as _;
 use futures_util::{Stream, StreamExt as _, future::BoxFuture};
 use microtome_proto::{
-    MaterialId,
-    material::{CreateMaterial, Material},
+    Code, MaterialId,
+    material::{CreateMaterial, CreateMaterialAdditions, Material},
+    media_type::SLIDE_ZIP,
     text::one_line,
 };
 use std::{
@@ -53,18 +53,22 @@ pub(crate) struct TransferItem {
     pub(crate) attributes: Option<Box<FileAttributes>>,
 }
 
-/// Optional name, media type and metadata of a file.
+/// What else is known of a file.
 #[derive(Debug, Default)]
 pub(crate) struct FileAttributes {
     /// Defaults to the last segment of the key.
     pub(crate) name: Option<String>,
     pub(crate) media_type: Option<String>,
     pub(crate) metadata: BTreeMap<String, String>,
+    /// Its path in its folder, if it gets no key.
+    pub(crate) path: Option<String>,
+    pub(crate) local: Option<LocalFile>,
 }
 
 /// Where a file's bytes are.
 pub(crate) enum ItemContent {
     File(PathBuf),
+    Slide(Arc<SlideFiles>),
     Remote(Box<dyn RemoteContent>),
 }
 
@@ -92,17 +96,20 @@ pub(crate) enum SourceEntry {
     Skipped(&'static str),
 }
 
+#[derive(Clone, Copy)]
 enum TransferOutcome {
     Stored(u64),
     AlreadyStored(u64),
+    Renamed(u64),
     Skipped(&'static str),
 }
 
 /// An upload of many files from one source.
 pub(crate) struct Transfer<'a> {
-    context: &'a Context,
-    store: &'a StorageOptions,
-    sent: SentFiles,
+    pub(super) context: &'a Context,
+    pub(super) store: &'a StorageOptions,
+    pub(super) sent: SentFiles,
+    pub(super) renames: Renames,
     /// Existing files of each space. `None` if the user cannot list the space.
     listings: HashMap<Arc<str>, Option<SpaceListing>>,
     /// Hashes of the keys used so far, to detect duplicates.
@@ -110,7 +117,7 @@ pub(crate) struct Transfer<'a> {
     total: Arc<TotalProgress>,
     jobs: usize,
     local_node: Option<LocalNode>,
-    private: bool,
+    pub(super) private: bool,
     wait: bool,
 }
 
@@ -122,6 +129,7 @@ impl<'a> Transfer<'a> {
             store,
             sent: SentFiles::of_user(context, &format!("{} {source}", context.servers.join(","))),
             listings: HashMap::new(),
+            renames: Renames::default(),
             keys: Mutex::default(),
             total: TotalProgress::new(context, name),
             jobs: 4,
@@ -168,6 +176,10 @@ impl<'a> Transfer<'a> {
         Ok(())
     }
 
+    pub(super) fn listing(&self, space: &str) -> Option<&SpaceListing> {
+        self.listings.get(space)?.as_ref()
+    }
+
     /// Sets the progress totals. Without this, they grow as files are found.
     pub(crate) fn expect(&self, files: usize, bytes: u64) {
         self.total.expect(files as u64, bytes);
@@ -195,7 +207,8 @@ impl<'a> Transfer<'a> {
                     report.all_bytes += bytes;
                     Ok(())
                 }
-                Ok(TransferOutcome::AlreadyStored(bytes)) => {
+                Ok(outcome @ (TransferOutcome::AlreadyStored(bytes) | TransferOutcome::Renamed(bytes))) => {
+                    report.renamed += u64::from(matches!(outcome, TransferOutcome::Renamed(_)));
                     report.already_there += 1;
                     report.all_bytes += bytes;
                     Ok(())
@@ -244,12 +257,20 @@ impl<'a> Transfer<'a> {
         let target = TransferTarget { transfer: self, space: item.space.as_ref(), key, name: &name };
         if let ItemContent::Remote(remote) = &item.content
             && let Some(version) = remote.version()
-            && target.reuse_sent(&target.remote_file(&**remote, item.size, version), item.size).await?
+            && let Some(stored) = target.sent_before(&target.remote_file(&**remote, item.size, version), item.size)
+            && stored.is_present
         {
+            self.reuse(&stored).await?;
             progress.skip();
             return Ok(TransferOutcome::AlreadyStored(item.size));
         }
+        let mut added = CreateMaterialAdditions::default();
+        added.path = attributes.path;
         let (source, file, media_type) = match &item.content {
+            ItemContent::Slide(slide) => {
+                added.parts = slide.parts();
+                (Arc::clone(slide) as _, slide.journal_key(&target.destination()), Some(SLIDE_ZIP.to_owned()))
+            }
             ItemContent::File(path) => {
                 let source = Arc::new(FileSource::open(path)?);
                 let file = FileKey::of(&source, &target.destination())?;
@@ -263,18 +284,41 @@ impl<'a> Transfer<'a> {
         };
         let size = source.size();
         progress.resize(size);
-        if target.reuse_sent(&file, size).await? {
-            progress.skip();
-            return Ok(TransferOutcome::AlreadyStored(size));
+        let is_local = !matches!(item.content, ItemContent::Remote(_));
+        let mut equal = target.sent_before(&file, size);
+        let mut outcome = TransferOutcome::AlreadyStored(size);
+        if equal.is_none() && is_local {
+            equal = target.find_equal(&source, &progress).await?;
         }
-        if matches!(item.content, ItemContent::File(_))
-            && let Some(stored) = target.find_equal(&source, &progress).await?
+        if equal.is_none()
+            && let Some(local) = &attributes.local
         {
-            self.sent.add(&file, Some(stored.hash));
-            self.reuse(&stored.id).await?;
-            progress.skip();
-            return Ok(TransferOutcome::AlreadyStored(size));
+            equal = target.rename_former(local, &source, &progress).await?;
+            outcome = TransferOutcome::Renamed(size);
         }
+        let parts = added.parts.clone();
+        let remember = |file: &FileKey, hash| {
+            self.sent.add(file, hash);
+            if let Some(key) = key
+                && let Some(local) = &attributes.local
+                && let Some(hash) = hash
+            {
+                self.renames.note(key, local, hash, &parts);
+            }
+        };
+        if let Some(stored) = &equal
+            && stored.is_present
+        {
+            remember(&file, Some(stored.hash));
+            self.reuse(stored).await?;
+            progress.skip();
+            return Ok(outcome);
+        }
+        added.continues = equal.as_ref().or(target.completed(size)).map(|earlier| earlier.id.clone());
+        // Without a listing to compare with, the cluster does so by the hash.
+        let is_unlisted = target.listing().is_none();
+        let known_hash = if is_unlisted { self.sent.get(&file).flatten() } else { equal.map(|lost| lost.hash) };
+
         let source = Arc::new(HashedSource::new(source));
         let new = CreateMaterial {
             name: name.clone(),
@@ -283,6 +327,7 @@ impl<'a> Transfer<'a> {
             key: item.key.clone(),
             private: self.private.then_some(true),
             metadata: attributes.metadata,
+            blake3: known_hash.map(|hash| hash.to_string()),
             ..CreateMaterial::default()
         };
         let new = self.store.apply(new);
@@ -297,8 +342,8 @@ impl<'a> Transfer<'a> {
                 Some(linkable) => linkable.node.prefer(new),
                 None => new,
             },
-            // Without a space there is no listing to compare with, so let the cluster deduplicate by hash.
-            once: item.space.is_none() && matches!(item.content, ItemContent::File(_)),
+            added,
+            once: is_unlisted && is_local && (item.space.is_none() || key.is_some()),
             source: Arc::clone(&source) as _,
             unfinished: journal.map(|journal| (journal, file.clone())),
             linkable,
@@ -312,17 +357,17 @@ impl<'a> Transfer<'a> {
             }
             _ => file,
         };
-        let hash = match source.hash() {
+        let hash = match source.hash().or(known_hash) {
             Some(hash) => Some(hash),
             None => self.hash_of(&stored.material).await,
         };
-        self.sent.add(&file, hash);
+        remember(&file, hash);
         if key.is_none()
             && let (Some(listing), Some(hash)) = (target.listing(), hash)
         {
-            listing.add_named(&name, StoredFile { id: stored.material.id.clone(), size, hash });
+            listing.add_named(&name, StoredFile::without_key(stored.material.id.clone(), size, hash, true));
         }
-        if self.wait {
+        if self.wait && !is_replicated(&stored.material) {
             self.wait_for_replicas(&stored.material.id).await?;
         }
         progress.finish();
@@ -353,10 +398,14 @@ impl<'a> Transfer<'a> {
     }
 
     /// Applies `--population` to a file that is already stored.
-    async fn reuse(&self, id: &MaterialId) -> anyhow::Result<()> {
-        raise_population(self.context, id, self.store.population)
-            .await
-            .context("it is stored, but its population cannot be raised")?;
+    async fn reuse(&self, StoredFile { id, is_own, .. }: &StoredFile) -> anyhow::Result<()> {
+        match raise_population(self.context, id, self.store.population).await {
+            Err(error) if *is_own && error.code() == Some(Code::Forbidden) => {
+                self.context.note(&format!("you may not change {id}, so it keeps its population"));
+                return Ok(());
+            }
+            raised => raised.context("it is stored, but its population cannot be raised")?,
+        }
         if self.wait && self.store.population.is_some() {
             self.wait_for_replicas(id).await?;
         }
@@ -371,67 +420,5 @@ impl<'a> Transfer<'a> {
             }
             tokio::time::sleep(POLL_INTERVAL).await;
         }
-    }
-}
-
-/// Destination of a file.
-struct TransferTarget<'a> {
-    transfer: &'a Transfer<'a>,
-    space: Option<&'a Arc<str>>,
-    key: Option<&'a str>,
-    name: &'a str,
-}
-
-impl TransferTarget<'_> {
-    /// Identifies the destination. An upload is only resumed for the same one.
-    fn destination(&self) -> String {
-        let space = self.space.map(|space| &**space).unwrap_or_default();
-        let case = self.transfer.store.case.as_ref().map(|case| format!(" {case}")).unwrap_or_default();
-        let private = if self.transfer.private { " private" } else { "" };
-        let name = self.key.unwrap_or(self.name);
-        format!("{} {space}/{name}{case}{private}", self.transfer.context.servers.join(","))
-    }
-
-    fn remote_file(&self, remote: &dyn RemoteContent, size: u64, version: &str) -> FileKey {
-        FileKey::of_address(remote.address(), size, version, &self.destination())
-    }
-
-    fn listing(&self) -> Option<&SpaceListing> {
-        self.transfer.listings.get(self.space?)?.as_ref()
-    }
-
-    /// Reuses the file if it was uploaded earlier and is still stored. Returns whether it is.
-    async fn reuse_sent(&self, file: &FileKey, size: u64) -> anyhow::Result<bool> {
-        let Some(known) = self.transfer.sent.get(file) else { return Ok(false) };
-        match self.space.map(|space| self.transfer.listings.get(space)) {
-            Some(Some(Some(listing))) => {
-                let stored =
-                    listing.candidates(self.key, self.name, size).into_iter().find(|it| Some(it.hash) == known);
-                let Some(stored) = stored else { return Ok(false) };
-                self.transfer.reuse(&stored.id).await.map(|()| true)
-            }
-            // The user cannot list the space, so trust the cache.
-            Some(Some(None)) => Ok(true),
-            // The cluster deduplicates by hash.
-            Some(None) | None => Ok(false),
-        }
-    }
-
-    /// Returns the stored file at the destination that has the content of a local one.
-    async fn find_equal(
-        &self,
-        source: &Arc<dyn Source>,
-        progress: &FileProgress,
-    ) -> anyhow::Result<Option<StoredFile>> {
-        let candidates = self.listing().map(|listing| listing.candidates(self.key, self.name, source.size()));
-        let Some(candidates) = candidates.filter(|candidates| !candidates.is_empty()) else { return Ok(None) };
-        let (read, progress) = (Arc::clone(source), progress.clone());
-        let hashing = tokio::task::spawn_blocking(move || {
-            let hash = hash(&*read, &|done| progress.set(done));
-            progress.set(0);
-            hash
-        });
-        let hash = hashing.await?.with_context(|| format!("cannot read {}", source.name()))?;
-        Ok(candidates.into_iter().find(|stored| stored.hash == hash))
     }
 }

@@ -1,7 +1,8 @@
 //! The existing files of a space, used to skip redundant uploads.
 
+use super::upload::is_present;
 use crate::{ClientError, transfer::Context};
-use microtome_proto::{Code, MaterialId, limits::PAGE_ITEMS_MAX, page::PageQuery, space::FilesQuery};
+use microtome_proto::{Code, MaterialId, arrival::ArrivedFile, limits::PAGE_ITEMS_MAX, page::PageQuery};
 use std::{
     collections::HashMap,
     sync::{Mutex, PoisonError},
@@ -12,35 +13,54 @@ pub(super) struct StoredFile {
     pub(super) id: MaterialId,
     pub(super) size: u64,
     pub(super) hash: blake3::Hash,
+    pub(super) is_present: bool,
+    pub(super) has_left: bool,
+    pub(super) is_own: bool,
+    pub(super) parts: Vec<String>,
+}
+
+impl StoredFile {
+    pub(super) const fn without_key(id: MaterialId, size: u64, hash: blake3::Hash, is_present: bool) -> Self {
+        Self { id, size, hash, is_present, has_left: false, is_own: false, parts: Vec::new() }
+    }
 }
 
 /// The files of a space, indexed by key, or by name if they have no key.
 #[derive(Debug, Default)]
 pub(super) struct SpaceListing {
-    by_key: HashMap<String, StoredFile>,
+    /// Any number of files can have left a key.
+    by_key: HashMap<String, Vec<StoredFile>>,
     by_name: Mutex<HashMap<String, Vec<StoredFile>>>,
 }
 
 impl SpaceListing {
     /// Lists the files whose keys start with `prefix`. Returns `None` if the user cannot list the space.
     pub(super) async fn of_keys(context: &Context, space: &str, prefix: &str) -> Result<Option<Self>, ClientError> {
-        let mut query =
-            FilesQuery { prefix: Some(prefix.to_owned()), limit: Some(PAGE_ITEMS_MAX), ..FilesQuery::default() };
-        let mut by_key = HashMap::new();
-        loop {
-            let page = match context.client.files(space, &query).await {
-                Err(error) => return handle_list_error(error),
-                Ok(page) => page,
-            };
-            let files = page.items.into_iter();
-            by_key.extend(files.filter_map(|file| {
-                Some((file.key, StoredFile { id: file.material, size: file.size, hash: parse_hash(&file.etag)? }))
-            }));
-            if page.next_cursor.is_none() {
-                return Ok(Some(Self { by_key, ..Self::default() }));
+        let arrived = match context.client.all_arrivals(space, prefix).await {
+            Err(error) => return handle_list_error(error),
+            Ok(arrived) => arrived,
+        };
+        let mut by_key = HashMap::<_, Vec<_>>::new();
+        for ArrivedFile { key, material: id, size, blake3, is_present, has_left, is_own, parts, .. } in arrived {
+            if let Some(hash) = parse_hash(&blake3) {
+                by_key.entry(key).or_default().push(StoredFile { id, size, hash, is_present, has_left, is_own, parts });
             }
-            query.cursor = page.next_cursor;
         }
+        Ok(Some(Self { by_key, ..Self::default() }))
+    }
+
+    pub(super) fn keyed(&self) -> impl Iterator<Item = (&String, &StoredFile)> {
+        self.by_key.iter().flat_map(|(key, files)| files.iter().map(move |file| (key, file)))
+    }
+
+    pub(super) fn under(&self, key: &str) -> &[StoredFile] {
+        self.by_key.get(key).map_or(&[], Vec::as_slice)
+    }
+
+    /// Returns the caller's last upload under a key, if a file of this size may complete it.
+    pub(super) fn smaller(&self, key: &str, size: u64) -> Option<&StoredFile> {
+        let last = self.under(key).iter().filter(|stored| stored.is_own).max_by_key(|stored| &stored.id);
+        last.filter(|stored| (1..size).contains(&stored.size))
     }
 
     /// Lists the files that have no key.
@@ -54,11 +74,13 @@ impl SpaceListing {
             };
             for material in page.items.into_iter().filter(|material| material.terms.key.is_none()) {
                 if let Some(hash) = material.blake3.as_deref().and_then(parse_hash) {
-                    by_name.entry(material.name).or_default().push(StoredFile {
-                        id: material.id,
-                        size: material.size,
+                    let is_present = is_present(&material);
+                    by_name.entry(material.name).or_default().push(StoredFile::without_key(
+                        material.id,
+                        material.size,
                         hash,
-                    });
+                        is_present,
+                    ));
                 }
             }
             if page.next_cursor.is_none() {
@@ -72,7 +94,7 @@ impl SpaceListing {
     pub(super) fn candidates(&self, key: Option<&str>, name: &str, size: u64) -> Vec<StoredFile> {
         let has_size = |stored: &&StoredFile| stored.size == size;
         match key {
-            Some(key) => self.by_key.get(key).filter(has_size).cloned().into_iter().collect(),
+            Some(key) => self.under(key).iter().filter(has_size).cloned().collect(),
             None => {
                 let by_name = self.by_name.lock().unwrap_or_else(PoisonError::into_inner);
                 by_name.get(name).into_iter().flatten().filter(has_size).cloned().collect()

@@ -2,28 +2,27 @@
 
 use super::{
     StorageOptions, TransferReport,
-    concurrent_uploads::{ItemContent, SourceEntry, Transfer, TransferItem},
+    concurrent_uploads::{SourceEntry, Transfer},
+    folder_plan::FolderPlan,
+    folder_slides,
     keys_from_file_names::{clean_key, path_to_string},
     local_node::NodeFolder,
+    renames::Renames,
 };
 use crate::{
-    local_fs::{self, file_id},
+    local_fs::{self},
     transfer::{
         Context,
         failure::WrongUsage,
+        folder_reading::{FolderEntry, scan},
         ignore_rules::{IgnoreList, IgnoreRule},
     },
 };
 use futures_util::stream;
 use std::{
-    fs, io,
-    path::{Path, PathBuf, is_separator},
+    path::{Path, is_separator},
     sync::Arc,
 };
-
-const IGNORED: &str = "hidden or unfinished files and folders";
-const LINKS: &str = "symbolic links (--follow-links stores what they lead to)";
-const SPECIAL: &str = "devices, sockets and pipes";
 
 /// How the files of a folder or listing are found and sent.
 #[derive(Debug, Clone)]
@@ -92,7 +91,24 @@ pub(crate) async fn store_folder(context: &Context, folder: &FolderUpload<'_>) -
     let prefix = folder.prefix()?;
     let (root, ignored) = (folder.path.to_owned(), IgnoreList::new(&folder.options.ignore));
     let follow_links = folder.options.follow_links;
-    let found = tokio::task::spawn_blocking(move || find_files(&root, &ignored, follow_links)).await?;
+    let found = tokio::task::spawn_blocking(move || scan(&root, &ignored, follow_links)).await?;
+    if found.is_empty() {
+        context.note(&format!("{display_path} is empty"));
+    }
+    let mut entries = Vec::new();
+    let mut files = Vec::new();
+    for entry in found {
+        match entry {
+            FolderEntry::File(path, version) => files.push((path, version)),
+            FolderEntry::Skipped(reason) => entries.push(SourceEntry::Skipped(reason)),
+            FolderEntry::Failed(path, error) => {
+                entries.push(SourceEntry::Failed(folder.path.join(path).display().to_string(), error.into()))
+            }
+        }
+    }
+    let root = folder.path.to_owned();
+    let task_context = context.clone();
+    let units = tokio::task::spawn_blocking(move || folder_slides::units(&task_context, &root, files)).await?;
     let name = folder.path.file_name().map_or_else(|| display_path.clone(), |name| name.to_string_lossy().into_owned());
     let source = local_fs::absolute(folder.path).unwrap_or_else(|_| folder.path.to_owned());
     let mut transfer = Transfer::new(context, folder.store, &source.to_string_lossy(), &name)
@@ -101,111 +117,23 @@ pub(crate) async fn store_folder(context: &Context, folder: &FolderUpload<'_>) -
         .with_wait(folder.wait);
     let space = folder.space.map(Arc::<str>::from);
     if let Some(space) = &space {
-        transfer.compare_keys(space, &prefix).await?;
-    }
-    let files =
-        found.iter().filter_map(|found| if let FolderEntry::File(_, size) = found { Some(*size) } else { None });
-    transfer.expect(files.clone().count(), files.sum());
-    if found.is_empty() {
-        context.note(&format!("{display_path} is empty"));
-    }
-    let items = found.into_iter().map(|entry| {
-        Ok(match entry {
-            FolderEntry::Skipped(reason) => SourceEntry::Skipped(reason),
-            FolderEntry::Failed(path, error) => {
-                SourceEntry::Failed(folder.path.join(path).display().to_string(), error.into())
-            }
-            FolderEntry::File(path, size) => {
-                let relative = path_to_string(&path);
-                let label = folder.path.join(&path).display().to_string();
-                let key = space.as_ref().map(|_| clean_key(&format!("{prefix}{relative}"))).transpose();
-                match key {
-                    Err(reason) => SourceEntry::Failed(label, anyhow::Error::msg(reason)),
-                    Ok(key) => {
-                        let content = ItemContent::File(folder.path.join(&path));
-                        SourceEntry::File(TransferItem {
-                            label,
-                            space: space.clone(),
-                            key,
-                            size,
-                            content,
-                            attributes: None,
-                        })
-                    }
-                }
-            }
-        })
-    });
-    transfer.run(stream::iter(items)).await
-}
-
-/// A result of scanning a folder.
-#[derive(Debug)]
-enum FolderEntry {
-    /// Relative path and size in bytes.
-    File(PathBuf, u64),
-    Failed(PathBuf, io::Error),
-    Skipped(&'static str),
-}
-
-/// Scans a folder recursively. Files are sorted by path.
-fn find_files(root: &Path, ignored: &IgnoreList, follow_links: bool) -> Vec<FolderEntry> {
-    let (mut found, mut results) = (Vec::new(), Vec::new());
-    // Each folder carries its ancestors, to detect symbolic link cycles.
-    let mut folders = vec![(PathBuf::new(), Vec::new())];
-    while let Some((relative, mut ancestors)) = folders.pop() {
-        let folder = root.join(&relative);
-        let entries = match fs::read_dir(&folder) {
-            Ok(entries) => entries,
-            Err(error) => {
-                results.push(FolderEntry::Failed(relative, error));
-                continue;
-            }
-        };
-        if follow_links && let Ok(metadata) = fs::metadata(&folder) {
-            ancestors.push(file_id(&folder, &metadata));
-        }
-        for entry in entries {
-            let entry = match entry {
-                Ok(entry) => entry,
-                Err(error) => {
-                    results.push(FolderEntry::Failed(relative.clone(), error));
-                    break;
-                }
-            };
-            let path = relative.join(entry.file_name());
-            if ignored.contains(&path) {
-                results.push(FolderEntry::Skipped(IGNORED));
-                continue;
-            }
-            let metadata = match entry.metadata() {
-                Ok(metadata) if metadata.is_symlink() && follow_links => fs::metadata(root.join(&path)),
-                metadata => metadata,
-            };
-            match metadata {
-                Ok(metadata) if metadata.is_symlink() => results.push(FolderEntry::Skipped(LINKS)),
-                Ok(metadata) if metadata.is_dir() => {
-                    if !ancestors.contains(&file_id(&root.join(&path), &metadata)) {
-                        folders.push((path, ancestors.clone()));
-                    }
-                }
-                Ok(metadata) if metadata.is_file() => found.push((path, metadata.len())),
-                Ok(_) => results.push(FolderEntry::Skipped(SPECIAL)),
-                // Deleted during the scan.
-                Err(error) if error.kind() == io::ErrorKind::NotFound && !follow_links => {}
-                Err(error) => results.push(FolderEntry::Failed(path, error)),
-            }
+        let is_one_slide = units.first().is_some_and(|(item, _)| item.path.as_os_str().is_empty());
+        transfer.compare_keys(space, if is_one_slide { prefix.trim_end_matches('/') } else { &prefix }).await?;
+        if let Some(listing) = transfer.listing(space) {
+            transfer.renames = Renames::load(context, space, &source, &prefix, listing);
         }
     }
-    found.sort_unstable();
-    results.extend(found.into_iter().map(|(path, size)| FolderEntry::File(path, size)));
-    results
+    let plan = FolderPlan { transfer: &transfer, shown_root: folder.path, root: &source, space, prefix: &prefix };
+    entries.extend(plan.entries(units).await?);
+    let sizes =
+        entries.iter().filter_map(|entry| if let SourceEntry::File(item) = entry { Some(item.size) } else { None });
+    transfer.expect(sizes.clone().count(), sizes.sum());
+    transfer.run(stream::iter(entries.into_iter().map(Ok))).await
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use std::os::unix::fs::symlink;
 
     fn prefix(path: &str, key: Option<&str>) -> String {
         let (store, options) = (StorageOptions::default(), FolderOptions::default());
@@ -221,34 +149,5 @@ mod tests {
         assert_eq!(prefix("/data/scans/.", None), "");
         assert_eq!(prefix(".", None), "");
         assert_eq!(prefix(".", Some("all/")), "all/");
-    }
-
-    #[test]
-    fn all_files_are_found_and_links_are_followed_once() {
-        let folder = tempfile::tempdir().unwrap();
-        let path = |name: &str| folder.path().join(name);
-        fs::create_dir_all(path("a/b")).unwrap();
-        for name in ["z.svs", "a/b/c d.svs", "a/.hidden", "a/x.part"] {
-            fs::write(path(name), "1").unwrap();
-        }
-        fs::write(path("a/empty"), "").unwrap();
-        symlink("..", path("a/up")).unwrap();
-        symlink("z.svs", path("link.svs")).unwrap();
-        let find = |follow| {
-            let found = find_files(folder.path(), &IgnoreList::new(&[]), follow);
-            let name = |entry: &FolderEntry| match entry {
-                FolderEntry::File(path, _) => Some(path.to_str().unwrap().to_owned()),
-                _ => None,
-            };
-            let names: Vec<_> = found.iter().filter_map(name).collect();
-            let count = |wanted: &str| {
-                found.iter().filter(|entry| matches!(entry, FolderEntry::Skipped(why) if *why == wanted)).count()
-            };
-            (names, count(IGNORED), count(LINKS))
-        };
-        let plain = ["a/b/c d.svs", "a/empty", "z.svs"].map(str::to_owned);
-        assert_eq!(find(false), (plain.to_vec(), 2, 2));
-        let followed = ["a/b/c d.svs", "a/empty", "link.svs", "z.svs"].map(str::to_owned);
-        assert_eq!(find(true), (followed.to_vec(), 2, 0));
     }
 }

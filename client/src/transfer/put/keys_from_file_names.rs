@@ -47,6 +47,11 @@ pub(super) fn path_to_string(path: &Path) -> String {
     names.collect::<Vec<_>>().join("/")
 }
 
+/// Returns the key for a relative path whose sender has asked for none. It fails only if it would be too long.
+pub(crate) fn derived_key(path: &Path) -> Option<String> {
+    clean_key(&path_to_string(path).replace(char::is_control, "_")).ok()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -1,11 +1,15 @@
 //! Uploads files and folders directly to nodes, and resumes interrupted uploads.
 
 pub(crate) mod concurrent_uploads;
+mod destination;
 mod existing_files;
 mod folder;
+mod folder_plan;
+mod folder_slides;
 mod hashed_source;
 mod keys_from_file_names;
 mod local_node;
+pub(crate) mod renames;
 mod report;
 mod storage_options;
 pub(crate) mod upload;
@@ -13,7 +17,7 @@ mod upload_cache;
 
 pub use folder::FolderOptions;
 pub(crate) use folder::{FolderUpload, store_folder};
-pub(crate) use keys_from_file_names::{clean_key, sanitise_name};
+pub(crate) use keys_from_file_names::{clean_key, derived_key, sanitise_name};
 pub use local_node::NodeFolder;
 pub use report::TransferReport;
 pub use storage_options::StorageOptions;
@@ -25,14 +29,18 @@ use crate::{
     transfer::{Context, progress::TotalProgress},
 };
 use anyhow::Context as _;
+use existing_files::SpaceListing;
 use local_node::{Linkable, LocalNode};
 use microtome_proto::{
     Code,
-    material::{CreateMaterial, Material},
+    material::{CreateMaterial, CreateMaterialAdditions, Material},
     media_type,
 };
-use std::{path::Path, sync::Arc};
-use upload::FileUpload;
+use std::{
+    path::{Path, PathBuf},
+    sync::Arc,
+};
+use upload::{FileUpload, UploadedFile};
 
 /// Where and how to store a file or folder.
 #[derive(Debug, Clone, Default)]
@@ -66,7 +74,8 @@ pub enum Stored {
 
 /// Uploads a file, the slide that it belongs to, or a folder.
 pub async fn store(context: &Context, options: &PutOptions, path: &Path) -> anyhow::Result<Stored> {
-    let slide = if options.media_type.is_none() { SlideFiles::find(path, &|text| context.note(text))? } else { None };
+    let context = &context.clone().with_separate_files(context.separates_files || options.media_type.is_some());
+    let slide = if context.separates_files { None } else { SlideFiles::find(path, &|text| context.note(text))? };
     if slide.is_some() || !path.is_dir() {
         return Ok(Stored::File(Box::pin(store_file(context, options, path, slide)).await?.into()));
     }
@@ -89,6 +98,24 @@ pub async fn store_file(
     path: &Path,
     slide: Option<SlideFiles>,
 ) -> anyhow::Result<Material> {
+    let mut added = CreateMaterialAdditions::default();
+    if options.space.is_some() && options.key.is_none() {
+        let name = slide
+            .as_ref()
+            .map_or_else(|| path.file_name().unwrap_or_default().into(), |slide| PathBuf::from(slide.file_name()));
+        added.path = derived_key(&name);
+    }
+    Ok(send_file(context, options, path, slide, added).await?.material)
+}
+
+/// Like [`store_file`], with what the caller knows about the file's past.
+pub(crate) async fn send_file(
+    context: &Context,
+    options: &PutOptions,
+    path: &Path,
+    slide: Option<SlideFiles>,
+    mut added: CreateMaterialAdditions,
+) -> anyhow::Result<UploadedFile> {
     let file_name = || path.file_name().unwrap_or_default().to_string_lossy().into_owned();
     let (name, is_one_file) = (slide.as_ref().map_or_else(file_name, SlideFiles::file_name), slide.is_none());
     let key = options.key.clone().map(|key| if key.ends_with('/') { format!("{key}{name}") } else { key });
@@ -100,11 +127,26 @@ pub async fn store_file(
     let case = options.store.case.as_ref().map(|case| format!(" {case}")).unwrap_or_default();
     let destination = format!("{}{destination}{case}{private}", context.servers.join(","));
     let (file, source): (_, Arc<dyn Source>) = if let Some(slide) = slide {
+        if options.space.is_some() {
+            added.parts = slide.parts();
+        }
         (slide.journal_key(&destination), Arc::new(slide))
     } else {
         let source = FileSource::open(path)?;
         (FileKey::of(&source, &destination)?, Arc::new(source))
     };
+    let mut once = options.once;
+    if let Some(space) = &options.space
+        && let Some(key) = &added.path
+        && let Some(earlier) = SpaceListing::of_keys(context, space, key).await?
+    {
+        // Only an upload brings new metadata to a stored file.
+        once |= options.store.metadata.is_empty() && !earlier.candidates(Some(key), &name, source.size()).is_empty();
+        if added.continues.is_none() && !is_one_file {
+            added.continues = earlier.smaller(key, source.size()).map(|stored| stored.id.clone());
+        }
+    }
+    let derived = added.path.clone();
     let progress = TotalProgress::new(context, &name).start_file(source.size());
     let new = options.store.apply(CreateMaterial {
         name: name.clone(),
@@ -121,7 +163,8 @@ pub async fn store_file(
             Some(node) => node.prefer(new),
             None => new,
         },
-        once: options.once,
+        added,
+        once,
         source,
         unfinished: Journal::of_user().map(|journal| (journal, file)),
         linkable: local_node.as_ref().filter(|_| is_one_file).map(|node| Linkable { node, path }),
@@ -130,11 +173,19 @@ pub async fn store_file(
     let stored = upload.run().await.with_context(|| path.display().to_string())?;
     if stored.already_stored {
         context.note(&format!("{name} is already stored as {}: nothing was sent", stored.material.id));
-        return Ok(stored.material);
+        return Ok(stored);
     }
-    match context.client.material(&stored.material.id).await {
+    let material = match context.client.material(&stored.material.id).await {
         // Upload-only users cannot read their files back.
-        Err(error) if error.code() == Some(Code::Forbidden) => Ok(stored.material),
-        current => current.with_context(|| path.display().to_string()),
+        Err(error) if error.code() == Some(Code::Forbidden) => return Ok(stored),
+        current => current.with_context(|| path.display().to_string())?,
+    };
+    if material.id != stored.material.id {
+        context.note(&format!("{name} was sent before as {}, and stays where it is", material.id));
+    } else if let Some((derived, key)) = derived.zip(material.terms.key.as_ref())
+        && derived != *key
+    {
+        context.note(&format!("another file has the key {derived}, so this one is stored as {key}"));
     }
+    Ok(UploadedFile { material, ..stored })
 }

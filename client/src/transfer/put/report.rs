@@ -12,6 +12,9 @@ pub struct TransferReport {
     pub bytes: u64,
     /// Number of files that were already stored with the same content.
     pub already_there: u64,
+    /// Number of those that had another path before.
+    #[serde(skip_serializing_if = "is_zero")]
+    pub renamed: u64,
     /// Number of files that could not be stored.
     pub failed: u64,
     /// Number of skipped files, by reason.
@@ -27,4 +30,8 @@ impl TransferReport {
     pub fn into_result(self) -> anyhow::Result<()> {
         self.error.map_or(Ok(()), Err)
     }
+}
+
+fn is_zero<T: Default + PartialEq>(count: &T) -> bool {
+    *count == T::default()
 }

@@ -3,15 +3,22 @@
 use super::local_node::Linkable;
 use crate::{ClientError, FileKey, Journal, Source, transfer::Context};
 use microtome_proto::{
-    Code, MaterialId,
-    material::{CreateMaterial, Material, MaterialState, PatchMaterial, Replica},
+    Code, Extended, MaterialId,
+    limits::full_read_timeout,
+    material::{CreateMaterial, CreateMaterialAdditions, Material, MaterialState, PatchMaterial, Replica},
 };
-use std::sync::Arc;
+use std::{
+    sync::Arc,
+    time::{Duration, Instant},
+};
+
+const COMPARISON_POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 pub(super) struct FileUpload<'a> {
     pub(super) context: &'a Context,
     /// The material to create. Size and hash are filled in.
     pub(super) new: CreateMaterial,
+    pub(super) added: CreateMaterialAdditions,
     /// Hash the file first and skip it if it is already stored.
     pub(super) once: bool,
     pub(super) source: Arc<dyn Source>,
@@ -23,16 +30,18 @@ pub(super) struct FileUpload<'a> {
     pub(super) progress: &'a (dyn Fn(u64) + Send + Sync),
 }
 
-pub(super) struct UploadedFile {
+pub(crate) struct UploadedFile {
     /// As it was before the data was sent.
-    pub(super) material: Material,
+    pub(crate) material: Material,
+    /// Whether the cluster has taken it as the continuation of an earlier upload.
+    pub(crate) continues: bool,
     /// True if the file was already stored and nothing was sent.
     pub(super) already_stored: bool,
 }
 
 impl FileUpload<'_> {
     pub(super) async fn run(&self) -> Result<UploadedFile, ClientError> {
-        let sent = |material| UploadedFile { material, already_stored: false };
+        let sent = |material| UploadedFile { material, already_stored: false, continues: false };
         self.delete_outdated().await;
         if let Some(material) = self.find_interrupted().await? {
             raise_population(self.context, &material.id, self.new.population).await?;
@@ -45,18 +54,40 @@ impl FileUpload<'_> {
         }
         let new = CreateMaterial {
             size: self.source.size(),
-            blake3: if self.once { Some(self.hash().await?) } else { None },
+            blake3: if self.once && self.new.blake3.is_none() {
+                Some(self.hash().await?)
+            } else {
+                self.new.blake3.clone()
+            },
             ..self.new.clone()
         };
-        let material = self.context.client.create_material(&new).await?;
+        let Extended { base: material, added, .. } =
+            self.context.client.create_material_extended(&new, &self.added).await?;
         if material.upload_url.is_none() && material.size > 0 {
-            return Ok(UploadedFile { material, already_stored: true });
+            return Ok(UploadedFile { material, already_stored: true, continues: false });
         }
         let remembered = self.unfinished.as_ref().map(|(journal, file)| journal.remember(file, &material.id));
         if let Some(Err(error)) = remembered {
             self.context.note(&format!("{error}. The upload cannot be resumed if it is interrupted"));
         }
-        self.send(&material).await.map(sent)
+        let material = self.send(&material).await?;
+        if added.continues.is_some() {
+            self.wait_for_comparison(&material).await;
+        }
+        Ok(UploadedFile { continues: added.continues.is_some(), ..sent(material) })
+    }
+
+    /// The file is safe whether or not this ends, and the sender may lose sight of it when it does.
+    async fn wait_for_comparison(&self, material: &Material) {
+        let deadline = Instant::now() + full_read_timeout(material.size);
+        while self.context.client.material_extended(&material.id).await.is_ok_and(|now| now.added.continues.is_some()) {
+            if Instant::now() > deadline {
+                return self
+                    .context
+                    .note(&format!("{} is stored, and still being compared with its earlier upload", material.name));
+            }
+            tokio::time::sleep(COMPARISON_POLL_INTERVAL).await;
+        }
     }
 
     async fn hash(&self) -> Result<String, ClientError> {
@@ -94,7 +125,10 @@ impl FileUpload<'_> {
         }
         let changed = ClientError::SourceChanged { name: self.source.name(), expected: self.source.size() };
         // Keep a material that has a key: it has irreversibly replaced the previous file.
-        let should_delete = self.new.key.is_none() && self.source.has_grown() && self.still_begins_with(material).await;
+        let should_delete = self.new.key.is_none()
+            && self.added.continues.is_none()
+            && self.source.has_grown()
+            && self.still_begins_with(material).await;
         if !should_delete || self.context.client.delete_material(&material.id).await.is_err() {
             self.context.note(&format!("{} contains the file as it was before the change", material.id));
         }
@@ -138,12 +172,15 @@ impl FileUpload<'_> {
             Ok(material)
                 if material.state != MaterialState::Deleting
                     && material.trashed_until.is_none()
+                    && (material.blake3.is_none() || is_present(&material))
                     && material.size == self.source.size() =>
             {
                 Ok(Some(material))
             }
             Ok(_) => Ok(None),
             Err(error) if matches!(error.code(), Some(Code::NotFound | Code::Gone)) => Ok(None),
+            // It was complete, and has been filed.
+            Err(error) if error.code() == Some(Code::Forbidden) => Ok(None),
             Err(error) => Err(error),
         }
     }
@@ -197,4 +234,9 @@ pub(super) async fn raise_population(
 /// Whether a material has all the replicas that it should have. An archived one needs none.
 pub fn is_replicated(material: &Material) -> bool {
     material.population_live >= material.population || material.state == MaterialState::Archived
+}
+
+/// Whether a material has a verified copy that can be reached.
+pub(crate) fn is_present(material: &Material) -> bool {
+    material.population_live > 0 || material.state == MaterialState::Archived
 }

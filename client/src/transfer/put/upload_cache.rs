@@ -77,6 +77,11 @@ impl SentFiles {
     }
 }
 
+/// Returns the path of another file in the cache.
+pub(super) fn cache_file(subject: &str) -> Option<PathBuf> {
+    Some(state_folder()?.join("sent").join(&blake3::hash(subject.as_bytes()).to_hex()[..32]))
+}
+
 fn line(digest: &[u8; 16], hash: Option<&blake3::Hash>) -> String {
     let hash = hash.map_or_else(|| UNKNOWN.to_owned(), |hash| hash.to_hex().to_string());
     format!("{:032x} {hash}\n", u128::from_be_bytes(*digest))

@@ -5,6 +5,7 @@ use super::{
     holds_and_annotations::FilePair,
     plan::{MissingFile, normalised},
     remote_source::RemoteMaterial,
+    replicated_from_marker::user_metadata,
 };
 use crate::{ClientError, transfer::failure::Refused};
 use anyhow::{Context as _, bail};
@@ -117,8 +118,11 @@ impl Replication<'_> {
         };
         let mut added = CreateMaterialAdditions::default();
         added.identity.clone_from(&file.added.identity);
+        added.parts.clone_from(&file.added.parts);
         let mut upload = self.target.client.create_material_extended(&request, &added).await?.base;
-        let is_new = upload.upload_url.is_some() || self.marker.original_of(&upload) == Some(file.id.as_str());
+        let is_its_copy = self.marker.original_of(&upload) == Some(file.id.as_str())
+            && user_metadata(&upload).eq(user_metadata(file));
+        let is_new = upload.upload_url.is_some() || is_its_copy;
         if !is_new {
             // The target has deduplicated it: another file has the same bytes. `verify` still compares the hashes.
             request.blake3 = None;

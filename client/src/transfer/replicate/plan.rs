@@ -7,7 +7,7 @@ use super::{
     holds_and_annotations::FilePair,
     replicated_from_marker::{Marker, copied_from, user_metadata},
 };
-use crate::transfer::space_file_listing::SpaceContents;
+use crate::transfer::{put::upload::is_present, space_file_listing::SpaceContents};
 use microtome_proto::{CaseId, MaterialId, material::Material};
 use std::collections::{BTreeMap, BTreeSet};
 use unicode_normalization::UnicodeNormalization as _;
@@ -62,7 +62,13 @@ pub(super) fn plan(marker: &Marker, mut files: Vec<Material>, target: &SpaceCont
     let keys: BTreeSet<_> = files.iter().filter_map(key_of).collect();
     for (file, copy) in files.into_iter().zip(counterparts) {
         let is_foreign = copy.is_some_and(|copy| marker.original_of(copy).is_none());
-        match copy.filter(|copy| is_equal(copy, &file)) {
+        let equal = copy.filter(|copy| is_equal(copy, &file));
+        // Sending it again returns the bytes into the copy.
+        if equal.is_some_and(|copy| !is_present(copy)) && is_present(&file) {
+            plan.missing.push(MissingFile { file, upload: None, replaces_foreign_file: false, replaces: false });
+            continue;
+        }
+        match equal {
             Some(copy) => {
                 plan.pairs.push(FilePair::new(&file, copy));
                 if !is_foreign || (overwrite && copied_from(&file) == Some(copy.id.as_str())) {

@@ -17,12 +17,13 @@ const DEPTH_MAX: usize = 16;
 const NEIGHBOURS_MAX: usize = 100;
 
 /// Returns the files of a folder that looks like one slide, relative to it.
-pub(super) fn files(folder: &Path) -> io::Result<Option<Vec<PathBuf>>> {
+pub(super) fn files(folder: &Path, counts: &dyn Fn(&Path) -> bool) -> io::Result<Option<Vec<PathBuf>>> {
     let mut paths = list(folder).unwrap_or_default();
     let is_zarr = paths.iter().any(|name| name.to_str().is_some_and(is_zarr_metadata));
     if is_zarr || paths.iter().any(|name| name.as_os_str().eq_ignore_ascii_case("DICOMDIR")) {
         paths = files_below(folder, paths.into_iter(), DEPTH_MAX)?;
     }
+    paths.retain(|path| counts(&folder.join(path)));
     let is_series = || {
         let others = paths.iter().map(|path| folder.join(path)).filter(|path| !is_dicom(path));
         let others: Vec<_> = others.take(STRAY_FILES_MAX + 1).collect();
@@ -42,7 +43,7 @@ fn is_stray(path: &Path) -> bool {
 }
 
 /// Returns whether other files of a file's DICOM series lie beside it.
-pub(super) fn has_series_beside(path: &Path) -> bool {
+pub(crate) fn has_series_beside(path: &Path) -> bool {
     let series_of = |path: &Path| dicom::series_of(&open(path)?);
     let Some(series) = series_of(path) else { return false };
     let names = list(parent(path)).unwrap_or_default();

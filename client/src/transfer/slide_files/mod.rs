@@ -3,7 +3,7 @@
 mod folders;
 mod members;
 
-pub(crate) use folders::{STRAY_FILES_MAX, STRAY_LEN_MAX, is_dicom};
+pub(crate) use folders::{STRAY_FILES_MAX, STRAY_LEN_MAX, has_series_beside, is_dicom};
 pub(crate) use members::{Members, parent};
 
 use crate::{
@@ -12,9 +12,10 @@ use crate::{
     upload_source::FileState,
 };
 use anyhow::{Context as _, bail};
+use microtome_proto::limits::SLIDE_PARTS_MAX;
 use microtome_slide::{ARCHIVE_FILES_MAX, ReadAt, Slide, SlideError, ZipOfFiles};
 use std::{
-    collections::HashSet,
+    collections::{BTreeSet, HashSet},
     fmt::Write as _,
     fs, io,
     path::{MAIN_SEPARATOR, Path, PathBuf},
@@ -48,14 +49,14 @@ impl SlideFiles {
     /// # Errors
     /// Fails if a file cannot be read, or if the slide is incomplete.
     pub fn find(path: &Path, note: &dyn Fn(&str)) -> anyhow::Result<Option<Self>> {
-        match Self::examine(path).with_context(|| path.display().to_string())? {
+        match Self::examine(path, &|_| true).with_context(|| path.display().to_string())? {
             FoundSlide::Whole(slide) => {
                 if let Some(name) = Members::of(path).unwrap_or_default().missing.first() {
                     note(&format!("{} is taken without {name}, which is missing", path.display()));
                 }
                 return Ok(Some(*slide));
             }
-            FoundSlide::None if folders::has_series_beside(path) => note(&format!(
+            FoundSlide::None if has_series_beside(path) => note(&format!(
                 "{} is only one file of its DICOM series: name its folder to take all levels and the label",
                 path.display()
             )),
@@ -65,11 +66,13 @@ impl SlideFiles {
         Ok(None)
     }
 
+    /// Leaves out the files for which `counts` is false.
+    ///
     /// # Errors
     /// Fails if a file cannot be read, or if some of the slide's files are missing or cut short.
-    pub(crate) fn examine(path: &Path) -> anyhow::Result<FoundSlide> {
+    pub(crate) fn examine(path: &Path, counts: &dyn Fn(&Path) -> bool) -> anyhow::Result<FoundSlide> {
         if path.is_dir() {
-            return Self::of_folder(path);
+            return Self::of_folder(path, counts);
         }
         let Some(members) = Members::of(path) else { return Ok(FoundSlide::None) };
         if members.found.is_empty() {
@@ -83,7 +86,7 @@ impl SlideFiles {
             return Ok(FoundSlide::Unusable(SlideError::Damaged(format!("it needs {missing} beside it"))));
         }
         let (folder, name) = (parent(path), PathBuf::from(file_name(path)));
-        let paths = [name].into_iter().chain(members.files(folder)?);
+        let paths = [name].into_iter().chain(members.files(folder)?).filter(|path| counts(&folder.join(path)));
         let slide = Self::open(
             path,
             paths.map(|path| (path.to_string_lossy().replace(MAIN_SEPARATOR, "/"), folder.join(path))).collect(),
@@ -95,8 +98,8 @@ impl SlideFiles {
         }
     }
 
-    fn of_folder(folder: &Path) -> anyhow::Result<FoundSlide> {
-        let Some(names) = folders::files(folder)? else { return Ok(FoundSlide::None) };
+    fn of_folder(folder: &Path, counts: &dyn Fn(&Path) -> bool) -> anyhow::Result<FoundSlide> {
+        let Some(names) = folders::files(folder, counts)? else { return Ok(FoundSlide::None) };
         if names.len() > ARCHIVE_FILES_MAX {
             return Ok(FoundSlide::Unusable(SlideError::TooLarge(format!(
                 "it has more than {ARCHIVE_FILES_MAX} files; write it with larger chunks or with shards"
@@ -131,6 +134,32 @@ impl SlideFiles {
     /// Returns the paths in the archive, which begin at the folder that holds the main file or the slide's folder.
     pub(crate) fn paths(&self) -> impl Iterator<Item = &str> {
         self.files.iter().map(|(path, _)| path.as_str())
+    }
+
+    pub(crate) fn local_files(&self) -> impl Iterator<Item = &Path> {
+        self.files.iter().map(|(_, file)| file.path.as_path())
+    }
+
+    /// Returns the files and folders at the top of the archive, or none if they are too many to keep their own paths.
+    pub(crate) fn parts(&self) -> Vec<String> {
+        let tops: BTreeSet<_> = self.paths().filter_map(|path| path.split('/').next()).collect();
+        if tops.len() > SLIDE_PARTS_MAX {
+            return Vec::new();
+        }
+        tops.into_iter().map(str::to_owned).collect()
+    }
+
+    /// Returns the slide as it was archived with these [parts](Self::parts). Its folder may have been renamed since.
+    pub(crate) fn archived_with(&self, parts: &[String]) -> Self {
+        let mut files = self.files.clone();
+        if let [former] = parts
+            && let [present] = &self.parts()[..]
+        {
+            for (path, _) in &mut files {
+                path.replace_range(..present.len(), former);
+            }
+        }
+        Self { path: self.path.clone(), zip: zip(&files), files, version: self.version.clone() }
     }
 
     /// The name of the archive.

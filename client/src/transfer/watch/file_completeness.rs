@@ -1,9 +1,12 @@
 //! Heuristics for whether a file has been written completely.
 
-use super::{open_writers::find_writer, slide_groups::WatchItem};
-use crate::transfer::slide_files::{FoundSlide, SlideFiles};
+use super::open_writers::find_writer;
+use crate::transfer::{
+    folder_reading::FolderItem,
+    slide_files::{FoundSlide, SlideFiles},
+};
 use microtome_slide::{FileSource, SlideError, is_tiff_complete};
-use std::{io, path::Path};
+use std::{collections::HashSet, io, path::Path};
 
 /// Verdict on a file that has settled.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -33,7 +36,7 @@ impl Completeness {
 
 /// Opens a slide of several files that has settled. Returns `None` if its files are ordinary ones, and fails with the
 /// reason if it is incomplete.
-pub(super) fn open_slide(root: &Path, item: &WatchItem) -> Result<Option<SlideFiles>, String> {
+pub(super) fn open_slide(root: &Path, item: &FolderItem) -> Result<Option<SlideFiles>, String> {
     if let Some((path, writer)) = item.parts.iter().find_map(|(path, _)| Some((path, find_writer(&root.join(path))?))) {
         return Err(format!("{writer} has {} open for writing", path.display()));
     }
@@ -41,17 +44,24 @@ pub(super) fn open_slide(root: &Path, item: &WatchItem) -> Result<Option<SlideFi
     if !main.exists() {
         return Err("its folder is there, but the file itself is not".to_owned());
     }
-    let slide = match SlideFiles::examine(&main).map_err(|error| format!("{error:#}"))? {
+    let scanned: HashSet<_> = item.parts.iter().map(|(path, _)| root.join(path)).collect();
+    let is_linked = |file: &Path| file.ancestors().take_while(|part| *part != root).any(Path::is_symlink);
+    // The scan has left out links and empty files, besides what is ignored.
+    let counts = |file: &Path| {
+        scanned.contains(file)
+            || is_linked(file)
+            || file.metadata().is_ok_and(|found| found.is_file() && found.len() == 0)
+    };
+    let slide = match SlideFiles::examine(&main, &counts).map_err(|error| format!("{error:#}"))? {
         FoundSlide::Whole(slide) => *slide,
         FoundSlide::Unusable(SlideError::Damaged(reason)) => return Err(reason),
         FoundSlide::None | FoundSlide::Unusable(_) => return Ok(None),
     };
     // A symbolic link must not cause files outside the folder to be uploaded.
-    let folder = item.path.parent().unwrap_or(Path::new(""));
-    let is_link =
-        |path: &&str| folder.join(path).ancestors().any(|part| part != Path::new("") && root.join(part).is_symlink());
-    let link = slide.paths().find(is_link).map(str::to_owned);
-    link.map_or(Ok(Some(slide)), |path| Err(format!("{path} is behind a symbolic link")))
+    if let Some((path, _)) = slide.paths().zip(slide.local_files()).find(|(_, file)| is_linked(file)) {
+        return Err(format!("{path} is behind a symbolic link"));
+    }
+    Ok(Some(slide))
 }
 
 #[cfg(test)]

@@ -3,12 +3,12 @@
 //! The folder is polled, because file system notifications are dropped under load and do not work on network disks.
 
 mod content_comparison;
+mod earlier_uploads;
 mod file_completeness;
-mod folder_scan;
+mod log_file;
 mod open_writers;
 mod processed_files_log;
 mod reused_folders;
-mod slide_groups;
 mod subfolder_upload;
 
 pub use processed_files_log::WatchRecord;
@@ -17,7 +17,6 @@ pub use subfolder_upload::{ProcessedFolder, subfolders};
 use super::{
     OnResult,
     ignore_rules::{IgnoreList, IgnoreRule},
-    put::{self, PutOptions, StorageOptions},
     slide_files::SlideFiles,
 };
 use crate::{
@@ -25,14 +24,14 @@ use crate::{
     transfer::{
         Context,
         failure::{FailureKind, ItemsFailed, describe},
+        folder_reading::{FileVersion, FolderItem, SlideGroups, find_files},
+        put::upload::UploadedFile,
     },
 };
 use anyhow::Context as _;
 use file_completeness::Completeness;
-use folder_scan::{FileVersion, find_files};
 use microtome_proto::{CaseId, Code, MaterialId, run::CreateRun};
 use processed_files_log::WatchLog;
-use slide_groups::{SlideGroups, WatchItem};
 use std::{
     collections::{BTreeMap, HashMap, HashSet},
     fs,
@@ -45,10 +44,13 @@ const SCAN_INTERVAL: Duration = Duration::from_secs(2);
 /// Delay before retrying a file that failed.
 const RETRY_DELAY: Duration = Duration::from_secs(60);
 
+/// How often the cluster is asked whether it has lost a file.
+const LOSS_CHECK_INTERVAL: Duration = Duration::from_secs(30);
+
 /// What to watch, and what to do with new files.
 #[derive(Debug, Clone)]
 pub struct WatchOptions {
-    /// The folder, with its subfolders. A hidden file in it records what is done.
+    /// The folder, with its subfolders. A hidden file in it, or else in the user's home, records what is done.
     pub folder: PathBuf,
     /// The pipeline to run on each file or subfolder.
     pub run: Option<String>,
@@ -108,6 +110,8 @@ impl FolderWatcher<'_> {
         let mut incomplete = BTreeMap::<PathBuf, String>::new();
         let mut tally = self.context.outcome_counter();
         let mut groups = SlideGroups::default();
+        let mut next_loss_check = Instant::now();
+        let separates_files = self.context.separates_files;
         loop {
             if !self.options.once {
                 // No summary is printed, so keep the list of failures from growing.
@@ -117,9 +121,29 @@ impl FolderWatcher<'_> {
             let observer = Arc::clone(&self.context.observer);
             let mut found;
             (found, groups) = tokio::task::spawn_blocking(move || {
-                (groups.group(&task_path, find_files(&task_path, &ignored, &*observer)), groups)
+                let files = find_files(&task_path, &ignored, &*observer);
+                if separates_files {
+                    return (
+                        files.into_iter().map(|(path, version)| FolderItem::single(path, version)).collect(),
+                        groups,
+                    );
+                }
+                (groups.group(&task_path, files), groups)
             })
             .await?;
+            if Instant::now() >= next_loss_check {
+                match self.find_lost(&found).await {
+                    Ok(lost) => {
+                        for (item, record) in lost {
+                            tally.count(&record.path, self.send_again(item, record).await)?;
+                        }
+                    }
+                    Err(error) => tally.count("the check for lost files", Err(error))?,
+                }
+                // A large folder is asked about less often.
+                next_loss_check =
+                    Instant::now() + LOSS_CHECK_INTERVAL.max(Duration::from_millis(10) * found.len() as u32);
+            }
             found.retain(|item| !self.is_done(item));
             let mut pending: HashSet<_> = found.iter().map(|item| item.path.clone()).collect();
             changing.retain(|path, _| pending.contains(path));
@@ -136,6 +160,9 @@ impl FolderWatcher<'_> {
                 if since.elapsed() < self.options.settled {
                     is_waiting = true;
                     continue;
+                }
+                if let Some(warning) = groups.warn_of_loose_series(&folder, &item) {
+                    self.context.note(&warning);
                 }
                 match self.process(&item).await {
                     Ok(WatchOutcome::Done) => {
@@ -190,7 +217,7 @@ impl FolderWatcher<'_> {
         }
     }
 
-    fn is_done(&self, item: &WatchItem) -> bool {
+    fn is_done(&self, item: &FolderItem) -> bool {
         let is_done =
             |record: &WatchRecord| record.replaces.is_none() && (record.run.is_some() || self.options.run.is_none());
         let done = |version: &FileVersion| self.records.get(version).filter(|record| is_done(record));
@@ -201,12 +228,13 @@ impl FolderWatcher<'_> {
                 || (version.changed <= self.records.written
                     && done(version).is_some_and(|record| record.version.changed == 0))
         };
-        is_unchanged(&item.version)
+        let is_renamed = done(&item.version).is_some_and(|record| self.is_renamed(item, record));
+        (is_unchanged(&item.version) && !is_renamed)
             || (!item.parts.is_empty() && item.parts.iter().all(|(_, version)| is_part_done(version)))
     }
 
     /// Performs the remaining steps for a file.
-    async fn process(&mut self, item: &WatchItem) -> anyhow::Result<WatchOutcome> {
+    async fn process(&mut self, item: &FolderItem) -> anyhow::Result<WatchOutcome> {
         let (path, full_path) = (&item.path, self.options.folder.join(&item.path));
         let (root, task_item) = (self.options.folder.clone(), item.clone());
         let (completeness, slide) = if item.parts.is_empty() {
@@ -231,11 +259,7 @@ impl FolderWatcher<'_> {
             self.delete_incomplete(&part)
                 .await
                 .with_context(|| format!("cannot delete {part}, an incomplete upload of {}", path.display()))?;
-            self.context.note(&format!(
-                "{} has grown since it was sent: {} replaces {part}",
-                path.display(),
-                record.material
-            ));
+            self.context.note(&grown_message(path, &record.material, &part));
             self.records.write(record.clone())?;
         }
         let material = &record.material;
@@ -260,17 +284,22 @@ impl FolderWatcher<'_> {
         Ok(WatchOutcome::Done)
     }
 
-    async fn upload(&mut self, item: &WatchItem, slide: Option<SlideFiles>) -> anyhow::Result<WatchRecord> {
+    async fn upload(&mut self, item: &FolderItem, slide: Option<SlideFiles>) -> anyhow::Result<WatchRecord> {
         let (path, version) = (item.path.display().to_string(), item.version.clone());
         let (full_path, is_single) = (&self.options.folder.join(&item.path), slide.is_none());
-        let part = self.find_beginning(item).await?;
-        let WatchOptions { space, case, folder, .. } = &self.options;
-        let store = StorageOptions { case: case.clone(), ..StorageOptions::default() };
-        let options = PutOptions { space: space.clone(), store, ..PutOptions::default() };
-        let material = put::store_file(self.context, &options, full_path, slide).await?;
+        let folder = &self.options.folder;
+        let parts = slide.as_ref().map(SlideFiles::parts).unwrap_or_default();
+        let beginning = self.find_beginning(item).await?;
+        let UploadedFile { material, continues, .. } = self.send(item, slide, beginning.clone()).await?;
+        let mut part = beginning.filter(|_| is_single);
+        // The cluster retires the incomplete upload by itself, unless it is of an earlier version.
+        if continues && let Some(part) = part.take() {
+            self.cancel_run(&part).await;
+            self.context.note(&grown_message(&item.path, &material.id, &part));
+        }
         let hash = match &material.blake3 {
             Some(hash) => Some(hash.clone()),
-            None => self.hash(item, u64::MAX).await.ok(),
+            None => self.hash(item, &parts, u64::MAX).await.ok(),
         };
         // `put` only detects changes after it opens the file, so check for earlier ones too.
         let differs = |path: &Path, version: &FileVersion| {
@@ -290,22 +319,28 @@ impl FolderWatcher<'_> {
                 run: None,
                 fingerprint: material.blake3,
                 replaces: None,
+                parts,
             })?;
             return Err(
                 ClientError::SourceChanged { name: full_path.display().to_string(), expected: version.size }.into()
             );
         }
-        let record = WatchRecord { path, version, material: material.id, run: None, fingerprint: hash, replaces: part };
+        let record =
+            WatchRecord { path, version, material: material.id, run: None, fingerprint: hash, replaces: part, parts };
         self.records.write(record.clone())?;
         Ok(record)
     }
 
-    /// Deletes the material that was uploaded while the file was incomplete, and cancels its run.
-    async fn delete_incomplete(&self, part: &MaterialId) -> Result<(), ClientError> {
+    async fn cancel_run(&self, part: &MaterialId) {
         if let Some(run) = self.records.find_run(part) {
             // This fails harmlessly if the run has finished.
             let _ = self.context.client.cancel_run(run).await;
         }
+    }
+
+    /// Deletes the material that was uploaded while the file was incomplete, and cancels its run.
+    async fn delete_incomplete(&self, part: &MaterialId) -> Result<(), ClientError> {
+        self.cancel_run(part).await;
         match self.context.client.delete_material(part).await {
             Err(error)
                 if matches!(error.code(), Some(Code::NotFound | Code::Gone | Code::Forbidden | Code::OnHold)) =>
@@ -324,4 +359,8 @@ fn not_ready_message(file: &Path, reason: &str) -> String {
 fn has_changed(error: &anyhow::Error) -> bool {
     let is_change = |error: &ClientError| matches!(error, ClientError::SourceChanged { .. });
     error.chain().any(|cause| cause.downcast_ref().is_some_and(is_change))
+}
+
+fn grown_message(file: &Path, whole: &MaterialId, part: &MaterialId) -> String {
+    format!("{} has grown since it was sent: {whole} replaces {part}", file.display())
 }

@@ -1,16 +1,11 @@
-//! Log of processed files, stored in the watched folder so that no step is repeated. It has one JSON line per step.
+//! Log of processed files, so that no step is repeated. It has one JSON line per step.
 
-use super::folder_scan::FileVersion;
-use crate::{local_fs::modified_ns, transfer::Observer};
+use super::log_file::LogFile;
+use crate::transfer::{Observer, folder_reading::FileVersion};
 use anyhow::Context as _;
 use microtome_proto::{MaterialId, RunId};
 use serde::{Deserialize, Serialize};
-use std::{
-    collections::HashMap,
-    fs::{self, File},
-    io::{self, Write as _},
-    path::Path,
-};
+use std::{collections::HashMap, fs::File, io::Write as _, path::Path};
 
 const FILE_NAME: &str = ".microtome-taken";
 
@@ -32,6 +27,9 @@ pub struct WatchRecord {
     /// An incomplete earlier upload of this file that has yet to be deleted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) replaces: Option<MaterialId>,
+    /// The top of a slide's archive, which keeps its name when the slide's folder is renamed.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) parts: Vec<String>,
 }
 
 /// All records and their log file.
@@ -44,16 +42,8 @@ pub(super) struct WatchLog {
 
 impl WatchLog {
     pub(super) fn open(folder: &Path, observer: &dyn Observer) -> anyhow::Result<Self> {
-        let display_path = || folder.display().to_string();
-        let (by_version, is_torn) = read(folder, observer).with_context(display_path)?;
-        let mut file = File::options().create(true).append(true).open(folder.join(FILE_NAME)).with_context(|| {
-            format!("{}: cannot write {FILE_NAME}, which records the processed files", display_path())
-        })?;
-        let written = modified_ns(&file.metadata()?);
-        if is_torn {
-            file.write_all(b"\n").context(FILE_NAME)?;
-        }
-        Ok(Self { by_version, file, written })
+        let LogFile { file, lines, written } = LogFile::open(folder, FILE_NAME, observer)?;
+        Ok(Self { by_version: parse(&lines, folder, observer), file, written })
     }
 
     /// Unless the record has the same change time, only the content shows whether it is of this file.
@@ -73,22 +63,14 @@ impl WatchLog {
         self.by_version.values().find(|record| record.material == *material)?.run.as_ref()
     }
 
-    /// Returns the last upload from this path, if it is shorter.
-    pub(super) fn find_shorter(&self, path: &str, size: u64) -> Option<&WatchRecord> {
+    /// Returns the last upload from this path.
+    pub(super) fn last_from(&self, path: &str) -> Option<&WatchRecord> {
         let uploads = self.by_version.values().filter(|record| record.path == path);
-        uploads
-            .max_by_key(|record| (record.version.changed, record.version.modified))
-            .filter(|last| last.version.size < size)
+        uploads.max_by_key(|record| (record.version.changed, record.version.modified))
     }
 }
 
-/// Also returns whether a crash has left the last line unfinished.
-fn read(folder: &Path, observer: &dyn Observer) -> io::Result<(HashMap<FileVersion, WatchRecord>, bool)> {
-    let text = match fs::read(folder.join(FILE_NAME)) {
-        Ok(text) => text,
-        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok((HashMap::new(), false)),
-        Err(error) => return Err(error),
-    };
+fn parse(text: &[u8], folder: &Path, observer: &dyn Observer) -> HashMap<FileVersion, WatchRecord> {
     let (mut records, mut invalid) = (HashMap::new(), 0);
     for line in text.split(|byte| *byte == b'\n').filter(|line| !line.is_empty()) {
         match serde_json::from_slice::<WatchRecord>(line) {
@@ -103,15 +85,14 @@ fn read(folder: &Path, observer: &dyn Observer) -> io::Result<(HashMap<FileVersi
             path.display()
         ));
     }
-    Ok((records, text.last().is_some_and(|byte| *byte != b'\n')))
+    records
 }
 
 #[cfg(test)]
 mod tests {
-    use super::{
-        super::{IgnoreList, folder_scan::find_files},
-        *,
-    };
+    use super::{super::IgnoreList, *};
+    use crate::transfer::folder_reading::find_files;
+    use std::fs;
 
     #[test]
     fn a_file_is_recognised_until_it_changes() {

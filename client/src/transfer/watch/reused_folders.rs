@@ -1,9 +1,8 @@
 //! Recognises a new run in a subfolder whose name `watch --as-folders` has already processed.
 
-use super::folder_scan::FileVersion;
 use crate::{
     FileSource,
-    transfer::{Context, put::upload::hash_of_start},
+    transfer::{Context, folder_reading::FileVersion, put::upload::hash_of_start},
 };
 use microtome_proto::Code;
 use std::{

@@ -2,13 +2,14 @@
 //! with its paths as keys, followed by one pipeline run and one notification.
 
 use super::{
-    RETRY_DELAY, SCAN_INTERVAL, WatchOptions, folder_scan::find_files, not_ready_message, reused_folders::EarlierUpload,
+    RETRY_DELAY, SCAN_INTERVAL, WatchOptions, log_file::LogFile, not_ready_message, reused_folders::EarlierUpload,
 };
 use crate::{
     local_fs::{changed_ns, file_id, modified_ns},
     transfer::{
-        Context, OnResult,
+        Context, Observer, OnResult,
         failure::{FailureKind, ItemsFailed, WrongUsage},
+        folder_reading::find_files,
         ignore_rules::IgnoreList,
         import::encode_path,
         put::{FolderOptions, FolderUpload, StorageOptions, store_folder},
@@ -86,7 +87,7 @@ pub async fn subfolders(
 ) -> anyhow::Result<()> {
     let (root, space) = (&options.folder, options.space.as_deref());
     let space = space.ok_or_else(|| WrongUsage("--as-folders needs --space".to_owned()))?;
-    let mut processed = ProcessedFolders::open(root)?;
+    let mut processed = ProcessedFolders::open(root, &*context.observer)?;
     context.note(&format!("watching the folders in {}", root.display()));
     let mut changing = HashMap::<Subfolder, (FolderState, Instant)>::new();
     let mut failed = HashMap::<Subfolder, Instant>::new();
@@ -239,7 +240,8 @@ async fn process(
         }
     }
     let prefix = folder.prefix()?;
-    let report = store_folder(context, &folder).await?;
+    // Its pipeline gets the folder as the instrument has written it.
+    let report = store_folder(&context.clone().with_separate_files(true), &folder).await?;
     let (files, bytes) = (report.stored + report.already_there, report.all_bytes);
     report.into_result()?;
     let task_path = path.clone();
@@ -339,25 +341,13 @@ struct ProcessedFolders {
 }
 
 impl ProcessedFolders {
-    fn open(root: &Path) -> anyhow::Result<Self> {
-        let path = root.join(FILE_NAME);
-        let text = match fs::read_to_string(&path) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => String::new(),
-            text => text.with_context(|| path.display().to_string())?,
-        };
-        let lines = text.lines().filter_map(|line| serde_json::from_str::<ProcessedFolder>(line).ok());
-        let written = fs::metadata(&path).ok().map(|log| modified_ns(&log));
+    fn open(root: &Path, observer: &dyn Observer) -> anyhow::Result<Self> {
+        let LogFile { file, lines, written } = LogFile::open(root, FILE_NAME, observer)?;
+        let lines =
+            lines.split(|byte| *byte == b'\n').filter_map(|line| serde_json::from_slice::<ProcessedFolder>(line).ok());
         let folders = lines
-            .map(|line| (line.folder.clone(), ProcessedFolder { changed: line.changed.or(written), ..line }))
+            .map(|line| (line.folder.clone(), ProcessedFolder { changed: line.changed.or(Some(written)), ..line }))
             .collect();
-        let mut file = File::options()
-            .create(true)
-            .append(true)
-            .open(&path)
-            .with_context(|| format!("cannot write to {}, which records the processed folders", path.display()))?;
-        if !text.is_empty() && !text.ends_with('\n') {
-            file.write_all(b"\n")?;
-        }
         Ok(Self { folders, unchanged: HashSet::new(), recheck_at: Instant::now(), file })
     }
 

@@ -1,7 +1,7 @@
 //! Groups the scanned files that together are one slide, so that they settle and are uploaded together.
 
-use super::folder_scan::FileVersion;
-use crate::transfer::slide_files::{Members, STRAY_FILES_MAX, STRAY_LEN_MAX, is_dicom};
+use super::scan::FileVersion;
+use crate::transfer::slide_files::{Members, STRAY_FILES_MAX, STRAY_LEN_MAX, has_series_beside, is_dicom, parent};
 use microtome_slide::is_zarr_metadata;
 use std::{
     collections::{BTreeMap, HashMap, HashSet},
@@ -11,14 +11,32 @@ use std::{
     path::{Path, PathBuf},
 };
 
-/// A file, or a slide of several. Paths are relative to the watched folder.
+/// A file, or a slide of several. Paths are relative to the scanned folder.
 #[derive(Debug, Clone)]
-pub(super) struct WatchItem {
+pub(crate) struct FolderItem {
     /// The file, a slide's main file, which may not exist yet, or the folder of a DICOM slide or an OME-Zarr.
-    pub(super) path: PathBuf,
-    pub(super) version: FileVersion,
+    pub(crate) path: PathBuf,
+    pub(crate) version: FileVersion,
     /// The files of a slide. Empty for a single file.
-    pub(super) parts: Vec<(PathBuf, FileVersion)>,
+    pub(crate) parts: Vec<(PathBuf, FileVersion)>,
+}
+
+impl FolderItem {
+    pub(crate) const fn single(path: PathBuf, version: FileVersion) -> Self {
+        Self { path, version, parts: Vec::new() }
+    }
+
+    pub(crate) fn of_parts(path: PathBuf, parts: Vec<(PathBuf, FileVersion)>) -> Self {
+        let versions = || parts.iter().map(|(_, version)| version);
+        let version = FileVersion {
+            // Differs from the version of the main file alone.
+            inode: versions().fold(u64::MAX, |sum, version| sum.wrapping_add(version.inode)),
+            size: versions().map(|version| version.size).sum(),
+            modified: versions().map(|version| version.modified).max().unwrap_or(0),
+            changed: versions().map(|version| version.changed).max().unwrap_or(0),
+        };
+        Self { path, version, parts }
+    }
 }
 
 /// The result of inspecting a file.
@@ -30,19 +48,35 @@ struct FileFacts {
 }
 
 #[derive(Debug, Default)]
-pub(super) struct SlideGroups {
+pub(crate) struct SlideGroups {
     facts: HashMap<(PathBuf, FileVersion), FileFacts>,
     /// Groups that turned out not to be slides.
     ordinary: HashSet<FileVersion>,
+    /// Folders with DICOM series that are not grouped.
+    warned: HashSet<PathBuf>,
 }
 
 impl SlideGroups {
-    pub(super) fn mark_ordinary(&mut self, item: &WatchItem) {
+    pub(crate) fn mark_ordinary(&mut self, item: &FolderItem) {
         self.ordinary.insert(item.version.clone());
     }
 
+    /// Returns a warning if this single file is the first in its folder that is only a part of a DICOM series.
+    pub(crate) fn warn_of_loose_series(&mut self, root: &Path, item: &FolderItem) -> Option<String> {
+        let file = root.join(&item.path);
+        let is_dicom = self.facts.get(&(item.path.clone(), item.version.clone()))?.is_dicom;
+        if !is_dicom || self.warned.contains(parent(&file)) || !has_series_beside(&file) {
+            return None;
+        }
+        self.warned.insert(parent(&file).to_owned());
+        Some(format!(
+            "the DICOM files in {} are stored as separate files, and each counts as a slide: give each series a subfolder of its own",
+            parent(&file).display()
+        ))
+    }
+
     /// Takes sorted files, and returns sorted items.
-    pub(super) fn group(&mut self, root: &Path, files: Vec<(PathBuf, FileVersion)>) -> Vec<WatchItem> {
+    pub(crate) fn group(&mut self, root: &Path, files: Vec<(PathBuf, FileVersion)>) -> Vec<FolderItem> {
         let mut known = std::mem::take(&mut self.facts);
         // By file or folder, the main file of its slide.
         let (mut owners, mut dicom_folders) = (HashMap::<PathBuf, PathBuf>::new(), HashMap::new());
@@ -81,7 +115,7 @@ impl SlideGroups {
             .map(|(folder, _)| folder.to_owned());
         let dicom_folders: HashSet<_> = dicom_folders.collect();
         let (mut items, mut slides) = (Vec::new(), BTreeMap::<PathBuf, Vec<_>>::new());
-        let single = |(path, version)| WatchItem { path, version, parts: Vec::new() };
+        let single = |(path, version)| FolderItem::single(path, version);
         for file in files {
             let owner =
                 file.0.ancestors().find_map(|path| owners.get(path)).or_else(|| dicom_folders.get(file.0.parent()?));
@@ -91,18 +125,11 @@ impl SlideGroups {
             }
         }
         for (path, parts) in slides {
-            let versions = || parts.iter().map(|(_, version)| version);
-            let version = FileVersion {
-                // Differs from the version of the main file alone.
-                inode: versions().fold(u64::MAX, |sum, version| sum.wrapping_add(version.inode)),
-                size: versions().map(|version| version.size).sum(),
-                modified: versions().map(|version| version.modified).max().unwrap_or(0),
-                changed: versions().map(|version| version.changed).max().unwrap_or(0),
-            };
-            if self.ordinary.contains(&version) {
-                items.extend(parts.into_iter().map(single));
+            let slide = FolderItem::of_parts(path, parts);
+            if self.ordinary.contains(&slide.version) {
+                items.extend(slide.parts.into_iter().map(single));
             } else {
-                items.push(WatchItem { path, version, parts });
+                items.push(slide);
             }
         }
         items.sort_unstable_by(|one, other| one.path.cmp(&other.path));

@@ -1,0 +1,72 @@
+//! API methods for what a sender has sent.
+
+use crate::{Client, ClientError, generated_requests};
+use microtome_proto::{
+    Code, MaterialId,
+    arrival::{ArrivedFile, ArrivedFiles, RenameFile, SentMaterials},
+    limits::PAGE_ITEMS_MAX,
+    space::SpaceFile,
+};
+
+impl Client {
+    /// Returns all pages of `GET /v1/spaces/{space}/arrivals`. A server of an earlier version knows only the files that are in
+    /// the space, and calls them all present.
+    ///
+    /// # Errors
+    /// Error codes include `forbidden` and `not_found`.
+    pub async fn all_arrivals(&self, space: &str, prefix: &str) -> Result<Vec<ArrivedFile>, ClientError> {
+        let mut all = Vec::new();
+        let mut cursor = None;
+        loop {
+            let call = generated_requests::list_arrivals(space).query("prefix", Some(prefix));
+            let page: ArrivedFiles =
+                match self.send_json(&call.query("limit", Some(PAGE_ITEMS_MAX)).query("cursor", cursor)).await {
+                    Err(error) if error.code() == Some(Code::MethodNotAllowed) => {
+                        return Ok(self.all_files(space, prefix).await?.into_iter().map(as_present).collect());
+                    }
+                    page => page?,
+                };
+            all.extend(page.items);
+            cursor = page.next_cursor;
+            if cursor.is_none() {
+                return Ok(all);
+            }
+        }
+    }
+
+    /// `POST /v1/spaces/{space}/renames`. Returns `false` if there is no such file that the caller may rename.
+    ///
+    /// # Errors
+    /// Error codes include `conflict`.
+    pub async fn rename_file(&self, space: &str, request: &RenameFile) -> Result<bool, ClientError> {
+        match self.send(&generated_requests::rename_file(space, request)?).await {
+            Err(error)
+                if matches!(error.code(), Some(Code::NotFound | Code::Gone | Code::Forbidden | Code::Upgrading)) =>
+            {
+                Ok(false)
+            }
+            renamed => renamed.map(|_| true),
+        }
+    }
+
+    /// `POST /v1/arrivals/lost`, for any number of uploads.
+    ///
+    /// # Errors
+    /// `forbidden` for a token that only allows uploads.
+    pub async fn lost_uploads(&self, sent: &[MaterialId]) -> Result<Vec<MaterialId>, ClientError> {
+        let mut lost = Vec::new();
+        for some in sent.chunks(PAGE_ITEMS_MAX as usize) {
+            let mut request = SentMaterials::default();
+            request.materials = some.to_vec();
+            let found: SentMaterials = self.send_json(&generated_requests::find_lost_uploads(&request)?).await?;
+            lost.extend(found.materials);
+        }
+        Ok(lost)
+    }
+}
+
+fn as_present(file: SpaceFile) -> ArrivedFile {
+    let mut arrived = ArrivedFile::new(file.key, file.material, file.size, file.etag);
+    arrived.is_present = true;
+    arrived
+}
