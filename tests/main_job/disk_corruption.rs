@@ -4,7 +4,7 @@ use crate::support::harness::{Cluster, Server, eventually, loopback, noise};
 use microtome_proto::{
     MaterialId,
     alert::AlertKind,
-    material::{Material, ReplicaState},
+    material::{Material, PatchMaterial, ReplicaState},
 };
 use std::{fs, os::unix::fs::FileExt as _};
 
@@ -64,6 +64,30 @@ async fn a_damaged_replica_is_repaired_transparently_on_read() {
         assert!(fs::read(node.data_dir.join("materials").join(id.as_str()).join("file")).unwrap() == bytes);
     }
     cluster.wait_until_replicated(&id).await;
+}
+
+/// The surplus replica used to be deleted on the word of the records, although it was the only intact one.
+#[tokio::test(flavor = "multi_thread")]
+async fn the_replica_that_stays_is_verified_before_the_other_goes() {
+    let cluster = Cluster::start(1, 2).await;
+    let mut files = Vec::new();
+    for nth in 0..2 {
+        let bytes = noise(2_000_000, 40 + nth as u64);
+        let material = put_replicated(&cluster, &bytes).await;
+        let node = cluster.nodes.iter().find(|node| node.url == material.replicas[nth].url).unwrap();
+        flip(node, &material.id, "file", 700_000);
+        let fewer = PatchMaterial { population: Some(1), ..PatchMaterial::default() };
+        cluster.client.patch_material(&material.id, &fewer).await.unwrap();
+        files.push((material.id, bytes));
+    }
+    for (id, bytes) in files {
+        let left = eventually("one replica is left", async || {
+            let replicas = cluster.client.material(&id).await.ok()?.replicas;
+            (replicas.len() == 1).then(|| replicas[0].url.clone())
+        })
+        .await;
+        assert!(cluster.http.get(file(&left, &id)).send().await.unwrap().bytes().await.unwrap() == bytes);
+    }
 }
 
 /// While the other replica is down, damage is reported to the reader and the operator, and intact ranges are served.

@@ -479,7 +479,11 @@ mod tests {
 
         // Stall the deletion halfway.
         let guard = node.transfers.clones.lock_changes(&replicas[0].material).await;
-        agent.orders.delete(replicas[0].material.clone(), replicas[0].generation, DeleteScope::All { blake3: None });
+        agent.orders.delete_now(
+            replicas[0].material.clone(),
+            replicas[0].generation,
+            DeleteScope::All { blake3: None },
+        );
         assert_eq!(node.store.blobs.inventory(), replicas, "the replica is still on disk");
         assert_eq!(agent.inventory(), replicas[1..]);
         drop(guard);

@@ -133,7 +133,7 @@ impl OrderDispatcher {
         }));
     }
 
-    fn delete_now(&self, material: MaterialId, generation: Generation, scope: DeleteScope) {
+    pub(super) fn delete_now(&self, material: MaterialId, generation: Generation, scope: DeleteScope) {
         if !self.deleting.lock().insert(material.clone()) {
             return;
         }

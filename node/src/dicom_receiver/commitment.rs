@@ -138,7 +138,12 @@ impl Commitment {
             bail!("it is not a slide yet");
         }
         let client = &self.inbox.store.client;
-        let Some((_, material)) = stored_slide(client, to).await? else { return Ok(HashSet::new()) };
+        let Some((_, slide)) = stored_slide(client, to).await? else { return Ok(HashSet::new()) };
+        // The sender should send it again, and not wait.
+        if !slide.is_present {
+            return Ok(HashSet::new());
+        }
+        let material = client.material(&slide.material).await?;
         let files = client.slide_files(&material.id).await?.files;
         let nodes = client.nodes(&PageQuery { limit: Some(material.population), cursor: None }).await?.items;
         ensure!(material.population_live as usize >= nodes.len(), "{} lacks replicas", material.id);

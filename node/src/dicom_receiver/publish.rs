@@ -1,16 +1,18 @@
 //! Uploads a series from the inbox as one slide, together with the instances that have arrived earlier.
 
 use super::inbox::{Destination, Inbox, WaitingSeries, instances_in};
-use crate::{pixels::BlockingReader, spawn_helpers::blocking};
+use crate::{
+    pixels::{BlockingReader, hash_range},
+    spawn_helpers::blocking,
+};
 use anyhow::{Context as _, ensure};
 use futures_util::{StreamExt as _, stream::FuturesUnordered};
-use microtome_client::{Client, ClientError, Source};
+use microtome_client::{Client, Source};
 use microtome_proto::{
-    hold::Hold,
-    limits::PAGE_ITEMS_MAX,
-    material::{CreateMaterial, Material, MaterialState},
+    arrival::ArrivedFile,
+    material::{CreateMaterial, CreateMaterialAdditions, Material, MaterialState},
     media_type,
-    space::FilesQuery,
+    protocol::ARRIVALS,
 };
 use microtome_slide::{FileSource, ReadAt, Slide, SlideArchive, SlideError, ZipOfFiles};
 use std::{
@@ -77,21 +79,18 @@ async fn attempt(inbox: &Arc<Inbox>, folder: PathBuf, series: WaitingSeries) -> 
     folder
 }
 
-/// Returns the number and the material of the most complete slide of a series.
-pub(super) async fn stored_slide(client: &Client, to: &Destination) -> Result<Option<(u32, Material)>, ClientError> {
-    let query =
-        FilesQuery { prefix: Some(to.key_prefix.clone()), limit: Some(PAGE_ITEMS_MAX), ..FilesQuery::default() };
+/// Returns the most complete slide of a series and its number, wherever it is now.
+pub(super) async fn stored_slide(client: &Client, to: &Destination) -> anyhow::Result<Option<(u32, ArrivedFile)>> {
     let number = |key: &str| key.strip_prefix(&to.key_prefix)?.strip_suffix(".zip")?.parse::<u16>().ok();
-    match client
-        .files(&to.space, &query)
-        .await?
-        .items
-        .into_iter()
-        .filter_map(|file| Some((number(&file.key)?, file.material)))
-        .max()
-    {
-        Some((number, id)) => Ok(Some((number.into(), client.material(&id).await?))),
-        None => Ok(None),
+    let start = Instant::now();
+    loop {
+        let arrived = client.all_arrivals(&to.space, &to.key_prefix).await?;
+        if !arrived.iter().any(|file| file.is_settling && file.is_present) {
+            let slides = arrived.into_iter().filter_map(|file| Some((u32::from(number(&file.key)?), file)));
+            return Ok(slides.max_by_key(|(number, file)| (*number, file.size)));
+        }
+        ensure!(start.elapsed() < CONFIRMATION_TIMEOUT, "its slide is still being compared with the earlier one");
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
 }
 
@@ -106,12 +105,14 @@ async fn publish(inbox: &Arc<Inbox>, folder: &Path, to: &Destination, waited: Du
     let mut files: Files = blocking(move || instances_in(&owned)?.into_iter().map(open).collect()).await?;
     let paths: Vec<_> = files.keys().map(|name| folder.join(name)).collect();
     let earlier = stored_slide(client, to).await?;
-    if let Some((_, material)) = &earlier {
-        for stored in client.slide_files(&material.id).await?.files {
+    if let Some((_, slide)) = &earlier
+        && slide.is_present
+    {
+        for stored in client.slide_files(&slide.material).await?.files {
             files.remove(&stored.path);
         }
         if !files.is_empty() {
-            files.extend(Box::pin(files_of(inbox, material)).await?);
+            files.extend(Box::pin(files_of(inbox, &client.material(&slide.material).await?)).await?);
         }
     }
     if !files.is_empty() {
@@ -121,20 +122,31 @@ async fn publish(inbox: &Arc<Inbox>, folder: &Path, to: &Destination, waited: Du
             Err(error @ SlideError::Damaged(_)) if waited < INCOMPLETE_WAIT => return Err(error.into()),
             opened => opened.is_ok(),
         };
-        // Replacing a slide would lose its annotations, whose coordinates a finer level changes anyway.
-        let (number, replaced) = match earlier {
-            Some((number, old))
-                if opens && old.hold == Hold::default() && client.all_annotations(&old.id).await?.is_empty() =>
-            {
-                (number, old.blake3)
+        let (number, continued) = match earlier {
+            Some((number, lost)) if !lost.is_present => {
+                // Its node may return, or the sender may send the rest again.
+                ensure!(
+                    zip().len() >= lost.size || waited >= INCOMPLETE_WAIT,
+                    "its slide {} cannot be read: start its node, or send the whole series again",
+                    lost.material
+                );
+                if is_same(zip(), &lost).await? { (number, Some(lost)) } else { (number + 1, None) }
+            }
+            // Coordinators of the previous version would replace it, and lose its annotations.
+            Some((number, slide)) if opens && slide.is_own && client.cluster().await?.protocol >= ARRIVALS => {
+                (number, Some(slide))
             }
             Some((number, _)) => (number + 1, None),
             None => (1, None),
         };
-        Box::pin(upload(client, to, format!("{}{number}.zip", to.key_prefix), replaced, zip())).await?;
+        Box::pin(upload(client, to, format!("{}{number}.zip", to.key_prefix), continued, zip())).await?;
     }
     let (inbox, folder) = (Arc::clone(inbox), folder.to_owned());
     Ok(blocking(move || inbox.remove(&folder, &paths)).await?)
+}
+
+async fn is_same(zip: ZipOfFiles, stored: &ArrivedFile) -> io::Result<bool> {
+    Ok(zip.len() == stored.size && blocking(move || hash_range(&zip, 0..zip.len())).await? == stored.blake3)
 }
 
 async fn files_of(inbox: &Inbox, material: &Material) -> anyhow::Result<Vec<(String, Arc<dyn ReadAt>)>> {
@@ -157,7 +169,7 @@ async fn upload(
     client: &Client,
     to: &Destination,
     key: String,
-    replaced: Option<String>,
+    continued: Option<ArrivedFile>,
     zip: ZipOfFiles,
 ) -> anyhow::Result<()> {
     let request = CreateMaterial {
@@ -165,10 +177,15 @@ async fn upload(
         size: zip.len(),
         media_type: Some(media_type::SLIDE_ZIP.to_owned()),
         space: Some(to.space.clone()),
-        key: Some(key.clone()),
+        key: Some(key),
         ..CreateMaterial::default()
     };
-    let material = client.create_material_for(&format!("DICOM {}", to.sender), &request, replaced.as_deref()).await?;
+    let mut added = CreateMaterialAdditions::default();
+    added.continues = continued.as_ref().map(|slide| slide.material.clone());
+    let replaced = continued.filter(|slide| !slide.has_left).map(|slide| slide.blake3);
+    let material = client
+        .create_material_extended_for(&format!("DICOM {}", to.sender), &request, &added, replaced.as_deref())
+        .await?;
     if let Err(error) = client.upload(&material, Arc::new(SeriesSource(zip)), &|_| {}).await {
         if client.material(&material.id).await.is_ok_and(|current| current.state == MaterialState::Receiving) {
             client.delete_material(&material.id).await?;
@@ -176,12 +193,13 @@ async fn upload(
         return Err(error.into());
     }
     let start = Instant::now();
-    while client.file_under(&to.space, &key).await?.is_none_or(|file| file.material != material.id) {
-        let state = client.material(&material.id).await.context("its upload was rejected")?.state;
-        ensure!(
-            state != MaterialState::Deleting && start.elapsed() < CONFIRMATION_TIMEOUT,
-            "its upload is not confirmed"
-        );
+    loop {
+        let stored = client.material(&material.id).await.context("its upload was rejected")?;
+        ensure!(stored.state != MaterialState::Deleting, "its upload was rejected");
+        if stored.blake3.is_some() {
+            break;
+        }
+        ensure!(start.elapsed() < CONFIRMATION_TIMEOUT, "its upload is not confirmed");
         tokio::time::sleep(POLL_INTERVAL).await;
     }
     tracing::info!(material = %material.id, sender = to.sender, "stored a DICOM series");

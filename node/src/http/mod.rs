@@ -10,6 +10,7 @@ mod preconditions;
 mod range;
 mod recovery;
 mod redirect;
+mod repeated_uploads;
 mod replica_body;
 mod reservations_and_replicas;
 mod run_logs;
@@ -70,6 +71,9 @@ pub(crate) fn router(node: &Arc<Node>) -> Router {
         .route("/internal/v1/blobs/{id}/inspection", get(reservations_and_replicas::content))
         .route("/internal/v1/blobs/{id}/scan", get(reservations_and_replicas::scan))
         .route("/internal/v1/blobs/{id}/verify", post(reservations_and_replicas::verify))
+        .route("/internal/v1/blobs/{id}/twins", post(repeated_uploads::add_twin))
+        .route("/internal/v1/blobs/{id}/contents/{len}", get(repeated_uploads::contents))
+        .route("/internal/v1/blobs/{id}/files", get(slide_files::ranges))
         .route("/internal/v1/blobs/{id}/data", get(reservations_and_replicas::data))
         .route("/internal/v1/blobs/{id}/shared/{hide}", get(shared_bytes::for_node))
         .route("/internal/v1/health", get(health))

@@ -112,6 +112,6 @@ pub(super) async fn verify(State(node): State<Arc<Node>>, Path(id): Path<Materia
     Ok(StatusCode::NO_CONTENT)
 }
 
-fn require_replica(node: &Node, id: &MaterialId) -> Result<Arc<Blob>, Problem> {
+pub(super) fn require_replica(node: &Node, id: &MaterialId) -> Result<Arc<Blob>, Problem> {
     node.store.blobs.get(id).ok_or_else(|| Problem::new(Code::NotFound, format!("this node has no replica of {id}")))
 }

@@ -34,6 +34,13 @@ pub(super) async fn list(State(node): Store, Path(id): Path<MaterialId>, uri: Ur
     Ok(Json(SlideFileList { files: files.collect() }).into_response())
 }
 
+/// Tells the leader where each file lies in the archive.
+pub(super) async fn ranges(State(node): Store, Path(id): Path<MaterialId>) -> Result<Response, Problem> {
+    let missing = || Problem::new(Code::Unavailable, format!("this node has no replica of {id}"));
+    let (_, archive) = open(&node, &id).await?.ok_or_else(missing)?;
+    Ok(Json(archive.files()).into_response())
+}
+
 pub(super) async fn download(
     State(node): Store,
     Path((id, path)): Path<(MaterialId, String)>,

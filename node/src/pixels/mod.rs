@@ -12,6 +12,7 @@
 
 mod colour_transform_cache;
 mod error;
+mod hashing;
 mod image_cache;
 mod native_tile_buffers;
 mod native_tile_cache;
@@ -32,6 +33,7 @@ mod uncached_rendering;
 mod worker_pool;
 
 pub(crate) use error::problem;
+pub(crate) use hashing::hash_range;
 pub(crate) use image_cache::{ImageEncoding, ImageSpec};
 pub(crate) use overlay_cache::{hidden, require_tissue};
 pub(crate) use region::{Corners, RegionFormat, RegionSpec, Resolution};

@@ -19,12 +19,13 @@ const DUPLICATES_RETRY_DELAY: Duration = Duration::from_secs(60);
 static READING: Semaphore = Semaphore::const_new(2);
 /// A heartbeat's orders must not open a thousand connections.
 static LOCATING: Semaphore = Semaphore::const_new(8);
-static ASKING: Semaphore = Semaphore::const_new(8);
+static ASKING: Semaphore = Semaphore::const_new(4);
 
 /// Reads one of this node's replicas, and repairs it if need be.
 pub(crate) async fn verify(store: &ReplicaStore, blob: Arc<Blob>) -> Result<(), Problem> {
     let _turn = READING.acquire().await;
-    let stop = store.stop.clone();
+    let stop = store.stop.child_token();
+    let _ends_with_the_request = stop.clone().drop_guard();
     blocking(move || blob.verify(&stop)).await.map_err(|error| disk::problem(&error))
 }
 
@@ -33,9 +34,10 @@ pub(crate) async fn verify(store: &ReplicaStore, blob: Arc<Blob>) -> Result<(), 
 /// A node that finds damage reports it. This replica is then the last intact one, and the coordinators keep it.
 pub(crate) async fn is_dispensable(store: &ReplicaStore, id: &MaterialId) -> Result<bool, ClientError> {
     let Some(holders) = holders_if_needed(store, id).await? else { return Ok(true) };
+    let size = store.blobs.get(id).map_or(0, |blob| blob.len());
     let _turn = ASKING.acquire().await;
     for holder in holders.iter().filter(|url| **url != store.url) {
-        if let Err(error) = store.client.verify_replica(holder, id).await {
+        if let Err(error) = store.client.verify_replica(holder, id, size).await {
             tracing::warn!(material = %id, holder, %error, "cannot verify the replica that is to remain");
             continue;
         }
@@ -63,7 +65,7 @@ pub(crate) async fn remove_duplicates(store: Arc<ReplicaStore>) {
     loop {
         tokio::select! {
             () = store.stop.cancelled() => return,
-            () = store.blobs.disk_attached.notified() => {}
+            () = store.blobs.may_have_duplicates.notified() => {}
             () = tokio::time::sleep(DUPLICATES_RETRY_DELAY), if are_left => {}
         }
         if store.blobs.disks().len() > 1 {

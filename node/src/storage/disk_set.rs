@@ -60,7 +60,7 @@ pub(crate) struct Blobs {
     disks: RwLock<Vec<Arc<Disk>>>,
     /// Makes equally good disks take turns.
     turn: AtomicUsize,
-    pub(crate) disk_attached: Notify,
+    pub(crate) may_have_duplicates: Notify,
     reserve: Option<u64>,
     open_files: Arc<OpenFiles>,
     repair_context: RepairContext,
@@ -72,7 +72,7 @@ impl Blobs {
         Self {
             disks: RwLock::default(),
             turn: AtomicUsize::new(0),
-            disk_attached: Notify::new(),
+            may_have_duplicates: Notify::new(),
             reserve,
             open_files: Arc::new(OpenFiles::new(open_max)),
             repair_context,
@@ -101,7 +101,7 @@ impl Blobs {
             lock: Mutex::new(Some(lock)),
         });
         self.disks.write().push(Arc::clone(&disk));
-        self.disk_attached.notify_one();
+        self.may_have_duplicates.notify_one();
         Ok((disk, interrupted))
     }
 

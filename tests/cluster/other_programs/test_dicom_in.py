@@ -151,14 +151,15 @@ def test_late_levels_are_added_on_any_node_and_repeats_change_nothing(cluster, s
     assert commit(cluster, series[0].SOPInstanceUID) == [0x112]
 
 
-def test_an_annotated_slide_is_not_replaced_and_patients_are_not_mixed(cluster, series):
+def test_an_annotated_slide_is_completed_and_patients_are_not_mixed(cluster, series):
     send(cluster, series[1])
     [first] = wait_for_slides(cluster, series, (1, 0))
     feature = {"type": "Feature", "geometry": {"type": "Point", "coordinates": [1, 2]}, "properties": {}}
     assert cluster.request(f"/v1/materials/{first}/annotations", "POST", json={"changes": [{"id": "a", "feature": feature}]}).ok
     series[2].PatientID = "2"
     send(cluster, series[0], series[2])
-    assert first in wait_for_slides(cluster, series, (1, 0), (1, 0), (2, 0))
+    slides = wait_for_slides(cluster, series, (1, 0), (2, 0))
+    eventually(lambda: cluster.request(f"/v1/materials/{first}").json()["id"] in slides)
 
 
 @pytest.mark.parametrize("action, shapes", [("hold --legal Claim", [(1, 0), (2, 0)]), ("archive", [(2, 0)]), ("trash", [(1, 0)])])

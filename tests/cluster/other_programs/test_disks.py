@@ -120,6 +120,22 @@ def test_a_failed_disk_costs_only_its_replicas(folder, failing, sound):
         node.expect_only("ab")
 
 
+def test_of_two_copies_the_intact_bytes_stay(folder):
+    with Disks(folder, "ab") as node:
+        for _ in range(3):
+            node.store(2_000_000)
+        node.kill(0)
+        for material, damaged in zip(node.stored, ["a", "b", "ab"]):
+            source, target = "ab" if material in node.on("a") else "ba"
+            shutil.copytree(folder / source / "materials" / material, folder / target / "materials" / material)
+            for name in damaged:
+                with open(folder / name / "materials" / material / "file", "r+b") as file:
+                    file.seek(500_000 * (name == "a"))
+                    file.write(b"damage")
+        node.start_node(0)
+        node.expect_only("ab")
+
+
 def test_only_replicas_return_with_their_disk_and_a_new_disk_takes_its_path(folder):
     with Disks(folder, "ab") as node:
         node.fill("ab")

@@ -9,7 +9,7 @@ use crate::transfers::upload::{AppendParams, DeclaredChecksum, UploadBody};
 use bytes::Bytes;
 use futures_util::{StreamExt as _, stream};
 use microtome_proto::{
-    MaterialId,
+    Extended, MaterialId,
     internal::{S3Checksums, S3Condition, S3File, S3Object, S3Operation, S3Upload},
     limits::SMALL_UPLOAD_MAX,
     media_type,
@@ -92,7 +92,11 @@ impl Session {
     ) -> S3Result<S3Checksums> {
         if file.key.ends_with('/') && content.size == 0 {
             let (_, checksums) = content.read().await?;
-            self.call::<()>(S3Operation::MarkFolder { key: file.key }).await?;
+            let mark = match condition {
+                None => S3Operation::MarkFolder { key: file.key },
+                Some(_) => S3Operation::CreateUpload { file, condition, size: 0, checksums: None },
+            };
+            self.call::<()>(mark).await?;
             return Ok(checksums);
         }
         let create = S3Operation::CreateUpload { file, condition, size: content.size, checksums: None };
@@ -193,16 +197,17 @@ impl Session {
         };
         let mut session = self.clone();
         session.bucket = bucket.into();
-        let object = session.find(key.into(), true, conditions).await.map_err(|error| match error.code() {
-            s3s::S3ErrorCode::NotModified => s3_error!(PreconditionFailed, "the source has not been replaced"),
-            _ => error,
-        })?;
+        let Extended { base: object, added, .. } =
+            session.find(key.into(), true, conditions).await.map_err(|error| match error.code() {
+                s3s::S3ErrorCode::NotModified => s3_error!(PreconditionFailed, "the source has not been replaced"),
+                _ => error,
+            })?;
         // Unlike a download, a copy does not tell that its range was cut.
         if matches!(range, Some(RangeHeader::Int { last: Some(last), .. }) if last >= object.size) {
             return Err(s3_error!(InvalidRange, "the source has only {} bytes", object.size));
         }
         let (range, _) = select(&object, range, None)?;
-        let body = s3s::Body::http_body_unsync(session.body(&object.shared, range.clone()).await?);
+        let body = s3s::Body::http_body_unsync(session.body(&object.shared, added.offset, range.clone()).await?);
         Ok((object, Content { body, size: range.end - range.start, verifier: Verifier::default(), is_copy: true }))
     }
 }

@@ -13,7 +13,7 @@ use std::{
 };
 
 /// An empty file that marks such a replica.
-const MARKER: &str = "imported";
+pub(super) const MARKER: &str = "imported";
 /// The private file while it is being written.
 const PRIVATE_FILE: &str = "file.private";
 

@@ -33,6 +33,7 @@ mod repair;
 mod replica_spec;
 mod small_read_cache;
 mod startup_scan;
+mod twin;
 mod uncached_reader;
 
 pub(crate) use blob::{Blob, NonBlockingReader, ReadGuard, Urgency, not_arrived};
