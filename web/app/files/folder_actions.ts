@@ -9,6 +9,7 @@ import { api } from "../services.ts";
 import { confirm, openForm } from "../ui/dialog.tsx";
 import { text } from "../ui/dialog_fields.tsx";
 import { notices } from "../ui/notices.tsx";
+import { pathOf } from "../upload/file_origins.ts";
 import type { Folder } from "../upload/file_upload.ts";
 import { uploads } from "../upload/uploads.ts";
 
@@ -16,7 +17,7 @@ import { uploads } from "../upload/uploads.ts";
 export async function uploadToFolder(folder: Folder, files: File[], existing: string[]): Promise<void> {
   const start = async (): Promise<void> => uploads.add(files, folder);
   const taken = new Set(existing.map((name) => name.normalize()));
-  const replaced = files.map(({ name }) => name).filter((name) => taken.has(name.normalize()));
+  const replaced = files.map(pathOf).filter((name) => taken.has(name.normalize()));
   if (replaced.length === 0) return start();
   await confirm(`Replace ${plural(replaced.length, "file")}?`, `This folder already has ${replaced.join(", ")}. The results of a replaced file are deleted, unless they are published or held.`, "Replace", start);
 }

@@ -1,6 +1,7 @@
 // Browses the files of a space, one folder at a time. Upload notifications link here.
 
 import { useComputed } from "@preact/signals";
+import { useEffect } from "preact/hooks";
 import { itemPath } from "../administration/layout.tsx";
 import { fetchAll } from "../api/paging.ts";
 import type { Space, SpaceFiles } from "../api/types.ts";
@@ -12,7 +13,7 @@ import { type Child, IconButton } from "../ui/controls.tsx";
 import { filterItems } from "../ui/filters.tsx";
 import { useLive, useLoad } from "../ui/hooks.ts";
 import { attempt } from "../ui/notices.tsx";
-import { chooseFiles } from "../upload/file_selection.tsx";
+import { chooseFiles, dropHandler } from "../upload/file_selection.tsx";
 import type { Folder } from "../upload/file_upload.ts";
 import { UploadProgress } from "../upload/uploads_panel.tsx";
 import { deleteFile, notifyOfFiles, uploadToFolder } from "./folder_actions.ts";
@@ -40,9 +41,14 @@ function FolderPage({ folder }: { folder: Folder | undefined }): Child {
   const [matching, filter] = filterItems(entries, "Find by name", ({ name }) => [name]);
   const parts = folder ? [folder.space, ...folder.prefix.split("/").slice(0, -1)] : [];
   const crumbs = parts.map((name, at) => <> / <a href={folderPath(parts[0] ?? "", [...parts.slice(1, at + 1), ""].join("/"))}>{name}</a></>);
+  const upload = folder && loaded.last && /(^|\/)$/.test(folder.prefix) ? (files: File[]) => uploadToFolder(folder, files, entries.map(({ name }) => name)) : undefined;
+  useEffect(() => {
+    dropHandler.value = upload;
+    return () => void (dropHandler.value = undefined);
+  });
   // The server does not tell members whether they may upload, so all of them get these buttons.
   const actions: Actions = folder && loaded.last ? [
-    /(^|\/)$/.test(folder.prefix) && ["Upload here", () => chooseFiles((files) => uploadToFolder(folder, files, entries.map(({ name }) => name)))],
+    upload !== undefined && ["Upload here", () => chooseFiles(upload)],
     folder.prefix !== "" && ["Notify people", () => notifyOfFiles(folder)],
     ["About this space", () => navigate(itemPath("spaces", folder.space))],
   ] : [];

@@ -18,6 +18,9 @@ const target = signal<Case | undefined>(undefined);
 const chooser = createRef<HTMLInputElement>();
 let onChosen: (files: File[]) => unknown;
 
+/** Set while a page takes the dropped files itself. */
+export const dropHandler = signal<typeof onChosen | undefined>(undefined);
+
 export function chooseFiles(then: typeof onChosen): void {
   onChosen = then;
   chooser.current?.click();
@@ -59,6 +62,7 @@ export function DropZone(): Child {
     const folders = items.map((item) => item.webkitGetAsEntry()).filter((entry): entry is FileSystemDirectoryEntry => entry?.isDirectory === true);
     const files = await packSlides(items.flatMap((item) => (item.webkitGetAsEntry()?.isDirectory ? [] : (item.getAsFile() ?? []))), folders, warn);
     if (installs) pipelines.install(files);
+    else if (dropHandler.value) await dropHandler.value(files);
     // A scanner's folder has several patients, and would land on whichever row is under the pointer.
     else await uploadNew(files, (folders.length > 0 && files.length > 1 ? undefined : passed.get(event)?.id) ?? route.case);
   });

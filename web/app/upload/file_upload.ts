@@ -4,6 +4,7 @@ import { DetailedError, Upload, defaultOptions } from "tus-js-client";
 import type { Api } from "../api/api.ts";
 import { Problem, asProblem, problemFrom } from "../api/problem.ts";
 import { authorization } from "../api/credential_storage.ts";
+import { pathOf, placeMetadata } from "./file_origins.ts";
 import { Rate } from "./rate.ts";
 
 /** Retry delays, long enough for a node to restart. The sequence resets whenever a request makes progress. */
@@ -56,7 +57,7 @@ export interface Listeners {
 /** Returns a fingerprint of the file that is stable across reloads. */
 export function keyOf(file: File, to?: Destination): string {
   const place = to ? [encodeURIComponent("case" in to ? to.case : `${to.space}/${to.prefix}`)] : [];
-  return ["microtome", file.name, file.size, file.lastModified, ...place].join("-");
+  return ["microtome", pathOf(file), file.size, file.lastModified, ...place].join("-");
 }
 
 export class FileUpload {
@@ -149,7 +150,7 @@ export class FileUpload {
       metadata: {
         filename: this.file.name,
         ...(this.file.type && { filetype: this.file.type }),
-        ...(this.to && ("case" in this.to ? this.to : { space: this.to.space, key: this.to.prefix + this.file.name })),
+        ...(this.to && "case" in this.to ? { ...this.to, ...placeMetadata(this.file) } : placeMetadata(this.file, this.to)),
       },
       onShouldRetry: (error, attempt, options) => {
         // The first retry is immediate, and is enough for a dropped connection.

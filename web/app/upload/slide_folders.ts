@@ -1,5 +1,6 @@
 // Turns the dropped files and folders of a slide into one archive, which is how nodes store it.
 
+import { madeFrom, placeIn } from "./file_origins.ts";
 import { tar } from "./tar.ts";
 
 export const SLIDE_TAR = "application/vnd.microtome.slide+tar";
@@ -55,7 +56,7 @@ export async function packFolder(all: Part[], warn: (text: string) => void): Pro
     if (name && parts.length > FILES_MAX) warn(`${folder} has more than ${FILES_MAX} files. Upload it with 'microtome put'.`);
     else if (name) files.add(archive(name, parts));
     else if (/^_.*_$/.test(folder) && parts.some(([path]) => path.endsWith(".ets"))) warn(`Drop ${folder} together with its .vsi file.`);
-    else deeper.push(await packFolder(parts.map(([path, file]) => [path.slice(folder.length + 1), file]), warn));
+    else deeper.push(placeIn(folder, await packFolder(parts.map(([path, file]) => [path.slice(folder.length + 1), file]), warn)));
   }
   // A companion file comes first, because the others of its set do not name each other.
   const mains = dropped.filter(({ name }) => /\.vm[su]$/i.test(name) || OME_FILE.test(name));
@@ -119,5 +120,5 @@ async function areDicom(files: File[]): Promise<boolean> {
 /** The time lets an interrupted upload recognise the same files. */
 function archive(name: string, parts: Part[]): File {
   const lastModified = Math.max(...parts.map(([, file]) => file.lastModified));
-  return new File([tar(parts)], `${name}.tar`, { type: SLIDE_TAR, lastModified });
+  return madeFrom(parts.map(([path]) => path), new File([tar(parts)], `${name}.tar`, { type: SLIDE_TAR, lastModified }));
 }
