@@ -13,6 +13,7 @@ mod command_line;
 mod demo;
 mod disk_corruption;
 mod failover;
+mod identities;
 mod pixels;
 mod replica_count;
 mod runs;

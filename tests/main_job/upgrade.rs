@@ -1,8 +1,11 @@
 //! Upgrades: data from earlier versions is readable, and mixed versions work together.
 
-use crate::support::{
-    aws_signature::signed,
-    harness::{Cluster, ServerSpec, blake3, eventually, loopback, noise, token},
+use crate::{
+    identities::assert_identities,
+    support::{
+        aws_signature::signed,
+        harness::{Cluster, ServerSpec, blake3, eventually, loopback, noise, token},
+    },
 };
 use futures_util::future::join_all;
 use microtome_proto::{
@@ -110,6 +113,7 @@ async fn a_cluster_of_0_6_opens_with_its_files_users_and_runs() {
         let request = cluster.http.get(format!("{server}{path}")).bearer_auth(login["access_token"].as_str().unwrap());
         async move { request.send().await.unwrap().error_for_status().unwrap() }
     };
+    assert_identities(&cluster, login["access_token"].as_str().unwrap(), &["materials", "cases", "teams"]).await;
     let cases: Value = as_ada("/v1/cases").await.json().await.unwrap();
     assert_eq!(
         (&cases["items"][0]["name"], &cases["items"][0]["description"]),
@@ -218,6 +222,7 @@ async fn grants_and_results_of_protocol_7_work_within_the_new_rules() {
     })
     .await;
 
+    assert_identities(&cluster, &token(secret), &["materials"]).await;
     let file = |name: &str, token: &str| format!("{server}/v1/materials/{}/file?token={token}", made(name));
     assert_eq!(cluster.get(&file("/first", made("/viewer"))).await, b"first");
     assert_eq!(cluster.get(&format!("{server}{}first.txt", made("/link/path"))).await, b"first");

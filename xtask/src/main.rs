@@ -136,15 +136,16 @@ fn soak() -> Outcome {
     let histories =
         || step("access histories", scenarios().arg("access_histories").env("MICROTOME_HISTORY_SEEDS", &seeds));
     let seed = UNIX_EPOCH.elapsed().unwrap_or_default().as_secs().to_string();
-    let placement = || {
+    let simulated = || {
         step(
-            &format!("placement histories with PROPTEST_RNG_SEED={seed}"),
+            &format!("placement and arrival histories with PROPTEST_RNG_SEED={seed}"),
             tests()
-                .args(["--lib", "placement_histories"])
+                .args(["--lib", "--", "placement_histories", "arrival_histories"])
                 .envs([("PROPTEST_CASES", "300"), ("PROPTEST_RNG_SEED", &seed)]),
         )
     };
-    run_all(1, &[&chaos, &placement, &histories, &connections, &|| openapi_conformance::check(&[])])
+    let arrivals = || step("arrival histories", scenarios().arg("histories_of_arrivals").env("ARRIVAL_SEEDS", &seeds));
+    run_all(1, &[&chaos, &simulated, &histories, &arrivals, &connections, &|| openapi_conformance::check(&[])])
 }
 
 type Check<'a> = &'a (dyn Fn() -> Outcome + Sync);

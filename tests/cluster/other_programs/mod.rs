@@ -80,6 +80,26 @@ fn background_transfers_obey_their_limits() {
 }
 
 #[test]
+fn a_slide_stays_the_same_slide() {
+    pytest("test_arrivals.py", &[]);
+}
+
+#[test]
+fn identities_last() {
+    pytest("test_identities.py", &[]);
+}
+
+#[test]
+fn folders_are_read_in_one_way() {
+    pytest("test_folders.py", &[]);
+}
+
+#[test]
+fn histories_of_arrivals_keep_their_promises() {
+    pytest("test_arrival_histories.py", &[]);
+}
+
+#[test]
 fn cases_are_worked_through() {
     pytest("test_worklist.py", &[]);
 }

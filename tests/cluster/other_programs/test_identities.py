@@ -1,0 +1,52 @@
+"""Identities outlast renames, a second site and the loss of the cluster state."""
+
+import json
+import shutil
+
+from scanner_room import ScannerRoom, slide
+from servers import eventually
+
+
+def identities(room):
+    return {kind: {it["identity"] for it in room.get(kind)["items"]} for kind in ["materials", "cases", "teams"]}
+
+
+def lose_state(room):
+    cluster = json.loads((room.folder / "0/node.json").read_text())["cluster"]
+    room.kill("coordinator")
+    shutil.rmtree(room.folder / "coordinator")
+    room.run("cluster", "restore", "--cluster", cluster, "--id", 1, "--data-dir", "coordinator")
+    room.start("coordinator", "coordinators", "serve", "--id", "1")
+
+
+def recovered(room):
+    # A restore suspends the tokens that are not newer than it.
+    room.token = room.environment["MICROTOME_TOKEN"] = room.run("cluster", "token")
+    room.run("cluster", "recover", check=False)
+    return room.request("/v1/materials").json().get("items")
+
+
+def test_an_identity_outlasts_a_rename_a_copy_and_a_recovery(tmp_path_factory):
+    with ScannerRoom(tmp_path_factory.mktemp("main")) as main, ScannerRoom(tmp_path_factory.mktemp("annex")) as annex:
+        main.found().write("a.svs", slide(1))
+        material = main.put("a.svs")
+        first = identities(main)
+        own = identities(annex.found())
+        assert first["cases"].isdisjoint(own["cases"])
+        assert first["teams"].isdisjoint(own["teams"])
+
+        main.move(material, "case-1")
+        for thing in [f"materials/{material}", "cases/case-1", "teams/t-1"]:
+            main.request(f"/v1/{thing}", "PATCH", json={"name": "renamed"}).raise_for_status()
+        assert identities(main) == first
+
+        main.run(
+            "cluster", "replicate", "--team", "t-1", "--to", annex.url, "--to-team", "lab", "--to-token", annex.token
+        )
+        assert identities(annex)["materials"] == first["materials"]
+        assert identities(annex)["cases"] == first["cases"] | own["cases"]
+
+        for room in main, annex:
+            lose_state(room)
+            files = eventually(lambda room=room: recovered(room))
+            assert {it["identity"] for it in files} == first["materials"]
