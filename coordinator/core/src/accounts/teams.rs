@@ -82,10 +82,25 @@ pub(crate) fn delete(txn: &mut StateTransaction<'_>, team: &TeamId) -> ApplyResu
         txn.remove::<Requests>(request);
     }
     txn.remove::<Teams>(team);
+    forget_later_claims(txn, &record)?;
     if txn.get_record::<IntakeRules>(team)?.is_some() {
         txn.remove::<IntakeRules>(team);
     }
     Ok(Outcome::Done)
+}
+
+/// The groups of a deleted team must not fall to one that has merely had its name in between.
+fn forget_later_claims(txn: &mut StateTransaction<'_>, deleted: &TeamRecord) -> Result<(), ApplyError> {
+    for (id, mut team) in txn.scan_records::<Teams>(&[], None).collect::<Result<Vec<_>, _>>()? {
+        let count = team.names.len();
+        let present = team.name.to_lowercase();
+        team.names
+            .retain(|name, since| *name == present || deleted.first_named(name).is_none_or(|first| first > *since));
+        if team.names.len() < count {
+            txn.put::<Teams>(&id, &team)?;
+        }
+    }
+    Ok(())
 }
 
 pub(crate) fn set_member(txn: &mut StateTransaction<'_>, team: &TeamId, user: &UserId, role: TeamRole) -> ApplyResult {

@@ -50,4 +50,8 @@ fn a_name_means_the_team_that_had_it_first() {
     }
     assert_eq!(world.snapshot().team(&histology).unwrap().unwrap().added.identity, identity);
     assert_ne!(world.snapshot().team(&older).unwrap().unwrap().added.identity, identity);
+
+    world.accept(Command::Account(AccountCommand::UpdateTeam { team: older, name: Some("Private".to_owned()) }));
+    world.accept(Command::Account(AccountCommand::DeleteTeam { team: histology }));
+    assert_eq!(first_team_named(&world.view, "Histology").unwrap(), None);
 }
