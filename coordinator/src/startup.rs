@@ -89,7 +89,7 @@ async fn run_unboxed(
         Arc::clone(&alerts),
     );
     let app = Arc::new(app);
-    let router = tracer.instrument(http::router(&app, &metrics, console));
+    let router = http::router(&app, &metrics, &tracer, console);
     http::prepare_search_index(app);
     let (serving, leading) = (CancellationToken::new(), CancellationToken::new());
     let serve = microtome_server::serve(listener, tls.acceptor(), proxies, None, router, serving.clone());

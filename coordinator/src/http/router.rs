@@ -25,10 +25,11 @@ use microtome_server::{
     Metrics,
     middleware::{from_fn, from_fn_with_state},
     routes::{Routes, assemble},
+    traces::Tracer,
 };
 use std::{collections::BTreeSet, sync::Arc};
 
-pub(crate) fn router(app: &Arc<App>, metrics: &Metrics, console: Router) -> Router {
+pub(crate) fn router(app: &Arc<App>, metrics: &Metrics, tracer: &Tracer, console: Router) -> Router {
     let (mut users, mut open) = (Router::new(), internal::join::routes());
     let mut routed = BTreeSet::new();
     for operation in tags::all().into_iter().flat_map(|tag| tag.operations) {
@@ -65,7 +66,9 @@ pub(crate) fn router(app: &Arc<App>, metrics: &Metrics, console: Router) -> Rout
         assemble(&app.auth, &app.tls, metrics, ready, Routes { users, servers: internal_routes(app), open }, fallback);
     let all = swift::routes(api.clone(), Arc::clone(&app.group)).route_layer(from_fn(no_store)).merge(api);
     let all = all.layer(from_fn_with_state(Arc::clone(app), s3::proxy::to_node));
-    Router::new().fallback_service(all).layer(from_fn_with_state(Arc::clone(app), former_ids::follow))
+    Router::new()
+        .fallback_service(tracer.instrument(all))
+        .layer(from_fn_with_state(Arc::clone(app), former_ids::follow))
 }
 
 type Route = MethodRouter<Arc<App>>;
