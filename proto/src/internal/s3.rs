@@ -226,4 +226,6 @@ pub struct S3ListedPart {
 pub struct S3ObjectAdditions {
     /// Where it begins in its material, if it is one file of a slide.
     pub offset: u64,
+    /// Whether its file has been moved out of the space.
+    pub has_left: bool,
 }

@@ -80,7 +80,10 @@ impl Bucket<'_> {
                     format!("'{key}' has arrived, and has been moved out of the space"),
                 )
                 .into()),
-                Some(departed) => whole(self.object(key.to_owned(), &departed)?),
+                Some(departed) => Ok(Extended::new(
+                    self.object(key.to_owned(), &departed)?,
+                    S3ObjectAdditions { offset: 0, has_left: true },
+                )),
                 None => Ok(self.find_part(key).await?.ok_or(S3Refusal::NoSuchKey)?),
             };
         };
@@ -159,7 +162,7 @@ impl Bucket<'_> {
     }
 
     pub(super) async fn start_upload(&self, params: CreateMaterial, details: UploadDetails) -> S3Result<S3Upload> {
-        let (material, _) = self.app.create(&HeaderMap::new(), params, details).await?;
+        let (material, _) = Box::pin(self.app.create(&HeaderMap::new(), params, details)).await?;
         Ok(S3Upload { url: upload_url(&material)?, material: material.base.id })
     }
 

@@ -32,7 +32,10 @@ impl Bucket<'_> {
         };
         let files = self.files_of(&slide).await?;
         let Some(bytes) = files.get(&path) else { return Ok(None) };
-        Ok(Some(Extended::new(self.part(key.to_owned(), &slide, bytes)?, S3ObjectAdditions { offset: bytes.start })))
+        Ok(Some(Extended::new(
+            self.part(key.to_owned(), &slide, bytes)?,
+            S3ObjectAdditions { offset: bytes.start, has_left: false },
+        )))
     }
 
     /// Adds up to `count` files or folders of a slide to a page, if the prefix leads into that slide.

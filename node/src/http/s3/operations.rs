@@ -130,6 +130,24 @@ impl S3 for Operations {
             input.copy_source_if_modified_since,
             input.copy_source_if_unmodified_since,
         );
+        let copied = |etag| {
+            let result = dto::CopyObjectResult {
+                e_tag: Some(dto::ETag::Strong(etag)),
+                last_modified: Some(time(Timestamp::now())),
+                ..Default::default()
+            };
+            reply(dto::CopyObjectOutput { copy_object_result: Some(result), ..Default::default() })
+        };
+        // rclone sets a file's time in this way, and ends every sync with an error if it cannot.
+        if let dto::CopySource::Bucket { bucket, key, version_id: None } = &input.copy_source
+            && **bucket == input.bucket
+            && **key == input.key
+            && condition.is_none()
+            && let Ok(object) = session.find(input.key.clone(), false, conditions.clone()).await
+            && object.added.has_left
+        {
+            return copied(object.base.etag);
+        }
         let (source, content) = session.copy_source(input.copy_source, None, conditions).await?;
         let file = if input
             .metadata_directive
@@ -139,9 +157,7 @@ impl S3 for Operations {
         } else {
             S3File { key: input.key, ..source.file }
         };
-        let e_tag = Some(dto::ETag::Strong(session.put(file, condition, content).await?.md5));
-        let result = dto::CopyObjectResult { e_tag, last_modified: Some(time(Timestamp::now())), ..Default::default() };
-        reply(dto::CopyObjectOutput { copy_object_result: Some(result), ..Default::default() })
+        copied(session.put(file, condition, content).await?.md5)
     }
 
     async fn delete_object(&self, request: S3Request<dto::DeleteObjectInput>) -> Reply<dto::DeleteObjectOutput> {
