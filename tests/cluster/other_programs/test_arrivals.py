@@ -49,6 +49,9 @@ def test_only_its_sender_sees_a_key_that_a_slide_has_left_and_it_leads_nowhere(r
 
     with pytest.raises(ClientError, match="AccessDenied"):
         s3.get_object(**at)
+    assert s3.copy_object(**at, CopySource=at, MetadataDirective="REPLACE")["CopyObjectResult"]["ETag"] == etag
+    with pytest.raises(ClientError, match="AccessDenied"):
+        s3.copy_object(Bucket="scans", Key="copy.svs", CopySource=at)
     s3.put_object(**at, Body=b"other bytes")
     s3.delete_object(**at)
     assert listed(s3, "scans", Prefix="left/") == []
@@ -94,6 +97,12 @@ def test_a_completed_slide_keeps_its_identity_notes_links_and_tissue(room, is_he
     assert len(requests.get(f"{link.split('/files/')[0]}/slides/{name}.zip/-/slide").json()["levels"]) == 3
     page = requests.get(f"{room.url}/view/{first['id']}?token={token}").url
     assert requests.get(page.replace("/view/", "/v1/materials/")).json()["id"] == (first if is_held else whole)["id"]
+    if not is_held:
+        assert room.request(f"/v1/materials/{first['id']}", "DELETE").status_code == 409
+        with pytest.raises(requests.HTTPError, match="409"):
+            annotate(room, first["id"])
+        room.run("materials", "hold", "--legal", "Claim", first["id"])
+    assert "Claim" in room.request(f"/v1/materials/{whole['id']}", "DELETE").text
 
 
 def test_other_bytes_do_not_complete_a_slide(room):

@@ -22,7 +22,7 @@ use crate::{
     state::{reader::TableReader as _, transaction::StateTransaction},
     worklist,
 };
-use microtome_proto::{MaterialId, Timestamp, internal::ReplicaContents, share::ShareTarget};
+use microtome_proto::{MaterialId, Timestamp, internal::ReplicaContents, share::ShareTarget, site::REPLICATED_FROM};
 use serde::{Deserialize, Serialize};
 use std::mem;
 
@@ -114,16 +114,26 @@ fn take_place(
 ) -> Result<(), ApplyError> {
     let mut predecessor = earlier.clone();
     release_key(txn, earlier_id, earlier)?;
+    let stated_metadata = upload.spec.terms.metadata.clone();
     if !upload.spec.lineage.is_placed_by_person {
         move_to_predecessor(txn, id, upload, earlier)?;
     }
     upload.request = None;
-    upload.spec.name.clone_from(&earlier.spec.name);
+    upload.hold.keep_until = upload.hold.keep_until.max(earlier.hold.keep_until);
+    if upload.hold.legal_hold.is_none() {
+        upload.hold.legal_hold.clone_from(&earlier.hold.legal_hold);
+    }
     upload.spec.population = upload.spec.population.max(earlier.spec.population);
     upload.spec.terms.expires_at = earlier.spec.terms.expires_at;
     upload.spec.terms.idle_s = earlier.spec.terms.idle_s;
-    if upload.spec.terms.metadata.is_empty() || earlier.spec.lineage.departed_from.is_some() {
-        upload.spec.terms.metadata.clone_from(&earlier.spec.terms.metadata);
+    if upload.spec.lineage.identity.is_some() && stated_metadata.contains_key(REPLICATED_FROM) {
+        // A copy from another site names its new original.
+        upload.spec.terms.metadata = stated_metadata;
+    } else {
+        upload.spec.name.clone_from(&earlier.spec.name);
+        if upload.spec.terms.metadata.is_empty() || earlier.spec.lineage.departed_from.is_some() {
+            upload.spec.terms.metadata.clone_from(&earlier.spec.terms.metadata);
+        }
     }
 
     let Lineage { repeats, predecessors, alias_sequence, completed_by, .. } = &mut *predecessor.spec.lineage;

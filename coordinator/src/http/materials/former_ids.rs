@@ -10,7 +10,7 @@ use axum::{
     middleware::Next,
     response::{IntoResponse as _, Redirect, Response},
 };
-use microtome_proto::{MaterialId, Problem, account::Confidential, token::now_s};
+use microtome_proto::{Code, MaterialId, Problem, account::Confidential, token::now_s};
 use microtome_server::auth::token_hash;
 
 /// Opening the link again begins another visit.
@@ -20,7 +20,11 @@ const ROUTES: [&str; 7] = ["/v1/materials/", "/view/", "/tiles/", "/regions/", "
 
 /// Middleware that puts the present id into the path. It runs before the router, so the file's own rights apply.
 pub(in crate::http) async fn follow(State(app): Shared, mut request: Request, next: Next) -> Response {
-    if let Some(uri) = present_uri(&app, request.method(), request.uri()) {
+    if let Some(found) = present_uri(&app, request.method(), request.uri()) {
+        let uri = match found {
+            Ok(uri) => uri,
+            Err(problem) => return problem.into_response(),
+        };
         if uri.path().starts_with("/view/") {
             // The fragment has a position, in the coordinates of the predecessor.
             let page = with_guest_token(&app, request.uri(), &uri).await.unwrap_or_else(|| uri.to_string());
@@ -48,22 +52,30 @@ async fn with_guest_token(app: &App, former: &Uri, page: &Uri) -> Option<String>
     Some(format!("/view/{id}?token={}", issued.token))
 }
 
-fn present_uri(app: &App, method: &Method, uri: &Uri) -> Option<Uri> {
+fn present_uri(app: &App, method: &Method, uri: &Uri) -> Option<Result<Uri, Problem>> {
     let path = uri.path_and_query()?.as_str();
     let route = ROUTES.into_iter().find(|route| path.starts_with(route))?;
     let rest = &path[route.len()..];
     let (former, rest) = rest.split_at(rest.find(['/', '?', '.', '_']).unwrap_or(rest.len()));
-    let former = former.parse().ok()?;
+    let former: MaterialId = former.parse().ok()?;
     let (id, record) = app.read_state(|view| successor(view, &former)).ok()??;
     let lineage = &record.spec.lineage;
-    let follows = if lineage.repeats.contains(&former) {
+    let deletes = (method == Method::DELETE && !rest.starts_with('/')) || rest.starts_with("/trash");
+    if lineage.repeats.contains(&former) {
         // Whoever takes back an upload does not mean the slide in its case.
-        lineage.departed_from.is_none() || !(method == Method::DELETE || rest.starts_with("/trash"))
-    } else {
+        if deletes && lineage.departed_from.is_some() {
+            return None;
+        }
+    } else if !ROUTES[..2].contains(&route) {
         // A predecessor's coordinates would be other tissue.
-        method.is_safe() && ROUTES[..2].contains(&route)
-    };
-    if follows { format!("{route}{id}{rest}").parse().ok() } else { None }
+        return None;
+    } else if !method.is_safe() && (deletes || rest.starts_with("/annotations")) {
+        let detail = format!(
+            "{former} was completed by a later upload: open the slide again, or use the id from 'microtome show {former}'"
+        );
+        return Some(Err(Problem::new(Code::Conflict, detail)));
+    }
+    format!("{route}{id}{rest}").parse().ok().map(Ok)
 }
 
 impl App {
