@@ -253,6 +253,9 @@ pub struct MaterialAdditions {
     /// The more complete slide that has taken its place.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub completed_by: Option<MaterialId>,
+    /// The earlier ids of a slide that was completed later, oldest first.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub predecessors: Vec<MaterialId>,
 }
 
 /// The later fields of [`CreateMaterial`].

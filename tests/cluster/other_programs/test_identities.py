@@ -3,8 +3,10 @@
 import json
 import shutil
 
+import pytest
 from scanner_room import ScannerRoom, slide
 from servers import eventually
+from test_arrivals import annotate, points
 
 
 def identities(room):
@@ -50,3 +52,32 @@ def test_an_identity_outlasts_a_rename_a_copy_and_a_recovery(tmp_path_factory):
             lose_state(room)
             files = eventually(lambda room=room: recovered(room))
             assert {it["identity"] for it in files} == first["materials"]
+
+
+@pytest.mark.parametrize("scope", ["study", "--team lab --to-team lab"])
+def test_a_copy_is_renamed_and_completed_like_its_original(tmp_path_factory, scope):
+    with ScannerRoom(tmp_path_factory.mktemp("main")) as main, ScannerRoom(tmp_path_factory.mktemp("annex")) as annex:
+
+        def send_and_replicate(case):
+            main.watch("in", "study")
+            eventually(lambda: len(main.named("a.svs")) == 1)
+            if "--team" in scope:
+                main.move(main.named("a.svs")[0]["id"], case)
+            return main.json("cluster", "replicate", *scope.split(), "--to", annex.url, "--to-token", annex.token)
+
+        annex.found()
+        main.found().add_space("study", outsider="writer")
+        main.run("cases", "add", "lab", "S26-13")
+        main.write("in/old/a.svs", slide(1))
+        send_and_replicate("case-1")
+        annotate(annex, annex.named("a.svs")[0]["id"])
+        (main.folder / "in/old").rename(main.folder / "in/new")
+        assert send_and_replicate("case-1")["copied"] == 0
+        main.write("in/new/a.svs", slide(1) + b"more")
+        assert send_and_replicate("case-2")["gone"] == 0
+
+        (copy,) = annex.named("a.svs")
+        assert annex.content(copy["id"]) == slide(1) + b"more"
+        assert points(annex, copy["id"]) == [[10, 20]]
+        last = send_and_replicate("case-2")
+        assert (last["copied"], last["moved"], last["gone"]) == (0, 0, 0)

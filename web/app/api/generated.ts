@@ -379,6 +379,7 @@ export interface Material {
   parts?: string[];
   population: number;
   population_live: number;
+  predecessors?: MaterialId[];
   replicas: Replica[];
   size: number;
   size_unknown?: boolean;

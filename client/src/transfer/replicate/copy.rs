@@ -3,7 +3,7 @@
 use super::{
     AT_TARGET, Replication,
     holds_and_annotations::FilePair,
-    plan::{MissingFile, normalised},
+    plan::{MissingFile, Plan, normalised},
     remote_source::RemoteMaterial,
     replicated_from_marker::user_metadata,
 };
@@ -42,6 +42,7 @@ impl Replication<'_> {
     /// `progress` receives the number of bytes that the target has.
     pub(super) async fn copy(
         &self,
+        plan: &Plan,
         missing: &MissingFile,
         progress: &(dyn Fn(u64) + Send + Sync),
     ) -> anyhow::Result<CopyOutcome> {
@@ -72,7 +73,7 @@ impl Replication<'_> {
         }
         let upload = match self.resumable(missing).await.context(AT_TARGET)? {
             Some(upload) => upload,
-            None => self.create(&file).await.context(AT_TARGET)?,
+            None => self.create(plan, &file).await.context(AT_TARGET)?,
         };
         let source = Arc::new(RemoteMaterial::new(&self.source.client, &file, Arc::clone(&self.limit)));
         if let Err(error) = self.target.client.upload(&upload, source, &|now| progress(now.sent)).await {
@@ -84,8 +85,10 @@ impl Replication<'_> {
                 _ => Err(error.into()),
             };
         }
-        self.verify(&file, &upload.id).await.context(AT_TARGET)?;
-        Ok(CopyOutcome::Copied(FilePair::new(&file, &upload)))
+        let copy = self.verify(&file, &upload.id).await.context(AT_TARGET)?;
+        let mut pair = FilePair::new(&file, &copy);
+        pair.completed = copy.added.predecessors.last().cloned();
+        Ok(CopyOutcome::Copied(pair))
     }
 
     /// Fetches a file of the source again. It keeps the key and case of the plan. Returns `None` if it has left the space.
@@ -100,7 +103,7 @@ impl Replication<'_> {
         Ok(if_found(self.target.client.material(id).await)?.filter(is_live))
     }
 
-    async fn create(&self, file: &FullMaterial) -> anyhow::Result<Material> {
+    async fn create(&self, plan: &Plan, file: &FullMaterial) -> anyhow::Result<Material> {
         let target_space = if let SiteScope::Space(name) = self.options.to.clone() { Some(name) } else { None };
         let mut request = CreateMaterial {
             name: file.name.clone(),
@@ -119,6 +122,7 @@ impl Replication<'_> {
         let mut added = CreateMaterialAdditions::default();
         added.identity.clone_from(&file.added.identity);
         added.parts.clone_from(&file.added.parts);
+        added.continues = self.copy_to_complete(plan, file).await?;
         let mut upload = self.target.client.create_material_extended(&request, &added).await?.base;
         let is_its_copy = self.marker.original_of(&upload) == Some(file.id.as_str())
             && user_metadata(&upload).eq(user_metadata(file));
@@ -141,11 +145,13 @@ impl Replication<'_> {
     }
 
     /// Waits until the target's coordinators have recorded the copy's hash, and compares it with the original's.
-    async fn verify(&self, file: &Material, copy: &MaterialId) -> anyhow::Result<()> {
+    async fn verify(&self, file: &Material, copy: &MaterialId) -> anyhow::Result<FullMaterial> {
         let deadline = Instant::now() + CONFIRMATION_TIMEOUT;
         loop {
-            match self.target.client.material(copy).await?.blake3 {
-                Some(hash) if Some(&hash) == file.blake3.as_ref() => return Ok(()),
+            let stored = self.target.client.material_extended(copy).await?;
+            // A slide that completes another has its annotations only once they have been compared.
+            match stored.blake3.clone().filter(|_| stored.added.continues.is_none()) {
+                Some(hash) if Some(&hash) == file.blake3.as_ref() => return Ok(stored),
                 Some(hash) => {
                     self.target.client.delete_material(copy).await?;
                     bail!("the copy {copy} had the wrong hash {hash} and was deleted: repeat the command");

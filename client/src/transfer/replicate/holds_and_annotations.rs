@@ -21,6 +21,8 @@ const PAUSE_PER_COMPARISON: u32 = 10;
 pub(super) struct FilePair {
     original: MaterialId,
     copy: MaterialId,
+    /// The earlier copy whose place this one has just taken.
+    pub(super) completed: Option<MaterialId>,
     /// It only adds protection: the target cannot tell its own holds from copied ones.
     pub(super) missing_hold: Option<PatchHold>,
     pub(super) is_held_only_at_target: bool,
@@ -36,6 +38,7 @@ impl FilePair {
         Self {
             original: original.id.clone(),
             copy: copy.id.clone(),
+            completed: None,
             missing_hold: (patch != PatchHold::default()).then_some(patch),
             is_held_only_at_target: is_held(copy) && !is_held(original),
         }
@@ -48,7 +51,7 @@ pub(super) fn is_held(file: &Material) -> bool {
 
 impl Replication<'_> {
     pub(super) async fn copy_holds(&self, pairs: &[FilePair], status: &mut Status) -> anyhow::Result<()> {
-        for FilePair { original, copy, missing_hold, is_held_only_at_target } in pairs {
+        for FilePair { original, copy, missing_hold, is_held_only_at_target, .. } in pairs {
             if *is_held_only_at_target && !self.options.follow {
                 self.source.note(&format!("{copy} is held at the target, but its original {original} is not"));
             }

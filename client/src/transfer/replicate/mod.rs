@@ -6,6 +6,7 @@
 mod cases;
 mod comparison;
 mod copy;
+mod earlier_copies;
 mod follow;
 mod holds_and_annotations;
 mod plan;

@@ -31,6 +31,8 @@ pub(super) struct Plan {
     pub(super) pairs: Vec<FilePair>,
     /// Copies whose original has left the source.
     pub(super) gone: Vec<Material>,
+    /// Copies with their cases, by the id of an original that has left or was overwritten.
+    pub(super) outlived: BTreeMap<String, (MaterialId, Option<CaseId>)>,
     /// Interrupted uploads of a file that has been copied or overwritten since.
     pub(super) obsolete_uploads: Vec<MaterialId>,
 }
@@ -59,6 +61,13 @@ pub(super) fn plan(marker: &Marker, mut files: Vec<Material>, target: &SpaceCont
     let matched: BTreeSet<_> = counterparts.iter().flatten().map(|copy| &copy.id).collect();
     let is_gone = |copy: &&Material| marker.original_of(copy).is_some() && !matched.contains(&copy.id);
     plan.gone = target.files.iter().filter(is_gone).cloned().collect();
+    for copy in &target.files {
+        if let Some(original) = marker.original_of(copy)
+            && original.parse().is_ok_and(|id: MaterialId| !plan.files.contains(&id))
+        {
+            plan.outlived.insert(original.to_owned(), (copy.id.clone(), copy.terms.case.clone()));
+        }
+    }
     let keys: BTreeSet<_> = files.iter().filter_map(key_of).collect();
     for (file, copy) in files.into_iter().zip(counterparts) {
         let is_foreign = copy.is_some_and(|copy| marker.original_of(copy).is_none());

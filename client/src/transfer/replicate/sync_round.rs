@@ -70,8 +70,13 @@ impl Replication<'_> {
             source_restore.filter(|it| it.awaits_review || !(self.options.accept_restore || accepted == Some(it.at)));
         let only_adds = unaccepted.is_some();
         let withheld_cases = self.copy_cases(&mut listings, only_adds).await.context(AT_TARGET)?;
+        let new_keys = if only_adds { 0 } else { self.follow_keys(&mut listings).await.context(AT_TARGET)? };
         let mut plan = self.compare(listings).await?;
+        if only_adds {
+            plan.outlived.clear();
+        }
         let mut status = Status::of(&self.name, &plan);
+        status.changes.renamed = new_keys;
         let wanted: Vec<_> = plan.missing.iter().filter(|missing| !(only_adds && missing.replaces)).collect();
 
         let mut outcomes = self.source.outcome_counter();
@@ -91,6 +96,9 @@ impl Replication<'_> {
 
         status.holds_missing += copied.iter().filter(|pair| pair.missing_hold.is_some()).count();
         outcome = outcome.and(self.copy_holds(&copied, &mut status).await);
+        let completed: BTreeSet<_> = copied.iter().filter_map(|pair| pair.completed.as_ref()).collect();
+        plan.gone.retain(|copy| !completed.contains(&copy.id));
+        status.gone = plan.gone.len();
         plan.pairs.extend(copied);
         outcome = outcome.and(self.copy_annotations(&plan.pairs, only_adds, &mut status).await);
         match unaccepted {
@@ -142,7 +150,7 @@ impl Replication<'_> {
         let copies = stream::iter(due).map(|missing| {
             let progress = total.start_file(missing.file.size);
             async move {
-                let outcome = Box::pin(self.copy(missing, &|done| progress.set(done))).await;
+                let outcome = Box::pin(self.copy(plan, missing, &|done| progress.set(done))).await;
                 if matches!(outcome, Ok(CopyOutcome::Copied(_))) {
                     progress.finish();
                 } else {

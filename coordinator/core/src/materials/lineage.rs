@@ -107,6 +107,7 @@ impl MaterialRecord {
         added.parts.clone_from(&lineage.parts);
         added.continues.clone_from(&lineage.continues);
         added.completed_by.clone_from(&lineage.completed_by);
+        added.predecessors.clone_from(&lineage.predecessors);
         let address = self.arrival();
         let mut arrival = Arrival::default();
         arrival.space = address.space;

@@ -58,9 +58,10 @@ impl App {
         }
         if let Some(id) = added.continues {
             let id = self.read_state(|view| original_id(view, &id))?;
+            let address = Address::new(&details.terms, &params.name);
             if let Some(earlier) = self.read_state(|view| view.get_record::<Materials>(&id))?
                 && earlier.spec.owner == details.owner
-                && earlier.arrival().is_same_place(&Address::new(&details.terms, &params.name))
+                && (earlier.arrival().is_same_place(&address) || Address::new(&earlier.spec.terms, "").is_same_place(&address))
                 // The DICOM receiver must hear that another node has completed the slide first.
                 && (earlier.is_current_upload() || details.lineage.via.is_some())
             {

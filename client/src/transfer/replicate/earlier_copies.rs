@@ -1,0 +1,62 @@
+//! Keeps a copy the same file when its original gets another key, or is completed.
+
+use super::{
+    Replication,
+    comparison::Listings,
+    plan::{Plan, normalised},
+};
+use crate::ClientError;
+use microtome_proto::{
+    MaterialId,
+    arrival::RenameFile,
+    material::{FullMaterial, MoveMaterial},
+};
+use std::collections::{BTreeMap, BTreeSet};
+
+impl Replication<'_> {
+    /// Gives copies the present keys of their originals, where those are free. Returns how many.
+    pub(super) async fn follow_keys(&self, listings: &mut Listings) -> Result<usize, ClientError> {
+        let originals: BTreeMap<_, _> =
+            listings.source.contents.files.iter().map(|file| (file.id.as_str(), file)).collect();
+        let mut taken: BTreeSet<_> = listings
+            .target
+            .contents
+            .files
+            .iter()
+            .filter_map(|copy| copy.terms.key.as_deref().map(normalised))
+            .collect();
+        let mut count = 0;
+        for copy in &mut listings.target.contents.files {
+            if let Some(original) = self.marker.original_of(copy).and_then(|id| originals.get(id))
+                && let Some(to) = &original.terms.key
+                && let Some(from) = &copy.terms.key
+                && let Some(space) = &copy.terms.space
+                && taken.insert(normalised(to))
+            {
+                let request = RenameFile::new(from.clone(), to.clone(), original.blake3.clone().unwrap_or_default());
+                if self.target.client.rename_file(space, &request).await? {
+                    copy.terms.key = Some(to.clone());
+                    // The plan counts a new name.
+                    count += usize::from(copy.name == original.name);
+                }
+            }
+        }
+        Ok(count)
+    }
+
+    /// Returns the copy of a file's predecessor, after moving it to the case in which it is to be completed.
+    pub(super) async fn copy_to_complete(
+        &self,
+        plan: &Plan,
+        file: &FullMaterial,
+    ) -> Result<Option<MaterialId>, ClientError> {
+        let Some((copy, case)) = file.added.predecessors.iter().rev().find_map(|id| plan.outlived.get(id.as_str()))
+        else {
+            return Ok(None);
+        };
+        if *case != file.terms.case {
+            self.target.client.move_material(copy, &MoveMaterial { case: file.terms.case.clone() }).await?;
+        }
+        Ok(Some(copy.clone()))
+    }
+}
