@@ -54,7 +54,7 @@ async fn every_server_gives_the_files_of_a_space_with_exact_ranges() {
     let path = &url[url.find("/t/").unwrap()..];
     for server in cluster.coordinators.iter().chain(&cluster.nodes) {
         let link = format!("{}{path}", server.url);
-        assert_eq!(links(&link).await, ["2026/".to_owned(), format!("loose.{keyless}.svs")]);
+        assert_eq!(links(&link).await, ["2026/", "loose.svs"]);
         assert_eq!(fetch(&format!("{link}loose.{keyless}.svs"), &[]).await.text().await.unwrap(), "loose");
         assert!(!fetch(&format!("{link}2026/"), &[]).await.text().await.unwrap().contains("<b>"));
         let file = format!("{link}2026/{}", links(&format!("{link}2026")).await[0]);

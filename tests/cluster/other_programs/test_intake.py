@@ -113,6 +113,8 @@ def test_a_sender_learns_nothing_and_a_mirror_doubles_nothing(lab):
     s3.put_object(Bucket="drop", Key="monday/S26-00004_A2.svs", Body=svs())
     eventually(lambda: not lab.files("drop"))
     s3.put_object(Bucket="drop", Key="monday/S26-00004_A2.svs", Body=svs())
+    assert not lab.files("drop")
+    s3.put_object(Bucket="drop", Key="tuesday/S26-00004_A2.svs", Body=svs())
     assert lab.intake(lab.files("drop")[0]["material"])["case"] is None
     assert len(lab.request("/v1/lookup?accession=S26-00004").json()[0]["slides"]) == 2
     assert "file_material" in lab.run("cluster", "audit", "--case", "S26-00004", "--json")

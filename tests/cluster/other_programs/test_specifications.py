@@ -103,7 +103,7 @@ def test_put_keeps_the_hidden_files_of_a_zarr(cluster, tmp_path):
     path = write_zarr(tmp_path / "a.zarr", TISSUE, zarr_format=2, chunks=(1, 4, 8))
     assert cluster.request(f"/v1/materials/{cluster.put(path)}/slide").json()["vendor"] == "ome-zarr"
     write_zarr(tmp_path / "several/b.zarr", TISSUE[:8, :8], zarr_format=2)
-    cluster.run("put", tmp_path / "several", "--space", "zarr")
+    cluster.run("put", tmp_path / "several", "--space", "zarr", "--separate-files")
     assert {".zattrs", ".zarray", ".zgroup"} < {file["key"].split("/")[-1] for file in cluster.files("zarr")}
 
 

@@ -1,8 +1,11 @@
 //! The existing files of a space, used to skip redundant uploads.
 
 use super::upload::is_present;
-use crate::{ClientError, transfer::Context};
-use microtome_proto::{Code, MaterialId, arrival::ArrivedFile, limits::PAGE_ITEMS_MAX, page::PageQuery};
+use crate::{
+    ClientError,
+    transfer::{Context, space_file_listing::list_space},
+};
+use microtome_proto::{Code, MaterialId, arrival::ArrivedFile};
 use std::{
     collections::HashMap,
     sync::{Mutex, PoisonError},
@@ -63,31 +66,22 @@ impl SpaceListing {
         last.filter(|stored| (1..size).contains(&stored.size))
     }
 
-    /// Lists the files that have no key.
+    /// Lists the files by their names.
     pub(super) async fn of_names(context: &Context, space: &str) -> Result<Option<Self>, ClientError> {
-        let mut query = PageQuery { limit: Some(PAGE_ITEMS_MAX), cursor: None };
-        let mut by_name = HashMap::<_, Vec<_>>::new();
-        loop {
-            let page = match context.client.materials_in(space, &query).await {
-                Err(error) => return handle_list_error(error),
-                Ok(page) => page,
-            };
-            for material in page.items.into_iter().filter(|material| material.terms.key.is_none()) {
-                if let Some(hash) = material.blake3.as_deref().and_then(parse_hash) {
-                    let is_present = is_present(&material);
-                    by_name.entry(material.name).or_default().push(StoredFile::without_key(
-                        material.id,
-                        material.size,
-                        hash,
-                        is_present,
-                    ));
-                }
+        let contents = match list_space(context, space).await {
+            Err(error) => return handle_list_error(error),
+            Ok(contents) => contents.unwrap_or_default(),
+        };
+        let listing = Self::default();
+        for file in contents.files {
+            if let Some(hash) = file.blake3.as_deref().and_then(parse_hash) {
+                listing.add_named(
+                    &file.name,
+                    StoredFile::without_key(file.id.clone(), file.size, hash, is_present(&file)),
+                );
             }
-            if page.next_cursor.is_none() {
-                return Ok(Some(Self { by_name: Mutex::new(by_name), ..Self::default() }));
-            }
-            query.cursor = page.next_cursor;
         }
+        Ok(Some(listing))
     }
 
     /// Returns the stored files with the same size and key, or the same size and name.

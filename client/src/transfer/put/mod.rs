@@ -77,7 +77,15 @@ pub async fn store(context: &Context, options: &PutOptions, path: &Path) -> anyh
     let context = &context.clone().with_separate_files(context.separates_files || options.media_type.is_some());
     let slide = if context.separates_files { None } else { SlideFiles::find(path, &|text| context.note(text))? };
     if slide.is_some() || !path.is_dir() {
-        return Ok(Stored::File(Box::pin(store_file(context, options, path, slide)).await?.into()));
+        let mut added = CreateMaterialAdditions::default();
+        if options.space.is_some() && options.key.is_none() {
+            let name = match &slide {
+                Some(slide) => PathBuf::from(slide.file_name()),
+                None => path.file_name().unwrap_or_default().into(),
+            };
+            added.path = derived_key(&name);
+        }
+        return Ok(Stored::File(Box::pin(send_file(context, options, path, slide, added)).await?.material.into()));
     }
     let folder = FolderUpload {
         path,
@@ -91,21 +99,14 @@ pub async fn store(context: &Context, options: &PutOptions, path: &Path) -> anyh
     Box::pin(store_folder(context, &folder)).await.map(Stored::Folder)
 }
 
-/// Uploads `slide` if `path` belongs to one of several files, and otherwise the file itself.
+/// Uploads `slide` if `path` belongs to one of several files, and otherwise the file itself. It derives no key.
 pub async fn store_file(
     context: &Context,
     options: &PutOptions,
     path: &Path,
     slide: Option<SlideFiles>,
 ) -> anyhow::Result<Material> {
-    let mut added = CreateMaterialAdditions::default();
-    if options.space.is_some() && options.key.is_none() {
-        let name = slide
-            .as_ref()
-            .map_or_else(|| path.file_name().unwrap_or_default().into(), |slide| PathBuf::from(slide.file_name()));
-        added.path = derived_key(&name);
-    }
-    Ok(send_file(context, options, path, slide, added).await?.material)
+    Ok(send_file(context, options, path, slide, CreateMaterialAdditions::default()).await?.material)
 }
 
 /// Like [`store_file`], with what the caller knows about the file's past.
@@ -127,7 +128,8 @@ pub(crate) async fn send_file(
     let case = options.store.case.as_ref().map(|case| format!(" {case}")).unwrap_or_default();
     let destination = format!("{}{destination}{case}{private}", context.servers.join(","));
     let (file, source): (_, Arc<dyn Source>) = if let Some(slide) = slide {
-        if options.space.is_some() {
+        // Under a stated key, a slide is exported into a folder of its own, where programs expect it.
+        if options.space.is_some() && added.path.is_some() {
             added.parts = slide.parts();
         }
         (slide.journal_key(&destination), Arc::new(slide))

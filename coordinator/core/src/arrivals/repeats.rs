@@ -183,8 +183,8 @@ fn renew_terms(at: Timestamp, file: &mut MaterialRecord, repeat: &MaterialRecord
     terms.expires_at = asked.terms.expires_at;
     terms.idle_s = asked.terms.idle_s;
     terms.metadata.extend(asked.terms.metadata.clone());
-    // S3 and replication state all of the metadata. Others state only what they want to add.
-    let states_all = matches!(asked.lineage.via, Some(Via::S3(_))) || asked.lineage.identity.is_some();
+    // A derived key overwrites nothing, so its metadata is only added.
+    let states_all = asked.lineage.path.is_none();
     let len: usize = terms.metadata.iter().map(|(key, value)| key.len() + value.len()).sum();
     if states_all || len > METADATA_LEN_MAX || terms.metadata.len() > METADATA_ENTRIES_MAX {
         terms.metadata.clone_from(&asked.terms.metadata);

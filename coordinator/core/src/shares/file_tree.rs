@@ -80,7 +80,10 @@ impl ValidShare {
         }
         // The id in the name spares a scan of the space.
         let Some(id) = path.rsplit('.').take(2).find_map(|part| part.parse().ok()) else { return Ok(None) };
-        Ok(self.shared(view, id)?.filter(|found| found.1.spec.terms.key.is_none() && name_with_id(found) == path))
+        // Programs that state no key may build this name, whether or not a key was derived.
+        let has_no_stated_key =
+            |(_, record): &Found| record.spec.terms.key.is_none() || record.spec.lineage.path.is_some();
+        Ok(self.shared(view, id)?.filter(|found| has_no_stated_key(found) && name_with_id(found) == path))
     }
 
     fn by_alias(&self, view: &dyn StateReader, alias: u64) -> Result<Option<Found>, StateError> {
