@@ -190,7 +190,7 @@ codes! {
         "Upgrade the coordinators that the detail names, or remove those that do not come back ('microtome coordinators').";
     /// None of the nodes that hold the material is reachable.
     Unavailable = "unavailable", 503, "No node that holds the material is reachable",
-        "Start the nodes that hold it ('microtome materials show ID' lists them), then retry.";
+        "Start the nodes that hold it ('microtome materials show ID' lists them), then retry. If its copies are lost or damaged, send the file again.";
     /// The material was archived. The request has started to restore it.
     Restoring = "restoring", 503, "The material is being restored from its archive",
         "Retry later. 'microtome materials unarchive ID' waits and shows the progress.";

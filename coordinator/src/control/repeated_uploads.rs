@@ -54,7 +54,7 @@ async fn settle_all(control: &Control, waiting: Vec<MaterialId>) {
 }
 
 async fn try_to_settle(control: &Control, id: MaterialId) {
-    if let Err(problem) = control.settle(&id).await {
+    if let Err(problem) = Box::pin(control.settle(&id)).await {
         tracing::debug!(%id, %problem, "cannot compare an upload with the earlier one; will retry");
     }
 }

@@ -2,8 +2,8 @@
 
 
 def faults(room, placed, present):
-    """`placed` has the case that a person has last chosen for a slide. `present` says for each slide whether its sender has
-    heard of success since the last loss."""
+    """`placed` has the case that a person has last chosen for a slide. `present` says for each slide whether its
+    sender has heard of success since the last loss."""
     runs = room.get("runs?limit=1000")["items"]
     for name, was_called_present in present.items():
         found = room.named(name)

@@ -24,7 +24,8 @@ def name(room, tmp_path):
     room.add_space(name, outsider="writer")
     save(room.folder / name / "2026/HE", *levels("HE"))
     image = struct.pack("<7I", 0x4E47, 64, 64, 64, 0, 0, 28) + bytes(64 * 64 * 6)
-    settings = b"[Uncompressed Virtual Microscope Specimen]\nImageFile=b.ngr\nMapFile=b_map.ngr\nBitsPerPixel=36\nPixelOrder=RGB\n"
+    settings = b"[Uncompressed Virtual Microscope Specimen]\nImageFile=b.ngr\nMapFile=b_map.ngr\n"
+    settings += b"BitsPerPixel=36\nPixelOrder=RGB\n"
     for file, content in {"b.ngr": image, "b_map.ngr": image, "b.vmu": settings, "notes.txt": b"notes"}.items():
         room.write(f"{name}/2026/{file}", content)
     return name
@@ -119,3 +120,16 @@ def test_watch_needs_no_write_and_never_sends_a_deleted_file_again(room, name):
     room.write(f"{name}/2026/notes.txt", b"notes")
     room.watch(name, name)
     assert room.keys(name) == {}
+
+
+def test_a_zip_that_appears_beside_a_slide_does_not_overwrite_it(room, name):
+    room.scanner("put", f"{name}/.", "--space", name)
+    slide_id = room.keys(name)["2026/HE.zip"]
+    room.write(f"{name}/2026/HE.zip", b"one")
+    assert "1 stored" in room.scanner("put", f"{name}/.", "--space", name)
+    assert room.keys(name)["2026/HE.slide.zip"] == slide_id
+
+    room.write(f"{name}/2026/HE.zip", b"another")
+    printed = room.scanner("put", f"{name}/.", "--space", name, "--expires-in", "1d")
+    assert "overwritten other bytes under their key: 1" in printed
+    assert "keep their expiry" in printed

@@ -101,6 +101,7 @@ enum TransferOutcome {
     Stored(u64),
     AlreadyStored(u64),
     Renamed(u64),
+    Overwritten(u64),
     Skipped(&'static str),
 }
 
@@ -169,7 +170,7 @@ impl<'a> Transfer<'a> {
         Ok(())
     }
 
-    /// Loads the space's files that have no key, so that they are not uploaded again.
+    /// Loads the space's files by name, so that they are not uploaded again.
     pub(crate) async fn compare_names(&mut self, space: &Arc<str>) -> anyhow::Result<()> {
         let listing = SpaceListing::of_names(self.context, space).await?;
         self.listings.insert(Arc::clone(space), listing);
@@ -191,6 +192,7 @@ impl<'a> Transfer<'a> {
         files: impl Stream<Item = anyhow::Result<SourceEntry>>,
     ) -> anyhow::Result<TransferReport> {
         let mut report = TransferReport::default();
+        let mut overwritten = 0;
         let mut tally = self.context.outcome_counter();
         let stored = files.map(|found| -> BoxFuture<'_, _> { Box::pin(self.process(found)) });
         let mut stored = pin!(stored.buffer_unordered(self.jobs));
@@ -201,7 +203,8 @@ impl<'a> Transfer<'a> {
                     *report.left_out.entry(reason).or_default() += 1;
                     continue;
                 }
-                Ok(TransferOutcome::Stored(bytes)) => {
+                Ok(outcome @ (TransferOutcome::Stored(bytes) | TransferOutcome::Overwritten(bytes))) => {
+                    overwritten += u64::from(matches!(outcome, TransferOutcome::Overwritten(_)));
                     report.stored += 1;
                     report.bytes += bytes;
                     report.all_bytes += bytes;
@@ -222,6 +225,13 @@ impl<'a> Transfer<'a> {
             if tally.is_cluster_unreachable() {
                 break;
             }
+        }
+        if overwritten > 0 {
+            self.context.note(&format!("files that have overwritten other bytes under their key: {overwritten}"));
+        }
+        let has_terms = self.store.expires_in.or(self.store.idle).is_some() || !self.store.metadata.is_empty();
+        if has_terms && report.already_there > 0 {
+            self.context.note("files that were already present keep their expiry and metadata");
         }
         let total = tally.counted().max(self.total.files());
         report.error = tally.finish(total, "stored").err();
@@ -371,7 +381,14 @@ impl<'a> Transfer<'a> {
             self.wait_for_replicas(&stored.material.id).await?;
         }
         progress.finish();
-        Ok(if stored.already_stored { TransferOutcome::AlreadyStored(size) } else { TransferOutcome::Stored(size) })
+        if stored.already_stored {
+            return Ok(TransferOutcome::AlreadyStored(size));
+        }
+        Ok(if target.had_other_bytes(hash) {
+            TransferOutcome::Overwritten(size)
+        } else {
+            TransferOutcome::Stored(size)
+        })
     }
 
     /// Rejects a duplicate key, for example from names that differ only in Unicode normalisation.

@@ -9,7 +9,6 @@ use super::{
 };
 use crate::{FileKey, Source, transfer::progress::FileProgress};
 use anyhow::Context as _;
-
 use microtome_proto::arrival::RenameFile;
 use std::sync::Arc;
 
@@ -48,6 +47,11 @@ impl TransferTarget<'_> {
     /// Returns the earlier upload that this one may complete. A single file under its key is simply overwritten.
     pub(super) fn completed(&self, size: u64) -> Option<&StoredFile> {
         self.listing()?.smaller(self.key?, size).filter(|stored| stored.has_left || !stored.parts.is_empty())
+    }
+
+    pub(super) fn had_other_bytes(&self, hash: Option<blake3::Hash>) -> bool {
+        let Some((listing, key)) = self.listing().zip(self.key) else { return false };
+        listing.under(key).iter().any(|stored| !stored.has_left && Some(stored.hash) != hash)
     }
 
     /// Gives the key to the stored file that a local one was before it was renamed.

@@ -102,7 +102,7 @@ pub(crate) async fn store_folder(context: &Context, folder: &FolderUpload<'_>) -
             FolderEntry::File(path, version) => files.push((path, version)),
             FolderEntry::Skipped(reason) => entries.push(SourceEntry::Skipped(reason)),
             FolderEntry::Failed(path, error) => {
-                entries.push(SourceEntry::Failed(folder.path.join(path).display().to_string(), error.into()))
+                entries.push(SourceEntry::Failed(folder.path.join(path).display().to_string(), error.into()));
             }
         }
     }
@@ -119,6 +119,16 @@ pub(crate) async fn store_folder(context: &Context, folder: &FolderUpload<'_>) -
     if let Some(space) = &space {
         let is_one_slide = units.first().is_some_and(|(item, _)| item.path.as_os_str().is_empty());
         transfer.compare_keys(space, if is_one_slide { prefix.trim_end_matches('/') } else { &prefix }).await?;
+        let plan = FolderPlan {
+            transfer: &transfer,
+            shown_root: folder.path,
+            root: &source,
+            space: Some(Arc::clone(space)),
+            prefix: &prefix,
+        };
+        if plan.make_way_for_zips(&units).await? {
+            transfer.compare_keys(space, &prefix).await?;
+        }
         if let Some(listing) = transfer.listing(space) {
             transfer.renames = Renames::load(context, space, &source, &prefix, listing);
         }

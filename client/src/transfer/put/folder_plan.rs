@@ -16,7 +16,11 @@ use crate::{
         slide_files::SlideFiles,
     },
 };
-use microtome_proto::{Code, arrival::part_paths, page::PageQuery};
+use microtome_proto::{
+    Code,
+    arrival::{RenameFile, part_paths},
+    page::PageQuery,
+};
 use std::{collections::HashSet, path::Path, sync::Arc};
 
 pub(super) struct FolderPlan<'a> {
@@ -30,6 +34,29 @@ pub(super) struct FolderPlan<'a> {
 }
 
 impl FolderPlan<'_> {
+    /// Gives a stored slide its other key if a real ZIP of its name has appeared. Returns whether any key has changed.
+    pub(super) async fn make_way_for_zips(&self, units: &[Unit]) -> anyhow::Result<bool> {
+        let Some(space) = &self.space else { return Ok(false) };
+        let mut has_changed = false;
+        for (file, _) in units.iter().filter(|(_, slide)| slide.is_none()) {
+            let key = clean_key(&self.key(&file.path)).unwrap_or_default();
+            let Some(path) = key.strip_suffix(".zip") else { continue };
+            for slide in self.stored(&key) {
+                if slide.parts.is_empty() || slide.size == file.version.size {
+                    continue;
+                }
+                let request = RenameFile::new(key.clone(), format!("{path}.slide.zip"), slide.hash.to_string());
+                let is_renamed = self.transfer.context.client.rename_file(space, &request).await?;
+                anyhow::ensure!(
+                    is_renamed,
+                    "{key} would overwrite a slide that you may not rename: rename the file, or --ignore it"
+                );
+                has_changed = true;
+            }
+        }
+        Ok(has_changed)
+    }
+
     pub(super) async fn entries(&self, units: Vec<Unit>) -> Result<Vec<SourceEntry>, ClientError> {
         let has_slides = units.iter().any(|(_, slide)| slide.is_some());
         let in_case = if has_slides { self.files_in_case().await? } else { HashSet::new() };
@@ -102,7 +129,7 @@ impl FolderPlan<'_> {
         };
         let other = format!("{}.slide.zip", plain.strip_suffix(".zip").unwrap_or_default());
         let is_taken = match self.stored(&plain).first() {
-            Some(stored) if stored.parts.is_empty() => true,
+            Some(stored) if stored.parts.is_empty() && stored.size != slide.size() => true,
             _ => self.root.join(&item.path).with_file_name(slide.file_name()).exists(),
         };
         if is_taken || !self.stored(&other).is_empty() { other } else { plain }

@@ -63,7 +63,7 @@ impl Renames {
         let mut parts = HashMap::new();
         let mut former = HashMap::<_, HashMap<_, VecDeque<_>>>::new();
         let mut add = |looks: Looks, hash: String, path| {
-            former.entry(looks).or_default().entry(hash).or_default().push_back(path)
+            former.entry(looks).or_default().entry(hash).or_default().push_back(path);
         };
         for origin in noted.values() {
             let LocalFile { path, version } = origin.file.clone();

@@ -31,7 +31,7 @@ impl LogFile {
             match fs::read(path) {
                 Err(error) if error.kind() == io::ErrorKind::NotFound => {}
                 lines => {
-                    found.push((modified_ns(&fs::metadata(path)?), lines.with_context(|| path.display().to_string())?))
+                    found.push((modified_ns(&fs::metadata(path)?), lines.with_context(|| path.display().to_string())?));
                 }
             }
         }
