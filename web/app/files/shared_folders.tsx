@@ -1,7 +1,7 @@
 // Browses the files of a space, one folder at a time. Upload notifications link here.
 
 import { useComputed } from "@preact/signals";
-import { useEffect } from "preact/hooks";
+import { useLayoutEffect } from "preact/hooks";
 import { itemPath } from "../administration/layout.tsx";
 import { fetchAll } from "../api/paging.ts";
 import type { Space, SpaceFiles } from "../api/types.ts";
@@ -42,7 +42,7 @@ function FolderPage({ folder }: { folder: Folder | undefined }): Child {
   const parts = folder ? [folder.space, ...folder.prefix.split("/").slice(0, -1)] : [];
   const crumbs = parts.map((name, at) => <> / <a href={folderPath(parts[0] ?? "", [...parts.slice(1, at + 1), ""].join("/"))}>{name}</a></>);
   const upload = folder && loaded.last && /(^|\/)$/.test(folder.prefix) ? (files: File[]) => uploadToFolder(folder, files, entries.map(({ name }) => name)) : undefined;
-  useEffect(() => {
+  useLayoutEffect(() => {
     dropHandler.value = upload;
     return () => void (dropHandler.value = undefined);
   });

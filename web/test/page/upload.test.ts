@@ -222,6 +222,22 @@ test("a MIRAX slide is dropped with its folder, and an empty folder is reported"
   for (const path of [`${name}.mrxs`, `${name}/Index.dat`]) assert.deepEqual(readFileSync(join(other, path)), readFileSync(join(folder, path)));
 });
 
+test("a folder that is dropped on a shared folder keeps its paths", async () => {
+  const get = async (path: string): Promise<Buffer> => Buffer.from(await (await fetch(`${demo.server}${path}`)).arrayBuffer());
+  const study = join(folder, "study");
+  mkdirSync(study);
+  writeMirax(join(study, "a"), await get(`/regions/${demo.material.id}?level=0&x=0&y=0&w=512&h=512&format=png`), 512);
+  writeFileSync(join(study, "notes.txt"), "notes");
+  await fetch(`${demo.server}/v1/spaces/dropped`, { method: "PUT", headers: { "content-type": "application/json" }, body: "{}" });
+  await page.goto(`${demo.server}/spaces/dropped/`);
+  await page.getByRole("button", { name: "Upload here" }).waitFor();
+  await dropPaths(study);
+  await page.locator("a[href='/spaces/dropped/study/']").first().click();
+  for (const name of ["a.mrxs.tar", "notes.txt"]) await page.locator(".cards").getByText(name).waitFor();
+  await screenshot(page, "dropped-folder");
+  for (const path of ["a.mrxs", "a/Index.dat", "notes.txt"]) assert.deepEqual(await get(`/v1/spaces/dropped/files/study/${path}`), readFileSync(join(study, path)));
+});
+
 test("the files of a VMS are dropped together, or in a folder", async () => {
   const slide = join(folder, "Hamamatsu");
   mkdirSync(slide);
