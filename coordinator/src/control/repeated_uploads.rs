@@ -174,13 +174,10 @@ impl Control {
             .map(drop)
     }
 
-    /// Has a replica read in full. A copy in an archive was read back when it was made, and is scrubbed.
+    /// Has a replica read in full. To keep a repeat of an archived file costs less than to read the archive.
     async fn is_intact(&self, id: &MaterialId, record: &MaterialRecord) -> Result<bool, Problem> {
-        if !self.look(|state| state.is_present(id, record))? {
+        if record.is_only_in_archive() || !self.look(|state| state.is_present(id, record))? {
             return Ok(false);
-        }
-        if record.is_only_in_archive() {
-            return Ok(true);
         }
         let read = send(self.ask_about_replica(Method::POST, &self.holder(id)?, id, "verify")).await;
         Ok(read.is_ok())

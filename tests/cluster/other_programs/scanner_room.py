@@ -33,9 +33,11 @@ class ScannerRoom(Department):
     """The user "outsider" is the scanner: a writer of the space, who sees no case."""
 
     def __init__(self, folder):
+        (folder / "cold").mkdir()
+        settings = f'[archives.cold]\nlocation = "{folder}/cold"\n[dicom]\nsettled = "1s"\n'
         super().__init__(
             folder,
-            '[dicom]\nsettled = "1s"\n' + SENDER("SCANNER", "127.0.0.1", ""),
+            settings + SENDER("SCANNER", "127.0.0.1", ""),
             XDG_STATE_HOME=str(folder / "state"),
         )
 

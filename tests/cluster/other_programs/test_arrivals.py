@@ -157,6 +157,24 @@ def test_a_repeat_mends_damage_that_nobody_has_found(room):
     eventually(lambda: room.content(material) == content)
 
 
+@pytest.mark.parametrize("was_read", [False, True])
+def test_a_repeat_mends_a_file_whose_archived_copy_is_gone(room, was_read):
+    room.add_space("old", outsider="writer")
+    key = f"old/{was_read}.txt"
+    room.write(key, key.encode())
+    room.scanner("put", "old", "--space", "old")
+    material = room.keys("old")[key]
+    room.run("materials", "archive", material)
+    eventually(lambda: not room.get(f"materials/{material}")["replicas"])
+    (room.folder / "cold" / material / "file").unlink()
+    if was_read:
+        room.content(material)
+        eventually(lambda: "1 stored" in room.scanner("put", "old", "--space", "old"))
+    else:
+        room.scanner("put", key, "--space", "old", "--key", key)
+    eventually(lambda: room.content(material) == key.encode())
+
+
 def test_lost_bytes_return_into_their_material_by_every_way(room):
     room.add_space("box", outsider="dropper")
     room.add_space("bucket", outsider="writer", senior="writer")

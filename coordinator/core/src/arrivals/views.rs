@@ -30,7 +30,10 @@ use unicode_normalization::UnicodeNormalization as _;
 impl ClusterSnapshot<'_> {
     /// Whether a file has a verified copy, in an archive or on a node that is not down. A record alone does not count.
     pub fn is_present(&self, id: &MaterialId, record: &MaterialRecord) -> Result<bool, StateError> {
-        if record.verified_archive().is_some() && self.view.get_record::<DamagedCopies>(id)?.is_none() {
+        if record.verified_archive().is_some()
+            && self.view.get_record::<DamagedCopies>(id)?.is_none()
+            && !self.observations.archive_transfers.restore_errors.contains_key(id)
+        {
             return Ok(true);
         }
         let nodes = record.verified().map(|replica| &replica.node);
