@@ -67,6 +67,7 @@ impl Replication<'_> {
         }
         let mut plan = plan(&self.marker, files, &listings.target.contents, self.options.overwrite);
         self.leave_out_private_results(&mut plan).await?;
+        self.leave_out_filed_copies(&mut plan).await.context(AT_TARGET)?;
         Ok(plan)
     }
 

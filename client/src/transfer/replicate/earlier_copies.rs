@@ -1,15 +1,17 @@
-//! Keeps a copy the same file when its original gets another key, or is completed.
+//! Keeps a copy the same file when its original gets another key or is completed, and when people move the copy.
 
 use super::{
     Replication,
     comparison::Listings,
-    plan::{Plan, normalised},
+    copy::if_found,
+    plan::{MissingFile, Plan, normalised},
 };
 use crate::ClientError;
 use microtome_proto::{
     MaterialId,
     arrival::RenameFile,
     material::{FullMaterial, MoveMaterial},
+    site::SiteScope,
 };
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -42,6 +44,31 @@ impl Replication<'_> {
             }
         }
         Ok(count)
+    }
+
+    /// A copy that somebody has moved out of the target's space is not missing.
+    pub(super) async fn leave_out_filed_copies(&self, plan: &mut Plan) -> Result<(), ClientError> {
+        let SiteScope::Space(space) = &self.options.to else { return Ok(()) };
+        if plan.missing.is_empty() {
+            return Ok(());
+        }
+        let arrived = if_found(self.target.client.all_arrivals(space, "").await)?.unwrap_or_default();
+        let filed: BTreeSet<_> = arrived
+            .iter()
+            .filter(|copy| copy.has_left && copy.is_present)
+            .map(|copy| (Some(normalised(&copy.key)), Some(&copy.blake3)))
+            .collect();
+        let count = plan.missing.len();
+        plan.missing.retain(|MissingFile { file, .. }| {
+            !filed.contains(&(file.terms.key.as_deref().map(normalised), file.blake3.as_ref()))
+        });
+        if plan.missing.len() < count && !self.options.follow {
+            self.source.note(&format!(
+                "copies that have left the target's space, and get no further holds or annotations: {}",
+                count - plan.missing.len()
+            ));
+        }
+        Ok(())
     }
 
     /// Returns the copy of a file's predecessor, after moving it to the case in which it is to be completed.

@@ -9,6 +9,7 @@ use microtome_proto::{
     CaseId, MaterialId,
     arrival::part_paths,
     material::{Owner, StorageOptions},
+    site::REPLICATED_FROM,
 };
 use serde::{Deserialize, Serialize};
 use unicode_normalization::UnicodeNormalization as _;
@@ -136,6 +137,8 @@ pub(crate) fn add_to_index(
     // Programs upload to no place and then move the file, each time where they want.
     if let Some(address) = &lineage.departed_from
         && (address.space.is_some() || address.case.is_some())
+// `replicate` could not tell that such a copy has left, and would send it in every round.
+&& !(address.key.is_none() && terms.metadata.contains_key(REPLICATED_FROM))
     {
         let key = [address.departure_of(owner.as_ref(), blake3), key_encoding::material(id)].concat();
         index.add::<Departures>(&key, id)?;
