@@ -4,20 +4,20 @@ import json
 import shutil
 
 import pytest
-from scanner_room import ScannerRoom, slide
+from scanner_room import ScannerRoom, levels, slide
 from servers import eventually
 from test_arrivals import annotate, points
+from test_dicom_in import commit, send
 
 
 def identities(room):
     return {kind: {it["identity"] for it in room.get(kind)["items"]} for kind in ["materials", "cases", "teams"]}
 
 
-def lose_state(room):
-    cluster = json.loads((room.folder / "0/node.json").read_text())["cluster"]
+def restore(room, *source):
     room.kill("coordinator")
     shutil.rmtree(room.folder / "coordinator")
-    room.run("cluster", "restore", "--cluster", cluster, "--id", 1, "--data-dir", "coordinator")
+    room.run("cluster", "restore", *source, "--id", 1, "--data-dir", "coordinator")
     room.start("coordinator", "coordinators", "serve", "--id", "1")
 
 
@@ -49,7 +49,7 @@ def test_an_identity_outlasts_a_rename_a_copy_and_a_recovery(tmp_path_factory):
         assert identities(annex)["cases"] == first["cases"] | own["cases"]
 
         for room in main, annex:
-            lose_state(room)
+            restore(room, "--cluster", json.loads((room.folder / "0/node.json").read_text())["cluster"])
             files = eventually(lambda room=room: recovered(room))
             assert {it["identity"] for it in files} == first["materials"]
 
@@ -79,5 +79,25 @@ def test_a_copy_is_renamed_and_completed_like_its_original(tmp_path_factory, sco
         (copy,) = annex.named("a.svs")
         assert annex.content(copy["id"]) == slide(1) + b"more"
         assert points(annex, copy["id"]) == [[10, 20]]
+        if "--team" not in scope:
+            annex.move(copy["id"], "case-1")
         last = send_and_replicate("case-2")
         assert (last["copied"], last["moved"], last["gone"]) == (0, 0, 0)
+
+
+def test_a_slide_that_was_completed_after_the_backup_gets_its_annotations_again(tmp_path):
+    with ScannerRoom(tmp_path) as room:
+        coarsest, *finer = reversed(levels("S26-00001_A1"))
+        send(room.found(), coarsest)
+        annotate(room, room.filed("S26")["id"])
+        room.run("cluster", "backup", "early.backup")
+        for level in finer:
+            send(room, level)
+            assert commit(room, level.SOPInstanceUID) == [0]
+        whole = room.filed("S26")["id"]
+        beside = tmp_path / "0/materials" / whole
+        eventually(lambda: any(b"scales" in file.read_bytes() for file in beside.glob("*.json")))
+
+        restore(room, "early.backup")
+        eventually(lambda: whole in str(recovered(room)))
+        assert points(room, whole) == [[40, 80]]

@@ -5,6 +5,7 @@
 
 pub(crate) mod apply;
 pub mod commands;
+pub(crate) mod handover;
 pub mod records;
 pub mod repeats;
 pub mod settle;

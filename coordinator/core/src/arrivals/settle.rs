@@ -3,10 +3,11 @@
 
 use super::{
     apply::{Mover, depart},
+    handover,
     repeats::{avoid_taken_key, current_upload, remember_id},
 };
 use crate::{
-    annotations::rescale::{self, Scale},
+    annotations::rescale::Scale,
     apply_error::ApplyError,
     audit::{events::AuditEvent, log::append_automatic},
     materials::{
@@ -14,15 +15,14 @@ use crate::{
         records::MaterialRecord,
         write_record::{release_key, require_material, store_material},
     },
-    shares::{file_tree::Found, records::Shares},
+    shares::file_tree::Found,
     spaces::{
         admit_and_publish::{OVERWRITE_GRACE_MS, retire_overwritten},
         records::FilesByKey,
     },
     state::{reader::TableReader as _, transaction::StateTransaction},
-    worklist,
 };
-use microtome_proto::{MaterialId, Timestamp, internal::ReplicaContents, share::ShareTarget, site::REPLICATED_FROM};
+use microtome_proto::{MaterialId, Timestamp, internal::ReplicaContents, site::REPLICATED_FROM};
 use serde::{Deserialize, Serialize};
 use std::mem;
 
@@ -71,8 +71,10 @@ pub(super) fn apply(
         let is_overwritten = earlier.spec.terms.key.is_some() && earlier.left_key_at.is_some();
         match found {
             Comparison::Completes(scale) if upload.is_current_upload() => {
-                hand_over_work(txn, &earlier_id, id, scale)?;
+                handover::hand_over_work(txn, &earlier_id, id, scale)?;
+                upload.spec.lineage.scales.clone_from(&earlier.spec.lineage.scales);
                 take_place(txn, at, id, &mut upload, &(earlier_id, earlier))?;
+                handover::record_scale(&mut upload.spec.lineage, scale);
             }
             Comparison::Differs if is_overwritten => retire_overwritten(txn, at, &earlier_id, &earlier)?,
             _ if is_overwritten => {
@@ -84,24 +86,6 @@ pub(super) fn apply(
         }
     }
     store_material(txn, at, id, Some(&before), upload)
-}
-
-fn hand_over_work(
-    txn: &mut StateTransaction<'_>,
-    from: &MaterialId,
-    to: &MaterialId,
-    scale: Scale,
-) -> Result<(), ApplyError> {
-    rescale::copy_all(txn, from, to, scale)?;
-    worklist::apply::copy_notes(txn, from, to)?;
-    let target = ShareTarget::Material(from.clone());
-    for (id, mut share) in txn.scan_records::<Shares>(&[], None).collect::<Result<Vec<_>, _>>()? {
-        if share.target == target {
-            share.target = ShareTarget::Material(to.clone());
-            txn.put::<Shares>(&id, &share)?;
-        }
-    }
-    Ok(())
 }
 
 /// Stores the predecessor. The caller stores the upload.

@@ -1,7 +1,7 @@
 //! What makes a file the same file, wherever it is moved, sent again or lost.
 
 use super::records::MaterialRecord;
-use crate::arrivals::records::Address;
+use crate::{annotations::rescale::Scale, arrivals::records::Address};
 use microtome_proto::{
     LastingId, MaterialId, ShareId, Timestamp,
     arrival::Arrival,
@@ -9,7 +9,7 @@ use microtome_proto::{
     recovery::LINEAGE_ENTRY,
 };
 use serde::{Deserialize, Serialize};
-use std::ops::Not;
+use std::{collections::BTreeMap, ops::Not};
 
 /// Most files lie where they arrived and have the identity that follows from their id. They store none of this, and neither
 /// does data of earlier versions.
@@ -44,6 +44,9 @@ pub struct Lineage {
     /// The less complete uploads whose place it has taken.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub predecessors: Vec<MaterialId>,
+    /// For those of them whose level 0 was coarser.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub scales: BTreeMap<MaterialId, Scale>,
     /// The sequence number from which shares make its alias, if not its own.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub alias_sequence: Option<u64>,

@@ -8,6 +8,7 @@ use crate::{
     accounts::records::{Cases, Users},
     apply_error::{ApplyError, ApplyResult, reject},
     archive::tasks::ArchiveTasks,
+    arrivals::handover,
     cluster::{
         create_or_restore::{CounterMargins, Founding, founding, skip_numbers},
         id_allocation::{meta, next_counter},
@@ -204,6 +205,7 @@ fn adopt(
     }
     // The restored state may have recorded the upload as lost.
     tombstones::remove(txn, id)?;
+    handover::repeat_after_restore(txn, id, &record.spec.lineage)?;
     store_material(txn, at, id, None, record)?;
     Ok(Adoption { material: id.clone(), adopted: true, notes })
 }
