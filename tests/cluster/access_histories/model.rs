@@ -78,7 +78,7 @@ impl World {
         }
     }
 
-    fn policy(&self, place: Place) -> Hide {
+    pub fn policy(&self, place: Place) -> Hide {
         if let Place::Space(space) = place { self.spaces[space].hide } else { Hide::Nothing }
     }
 

@@ -168,6 +168,11 @@ impl World {
             }
             Action::LogIn(person) => self.add_credential(person, Scope::Person, None),
             Action::LogOut => self.credentials[credential].logged_out = true,
+            Action::Grant(Scope::Link(target @ Target::File(file), asked)) => {
+                let place = self.place(file);
+                let hide = asked.max(self.policy(place)).max(self.hidden_from(person, place));
+                self.add_credential(person, Scope::Link(target, hide), Some(credential));
+            }
             Action::Grant(scope) => self.add_credential(person, scope, Some(credential)),
             Action::RevokeToken(it) | Action::Unshare(it) | Action::EndGrant(it) => self.credentials[it].revoked = true,
             Action::Disable(user) | Action::RemoveAccount(user) => _ = self.disabled.insert(user),

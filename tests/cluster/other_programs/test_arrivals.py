@@ -138,6 +138,17 @@ def test_the_id_of_a_repeat_leads_to_its_original(room):
     assert room.keys("twice") == {}
 
 
+def test_a_link_keeps_its_policy_when_its_slide_leaves_the_space(room):
+    room.run("spaces", "set", "hidden", "--hide", "identifiers")
+    room.write("Smith.svs", slide("Smith"))
+    material = room.put("Smith.svs", "--space", "hidden")
+    link = room.json("shares", "add", material)["url"]
+    room.move(material, "case-1")
+    listing = requests.get(link).text
+    assert "slide-" in listing
+    assert "Smith" not in listing
+
+
 def test_a_folder_marker_obeys_its_preconditions(room):
     s3 = room.s3("scans")
     etag = s3.put_object(Bucket="scans", Key="marked/", IfNoneMatch="*")["ETag"]
