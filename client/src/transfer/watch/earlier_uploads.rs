@@ -2,7 +2,7 @@
 
 use super::{FolderWatcher, WatchRecord};
 use crate::transfer::{
-    folder_reading::FolderItem,
+    folder_reading::{FileVersion, FolderItem},
     put::{self, PutOptions, StorageOptions, derived_key, renames::is_gone, upload::UploadedFile},
     slide_files::SlideFiles,
 };
@@ -24,9 +24,21 @@ impl FolderWatcher<'_> {
         Box::pin(put::send_file(self.context, &options, &self.options.folder.join(&item.path), slide, added)).await
     }
 
-    /// A second hard link is no rename.
+    /// A second hard link is no rename. Another file may have taken the former path.
     pub(super) fn is_renamed(&self, item: &FolderItem, record: &WatchRecord) -> bool {
-        record.path != item.path.to_string_lossy() && is_gone(&self.options.folder.join(&record.path))
+        if record.path == item.path.to_string_lossy() {
+            return false;
+        }
+        let mut former = self.options.folder.join(&record.path);
+        let mut version = &item.version;
+        if let Some((part, own)) = item.parts.iter().find(|(part, _)| part.starts_with(&item.path)) {
+            former.extend(part.components().skip(item.path.components().count()));
+            version = own;
+        }
+        match former.metadata() {
+            Ok(now) => FileVersion::of(&former, &now).inode != version.inode,
+            Err(_) => is_gone(&former),
+        }
     }
 
     pub(super) async fn follow_rename(
@@ -42,7 +54,11 @@ impl FolderWatcher<'_> {
             && let Some((from, to)) = key_of(Path::new(&record.path), item).zip(key_of(&item.path, item))
         {
             let is_renamed = self.context.client.rename_file(space, &RenameFile::new(from, to, hash)).await?;
-            let result = if is_renamed { "only its key changes" } else { "the cluster is left as it is" };
+            let result = if is_renamed {
+                "its key follows, but a filed slide keeps its name and case"
+            } else {
+                "the cluster is left as it is"
+            };
             self.context.note(&format!("{} was sent as {}: {result}", item.path.display(), record.path));
         }
         record.path = item.path.display().to_string();

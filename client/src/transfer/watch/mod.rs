@@ -297,6 +297,12 @@ impl FolderWatcher<'_> {
             self.cancel_run(&part).await;
             self.context.note(&grown_message(&item.path, &material.id, &part));
         }
+        // What a person has put into the trash stays there.
+        if let Some(id) = &part
+            && !self.context.client.material(id).await.is_ok_and(|earlier| earlier.trashed_until.is_none())
+        {
+            part = None;
+        }
         let hash = match &material.blake3 {
             Some(hash) => Some(hash.clone()),
             None => self.hash(item, &parts, u64::MAX).await.ok(),
