@@ -50,6 +50,8 @@ def test_each_slide_is_one_material_whose_files_keep_their_paths(room, name, com
         assert room.request(f"/v1/spaces/{name}/files/{path}").content == content
         assert s3.get_object(Bucket=bucket, Key=path, Range="bytes=1-")["Body"].read() == content[1:]
         assert requests.get(link + path).content == content
+        with pytest.raises(s3.exceptions.ClientError, match="PreconditionFailed"):
+            s3.put_object(Bucket=bucket, Key=path, Body=b"other", IfNoneMatch="*")
     assert listed(s3, bucket, Prefix="2026/HE/") == sorted(path for path in files if "/HE/" in path)
 
     room.run("spaces", "export", name, tmp_path)
@@ -133,3 +135,20 @@ def test_a_zip_that_appears_beside_a_slide_does_not_overwrite_it(room, name):
     printed = room.scanner("put", f"{name}/.", "--space", name, "--expires-in", "1d")
     assert "overwritten other bytes under their key: 1" in printed
     assert "keep their expiry" in printed
+
+
+def test_watch_follows_swapped_names_and_leaves_the_trash_alone(room):
+    room.add_space("swap", outsider="writer")
+    for file in "ab":
+        room.write(f"swap/{file}", file.encode())
+    room.watch("swap", "swap")
+    before = room.keys("swap")
+    for old, new in ["at", "ba", "tb"]:
+        (room.folder / "swap" / old).rename(room.folder / "swap" / new)
+    room.watch("swap", "swap")
+    assert {key[0]: material for key, material in room.keys("swap").items()} == {"a": before["b"], "b": before["a"]}
+
+    room.run("materials", "trash", before["b"])
+    room.write("swap/a", b"b, and more")
+    assert "replaces" not in room.watch("swap", "swap")
+    assert room.content(before["b"]) == b"b"

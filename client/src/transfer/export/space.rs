@@ -80,6 +80,14 @@ impl<'a> SpaceTree<'a> {
             self.files.insert(material.id.clone(), self.path_inputs(material).await?);
         }
         self.assign_paths();
+        for (id, file) in &self.files {
+            if !file.slide_keys.files.is_empty() && !self.part_paths.contains_key(id) {
+                self.context.note(&format!(
+                    "other files have paths inside {} ({id}), so it gets a folder of its own",
+                    file.name
+                ));
+            }
+        }
         self.writer.prepare()?;
         if let Some(store) = &self.store {
             std::fs::create_dir_all(store).with_context(|| format!("cannot create {}", store.display()))?;

@@ -4,6 +4,7 @@ use crate::{
     core::{
         access::{Action, Resource, Subject},
         accounts::records::Cases,
+        arrivals::views::slide_with_part,
         compat::since,
         materials::records::Materials,
         runs::records::Runs,
@@ -19,7 +20,7 @@ use crate::{
 };
 use axum::http::HeaderMap;
 use microtome_proto::{
-    CaseId, Problem, Timestamp,
+    CaseId, Code, Problem, Timestamp,
     limits::{METADATA_ENTRIES_MAX, METADATA_LEN_MAX},
     material::{Condition, CreateMaterial, Origin, Owner, StorageOptions},
     space::PUBLIC,
@@ -71,6 +72,15 @@ impl App {
             if space.is_none() {
                 return Err(bad_request("'key' requires a space"));
             }
+        }
+        if condition == Some(Condition::Nothing)
+            && let Some((space, key)) = space.as_ref().zip(params.key.as_ref())
+            && self.read_state(|view| slide_with_part(view, space, key))?.is_some()
+        {
+            let detail = format!(
+                "'{key}' lies inside a slide of several files: send the whole slide, or store it with --separate-files"
+            );
+            return Err(Problem::new(Code::Conflict, detail));
         }
         let condition = match (&params.key, condition) {
             (Some(_), condition) => overwrite_condition(condition, is_write_only)?,

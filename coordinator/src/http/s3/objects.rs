@@ -156,6 +156,9 @@ impl Bucket<'_> {
         size: u64,
         checksums: Option<S3Checksums>,
     ) -> S3Result<S3Upload> {
+        if matches!(condition, Some(S3Condition::Absent)) && Box::pin(self.find_part(&file.key)).await?.is_some() {
+            return Err(Problem::new(Code::PreconditionFailed, format!("a slide has the file '{}'", file.key)).into());
+        }
         let (params, details) = self.new_file(file, condition)?;
         let details = UploadDetails { s3_checksums: checksums.map(Box::new), ..details };
         self.start_upload(CreateMaterial { size, ..params }, details).await
