@@ -57,17 +57,22 @@ test("a link opens in a new tab without another login", async () => {
 
 test("tabs that need a new token together refresh it once", async () => {
   const context = page.context();
+  // A running page could begin a refresh that the reload cuts off, and that is rightly repeated.
+  const addresses = new Map([page, second].map((tab) => [tab, tab.url()]));
+  for (const tab of addresses.keys()) await tab.goto(`${cluster.server}/docs/manual/README.md`);
   const old = await storedLogin();
   const rejected = new Set<Page>();
   context.on("response", (response) => response.status() === 401 && rejected.add(response.frame().page()));
   let refreshes = 0;
   await context.route("**/v1/login/refresh", async (route) => {
     refreshes += 1;
-    await until(async () => rejected.size === 2);
+    // So is one that waits for a slow tab until it times out.
+    const heldUntilMs = Date.now() + 1_500;
+    await until(async () => rejected.size === 2 || Date.now() > heldUntilMs);
     await route.continue();
   });
   await page.evaluate((login) => (localStorage["microtome.login"] = JSON.stringify({ ...login, access: "expired" })), old);
-  await Promise.all([page.reload(), second.reload()]);
+  await Promise.all([...addresses].map(([tab, address]) => tab.goto(address)));
   for (const tab of [page, second]) await tab.locator(".card:visible").getByText("Miller HE.tif").waitFor();
   assert.equal(refreshes, 1);
   assert.notEqual((await storedLogin()).refresh, old.refresh);
