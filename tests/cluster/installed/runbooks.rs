@@ -25,6 +25,11 @@ fn a_disk_is_full() {
     assert!(page.run(0, first).contains("slides-2"));
     page.set("m-0123456789", &files[0].id);
     page.run(1, first);
+    // Until its next heartbeat a node looks fuller than the other, and would give up both replicas.
+    until("both nodes report the freed space", || {
+        let nodes = first.json("microtome nodes ls");
+        nodes.as_array().unwrap().iter().all(|node| node["report"]["disk_free"].as_u64() > Some(66 << 20))
+    });
     page.set_join(&page.run(2, first));
     page.run(3, new);
     page.run(4, first);
