@@ -64,7 +64,8 @@ impl<'a> SpaceTree<'a> {
 
     /// Compares the whole folder with the space and applies the differences.
     pub(super) async fn sync(&mut self) -> anyhow::Result<ExportReport> {
-        let (space, options) = (&self.space.clone(), self.options);
+        let space = &self.space.clone();
+        let options = self.options;
         let mut materials = match list_space(self.context, space).await? {
             Some(contents) => contents.files,
             // An implicit space disappears with its last file.
