@@ -291,7 +291,7 @@ impl FolderWatcher<'_> {
         let parts = slide.as_ref().map(SlideFiles::parts).unwrap_or_default();
         let beginning = self.find_beginning(item).await?;
         let UploadedFile { material, continues, .. } = self.send(item, slide, beginning.clone()).await?;
-        let mut part = beginning.filter(|_| is_single);
+        let mut part = if is_single { beginning } else { None };
         // The cluster retires the incomplete upload by itself, unless it is of an earlier version.
         if continues && let Some(part) = part.take() {
             self.cancel_run(&part).await;

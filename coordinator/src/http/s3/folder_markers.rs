@@ -1,6 +1,6 @@
 //! Empty objects whose keys end with `/`, with which clients create folders. Only S3 shows them.
 
-use super::{Bucket, S3Result};
+use super::{Bucket, S3Result, objects::ListedRange};
 use crate::{
     core::{
         compat::since,
@@ -32,7 +32,7 @@ impl Bucket<'_> {
             }
         };
         // The log decides between two writers at once, unless a coordinator is too old for that.
-        let existed = existed.filter(|_| self.app.group.protocol() >= since::CONDITIONAL_MARKERS);
+        let existed = if self.app.group.protocol() >= since::CONDITIONAL_MARKERS { existed } else { None };
         self.propose(S3Command::MarkFolder { space: self.space.clone(), key: key.to_owned(), exists, existed }).await
     }
 
@@ -48,10 +48,7 @@ impl Bucket<'_> {
     /// Adds up to `count` markers, or the folders that they are in, to a page of files.
     pub(super) fn list_markers(
         &self,
-        prefix: &str,
-        is_delimited: bool,
-        after: &str,
-        count: usize,
+        ListedRange { prefix, is_delimited, after, count }: ListedRange<'_>,
         listing: &mut S3Listing,
     ) -> Result<(), Problem> {
         let scanned = [key_encoding::text(&self.space), prefix.as_bytes().to_vec()].concat();

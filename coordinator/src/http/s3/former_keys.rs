@@ -1,6 +1,6 @@
 //! Shows a mirror the keys that its files have left, so that it does not send them again. They cannot be read.
 
-use super::{Bucket, S3Result};
+use super::{Bucket, S3Result, objects::ListedRange};
 use crate::core::{
     arrivals::{commands::ArrivalCommand, views::departed},
     command::Command,
@@ -53,10 +53,7 @@ impl Bucket<'_> {
     /// Adds up to `count` such keys, or the folders that they are in, to a page of files.
     pub(super) fn list_departed(
         &self,
-        prefix: &str,
-        is_delimited: bool,
-        after: &str,
-        count: usize,
+        ListedRange { prefix, is_delimited, after, count }: ListedRange<'_>,
         listing: &mut S3Listing,
     ) -> Result<(), Problem> {
         let mut first_key = after.to_owned();

@@ -32,6 +32,15 @@ use std::time::{Duration, Instant};
 const WAIT_MAX: Duration = Duration::from_secs(5);
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
+/// The first `count` names with `prefix` that come after `after`.
+#[derive(Clone, Copy)]
+pub(super) struct ListedRange<'a> {
+    pub(super) prefix: &'a str,
+    pub(super) is_delimited: bool,
+    pub(super) after: &'a str,
+    pub(super) count: usize,
+}
+
 impl Bucket<'_> {
     pub(super) async fn list(
         &self,
@@ -56,9 +65,10 @@ impl Bucket<'_> {
                 listing.entries.insert(name.clone(), Some(self.object(name, &found)?));
             }
         }
-        self.list_markers(prefix, is_delimited, after, limit as usize + 1, &mut listing)?;
-        self.list_departed(prefix, is_delimited, after, limit as usize + 1, &mut listing)?;
-        self.list_parts(prefix, is_delimited, after, limit as usize + 1, &mut listing).await?;
+        let range = ListedRange { prefix, is_delimited, after, count: limit as usize + 1 };
+        self.list_markers(range, &mut listing)?;
+        self.list_departed(range, &mut listing)?;
+        self.list_parts(range, &mut listing).await?;
         listing.entries.retain(|name, _| name.as_str() > after);
         if let Some(first_left_out) = listing.entries.keys().nth(limit as usize).cloned() {
             listing.entries.split_off(&first_left_out);

@@ -1,6 +1,6 @@
 //! Serves the files of a slide under their own paths. The slide itself is one object, and a node knows what is in it.
 
-use super::{Bucket, S3Result};
+use super::{Bucket, S3Result, objects::ListedRange};
 use crate::{
     control::node_calls::fetch_json,
     core::{compat::since, shares::file_tree::Found, state::reader::StateError},
@@ -41,10 +41,7 @@ impl Bucket<'_> {
     /// Adds up to `count` files or folders of a slide to a page, if the prefix leads into that slide.
     pub(super) async fn list_parts(
         &self,
-        prefix: &str,
-        is_delimited: bool,
-        after: &str,
-        count: usize,
+        ListedRange { prefix, is_delimited, after, count }: ListedRange<'_>,
         listing: &mut S3Listing,
     ) -> S3Result<()> {
         let Some((slide, _)) = self.app.read_state(|view| self.share.slide_with_part(view, prefix))? else {
