@@ -6,6 +6,7 @@ import { Problem, asProblem, problemFrom } from "../api/problem.ts";
 import { authorization } from "../api/credential_storage.ts";
 import { pathOf, placeMetadata } from "./file_origins.ts";
 import { Rate } from "./rate.ts";
+import { withChecksums } from "./zip.ts";
 
 /** Retry delays, long enough for a node to restart. The sequence resets whenever a request makes progress. */
 const RETRY_AFTER_MS = [0, 500, 1_000, 2_000, 4_000, 8_000, 15_000, 15_000];
@@ -40,6 +41,8 @@ export interface Progress {
   size: number;
   /** Bytes; undefined until the node has been contacted. */
   sent?: number | undefined;
+  /** Bytes of a slide's files that were read before it is sent. */
+  read?: number;
   /** Bytes per second. */
   rate?: number | undefined;
   state: UploadState;
@@ -130,9 +133,13 @@ export class FileUpload {
 
   private async run(generation: number): Promise<void> {
     if (!this.upload) {
+      const content = await withChecksums(this.file, (read) => {
+        if (generation !== this.generation) throw new Error("the upload was stopped");
+        this.listeners.changed({ ...this.progress, read });
+      });
       // Fail over to a live coordinator before creating the upload.
       await this.api.get("/v1/cluster");
-      const upload = new Upload(this.file, this.options());
+      const upload = new Upload(content, this.options());
       const [previous] = await upload.findPreviousUploads();
       if (generation !== this.generation) return;
       if (previous) upload.resumeFromPreviousUpload(previous);

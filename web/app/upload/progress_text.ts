@@ -4,13 +4,14 @@ import { bytes, duration, percent } from "../format.ts";
 import type { Progress } from "./file_upload.ts";
 
 /** Returns an upload's status line. */
-export function describe({ state, problem, sent, size, rate }: Progress): string {
+export function describe({ state, problem, sent, size, rate, read }: Progress): string {
   const amount = sent === undefined ? bytes(size) : `${bytes(sent)} of ${bytes(size)}`;
   switch (state) {
     case "waiting":
       return `${amount} · queued`;
     case "sending": {
       if (problem) return `${problem.title}: ${problem.detail}`;
+      if (read !== undefined) return `${amount} · packing its files, ${percent(read / size)}`;
       if (sent === undefined) return `${amount} · starting`;
       if (!rate) return amount;
       return `${amount} · ${bytes(rate)}/s · ${duration((size - sent) / rate)} left`;

@@ -1,10 +1,9 @@
 // Turns the dropped files and folders of a slide into one archive, which is how nodes store it.
 
 import { madeFrom, placeIn } from "./file_origins.ts";
-import { tar } from "./tar.ts";
+import { slideZip } from "./zip.ts";
 
-export const SLIDE_TAR = "application/vnd.microtome.slide+tar";
-/** A node needs a seek for each file of a tar archive. */
+/** A browser keeps a handle for each file. */
 const FILES_MAX = 10_000;
 const DROPPED_MAX = 100_000;
 /** More than the masks in a plate of OME-Zarr have. */
@@ -54,17 +53,17 @@ export async function packFolder(all: Part[], warn: (text: string) => void): Pro
     const name = main?.name ?? (await slideName(folder, parts).catch(() => undefined));
     if (main && files.delete(main)) parts.unshift([main.name, main]);
     if (name && parts.length > FILES_MAX) warn(`${folder} has more than ${FILES_MAX} files. Upload it with 'microtome put'.`);
-    else if (name) files.add(archive(name, parts));
+    else if (name) files.add(archive(name, parts, dropped));
     else if (/^_.*_$/.test(folder) && parts.some(([path]) => path.endsWith(".ets"))) warn(`Drop ${folder} together with its .vsi file.`);
     else deeper.push(placeIn(folder, await packFolder(parts.map(([path, file]) => [path.slice(folder.length + 1), file]), warn)));
   }
   // A companion file comes first, because the others of its set do not name each other.
-  const mains = dropped.filter(({ name }) => /\.vm[su]$/i.test(name) || OME_FILE.test(name));
+  const mains = dropped.filter(({ name }) => /\.vm[su]$/i.test(name) || OME_FILE.test(name)).sort(byName);
   for (const main of mains.sort((first, second) => Number(/\.ome$/i.test(second.name)) - Number(/\.ome$/i.test(first.name)))) {
     const members = files.has(main) && files.size > 1 ? await namedBy(main, [...files]).catch(() => []) : [];
     if (members.length === 0) continue;
     for (const member of [main, ...members]) files.delete(member);
-    files.add(archive(main.name, [main, ...members].map((file) => [file.name, file])));
+    files.add(archive(main.name, [main, ...members].map((file) => [file.name, file]), dropped));
   }
   return [...files, ...deeper.flat()];
 }
@@ -85,7 +84,11 @@ async function namedBy(main: File, files: File[]): Promise<File[]> {
   const names = new Set([...matches].map(([, name]) => name?.replaceAll("&amp;", "&").trim().toLowerCase()));
   // A renamed single file names only its former self, which may be another file by now.
   if (names.size === 1 && !/\.ome$/i.test(main.name)) return [];
-  return files.filter((file) => file !== main && names.has(file.name.toLowerCase()));
+  return files.filter((file) => file !== main && names.has(file.name.toLowerCase())).sort(byName);
+}
+
+function byName(first: { name: string }, second: { name: string }): number {
+  return first.name < second.name ? -1 : 1;
 }
 
 /** Returns the files in order. Throws a RangeError if there are too many. */
@@ -98,7 +101,7 @@ async function filesIn(folder: FileSystemDirectoryEntry, path: string, depth: nu
     if (entries.push(...batch) > DROPPED_MAX) throw new RangeError();
   }
   const parts: Part[] = [];
-  for (const entry of entries.filter(({ name }) => !IGNORED.test(name) || ZARR_METADATA.test(name)).sort((first, second) => (first.name < second.name ? -1 : 1))) {
+  for (const entry of entries.filter(({ name }) => !IGNORED.test(name) || ZARR_METADATA.test(name)).sort(byName)) {
     const inner = `${path}/${entry.name}`;
     if (entry.isFile) parts.push([inner, await new Promise<File>((resolve, reject) => (entry as FileSystemFileEntry).file(resolve, reject))]);
     else if (depth > 1) parts.push(...(await filesIn(entry as FileSystemDirectoryEntry, inner, depth - 1)));
@@ -118,7 +121,9 @@ async function areDicom(files: File[]): Promise<boolean> {
 }
 
 /** The time lets an interrupted upload recognise the same files. */
-function archive(name: string, parts: Part[]): File {
+function archive(name: string, parts: Part[], beside: File[]): File {
   const lastModified = Math.max(...parts.map(([, file]) => file.lastModified));
-  return madeFrom(parts.map(([path]) => path), new File([tar(parts)], `${name}.tar`, { type: SLIDE_TAR, lastModified }));
+  // A slide often lies beside the ZIP that it was unpacked from.
+  const ending = beside.some((file) => file.name === `${name}.zip`) ? "slide.zip" : "zip";
+  return madeFrom(parts.map(([path]) => path), slideZip(`${name}.${ending}`, parts, lastModified));
 }

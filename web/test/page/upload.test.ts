@@ -10,7 +10,7 @@ import { after, before, test } from "node:test";
 import type { Browser, CDPSession, Page, Request } from "playwright-core";
 import type { Material } from "../../app/api/types.ts";
 import { launchBrowser } from "./browser.ts";
-import { Demo } from "./demo.ts";
+import { binary, Demo } from "./demo.ts";
 import { TIMEOUT_MS, screenshot, waitForTissue } from "./canvas_and_tile_checks.ts";
 import { writeMirax } from "./mirax_generator.ts";
 import { until } from "./shared_steps.ts";
@@ -214,7 +214,7 @@ test("a MIRAX slide is dropped with its folder, and an empty folder is reported"
   await page.waitForURL(/\/view\//);
   await page.getByText("MIRAX", { exact: true }).waitFor({ state: "attached" });
   const id = new URL(page.url()).pathname.split("/").at(-1) ?? "";
-  assert.equal((await material(id))?.name, `${name}.mrxs.tar`);
+  assert.equal((await material(id))?.name, `${name}.mrxs.zip`);
   assert.ok((await region(id, "raw")).equals(await region(demo.material.id, "raw")));
   const link = await page.locator("a", { hasText: "Original file" }).getAttribute("href");
   writeFileSync(join(folder, "download.zip"), Buffer.from(await (await fetch(new URL(link ?? "", demo.server))).arrayBuffer()));
@@ -233,9 +233,14 @@ test("a folder that is dropped on a shared folder keeps its paths", async () => 
   await page.getByRole("button", { name: "Upload here" }).waitFor();
   await dropPaths(study);
   await page.locator("a[href='/spaces/dropped/study/']").first().click();
-  for (const name of ["a.mrxs.tar", "notes.txt"]) await page.locator(".cards").getByText(name).waitFor();
+  for (const name of ["a.mrxs.zip", "notes.txt"]) await page.locator(".cards").getByText(name).waitFor();
   await screenshot(page, "dropped-folder");
   for (const path of ["a.mrxs", "a/Index.dat", "notes.txt"]) assert.deepEqual(await get(`/v1/spaces/dropped/files/study/${path}`), readFileSync(join(study, path)));
+
+  const list = async (): Promise<string> => String(await get("/v1/spaces/dropped/files"));
+  const stored = await list();
+  execFileSync(binary(), ["put", study, "--space", "dropped", "--server", demo.server], { env: { HOME: folder } });
+  assert.equal(await list(), stored);
 });
 
 test("the files of a VMS are dropped together, or in a folder", async () => {
@@ -253,7 +258,7 @@ test("the files of a VMS are dropped together, or in a folder", async () => {
     if (paths.length === 1) await page.getByText("Upload anyway").click();
     await page.waitForURL(/\/view\//);
     await page.getByText("Hamamatsu", { exact: true }).waitFor({ state: "attached" });
-    assert.equal((await material(new URL(page.url()).pathname.split("/").at(-1) ?? ""))?.name, "a.vms.tar");
+    assert.equal((await material(new URL(page.url()).pathname.split("/").at(-1) ?? ""))?.name, "a.vms.zip");
   }
 });
 
@@ -261,9 +266,9 @@ test("the files of a DICOM series, a VSI and a set of OME-TIFFs each arrive as o
   const dicom = `${"\0".repeat(128)}DICM`;
   const ome = '<UUID FileName="z0.ome.tif"/><UUID FileName="z1.ome.tif"/>';
   const slides: Record<string, Record<string, string>> = {
-    "Series.tar": { "Series/0.dcm": dicom, "Series/1": dicom },
-    "scan.vsi.tar": { "_scan_/stack1/frame_t.ets": "tiles", "scan.vsi": "records" },
-    "z0.ome.tif.tar": { "z0.ome.tif": ome, "z1.ome.tif": ome },
+    "Series.zip": { "Series/0.dcm": dicom, "Series/1": dicom },
+    "scan.vsi.zip": { "_scan_/stack1/frame_t.ets": "tiles", "scan.vsi": "records" },
+    "z0.ome.tif.zip": { "z0.ome.tif": ome, "z1.ome.tif": ome },
   };
   for (const [name, files] of Object.entries(slides)) {
     for (const [path, content] of Object.entries(files)) {

@@ -18,7 +18,7 @@ use crate::{
 };
 use microtome_proto::{
     Code,
-    arrival::{RenameFile, part_paths},
+    arrival::{RenameFile, part_paths, slide_path},
     page::PageQuery,
 };
 use std::{collections::HashSet, path::Path, sync::Arc};
@@ -68,6 +68,12 @@ impl FolderPlan<'_> {
             };
             let key = self.slide_key(&item, &slide);
             let stored_parts = self.stored(&key).last().map(|stored| stored.parts.as_slice());
+            let tar = format!("{}.tar", slide_path(&key).unwrap_or_default());
+            if stored_parts.is_none() && !self.stored(&tar).is_empty() {
+                self.transfer
+                    .context
+                    .note(&format!("{key} is stored beside {tar}, which may be the same slide: delete one of them"));
+            }
             let obstacle = if stored_parts.is_none() && self.was_stored_in_parts(&item, &in_case) {
                 "it was stored in that way before. Delete those files to store it as one slide"
             } else if part_paths(&key, &slide.parts()).is_empty() {

@@ -10,11 +10,12 @@ import { isGuest } from "../../services.ts";
 import { type Child, classes, Facts, FreshLink, IconButton } from "../../ui/controls.tsx";
 import { Icon } from "../../ui/icons.tsx";
 import { caseName, namesHidden } from "../../ui/privacy.ts";
-import { SLIDE_TAR } from "../../upload/slide_folders.ts";
 import { drawTurned } from "../canvas_helpers.ts";
 import { labelTurns, turnLabel } from "../label_rotation.ts";
 import type { Pane } from "../pane.tsx";
 import { useCaseOf } from "../pane_controls.tsx";
+
+const SLIDE_TAR = "application/vnd.microtome.slide+tar";
 
 /** Associated images to display, with their captions. */
 const IMAGES: Record<string, string> = { label: "Label", macro: "Overview" };
