@@ -47,6 +47,7 @@ class History:
             self.write_series(way)
 
     def correct(self, way):
+        self.check()
         name = self.random.choice(self.names[way])
         self.placed[name] = self.random.choice(["case-1", None])
         self.room.move(self.room.filed(name)["id"], self.placed[name])
