@@ -142,6 +142,7 @@ impl World {
             Action::Annotate(file) => self.files[file].annotated = true,
             Action::Rename(_) => {}
             Action::Move(file, to) => {
+                self.keep_policies_of_links(file);
                 self.files[file].own_place = to;
                 self.files[file].inputs.clear();
             }
@@ -168,14 +169,24 @@ impl World {
             }
             Action::LogIn(person) => self.add_credential(person, Scope::Person, None),
             Action::LogOut => self.credentials[credential].logged_out = true,
-            Action::Grant(Scope::Link(target @ Target::File(file), asked)) => {
-                let place = self.place(file);
-                let hide = asked.max(self.policy(place)).max(self.hidden_from(person, place));
-                self.add_credential(person, Scope::Link(target, hide), Some(credential));
-            }
+
             Action::Grant(scope) => self.add_credential(person, scope, Some(credential)),
             Action::RevokeToken(it) | Action::Unshare(it) | Action::EndGrant(it) => self.credentials[it].revoked = true,
             Action::Disable(user) | Action::RemoveAccount(user) => _ = self.disabled.insert(user),
+        }
+    }
+}
+
+impl World {
+    fn keep_policies_of_links(&mut self, moved: usize) {
+        let place = self.place(moved);
+        for link in 0..self.credentials.len() {
+            if let Scope::Link(target @ Target::File(file), asked) = self.credentials[link].scope
+                && (file == moved || self.sources(file)[0] == moved)
+            {
+                let hidden = self.hidden_from(self.credentials[link].person, place);
+                self.credentials[link].scope = Scope::Link(target, asked.max(self.policy(place)).max(hidden));
+            }
         }
     }
 }

@@ -139,10 +139,10 @@ def test_the_id_of_a_repeat_leads_to_its_original(room):
 
 
 def test_a_link_keeps_its_policy_when_its_slide_leaves_the_space(room):
-    room.run("spaces", "set", "hidden", "--hide", "identifiers")
     room.write("Smith.svs", slide("Smith"))
     material = room.put("Smith.svs", "--space", "hidden")
     link = room.json("shares", "add", material)["url"]
+    room.run("spaces", "set", "hidden", "--hide", "identifiers")
     room.move(material, "case-1")
     listing = requests.get(link).text
     assert "slide-" in listing

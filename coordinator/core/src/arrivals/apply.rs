@@ -43,7 +43,11 @@ pub(crate) fn depart(
     record: &mut MaterialRecord,
     mover: Mover,
 ) -> Result<(), ApplyError> {
-    if meta(txn)?.protocol() < since::LINEAGES || record.origin.is_some() {
+    if meta(txn)?.protocol() < since::LINEAGES {
+        return Ok(());
+    }
+    crate::shares::apply::keep_policies(txn, id, record)?;
+    if record.origin.is_some() {
         return Ok(());
     }
     schedules::owed::add(txn, id, &record.spec.terms)?;

@@ -5,15 +5,19 @@ use super::{
     records::{ShareRecord, Shares},
 };
 use crate::{
+    access::Subject,
     apply_error::{ApplyResult, reject},
+    materials::records::MaterialRecord,
     outcome::Outcome,
+    results::dependents::Dependents,
+    spaces::records::Spaces,
     state::{
         reader::{StateError, TableReader as _},
         transaction::StateTransaction,
     },
 };
 use microtome_proto::{
-    Code, Timestamp,
+    Code, MaterialId, Timestamp,
     limits::{SHARES_MAX, SHARES_PER_USER_MAX},
     share::ShareTarget,
 };
@@ -54,4 +58,29 @@ pub(crate) fn remove_where(
         if is_removed(&record) { txn.remove::<Shares>(&id) } else { kept.push(record) }
     }
     Ok(kept)
+}
+
+/// Has the links to a file that is about to leave its space, and to its results, go on hiding what they hide now.
+pub(crate) fn keep_policies(
+    txn: &mut StateTransaction<'_>,
+    id: &MaterialId,
+    file: &MaterialRecord,
+) -> Result<(), StateError> {
+    let Some(space) = &file.spec.terms.space else { return Ok(()) };
+    let Some(space) = txn.get_record::<Spaces>(space)? else { return Ok(()) };
+    if space.settings.hide.is_nothing() && space.settings.hide_from.is_empty() {
+        return Ok(());
+    }
+    let results = Dependents::of(txn, id, file)?.files;
+    for (share, mut record) in txn.scan_records::<Shares>(&[], None).collect::<Result<Vec<_>, _>>()? {
+        if !record.is_guest_link
+            && matches!(&record.target, ShareTarget::Material(target) if target == id || results.contains_key(target))
+        {
+            let creator = Subject::of_owner(txn, record.owner.as_ref())?;
+            // A link whose creator lacks the right to it now may work again after the move.
+            record.hide = super::views::policy(txn, &creator, &record)?.unwrap_or(record.hide.max(space.settings.hide));
+            txn.put::<Shares>(&share, &record)?;
+        }
+    }
+    Ok(())
 }

@@ -79,7 +79,7 @@ pub(super) async fn create(
             .await?;
     let share = ShareId::from_random(request.random() as u64);
     let token = s3.is_none().then(|| format!("{share}.{:032x}", request.random()));
-    let mut record = ShareRecord {
+    let record = ShareRecord {
         token_hash: token.as_deref().map(token_hash).unwrap_or_default(),
         hide,
         s3,
@@ -87,10 +87,6 @@ pub(super) async fn create(
         ..app.new_share(&caller, target, expires_in_s)?
     };
     require_target(&app, &subject, &record).await?;
-    // A file can leave the space whose policy its link was announced with.
-    if matches!(record.target, ShareTarget::Material(_)) {
-        record.hide = app.read_state(|view| views::policy(view, &subject, &record))?.unwrap_or(hide);
-    }
 
     let command = ShareCommand::Create { share: share.clone(), record: Box::new(record) };
     request.propose(&app, by, Command::Share(command)).await?;
