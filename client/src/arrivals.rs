@@ -2,9 +2,11 @@
 
 use crate::{Client, ClientError, generated_requests};
 use microtome_proto::{
-    Code, MaterialId,
-    arrival::{ArrivedFile, ArrivedFiles, RenameFile, SentMaterials},
+    Code, LastingId, MaterialId,
+    arrival::{ArrivedFile, ArrivedFiles, FollowOriginal, RenameFile, SentMaterials},
     limits::PAGE_ITEMS_MAX,
+    material::{FullMaterial, MoveMaterial},
+    page::Page,
     space::SpaceFile,
 };
 
@@ -46,6 +48,33 @@ impl Client {
                 Ok(false)
             }
             renamed => renamed.map(|_| true),
+        }
+    }
+
+    /// `GET /v1/copies`. A server of an earlier version knows none.
+    ///
+    /// # Errors
+    /// `forbidden` for a token that only allows uploads.
+    pub async fn copies(&self, identity: &LastingId) -> Result<Vec<FullMaterial>, ClientError> {
+        match self
+            .send_json::<Page<FullMaterial>>(&generated_requests::find_copies().query("identity", Some(identity)))
+            .await
+        {
+            Err(error) if error.code() == Some(Code::NotFound) => Ok(Vec::new()),
+            page => Ok(page?.items),
+        }
+    }
+
+    /// `POST /v1/materials/{id}/follow`. A server of an earlier version gets an ordinary move.
+    ///
+    /// # Errors
+    /// `conflict` if somebody has moved the copy meanwhile.
+    pub async fn follow_original(&self, copy: &MaterialId, request: &FollowOriginal) -> Result<(), ClientError> {
+        match self.send(&generated_requests::follow_original(copy, request)?).await {
+            Err(error) if matches!(error.code(), Some(Code::NotFound | Code::Upgrading)) => {
+                self.move_material(copy, &MoveMaterial { case: Some(request.case.clone()) }).await.map(drop)
+            }
+            moved => moved.map(drop),
         }
     }
 

@@ -454,3 +454,6 @@ pub(crate) fn end_session(id: impl Display, session: impl Display) -> Call { Cal
 
 /// Creates a token for a service account.
 pub(crate) fn create_user_token(id: impl Display, body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::POST, format!("/v1/users/{id}/tokens", id = segment(id))).json(body) }
+
+pub(crate) fn find_copies() -> Call { Call::new(Method::GET, "/v1/copies") }
+pub(crate) fn follow_original(id: impl Display, body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::POST, format!("/v1/materials/{id}/follow", id = segment(id))).json(body) }

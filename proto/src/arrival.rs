@@ -1,7 +1,7 @@
 //! Where files came from, and what a sender may ask about them.
 
 use crate::{
-    MaterialId,
+    CaseId, MaterialId, Timestamp,
     limits::{FILE_KEY_LEN_MAX, FILE_KEY_PATTERN, PAGE_ITEMS_MAX},
 };
 use schemars::JsonSchema;
@@ -97,6 +97,28 @@ impl RenameFile {
     /// Returns the request.
     pub const fn new(from: String, to: String, blake3: String) -> Self {
         Self { from, to, blake3 }
+    }
+}
+
+/// Says that the original of a copy is in another case now.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[non_exhaustive]
+#[serde(deny_unknown_fields)]
+pub struct FollowOriginal {
+    /// This cluster's copy of that case.
+    pub case: CaseId,
+    /// The copy's `placed_at` as the caller has seen it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub placed_at: Option<Timestamp>,
+    /// The new value of the copy's metadata entry `replicated_from`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub replicated_from: Option<String>,
+}
+
+impl FollowOriginal {
+    /// Returns the request for a copy that nobody has moved.
+    pub const fn new(case: CaseId) -> Self {
+        Self { case, placed_at: None, replicated_from: None }
     }
 }
 

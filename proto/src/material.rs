@@ -256,6 +256,12 @@ pub struct MaterialAdditions {
     /// The earlier ids of a slide that was completed later, oldest first.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub predecessors: Vec<MaterialId>,
+    /// Whether it has left the place where it arrived.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_moved: bool,
+    /// When a person of this cluster has moved it to where it is.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub placed_at: Option<Timestamp>,
 }
 
 /// The later fields of [`CreateMaterial`].

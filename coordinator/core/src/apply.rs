@@ -76,7 +76,7 @@ fn dispatch(txn: &mut StateTransaction<'_>, proposal: &Proposal, command: &Comma
         }
         Command::DeleteMaterial { material } => materials::apply::delete(txn, at, material),
         Command::MoveToCase { material, case } => {
-            move_and_trash::move_to_case(txn, at, material, case.as_ref(), Mover::Person)
+            move_and_trash::move_to_case(txn, at, material, case.as_ref(), Mover::Person(at))
         }
         Command::TrashMaterial { material } => move_and_trash::trash(txn, at, material),
         Command::RestoreMaterial { material } => move_and_trash::restore(txn, at, material),

@@ -101,3 +101,42 @@ def test_a_slide_that_was_completed_after_the_backup_gets_its_annotations_again(
         restore(room, "early.backup")
         eventually(lambda: whole in str(recovered(room)))
         assert points(room, whole) == [[40, 80]]
+
+
+def test_a_slide_is_at_each_site_once_and_where_the_last_person_put_it(tmp_path_factory):
+    with ScannerRoom(tmp_path_factory.mktemp("main")) as main, ScannerRoom(tmp_path_factory.mktemp("annex")) as annex:
+
+        def replicate(source, target, words):
+            return source.json("cluster", "replicate", *words.split(), "--to", target.url, "--to-token", target.token)
+
+        def case_of(room, name):
+            (only,) = room.named(name)
+            assert room.content(only["id"]) == slide(name)
+            return room.get(f"cases/{only['case']}")["name"]
+
+        team = "--team lab --to-team lab"
+        annex.found()
+        main.found().run("cases", "add", "lab", "S26-13")
+        main.run("cases", "add", "lab", "S26-14")
+        for name in "ab":
+            main.write(f"{name}.svs", slide(name))
+            main.put(f"{name}.svs", "--space", "study")
+        replicate(main, annex, "study")
+        original = main.keys("study")["a.svs"]
+        copies = annex.keys("study")
+        main.move(original, "case-2")
+        assert replicate(main, annex, "study --delete")["deleted"] == 1
+        assert replicate(main, annex, team)["copied"] == 0
+        assert case_of(annex, "a") == "S26-13"
+
+        annex.move(copies["a.svs"], "case-1")
+        assert replicate(main, annex, team)["placed_differently"] == 1
+        assert case_of(annex, "a") == "S26-12"
+        main.move(original, "case-3")
+        assert replicate(main, annex, team)["moved"] == 1
+        assert case_of(annex, "a") == "S26-14"
+
+        annex.move(copies["b.svs"], annex.named("a")[0]["case"])
+        main.lose_replicas()
+        assert replicate(annex, main, f"{team} --overwrite")["copied"] == 2
+        assert [case_of(main, name) for name in "ab"] == ["S26-14"] * 2

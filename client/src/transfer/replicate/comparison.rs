@@ -67,6 +67,8 @@ impl Replication<'_> {
         }
         let mut plan = plan(&self.marker, files, &listings.target.contents, self.options.overwrite);
         self.leave_out_private_results(&mut plan).await?;
+        self.respect_later_decisions(&mut plan).await?;
+        self.find_moved_files(&mut plan).await?;
         self.leave_out_filed_copies(&mut plan).await.context(AT_TARGET)?;
         Ok(plan)
     }

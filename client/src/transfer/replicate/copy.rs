@@ -73,7 +73,7 @@ impl Replication<'_> {
         }
         let upload = match self.resumable(missing).await.context(AT_TARGET)? {
             Some(upload) => upload,
-            None => self.create(plan, &file).await.context(AT_TARGET)?,
+            None => self.create(plan, &file, missing.refills.as_ref()).await.context(AT_TARGET)?,
         };
         let source = Arc::new(RemoteMaterial::new(&self.source.client, &file, Arc::clone(&self.limit)));
         if let Err(error) = self.target.client.upload(&upload, source, &|now| progress(now.sent)).await {
@@ -103,7 +103,7 @@ impl Replication<'_> {
         Ok(if_found(self.target.client.material(id).await)?.filter(is_live))
     }
 
-    async fn create(&self, plan: &Plan, file: &FullMaterial) -> anyhow::Result<Material> {
+    async fn create(&self, plan: &Plan, file: &FullMaterial, refills: Option<&MaterialId>) -> anyhow::Result<Material> {
         let target_space = if let SiteScope::Space(name) = self.options.to.clone() { Some(name) } else { None };
         let mut request = CreateMaterial {
             name: file.name.clone(),
@@ -122,7 +122,10 @@ impl Replication<'_> {
         let mut added = CreateMaterialAdditions::default();
         added.identity.clone_from(&file.added.identity);
         added.parts.clone_from(&file.added.parts);
-        added.continues = self.copy_to_complete(plan, file).await?;
+        added.continues = match refills {
+            Some(lost) => Some(lost.clone()),
+            None => self.copy_to_complete(plan, file).await?,
+        };
         let mut upload = self.target.client.create_material_extended(&request, &added).await?.base;
         let is_its_copy = self.marker.original_of(&upload) == Some(file.id.as_str())
             && user_metadata(&upload).eq(user_metadata(file));
@@ -150,7 +153,8 @@ impl Replication<'_> {
         loop {
             let stored = self.target.client.material_extended(copy).await?;
             // A slide that completes another has its annotations only once they have been compared.
-            match stored.blake3.clone().filter(|_| stored.added.continues.is_none()) {
+            let settled_hash = if stored.added.continues.is_none() { stored.blake3.clone() } else { None };
+            match settled_hash {
                 Some(hash) if Some(&hash) == file.blake3.as_ref() => return Ok(stored),
                 Some(hash) => {
                     self.target.client.delete_material(copy).await?;

@@ -7,12 +7,7 @@ use super::{
     plan::{MissingFile, Plan, normalised},
 };
 use crate::ClientError;
-use microtome_proto::{
-    MaterialId,
-    arrival::RenameFile,
-    material::{FullMaterial, MoveMaterial},
-    site::SiteScope,
-};
+use microtome_proto::{MaterialId, arrival::RenameFile, material::FullMaterial, site::SiteScope};
 use std::collections::{BTreeMap, BTreeSet};
 
 impl Replication<'_> {
@@ -46,7 +41,7 @@ impl Replication<'_> {
         Ok(count)
     }
 
-    /// A copy that somebody has moved out of the target's space is not missing.
+    /// A copy that has left the target's space is not missing, even if the token cannot see where it is.
     pub(super) async fn leave_out_filed_copies(&self, plan: &mut Plan) -> Result<(), ClientError> {
         let SiteScope::Space(space) = &self.options.to else { return Ok(()) };
         if plan.missing.is_empty() {
@@ -77,12 +72,12 @@ impl Replication<'_> {
         plan: &Plan,
         file: &FullMaterial,
     ) -> Result<Option<MaterialId>, ClientError> {
-        let Some((copy, case)) = file.added.predecessors.iter().rev().find_map(|id| plan.outlived.get(id.as_str()))
-        else {
+        let Some(copy) = file.added.predecessors.iter().rev().find_map(|id| plan.outlived.get(id.as_str())) else {
             return Ok(None);
         };
-        if *case != file.terms.case {
-            self.target.client.move_material(copy, &MoveMaterial { case: file.terms.case.clone() }).await?;
+        let present = self.target.client.material_extended(copy).await?;
+        if let Some(wanted) = self.move_after(file, &present) {
+            self.move_copy(&wanted).await?;
         }
         Ok(Some(copy.clone()))
     }

@@ -9,6 +9,7 @@ mod copy;
 mod earlier_copies;
 mod follow;
 mod holds_and_annotations;
+mod moved_files;
 mod plan;
 mod remote_source;
 mod replicated_from_marker;

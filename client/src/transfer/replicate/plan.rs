@@ -5,10 +5,11 @@
 
 use super::{
     holds_and_annotations::FilePair,
+    moved_files::Move,
     replicated_from_marker::{Marker, copied_from, user_metadata},
 };
 use crate::transfer::{put::upload::is_present, space_file_listing::SpaceContents};
-use microtome_proto::{CaseId, MaterialId, material::Material};
+use microtome_proto::{MaterialId, arrival::FollowOriginal, material::Material};
 use std::collections::{BTreeMap, BTreeSet};
 use unicode_normalization::UnicodeNormalization as _;
 
@@ -25,14 +26,16 @@ pub(super) struct Plan {
     pub(super) missing: Vec<MissingFile>,
     /// Copies whose original has another name now, with that name.
     pub(super) renames: Vec<(MaterialId, String)>,
-    /// Copies whose original is in another case now, with the copy of that case.
-    pub(super) moves: Vec<(MaterialId, CaseId)>,
+    /// Copies whose original is in another case now.
+    pub(super) moves: Vec<Move>,
+    /// The number of copies that stay where the target has put them.
+    pub(super) placed_differently: usize,
     /// The files that both sides have.
     pub(super) pairs: Vec<FilePair>,
     /// Copies whose original has left the source.
     pub(super) gone: Vec<Material>,
-    /// Copies with their cases, by the id of an original that has left or was overwritten.
-    pub(super) outlived: BTreeMap<String, (MaterialId, Option<CaseId>)>,
+    /// Copies by the id of an original that has left or was overwritten.
+    pub(super) outlived: BTreeMap<String, MaterialId>,
     /// Interrupted uploads of a file that has been copied or overwritten since.
     pub(super) obsolete_uploads: Vec<MaterialId>,
 }
@@ -42,10 +45,29 @@ pub(super) struct MissingFile {
     pub(super) file: Material,
     /// An interrupted upload to resume.
     pub(super) upload: Option<MaterialId>,
+    /// The copy that has lost its bytes.
+    pub(super) refills: Option<MaterialId>,
     /// Whether the target has a different file under the key that is not a copy from the source.
     pub(super) replaces_foreign_file: bool,
     /// Whether the target has any file under the key.
     pub(super) replaces: bool,
+}
+
+impl Plan {
+    /// Notes that the target has a record of the file. If that has lost its bytes, they are sent again.
+    pub(super) fn add_copy(&mut self, file: &Material, copy: &Material) {
+        if is_present(copy) || !is_present(file) {
+            self.pairs.push(FilePair::new(file, copy));
+        } else {
+            self.missing.push(MissingFile {
+                file: file.clone(),
+                upload: None,
+                refills: Some(copy.id.clone()),
+                replaces_foreign_file: false,
+                replaces: false,
+            });
+        }
+    }
 }
 
 /// With `overwrite`, files that are copied back also rename and move their originals.
@@ -65,29 +87,34 @@ pub(super) fn plan(marker: &Marker, mut files: Vec<Material>, target: &SpaceCont
         if let Some(original) = marker.original_of(copy)
             && original.parse().is_ok_and(|id: MaterialId| !plan.files.contains(&id))
         {
-            plan.outlived.insert(original.to_owned(), (copy.id.clone(), copy.terms.case.clone()));
+            plan.outlived.insert(original.to_owned(), copy.id.clone());
         }
     }
     let keys: BTreeSet<_> = files.iter().filter_map(key_of).collect();
     for (file, copy) in files.into_iter().zip(counterparts) {
         let is_foreign = copy.is_some_and(|copy| marker.original_of(copy).is_none());
         let equal = copy.filter(|copy| is_equal(copy, &file));
-        // Sending it again returns the bytes into the copy.
-        if equal.is_some_and(|copy| !is_present(copy)) && is_present(&file) {
-            plan.missing.push(MissingFile { file, upload: None, replaces_foreign_file: false, replaces: false });
-            continue;
-        }
+
         match equal {
             Some(copy) => {
-                plan.pairs.push(FilePair::new(&file, copy));
+                plan.add_copy(&file, copy);
                 if !is_foreign || (overwrite && copied_from(&file) == Some(copy.id.as_str())) {
                     plan.renames.extend((copy.name != file.name).then(|| (copy.id.clone(), file.name)));
-                    let case = file.terms.case.filter(|case| copy.terms.case.as_ref() != Some(case));
-                    plan.moves.extend(case.map(|case| (copy.id.clone(), case)));
+                    if let Some(case) = file.terms.case
+                        && copy.terms.case.as_ref() != Some(&case)
+                    {
+                        plan.moves.push(Move {
+                            original: file.id,
+                            copy: copy.id.clone(),
+                            request: FollowOriginal::new(case),
+                            is_trashed: false,
+                        });
+                    }
                 }
             }
             None => plan.missing.push(MissingFile {
                 file,
+                refills: None,
                 upload: None,
                 replaces_foreign_file: is_foreign,
                 replaces: copy.is_some(),

@@ -21,10 +21,14 @@ impl Marker {
         Self { prefix: format!("{cluster}/{}", normalised(space)) }
     }
 
+    pub(super) fn naming(&self, original: &str) -> String {
+        format!("{}/{original}", self.prefix)
+    }
+
     /// Returns the metadata for a copy of `file`. It lacks the marker if that would exceed the limits.
     pub(super) fn metadata_for(&self, file: &Material) -> BTreeMap<String, String> {
         let mut metadata = file.terms.metadata.clone();
-        metadata.insert(REPLICATED_FROM.to_owned(), format!("{}/{}", self.prefix, file.id));
+        metadata.insert(REPLICATED_FROM.to_owned(), self.naming(file.id.as_str()));
         let len: usize = metadata.iter().map(|(key, value)| key.len() + value.len()).sum();
         if metadata.len() > METADATA_ENTRIES_MAX || len > METADATA_LEN_MAX {
             metadata.remove(REPLICATED_FROM);

@@ -30,6 +30,8 @@ pub struct Status {
     pub(super) holds_missing: usize,
     /// Copies with a hold that their original no longer has, or never had.
     held_only_at_target: usize,
+    /// Copies that stay in another place than their original has.
+    placed_differently: usize,
     /// Changes that were not made because the source was restored.
     pub(super) withheld: usize,
     #[serde(flatten)]
@@ -63,6 +65,7 @@ impl Status {
         let (files, bytes, gone) = (plan.files.len(), plan.bytes, plan.gone.len());
         let mut status = Self { space: space.to_owned(), files, bytes, gone, ..Self::default() };
         status.count_missing(plan, &BTreeSet::new());
+        status.placed_differently = plan.placed_differently;
         status.holds_missing = plan.pairs.iter().filter(|pair| pair.missing_hold.is_some()).count();
         status.held_only_at_target = plan.pairs.iter().filter(|pair| pair.is_held_only_at_target).count()
             + plan.gone.iter().filter(|copy| is_held(copy)).count();
@@ -106,6 +109,7 @@ impl fmt::Display for Status {
             (changes.annotated, "annotated"),
             (self.gone, "only at the target"),
             (self.held_only_at_target, "held only at the target"),
+            (self.placed_differently, "in another place at the target"),
             (self.holds_missing, "holds missing"),
             (self.withheld, "changes withheld"),
         ];

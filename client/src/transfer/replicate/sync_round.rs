@@ -17,7 +17,7 @@ use anyhow::Context as _;
 use futures_util::{StreamExt as _, stream};
 use microtome_proto::{
     MaterialId, Timestamp,
-    material::{Material, MoveMaterial, PatchMaterial},
+    material::{Material, PatchMaterial},
     site::RoundResult,
 };
 use std::{collections::BTreeSet, time::Duration};
@@ -84,8 +84,10 @@ impl Replication<'_> {
         for id in plan.obsolete_uploads.iter().filter(|_| !only_adds) {
             if_found(self.target.client.delete_material(id).await).context(AT_TARGET)?;
         }
+        // A copy that comes from the trash takes no hold or annotation before it is back.
+        let mut outcome = if only_adds { Ok(()) } else { self.move_all(&plan, &mut status).await };
         // Before a held file is overwritten.
-        let mut outcome = self.copy_holds(&plan.pairs, &mut status).await;
+        outcome = outcome.and(self.copy_holds(&plan.pairs, &mut status).await);
         let due = due_files(&wanted);
         let (copied, restore) = self.copy_all(&plan, &due, &mut status, &mut outcomes).await?;
         outcome = outcomes.finish(due.len(), "replicated").and(outcome);
@@ -127,7 +129,7 @@ impl Replication<'_> {
         let mut lines: Vec<_> = replaced.map(|missing| format!("not overwritten: {}", name(&missing.file))).collect();
         lines.extend(self.deletions(plan).iter().map(|copy| format!("not deleted: {} ({})", name(copy), copy.id)));
         lines.extend(plan.renames.iter().map(|(id, name)| format!("not renamed to {name}: {id}")));
-        lines.extend(plan.moves.iter().map(|(id, case)| format!("not moved to {case}: {id}")));
+        lines.extend(plan.moves.iter().map(|wanted| format!("not moved to {}: {}", wanted.request.case, wanted.copy)));
         for line in &lines {
             self.source.note(line);
         }
@@ -198,6 +200,19 @@ impl Replication<'_> {
         Ok(())
     }
 
+    async fn move_all(&self, plan: &Plan, status: &mut Status) -> anyhow::Result<()> {
+        let mut outcomes = self.source.outcome_counter();
+        for wanted in &plan.moves {
+            let moved = self.move_copy(wanted).await;
+            status.changes.moved += usize::from(moved.is_ok());
+            outcomes.count(
+                wanted.copy.as_str(),
+                moved.with_context(|| format!("cannot move {} {AT_TARGET}", wanted.copy)),
+            )?;
+        }
+        outcomes.finish(plan.moves.len(), "moved")
+    }
+
     async fn rename_and_delete(&self, plan: &Plan, status: &mut Status) -> anyhow::Result<()> {
         let mut outcomes = self.source.outcome_counter();
         for (id, name) in &plan.renames {
@@ -207,11 +222,7 @@ impl Replication<'_> {
             outcomes
                 .count(id.as_str(), renamed.map(drop).with_context(|| format!("cannot rename {id} {AT_TARGET}")))?;
         }
-        for (id, case) in &plan.moves {
-            let moved = self.target.client.move_material(id, &MoveMaterial { case: Some(case.clone()) }).await;
-            status.changes.moved += usize::from(moved.is_ok());
-            outcomes.count(id.as_str(), moved.map(drop).with_context(|| format!("cannot move {id} {AT_TARGET}")))?;
-        }
+
         let gone = self.deletions(plan);
         if !self.options.force && gone.len() * 2 > plan.copies {
             let (gone, copies) = (gone.len(), plan.copies);
@@ -229,7 +240,7 @@ impl Replication<'_> {
             }
             outcomes.count(copy.id.as_str(), deleted.map(drop))?;
         }
-        outcomes.finish(plan.renames.len() + plan.moves.len() + gone.len(), "renamed, moved or deleted")
+        outcomes.finish(plan.renames.len() + gone.len(), "renamed or deleted")
     }
 
     /// Returns false if the source has the key after all. A listing misses a key that is overwritten meanwhile.

@@ -6,25 +6,30 @@ use crate::{
     cluster::id_allocation::meta,
     compat::since,
     materials::{
+        move_and_trash::move_to_case,
         records::MaterialRecord,
         write_record::{release_key, require_complete, require_material, store_material},
     },
     outcome::Outcome,
-    results, schedules,
+    results, schedules, shares,
     spaces::{admit_and_publish::publish, records::FilesByKey},
     state::{reader::TableReader as _, transaction::StateTransaction},
 };
-use microtome_proto::{Code, MaterialId, Timestamp, limits::NAME_LEN_MAX};
+use microtome_proto::{
+    Code, MaterialId, Timestamp, arrival::FollowOriginal, limits::NAME_LEN_MAX, site::REPLICATED_FROM,
+};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Mover {
-    Person,
+    Person(Timestamp),
+    /// An intake rule, or `replicate`.
     Rule,
 }
 
 pub(crate) fn apply(txn: &mut StateTransaction<'_>, at: Timestamp, command: &ArrivalCommand) -> ApplyResult {
     match command {
         ArrivalCommand::Rename { material, from, to } => rename(txn, at, material, from, to)?,
+        ArrivalCommand::Follow { material, request } => follow(txn, at, material, request)?,
         ArrivalCommand::Withdraw { material } => {
             let before = require_material(txn, material)?;
             let mut after = before.clone();
@@ -46,14 +51,38 @@ pub(crate) fn depart(
     if meta(txn)?.protocol() < since::LINEAGES {
         return Ok(());
     }
-    crate::shares::apply::keep_policies(txn, id, record)?;
+    shares::apply::keep_policies(txn, id, record)?;
     if record.origin.is_some() {
         return Ok(());
     }
     schedules::owed::add(txn, id, &record.spec.terms)?;
     record.spec.lineage.departed_from = Some(record.arrival());
-    record.spec.lineage.is_placed_by_person |= mover == Mover::Person;
+    record.spec.lineage.placed_at = None;
+    if let Mover::Person(at) = mover {
+        record.spec.lineage.is_placed_by_person = true;
+        record.spec.lineage.placed_at = Some(at);
+    }
     Ok(())
+}
+
+fn follow(
+    txn: &mut StateTransaction<'_>,
+    at: Timestamp,
+    id: &MaterialId,
+    request: &FollowOriginal,
+) -> Result<(), ApplyError> {
+    if require_complete(txn, id)?.spec.lineage.placed_at != request.placed_at {
+        return reject(Code::Conflict, format!("somebody has just moved {id}: compare it with its original again"));
+    }
+    move_to_case(txn, at, id, Some(&request.case), Mover::Rule)?;
+    let before = require_complete(txn, id)?;
+    let mut after = before.clone();
+    if let Some(marker) = after.spec.terms.metadata.get_mut(REPLICATED_FROM)
+        && let Some(new) = &request.replicated_from
+    {
+        marker.clone_from(new);
+    }
+    store_material(txn, at, id, Some(&before), after)
 }
 
 fn rename(

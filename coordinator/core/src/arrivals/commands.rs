@@ -1,7 +1,7 @@
 //! Log entries about files that were sent before.
 
 use super::settle::Comparison;
-use microtome_proto::MaterialId;
+use microtome_proto::{MaterialId, arrival::FollowOriginal};
 use serde::{Deserialize, Serialize};
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -9,6 +9,8 @@ use serde::{Deserialize, Serialize};
 pub enum ArrivalCommand {
     /// Changes the key that a file has, or has left.
     Rename { material: MaterialId, from: String, to: String },
+    /// Moves a copy like its original at another site.
+    Follow { material: MaterialId, request: FollowOriginal },
     /// Stops showing its sender the key that a file has left.
     Withdraw { material: MaterialId },
     /// Ends the wait of an upload that continues another.

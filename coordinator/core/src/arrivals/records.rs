@@ -112,6 +112,17 @@ table!(
     index_of: Materials,
 );
 
+table!(
+    /// Index: materials by their identity, if they have it from an original or a predecessor.
+    InheritedIdentities, 0x86, (String, MaterialId) => (),
+    |key| [key_encoding::text(&key.0), key_encoding::material(&key.1)].concat(),
+    |bytes| {
+        let (identity, rest) = key_encoding::take_text(bytes)?;
+        Some((identity, key_encoding::exact(key_encoding::take_material(rest))?))
+    },
+    index_of: Materials,
+);
+
 pub(crate) fn add_to_index(
     index: &mut IndexEntries,
     id: &MaterialId,
@@ -124,6 +135,11 @@ pub(crate) fn add_to_index(
     let MaterialSpec { lineage, terms, owner, .. } = &record.spec;
     for former in lineage.repeats.iter().chain(&lineage.predecessors) {
         index.add::<FormerIds>(former, id)?;
+    }
+    if let Some(identity) = &lineage.identity
+        && lineage.completed_by.is_none()
+    {
+        index.add::<InheritedIdentities>(&(identity.to_string(), id.clone()), &())?;
     }
     if let Some(sequence) = &lineage.alias_sequence {
         index.add::<InheritedAliases>(sequence, id)?;

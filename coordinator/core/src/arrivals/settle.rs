@@ -149,7 +149,8 @@ fn move_to_predecessor(
 ) -> Result<(), ApplyError> {
     let place = &earlier.spec.terms;
     if earlier.spec.lineage.departed_from.is_some() {
-        let mover = if earlier.spec.lineage.is_placed_by_person { Mover::Person } else { Mover::Rule };
+        let mover = earlier.spec.lineage.placed_at.map_or(Mover::Rule, Mover::Person);
+        upload.spec.lineage.is_placed_by_person = earlier.spec.lineage.is_placed_by_person;
         release_key(txn, id, upload)?;
         depart(txn, id, upload, mover)?;
         upload.spec.terms = place.clone();

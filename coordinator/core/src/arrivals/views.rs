@@ -13,14 +13,16 @@ use crate::{
     shares::file_tree::Found,
     spaces::records::FilesByKey,
     state::{
+        catalog::InheritedIdentities,
         key_encoding,
         reader::{StateError, StateReader, Table as _, TableReader as _, decode_record},
     },
     view_context::ClusterSnapshot,
 };
 use microtome_proto::{
-    MaterialId,
+    LastingId, MaterialId,
     arrival::{ArrivedFile, ArrivedFiles},
+    limits::PAGE_ITEMS_MAX,
     material::{FullMaterial, MaterialState, Owner, StorageOptions},
     space::FilesQuery,
 };
@@ -98,6 +100,24 @@ impl ClusterSnapshot<'_> {
         Ok(lost)
     }
 
+    /// Returns the copies with an identity that the caller may read.
+    pub fn copies(&self, caller: &Subject, identity: &LastingId) -> Result<Vec<FullMaterial>, StateError> {
+        let mut found = Vec::new();
+        for key in self
+            .view
+            .scan_keys::<InheritedIdentities>(&key_encoding::text(identity.as_str()), None)
+            .take(PAGE_ITEMS_MAX as usize)
+        {
+            let id = key?.1;
+            if let Some(record) = self.view.get_record::<Materials>(&id)?
+                && caller.may(self.view, Action::Read, Resource::Material(&id, &record))?
+            {
+                found.extend(self.material(&id)?);
+            }
+        }
+        Ok(found)
+    }
+
     /// Returns an earlier upload. If it has gone where the sender may not see it, it looks as it did when it arrived.
     pub fn material_for_sender(&self, sender: &Subject, id: &MaterialId) -> Result<Option<FullMaterial>, StateError> {
         let Some(record) = self.view.get_record::<Materials>(id)? else { return Ok(None) };
@@ -109,6 +129,7 @@ impl ClusterSnapshot<'_> {
             shown.terms = StorageOptions { space, key, case, ..StorageOptions::default() };
             shown.hold = Default::default();
             shown.used_at = None;
+            shown.added.placed_at = None;
             if shown.archive.take().is_some() {
                 shown.state = MaterialState::Ready;
             }

@@ -94,6 +94,9 @@ pub(super) fn coverage<'a>(command: &'a Command, outcome: &Outcome) -> Coverage<
         Command::Arrival(ArrivalCommand::Rename { material, from, to }) => {
             Entry(AuditEvent::new("rename_key", material).with(format!("{from} to {to}")))
         }
+        Command::Arrival(ArrivalCommand::Follow { material, request }) => {
+            Entry(AuditEvent::new("move_material", material).with(request.case.as_str()))
+        }
         Command::Arrival(ArrivalCommand::Withdraw { material }) => {
             Entry(AuditEvent::new("delete_former_key", material))
         }

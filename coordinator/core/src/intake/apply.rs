@@ -103,7 +103,7 @@ fn file(txn: &mut StateTransaction<'_>, at: Timestamp, filing: &Filing) -> Resul
         };
         case
     };
-    let mover = if scan.is_some() { Mover::Rule } else { Mover::Person };
+    let mover = if scan.is_some() { Mover::Rule } else { Mover::Person(at) };
     move_and_trash::move_to_case(txn, at, material, Some(&case), mover)?;
     // A space for dropping files often deletes them after days, which must not empty the case.
     if record.spec.terms.space.is_some() {

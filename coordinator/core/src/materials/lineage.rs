@@ -36,6 +36,9 @@ pub struct Lineage {
     /// Whether a person has moved it. No rule does after that.
     #[serde(skip_serializing_if = "Not::not")]
     pub is_placed_by_person: bool,
+    /// When a person of this cluster has last moved it, unless it has followed its original since.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub placed_at: Option<Timestamp>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub sent_again_at: Option<Timestamp>,
     /// The ids that its latest repeats were given.
@@ -111,6 +114,8 @@ impl MaterialRecord {
         added.continues.clone_from(&lineage.continues);
         added.completed_by.clone_from(&lineage.completed_by);
         added.predecessors.clone_from(&lineage.predecessors);
+        added.placed_at = lineage.placed_at;
+        added.is_moved = lineage.departed_from.is_some();
         let address = self.arrival();
         let mut arrival = Arrival::default();
         arrival.space = address.space;

@@ -37,7 +37,7 @@ catalog! {
     annotations::records { Annotations, AnnotationHistory, AnnotationsById, AnnotationTotals, AnnotationsToDelete }
     archive::health { ArchiveHealth, DamagedCopies }
     archive::tasks { ArchiveTasks }
-    arrivals::records { Departures, FormerIds, UnsettledUploads, SlideParts, InheritedAliases }
+    arrivals::records { Departures, FormerIds, UnsettledUploads, SlideParts, InheritedAliases, InheritedIdentities }
     audit::records { Audit, AuditChain, AuditFiles, AuditNames, Submitters, UnfinishedFolders }
     batches::records { Batches, RunsByBatch, RunsByDedupKey }
     cluster::create_or_restore { Founding }

@@ -12,7 +12,7 @@ use crate::{
             spec::MaterialSpec,
         },
         shares::file_tree::Found,
-        state::reader::TableReader as _,
+        state::reader::{StateError, StateReader, TableReader as _},
     },
     http::{App, spaces::unicode::nfc, validate},
 };
@@ -58,10 +58,9 @@ impl App {
         }
         if let Some(id) = added.continues {
             let id = self.read_state(|view| original_id(view, &id))?;
-            let address = Address::new(&details.terms, &params.name);
+
             if let Some(earlier) = self.read_state(|view| view.get_record::<Materials>(&id))?
-                && earlier.spec.owner == details.owner
-                && (earlier.arrival().is_same_place(&address) || Address::new(&earlier.spec.terms, "").is_same_place(&address))
+                && self.read_state(|view| may_continue(view, &id, &earlier, params, details))?
                 // The DICOM receiver must hear that another node has completed the slide first.
                 && (earlier.is_current_upload() || details.lineage.via.is_some())
             {
@@ -155,4 +154,29 @@ impl App {
         }
         Ok(None)
     }
+}
+
+fn may_continue(
+    view: &dyn StateReader,
+    id: &MaterialId,
+    earlier: &MaterialRecord,
+    params: &CreateMaterial,
+    details: &UploadDetails,
+) -> Result<bool, StateError> {
+    let is_copy = details.lineage.identity.is_some();
+    // Equal bytes change nothing. They only return to a file that has lost them.
+    if is_copy && params.blake3.is_some() && params.blake3 == earlier.blake3 {
+        return Subject::of_owner(view, details.owner.as_ref())?.may(
+            view,
+            Action::Read,
+            Resource::Material(id, earlier),
+        );
+    }
+    let address = Address::new(&details.terms, &params.name);
+    let is_same_place =
+        earlier.arrival().is_same_place(&address) || Address::new(&earlier.spec.terms, "").is_same_place(&address);
+    let is_moved_copy = is_copy
+        && earlier.spec.lineage.identity == details.lineage.identity
+        && earlier.spec.lineage.departed_from.is_some();
+    Ok(earlier.spec.owner == details.owner && (is_same_place || is_moved_copy))
 }

@@ -1,5 +1,6 @@
 //! The API for materials.
 
+mod copies;
 pub(super) mod dedup;
 pub(super) mod former_ids;
 pub(super) mod handlers;

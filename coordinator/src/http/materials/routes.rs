@@ -1,6 +1,6 @@
 //! `/v1/materials`.
 
-use super::{handlers, move_and_trash};
+use super::{copies, handlers, move_and_trash};
 use crate::{
     core::access::Action,
     http::{
@@ -26,6 +26,8 @@ pub(crate) fn api_tag() -> ApiTag {
             show(),
             update(),
             move_to_case(),
+            copies::find_route(),
+            copies::follow_route(),
             count_results(),
             trash(),
             restore(),

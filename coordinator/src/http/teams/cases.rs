@@ -71,7 +71,7 @@ pub(crate) async fn create(
     app.group.linearize().await?;
     app.require(&subject, Action::Upload, Resource::Team(&params.team))?;
     let command = AccountCommand::CreateCase(NewCase {
-        identity: added.identity.filter(|_| app.group.protocol() >= since::LINEAGES),
+        identity: if app.group.protocol() >= since::LINEAGES { added.identity } else { None },
         request: validate::idempotency_key(&headers)?,
         team: params.team,
         name: params.name,

@@ -30,6 +30,7 @@ use crate::{
         FilesByKey, FormerAddresses, MaterialsByHash, MaterialsBySpace, OwnerTotals, SpaceTotals, Spaces, owner_text,
     },
     state::{
+        catalog::InheritedIdentities,
         index_updates::{IndexEntries, reindex},
         key_encoding,
         reader::{MemoryState, Table, TableReader, stored_key, stored_record},
@@ -362,7 +363,14 @@ fn check_arrivals(view: &MemoryState) {
     }
     let mut rebuilt = StateTransaction::new(view);
     reindex(&mut rebuilt, &IndexEntries::default(), index);
-    let tags = [Departures::TAG, FormerIds::TAG, InheritedAliases::TAG, SlideParts::TAG, UnsettledUploads::TAG];
+    let tags = [
+        Departures::TAG,
+        FormerIds::TAG,
+        InheritedAliases::TAG,
+        InheritedIdentities::TAG,
+        SlideParts::TAG,
+        UnsettledUploads::TAG,
+    ];
     let stored =
         view.iter().filter(|(key, _)| tags.contains(&key[0])).map(|(key, record)| (key.clone(), Some(record.clone())));
     assert_eq!(stored.collect::<Vec<_>>(), rebuilt.into_changes());

@@ -1,0 +1,155 @@
+//! Decides where a file belongs that the two sites have in different places. The later decision of a person stands.
+
+use super::{
+    AT_TARGET, Replication,
+    copy::{if_found, is_live},
+    plan::{MissingFile, Plan},
+    replicated_from_marker::copied_from,
+};
+use crate::ClientError;
+use anyhow::Context as _;
+use futures_util::{StreamExt as _, stream};
+use microtome_proto::{Code, MaterialId, arrival::FollowOriginal, material::FullMaterial};
+use std::mem;
+
+const CONCURRENT_LOOKUPS: usize = 16;
+
+#[derive(Debug)]
+pub(super) struct Move {
+    pub(super) original: MaterialId,
+    pub(super) copy: MaterialId,
+    pub(super) request: FollowOriginal,
+    /// Whether `--delete` has taken the copy for that of a deleted file.
+    pub(super) is_trashed: bool,
+}
+
+/// One file at both sites. `file` names the target's case.
+struct Twins {
+    file: FullMaterial,
+    copy: FullMaterial,
+}
+
+impl Replication<'_> {
+    /// Drops the planned moves that would undo what somebody has done at the target.
+    pub(super) async fn respect_later_decisions(&self, plan: &mut Plan) -> anyhow::Result<()> {
+        for planned in mem::take(&mut plan.moves) {
+            let Some(mut file) = if_found(self.source.client.material_extended(&planned.original).await)? else {
+                continue;
+            };
+            let Some(copy) = if_found(self.target.client.material_extended(&planned.copy).await).context(AT_TARGET)?
+            else {
+                continue;
+            };
+            file.terms.case = Some(planned.request.case);
+            self.plan_place(plan, &Twins { file, copy });
+        }
+        Ok(())
+    }
+
+    /// Finds the missing files that the target has in another space or team.
+    pub(super) async fn find_moved_files(&self, plan: &mut Plan) -> anyhow::Result<()> {
+        let lookups =
+            stream::iter(mem::take(&mut plan.missing)).map(async |missing| (self.twins_of(&missing).await, missing));
+        let mut lookups = lookups.buffered(CONCURRENT_LOOKUPS);
+        while let Some((twins, missing)) = lookups.next().await {
+            match twins? {
+                Some(twins) if twins.copy.blake3 == twins.file.blake3 => {
+                    plan.add_copy(&twins.file, &twins.copy);
+                    self.plan_place(plan, &twins);
+                }
+                Some(Twins { copy, .. }) => {
+                    plan.outlived.entry(copied_from(&copy).unwrap_or_default().to_owned()).or_insert(copy.base.id);
+                    plan.missing.push(missing);
+                }
+                None => plan.missing.push(missing),
+            }
+        }
+        Ok(())
+    }
+
+    async fn twins_of(&self, missing: &MissingFile) -> anyhow::Result<Option<Twins>> {
+        if missing.refills.is_some() || missing.replaces {
+            return Ok(None);
+        }
+        let Some(mut file) = if_found(self.source.client.material_extended(&missing.file.id).await)? else {
+            return Ok(None);
+        };
+        file.terms.clone_from(&missing.file.terms);
+        let copy = self.twin_of(&file).await.context(AT_TARGET)?;
+        Ok(copy.map(|copy| Twins { file, copy }))
+    }
+
+    /// If neither of two has been moved, their user has asked for the file in two places.
+    async fn twin_of(&self, file: &FullMaterial) -> Result<Option<FullMaterial>, ClientError> {
+        if let Some(Ok(id)) = copied_from(file).map(str::parse) {
+            let original = match self.target.client.material_extended(&id).await {
+                Err(error) if error.code() == Some(Code::Forbidden) => None,
+                original => if_found(original)?,
+            };
+            if let Some(original) = original
+                && is_live(&original)
+                && original.blake3 == file.blake3
+                && (original.added.is_moved || file.added.is_moved)
+            {
+                return Ok(Some(original));
+            }
+        }
+        let Some(identity) = &file.added.identity else { return Ok(None) };
+        for copy in self.target.client.copies(identity).await? {
+            let original = copied_from(&copy).unwrap_or_default();
+            let is_its_copy =
+                original == file.id.as_str() || file.added.predecessors.iter().any(|id| id.as_str() == original);
+            let has_original_moved = self.marker.original_of(&copy).is_none() && file.added.is_moved;
+            let counts = if is_live(&copy) {
+                has_original_moved || copy.added.is_moved
+            } else {
+                has_original_moved && self.move_after(file, &copy).is_some()
+            };
+            if is_its_copy && counts {
+                return Ok(Some(copy));
+            }
+        }
+        Ok(None)
+    }
+
+    fn plan_place(&self, plan: &mut Plan, Twins { file, copy }: &Twins) {
+        if let Some(wanted) = self.move_after(file, copy) {
+            plan.moves.push(wanted);
+            return;
+        }
+        plan.placed_differently += 1;
+        if !self.options.follow {
+            self.source.note(&format!("{} ({}) has another place at the target, and stays there", copy.name, copy.id));
+        }
+    }
+
+    /// Returns the move with which the target's file follows the source's, unless it stays.
+    pub(super) fn move_after(&self, file: &FullMaterial, copy: &FullMaterial) -> Option<Move> {
+        let mut request = FollowOriginal::new(file.terms.case.clone()?);
+        request.placed_at = copy.added.placed_at;
+        let follows = if copied_from(file) == Some(copy.id.as_str()) {
+            self.options.overwrite
+        } else {
+            request.replicated_from = copied_from(copy).map(|original| self.marker.naming(original));
+            copy.added.placed_at <= file.added.placed_at || copy.terms.case == file.terms.case
+        };
+        if !follows {
+            return None;
+        }
+        Some(Move {
+            original: file.id.clone(),
+            copy: copy.id.clone(),
+            request,
+            is_trashed: copy.trashed_until.is_some(),
+        })
+    }
+
+    pub(super) async fn move_copy(&self, wanted: &Move) -> Result<(), ClientError> {
+        self.target.client.follow_original(&wanted.copy, &wanted.request).await?;
+        // After the move, because another file may have its former key.
+        if wanted.is_trashed {
+            self.target.client.restore_material(&wanted.copy).await?;
+        }
+        Ok(())
+    }
+}
