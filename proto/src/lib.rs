@@ -16,6 +16,7 @@ pub mod audit;
 pub mod backup;
 pub mod batch;
 pub mod capacity;
+pub mod case_number;
 pub mod cluster;
 mod compat;
 pub mod consultation;

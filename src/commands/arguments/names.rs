@@ -8,6 +8,7 @@ use microtome_client::{
 };
 use microtome_proto::{
     CaseId, ScheduleId, TeamId, UserId,
+    case_number::number_key,
     page::{Page, PageQuery},
     search::CaseSearch,
     space::Member,
@@ -20,7 +21,12 @@ const NAMED_MAX: usize = 10;
 
 pub(crate) async fn case(context: &Context, text: &str) -> anyhow::Result<CaseId> {
     let cases = fetch_all_pages(async |PageQuery { limit, cursor }| {
-        let search = CaseSearch { q: Some(text.to_owned()), limit, cursor, ..CaseSearch::default() };
+        let mut search = CaseSearch { limit, cursor, ..CaseSearch::default() };
+        if text.contains(char::is_alphanumeric) {
+            search.for_name = Some(text.to_owned());
+        } else {
+            search.q = Some(text.to_owned());
+        }
         context.client.search_cases(&search).await.map(|page| Page { items: page.items, next_cursor: page.next_cursor })
     });
     find("case", text, async { Ok(cases.await?.into_iter().map(|found| (found.case.id, found.case.name)).collect()) })
@@ -76,7 +82,12 @@ async fn find<Id: FromStr + Display>(
     }
     let fold = |name: &str| name.trim().to_lowercase().nfc().collect::<String>();
     let mut found = candidates.await.with_context(|| format!("cannot look up the {noun} '{text}'"))?;
-    found.retain(|(_, name)| fold(name) == fold(text));
+    let is_exact = |(_, name): &(Id, String)| fold(name) == fold(text);
+    if noun == "case" && !found.iter().any(is_exact) {
+        found.retain(|(_, name)| number_key(name) == number_key(text));
+    } else {
+        found.retain(is_exact);
+    }
     if found.len() > 1 {
         let ids: Vec<_> = found.iter().take(NAMED_MAX).map(|(id, _)| id.to_string()).collect();
         return Err(WrongUsage(format!("several {noun}s are named '{text}': use the ID, {}", ids.join(" or "))).into());

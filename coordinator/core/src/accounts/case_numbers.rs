@@ -1,9 +1,9 @@
-//! Keeps the numbers of a team's cases apart. Equal ones from before protocol 8 stay.
+//! Keeps the numbers of a team's cases apart. Those that an earlier version has let be equal stay.
 
 use super::records::{CaseRecord, Cases};
 use crate::{
     apply_error::{ApplyError, reject},
-    cluster::records::has_grants,
+    cluster::records::{has_grants, has_sure_intake},
     search::word_matching::case_key,
     state::{
         key_encoding,
@@ -12,7 +12,7 @@ use crate::{
         transaction::StateTransaction,
     },
 };
-use microtome_proto::{CaseId, Code, TeamId};
+use microtome_proto::{CaseId, Code, TeamId, case_number::number_key};
 
 table!(
     /// Index: cases by [`number_in_team`], deleted ones left out.
@@ -22,28 +22,40 @@ table!(
     index_of: Cases,
 );
 
-pub(crate) fn number_in_team(case: &CaseRecord) -> String {
-    format!("{} {}", case.team, case_key(&case.name))
+pub(crate) fn number_in_team(view: &dyn StateReader, team: &TeamId, number: &str) -> Result<String, StateError> {
+    let key = if has_sure_intake(view)? { number_key(number) } else { case_key(number) };
+    Ok(format!("{team} {key}"))
 }
 
-/// Several only if they are from before protocol 8.
+/// Several only if an earlier version has made them.
 pub(crate) fn cases_with_number(
     view: &dyn StateReader,
     team: &TeamId,
     number: &str,
 ) -> Result<Vec<CaseId>, StateError> {
-    view.scan_keys::<CasesByNumber>(&key_encoding::text(&format!("{team} {}", case_key(number))), None)
+    view.scan_keys::<CasesByNumber>(&key_encoding::text(&number_in_team(view, team, number)?), None)
         .map(|key| Ok(key?.1))
         .collect()
 }
 
+/// Of several, it prefers the one that is spelt like `number`.
 pub fn case_with_number(view: &dyn StateReader, team: &TeamId, number: &str) -> Result<Option<CaseId>, StateError> {
-    Ok(cases_with_number(view, team, number)?.pop())
+    let mut cases = cases_with_number(view, team, number)?;
+    while cases.len() > 1
+        && let Some(id) = cases.pop()
+    {
+        if view.get_record::<Cases>(&id)?.is_some_and(|case| case_key(&case.name) == case_key(number)) {
+            return Ok(Some(id));
+        }
+    }
+    Ok(cases.pop())
 }
 
 /// Call this before the case is written. `None` deletes it.
 pub(super) fn claim(txn: &mut StateTransaction<'_>, id: &CaseId, case: Option<&CaseRecord>) -> Result<(), ApplyError> {
-    let (old, new) = (txn.get_record::<Cases>(id)?.as_ref().map(number_in_team), case.map(number_in_team));
+    let key_of = |case: &CaseRecord| number_in_team(txn, &case.team, &case.name);
+    let old = txn.get_record::<Cases>(id)?.as_ref().map(key_of).transpose()?;
+    let new = case.map(key_of).transpose()?;
     if old == new || !has_grants(txn)? {
         return Ok(());
     }
@@ -59,8 +71,13 @@ pub(super) fn claim(txn: &mut StateTransaction<'_>, id: &CaseId, case: Option<&C
 }
 
 pub(crate) fn index_all(txn: &mut StateTransaction<'_>) -> Result<(), StateError> {
-    let cases = txn
-        .scan_records::<Cases>(&[], None)
-        .map(|entry| entry.map(|(id, case)| case.deleted_at.is_none().then(|| (number_in_team(&case), id))));
-    cases.collect::<Result<Vec<_>, _>>()?.iter().flatten().try_for_each(|key| txn.put::<CasesByNumber>(key, &()))
+    for key in txn.scan_keys::<CasesByNumber>(&[], None).collect::<Result<Vec<_>, _>>()? {
+        txn.remove::<CasesByNumber>(&key);
+    }
+    for (id, case) in txn.scan_records::<Cases>(&[], None).collect::<Result<Vec<_>, _>>()? {
+        if case.deleted_at.is_none() {
+            txn.put::<CasesByNumber>(&(number_in_team(txn, &case.team, &case.name)?, id), &())?;
+        }
+    }
+    Ok(())
 }

@@ -5,7 +5,7 @@ use super::{
     records::{Meta, MetaRecord},
 };
 use crate::{
-    accounts::case_numbers, apply_error::ApplyResult, listing::records::ScopesBuilt, outcome::Outcome,
+    accounts::case_numbers, apply_error::ApplyResult, compat::since, listing::records::ScopesBuilt, outcome::Outcome,
     state::transaction::StateTransaction,
 };
 use microtome_proto::{ClusterId, cluster::Bandwidth, protocol::GRANTS};
@@ -27,11 +27,12 @@ pub(crate) fn raise_protocol(txn: &mut StateTransaction<'_>, protocol: u32) -> A
             // Runs are now indexed by all their inputs.
             meta.scopes_built = ScopesBuilt::Runs(None);
         }
-        if meta.protocol() < GRANTS && protocol >= GRANTS {
-            case_numbers::index_all(txn)?;
-        }
+        let changes_number_keys = meta.protocol() < since::SURE_INTAKE && protocol >= GRANTS;
         meta.raised_to = protocol;
         txn.put::<Meta>(&(), &meta)?;
+        if changes_number_keys {
+            case_numbers::index_all(txn)?;
+        }
     }
     Ok(Outcome::Done)
 }

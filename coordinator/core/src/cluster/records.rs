@@ -154,3 +154,7 @@ pub(crate) fn is_from_before_restore<V: StateReader + ?Sized>(
 pub fn bandwidth<V: StateReader + ?Sized>(view: &V) -> Result<Bandwidth, StateError> {
     Ok(view.get_record::<Meta>(&())?.unwrap_or_default().bandwidth)
 }
+
+pub fn has_sure_intake(view: &dyn StateReader) -> Result<bool, StateError> {
+    Ok(view.get_record::<Meta>(&())?.unwrap_or_default().protocol() >= since::SURE_INTAKE)
+}

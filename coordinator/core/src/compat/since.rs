@@ -43,4 +43,7 @@ pub const JOINT_COMMANDS: u32 = ARRIVALS;
 
 pub const LINEAGES: u32 = ARRIVALS;
 
+/// One key for all spellings of a case number, announced slides, and the later fields of intake rules.
+pub const SURE_INTAKE: u32 = ARRIVALS;
+
 pub const CONDITIONAL_MARKERS: u32 = ARRIVALS;

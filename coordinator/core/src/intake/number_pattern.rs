@@ -3,11 +3,11 @@
 //! Letters must be the same, and digits as many. Only the last digits may differ in number, if the example has letters
 //! and does not pad them with zeros. Letter case and separators do not matter.
 
-use crate::{
-    search::word_matching::{case_key, fold},
-    shares::pseudonyms::slide_extension_of,
+use crate::{search::word_matching::case_key, shares::pseudonyms::slide_extension_of};
+use microtome_proto::{
+    case_number::fold,
+    intake::{NameExample, NumberReading, NumberSource},
 };
-use microtome_proto::intake::{NameExample, NumberReading, NumberSource};
 
 /// How much a reading can be trusted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -5,7 +5,7 @@ use super::{
     materials,
     ranking::Ranking,
     visible::VisibleIndex,
-    word_matching::{MissingWords, SearchWords, begins_with_case, fold_parameter},
+    word_matching::{MissingWords, SearchWords, fold_parameter, leading_numbers, parameter},
 };
 use crate::{
     access::{Action, Resource, Subject},
@@ -100,13 +100,14 @@ fn is_in_worklist(case: &CaseRecord, work: &WorklistQuery) -> bool {
 /// Returns one entry for each case: `None` if it is hidden or its own fields rule it out.
 fn candidates(index: &VisibleIndex<'_>, search: &CaseSearch) -> Result<Vec<Option<Candidate>>, PresentError> {
     let words = SearchWords::parse(search.q.as_deref())?;
-    let (person, file) = (fold_parameter(search.person.as_deref())?, fold_parameter(search.for_name.as_deref())?);
+    let person = fold_parameter(search.person.as_deref())?;
+    let numbers = leading_numbers(parameter(search.for_name.as_deref())?);
     let candidate = |(id, indexed): (&CaseId, &IndexedCase)| {
         let case = &indexed.folded;
         let is_possible = search.id.as_ref().is_none_or(|wanted| wanted == id)
             && search.team.as_ref().is_none_or(|team| *team == case.team)
             && search.state.is_none_or(|state| state == case.state)
-            && (search.for_name.is_none() || begins_with_case(&file, &case.name));
+            && (search.for_name.is_none() || numbers.contains(&indexed.number_key));
         is_possible.then(|| Candidate {
             missing: words.missing_in(&case.description, words.missing_in(&case.name, words.all())),
             has_person: index.creator(indexed).contains(&person),

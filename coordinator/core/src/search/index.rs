@@ -1,6 +1,6 @@
 //! The searchable fields of all materials and cases.
 
-use super::{material_group::MaterialGroup, searched_fields::SearchedFields, word_matching::fold};
+use super::{material_group::MaterialGroup, searched_fields::SearchedFields, word_matching::search_form};
 use crate::{
     access::Place,
     accounts::records::{CaseRecord, Cases},
@@ -9,7 +9,9 @@ use crate::{
     state::reader::{StateError, StateReader, Table as _, decode_record, stored_key},
 };
 use indexmap::{IndexMap, IndexSet};
-use microtome_proto::{CaseId, MaterialId, TeamId, Timestamp, material::Owner, search::MaterialKind};
+use microtome_proto::{
+    CaseId, MaterialId, TeamId, Timestamp, case_number::number_key, material::Owner, search::MaterialKind,
+};
 use std::collections::BTreeMap;
 
 /// The tables whose changes the index follows. A material that is gone has its sequence number only in the key of the last.
@@ -46,6 +48,7 @@ pub(super) struct IndexedGroup {
 pub(super) struct IndexedCase {
     /// Its name and description are folded.
     pub(super) folded: Box<CaseRecord>,
+    pub(super) number_key: String,
     pub(super) team: usize,
     pub(super) creator: usize,
 }
@@ -75,9 +78,10 @@ impl SearchIndex {
                 let case = record.filter(|case| case.deleted_at.is_none()).map(|case| IndexedCase {
                     team: self.teams.insert_full(case.team.clone()).0,
                     creator: self.creators.insert_full(case.created_by.clone()).0,
+                    number_key: number_key(&case.name),
                     folded: Box::new(CaseRecord {
-                        name: fold(&case.name),
-                        description: fold(&case.description),
+                        name: search_form(&case.name),
+                        description: search_form(&case.description),
                         ..case
                     }),
                 });

@@ -1,6 +1,6 @@
 //! Reads the searched fields from a stored material. That takes a fraction of the time for the whole record.
 
-use super::{material_group::IndexedMaterial, word_matching::fold};
+use super::{material_group::IndexedMaterial, word_matching::search_form};
 use crate::{
     access::Place,
     intake::records::IntakeRecord,
@@ -92,7 +92,7 @@ impl SearchedFields {
                 .and_then(|content| content.barcode)
                 .into_iter()
                 .chain(scan.codes.into_iter().map(|(_, code)| code))
-                .fold(fold(&stored.name), |text, code| text + "\n" + &fold(&code)),
+                .fold(search_form(&stored.name), |text, code| text + "\n" + &search_form(&code)),
             is_listed: stored.deleted_at.is_none() && !is_partial && !is_replaced && stored.package_of.is_none(),
         })
     }

@@ -2,7 +2,7 @@
 
 use super::{
     index::{IndexedCase, IndexedGroup, SearchIndex},
-    word_matching::fold,
+    word_matching::search_form,
 };
 use crate::{
     access::{Action, Place, Resource, Subject},
@@ -33,7 +33,7 @@ impl<'a> VisibleIndex<'a> {
             if let Some(case) = case
                 && *cached(&mut teams[case.team], || caller.may(view, Action::Read, Resource::Case(id)))?
             {
-                cached(&mut creators[case.creator], || Ok(fold(&subject_name(view, &case.folded.created_by)?)))?;
+                cached(&mut creators[case.creator], || Ok(search_form(&subject_name(view, &case.folded.created_by)?)))?;
                 *visible = Some((id, case));
             }
         }
@@ -50,7 +50,7 @@ impl<'a> VisibleIndex<'a> {
                 Entry::Vacant(answer) => {
                     let (space, owner) = whole.senders[group.sender].clone();
                     cached(&mut senders[group.sender], || {
-                        Ok(fold(&owner_name(view, owner.as_ref())?.unwrap_or_default()))
+                        Ok(search_form(&owner_name(view, owner.as_ref())?.unwrap_or_default()))
                     })?;
                     let place = Place { case: case.map(|(id, _)| id.clone()), space, owner };
                     let may = |action| caller.may(view, action, Resource::FilesIn(&place));

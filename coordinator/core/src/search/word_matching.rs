@@ -2,25 +2,54 @@
 
 use crate::listing::pagination::{PresentError, bad_query};
 use memchr::memmem::Finder;
-use microtome_proto::limits::{NAME_LEN_MAX, SEARCH_WORDS_MAX};
-use unicode_normalization::{UnicodeNormalization as _, char::is_combining_mark};
+use microtome_proto::{
+    case_number::{fold, number_key, spellings},
+    limits::{NAME_LEN_MAX, SEARCH_WORDS_MAX},
+};
 
-/// Removes differences in letter case, accents, Unicode form and the kind of dash.
-pub(crate) fn fold(text: &str) -> String {
-    if text.is_ascii() {
-        return text.to_ascii_lowercase();
+/// Returns the form in which texts are searched: as typed on a plain keyboard, with one dash for any separator and between
+/// letters and digits.
+pub(super) fn search_form(text: &str) -> String {
+    let mut form = String::with_capacity(text.len() * 2);
+    let mut previous = '\0';
+    for letter in fold(text).chars() {
+        let letter = match letter {
+            '\'' | '`' | '\u{2018}' | '\u{2019}' | '\u{2bc}' | '\u{feff}' => continue,
+            ' ' | '_' | '/' | '\\' | '.' | ',' | ';' | ':' | '|' => '-',
+            other => other,
+        };
+        if letter.is_alphanumeric()
+            && previous.is_alphanumeric()
+            && letter.is_ascii_digit() != previous.is_ascii_digit()
+        {
+            form.push('-');
+        }
+        match letter {
+            '-' if previous == '-' => {}
+            // Unicode does not decompose these.
+            'ø' => form.push('o'),
+            'ł' => form.push('l'),
+            'đ' | 'ð' => form.push('d'),
+            'ħ' => form.push('h'),
+            'æ' => form.push_str("ae"),
+            'œ' => form.push_str("oe"),
+            'þ' => form.push_str("th"),
+            other => form.push(other),
+        }
+        previous = letter;
     }
-    let letters = text.nfkd().filter(|letter| !is_combining_mark(*letter));
-    // Going through upper case also equates ß with ss.
-    let letters = letters.flat_map(char::to_uppercase).flat_map(char::to_lowercase);
-    letters.map(|letter| if matches!(letter, '\u{2010}'..='\u{2015}' | '\u{2212}') { '-' } else { letter }).collect()
+    form
 }
 
-/// Folds an optional query parameter. The empty result occurs in every text.
+/// Returns the search form of an optional query parameter. The empty result occurs in every text.
 pub(super) fn fold_parameter(text: Option<&str>) -> Result<String, PresentError> {
+    parameter(text).map(search_form)
+}
+
+pub(super) fn parameter(text: Option<&str>) -> Result<&str, PresentError> {
     let text = text.unwrap_or_default();
     if text.chars().count() <= NAME_LEN_MAX {
-        Ok(fold(text.trim()))
+        Ok(text.trim())
     } else {
         Err(bad_query(format!("a search text has more than {NAME_LEN_MAX} characters")))
     }
@@ -30,29 +59,38 @@ fn groups(text: &str) -> impl Iterator<Item = &str> {
     text.split(|letter: char| !letter.is_alphanumeric()).filter(|group| !group.is_empty())
 }
 
-/// Is equal for case names that match the same files. The cluster state stores it, so it must not change.
+/// Is equal for texts that differ only in letter case and the kind of their separators.
+/// The cluster state stores it, so it must not change.
 pub(crate) fn case_key(name: &str) -> String {
     Some(groups(&fold(name)).collect::<Vec<_>>().join("-"))
         .filter(|key| !key.is_empty())
         .unwrap_or_else(|| name.to_owned())
 }
 
-/// Whether a file name begins with all groups of letters and digits of a case name. Both are folded.
-pub(super) fn begins_with_case(file: &str, case: &str) -> bool {
-    let [mut file, case] = [file, case].map(groups);
-    let mut case = case.peekable();
-    case.peek().is_some() && case.all(|group| file.next() == Some(group))
+/// Returns the keys of the numbers that a file name may begin with. Each ends at a separator.
+pub(super) fn leading_numbers(file: &str) -> Vec<String> {
+    let file = fold(file);
+    let groups: Vec<_> = groups(&file).collect();
+    (1..=groups.len()).map(|count| number_key(&groups[..count].join("-"))).collect()
+}
+
+fn finders(word: &str) -> Vec<Finder<'static>> {
+    let mut forms = spellings(word);
+    if forms.len() == 1 {
+        forms[0] = search_form(word);
+    }
+    forms.iter().map(|form| Finder::new(form).into_owned()).collect()
 }
 
 /// The words of a search that have not been found yet, one bit for each.
 pub(super) type MissingWords = u32;
 
-pub(super) struct SearchWords(Vec<Finder<'static>>);
+/// The spellings of each word.
+pub(super) struct SearchWords(Vec<Vec<Finder<'static>>>);
 
 impl SearchWords {
     pub(super) fn parse(query: Option<&str>) -> Result<Self, PresentError> {
-        let words: Vec<_> =
-            fold_parameter(query)?.split_whitespace().map(|word| Finder::new(word).into_owned()).collect();
+        let words: Vec<_> = parameter(query)?.split_whitespace().map(finders).collect();
         if words.len() <= SEARCH_WORDS_MAX {
             Ok(Self(words))
         } else {
@@ -75,7 +113,9 @@ impl SearchWords {
 
     /// Returns where the first of `words` occurs, or 0 if there are none.
     pub(super) fn find_first(&self, text: &str, words: MissingWords) -> Option<usize> {
-        self.0.get(words.trailing_zeros() as usize).map_or(Some(0), |word| word.find(text.as_bytes()))
+        self.0
+            .get(words.trailing_zeros() as usize)
+            .map_or(Some(0), |word| word.iter().filter_map(|form| form.find(text.as_bytes())).min())
     }
 }
 
@@ -86,17 +126,18 @@ mod tests {
     #[test]
     fn spellings_of_a_name_fold_to_one() {
         for name in ["Müller–Weiß", "MU\u{308}LLER-WEISS", "ｍuller\u{2011}weiss"] {
-            assert_eq!(fold(name), "muller-weiss");
+            assert_eq!(search_form(name), "muller-weiss");
         }
+        assert_eq!(search_form("Søren, Łódź, O’Brien"), search_form("soren lodz o'brien"));
     }
 
     #[test]
     fn a_file_belongs_only_to_the_case_whose_whole_name_it_begins_with() {
         for file in ["s26-1202 b1 he.svs", "s26_1202_b1.svs", "s26-1202.svs", "s26/1202;b1"] {
-            assert!(begins_with_case(file, "s26-1202"), "{file}");
+            assert!(leading_numbers(file).contains(&number_key("s26-1202")), "{file}");
         }
         for case in ["s26-120", "s26-12021", "1202", "b1", "-"] {
-            assert!(!begins_with_case("s26-1202 b1 he.svs", case), "{case}");
+            assert!(!leading_numbers("s26-1202 b1 he.svs").contains(&number_key(case)), "{case}");
         }
     }
 }

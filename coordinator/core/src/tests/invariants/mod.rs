@@ -316,7 +316,8 @@ fn check_accounts(view: &MemoryState, expected: &mut Expected) {
         } else {
             assert!(view.get_record::<Teams>(&case.team).unwrap().is_some(), "{id} is of no team");
             if has_grants(view).unwrap() {
-                expected.add::<CasesByNumber>(&(number_in_team(&case), id.clone()), &());
+                expected
+                    .add::<CasesByNumber>(&(number_in_team(view, &case.team, &case.name).unwrap(), id.clone()), &());
             }
             expected.add::<CasesOfTeam>(&(case.team, id), &());
         }
