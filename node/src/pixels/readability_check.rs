@@ -48,11 +48,7 @@ fn sample(slide: &Slide) -> Result<Inspection, SlideError> {
             slide.tile(number, column, row)?.done();
         }
     }
-    let properties = slide.properties();
-    let of_vendor =
-        || properties.iter().find(|(key, _)| key.to_ascii_lowercase().ends_with(".barcode")).map(|(_, value)| value);
-    let barcode = properties.get("openslide.barcode").or_else(of_vendor).map(|barcode| printable(barcode));
-    let content = Content::Slide { barcode: barcode.filter(|barcode| !barcode.is_empty()) };
+    let content = Content::Slide { barcode: stated_barcodes(slide).into_iter().next() };
     Ok(Inspection {
         content,
         shows_tissue: Some(slide.doubt_about_tissue().is_none()),
@@ -88,4 +84,27 @@ fn extension(name: &str) -> String {
 /// Limits a text that comes from the file.
 pub(super) fn printable(text: &str) -> String {
     text.trim().chars().filter(|letter| !letter.is_control()).take(NAME_LEN_MAX).collect()
+}
+
+/// Returns the barcodes that the scanner has noted in the file, the main one first.
+pub(super) fn stated_barcodes(slide: &Slide) -> Vec<String> {
+    let is_barcode = |key: &str| {
+        let key = key.to_ascii_lowercase();
+        key.rsplit_once(".barcode").is_some_and(|(_, end)| matches!(end.as_bytes(), [] | [b'1'..=b'8'] | b"1d" | b"2d"))
+    };
+    let properties = slide.properties();
+    let of_vendor = properties.iter().filter(|(key, _)| is_barcode(key)).map(|(_, value)| value);
+    let mut found = Vec::new();
+    for barcode in properties.get("openslide.barcode").into_iter().chain(of_vendor).map(|code| printable_barcode(code))
+    {
+        if !barcode.is_empty() && !found.contains(&barcode) {
+            found.push(barcode);
+        }
+    }
+    found
+}
+
+/// GS1 separates its fields with a control character.
+pub(super) fn printable_barcode(code: &str) -> String {
+    printable(&code.replace(char::is_control, " "))
 }

@@ -1,7 +1,11 @@
 //! Reads the barcodes of a new slide and checks its scan, behind the viewers.
 
 use super::{PixelEngine, error, readability_check::printable};
-use crate::{dicom_json, storage::blobs::Blob};
+use crate::{
+    dicom_json,
+    pixels::readability_check::{printable_barcode, stated_barcodes},
+    storage::blobs::Blob,
+};
 use microtome_analysis::{ScanCheck, check_scan, label_barcodes};
 use microtome_proto::{
     Problem,
@@ -17,7 +21,7 @@ use std::{
 
 /// The cluster state stores the report.
 const AREAS_MAX: usize = 100;
-const BARCODES_MAX: usize = 8;
+const BARCODES_MAX: usize = 16;
 
 struct YieldingReader(Arc<Blob>);
 
@@ -54,13 +58,22 @@ fn report(slide: &Slide) -> Result<ScanReport, SlideError> {
         let text = printable(&dicom_json::attributes(slide.dicom_instances().first()?, &[wanted]).text(wanted));
         Some(text).filter(|text| !text.is_empty())
     });
-    // GS1 separates its fields with a control character.
-    let on_label = label_barcodes(slide)
+    let on_label = label_barcodes(slide).into_iter().map(|code| (NumberSource::Label, printable_barcode(&code)));
+    // The inspection has recorded the first.
+    let stated = stated_barcodes(slide).into_iter().skip(1).map(|code| (NumberSource::Metadata, code));
+    let codes = container
+        .map(|code| (NumberSource::Dicom, code))
         .into_iter()
-        .map(|code| (NumberSource::Label, printable(&code.replace(char::is_control, " "))));
-    let codes =
-        container.map(|code| (NumberSource::Dicom, code)).into_iter().chain(on_label).take(BARCODES_MAX).collect();
-    let defects = check_scan(slide)?.map(|check| defects(slide, check));
+        .chain(stated)
+        .chain(on_label)
+        .take(BARCODES_MAX)
+        .collect();
+    // What the slide says about its case counts even if its pixels defeat the check.
+    let defects = match panic::catch_unwind(AssertUnwindSafe(|| check_scan(slide))) {
+        Ok(Err(SlideError::Io(cause))) if cause.kind() != io::ErrorKind::UnexpectedEof => return Err(cause.into()),
+        Ok(Ok(Some(check))) => Some(defects(slide, check)),
+        _ => None,
+    };
     let verdict = defects.as_ref().map(|defects| if defects.is_empty() { Verdict::Good } else { Verdict::Look });
     Ok(ScanReport { verdict, defects: defects.unwrap_or_default(), codes, accession })
 }

@@ -63,6 +63,7 @@ pub(crate) const NDPI_FOCAL_PLANE: u16 = 65424;
 /// rest.
 pub(crate) const NDPI_MCU_STARTS_LOW: u16 = 65426;
 pub(crate) const NDPI_REFERENCE: u16 = 65427;
+pub(crate) const NDPI_BARCODES: std::ops::RangeInclusive<u16> = 65468..=65475;
 pub(crate) const NDPI_MCU_STARTS_HIGH: u16 = 65432;
 /// Lines of `key=value`.
 pub(crate) const NDPI_PROPERTIES: u16 = 65449;
