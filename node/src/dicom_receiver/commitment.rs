@@ -6,8 +6,10 @@ use super::{
     config::DicomSender,
     connection::{APPLICATION_CONTEXT, Connection, HANDSHAKE_TIMEOUT, Received, number},
     inbox::{Destination, Inbox},
+    instance_names::is_among,
     instance_writer::Refusal,
-    publish::{POLL_INTERVAL, stored_slide},
+    publish::POLL_INTERVAL,
+    stored_slides::stored_slides,
 };
 use crate::spawn_helpers::blocking;
 use anyhow::{bail, ensure};
@@ -38,6 +40,7 @@ const N_EVENT_REPORT: u16 = 0x0100;
 const PROCESSING_FAILURE: u16 = 0x0110;
 const NO_SUCH_INSTANCE: u16 = 0x0112;
 const INVALID_ARGUMENT: u16 = 0x0115;
+const CLASS_CONFLICT: u16 = 0x0119;
 const NO_SUCH_ACTION: u16 = 0x0123;
 const RESOURCE_LIMITATION: u16 = 0x0213;
 /// Enough to store and clone 25 GB on busy disks.
@@ -68,6 +71,9 @@ impl Commitment {
         if number(command, tag::ActionTypeID) != 1 {
             return Err(Refusal(NO_SUCH_ACTION, "the action type must be 1".into()));
         }
+        if command.text(tag::RequestedSOPInstanceUID) != WELL_KNOWN_INSTANCE {
+            return Err(Refusal(NO_SUCH_INSTANCE, format!("the SOP instance must be {WELL_KNOWN_INSTANCE}")));
+        }
         let items =
             request.values(tag::ReferencedSOPSequence).iter().filter_map(|item| item.as_object().cloned().map(Dataset));
         let instances: Vec<_> = items
@@ -88,7 +94,8 @@ impl Commitment {
         for [class, uid] in &self.instances {
             let (inbox, space, wanted) = (Arc::clone(&self.inbox), self.sender.space.clone(), uid.clone());
             let failure = match blocking(move || Ok(inbox.receipt(&space, &wanted))).await.ok().flatten() {
-                _ if class != SLIDE_CLASS => Some(Refusal::CLASS_NOT_SUPPORTED),
+                Some(_) if class != SLIDE_CLASS => Some(CLASS_CONFLICT),
+                None if class != SLIDE_CLASS => Some(Refusal::CLASS_NOT_SUPPORTED),
                 None => Some(NO_SUCH_INSTANCE),
                 Some(receipt) => {
                     let to = &receipt.destination;
@@ -96,7 +103,7 @@ impl Commitment {
                         slides.insert(to.key_prefix.clone(), self.wait_for_slide(to, start).await);
                     }
                     slides[&to.key_prefix].as_ref().map_or(Some(PROCESSING_FAILURE), |files| {
-                        (!files.contains(&receipt.file)).then_some(NO_SUCH_INSTANCE)
+                        (!is_among(&receipt.file, files)).then_some(NO_SUCH_INSTANCE)
                     })
                 }
             };
@@ -138,16 +145,15 @@ impl Commitment {
             bail!("it is not a slide yet");
         }
         let client = &self.inbox.store.client;
-        let Some((_, slide)) = stored_slide(client, to).await? else { return Ok(HashSet::new()) };
-        // The sender should send it again, and not wait.
-        if !slide.is_present {
-            return Ok(HashSet::new());
+        let mut safe = HashSet::new();
+        // For a lost slide, the sender should send again, and not wait.
+        for slide in stored_slides(client, to).await?.into_iter().filter(|slide| slide.arrived.is_present) {
+            let material = client.material(&slide.arrived.material).await?;
+            let nodes = client.nodes(&PageQuery { limit: Some(material.population), cursor: None }).await?.items;
+            ensure!(material.population_live as usize >= nodes.len(), "{} lacks replicas", material.id);
+            safe.extend(slide.files);
         }
-        let material = client.material(&slide.material).await?;
-        let files = client.slide_files(&material.id).await?.files;
-        let nodes = client.nodes(&PageQuery { limit: Some(material.population), cursor: None }).await?.items;
-        ensure!(material.population_live as usize >= nodes.len(), "{} lacks replicas", material.id);
-        Ok(files.into_iter().map(|file| file.path).collect())
+        Ok(safe)
     }
 
     /// Sends the report on a new association.
@@ -197,7 +203,11 @@ impl Commitment {
         );
         connection.obey(&accepted.user_variables);
         report.send(&mut connection, 1, true).await?;
-        ensure!(matches!(connection.receive().await?, Received::Command(..)), "it does not respond to the report");
+        let Received::Command(_, response) = connection.receive().await? else {
+            bail!("it does not respond to the report")
+        };
+        let status = number(&response, tag::Status);
+        ensure!(status == 0, "it refuses the report with the status {status:04X}");
         // The report has arrived, however the association ends.
         if connection.send(Pdu::ReleaseRQ).await.is_ok() {
             let _ = connection.receive().await;

@@ -46,6 +46,9 @@ pub(super) struct Destination {
     pub(super) space: String,
     /// A number and `.zip` follow.
     pub(super) key_prefix: String,
+    /// That which version 0.7.0 has used.
+    #[serde(default)]
+    pub(super) earlier_key_prefix: Option<String>,
     pub(super) name: String,
 }
 
@@ -155,6 +158,11 @@ impl Inbox {
             }
         }
         Ok(())
+    }
+
+    pub(super) fn remove_receipt(&self, space: &str, uid: &str) {
+        let receipt = self.folder("receipts").join(hash(space, uid));
+        tokio::task::spawn_blocking(move || fs::remove_file(receipt));
     }
 
     pub(super) fn record_fault(&self, subject: &str, fault: String) {

@@ -30,9 +30,10 @@ pub(crate) struct Refusal(pub(crate) u16, pub(crate) String);
 
 impl Refusal {
     pub(super) const CLASS_NOT_SUPPORTED: u16 = 0x0122;
-    const OUT_OF_RESOURCES: u16 = 0xa700;
+    pub(crate) const OUT_OF_RESOURCES: u16 = 0xa700;
     const MISMATCH: u16 = 0xa900;
-    const CANNOT_UNDERSTAND: u16 = 0xc000;
+    pub(crate) const CANNOT_UNDERSTAND: u16 = 0xc000;
+    const SYNTAX_NOT_SUPPORTED: u16 = 0xc122;
 }
 
 impl From<io::Error> for Refusal {
@@ -121,6 +122,10 @@ impl InstanceWriter {
             "" => return Err(Refusal(Refusal::CANNOT_UNDERSTAND, "it is not a DICOM file".into())),
             _ => return Err(Refusal(Refusal::CLASS_NOT_SUPPORTED, "only whole-slide images are stored".into())),
         }
+        let [syntax] = dicom::first_texts(&self.buffer, [tag::TransferSyntaxUID.number()]);
+        if is_uid(&syntax) && dicom::transfer_syntaxes().all(|(known, _)| known != syntax) {
+            return Err(Refusal(Refusal::SYNTAX_NOT_SUPPORTED, format!("the transfer syntax {syntax} is not read")));
+        }
         let (path, space) = (self.path.clone(), Arc::clone(&self.inbox.store.space));
         let create = move || {
             let room = space.try_reserve(0).map_err(io::Error::other)?;
@@ -146,17 +151,17 @@ impl InstanceWriter {
     async fn store(&mut self, study: Option<&str>) -> Result<(), Refusal> {
         let (file, path) = (self.flush().await?.await.map_err(io::Error::other)??, self.path.clone());
         let synced = blocking(move || file.writer.file().sync_data());
-        let read = blocking(move || FileSource::open(path).map(|file| Instance::open(&file)));
-        let instance = tokio::try_join!(read, synced)?.0.map_err(|error| match error {
+        let read = blocking(move || FileSource::open(path).map(|file| read_and_name(&file)));
+        let (instance, file) = tokio::try_join!(read, synced)?.0.map_err(|error| match error {
             SlideError::Io(error) => error.into(),
             error => Refusal(Refusal::CANNOT_UNDERSTAND, error.to_string()),
         })?;
-        let receipt = self.receipt(&instance, study)?;
+        let receipt = Receipt { destination: self.destination(&instance, study)?, file };
         let (inbox, path, uid) = (Arc::clone(&self.inbox), self.path.clone(), self.uid.clone());
         Ok(blocking(move || inbox.add(&path, &uid, receipt)).await?)
     }
 
-    fn receipt(&self, instance: &Instance, wanted_study: Option<&str>) -> Result<Receipt, Refusal> {
+    fn destination(&self, instance: &Instance, wanted_study: Option<&str>) -> Result<Destination, Refusal> {
         let wanted = [
             tag::SOPClassUID,
             tag::StudyInstanceUID,
@@ -174,19 +179,25 @@ impl InstanceWriter {
             return Err(Refusal(Refusal::MISMATCH, "its class, UID or study differs from the request's".into()));
         }
         let name = [&container, &accession].into_iter().find(|name| !name.is_empty()).unwrap_or(&series);
-        let destination = Destination {
+        let key_prefix = |subject: &str| format!("{study}/{series}-{:.8}-", hash(&series, subject));
+        Ok(Destination {
             sender: self.sender.ae_title.clone(),
             space: self.sender.space.clone(),
-            // A sender that reuses its UIDs must not get two patients into one slide.
-            key_prefix: format!("{study}/{series}-{:.8}-", hash(&series, &patient)),
+            // A sender that reuses its UIDs must not get two glass slides into one.
+            key_prefix: key_prefix(&format!("{patient}\0{accession}\0{container}")),
+            earlier_key_prefix: Some(key_prefix(&patient)),
             name: name[..name.floor_char_boundary(128)]
                 .replace(|letter: char| letter.is_control() || letter == '/', "_")
                 + ".zip",
             series,
-        };
-        // Nor must it lose an image for that. The length of a file changes on the way, but not that of its frames.
-        Ok(Receipt { destination, file: format!("{}-{}.dcm", self.uid, instance.frames_len()) })
+        })
     }
+}
+
+fn read_and_name(file: &FileSource) -> Result<(Instance, String), SlideError> {
+    let instance = Instance::open(file)?;
+    let name = super::instance_names::file_name(&instance, file)?;
+    Ok((instance, name))
 }
 
 impl Drop for InstanceWriter {
@@ -195,6 +206,8 @@ impl Drop for InstanceWriter {
         let series = series.unwrap_or_else(|| self.read_start());
         // Other kinds of objects are not missing from a slide.
         if !self.is_stored && self.class == SLIDE_CLASS {
+            // An earlier instance with this UID must not vouch for this one.
+            self.inbox.remove_receipt(&self.sender.space, &self.uid);
             let (sender, why) =
                 (&self.sender.ae_title, self.refusal.as_ref().map_or("the transfer broke off", |refusal| &refusal.1));
             self.inbox

@@ -11,7 +11,7 @@ use dicom_ul::pdu::{
     AbortRQSource, AssociationAC, AssociationRJ, AssociationRJResult,
     AssociationRJServiceProviderPresentationReason as Overload, AssociationRJServiceUserReason as Reason,
     AssociationRJSource, Pdu, PresentationContextProposed, PresentationContextResult,
-    PresentationContextResultReason as Verdict,
+    PresentationContextResultReason as Verdict, RequestorRoles, UserVariableItem,
 };
 use microtome_server::{Tls, tls::AcceptedStream};
 use microtome_slide::dicom::{self, EXPLICIT_SYNTAX, IMPLICIT_SYNTAX, SLIDE_CLASS};
@@ -66,6 +66,7 @@ async fn serve(stream: TcpStream, address: IpAddr, has_room: bool, inbox: Arc<In
     };
     let Received::Control(Pdu::AssociationRQ(request)) = timeout(HANDSHAKE_TIMEOUT, connection.receive()).await??
     else {
+        connection.send(Pdu::AbortRQ { source: AbortRQSource::ServiceUser }).await?;
         bail!("the peer has not asked for an association")
     };
     let [calling, called, application] =
@@ -104,7 +105,10 @@ async fn serve(stream: TcpStream, address: IpAddr, has_room: bool, inbox: Arc<In
                     .iter()
                     .map(|proposed| negotiate(proposed, &mut contexts))
                     .collect(),
-                user_variables: Connection::own_variables(),
+                user_variables: Connection::own_variables()
+                    .into_iter()
+                    .chain(request.user_variables.iter().filter_map(accepted_role))
+                    .collect(),
             };
             connection.obey(&request.user_variables);
             connection.send(Pdu::AssociationAC(accepted)).await?;
@@ -147,4 +151,12 @@ fn negotiate(
         reason,
         transfer_syntax: syntax.unwrap_or_else(|| IMPLICIT_SYNTAX.to_owned()),
     }
+}
+
+/// A sender may be the user of a service, and never its provider (PS3.7, D.3.3.4).
+fn accepted_role(proposed: &UserVariableItem) -> Option<UserVariableItem> {
+    let UserVariableItem::ScuScpRoleSelectionSubItem(class, RequestorRoles { scu: true, .. }) = proposed else {
+        return None;
+    };
+    Some(UserVariableItem::ScuScpRoleSelectionSubItem(class.clone(), RequestorRoles { scu: true, scp: false }))
 }

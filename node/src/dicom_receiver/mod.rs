@@ -8,9 +8,11 @@ mod commitment;
 mod config;
 mod connection;
 mod inbox;
+mod instance_names;
 mod instance_writer;
 mod listener;
 mod publish;
+mod stored_slides;
 
 pub use config::{DicomConfig, DicomSender};
 pub(crate) use inbox::Inbox;

@@ -1,6 +1,10 @@
 //! Uploads a series from the inbox as one slide, together with the instances that have arrived earlier.
 
-use super::inbox::{Destination, Inbox, WaitingSeries, instances_in};
+use super::{
+    inbox::{Destination, Inbox, WaitingSeries, instances_in},
+    instance_names::{Scan, is_among},
+    stored_slides::stored_slides,
+};
 use crate::{
     pixels::{BlockingReader, hash_range},
     spawn_helpers::blocking,
@@ -29,7 +33,7 @@ const CONCURRENT_UPLOADS: usize = 2;
 const INCOMPLETE_WAIT: Duration = Duration::from_secs(3600);
 const RETRY_PAUSE_MIN: Duration = Duration::from_secs(2);
 const RETRY_PAUSE_MAX: Duration = Duration::from_secs(1800);
-const CONFIRMATION_TIMEOUT: Duration = Duration::from_secs(60);
+pub(super) const CONFIRMATION_TIMEOUT: Duration = Duration::from_secs(60);
 const CLEANING_INTERVAL: Duration = Duration::from_secs(86_400);
 
 type Files = BTreeMap<String, Arc<dyn ReadAt>>;
@@ -79,67 +83,61 @@ async fn attempt(inbox: &Arc<Inbox>, folder: PathBuf, series: WaitingSeries) -> 
     folder
 }
 
-/// Returns the most complete slide of a series and its number, wherever it is now.
-pub(super) async fn stored_slide(client: &Client, to: &Destination) -> anyhow::Result<Option<(u32, ArrivedFile)>> {
-    let number = |key: &str| key.strip_prefix(&to.key_prefix)?.strip_suffix(".zip")?.parse::<u16>().ok();
-    let start = Instant::now();
-    loop {
-        let arrived = client.all_arrivals(&to.space, &to.key_prefix).await?;
-        if !arrived.iter().any(|file| file.is_settling && file.is_present) {
-            let slides = arrived.into_iter().filter_map(|file| Some((u32::from(number(&file.key)?), file)));
-            return Ok(slides.max_by_key(|(number, file)| (*number, file.size)));
-        }
-        ensure!(start.elapsed() < CONFIRMATION_TIMEOUT, "its slide is still being compared with the earlier one");
-        tokio::time::sleep(POLL_INTERVAL).await;
+/// Returns the names of the waiting instances in the order of their arrival. Blocks.
+fn waiting_in(folder: &Path) -> io::Result<Vec<String>> {
+    let mut found = Vec::new();
+    for path in instances_in(folder)? {
+        found.push((path.metadata()?.modified()?, path.file_name().unwrap_or_default().to_string_lossy().into_owned()));
     }
+    found.sort();
+    Ok(found.into_iter().map(|(_, name)| name).collect())
 }
 
+/// Stores the instances of one scan. Those of a further scan stay for the next call.
 async fn publish(inbox: &Arc<Inbox>, folder: &Path, to: &Destination, waited: Duration) -> anyhow::Result<()> {
-    let (client, owned) = (&inbox.store.client, folder.to_owned());
-    let open = |path: PathBuf| {
-        Ok((
-            path.file_name().unwrap_or_default().to_string_lossy().into_owned(),
-            Arc::new(FileSource::open(path)?) as _,
-        ))
-    };
-    let mut files: Files = blocking(move || instances_in(&owned)?.into_iter().map(open).collect()).await?;
-    let paths: Vec<_> = files.keys().map(|name| folder.join(name)).collect();
-    let earlier = stored_slide(client, to).await?;
-    if let Some((_, slide)) = &earlier
-        && slide.is_present
-    {
-        for stored in client.slide_files(&slide.material).await?.files {
-            files.remove(&stored.path);
-        }
-        if !files.is_empty() {
+    let client = &inbox.store.client;
+    let owned = folder.to_owned();
+    let waiting = blocking(move || waiting_in(&owned)).await?;
+    let mut stored = stored_slides(client, to).await?;
+    let (repeats, mut new): (Vec<_>, Vec<_>) =
+        waiting.into_iter().partition(|name| stored.iter().any(|slide| is_among(name, &slide.files)));
+    let mut scan = Scan::default();
+    new.truncate(new.iter().take_while(|name| scan.admit(name)).count());
+    let paths: Vec<_> = repeats.iter().chain(&new).map(|name| folder.join(name)).collect();
+    let owned = folder.to_owned();
+    let open = move |name: String| Ok((name.clone(), Arc::new(FileSource::open(owned.join(name))?) as _));
+    let mut files: Files = blocking(move || new.into_iter().map(open).collect()).await?;
+    if !files.is_empty() {
+        let next_key = format!("{}{}.zip", to.key_prefix, stored.last().map_or(0, |last| u64::from(last.number)) + 1);
+        let earlier =
+            stored.pop().filter(|last| last.files.iter().all(|name| scan.admit(name))).map(|last| last.arrived);
+        if let Some(slide) = &earlier
+            && slide.is_present
+        {
             files.extend(Box::pin(files_of(inbox, &client.material(&slide.material).await?)).await?);
         }
-    }
-    if !files.is_empty() {
         let zip = || ZipOfFiles::new(files.clone().into_iter().collect());
         let source = Arc::new(zip().without_checksums());
         let opens = match blocking(move || Ok(Slide::open(source).map(drop))).await? {
             Err(error @ SlideError::Damaged(_)) if waited < INCOMPLETE_WAIT => return Err(error.into()),
             opened => opened.is_ok(),
         };
-        let (number, continued) = match earlier {
-            Some((number, lost)) if !lost.is_present => {
+        let continued = match earlier {
+            Some(lost) if !lost.is_present => {
                 // Its node may return, or the sender may send the rest again.
                 ensure!(
                     zip().len() >= lost.size || waited >= INCOMPLETE_WAIT,
                     "its slide {} cannot be read: start its node, or send the whole series again",
                     lost.material
                 );
-                if is_same(zip(), &lost).await? { (number, Some(lost)) } else { (number + 1, None) }
+                if is_same(zip(), &lost).await? { Some(lost) } else { None }
             }
             // Coordinators of the previous version would replace it, and lose its annotations.
-            Some((number, slide)) if opens && slide.is_own && client.cluster().await?.protocol >= ARRIVALS => {
-                (number, Some(slide))
-            }
-            Some((number, _)) => (number + 1, None),
-            None => (1, None),
+            Some(slide) if opens && slide.is_own && client.cluster().await?.protocol >= ARRIVALS => Some(slide),
+            _ => None,
         };
-        Box::pin(upload(client, to, format!("{}{number}.zip", to.key_prefix), continued, zip())).await?;
+        let key = continued.as_ref().map_or(next_key, |slide| slide.key.clone());
+        Box::pin(upload(client, to, key, continued, zip())).await?;
     }
     let (inbox, folder) = (Arc::clone(inbox), folder.to_owned());
     Ok(blocking(move || inbox.remove(&folder, &paths)).await?)

@@ -250,6 +250,23 @@ impl Instance {
         self.fragments.iter().map(|fragment| u64::from(fragment.len)).sum()
     }
 
+    /// Describes which kind of image, resolution, region, plane and channels of its slide the file has.
+    pub fn role(&self) -> String {
+        let texts = [IMAGE_TYPE, PIXEL_SPACING, X_OFFSET, Y_OFFSET].map(|tag| self.text(tag));
+        let paths: Vec<_> = self.paths.iter().map(|path| path.id.as_str()).collect();
+        let first = self.positions.first().copied().unwrap_or_default();
+        let path = self.shared_path.or(first.path).unwrap_or(0);
+        format!(
+            "{} {} {path} {} {} {} {}",
+            texts.join(" "),
+            paths.join(" "),
+            self.z_offset(),
+            self.uint(FRAMES_BEFORE),
+            first.column,
+            first.row
+        )
+    }
+
     /// Returns the name of the associated image that the file is, or `None` for a level.
     pub fn associated_name(&self) -> Option<&'static str> {
         match self.text(IMAGE_TYPE).to_uppercase().split('\\').nth(2)?.trim() {
@@ -300,7 +317,13 @@ impl Instance {
         (self.uint(COLUMNS), self.uint(ROWS))
     }
 
-    pub(crate) fn size(&self) -> (u64, u64) {
+    /// Returns the number of frames.
+    pub fn frame_count(&self) -> u32 {
+        self.fragments.last().map_or(0, |last| last.number + 1)
+    }
+
+    /// Returns the width and height of the whole image.
+    pub fn size(&self) -> (u64, u64) {
         match (self.uint(TOTAL_COLUMNS), self.uint(TOTAL_ROWS)) {
             (0, 0) => self.tile_size(),
             size => size,
