@@ -1,23 +1,19 @@
 //! `POST /dicomweb/{sender}/studies`: receives instances by STOW-RS (PS3.18, 10.5).
 
+use super::dicom_store_report::{ReportFormat, StoreReport};
 use crate::{
-    dicom_receiver::{DicomSender, InstanceWriter, Refusal},
+    dicom_receiver::{DicomSender, InstanceWriter},
     node::Node,
 };
 use axum::{
-    Json,
     body::Body,
     extract::State,
-    http::{StatusCode, header, request::Parts},
-    response::{IntoResponse as _, Response},
+    http::{header, request::Parts},
+    response::Response,
 };
 use futures_util::{StreamExt as _, stream};
 use microtome_proto::{Code, Problem, token::Role};
-use microtome_server::{
-    ClientIp, Scheme,
-    dicom::{Dataset, INSTANCE_TYPE, JSON_HEADERS, attributes as tag},
-    extract::Path,
-};
+use microtome_server::{ClientIp, Scheme, dicom::INSTANCE_TYPE, extract::Path};
 use multer::Multipart;
 use serde::Deserialize;
 use std::{
@@ -47,6 +43,8 @@ pub(super) async fn store(
     body: Body,
 ) -> Result<Response, Problem> {
     let (sender, unparsed) = (sender(&node, &target.sender, &request).await?, &AtomicUsize::new(0));
+    let format = ReportFormat::accepted(&request.headers)?;
+    require_plain_body(&request)?;
     let chunks = stream::try_unfold(body.into_data_stream(), |mut body| async {
         // The parser takes all chunks that are ready, however many.
         tokio::task::yield_now().await;
@@ -58,42 +56,46 @@ pub(super) async fn store(
         let is_endless = unparsed.fetch_add(chunk.len(), Ordering::Relaxed) > UNPARSED_LEN_MAX;
         if is_endless { Err(io::Error::other("no part begins")) } else { Ok(Some((chunk, body))) }
     });
-    let (mut parts, mut stored, mut failed, mut unnamed) =
-        (Multipart::new(chunks, boundary(&request)?), Vec::new(), Vec::new(), Vec::new());
+    let parts = Multipart::new(chunks, boundary(&request)?);
+    let mut report = StoreReport::default();
+    let received =
+        receive(parts, unparsed, || InstanceWriter::new(&node.dicom, sender), target.study.as_deref(), &mut report)
+            .await;
+    report.into_response(received, format)
+}
+
+async fn receive(
+    mut parts: Multipart<'_>,
+    unparsed: &AtomicUsize,
+    new_writer: impl Fn() -> InstanceWriter,
+    study: Option<&str>,
+    report: &mut StoreReport,
+) -> Result<(), Problem> {
     let malformed =
         |error| Problem::new(Code::BadRequest, format!("the body is not a whole multipart message: {error}"));
     while let Some(mut part) = parts.next_field().await.map_err(malformed)? {
         if part.index() == INSTANCES_MAX {
             return Err(Problem::new(Code::TooLarge, format!("a request has at most {INSTANCES_MAX} instances")));
         }
-        let mut writer = InstanceWriter::new(&node.dicom, sender);
+        let mut writer = new_writer();
         while let Some(chunk) = part.chunk().await.map_err(malformed)? {
             unparsed.store(0, Ordering::Relaxed);
             writer.write(&chunk).await;
         }
-        let ([class, uid], outcome) = writer.finish(target.study.as_deref()).await;
-        let item = Dataset::default().with(tag::ReferencedSOPClassUID, class).with(tag::ReferencedSOPInstanceUID, &uid);
-        match outcome {
-            Ok(()) => stored.push(item.with(tag::RetrieveURL, ())),
-            Err(Refusal(status, _)) if uid.is_empty() => {
-                unnamed.push(Dataset::default().with(tag::FailureReason, status));
-            }
-            Err(Refusal(status, why)) => {
-                failed.push(item.with(tag::FailureReason, status).with(tag::ErrorComment, why));
-            }
-        }
+        let ([class, uid], outcome) = writer.finish(study).await;
+        report.add(&class, &uid, outcome);
     }
-    let status = match (stored.len(), failed.len() + unnamed.len()) {
-        (0, _) => StatusCode::CONFLICT,
-        (_, 0) => StatusCode::OK,
-        _ => StatusCode::ACCEPTED,
-    };
-    let report = Dataset::default()
-        .with(tag::RetrieveURL, ())
-        .with_any(tag::ReferencedSOPSequence, stored)
-        .with_any(tag::FailedSOPSequence, failed)
-        .with_any(tag::OtherFailuresSequence, unnamed);
-    Ok((status, JSON_HEADERS, Json(report)).into_response())
+    Ok(())
+}
+
+fn require_plain_body(request: &Parts) -> Result<(), Problem> {
+    match request.headers.get(header::CONTENT_ENCODING) {
+        Some(coding) if !coding.as_bytes().eq_ignore_ascii_case(b"identity") => Err(Problem::new(
+            Code::UnsupportedMediaType,
+            format!("a body with the Content-Encoding {coding:?} is not read: send it without one"),
+        )),
+        _ => Ok(()),
+    }
 }
 
 /// An address is not enough here, because any web page can make a browser at that address post.

@@ -4,6 +4,7 @@ mod access_recording;
 mod active_requests;
 mod archives;
 mod dicom_store;
+mod dicom_store_report;
 mod file;
 mod pixels;
 mod preconditions;

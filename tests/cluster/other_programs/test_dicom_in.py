@@ -10,6 +10,7 @@ import ssl
 import struct
 import subprocess
 import time
+from xml.etree import ElementTree
 
 import pydicom
 import pytest
@@ -236,6 +237,28 @@ def test_stow(cluster, series, tmp_path):
 
     assert [post({}), post(other), post(own, url.replace("SCANNER", "ELSEWHERE/studies"))] == [401, 403, 403]
     assert [post(own, f"{url}/studies/1.9"), post(own, end=b""), post(own)] == [409, 400, 200]
+    assert [post(own | {"Accept": "text/html"}), post(own | {"Content-Encoding": "gzip"}), post(own, end=b"\r\n--b\r\nbroken")] == [406, 415, 202]
+    as_xml = own | {"Accept": "*/*, application/dicom+xml", "Content-Type": "multipart/related; boundary=b"}
+    unknown_syntax = (tmp_path / "0.dcm").read_bytes().replace(b"1.2.4.50", b"1.2.4.59")
+    answer = requests.post(f"{url}/studies", b"--b\r\nContent-Type: application/dicom\r\n\r\n" + unknown_syntax + b"\r\n--b--", headers=as_xml)
+    assert ElementTree.fromstring(answer.content).findtext(".//*[@keyword='FailureReason']/{*}Value") == str(0xC122)
+
+
+@pytest.mark.parametrize("has_new_uids, other, pauses", [(False, {"AccessionNumber": "S26-2"}, True), (False, {}, True), (False, {}, False), (True, {}, False)])
+def test_two_scans_under_the_same_uids_are_two_slides(cluster, has_new_uids, other, pauses):
+    common = dict(StudyInstanceUID=generate_uid(), SeriesInstanceUID=generate_uid(), PatientID="", ContainerIdentifier="")
+    first = [instance(TISSUE[::by, ::by], by / 2, **common) for by in (1, 2)]
+    second = [instance((TISSUE if other else 255 - TISSUE)[::by, ::by], by / 2, **common | other) for by in (1, 2)]
+    if not has_new_uids:
+        for old, new in zip(first, second):
+            new.SOPInstanceUID = old.SOPInstanceUID
+    send(cluster, *first)
+    if pauses:
+        wait_for_slides(cluster, first, (2, 0))
+    for scan in second, first:
+        assert send(cluster, *scan) + commit(cluster, *(one.SOPInstanceUID for one in scan)) == [0] * 4
+        files = [cluster.request(f"/v1/materials/{it}/file").content for it in wait_for_slides(cluster, first, (2, 0), (2, 0))]
+        assert any(all(one.PixelData in file for one in scan) for file in files)
 
 
 def test_orthanc_sends_both_ways_and_gets_its_commitment(cluster, series, tmp_path):
