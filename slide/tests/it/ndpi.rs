@@ -78,6 +78,8 @@ fn file(images: &[NdpiImage]) -> (Vec<u8>, Vec<(usize, usize)>) {
             (65422, 9, 1, (-5i32) as u32),
             (65424, 9, 1, image.plane as u32),
             (65449, 2, 52, texts.0),
+            (65468, 4, 1, 0),
+            (65469, 2, 3, texts.0 + 52),
         ];
         if texts.2 > 0 {
             fields.insert(14, (65426, 4, texts.2, if texts.2 == 1 { image.starts[0] } else { starts_at as u32 }));
@@ -154,6 +156,7 @@ fn the_middle_focal_plane_and_its_derived_levels_are_exposed() {
     assert_eq!(property("hamamatsu.Created"), Some("2020/01/02"));
     assert_eq!(property("hamamatsu.Odd"), Some("a=b"));
     assert_eq!(property("hamamatsu.Empty"), None);
+    assert_eq!([property("hamamatsu.Barcode1"), property("hamamatsu.Barcode2")], [None, Some("ab")]);
     assert_eq!(property("hamamatsu.SourceLens"), Some("20"));
     assert_eq!(property("hamamatsu.XOffsetFromSlideCentre"), Some("-5"));
     assert_eq!(property("tiff.Make"), Some("ab"));

@@ -197,7 +197,8 @@ mod tests {
             group.remove(sequence);
             expected.remove(&sequence);
             if step < 1_200 || random(6_000) > step {
-                let (text, at) = (format!("ж{} {}", random(300), "x".repeat(random(4) as usize)), Timestamp::default());
+                let (text, at) =
+                    (format!("ж-{}-{}", random(300), "x".repeat(random(4) as usize)), Timestamp::default());
                 group.insert(
                     IndexedMaterial {
                         sequence,
@@ -212,7 +213,7 @@ mod tests {
                 );
                 expected.insert(sequence, text);
             }
-            for query in ["", "ж1", "xx 2", "xж"].into_iter().filter(|_| step % 400 == 0) {
+            for query in ["", "ж-1", "xx 2", "xж"].into_iter().filter(|_| step % 400 == 0) {
                 let words = SearchWords::parse(Some(query)).unwrap();
                 let found =
                     group.with_words(&words, words.all()).flatten().map(|(material, text)| (material.sequence, text));
