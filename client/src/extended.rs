@@ -1,9 +1,10 @@
-//! The API methods that carry the later fields of materials, cases and teams.
+//! The API methods that carry the later fields of materials, cases, teams and intake rules.
 
 use crate::{Client, ClientError, generated_requests, transport::Call};
 use microtome_proto::{
     CaseId, Code, Extended, MaterialId, TeamId,
     account::{CreateCase, CreateCaseAdditions, FullCase, FullTeam},
+    intake::{FullIntakeRule, FullPlannedFiling},
     material::{CreateMaterial, CreateMaterialAdditions, FullMaterial},
 };
 use serde::de::DeserializeOwned;
@@ -22,6 +23,25 @@ impl Client {
     /// Like [`Self::team`].
     pub async fn team_extended(&self, id: &TeamId) -> Result<FullTeam, ClientError> {
         self.send_json(&generated_requests::show_team(id)).await
+    }
+
+    /// Like [`Self::intake_rule`].
+    pub async fn intake_rule_extended(&self, id: &TeamId) -> Result<FullIntakeRule, ClientError> {
+        self.send_json(&generated_requests::show_intake_rule(id)).await
+    }
+
+    /// Like [`Self::set_intake_rule`].
+    pub async fn set_intake_rule_extended(&self, id: &TeamId, rule: &FullIntakeRule) -> Result<(), ClientError> {
+        self.send(&generated_requests::set_intake_rule(id, rule)?).await.map(drop)
+    }
+
+    /// Like [`Self::preview_intake_rule`].
+    pub async fn preview_intake_rule_extended(
+        &self,
+        id: &TeamId,
+        rule: &FullIntakeRule,
+    ) -> Result<Vec<FullPlannedFiling>, ClientError> {
+        self.send_json(&generated_requests::preview_intake_rule(id, rule)?).await
     }
 
     /// Like [`Self::create_material`]. A server of an earlier version gets the request without `added`.

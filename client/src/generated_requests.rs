@@ -457,3 +457,9 @@ pub(crate) fn create_user_token(id: impl Display, body: &impl Serialize) -> Resu
 
 pub(crate) fn find_copies() -> Call { Call::new(Method::GET, "/v1/copies") }
 pub(crate) fn follow_original(id: impl Display, body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::POST, format!("/v1/materials/{id}/follow", id = segment(id))).json(body) }
+
+pub(crate) fn show_announcement(id: impl Display) -> Call { Call::new(Method::GET, format!("/v1/cases/{id}/announcement", id = segment(id))) }
+pub(crate) fn apply_intake_rule(id: impl Display, body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::POST, format!("/v1/teams/{id}/intake/arrivals", id = segment(id))).json(body) }
+pub(crate) fn announce_slides(id: impl Display, body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::POST, format!("/v1/teams/{id}/intake/announcements", id = segment(id))).json(body) }
+
+pub(crate) fn show_webhook_secret(body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::POST, "/v1/webhook-secrets").json(body) }

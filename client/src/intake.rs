@@ -2,9 +2,11 @@
 
 use crate::{Client, ClientError, generated_requests};
 use microtome_proto::{
-    CaseId, TeamId,
+    CaseId, MaterialId, TeamId,
+    announcement::{AnnouncedCase, Announcement},
     consultation::{CreateConsultation, CreatedConsultation},
-    intake::{FileSlide, IntakeRule, Mismatch, MismatchQuery, PlannedFiling},
+    intake::{FileSlide, FullPlannedFiling, IntakeRule, Mismatch, MismatchQuery, PlannedFiling},
+    webhook::WebhookSecret,
 };
 
 impl Client {
@@ -38,6 +40,46 @@ impl Client {
     /// Error codes include `not_found`.
     pub async fn file_slide(&self, id: &TeamId, slide: &FileSlide) -> Result<(), ClientError> {
         self.send(&generated_requests::file_slide(id, slide)?).await.map(drop)
+    }
+
+    /// `POST /v1/teams/{id}/intake/arrivals`.
+    ///
+    /// # Errors
+    /// Error codes include `not_found`.
+    pub async fn apply_intake_rule(
+        &self,
+        id: &TeamId,
+        material: &MaterialId,
+    ) -> Result<FullPlannedFiling, ClientError> {
+        self.send_json(&generated_requests::apply_intake_rule(id, &serde_json::json!({ "material": material }))?).await
+    }
+
+    /// `POST /v1/teams/{id}/intake/announcements`.
+    ///
+    /// # Errors
+    /// Error codes include `not_found`.
+    pub async fn announce_slides(
+        &self,
+        id: &TeamId,
+        announcement: &Announcement,
+    ) -> Result<AnnouncedCase, ClientError> {
+        self.send_json(&generated_requests::announce_slides(id, announcement)?).await
+    }
+
+    /// `GET /v1/cases/{id}/announcement`.
+    ///
+    /// # Errors
+    /// Error codes include `not_found`.
+    pub async fn announcement(&self, id: &CaseId) -> Result<AnnouncedCase, ClientError> {
+        self.send_json(&generated_requests::show_announcement(id)).await
+    }
+
+    /// `POST /v1/webhook-secrets`.
+    ///
+    /// # Errors
+    /// `conflict` if the cluster has no secret.
+    pub async fn webhook_secret(&self, url: &str) -> Result<WebhookSecret, ClientError> {
+        self.send_json(&generated_requests::show_webhook_secret(&serde_json::json!({ "url": url }))?).await
     }
 
     /// `POST /v1/cases/{id}/mismatches`.

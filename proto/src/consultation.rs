@@ -64,11 +64,12 @@ pub struct ConsultationKey {
 
 /// A case as its guest sees it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub struct Consultation {
+#[schemars(rename = "Consultation")]
+pub struct Consultation<S = ConsultedSlide> {
     /// The case's number, unless that is hidden.
     pub name: String,
     /// In the order of their real names.
-    pub slides: Vec<ConsultedSlide>,
+    pub slides: Vec<S>,
     /// Whether `files/` is open.
     pub downloads: bool,
     /// Whether annotations are open.
@@ -99,4 +100,13 @@ pub struct GuestAnnotations {
     /// For changing.
     #[serde(default)]
     pub changes: Vec<AnnotationChange>,
+}
+
+/// The later fields of [`ConsultedSlide`].
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[non_exhaustive]
+pub struct ConsultedSlideAdditions {
+    /// Whether it names another case or patient.
+    #[serde(default)]
+    pub mismatch: bool,
 }

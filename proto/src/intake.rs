@@ -1,6 +1,6 @@
 //! How slides find their case, and what the check of each scan has found.
 
-use crate::{CaseId, MaterialId};
+use crate::{CaseId, Extended, MaterialId};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -30,7 +30,7 @@ pub struct NameExample {
     pub stain: Option<String>,
 }
 
-/// How arriving slides are put into a team's cases. Without examples, none is.
+/// How arriving slides are put into a team's cases. Without examples or announcements, none is.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct IntakeRule {
@@ -44,6 +44,73 @@ pub struct IntakeRule {
     pub notify: Vec<String>,
 }
 
+/// An [`IntakeRule`] with its later fields.
+pub type FullIntakeRule = Extended<IntakeRule, IntakeRuleAdditions>;
+
+/// The later fields of [`IntakeRule`]. A request that lacks one leaves it as it is.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[non_exhaustive]
+pub struct IntakeRuleAdditions {
+    /// Barcodes that have the number at fixed places among other letters or digits.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub barcodes: Option<Vec<BarcodeExample>>,
+    /// The sources that neither file nor contradict.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub ignored_sources: Option<Vec<IntakeSource>>,
+}
+
+/// A barcode, and which of its characters are the accession number.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[non_exhaustive]
+#[serde(deny_unknown_fields)]
+pub struct BarcodeExample {
+    /// Such as `S26012340101`.
+    pub text: String,
+    /// Such as `S26-01234`.
+    pub accession: String,
+}
+
+/// What can say to which case a slide belongs.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum IntakeSource {
+    /// DICOM's Accession Number.
+    Accession,
+    /// DICOM's Container Identifier.
+    Container,
+    /// DICOM's Patient ID.
+    Patient,
+    /// The barcodes in the file's metadata.
+    Metadata,
+    /// The barcodes in the label or macro picture.
+    Label,
+    /// The file name.
+    Name,
+    /// The names of the folders that the file came in.
+    Folder,
+}
+
+/// A [`SlideIntake`] with its later fields.
+pub type FullSlideIntake = Extended<SlideIntake, IntakeExplanation>;
+/// A [`PlannedFiling`] with its later fields.
+pub type FullPlannedFiling = Extended<PlannedFiling, IntakeExplanation>;
+
+/// The later fields of [`SlideIntake`] and [`PlannedFiling`].
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[non_exhaustive]
+pub struct IntakeExplanation {
+    /// Why the slide waits, or is marked.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub doubt: Option<String>,
+    /// The folder that it came in.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub folder: Option<String>,
+    /// In a preview, whether the rule moves it: into its case, or into "Needs a case".
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub moves: bool,
+}
+
 /// Where an accession number was found.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
@@ -55,7 +122,7 @@ pub enum NumberSource {
     Metadata,
     /// A barcode in the label or macro picture.
     Label,
-    /// The file name.
+    /// The name of the file or of its folder.
     Name,
 }
 
@@ -146,7 +213,7 @@ pub struct SlideIntake {
     /// Set if a rule has chosen its case.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub filed_by: Option<NumberSource>,
-    /// Whether a source gives another number than its case has.
+    /// Whether a source gives another number or patient than its case has.
     pub mismatch: bool,
     /// An earlier scan of the same glass slide in its case.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -167,7 +234,7 @@ pub struct PlannedFiling {
     pub accession: Option<String>,
     /// Whether the team lacks that case.
     pub creates_case: bool,
-    /// Whether it has a case already, where it stays.
+    /// Whether the rule leaves it where it is, for example in its case.
     pub is_filed: bool,
 }
 
@@ -179,6 +246,15 @@ pub struct FileSlide {
     pub material: MaterialId,
     /// The case's number, or `Needs a case`. A missing case is created.
     pub accession: String,
+}
+
+/// `POST /v1/teams/{id}/intake/arrivals`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[non_exhaustive]
+pub struct ApplyRule {
+    /// A slide that has no case, or waits for one.
+    pub material: MaterialId,
 }
 
 /// `POST /v1/cases/{id}/mismatches`.

@@ -10,6 +10,7 @@ pub mod account;
 pub mod alert;
 pub mod annotation;
 pub mod annotation_files;
+pub mod announcement;
 pub mod archive;
 pub mod arrival;
 pub mod audit;
@@ -58,6 +59,7 @@ pub mod tls;
 pub mod token;
 pub mod trend;
 pub mod tus;
+pub mod webhook;
 pub mod worklist;
 
 #[expect(deprecated)]

@@ -74,7 +74,7 @@ pub struct WorklistQuery {
 /// A case in search results.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "FoundCase")]
-pub struct WorklistCase<C = Case, M = Material> {
+pub struct WorklistCase<C = Case, M = Material, I = SlideIntake> {
     /// The case and its slides.
     #[serde(flatten)]
     pub found: FoundCase<C, M>,
@@ -94,8 +94,8 @@ pub struct WorklistCase<C = Case, M = Material> {
     #[serde(default)]
     pub complete: bool,
     /// The verdicts and numbers of the listed slides.
-    #[serde(default)]
-    pub intake: BTreeMap<String, SlideIntake>,
+    #[serde(default = "BTreeMap::<String, I>::new")]
+    pub intake: BTreeMap<String, I>,
 }
 
 /// A further parameter of `GET /v1/search/materials`.
@@ -109,7 +109,7 @@ pub struct VerdictQuery {
 /// One page of found materials.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "FoundMaterialPage")]
-pub struct MaterialsWithProgress<M = Material> {
+pub struct MaterialsWithProgress<M = Material, I = SlideIntake> {
     /// The page.
     #[serde(flatten)]
     pub page: SearchPage<FoundMaterial<M>>,
@@ -120,8 +120,8 @@ pub struct MaterialsWithProgress<M = Material> {
     #[serde(default)]
     pub annotated: Vec<MaterialId>,
     /// The verdicts and numbers, by id.
-    #[serde(default)]
-    pub intake: BTreeMap<String, SlideIntake>,
+    #[serde(default = "BTreeMap::<String, I>::new")]
+    pub intake: BTreeMap<String, I>,
 }
 
 /// A person in one of the caller's teams.
