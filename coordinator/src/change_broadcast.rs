@@ -4,6 +4,7 @@ use crate::core::{
     accounts::records::{Cases, MaterialsByCase},
     annotations::records::AnnotationTotals,
     batches::records::Batches,
+    intake::records::Announcements,
     materials::records::Materials,
     nodes::records::Nodes,
     runs::records::Runs,
@@ -72,6 +73,7 @@ fn changed(key: &[u8], record: Option<&[u8]>) -> Option<ChangedObject> {
         Materials::TAG => Materials::decode(rest).map(ChangedObject::Material),
         Nodes::TAG => Nodes::decode(rest).map(ChangedObject::Node),
         Cases::TAG => Cases::decode(rest).map(ChangedObject::Case),
+        Announcements::TAG => Announcements::decode(rest).map(ChangedObject::Case),
         Notes::TAG => Notes::decode(rest).map(|(topic, _)| ChangedObject::Notes(topic)),
         AnnotationTotals::TAG => AnnotationTotals::decode(rest).map(ChangedObject::Annotations),
         // The team may no longer read a material that has left its case.

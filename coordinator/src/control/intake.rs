@@ -40,10 +40,16 @@ async fn take_in(control: &Control, pending: Vec<MaterialId>) {
     // One decision at a time, because each depends on those before.
     while let Some(report) = reports.next().await {
         let Some((id, has_key, scan)) = report else { continue };
-        let Ok(Some(command)) = control.group.read(|view| next_step(view, &id, scan)) else { continue };
-        if has_key && matches!(command, Command::Intake(IntakeCommand::File(_))) {
+        let decide = || control.group.read(|view| next_step(view, &id, scan.clone()));
+        let mut step = decide();
+        if has_key
+            && tokio::time::Instant::now() < keys_kept_until
+            && matches!(step, Ok(Some(Command::Intake(IntakeCommand::File(_)))))
+        {
             tokio::time::sleep_until(keys_kept_until).await;
+            step = decide();
         }
+        let Ok(Some(command)) = step else { continue };
         if let Err(error) = control.group.propose(command).await {
             tracing::debug!(%id, %error, "cannot take in a slide; will retry");
         }
@@ -51,7 +57,7 @@ async fn take_in(control: &Control, pending: Vec<MaterialId>) {
 }
 
 /// Returns `None` to try again later, and no report if none is needed.
-async fn scan_report(control: &Control, id: MaterialId) -> Option<(MaterialId, bool, Option<ScanReport>)> {
+pub(crate) async fn scan_report(control: &Control, id: MaterialId) -> Option<(MaterialId, bool, Option<ScanReport>)> {
     let record = control.group.read(|view| view.get_record::<Materials>(&id)).ok()??;
     if record.spec.lineage.continues.is_some() {
         return None;

@@ -12,7 +12,7 @@ mod availability_log;
 mod clock_skew;
 mod cluster_init;
 mod concatenation;
-mod intake;
+pub(crate) mod intake;
 mod leader_timer;
 pub(crate) mod node_calls;
 pub(crate) mod notifications;

@@ -4,6 +4,7 @@
 use microtome_proto::{
     account::FullCase,
     cluster::{Cluster, Coordinator},
+    intake::FullSlideIntake,
     material::FullMaterial,
     node::{Candidate, Node},
     page::Page,
@@ -87,13 +88,13 @@ impl HasAddresses for FoundMaterial<FullMaterial> {
     }
 }
 
-impl HasAddresses for WorklistCase<FullCase, FullMaterial> {
+impl HasAddresses for WorklistCase<FullCase, FullMaterial, FullSlideIntake> {
     fn addresses(&mut self) -> Vec<&mut String> {
         self.found.slides.addresses()
     }
 }
 
-impl HasAddresses for MaterialsWithProgress<FullMaterial> {
+impl HasAddresses for MaterialsWithProgress<FullMaterial, FullSlideIntake> {
     fn addresses(&mut self) -> Vec<&mut String> {
         self.page.addresses()
     }

@@ -136,6 +136,7 @@ pub(crate) fn delete(txn: &mut StateTransaction<'_>, at: Timestamp, case: &CaseI
     }
     record.deleted_at = Some(at);
     case_numbers::claim(txn, case, None)?;
+    crate::intake::announcements::forget(txn, &record.team, case)?;
     worklist::apply::forget(txn, &Topic::Case(case.clone()))?;
     txn.remove::<CasesOfTeam>(&(record.team.clone(), case.clone()));
     if let Some(request) = record.request.take() {

@@ -100,7 +100,7 @@ pub(super) fn coverage<'a>(command: &'a Command, outcome: &Outcome) -> Coverage<
         Command::Arrival(ArrivalCommand::Withdraw { material }) => {
             Entry(AuditEvent::new("delete_former_key", material))
         }
-        Command::Intake(command) => of_intake(command),
+        Command::Intake(command) => of_intake(command, outcome),
         Command::ProviderLogin(login) => of_provider_login(login),
         Command::Worklist(command) => of_worklist(command),
         Command::SetCaseStatus { case, patch, .. } => match (json!(patch.state).as_str(), patch.read) {
@@ -349,8 +349,7 @@ fn list<'a>(materials: impl ExactSizeIterator<Item = &'a MaterialId>) -> String 
     format!("{count}: {}{}", first.join(", "), if count > 10 { ", …" } else { "" })
 }
 
-/// The log outlives a case, so it has no text of a note.
-fn of_intake(command: &IntakeCommand) -> Coverage<'_> {
+fn of_intake(command: &IntakeCommand, outcome: &Outcome) -> Coverage<'static> {
     match command {
         IntakeCommand::SetRule { team, rule } => Entry(
             AuditEvent::new("set_intake_rule", team)
@@ -358,6 +357,10 @@ fn of_intake(command: &IntakeCommand) -> Coverage<'_> {
         ),
         IntakeCommand::Expect { case, slides } => {
             Entry(AuditEvent::new("expect_slides", case).with(join([field("slides", slides.as_ref())])))
+        }
+        IntakeCommand::Announce { announcement, .. } => {
+            let Outcome::Case { case } = outcome else { return Unchanged };
+            Entry(AuditEvent::new("announce_slides", case).with(format!("slides {}", announcement.slides.len())))
         }
         IntakeCommand::File(filing) => {
             let source = filing.relation.filed_by.map(|source| format!("{source:?}").to_lowercase());
@@ -380,6 +383,7 @@ fn of_provider_login(login: &ProviderLogin) -> Coverage<'_> {
     )
 }
 
+/// The log outlives a case, so it has no text of a note.
 fn of_worklist(command: &WorklistCommand) -> Coverage<'_> {
     match command {
         WorklistCommand::Assign { case, assignee } => {

@@ -41,6 +41,8 @@ pub struct MetaRecord {
     #[serde(skip_serializing_if = "is_default")]
     pub message_last: u64,
     #[serde(skip_serializing_if = "is_default")]
+    pub announcement_last: u64,
+    #[serde(skip_serializing_if = "is_default")]
     pub audit_last: u64,
     /// Version of the token revocation list, incremented on each change.
     #[serde(skip_serializing_if = "is_default")]

@@ -5,6 +5,7 @@ use crate::{
     alerts::commands::AlertCommand,
     archive::commands::ArchiveCommand,
     command::Command,
+    intake::commands::IntakeCommand,
     materials::spec::MaterialSpec,
     pipelines::commands::{NewBatch, PipelineCommand, ScheduledAction},
     retention::commands::RetentionCommand,
@@ -34,6 +35,8 @@ impl Command {
             Self::ConcatenateParts(new) if !is_default(&new.spec.lineage) => ARRIVALS,
             Self::Pipeline(PipelineCommand::Fire { handled, .. }) if !is_default(handled) => ARRIVALS,
             Self::S3(S3Command::MarkFolder { existed: Some(_), .. }) | Self::Arrival(_) => ARRIVALS,
+            Self::Intake(IntakeCommand::Announce { .. }) => ARRIVALS,
+            Self::Intake(IntakeCommand::SetRule { rule, .. }) if !is_default(&rule.added) => ARRIVALS,
             Self::Site(_)
             | Self::SetBandwidth { .. }
             | Self::Audit(_)

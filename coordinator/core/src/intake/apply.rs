@@ -1,41 +1,38 @@
-//! Stores rules and reports, files slides, and announces complete cases.
+//! Stores rules and reports, and files slides.
 
+use super::records::add_to_index;
 use crate::{
     accounts::{
         case_numbers::case_with_number,
         cases,
         commands::NewCase,
         preconditions,
-        records::{CaseRecord, Cases, TeamsOfUser, Users},
+        records::{CaseRecord, Cases},
     },
     apply_error::{ApplyError, ApplyResult, reject},
     arrivals::apply::Mover,
-    cluster::records::has_grants,
+    cluster::{id_allocation::meta, records::has_grants},
     intake::{
         commands::{Filing, IntakeCommand},
+        completeness::tell_if_complete,
         records::{CaseRelation, IntakeRecord, IntakeRules, PendingIntake, Placed},
-        views::{rules, scans_of},
+        views::rules,
     },
     materials::{
         move_and_trash,
         records::{MaterialRecord, Materials},
         write_record::{require_material, store_material},
     },
-    notifications::{self, NotificationSubject},
     outcome::Outcome,
     state::{
+        index_updates::{IndexEntries, reindex},
         reader::{StateError, TableReader as _},
         transaction::StateTransaction,
-    },
-    worklist::{
-        self,
-        records::{NoteContent, Topic},
     },
 };
 use microtome_proto::{
     CaseId, Code, MaterialId, TeamId, Timestamp,
-    intake::{IntakeRule, ScanReport},
-    material::Content,
+    intake::{FullIntakeRule, ScanReport},
 };
 
 pub(crate) fn apply(txn: &mut StateTransaction<'_>, at: Timestamp, command: &IntakeCommand) -> ApplyResult {
@@ -45,8 +42,13 @@ pub(crate) fn apply(txn: &mut StateTransaction<'_>, at: Timestamp, command: &Int
             let record = cases::require_case(txn, case)?;
             if record.expected_slides != *slides {
                 txn.put::<Cases>(case, &CaseRecord { expected_slides: *slides, is_complete: false, ..record })?;
-                announce_if_complete(txn, at, case)?;
+                tell_if_complete(txn, at, case)?;
             }
+        }
+        IntakeCommand::Announce { team, announcement, created_by } => {
+            let case = open_case(txn, at, team, &announcement.accession, created_by)?;
+            super::announcements::store(txn, &case, announcement)?;
+            return Ok(Outcome::Case { case });
         }
         IntakeCommand::File(filing) => file(txn, at, filing)?,
         IntakeCommand::Settle { material, case, scan, relation } => {
@@ -56,7 +58,7 @@ pub(crate) fn apply(txn: &mut StateTransaction<'_>, at: Timestamp, command: &Int
     Ok(Outcome::Done)
 }
 
-fn set_rule(txn: &mut StateTransaction<'_>, team: &TeamId, rule: &IntakeRule) -> Result<(), ApplyError> {
+fn set_rule(txn: &mut StateTransaction<'_>, team: &TeamId, rule: &FullIntakeRule) -> Result<(), ApplyError> {
     preconditions::require_team(txn, team)?;
     for (other, theirs) in rules(txn)? {
         if let Some(space) = rule.spaces.iter().find(|space| other != *team && theirs.spaces.contains(space)) {
@@ -78,6 +80,33 @@ pub(crate) fn forget_space(txn: &mut StateTransaction<'_>, name: &str) -> Result
     Ok(())
 }
 
+/// Returns the case of a number, which is created if the team lacks it.
+fn open_case(
+    txn: &mut StateTransaction<'_>,
+    at: Timestamp,
+    team: &TeamId,
+    accession: &str,
+    created_by: &str,
+) -> Result<CaseId, ApplyError> {
+    if let Some(case) = case_with_number(txn, team, accession)? {
+        return Ok(case);
+    }
+    let new = NewCase {
+        identity: None,
+        request: None,
+        team: team.clone(),
+        name: accession.to_owned(),
+        description: String::new(),
+        created_by: created_by.to_owned(),
+        expires_in_s: None,
+        idle_expires_in_s: None,
+    };
+    match cases::create(txn, at, &new)? {
+        Outcome::Case { case } => Ok(case),
+        _ => reject(Code::Internal, "no case was created"),
+    }
+}
+
 fn file(txn: &mut StateTransaction<'_>, at: Timestamp, filing: &Filing) -> Result<(), ApplyError> {
     let Filing { material, from, team, accession, created_by, scan, relation } = filing;
     let record = require_material(txn, material)?;
@@ -85,24 +114,7 @@ fn file(txn: &mut StateTransaction<'_>, at: Timestamp, filing: &Filing) -> Resul
     if record.spec.terms.case != *from || overrules_person || !record.is_scan() {
         return reject(Code::Conflict, format!("{material} is no slide, or was moved or deleted meanwhile"));
     }
-    let case = if let Some(case) = case_with_number(txn, team, accession)? {
-        case
-    } else {
-        let new = NewCase {
-            identity: None,
-            request: None,
-            team: team.clone(),
-            name: accession.clone(),
-            description: String::new(),
-            created_by: created_by.clone(),
-            expires_in_s: None,
-            idle_expires_in_s: None,
-        };
-        let Outcome::Case { case } = cases::create(txn, at, &new)? else {
-            return reject(Code::Internal, "no case was created");
-        };
-        case
-    };
+    let case = open_case(txn, at, team, accession, created_by)?;
     let mover = if scan.is_some() { Mover::Rule } else { Mover::Person(at) };
     move_and_trash::move_to_case(txn, at, material, Some(&case), mover)?;
     // A space for dropping files often deletes them after days, which must not empty the case.
@@ -130,13 +142,19 @@ fn settle(
     let mut record = require_material(txn, id)?;
     let has_stayed = record.spec.terms.case.as_ref() == case;
     let placed = case.map(|case| Placed { case: case.clone(), relation: relation.clone() });
+    let mut indexed = IndexEntries::default();
+    add_to_index(&mut indexed, id, &record)?;
     record.intake = Some(Box::new(IntakeRecord { scan: scan.or(record.scan()).cloned(), placed }));
-    // No index depends on it.
+    let mut index = IndexEntries::default();
+    add_to_index(&mut index, id, &record)?;
+    reindex(txn, &indexed, index);
+    // No other index depends on it.
     txn.put::<Materials>(id, &record)?;
-    if has_stayed {
+    let is_outdated = case.is_some() && relation.announcement_last != meta(txn)?.announcement_last;
+    if has_stayed && !is_outdated {
         txn.remove::<PendingIntake>(id);
     }
-    case.filter(|_| has_stayed).map_or(Ok(()), |case| announce_if_complete(txn, at, case))
+    case.filter(|_| has_stayed).map_or(Ok(()), |case| tell_if_complete(txn, at, case))
 }
 
 /// Queues a slide that is new, renamed, moved or back from the trash.
@@ -159,55 +177,4 @@ pub(crate) fn update_pending(
         }
     }
     Ok(())
-}
-
-fn announce_if_complete(txn: &mut StateTransaction<'_>, at: Timestamp, case: &CaseId) -> Result<(), ApplyError> {
-    let Some(record) =
-        txn.get_record::<Cases>(case)?.filter(|record| !record.is_complete && record.deleted_at.is_none())
-    else {
-        return Ok(());
-    };
-    let Some(expected) = record.expected_slides else { return Ok(()) };
-    let (all, mut slides) = (scans_of(txn, case)?, 0);
-    for (id, slide) in &all {
-        let is_extra = slide.relation().is_some_and(|relation| {
-            relation.is_foreign || all.iter().any(|(other, _)| relation.rescan_of.as_ref() == Some(other))
-        });
-        slides += u32::from(
-            matches!(slide.content, Some(Content::Slide { .. }))
-                && !is_extra
-                && txn.get_record::<PendingIntake>(id)?.is_none(),
-        );
-    }
-    if slides < expected {
-        return Ok(());
-    }
-    txn.put::<Cases>(case, &CaseRecord { is_complete: true, ..record.clone() })?;
-    let mut recipients = txn.get_record::<IntakeRules>(&record.team)?.unwrap_or_default().notify;
-    if let Some(user) = record.assignee
-        && txn.get_record::<TeamsOfUser>(&(user.clone(), record.team))?.is_some()
-    {
-        recipients.extend(
-            txn.get_record::<Users>(&user)?
-                .filter(|user| !user.disabled)
-                .and_then(|user| user.email)
-                .map(|email| format!("mailto:{email}")),
-        );
-        let content = NoteContent {
-            text: format!("The case is complete: {slides} of {expected} slides have arrived."),
-            by: String::new(),
-            signature: "Intake".to_owned(),
-            annotation: None,
-            to: Some(user),
-        };
-        worklist::apply::store_note(txn, at, Topic::Case(case.clone()), content)?;
-    }
-    recipients.sort();
-    recipients.dedup();
-    notifications::enqueue(
-        txn,
-        at,
-        &recipients,
-        &NotificationSubject::CaseComplete { case: case.clone(), accession: record.name, slides },
-    )
 }

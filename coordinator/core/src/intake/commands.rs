@@ -3,7 +3,8 @@
 use crate::intake::records::CaseRelation;
 use microtome_proto::{
     CaseId, MaterialId, TeamId,
-    intake::{IntakeRule, ScanReport},
+    announcement::Announcement,
+    intake::{FullIntakeRule, ScanReport},
 };
 use serde::{Deserialize, Serialize};
 
@@ -12,11 +13,16 @@ use serde::{Deserialize, Serialize};
 pub enum IntakeCommand {
     SetRule {
         team: TeamId,
-        rule: IntakeRule,
+        rule: FullIntakeRule,
     },
     Expect {
         case: CaseId,
         slides: Option<u32>,
+    },
+    Announce {
+        team: TeamId,
+        announcement: Announcement,
+        created_by: String,
     },
     /// Moves a slide to the case of this number, which is created if the team lacks it.
     File(Box<Filing>),

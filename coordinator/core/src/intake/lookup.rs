@@ -6,10 +6,13 @@ use crate::{
         case_numbers::cases_with_number,
         records::{Cases, Teams},
     },
-    intake::views::scans_of,
+    intake::{announcements::barcode_in_team, views::scans_of},
     materials::records::MaterialRecord,
     search::word_matching::case_key,
-    state::reader::{StateError, StateReader, TableReader as _},
+    state::{
+        catalog::AnnouncedBarcodes,
+        reader::{StateError, StateReader, TableReader as _},
+    },
 };
 use microtome_proto::{
     CaseId, MaterialId,
@@ -30,9 +33,15 @@ pub fn find(
         for team in view.scan_keys::<Teams>(&[], None) {
             cases.extend(cases_with_number(view, &team?, accession)?);
         }
+    } else if let Some(barcode) = &query.barcode {
+        for team in view.scan_keys::<Teams>(&[], None) {
+            cases.extend(view.get_record::<AnnouncedBarcodes>(&barcode_in_team(&team?, barcode))?);
+        }
     }
-    let has_barcode =
-        |record: &MaterialRecord, wanted: &str| record.barcodes().any(|(_, code)| case_key(code) == case_key(wanted));
+    let has_barcode = |record: &MaterialRecord, wanted: &str| {
+        let announced = record.relation().and_then(|relation| relation.announced_as.as_ref()?.split(' ').next());
+        record.barcodes().map(|(_, code)| code).chain(announced).any(|code| case_key(code) == case_key(wanted))
+    };
     let pieces = |text: &str| format!("-{}-", case_key(text));
     let is_wanted = |(id, record): &(MaterialId, MaterialRecord)| {
         query.barcode.as_ref().is_none_or(|code| has_barcode(record, code))

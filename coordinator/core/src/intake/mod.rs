@@ -1,11 +1,18 @@
 //! Puts arriving slides into their cases. The leader reads the numbers and the log has its decisions, so a later
 //! version may read them differently.
 
+pub mod announcements;
 pub mod apply;
+pub mod case_check;
 pub mod commands;
+mod completeness;
+pub mod decision;
 pub mod evidence;
 pub mod lookup;
-pub mod number_pattern;
+pub mod numbers;
 pub mod plan;
+pub mod preview;
 pub mod records;
+mod rescans;
+pub mod sources;
 pub mod views;

@@ -1,21 +1,24 @@
-//! Decides where a slide goes. In doubt, a person does.
+//! Says which rule takes a slide, and makes the command that files it or ends its wait.
 
+use super::{
+    announcements,
+    case_check::CaseCheck,
+    commands::{Filing, IntakeCommand},
+    decision::decide,
+    numbers::Fit,
+    records::PendingIntake,
+    sources::SlideReader,
+    views::{case_of, is_waiting_list, rules},
+};
 use crate::{
-    accounts::{
-        case_numbers::{case_with_number, cases_with_number},
-        owners::user_of,
-        records::TeamsOfUser,
-    },
+    accounts::{owners::user_of, records::TeamsOfUser},
     arrivals::repeats::current_upload,
     command::Command,
-    intake::{
-        commands::{Filing, IntakeCommand},
-        number_pattern::{Fit, stem},
-        records::{CaseRelation, PendingIntake},
-        views::{NumberReader, case_of, rules, scans_of},
+    intake::records::CaseRelation,
+    materials::{
+        records::{MaterialRecord, Materials},
+        spec::MaterialSpec,
     },
-    materials::records::{MaterialRecord, Materials},
-    search::word_matching::case_key,
     spaces::records::MaterialsByHash,
     state::{
         key_encoding,
@@ -24,49 +27,118 @@ use crate::{
 };
 use microtome_proto::{
     MaterialId, TeamId,
-    intake::{NEEDS_A_CASE, NumberReading, SLIDES_MAX, ScanReport},
-    material::Content,
+    intake::{FullIntakeRule, NEEDS_A_CASE, SLIDES_MAX, ScanReport},
+    material::Owner,
     site::REPLICATED_FROM,
 };
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 
 /// The creator of the cases that a rule opens.
 const BY_RULE: &str = "intake rule";
 
-/// Returns the reading on which all sources agree.
-pub fn agreed(
+pub type Rules = BTreeMap<TeamId, FullIntakeRule>;
+
+/// Whether a rule takes what a sender puts into a space, or outside spaces.
+pub(super) fn covers(
     view: &dyn StateReader,
     team: &TeamId,
-    readings: &[(NumberReading, Fit)],
-) -> Result<Option<NumberReading>, StateError> {
-    let Some((first, _)) = readings.first() else { return Ok(None) };
-    let cases = cases_with_number(view, team, &first.accession)?.len();
-    let is_sure = readings.iter().all(|(other, _)| case_key(&other.accession) == case_key(&first.accession))
-        && (cases == 1 || (cases == 0 && readings.iter().any(|(_, fit)| *fit == Fit::Exact)));
-    Ok(is_sure.then(|| first.clone()))
+    rule: &FullIntakeRule,
+    space: Option<&String>,
+    sender: Option<&Owner>,
+) -> Result<bool, StateError> {
+    if let Some(space) = space {
+        return Ok(rule.spaces.contains(space));
+    }
+    let Some(sender) = sender else { return Ok(false) };
+    let Some(user) = user_of(view, sender)? else { return Ok(false) };
+    Ok(rule.from_members && view.get_record::<TeamsOfUser>(&(user, team.clone()))?.is_some())
 }
 
-/// Returns the rule that takes a slide. Of a member's several teams, only one may recognise it.
-fn rule_for(view: &dyn StateReader, record: &MaterialRecord) -> Result<Option<(TeamId, NumberReader)>, StateError> {
-    let (terms, mut found) = (&record.spec.terms, Vec::new());
-    if terms.case.is_some() || record.spec.lineage.is_placed_by_person || terms.metadata.contains_key(REPLICATED_FROM) {
+/// Returns the rule that takes a slide, or why none does.
+pub fn rule_for(
+    view: &dyn StateReader,
+    rules: &Rules,
+    record: &MaterialRecord,
+) -> Result<Result<SlideReader, &'static str>, StateError> {
+    let MaterialSpec { terms, lineage, owner, .. } = &record.spec;
+    if terms.metadata.contains_key(REPLICATED_FROM) {
+        return Ok(Err("it is a copy from another site"));
+    }
+    if lineage.is_placed_by_person {
+        return Ok(Err("a person has put it here"));
+    }
+    if let Some(case) = case_of(view, record)? {
+        return Ok(match rules.get(&case.team) {
+            _ if !is_waiting_list(&case) => Err("it has a case"),
+            // Earlier versions did not note who had moved a slide.
+            _ if lineage.departed_from.is_none() => Err("a person may have put it here"),
+            Some(rule) => Ok(SlideReader::new(&case.team, rule)),
+            None => Err("the team has no rule"),
+        });
+    }
+    // After a recovery, a slide whose case was lost is in no space either.
+    let space = record.arrival().space;
+    let mut readers = Vec::new();
+    for (team, rule) in rules {
+        if covers(view, team, rule, space.as_ref(), owner.as_ref())? {
+            readers.push(SlideReader::new(team, rule));
+        }
+    }
+    readers.retain(|reader| !reader.numbers.is_empty() || announcements::has_any(view, &reader.team));
+    if readers.len() > 1 {
+        for reader in std::mem::take(&mut readers) {
+            if reader.read(view, record)?.iter().any(|reading| reading.fit == Fit::Sure) {
+                readers.push(reader);
+            }
+        }
+        if readers.len() != 1 {
+            return Ok(Err("its sender has several teams, and not exactly one recognises it"));
+        }
+    }
+    Ok(match readers.pop() {
+        Some(reader) if has_filed_twin(view, &reader.team, record)? => Err("the same file was filed before"),
+        Some(reader) => Ok(reader),
+        None => Err("no rule takes it"),
+    })
+}
+
+/// Returns a slide with the report that a node has just made, if it is ready for a decision.
+pub fn reported(
+    view: &dyn StateReader,
+    id: &MaterialId,
+    scan: Option<ScanReport>,
+) -> Result<Option<MaterialRecord>, StateError> {
+    let Some(mut record) = view.get_record::<Materials>(id)? else { return Ok(None) };
+    // It may be about to take the place of an earlier slide.
+    if !record.is_scan() || record.spec.lineage.continues.is_some() {
         return Ok(None);
     }
-    let sender = record.spec.owner.as_ref().map_or(Ok(None), |owner| user_of(view, owner))?;
-    for (team, rule) in rules(view)? {
-        let takes = match (&terms.space, &sender) {
-            (Some(space), _) => rule.spaces.contains(space),
-            (None, Some(user)) => {
-                rule.from_members && view.get_record::<TeamsOfUser>(&(user.clone(), team.clone()))?.is_some()
-            }
-            (None, None) => false,
-        };
-        found.extend((takes && !rule.examples.is_empty()).then(|| (team, NumberReader::of_rule(&rule))));
+    if scan.is_some() {
+        record.intake.get_or_insert_default().scan = scan;
     }
-    if found.len() > 1 {
-        found.retain(|(_, reader)| reader.slide(record).iter().any(|(_, fit)| *fit == Fit::Exact));
-    }
-    Ok(found.pop().filter(|_| found.is_empty()))
+    Ok(Some(record))
+}
+
+/// Returns what a rule does with a slide that it takes.
+pub fn filing(
+    view: &dyn StateReader,
+    reader: &SlideReader,
+    id: &MaterialId,
+    record: &MaterialRecord,
+) -> Result<Filing, StateError> {
+    let number = decide(view, reader, record)?.ok().map(|reading| reading.number);
+    let accession = number.as_ref().map_or(NEEDS_A_CASE, |number| &number.accession).to_owned();
+    let mut relation = CaseCheck::of_number(view, reader, &accession)?.relation(id, record)?;
+    relation.filed_by = number.map(|number| number.source);
+    Ok(Filing {
+        material: id.clone(),
+        from: record.spec.terms.case.clone(),
+        team: reader.team.clone(),
+        accession,
+        created_by: BY_RULE.to_owned(),
+        scan: Some(record.scan().cloned().unwrap_or_default()),
+        relation,
+    })
 }
 
 /// Returns the step that ends a slide's wait. `scan` is the report on a new one.
@@ -75,41 +147,19 @@ pub fn next_step(
     id: &MaterialId,
     scan: Option<ScanReport>,
 ) -> Result<Option<Command>, StateError> {
-    let Some(mut record) = view.get_record::<Materials>(id)?.filter(MaterialRecord::is_scan) else { return Ok(None) };
-    // It may be about to take the place of an earlier slide.
-    if record.spec.lineage.continues.is_some() {
-        return Ok(None);
-    }
-    let is_new = view.get_record::<PendingIntake>(id)? == Some(true);
-    if scan.is_some() {
-        record.intake.get_or_insert_default().scan.clone_from(&scan);
-    }
-    let (case, present) = (record.spec.terms.case.clone(), case_of(view, &record)?);
-    if let Some((team, reader)) = rule_for(view, &record)?.filter(|_| is_new) {
-        let reading = agreed(view, &team, &reader.slide(&record))?;
-        let accession = reading.as_ref().map_or(NEEDS_A_CASE, |reading| &reading.accession).to_owned();
-        let others = case_with_number(view, &team, &accession)?.map_or(Ok(Vec::new()), |case| scans_of(view, &case))?;
-        if !has_filed_twin(view, &team, &record)? {
-            let relation = CaseRelation {
-                filed_by: reading.map(|reading| reading.source),
-                ..relation_to(&reader, &accession, &others, id, &record)
-            };
-            let filing = Filing {
-                material: id.clone(),
-                from: None,
-                team,
-                accession,
-                created_by: BY_RULE.to_owned(),
-                scan: Some(scan.unwrap_or_default()),
-                relation,
-            };
+    let Some(record) = reported(view, id, scan.clone())? else { return Ok(None) };
+    let case = record.spec.terms.case.clone();
+    let is_due = case.is_some() || view.get_record::<PendingIntake>(id)? == Some(true);
+    if is_due && let Ok(reader) = rule_for(view, &rules(view)?, &record)? {
+        let filing = filing(view, &reader, id, &record)?;
+        if case.is_none() || filing.accession != NEEDS_A_CASE {
             return Ok(Some(Command::Intake(IntakeCommand::File(Box::new(filing)))));
         }
     }
     let mut relation = CaseRelation::default();
-    if let Some((case, present)) = case.as_ref().zip(present) {
-        relation =
-            relation_to(&NumberReader::of_case(view, &present)?, &present.name, &scans_of(view, case)?, id, &record);
+    if let Some(present) = case_of(view, &record)? {
+        let reader = SlideReader::for_case(view, &present.team, &present.name)?;
+        relation = CaseCheck::new(view, &reader, case.clone(), &present.name).relation(id, &record)?;
         relation.filed_by = record.relation().and_then(|before| before.filed_by);
     }
     Ok(Some(Command::Intake(IntakeCommand::Settle { material: id.clone(), case, scan: scan.map(Box::new), relation })))
@@ -117,7 +167,7 @@ pub fn next_step(
 
 /// Whether the same bytes under the same name were filed before, wherever they are now. They have come from another sender
 /// or path, or before arrivals were remembered.
-pub fn has_filed_twin(view: &dyn StateReader, team: &TeamId, record: &MaterialRecord) -> Result<bool, StateError> {
+fn has_filed_twin(view: &dyn StateReader, team: &TeamId, record: &MaterialRecord) -> Result<bool, StateError> {
     let prefix = key_encoding::texts("", record.blake3.as_deref().unwrap_or_default());
     for key in view.scan_keys::<MaterialsByHash>(&prefix, None).take(SLIDES_MAX) {
         let Some(other) = current_upload(view, &key?.2)? else { continue };
@@ -136,54 +186,4 @@ pub fn has_filed_twin(view: &dyn StateReader, team: &TeamId, record: &MaterialRe
         }
     }
     Ok(false)
-}
-
-pub fn relation_to(
-    reader: &NumberReader,
-    case: &str,
-    others: &[(MaterialId, MaterialRecord)],
-    id: &MaterialId,
-    record: &MaterialRecord,
-) -> CaseRelation {
-    let is_first_scan = |other: &MaterialRecord| {
-        matches!(other.content, Some(Content::Slide { .. }))
-            && other.relation().map_or(other.sequence < record.sequence, |relation| relation.rescan_of.is_none())
-    };
-    let own = GlassSlide::of(record, case);
-    let earlier = others.iter().rev().find(|(other, theirs)| {
-        case != NEEDS_A_CASE && other != id && is_first_scan(theirs) && own.is(&GlassSlide::of(theirs, case))
-    });
-    CaseRelation {
-        filed_by: None,
-        rescan_of: earlier.map(|(id, _)| id.clone()),
-        is_foreign: reader.contradiction(case, &reader.slide(record)).is_some(),
-    }
-}
-
-/// Identifies a glass slide within its case.
-struct GlassSlide {
-    barcodes: BTreeSet<String>,
-    name: Option<String>,
-}
-
-impl GlassSlide {
-    fn of(record: &MaterialRecord, case: &str) -> Self {
-        let says_more = |key: &String| key.replace('-', "") != case_key(case).replace('-', "");
-        let name = stem(&record.spec.name);
-        let name = name
-            .strip_suffix(')')
-            .and_then(|name| name.rsplit_once('('))
-            .filter(|(_, count)| count.parse::<u8>().is_ok())
-            .map_or(name, |(name, _)| name);
-        let name = case_key(name).split("-rescan").next().map(str::to_owned).filter(says_more);
-        Self { barcodes: record.barcodes().map(|(_, code)| case_key(code)).filter(says_more).collect(), name }
-    }
-
-    fn is(&self, other: &Self) -> bool {
-        if self.barcodes.is_empty() || other.barcodes.is_empty() {
-            self.name.is_some() && self.name == other.name
-        } else {
-            self.barcodes == other.barcodes
-        }
-    }
 }

@@ -2,14 +2,21 @@
 
 use crate::{
     materials::records::MaterialRecord,
-    state::{key_encoding, tables::table},
+    state::{
+        index_updates::IndexEntries,
+        key_encoding,
+        reader::StateError,
+        tables::{is_default, table},
+    },
 };
 use microtome_proto::{
     CaseId, MaterialId, TeamId,
-    intake::{IntakeRule, NumberSource, ScanReport},
+    announcement::Announcement,
+    intake::{FullIntakeRule, NumberSource, ScanReport},
     material::Content,
 };
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
 
 /// Where a slide stands since its arrival.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -40,6 +47,15 @@ pub struct CaseRelation {
     /// Whether it named another case when it came. It then does not complete this one.
     #[serde(default)]
     pub is_foreign: bool,
+    /// The [key](super::announcements::slide_key) of the announced slide that it is.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub announced_as: Option<String>,
+    /// The keys of the barcodes and numbers whose announcement may end its wait.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub awaits: BTreeSet<String>,
+    /// The number of announcements when this was decided. After another one it is decided again.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub announcement_last: u64,
 }
 
 impl MaterialRecord {
@@ -70,7 +86,7 @@ impl MaterialRecord {
 
 table!(
     /// The rule of each team that has one.
-    IntakeRules, b',', TeamId => IntakeRule,
+    IntakeRules, b',', TeamId => FullIntakeRule,
     |id| id.as_str().as_bytes().to_vec(),
     |bytes| str::from_utf8(bytes).ok()?.parse().ok(),
     deleted_with: Team,
@@ -85,3 +101,47 @@ table!(
     deleted_with: Material,
     events: NOT_SHOWN, search: NOT_SEARCHED, recovery: MADE_ANEW, second_site: OF_THIS_CLUSTER,
 );
+
+table!(
+    /// What an information system has last said of a case.
+    Announcements, 0x87, CaseId => Announcement,
+    |id| id.as_str().as_bytes().to_vec(),
+    |bytes| str::from_utf8(bytes).ok()?.parse().ok(),
+    deleted_with: Case,
+    events: Yes,
+    search: NOT_SEARCHED,
+    recovery: ONLY_IN_BACKUPS,
+    second_site: No("the information system repeats it there"),
+);
+table!(
+    /// Index: cases by their team and the key of each announced barcode.
+    AnnouncedBarcodes, 0x88, (String, String) => CaseId,
+    |key| key_encoding::texts(&key.0, &key.1),
+    |bytes| key_encoding::take_texts(bytes),
+    index_of: Announcements,
+);
+table!(
+    /// Index: the slides in "Needs a case" by what they [await](CaseRelation::awaits).
+    AwaitedKeys, 0x89, (String, MaterialId) => (),
+    |key| [key_encoding::text(&key.0), key_encoding::material(&key.1)].concat(),
+    |bytes| {
+        let (key, rest) = key_encoding::take_text(bytes)?;
+        Some((key, key_encoding::exact(key_encoding::take_material(rest))?))
+    },
+    index_of: Materials,
+);
+
+pub(crate) fn add_to_index(
+    index: &mut IndexEntries,
+    id: &MaterialId,
+    record: &MaterialRecord,
+) -> Result<(), StateError> {
+    if let Some(relation) = record.relation()
+        && record.is_scan()
+    {
+        for key in &relation.awaits {
+            index.add::<AwaitedKeys>(&(key.clone(), id.clone()), &())?;
+        }
+    }
+    Ok(())
+}

@@ -183,6 +183,7 @@ fn material_index(
     let mut index = IndexEntries::default();
     let Some(record) = record else { return Ok(index) };
     arrivals::records::add_to_index(&mut index, id, record)?;
+    intake::records::add_to_index(&mut index, id, record)?;
     if !record.is_partial() {
         index.add::<MaterialsByAge>(&record.sequence, id)?;
         if let Some(space) = &record.spec.terms.space {

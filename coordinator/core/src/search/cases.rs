@@ -25,6 +25,7 @@ use crate::{
 use microtome_proto::{
     CaseId, Timestamp,
     account::{CaseState, FullCase},
+    intake::FullSlideIntake,
     limits::CASE_PREVIEW_SLIDES_MAX,
     material::FullMaterial,
     search::{CaseSearch, FoundCase, SearchPage},
@@ -141,7 +142,7 @@ pub fn present(
     caller: &Subject,
     reader: &str,
     found: &MatchingCase<'_>,
-) -> Result<Option<WorklistCase<FullCase, FullMaterial>>, StateError> {
+) -> Result<Option<WorklistCase<FullCase, FullMaterial, FullSlideIntake>>, StateError> {
     let is_readable = caller.may(snapshot.view, Action::Read, Resource::Case(found.id))?;
     let (true, Some(record), Some(case)) =
         (is_readable, snapshot.view.get_record::<Cases>(found.id)?, snapshot.case(found.id)?)

@@ -6,7 +6,10 @@ use super::{
 };
 use crate::{
     access::{Action, Place, Resource, Subject},
-    accounts::owners::{owner_name, subject_name},
+    accounts::{
+        owners::{owner_name, subject_name},
+        records::CaseRecord,
+    },
     state::reader::{StateError, StateReader},
 };
 use microtome_proto::CaseId;
@@ -62,6 +65,19 @@ impl<'a> VisibleIndex<'a> {
             }
         }
         Ok(Self { whole, sees_everything: caller.sees_everything(), cases, groups, creators, senders })
+    }
+
+    /// Returns the sequence numbers of the slides in the places that `is_wanted`, newest first. It gets a case, or else a space.
+    pub(crate) fn slides_in(&self, is_wanted: impl Fn(Option<&CaseRecord>, Option<&String>) -> bool) -> Vec<u64> {
+        let mut found = Vec::new();
+        for (group, _) in &self.groups {
+            let case = group.case.and_then(|case| self.cases[case]).map(|(_, case)| &*case.folded);
+            if is_wanted(case, self.whole.senders[group.sender].0.as_ref()) {
+                found.extend(group.members.slides().map(|(slide, _)| slide.sequence));
+            }
+        }
+        found.sort_unstable_by_key(|sequence| std::cmp::Reverse(*sequence));
+        found
     }
 
     pub(super) fn creator(&self, case: &IndexedCase) -> &str {

@@ -9,6 +9,7 @@ use crate::{
     access::{Action, Resource},
     accounts::records::MaterialsByCase,
     arrivals::{records::InheritedAliases, views::slide_with_part},
+    intake::case_check::objections,
     materials::records::{MaterialRecord, Materials, MaterialsByAge, MaterialsBySeries},
     spaces::records::{FilesByKey, MaterialsBySpace},
     state::{
@@ -70,7 +71,8 @@ impl ValidShare {
             return Ok(found.filter(|(_, record)| self.record.alias_name(record) == path));
         }
         let ShareTarget::Space(space) = &self.record.target else {
-            return Ok(if path.contains('/') { None } else { self.by_name(view)?.remove(path) });
+            let found = if path.contains('/') { None } else { self.all_by_name(view)?.remove(path) };
+            return found.map_or(Ok(None), |(id, _)| self.shared(view, id));
         };
         // Listings merge both Unicode forms of a folder's name.
         for key in [path.to_owned(), path.nfc().collect(), path.nfd().collect()] {
@@ -107,7 +109,8 @@ impl ValidShare {
     /// Returns the slides, the newest first, or only the one with this alias.
     pub fn slides(&self, view: &dyn StateReader, alias: Option<u64>) -> Result<Vec<Found>, StateError> {
         let found = alias.map_or_else(|| self.newest(view), |alias| self.by_alias(view, alias).map(Vec::from_iter))?;
-        Ok(found.into_iter().filter(|(_, record)| is_slide(record)).collect())
+        let left_out = self.in_doubt(view, &found)?;
+        Ok(found.into_iter().filter(|(id, record)| is_slide(record) && !left_out.contains(id)).collect())
     }
 
     /// Returns the entries of the top folder that are not keys.
@@ -138,6 +141,25 @@ impl ValidShare {
 
     /// Returns the materials in the top folder whose names are not keys.
     pub fn by_name(&self, view: &dyn StateReader) -> Result<BTreeMap<String, Found>, StateError> {
+        let mut named = self.all_by_name(view)?;
+        let left_out = self.in_doubt(view, named.values())?;
+        named.retain(|_, (id, _)| !left_out.contains(id));
+        Ok(named)
+    }
+
+    /// Returns the slides that a link to a case leaves out, because it cannot mark them as a consultation does.
+    fn in_doubt<'r>(
+        &self,
+        view: &dyn StateReader,
+        files: impl IntoIterator<Item = &'r Found>,
+    ) -> Result<BTreeSet<MaterialId>, StateError> {
+        if !matches!(self.record.target, ShareTarget::Case(_)) || self.record.consultation.is_some() {
+            return Ok(BTreeSet::new());
+        }
+        Ok(objections(view, files.into_iter().filter(|(_, record)| record.is_scan()))?.into_keys().collect())
+    }
+
+    fn all_by_name(&self, view: &dyn StateReader) -> Result<BTreeMap<String, Found>, StateError> {
         let mut named = BTreeMap::new();
         // Of several with the same name, the oldest keeps it.
         for found in self.newest(view)?.into_iter().rev() {
@@ -167,11 +189,16 @@ impl ValidShare {
                 view.scan_records::<MaterialsBySpace>(&prefix, None).take(SHARED_BY_NAME_MAX).map(id_of).collect()
             }
         };
-        ids?.into_iter().filter_map(|id| self.shared(view, id).transpose()).collect()
+        ids?.into_iter().filter_map(|id| self.readable(view, id).transpose()).collect()
     }
 
     /// Returns a material if it belongs to the share. Every way to a share's material goes through this check.
     pub fn shared(&self, view: &dyn StateReader, id: MaterialId) -> Result<Option<Found>, StateError> {
+        let found = self.readable(view, id)?;
+        Ok(if self.in_doubt(view, &found)?.is_empty() { found } else { None })
+    }
+
+    fn readable(&self, view: &dyn StateReader, id: MaterialId) -> Result<Option<Found>, StateError> {
         let Some(record) = view.get_record::<Materials>(&id)? else { return Ok(None) };
         let terms = &record.spec.terms;
         let is_in_tree = match (&self.record.target, &terms.key) {

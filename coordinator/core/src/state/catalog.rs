@@ -43,7 +43,7 @@ catalog! {
     cluster::create_or_restore { Founding }
     cluster::records { Meta }
     idempotency { Requests, RecentRequests }
-    intake::records { IntakeRules, PendingIntake }
+    intake::records { IntakeRules, PendingIntake, Announcements, AnnouncedBarcodes, AwaitedKeys }
     listing::records { InScope }
     materials::records { Materials, MaterialsByAge, PendingConcatenations, PendingInspections, MaterialsBySeries }
     materials::tombstones { DeletedMaterials, DeletedByAge }

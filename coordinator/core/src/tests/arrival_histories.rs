@@ -51,6 +51,7 @@ enum Step {
     Correct,
     TakeOut,
     Annotate,
+    Announce,
     Settle,
     File,
     Analyse,
@@ -192,6 +193,7 @@ impl Laboratory {
                 let edits = vec![AnnotationEdit { id: material.to_string(), replaces: None, feature: Some(feature) }];
                 self.world.accept(Command::Annotate(AnnotationEdits { material, author: "leader".to_owned(), edits }));
             }
+            (Step::Announce, _) => self.announce(slide),
             (Step::File, _) => self.file(),
             (Step::Analyse, _) => self.analyse(),
             (Step::LoseNode, _) => {
@@ -201,6 +203,15 @@ impl Laboratory {
             }
             _ => {}
         }
+    }
+
+    fn announce(&mut self, slide: usize) {
+        let announcement = json!({ "accession": format!("S-26-0000{slide}"), "slides": [{ "barcode": format!("S26-0000{slide}_A1") }] });
+        self.world.accept(Command::Intake(IntakeCommand::Announce {
+            team: "t-1".parse().unwrap(),
+            announcement: from_value(announcement).unwrap(),
+            created_by: "leader".to_owned(),
+        }));
     }
 
     fn move_by_hand(&mut self, slide: usize, material: MaterialId, case: Option<CaseId>) {
@@ -238,6 +249,7 @@ fn steps() -> impl Strategy<Value = Vec<(Step, usize)>> {
         Correct,
         TakeOut,
         Annotate,
+        Announce,
         Settle,
         File,
         Analyse,

@@ -15,6 +15,7 @@ use crate::{
 use microtome_proto::{
     UserId,
     account::FoundUser,
+    intake::FullSlideIntake,
     material::FullMaterial,
     note::{NOTICES_MAX, Note, NoteNotice},
     search::{FoundMaterial, SearchPage},
@@ -102,7 +103,7 @@ pub fn with_progress(
     subject: &Subject,
     reader: &str,
     page: SearchPage<FoundMaterial<FullMaterial>>,
-) -> Result<MaterialsWithProgress<FullMaterial>, StateError> {
+) -> Result<MaterialsWithProgress<FullMaterial, FullSlideIntake>, StateError> {
     let (mut seen, mut annotated) = (Vec::new(), Vec::new());
     for id in page.items.iter().map(|found| &found.material.id) {
         seen.extend(view.get_record::<SlideReaders>(&(id.clone(), reader.to_owned()))?.map(|()| id.clone()));

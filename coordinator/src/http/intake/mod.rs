@@ -1,4 +1,6 @@
 //! Intake rules, filing by number, and the lookup for information systems.
 
+mod announcements;
 mod handlers;
 pub(super) mod routes;
+mod rules;

@@ -1,6 +1,6 @@
 //! The routes of intake.
 
-use super::handlers;
+use super::{announcements, handlers, rules};
 use crate::{
     core::access::Action,
     http::{
@@ -25,21 +25,21 @@ pub(crate) fn api_tag() -> ApiTag {
         text: "How slides find their case, and the verdict on each scan.",
         operations: vec![
             Operation::get("/v1/teams/{id}/intake", "showIntakeRule", "Shows a team's intake rule")
-                .handler(Requires::Team(Action::Read), handlers::rule)
+                .handler(Requires::Team(Action::Read), rules::rule)
                 .with([team()])
                 .returns(200, "The rule. Only the team's administrators see its recipients.")
                 .errors(&[Code::NotFound]),
             Operation::put("/v1/teams/{id}/intake", "setIntakeRule", "Replaces a team's intake rule")
-                .handler(Requires::Team(Action::Manage), handlers::set_rule)
+                .handler(Requires::Team(Action::Manage), rules::set_rule)
                 .with([team()])
                 .example(rule.clone())
                 .returns_empty(204, "It applies to slides that arrive from now on.")
                 .errors(WRITE_ERRORS),
             Operation::post("/v1/teams/{id}/intake/preview", "previewIntakeRule", "Shows what a rule would do")
-                .handler(Requires::Team(Action::Read), handlers::preview)
+                .handler(Requires::Team(Action::Read), rules::preview)
                 .with([team()])
                 .example(rule)
-                .returns(200, "The last 100 slides, and up to 1,000 each outside cases and in 'Needs a case'.")
+                .returns(200, "Up to 1,000 slides that it would move, and then up to 1,000 that stay.")
                 .errors(&[Code::NotFound]),
             Operation::post("/v1/teams/{id}/intake/filings", "fileSlide", "Puts a slide into the case of a number")
                 .handler(Requires::Team(Action::Upload), handlers::file)
@@ -47,6 +47,35 @@ pub(crate) fn api_tag() -> ApiTag {
                 .example(json!({ "material": "m-1", "accession": "S26-01234" }))
                 .returns_empty(204, "The slide is in that case.")
                 .errors(WRITE_ERRORS),
+            Operation::post(
+                "/v1/teams/{id}/intake/arrivals",
+                "applyIntakeRule",
+                "Treats a slide as if it had just arrived",
+            )
+            .handler(Requires::Team(Action::Upload), rules::apply)
+            .with([team()])
+            .example(json!({ "material": "m-1" }))
+            .returns(200, "What the rule has done with it.")
+            .errors(WRITE_ERRORS),
+            Operation::post(
+                "/v1/teams/{id}/intake/announcements",
+                "announceSlides",
+                "Says which slides a case will have",
+            )
+            .handler(Requires::Team(Action::Upload), announcements::announce)
+            .with([team()])
+            .example(json!({ "accession": "S26-01234", "slides": [{ "barcode": "70012345", "stain": "HE" }] }))
+            .returns(200, "The case. Slides that were waiting join it within seconds.")
+            .errors(WRITE_ERRORS),
+            Operation::get(
+                "/v1/cases/{id}/announcement",
+                "showAnnouncement",
+                "Shows which announced slides are missing",
+            )
+            .handler(Requires::Case(Action::Read), announcements::show)
+            .with([case()])
+            .returns(200, "Both lists are empty if nothing was announced.")
+            .errors(&[Code::NotFound]),
             Operation::post("/v1/cases/{id}/mismatches", "findMismatches", "Finds files that name another case")
                 .handler(Requires::Case(Action::Read), handlers::mismatches)
                 .with([case()])

@@ -15,6 +15,7 @@ use axum::{Extension, extract::State};
 use microtome_proto::{
     Code, Problem,
     account::FullCase,
+    intake::FullSlideIntake,
     material::FullMaterial,
     search::{CaseSearch, MaterialSearch, SearchPage},
     worklist::{MaterialsWithProgress, VerdictQuery, WorklistCase, WorklistQuery},
@@ -28,7 +29,7 @@ pub(super) async fn materials(
     client: ClientAddresses,
     Query(search): Query<MaterialSearch>,
     Query(VerdictQuery { verdict }): Query<VerdictQuery>,
-) -> Result<axum::Json<MaterialsWithProgress<FullMaterial>>, Problem> {
+) -> Result<axum::Json<MaterialsWithProgress<FullMaterial, FullSlideIntake>>, Problem> {
     let reader = app.recorded_name(&caller)?;
     let page = with_index(app, &caller, move |app, subject, index| {
         let mut filter = MaterialFilter::new(subject);
@@ -49,7 +50,7 @@ pub(super) async fn cases(
     client: ClientAddresses,
     Query(search): Query<CaseSearch>,
     Query(mut work): Query<WorklistQuery>,
-) -> Result<axum::Json<SearchPage<WorklistCase<FullCase, FullMaterial>>>, Problem> {
+) -> Result<axum::Json<SearchPage<WorklistCase<FullCase, FullMaterial, FullSlideIntake>>>, Problem> {
     if let Some(name) = work.assignee.as_ref().filter(|name| !name.is_empty()) {
         validate::name("assignee", name)?;
     }

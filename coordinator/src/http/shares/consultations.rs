@@ -12,7 +12,7 @@ use crate::{
             records::{Annotations, AnnotationsById},
         },
         command::{Actor, Command},
-        intake::views::is_waiting_list,
+        intake::{case_check::objections, views::is_waiting_list},
         shares::{
             commands::ShareCommand,
             records::{ConsultationTerms, ShareRecord, Shares},
@@ -36,12 +36,12 @@ use axum::{
     http::{StatusCode, request::Parts},
 };
 use microtome_proto::{
-    CaseId, Code, MaterialId, Problem, ShareId,
+    CaseId, Code, Extended, MaterialId, Problem, ShareId,
     account::Confidential,
     annotation::{AnnotationPage, ChangedAnnotations},
     consultation::{
-        CONSULTATION_S_MAX, Consultation, ConsultationKey, ConsultedSlide, CreateConsultation, CreatedConsultation,
-        GuestAnnotations, UnlockConsultation,
+        CONSULTATION_S_MAX, Consultation, ConsultationKey, ConsultedSlide, ConsultedSlideAdditions, CreateConsultation,
+        CreatedConsultation, GuestAnnotations, UnlockConsultation,
     },
     internal::SharedPath,
     limits::PASSWORD_LEN_MAX,
@@ -176,7 +176,7 @@ async fn valid(app: &App, key: &Confidential) -> Result<(ValidShare, Consultatio
 async fn show(
     State(app): Shared,
     Json(ConsultationKey { key }): Json<ConsultationKey>,
-) -> Result<axum::Json<Consultation>, Problem> {
+) -> Result<axum::Json<Consultation<Extended<ConsultedSlide, ConsultedSlideAdditions>>>, Problem> {
     let (share, ConsultationTerms { downloads, annotates, .. }) = valid(&app, &key).await?;
     app.record_use(&share).await?;
     app.scan(move |snapshot| {
@@ -190,9 +190,12 @@ async fn show(
             annotates,
             expires_at: share.record.expires_at,
         };
+        let objections = objections(snapshot.view, found.iter().map(|(_, slide)| slide))?;
         for (name, slide) in found {
+            let mut added = ConsultedSlideAdditions::default();
+            added.mismatch = objections.contains_key(&slide.0);
             let shared = share.show(snapshot.view, &slide)?;
-            shown.slides.push(ConsultedSlide { id: shared.shown_id(), name });
+            shown.slides.push(Extended::new(ConsultedSlide { id: shared.shown_id(), name }, added));
             if let Some(case) = shared.case.filter(|_| share.hide != Redaction::Identifiers) {
                 shown.name = case.name;
             }

@@ -30,7 +30,7 @@ use crate::{
         FilesByKey, FormerAddresses, MaterialsByHash, MaterialsBySpace, OwnerTotals, SpaceTotals, Spaces, owner_text,
     },
     state::{
-        catalog::InheritedIdentities,
+        catalog::{AwaitedKeys, InheritedIdentities},
         index_updates::{IndexEntries, reindex},
         key_encoding,
         reader::{MemoryState, Table, TableReader, stored_key, stored_record},
@@ -361,6 +361,7 @@ fn check_arrivals(view: &MemoryState) {
     let mut index = IndexEntries::default();
     for (id, record) in view.scan_records::<Materials>(&[], None).map(Result::unwrap) {
         add_to_index(&mut index, &id, &record).unwrap();
+        crate::intake::records::add_to_index(&mut index, &id, &record).unwrap();
     }
     let mut rebuilt = StateTransaction::new(view);
     reindex(&mut rebuilt, &IndexEntries::default(), index);
@@ -368,6 +369,7 @@ fn check_arrivals(view: &MemoryState) {
         Departures::TAG,
         FormerIds::TAG,
         InheritedAliases::TAG,
+        AwaitedKeys::TAG,
         InheritedIdentities::TAG,
         SlideParts::TAG,
         UnsettledUploads::TAG,
