@@ -61,6 +61,11 @@ pub(crate) enum ClusterCommand {
     Replicate(replicate::ReplicateArgs),
     /// List the replications to and from other clusters, or forget one
     Sites(sites::SitesArgs),
+    /// Print the secret with which a recipient verifies its webhooks
+    WebhookSecret {
+        /// The recipient's whole URL
+        url: String,
+    },
 }
 
 #[cfg(servers)]
@@ -94,6 +99,14 @@ pub(super) async fn run(context: &Context, command: ClusterCommand) -> anyhow::R
         ClusterCommand::Backup(options) => backup::run(context, &options).await,
         #[cfg(servers)]
         ClusterCommand::Restore(options) => restore_coordinator::run(context.terminal, options),
+        ClusterCommand::WebhookSecret { url } => {
+            let shown = context.client.webhook_secret(&url).await?;
+            if context.terminal.json {
+                context.terminal.document(&shown)
+            } else {
+                context.terminal.line(&shown.secret.0)
+            }
+        }
         ClusterCommand::Recover(options) => recover::run(context, options).await,
         ClusterCommand::Review(options) => review::run(context, options).await,
         ClusterCommand::Replicate(options) => Box::pin(replicate::run(context, &options)).await,

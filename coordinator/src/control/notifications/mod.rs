@@ -8,6 +8,7 @@ mod email_templates;
 mod recipient_validation;
 mod smtp_client;
 mod webhook_formats;
+pub(crate) mod webhook_signatures;
 
 pub(crate) use account_mail::AccountMailer;
 pub(crate) use recipient_validation::check;
@@ -16,6 +17,7 @@ use super::Control;
 use crate::{
     Config, WebhookFormat,
     config::NotificationSettings,
+    control::notifications::webhook_signatures::WebhookKeys,
     core::{
         access::Subject,
         batches::records::Batches,
@@ -177,6 +179,7 @@ pub(super) struct NotificationSender {
     alert_webhooks: BTreeMap<WebhookFormat, Secret>,
     mail: Option<SmtpClient>,
     http: reqwest::Client,
+    webhook_keys: WebhookKeys,
 }
 
 impl NotificationSender {
@@ -184,7 +187,13 @@ impl NotificationSender {
         let (settings, alert_webhooks) = (config.messages.clone(), config.alerts.webhooks.clone());
         let mail = SmtpClient::new(&settings)?;
         let http = reqwest::Client::builder().redirect(reqwest::redirect::Policy::none()).build();
-        Ok(Arc::new(Self { settings, alert_webhooks, mail, http: http.map_err(|error| error.to_string())? }))
+        Ok(Arc::new(Self {
+            settings,
+            webhook_keys: WebhookKeys::new(&config.auth),
+            alert_webhooks,
+            mail,
+            http: http.map_err(|error| error.to_string())?,
+        }))
     }
 
     /// Sends in the background, without the queue in the cluster state. Retries end when the process does.
@@ -256,7 +265,7 @@ impl NotificationSender {
         let rendered = compose(content, &self.settings);
         let send = async {
             let Some(to) = to.strip_prefix(recipient_validation::MAILTO) else {
-                return self.webhook(to, content, &rendered).await.map_err(transient);
+                return self.webhook(id, to, content, &rendered).await.map_err(transient);
             };
             let mail = self.mail.as_ref().ok_or_else(|| transient("no mail server is configured".to_owned()))?;
             mail.send(id, to, &rendered).await
@@ -265,14 +274,19 @@ impl NotificationSender {
         timeout(limit, send).await.map_err(|_| transient(format!("no response within {} s", limit.as_secs())))?
     }
 
-    async fn webhook(&self, to: &str, content: &NotificationContent, rendered: &Email) -> Result<(), String> {
+    async fn webhook(&self, id: &str, to: &str, content: &NotificationContent, rendered: &Email) -> Result<(), String> {
         let (format, url) = match self.alert_webhooks.iter().find(|(format, _)| format.recipient() == to) {
-            Some((format, url)) => (*format, url.as_str().to_owned()),
-            None => (WebhookFormat::Json, recipient_validation::webhook(to, &self.settings)?.into()),
+            Some((format, url)) => (*format, reqwest::Url::parse(url.as_str()).map_err(|error| error.to_string())?),
+            None => (WebhookFormat::Json, recipient_validation::webhook(to, &self.settings)?),
         };
         let body = webhook_formats::body(format, content, rendered);
         // The URL may contain a secret.
-        let sent = self.http.post(url).json(&body).send().await.map_err(|error| error.without_url().to_string())?;
+        let sent = self
+            .webhook_keys
+            .signed_post(&self.http, url, id, body.to_string())
+            .send()
+            .await
+            .map_err(|error| error.without_url().to_string())?;
         if sent.status().is_success() { Ok(()) } else { Err(format!("the webhook returned {}", sent.status())) }
     }
 }

@@ -4,3 +4,4 @@ mod announcements;
 mod handlers;
 pub(super) mod routes;
 mod rules;
+mod webhook_secrets;

@@ -87,6 +87,7 @@ pub(crate) fn api_tag() -> ApiTag {
                 .with([material()])
                 .returns(200, "What is known so far.")
                 .errors(&[Code::NotFound]),
+            super::webhook_secrets::route(),
             Operation::get("/v1/lookup", "lookUpCase", "Finds a case by accession number or barcode")
                 .handler(Requires::Cluster(Action::See), handlers::look_up)
                 .returns(200, "The matches in the caller's teams. None if it has not arrived."),
