@@ -4,6 +4,7 @@ use super::arguments::names;
 use crate::{
     commands::{
         Context,
+        intake::{missing_slides, warn_of_free_number},
         materials::{daily_verbs, find},
     },
     terminal::time,
@@ -14,6 +15,7 @@ use comfy_table::Cell;
 use microtome_client::fetch_all_pages;
 use microtome_proto::{
     account::{Case, CaseState, CreateCase, PatchCase, PatchCaseStatus},
+    case_number::number_key,
     note::CreateNote,
     worklist::{CasePriority, PatchAssignment},
 };
@@ -85,7 +87,7 @@ pub(crate) enum CasesCommand {
         expect: Option<u32>,
     },
     /// Show or change how slides find the cases of a team
-    Intake(Box<super::intake::IntakeArgs>),
+    Intake(Box<super::intake_rule::IntakeArgs>),
     /// Create a link that opens a case for somebody without an account
     Consult(super::intake::ConsultArgs),
     /// List the notes on a case, or add one
@@ -138,10 +140,7 @@ pub(crate) async fn run(context: &Context, command: CasesCommand) -> anyhow::Res
             };
             print_case(context, &client.create_case(&request).await?)
         }
-        CasesCommand::Show { case } => {
-            let case = client.case_extended(&names::case(context, &case).await?).await?;
-            if context.terminal.json { context.terminal.document(&case) } else { print_case(context, &case) }
-        }
+        CasesCommand::Show { case } => show(context, &case).await,
         CasesCommand::Ls { case: Some(case), .. } => {
             let case = names::case(context, &case).await?;
             let all = fetch_all_pages(async |query| client.materials_of_case(&case, &query).await).await?;
@@ -149,7 +148,12 @@ pub(crate) async fn run(context: &Context, command: CasesCommand) -> anyhow::Res
         }
         CasesCommand::Set { case, name, description } => {
             let patch = PatchCase { name, description, ..PatchCase::default() };
-            print_case(context, &client.patch_case(&names::case(context, &case).await?, &patch).await?)
+            let before = client.case(&names::case(context, &case).await?).await?;
+            let after = client.patch_case(&before.id, &patch).await?;
+            if number_key(&before.name) != number_key(&after.name) {
+                warn_of_free_number(context, &before).await;
+            }
+            print_case(context, &after)
         }
         CasesCommand::Find(options) => find::cases(context, options).await,
         CasesCommand::Mark { case, state, read, unread } => {
@@ -161,7 +165,7 @@ pub(crate) async fn run(context: &Context, command: CasesCommand) -> anyhow::Res
                 .await?;
             context.terminal.done(&format!("marked {case}"))
         }
-        CasesCommand::Intake(options) => super::intake::intake(context, *options).await,
+        CasesCommand::Intake(options) => super::intake_rule::run(context, *options).await,
         CasesCommand::Consult(options) => super::intake::consult(context, options).await,
         CasesCommand::Assign { case, user, nobody, priority, expect } => {
             let patch = PatchAssignment {
@@ -176,10 +180,33 @@ pub(crate) async fn run(context: &Context, command: CasesCommand) -> anyhow::Res
             notes(context, &case, add.map(|text| CreateNote { text, to, annotation: None })).await
         }
         CasesCommand::Rm { case } => {
-            client.delete_case(&names::case(context, &case).await?).await?;
+            let id = names::case(context, &case).await?;
+            let before = client.case(&id).await;
+            client.delete_case(&id).await?;
+            if let Ok(before) = before {
+                warn_of_free_number(context, &before).await;
+            }
             context.terminal.done(&format!("deleted {case}; its materials are being removed"))
         }
     }
+}
+
+async fn show(context: &Context, case: &str) -> anyhow::Result<()> {
+    let case = context.client.case_extended(&names::case(context, case).await?).await?;
+    let missing = missing_slides(context, &case.id).await?;
+    if context.terminal.json {
+        let mut document = serde_json::to_value(&case)?;
+        if !missing.is_empty() {
+            document["missing_slides"] = serde_json::to_value(missing)?;
+        }
+        return context.terminal.document(&document);
+    }
+    print_case(context, &case)?;
+    for slide in missing {
+        let pieces: Vec<_> = [slide.part, slide.block, slide.stain].into_iter().flatten().collect();
+        context.terminal.pairs(&[("missing", format!("{} {}", slide.barcode, pieces.join(" ")))])?;
+    }
+    Ok(())
 }
 
 async fn list(context: &Context, team: Option<String>) -> anyhow::Result<()> {

@@ -1,4 +1,4 @@
-//! `cases intake` and `cases consult`.
+//! `cases consult`, and what other commands say about intake.
 
 use crate::{
     commands::{
@@ -9,115 +9,15 @@ use crate::{
     terminal::note,
 };
 use clap::Args;
-use comfy_table::Cell;
 use microtome_proto::{
-    CaseId,
-    account::Confidential,
+    CaseId, Code,
+    account::{Case, Confidential},
+    announcement::AnnouncedSlide,
     consultation::CreateConsultation,
-    intake::{FileSlide, IntakeRule, Mismatch, MismatchQuery, NEEDS_A_CASE, NameExample},
+    intake::{Mismatch, MismatchQuery},
     redaction::Redaction,
 };
-use std::{collections::BTreeSet, path::PathBuf};
-
-#[derive(Debug, Args)]
-pub(crate) struct IntakeArgs {
-    /// Team name or ID
-    team: String,
-    /// Add an example to the rule, such as S26-01234_A1_HE.svs
-    #[arg(long, value_name = "NAME", requires = "accession")]
-    #[allow(clippy::doc_markdown, reason = "the help shows this text")]
-    example: Option<String>,
-    /// The accession number in the example
-    #[arg(long, requires = "example")]
-    accession: Option<String>,
-    /// The part in the example
-    #[arg(long, requires = "example")]
-    part: Option<String>,
-    /// The block in the example
-    #[arg(long, requires = "example")]
-    block: Option<String>,
-    /// The stain in the example
-    #[arg(long, requires = "example")]
-    stain: Option<String>,
-    /// Also take the slides of this space
-    #[arg(long)]
-    space: Vec<String>,
-    /// Take what members upload outside a case or space [default for a new rule: true]
-    #[arg(long, value_name = "BOOL")]
-    from_members: Option<bool>,
-    /// Tell this webhook or mailto: address of each complete case
-    #[arg(long, value_name = "URL")]
-    notify: Vec<String>,
-    /// Start from an empty rule
-    #[arg(long)]
-    clear: bool,
-    /// File the slides that are there already
-    #[arg(long, conflicts_with = "dry_run")]
-    file: bool,
-    /// Only show what the rule would do
-    #[arg(long)]
-    dry_run: bool,
-}
-
-pub(crate) async fn intake(context: &Context, options: IntakeArgs) -> anyhow::Result<()> {
-    let IntakeArgs { team, example, accession, part, block, stain, space, from_members, notify, clear, file, dry_run } =
-        options;
-    let (client, team) = (&context.client, names::team(context, &team).await?);
-    let before = client.intake_rule(&team).await?;
-    let mut rule = if clear { IntakeRule::default() } else { before.clone() };
-    rule.from_members = from_members.unwrap_or(rule.from_members || (rule.examples.is_empty() && example.is_some()));
-    add_new(
-        &mut rule.examples,
-        example.zip(accession).map(|(text, accession)| NameExample { text, accession, part, block, stain }),
-    );
-    add_new(&mut rule.spaces, space);
-    add_new(&mut rule.notify, notify);
-    let planned = client.preview_intake_rule(&team, &rule).await?;
-    if rule != before && !dry_run {
-        client.set_intake_rule(&team, &rule).await?;
-    }
-    let waiting: Vec<_> = planned
-        .iter()
-        .filter(|slide| !slide.is_filed)
-        .filter_map(|slide| Some((slide, slide.accession.clone()?)))
-        .collect();
-    for (slide, accession) in waiting.iter().filter(|_| file) {
-        client.file_slide(&team, &FileSlide { material: slide.material.clone(), accession: accession.clone() }).await?;
-    }
-    if context.terminal.json {
-        return context.terminal.document(&serde_json::json!({ "rule": rule, "slides": planned }));
-    }
-    let examples: Vec<_> =
-        rule.examples.iter().map(|example| format!("{} in {}", example.accession, example.text)).collect();
-    context.terminal.pairs(&[
-        ("examples", examples.join(", ")),
-        ("spaces", rule.spaces.join(", ")),
-        ("from members", rule.from_members.to_string()),
-    ])?;
-    let rows = planned.iter().map(|slide| {
-        vec![
-            Cell::new(&slide.name),
-            Cell::new(slide.accession.as_deref().unwrap_or(NEEDS_A_CASE)),
-            Cell::new(if slide.is_filed { "has a case" } else { "" }),
-        ]
-    });
-    context.terminal.table(&["SLIDE", "BY THE RULE", "NOTE"], rows.collect(), &[])?;
-    let cases =
-        waiting.iter().filter(|(slide, _)| slide.creates_case).map(|(_, number)| number).collect::<BTreeSet<_>>().len();
-    context.terminal.line(&format!(
-        "{}: new cases {cases}, filed slides {}",
-        if file { "done" } else { "with --file" },
-        waiting.len()
-    ))
-}
-
-fn add_new<T: PartialEq>(list: &mut Vec<T>, items: impl IntoIterator<Item = T>) {
-    for item in items {
-        if !list.contains(&item) {
-            list.push(item);
-        }
-    }
-}
+use std::path::PathBuf;
 
 /// Asks a person before files go into a case that they do not name. A script only gets the warning.
 pub(crate) async fn confirm_mismatches(context: &Context, case: &CaseId, query: &MismatchQuery) -> anyhow::Result<()> {
@@ -178,4 +78,19 @@ pub(crate) async fn consult(context: &Context, options: ConsultArgs) -> anyhow::
         context.servers.first().map_or("", |server| server.trim_end_matches('/')),
         created.path.0
     ))
+}
+
+/// Returns the announced slides that a case lacks. A server of an earlier version knows none.
+pub(crate) async fn missing_slides(context: &Context, case: &CaseId) -> anyhow::Result<Vec<AnnouncedSlide>> {
+    match context.client.announcement(case).await {
+        Err(error) if error.code() == Some(Code::NotFound) => Ok(Vec::new()),
+        announced => Ok(announced?.missing),
+    }
+}
+
+/// Call it after a case has lost its number.
+pub(crate) async fn warn_of_free_number(context: &Context, former: &Case) {
+    if context.client.intake_rule(&former.team).await.is_ok_and(|rule| rule.from_members || !rule.spaces.is_empty()) {
+        note(&format!("the next slide with the number {} will open a new case", former.name));
+    }
 }

@@ -13,6 +13,7 @@ mod coordinators;
 mod demo;
 pub(crate) mod help;
 pub(crate) mod intake;
+mod intake_rule;
 #[cfg(all(test, servers))]
 mod manual_tests;
 mod materials;

@@ -1,0 +1,189 @@
+//! `cases intake`.
+
+use crate::{
+    commands::{Context, arguments::names, materials::find::parse_variant},
+    terminal::note,
+};
+use anyhow::Context as _;
+use clap::Args;
+use comfy_table::Cell;
+use microtome_proto::{
+    TeamId,
+    intake::{
+        BarcodeExample, FullIntakeRule, FullPlannedFiling, IntakeRule, IntakeSource, NEEDS_A_CASE, NameExample,
+        SLIDES_MAX,
+    },
+};
+use std::collections::BTreeSet;
+
+const PROGRESS_STEP: usize = 100;
+
+#[derive(Debug, Args)]
+#[command(group = clap::ArgGroup::new("sample").multiple(true))]
+pub(crate) struct IntakeArgs {
+    /// Team name or ID
+    team: String,
+    /// Add an example to the rule, such as S26-01234_A1_HE.svs
+    #[arg(long, value_name = "NAME", group = "sample", requires = "accession")]
+    #[allow(clippy::doc_markdown, reason = "the help shows this text")]
+    example: Option<String>,
+    /// Add a barcode that has the number at fixed places, such as S26012340101
+    #[arg(long, group = "sample", requires = "accession")]
+    barcode: Option<String>,
+    /// The accession number in the example or barcode
+    #[arg(long, requires = "sample")]
+    accession: Option<String>,
+    /// The part in the example
+    #[arg(long, requires = "example")]
+    part: Option<String>,
+    /// The block in the example
+    #[arg(long, requires = "example")]
+    block: Option<String>,
+    /// The stain in the example
+    #[arg(long, requires = "example")]
+    stain: Option<String>,
+    /// Do not read these: accession, container, patient, metadata, label, name or folder
+    #[arg(long, value_name = "SOURCES", value_delimiter = ',', value_parser = parse_variant::<IntakeSource>)]
+    ignore: Vec<IntakeSource>,
+    /// Read these sources again
+    #[arg(long, value_name = "SOURCES", value_delimiter = ',', value_parser = parse_variant::<IntakeSource>)]
+    read: Vec<IntakeSource>,
+    /// Also take the slides of this space
+    #[arg(long)]
+    space: Vec<String>,
+    /// Take what members upload outside a case or space [default for a new rule: true]
+    #[arg(long, value_name = "BOOL")]
+    from_members: Option<bool>,
+    /// Tell this webhook or mailto: address of each complete case
+    #[arg(long, value_name = "URL")]
+    notify: Vec<String>,
+    /// Start from an empty rule
+    #[arg(long)]
+    clear: bool,
+    /// File the slides that are there already
+    #[arg(long, conflicts_with = "dry_run")]
+    file: bool,
+    /// Only show what the rule would do
+    #[arg(long)]
+    dry_run: bool,
+}
+
+impl IntakeArgs {
+    fn change(self, rule: &mut FullIntakeRule) {
+        if self.clear {
+            rule.base = IntakeRule::default();
+            rule.added.barcodes.iter_mut().for_each(Vec::clear);
+            rule.added.ignored_sources.iter_mut().for_each(Vec::clear);
+        }
+        let is_first_example =
+            self.accession.is_some() && rule.examples.is_empty() && rule.added.barcodes.iter().all(Vec::is_empty);
+        rule.from_members = self.from_members.unwrap_or(rule.from_members || is_first_example);
+        let accession = self.accession.unwrap_or_default();
+        if let Some(text) = self.barcode {
+            let mut barcode = BarcodeExample::default();
+            barcode.text = text;
+            barcode.accession.clone_from(&accession);
+            add_new(rule.added.barcodes.get_or_insert_default(), [barcode]);
+        }
+        if let Some(text) = self.example {
+            add_new(
+                &mut rule.examples,
+                [NameExample { text, accession, part: self.part, block: self.block, stain: self.stain }],
+            );
+        }
+        if !self.ignore.is_empty() {
+            add_new(rule.added.ignored_sources.get_or_insert_default(), self.ignore);
+        }
+        if let Some(ignored) = &mut rule.added.ignored_sources {
+            ignored.retain(|source| !self.read.contains(source));
+        }
+        add_new(&mut rule.spaces, self.space);
+        add_new(&mut rule.notify, self.notify);
+    }
+}
+
+pub(crate) async fn run(context: &Context, options: IntakeArgs) -> anyhow::Result<()> {
+    let IntakeArgs { file, dry_run, .. } = options;
+    let client = &context.client;
+    let team = names::team(context, &options.team).await?;
+    let before = client.intake_rule_extended(&team).await?;
+    let mut rule = before.clone();
+    options.change(&mut rule);
+    let mut planned = client.preview_intake_rule_extended(&team, &rule).await?;
+    if rule != before && !dry_run {
+        client.set_intake_rule_extended(&team, &rule).await?;
+    }
+    let may_have_more = planned.iter().filter(|slide| slide.added.moves).count() >= SLIDES_MAX;
+    let outcome = if file { file_all(context, &team, &mut planned).await } else { Ok(()) };
+    if context.terminal.json {
+        context.terminal.document(&serde_json::json!({ "rule": rule, "slides": planned }))?;
+    } else {
+        print_rule(context, &rule)?;
+        print_slides(context, &planned, if file { "done" } else { "with --file" })?;
+    }
+    if may_have_more {
+        note(&format!("--file takes {SLIDES_MAX} slides at a time, and there may be more: repeat it"));
+    }
+    outcome
+}
+
+/// Replaces each plan with what the rule has really done.
+async fn file_all(context: &Context, team: &TeamId, planned: &mut [FullPlannedFiling]) -> anyhow::Result<()> {
+    let is_from_old_server =
+        |slide: &FullPlannedFiling| !slide.is_filed && slide.accession.is_some() && !slide.added.moves;
+    anyhow::ensure!(!planned.iter().any(is_from_old_server), "nothing was filed: upgrade the coordinators first");
+    let mut outcomes = context.transfers().outcome_counter();
+    let mut count = 0;
+    // The oldest first, as they have arrived.
+    for slide in planned.iter_mut().rev().filter(|slide| slide.added.moves) {
+        slide.added.moves = false;
+        let filed = context.client.apply_intake_rule(team, &slide.material).await.map(|done| *slide = done);
+        outcomes.count(&slide.name, filed.with_context(|| format!("{} was not filed", slide.name)))?;
+        count += 1;
+        if count % PROGRESS_STEP == 0 {
+            note(&format!("{count} slides so far"));
+        }
+    }
+    outcomes.finish(count, "filed")
+}
+
+fn print_rule(context: &Context, rule: &FullIntakeRule) -> anyhow::Result<()> {
+    let names = rule.examples.iter().map(|it| format!("{} in {}", it.accession, it.text));
+    let barcodes =
+        rule.added.barcodes.iter().flatten().map(|it| format!("{} in the barcode {}", it.accession, it.text));
+    let mut pairs = vec![
+        ("examples", names.chain(barcodes).collect::<Vec<_>>().join(", ")),
+        ("spaces", rule.spaces.join(", ")),
+        ("from members", rule.from_members.to_string()),
+    ];
+    pairs.extend(
+        rule.added.ignored_sources.iter().flatten().map(|source| ("ignores", format!("{source:?}").to_lowercase())),
+    );
+    context.terminal.pairs(&pairs)
+}
+
+fn print_slides(context: &Context, planned: &[FullPlannedFiling], when: &str) -> anyhow::Result<()> {
+    let rows = planned.iter().map(|slide| {
+        let doubt = slide.added.doubt.as_deref().unwrap_or_default();
+        let remark = if slide.is_filed { format!("stays: {doubt}") } else { doubt.to_owned() };
+        vec![Cell::new(&slide.name), Cell::new(slide.accession.as_deref().unwrap_or(NEEDS_A_CASE)), Cell::new(remark)]
+    });
+    context.terminal.table(&["SLIDE", "BY THE RULE", "NOTE"], rows.collect(), &[])?;
+    let (filed, doubted): (Vec<_>, Vec<_>) =
+        planned.iter().filter(|slide| slide.added.moves).partition(|slide| slide.accession.is_some());
+    let cases: BTreeSet<_> = filed.iter().filter(|slide| slide.creates_case).map(|slide| &slide.accession).collect();
+    context.terminal.line(&format!(
+        "{when}: new cases {}, filed slides {}, moved to '{NEEDS_A_CASE}' {}",
+        cases.len(),
+        filed.len(),
+        doubted.len()
+    ))
+}
+
+fn add_new<T: PartialEq>(list: &mut Vec<T>, items: impl IntoIterator<Item = T>) {
+    for item in items {
+        if !list.contains(&item) {
+            list.push(item);
+        }
+    }
+}
