@@ -84,6 +84,7 @@ export type AnySchema =
   | PlannedFiling
   | Mismatch
   | LookupMatch
+  | AnnouncedCase
   | Consultation
   | CreatedConsultation
   | LoginOptions
@@ -190,6 +191,7 @@ export type ShareTarget =
   | "all_spaces";
 export type ShareId = string;
 export type GrantKind = "session" | "service_token" | "guest_link" | "share_link" | "s3_key";
+export type IntakeSource = "accession" | "container" | "patient" | "metadata" | "label" | "name" | "folder";
 
 export interface AcceptInvitation {
   token: string;
@@ -366,6 +368,7 @@ export interface Material {
   id: MaterialId;
   identity?: LastingId;
   idle_s?: number;
+  is_moved?: boolean;
   keep_until?: Timestamp;
   key?: string;
   legal_hold?: string;
@@ -377,6 +380,7 @@ export interface Material {
   origin?: Origin;
   owner?: string;
   parts?: string[];
+  placed_at?: Timestamp;
   population: number;
   population_live: number;
   predecessors?: MaterialId[];
@@ -1035,8 +1039,11 @@ export interface Case {
   team: TeamId;
 }
 export interface SlideIntake {
+  doubt?: string;
   filed_by?: NumberSource;
+  folder?: string;
   mismatch: boolean;
+  moves?: boolean;
   pending: boolean;
   readings: NumberReading[];
   rescan_of?: MaterialId;
@@ -1260,10 +1267,16 @@ export interface RoomSample {
   bytes: number;
 }
 export interface IntakeRule {
+  barcodes?: BarcodeExample[];
   examples: NameExample[];
   from_members: boolean;
+  ignored_sources?: IntakeSource[];
   notify: string[];
   spaces: string[];
+}
+export interface BarcodeExample {
+  accession: string;
+  text: string;
 }
 export interface NameExample {
   accession: string;
@@ -1275,8 +1288,11 @@ export interface NameExample {
 export interface PlannedFiling {
   accession?: string;
   creates_case: boolean;
+  doubt?: string;
+  folder?: string;
   is_filed: boolean;
   material: MaterialId;
+  moves?: boolean;
   name: string;
   readings: NumberReading[];
 }
@@ -1290,6 +1306,17 @@ export interface LookupMatch {
   slides: MaterialId[];
   team_name: string;
 }
+export interface AnnouncedCase {
+  arrived: MaterialId[];
+  case: CaseId;
+  missing: AnnouncedSlide[];
+}
+export interface AnnouncedSlide {
+  barcode: string;
+  block?: string;
+  part?: string;
+  stain?: string;
+}
 export interface Consultation {
   annotates: boolean;
   downloads: boolean;
@@ -1299,6 +1326,7 @@ export interface Consultation {
 }
 export interface ConsultedSlide {
   id: MaterialId;
+  mismatch?: boolean;
   name: string;
 }
 export interface CreatedConsultation {

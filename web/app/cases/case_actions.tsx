@@ -45,7 +45,7 @@ export function editCase(edited: Case): Promise<unknown> {
   return openForm({
     title: `Edit ${edited.name}`,
     fields: {
-      name: text("Case number", { value: edited.name }),
+      name: text("Case number", { value: edited.name, hint: `If you change it, the next slide with the number ${edited.name} opens a new case` }),
       description: prose("Description", edited.description),
       expires_in_s: limit("Days until new files expire", DAY_S, edited.expires_in_s),
       idle_expires_in_s: limit("Days without use until new files expire", DAY_S, edited.idle_expires_in_s),

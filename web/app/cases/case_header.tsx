@@ -9,6 +9,7 @@ import { SavedSelect } from "../ui/fields.tsx";
 import { caseName, namesHidden } from "../ui/privacy.ts";
 import { CASE_STATES, setStatus } from "./case_actions.tsx";
 import { colleagueChoices, nameOfLogin, personName } from "./colleagues.ts";
+import { MissingSlides } from "./intake/missing_slides.tsx";
 
 /** Its priority, assignee and state. */
 export function caseControls({ case: of, priority = "routine", assignee, state }: FoundCase): Child[] {
@@ -29,6 +30,7 @@ export function CaseHeader({ found, Heading, actions }: { found: FoundCase; Head
         <div class="case-title"><Heading><a href={`/cases/${found.case.id}`}>{caseName(found.case)}</a></Heading><Chip tone="busy" text={isUnread(found) && "Unread"} /></div>
         <p class="case-description">{!namesHidden.value && found.case.description}</p>
         <p class="muted">{dotted(plural(found.slide_count, "slide"), completeness(found), nameOfLogin(found.creator), localTime(found.active_at))}</p>
+        <MissingSlides found={found} />
       </div>
       <div class="case-controls">{caseControls(found).map((control) => <div class="field">{control}</div>)}<ActionButtons of={actions} /></div>
     </div>

@@ -9,7 +9,7 @@ import { localTime } from "../format.ts";
 import { Frame } from "../frame/frame.tsx";
 import { failureText } from "../runs/run_format.ts";
 import { api, navigate, openMaterial, store } from "../services.ts";
-import { Button, type Child, ErrorText, MessageCard } from "../ui/controls.tsx";
+import { Button, type Child, Chip, ErrorText, MessageCard } from "../ui/controls.tsx";
 import { openForm, showSecret } from "../ui/dialog.tsx";
 import { amount, checkbox, choice, DAY_S, text } from "../ui/dialog_fields.tsx";
 import { entriesOf } from "../ui/fields.tsx";
@@ -74,9 +74,9 @@ export function GuestPage(): Child {
 }
 
 export function GuestSidebar({ of: { name, slides, downloads, expires_at: end } }: { of: Consultation }): Child {
-  const card = ({ id, name }: ConsultedSlide, at: number): Child => (
+  const card = ({ id, name, mismatch }: ConsultedSlide, at: number): Child => (
     <div key={id} class="file-card">
-      <a class="card" href={`/view/${id}`} aria-current={id === store.state.openId ? "page" : undefined}><span class="card-text"><span class="card-name">Slide {at + 1}</span><span class="card-meta">{fileName({ id, name })}</span></span></a>
+      <a class="card" href={`/view/${id}`} aria-current={id === store.state.openId ? "page" : undefined}><span class="card-text"><span class="card-name">Slide {at + 1}</span><span class="card-meta">{fileName({ id, name })}</span><Chip tone="bad" text={mismatch && "Names another case"} /></span></a>
       {downloads && <a class="tool" href={consultedPath("files", name)} target="_blank" aria-label={`Download slide ${at + 1}`}><Icon name="download" /></a>}
     </div>
   );

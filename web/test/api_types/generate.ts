@@ -17,7 +17,7 @@ const USED = `
   CreateCase FoundCase FoundMaterial MoveMaterial PatchCase PatchCaseStatus PatchMaterial
   AnnotationPage AnnotationVersion ChangedAnnotations ImportReport FoundCasePage FoundMaterialPage
   Alerts PatchHold CreateShare CreatedShare Grant ResultCounts Provenance
-  Colleague CreateNote NoteNotice PatchAssignment Trends IntakeRule PlannedFiling Mismatch LookupMatch Consultation CreatedConsultation LoginOptions BrowserLogin
+  Colleague CreateNote NoteNotice PatchAssignment Trends IntakeRule PlannedFiling Mismatch LookupMatch AnnouncedCase Consultation CreatedConsultation LoginOptions BrowserLogin
 `.trim().split(/\s+/);
 
 /** Requests in which `null` clears a value. */

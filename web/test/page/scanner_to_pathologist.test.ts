@@ -97,6 +97,10 @@ test("a rule is set by example, and files what is there already in one step", as
   assert.equal((await slides("in_case=true")).total, 15);
   await press(admin, "Senders and recipients");
   await submit(admin, { "Take the slides of these spaces (optional)": "scans" });
+  await press(admin, "Sources");
+  await admin.getByLabel("Folder names").uncheck();
+  await submit(admin);
+  await admin.locator("dd", { hasText: "Folder names" }).waitFor();
 });
 
 test("200 slides arrive three ways while a node dies, and none lands in a wrong case", async () => {
@@ -167,6 +171,22 @@ test("a member files a doubtful slide after a question, and it stays marked", as
   await assertAccessible(reader);
   await reader.goto(`${cluster.server}/open?accession=S26-01202&barcode=S26-99999-A2`);
   for (const place of [".pane-title", ".list"]) await reader.locator(place).getByText("Names another case").waitFor();
+});
+
+test("a guest sees the mark, and a case shows which announced slides are missing", async () => {
+  await reader.goto(`${cluster.server}/open?accession=S26-01202`);
+  await press(reader, "Consultation link");
+  await submit(reader, { "For whom": "Colleague" });
+  const guest = await visit(browser, await reader.locator("dialog input[readonly]").inputValue());
+  await guest.locator(".list").getByText("Names another case").click();
+  await guest.locator(".pane-title").getByText("Names another case").waitFor();
+  await screenshot(guest, "94-guest-mark");
+  await guest.close();
+  await reader.reload();
+  const announced = ["HE", "PAS"].map((stain, at) => ({ barcode: `700${at}`, part: "A", block: "1", stain }));
+  await cluster.call("POST", "/v1/teams/t-1/intake/announcements", { accession: "S26-01202", slides: announced });
+  await reader.getByText("1 missing A1 PAS (7001)").waitFor();
+  await screenshot(reader, "95-missing");
 });
 
 test("a consultant sees the case without identifiers, also when a node is gone, until the link is ended", async () => {

@@ -1,10 +1,10 @@
 // Files slides by hand, and asks first if their names or barcodes say otherwise.
 
-import type { Case, Mismatch, NumberReading, NumberSource, SlideIntake } from "../../api/generated.ts";
+import type { Case, LookupMatch, Mismatch, NumberReading, NumberSource, SlideIntake } from "../../api/generated.ts";
 import { findCases } from "../../api/search.ts";
 import type { Material } from "../../api/types.ts";
 import { changeEach } from "../../files/selection_actions.tsx";
-import { plural } from "../../format.ts";
+import { capitalise, plural } from "../../format.ts";
 import { api } from "../../services.ts";
 import { type Action, ActionButtons } from "../../ui/actions.tsx";
 import { type Child, Chip } from "../../ui/controls.tsx";
@@ -14,7 +14,7 @@ import { namesHidden } from "../../ui/privacy.ts";
 
 /** The name of the case in which a team's slides wait for a person. */
 export const NEEDS_A_CASE = "Needs a case";
-export const NUMBER_SOURCES: Record<NumberSource, string> = { dicom: "DICOM attributes", metadata: "barcode in the file", label: "barcode on the label", name: "file name" };
+export const NUMBER_SOURCES: Record<NumberSource, string> = { dicom: "DICOM attributes", metadata: "barcode in the file", label: "barcode on the label", name: "file or folder name" };
 /** The server's limit. */
 const ASKED_MAX = 1_000;
 
@@ -39,16 +39,28 @@ export async function confirmCase(id: string, kind: "names" | "materials", files
   return confirmAgainst(found);
 }
 
+function plain(number: string): string {
+  return number.toUpperCase().replace(/[^\p{L}\p{N}]+/gu, "");
+}
+
 /** The numbers that a slide's sources give, as buttons. */
-export function Candidates({ material, intake: { readings }, of }: { material: Material; intake: SlideIntake; of: Case }): Child {
-  const key = (number: string): string => number.toUpperCase().replace(/[^\p{L}\p{N}]+/gu, "-");
+export function Candidates({ material, intake: { readings, doubt, folder }, of }: { material: Material; intake: SlideIntake; of: Case }): Child {
   const file = async (number: string): Promise<void> => {
-    if (!(await confirmAgainst(readings.filter(({ accession }) => key(accession) !== key(number)).slice(0, 1).map((reading) => ({ name: material.name, reading }))))) return;
+    // Only the server knows the patient of a case that exists.
+    const [match, ...further] = await api.get<LookupMatch[]>(`/v1/lookup?${new URLSearchParams({ accession: number })}`);
+    const others = readings.filter(({ accession }) => plain(accession) !== plain(number)).map((reading) => ({ name: material.name, reading }));
+    const isConfirmed = match && further.length === 0 ? confirmCase(match.case, "materials", [material.id]) : confirmAgainst(others.slice(0, 1));
+    if (!(await isConfirmed)) return;
     await changeEach([material], `filed in ${number}`, ({ id }) => fileSlide(of.team, id, number), ({ id }) => fileSlide(of.team, id, of.name));
   };
   const fields = { number: text("Case number", { hint: "A missing case is created", suggest: async (q) => (await findCases(api, { q, limit: 10 })).items.map((found) => [found.case.name, found.case.description ?? ""]) }) };
   const other = (): Promise<unknown> => openForm({ title: `File ${material.name}`, fields, action: "File", send: ({ number }) => file(number) });
-  return <ActionButtons kind="action-list candidates" subject={material.name} of={[...readings.map((reading): Action => [readingText(reading), () => file(reading.accession)]), ["Another case …", other]]} />;
+  return (
+    <div>
+      {doubt && <p class="muted">{capitalise(doubt)}.{folder && ` It came in the folder ${folder}.`}</p>}
+      <ActionButtons kind="action-list candidates" subject={material.name} of={[...readings.map((reading): Action => [readingText(reading), () => file(reading.accession)]), ["Another case …", other]]} />
+    </div>
+  );
 }
 
 export function IntakeChips({ intake }: { intake: SlideIntake | undefined }): Child {

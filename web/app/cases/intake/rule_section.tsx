@@ -1,7 +1,8 @@
 // A team's intake rule: set by example, with what it would do shown beforehand.
 
 import { properties, tableSection } from "../../administration/layout.tsx";
-import type { IntakeRule, NameExample, PlannedFiling } from "../../api/generated.ts";
+import type { IntakeRule, IntakeSource, NameExample, PlannedFiling } from "../../api/generated.ts";
+import { Problem } from "../../api/problem.ts";
 import { changeEach } from "../../files/selection_actions.tsx";
 import { capitalise, dotted, plural } from "../../format.ts";
 import { api } from "../../services.ts";
@@ -16,8 +17,18 @@ import { fileSlide, NEEDS_A_CASE, readingText } from "./filing.tsx";
 const COLUMNS: Column<PlannedFiling>[] = [
   ["Slide", ({ name }) => name],
   ["Case", ({ accession, creates_case: isNew }) => (accession ? dotted(accession, isNew && "new") : <Chip tone="warn" text={NEEDS_A_CASE} />)],
-  ["Read", ({ readings, is_filed: stays }) => dotted(...readings.map(readingText), stays && "stays in its case")],
+  ["Read", ({ readings, is_filed: stays, doubt }) => dotted(...readings.map(readingText), stays ? `stays: ${doubt}` : doubt)],
 ];
+
+const SOURCES: Record<IntakeSource, string> = {
+  name: "File name",
+  folder: "Folder names",
+  label: "Barcodes on the label",
+  metadata: "Barcodes in the file",
+  accession: "DICOM Accession Number",
+  container: "DICOM Container Identifier",
+  patient: "DICOM Patient ID",
+};
 
 export function IntakeRuleSection({ team }: { team: string }): Child {
   const path = `/v1/teams/${team}/intake`;
@@ -25,15 +36,30 @@ export function IntakeRuleSection({ team }: { team: string }): Child {
   if (!rule) return null;
   const table: TableOptions<NameExample> = {
     label: "Intake rule",
-    source: rule.examples,
+    source: examplesOf(rule),
     id: (example) => JSON.stringify(example),
     columns: [["Example", ({ text }) => text], ["Accession number", ({ accession }) => accession], ["Part, block, stain", ({ part, block, stain }) => dotted(part, block, stain)]],
     empty: "Give one file name as an example, and slides find their case by themselves.",
-    actions: (example) => [["Remove", () => api.put(path, { ...rule, examples: rule.examples.filter((other) => other !== example) })]],
+    actions: (example) => [["Remove", () => api.put(path, { ...rule, examples: rule.examples.filter((other) => other !== example), barcodes: rule.barcodes?.filter((other) => other !== example) })]],
   };
-  const hasRule = rule.examples.length > 0;
-  const facts = properties({ "Takes slides from": dotted(rule.from_members && "members", ...rule.spaces) || "nobody", "Tells of complete cases": rule.notify.join(" ") });
-  return tableSection(table, [["Add an example", () => addExample(team, rule)], hasRule && ["Senders and recipients", () => editSenders(path, rule)]], hasRule && [facts, <FileWaiting team={team} />]);
+  const hasRule = examplesOf(rule).length + rule.spaces.length > 0;
+  const facts = properties({ "Takes slides from": dotted(rule.from_members && "members", ...rule.spaces) || "nobody", Ignores: rule.ignored_sources?.map((source) => SOURCES[source]).join(", "), "Tells of complete cases": rule.notify.join(" ") });
+  return tableSection(table, [["Add an example", () => addExample(team, rule)], hasRule && ["Senders and recipients", () => editSenders(path, rule)], hasRule && ["Sources", () => editSources(path, rule)]], hasRule && [facts, <FileWaiting team={team} />]);
+}
+
+function examplesOf(rule: IntakeRule): NameExample[] {
+  return [...rule.examples, ...(rule.barcodes ?? [])];
+}
+
+function editSources(path: string, rule: IntakeRule): Promise<unknown> {
+  const sources = Object.keys(SOURCES) as IntakeSource[];
+  return openForm({
+    title: "Sources that count",
+    text: ["A source that is turned off neither files a slide nor contradicts another source."],
+    fields: Object.fromEntries(sources.map((source) => [source, checkbox(SOURCES[source], !rule.ignored_sources?.includes(source))])),
+    action: "Save",
+    send: (counts) => api.put(path, { ...rule, ignored_sources: sources.filter((source) => !counts[source]) }),
+  });
 }
 
 function preview(team: string, rule: IntakeRule): Promise<PlannedFiling[]> {
@@ -50,16 +76,18 @@ function addExample(team: string, rule: IntakeRule): Promise<unknown> {
     accession: text("Accession number in it", { hint: "Such as S26-01234" }),
     ...Object.fromEntries(["part", "block", "stain"].map((piece) => [piece, text(capitalise(piece), { optional: true })])),
   };
+  const isBarcode = checkbox("The number is at fixed places among other characters", false, "As S26-01234 is in S26012340101");
   const read = (): IntakeRule => {
     const example = Object.fromEntries(Object.entries(pieces).map(([name, input]) => [name, input.read()])) as unknown as NameExample;
-    return { ...rule, examples: [...rule.examples, example], ...(rule.examples.length === 0 && { from_members: true }) };
+    const added = isBarcode.read() ? { barcodes: [...(rule.barcodes ?? []), { text: example.text, accession: example.accession }] } : { examples: [...rule.examples, example] };
+    return { ...rule, ...added, ...(examplesOf(rule).length === 0 && { from_members: true }) };
   };
   function Trial(): Child {
     const { last, error } = useLoad(() => (pieces.accession.read() ? preview(team, read()) : undefined), [JSON.stringify(read())]);
     return last ? plannedTable(last) : <p class="muted">{error}</p>;
   }
-  const about = rule.examples.length === 0 && "Slides that members upload outside a case will go to the team's cases.";
-  const fields = { ...pieces, changed: { element: <Trial />, read } };
+  const about = examplesOf(rule).length === 0 && "Slides that members upload outside a case will go to the team's cases.";
+  const fields = { ...pieces, isBarcode, changed: { element: <Trial />, read } };
   return openForm({ title: "Add an example", text: [about], fields, action: "Save", send: ({ changed }) => api.put(`/v1/teams/${team}/intake`, changed) });
 }
 
@@ -78,11 +106,15 @@ function editSenders(path: string, rule: IntakeRule): Promise<unknown> {
 
 /** The one step that files what arrived before the rule. */
 export function FileWaiting({ team }: { team: string }): Child {
-  const load = (): Promise<PlannedFiling[]> => api.get<IntakeRule>(`/v1/teams/${team}/intake`).then((rule) => (rule.examples.length > 0 ? preview(team, rule) : []));
+  const load = (): Promise<PlannedFiling[]> => api.get<IntakeRule>(`/v1/teams/${team}/intake`).then((rule) => (examplesOf(rule).length + rule.spaces.length > 0 ? preview(team, rule) : []));
   const waiting = useLive(load, []).value?.filter((slide) => slide.accession && !slide.is_filed) ?? [];
   const created = new Set(waiting.filter((slide) => slide.creates_case).map(({ accession }) => accession)).size;
   const title = `${created > 0 ? `Create ${plural(created, "case")} and file` : "File"} ${plural(waiting.length, "slide")}`;
-  const slides = waiting.map(({ material: id, name, accession = "" }) => ({ id, name, accession }));
-  const send = (): Promise<void> => changeEach(slides, "filed", ({ id, accession }) => fileSlide(team, id, accession), ({ id }) => fileSlide(team, id, NEEDS_A_CASE));
+  const slides = waiting.map(({ material: id, name }) => ({ id, name }));
+  const apply = async ({ id }: { id: string }): Promise<void> => {
+    const done = await api.post<PlannedFiling>(`/v1/teams/${team}/intake/arrivals`, { material: id });
+    if (done.doubt) throw new Problem(409, "conflict", "Not filed", done.doubt, "File it by hand.");
+  };
+  const send = (): Promise<void> => changeEach(slides, "filed", apply, ({ id }) => fileSlide(team, id, NEEDS_A_CASE));
   return waiting.length > 0 && <ActionButtons of={[[title, () => openForm({ title, text: [plannedTable(waiting)], action: "File", send })]]} />;
 }

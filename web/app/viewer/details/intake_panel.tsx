@@ -1,6 +1,7 @@
 // The verdict on the active slide's scan, and how it came into its case.
 
 import { useLayoutEffect, useState } from "preact/hooks";
+import { consulted } from "../../api/consultation.ts";
 import type { Case, ScanDefect, SlideIntake } from "../../api/generated.ts";
 import { ifAbsent } from "../../api/problem.ts";
 import type { Material } from "../../api/types.ts";
@@ -25,12 +26,13 @@ export function useIntake({ material }: Pane): SlideIntake | undefined {
   const id = store.state.me && material?.id;
   const { value, error } = useLoad(() => (id ? api.get<SlideIntake>(`/v1/materials/${id}/intake`).catch(ifAbsent) : undefined), [id, material?.case, material?.name], isPending ? PENDING_EVERY_MS : undefined);
   useLayoutEffect(() => setPending(Boolean(value?.pending || error)));
-  return value;
+  const isMarkedForGuest = consulted.value?.slides.some((slide) => slide.id === material?.id && slide.mismatch);
+  return isMarkedForGuest ? { mismatch: true, pending: false, readings: [] } : value;
 }
 
 export function IntakePanel({ pane, material }: { pane: Pane; material: Material }): Child {
   const [intake, of] = [useIntake(pane), useCaseOf(pane)];
-  if (!intake || !(intake.scan || intake.mismatch)) return null;
+  if (consulted.value || !intake || !(intake.scan || intake.mismatch)) return null;
   const { scan, filed_by: source, rescan_of: first, mismatch } = intake;
   const undo = ({ team, name }: Case): Promise<void> => changeEach([material], `moved to “${NEEDS_A_CASE}”`, ({ id }) => fileSlide(team, id, NEEDS_A_CASE), ({ id }) => fileSlide(team, id, name));
   return (
@@ -38,9 +40,10 @@ export function IntakePanel({ pane, material }: { pane: Pane; material: Material
       <h2>Scan</h2>
       {scan?.verdict !== "look" && <p>{scan?.verdict ? "Good: the check has found nothing." : "Not checked."}</p>}
       {scan?.defects.map((defect) => <Defect key={defect.kind} defect={defect} viewer={pane.viewer} />)}
+      {mismatch && <p>Links to this case leave the slide out, and consultations mark it.</p>}
       {first && <a class="button" href={`/view/${first}`}>Open the first scan</a>}
       {of && source && !namesHidden.value && <div class="control-row"><p class="muted">Filed by its {NUMBER_SOURCES[source]}</p><ActionButton label="Take out" run={() => undo(of)} /></div>}
-      {of && (mismatch || of.name === NEEDS_A_CASE) && !namesHidden.value && <><p class="muted">File it in:</p><Candidates material={material} intake={intake} of={of} /></>}
+      {of && (mismatch || of.name === NEEDS_A_CASE) && !namesHidden.value && <Candidates material={material} intake={intake} of={of} />}
     </section>
   );
 }
