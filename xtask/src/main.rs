@@ -140,7 +140,8 @@ fn soak() -> Outcome {
         step(
             &format!("placement and arrival histories with PROPTEST_RNG_SEED={seed}"),
             tests()
-                .args(["--lib", "--", "placement_histories", "arrival_histories"])
+                .args(["--lib", "--", "placement_histories", "arrival_histories", "intake_accuracy"])
+                .env("INTAKE_SLIDES", "100000")
                 .envs([("PROPTEST_CASES", "300"), ("PROPTEST_RNG_SEED", &seed)]),
         )
     };

@@ -4,7 +4,7 @@ use super::{has_python, python};
 use std::process::Command;
 use test_requirements::has_program;
 
-const PACKAGES: [&str; 17] = [
+const PACKAGES: [&str; 18] = [
     "awscrt==0.38.3",
     "boto3==1.45.8",
     "geopandas==1.2.1",
@@ -18,6 +18,7 @@ const PACKAGES: [&str; 17] = [
     "pytest==9.2.0",
     "scikit-learn==1.9.1",
     "shapely==2.2.0",
+    "standardwebhooks==1.4.2",
     "tifffile==2026.3.3",
     "wsidicom==0.36.1",
     "zarr==3.1.6",
@@ -132,4 +133,9 @@ fn features_equal_those_of_real_models() {
         &["bwrap", "micromamba"],
         &[&PACKAGES[..], &["timm==1.0.32", "transformers==5.27.1"]].concat(),
     );
+}
+
+#[test]
+fn intake_is_sure_or_asks() {
+    pytest("test_sure_intake.py", &[]);
 }

@@ -2,7 +2,6 @@
 
 import http.server
 import io
-import json
 import threading
 
 import boto3
@@ -13,6 +12,7 @@ import tifffile
 import zxingcpp
 from PIL import Image, ImageDraw, ImageFilter, ImageOps
 from servers import eventually, free_port
+from standardwebhooks import Webhook
 from test_worklist import Department
 
 RULE = ["--example", "S26-01234_A1_HE.svs", "--accession", "S26-01234", "--part", "A", "--block", "1", "--stain", "HE"]
@@ -92,7 +92,7 @@ def test_in_doubt_a_person_decides(lab):
     }
     found = [lab.send(name, content) for name, content in doubtful.items()]
     assert [it["case"] for it in found] == ["Needs a case"] * 5
-    assert lab.send("s26_12 a1.svs", svs())["case"] == "S26-12"
+    assert lab.send("s26_12 a1.svs", svs())["case"] == "Needs a case"
     filing = {"material": found[0]["id"], "accession": "S26-00003"}
     assert lab.by("outsider", "POST teams/t-1/intake/filings", **filing).status_code == 404
     lab.by("senior", "POST teams/t-1/intake/filings", **filing).raise_for_status()
@@ -122,10 +122,11 @@ def test_a_sender_learns_nothing_and_a_mirror_doubles_nothing(lab):
 
 def test_a_complete_case_is_announced_once(lab):
     told = []
+    verifier = Webhook(lab.run("cluster", "webhook-secret", f"http://127.0.0.1:{HOOK_PORT}/"))
 
     class Hook(http.server.BaseHTTPRequestHandler):
         def do_POST(self):
-            told.append(json.loads(self.rfile.read(int(self.headers["Content-Length"]))))
+            told.append(verifier.verify(self.rfile.read(int(self.headers["Content-Length"])), dict(self.headers)))
             self.send_response(204)
             self.end_headers()
 

@@ -1,0 +1,165 @@
+"""A slide is filed only if all that it says agrees, and an information system can say what will come."""
+
+import io
+import itertools
+
+import numpy as np
+import pytest
+import requests
+import tifffile
+from scanner_room import ScannerRoom, levels
+from servers import eventually
+from slide_writing import instance, picture
+from test_dicom_in import send
+from test_identities import recovered, restore
+from test_intake import RULE, Laboratory, label, svs
+
+WAITING = "Needs a case"
+MARKS = itertools.count()
+
+
+class Room(ScannerRoom, Laboratory):
+    def scan(self, name, barcode="", *flags, user="senior"):
+        return self.send(
+            name, svs(properties=f"|MPP = 0.5|Mark = {next(MARKS)}|Barcode = {barcode}"), *flags, user=user
+        )
+
+    def receive(self, container, **attributes):
+        series = levels(container)
+        series[0].update(attributes)
+        send(self, series[0])
+        return self.intake(self.filed(container)["id"]) | {"level": series[0]}
+
+    def announce(self, accession, *slides, user="senior", **more):
+        listed = [dict(zip(["barcode", "part", "block", "stain"], slide.split(), strict=False)) for slide in slides]
+        return self.by(user, "POST teams/t-1/intake/announcements", accession=accession, slides=listed, **more)
+
+    def missing(self, number):
+        return [slide["barcode"] for slide in self.json("cases", "show", number).get("missing_slides", [])]
+
+
+@pytest.fixture(scope="module")
+def room(tmp_path_factory):
+    with Room(tmp_path_factory.mktemp("room")) as started:
+        yield started.found()
+
+
+@pytest.mark.parametrize("announced, number", [("S-26-00080", "S26-00080"), ("S2600081", "s26_00081")])
+def test_spellings_are_one_number_everywhere(room, announced, number):
+    room.run("cases", "add", "lab", announced)
+    assert room.by("senior", "POST cases", team="t-1", name=number).status_code == 409
+    slide = room.scan(f"{number}_A1_HE.svs")
+    assert (slide["case"], slide["mismatch"]) == (announced, False)
+    assert room.json("cases", "show", number)["name"] == announced
+    assert room.get(f"lookup?accession={number}")[0]["slides"] == [slide["id"]]
+    assert [room.get(f"search/cases?q={it}")["total"] for it in (announced, number)] == [1, 1]
+
+
+def test_the_folder_and_every_barcode_are_heard(room):
+    for name in ["1.svs", "S26-00011_A1.svs"]:
+        room.write(f"day/S26-00010/{name}", svs())
+    room.scanner("put", "day", "--space", "scans")
+    assert room.intake(room.filed("1.svs")["id"])["case"] == "S26-00010"
+    assert (
+        room.intake(room.filed("S26-00011")["id"])["doubt"]
+        == "its name gives S26-00011, but its folder gives S26-00010"
+    )
+    assert room.scan("S26-00012_A1.svs", "SLDS26-00013_A")["case"] == WAITING
+    ventana = io.BytesIO()
+    scan = b'<iScan Magnification="20" ScanRes="0.5" Barcode1D="S26-00012" Barcode2D="S26-00014"/>'
+    with tifffile.TiffWriter(ventana) as tiff:
+        tiff.write(picture(8, 8), description="Label_Image", metadata=None, extratags=[(700, 1, len(scan), scan)])
+        tiff.write(picture(64, 64), tile=(64, 64), description="level=0 mag=20", metadata=None)
+    assert "S26-00014" in room.send("S26-00012_A2.bif", ventana.getvalue())["doubt"]
+
+
+def test_a_case_has_one_patient_and_a_late_label_is_compared(room):
+    first = room.receive("S26-00020_A1")
+    other = room.receive("S26-00020_A2", PatientID="2")
+    assert (first["case"], other["case"]) == ("S26-00020", WAITING)
+    room.by("senior", "POST teams/t-1/intake/filings", material=other["id"], accession="S26-00020").raise_for_status()
+    assert [room.intake(it["id"])["mismatch"] for it in (first, other)] == [False, True]
+    same = {
+        name: first["level"].get(name)
+        for name in ["StudyInstanceUID", "SeriesInstanceUID", "PatientID", "ContainerIdentifier"]
+    }
+    send(room, instance(np.array(label("S26-00021").crop((0, 0, 512, 512))), tile=512, kind="LABEL", **same))
+    eventually(lambda: room.get(f"materials/{first['id']}/intake").get("doubt") == "its label gives S26-00021")
+
+
+def test_a_rule_is_told_which_sources_and_characters_count(room):
+    ordered = room.receive("S26-00030_A1", AccessionNumber="ORDER-4711")
+    packed = room.scan("packed.svs", "S26000310102")
+    assert ordered["case"] == packed["case"] == WAITING
+    changes = ["--ignore", "accession", "--barcode", "S26012340101", "--accession", "S26-01234"]
+    rule = room.json("cases", "intake", "lab", *changes, "--file")["rule"]
+    assert [room.intake(it["id"])["case"] for it in (ordered, packed)] == ["S26-00030", "S26-00031"]
+    released = {field: rule[field] for field in ["examples", "from_members", "spaces", "notify"]}
+    room.request("/v1/teams/t-1/intake", "PUT", json=released).raise_for_status()
+    assert room.get("teams/t-1/intake") == rule
+
+
+def test_a_rescan_is_told_from_another_stain(room):
+    first = room.scan("S26-00040_A1_HE.svs", "S26-00040-A1")
+    assert "rescan_of" not in room.scan("S26-00040_A1_PAS.svs", "S26-00040-A1")
+    for ending in [" - 2026-12-01 10.15.30", "_Scan2"]:
+        assert room.scan(f"S26-00040_A1_HE{ending}.svs")["rescan_of"] == first["id"]
+
+
+def test_a_slide_in_doubt_is_marked_for_a_guest_and_left_out_of_a_link(room):
+    room.scan("S26-00050_A1.svs")
+    room.scan("S26-00050_A2.svs", "S26-00051", "--case", "S26-00050")
+    link = room.run("cases", "consult", "S26-00050").split("#")[1]
+    key = requests.post(f"{room.url}/v1/consultation/unlock", json={"link": link}).json()
+    shown = requests.post(f"{room.url}/v1/consultation/case", json=key)
+    assert [slide["mismatch"] for slide in shown.json()["slides"]] == [False, True]
+    assert "S26" not in shown.text
+    url = room.json("shares", "add", room.json("cases", "show", "S26-00050")["id"])["url"]
+    assert "_A2" not in requests.get(url).text
+    assert [requests.get(f"{url}S26-00050_A{block}.svs").status_code for block in (1, 2)] == [200, 404]
+
+
+def test_announced_barcodes_file_their_slides_and_complete_the_case(room):
+    early = room.scan("early.svs", "7001")
+    assert early["case"] == WAITING
+    room.run("materials", "hold", "--legal", "Claim", early["id"])
+    slides = ["7001 A 1 HE", "7002 A 1 PAS", "7003 B 1 H&E"]
+    assert room.announce("S26-00060", *slides, user="outsider").status_code == 404
+    case = room.announce("S26-00060", *slides).json()["case"]
+    room.run("cases", "assign", case, "reader")
+    assert room.intake(early["id"])["case"] == "S26-00060"
+    assert room.announce("s2600060", *slides).json()["arrived"] == [early["id"]]
+    assert room.announce("S26-00061", "7009", "7002").status_code == 409
+    assert room.get("lookup?accession=S26-00061") == []
+    assert room.scan("7002.svs")["case"] == room.scan("S26-00062_A1.svs", "7002")["case"] == WAITING
+    assert room.scan("again.svs", "7001")["rescan_of"] == early["id"]
+    room.scan("S26-00060_C1_HE.svs")
+    room.scan("S26-00060_B1_HE.svs")
+    assert (room.missing(case), room.notices("reader")) == (["7002"], [])
+    last = room.scan("last.svs", "7002")
+    assert room.notices("reader") == ["The case is complete: 3 of 3 slides have arrived."]
+    room.run("materials", "trash", last["id"])
+    assert room.missing(case) == ["7002"]
+    room.announce("S26-00060", *slides[1:]).raise_for_status()
+    room.announce("S26-00061", "7001").raise_for_status()
+    assert room.intake(early["id"])["mismatch"]
+    assert "announce_slides" in room.run("cluster", "audit", "--case", case, "--json")
+
+
+def test_file_takes_what_the_rule_would_also_after_a_restore(tmp_path):
+    with Room(tmp_path) as room:
+        room.found().run("cluster", "backup", "early.backup")
+        room.run("cases", "intake", "lab", "--clear")
+        private = room.scan("S26-00001_own.svs", user="outsider")
+        sent = [room.scan(name, "", "--space", "scans") for name in ["S26-00001.svs", "S26-00002.svs", "x.svs"]]
+        room.by("senior", "POST teams/t-1/intake/filings", material=sent[1]["id"], accession=WAITING).raise_for_status()
+        assert "_own" not in room.run("cases", "intake", "lab", *RULE, "--space", "scans", "--file")
+        assert [room.intake(it["id"])["case"] for it in [private, *sent]] == [None, "S26-00001", WAITING, WAITING]
+
+        beside = [tmp_path / "0/materials" / it["id"] for it in sent]
+        eventually(lambda: all(any(b"departed" in file.read_bytes() for file in it.glob("*.json")) for it in beside))
+        restore(room, "early.backup")
+        eventually(lambda: len(recovered(room) or []) == 4)
+        assert [room.intake(it["id"])["case"] for it in sent] == [None] * 3
+        room.run("cases", "intake", "lab", "--file")
+        assert [room.intake(it["id"])["case"] for it in sent] == ["S26-00001", None, WAITING]
