@@ -46,11 +46,14 @@ pub struct AnnouncedCase {
     pub arrived: Vec<MaterialId>,
     /// The others, in the announced order.
     pub missing: Vec<AnnouncedSlide>,
+    /// What was last announced.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub announced: Option<Announcement>,
 }
 
 impl AnnouncedCase {
     /// Returns a case for which nothing is announced.
     pub const fn new(case: CaseId) -> Self {
-        Self { case, arrived: Vec::new(), missing: Vec::new() }
+        Self { case, arrived: Vec::new(), missing: Vec::new(), announced: None }
     }
 }

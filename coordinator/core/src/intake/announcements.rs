@@ -74,7 +74,7 @@ pub(super) fn store(txn: &mut StateTransaction<'_>, case: &CaseId, new: &Announc
 }
 
 /// Queues the slides of the case, and those that await one of the keys.
-fn decide_again(
+pub(super) fn decide_again(
     txn: &mut StateTransaction<'_>,
     case: &CaseId,
     keys: impl Iterator<Item = String>,
@@ -110,6 +110,7 @@ pub(super) fn has_any(view: &dyn StateReader, team: &TeamId) -> bool {
 pub fn progress(view: &dyn StateReader, case: &CaseId) -> Result<AnnouncedCase, StateError> {
     let mut shown = AnnouncedCase::new(case.clone());
     let Some(announcement) = view.get_record::<Announcements>(case)? else { return Ok(shown) };
+    shown.announced = Some(announcement.clone());
     let mut scans = BTreeMap::new();
     for (id, record) in scans_of(view, case)? {
         if let Some(CaseRelation { announced_as: Some(key), is_foreign: false, .. }) = record.relation()

@@ -11,7 +11,10 @@ use crate::{
     },
     apply_error::{ApplyError, ApplyResult, reject},
     arrivals::apply::Mover,
-    cluster::{id_allocation::meta, records::has_grants},
+    cluster::{
+        id_allocation::meta,
+        records::{has_grants, has_sure_intake},
+    },
     intake::{
         commands::{Filing, IntakeCommand},
         completeness::tell_if_complete,
@@ -168,6 +171,15 @@ pub(crate) fn update_pending(
         record.filter(|record| record.is_scan()).map(|record| (&record.spec.terms.case, &record.spec.name))
     });
     if old != new && has_grants(txn)? {
+        // The slides that stay may have been in doubt only because this one named another patient.
+        if let Some((Some(case), _)) = old
+            && before.is_some_and(|record| record.dicom.is_some())
+            && has_sure_intake(txn)?
+            && txn.get_record::<Cases>(case)?.is_some_and(|case| case.expected_slides.is_some() && !case.is_complete)
+        {
+            super::announcements::decide_again(txn, case, std::iter::empty())?;
+        }
+
         if new.is_some() {
             let is_new = (before.is_none() && after.is_some_and(|record| record.intake.is_none()))
                 || (old.unzip().0 == new.unzip().0 && txn.get_record::<PendingIntake>(id)? == Some(true));

@@ -1,16 +1,17 @@
 //! Compares a slide with the case that it is in, or is to go to.
 
 use super::{
-    announcements::{plain, slide_key},
+    announcements::slide_key,
     numbers::{Fit, Reading},
     records::{Announcements, CaseRelation},
     rescans::GlassSlide,
-    sources::{SlideReader, as_barcodes, patient_key, statement},
+    sources::{SlideReader, as_barcodes, statement},
     views::{case_of, scans_of},
 };
 use crate::{
     accounts::case_numbers::case_with_number,
     cluster::records::{Meta, has_sure_intake},
+    intake::{patients::Patient, views::files_of},
     materials::records::MaterialRecord,
     search::word_matching::case_key,
     shares::file_tree::Found,
@@ -43,7 +44,9 @@ impl fmt::Display for Objection {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::OtherNumber(reading) => f.write_str(&statement(reading)),
-            Self::OtherPatient => f.write_str("its Patient ID is not that of the case"),
+            Self::OtherPatient => {
+                f.write_str("its Patient ID, that ID's issuer or its date of birth is not the case's")
+            }
         }
     }
 }
@@ -57,7 +60,7 @@ pub struct CaseCheck<'a> {
     own: Vec<String>,
     /// Its slides belong to any patients, and are never read together.
     is_waiting_list: bool,
-    patient: OnceCell<Option<String>>,
+    patient: OnceCell<Patient>,
 }
 
 impl<'a> CaseCheck<'a> {
@@ -91,31 +94,30 @@ impl<'a> CaseCheck<'a> {
             let patient = self.find_patient()?;
             self.patient.get_or_init(|| patient);
         }
-        Ok(matches!(self.patient.get(), Some(Some(own)) if *own != stated).then_some(Objection::OtherPatient))
+        Ok(self.patient.get().is_some_and(|own| own.differs_from(&stated)).then_some(Objection::OtherPatient))
     }
 
     /// The announced one, or else that of the slide that came first.
-    fn find_patient(&self) -> Result<Option<String>, StateError> {
-        if let Some(announced) = self.announcement()?.patient_id.as_deref().and_then(patient_key) {
-            return Ok(Some(announced));
-        }
-        // A case whose name is no number is a collection.
-        if self.reader.numbers.is_empty() {
-            return Ok(None);
-        }
-        let mut slides = self.slides()?;
+    fn find_patient(&self) -> Result<Patient, StateError> {
+        let announcement = self.announcement()?;
+        let mut patient = announcement.patient_id.as_deref().map(Patient::announced).unwrap_or_default();
+        let is_collection = self.reader.numbers.is_empty() && announcement.accession.is_empty();
+        let mut slides = match &self.case {
+            Some(case) if !is_collection => files_of(self.view, case, |file| file.dicom.is_some())?,
+            _ => Vec::new(),
+        };
         slides.sort_by_key(|(_, slide)| {
             let was_foreign = slide.relation().is_none_or(|relation| relation.is_foreign);
-            (was_foreign, slide.spec.lineage.placed_at.unwrap_or(slide.created_at), slide.sequence)
+            (!slide.is_scan(), was_foreign, slide.spec.lineage.placed_at.unwrap_or(slide.created_at), slide.sequence)
         });
         for (_, slide) in &slides {
-            if let Some(patient) = self.reader.patient_of(slide)
+            if let Some(stated) = self.reader.patient_of(slide)
                 && self.other_number(self.reader.read(self.view, slide)?).is_none()
             {
-                return Ok(Some(patient));
+                patient.learn(stated);
             }
         }
-        Ok(None)
+        Ok(patient)
     }
 
     fn slides(&self) -> Result<Vec<Found>, StateError> {
@@ -166,20 +168,11 @@ fn announced_as(mut slides: Vec<AnnouncedSlide>, readings: &[Reading], glass: &G
     if let Some(barcode) = readings.iter().find_map(|reading| reading.barcode.as_ref()) {
         slides.retain(|slide| case_key(&slide.barcode) == *barcode);
         if slides.len() > 1 {
-            slides.retain(|slide| glass.is_named(&plain(slide.stain.as_deref().unwrap_or_default())));
+            slides.retain(|slide| glass.has_stain_of(slide));
         }
     } else {
-        slides.retain(|slide| {
-            let [part, block, stain] =
-                [&slide.part, &slide.block, &slide.stain].map(|it| plain(it.as_deref().unwrap_or_default()));
-            let block = if block.starts_with(&part) { block } else { part + &block };
-            !glass.has_barcode() && glass.is_named(&block) && glass.is_named(&stain)
-        });
+        slides.retain(|slide| !glass.has_barcode() && glass.has_block_of(slide) && glass.has_stain_of(slide));
     }
-    // A name with PAS-D also has PAS.
-    let stain_len = |slide: &AnnouncedSlide| slide.stain.as_ref().map(String::len);
-    let longest = slides.iter().map(stain_len).max()?;
-    slides.retain(|slide| stain_len(slide) == longest);
     if let [only] = &slides[..] { Some(slide_key(only)) } else { None }
 }
 

@@ -10,6 +10,7 @@ pub mod decision;
 pub mod evidence;
 pub mod lookup;
 pub mod numbers;
+mod patients;
 pub mod plan;
 pub mod preview;
 pub mod records;

@@ -6,7 +6,7 @@ use super::{
     sources::{SlideReader, folder_of},
 };
 use crate::{materials::records::MaterialRecord, search::word_matching::case_key};
-use microtome_proto::{case_number::number_key, intake::IntakeSource};
+use microtome_proto::{announcement::AnnouncedSlide, case_number::number_key, intake::IntakeSource};
 use std::collections::BTreeSet;
 
 /// Words of a name that say nothing about the glass, with or without a count after them.
@@ -21,7 +21,8 @@ pub(super) fn name_without_scan(name: &str) -> Vec<String> {
         name = start;
     }
     let mut pieces = Vec::new();
-    for group in groups(&split(name)) {
+    // `HER2+` and `HER2-` are two controls.
+    for group in groups(&split(&name.replace('+', "plus"))) {
         let first = &group[0];
         if first.text == "rescan" {
             break;
@@ -70,8 +71,22 @@ impl GlassSlide {
         !self.barcodes.is_empty()
     }
 
+    pub(super) fn has_block_of(&self, slide: &AnnouncedSlide) -> bool {
+        self.is_named(&block_of(slide))
+    }
+
+    /// The name must have no further letters, because `PAS-D` and `AB-PAS` are not `PAS`.
+    pub(super) fn has_stain_of(&self, slide: &AnnouncedSlide) -> bool {
+        let stain = plain(slide.stain.as_deref().unwrap_or_default());
+        let letters = |text: &str| text.replace(|one: char| one.is_ascii_digit(), "");
+        let is_block = |piece: &&String| piece.len() > 1 && letters(piece).len() == 1 && !stain.contains(*piece);
+        let named: String = self.name.iter().filter(|piece| !is_block(piece)).map(|piece| letters(piece)).collect();
+        let has_only_stain = named == letters(&stain) || named == letters(&(block_of(slide) + &stain));
+        self.stain.as_ref() == Some(&stain) || (self.is_named(&stain) && has_only_stain)
+    }
+
     /// Whether whole pieces of the name spell this text.
-    pub(super) fn is_named(&self, text: &str) -> bool {
+    fn is_named(&self, text: &str) -> bool {
         (1..=self.name.len()).any(|len| self.name.windows(len).any(|pieces| pieces.concat() == text))
     }
 
@@ -104,4 +119,11 @@ impl GlassSlide {
         };
         self.name.iter().filter(says_more).map(String::as_str).collect()
     }
+}
+
+/// Such as `a1`. Some information systems have the part in the block already.
+fn block_of(slide: &AnnouncedSlide) -> String {
+    let part = plain(slide.part.as_deref().unwrap_or_default());
+    let block = plain(slide.block.as_deref().unwrap_or_default());
+    if block.starts_with(char::is_alphabetic) && block.starts_with(&part) { block } else { part + &block }
 }

@@ -8,6 +8,7 @@ use super::{
 };
 use crate::{
     accounts::records::Cases,
+    intake::patients::Patient,
     materials::records::MaterialRecord,
     search::word_matching::case_key,
     state::{
@@ -24,9 +25,6 @@ use microtome_proto::{
 
 /// Scanners count their files too, so a shorter name can equal an announced serial number by chance.
 const NAME_AS_BARCODE_LEN_MIN: usize = 8;
-const PATIENT_ID: &str = "00100020";
-/// What scanners without a worklist write, besides zeros.
-const NO_PATIENT: [&str; 7] = ["", "na", "none", "unknown", "anonymous", "anonymized", "anonymised"];
 
 /// A team's rule, ready to read slides.
 pub struct SlideReader {
@@ -149,11 +147,11 @@ impl SlideReader {
         Ok(None)
     }
 
-    pub(super) fn patient_of(&self, record: &MaterialRecord) -> Option<String> {
+    pub(super) fn patient_of(&self, record: &MaterialRecord) -> Option<Patient> {
         if self.ignored.contains(&IntakeSource::Patient) {
             return None;
         }
-        patient_key(record.dicom.as_ref()?.study.get(PATIENT_ID)?["Value"][0].as_str()?)
+        Patient::of(record.dicom.as_ref()?)
     }
 }
 
@@ -166,13 +164,13 @@ pub(super) fn as_barcodes(source: IntakeSource, text: &str) -> Vec<String> {
     }
 }
 
-pub(super) fn patient_key(id: &str) -> Option<String> {
-    if NO_PATIENT.contains(&plain(id).trim_start_matches('0')) { None } else { Some(case_key(id)) }
+fn path_of(record: &MaterialRecord) -> Option<String> {
+    record.arrival().key.or_else(|| record.spec.lineage.path.clone())
 }
 
 fn is_received(record: &MaterialRecord) -> bool {
     let has_key_of_series =
-        |series: &DicomSeries| record.arrival().key.is_some_and(|key| key.contains(&format!("/{}-", series.uid)));
+        |series: &DicomSeries| path_of(record).is_some_and(|key| key.contains(&format!("/{}-", series.uid)));
     record.dicom.as_deref().is_some_and(has_key_of_series)
 }
 
@@ -180,8 +178,7 @@ pub(super) fn folder_of(record: &MaterialRecord) -> Option<String> {
     if is_received(record) {
         return None;
     }
-    let path = record.arrival().key.or_else(|| record.spec.lineage.path.clone())?;
-    Some(path.rsplit_once('/')?.0.to_owned())
+    Some(path_of(record)?.rsplit_once('/')?.0.to_owned())
 }
 
 /// For example "its label gives S26-01234".

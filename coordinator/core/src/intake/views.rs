@@ -24,6 +24,7 @@ use microtome_proto::{
     intake::{FullSlideIntake, IntakeExplanation, NEEDS_A_CASE, SLIDES_MAX, SlideIntake},
     material::FullMaterial,
     search::FoundMaterial,
+    site::REPLICATED_FROM,
 };
 use std::collections::BTreeMap;
 
@@ -33,12 +34,20 @@ pub fn rules(view: &dyn StateReader) -> Result<Rules, StateError> {
 
 /// Newest first.
 pub fn scans_of(view: &dyn StateReader, case: &CaseId) -> Result<Vec<(MaterialId, MaterialRecord)>, StateError> {
+    files_of(view, case, MaterialRecord::is_scan)
+}
+
+pub(super) fn files_of(
+    view: &dyn StateReader,
+    case: &CaseId,
+    is_wanted: fn(&MaterialRecord) -> bool,
+) -> Result<Vec<(MaterialId, MaterialRecord)>, StateError> {
     let mut found = Vec::new();
     for entry in
         view.scan_records::<MaterialsByCase>(&key_encoding::numbered(case.as_str()), None).take(10 * SLIDES_MAX)
     {
         let id = entry?.1;
-        found.extend(view.get_record::<Materials>(&id)?.filter(MaterialRecord::is_scan).map(|record| (id, record)));
+        found.extend(view.get_record::<Materials>(&id)?.filter(is_wanted).map(|record| (id, record)));
     }
     Ok(found)
 }
@@ -88,8 +97,8 @@ fn describe(view: &dyn StateReader, id: &MaterialId, record: &MaterialRecord) ->
     intake.added.folder = folder_of(record);
     if is_waiting_list(&case) {
         intake.added.doubt = match decide(view, &reader, record)? {
-            Err(doubt) => Some(doubt),
-            Ok(_) => rule_for(view, &rules(view)?, record)?.err().map(str::to_owned),
+            Err(doubt) if !record.spec.terms.metadata.contains_key(REPLICATED_FROM) => Some(doubt),
+            _ => rule_for(view, &rules(view)?, record)?.err().map(str::to_owned),
         };
     }
     Ok(intake)

@@ -189,6 +189,12 @@ impl NumberPattern {
         }
         // More digits may be the rest of the number, or the end of a range of cases.
         let is_slide_number = next.width() < TELLING_DIGITS;
+        let last = &runs[at + found.len - 1];
+        let is_further_case = next.separator.contains(['+', '&', ','])
+            || (next.separator.contains('-') && !is_slide_number && next.is_like(last) && next.text > last.text);
+        if is_further_case && !expected.is_some_and(|run| run.is_digits() && run.separator == next.separator) {
+            return false;
+        }
         if source == IntakeSource::Folder {
             return is_slide_number && !has_other_width;
         }
