@@ -87,6 +87,13 @@ def test_a_case_has_one_patient_and_a_late_label_is_compared(room):
     eventually(lambda: room.get(f"materials/{first['id']}/intake").get("doubt") == "its label gives S26-00021")
 
 
+def test_a_patient_is_told_by_sign_and_issuer_also_in_the_trash(room):
+    first = room.receive("S26-00025_A1", PatientID="010101-123A", IssuerOfPatientID="North")
+    room.run("materials", "trash", first["id"])
+    assert room.receive("S26-00025_A2", PatientID="010101+123A")["case"] == WAITING
+    assert room.receive("S26-00025_A3", PatientID="010101-123A", IssuerOfPatientID="South")["case"] == WAITING
+
+
 def test_a_rule_is_told_which_sources_and_characters_count(room):
     ordered = room.receive("S26-00030_A1", AccessionNumber="ORDER-4711")
     packed = room.scan("packed.svs", "S26000310102")
@@ -134,6 +141,7 @@ def test_announced_barcodes_file_their_slides_and_complete_the_case(room):
     assert room.scan("7002.svs")["case"] == room.scan("S26-00062_A1.svs", "7002")["case"] == WAITING
     assert room.scan("again.svs", "7001")["rescan_of"] == early["id"]
     room.scan("S26-00060_C1_HE.svs")
+    room.scan("S26-00060_A1_PAS-D.svs")
     room.scan("S26-00060_B1_HE.svs")
     assert (room.missing(case), room.notices("reader")) == (["7002"], [])
     last = room.scan("last.svs", "7002")
@@ -144,6 +152,30 @@ def test_announced_barcodes_file_their_slides_and_complete_the_case(room):
     room.announce("S26-00061", "7001").raise_for_status()
     assert room.intake(early["id"])["mismatch"]
     assert "announce_slides" in room.run("cluster", "audit", "--case", case, "--json")
+
+
+def test_the_second_site_has_the_announcements_and_their_marks(room, tmp_path):
+    with Room(tmp_path) as annex:
+        annex.found()
+        for own, other in [("8001", "8002"), ("8002", "8001")]:
+            room.announce("S26-00071")
+            room.announce("S26-00070", own).raise_for_status()
+            room.announce("S26-00071", other).raise_for_status()
+            room.scan(f"copied{own}.svs", own)
+            room.run(
+                "cluster",
+                "replicate",
+                "--team",
+                "lab",
+                "--to-team",
+                "lab",
+                "--to",
+                annex.url,
+                "--to-token",
+                annex.token,
+            )
+        assert [annex.intake(annex.filed(f"copied{it}")["id"])["mismatch"] for it in (8001, 8002)] == [True, False]
+        assert annex.missing("S26-00071") == ["8001"]
 
 
 def test_file_takes_what_the_rule_would_also_after_a_restore(tmp_path):

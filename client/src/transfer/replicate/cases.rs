@@ -24,6 +24,12 @@ pub(super) struct ListedCase {
     state: Option<CaseState>,
 }
 
+impl ListedCase {
+    pub(super) fn is_copy(&self) -> bool {
+        split_description(&self.case).0.is_some()
+    }
+}
+
 pub(super) async fn list_team(context: &Context, team: &TeamId) -> Result<Listing, ClientError> {
     let client = &context.client;
     client.team(team).await?;

@@ -122,6 +122,10 @@ impl Replication<'_> {
         let mut added = CreateMaterialAdditions::default();
         added.identity.clone_from(&file.added.identity);
         added.parts.clone_from(&file.added.parts);
+        if target_space.is_none() {
+            // The name of its folder may speak against its case.
+            added.path = file.added.arrival.as_ref().and_then(|arrival| arrival.path.clone());
+        }
         added.continues = match refills {
             Some(lost) => Some(lost.clone()),
             None => self.copy_to_complete(plan, file).await?,

@@ -3,6 +3,7 @@
 //! It keeps no state of its own. Each round lists both sides and copies what the target lacks, so it can
 //! be killed at any time and repeated on any machine.
 
+mod announcements;
 mod cases;
 mod comparison;
 mod copy;

@@ -70,6 +70,7 @@ impl Replication<'_> {
             source_restore.filter(|it| it.awaits_review || !(self.options.accept_restore || accepted == Some(it.at)));
         let only_adds = unaccepted.is_some();
         let withheld_cases = self.copy_cases(&mut listings, only_adds).await.context(AT_TARGET)?;
+        let announced = self.copy_announcements(&listings, only_adds).await;
         let new_keys = if only_adds { 0 } else { self.follow_keys(&mut listings).await.context(AT_TARGET)? };
         let mut plan = self.compare(listings).await?;
         if only_adds {
@@ -87,7 +88,7 @@ impl Replication<'_> {
         // A copy that comes from the trash takes no hold or annotation before it is back.
         let mut outcome = if only_adds { Ok(()) } else { self.move_all(&plan, &mut status).await };
         // Before a held file is overwritten.
-        outcome = outcome.and(self.copy_holds(&plan.pairs, &mut status).await);
+        outcome = outcome.and(announced).and(self.copy_holds(&plan.pairs, &mut status).await);
         let due = due_files(&wanted);
         let (copied, restore) = self.copy_all(&plan, &due, &mut status, &mut outcomes).await?;
         outcome = outcomes.finish(due.len(), "replicated").and(outcome);

@@ -111,7 +111,7 @@ table!(
     events: Yes,
     search: NOT_SEARCHED,
     recovery: ONLY_IN_BACKUPS,
-    second_site: No("the information system repeats it there"),
+    second_site: Yes,
 );
 table!(
     /// Index: cases by their team and the key of each announced barcode.
