@@ -4,7 +4,7 @@ use super::arguments::names;
 use crate::{
     commands::{
         Context,
-        intake::{missing_slides, warn_of_free_number},
+        intake::{missing_slides, note_mismatches, warn_of_free_number},
         materials::{daily_verbs, find},
     },
     terminal::time,
@@ -14,8 +14,10 @@ use clap::{Args, Subcommand};
 use comfy_table::Cell;
 use microtome_client::fetch_all_pages;
 use microtome_proto::{
+    CaseId,
     account::{Case, CaseState, CreateCase, PatchCase, PatchCaseStatus},
     case_number::number_key,
+    material::Material,
     note::CreateNote,
     worklist::{CasePriority, PatchAssignment},
 };
@@ -143,8 +145,7 @@ pub(crate) async fn run(context: &Context, command: CasesCommand) -> anyhow::Res
         CasesCommand::Show { case } => show(context, &case).await,
         CasesCommand::Ls { case: Some(case), .. } => {
             let case = names::case(context, &case).await?;
-            let all = fetch_all_pages(async |query| client.materials_of_case(&case, &query).await).await?;
-            daily_verbs::show_list(context, &all)
+            daily_verbs::show_list(context, &checked_files(context, &case).await?)
         }
         CasesCommand::Set { case, name, description } => {
             let patch = PatchCase { name, description, ..PatchCase::default() };
@@ -191,8 +192,16 @@ pub(crate) async fn run(context: &Context, command: CasesCommand) -> anyhow::Res
     }
 }
 
+/// Lists the files of a case, and warns of those that name another.
+async fn checked_files(context: &Context, case: &CaseId) -> anyhow::Result<Vec<Material>> {
+    let all = fetch_all_pages(async |query| context.client.materials_of_case(case, &query).await).await?;
+    note_mismatches(context, case, &all).await;
+    Ok(all)
+}
+
 async fn show(context: &Context, case: &str) -> anyhow::Result<()> {
     let case = context.client.case_extended(&names::case(context, case).await?).await?;
+    checked_files(context, &case.id).await?;
     let missing = missing_slides(context, &case.id).await?;
     if context.terminal.json {
         let mut document = serde_json::to_value(&case)?;

@@ -14,7 +14,8 @@ use microtome_proto::{
     account::{Case, Confidential},
     announcement::AnnouncedSlide,
     consultation::CreateConsultation,
-    intake::{Mismatch, MismatchQuery},
+    intake::{Mismatch, MismatchQuery, SLIDES_MAX},
+    material::Material,
     redaction::Redaction,
 };
 use std::path::PathBuf;
@@ -92,5 +93,17 @@ pub(crate) async fn missing_slides(context: &Context, case: &CaseId) -> anyhow::
 pub(crate) async fn warn_of_free_number(context: &Context, former: &Case) {
     if context.client.intake_rule(&former.team).await.is_ok_and(|rule| rule.from_members || !rule.spaces.is_empty()) {
         note(&format!("the next slide with the number {} will open a new case", former.name));
+    }
+}
+
+/// Names the slides among a case's files that are marked. Who may not ask sees no case either.
+pub(crate) async fn note_mismatches(context: &Context, case: &CaseId, files: &[Material]) {
+    for some in files.chunks(SLIDES_MAX) {
+        let materials = some.iter().filter(|file| file.origin.is_none()).map(|file| file.id.clone()).collect();
+        for Mismatch { name, reading } in
+            context.client.mismatches(case, &MismatchQuery { names: Vec::new(), materials }).await.unwrap_or_default()
+        {
+            note(&format!("{name} names another case: it seems to belong to {}", reading.accession));
+        }
     }
 }

@@ -146,6 +146,9 @@ fn format_size(material: &Material) -> String {
 /// Shows a material.
 pub(crate) async fn show(context: &Context, options: ShowArgs) -> anyhow::Result<()> {
     let material = context.client.material_extended(&options.id).await?;
+    if let Some(case) = &material.terms.case {
+        crate::commands::intake::note_mismatches(context, case, std::slice::from_ref(&material.base)).await;
+    }
     if context.terminal.json {
         return context.terminal.document(&material);
     }

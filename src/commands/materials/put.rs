@@ -68,7 +68,10 @@ pub(crate) async fn run(context: &Context, args: PutArgs) -> anyhow::Result<()> 
         return Err(WrongUsage(message.to_owned()).into());
     }
     if let Some(case) = &options.store.case {
-        for some in files.chunks(SLIDES_MAX) {
+        let inside =
+            files.iter().filter_map(|path| std::fs::read_dir(path).ok()).flatten().flatten().map(|entry| entry.path());
+        let judged: Vec<_> = files.iter().copied().cloned().chain(inside).collect();
+        for some in judged.chunks(SLIDES_MAX) {
             let names = some.iter().filter_map(|path| Some(path.file_name()?.to_string_lossy().into_owned())).collect();
             confirm_mismatches(context, case, &MismatchQuery { names, materials: Vec::new() }).await?;
         }
