@@ -87,10 +87,13 @@ def compare(workload: Callable[[str, Path], Rounds]) -> None:
             turns.reverse()
             for rounds, seconds in turns:
                 seconds.append(next(rounds))
-    low, middle, high = statistics.quantiles(one / other for one, other in zip(now, before, strict=True))
+    ratios = sorted(one / other for one, other in zip(now, before, strict=True))
+    # The rank of the true median has a standard deviation of half the root of the count.
+    outside = max(0, int(len(ratios) / 2 - len(ratios) ** 0.5))
     print(
         f"{workload.__name__}: {statistics.median(now):.2f} s, before {statistics.median(before):.2f} s;",
-        f"ratio {middle:.2f}, with quartiles {low:.2f} and {high:.2f}",
+        f"median ratio {statistics.median(ratios):.3f},",
+        f"95 % interval {ratios[outside]:.3f} to {ratios[-1 - outside]:.3f}",
         flush=True,
     )
 
