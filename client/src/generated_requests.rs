@@ -56,6 +56,9 @@ pub(crate) fn show_case(id: impl Display) -> Call { Call::new(Method::GET, forma
 /// Changes a case.
 pub(crate) fn update_case(id: impl Display, body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::PATCH, format!("/v1/cases/{id}", id = segment(id))).json(body) }
 
+/// Shows which announced slides are missing.
+pub(crate) fn show_announcement(id: impl Display) -> Call { Call::new(Method::GET, format!("/v1/cases/{id}/announcement", id = segment(id))) }
+
 /// Sets a case's assignee or priority.
 pub(crate) fn assign_case(id: impl Display, body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::PATCH, format!("/v1/cases/{id}/assignment", id = segment(id))).json(body) }
 
@@ -112,6 +115,9 @@ pub(crate) fn add_coordinator(body: &impl Serialize) -> Result<Call, ClientError
 
 /// Removes a coordinator from the cluster.
 pub(crate) fn remove_coordinator(id: impl Display) -> Call { Call::new(Method::DELETE, format!("/v1/coordinators/{id}", id = segment(id))) }
+
+/// Finds the copies of another site's file.
+pub(crate) fn find_copies() -> Call { Call::new(Method::GET, "/v1/copies") }
 
 /// Streams changes.
 pub(crate) fn listen() -> Call { Call::new(Method::GET, "/v1/events") }
@@ -202,6 +208,9 @@ pub(crate) fn get_file(id: impl Display) -> Call { Call::new(Method::GET, format
 
 /// Lists the files of a slide that has several.
 pub(crate) fn list_slide_files(id: impl Display) -> Call { Call::new(Method::GET, format!("/v1/materials/{id}/files", id = segment(id))) }
+
+/// Moves a copy like its original.
+pub(crate) fn follow_original(id: impl Display, body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::POST, format!("/v1/materials/{id}/follow", id = segment(id))).json(body) }
 
 /// Protects a material against deletion, or releases it.
 pub(crate) fn hold_material(id: impl Display, body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::PATCH, format!("/v1/materials/{id}/hold", id = segment(id))).json(body) }
@@ -419,6 +428,12 @@ pub(crate) fn show_intake_rule(id: impl Display) -> Call { Call::new(Method::GET
 /// Replaces a team's intake rule.
 pub(crate) fn set_intake_rule(id: impl Display, body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::PUT, format!("/v1/teams/{id}/intake", id = segment(id))).json(body) }
 
+/// Says which slides a case will have.
+pub(crate) fn announce_slides(id: impl Display, body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::POST, format!("/v1/teams/{id}/intake/announcements", id = segment(id))).json(body) }
+
+/// Treats a slide as if it had just arrived.
+pub(crate) fn apply_intake_rule(id: impl Display, body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::POST, format!("/v1/teams/{id}/intake/arrivals", id = segment(id))).json(body) }
+
 /// Puts a slide into the case of a number.
 pub(crate) fn file_slide(id: impl Display, body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::POST, format!("/v1/teams/{id}/intake/filings", id = segment(id))).json(body) }
 
@@ -455,11 +470,5 @@ pub(crate) fn end_session(id: impl Display, session: impl Display) -> Call { Cal
 /// Creates a token for a service account.
 pub(crate) fn create_user_token(id: impl Display, body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::POST, format!("/v1/users/{id}/tokens", id = segment(id))).json(body) }
 
-pub(crate) fn find_copies() -> Call { Call::new(Method::GET, "/v1/copies") }
-pub(crate) fn follow_original(id: impl Display, body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::POST, format!("/v1/materials/{id}/follow", id = segment(id))).json(body) }
-
-pub(crate) fn show_announcement(id: impl Display) -> Call { Call::new(Method::GET, format!("/v1/cases/{id}/announcement", id = segment(id))) }
-pub(crate) fn apply_intake_rule(id: impl Display, body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::POST, format!("/v1/teams/{id}/intake/arrivals", id = segment(id))).json(body) }
-pub(crate) fn announce_slides(id: impl Display, body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::POST, format!("/v1/teams/{id}/intake/announcements", id = segment(id))).json(body) }
-
+/// Shows the secret that signs the webhooks to an address.
 pub(crate) fn show_webhook_secret(body: &impl Serialize) -> Result<Call, ClientError> { Call::new(Method::POST, "/v1/webhook-secrets").json(body) }

@@ -1307,9 +1307,15 @@ export interface LookupMatch {
   team_name: string;
 }
 export interface AnnouncedCase {
+  announced?: Announcement;
   arrived: MaterialId[];
   case: CaseId;
   missing: AnnouncedSlide[];
+}
+export interface Announcement {
+  accession: string;
+  patient_id?: string;
+  slides: AnnouncedSlide[];
 }
 export interface AnnouncedSlide {
   barcode: string;
