@@ -151,7 +151,7 @@ mod tests {
         for operation in tags::all().into_iter().flat_map(|tag| tag.operations) {
             let is_under = |prefixes: &[&str]| prefixes.iter().any(|prefix| operation.path.starts_with(prefix));
             let expected = match (operation.method, operation.id) {
-                (_, "listUsers" | "holdMaterial" | "listSites" | "forgetSite") => true,
+                (_, "listUsers" | "holdMaterial" | "listSites" | "forgetSite" | "showWebhookSecret") => true,
                 (_, "endSession" | "showRestoreState" | "showBandwidth") => false,
                 ("get", _) => is_under(&["/v1/alerts", "/v1/audit", "/v1/cluster/", "/v1/recovery"]),
                 _ => is_under(&["/v1/cluster", "/v1/coordinators", "/v1/nodes", "/v1/recovery", "/v1/users"]),

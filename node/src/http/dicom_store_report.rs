@@ -63,10 +63,10 @@ impl StoreReport {
         match outcome {
             Ok(()) => self.stored.push(item.with(tag::RetrieveURL, ())),
             Err(Refusal(status, _)) if uid.is_empty() => {
-                self.unnamed.push(Dataset::default().with(tag::FailureReason, status))
+                self.unnamed.push(Dataset::default().with(tag::FailureReason, status));
             }
             Err(Refusal(status, why)) => {
-                self.failed.push(item.with(tag::FailureReason, status).with(tag::ErrorComment, why))
+                self.failed.push(item.with(tag::FailureReason, status).with(tag::ErrorComment, why));
             }
         }
     }

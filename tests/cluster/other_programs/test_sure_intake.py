@@ -109,6 +109,7 @@ def test_a_rule_is_told_which_sources_and_characters_count(room):
 def test_a_rescan_is_told_from_another_stain(room):
     first = room.scan("S26-00040_A1_HE.svs", "S26-00040-A1")
     assert "rescan_of" not in room.scan("S26-00040_A1_PAS.svs", "S26-00040-A1")
+    assert not any("rescan_of" in room.scan(f"S26-00040_01-0{block}-01_HE.svs") for block in (1, 2))
     for ending in [" - 2026-12-01 10.15.30", "_Scan2"]:
         assert room.scan(f"S26-00040_A1_HE{ending}.svs")["rescan_of"] == first["id"]
 
@@ -152,6 +153,19 @@ def test_announced_barcodes_file_their_slides_and_complete_the_case(room):
     room.announce("S26-00061", "7001").raise_for_status()
     assert room.intake(early["id"])["mismatch"]
     assert "announce_slides" in room.run("cluster", "audit", "--case", case, "--json")
+
+
+def test_a_name_stands_for_a_barcode_unless_the_slide_has_another(room):
+    room.announce("S26-00065", "70000003").raise_for_status()
+    assert room.scan("70000003.svs", "70008888")["case"] == WAITING
+    assert room.scan("70000003 - 2026-12-01 10.15.30.svs")["case"] == "S26-00065"
+
+
+def test_the_rule_of_a_members_other_team_can_contradict(room):
+    room.run("teams", "add", "cytology", "--administrator", "reader")
+    room.run("cases", "intake", "cytology", "--example", "26001234_A1.svs", "--accession", "26001234")
+    assert room.scan("26000007_A1.svs", user="reader")["case"] == "26000007"
+    assert "several teams" in room.scan("26000008_A1.svs", "S26-0008", user="reader")["doubt"]
 
 
 def test_the_second_site_has_the_announcements_and_their_marks(room, tmp_path):

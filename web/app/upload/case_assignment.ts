@@ -33,6 +33,7 @@ export async function examine(api: Api, id: string, name: string): Promise<Arriv
     if (filed?.name === NEEDS_A_CASE) return { ...arrival, warning: `Its case is not certain. It waits in “${NEEDS_A_CASE}”.` };
     if (intake.mismatch) return { ...arrival, warning: "Its name or barcode gives another case. Check that you chose the right one." };
     if (filed) return { ...arrival, assigned: intake.filed_by && filed };
+    if (intake.doubt) return { ...arrival, warning: `It has no case, because ${intake.doubt}. Move it to the right one.` };
     // Leaving a space cannot be undone.
     return material.space === undefined ? { ...arrival, ...(await assign(api, material)) } : arrival;
   } catch (thrown) {

@@ -165,7 +165,11 @@ impl<'a> CaseCheck<'a> {
 
 /// Finds the announced slide by its barcode or, if no barcode was read, by the part, block and stain in the name.
 fn announced_as(mut slides: Vec<AnnouncedSlide>, readings: &[Reading], glass: &GlassSlide) -> Option<String> {
-    if let Some(barcode) = readings.iter().find_map(|reading| reading.barcode.as_ref()) {
+    if let Some(barcode) = readings
+        .iter()
+        .filter(|reading| reading.fit == Fit::Sure || !glass.has_barcode())
+        .find_map(|reading| reading.barcode.as_ref())
+    {
         slides.retain(|slide| case_key(&slide.barcode) == *barcode);
         if slides.len() > 1 {
             slides.retain(|slide| glass.has_stain_of(slide));

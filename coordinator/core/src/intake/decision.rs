@@ -19,7 +19,10 @@ pub fn decide(
 ) -> Result<Result<Reading, String>, StateError> {
     let readings = reader.read(view, record)?;
     let Some(best) = readings.iter().rev().max_by_key(|reading| reading.fit) else {
-        return Ok(Err("it has no number like the rule's examples, and no announced barcode".to_owned()));
+        return Ok(Err(match record.barcodes().next() {
+            Some((_, barcode)) => format!("no number was recognised, and its barcode {barcode} is not announced"),
+            None => "no number was recognised, and no barcode".to_owned(),
+        }));
     };
     let number = &best.number.accession;
     let but = |objection: &str| Ok(Err(format!("{}, but {objection}", statement(best))));
@@ -27,7 +30,9 @@ pub fn decide(
         return but(&statement(other));
     }
     match (best.fit, cases_with_number(view, &reader.team, number)?.len()) {
-        (Fit::Weak, _) if best.barcode.is_some() => return but("so short a name can equal a barcode by chance"),
+        (Fit::Weak, _) if best.barcode.is_some() => {
+            return but("the name is too short to stand for a barcode, or the slide has another one");
+        }
         (Fit::Weak, _) => return but("not in the form and at the place of the rule's examples"),
         (Fit::OtherLetters, 0) => return but("no example has these letters, and there is no such case"),
         (_, 2..) => return but("several cases have this number"),

@@ -23,11 +23,11 @@ impl Patient {
         Self([known(id), None, None])
     }
 
-    /// Returns `None` without a Patient ID.
+    /// Returns `None` without an ID and a date of birth.
     pub(super) fn of(series: &DicomSeries) -> Option<Self> {
         let fields = [PATIENT_ID, ISSUER_OF_PATIENT_ID, BIRTH_DATE]
             .map(|tag| known(series.study.get(tag)?["Value"][0].as_str()?));
-        if fields[0].is_some() { Some(Self(fields)) } else { None }
+        if fields[0].is_some() || fields[2].is_some() { Some(Self(fields)) } else { None }
     }
 
     pub(super) fn differs_from(&self, other: &Self) -> bool {

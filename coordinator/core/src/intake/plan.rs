@@ -5,7 +5,7 @@ use super::{
     case_check::CaseCheck,
     commands::{Filing, IntakeCommand},
     decision::decide,
-    numbers::Fit,
+    numbers::{Fit, Reading},
     records::PendingIntake,
     sources::SlideReader,
     views::{case_of, is_waiting_list, rules},
@@ -31,10 +31,12 @@ use microtome_proto::{
     material::Owner,
     site::REPLICATED_FROM,
 };
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The creator of the cases that a rule opens.
 const BY_RULE: &str = "intake rule";
+
+pub(super) const TEAM_IS_UNSURE: &str = "its sender has several teams, and it is not sure which one it belongs to";
 
 pub type Rules = BTreeMap<TeamId, FullIntakeRule>;
 
@@ -86,13 +88,16 @@ pub fn rule_for(
     }
     readers.retain(|reader| !reader.numbers.is_empty() || announcements::has_any(view, &reader.team));
     if readers.len() > 1 {
+        let mut numbers = BTreeSet::new();
         for reader in std::mem::take(&mut readers) {
-            if reader.read(view, record)?.iter().any(|reading| reading.fit == Fit::Sure) {
+            let readings = reader.read(view, record)?;
+            numbers.extend(readings.iter().map(Reading::key));
+            if readings.iter().any(|reading| reading.fit == Fit::Sure) {
                 readers.push(reader);
             }
         }
-        if readers.len() != 1 {
-            return Ok(Err("its sender has several teams, and not exactly one recognises it"));
+        if readers.len() != 1 || numbers.len() != 1 {
+            return Ok(Err(TEAM_IS_UNSURE));
         }
     }
     Ok(match readers.pop() {

@@ -29,7 +29,7 @@ pub(super) fn name_without_scan(name: &str) -> Vec<String> {
         }
         // By itself, `Scan2` is the scanner's count of all slides.
         let is_scan_count = first.text == "scan" && group.len() == 2 && !pieces.is_empty();
-        if !first.is_stamp && !is_scan_count {
+        if !first.is_surely_stamp && !is_scan_count {
             pieces.push(without_separators(group));
         }
     }

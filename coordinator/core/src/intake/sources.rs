@@ -99,8 +99,18 @@ impl SlideReader {
         texts: Vec<(IntakeSource, String)>,
     ) -> Result<Vec<Reading>, StateError> {
         let mut found: Vec<Reading> = Vec::new();
+        let barcodes = texts.iter().filter(|(source, _)| {
+            matches!(source, IntakeSource::Label | IntakeSource::Metadata | IntakeSource::Container)
+        });
+        let barcodes: Vec<_> = barcodes.map(|(_, text)| plain(text)).collect();
         for (source, text) in texts {
-            if let Some(announced) = self.look_up(view, source, &text)? {
+            if let Some(mut announced) = self.look_up(view, source, &text)? {
+                let own = plain(announced.barcode.as_deref().unwrap_or_default());
+                let is_only_named_so =
+                    !barcodes.contains(&own) && barcodes.iter().any(|other| other.len() == own.len());
+                if is_only_named_so && found.iter().all(|reading| reading.barcode.is_none()) {
+                    announced.fit = Fit::Weak;
+                }
                 if announced.fit == Fit::Sure || found.iter().all(|reading| reading.barcode.is_none()) {
                     found.push(announced);
                 }

@@ -3,7 +3,7 @@
 use super::{
     case_check::objections,
     decision::decide,
-    plan::{Rules, rule_for},
+    plan::{Rules, TEAM_IS_UNSURE, rule_for},
     records::{CaseRelation, IntakeRules, PendingIntake},
     sources::{SlideReader, folder_of},
 };
@@ -90,7 +90,15 @@ fn describe(view: &dyn StateReader, id: &MaterialId, record: &MaterialRecord) ->
     let pending = (record.content.is_none() && is_pending(record)) || view.get_record::<PendingIntake>(id)?.is_some();
     let known = SlideIntake { pending, scan: record.scan().cloned(), filed_by, rescan_of, ..SlideIntake::default() };
     let mut intake = FullSlideIntake::new(known, IntakeExplanation::default());
-    let Some(case) = case_of(view, record)? else { return Ok(intake) };
+    let Some(case) = case_of(view, record)? else {
+        if record.is_scan()
+            && record.spec.terms.space.is_none()
+            && matches!(rule_for(view, &rules(view)?, record)?, Err(TEAM_IS_UNSURE))
+        {
+            intake.added.doubt = Some(TEAM_IS_UNSURE.to_owned());
+        }
+        return Ok(intake);
+    };
     let reader = SlideReader::for_case(view, &case.team, &case.name)?;
     intake.readings = reader.read(view, record)?.into_iter().map(|reading| reading.number).collect();
     intake.readings.dedup();

@@ -5,7 +5,7 @@ use super::{
     barcode_layout::BarcodeLayout,
     pattern::NumberPattern,
     reader::number_of,
-    runs::{Run, spelt, without_separators},
+    runs::{Run, spelt, stem, without_separators},
     shape::{TELLING_DIGITS, looks_like_year},
 };
 use microtome_proto::{
@@ -32,11 +32,11 @@ pub fn check_new_examples(rule: &FullIntakeRule, before: &FullIntakeRule) -> Res
 /// Says which of its own examples a rule would not file.
 fn misreadings(rule: &FullIntakeRule) -> Vec<String> {
     let reader = NumberReader::new(rule);
-    let names = rule.examples.iter().map(|it| (&it.text, &it.accession));
-    let barcodes = rule.added.barcodes.iter().flatten().map(|it| (&it.text, &it.accession));
+    let names = rule.examples.iter().map(|it| (IntakeSource::Name, &it.text, &it.accession));
+    let barcodes = rule.added.barcodes.iter().flatten().map(|it| (IntakeSource::Label, &it.text, &it.accession));
     let mut messages = Vec::new();
-    for (text, accession) in names.chain(barcodes) {
-        let readings = reader.read(IntakeSource::Name, text);
+    for (source, text, accession) in names.chain(barcodes) {
+        let readings = reader.read(source, stem(text));
         if let Some(other) = readings.iter().find(|reading| reading.key() != number_key(accession)) {
             let other = &other.number.accession;
             messages.push(format!("the rule could not tell '{accession}' from '{other}' in '{text}': give examples that have one number each"));

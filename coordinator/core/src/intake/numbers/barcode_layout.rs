@@ -2,7 +2,9 @@
 
 use super::{
     Fit, Reading,
+    dates::may_be_date_and_time,
     runs::{Run, refilled, spelt, split, stem, without_separators},
+    shape::{is_near, looks_like_year},
 };
 use microtome_proto::intake::{BarcodeExample, IntakeSource};
 
@@ -37,11 +39,23 @@ impl BarcodeLayout {
     pub(super) fn read(&self, source: IntakeSource, text: &[Run]) -> Option<Reading> {
         let taken = text.get(..self.runs.len())?;
         let is_alike = |(run, own): (&Run, &Run)| run.is_like(own) && (run.is_digits() || run.text == own.text);
-        let is_date = matches!(source, IntakeSource::Name | IntakeSource::Folder) && taken.last()?.is_stamp;
+        let is_name = matches!(source, IntakeSource::Name | IntakeSource::Folder);
+        let is_date = is_name && taken.last()?.is_stamp;
         if is_date || !taken.iter().zip(&self.runs).all(is_alike) {
             return None;
         }
         let number = refilled(&self.number, &without_separators(taken)[self.offset..]);
-        Some(Reading { span: 0..taken.len(), ..Reading::new(source, spelt(&number), Fit::Sure) })
+        let mut fit = Fit::Sure;
+        if taken.iter().all(Run::is_digits) {
+            // Any serial number or time of this length has digits at those places.
+            let year = self.number.iter().position(looks_like_year).unwrap_or(0);
+            if !is_near(number[year].text.get(..2)?, self.number[year].text.get(..2)?) {
+                return None;
+            }
+            if is_name && may_be_date_and_time(&taken[0].text) {
+                fit = Fit::Weak;
+            }
+        }
+        Some(Reading { span: 0..taken.len(), ..Reading::new(source, spelt(&number), fit) })
     }
 }

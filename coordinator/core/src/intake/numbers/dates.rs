@@ -10,8 +10,11 @@ pub(super) fn mark_stamps(runs: &mut [Run]) {
     let mut follows_stamp = false;
     while at < runs.len() {
         let len = stamp_len(&runs[at..], follows_stamp);
-        for run in &mut runs[at..at + len] {
+        let stamp = &mut runs[at..at + len];
+        let is_sure = follows_stamp || stamp.iter().any(|run| run.width() > 2);
+        for run in stamp {
             run.is_stamp = true;
+            run.is_surely_stamp = is_sure;
         }
         follows_stamp = len > 0;
         at += len.max(1);
@@ -33,6 +36,7 @@ fn stamp_len(runs: &[Run], follows_stamp: bool) -> usize {
             3
         }
         [year, month, ..] if is_full_year(&year.text) && is_pair(&month.text, 1..=12) => 2,
+        [year, day, time, ..] if may_be_time(&time.text) && is_compact_date(&format!("{}{}", year.text, day.text)) => 3,
         [only, ..] if is_compact_date(&only.text) => 1,
         [only, ..] if follows_stamp && (only.text == "t" || may_be_time(&only.text)) => 1,
         [hour, minute, ..] if follows_stamp && is_pair(&hour.text, 0..=23) && is_pair(&minute.text, 0..=59) => 2,
@@ -80,4 +84,12 @@ fn is_compact_date(text: &str) -> bool {
 /// `101530` and `261201`, which may just as well be numbers.
 pub(super) fn may_be_time(text: &str) -> bool {
     text.is_ascii() && text.len() == 6 && is_date_or_time(&text[..2], &text[2..4], &text[4..])
+}
+
+/// `2612011015` and `261201101530`, which may just as well be barcodes.
+pub(super) fn may_be_date_and_time(text: &str) -> bool {
+    let ranges = [0..=99, 1..=12, 1..=31, 0..=23, 0..=59, 0..=59];
+    text.is_ascii()
+        && matches!(text.len(), 10 | 12)
+        && (0..text.len()).step_by(2).zip(ranges).all(|(at, range)| is_pair(&text[at..at + 2], range))
 }

@@ -2,9 +2,9 @@
 
 use super::{
     Fit, Reading,
-    dates::may_be_time,
+    dates::{is_full_year, may_be_time},
     runs::{Run, groups, spelt, split, stem, without_separators},
-    shape::{Alignment, Likeness, Shape, TELLING_DIGITS, is_near},
+    shape::{Alignment, Likeness, Shape, TELLING_DIGITS, is_magnification, is_near, looks_like_year},
 };
 use microtome_proto::{
     case_number::number_key,
@@ -13,7 +13,7 @@ use microtome_proto::{
 use std::ops::Range;
 
 /// `CD20_1234` is a stain and a scanner's counter.
-const ANTIBODIES: [&str; 5] = ["ca", "cd", "ck", "ki", "sox"];
+const ANTIBODIES: [&str; 8] = ["ca", "cd", "ck", "ki", "sox", "p16", "p40", "s100"];
 /// So many digits are a number even without letters or a year.
 const DISTINCT_DIGITS: usize = 5;
 /// Racks and batches have shorter numbers.
@@ -88,7 +88,7 @@ impl NumberPattern {
         let is_short = found.counter_width < TELLING_DIGITS;
         let is_folder = position.source == IntakeSource::Folder;
         let stands_out = self.stands_out(position, found);
-        if is_in_place && self.is_whole(position, found) {
+        if is_in_place && self.has_shape(position, found) && self.is_whole(position, found) {
             match found.letters {
                 Likeness::Same => return Some(Fit::Sure),
                 Likeness::Near if !is_short && (stands_out || !is_folder) => return Some(Fit::OtherLetters),
@@ -156,23 +156,44 @@ impl NumberPattern {
             || (count(expected) > 0 && runs[at].separator == *delimiter && fields(before) == fields(expected))
     }
 
-    /// Whether it has the example's digits, and what follows does not belong to it.
+    /// Whether it has the example's digits, and is no block, day or rack.
+    fn has_shape(&self, Position { source, runs, at }: Position<'_>, found: &Alignment) -> bool {
+        let shape = &self.shape;
+        let is_short = found.counter_width < TELLING_DIGITS;
+        let is_placeholder = !without_separators(&found.number).contains(|digit| ('1'..='9').contains(&digit));
+        if found.is_cut || found.digits != Likeness::Same || (is_placeholder && found.counter_width > TELLING_DIGITS) {
+            return false;
+        }
+        if shape.has_letters() {
+            let is_block = found.len == 2 && runs[at].width() == 1 && found.counter_width != shape.counter_width();
+            return !is_short || found.is_year_near.unwrap_or(!is_block);
+        }
+        if found.is_year_near == Some(false) {
+            return false;
+        }
+        let may_be_day = found.len > 1
+            && found
+                .number
+                .iter()
+                .all(|run| is_full_year(&run.text) || (run.width() <= 2 && matches!(run.text.parse(), Ok(..=31_u8))));
+        let kind = |run: Option<&Run>| run.map(Run::is_digits);
+        match source {
+            IntakeSource::Folder => {
+                !may_be_day && (shape.runs.len() > 1 || found.counter_width >= BARE_FOLDER_DIGITS_MIN)
+            }
+            IntakeSource::Name => {
+                !may_be_day || kind(runs.get(at + found.len)) == kind(self.example.get(self.span.end))
+            }
+            _ => true,
+        }
+    }
+
+    /// Whether what follows does not belong to it.
     fn is_whole(&self, Position { source, runs, at }: Position<'_>, found: &Alignment) -> bool {
         let shape = &self.shape;
         let has_other_width = found.counter_width != shape.counter_width();
         let is_short = found.counter_width < TELLING_DIGITS;
-        let needs_near_year = is_short || !shape.has_letters();
-        let is_batch =
-            source == IntakeSource::Folder && shape.runs.len() == 1 && found.counter_width < BARE_FOLDER_DIGITS_MIN;
-        if found.is_cut
-            || found.digits != Likeness::Same
-            || is_batch
-            || (needs_near_year && found.is_year_near == Some(false))
-        {
-            return false;
-        }
-        let rest = &runs[at + found.len..];
-        let Some(next) = rest.first() else { return true };
+        let Some(next) = runs.get(at + found.len) else { return true };
         let expected = self.example.get(self.span.end);
         if next.is_attached {
             // In `S26-12O4`, the letter is a mistyped digit.
@@ -192,7 +213,13 @@ impl NumberPattern {
         let last = &runs[at + found.len - 1];
         let is_further_case = next.separator.contains(['+', '&', ','])
             || (next.separator.contains('-') && !is_slide_number && next.is_like(last) && next.text > last.text);
-        if is_further_case && !expected.is_some_and(|run| run.is_digits() && run.separator == next.separator) {
+        let is_its_year = found.is_year_near.is_none()
+            && found.counter_width <= DISTINCT_DIGITS
+            && looks_like_year(next)
+            && !is_magnification(&runs[at + found.len..]);
+        if (is_further_case || is_its_year)
+            && !expected.is_some_and(|run| run.is_digits() && run.separator == next.separator)
+        {
             return false;
         }
         if source == IntakeSource::Folder {
@@ -223,10 +250,9 @@ impl NumberPattern {
         }
         if self.shape.has_letters() {
             let is_time = !is_distinct && may_be_time(&runs[at + found.len - 1].text);
-            return found.letters == Likeness::Near
-                && !first.is_attached
-                && !is_time
-                && !ANTIBODIES.contains(&first.text.as_str());
+            let is_antibody =
+                (1..=2).any(|len| ANTIBODIES.contains(&without_separators(&found.number[..len]).as_str()));
+            return found.letters == Likeness::Near && !first.is_attached && !is_time && !is_antibody;
         }
         let is_in_example = at != self.span.start && self.example.get(at).is_some_and(|run| run.is_like(first));
         // Serial numbers have any digits.

@@ -12,6 +12,8 @@ pub(crate) struct Run {
     pub(crate) is_attached: bool,
     /// Whether it belongs to a date, a time or a UUID, as scanners add them to names.
     pub(crate) is_stamp: bool,
+    /// Whether it can be nothing else. `01-02-03` may also be a part, a block and a slide.
+    pub(crate) is_surely_stamp: bool,
 }
 
 impl Run {
@@ -32,7 +34,13 @@ pub(crate) fn split(text: &str) -> Vec<Run> {
     let mut all = Vec::new();
     for (separator, run) in runs(&fold(text)) {
         let is_attached = separator.is_empty() && !all.is_empty();
-        all.push(Run { separator: separator.to_owned(), text: run.to_owned(), is_attached, is_stamp: false });
+        all.push(Run {
+            separator: separator.to_owned(),
+            text: run.to_owned(),
+            is_attached,
+            is_stamp: false,
+            is_surely_stamp: false,
+        });
     }
     super::dates::mark_stamps(&mut all);
     all

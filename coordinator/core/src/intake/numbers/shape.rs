@@ -88,6 +88,9 @@ impl Shape {
         let count = self.runs.len();
         for len in [count, count - 1, count + 1] {
             let Some(taken @ [_, ..]) = text.get(..len) else { continue };
+            if is_magnification(&text[len - 1..]) {
+                continue;
+            }
             let Some(pieces) = self.pieces(taken) else { continue };
             let number: Vec<_> = self.runs.iter().zip(pieces).map(|(own, text)| Run { text, ..own.clone() }).collect();
             if number.iter().zip(&self.runs).all(|(run, own)| run.is_digits() == own.is_digits()) {
@@ -104,7 +107,10 @@ impl Shape {
             let second = pieces.remove(self.counter + 1);
             pieces[self.counter].push_str(&second);
             let is_same_width = pieces[self.counter].len() == self.counter_width();
-            return (is_same_width && !self.is_free && taken[self.counter + 1].is_digits()).then_some(pieces);
+            let has_year_first =
+                self.year.is_none() && matches!(taken[self.counter].width(), 2 | 4) && second.len() >= TELLING_DIGITS;
+            return (is_same_width && has_year_first && !self.is_free && taken[self.counter + 1].is_digits())
+                .then_some(pieces);
         }
         if taken.len() < self.runs.len() {
             let year = self.year.filter(|year| year.abs_diff(self.counter) == 1)?;
@@ -213,4 +219,8 @@ pub(super) fn is_near(year: &str, example: &str) -> bool {
         }
         _ => is_full_year(year),
     }
+}
+
+pub(super) fn is_magnification(runs: &[Run]) -> bool {
+    matches!(runs, [power, times, ..] if times.is_attached && times.text == "x" && ["4", "5", "10", "20", "40", "60", "63", "100", "200", "400"].contains(&power.text.as_str()))
 }

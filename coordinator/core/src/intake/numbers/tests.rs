@@ -112,6 +112,19 @@ fn a_barcode_has_its_number_at_the_places_that_the_rule_was_told() {
 }
 
 #[test]
+fn magnifications_blocks_and_serial_numbers_are_no_cases() {
+    names("[H123-26]_1", &[("H124_20x", ""), ("H128-26_1_S100_20", "H128-26")]);
+    names("[B1234]_1", &[("B1_HE", "B1?"), ("B1238-25_1", "B1238?"), ("B1238_40x", "B1238")]);
+    names("[2026-1234]_A1", &[("2026_1201_101530", ""), ("2026-1201_A1", "2026-1201")]);
+    names("[S26-01234]_1", &[("S26-0129_1", "S26-0129?"), ("S00-00000", "S00-00000?")]);
+    names(
+        "260123401001=26-01234",
+        &[("000000000079", ""), ("261201101530", "26-12011?"), ("260123701001", "26-01237")],
+    );
+    check(IntakeSource::Folder, "[1234-26]_A", &[("12-26", ""), ("123-26", "123-26")]);
+}
+
+#[test]
 fn an_ambiguous_example_is_refused_with_two_names() {
     for (examples, names) in [
         ("[S26]-01234", "'S26-01234' from 'S26-01235'"),
