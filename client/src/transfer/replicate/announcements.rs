@@ -6,17 +6,23 @@ use anyhow::Context as _;
 use microtome_proto::{CaseId, announcement::Announcement};
 
 impl Replication<'_> {
-    /// With `only_adds`, a case that has an announcement at the target keeps it.
-    pub(super) async fn copy_announcements(&self, listings: &Listings, only_adds: bool) -> anyhow::Result<()> {
-        let Some(team) = self.options.to_team() else { return Ok(()) };
+    /// With `only_adds`, a case that has an announcement at the target keeps it. Returns how many changes were withheld.
+    pub(super) async fn copy_announcements(&self, listings: &Listings, only_adds: bool) -> anyhow::Result<usize> {
+        let Some(team) = self.options.to_team() else { return Ok(0) };
         let target = &self.target.client;
+        let mut withheld = 0;
         let mut due = Vec::new();
         for (original, copy) in self.case_counterparts(listings) {
             let Some(mut wanted) = announced(&self.source.client, original).await? else { continue };
             wanted.accession.clone_from(&copy.case.name);
             if let Some(mut present) = announced(target, &copy.case.id).await.context(AT_TARGET)? {
                 present.accession.clone_from(&copy.case.name);
-                if present == wanted || only_adds || !(self.options.overwrite || copy.is_copy()) {
+                if present == wanted || !(self.options.overwrite || copy.is_copy()) {
+                    continue;
+                }
+                if only_adds {
+                    self.source.note(&format!("not changed: the announcement of {}", copy.case.name));
+                    withheld += 1;
                     continue;
                 }
                 // A barcode must leave its case before another one can have it.
@@ -35,7 +41,8 @@ impl Replication<'_> {
                 sent.with_context(|| format!("cannot announce {} {AT_TARGET}", wanted.accession)),
             )?;
         }
-        outcomes.finish(due.len(), "announced")
+        outcomes.finish(due.len(), "announced")?;
+        Ok(withheld)
     }
 }
 

@@ -88,6 +88,7 @@ impl Replication<'_> {
         // A copy that comes from the trash takes no hold or annotation before it is back.
         let mut outcome = if only_adds { Ok(()) } else { self.move_all(&plan, &mut status).await };
         // Before a held file is overwritten.
+        let announced = announced.map(|withheld| status.withheld += withheld);
         outcome = outcome.and(announced).and(self.copy_holds(&plan.pairs, &mut status).await);
         let due = due_files(&wanted);
         let (copied, restore) = self.copy_all(&plan, &due, &mut status, &mut outcomes).await?;
