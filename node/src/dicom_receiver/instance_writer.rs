@@ -169,9 +169,12 @@ impl InstanceWriter {
             tag::PatientID,
             tag::ContainerIdentifier,
             tag::AccessionNumber,
+            tag::IssuerOfPatientID,
+            tag::PatientBirthDate,
         ];
         let attributes = dicom_json::attributes(instance, &wanted);
-        let [class, study, series, patient, container, accession] = wanted.map(|attribute| attributes.text(attribute));
+        let [class, study, series, patient, container, accession, issuer, birth] =
+            wanted.map(|attribute| attributes.text(attribute));
         if ![&study, &series, &self.uid].into_iter().all(|uid| is_uid(uid)) {
             return Err(Refusal(Refusal::MISMATCH, "the UID of its study, series or instance is invalid".into()));
         }
@@ -184,7 +187,7 @@ impl InstanceWriter {
             sender: self.sender.ae_title.clone(),
             space: self.sender.space.clone(),
             // A sender that reuses its UIDs must not get two glass slides into one.
-            key_prefix: key_prefix(&format!("{patient}\0{accession}\0{container}")),
+            key_prefix: key_prefix(&format!("{patient}\0{issuer}\0{birth}\0{accession}\0{container}")),
             earlier_key_prefix: Some(key_prefix(&patient)),
             name: name[..name.floor_char_boundary(128)]
                 .replace(|letter: char| letter.is_control() || letter == '/', "_")
