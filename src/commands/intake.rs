@@ -92,7 +92,10 @@ pub(crate) async fn missing_slides(context: &Context, case: &CaseId) -> anyhow::
 /// Call it after a case has lost its number.
 pub(crate) async fn warn_of_free_number(context: &Context, former: &Case) {
     if context.client.intake_rule(&former.team).await.is_ok_and(|rule| rule.from_members || !rule.spaces.is_empty()) {
-        note(&format!("the next slide with the number {} will open a new case", former.name));
+        note(&format!(
+            "the next slide with the number {} will open a new case, unless another has that number",
+            former.name
+        ));
     }
 }
 

@@ -209,3 +209,25 @@ def test_file_takes_what_the_rule_would_also_after_a_restore(tmp_path):
         assert [room.intake(it["id"])["case"] for it in sent] == [None] * 3
         room.run("cases", "intake", "lab", "--file")
         assert [room.intake(it["id"])["case"] for it in sent] == ["S26-00001", None, WAITING]
+
+
+def test_a_restore_does_not_spread_an_outdated_announcement(tmp_path_factory):
+    with Room(tmp_path_factory.mktemp("main")) as main, Room(tmp_path_factory.mktemp("annex")) as annex:
+        replicate = ["cluster", "replicate", "--team", "lab", "--to-team", "lab", "--to", annex.found().url]
+        main.found().announce("S26-00090", "7001", "7002")
+        main.run("cluster", "backup", "early.backup")
+        main.announce("S26-00090", "7001")
+        main.announce("S26-00091", "7002")
+        main.run(*replicate, "--to-token", annex.token)
+        slide = main.scan("x.svs", "7002", "--space", "scans")["id"]
+        eventually(
+            lambda: any(b"departed" in it.read_bytes() for it in main.folder.glob(f"0/materials/{slide}/*.json"))
+        )
+        restore(main, "early.backup")
+        eventually(lambda: recovered(main))
+        main.run("cluster", "review", "--end")
+        main.intake(slide)
+        assert "in another case before the restore" in main.run("cases", "intake", "lab", "--file")
+        for _ in range(2):
+            assert "1 changes withheld" in main.run(*replicate, "--to-token", annex.token, check=False)
+        assert annex.missing("S26-00090") == ["7001"]

@@ -3,7 +3,7 @@
 use super::records::add_to_index;
 use crate::{
     accounts::{
-        case_numbers::case_with_number,
+        case_numbers::{case_with_number, cases_with_number},
         cases,
         commands::NewCase,
         preconditions,
@@ -49,6 +49,12 @@ pub(crate) fn apply(txn: &mut StateTransaction<'_>, at: Timestamp, command: &Int
             }
         }
         IntakeCommand::Announce { team, announcement, created_by } => {
+            if cases_with_number(txn, team, &announcement.accession)?.len() > 1 {
+                return reject(
+                    Code::Conflict,
+                    format!("several cases have the number {}: rename or delete all but one", announcement.accession),
+                );
+            }
             let case = open_case(txn, at, team, &announcement.accession, created_by)?;
             super::announcements::store(txn, &case, announcement)?;
             return Ok(Outcome::Case { case });

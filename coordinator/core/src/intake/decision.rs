@@ -33,7 +33,9 @@ pub fn decide(
         (Fit::Weak, _) if best.barcode.is_some() => {
             return but("the name is too short to stand for a barcode, or the slide has another one");
         }
-        (Fit::Weak, _) => return but("not in the form and at the place of the rule's examples"),
+        (Fit::Weak, _) => {
+            return but(reader.numbers.flaw().unwrap_or("not in the form and at the place of the rule's examples"));
+        }
         (Fit::OtherLetters, 0) => return but("no example has these letters, and there is no such case"),
         (_, 2..) => return but("several cases have this number"),
         (_, 0) => {

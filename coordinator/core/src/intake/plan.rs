@@ -11,7 +11,11 @@ use super::{
     views::{case_of, is_waiting_list, rules},
 };
 use crate::{
-    accounts::{owners::user_of, records::TeamsOfUser},
+    accounts::{
+        case_numbers::case_with_number,
+        owners::user_of,
+        records::{Cases, TeamsOfUser},
+    },
     arrivals::repeats::current_upload,
     command::Command,
     intake::records::CaseRelation,
@@ -102,6 +106,7 @@ pub fn rule_for(
     }
     Ok(match readers.pop() {
         Some(reader) if has_filed_twin(view, &reader.team, record)? => Err("the same file was filed before"),
+        Some(reader) if was_in_another_case(view, &reader, record)? => Err("it was in another case before the restore"),
         Some(reader) => Ok(reader),
         None => Err("no rule takes it"),
     })
@@ -189,6 +194,21 @@ fn has_filed_twin(view: &dyn StateReader, team: &TeamId, record: &MaterialRecord
         {
             return Ok(true);
         }
+    }
+    Ok(false)
+}
+
+/// A recovered slide has lost its case. One that is older than the slide, and still there, cannot be that case.
+fn was_in_another_case(
+    view: &dyn StateReader,
+    reader: &SlideReader,
+    record: &MaterialRecord,
+) -> Result<bool, StateError> {
+    if record.spec.lineage.departed_from.is_some()
+        && let Ok(reading) = decide(view, reader, record)?
+        && let Some(case) = case_with_number(view, &reader.team, &reading.number.accession)?
+    {
+        return Ok(view.get_record::<Cases>(&case)?.is_some_and(|case| case.created_at < record.created_at));
     }
     Ok(false)
 }

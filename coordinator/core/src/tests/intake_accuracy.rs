@@ -69,6 +69,7 @@ impl Laboratory {
 }
 
 #[test]
+#[expect(clippy::print_stdout, reason = "the manual has these figures")]
 fn no_slide_lands_in_a_wrong_case_and_nearly_all_well_formed_ones_are_filed() {
     let count = std::env::var("INTAKE_SLIDES").map_or(2_800, |count| count.parse().unwrap());
     let mut scanner = Scanner(TestRng::from_seed(RngAlgorithm::ChaCha, &[1; 32]));
@@ -82,7 +83,7 @@ fn no_slide_lands_in_a_wrong_case_and_nearly_all_well_formed_ones_are_filed() {
             well_formed += usize::from(slide.is_well_formed);
             match laboratory.take_in(&slide) {
                 Some(case) if !slide.case.as_ref().is_some_and(|own| own.eq_ignore_ascii_case(&case)) => {
-                    wrong.push(format!("{scheme}: {slide:?} is in {case}"))
+                    wrong.push(format!("{scheme}: {slide:?} is in {case}"));
                 }
                 None if slide.is_well_formed => asked.push(format!("{scheme}: {slide:?}")),
                 _ => {}

@@ -58,7 +58,7 @@ fn check(announcement: &Announcement) -> Result<(), Problem> {
 /// Information systems pad their fields, and leave unknown ones empty.
 fn tidy(announcement: &mut Announcement) {
     let trim = |field: &mut Option<String>| {
-        *field = field.as_deref().map(str::trim).filter(|text| !text.is_empty()).map(str::to_owned)
+        *field = field.as_deref().map(str::trim).filter(|text| !text.is_empty()).map(str::to_owned);
     };
     announcement.accession = announcement.accession.trim().to_owned();
     trim(&mut announcement.patient_id);

@@ -19,7 +19,7 @@ use microtome_proto::{
 /// Says what is wrong, and what to give instead.
 pub fn check_new_examples(rule: &FullIntakeRule, before: &FullIntakeRule) -> Result<(), String> {
     for example in rule.examples.iter().filter(|example| !before.examples.contains(example)) {
-        check_name(example)?;
+        check_name(&NumberPattern::new(example)?)?;
     }
     rule.added.barcodes.iter().flatten().try_for_each(check_barcode)?;
     let known = misreadings(before);
@@ -32,7 +32,9 @@ pub fn check_new_examples(rule: &FullIntakeRule, before: &FullIntakeRule) -> Res
 /// Says which of its own examples a rule would not file.
 fn misreadings(rule: &FullIntakeRule) -> Vec<String> {
     let reader = NumberReader::new(rule);
-    let names = rule.examples.iter().map(|it| (IntakeSource::Name, &it.text, &it.accession));
+    let is_usable =
+        |example: &&NameExample| NumberPattern::new(example).is_ok_and(|pattern| check_name(&pattern).is_ok());
+    let names = rule.examples.iter().filter(is_usable).map(|it| (IntakeSource::Name, &it.text, &it.accession));
     let barcodes = rule.added.barcodes.iter().flatten().map(|it| (IntakeSource::Label, &it.text, &it.accession));
     let mut messages = Vec::new();
     for (source, text, accession) in names.chain(barcodes) {
@@ -47,8 +49,8 @@ fn misreadings(rule: &FullIntakeRule) -> Vec<String> {
     messages
 }
 
-fn check_name(example: &NameExample) -> Result<(), String> {
-    let NumberPattern { example: runs, span, shape, .. } = NumberPattern::new(example)?;
+pub(super) fn check_name(pattern: &NumberPattern) -> Result<(), String> {
+    let NumberPattern { example: runs, span, shape, .. } = pattern;
     let digits: Vec<_> = shape.runs.iter().filter(|run| run.is_digits()).collect();
     let is_other_half = |run: &Run| match digits[..] {
         _ if run.is_stamp || !run.is_digits() => false,
@@ -64,7 +66,7 @@ fn check_name(example: &NameExample) -> Result<(), String> {
         return Ok(());
     };
     let whole = spelt(&runs[span.start.min(left_out)..span.end.max(left_out + 1)]);
-    Err(alike(&runs, left_out, &format!("give the whole number, such as '{whole}'")))
+    Err(alike(runs, left_out, &format!("give the whole number, such as '{whole}'")))
 }
 
 fn check_barcode(example: &BarcodeExample) -> Result<(), String> {

@@ -53,6 +53,8 @@ impl Reading {
 
 pub struct NumberReader {
     patterns: Vec<NumberPattern>,
+    /// Those that an earlier version has accepted although they are ambiguous, with the reason. They file nothing.
+    flawed: Vec<(NumberPattern, String)>,
     layouts: Vec<BarcodeLayout>,
 }
 
@@ -68,14 +70,24 @@ impl NumberReader {
         if examples.is_empty() {
             examples.extend(barcodes.clone().map(number_of));
         }
-        Self {
-            patterns: examples.iter().filter_map(|example| NumberPattern::new(example).ok()).collect(),
-            layouts: barcodes.filter_map(|barcode| BarcodeLayout::new(barcode).ok()).collect(),
+        let mut patterns = Vec::new();
+        let mut flawed = Vec::new();
+        for pattern in examples.iter().flat_map(NumberPattern::new) {
+            match super::ambiguity::check_name(&pattern) {
+                Ok(()) => patterns.push(pattern),
+                Err(reason) => flawed.push((pattern, reason)),
+            }
         }
+        Self { patterns, flawed, layouts: barcodes.filter_map(|barcode| BarcodeLayout::new(barcode).ok()).collect() }
     }
 
     pub const fn is_empty(&self) -> bool {
-        self.patterns.is_empty()
+        self.patterns.is_empty() && self.flawed.is_empty()
+    }
+
+    /// Says why the rule can be sure of no name, if so.
+    pub(crate) fn flaw(&self) -> Option<&str> {
+        if self.patterns.is_empty() { Some(&self.flawed.first()?.1) } else { None }
     }
 
     /// Returns each number once, the best first.
@@ -83,7 +95,13 @@ impl NumberReader {
         let runs = split(if source == IntakeSource::Name { stem(text) } else { text });
         let mut found = Vec::new();
         for at in 0..runs.len() {
-            found.extend(self.patterns.iter().filter_map(|pattern| pattern.read(Position { source, runs: &runs, at })));
+            let position = Position { source, runs: &runs, at };
+            found.extend(self.patterns.iter().filter_map(|pattern| pattern.read(position)));
+            found.extend(
+                self.flawed
+                    .iter()
+                    .filter_map(|(pattern, _)| Some(Reading { fit: Fit::Weak, ..pattern.read(position)? })),
+            );
         }
         found.extend(self.layouts.iter().filter_map(|layout| layout.read(source, &runs)));
         found.sort_by_key(|reading| std::cmp::Reverse(reading.fit));

@@ -141,3 +141,14 @@ fn an_ambiguous_example_is_refused_with_two_names() {
         assert!(message.contains(names), "{message}");
     }
 }
+
+#[test]
+fn an_ambiguous_example_of_an_earlier_version_files_nothing_and_can_be_corrected() {
+    let earlier = rule("[H123]-26_A1");
+    let corrected = rule("[H123]-26_A1, [H123-26]_A1");
+    check_new_examples(&corrected, &earlier).unwrap();
+    for (rule, fit) in [(earlier, Fit::Weak), (corrected, Fit::Sure)] {
+        let readings = NumberReader::new(&rule).read(IntakeSource::Name, "H125-27_A1");
+        assert_eq!(readings.iter().map(|reading| reading.fit).collect::<Vec<_>>(), [fit]);
+    }
+}
