@@ -62,7 +62,8 @@ export function password(title: string, kind: "current" | "new"): Input<string> 
 }
 
 export function checkbox(title: string, initial = false, hint?: string): Input<boolean> {
-  return labelled(<input type="checkbox" defaultChecked={initial} />, title, hint, ({ checked }) => checked);
+  const isChecked = signal(initial);
+  return labelled(<input type="checkbox" defaultChecked={initial} onChange={(event) => (isChecked.value = event.currentTarget.checked)} />, title, hint, () => isChecked.value);
 }
 
 /** Any number of the items. */

@@ -164,7 +164,7 @@ test("files that are dropped onto a case, or added with its button, go there and
   chosen = { "S26-1202 request.txt": Buffer.from("Please examine") };
   await follow(ada, "S26-12");
   await press(ada, "Add files");
-  await ada.getByRole("dialog").getByText("S26-1202 (file name)").waitFor();
+  await ada.getByRole("dialog").getByText("S26-1202 (file or folder name)").waitFor();
   await submit(ada);
   await summary().getByText("gives another case").waitFor();
   await press(summary(), "Close");

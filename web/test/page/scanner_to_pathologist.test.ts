@@ -83,12 +83,15 @@ test("only the emergency administrator has a password", async () => {
 });
 
 test("a rule is set by example, and files what is there already in one step", async () => {
-  for (let at = 0; at < 15; at += 1) await cluster.put(`S25-0000${at % 4}_A${at}_HE.svs`, SLIDE, "--node", "storage-1!");
+  const member = await cluster.call<{ access_token: string }>("POST", "/v1/login", { name: "admin", password: PASSWORD });
+  const earlier = Array.from({ length: 15 }, (_, at) => join(folder, `S25-0000${at % 4}_A${at}_HE.svs`));
+  for (const path of earlier) writeFileSync(path, SLIDE);
+  await microtome("put", ...earlier, "--node", "storage-1!", "--token", member.access_token);
   await until(async () => (await slides("verdict=good")).total === 16);
   await press(admin, "Add an example");
   await submit(admin, { "File name or barcode": "S26-01234_A1_HE.svs", "Accession number in it": "S26-0123" }, "only a part");
   for (const [label, text] of Object.entries({ "Accession number in it": "S26-01234", Part: "A", Block: "1", Stain: "HE" })) await admin.getByLabel(label).fill(text);
-  await row(admin, "S25-00002 A14 HE (file name)").waitFor();
+  await row(admin, "S25-00002 A14 HE (file or folder name)").waitFor();
   await screenshot(admin, "90-rule");
   await assertAccessible(admin);
   await submit(admin);
@@ -163,7 +166,7 @@ test("an accession link leads through the provider's login to a sharp slide", as
 test("a member files a doubtful slide after a question, and it stays marked", async () => {
   await follow(reader, "Cases");
   await reader.getByRole("link", { name: NEEDS_A_CASE }).click();
-  await press(reader, "S26-01202 A2 HE (file name): S26-01202_A2_HE.svs");
+  await press(reader, "S26-01202 A2 HE (file or folder name): S26-01202_A2_HE.svs");
   await reader.getByRole("dialog").getByText("S26-99999 A2 (barcode in the file)").waitFor();
   await screenshot(reader, "92-needs-a-case");
   await submit(reader);
