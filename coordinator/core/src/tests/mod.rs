@@ -44,6 +44,7 @@ mod simulated_cluster;
 mod spaces;
 mod stored_format;
 mod surplus_replicas;
+mod twin_cases;
 
 mod runs_batches_and_schedules;
 mod support;
