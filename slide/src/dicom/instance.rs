@@ -44,6 +44,7 @@ const COLUMNS: Tag = 0x0028_0011;
 const BITS_ALLOCATED: Tag = 0x0028_0100;
 
 const ICC_PROFILE: Tag = 0x0028_2000;
+const CONTAINER: Tag = 0x0040_0512;
 const Z_OFFSET: Tag = 0x0040_074a;
 const TOTAL_COLUMNS: Tag = 0x0048_0006;
 const TOTAL_ROWS: Tag = 0x0048_0007;
@@ -252,7 +253,11 @@ impl Instance {
 
     /// Describes which kind of image, resolution, region, plane and channels of its slide the file has.
     pub fn role(&self) -> String {
-        let texts = [IMAGE_TYPE, PIXEL_SPACING, X_OFFSET, Y_OFFSET].map(|tag| self.text(tag));
+        let mut texts = vec![self.text(IMAGE_TYPE), self.text(PIXEL_SPACING)];
+        // Unless the glass is named, another origin may as well be another slide.
+        if self.text(CONTAINER).contains(|digit| ('1'..='9').contains(&digit)) {
+            texts.extend([self.text(X_OFFSET), self.text(Y_OFFSET)]);
+        }
         let paths: Vec<_> = self.paths.iter().map(|path| path.id.as_str()).collect();
         let first = self.positions.first().copied().unwrap_or_default();
         let path = self.shared_path.or(first.path).unwrap_or(0);

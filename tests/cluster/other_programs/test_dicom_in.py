@@ -249,6 +249,8 @@ def test_two_scans_under_the_same_uids_are_two_slides(cluster, has_new_uids, oth
     common = dict(StudyInstanceUID=generate_uid(), SeriesInstanceUID=generate_uid(), PatientID="", ContainerIdentifier="")
     first = [instance(TISSUE[::by, ::by], by / 2, **common) for by in (1, 2)]
     second = [instance((TISSUE if other else 255 - TISSUE)[::by, ::by], by / 2, **common | other) for by in (1, 2)]
+    for level in second:
+        level.TotalPixelMatrixOriginSequence = [item(XOffsetInSlideCoordinateSystem=3, YOffsetInSlideCoordinateSystem=4)]
     if not has_new_uids:
         for old, new in zip(first, second):
             new.SOPInstanceUID = old.SOPInstanceUID
