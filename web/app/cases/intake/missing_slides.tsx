@@ -13,9 +13,16 @@ function slideText({ barcode, part = "", block = "", stain }: AnnouncedSlide): s
 }
 
 export function MissingSlides({ found }: { found: FoundCase }): Child {
-  const { last } = useLoad(() => (found.expected_slides ? api.get<AnnouncedCase>(`/v1/cases/${found.case.id}/announcement`) : undefined), [found]);
+  const { last } = useLoad(
+    () => (found.expected_slides ? api.get<AnnouncedCase>(`/v1/cases/${found.case.id}/announcement`) : undefined),
+    [found],
+  );
   const missing = last?.missing ?? [];
   if (missing.length === 0 || !found.expected_slides) return null;
   const listed = missing.slice(0, LISTED_MAX).map(slideText).join(", ") + (missing.length > LISTED_MAX ? ", …" : "");
-  return <p><Chip tone="warn" text={`${missing.length} missing`} /> {!namesHidden.value && listed}</p>;
+  return (
+    <p>
+      <Chip tone="warn" text={`${missing.length} missing`} /> {!namesHidden.value && listed}
+    </p>
+  );
 }
