@@ -10,6 +10,7 @@ use microtome_proto::case_number::number_key;
 const YEARS_BEFORE: u8 = 10;
 const YEARS_AFTER: u8 = 20;
 const COUNTER_DIGITS_MAX: usize = 6;
+const PREFIX_LETTERS_MAX: usize = 3;
 /// Fewer digits are also those of a block, a level or a slide.
 pub(super) const TELLING_DIGITS: usize = 3;
 
@@ -173,9 +174,11 @@ impl Shape {
     fn compare_letters(&self, at: usize, run: &Run) -> Likeness {
         let own = &self.runs[at];
         let is_check_letter = at + 1 == self.runs.len() && run.width() == 1 && own.width() == 1;
+        // `slide002` is no other number of the kind of `cohort001`.
+        let is_other_word = self.year.is_none() && own.width() > PREFIX_LETTERS_MAX && !run.text.contains(&own.text);
         if run.text == own.text || is_check_letter {
             Likeness::Same
-        } else if run.width() <= own.width() + 2 {
+        } else if run.width() <= own.width() + 2 && !is_other_word {
             Likeness::Near
         } else {
             Likeness::Far

@@ -85,6 +85,7 @@ fn a_number_counts_only_at_its_place() {
         names("[S26-01234]_A1", &[(name, "S26-00011?")]);
     }
     names("Smith_[S26-01234]", &[("Van der Berg_S26-01299", "S26-01299")]);
+    names("[cohort001]", &[("slide002", ""), ("cohort002", "COHORT002")]);
     names("patient_[004]", &[("patient_005", "005"), ("scan_005", "")]);
 }
 
