@@ -163,7 +163,10 @@ fn settle(
     if has_stayed && !is_outdated {
         txn.remove::<PendingIntake>(id);
     }
-    case.filter(|_| has_stayed).map_or(Ok(()), |case| tell_if_complete(txn, at, case))
+    if has_stayed && let Some(case) = case {
+        tell_if_complete(txn, at, case)?;
+    }
+    Ok(())
 }
 
 /// Queues a slide that is new, renamed, moved or back from the trash.
