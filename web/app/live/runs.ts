@@ -60,7 +60,8 @@ export class Runs {
   async start(request: NewRun): Promise<Run> {
     const run = await this.api.post<Run>("/v1/runs", request);
     this.submittedHere.add(run.id);
-    this.synced.put(run);
+    // An event may have brought a later state.
+    if (!this.synced.get(run.id)) this.synced.put(run);
     return run;
   }
 

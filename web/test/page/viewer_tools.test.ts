@@ -371,6 +371,12 @@ test("thresholds are tried on the visible area, and a row of the regions' table 
   const other = await page.context().newPage();
   await other.goto(`${demo.server}/view/${ids["immunostain"]}#x=512&y=512&zoom=2`);
   const click = (name: string): Promise<void> => other.getByRole("button", { name, exact: true }).click();
+  // The run is done before the page learns that it has started it.
+  await other.route("**/v1/runs", async (route) => {
+    const response = await route.fetch();
+    await other.locator(".run[data-state=done]").waitFor();
+    await route.fulfill({ response });
+  }, { times: 1 });
   await click("Stain");
   await other.locator(".run", { hasText: "Check the input" }).getByText("looks like an immunostain").waitFor();
   await click("Hide Stain");

@@ -32,9 +32,12 @@ export function AnalysisPanel({ pane }: { pane: Pane }): Child {
   };
   const all = runs.on(id).filter(({ name }) => name !== PREVIEW_NAME);
   const done = all.filter(({ state }) => state === "done");
-  // What was done before the slide was opened is no news.
-  const known = useMemo(() => new Set(done.map((run) => run.id)), [id, !store.state.runs]);
+  // What was done before the slide was opened is no news. A run from here can be done before the list has loaded.
+  const earlier = useMemo(() => new Set(runs.submittedHere), [id]);
+  const known = useMemo(() => new Set(done.map((run) => run.id).filter((run) => earlier.has(run) || !runs.submittedHere.has(run))), [id, !store.state.runs]);
   useLayoutEffect(() => {
+    // Its events can come before the response says that the run is this user's.
+    if (isSending) return;
     for (const run of done.filter((run) => !known.has(run.id))) {
       known.add(run.id);
       if (overlays.sourcesOf(run).length > 0) announceResult(run, overlays);
