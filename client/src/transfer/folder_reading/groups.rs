@@ -1,7 +1,9 @@
 //! Groups the scanned files that together are one slide, so that they settle and are uploaded together.
 
 use super::scan::FileVersion;
-use crate::transfer::slide_files::{Members, STRAY_FILES_MAX, STRAY_LEN_MAX, has_series_beside, is_dicom, parent};
+use crate::transfer::slide_files::{
+    Members, STRAY_FILES_MAX, STRAY_LEN_MAX, has_series_beside, is_dicom, open, parent,
+};
 use microtome_slide::is_zarr_metadata;
 use std::{
     collections::{BTreeMap, HashMap, HashSet},
@@ -145,9 +147,10 @@ impl FileFacts {
         let is_data = (name.starts_with("data") || name.starts_with("index")) && name.ends_with(".dat");
         let has_version =
             is_data && File::open(file).and_then(|mut file| file.read_exact(&mut start)).is_ok() && &start == b"01.0";
+        let source = open(file);
         Self {
-            members: Members::of(file),
-            is_dicom: is_dicom(file),
+            members: source.as_ref().and_then(|source| Members::of_opened(file, source)),
+            is_dicom: source.as_ref().is_some_and(is_dicom),
             is_mirax_part: has_version || name == "slidedat.ini",
         }
     }

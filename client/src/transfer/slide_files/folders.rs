@@ -25,7 +25,8 @@ pub(super) fn files(folder: &Path, counts: &dyn Fn(&Path) -> bool) -> io::Result
     }
     paths.retain(|path| counts(&folder.join(path)));
     let is_series = || {
-        let others = paths.iter().map(|path| folder.join(path)).filter(|path| !is_dicom(path));
+        let others =
+            paths.iter().map(|path| folder.join(path)).filter(|path| !open(path).as_ref().is_some_and(is_dicom));
         let others: Vec<_> = others.take(STRAY_FILES_MAX + 1).collect();
         others.len() < paths.len().min(STRAY_FILES_MAX + 1) && others.iter().all(|path| is_stray(path))
     };
@@ -33,8 +34,8 @@ pub(super) fn files(folder: &Path, counts: &dyn Fn(&Path) -> bool) -> io::Result
 }
 
 /// Returns whether a file is an image of a DICOM slide.
-pub(crate) fn is_dicom(path: &Path) -> bool {
-    open(path).is_some_and(|file| dicom::is_slide_image(&file, &(0..file.len())).unwrap_or(false))
+pub(crate) fn is_dicom(file: &FileSource) -> bool {
+    dicom::is_slide_image(file, &(0..file.len())).unwrap_or(false)
 }
 
 fn is_stray(path: &Path) -> bool {
@@ -54,6 +55,6 @@ pub(crate) fn has_series_beside(path: &Path) -> bool {
 }
 
 /// Opening a pipe would block.
-pub(super) fn open(path: &Path) -> Option<FileSource> {
+pub(crate) fn open(path: &Path) -> Option<FileSource> {
     path.is_file().then(|| FileSource::open(path).ok()).flatten()
 }

@@ -1,5 +1,6 @@
 //! Finds the files on disk that belong to a slide's main file.
 
+use super::folders::open;
 use crate::transfer::ignore_rules::IgnoreList;
 use microtome_slide::{ARCHIVE_FILES_MAX, FileSource, companion_paths};
 use std::{
@@ -23,14 +24,20 @@ pub(crate) struct Members {
 impl Members {
     /// Returns `None` if the file needs no others, or is too damaged to tell.
     pub(crate) fn of(main: &Path) -> Option<Self> {
-        let (folder, mut members) = (parent(main), Self::default());
-        let mut names = named_by(main);
+        Self::of_opened(main, &open(main)?)
+    }
+
+    pub(crate) fn of_opened(main: &Path, source: &FileSource) -> Option<Self> {
+        let folder = parent(main);
+        let mut members = Self::default();
+        let mut names = named_by(main, source);
         let mut listings = BTreeMap::new();
         // One file of a set may only point to the file that names the others.
-        if let [only] = &names[..] {
-            names.extend(
-                resolve(folder, only, &mut listings).map(|path| named_by(&folder.join(path))).unwrap_or_default(),
-            );
+        if let [only] = &names[..]
+            && let Some(path) = resolve(folder, only, &mut listings)
+            && let Some(source) = open(&folder.join(&path))
+        {
+            names.extend(named_by(&path, &source));
         }
         for name in names {
             match resolve(folder, &name, &mut listings) {
@@ -80,11 +87,9 @@ pub(super) fn list(folder: &Path) -> io::Result<Vec<PathBuf>> {
     Ok(names)
 }
 
-fn named_by(file: &Path) -> Vec<String> {
-    // Opening a pipe would block.
-    let source = file.is_file().then(|| FileSource::open(file).ok()).flatten();
+fn named_by(file: &Path, source: &FileSource) -> Vec<String> {
     let name = file.file_name().unwrap_or_default().to_string_lossy();
-    source.and_then(|source| companion_paths(&name, &source).ok()).unwrap_or_default()
+    companion_paths(&name, source).unwrap_or_default()
 }
 
 /// Finds a path from a file, in any letter case. It must stay below `folder`.

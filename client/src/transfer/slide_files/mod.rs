@@ -3,7 +3,7 @@
 mod folders;
 mod members;
 
-pub(crate) use folders::{STRAY_FILES_MAX, STRAY_LEN_MAX, has_series_beside, is_dicom};
+pub(crate) use folders::{STRAY_FILES_MAX, STRAY_LEN_MAX, has_series_beside, is_dicom, open};
 pub(crate) use members::{Members, parent};
 
 use crate::{
@@ -77,7 +77,7 @@ impl SlideFiles {
         let Some(members) = Members::of(path) else { return Ok(FoundSlide::None) };
         if members.found.is_empty() {
             // One file of a set may hold a whole image.
-            if folders::open(path)
+            if open(path)
                 .is_some_and(|file| Slide::open(Arc::new(file)).is_ok_and(|slide| slide.vendor() == "ome-tiff"))
             {
                 return Ok(FoundSlide::None);
