@@ -82,8 +82,10 @@ impl Control {
     pub(super) async fn return_bytes_to_twins(&self, id: &MaterialId, upload: &MaterialRecord) -> Result<(), Problem> {
         for space in [String::new()].into_iter().chain(upload.spec.terms.space.clone()) {
             let prefix = key_encoding::texts(&space, upload.blake3.as_deref().unwrap_or_default());
-            let twins: Vec<_> =
-                self.look(|state| state.view.scan_keys::<MaterialsByHash>(&prefix, None).take(TWINS_MAX).collect())?;
+            let twins: Vec<_> = self
+                .group
+                .read(|view| view.scan_keys::<MaterialsByHash>(&prefix, None).take(TWINS_MAX).collect::<Result<_, _>>())
+                .map_err(|error| unreadable(&error))?;
             for (.., twin) in twins {
                 if twin != *id {
                     self.return_bytes_if_lost(id, upload, &twin).await?;
